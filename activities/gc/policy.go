@@ -63,7 +63,8 @@ func (p policy) decide(res ownership.Resource, o ownership.State) ownership.Deci
 		}
 	}
 	if p.unproven && (d.Reason == ownership.ReasonAdoptable || d.Reason == ownership.ReasonOtherClosed) {
-		d.Orphan, d.Uncertain = true, false
+		d.Orphan = true
+		d.Uncertain = false
 	}
 	return d
 }

@@ -18,7 +18,8 @@ func reportFor(p v1.Proxy, r probe.Ruling, now time.Time) (Report, bool) {
 		Message: r.Verdict.Text, EgressIP: r.Verdict.EgressIP,
 	}
 	if healthrule.Undecided(r) {
-		report.Healthy, report.Undecided = false, true
+		report.Healthy = false
+		report.Undecided = true
 		// Removing the target clears an unhealthy status, which no probe could clear any more.
 		clears := report.Reason == v1.ReasonNoTarget && healthOf(p) == probe.HealthUnhealthy
 		newReason := p.Status.Healthy == nil && current.Reason != report.Reason

@@ -52,7 +52,8 @@ func (a *Activities) readSecrets(refs SecretRefs) (s Secrets) {
 		if err != nil {
 			return secretError("tls", err)
 		}
-		s.Certificate, s.Expiry = certificate.SHA256, certpin.Warning(certificate, time.Now())
+		s.Certificate = certificate.SHA256
+		s.Expiry = certpin.Warning(certificate, time.Now())
 	}
 	return s
 }

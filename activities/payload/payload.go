@@ -30,7 +30,9 @@ func Take[T any](b *Budget, items []T) []T {
 		raw, err := json.Marshal(item)
 		b.Lines--
 		if err != nil || b.Lines < 0 || len(raw) > b.Bytes {
-			b.Lines, b.Bytes = 0, 0 // later items must not overtake the dropped ones
+			// Later items must not overtake the dropped ones.
+			b.Lines = 0
+			b.Bytes = 0
 			return items[:i:i]
 		}
 		b.Bytes -= len(raw) + 1

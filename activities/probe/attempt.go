@@ -54,7 +54,8 @@ func (p *Prober) withSession(ctx context.Context, target Target, fn func(*sessio
 	out := fn(s)
 	out.took = time.Since(start)
 	if out.cause != CauseNone && ctx.Err() != nil {
-		out.cause, out.detail = CauseOurs, "the probe was cancelled ("+out.detail+")"
+		out.cause = CauseOurs
+		out.detail = "the probe was cancelled (" + out.detail + ")"
 	}
 	return out
 }

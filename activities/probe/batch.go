@@ -156,7 +156,8 @@ func (b *batch) recheck(ctx context.Context, results []Ruling) {
 // markTargetDown makes a result inconclusive and restores the previous health.
 func markTargetDown(before Health, r Ruling, control Control) Ruling {
 	r.TargetDown = true
-	r.Health, r.Changed = before, false
+	r.Health = before
+	r.Changed = false
 	r.Verdict.Reason = reasonOf(r.Verdict.Cause, control.Reached)
 	r.Verdict.Text = join(r.Verdict.Text, "but it was down at the end of the round: "+control.Text)
 	return r

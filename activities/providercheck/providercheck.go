@@ -92,7 +92,8 @@ func (a *Activities) checkWithWorkerTargets(ctx context.Context, name string) Re
 	group.Wait()
 	for _, target := range more {
 		target.Message = payload.Truncate(target.Message, payload.MaxMessage)
-		res.Supported, res.Targets = true, append(res.Targets, target)
+		res.Supported = true
+		res.Targets = append(res.Targets, target)
 	}
 	return res
 }
@@ -101,7 +102,8 @@ func (a *Activities) check(ctx context.Context, name string) (res Result) {
 	res = Result{Provider: name}
 	p, release, ok := a.Lookup(name)
 	if !ok {
-		res.Supported, res.Targets = true, notReady(name, providers.ReasonAPIError, providererr.ErrNotConfigured.Error())
+		res.Supported = true
+		res.Targets = notReady(name, providers.ReasonAPIError, providererr.ErrNotConfigured.Error())
 		return res
 	}
 	if a.TypeOf != nil {
@@ -127,7 +129,9 @@ func (a *Activities) check(ctx context.Context, name string) (res Result) {
 	if !supported && r.Err == nil {
 		return res
 	}
-	res.Supported, res.Targets, res.Took = true, r.Value, time.Since(start)
+	res.Supported = true
+	res.Targets = r.Value
+	res.Took = time.Since(start)
 	switch {
 	case errors.Is(r.Err, invoke.ErrPanicked):
 		res.Targets = notReady(name, reasonPanicked, r.Err.Error())
@@ -151,7 +155,8 @@ func truncateResults(results []Result) {
 		func(*providers.TargetStatus) {},
 		func(t *providers.TargetStatus) {
 			if t.Ready {
-				t.Message, t.Details = "", nil
+				t.Message = ""
+				t.Details = nil
 			}
 		},
 		func(t *providers.TargetStatus) {
@@ -171,7 +176,8 @@ func truncateResults(results []Result) {
 	for i := range results {
 		res := &results[i]
 		kept := payload.Take(&budget, res.Targets)
-		res.Targets, res.Unlisted = kept, len(res.Targets)-len(kept)
+		res.Unlisted = len(res.Targets) - len(kept)
+		res.Targets = kept
 	}
 }
 

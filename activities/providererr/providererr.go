@@ -37,7 +37,9 @@ var ErrNotConfigured = errors.New("no provider of that name is configured")
 func ToFault(err error) Fault {
 	f := Fault{Class: providers.ClassOf(err), Text: payload.Truncate(err.Error(), payload.MaxError)}
 	if delay := providers.RetryAfter(err); delay > 0 && delay <= RetryWindow && f.Class == providers.ErrQuotaExceeded {
-		f.Class, f.Reason, f.RetryAfter = providers.ErrTransient, v1.ReasonQuotaExceeded, delay
+		f.Class = providers.ErrTransient
+		f.Reason = v1.ReasonQuotaExceeded
+		f.RetryAfter = delay
 	}
 	if errors.Is(err, ErrNotConfigured) {
 		f.Reason = v1.ReasonProviderNotConfigured
@@ -46,7 +48,8 @@ func ToFault(err error) Fault {
 		f.Reason = v1.ReasonForeignInstance
 	}
 	if missing, ok := errors.AsType[*providers.NotPreparedError](err); ok {
-		f.Reason, f.Text = v1.ReasonNotPrepared, payload.Truncate(missing.What, payload.MaxError)
+		f.Reason = v1.ReasonNotPrepared
+		f.Text = payload.Truncate(missing.What, payload.MaxError)
 	}
 	if _, left := errors.AsType[*providers.LeftBehindError](err); left {
 		f.Reason = v1.ReasonLeftBehind

@@ -43,11 +43,14 @@ func renderJSON(list v1.Discovery) (body, etagInput []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	list.Version, list.GeneratedAt, list.Proxies = v1.DiscoveryVersion, list.GeneratedAt.UTC(), []v1.Endpoint{}
+	list.Version = v1.DiscoveryVersion
+	list.GeneratedAt = list.GeneratedAt.UTC()
+	list.Proxies = []v1.Endpoint{}
 	if body, err = wrapProxies(proxies, list); err != nil {
 		return nil, nil, err
 	}
-	list.GeneratedAt, list.AgeSeconds = time.Time{}, 0
+	list.GeneratedAt = time.Time{}
+	list.AgeSeconds = 0
 	etagInput, err = wrapProxies(proxies, list)
 	return body, etagInput, err
 }

@@ -83,7 +83,8 @@ func NewFleet(in FleetInput) Fleet {
 		AsOf: in.AsOf.UTC().Format("15:04:05 UTC"), Stale: in.Stale, Facets: facets(in.All, in.Query),
 		Paused: in.Query.Get("live") == "off", Providers: in.Providers, Orphans: in.Orphans, WebUI: in.Workflow != nil,
 	}
-	f.Live, f.Bans = !f.Paused, in.Bans
+	f.Live = !f.Paused
+	f.Bans = in.Bans
 	f.Sites = sitesPanelOf(SitesInput{Now: in.Now, Statistics: in.Traffic, Limit: traffictext.DefaultLimit})
 	f.Turn = urlWith(in.Query, "live", "off")
 	if f.Paused {
@@ -93,7 +94,9 @@ func NewFleet(in FleetInput) Fleet {
 	f.setPagination(in)
 	f.setFilterForm(in)
 	f.Table = tableOf(in.Now, in.Items, in.Workflow)
-	f.Rows, f.Gateway, f.Pools = f.Table.Rows, gatewayOf(in.Now, in.Gateway, in.Viewer), poolsOf(in)
+	f.Rows = f.Table.Rows
+	f.Gateway = gatewayOf(in.Now, in.Gateway, in.Viewer)
+	f.Pools = poolsOf(in)
 	f.Count = countText(in.Found, len(in.All), f.Filtered)
 	if len(in.All) > 0 {
 		f.Cost = costOf(price.ByProvider(in.Prices).Proxies(in.All...))

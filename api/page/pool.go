@@ -80,7 +80,9 @@ func NewPool(in PoolInput) Pool {
 	}
 	p.Cost = costOf(price.ByProvider(in.Prices).Pool(in.Pool, in.Members))
 	p.Firewalls = firewallProblems(in.Providers, in.Pool.Spec.Entries())
-	p.Table.Pools, p.Table.Labels = false, false // the same in every row
+	// The same in every row.
+	p.Table.Pools = false
+	p.Table.Labels = false
 	p.Scale = formOf(in.Key, in.Scale, []Input{{
 		ID: "replicas", Label: "Replicas", Value: strconv.Itoa(in.Pool.Spec.Size()), Numeric: true, Required: true,
 		paths: []string{"replicas", "spec.replicas"},
@@ -177,7 +179,9 @@ func NewPoolAsk(viewer Viewer, p v1.Pool, action, key string) Ask {
 	}
 	members := countText(0, p.Status.Replicas, false)
 	if action == "delete" {
-		a.Title, a.Label, a.Danger = "Delete the Pool "+name+"?", "Delete the Pool", true
+		a.Title = "Delete the Pool " + name + "?"
+		a.Label = "Delete the Pool"
+		a.Danger = true
 		a.Says = []string{
 			"This drains and deletes its " + members + ", and then the Pool.",
 			"It cannot be undone. To keep the Pool without members, scale it to 0 instead.",
@@ -185,7 +189,8 @@ func NewPoolAsk(viewer Viewer, p v1.Pool, action, key string) Ask {
 		return a
 	}
 	surge, unavailable := p.Spec.Rollout.Limits(p.Spec.Size())
-	a.Title, a.Label = "Rotate the Pool "+name+"?", "Rotate the Pool"
+	a.Title = "Rotate the Pool " + name + "?"
+	a.Label = "Rotate the Pool"
 	a.Says = []string{
 		"This replaces its " + members + " with new ones. Old members drain before they are deleted.",
 		fmt.Sprintf("At any time, at most %d can be extra and %d unavailable.", surge, unavailable),

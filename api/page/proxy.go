@@ -155,13 +155,16 @@ func NewAsk(viewer Viewer, namespace, name, action, key string) (Ask, bool) {
 	}
 	switch action {
 	case "replace":
-		a.Title, a.Label = "Replace the instance of "+name+"?", "Replace the instance"
+		a.Title = "Replace the instance of " + name + "?"
+		a.Label = "Replace the instance"
 		a.Says = []string{
 			"This deletes the instance and creates a new one from the same spec.",
 			"The proxy leaves discovery until the new instance is ready. Its address may change.",
 		}
 	case "delete":
-		a.Title, a.Label, a.Danger = "Delete "+name+"?", "Delete the proxy", true
+		a.Title = "Delete " + name + "?"
+		a.Label = "Delete the proxy"
+		a.Danger = true
 		a.Says = []string{
 			"This deletes the instance and then the proxy.",
 			"It cannot be undone. To take the proxy out of discovery without deleting it, hold it instead.",

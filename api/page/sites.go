@@ -112,7 +112,8 @@ type trafficTable struct {
 func (in SitesInput) table(kind string, list []v1.Traffic) trafficTable {
 	t := trafficTable{Kind: kind, Count: thousands(len(list))}
 	if len(list) == in.Limit {
-		t.Count, t.More = "the first "+t.Count, in.longerList()
+		t.Count = "the first " + t.Count
+		t.More = in.longerList()
 	}
 	for _, traffic := range list {
 		t.Rows = append(t.Rows, trafficRowOf(in.Now, traffic))

@@ -119,7 +119,8 @@ func (s PoolSpec) Entries() []SpreadEntry {
 
 func (p Placement) inherit(from Placement) Placement {
 	if p.Region == "" && p.Zone == "" {
-		p.Region, p.Zone = from.Region, from.Zone
+		p.Region = from.Region
+		p.Zone = from.Zone
 	}
 	p.MachineType, p.Image = cmp.Or(p.MachineType, from.MachineType), cmp.Or(p.Image, from.Image)
 	return p
@@ -128,7 +129,8 @@ func (p Placement) inherit(from Placement) Placement {
 // MemberSpec returns the spec of a member on one of PoolSpec.Entries.
 func (t PoolTemplate) MemberSpec(e SpreadEntry) ProxySpec {
 	spec := t.Spec
-	spec.Provider, spec.Placement = e.Provider, e.Placement
+	spec.Provider = e.Provider
+	spec.Placement = e.Placement
 	spec.DrainTimeout = cmp.Or(spec.DrainTimeout, DefaultMemberDrainTimeout)
 	spec.HealthCheck.ReplaceAfter = cmp.Or(spec.HealthCheck.ReplaceAfter, DefaultMemberReplaceAfter)
 	return spec

@@ -113,6 +113,7 @@ func (r *Ring) read() error {
 	if r.current != current {
 		r.options.Logger.Info("payloads are encrypted", slog.String("key", current), slog.Any("keys", names))
 	}
-	r.keys, r.current = found, current
+	r.keys = found
+	r.current = current
 	return nil
 }

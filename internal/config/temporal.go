@@ -77,7 +77,8 @@ func limitTLSFiles(c *envconfig.ClientConfigTLS) error {
 		return err
 	}
 	if len(roots) > 0 && len(c.ServerCACertData) == 0 { // a pipe can be read only once
-		c.ServerCACertPath, c.ServerCACertData = "", roots
+		c.ServerCACertPath = ""
+		c.ServerCACertData = roots
 	}
 	return nil
 }

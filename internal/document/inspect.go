@@ -57,7 +57,8 @@ func (in *inspector) inspect(root *yaml.Node) error {
 	for n := range in.unused {
 		noValue := n.Value == "" && n.Style == 0
 		if in.strict || noValue {
-			n.Tag, n.Style = tagUnusedAnchor, yaml.TaggedStyle
+			n.Tag = tagUnusedAnchor
+			n.Style = yaml.TaggedStyle
 		}
 	}
 	if len(in.unused) > 0 {
@@ -125,7 +126,8 @@ func (in *inspector) markBareTag(n *yaml.Node) {
 	source := in.source.seek(n.Line, n.Column)
 	tagAfterAnchor := n.Anchor != "" && anchorThenTag.Match(source)
 	if bytes.HasPrefix(source, []byte("!")) || tagAfterAnchor {
-		n.Tag, n.Style = tagBare, yaml.TaggedStyle
+		n.Tag = tagBare
+		n.Style = yaml.TaggedStyle
 	}
 }
 
@@ -161,7 +163,8 @@ func (c *cursor) advance() {
 	c.rest = c.rest[size:]
 	switch r {
 	case '\r', '\n', '\u0085', '\u2028', '\u2029':
-		c.line, c.column = c.line+1, 1
+		c.line = c.line + 1
+		c.column = 1
 	default:
 		c.column++
 	}

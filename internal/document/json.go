@@ -78,13 +78,16 @@ func (p *jsonParser) value() (*yaml.Node, error) {
 	n := &yaml.Node{Kind: yaml.ScalarNode, Line: p.line}
 	switch p.text[0] {
 	case '{':
-		n.Kind, n.Tag = yaml.MappingNode, tagMap
+		n.Kind = yaml.MappingNode
+		n.Tag = tagMap
 		return n, p.content(n)
 	case '[':
-		n.Kind, n.Tag = yaml.SequenceNode, tagSeq
+		n.Kind = yaml.SequenceNode
+		n.Tag = tagSeq
 		return n, p.content(n)
 	case '"':
-		n.Tag, n.Style = tagStr, yaml.DoubleQuotedStyle
+		n.Tag = tagStr
+		n.Style = yaml.DoubleQuotedStyle
 		return n, p.quoted(n)
 	default:
 		end := bytes.IndexAny(p.text, " \t\r\n,]}[{\"")

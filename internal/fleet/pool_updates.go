@@ -107,7 +107,9 @@ func (c *Client) DeletePool(ctx context.Context, namespace, name string, d v1.De
 		return v1.Pool{}, poolError(err, namespace, name)
 	}
 	p, _ := c.decodePool(info) // the memo may be missing
-	p.Kind, p.Metadata.Namespace, p.Metadata.Name = v1.KindPool, namespace, name
+	p.Kind = v1.KindPool
+	p.Metadata.Namespace = namespace
+	p.Metadata.Name = name
 	return p, nil
 }
 

@@ -17,7 +17,9 @@ func (c *Client) Hint(ctx context.Context, p v1.Proxy, h proxy.Hint) error {
 
 // Report signals a health verdict. A deleted proxy is not an error.
 func (c *Client) Report(ctx context.Context, p v1.Proxy, r proxy.HealthReport) error {
-	r.IP, r.Of, r.Initial = p.Status.IP, proxy.SubjectOf(p), p.Status.AwaitingProbe
+	r.IP = p.Status.IP
+	r.Of = proxy.SubjectOf(p)
+	r.Initial = p.Status.AwaitingProbe
 	return c.signal(ctx, p, proxy.SignalHealth, r)
 }
 

@@ -114,7 +114,9 @@ func (c *Client) signalDelete(ctx context.Context, namespace, name string, in pr
 	if err != nil && !errors.Is(err, visibility.ErrNotStarted) {
 		return v1.Proxy{}, err
 	}
-	p.Metadata.Namespace, p.Metadata.Name = namespace, name // the memo may be missing
+	// The memo may be missing.
+	p.Metadata.Namespace = namespace
+	p.Metadata.Name = name
 	id := proxy.WorkflowID(namespace, name)
 	err = fleeterr.Translate(c.temporal.SignalWorkflow(ctx, id, "", proxy.SignalDelete, in))
 	if errors.Is(err, ErrNotFound) {

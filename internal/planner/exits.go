@@ -36,7 +36,8 @@ func (r *round) checkExits() {
 	for _, m := range r.filter(func(m *Member) bool { return m.ready() && (!m.ExitChecked || m.ExitChanged) }) {
 		gotReleasedExit := released[m.Exit] && !m.ExitChanged
 		reused := r.banned[m.Name] || gotReleasedExit
-		m.ExitChecked, m.ExitChanged = true, false
+		m.ExitChecked = true
+		m.ExitChanged = false
 		if e := r.entryOf(m); e != nil && m.Retire == "" {
 			e.judgeExit(m, reused, users[m.Exit] > 1)
 		}

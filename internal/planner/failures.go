@@ -44,7 +44,8 @@ func (r *round) recordFailure(e *entry, m *Member, reason, message string) {
 		e.RetryAt = r.now.Add(min(minEntryBackoff<<min(e.Failures-1, 10), maxEntryBackoff))
 	}
 	if message != "" || e.Reason == "" {
-		e.Reason, e.Message = reason, m.Name+": "+message
+		e.Reason = reason
+		e.Message = m.Name + ": " + message
 	}
 	m.Trial = false
 }
@@ -52,7 +53,8 @@ func (r *round) recordFailure(e *entry, m *Member, reason, message string) {
 // reviewFailures ends the waits when the Pool wakes or grows, and forgets a failure that nothing has
 // confirmed for a long time.
 func (r *round) reviewFailures() {
-	r.growth, r.Wanted = r.target.Replicas-r.Wanted, r.target.Replicas
+	r.growth = r.target.Replicas - r.Wanted
+	r.Wanted = r.target.Replicas
 	for _, e := range r.entries {
 		if e.failing() && !r.showsFailure(e) && r.reached(e.RetryAt.Add(maxEntryBackoff)) {
 			e.clearFailures()
@@ -136,6 +138,9 @@ func (r *round) strand(lost *Member, message string) {
 	}
 	worksAgain := r.countOn(lost.Entry, func(m *Member) bool { return m.ready() && m.Created >= lost.DownAt }) > 0
 	if e := r.placeOf(lost); e != nil && !e.failing() && !worksAgain {
-		e.Failures, e.Reason, e.Message, e.RetryAt = 1, v1.ReasonMembersUnhealthy, message, r.now
+		e.Failures = 1
+		e.Reason = v1.ReasonMembersUnhealthy
+		e.Message = message
+		e.RetryAt = r.now
 	}
 }

@@ -98,7 +98,9 @@ func ReportOf(p v1.Proxy, now time.Time) Report {
 		r.Content = ContentHash(p.Status.SpecHash, p.Status.LoginDigest, p.Status.Certificate.SHA256)
 	}
 	if _, adopted := p.Status.Condition(v1.ConditionAdopted); adopted { // marks store neither
-		r.Check, r.Settings, r.Served = "", "", true
+		r.Check = ""
+		r.Settings = ""
+		r.Served = true
 		r.Created = cmp.Or(p.Status.InstanceCreatedAt, r.Created)
 	}
 	r.classify(p, now)
@@ -115,14 +117,18 @@ func (r *Report) classify(p v1.Proxy, now time.Time) {
 	case s.Held:
 		r.State = Held
 	case servesExpired(s, now): // no client accepts it, and waiting cannot help
-		r.State, r.Problem, r.Message = Failing, v1.ReasonMembersUnhealthy, "its certificate has expired"
+		r.State = Failing
+		r.Problem = v1.ReasonMembersUnhealthy
+		r.Message = "its certificate has expired"
 	case usable:
 		r.State = Ready
 	case s.Serving() && !s.AwaitingProbe:
 		r.State = Unhealthy
 	case s.Serving() && now.Sub(s.Since) >= p.Spec.Deadlines.FirstHealthy.Or(v1.DefaultFirstHealthy):
 		healthy, _ := s.Condition(v1.ConditionHealthy)
-		r.State, r.Problem, r.Message = Failing, v1.ReasonMembersNotReady, healthy.Reason+": "+healthy.Message
+		r.State = Failing
+		r.Problem = v1.ReasonMembersNotReady
+		r.Message = healthy.Reason + ": " + healthy.Message
 	case !s.Serving() && r.setProblem(s, v1.ConditionProvisioned):
 		r.State = Failing
 	default:
@@ -144,7 +150,8 @@ var problems = []string{
 func (r *Report) setProblem(s v1.ProxyStatus, conditionType string) bool {
 	c, _ := s.Condition(conditionType)
 	if slices.Contains(problems, c.Reason) {
-		r.Problem, r.Message = c.Reason, c.Message
+		r.Problem = c.Reason
+		r.Message = c.Message
 	}
 	return r.Problem != ""
 }

@@ -13,7 +13,8 @@ func (r *round) observe(c Changes) {
 		r.banned[name] = true
 	}
 	r.banList = c.Bans
-	r.listingDown, r.Listed = c.ListingDown, r.Listed || !c.ListingDown
+	r.listingDown = c.ListingDown
+	r.Listed = r.Listed || !c.ListingDown
 	r.forget(c.Gone)
 	index := make(map[string]int, len(r.Members))
 	for i, m := range r.Members {
@@ -66,7 +67,8 @@ func (r *round) forget(names []string) {
 func (r *round) update(m *Member, report Report) {
 	if m.Exit != report.Exit && m.Exit != "" {
 		r.release(m)
-		m.ExitChanged, m.ExitReused = m.ExitChecked, false
+		m.ExitChanged = m.ExitChecked
+		m.ExitReused = false
 	}
 	if m.UID != report.UID { // an earlier delete named the other UID
 		m.DeleteSent = false

@@ -21,7 +21,9 @@ func (r *round) rebalance() {
 		from := r.entryOf(m)
 		unbalanced := from.loadRemoving(from.current).compare(to.loadAdding()) > 0
 		if unbalanced && r.reached(r.MovedAt.Add(rebalanceInterval)) {
-			m.Retire, r.MovedAt, r.MoveTo = CauseRebalance, r.now, to.Key
+			m.Retire = CauseRebalance
+			r.MovedAt = r.now
+			r.MoveTo = to.Key
 			r.countEntries()
 		}
 	}
@@ -36,7 +38,8 @@ func (r *round) cancelMove() {
 		to := r.destination()
 		pointless := to == nil || to.Key == m.Entry || r.count((*Member).failed) > 0
 		if pointless && r.shortfall() > 0 {
-			m.Retire, r.MoveTo = "", ""
+			m.Retire = ""
+			r.MoveTo = ""
 			r.countEntries()
 		}
 	}

@@ -150,7 +150,8 @@ func (r *round) remove(members []*Member, cause Cause) {
 			causes = append(causes, c)
 		}
 		names[c] = append(names[c], m.Name)
-		m.Retire, m.Leaving = c, true
+		m.Retire = c
+		m.Leaving = true
 	}
 	for _, c := range causes {
 		r.addEvent("DeletingMembers", names[c], string(c))

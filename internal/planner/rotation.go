@@ -58,7 +58,8 @@ func (r *round) maxAgeExceeded(stalled v1.Condition) v1.Condition {
 	if stalled.Reason != "" {
 		cause = "the pool is stalled (" + stalled.Reason + ")"
 	}
-	c.Reason, c.Message = v1.ReasonRotationBehind, fmt.Sprintf("a maxAge of %s is exceeded by %s, such as %s; %s",
+	c.Reason = v1.ReasonRotationBehind
+	c.Message = fmt.Sprintf("a maxAge of %s is exceeded by %s, such as %s; %s",
 		r.target.Spec.Rotation.MaxAge, memberCount(len(late)), late[0].Name, cause)
 	return c
 }

@@ -100,5 +100,6 @@ func (r *round) spend(creates int) {
 		r.Spent = append(r.Spent, Spending{Minute: minute})
 	}
 	last := &r.Spent[len(r.Spent)-1]
-	last.Creates, last.Replicas = last.Creates+creates, max(last.Replicas, r.target.Spec.Size())
+	last.Creates = last.Creates + creates
+	last.Replicas = max(last.Replicas, r.target.Spec.Size())
 }

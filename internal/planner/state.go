@@ -38,7 +38,8 @@ func (s *State) migrate() {
 	if s.Format >= stateFormat {
 		return
 	}
-	s.Format, s.Listed = stateFormat, len(s.Members) > 0
+	s.Format = stateFormat
+	s.Listed = len(s.Members) > 0
 	for i := range s.Members {
 		m := &s.Members[i]
 		if m.ExitChecked || m.State == Ready || m.State == Unhealthy {
@@ -69,13 +70,17 @@ type EntryState struct {
 // setRevision forgets the failures of another template.
 func (e *EntryState) setRevision(revision string) {
 	if e.Revision != revision {
-		e.Revision, e.ShortLivedAt = revision, 0
+		e.Revision = revision
+		e.ShortLivedAt = 0
 		e.clearFailures()
 	}
 }
 
 func (e *EntryState) clearFailures() {
-	e.Failures, e.Reason, e.Message, e.RetryAt = 0, "", "", time.Time{}
+	e.Failures = 0
+	e.Reason = ""
+	e.Message = ""
+	e.RetryAt = time.Time{}
 }
 
 // Release is an exit IP that a member has given up.
@@ -109,7 +114,8 @@ func (s *State) Rotate() {
 		s.Entries[i].clearFailures()
 		s.Entries[i].Reused = 0
 	}
-	s.Change, s.Bans.Sites = v1.ReasonRollingOut, nil
+	s.Change = v1.ReasonRollingOut
+	s.Bans.Sites = nil
 }
 
 // Retarget records that the spec or the wanted replicas have changed.

@@ -11,7 +11,8 @@ import (
 // status describes the Pool after the plan.
 func (r *round) status() v1.PoolStatus {
 	s := r.plan.Status
-	s.DesiredReplicas, s.MaxCreatesPerHour = r.target.Replicas, r.createLimit()
+	s.DesiredReplicas = r.target.Replicas
+	s.MaxCreatesPerHour = r.createLimit()
 	s.Replicas, s.ReadyReplicas = r.count((*Member).live), r.count((*Member).ready)
 	s.UpdatedReplicas, s.DeletingReplicas = r.count(r.updated), len(r.Members)-s.Replicas
 	exits := map[string]bool{}
@@ -49,7 +50,9 @@ func (r *round) spreadStatus(e *entry) v1.SpreadStatus {
 		Replicas: r.countOn(e.Key, (*Member).live), ReadyReplicas: r.countOn(e.Key, (*Member).ready),
 	}
 	if e.failing() && (r.showsFailure(e) || !r.reached(e.RetryAt)) {
-		s.Reason, s.Message, s.RetryAt = e.Reason, e.Message, e.RetryAt
+		s.Reason = e.Reason
+		s.Message = e.Message
+		s.RetryAt = e.RetryAt
 	}
 	return s
 }
@@ -65,7 +68,8 @@ func (r *round) available(s v1.PoolStatus) v1.Condition {
 	}
 	noneReady := s.ReadyReplicas == 0 && s.DesiredReplicas > 0
 	if noneReady || s.ReadyReplicas+held < s.DesiredReplicas-r.unavailable {
-		c.Status, c.Reason = v1.ConditionFalse, v1.ReasonTooFewReady
+		c.Status = v1.ConditionFalse
+		c.Reason = v1.ReasonTooFewReady
 	}
 	return c
 }
@@ -106,9 +110,11 @@ func (r *round) progressing() v1.Condition {
 		done := r.count(func(m *Member) bool { return r.countsAsReady(m) && r.applied(m) })
 		c.Message = fmt.Sprintf("%d of %d members are updated and ready", done, r.target.Replicas)
 	case r.rotating() > 0 || r.shortfall() > 0 || r.count((*Member).starting) > 0:
-		c.Reason, c.Message = v1.ReasonRotating, "members are being replaced"
+		c.Reason = v1.ReasonRotating
+		c.Message = "members are being replaced"
 	default:
-		c.Status, c.Reason = v1.ConditionFalse, v1.ReasonComplete
+		c.Status = v1.ConditionFalse
+		c.Reason = v1.ReasonComplete
 	}
 	return c
 }
@@ -121,11 +127,13 @@ func (r *round) stranded() (int, v1.Condition) {
 	down := r.filter(func(m *Member) bool { return m.live() && m.Stranded })
 	switch {
 	case len(stuck) > 0:
-		c.Reason, c.Message = v1.ReasonDeletesFailing, fmt.Sprintf(
+		c.Reason = v1.ReasonDeletesFailing
+		c.Message = fmt.Sprintf(
 			"%s on %s cannot be deleted, such as %s (%s); deletes are retried",
 			memberCount(len(stuck)), r.providersOf(stuck), stuck[0].Name, stuck[0].Problem)
 	case len(down) > 0:
-		c.Reason, c.Message = v1.ReasonEntryDown, fmt.Sprintf(
+		c.Reason = v1.ReasonEntryDown
+		c.Message = fmt.Sprintf(
 			"%s on %s went down, such as %s; each stays until it recovers or is replaced",
 			memberCount(len(down)), r.providersOf(down), down[0].Name)
 	}
@@ -157,7 +165,8 @@ func spreadDegraded(s v1.PoolStatus) v1.Condition {
 	c := v1.Condition{Type: v1.ConditionSpreadDegraded}
 	for _, e := range s.Spread {
 		if e.Reason != "" && len(s.Spread) > 1 {
-			c.Reason, c.Message = e.Reason, "members fail on "+e.Provider+": "+e.Message
+			c.Reason = e.Reason
+			c.Message = "members fail on " + e.Provider + ": " + e.Message
 			break
 		}
 	}
@@ -168,11 +177,13 @@ func (r *round) exitsReused(s v1.PoolStatus) v1.Condition {
 	c := v1.Condition{Type: v1.ConditionExitsReused}
 	switch reused := r.filter(func(m *Member) bool { return m.live() && m.ExitReused }); {
 	case len(reused) > 0:
-		c.Reason, c.Message = v1.ReasonRetriesExhausted, fmt.Sprintf(
+		c.Reason = v1.ReasonRetriesExhausted
+		c.Message = fmt.Sprintf(
 			"after %d retries the provider still assigns exit IPs that are banned or were just released, such as %s of %s",
 			maxExitRetries, reused[0].Exit, reused[0].Name)
 	case s.DistinctExitIPs < s.ReadyReplicas:
-		c.Reason, c.Message = v1.ReasonSharedExit, fmt.Sprintf(
+		c.Reason = v1.ReasonSharedExit
+		c.Message = fmt.Sprintf(
 			"members share exit IPs (%d for %d ready members), so replacing one does not change its address",
 			s.DistinctExitIPs, s.ReadyReplicas)
 	}

@@ -20,7 +20,10 @@ func (r *round) trackMembers() {
 		case Ready:
 			r.trackReady(m)
 		case Held:
-			m.ReadyAt, m.DownAt, m.Lost, m.Stranded = 0, 0, false, false
+			m.ReadyAt = 0
+			m.DownAt = 0
+			m.Lost = false
+			m.Stranded = false
 		default:
 			if r.trackUnready(m) {
 				lost = append(lost, m)
@@ -44,7 +47,9 @@ func (r *round) trackReady(m *Member) {
 		e.clearFailures()
 	}
 	m.Trial = m.Trial && e != nil && e.failing()
-	m.Failed, m.Lost, m.Stranded = false, false, false
+	m.Failed = false
+	m.Lost = false
+	m.Stranded = false
 	if m.ReadyAt == 0 && !m.Unlisted {
 		m.ReadyAt, m.Stage = r.now.Unix(), max(m.Stage, StageServed)
 	}
@@ -66,7 +71,8 @@ func (r *round) establish(m *Member, e *entry) {
 	if unstable && !r.reached(r.matureAt(m)) {
 		return
 	}
-	m.Stage, m.Trial = StageEstablished, false
+	m.Stage = StageEstablished
+	m.Trial = false
 	if unstable {
 		e.clearFailures()
 	}

@@ -62,7 +62,8 @@ func (c *credentialSource) fromFile(ctx context.Context) (sdk.Credentials, error
 	}
 	name := cmp.Or(c.profile, "default")
 	profile, err := config.LoadSharedConfigProfile(ctx, name, func(o *config.LoadSharedConfigOptions) {
-		o.CredentialsFiles, o.ConfigFiles = []string{c.file}, []string{}
+		o.CredentialsFiles = []string{c.file}
+		o.ConfigFiles = []string{}
 	})
 	if err == nil && profile.Credentials.HasKeys() {
 		return profile.Credentials, nil

@@ -194,15 +194,18 @@ func failed(subject string, err error, fix string) providers.Finding {
 	case byPolicy:
 		f.Message, f.Fix = denial.cause.Error(), denial.fix()
 	case hasCode(err, "UnauthorizedOperation", "AccessDenied"):
-		f.Subject, f.Fix = subjectPermissions, fixPermissions
+		f.Subject = subjectPermissions
+		f.Fix = fixPermissions
 	case hasCode(err, "AuthFailure.ServiceLinkedRoleCreationNotPermitted"):
-		f.Subject, f.Fix = subjectPermissions, fixSpotRole
+		f.Subject = subjectPermissions
+		f.Fix = fixSpotRole
 	case hasCode(err, codeVerifying):
 		f.Fix = "wait for AWS's e-mail, which takes from minutes to four hours"
 	case hasCode(err, "Blocked", "OptInRequired"):
 		f.Fix = "do what AWS's message asks, or contact AWS Support"
 	case hasCode(err, throttlingCodes...), errors.Is(err, context.Canceled):
-		f.Result, f.Fix = providers.FindingUnknown, "run this again"
+		f.Result = providers.FindingUnknown
+		f.Fix = "run this again"
 	case classify(err) == providers.ErrQuotaExceeded:
 		f.Fix = "raise the quota that AWS's message names, or use another machineType or region"
 	case classify(err) != providers.ErrPermanent:

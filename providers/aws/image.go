@@ -25,7 +25,8 @@ func (p *Provider) lookUpImage(ctx context.Context, q imageQuery) (types.Image, 
 		Filters: []types.Filter{filter("architecture", architectures(machine)...), filter("state", "available")},
 	}
 	if owner, name, ok := strings.Cut(q.image, "/"); ok {
-		in.Owners, in.Filters = []string{owner}, append(in.Filters, filter("name", name))
+		in.Owners = []string{owner}
+		in.Filters = append(in.Filters, filter("name", name))
 	} else {
 		in.ImageIds = []string{q.image}
 	}

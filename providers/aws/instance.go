@@ -87,11 +87,14 @@ func (i instance) export() providers.Instance {
 	out.ID, out.CreatedAt, out.Reason = i.String(), i.launched, i.reason
 	switch {
 	case i.state == types.InstanceStateNameRunning && i.ip != "":
-		out.State, out.IP, out.EgressIP = providers.StateRunning, i.ip, i.ip
+		out.State = providers.StateRunning
+		out.IP = i.ip
+		out.EgressIP = i.ip
 	case i.state == types.InstanceStateNameRunning, i.state == types.InstanceStateNamePending:
 		out.State = providers.StateProvisioning
 	case i.ending():
-		out.State, out.Deleting = providers.StateTerminated, true
+		out.State = providers.StateTerminated
+		out.Deleting = true
 	default:
 		out.State = providers.StateStopped
 	}

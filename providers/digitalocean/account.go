@@ -56,7 +56,8 @@ func (p *Provider) Check(ctx context.Context) []providers.TargetStatus {
 		status.Reason = providers.ReasonForbidden
 		status.Message = providerkit.Truncate("the account is locked: " + u.StatusMessage)
 	default:
-		status.Ready, status.Reason = true, providers.ReasonReachable
+		status.Ready = true
+		status.Reason = providers.ReasonReachable
 		status.Details = map[string]string{
 			"droplets": strconv.Itoa(u.droplets), "dropletLimit": strconv.Itoa(u.DropletLimit),
 		}
@@ -94,7 +95,8 @@ func (p *Provider) Quotes(ctx context.Context) ([]providers.Price, error) {
 		if size.PriceMonthly <= 0 || strings.HasPrefix(size.Slug, gpuPrefix) || !slices.ContainsFunc(size.Regions, allowed) {
 			continue
 		}
-		quote.MachineType, quote.IncludedTB = size.Slug, size.Transfer
+		quote.MachineType = size.Slug
+		quote.IncludedTB = size.Transfer
 		quote.Instance, quote.Address, quote.TrafficPerTB = new(size.PriceMonthly), new(0.0), new(trafficPerTB)
 		if size.Slug == p.settings.MachineType {
 			quotes[0] = quote

@@ -34,9 +34,11 @@ func (p *Provider) checkProtection(
 	case marksOf(d.Tags).complete: // the tag would have come with the marks
 		mayCome = p.age(d) <= settleTime
 	}
-	inst.State, inst.Reason = providers.StateStopped, "no firewall covers the Droplet"
+	inst.State = providers.StateStopped
+	inst.Reason = "no firewall covers the Droplet"
 	if mayCome {
-		inst.State, inst.Reason = providers.StateProvisioning, "waiting for its firewall"
+		inst.State = providers.StateProvisioning
+		inst.Reason = "waiting for its firewall"
 	}
 	return inst, err
 }

@@ -90,7 +90,10 @@ func marksOf(tags []string) (m marks) {
 	}
 	text, err := tagEncoding.DecodeString(data.String())
 	if lines := strings.SplitN(string(text), "\n", 4); err == nil && len(lines) == 4 {
-		m.complete, m.uid, m.owner, m.spec = true, lines[0], lines[2], lines[3]
+		m.complete = true
+		m.uid = lines[0]
+		m.owner = lines[2]
+		m.spec = lines[3]
 		m.attempt, _ = strconv.Atoi(lines[1])
 	}
 	return m

@@ -137,7 +137,9 @@ func (p *Provider) checkPermissions(ctx context.Context, s providers.TargetStatu
 		s.Details["permissions"] = strings.Join(notes, "; ")
 	}
 	if len(problems) > 0 {
-		s.Ready, s.Reason, s.Message = false, providers.ReasonForbidden, strings.Join(problems, "; ")
+		s.Ready = false
+		s.Reason = providers.ReasonForbidden
+		s.Message = strings.Join(problems, "; ")
 	}
 	return s
 }

@@ -90,7 +90,8 @@ func (t *tokenSource) current(ctx context.Context) (*auth.Credentials, error) {
 	creds, err := parseKey(content, t.client)
 	switch {
 	case err == nil:
-		t.cached, t.digest = creds, sum
+		t.cached = creds
+		t.digest = sum
 	case t.cached == nil:
 		return nil, providerkit.Permanentf("credentialsFile: %q %w", t.file, err)
 	default:

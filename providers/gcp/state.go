@@ -81,7 +81,8 @@ func toInstance(ref instanceRef, i *computepb.Instance, addressing string) provi
 		CreatedAt: parseTime(i.GetCreationTimestamp()),
 	}
 	if state == providers.StateRunning {
-		out.IP, out.EgressIP = address, egressOf(i)
+		out.IP = address
+		out.EgressIP = egressOf(i)
 	}
 	return out
 }

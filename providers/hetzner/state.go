@@ -31,7 +31,8 @@ func (p *Provider) instance(server *hcloud.Server) providers.Instance {
 	if ipv4 := server.PublicNet.IPv4; !ipv4.IsUnspecified() {
 		inst.IP, inst.EgressIP = ipv4.IP.String(), ipv4.IP.String()
 	}
-	inst.State, inst.Deleting = providers.StateStopped, server.Status == hcloud.ServerStatusDeleting
+	inst.State = providers.StateStopped
+	inst.Deleting = server.Status == hcloud.ServerStatusDeleting
 	switch server.Status {
 	case hcloud.ServerStatusRunning, hcloud.ServerStatusMigrating:
 		inst.State = providers.StateRunning
@@ -47,7 +48,8 @@ func (p *Provider) instance(server *hcloud.Server) providers.Instance {
 	default:
 	}
 	if server.PublicNet.IPv4.Blocked {
-		inst.State, inst.Reason = providers.StateStopped, "Hetzner has blocked the address"
+		inst.State = providers.StateStopped
+		inst.Reason = "Hetzner has blocked the address"
 	}
 	return inst
 }

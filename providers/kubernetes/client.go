@@ -67,7 +67,9 @@ func (c *clientCache) client(context.Context) (api, [sha256.Size]byte, error) {
 	if c.closeIdle != nil {
 		c.closeIdle()
 	}
-	c.cached, c.sum, c.closeIdle = client, creds.sum, closeIdle
+	c.cached = client
+	c.sum = creds.sum
+	c.closeIdle = closeIdle
 	return client, creds.sum, nil
 }
 
@@ -77,7 +79,8 @@ func (c *clientCache) close() {
 	if c.closeIdle != nil {
 		c.closeIdle()
 	}
-	c.cached, c.closeIdle = nil, nil
+	c.cached = nil
+	c.closeIdle = nil
 }
 
 // newClient builds a client with a private transport, because client-go's transport cache would
@@ -97,7 +100,8 @@ func newClient(cfg *rest.Config, limiter flowcontrol.RateLimiter) (api, func(), 
 		DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, ForceAttemptHTTP2: true,
 		HTTP2: &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
 	}
-	cfg.UserAgent, cfg.RateLimiter = userAgent, limiter
+	cfg.UserAgent = userAgent
+	cfg.RateLimiter = limiter
 	cfg.ContentType = runtime.ContentTypeJSON // readable in audit logs and captures
 	cfg.WarningHandlerWithContext = warningLogger{}
 	cfg.WrapTransport = func(rt http.RoundTripper) http.RoundTripper { return withTracing(loggingTransport{rt}) }

@@ -123,7 +123,8 @@ func (c Config) resolve() (settings, error) {
 }
 
 func resolveRateLimit(c Config, set *settings) error {
-	set.qps, set.burst = defaultQPS, defaultBurst
+	set.qps = defaultQPS
+	set.burst = defaultBurst
 	if c.QPS < 0 {
 		return fmt.Errorf("qps: %v must not be negative", c.QPS)
 	}

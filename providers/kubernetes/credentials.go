@@ -84,7 +84,8 @@ func (a accessConfig) checkTLS(cfg *rest.Config) error {
 			a.kubeconfig)
 	}
 	if a.insecure {
-		cfg.Insecure, cfg.CAData = true, nil
+		cfg.Insecure = true
+		cfg.CAData = nil
 	}
 	if _, err := rest.TLSConfigFor(cfg); err != nil {
 		return providerkit.Permanentf("a configured TLS certificate or key is invalid")

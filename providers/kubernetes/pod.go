@@ -115,7 +115,8 @@ func buildPod(p podParams) (*corev1.Pod, error) {
 	if err != nil {
 		return nil, err
 	}
-	pod.Name, pod.Namespace = ref.name, ref.namespace
+	pod.Name = ref.name
+	pod.Namespace = ref.namespace
 	pod.OwnerReferences = []metav1.OwnerReference{p.owner}
 	setMarks(pod, p)
 	if !p.req.Login.IsZero() {

@@ -94,7 +94,8 @@ func (p *Provider) updatePolicy(ctx context.Context, found, want *networkingv1.N
 		return nil
 	}
 	updated := found.DeepCopy()
-	updated.Spec, updated.OwnerReferences = want.Spec, want.OwnerReferences
+	updated.Spec = want.Spec
+	updated.OwnerReferences = want.OwnerReferences
 	_, err := call(ctx, p, func(ctx context.Context, c api) (*networkingv1.NetworkPolicy, error) {
 		return c.NetworkPolicies(want.Namespace).Update(ctx, updated, metav1.UpdateOptions{})
 	})

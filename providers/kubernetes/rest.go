@@ -42,7 +42,8 @@ func newRESTAPI(cfg *rest.Config, client *http.Client) (*restAPI, error) {
 		{&r.networking, "/apis", networkingv1.SchemeGroupVersion},
 		{&r.authorization, "/apis", authorizationv1.SchemeGroupVersion},
 	} {
-		groupCfg.APIPath, groupCfg.GroupVersion = group.path, &group.version
+		groupCfg.APIPath = group.path
+		groupCfg.GroupVersion = &group.version
 		if *group.client, err = rest.RESTClientForConfigAndClient(&groupCfg, client); err != nil {
 			return nil, err
 		}

@@ -100,7 +100,8 @@ func throttleStateFrom(ctx context.Context) *throttleState {
 func (s *throttleState) record(r *http.Response) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.throttled, s.retryAfter = false, 0
+	s.throttled = false
+	s.retryAfter = 0
 	if r == nil || r.StatusCode != http.StatusTooManyRequests {
 		return
 	}

@@ -66,7 +66,8 @@ func (p *Provider) diagnoseCapacity(ctx context.Context, hosts []*host, m machin
 	switch err := errors.Join(errs...); {
 	case total >= planned:
 	case err != nil:
-		f.Result, f.Fix = providers.FindingUnknown, "Repair the hosts that could not be read, and run doctor again."
+		f.Result = providers.FindingUnknown
+		f.Fix = "Repair the hosts that could not be read, and run doctor again."
 		f.Message += "; not counted: " + strings.ReplaceAll(err.Error(), "\n", "; ")
 	default:
 		f.Result = providers.FindingFailed

@@ -43,7 +43,8 @@ func (p *Provider) readStatus(c rpcClient, h *host, dom libvirt.Domain, d domain
 	}
 	i := d.marks.instance(formatID(h.Name, dom.Name))
 	v := domainStatus{state, reason, d.marks, time.Now()}.toInstanceStatus()
-	i.State, i.Reason = v.state, v.reason
+	i.State = v.state
+	i.Reason = v.reason
 	if !v.running {
 		return &i, nil
 	}
@@ -56,7 +57,8 @@ func (p *Provider) readStatus(c rpcClient, h *host, dom libvirt.Domain, d domain
 	case result.addr.IsValid():
 		i.IP = result.addr.String()
 	default:
-		i.State, i.Reason = providers.StateProvisioning, result.reason
+		i.State = providers.StateProvisioning
+		i.Reason = result.reason
 	}
 	return &i, nil
 }
@@ -66,7 +68,10 @@ func (m marks) instance(id string) providers.Instance {
 		ID: id, UID: m.UID, Installation: m.Installation, Owner: m.Owner, SpecMark: m.Spec, CreatedAt: parseTime(m.CreatedAt),
 	}
 	if m.Managed != providers.MarkManagedYes { // the other marks are invalid without this one
-		i.UID, i.Installation, i.Owner, i.SpecMark = "", "", "", ""
+		i.UID = ""
+		i.Installation = ""
+		i.Owner = ""
+		i.SpecMark = ""
 	}
 	return i
 }

@@ -40,7 +40,8 @@ func (p *Provider) plan(req providers.CreateRequest) (createPlan, error) {
 		return createPlan{}, unknownValueError("placement.image", req.Placement.Image,
 			slices.Sorted(maps.Keys(p.settings.images)))
 	}
-	plan.machine, plan.image = m, i.entry(req.Placement.Image)
+	plan.machine = m
+	plan.image = i.entry(req.Placement.Image)
 	return plan, nil
 }
 

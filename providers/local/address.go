@@ -34,7 +34,8 @@ func parseRange(cidr string) (addressRange, error) {
 	}
 	r := addressRange{prefix: prefix, first: toUint32(prefix.Addr()), size: 1 << (32 - prefix.Bits())}
 	if r.size > 2 { // skip the network and broadcast addresses, which some systems cannot bind
-		r.first, r.size = r.first+1, r.size-2
+		r.first = r.first + 1
+		r.size = r.size - 2
 	}
 	return r, nil
 }

@@ -83,7 +83,8 @@ func (p *Provider) bind(ctx context.Context, r *record, taken map[netip.AddrPort
 		}
 		listener, err := p.machine.listen(ctx, endpoint)
 		if errors.Is(err, syscall.EADDRINUSE) {
-			busy.tried, busy.last = busy.tried+1, err
+			busy.tried = busy.tried + 1
+			busy.last = err
 			if busy.tried != wildcardCheckAfter || !p.hasWildcardListener(ctx, endpoint.Port(), &busy) {
 				continue
 			}

@@ -25,15 +25,21 @@ func (p *Provider) readInstance(r record) (*providers.Instance, error) {
 	starting := time.Since(r.StartingAt) < startWindow
 	switch {
 	case state.alive && state.ready:
-		i.State, i.IP, i.EgressIP = providers.StateRunning, r.Address.String(), r.Address.String()
+		i.State = providers.StateRunning
+		i.IP = r.Address.String()
+		i.EgressIP = r.Address.String()
 	case state.ready:
-		i.State, i.Reason = providers.StateStopped, "the proxy process has ended"
+		i.State = providers.StateStopped
+		i.Reason = "the proxy process has ended"
 	case starting:
-		i.State, i.Reason = providers.StateProvisioning, "the proxy process is being started"
+		i.State = providers.StateProvisioning
+		i.Reason = "the proxy process is being started"
 	case state.alive:
-		i.State, i.Reason = providers.StateStopped, "the proxy process never became ready"
+		i.State = providers.StateStopped
+		i.Reason = "the proxy process never became ready"
 	default:
-		i.State, i.Reason = providers.StateStopped, "the proxy process was never started"
+		i.State = providers.StateStopped
+		i.Reason = "the proxy process was never started"
 	}
 	return &i, nil
 }

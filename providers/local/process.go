@@ -122,7 +122,8 @@ func (s system) command(dir string, log *os.File, inherited ...*os.File) *exec.C
 	}
 	cmd.Dir = "/"
 	cmd.Env = environment()
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	cmd.ExtraFiles = inherited
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	return cmd

@@ -122,7 +122,8 @@ func (l *Live) recordOutcome(o *Outcome) (notify bool) {
 	l.loadErr = o.Err
 	switch {
 	case o.Err == nil:
-		l.loadedAt, l.failingSince = o.At, time.Time{}
+		l.loadedAt = o.At
+		l.failingSince = time.Time{}
 		return true
 	case prev == nil:
 		l.failingSince = o.At

@@ -140,7 +140,8 @@ func deleting() map[string]reasonText {
 	}
 	maps.Copy(all, failures())
 	quota := all[v1.ReasonQuotaExceeded] // a deletion needs no capacity
-	quota.help, quota.editsSpec = "If this persists, raise the backend's quota or rate limit.", false
+	quota.help = "If this persists, raise the backend's quota or rate limit."
+	quota.editsSpec = false
 	all[v1.ReasonQuotaExceeded] = quota
 	return all
 }

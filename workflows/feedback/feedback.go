@@ -61,7 +61,8 @@ func Run(ctx workflow.Context, in Input) error {
 	if in.State != nil {
 		e.state = *in.State
 	}
-	e.state.pooledCases, e.state.unbudgetedHolds = version < versionFair, version < versionPoolHolds
+	e.state.pooledCases = version < versionFair
+	e.state.unbudgetedHolds = version < versionPoolHolds
 	e.state.liftsKeepCases = version < versionPoolHolds
 	if err := workflow.SetQueryHandler(ctx, QueryBans, e.bans); err != nil {
 		return err
@@ -81,7 +82,8 @@ func Run(ctx workflow.Context, in Input) error {
 func (e *entity) bans(revision int64) (Snapshot, error) {
 	s := Snapshot{Revision: e.state.Revision, Dropped: e.state.Dropped}
 	if revision != s.Revision || revision == 0 {
-		s.Bans, s.Lifts = e.state.Bans, e.state.Lifts
+		s.Bans = e.state.Bans
+		s.Lifts = e.state.Lifts
 	}
 	return s, nil
 }

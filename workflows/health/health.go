@@ -157,6 +157,7 @@ func (r *Result) merge(reports []healthact.BatchReport) {
 		r.Providers = append(r.Providers, Provider{Name: name, Tally: tallies[name], Breaker: tallies[name].BreakerOpen()})
 	}
 	if excess := len(r.Changed) - maxChanges; excess > 0 {
-		r.Changed, r.Unlisted = r.Changed[:maxChanges], r.Unlisted+excess
+		r.Changed = r.Changed[:maxChanges]
+		r.Unlisted = r.Unlisted + excess
 	}
 }

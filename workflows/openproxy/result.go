@@ -29,7 +29,9 @@ func (r *Result) add(report openproxyact.BatchReport) {
 	r.Changed = append(r.Changed, report.Changed...)
 	for _, name := range workflow.DeterministicKeys(report.Counts) {
 		page, n := report.Counts[name], r.Counts[name]
-		n.Open, n.Closed, n.Unknown = n.Open+page.Open, n.Closed+page.Closed, n.Unknown+page.Unknown
+		n.Open = n.Open + page.Open
+		n.Closed = n.Closed + page.Closed
+		n.Unknown = n.Unknown + page.Unknown
 		r.Counts[name] = n
 	}
 }

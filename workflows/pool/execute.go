@@ -107,8 +107,10 @@ func (e *entity) execute(ctx workflow.Context, plan planner.Plan) {
 		return
 	}
 	in := e.takeDeletes()
-	in.Template, in.Entries = e.state.Spec.Template, e.state.Spec.Entries()
-	in.Create, in.Apply = plan.Create, plan.Apply
+	in.Template = e.state.Spec.Template
+	in.Entries = e.state.Spec.Entries()
+	in.Create = plan.Create
+	in.Apply = plan.Apply
 	for i, uid := range e.change(ctx, in).UIDs {
 		if m := e.state.Planner.Find(plan.Create[i].Name); m != nil {
 			m.UID = uid

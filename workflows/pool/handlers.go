@@ -81,7 +81,8 @@ func (e *entity) apply(ctx workflow.Context, in ApplyInput) {
 	if spec.Rotation.MaxAge != s.Spec.Rotation.MaxAge {
 		s.Planner.CancelExpiry()
 	}
-	s.Spec, s.Labels = spec, in.Labels
+	s.Spec = spec
+	s.Labels = in.Labels
 	s.Generation++
 	e.retarget(ctx, v1.ReasonSpecChanged, fmt.Sprintf("generation %d", s.Generation))
 }
@@ -135,7 +136,8 @@ func (e *entity) requestDelete(ctx workflow.Context, in DeleteInput) {
 		if (d.Force || !in.Force) && (d.SkipCleanup || !in.SkipCleanup) {
 			return
 		}
-		in.Force, in.SkipCleanup = in.Force || d.Force, in.SkipCleanup || d.SkipCleanup
+		in.Force = in.Force || d.Force
+		in.SkipCleanup = in.SkipCleanup || d.SkipCleanup
 	}
 	s.Deletion = &in
 	for i := range s.Planner.Members { // draining members must learn of force and skipCleanup
@@ -175,7 +177,8 @@ func (e *entity) handleSignals() {
 	for in := (DeleteInput{}); e.deletes.ReceiveAsync(&in); in = (DeleteInput{}) {
 		// A signal cannot be rejected, so an invalid skipCleanup is ignored.
 		if validateDelete(in) != nil {
-			in.Reason, in.SkipCleanup = "", false
+			in.Reason = ""
+			in.SkipCleanup = false
 		}
 		if in.Check(e.uid, e.state.Generation) == nil {
 			e.requestDelete(ctx, in)

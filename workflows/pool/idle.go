@@ -14,7 +14,9 @@ const (
 // markUsed restarts the idle time, and reports whether that woke the Pool.
 func (s *State) markUsed(now time.Time) (woke bool) {
 	woke = s.Asleep
-	s.LastUsed, s.SleepAt, s.Asleep = now, time.Time{}, false
+	s.LastUsed = now
+	s.SleepAt = time.Time{}
+	s.Asleep = false
 	return woke
 }
 
@@ -32,7 +34,8 @@ func (s *State) checkIdle(now time.Time) (next time.Time, fellAsleep bool) {
 	case now.Before(s.SleepAt):
 		return s.SleepAt, false
 	default:
-		s.SleepAt, s.Asleep = time.Time{}, true
+		s.SleepAt = time.Time{}
+		s.Asleep = true
 		return time.Time{}, true
 	}
 }

@@ -19,7 +19,8 @@ import (
 func (e *entity) setStatus(ctx workflow.Context, planned v1.PoolStatus) {
 	s, now := &e.state, workflow.Now(ctx)
 	previous := s.Status
-	s.Status, s.Status.ObservedGeneration = planned, s.Generation
+	s.Status = planned
+	s.Status.ObservedGeneration = s.Generation
 	s.setConditions(now, previous.Conditions, planned.Conditions)
 	for _, c := range planned.Conditions {
 		old, _ := previous.Condition(c.Type)

@@ -49,7 +49,9 @@ func (e *entity) setVersion(v workflow.Version) {
 }
 
 func firstVersionSpec(spec v1.PoolSpec) v1.PoolSpec {
-	spec.Rollout.MinReady, spec.Template.Spec.TLS, spec.Spread = "", nil, slices.Clone(spec.Spread)
+	spec.Rollout.MinReady = ""
+	spec.Template.Spec.TLS = nil
+	spec.Spread = slices.Clone(spec.Spread)
 	spec.Rotation.MaxBans = 0
 	for i := range spec.Spread {
 		spec.Spread[i].Standby = false

@@ -101,7 +101,8 @@ func (e *entity) deleted(seen members.WatchResult) bool {
 // round plans and executes once. It returns how long the next watch may wait for a change.
 func (e *entity) round(ctx workflow.Context, seen members.WatchResult) time.Duration {
 	s, now := &e.state, workflow.Now(ctx)
-	s.Secrets, s.ListingDown = seen.Secrets, seen.ListingDown
+	s.Secrets = seen.Secrets
+	s.ListingDown = seen.ListingDown
 	idleCheck, fellAsleep := s.checkIdle(now)
 	if fellAsleep {
 		s.Planner.Retarget()

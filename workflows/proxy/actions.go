@@ -43,20 +43,27 @@ func (e *entity) createInstance(ctx workflow.Context) *failure {
 		e.state.SecretStale = true // Create fails if a secret no longer has the expected digest
 		switch {
 		case f.Reason == v1.ReasonProviderNotConfigured: // the backend was not called
-			e.state.Creating, e.state.AnswerAt = before.Creating, before.AnswerAt
+			e.state.Creating = before.Creating
+			e.state.AnswerAt = before.AnswerAt
 			wasProvisioning := !before.Ran && !before.Began.IsZero()
 			if e.version >= versionDeadlines && wasProvisioning {
-				e.state.Began, e.state.Overdue = before.Began, before.Overdue // the deadline keeps running
+				// The deadline keeps running.
+				e.state.Began = before.Began
+				e.state.Overdue = before.Overdue
 			}
 		case f.Reason == v1.ReasonNotPrepared && e.version >= versionPrepare: // nothing was created
-			e.state.Creating, e.state.AnswerAt, e.state.Lacking = before.Creating, before.AnswerAt, f.Text
+			e.state.Creating = before.Creating
+			e.state.AnswerAt = before.AnswerAt
+			e.state.Lacking = f.Text
 			return nil
 		case f.Class == providers.ErrTransient: // the outcome is unknown
 			e.state.AnswerAt = workflow.Now(ctx)
 		}
 		return f
 	}
-	e.state.Status.ProviderID, e.state.Creating, e.state.AnswerAt = created.ID, false, workflow.Now(ctx)
+	e.state.Status.ProviderID = created.ID
+	e.state.Creating = false
+	e.state.AnswerAt = workflow.Now(ctx)
 	return nil
 }
 
@@ -69,7 +76,8 @@ func (e *entity) deleteInstance(ctx workflow.Context) *failure {
 		e.state.MaybeDeleted = !e.state.beforeV9 && f.Class == providers.ErrTransient
 		return f
 	}
-	e.state.Removing, e.state.AskedAt = true, workflow.Now(ctx)
+	e.state.Removing = true
+	e.state.AskedAt = workflow.Now(ctx)
 	return nil
 }
 
@@ -97,7 +105,9 @@ func (e *entity) withdraw(ctx workflow.Context, phase v1.Phase) {
 	}
 	now := workflow.Now(ctx)
 	s.trackProvisioning(now, s.Status.Phase, phase)
-	s.Status.Phase, s.Status.Since, s.Status.IP = phase, now, ""
+	s.Status.Phase = phase
+	s.Status.Since = now
+	s.Status.IP = ""
 	e.publish(ctx)
 }
 
@@ -112,11 +122,18 @@ func (s *State) beginCreate(now time.Time) {
 	if !isRepeat {
 		s.Attempt++
 		s.Makes++
-		s.Began, s.Overdue = now, ""
+		s.Began = now
+		s.Overdue = ""
 	}
 	s.forgetInstance()
-	s.Seen, s.AnswerAt, s.RanAt, s.Ran, s.EverHealthy = false, time.Time{}, time.Time{}, false, false
-	s.Creating, s.MadeFrom, s.Replace = true, SpecHash(s.Spec, s.userData()), ""
+	s.Seen = false
+	s.AnswerAt = time.Time{}
+	s.RanAt = time.Time{}
+	s.Ran = false
+	s.EverHealthy = false
+	s.Creating = true
+	s.MadeFrom = SpecHash(s.Spec, s.userData())
+	s.Replace = ""
 	s.Status.LoginDigest, s.Status.Certificate = s.loginDigest(), s.certificate()
 }
 
@@ -126,12 +143,22 @@ func (s *State) forgetInstance() {
 	if !s.beforeV9 && getsSuccessor {
 		s.Status.Replacements++
 	}
-	s.Status.ProviderID, s.Known = "", instance.Snapshot{}
-	s.Status.InstanceCreatedAt, s.Status.Healthy, s.Undecided = time.Time{}, nil, false
-	s.Creating, s.Removing, s.Misses, s.AskedAt = false, false, 0, time.Time{}
-	s.MissedAt, s.Lacking, s.MaybeDeleted = time.Time{}, "", false
-	s.Status.InstanceSpec, s.Status.AwaitingProbe = nil, false
-	s.Served, s.Force = false, false
+	s.Status.ProviderID = ""
+	s.Known = instance.Snapshot{}
+	s.Status.InstanceCreatedAt = time.Time{}
+	s.Status.Healthy = nil
+	s.Undecided = false
+	s.Creating = false
+	s.Removing = false
+	s.Misses = 0
+	s.AskedAt = time.Time{}
+	s.MissedAt = time.Time{}
+	s.Lacking = ""
+	s.MaybeDeleted = false
+	s.Status.InstanceSpec = nil
+	s.Status.AwaitingProbe = false
+	s.Served = false
+	s.Force = false
 	s.Status.DropCondition(v1.ConditionRetiring)
 	s.Status.DropCondition(v1.ConditionOpenProxy) // the next instance may be configured differently
 }

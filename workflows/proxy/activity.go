@@ -77,7 +77,8 @@ func (e *entity) callContext(ctx workflow.Context, summary string, priority int)
 func (e *entity) ref() instance.Ref {
 	ref := instance.Ref{Provider: e.state.Spec.Provider, ID: e.state.Status.ProviderID}
 	if !e.state.beforeV9 {
-		ref.UID, ref.Deleting = e.uid, e.state.Deleting
+		ref.UID = e.uid
+		ref.Deleting = e.state.Deleting
 	}
 	return ref
 }

@@ -84,9 +84,13 @@ func abbreviate(digest string) string {
 // adopt initialises the state from an existing instance. Earlier attempt numbers are unknown, so
 // Attempt starts at the Unix time to avoid reusing a request ID.
 func (s *State) adopt(a Adoption, now time.Time) {
-	s.Status.ProviderID, s.Status.SpecHash, s.MadeFrom = a.ID, a.MadeFrom, a.MadeFrom
+	s.Status.ProviderID = a.ID
+	s.Status.SpecHash = a.MadeFrom
+	s.MadeFrom = a.MadeFrom
 	s.Attempt, s.Began, s.Seen = int(now.Unix()), now, true
-	s.Status.LoginDigest, s.Status.Certificate, s.Served = a.LoginDigest, a.Certificate, true
+	s.Status.LoginDigest = a.LoginDigest
+	s.Status.Certificate = a.Certificate
+	s.Served = true
 	s.Status.Phase = s.phase()
 	s.Status.SetCondition(now, s.adoptedCondition())
 }

@@ -60,7 +60,8 @@ func (e *entity) handleApply(ctx workflow.Context, in ApplyInput) {
 	}
 	relabelled := !maps.Equal(in.Labels, s.Labels)
 	if relabelled {
-		s.Labels, e.dirty = in.Labels, true
+		s.Labels = in.Labels
+		e.dirty = true
 	}
 	if !reflect.DeepEqual(spec, s.Spec) {
 		s.setSpec(spec)

@@ -164,7 +164,8 @@ func decideCreateFailed(s State, f failure) plan {
 	p := plan{actionNone, v1.PhaseProvisioning, v1.ReasonCreateFailed, after(intervalRetry)}
 	switch f.Class {
 	case providers.ErrPermanent:
-		p.Phase, p.Next = v1.PhaseBlocked, park(intervalBlocked)
+		p.Phase = v1.PhaseBlocked
+		p.Next = park(intervalBlocked)
 	case providers.ErrQuotaExceeded:
 		p.Next = after(intervalQuota)
 	case providers.ErrNotFound, providers.ErrTransient:
@@ -178,7 +179,8 @@ func decideFailure(s State, f failure) plan {
 	p := plan{Action: actionNone, Phase: s.phase(), Reason: f.reason()}
 	switch {
 	case f.Class == providers.ErrPermanent && !s.Deleting:
-		p.Phase, p.Next = v1.PhaseBlocked, park(intervalBlocked)
+		p.Phase = v1.PhaseBlocked
+		p.Next = park(intervalBlocked)
 	case f.Reason == v1.ReasonLeftBehind:
 		// The instance's host is no longer configured, so retrying cannot help.
 		p.Next = done()

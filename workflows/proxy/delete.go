@@ -49,8 +49,11 @@ func (e *entity) requestDelete(ctx workflow.Context, in DeleteInput) {
 	if e.state.Status.Serving() {
 		e.state.Force = false // it belonged to a replacement that could not proceed
 	}
-	e.state.Deleting, e.state.Began, e.state.Overdue = true, now, ""
-	e.state.Status.Phase, e.state.Status.Since = v1.PhaseDeleting, now
+	e.state.Deleting = true
+	e.state.Began = now
+	e.state.Overdue = ""
+	e.state.Status.Phase = v1.PhaseDeleting
+	e.state.Status.Since = now
 	e.state.Status.SetCondition(now, v1.Condition{
 		Type: v1.ConditionDeleting, Status: v1.ConditionTrue, Reason: v1.ReasonInProgress, Message: reason,
 	})
@@ -82,7 +85,8 @@ type Result struct {
 func decideSkipCleanup(s State) plan {
 	p := plan{actionNone, v1.PhaseDeleting, v1.ReasonLeftBehind, done()}
 	if s.leftover() == "" {
-		p.Action, p.Reason = actionForget, v1.ReasonInProgress
+		p.Action = actionForget
+		p.Reason = v1.ReasonInProgress
 	}
 	return p
 }

@@ -77,7 +77,8 @@ func (e *entity) requestDrain(ctx workflow.Context, force bool) {
 		e.startDrain(ctx)
 	case s.Status.Draining():
 		e.finishDrain(ctx)
-		e.woken, s.Wait = true, nil
+		e.woken = true
+		s.Wait = nil
 	}
 }
 
@@ -106,7 +107,9 @@ func (e *entity) startDrain(ctx workflow.Context) {
 	s, now := &e.state, workflow.Now(ctx)
 	starting := !s.Status.Draining()
 	if starting {
-		s.DrainFrom, s.Status.Phase, s.Status.Since = now, s.drainPhase(), now
+		s.DrainFrom = now
+		s.Status.Phase = s.drainPhase()
+		s.Status.Since = now
 	}
 	s.Status.DrainUntil = s.drainEnd(now)
 	s.setReason(now, v1.ReasonDraining, s.drainMessage(nil))
@@ -120,7 +123,9 @@ func (e *entity) startDrain(ctx workflow.Context) {
 func (e *entity) finishDrain(ctx workflow.Context) {
 	s, now := &e.state, workflow.Now(ctx)
 	detail := s.drainOutcome(now)
-	s.Served, s.Status.IP, s.Status.Since = false, "", now
+	s.Served = false
+	s.Status.IP = ""
+	s.Status.Since = now
 	if s.Deleting {
 		s.Began = now
 		s.setReason(now, v1.ReasonInProgress, detail)
@@ -132,7 +137,9 @@ func (e *entity) finishDrain(ctx workflow.Context) {
 }
 
 func (e *entity) endDrain(ctx workflow.Context, detail string) {
-	e.state.DrainFrom, e.state.Status.DrainUntil, e.dirty = time.Time{}, time.Time{}, true
+	e.state.DrainFrom = time.Time{}
+	e.state.Status.DrainUntil = time.Time{}
+	e.dirty = true
 	e.state.setReplacementConditions(workflow.Now(ctx))
 	e.addEvent(ctx, eventDrainEnded, "", detail)
 }

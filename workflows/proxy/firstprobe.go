@@ -38,7 +38,9 @@ func (e *entity) startFirstProbe(ctx workflow.Context) workflow.Future {
 		Limits: e.timing.watchLimits(e.timing.Busy), Summary: "probe the new instance", Attempts: e.timing.Looks,
 	})
 	p := e.proxy()
-	p.Status.Conditions, p.Metadata.Labels = nil, nil // keep the history small
+	// Keep the history small.
+	p.Status.Conditions = nil
+	p.Metadata.Labels = nil
 	return workflow.ExecuteActivity(ctx, prober.AwaitFirstProbe, health.FirstProbeInput{Proxy: p, Timeout: timeout})
 }
 

@@ -39,7 +39,8 @@ func (e *entity) onHealth(r HealthReport) {
 		return
 	}
 	if r.Healthy {
-		s.Status.AwaitingProbe, s.Status.FailedInstances = false, 0
+		s.Status.AwaitingProbe = false
+		s.Status.FailedInstances = 0
 	}
 	e.recordVerdict(r)
 	s.setReplacementConditions(workflow.Now(e.signals.ctx))
@@ -61,7 +62,9 @@ func (e *entity) isObsolete(r HealthReport) bool {
 
 // clearVerdict returns the instance to unprobed when nothing will probe it again.
 func (s *State) clearVerdict() {
-	s.Status.Healthy, s.Status.AwaitingProbe, s.Undecided = nil, false, false
+	s.Status.Healthy = nil
+	s.Status.AwaitingProbe = false
+	s.Undecided = false
 }
 
 func (e *entity) recordVerdict(r HealthReport) {
@@ -76,7 +79,8 @@ func (e *entity) recordVerdict(r HealthReport) {
 		at = previous.LastTransitionTime
 	}
 	s.SetCondition(at, c)
-	e.dirty, e.state.Undecided = true, r.Undecided
+	e.dirty = true
+	e.state.Undecided = r.Undecided
 	if healthy := r.Healthy; !r.Undecided {
 		s.Healthy = &healthy
 	}

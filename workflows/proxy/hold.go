@@ -38,7 +38,8 @@ func (e *entity) handleHold(ctx workflow.Context, in HoldInput) {
 		e.state.HoldUntil = now.Add(in.For.Or(0))
 		message = strings.TrimPrefix(message+"; until "+e.state.HoldUntil.UTC().Format(time.RFC3339), "; ")
 	}
-	e.state.Status.Held, e.dirty = true, true
+	e.state.Status.Held = true
+	e.dirty = true
 	e.state.Status.SetCondition(now, v1.Condition{
 		Type: v1.ConditionHeld, Status: v1.ConditionTrue, Reason: reason, Message: message,
 	})
@@ -52,7 +53,9 @@ func (e *entity) handleResume(ctx workflow.Context, in Why) {
 }
 
 func (e *entity) endHold(ctx workflow.Context, detail string) {
-	e.state.Status.Held, e.state.HoldUntil, e.dirty = false, time.Time{}, true
+	e.state.Status.Held = false
+	e.state.HoldUntil = time.Time{}
+	e.dirty = true
 	e.state.Status.DropCondition(v1.ConditionHeld)
 	e.addEvent(ctx, "Resumed", "", detail)
 }

@@ -56,9 +56,11 @@ func (s State) interpret(o observation, uid string) observation {
 		}}
 		o.Instance = nil
 	case o.Instance != nil && o.Instance.UID != uid: // the ID is now another proxy's
-		o.Instance, o.Gone = nil, true
+		o.Instance = nil
+		o.Gone = true
 	case o.CreateFailed != nil && s.Removing: // its remains were deleted, and only the error is left
-		o.CreateFailed, o.Gone = nil, true
+		o.CreateFailed = nil
+		o.Gone = true
 	case s.isOtherInstance(o.Instance):
 		o.DeleteDue = true // an earlier Delete was not for this one
 	}
@@ -84,11 +86,15 @@ func (s State) withObservation(o observation) State {
 		if !s.beforeV9 {
 			s.syncWithInstance(o)
 		}
-		s.Status.ProviderID, s.Creating, s.Misses, s.Seen = o.Instance.ID, false, 0, true
+		s.Status.ProviderID = o.Instance.ID
+		s.Creating = false
+		s.Misses = 0
+		s.Seen = true
 		if o.Instance.State != providers.StateRunning {
 			s = s.endUptime(o.At)
 		} else if s.RanAt.IsZero() {
-			s.RanAt, s.Ran = o.At, true
+			s.RanAt = o.At
+			s.Ran = true
 		}
 		s.Status.InstanceCreatedAt = o.Instance.CreatedAt
 		s.Known = instance.SnapshotOf(o.Instance)
@@ -105,15 +111,20 @@ func (s State) withObservation(o observation) State {
 func (s *State) syncWithInstance(o observation) {
 	if s.isOtherInstance(o.Instance) {
 		s.forgetInstance()
-		s.RanAt, s.Ran, s.EverHealthy = time.Time{}, false, false
+		s.RanAt = time.Time{}
+		s.Ran = false
+		s.EverHealthy = false
 	}
 	s.MaybeDeleted = false
 	if o.Mark != nil {
 		mark := *o.Mark
 		if s.beforeV11 {
-			mark.AuthRef, mark.LoginDigest = v1.SecretRef{}, ""
+			mark.AuthRef = v1.SecretRef{}
+			mark.LoginDigest = ""
 		}
-		s.MadeFrom, s.Status.LoginDigest, s.Status.Certificate = mark.SpecHash, mark.LoginDigest, mark.Certificate
+		s.MadeFrom = mark.SpecHash
+		s.Status.LoginDigest = mark.LoginDigest
+		s.Status.Certificate = mark.Certificate
 		s.setInstanceSpec(mark.InstanceSpec)
 	}
 	if o.Instance.State == providers.StateRunning {
@@ -131,7 +142,8 @@ func (s State) isOtherInstance(inst *providers.Instance) bool {
 func (s State) countNotFound(at time.Time) State {
 	switch {
 	case s.Misses == 0:
-		s.Misses, s.MissedAt = 1, at
+		s.Misses = 1
+		s.MissedAt = at
 	case at.Sub(s.MissedAt) >= confirmAfter:
 		s.Misses++
 	}

@@ -57,7 +57,8 @@ func (e *entity) handleReplace(ctx workflow.Context, in ReplaceInput) {
 	e.wake(ctx, s.Replace, in.Reason)
 	if !s.beforeV9 {
 		s.SecretStale = true
-		s.Status.Phase, s.Status.Since = v1.PhaseReplacing, workflow.Now(ctx)
+		s.Status.Phase = v1.PhaseReplacing
+		s.Status.Since = workflow.Now(ctx)
 	}
 	e.requestDrain(ctx, in.Force)
 }

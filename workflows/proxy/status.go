@@ -15,7 +15,8 @@ func (e *entity) updateStatus(ctx workflow.Context, p plan, o observation) {
 	s, now := &e.state, workflow.Now(ctx)
 	f := o.failure()
 	if s.Deleting && p.Phase != v1.PhaseDeleting { // the delete arrived during the action
-		p.Phase, p.Reason = v1.PhaseDeleting, v1.ReasonInProgress
+		p.Phase = v1.PhaseDeleting
+		p.Reason = v1.ReasonInProgress
 	}
 	previous, previousReason := s.Status, s.reason()
 	s.countFailure(f, p)
@@ -23,7 +24,8 @@ func (e *entity) updateStatus(ctx workflow.Context, p plan, o observation) {
 	if p.Next.hasTimer() {
 		s.Status.NextAttemptAt = now.Add(e.backoff(p.Next.interval))
 	}
-	s.Status.Phase, s.Status.SpecHash = p.Phase, s.MadeFrom
+	s.Status.Phase = p.Phase
+	s.Status.SpecHash = s.MadeFrom
 	if previous.Phase != p.Phase {
 		s.Status.Since = now
 	}
@@ -163,7 +165,8 @@ func (s State) reason() string {
 func (s *State) setReason(now time.Time, reason, message string) {
 	c := v1.Condition{Type: v1.ConditionProvisioned, Status: v1.ConditionFalse, Reason: reason, Message: message}
 	if s.Deleting {
-		c.Type, c.Status = v1.ConditionDeleting, v1.ConditionTrue
+		c.Type = v1.ConditionDeleting
+		c.Status = v1.ConditionTrue
 	}
 	s.Status.SetCondition(now, c)
 }

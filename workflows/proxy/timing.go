@@ -124,7 +124,8 @@ func DefaultTiming() Timing {
 
 // WithSteadyPoll returns t with the given poll interval for running instances.
 func (t Timing) WithSteadyPoll(d time.Duration) Timing {
-	t.Steady.Poll, t.Steady.Max = d, d
+	t.Steady.Poll = d
+	t.Steady.Max = d
 	return t
 }
 

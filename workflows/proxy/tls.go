@@ -65,7 +65,9 @@ func (e *entity) replayInputWithoutTLS(ctx workflow.Context) {
 	if !present || !e.droppedTLS(ctx) {
 		return
 	}
-	s.Spec.TLS, s.TLS, s.Status.Certificate = nil, nil, v1.Certificate{}
+	s.Spec.TLS = nil
+	s.TLS = nil
+	s.Status.Certificate = v1.Certificate{}
 	if s.Status.InstanceSpec != nil {
 		s.Status.InstanceSpec.TLS = v1.SecretRef{}
 	}
@@ -74,6 +76,7 @@ func (e *entity) replayInputWithoutTLS(ctx workflow.Context) {
 // replayMarkWithoutTLS drops TLS from an observed mark if an old worker did; see droppedTLS.
 func (e *entity) replayMarkWithoutTLS(ctx workflow.Context, mark *instance.SpecMark) {
 	if mark != nil && mark.TLS != (v1.SecretRef{}) && e.droppedTLS(ctx) {
-		mark.TLS, mark.Certificate = v1.SecretRef{}, v1.Certificate{}
+		mark.TLS = v1.SecretRef{}
+		mark.Certificate = v1.Certificate{}
 	}
 }

@@ -52,7 +52,8 @@ func (e *entity) handleRetry(ctx workflow.Context, in Why) {
 
 // wake ends the current wait, whatever its kind, and adds a timeline event.
 func (e *entity) wake(ctx workflow.Context, reason, detail string) {
-	e.woken, e.dirty = true, true
+	e.woken = true
+	e.dirty = true
 	e.state.Wait = nil // do not carry the timer across continue-as-new
 	e.state.Status.NextAttemptAt = time.Time{}
 	e.addEvent(ctx, reason, "", detail)

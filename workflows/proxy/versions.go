@@ -49,13 +49,18 @@ func pinVersion(ctx workflow.Context) workflow.Version {
 // that run does decode them, and would issue commands that the old one never did. So the fields of
 // later versions are cleared here.
 func (s *State) setVersion(v workflow.Version) {
-	s.beforeV9, s.beforeV10, s.beforeV11 = v < versionVerified, v < versionMessages, v < versionDrain
+	s.beforeV9 = v < versionVerified
+	s.beforeV10 = v < versionMessages
+	s.beforeV11 = v < versionDrain
 	if v < versionPool {
 		s.Pool = ""
 	}
 	if v < versionDrain {
-		s.Spec.AuthRef, s.Spec.DrainTimeout, s.Status.LoginDigest = nil, "", ""
-		s.DrainFrom, s.Status.DrainUntil = time.Time{}, time.Time{}
+		s.Spec.AuthRef = nil
+		s.Spec.DrainTimeout = ""
+		s.Status.LoginDigest = ""
+		s.DrainFrom = time.Time{}
+		s.Status.DrainUntil = time.Time{}
 		if s.Status.InstanceSpec != nil {
 			s.Status.InstanceSpec.AuthRef = v1.SecretRef{}
 		}
@@ -82,9 +87,11 @@ func (e *entity) upgradeFor(ctx workflow.Context, spec v1.ProxySpec) v1.ProxySpe
 	id := "upgrade-" + strconv.Itoa(e.upgrades)
 	handledByOldWorker := workflow.GetVersion(ctx, id, workflow.DefaultVersion, versionDrain) == workflow.DefaultVersion
 	if handledByOldWorker {
-		spec.AuthRef, spec.DrainTimeout = nil, ""
+		spec.AuthRef = nil
+		spec.DrainTimeout = ""
 		return spec
 	}
-	e.state.beforeV11, e.renew = false, true
+	e.state.beforeV11 = false
+	e.renew = true
 	return spec
 }

@@ -105,7 +105,8 @@ func newEntity(ctx workflow.Context, t *Timing, in *Input) (*entity, error) {
 		Spec: in.Spec, Labels: in.Labels, Generation: 1,
 		CreatedAt: info.WorkflowStartTime, BornOf: in.RequestID, Pool: in.Pool,
 	}
-	e.state.Status.Phase, e.state.Status.Since = v1.PhasePending, info.WorkflowStartTime
+	e.state.Status.Phase = v1.PhasePending
+	e.state.Status.Since = info.WorkflowStartTime
 	e.state.Wanted = info.WorkflowStartTime
 	switch {
 	case in.Adopt != nil:
@@ -115,7 +116,9 @@ func newEntity(ctx workflow.Context, t *Timing, in *Input) (*entity, error) {
 	case in.UID != "":
 		// The caller names a UID but no instance, so one may exist. That is the state after a Create of
 		// unknown outcome: repeating the Create finds the instance, and a delete searches for it.
-		e.state.Creating, e.state.Attempt, e.state.Began = true, 1, info.WorkflowStartTime
+		e.state.Creating = true
+		e.state.Attempt = 1
+		e.state.Began = info.WorkflowStartTime
 		e.state.MadeFrom, e.state.Wanted = SpecHash(in.Spec, e.state.userData()), time.Time{}
 	}
 	return e, nil

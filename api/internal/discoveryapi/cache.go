@@ -30,7 +30,9 @@ func (c *documentCache) wrap(seq int64, key queryKey, render renderFunc) renderF
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if seq > c.seq {
-		c.seq, c.entries, c.bytes = seq, map[queryKey]renderFunc{}, 0
+		c.seq = seq
+		c.entries = map[queryKey]renderFunc{}
+		c.bytes = 0
 	}
 	switch {
 	case seq < c.seq:

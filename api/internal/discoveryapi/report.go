@@ -52,8 +52,10 @@ func (h *Handler) ReportProxy(
 		return nil, err
 	}
 	h.count(grant, report, exit)
-	result.Version, result.GeneratedAt = v1.DiscoveryVersion, state.At.UTC()
-	result.Stale, result.AgeSeconds = state.Stale, staleSeconds(state)
+	result.Version = v1.DiscoveryVersion
+	result.GeneratedAt = state.At.UTC()
+	result.Stale = state.Stale
+	result.AgeSeconds = staleSeconds(state)
 	// With an unknown exit, the pick could be the very proxy that was reported.
 	// After a rate limit, another proxy would only bring the site the same load.
 	offersAnother := !exit.unknown && report.Kind != v1.ReportRateLimited
@@ -92,7 +94,8 @@ func (h *Handler) record(grant *access.Grant, report v1.Report, exit reportedExi
 		result.Counted = true
 	case exit.gone, exit.Name == "" && !report.Kind.Bans(): // timeouts count only against a proxy
 	case !exit.unknown:
-		result.Counted, result.BannedUntil = true, h.Bans.Take(exit.FeedbackReport)
+		result.Counted = true
+		result.BannedUntil = h.Bans.Take(exit.FeedbackReport)
 	case h.Bans.ForwardSession(grant.Name, report.Sticky, report.Domain):
 		result.Forwarded = true
 	default:

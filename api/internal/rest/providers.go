@@ -41,7 +41,8 @@ func (c *Catalog) Providers(ctx context.Context) (v1.ProviderList, bool) {
 		return list, false
 	}
 	status, results := c.checks.get(ctx, c.lastChecks, c.clock)
-	list.Checks, list.Items = status, slices.Clone(list.Items)
+	list.Checks = status
+	list.Items = slices.Clone(list.Items)
 	for i, p := range list.Items {
 		if check, ok := results[p.Name]; ok {
 			list.Items[i].Check, list.Items[i].Prices = &check, mergePrices(p.Prices, check.Prices)

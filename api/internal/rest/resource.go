@@ -65,7 +65,8 @@ func redacted(p v1.Proxy) v1.Proxy {
 }
 
 func redactedPool(p v1.Pool) v1.Pool {
-	p.Kind, p.Spec = v1.KindPool, p.Spec.Redacted()
+	p.Kind = v1.KindPool
+	p.Spec = p.Spec.Redacted()
 	return p
 }
 

@@ -74,7 +74,8 @@ func (p *Pair) logError(err error) {
 		text = err.Error()
 	}
 	if now := time.Now(); text != p.lastErr || now.Sub(p.loggedAt) >= relogInterval {
-		p.lastErr, p.loggedAt = text, now
+		p.lastErr = text
+		p.loggedAt = now
 		if err != nil {
 			p.log.Error("cannot reload the certificate; keeping the previous one", slog.String("error", text))
 		}
@@ -103,7 +104,8 @@ func (p *Pair) read() error {
 	if err := p.accept(&pair, chain); err != nil {
 		return fmt.Errorf("%s %s: %w", p.files.CertificateSetting, p.files.Certificate, err)
 	}
-	p.text, p.last = text, &pair
+	p.text = text
+	p.last = &pair
 	return nil
 }
 

@@ -102,10 +102,12 @@ func expected(p v1.Proxy) drift.Expected {
 	}
 	// If the reference itself was edited, the proxy is already replacing its instance.
 	if ref := p.Spec.AuthRef; ref != nil && p.Status.LoginDigest != "" && *ref == p.InstanceSpec().AuthRef {
-		e.AuthRef, e.LoginDigest = ref, p.Status.LoginDigest
+		e.AuthRef = ref
+		e.LoginDigest = p.Status.LoginDigest
 	}
 	if ref := p.Spec.TLS; ref != nil && p.Status.Certificate.SHA256 != "" && *ref == p.InstanceSpec().TLS {
-		e.TLS, e.Certificate = ref, p.Status.Certificate.SHA256
+		e.TLS = ref
+		e.Certificate = p.Status.Certificate.SHA256
 	}
 	return e
 }

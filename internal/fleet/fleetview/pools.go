@@ -177,7 +177,9 @@ func (c *poolCache) setError(err error) {
 func (c *poolCache) setListing(listed []v1.Pool, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.listed, c.listedAt, c.listErr = listed, now, nil
+	c.listed = listed
+	c.listedAt = now
+	c.listErr = nil
 	maps.DeleteFunc(c.written, func(_ proxyKey, w writtenPool) bool { return now.Sub(w.at) > poolFollowFor })
 	c.publish()
 }

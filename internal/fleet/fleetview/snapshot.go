@@ -88,10 +88,14 @@ func (v *View) publish(at time.Time, refreshFailed bool) {
 		next = *last
 	}
 	if merged.Revision == 0 || merged.Revision != next.revision {
-		next.revision, next.Proxies, next.Endpoints = merged.Revision, merged.Proxies, discovery.Endpoints(merged.Proxies)
+		next.revision = merged.Revision
+		next.Proxies = merged.Proxies
+		next.Endpoints = discovery.Endpoints(merged.Proxies)
 		next.index = sync.OnceValue(func() map[string]*v1.Proxy { return buildIndex(merged.Proxies) })
 	}
 	next.Seq++
-	next.At, next.overlayVersion, next.refreshFailed = at, version, refreshFailed
+	next.At = at
+	next.overlayVersion = version
+	next.refreshFailed = refreshFailed
 	v.snapshot.Store(&next)
 }

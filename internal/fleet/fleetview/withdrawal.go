@@ -58,6 +58,7 @@ func replaceOutstanding(timeline []v1.Event) bool {
 
 // withPhase returns p in a phase that has no address.
 func withPhase(p v1.Proxy, phase v1.Phase) v1.Proxy {
-	p.Status.Phase, p.Status.IP = phase, ""
+	p.Status.Phase = phase
+	p.Status.IP = ""
 	return p
 }

@@ -92,7 +92,8 @@ func (m *Manager) ensureSchedule(ctx context.Context, s Schedule) (verb string, 
 	}
 	change := func(in client.ScheduleUpdateInput) (*client.ScheduleUpdate, error) {
 		spec, actual := s.spec(), in.Description.Schedule
-		actual.Spec, actual.Action = &spec, m.action(s)
+		actual.Spec = &spec
+		actual.Action = m.action(s)
 		actual.Policy = &client.SchedulePolicies{Overlap: overlapPolicy, CatchupWindow: catchUpWindow}
 		return &client.ScheduleUpdate{Schedule: &actual}, nil // preserves the paused state
 	}

@@ -114,7 +114,8 @@ func (m *Manager) LastCollection(ctx context.Context) (v1.Collection, error) {
 	closedAt, err := m.LastResult(ctx, gc.Schedule, &r)
 	switch {
 	case err == nil:
-		last.EndedAt, last.Providers = closedAt, summarizeGC(r)
+		last.EndedAt = closedAt
+		last.Providers = summarizeGC(r)
 	case !errors.Is(err, fleeterr.ErrNoRun):
 		return v1.Collection{}, err
 	}
@@ -142,7 +143,8 @@ func (m *Manager) LastFailure(ctx context.Context, schedule string) (at time.Tim
 // withFailure adds a failed run to a collection. A refused run carries its result in the error
 // details.
 func withFailure(last v1.Collection, at time.Time, failure error) v1.Collection {
-	last.FailedAt, last.Failure = at, "the run's error is unavailable"
+	last.FailedAt = at
+	last.Failure = "the run's error is unavailable"
 	if failure != nil {
 		last.Failure = failure.Error()
 	}

@@ -29,7 +29,9 @@ func (c *Cache) mayScanAtOnce() bool {
 // start together could throttle each other for ever.
 func (c *Cache) fullScan(ctx context.Context) error {
 	if c.fullScanStart.IsZero() || len(c.scanToken) == 0 {
-		c.scanned, c.scanToken, c.fullScanStart = false, nil, c.now()
+		c.scanned = false
+		c.scanToken = nil
+		c.fullScanStart = c.now()
 	}
 	if err := c.sampleClock(ctx); err != nil {
 		return err
@@ -39,7 +41,10 @@ func (c *Cache) fullScan(ctx context.Context) error {
 	}
 	c.advance(c.fullScanStart)
 	c.changesPolled, c.closesPolled, c.verifying = c.instantAt(c.fullScanStart), c.instantAt(c.fullScanStart), nil
-	c.scanned, c.mismatches, c.verifiedAt, c.fullScanStart = true, 0, c.fullScanStart, time.Time{}
+	c.scanned = true
+	c.mismatches = 0
+	c.verifiedAt = c.fullScanStart
+	c.fullScanStart = time.Time{}
 	return nil
 }
 

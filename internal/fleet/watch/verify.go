@@ -65,7 +65,8 @@ func (c *Cache) beginVerification(ctx context.Context, start time.Time) (*verifi
 
 func (c *Cache) finishVerification(ctx context.Context) error {
 	v := c.verifying
-	c.verifying, c.verifiedAt = nil, v.start
+	c.verifying = nil
+	c.verifiedAt = v.start
 	c.mismatches++
 	if countMatches(v.count, v.before, c.store.countOpen(c.since)) {
 		c.mismatches = 0

@@ -88,5 +88,6 @@ func (c *BootCache[T]) take(now time.Time, id int64) (instance *T, stale bool) {
 func (c *BootCache[T]) store(at time.Time, listed map[int64]*T) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.listed, c.listedAt = listed, at
+	c.listed = listed
+	c.listedAt = at
 }

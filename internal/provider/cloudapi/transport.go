@@ -54,7 +54,8 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	response.Request = r.Clone(r.Context())
 	response.Request.Header.Del("Authorization")
-	response.Request.Body, response.Request.GetBody = nil, nil
+	response.Request.Body = nil
+	response.Request.GetBody = nil
 	return response, nil
 }
 

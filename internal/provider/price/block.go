@@ -136,7 +136,8 @@ func (r *blockReader) machineTypes(v document.Value, common providers.Price) (ty
 			// In {t3.micro: 8,23}, YAML reads 23 as a key without a value.
 			r.fail(m.Errorf("has no amount; write one with a decimal point, such as 8.23, or remove the machine type"))
 		}
-		common.MachineType, common.Instance = m.Key, r.amount(m.Value)
+		common.MachineType = m.Key
+		common.Instance = r.amount(m.Value)
 		types = append(types, common)
 	}
 	slices.SortFunc(types, func(a, b providers.Price) int { return strings.Compare(a.MachineType, b.MachineType) })

@@ -43,7 +43,8 @@ func (e *Estimate) Add(t Table, machineType string, n int) { e.add("", t, machin
 
 func (e *Estimate) add(provider string, t Table, machineType string, n int) {
 	if e.sums == nil {
-		e.sums, e.traffic = map[string]span{}, map[string][]string{}
+		e.sums = map[string]span{}
+		e.traffic = map[string][]string{}
 	}
 	e.instances += n
 	prices := t.For(machineType)

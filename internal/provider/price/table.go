@@ -37,7 +37,9 @@ func (t Table) For(machineType string) []providers.Price {
 		if j := slices.IndexFunc(t.Types, func(p providers.Price) bool { return p.MachineType == name }); j >= 0 {
 			p = t.Types[j]
 		}
-		p.MachineType, p.Currency, p.Source = name, t.Currency, t.Source
+		p.MachineType = name
+		p.Currency = t.Currency
+		p.Source = t.Source
 		prices[i] = p
 	}
 	return prices
@@ -67,7 +69,8 @@ func Of(ctx context.Context, p providers.Provider) (Table, error) {
 		Defaults: defaultTypes(p, quotes[0].MachineType),
 	}
 	for _, q := range quotes {
-		q.Currency, q.Source = "", ""
+		q.Currency = ""
+		q.Source = ""
 		t.Types = append(t.Types, q)
 	}
 	return t, nil

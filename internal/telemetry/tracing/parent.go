@@ -90,7 +90,8 @@ func (r *inbound) setParent(ctx workflow.Context) {
 	}
 	span, err := r.tracer.StartSpan(&interceptor.TracerStartSpanOptions{Operation: joinOperation, Parent: ref})
 	if err == nil {
-		r.parent, r.expires = span, workflow.Now(ctx).Add(parentTTL)
+		r.parent = span
+		r.expires = workflow.Now(ctx).Add(parentTTL)
 	}
 }
 

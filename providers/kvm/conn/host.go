@@ -86,7 +86,8 @@ func (h *Host) Close() error {
 		graceful := l.calls+l.abandoned == 0
 		wg.Go(func() { l.disconnect(graceful) })
 	}
-	h.links, h.current = map[*link]struct{}{}, nil
+	h.links = map[*link]struct{}{}
+	h.current = nil
 	h.mu.Unlock()
 	wg.Wait()
 	return nil

@@ -116,7 +116,8 @@ func (h *Host) finishDial(a *dialAttempt) {
 	}
 	if h.closed || a.waiters == 0 {
 		a.link.close(net.ErrClosed)
-		a.link, a.err = nil, h.closedError()
+		a.link = nil
+		a.err = h.closedError()
 		return
 	}
 	h.links[a.link] = struct{}{}

@@ -213,11 +213,13 @@ func (d *drainer) listBackends(ctx context.Context) {
 		d.setProgress("listing backend resources")
 	}
 	s := schedules.OrphanGC()
-	s.ID, s.Summary = s.ID+"/drain", "list remaining resources"
+	s.ID = s.ID + "/drain"
+	s.Summary = "list remaining resources"
 	var r gc.Result
 	err := d.RunSweep(ctx, s, gc.Input{Providers: d.providers, Plan: true, Everything: true}, &r)
 	d.remaining = d.listTargets(ctx) // Visibility lags, so a new proxy or Pool may appear only now
-	d.remaining.Sweeps, d.remaining.err = r.Sweeps, errors.Join(err, d.remaining.err)
+	d.remaining.Sweeps = r.Sweeps
+	d.remaining.err = errors.Join(err, d.remaining.err)
 }
 
 // deleteAll requests each proxy's deletion once.

@@ -49,11 +49,14 @@ func planPool(p v1.Pool, drained func(provider string) bool, hasMembers bool) (p
 	names := strings.Join(slices.Compact(slices.Sorted(slices.Values(removed))), ", ")
 	switch {
 	case len(removed) == len(entries):
-		plan.Action, plan.Detail = planDelete, "it lies wholly on "+names
+		plan.Action = planDelete
+		plan.Detail = "it lies wholly on " + names
 	case p.Status.Phase == v1.PoolDeleting:
-		plan.Action, plan.Detail = planWait, "it is being deleted"
+		plan.Action = planWait
+		plan.Detail = "it is being deleted"
 	case len(removed) == 0:
-		plan.Action, plan.Detail = planWait, "it is moving its members to other providers"
+		plan.Action = planWait
+		plan.Detail = "it is moving its members to other providers"
 	case room < p.Spec.Size():
 		plan.Action = planRefuse
 		plan.Detail = fmt.Sprintf("without %s, spec.spread holds only %d of its %d replicas", names, room, p.Spec.Size())

@@ -50,7 +50,8 @@ func planProbes(proxies []v1.Proxy) []plannedProbe {
 		case !p.Status.Serving():
 			line.Why = "is " + string(cmp.Or(p.Status.Phase, v1.PhasePending))
 		default:
-			line.Probed, line.Why = true, cmp.Or(p.Spec.HealthCheck.Target, "the target of provider "+p.Spec.Provider)
+			line.Probed = true
+			line.Why = cmp.Or(p.Spec.HealthCheck.Target, "the target of provider "+p.Spec.Provider)
 		}
 		plan = append(plan, line)
 	}

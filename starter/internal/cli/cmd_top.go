@@ -76,7 +76,8 @@ func (o *topOptions) setSite(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return usagef("top: %q is not a host name such as www.example.com", args[0])
 	}
-	o.site, o.by = host.Name, byExit
+	o.site = host.Name
+	o.by = byExit
 	return nil
 }
 

@@ -90,7 +90,9 @@ type app struct {
 // NewCommand returns the root command.
 func NewCommand(streams Streams, deps Deps) *cobra.Command {
 	a := &app{Streams: streams, Deps: deps, progress: progress{out: streams.Err, screen: streams.ErrScreen}}
-	a.rawOut, a.Out, a.Err = streams.Out, plaintext.Writer{W: streams.Out}, plaintext.Writer{W: streams.Err}
+	a.rawOut = streams.Out
+	a.Out = plaintext.Writer{W: streams.Out}
+	a.Err = plaintext.Writer{W: streams.Err}
 	root := &cobra.Command{
 		Use: "egressfleet", Short: "Manage a fleet of egress proxies",
 		Version: telemetry.Version(), SilenceUsage: true, SilenceErrors: true,

@@ -136,7 +136,8 @@ func comparePools(current *v1.Pool, desired v1.Pool) (dryRunResult, error) {
 	case bytes.Equal(before, after):
 		r.Outcome = unchanged
 	default:
-		r.Outcome, r.Diff = wouldChange, unifiedDiff(r, before, after)
+		r.Outcome = wouldChange
+		r.Diff = unifiedDiff(r, before, after)
 		r.ReplacesInstance = replacesMembers(old.Spec, desired.Spec)
 	}
 	return r, nil

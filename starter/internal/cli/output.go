@@ -156,7 +156,8 @@ func (a *app) printDocuments(entries []manifest.Entry) error {
 }
 
 func redactPool(p v1.Pool) v1.Pool {
-	p.Kind, p.Spec = v1.KindPool, p.Spec.Redacted()
+	p.Kind = v1.KindPool
+	p.Spec = p.Spec.Redacted()
 	return p
 }
 

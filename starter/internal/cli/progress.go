@@ -42,7 +42,9 @@ type progressLine struct {
 func (a *app) startProgress(first string) (stop func()) {
 	p := &a.progress
 	p.mu.Lock()
-	p.message, p.start, p.last = first, a.Now(), progressLine{}
+	p.message = first
+	p.start = a.Now()
+	p.last = progressLine{}
 	p.mu.Unlock()
 	ticks, stopTicker := a.Every(progressTick)
 	done, stopped := make(chan struct{}), make(chan struct{})

@@ -128,7 +128,8 @@ func (a *app) status(ctx context.Context, f Fleet, s sweep) error {
 	status := sweepStatus{State: state, Every: state.Every.String()}
 	text := a.stateText(state)
 	if failedAt.After(at) {
-		status.FailedAt, status.Failure = failedAt, failureText(failure)
+		status.FailedAt = failedAt
+		status.Failure = failureText(failure)
 		text += fmt.Sprintf("last failure: %s; %s\n", a.ago(failedAt), status.Failure)
 	}
 	if err == nil {

@@ -22,7 +22,8 @@ func (d *Doctor) openTrials() (*trial.Trials, error) {
 	if err != nil {
 		return nil, err
 	}
-	trials.Progress, trials.Interval = d.progress, d.opts.interval
+	trials.Progress = d.progress
+	trials.Interval = d.opts.interval
 	trials.Patience = cmp.Or(d.opts.patience, trials.Patience)
 	return trials, nil
 }

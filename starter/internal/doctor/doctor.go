@@ -131,7 +131,8 @@ func (d *Doctor) checkSettings() {
 		return
 	}
 	d.settingsLoaded = true
-	d.secrets.Dir, d.secrets.Getenv = d.config.SecretsDir, os.Getenv
+	d.secrets.Dir = d.config.SecretsDir
+	d.secrets.Getenv = os.Getenv
 	d.redactor.addEnvironment(os.Environ())
 	d.add("", diagnosis.Pass("settings", folder.SettingsFile+" is valid"))
 	if d.target, err = probe.ParseTarget(d.config.Health.Target); err != nil {

@@ -41,7 +41,8 @@ func checkSourceRanges(
 	f := failed(subject, fmt.Sprintf("%v does not admit this machine, %s", fixed, address),
 		fmt.Sprintf("add %s/32 or auto in %s", address, file))
 	if slices.ContainsFunc(fixed, func(p netip.Prefix) bool { return p.Addr().IsPrivate() }) {
-		f.Result, f.Fix = providers.FindingWarning, f.Fix+", unless this machine reaches the proxies over a private network"
+		f.Result = providers.FindingWarning
+		f.Fix = f.Fix + ", unless this machine reaches the proxies over a private network"
 	}
 	return f
 }

@@ -169,7 +169,10 @@ func (t *tester) prepare(ctx context.Context, request providers.CreateRequest) p
 	if !ok {
 		return diagnosis.Pass("", "the backend can be listed")
 	}
-	request.CloudInit, request.Login, request.Labels, request.SpecMark = nil, providers.Login{}, nil, ""
+	request.CloudInit = nil
+	request.Login = providers.Login{}
+	request.Labels = nil
+	request.SpecMark = ""
 	progressCtx := providers.WithProgress(ctx, func(done, total int64, label string) {
 		if total > 0 {
 			label += fmt.Sprintf(": %d%%", 100*done/total)

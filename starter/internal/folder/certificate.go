@@ -128,7 +128,8 @@ func (c *NewCertificate) chooseKeys(store *secrets.Store, planned []File) {
 		return err == nil || store.Getenv(secrets.Variable(ref)) != "" ||
 			slices.ContainsFunc(planned, func(f File) bool { return f.Path == path })
 	}
-	c.Certificate, c.CloudInit = c.Old, c.Old
+	c.Certificate = c.Old
+	c.CloudInit = c.Old
 	for {
 		number++
 		c.Certificate.Key, c.CloudInit.Key = fmt.Sprintf("certificate-%d", number), fmt.Sprintf("%s-%d", base, number)

@@ -132,7 +132,9 @@ func (c *cloudConfig) content(path string) (block, error) {
 // because YAML also counts line breaks other than \n.
 func (c *cloudConfig) literalBlock(n yaml.Node) (b block, ok bool) {
 	want := strings.Split(strings.TrimRight(n.Value, "\n"), "\n")
-	b.start, b.end = n.Line, n.Line+len(want) // Line counts from 1, and is that of the "|"
+	// Line counts from 1, and is that of the "|".
+	b.start = n.Line
+	b.end = n.Line + len(want)
 	if n.Style != yaml.LiteralStyle || n.Anchor != "" || b.end > len(c.lines) {
 		return b, false
 	}

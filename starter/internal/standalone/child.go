@@ -63,7 +63,9 @@ func start(p program, abort context.CancelCauseFunc) (*child, error) {
 	}
 	c := &child{program: p, done: make(chan struct{})}
 	c.cmd = exec.Command(p.path, p.args...) //nolint:gosec // a sibling binary, terminated by stop
-	c.cmd.Env, c.cmd.Stdout, c.cmd.Stderr = p.env, log, log
+	c.cmd.Env = p.env
+	c.cmd.Stdout = log
+	c.cmd.Stderr = log
 	c.cmd.SysProcAttr = ownGroup()
 	started := make(chan error, 1)
 	go c.run(started, abort)

@@ -59,7 +59,9 @@ func devCleaner(s Settings, state *statedir.Dir, out io.Writer) (*cleaner, error
 		return nil, err
 	}
 	c := newCleaner(state, record, out)
-	c.installation, c.shared, c.forget = devInstallation, true, s.forget
+	c.installation = devInstallation
+	c.shared = true
+	c.forget = s.forget
 	c.keys = codec.Options{Dir: os.Getenv(config.EnvCodecKeys), Current: os.Getenv(config.EnvCodecCurrent)}
 	c.command = []string{s.command, "dev", "clean"}
 	if os.Getenv(config.EnvDevDir) != "" {

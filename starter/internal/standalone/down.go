@@ -112,7 +112,8 @@ func folderCleaner(state *statedir.Dir, opts DownOptions, out io.Writer) (*clean
 	}
 	record.Installation = cmp.Or(record.Installation, f.Installation)
 	c := newCleaner(state, record, out)
-	c.installation, c.forget = record.Installation, opts.Forget
+	c.installation = record.Installation
+	c.forget = opts.Forget
 	c.keys = codec.Options{Dir: f.Codec.Keys, Current: f.Codec.Current}
 	c.command = []string{os.Args[0], "down"}
 	if opts.Dir != "" {

@@ -31,7 +31,8 @@ func (g *gatewaySettings) readEnv(environ []string) error {
 	if err != nil && strings.Contains(err.Error(), "api.tokensFile") {
 		return fmt.Errorf("%w\n\"egressfleet dev\" runs without tokens; use \"egressfleet init\" and \"egressfleet up\"", err)
 	}
-	g.host, g.certificate = cfg.Gateway.Host, cfg.Gateway.TLS.Certificate
+	g.host = cfg.Gateway.Host
+	g.certificate = cfg.Gateway.TLS.Certificate
 	return err
 }
 

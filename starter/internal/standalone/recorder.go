@@ -27,7 +27,9 @@ func (f folderConfig) record(state *statedir.Dir) error {
 		return fmt.Errorf("%s: installation: %q would lose track of the instances of %q; change it back, "+
 			"or run \"egressfleet down\" first", folder.SettingsFile, f.Installation, r.Installation)
 	}
-	r.Installation, r.Found, r.Left = f.Installation, nil, nil
+	r.Installation = f.Installation
+	r.Found = nil
+	r.Left = nil
 	// No working directory is recorded, because the folder may be moved.
 	if _, err := r.Add(f.ProvidersFile, ""); err != nil {
 		return err
@@ -41,7 +43,9 @@ func (b backend) record(state *statedir.Dir) error {
 	if err != nil {
 		return err
 	}
-	r.Found, r.Left = nil, nil // the run creates deleted instances again
+	// The run creates deleted instances again.
+	r.Found = nil
+	r.Left = nil
 	if !b.ephemeral() {
 		for _, path := range []string{editedProviders(state), b.providers} {
 			if _, err := r.AddFlag(path); err != nil {

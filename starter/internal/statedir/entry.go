@@ -132,7 +132,8 @@ func WithoutSecrets(e registry.Entry) registry.Entry {
 		}
 	}
 	if after, _ := json.Marshal(cfg); !bytes.Equal(before, after) {
-		e.Block, e.Verbatim = after, ""
+		e.Block = after
+		e.Verbatim = ""
 	}
 	return e
 }

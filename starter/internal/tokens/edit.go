@@ -49,7 +49,8 @@ func parse(text []byte) *file {
 		if err != nil || f.doc != nil || !holdsTokens(doc.Content[0]) {
 			return &file{unknown: true}
 		}
-		f.doc, f.list = &doc, doc.Content[0].Content[1]
+		f.doc = &doc
+		f.list = doc.Content[0].Content[1]
 	}
 }
 

@@ -39,17 +39,20 @@ func (k knowledge) needsMore(answers []netip.Addr) bool {
 // leaves the address as it is.
 func (k knowledge) after(answers []netip.Addr, err error, now time.Time) knowledge {
 	if err != nil {
-		k.failures, k.err = k.failures+1, err
+		k.failures = k.failures + 1
+		k.err = err
 		return k
 	}
-	k.failures, k.err = 0, nil
+	k.failures = 0
+	k.err = nil
 	if now.Sub(k.disagreedAt) >= settleTime {
 		k.rival = netip.Addr{}
 	}
 	disagree := slices.ContainsFunc(answers, func(a netip.Addr) bool { return a != answers[0] })
 	switch {
 	case disagree:
-		k.rival, k.disagreedAt = answers[0], now
+		k.rival = answers[0]
+		k.disagreedAt = now
 	case !k.rival.IsValid():
 		k.address = answers[0]
 	}

@@ -157,7 +157,8 @@ func (p *process) serverOptions() server.Options {
 		options.Keys = p.tokens
 	}
 	if p.cfg.HasRole(config.RoleGateway) {
-		options.Sessions, options.Statistics = p.sessionExit, gatewayStatistics{&p.gateway}
+		options.Sessions = p.sessionExit
+		options.Statistics = gatewayStatistics{&p.gateway}
 	}
 	if p.fleet != nil {
 		options.LastChecks = p.fleet.LastChecks
