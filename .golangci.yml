@@ -88,6 +88,14 @@ linters:
             - github.com/egressfleet/egressfleet/internal/base/
           deny:
             - pkg: github.com/egressfleet/egressfleet/
+        # The gateway's connections on either side know nothing of its choices and limits.
+        gateway-connections:
+          list-mode: lax
+          files: ["${base-path}/internal/gateway/clientconn/*", "${base-path}/internal/gateway/intercept/*", "${base-path}/internal/gateway/upstream/*"]
+          deny:
+            - pkg: github.com/egressfleet/egressfleet/internal/gateway/admission
+            - pkg: github.com/egressfleet/egressfleet/internal/gateway/balancer
+            - pkg: github.com/egressfleet/egressfleet/internal/gateway/pacing
         # Providers depend only on the contract.
         providers:
           list-mode: lax

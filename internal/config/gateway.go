@@ -123,13 +123,13 @@ func gatewaySettings() []setting {
 func gatewayLimitSettings() []setting {
 	return []setting{
 		{
-			"gateway.maxConnections", "gateway-max-connections", auto, "concurrent client connections; " +
+			"gateway.maxConnections", "gateway-max-connections", auto, "concurrent client connections and requests; " +
 				"auto scales with the memory and descriptor limits, up to 10000",
 			func(c *Config, v string) error { return setCount(&c.Gateway.MaxConnections, v, 1) },
 		},
 		{
 			"gateway.maxConnectionsPerToken", "gateway-max-connections-per-token", "0", "open connections " +
-				"of one token, including idle ones; 0 is unlimited",
+				"of one token, including idle ones, and its concurrent requests; 0 is unlimited",
 			func(c *Config, v string) error { return setUpTo(&c.Gateway.MaxConnectionsPerToken, v, maxPerToken) },
 		},
 		{
@@ -144,7 +144,7 @@ func gatewayLimitSettings() []setting {
 			},
 		},
 		{
-			"gateway.siteRate", "gateway-site-rate", "0", "tunnels and plain requests per second to one site, " +
+			"gateway.siteRate", "gateway-site-rate", "0", "requests per second to a site whose rule has no rate, " +
 				"such as 0.5; 0 is unlimited",
 			func(c *Config, v string) error { return setRate(&c.Gateway.SiteRate, v) },
 		},
@@ -213,7 +213,9 @@ func setGatewayURL(dst *string, text string) error {
 
 // setOptionalInterval is setInterval, but also accepts 0.
 func setOptionalInterval(dst *time.Duration, text string) error {
-	if d, ok := document.ParseDuration(text); text == "0" || ok && d == 0 {
+	d, ok := document.ParseDuration(text)
+	isZero := ok && d == 0
+	if text == "0" || isZero {
 		*dst = 0
 		return nil
 	}
