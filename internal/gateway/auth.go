@@ -108,7 +108,8 @@ func (a *authenticator) grantFor(client netip.Addr, password string) (*access.Gr
 	case a.opts.Tokens == nil && client.IsLoopback():
 		grant = access.Everything()
 	case a.opts.Tokens == nil:
-		return nil, proxyerr.Forbidden("http_request_denied", "only loopback clients are served; set api.tokensFile to serve others")
+		return nil, proxyerr.Forbidden("http_request_denied",
+			"only loopback clients are served; set api.tokensFile to serve others")
 	case password != "":
 		grant = a.opts.Tokens.Find(password)
 	default:

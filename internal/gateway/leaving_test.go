@@ -24,7 +24,7 @@ func (l *tlsLab) endToEnd(http2 bool) crawler {
 }
 
 // eachReasonToLeave runs test with a client that has a tunnel through the exit "a", and must leave it from now on.
-// The site takes 100 ms for a page with the size in its path. With a query, it sends that much each second for a minute.
+// The site takes 100 ms for a page with the size in its path. A download has 60 such parts, one each second.
 func eachReasonToLeave(t *testing.T, http2 bool, test func(t *testing.T, l *tlsLab, c crawler, reason string)) {
 	for _, reason := range []string{"ban", "ejection", "age"} {
 		t.Run(fmt.Sprintf("%s, HTTP2 %t", reason, http2), func(t *testing.T) {

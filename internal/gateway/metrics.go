@@ -63,7 +63,8 @@ func newMetrics(opts Options) *metrics {
 	}
 	for _, p := range []protocol{protocolConnect, protocolHTTP, protocolSOCKS, protocolIntercepted} {
 		for _, r := range []proxyerr.Result{
-			proxyerr.ResultOK, proxyerr.ResultBadRequest, proxyerr.ResultUnauthorized, proxyerr.ResultForbidden, proxyerr.ResultLimited, proxyerr.ResultNoUpstream,
+			proxyerr.ResultOK, proxyerr.ResultBadRequest, proxyerr.ResultUnauthorized, proxyerr.ResultForbidden,
+			proxyerr.ResultLimited, proxyerr.ResultNoUpstream,
 			proxyerr.ResultUpstreamError, proxyerr.ResultTargetError, proxyerr.ResultCanceled, proxyerr.ResultChallenged,
 		} {
 			m.requests.WithLabelValues(string(p), string(r))

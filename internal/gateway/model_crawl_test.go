@@ -201,7 +201,8 @@ func (j job) fetch(c crawler, path string) (status int) {
 // leaveTunnelUnused opens a tunnel in advance, as browsers do, and completes the TLS handshake.
 func (m *crawlModel) leaveTunnelUnused() {
 	c := m.client()
-	c.send("CONNECT " + quietSite + ":443 HTTP/1.1\r\nProxy-Authorization: " + login{"x", "secret-two"}.basic() + "\r\n\r\n")
+	c.send("CONNECT " + quietSite + ":443 HTTP/1.1\r\nProxy-Authorization: " +
+		login{"x", "secret-two"}.basic() + "\r\n\r\n")
 	resp, err := http.ReadResponse(c.reader, &http.Request{Method: http.MethodHead})
 	if err == nil && resp.StatusCode == http.StatusOK {
 		_ = tls.Client(c.Conn, &tls.Config{RootCAs: m.opts.SiteRoots, ServerName: quietSite}).Handshake()

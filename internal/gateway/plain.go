@@ -43,7 +43,9 @@ func newPlainHandler(d *dispatcher, watch *banwatch.Watch, p *prober, stopping *
 		ErrorHandler:     h.fail,
 		IdleTimeout:      d.opts.Limits.IdleTimeout,
 		HalfCloseTimeout: d.opts.Limits.HalfCloseTimeout,
-		Count:            func(req *http.Request, sent, received int64) { d.recorder.countBytes(requestOf(req), sent, received) },
+		Count: func(req *http.Request, sent, received int64) {
+			d.recorder.countBytes(requestOf(req), sent, received)
+		},
 	}
 	return h
 }

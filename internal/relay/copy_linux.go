@@ -102,7 +102,8 @@ func (s *stream) spliceThrough(p *pipe, src, dst syscall.RawConn) error {
 	drain := p.drain
 	fill := func(socket uintptr) (done bool) {
 		if !s.maySplice() { // checked after each wait, because the next data may end a response
-			p.n, p.err = 0, nil
+			p.n = 0
+			p.err = nil
 			return true
 		}
 		return p.fill(socket)

@@ -66,7 +66,8 @@ func (d *download) WriteHeader(code int) {
 	case !x.upload.complete.Load():
 		h.Set("Connection", "close") // the rest of the request may never be read
 	case reasonPhrase(d.res) != http.StatusText(code) || http.StatusText(code) == "":
-		if d.raw = startRawResponse(x, d.res, h); d.raw != nil {
+		d.raw = startRawResponse(x, d.res, h)
+		if d.raw != nil {
 			d.body = d.raw.body
 			return
 		}

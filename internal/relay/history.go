@@ -64,7 +64,8 @@ func (h *history) clientSent(now time.Duration) {
 			h.replies = 0 // the handshake starts again
 		}
 		h.earlierPause = max(h.earlierPause-h.earlierPause/8, h.pause)
-		h.requesting, h.exchangeStart = true, now
+		h.requesting = true
+		h.exchangeStart = now
 	}
 	h.last = now
 }
@@ -87,7 +88,10 @@ func (h *history) siteSent(now time.Duration, head []byte, n int) {
 
 func (h *history) startReply(head []byte) {
 	h.replies++
-	h.requesting, h.recordType, h.size, h.pause = false, 0, 0, 0
+	h.requesting = false
+	h.recordType = 0
+	h.size = 0
+	h.pause = 0
 	const majorVersion = 3 // of every version of TLS
 	if len(head) < recordHeaderSize || head[1] != majorVersion {
 		return

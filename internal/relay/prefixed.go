@@ -13,7 +13,8 @@ func (c *PrefixedConn) Read(p []byte) (int, error) {
 		return c.Conn.Read(p)
 	}
 	n := copy(p, c.Pending)
-	if c.Pending = c.Pending[n:]; len(c.Pending) == 0 {
+	c.Pending = c.Pending[n:]
+	if len(c.Pending) == 0 {
 		c.Pending = nil // an empty slice would retain its array
 	}
 	return n, nil

@@ -35,7 +35,8 @@ func startRawResponse(x *exchange, res *http.Response, h http.Header) *rawRespon
 	}()
 	r := &rawResponse{res: res, conn: conn, out: rw.Writer, body: rw.Writer}
 	if res.ContentLength < 0 && x.r.ProtoAtLeast(1, 1) && x.r.Method != http.MethodHead {
-		r.chunked, r.body = true, httputil.NewChunkedWriter(r.out)
+		r.chunked = true
+		r.body = httputil.NewChunkedWriter(r.out)
 		h.Set("Transfer-Encoding", "chunked")
 	}
 	h.Set("Connection", "close")

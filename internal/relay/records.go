@@ -60,7 +60,7 @@ func (s *recordScanner) startRecord(recordType byte, length uint16) {
 		s.changedCipher = true
 	case recordHandshake:
 		if s.changedCipher && length > finishedSizeTLS12 && length <= maxFinishedRecord {
-			s.overhead = uint8(length - finishedSizeTLS12) //nolint:gosec // checked above
+			s.overhead = uint8(length - finishedSizeTLS12)
 		}
 	case recordApplicationData:
 		if s.overhead == 0 { // TLS 1.3 disguises its Finished as application data

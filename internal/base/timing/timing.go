@@ -24,8 +24,10 @@ func Every(ctx context.Context, interval time.Duration, f func()) {
 // Stamp is a time that is safe for concurrent use. The zero value is long ago.
 type Stamp struct{ at atomic.Pointer[time.Time] }
 
+// Touch sets t to now.
 func (t *Stamp) Touch() { t.at.Store(new(time.Now())) }
 
+// Within reports whether t is less than d ago.
 func (t *Stamp) Within(d time.Duration) bool {
 	at := t.at.Load()
 	return at != nil && time.Since(*at) < d

@@ -26,6 +26,7 @@ type listRow struct {
 	labels *proxylist.Labels
 }
 
+// VisibleTo reports whether a token's namespaces and labels allow m.
 func (m *Candidate) VisibleTo(grant *access.Grant) bool {
 	if m.row.list != nil {
 		return m.row.list.Allows(grant, m.row.labels)

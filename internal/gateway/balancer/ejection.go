@@ -60,7 +60,8 @@ func (e *ejection) confirmedSince(outage outageCount) bool {
 // reached site.
 func (e *ejection) recordFailedCheck(start outageCount, site string) {
 	e.checked.Store(uint64(start) + 1)
-	if e.sites == nil || !slices.Contains(e.sites, site) && time.Since(e.start) >= sitesConfirmation {
+	keepsFailingOthers := !slices.Contains(e.sites, site) && time.Since(e.start) >= sitesConfirmation
+	if e.sites == nil || keepsFailingOthers {
 		e.confirmed.Store(uint64(start) + 1)
 	}
 }
@@ -91,11 +92,13 @@ func (u *proxyHealth) eject(e *ejection, now outageCount) (delay time.Duration, 
 	if u.IsEjected() {
 		return 0, false
 	}
-	if e.start = time.Now(); !u.backoff.start() {
+	e.start = time.Now()
+	if relapse := u.backoff.start(); !relapse {
 		u.ejections = 0
 	}
 	// An upstream that passes each check and fails the next request would otherwise never be out.
-	if u.ejections++; u.ejections >= failureThreshold {
+	u.ejections++
+	if u.ejections >= failureThreshold {
 		e.recordFailedCheck(now, "")
 	}
 	u.ejection.Store(e)

@@ -44,7 +44,8 @@ func (h *groupHistory) recordOutage(now outageCount) {
 	if !h.recovering() {
 		h.outageStart = time.Now()
 	}
-	h.outage, h.outageEnd = now, time.Now()
+	h.outage = now
+	h.outageEnd = time.Now()
 }
 
 func (b *Balancer) group(t *table, sel *Selection) *group {

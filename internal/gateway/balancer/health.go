@@ -27,6 +27,7 @@ type proxyHealth struct {
 	unreached []string // sites that only other upstreams reached, since the last success
 }
 
+// IsEjected reports whether u is out of rotation for every site.
 func (u *proxyHealth) IsEjected() bool { return u.ejection.Load() != nil }
 
 // succeed records that u reached a site.

@@ -81,7 +81,8 @@ func (inv *inventory) snapshot() *fleetview.Snapshot {
 		return nil
 	}
 	state, ok := inv.view.Current()
-	if !ok || state.Stale && state.Age > inv.maxStale {
+	tooOld := state.Stale && state.Age > inv.maxStale
+	if !ok || tooOld {
 		return nil
 	}
 	return state.Snapshot
@@ -152,7 +153,8 @@ func (inv *inventory) fleetCandidates() (members []*Candidate) {
 			CreatedAt: p.Status.InstanceCreatedAt.UnixMilli(),
 		}
 		if p.ServesTLS() {
-			key.Scheme, key.Certificate = upstream.SchemeHTTPS, e.CertificateSHA256
+			key.Scheme = upstream.SchemeHTTPS
+			key.Certificate = e.CertificateSHA256
 		}
 		if ref := p.LoginRef(); ref != nil {
 			key.LoginRef = *ref

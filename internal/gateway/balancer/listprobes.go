@@ -56,7 +56,8 @@ func (b *Balancer) probeEntries(ctx context.Context, batch []*Candidate) {
 	for i, m := range batch {
 		probes.Go(func() { failures[i] = b.opts.Prober.OpenTunnel(ctx, m.Proxy, b.opts.HealthTarget) })
 	}
-	if probes.Wait(); ctx.Err() != nil {
+	probes.Wait()
+	if ctx.Err() != nil {
 		return
 	}
 	targetWorks := slices.Contains(failures, nil)

@@ -166,7 +166,8 @@ func (b *Balancer) checkDue(sel *Selection, m *Candidate) bool {
 		return false
 	}
 	if e := m.ejection.Load(); e != nil {
-		return awaitsFirstCheck(m, sel.group) || !e.unreachable && m.backoffDue()
+		siteCheckDue := !e.unreachable && m.backoffDue()
+		return awaitsFirstCheck(m, sel.group) || siteCheckDue
 	}
 	t, avoided := b.health.avoidance(sel.Destination, m.Proxy)
 	return avoided && t.backoff.due()

@@ -74,7 +74,8 @@ func (p *pin) reconsider(g *group) (undecided *Candidate) {
 	staysDown := !g.recovering() && (origin == nil || origin.ejection.Load().confirmedSince(g.outage))
 	switch {
 	case mv.wasFalseAlarm(), mv.outageFollowed && isBack:
-		p.candidate, p.moved = mv.from, nil
+		p.candidate = mv.from
+		p.moved = nil
 	case mv.outageFollowed && staysDown:
 		p.moved = nil
 	case mv.outageFollowed:
@@ -161,7 +162,8 @@ func (b *Balancer) recordExit(sel *Selection, m *Candidate) {
 	p := s.pinFor(sel.Selector)
 	// A stale pin may have been moved by a concurrent request.
 	if p.candidate == nil || p.candidate == sel.stalePin {
-		p.candidate, p.moved = m, nil
+		p.candidate = m
+		p.moved = nil
 		return
 	}
 	// Failing some sites says little about the id's other sites, so that needs confirmation first.
@@ -188,6 +190,7 @@ func (b *Balancer) expireSessions() {
 	b.sessions.expire()
 }
 
+// SessionCount returns the number of pinned sticky ids.
 func (b *Balancer) SessionCount() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()

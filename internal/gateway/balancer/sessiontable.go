@@ -66,7 +66,10 @@ func (t *sessionTable) use(key sessionKey) *session {
 // mustEvict reports whether a token that holds so many ids must give one up to add another.
 func (t *sessionTable) mustEvict(held int) bool {
 	hasItsShare := held >= t.limit/len(t.byToken)
-	return t.count >= t.limit && hasItsShare || t.count >= 2*t.limit
+	if hasItsShare {
+		return t.count >= t.limit
+	}
+	return t.count >= 2*t.limit
 }
 
 func (t *sessionTable) expire() {

@@ -35,6 +35,7 @@ type Destination struct {
 	scopes []scope
 }
 
+// DestinationOf returns t as it is reached by plain HTTP, or else by a tunnel.
 func DestinationOf(t target.Target, plain bool) Destination {
 	type key struct {
 		name         string
@@ -162,7 +163,8 @@ func (h *siteHealth) recordSuccess(d Destination, m *Candidate, p proof) (confir
 			h.state(s).reachedBy = m
 		}
 		if troubled {
-			t.strikes, t.empty = 0, false // the backoff stays, in case of a relapse
+			t.strikes = 0
+			t.empty = false // the backoff stays, in case of a relapse
 		}
 	}
 	host := h.state(d.scopes[0])
@@ -190,7 +192,8 @@ func (h *siteHealth) strike(d Destination, failure suspect) (delay time.Duration
 		if t.avoided() {
 			continue
 		}
-		t.strikes, t.empty = t.strikes+1, failure.empty
+		t.strikes++
+		t.empty = failure.empty
 		if t.avoided() {
 			t.backoff.start()
 			delay = t.backoff.delay

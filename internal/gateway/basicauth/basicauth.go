@@ -20,6 +20,7 @@ func Parse(header string) Login {
 	return Login{user, password}
 }
 
+// Header returns l as the value of a Proxy-Authorization header.
 func (l Login) Header() string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(l.User+":"+l.Password))
 }

@@ -31,6 +31,7 @@ func (c *Conn) socket() net.Conn {
 	return c.Conn
 }
 
+// Close closes c and stops counting it.
 func (c *Conn) Close() error {
 	if c.uploading.Swap(false) {
 		c.discardUpload()

@@ -56,10 +56,12 @@ func (c *httpConn) Close() error {
 
 type clientKey struct{}
 
+// NewContext is the HTTP server's ConnContext hook.
 func NewContext(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, clientKey{}, c)
 }
 
+// FromContext returns the connection of a request's context.
 func FromContext(ctx context.Context) *Conn {
 	c, _ := ctx.Value(clientKey{}).(*httpConn)
 	return c.Conn

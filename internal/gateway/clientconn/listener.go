@@ -92,7 +92,8 @@ func (l *Listener) Accept() (net.Conn, error) {
 func (l *Listener) add(c *Conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if c.OverLimit = len(l.conns)-l.refused >= l.opts.Limit; c.OverLimit {
+	c.OverLimit = len(l.conns)-l.refused >= l.opts.Limit
+	if c.OverLimit {
 		if l.refused >= maxRefusals {
 			return false
 		}

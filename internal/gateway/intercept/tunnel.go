@@ -44,6 +44,7 @@ var errMisdirected = &proxyerr.Error{
 
 type tunnelKey struct{}
 
+// FromContext returns the tunnel of a request's context.
 func FromContext(ctx context.Context) *Tunnel {
 	t, _ := ctx.Value(tunnelKey{}).(*Tunnel)
 	return t

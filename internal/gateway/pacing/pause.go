@@ -67,7 +67,8 @@ func (p pause) after(at time.Time, retryAfter time.Duration) pause {
 		length = p.backoff
 	}
 	if until := at.Add(length); until.After(p.until) {
-		p.until, p.length = until, length
+		p.until = until
+		p.length = length
 	}
 	return p
 }

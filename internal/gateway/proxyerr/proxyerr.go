@@ -14,6 +14,7 @@ import (
 // Result is the outcome of a request, in metrics and the access log.
 type Result string
 
+// The results of a request.
 const (
 	ResultOK            Result = "ok"
 	ResultBadRequest    Result = "bad_request"
@@ -30,6 +31,7 @@ const (
 // Fault is the party responsible for a failed attempt.
 type Fault int
 
+// The parties that can be at fault.
 const (
 	FaultNone     Fault = iota // the client or the gateway; another upstream would not help
 	FaultUpstream              // the upstream is ejected
@@ -57,11 +59,13 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Details }
 
+// IsTimeout reports whether the attempt ran out of time.
 func (e *Error) IsTimeout() bool { return e.Status == http.StatusGatewayTimeout }
 
 // IsRefusal reports whether the upstream chose not to serve the request.
 func (e *Error) IsRefusal() bool {
-	return e.LoginRefused || e.Received >= http.StatusBadRequest && e.Received < http.StatusInternalServerError
+	is4xx := e.Received >= http.StatusBadRequest && e.Received < http.StatusInternalServerError
+	return e.LoginRefused || is4xx
 }
 
 // Failures that any stage of a request can meet.
@@ -77,28 +81,33 @@ var (
 	}
 )
 
+// BadRequest returns a 400.
 func BadRequest(details string) *Error {
 	return &Error{
 		Status: http.StatusBadRequest, Result: ResultBadRequest, Kind: "http_request_error", Details: details,
 	}
 }
 
+// Forbidden returns a 403.
 func Forbidden(kind, details string) *Error {
 	return &Error{Status: http.StatusForbidden, Result: ResultForbidden, Kind: kind, Details: details}
 }
 
+// TooManyRequests returns a 429.
 func TooManyRequests(details string) *Error {
 	return &Error{
 		Status: http.StatusTooManyRequests, Result: ResultLimited, Kind: "http_request_denied", Details: details,
 	}
 }
 
+// NoUpstream returns the 503 for a request without an exit.
 func NoUpstream(details string) *Error {
 	return &Error{
 		Status: http.StatusServiceUnavailable, Result: ResultNoUpstream, Kind: "destination_unavailable", Details: details,
 	}
 }
 
+// AttemptError returns the 502 for a failed attempt.
 func AttemptError(f Fault, kind, details string) *Error {
 	e := &Error{Status: http.StatusBadGateway, Result: ResultUpstreamError, Kind: kind, Details: details, Fault: f}
 	if f == FaultTarget {
@@ -107,12 +116,14 @@ func AttemptError(f Fault, kind, details string) *Error {
 	return e
 }
 
+// AttemptTimeout returns the 504 for an attempt that ran out of time.
 func AttemptTimeout(f Fault, kind, details string) *Error {
 	e := AttemptError(f, kind, details)
 	e.Status = http.StatusGatewayTimeout
 	return e
 }
 
+// LoginRefused returns the 502 for an upstream that refused the gateway's login.
 func LoginRefused(f Fault) *Error {
 	e := AttemptError(f, "proxy_configuration_error",
 		"the upstream proxy refused the gateway's login; check spec.authRef or the upstream list")
@@ -141,6 +152,7 @@ func From(err error) *Error {
 	}
 }
 
+// IsTimeout reports whether err is a network timeout.
 func IsTimeout(err error) bool {
 	netErr, ok := errors.AsType[net.Error](err)
 	return ok && netErr.Timeout()

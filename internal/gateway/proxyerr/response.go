@@ -54,7 +54,7 @@ func (e *Error) header() http.Header {
 // Respond sends the error as the response to a plain request.
 func (e *Error) Respond(w http.ResponseWriter) {
 	e.RespondWithoutBody(w)
-	_, _ = io.WriteString(w, e.Details+"\n") //nolint:gosec // sent as text/plain with nosniff
+	_, _ = io.WriteString(w, e.Details+"\n")
 }
 
 // RespondWithoutBody leaves the explanation to the Proxy-Status header.

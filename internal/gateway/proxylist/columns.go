@@ -59,7 +59,8 @@ func (p parser) readColumns(cells []string, separator rune) (fields, error) {
 	case len(cells) != loginColumns:
 		return fields{}, errNeedsHeader
 	}
-	f.user, f.password = cells[2], cells[3]
+	f.user = cells[2]
+	f.password = cells[3]
 	if p.format != commaLayout.name && p.doubtsLogin(f, separator) {
 		return fields{}, errNeedsHeader
 	}
@@ -70,7 +71,8 @@ func (p parser) readColumns(cells []string, separator rune) (fields, error) {
 func (p parser) doubtsLogin(f fields, separator rune) bool {
 	orderIsKnown := separator == ',' && p.format == formatAuto // commaLayout is the only one with commas
 	reversed := fields{host: f.user, port: f.password}
-	return notUser.MatchString(f.user) || !orderIsKnown && reversed.qualified() && reversed.hasAddress()
+	mayBeReversed := !orderIsKnown && reversed.qualified() && reversed.hasAddress()
+	return notUser.MatchString(f.user) || mayBeReversed
 }
 
 // isUnknownHeader reports whether a line is four column names that do not end in a user and a

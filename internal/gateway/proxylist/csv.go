@@ -17,7 +17,8 @@ func splitCells(line string, separator rune) (cells []string, err error) {
 	switch {
 	case strings.Contains(line, `"`):
 		reader := csv.NewReader(strings.NewReader(line))
-		reader.Comma, reader.TrimLeadingSpace = separator, separator != '\t' // trimming would drop empty cells
+		reader.Comma = separator
+		reader.TrimLeadingSpace = separator != '\t' // trimming would drop empty cells
 		if cells, err = reader.Read(); err != nil {
 			return nil, errors.New("the row has a misplaced quote; quote the whole cell and double the quotes inside it")
 		}
@@ -110,7 +111,8 @@ func (p parser) parseAddressCell(f fields) (Entry, error) {
 	case e.User+e.Password != "" && (e.User != f.user || e.Password != f.password):
 		return Entry{}, errors.New("the row has two different logins; remove one")
 	}
-	e.User, e.Password = f.user, f.password
+	e.User = f.user
+	e.Password = f.password
 	return e, e.validateLogin()
 }
 

@@ -48,11 +48,13 @@ func (s *diskSource) load(_ context.Context, p parser, entries int) (*list, erro
 	if err != nil {
 		return nil, err
 	}
-	if s.lastRead = xxhash.Sum64(content); isReload && s.lastRead != previous {
+	s.lastRead = xxhash.Sum64(content)
+	if isReload && s.lastRead != previous {
 		return nil, errNotDue
 	}
 	l, err := p.parse(content)
-	s.parsed, s.parseErr = s.lastRead, err
+	s.parsed = s.lastRead
+	s.parseErr = err
 	return l, err
 }
 

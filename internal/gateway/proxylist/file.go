@@ -128,12 +128,14 @@ func (f *File) applyPending(ctx context.Context, current *state) (changed bool, 
 		return false, err
 	}
 	next := *current
-	next.skipped, next.loaded = l.skipped, l == f.pending
+	next.skipped = l.skipped
+	next.loaded = l == f.pending
 	if next.loaded {
 		f.pending = nil
 	}
 	if changed = !slices.EqualFunc(l.entries, current.entries, Entry.equal); changed {
-		next.entries, next.restrictions = l.entries, new(sync.Map)
+		next.entries = l.entries
+		next.restrictions = new(sync.Map)
 	}
 	f.publish(next, changed)
 	return changed, nil

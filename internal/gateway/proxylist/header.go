@@ -207,7 +207,8 @@ func (h *header) passwordIsUnnamed() bool {
 	if h.has(rolePassword) {
 		return false
 	}
-	return h.has(roleUser) && h.isUnknown(h.column(roleUser)+1) || slices.ContainsFunc(h.labels, func(name string) bool {
+	unknownAfterUser := h.has(roleUser) && h.isUnknown(h.column(roleUser)+1)
+	return unknownAfterUser || slices.ContainsFunc(h.labels, func(name string) bool {
 		return strings.Contains(name, "passw") || strings.Contains(name, "pwd")
 	})
 }

@@ -49,7 +49,8 @@ func (l *Labels) get(column string) (value string) {
 // addRepeat records the labels of a later row with the same proxy, so that exclusions apply to them too.
 func (l *Labels) addRepeat(other *Labels) {
 	if l != nil && other != nil && !l.sameRow(other) {
-		l.repeat, other.repeat = other, l.repeat
+		other.repeat = l.repeat
+		l.repeat = other
 	}
 }
 

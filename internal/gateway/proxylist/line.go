@@ -38,7 +38,8 @@ func (p parser) parseLine(line string) (Entry, error) {
 		f, err = split(line)
 	}
 	// The comma layout takes the rest of the line as the password, which is safe only on request.
-	if err != nil || f.layout == commaLayout.name && p.format == formatAuto {
+	guessedCommas := err == nil && f.layout == commaLayout.name && p.format == formatAuto
+	if err != nil || guessedCommas {
 		if cells, separator := findColumns(line, prefix != nil); cells != nil {
 			f, err = p.readColumns(cells, separator)
 		}

@@ -34,7 +34,8 @@ func (l *list) add(e Entry) {
 }
 
 func (l *list) skip(number int, err error) {
-	if l.skipped++; l.skipped <= maxReported {
+	l.skipped++
+	if l.skipped <= maxReported {
 		l.reported = append(l.reported, badLine{number, err})
 	}
 }
@@ -68,7 +69,8 @@ func (l *list) typicalBadLine() badLine {
 func (l *list) reuseIDs(previous []Entry) {
 	for _, old := range previous {
 		if i, ok := l.index[old.identity()]; ok {
-			old.Region, old.Labels = l.entries[i].Region, l.entries[i].Labels
+			old.Region = l.entries[i].Region
+			old.Labels = l.entries[i].Labels
 			l.entries[i] = old
 		}
 	}
@@ -106,10 +108,12 @@ func (l *list) deriveIDs(ctx context.Context, inUse int) error {
 		if e.ID != "" {
 			continue
 		}
-		if e.ID = e.identity().id(); e.Password == "" {
+		e.ID = e.identity().id()
+		if e.Password == "" {
 			continue
 		}
-		if hashes++; hashes%hashesPerCollection == 0 {
+		hashes++
+		if hashes%hashesPerCollection == 0 {
 			collect()
 		}
 	}

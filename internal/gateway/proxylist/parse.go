@@ -94,7 +94,8 @@ func (r *reader) parseEntry(line string) (Entry, error) {
 		return Entry{}, fmt.Errorf("the line is longer than %d bytes; put one proxy on each line", maxLineBytes)
 	}
 	h := r.header
-	if h == nil || h.tentative && !r.isRow(h, line) {
+	followsHeader := h != nil && (!h.tentative || r.isRow(h, line))
+	if !followsHeader {
 		if r.unknownHeader > 0 && hasLoginColumns(line) {
 			return Entry{}, fmt.Errorf("the header on line %d names no host and port column; call them host and port",
 				r.unknownHeader)
@@ -119,7 +120,8 @@ func (r *reader) readNonEntry(number int, line string, reason error) {
 	case !isHeader:
 		r.list.skip(number, reason)
 	case aboveEntries:
-		r.list.skipped, r.list.reported = 0, nil // those lines were titles
+		r.list.skipped = 0
+		r.list.reported = nil // those lines were titles
 	}
 }
 
@@ -136,7 +138,8 @@ func (r *reader) takeHeader(line string) bool {
 	case h.tentative && h.repeatsLayout():
 		r.header = nil
 	default:
-		r.header, h.problem = h, h.check()
+		r.header = h
+		h.problem = h.check()
 	}
 	return true
 }

@@ -63,7 +63,8 @@ func lines(text []byte) iter.Seq2[int, string] {
 		number := 0
 		for chunk := range bytes.Lines(text) {
 			for line := range bytes.SplitSeq(bytes.TrimRight(chunk, "\r\n"), []byte("\r")) {
-				if number++; !yield(number, string(line)) {
+				number++
+				if !yield(number, string(line)) {
 					return
 				}
 			}

@@ -55,7 +55,8 @@ func (s *urlSource) load(ctx context.Context, p parser, entries int) (l *list, e
 		s.due = time.Now().Add(max(s.backoff, min(retryAfter, max(maxRetryAfter, s.refresh))))
 		return nil, err
 	}
-	s.backoff, s.due = 0, time.Now().Add(s.refresh)
+	s.backoff = 0
+	s.due = time.Now().Add(s.refresh)
 	return l, nil
 }
 

@@ -99,7 +99,9 @@ func (r *row) addOutcome(outcome Outcome, now time.Duration) {
 	}
 	point.Failed++
 	if !r.failing {
-		r.failing, r.failingSince, r.runLength = true, now, 0
+		r.failing = true
+		r.failingSince = now
+		r.runLength = 0
 	}
 	r.causes[r.runLength%causeSamples] = outcome
 	r.runLength++
@@ -114,7 +116,8 @@ func (r *row) advance(now time.Duration) {
 	}
 	r.lastStep = step
 	if step-int(r.lastFailure/Step) >= Steps {
-		r.failing, r.runLength = false, 0
+		r.failing = false
+		r.runLength = 0
 	}
 }
 

@@ -20,11 +20,14 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
 )
 
+// The protocols that a proxy can speak.
 const (
 	SchemeHTTP  = "http"
 	SchemeHTTPS = "https"
 	schemeSOCKS = "socks5"
+)
 
+const (
 	maxConnectResponse = 32 << 10
 	connectBufferSize  = 512 // holds a typical response
 	maxListSessions    = 1024

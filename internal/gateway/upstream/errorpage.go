@@ -25,8 +25,10 @@ func errorPage(resp *http.Response) *proxyerr.Error {
 	case !fromProxy(resp):
 		return nil
 	case blamesRequest(status), strings.HasPrefix(resp.Header.Get("X-Squid-Error"), "ERR_ONLY_IF_CACHED_MISS"):
-		e := proxyerr.BadRequest(fmt.Sprintf("the upstream proxy rejected the request: %d %s", status, http.StatusText(status)))
-		e.Status, e.Received = status, status
+		e := proxyerr.BadRequest(
+			fmt.Sprintf("the upstream proxy rejected the request: %d %s", status, http.StatusText(status)))
+		e.Status = status
+		e.Received = status
 		return e
 	default:
 		e := refusalError(status)

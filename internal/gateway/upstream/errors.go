@@ -11,15 +11,20 @@ import (
 
 // The failures of an attempt.
 var (
-	ErrSilent      = proxyerr.AttemptTimeout(proxyerr.FaultUpstream, "connection_timeout", "the upstream proxy does not respond")
-	errNoResponse  = proxyerr.AttemptError(proxyerr.FaultTarget, "connection_terminated", "the target sent no valid response")
-	errUnreachable = proxyerr.AttemptError(proxyerr.FaultUpstream, "destination_unavailable", "cannot connect to the upstream proxy")
-	ErrRefused     = proxyerr.AttemptError(proxyerr.FaultUpstream, "connection_refused", "the upstream proxy refused the connection")
-	errTLS         = proxyerr.AttemptError(proxyerr.FaultUpstream, "tls_protocol_error",
+	ErrSilent = proxyerr.AttemptTimeout(proxyerr.FaultUpstream, "connection_timeout",
+		"the upstream proxy does not respond")
+	errNoResponse = proxyerr.AttemptError(proxyerr.FaultTarget, "connection_terminated",
+		"the target sent no valid response")
+	errUnreachable = proxyerr.AttemptError(proxyerr.FaultUpstream, "destination_unavailable",
+		"cannot connect to the upstream proxy")
+	ErrRefused = proxyerr.AttemptError(proxyerr.FaultUpstream, "connection_refused",
+		"the upstream proxy refused the connection")
+	errTLS = proxyerr.AttemptError(proxyerr.FaultUpstream, "tls_protocol_error",
 		"TLS to the upstream proxy failed; if it does not use TLS, list it as http:// or remove spec.tls")
 	errTLSTimeout  = proxyerr.AttemptTimeout(proxyerr.FaultUpstream, "connection_timeout", errTLS.Details)
-	errCertificate = proxyerr.AttemptError(proxyerr.FaultUpstream, "tls_certificate_error", "the upstream proxy's certificate is invalid")
-	ErrNoLogin     = proxyerr.AttemptError(proxyerr.FaultUpstream, "proxy_configuration_error",
+	errCertificate = proxyerr.AttemptError(proxyerr.FaultUpstream, "tls_certificate_error",
+		"the upstream proxy's certificate is invalid")
+	ErrNoLogin = proxyerr.AttemptError(proxyerr.FaultUpstream, "proxy_configuration_error",
 		"cannot read the upstream proxy's login; give the gateway the secret in spec.authRef")
 )
 
@@ -29,7 +34,8 @@ func dialError(err error) *proxyerr.Error {
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
 		return proxyerr.ErrOverloaded
 	case errors.Is(err, syscall.EADDRNOTAVAIL): // out of source ports, or no IPv6 address
-		return proxyerr.AttemptError(proxyerr.FaultUnclear, "connection_limit_reached", "the gateway has no source address for the upstream")
+		return proxyerr.AttemptError(proxyerr.FaultUnclear, "connection_limit_reached",
+			"the gateway has no source address for the upstream")
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return ErrRefused
 	case proxyerr.IsTimeout(err):

@@ -98,7 +98,8 @@ type firstRead struct {
 
 func (c *firstRead) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if c.gotData = c.gotData || n > 0; c.gotData {
+	c.gotData = c.gotData || n > 0
+	if c.gotData {
 		return 0, net.ErrClosed
 	}
 	return 0, err

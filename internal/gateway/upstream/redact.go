@@ -14,7 +14,8 @@ import (
 // TRACE, or a redirect or error page of a proxy that errorPage does not know. Other responses are
 // left alone, because a short login could occur in a download by chance.
 func redactLogin(resp *http.Response, l basicauth.Login) {
-	if l == (basicauth.Login{}) || resp.StatusCode < http.StatusMultipleChoices && resp.Request.Method != http.MethodTrace {
+	mayQuote := resp.StatusCode >= http.StatusMultipleChoices || resp.Request.Method == http.MethodTrace
+	if l == (basicauth.Login{}) || !mayQuote {
 		return
 	}
 	secrets := spellings(l)
@@ -67,7 +68,8 @@ func (r *redactingReader) Read(p []byte) (int, error) {
 		var n int
 		n, r.err = r.ReadCloser.Read(p)
 		r.pending = redact(append(r.pending, p[:n]...), r.secrets)
-		if r.ready = len(r.pending); r.err == nil {
+		r.ready = len(r.pending)
+		if r.err == nil {
 			r.ready -= partialSecret(r.pending, r.secrets)
 		}
 	}

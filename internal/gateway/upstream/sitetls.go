@@ -79,11 +79,13 @@ func isTLSAlert(err error) bool {
 func handshakeError(err error) (e *proxyerr.Error) {
 	switch {
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		e = proxyerr.AttemptError(proxyerr.FaultTarget, "tls_certificate_error", "the site's certificate "+certificateProblem(err))
+		e = proxyerr.AttemptError(proxyerr.FaultTarget, "tls_certificate_error",
+			"the site's certificate "+certificateProblem(err))
 		e.Blameless = true
 		return e
 	case proxyerr.IsTimeout(err):
-		e = proxyerr.AttemptTimeout(proxyerr.FaultTarget, "connection_timeout", "the site did not complete the TLS handshake in time")
+		e = proxyerr.AttemptTimeout(proxyerr.FaultTarget, "connection_timeout",
+			"the site did not complete the TLS handshake in time")
 	case errors.As(err, new(tls.RecordHeaderError)):
 		e = proxyerr.AttemptError(proxyerr.FaultTarget, "tls_protocol_error", "the site does not use TLS on this port")
 	default:

@@ -70,7 +70,9 @@ func (p *process) gatewayOptions() (options gateway.Options, err error) {
 		Descriptors: descriptors.Limit(descriptorLimit()),
 	}
 	if p.view != nil {
-		options.View, options.Pools, options.Probe = p.view, p.poolUse, p.fleet.RequestProbe
+		options.View = p.view
+		options.Pools = p.poolUse
+		options.Probe = p.fleet.RequestProbe
 	}
 	if !p.target.IsZero() {
 		options.HealthTarget = p.target.Address()

@@ -44,10 +44,18 @@ func gatewayLimits(cfg config.Config, heap int64, descriptors int) gateway.Limit
 	}
 	l.MaxConnections = cmp.Or(g.MaxConnections, max(minGatewayLimit, connections))
 	l.MaxSessions = cmp.Or(g.MaxSessions, max(minGatewayLimit, sessions))
-	l.MaxConnectionsPerToken, l.MaxHeaderBytes, l.SiteRate = g.MaxConnectionsPerToken, g.MaxHeaderBytes, g.SiteRate
-	l.HeaderTimeout, l.IdleTimeout, l.SessionTimeout = g.HeaderTimeout, g.IdleTimeout, g.SessionTimeout
-	l.WakeTimeout, l.MaxStale, l.ShutdownGrace = g.WakeTimeout, g.MaxStale, g.ShutdownGrace
-	l.AttemptTimeout, l.MaxTunnelAge, l.SiteWait = g.AttemptTimeout, g.MaxTunnelAge, g.SiteWait
+	l.MaxConnectionsPerToken = g.MaxConnectionsPerToken
+	l.MaxHeaderBytes = g.MaxHeaderBytes
+	l.SiteRate = g.SiteRate
+	l.HeaderTimeout = g.HeaderTimeout
+	l.IdleTimeout = g.IdleTimeout
+	l.SessionTimeout = g.SessionTimeout
+	l.WakeTimeout = g.WakeTimeout
+	l.MaxStale = g.MaxStale
+	l.ShutdownGrace = g.ShutdownGrace
+	l.AttemptTimeout = g.AttemptTimeout
+	l.MaxTunnelAge = g.MaxTunnelAge
+	l.SiteWait = g.SiteWait
 	return l
 }
 
