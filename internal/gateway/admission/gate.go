@@ -61,7 +61,7 @@ func (g *Gate) AwaitTurn(data relay.DataKind, delayed bool) bool {
 	if data == relay.FirstRequest {
 		kind = pacing.FirstInTunnel
 	}
-	if t.controller.pacer.MayDelay(t.pacingRequest(kind)) {
+	if started := t.controller.pacer.TryInTunnel(t.pacingRequest(kind)); !started {
 		t.holdsData.Store(true)
 		if admitted := g.waitOrBorrow(kind); !admitted {
 			return false

@@ -70,13 +70,10 @@ type Pacer struct {
 // New returns a Pacer.
 func New() *Pacer { return &Pacer{queues: map[string]*queue{}} }
 
-// MayDelay reports whether r may have to wait, for its site or its exit. It takes no lock.
-func (p *Pacer) MayDelay(r Request) bool { return r.isLimited() || !p.allPausesOver() }
-
 // Acquire waits for a turn, which the caller must release or cancel. Its error is that of ctx, or a
 // *TimeoutError at the deadline.
 func (p *Pacer) Acquire(ctx context.Context, r Request, deadline time.Time) (*Turn, error) {
-	if !p.MayDelay(r) {
+	if !r.isLimited() && p.allPausesOver() {
 		return nil, nil //nolint:nilnil // see Turn
 	}
 	t, granted := p.enqueue(r)
@@ -95,6 +92,28 @@ func (p *Pacer) Acquire(ctx context.Context, r Request, deadline time.Time) (*Tu
 		defer t.Cancel()
 		return nil, t.timeoutError()
 	}
+}
+
+// TryInTunnel records the start of a request in an open tunnel if nothing is in its way, and reports that. It is
+// the usual case, and much cheaper than preparing to wait.
+func (p *Pacer) TryInTunnel(r Request) (started bool) {
+	if !p.allPausesOver() {
+		return false
+	}
+	if !r.isLimited() {
+		return true
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if q := p.queues[r.Site]; q != nil && len(q.line) > 0 {
+		return false
+	}
+	t, now := newTurn(r), time.Now()
+	if p.wait(r.Site, t, now) > 0 {
+		return false
+	}
+	p.book(r.Site, t, now)
+	return true
 }
 
 // Borrow records a start that did not wait for its turn. Later turns make up for it.
