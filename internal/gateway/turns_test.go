@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -105,6 +106,30 @@ func TestTurns_ClientThatLeavesDuringTheDialSendsNothing(t *testing.T) {
 		advance(time.Minute)
 		assert.Empty(t, a.received())
 	})
+}
+
+func TestTurns_CloseBehindAnUploadLeavesItIncomplete(t *testing.T) {
+	for _, leaves := range []bool{false, true} {
+		simulateSockets(t, func(t *testing.T, l *tlsLab) {
+			complete := make(chan bool, 1)
+			l.start(l.upstream("a", httpProxy(func(_ *testUpstream, _ net.Conn, req *http.Request) {
+				_, err := io.ReadAll(req.Body)
+				complete <- err == nil
+			})))
+			c := l.client()
+			c.send(strings.TrimSuffix(orderRequest, "der"))
+			advance(2 * time.Second)
+
+			// The end of the body arrives together with the close. The padding keeps net/http from reading as far
+			// as the close, which would race with the gateway's own check.
+			sent := c.Conn.(*socket).out
+			sent.change(func() {
+				sent.data.WriteString("der" + strings.Repeat("\r\n", 32<<10))
+				sent.writerClosed = leaves
+			})
+			assert.Equal(t, !leaves, <-complete)
+		})
+	}
 }
 
 func TestTurns_WaitEndsWhenATCPClientLeaves(t *testing.T) {
