@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -154,6 +155,23 @@ func TestBans_RandomRefusalsBanOnlyTheBannedExit(t *testing.T) {
 			assert.Equal(t, []string{"c"}, l.banned(exits))
 		})
 	}
+}
+
+func TestBans_OwnRequestsSpareExitsIfEverySecondIsRefused(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		l.useSites(`[{match: "*", banStatus: [403]}]`)
+		var ownRequests atomic.Int32
+		exits := l.upstreams(refusesIf(func(exit string, req *http.Request) bool {
+			if req.Header.Get("X-Client") != "" {
+				return exit == "a"
+			}
+			return ownRequests.Add(1)%2 == 1
+		}), "a", "b")
+		l.start(exits...)
+		l.crawlPage("/", 8)
+		assert.Positive(t, ownRequests.Load())
+		assert.Empty(t, l.banned(exits))
+	})
 }
 
 func TestBans_FindEachBannedExitWithinTenRequests(t *testing.T) {
