@@ -78,6 +78,21 @@ func TestStreams_EveryConnectionMakesProgress(t *testing.T) {
 	})
 }
 
+func TestStreams_FreePlaceGoesToTheTokenWithFewest(t *testing.T) {
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.limitTokens(0)
+		l.opts.Limits.MaxConnections = 4
+		l.logArrivals()
+		l.start(l.exits("a")...)
+		greedy, modest := l.http2Crawler("one"), l.http2Crawler("two")
+		defer modest.fetchAll(1, "/2m")()
+		defer greedy.fetchAll(2, "/2m")()
+		defer greedy.fetchAll(1, "/1s")() // frees the place
+		defer greedy.fetchAll(1, "/2m")() // has waited for it longest
+		assert.Equal(t, map[int]int{200: 1}, modest.fetchAll(1, "/1s")())
+	})
+}
+
 func TestStreams_QueueIsBoundedAndRevoked(t *testing.T) {
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		rewrite := l.limitTokens(0)
