@@ -106,6 +106,25 @@ func TestLeaving_BusyHTTP2TunnelIsCutAtItsDeadline(t *testing.T) {
 	})
 }
 
+func TestLeaving_BusyConnectionThroughAListEntryTakesNoRequestPastItsAge(t *testing.T) {
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.opts.Limits.MaxTunnelAge = 5 * time.Second
+		l.siteHTTP2 = true
+		l.logArrivals()
+		l.useList(logins(l.exits("a")[0], 1)...)
+		l.start()
+		c := l.crawler(intercepted)
+		wait := c.fetchAll(1, "/20s")
+		c.countExits(1)
+		require.Equal(t, 1, l.siteConnections())
+
+		advance(6 * time.Second)
+		c.countExits(1)
+		assert.Equal(t, 2, l.siteConnections())
+		assert.Equal(t, map[int]int{200: 1}, wait())
+	})
+}
+
 func TestLeaving_DownloadFinishes(t *testing.T) {
 	for _, http2 := range []bool{false, true} {
 		eachReasonToLeave(t, http2, func(t *testing.T, _ *tlsLab, c crawler, _ string) {
