@@ -103,6 +103,13 @@ func TestRequestFinder_TellsHTTP2RequestsFromTransfers(t *testing.T) {
 	}
 }
 
+func TestRequestFinder_SmallPieceOfADownloadIsNoControlFrame(t *testing.T) {
+	f := requestFinder{http2: true, records: recordScanner{overhead: overheadTLS13}}
+	piece := records(t, "D48") // as large as two window updates
+	require.True(t, f.isControlFromSite(&history{requesting: true}, piece))
+	require.False(t, f.isControlFromSite(&history{}, piece))
+}
+
 func TestRecordScanner_FindsRecordsHoweverTheyAreSplit(t *testing.T) {
 	data := records(t, "H300+C6+D58+D35+D5+D1022+D24")
 	for piece := 1; piece <= len(data); piece++ {
