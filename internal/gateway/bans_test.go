@@ -225,6 +225,7 @@ func TestBans_NeedEvidenceThatStillHolds(t *testing.T) {
 				return exit == "a" && req.URL.Path != "/open"
 			}), "a", "b")
 			l.start(exits...)
+			l.crawlPage("/", 2)
 			for range lossesToBan {
 				l.send(protocolHTTP, "")
 			}

@@ -100,6 +100,7 @@ func (i *investigation) run(ctx context.Context) {
 			continue
 		}
 		losses++
+		i.mark.rounds++ // these comparisons follow one another
 		if settled := i.PeerServed(); settled {
 			return
 		}

@@ -18,6 +18,10 @@ const (
 	lossesToBan  = 7
 	randomMemory = time.Hour
 
+	// roundsToBan is how many of the losses must follow one another. When a site refuses everyone for a moment, all
+	// requests in flight are refused and their retries served, which is one event however many they are.
+	roundsToBan = 3
+
 	// refusalsToInvestigate is how many refusals in a row make the gateway compare an exit itself. It does so
 	// again after investigationInterval, or as soon as the streak has doubled.
 	refusalsToInvestigate = 3
@@ -34,6 +38,7 @@ type streak struct {
 	host     string
 	refusals int // of clients' requests
 	losses   int
+	rounds   int // losses whose refusal came after the previous such loss
 	// epoch advances when losses starts again. A peer's response comes some time after the refusal, and proves
 	// nothing if the exit has been served meanwhile.
 	epoch int
@@ -47,6 +52,7 @@ type streak struct {
 type mark struct {
 	streak *streak
 	epoch  int
+	rounds int
 }
 
 type verdict int
@@ -91,6 +97,7 @@ func (e *evidence) clearLosses(s *streak) {
 		e.randomAt.Add(s.host, time.Now())
 	}
 	s.losses = 0
+	s.rounds = 0
 	s.epoch++
 }
 
@@ -104,7 +111,7 @@ func (e *evidence) refused(key hostExit) mark {
 		e.streaks.Add(key, s)
 	}
 	s.refusals++
-	return mark{s, s.epoch}
+	return mark{s, s.epoch, s.rounds}
 }
 
 // suspects reports whether an exit's latest response from a host was a refusal.
@@ -128,7 +135,10 @@ func (e *evidence) lost(m mark) verdict {
 		needed *= 2
 	}
 	s.losses++
-	if s.losses < needed {
+	if m.rounds >= s.rounds {
+		s.rounds++
+	}
+	if s.losses < needed || s.rounds < roundsToBan {
 		return undecided
 	}
 	// When the ban ends, the exit starts afresh.

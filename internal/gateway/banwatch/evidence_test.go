@@ -52,3 +52,15 @@ func TestEvidence_RunOfForbiddenPagesIsInvestigatedLessAndLess(t *testing.T) {
 		require.Equal(t, []int{3, 6, 12, 24, 30}, after)
 	})
 }
+
+func TestEvidence_SimultaneousRefusalsBanNothing(t *testing.T) {
+	e := newEvidence()
+	var inFlight []mark
+	for range 100 {
+		inFlight = append(inFlight, e.refused(hostExit{"shop", "a"}))
+	}
+	for _, m := range inFlight {
+		require.Equal(t, undecided, e.lost(m))
+	}
+	require.Equal(t, 2, lossesUntilBan(e, hostExit{"shop", "a"}))
+}
