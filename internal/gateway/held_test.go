@@ -1,10 +1,11 @@
 package gateway
 
 import (
-	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
@@ -50,7 +52,7 @@ func (l *tlsLab) http2Crawler(token string) crawler {
 }
 
 func TestStreams_WaitWithinEachLimit(t *testing.T) {
-	for _, limits := range []struct{ token, gateway int }{{4, 1000}, {0, 4}} {
+	for _, limits := range []struct{ token, gateway, want int }{{4, 1000, 4}, {0, 4, 4}, {0, 100, 26}} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			l.limitTokens(limits.token)
 			l.opts.Limits.MaxConnections = limits.gateway
@@ -58,10 +60,10 @@ func TestStreams_WaitWithinEachLimit(t *testing.T) {
 			a := l.exits("a")[0]
 			l.start(a)
 			wait := l.http2Crawler("one").fetchAll(60, "/1s")
-			assert.EqualValues(t, 4, a.open.Load())
+			assert.EqualValues(t, limits.want, a.open.Load())
 			assert.Equal(t, "a", answered(t, l.send(protocolHTTP, tokenTwo)).exit)
 			assert.Equal(t, map[int]int{200: 60}, wait())
-			assert.Equal(t, 4, peak(sites.at(site)))
+			assert.Equal(t, limits.want, peak(sites.at(site)))
 		})
 	}
 }
@@ -161,11 +163,9 @@ func TestBuffers_OnlySomeUnreadResponsesGetALargeWindow(t *testing.T) {
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		const streams, large = 20, 2
 		l.opts.Limits.MaxConnections = 32 * large
-		l.clientHTTP2 = true
 		l.siteHTTP2 = true
 		var sent atomic.Int64
 		l.handler = func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Length", "1000000000")
 			for {
 				n, err := w.Write(make([]byte, 8<<10))
 				if err != nil {
@@ -176,19 +176,24 @@ func TestBuffers_OnlySomeUnreadResponsesGetALargeWindow(t *testing.T) {
 		}
 		l.start(l.exits("a")...)
 		c := l.crawler(intercepted)
-		c.Transport.(*http.Transport).HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: 1}
+		// The transport is called directly, because a blocked ReverseProxy holds a mutex, which stops simulated time.
+		to := upstream.Route{Proxy: l.balancer.Candidates()[0].Proxy, TLSName: site}
+		to.Target = target.Target{Host: site, Port: 443}
 		for range 2 { // the windows are given back
 			sent.Store(0)
-			ctx, cancel := context.WithCancel(t.Context())
+			var bodies []io.Closer
 			for range streams {
-				c.open(c.newRequest(http.MethodGet, "/", nil).WithContext(ctx))
+				resp, err := l.transport.Send(t.Context(), c.newRequest(http.MethodGet, "/", nil), to)
+				require.NoError(t, err)
+				bodies = append(bodies, resp.Body)
 			}
 			synctest.Wait()
 			const windows = large<<20 + (streams-large)*64<<10
-			assert.GreaterOrEqual(t, sent.Load(), int64(windows))
-			assert.LessOrEqual(t, sent.Load(), int64(windows+streams*64<<10), "with a buffer for copying each")
-			cancel()
-			advance(2 * time.Second)
+			assert.EqualValues(t, windows, sent.Load())
+			for _, body := range bodies {
+				require.NoError(t, body.Close())
+			}
+			synctest.Wait()
 		}
 	})
 }
@@ -235,4 +240,20 @@ func TestDescriptors_ReservedOnesServeNoSocket(t *testing.T) {
 
 	_, err := upstream.NewDialer(time.Minute, l.opts.Descriptors, nil).DialTCP(t.Context(), "tcp", a.addr)
 	assert.ErrorIs(t, err, syscall.EMFILE)
+}
+
+func TestStreams_WaitingUploadsDoNotStallTheRunningOne(t *testing.T) {
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.limitTokens(1)
+		l.logArrivals()
+		l.start(l.exits("a")...)
+		c := l.http2Crawler("one")
+		c.fetchAll(1, "/1s")
+		body := strings.Repeat("x", 100<<10)
+		var uploads sync.WaitGroup
+		for range 99 {
+			uploads.Go(func() { assert.Equal(t, http.StatusOK, c.post(body).status) })
+		}
+		uploads.Wait()
+	})
 }

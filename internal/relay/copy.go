@@ -29,6 +29,22 @@ func (p *bufferPool) Get() []byte {
 
 func (p *bufferPool) Put(b []byte) { p.pool.Put((*[bufferSize]byte)(b)) }
 
+// recordPool is a bufferPool for responses that arrive in TLS records, which would not fill a larger buffer.
+type recordPool struct{ pool sync.Pool }
+
+const recordBufferSize = 16 << 10
+
+var recordBuffers recordPool
+
+func (p *recordPool) Get() []byte {
+	if b, ok := p.pool.Get().(*[recordBufferSize]byte); ok {
+		return b[:]
+	}
+	return make([]byte, recordBufferSize)
+}
+
+func (p *recordPool) Put(b []byte) { p.pool.Put((*[recordBufferSize]byte)(b)) }
+
 // copyPortable copies from any connection. It returns the read error, io.EOF or errWrite.
 func (s *stream) copyPortable() error {
 	buf := make([]byte, idleBufferSize)

@@ -102,6 +102,9 @@ func (x *exchange) run(ctx context.Context) (err error) {
 		BufferPool:     &buffers,
 		ErrorLog:       discardLog,
 	}
+	if x.r.URL.Scheme == "https" {
+		proxy.BufferPool = &recordBuffers
+	}
 	in := x.r.WithContext(ctx)
 	in.Body = io.NopCloser(&x.upload)
 	proxy.ServeHTTP(&x.download, in)

@@ -46,7 +46,8 @@ type Controller struct {
 	slots    map[*clientconn.Conn]*slot
 	tickets  map[*Ticket]*access.Grant // the grant follows edits of the token
 	running  int                       // requests under way
-	queued   int                       // requests that wait for a place among those
+	further  int                       // those of them that share their connection with an earlier one
+	queued   int                       // requests that wait for a place
 }
 
 // account is what one token holds and waits for.

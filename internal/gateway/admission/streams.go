@@ -14,7 +14,11 @@ import (
 //
 // A connection's only request never waits here. So every connection makes progress, and one token's streams cannot
 // shut out another's connections. The price is that new connections can take the total above a limit for a
-// while, to less than twice its value.
+// while, by as many as there are further requests. To keep that within the gateway's memory, those may take only
+// a quarter of its limit.
+
+// minFurther keeps HTTP/2 concurrent in a very small gateway.
+const minFurther = 16
 
 // minQueue lets one connection queue all its streams, however low the limits are.
 const minQueue = 100
@@ -60,7 +64,8 @@ func (c *Controller) startOrQueue(t *Ticket) (started <-chan struct{}, err error
 
 // hasRoom reports whether a token may start a further request. Like the methods below, it needs the lock.
 func (c *Controller) hasRoom(a *account) bool {
-	return c.running < c.opts.MaxConnections && c.belowTokenLimit(a.running)
+	maxFurther := max(c.opts.MaxConnections/4, minFurther)
+	return c.further < maxFurther && c.running < c.opts.MaxConnections && c.belowTokenLimit(a.running)
 }
 
 func (c *Controller) start(t *Ticket) {
@@ -78,6 +83,7 @@ func (c *Controller) count(t *Ticket, change int) {
 		a.tunnels += change
 	}
 	if len(t.slot.running) > 0 {
+		c.further += change
 		a.further += change
 	}
 }

@@ -26,9 +26,9 @@ const (
 	maxStreams = 100
 	// uploadWindow is how much of each HTTP/2 request's body is buffered.
 	uploadWindow = 64 << 10
-	// connectionWindow is the most that net/http allows. Uploads that wait for their turn must not fill it,
-	// or they would stall the one that they are waiting for.
-	connectionWindow = 4<<20 - 1
+	// connectionWindow has room for every stream. Otherwise uploads that wait for their turn would fill it, and stall
+	// the one that they are waiting for. net/http documents a maximum of 4 MiB, but takes any valid window.
+	connectionWindow = (maxStreams + 1) * uploadWindow
 )
 
 // Server plays the site in intercepted tunnels.

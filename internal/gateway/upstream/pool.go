@@ -73,12 +73,12 @@ type pool struct {
 }
 
 // take returns an open connection with room for a request, or nil. The caller must release it.
-func (p *pool) take(l link, allowLargeWindow bool) *conn {
+func (p *pool) take(l link, hasLargeWindow bool) *conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range slices.Backward(p.available[l]) {
-		tooLarge := c.largeWindow && !allowLargeWindow
-		if tooLarge || c.expired() {
+		otherWindow := c.IsHTTP2() && c.largeWindow != hasLargeWindow
+		if otherWindow || c.expired() {
 			continue
 		}
 		if err := c.Reserve(); err != nil {
