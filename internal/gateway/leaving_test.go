@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strconv"
@@ -24,7 +25,7 @@ func (l *tlsLab) endToEnd(http2 bool) crawler {
 }
 
 // eachReasonToLeave runs test with a client that has a tunnel through the exit "a", and must leave it from now on.
-// The site takes 100 ms for a page with the size in its path. A download has 60 such parts, one each second.
+// The site takes 100 ms for a page with the size in its path. A query asks for so many parts, one each second.
 func eachReasonToLeave(t *testing.T, http2 bool, test func(t *testing.T, l *tlsLab, c crawler, reason string)) {
 	for _, reason := range []string{"ban", "ejection", "age"} {
 		t.Run(fmt.Sprintf("%s, HTTP2 %t", reason, http2), func(t *testing.T) {
@@ -34,7 +35,8 @@ func eachReasonToLeave(t *testing.T, http2 bool, test func(t *testing.T, l *tlsL
 					size, _ := strconv.Atoi(req.URL.Path[1:])
 					<-time.After(100 * time.Millisecond)
 					_, _ = w.Write(make([]byte, size))
-					for i := 1; i < 60 && req.URL.RawQuery == "download"; i++ {
+					parts, _ := strconv.Atoi(req.URL.RawQuery)
+					for range parts - 1 {
 						<-time.After(time.Second)
 						_, _ = w.Write(make([]byte, size))
 					}
@@ -128,7 +130,7 @@ func TestLeaving_BusyConnectionThroughAListEntryTakesNoRequestPastItsAge(t *test
 func TestLeaving_DownloadFinishes(t *testing.T) {
 	for _, http2 := range []bool{false, true} {
 		eachReasonToLeave(t, http2, func(t *testing.T, _ *tlsLab, c crawler, _ string) {
-			got := c.get("/100000?download") // more than the client's window
+			got := c.get("/100000?60") // more than the client's window
 			assert.Equal(t, "a", got.exit)
 			assert.Len(t, got.body, 60*100_000)
 			advance(leaveGrace)
@@ -167,4 +169,12 @@ func TestConcurrency_IdleHTTP2TunnelYieldsAndABusyOneDoesNot(t *testing.T) {
 			assert.Equal(t, map[int]int{200: 1}, wait(), paths)
 		})
 	}
+}
+
+func TestLeaving_OnlyAgeSparesAnEndlessHTTP2Transfer(t *testing.T) {
+	eachReasonToLeave(t, true, func(t *testing.T, _ *tlsLab, c crawler, reason string) {
+		n, err := io.Copy(io.Discard, c.open(c.newRequest(http.MethodGet, "/8192?330", nil)).Body)
+		assert.Greater(t, n, int64(300*8192))
+		assert.Equal(t, reason == "age", err == nil)
+	})
 }

@@ -180,3 +180,24 @@ func TestChecks_AreNotSentThroughARestingExit(t *testing.T) {
 		assert.Len(t, a.received(), failureThreshold+1)
 	})
 }
+
+func TestTurns_TunnelDropsTheEndOfAnUploadWhoseCloseShowsLate(t *testing.T) {
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		quiet := l.upstream("b", httpProxy(func(_ *testUpstream, c net.Conn, _ *http.Request) {
+			_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\nb\n")
+			got, _ := io.ReadAll(c)
+			assert.Equal(t, "start", string(got))
+		}))
+		l.start(quiet)
+		c := l.openTunnel("")
+		l.pauseSite(time.Second)
+		c.send("start")
+		advance(2 * time.Second)
+		out := c.Conn.(*socket).out
+		out.change(func() {
+			out.data.WriteString("end")
+			out.writerClosed = true
+		})
+		assert.Zero(t, l.connections())
+	})
+}

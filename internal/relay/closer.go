@@ -21,6 +21,8 @@ type Goal struct {
 	Soon bool
 	// LastRequest, with Soon, lets the client start one more request at most; see lastrequest.go.
 	LastRequest bool
+	// NoControlFrames, with LastRequest, counts HTTP/2 control frames as requests, which ends a download too.
+	NoControlFrames bool
 	// ServerDown, with Soon, gives up on a response that does not come.
 	ServerDown bool
 	// Deadline, if set, is when the tunnel will stop working. The Closer itself cuts nothing then.
@@ -57,7 +59,8 @@ type Closer struct {
 	// engaged is set by the first Goal. It ends splicing towards the client, which cannot hold a byte.
 	engaged atomic.Bool
 
-	gate Gate // may be nil
+	gate          Gate // may be nil
+	requestWaited bool // the gate has delayed the current request; only the client's stream uses it
 
 	out      sync.Mutex // taken before mu, and held during writes to the client
 	lastByte [1]byte    // guarded by out
@@ -142,6 +145,9 @@ func (c *Closer) recordFromClient(data []byte, n int) (kind DataKind, open bool)
 	defer c.mu.Unlock()
 	if c.outcome == Closed || c.refusedAt > 0 {
 		return otherData, false
+	}
+	if !c.history.requesting {
+		c.requestWaited = false
 	}
 	kind = c.requests.classify(&c.history, data, n)
 	if c.goal.LastRequest {

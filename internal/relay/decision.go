@@ -104,6 +104,9 @@ func decideAtDeadline(h *history, silence, left time.Duration) action {
 func holdLimit(h *history) time.Duration {
 	const slack = 500 * time.Millisecond
 	waited := max(h.wait, h.pause)
+	if h.final && h.size > maxRecordSize {
+		waited = h.pause // the client has read the first record, so a slow start is no reason to cut a download sooner
+	}
 	if waited > clientTimeout {
 		return maxHold // this client has a longer timeout
 	}

@@ -140,3 +140,16 @@ func TestDecide_ClosesAsLateAsDeadlineAllows(t *testing.T) {
 		t.Run(name, func(t *testing.T) { c.run(t, false) })
 	}
 }
+
+func TestDecide_HoldsTheLastResponseForAsLongAsItsClientCanWait(t *testing.T) {
+	for script, quiet := range map[string]time.Duration{
+		tls12 + page:                maxHold,
+		tls12 + slowPage:            500 * time.Millisecond,
+		tls12 + slowPage + "D16000": maxHold,
+	} {
+		h := replay(t, script)
+		h.final = true
+		require.Equal(t, actionHold, decide(h, quiet-1, noDeadline, true), script)
+		require.Equal(t, actionClose, decide(h, quiet, noDeadline, true), script)
+	}
+}

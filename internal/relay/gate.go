@@ -2,13 +2,18 @@ package relay
 
 import "time"
 
+// minWait tells a request that has waited from one that a busy machine has held up.
+const minWait = 50 * time.Millisecond
+
 // Gate decides when a tunnel passes on what its client sends.
 type Gate interface {
 	// Delay returns how long everything must still be kept back.
 	Delay() time.Duration
 	// AwaitTurn blocks until data may go. If it returns false, the tunnel ends. It is called for a
 	// FirstRequest or LaterRequest, and for any data that was delayed, or all tunnels would resume at once.
-	AwaitTurn(kind DataKind, delayed bool) bool
+	AwaitTurn(kind DataKind) bool
+	// ClientLeft reports whether the client has closed its connection behind the data that is still unread.
+	ClientLeft() bool
 }
 
 // SetGate must be called before the tunnel starts.
@@ -34,13 +39,31 @@ func (c *Closer) awaitDelay() (delayed bool) {
 func (c *Closer) admitFromClient(data []byte, n int) bool {
 	delayed := c.awaitDelay()
 	kind, open := c.recordFromClient(data, n)
-	needsTurn := delayed || kind == FirstRequest || kind == LaterRequest
-	if !open || !needsTurn || c.gate == nil {
+	if !open || c.gate == nil {
 		return open
 	}
-	admitted := c.gate.AwaitTurn(kind, delayed)
+	admitted := c.passGate(kind, delayed)
 	if !admitted {
 		c.pair.close()
+	}
+	return admitted
+}
+
+// passGate drops a request that has waited if its client has left. A close is queued behind the client's data, and
+// may show only at the end of a large upload, so every piece of such a request is checked.
+func (c *Closer) passGate(kind DataKind, delayed bool) (admitted bool) {
+	c.requestWaited = c.requestWaited || delayed
+	if c.requestWaited && c.gate.ClientLeft() {
+		return false
+	}
+	needsTurn := delayed || kind == FirstRequest || kind == LaterRequest
+	if !needsTurn {
+		return true
+	}
+	start := c.now()
+	admitted = c.gate.AwaitTurn(kind)
+	if c.now()-start > minWait {
+		c.requestWaited = true
 	}
 	return admitted
 }

@@ -6,12 +6,13 @@ import (
 	"time"
 )
 
-// TLS record types and the size of a record's header (RFC 8446, section 5.1).
+// TLS record types and the sizes of a record (RFC 8446, section 5.1).
 const (
 	recordChangeCipherSpec = 20
 	recordHandshake        = 22
 	recordApplicationData  = 23
 	recordHeaderSize       = 5
+	maxRecordSize          = recordHeaderSize + 1<<14 + 256
 )
 
 const (

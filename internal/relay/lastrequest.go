@@ -21,7 +21,7 @@ func (c *Closer) countTowardsLastRequest(kind DataKind) (allowed bool) {
 		return true
 	}
 	c.history.final = true // also for control frames, because a very short request looks like one
-	if kind == controlFrames {
+	if kind == controlFrames && !c.goal.NoControlFrames {
 		return true
 	}
 	if !c.sawLastRequest {

@@ -7,6 +7,8 @@ const (
 	maxAlertSize = 40
 	// maxPrefaceSize covers the preface, settings and window update with which common clients start HTTP/2.
 	maxPrefaceSize = 72
+	// minAcknowledged is less than the data that sites acknowledge with one window update.
+	minAcknowledged = 1 << 10
 )
 
 // DataKind is what a piece of a client's data appears to be.
@@ -35,7 +37,7 @@ const (
 type requestFinder struct {
 	hello      []byte // the start of the ClientHello, until it is whole
 	records    recordScanner
-	sent       int  // application data up to the first request
+	sent       int  // application data since the start of the latest request, or of the tunnel
 	sawStart   bool // the client's first message has been examined
 	tls, http2 bool
 	sawRequest bool
@@ -53,6 +55,7 @@ func (f *requestFinder) classify(h *history, data []byte, n int) DataKind {
 		f.readStart(data)
 		h.http2 = f.http2
 	}
+	sentBefore := f.sent
 	mayBeRequest := !f.tls || n > maxAlertSize
 	if f.tls && f.needsData() {
 		var onlyControl bool
@@ -77,6 +80,7 @@ func (f *requestFinder) classify(h *history, data []byte, n int) DataKind {
 		return otherData
 	}
 	f.replied = false
+	f.sent -= sentBefore
 	h.laterRequest = true
 	if f.http2 {
 		return laterHTTP2Request
@@ -94,7 +98,7 @@ func (f *requestFinder) scanRecords(data []byte) (hasMessage, onlyControl bool) 
 		}
 		onlyControl = false
 		hasMessage = hasMessage || content > 0
-		if starts && !f.sawRequest {
+		if starts {
 			f.sent += content
 		}
 	})
@@ -107,13 +111,14 @@ func (f *requestFinder) isControlFromSite(h *history, data []byte) bool {
 	if !f.http2 {
 		return false
 	}
+	// A response can have such a size too, so there must have been enough data to acknowledge.
+	maxWindowUpdates := 2 + f.sent/minAcknowledged
 	pinged := f.pinged
 	f.pinged = false
 	return f.records.consistsOf(data, func(content int) bool {
 		if content == pingSize {
 			return pinged
 		}
-		const maxWindowUpdates = 4
 		isWindowUpdate := content%windowUpdateSize == 0 && content <= maxWindowUpdates*windowUpdateSize
 		return h.requesting && (isWindowUpdate || content == settingsAckSize)
 	})

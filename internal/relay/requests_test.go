@@ -92,6 +92,7 @@ func TestRequestFinder_TellsHTTP2RequestsFromTransfers(t *testing.T) {
 	for _, script := range []string{
 		opening + "D16000 c>D48 D16000 c>D35+D35 2>D37 D40 2>D35+D60", // window updates, and a small response
 		opening + ">D16000 D35 >D16000 D48 >D16000 D900 2>D60",        // an upload
+		opening + ">D16000 D217 >D16000 D900 2>D60 D217 2>D60",        // many updates, and a response of their size
 		opening + "c>D39 D39 >D16000",                                 // a ping
 		opening + "D47 >D16000",                                       // 100 Continue from a site that has chosen HTTP/1.1
 		"H3000 >H42+C6+H45 C51 >D99 1>D77 D16000 c>D42 c>D55 2>D48",   // TLS 1.2 adds 7 bytes more

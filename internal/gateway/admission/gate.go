@@ -51,12 +51,9 @@ func (g *Gate) Delay() time.Duration {
 //
 // Nor can the request move to another exit. If its tunnel is about to be cut, it therefore goes ahead of
 // its turn, though not during a pause, and later requests make up for it.
-func (g *Gate) AwaitTurn(data relay.DataKind, delayed bool) bool {
+func (g *Gate) AwaitTurn(data relay.DataKind) bool {
 	t := g.ticket
 	defer t.holdsData.Store(false)
-	if delayed && t.ClientLeft() {
-		return false
-	}
 	kind := pacing.LaterInTunnel
 	if data == relay.FirstRequest {
 		kind = pacing.FirstInTunnel
@@ -119,6 +116,9 @@ func (g *Gate) wait(kind pacing.Kind, deadline time.Time) error {
 		}
 	}
 }
+
+// ClientLeft is that of the tunnel's ticket.
+func (g *Gate) ClientLeft() bool { return g.ticket.ClientLeft() }
 
 // ShouldYield reports whether the tunnel should close between two requests: another request waits for its place
 // in the site's concurrency, or a pause is too long to wait out in it. A new tunnel is told how long that is.

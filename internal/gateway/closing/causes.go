@@ -24,6 +24,7 @@ type causes struct {
 	overdue                  bool // drainEnd has passed, but the view is stale
 	banned, ejected, expired bool
 	graceOver                bool // one of those has held for leaveGrace
+	timeUp                   bool // and for finalGrace
 	limited                  bool // see admission.Gate.ShouldYield
 }
 
@@ -33,9 +34,10 @@ func (c causes) mustLeave() bool { return c.banned || c.ejected || c.expired }
 // goal returns the zero Goal if the tunnel may stay open. The reason is that of the deadline, if any.
 func (c causes) goal() (relay.Goal, reason) {
 	goal := relay.Goal{
-		Soon:        c.mustLeave() || c.limited,
-		LastRequest: c.graceOver,
-		ServerDown:  c.graceOver && c.ejected,
+		Soon:            c.mustLeave() || c.limited,
+		LastRequest:     c.graceOver,
+		NoControlFrames: c.timeUp && (c.banned || c.ejected),
+		ServerDown:      c.graceOver && c.ejected,
 	}
 	draining := !c.drainEnd.IsZero()
 	stopping := !c.shutdownAt.IsZero()

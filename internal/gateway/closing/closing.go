@@ -18,6 +18,10 @@ import (
 // request is its last.
 const leaveGrace = 10 * time.Second
 
+// finalGrace ends HTTP/2 through a banned or ejected exit whatever it carries, because very short requests cannot be
+// told from a download. Age has no such limit, or a long download could never finish.
+const finalGrace = 5 * time.Minute
+
 // Options configures a Tracker.
 type Options struct {
 	View        balancer.View          // nil without Temporal
@@ -43,10 +47,10 @@ type Tunnel struct {
 
 type openTunnel struct {
 	Tunnel
-	expires  time.Time // zero without a maximum age
-	drainEnd time.Time // zero unless the exit is draining, or was until it went
-	leaveBy  time.Time // zero unless the client must leave the exit
-	reason   reason
+	expires      time.Time // zero without a maximum age
+	drainEnd     time.Time // zero unless the exit is draining, or was until it went
+	leavingSince time.Time // since when the client must leave the exit, or zero
+	reason       reason
 }
 
 // New returns a Tracker. Call Review once a second.
@@ -131,11 +135,12 @@ func (c *Tracker) updateGoal(t *openTunnel, overdue bool, now time.Time) {
 	}
 	switch {
 	case !current.mustLeave():
-		t.leaveBy = time.Time{}
-	case t.leaveBy.IsZero():
-		t.leaveBy = now.Add(leaveGrace)
+		t.leavingSince = time.Time{}
+	case t.leavingSince.IsZero():
+		t.leavingSince = now
 	default:
-		current.graceOver = !now.Before(t.leaveBy)
+		current.graceOver = now.Sub(t.leavingSince) >= leaveGrace
+		current.timeUp = now.Sub(t.leavingSince) >= finalGrace
 	}
 	goal, why := current.goal()
 	if why != "" {
