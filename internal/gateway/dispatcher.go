@@ -67,9 +67,22 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 	})
 }
 
+// selection starts the choice of r's exits. userAgent is that of a plain request.
+func (d *dispatcher) selection(r *request, userAgent string) *balancer.Selection {
+	return d.balancer.Begin(balancer.Query{
+		Grant:       r.grant,
+		Selector:    r.name.Selector,
+		Session:     r.name.Session,
+		Destination: r.destination,
+		UserAgent:   userAgent,
+		Rest:        r.site.Rest,
+	})
+}
+
 // failover calls send with one upstream after another, until one succeeds or r cannot be repeated.
-func (d *dispatcher) failover(ctx context.Context, r *request, q balancer.Query, send upstream.SendFunc) error {
-	selection := d.balancer.Begin(q)
+func (d *dispatcher) failover(
+	ctx context.Context, r *request, selection *balancer.Selection, send upstream.SendFunc,
+) error {
 	exit, err := r.ticket.Next(ctx, selection)
 	if err != nil {
 		return err

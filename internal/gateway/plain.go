@@ -175,21 +175,19 @@ func (h *plainHandler) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	q := r.query()
-	q.UserAgent = req.UserAgent()
-	resp, err := h.exchange(req, body, q)
+	resp, err := h.exchange(req, body, h.selection(r, req.UserAgent()))
 	if err != nil || !r.site.Rule.IsBan(resp.StatusCode) {
 		return resp, err
 	}
-	return h.afterRefusal(req, body, q, resp), nil
+	return h.afterRefusal(req, body, resp), nil
 }
 
-// exchange returns the first response that any upstream of q gets from the site.
-func (h *plainHandler) exchange(req *http.Request, body *requestBody, q balancer.Query) (*http.Response, error) {
+// exchange returns the first response that any upstream of s gets from the site.
+func (h *plainHandler) exchange(req *http.Request, body *requestBody, s *balancer.Selection) (*http.Response, error) {
 	r := requestOf(req)
 	var resp *http.Response
 	var sent time.Time
-	err := h.failover(req.Context(), r, q, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) (err error) {
+	err := h.failover(req.Context(), r, s, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) (err error) {
 		if !body.replayable && !r.overTLS() { // over TLS, opening the tunnel is the check
 			h.transport.MakeRoom(r.grant.Name, u)
 			if err := h.dialer.Preflight(ctx, u, l, r.destination.Host); err != nil {

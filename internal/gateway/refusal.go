@@ -5,8 +5,6 @@ import (
 	"io"
 	"net/http"
 	"time"
-
-	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 )
 
 // A refusal's body is kept during the retry if it is at most this large, and arrives in this time.
@@ -17,19 +15,19 @@ const (
 
 // afterRefusal handles a response with a ban's status, and returns the response for the client. If the
 // request cannot be repeated through another exit, that is the same one.
-func (h *plainHandler) afterRefusal(
-	req *http.Request, body *requestBody, q balancer.Query, first *http.Response,
-) *http.Response {
+func (h *plainHandler) afterRefusal(req *http.Request, body *requestBody, first *http.Response) *http.Response {
 	r := requestOf(req)
 	rule := r.site.Rule
 	exit := r.ticket.Exit()
+	q := r.ticket.Selection().Query
 	refusal := h.banWatch.Refused(q, exit)
-	if _, err := h.balancer.Begin(refusal.Peers).Available(); err != nil {
+	peers := h.balancer.Begin(refusal.Peers)
+	if _, err := peers.Available(); err != nil {
 		return first
 	}
 	if rule.RetryBanned && body.replayable {
 		detach(first)
-		second, err := h.exchange(req, body, refusal.Peers)
+		second, err := h.exchange(req, body, peers)
 		if err == nil {
 			if rule.Serves(second.StatusCode) {
 				refusal.PeerServed()

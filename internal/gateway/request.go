@@ -50,17 +50,6 @@ type request struct {
 // overTLS reports whether the gateway itself speaks TLS to r's site.
 func (r *request) overTLS() bool { return r.inside != nil && r.inside.TLSName != "" }
 
-// query describes r to the balancer.
-func (r *request) query() balancer.Query {
-	return balancer.Query{
-		Grant:       r.grant,
-		Selector:    r.name.Selector,
-		Session:     r.name.Session,
-		Destination: r.destination,
-		Rest:        r.site.Rest,
-	}
-}
-
 // siteRoute returns the route to r's site, without a proxy.
 func (r *request) siteRoute() upstream.Route {
 	if r.overTLS() {

@@ -116,7 +116,8 @@ func (h *tunnelHandler) dial(
 	}
 	start := time.Now()
 	var dialed time.Time
-	err = h.failover(ctx, r, r.query(), func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) (err error) {
+	selection := h.selection(r, "")
+	err = h.failover(ctx, r, selection, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) (err error) {
 		h.transport.MakeRoom(r.grant.Name, u)
 		dialed = time.Now()
 		server, early, err = h.dialer.Tunnel(ctx, u, l, r.destination.String())
