@@ -68,7 +68,7 @@ func (b *Balancer) pickRested(sel *Selection, allowed func(*Candidate) bool) (*C
 	return nil, errAllBanned
 }
 
-// checkRested returns a restingError if m is resting for sel's site.
+// checkRested returns a RestingError if m is resting for sel's site.
 func (sel *Selection) checkRested(m *Candidate) error {
 	if rest := sel.rest(m); rest > 0 {
 		return RestingError(rest)

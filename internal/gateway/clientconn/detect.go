@@ -13,7 +13,7 @@ import (
 
 var errUnknownProtocol = errors.New("neither HTTP nor SOCKS5")
 
-// httpConn is a clientConn as net/http sees it. Its first read detects the protocol. A SOCKS5
+// httpConn is a Conn as net/http sees it. Its first read detects the protocol. A SOCKS5
 // connection is handed over, and appears closed to net/http.
 type httpConn struct {
 	*Conn

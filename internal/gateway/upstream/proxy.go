@@ -33,7 +33,7 @@ type Proxy struct {
 	lastResponse timing.Stamp
 	pings        singleflight.Group
 	// preflightLogin is set by a failure that may be the upstream's own, until its next success.
-	// preflight then tests the login too.
+	// Preflight then tests the login too.
 	preflightLogin atomic.Bool
 }
 

@@ -16,7 +16,7 @@ type watchdog struct {
 	stopped bool
 }
 
-// watch returns a context that is cancelled with errSilent if u stops responding before the
+// watch returns a context that is cancelled with ErrSilent if u stops responding before the
 // watchdog is stopped. Detection takes at most two intervals and a ping, which is d.timeout.
 func (d *Dialer) watch(ctx context.Context, u *Proxy) (context.Context, *watchdog) {
 	ctx, cancel := context.WithCancelCause(ctx) // released with the request
