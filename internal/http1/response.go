@@ -1,0 +1,97 @@
+package http1
+
+import (
+	"bufio"
+	"io"
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// MaxResponseHead is the size of the largest head that curl accepts. Chromium stops at 256 KiB.
+const MaxResponseHead = 300 << 10
+
+// ReadResponse reads the head of the next response to req, which may be an interim one. Its Body reads on from in,
+// and fills its Trailer. Close is final only at the end of the body.
+//
+// Lines that are no fields are dropped. Unlike in net/http, the Header keeps Trailer and Transfer-Encoding.
+func ReadResponse(in *bufio.Reader, req *http.Request) (*http.Response, error) {
+	first, err := in.Peek(1)
+	if err != nil {
+		return nil, unexpectedEOF(err)
+	}
+	if first[0] == 0 { // the length of an HTTP/2 frame, after which a line break may never come
+		return nil, ErrNotHTTP1
+	}
+	head := headReader{in: in, left: MaxResponseHead}
+	line, err := head.startLine()
+	if err != nil {
+		return nil, err
+	}
+	res, err := parseStatusLine(oneLine(line))
+	if err != nil {
+		return nil, err
+	}
+	res.Request = req
+	res.Header, err = head.header()
+	if err != nil {
+		return nil, err
+	}
+
+	f, err := responseFraming(res, head.repairedFraming)
+	if err != nil {
+		return nil, err
+	}
+	res.Close = f.irregular || head.repaired || AsksToClose(res.Header, res.ProtoMinor == 0)
+	res.ContentLength = f.length
+	switch {
+	case !HasBody(req.Method, res.StatusCode):
+		// The fields of a 304, or of a response to HEAD, describe another response. A 204 may really send that body.
+		if res.StatusCode == http.StatusNoContent && (f.chunked || f.length > 0) {
+			res.Close = true
+		}
+		res.ContentLength = 0
+		res.Body = http.NoBody
+	case f.chunked:
+		res.Trailer = http.Header{}
+		res.Body = io.NopCloser(&chunkReader{in: in, trailer: res.Trailer, repaired: &res.Close})
+	case f.length >= 0:
+		res.Body = io.NopCloser(&lengthReader{in: in, left: f.length})
+	default:
+		res.Close = true
+		res.Body = io.NopCloser(in)
+	}
+	return res, nil
+}
+
+// statusLine allows any case and spacing, and any version from 1 on.
+var statusLine = regexp.MustCompile(`^[ \t]*(?i:HTTP)/([1-9](?:\.[0-9])?)[ \t]+([1-9][0-9][0-9])([^0-9].*)?$`)
+
+func parseStatusLine(line string) (*http.Response, error) {
+	parts := statusLine.FindStringSubmatch(line)
+	if parts == nil {
+		return nil, errStatusLine
+	}
+	version, code, reason := parts[1], parts[2], strings.TrimPrefix(parts[3], " ")
+	res := &http.Response{Status: code + " " + reason, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}
+	res.StatusCode, _ = strconv.Atoi(code)
+	if version == "1.0" || version == "1" {
+		res.Proto = "HTTP/1.0"
+		res.ProtoMinor = 0
+	}
+	return res, nil
+}
+
+// HasBody reports whether a response with this status to a request with this method can have a body.
+func HasBody(method string, status int) bool {
+	bodiless := status < http.StatusOK || status == http.StatusNoContent || status == http.StatusNotModified
+	return method != http.MethodHead && !bodiless
+}
+
+// WriteResponseHead writes the head of a response to req, and uses up h. status is a code, a space and a reason
+// phrase. Errors of w are left for Flush to report.
+func WriteResponseHead(w *bufio.Writer, req *http.Request, status string, h http.Header) {
+	writeLine(w, version(req), " ", oneLine(status))
+	writeFields(w, h)
+}
