@@ -1,73 +1,146 @@
 package gateway
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
 	"net/http"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
-// maxReplayBytes is the largest body that is buffered so that its request can be repeated.
+// maxReplayBytes is how much of a body any request may keep, so that it can be repeated.
 const maxReplayBytes = 64 << 10
 
-var errRequestBody = proxyerr.BadRequest("the request body is incomplete or malformed")
+var (
+	errRequestBody = proxyerr.BadRequest("the request body is incomplete or malformed")
+	errBodyNotKept = &proxyerr.Error{
+		Status: http.StatusServiceUnavailable, Result: proxyerr.ResultTargetError, Kind: "connection_terminated",
+		Details: "the site did not process the request, whose body is too large for the gateway to repeat; send it again",
+	}
+)
 
 // requestBody supplies a plain request's body to each attempt.
+//
+// The small body of an idempotent request is read in advance. Any other is streamed, because the site may respond
+// before its end. What has been read of it can be kept, in case the site declares the request unprocessed.
 type requestBody struct {
-	replayable bool // the request may be sent more than once
-	buffered   []byte
-	stream     io.Reader
+	replayable bool // the request may be sent again, even if the site has processed it
+	req        *http.Request
 	ticket     *admission.Ticket
+	transport  *upstream.Transport
+	keeping    atomic.Bool
 	failed     atomic.Bool // reading from the client failed, which is no upstream's fault
+
+	mu    sync.Mutex // held during a read, which can outlive its attempt
+	kept  []byte
+	limit int   // of kept
+	read  int64 // from the client; more than len(kept) if something is lost
+	ended bool
 }
 
-// newRequestBody buffers the small body of an idempotent request (RFC 9110, section 9.2.2).
-func newRequestBody(req *http.Request, ticket *admission.Ticket) (*requestBody, error) {
-	idempotent := slices.Contains([]string{
+func newRequestBody(req *http.Request, ticket *admission.Ticket, t *upstream.Transport) (*requestBody, error) {
+	idempotent := slices.Contains([]string{ // RFC 9110, section 9.2.2
 		http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace, http.MethodPut, http.MethodDelete,
 	}, req.Method)
+	b := &requestBody{req: req, ticket: ticket, transport: t, limit: maxReplayBytes}
 	switch {
 	case req.ContentLength == 0:
-		return &requestBody{replayable: idempotent}, nil
+		b.replayable = idempotent
+		return b, nil
 	case !idempotent, req.ContentLength < 0, req.ContentLength > maxReplayBytes, req.Header.Get("Expect") != "":
-		return &requestBody{stream: req.Body, ticket: ticket}, nil
+		return b, nil
 	}
-	buffered, err := io.ReadAll(req.Body)
+	whole, err := io.ReadAll(req.Body)
 	if err != nil {
 		return nil, errRequestBody
 	}
-	return &requestBody{replayable: true, buffered: buffered}, nil
+	b.replayable = true
+	b.kept = whole
+	b.read = int64(len(whole))
+	b.ended = true
+	return b, nil
 }
 
-// open returns the body for one attempt, or nil if there is none. Closing it has no effect,
-// because the transport closes a body even if it cannot connect.
+// open returns the body for one attempt, or nil if there is none.
 func (b *requestBody) open() io.ReadCloser {
-	switch {
-	case b.stream != nil:
-		return io.NopCloser(b)
-	case b.buffered != nil:
-		return io.NopCloser(bytes.NewReader(b.buffered))
-	default:
+	if b.req.ContentLength == 0 {
 		return nil
 	}
+	return io.NopCloser(&attemptBody{body: b})
 }
 
-func (b *requestBody) Read(p []byte) (int, error) {
-	n, err := b.stream.Read(p)
+// canRestart reports whether another attempt would get the whole body.
+func (b *requestBody) canRestart() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.read == int64(len(b.kept))
+}
+
+func (b *requestBody) readAt(p []byte, offset int64) (n int, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case offset < int64(len(b.kept)):
+		n = copy(p, b.kept[offset:])
+	case offset < b.read:
+		return 0, errBodyNotKept
+	case !b.ended:
+		n, err = b.readFromClient(p)
+	}
+	if b.ended && offset+int64(n) == b.read {
+		return n, io.EOF
+	}
+	return n, err
+}
+
+func (b *requestBody) readFromClient(p []byte) (int, error) {
+	n, err := b.req.Body.Read(p)
+	ended := errors.Is(err, io.EOF)
 	// A client's close is queued behind its data, so after a large upload it shows only now. Without the last
 	// piece, the site does not get a complete request.
-	if errors.Is(err, io.EOF) && b.ticket.ClientLeft() {
+	if ended && b.ticket.ClientLeft() {
 		b.ticket.Cancel()
 		return 0, context.Canceled
 	}
-	if err != nil && !errors.Is(err, io.EOF) {
+	if err != nil && !ended {
 		b.failed.Store(true)
 	}
+	b.keep(p[:n])
+	b.read += int64(n)
+	b.ended = ended
+	return n, err
+}
+
+// keep adds the next piece to what is kept. If there is no room for it, the earlier ones are of no use either.
+func (b *requestBody) keep(piece []byte) {
+	if !b.keeping.Load() || b.read > int64(len(b.kept)) {
+		return
+	}
+	size := len(b.kept) + len(piece)
+	if size > b.limit && b.limit == maxReplayBytes {
+		b.limit += b.transport.ReserveBuffer(b.req.Context())
+	}
+	if size > b.limit {
+		b.kept = nil
+		return
+	}
+	b.kept = append(b.kept, piece...)
+}
+
+// attemptBody reads a requestBody from its start.
+type attemptBody struct {
+	body   *requestBody
+	offset int64
+}
+
+func (a *attemptBody) Read(p []byte) (int, error) {
+	n, err := a.body.readAt(p, a.offset)
+	a.offset += int64(n)
 	return n, err
 }

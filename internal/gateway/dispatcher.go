@@ -16,6 +16,8 @@ import (
 // minAbandonedWait tells a client's timeout from a client that no longer wants the response.
 const minAbandonedWait = 2 * time.Second
 
+const httpPort = 80
+
 // dispatcher takes a request of any protocol through its steps: begin, admit, failover and finish.
 type dispatcher struct {
 	opts      *Options
@@ -41,21 +43,20 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 	d.lastRequest.Touch()
 	var defaultPort uint16
 	if r.protocol == protocolHTTP {
-		defaultPort = 80
+		defaultPort = httpPort
 	}
 	to, err := target.Parse(hostport, defaultPort)
 	if err != nil {
 		return proxyerr.BadRequest(err.Error())
 	}
 	r.destination = balancer.DestinationOf(to, !r.protocol.isTunnel() && !r.overTLS())
-	namespace := r.name.Selector.Namespace
-	switch {
-	case r.client.OverLimit:
+	if r.client.OverLimit {
 		return proxyerr.ErrOverloaded
-	case !d.opts.AllowPrivateTargets && to.Private():
-		return proxyerr.Forbidden("destination_ip_prohibited",
-			"the target is a private address; start the gateway with --gateway-allow-private-targets to allow it")
-	case namespace != "" && !r.grant.Enters(namespace):
+	}
+	if err := d.opts.checkTarget(to); err != nil {
+		return err
+	}
+	if namespace := r.name.Selector.Namespace; namespace != "" && !r.grant.Enters(namespace) {
 		return proxyerr.Forbidden("http_request_denied", "the token may not use the namespace in the user name")
 	}
 	r.site = d.admission.Site(to.Host, r.destination.Site)
@@ -65,6 +66,15 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 		Tunnel:   r.protocol.isTunnel() && !r.name.Intercept,
 		OnReview: func() { d.recorder.flushBytes(r) },
 	})
+}
+
+// checkTarget is the destination filter.
+func (o *Options) checkTarget(to target.Target) error {
+	if !o.AllowPrivateTargets && to.Private() {
+		return proxyerr.Forbidden("destination_ip_prohibited",
+			"the target is a private address; start the gateway with --gateway-allow-private-targets to allow it")
+	}
+	return nil
 }
 
 // selection starts the choice of r's exits. userAgent is that of a plain request.

@@ -19,6 +19,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
+	"github.com/egressfleet/egressfleet/internal/http1/h1server"
 )
 
 const (
@@ -74,7 +75,7 @@ func New(opts Options) *Gateway {
 		MaxTunnelAge:   limits.MaxTunnelAge,
 		Allowance:      g.admission.Allowance,
 	})
-	own := &prober{Dialer: g.dialer, transport: g.transport, admission: g.admission, timeout: 2 * limits.AttemptTimeout}
+	own := &prober{Dialer: g.dialer, transport: g.transport, admission: g.admission, opts: &g.opts}
 	g.balancer = balancer.New(balancer.Options{
 		View:           opts.View,
 		MaxStale:       limits.MaxStale,
@@ -109,7 +110,7 @@ func New(opts Options) *Gateway {
 		recorder:  newRecorder(opts, g.metrics, g.stats),
 	}
 	g.plain = newPlainHandler(g.dispatcher, g.banWatch, own, &g.stopping)
-	g.interceptor = intercept.NewServer(opts.CA, g.newServer(g.plain.serveIntercepted))
+	g.interceptor = intercept.NewServer(opts.CA, g.serverOptions(g.plain.serveIntercepted))
 	g.tunnels = &tunnelHandler{dispatcher: g.dispatcher, interceptor: g.interceptor, closing: g.closing}
 	return g
 }
@@ -138,10 +139,10 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 		ServeSOCKS:  func(c *clientconn.Conn) { g.tunnels.serveSOCKS(base, c) },
 		Closed:      g.admission.ConnClosed,
 	})
-	server := g.newServer(g.serveHTTP)
-	server.BaseContext = func(net.Listener) context.Context { return base }
-	server.ConnContext = clientconn.NewContext
-	server.ConnState = clientconn.TrackIdle
+	serving := g.serverOptions(g.serveHTTP)
+	serving.ConnContext = clientconn.NewContext
+	serving.OnIdle = clientconn.TrackIdle
+	server := h1server.New(serving)
 
 	var background sync.WaitGroup
 	background.Go(func() { g.interceptor.Run(base) })
@@ -155,7 +156,7 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 		})
 	})
 	failed := make(chan error, 1)
-	background.Go(func() { failed <- server.Serve(clients) })
+	background.Go(func() { failed <- server.Serve(base, clients) })
 
 	var err error
 	select {

@@ -21,6 +21,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/keypair"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
 	"github.com/egressfleet/egressfleet/internal/gateway/username"
+	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
 // newCA returns a CA, and a pool that trusts it.
@@ -50,6 +51,8 @@ type tlsLab struct {
 	rawSite func(*tls.Conn)
 	// siteTLS is the base of the site's configuration.
 	siteTLS tls.Config
+	// plainSite serves requests for http:// URLs.
+	plainSite func(*testUpstream, net.Conn, *http.Request)
 	// handler serves the site, after the header X-Exit is set.
 	handler http.HandlerFunc
 
@@ -59,6 +62,7 @@ type tlsLab struct {
 
 func withTLS(l *lab) *tlsLab {
 	s := &tlsLab{lab: l, handler: func(w http.ResponseWriter, req *http.Request) { _, _ = io.Copy(w, req.Body) }}
+	s.plainSite = serveSite
 	l.opts.CA, s.clientRoots = l.newCA()
 	s.publicCA, l.opts.SiteRoots = l.newCA()
 	s.certificate = func(_, name string) (*tls.Certificate, error) { return s.publicCA.Certificate(name) }
@@ -74,6 +78,12 @@ func eachVersion(t *testing.T, test func(*testing.T, *tlsLab)) {
 			test(t, l)
 		})
 	}
+}
+
+// requireHTTP2 makes the site refuse a TLS handshake that does not offer HTTP/2.
+func (l *tlsLab) requireHTTP2() {
+	l.siteHTTP2 = true
+	l.siteTLS.GetConfigForClient = certificates.RequireHTTP2
 }
 
 // simulateTLS runs test with a simulated clock, and HTTP/1.1 on both sides.
@@ -118,7 +128,7 @@ func (l *tlsLab) tunnelsToSite(exit string) behaviour {
 	l.t.Cleanup(func() { _ = server.Close() })
 	return httpProxy(func(u *testUpstream, c net.Conn, req *http.Request) {
 		if req.Method != http.MethodConnect {
-			serveSite(u, c, req)
+			l.plainSite(u, c, req)
 			return
 		}
 		to, err := l.dial(context.Background(), "tcp", listener.Addr().String())

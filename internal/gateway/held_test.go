@@ -119,6 +119,7 @@ func TestIdleConnections_DoNotFillAnExit(t *testing.T) {
 	for _, listed := range []bool{false, true} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			l.siteHTTP2 = listed
+			l.clientHTTP2 = listed
 			a := l.exits("a")[0]
 			if listed {
 				l.useList(logins(a, 10)...)
@@ -127,7 +128,9 @@ func TestIdleConnections_DoNotFillAnExit(t *testing.T) {
 			c := l.crawler(intercepted)
 			for i := range 20 {
 				j := job{method: http.MethodGet, host: fmt.Sprint("host", i, ".invalid"), patience: time.Minute}
-				require.Equal(t, http.StatusOK, j.fetch(c, "/last"))
+				require.Equal(t, http.StatusOK, j.fetch(c, "/"))
+				synctest.Wait()
+				c.CloseIdleConnections()
 				synctest.Wait()
 				require.EqualValues(t, 1, a.open.Load())
 			}
@@ -166,7 +169,7 @@ func TestBuffers_OnlySomeUnreadResponsesGetALargeWindow(t *testing.T) {
 		l.siteHTTP2 = true
 		var sent atomic.Int64
 		l.handler = func(w http.ResponseWriter, _ *http.Request) {
-			for {
+			for range 256 { // twice a large window
 				n, err := w.Write(make([]byte, 8<<10))
 				if err != nil {
 					return
@@ -176,8 +179,8 @@ func TestBuffers_OnlySomeUnreadResponsesGetALargeWindow(t *testing.T) {
 		}
 		l.start(l.exits("a")...)
 		c := l.crawler(intercepted)
-		// The transport is called directly, because a blocked ReverseProxy holds a mutex, which stops simulated time.
-		to := upstream.Route{Proxy: l.balancer.Candidates()[0].Proxy, TLSName: site}
+		// The transport is called directly, so that nothing reads the responses.
+		to := upstream.Route{Proxy: l.balancer.Candidates()[0].Proxy, TLSName: site, ClientVersion: upstream.HTTP2}
 		to.Target = target.Target{Host: site, Port: 443}
 		for range 2 { // the windows are given back
 			sent.Store(0)
@@ -214,6 +217,7 @@ func TestBuffers_ClosedHTTP2ConnectionsAreBounded(t *testing.T) {
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.opts.Limits.MaxConnections = 3
 		l.siteHTTP2 = true
+		l.clientHTTP2 = true
 		l.handler = func(w http.ResponseWriter, req *http.Request) { fmt.Fprint(w, req.ProtoMajor) }
 		l.start(l.exits("a")...)
 		c := l.crawler(intercepted)

@@ -1,30 +1,26 @@
 package gateway
 
 import (
-	"log/slog"
 	"net/http"
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
+	"github.com/egressfleet/egressfleet/internal/http1/h1server"
 )
 
-// newServer returns an HTTP server with the gateway's limits.
-func (g *Gateway) newServer(handler http.HandlerFunc) *http.Server {
-	return &http.Server{
-		Handler:           handler,
-		ReadHeaderTimeout: g.opts.Limits.HeaderTimeout,
-		IdleTimeout:       g.opts.Limits.IdleTimeout,
-		MaxHeaderBytes:    g.opts.Limits.MaxHeaderBytes,
-		ErrorLog:          slog.NewLogLogger(g.opts.Logger.Handler(), slog.LevelWarn),
-
-		DisableGeneralOptionsHandler: true,
+// serverOptions returns those of an HTTP server with the gateway's limits.
+func (g *Gateway) serverOptions(handler http.HandlerFunc) h1server.Options {
+	return h1server.Options{
+		Handler:        handler,
+		HeaderTimeout:  g.opts.Limits.HeaderTimeout,
+		IdleTimeout:    g.opts.Limits.IdleTimeout,
+		MaxHeaderBytes: g.opts.Limits.MaxHeaderBytes,
+		Logger:         g.opts.Logger,
 	}
 }
 
 // serveHTTP dispatches a request by the form of its target (RFC 9112, section 3.2).
 func (g *Gateway) serveHTTP(w http.ResponseWriter, req *http.Request) {
-	clientconn.FromContext(req.Context()).SetIdle(false) // a pipelined request arrives without a read
 	switch {
 	case req.Method == http.MethodConnect:
 		g.tunnels.serveConnect(w, req)

@@ -36,7 +36,7 @@ func TestIntercept_RotatesEachRequestOfOneTunnel(t *testing.T) {
 
 				got := c.get("/")
 				assert.Equal(t, `egressfleet; next-hop="default/a"; exit-ip="203.0.113.101"`, got.header.Get("Proxy-Status"))
-				assert.Equal(t, fmt.Sprint(l.siteHTTP2), got.body)
+				assert.Equal(t, fmt.Sprint(l.clientHTTP2 && l.siteHTTP2), got.body)
 				resp := c.open(c.newRequest(http.MethodGet, "/", nil))
 				assert.Equal(t, l.clientHTTP2, resp.ProtoMajor == 2)
 			})
@@ -293,7 +293,7 @@ func TestIntercept_StreamsBothWaysWithTrailers(t *testing.T) {
 
 func TestIntercept_KeepsTrailersAfterAKnownLength(t *testing.T) {
 	l := withTLS(newLab(t))
-	l.siteHTTP2 = true
+	l.requireHTTP2()
 	l.handler = func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Trailer", "Sum")
 		w.Header().Set("Content-Length", "4")
@@ -322,6 +322,7 @@ func TestIntercept_KeepsThePathByteForByte(t *testing.T) {
 func TestIntercept_RelaysWebSockets(t *testing.T) {
 	l := withTLS(newLab(t))
 	l.siteHTTP2 = true
+	l.clientHTTP2 = true
 	l.handler = func(w http.ResponseWriter, req *http.Request) {
 		if req.Header.Get("Upgrade") == "" {
 			return
@@ -344,7 +345,7 @@ func TestIntercept_RelaysWebSockets(t *testing.T) {
 
 func TestIntercept_ClientThatReadsOnlyAfterItsUploadGetsAnEarlyRefusal(t *testing.T) {
 	l := withTLS(newLab(t))
-	l.siteHTTP2 = true
+	l.requireHTTP2()
 	l.handler = func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusRequestEntityTooLarge) }
 	l.start(l.exits("a")...)
 	c := l.rawTLS(site+":443", site)

@@ -26,8 +26,7 @@ func applyMaxForwards(req *http.Request) *http.Response {
 	if req.Method == http.MethodTrace { // section 9.3.8
 		header.Set("Content-Type", "message/http")
 		fmt.Fprintf(body, "TRACE %s %s\r\nHost: %s\r\n", req.URL, req.Proto, req.URL.Host)
-		// ReverseProxy adds an empty User-Agent.
-		omit := map[string]bool{"Authorization": true, "Cookie": true, "User-Agent": req.UserAgent() == ""}
+		omit := map[string]bool{"Authorization": true, "Cookie": true}
 		_ = req.Header.WriteSubset(body, omit)
 		body.WriteString("\r\n")
 	}

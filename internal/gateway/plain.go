@@ -8,9 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/banwatch"
-	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
@@ -163,56 +161,4 @@ func (h *plainHandler) addProxyStatus(resp *http.Response) error {
 	isOurs := func(entry string) bool { return strings.Contains(entry, proxyerr.ProxyName) }
 	resp.Header["Proxy-Status"] = append(slices.DeleteFunc(resp.Header["Proxy-Status"], isOurs), proxyStatus(exit))
 	return nil
-}
-
-// RoundTrip sends req through an upstream, with failover.
-func (h *plainHandler) RoundTrip(req *http.Request) (*http.Response, error) {
-	if own := applyMaxForwards(req); own != nil {
-		return own, nil
-	}
-	r := requestOf(req)
-	body, err := newRequestBody(req, r.ticket)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := h.exchange(req, body, h.selection(r, req.UserAgent()))
-	if err != nil || !r.site.Rule.IsBan(resp.StatusCode) {
-		return resp, err
-	}
-	return h.afterRefusal(req, body, resp), nil
-}
-
-// exchange returns the first response that any upstream of s gets from the site.
-func (h *plainHandler) exchange(req *http.Request, body *requestBody, s *balancer.Selection) (*http.Response, error) {
-	r := requestOf(req)
-	var resp *http.Response
-	var sent time.Time
-	err := h.failover(req.Context(), r, s, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) (err error) {
-		if !body.replayable && !r.overTLS() { // over TLS, opening the tunnel is the check
-			h.transport.MakeRoom(r.grant.Name, u)
-			if err := h.dialer.Preflight(ctx, u, l, r.destination.Host); err != nil {
-				return err
-			}
-		}
-		out := *req
-		out.Body = body.open()
-		sent = time.Now()
-		resp, err = h.transport.Send(ctx, &out, r.route(u, l, body.replayable)) //nolint:bodyclose // returned below
-		if err != nil && body.failed.Load() {
-			return errRequestBody
-		}
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	exit := r.ticket.Exit()
-	rule := r.site.Rule
-	r.site.Observe(exit.ExitID, sent, resp)
-	r.ticket.Answered()
-	h.recorder.countAttempt(r, outcomeOfResponse(rule, resp), time.Since(sent))
-	if len(rule.BanStatus) > 0 && rule.Serves(resp.StatusCode) {
-		h.banWatch.Served(r.destination.Host, exit)
-	}
-	return resp, nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/banwatch"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
@@ -21,7 +22,7 @@ type prober struct {
 	*upstream.Dialer
 	transport *upstream.Transport
 	admission *admission.Controller
-	timeout   time.Duration // to connect, and to get an answer
+	opts      *Options
 }
 
 func (p *prober) OpenTunnel(ctx context.Context, u *upstream.Proxy, hostport string) *proxyerr.Error {
@@ -43,11 +44,7 @@ func (p *prober) CheckSite(ctx context.Context, c balancer.SiteCheck) (sent bool
 		})
 	}
 	own := ownRequest{site: site, exit: c.Candidate, route: upstream.Route{Target: d.Target}}
-	own.page = &http.Request{
-		Method: http.MethodHead,
-		Header: http.Header{"User-Agent": {c.UserAgent}},
-		URL:    &url.URL{Scheme: upstream.SchemeHTTP, Host: strings.TrimSuffix(d.String(), ":80"), Path: "/robots.txt"},
-	}
+	own.page = ownPage(http.MethodHead, d.Target, "/robots.txt", c.UserAgent)
 	_, sent, failure = p.fetch(ctx, own)
 	return sent, failure
 }
@@ -70,6 +67,21 @@ type ownRequest struct {
 	exit  *balancer.Candidate
 	route upstream.Route // without a proxy
 	page  *http.Request
+	read  func(*http.Response) // may be nil
+}
+
+// ownPage returns a request for HTTP without TLS.
+func ownPage(method string, to target.Target, pathAndQuery, userAgent string) *http.Request {
+	page := &http.Request{
+		Method:     method,
+		URL:        &url.URL{Scheme: upstream.SchemeHTTP, Host: strings.TrimSuffix(to.String(), ":80")},
+		RequestURI: pathAndQuery,
+		Header:     http.Header{},
+	}
+	if userAgent != "" {
+		page.Header.Set("User-Agent", userAgent)
+	}
+	return page
 }
 
 func (p *prober) fetch(ctx context.Context, own ownRequest) (status int, sent bool, failure *proxyerr.Error) {
@@ -84,6 +96,9 @@ func (p *prober) fetch(ctx context.Context, own ownRequest) (status int, sent bo
 		defer resp.Body.Close()
 		status = resp.StatusCode
 		own.site.Observe(own.exit.ExitID, start, resp)
+		if own.read != nil {
+			own.read(resp)
+		}
 		return nil
 	}
 	sent, failure = p.inTurn(ctx, own.site, own.exit, send)
@@ -99,7 +114,7 @@ func (p *prober) inTurn(
 		return false, nil
 	}
 	defer turn.Release()
-	ctx, cancel := context.WithTimeout(ctx, p.timeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*p.opts.Limits.AttemptTimeout) // to connect, and to get an answer
 	defer cancel()
 	return true, p.Attempt(ctx, exit.Proxy, nil, send)
 }

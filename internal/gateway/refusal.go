@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/http1"
 )
 
 // A refusal's body is kept during the retry if it is at most this large, and arrives in this time.
@@ -38,7 +40,7 @@ func (h *plainHandler) afterRefusal(req *http.Request, body *requestBody, first 
 		}
 		r.ticket.RestoreExit(exit)
 	}
-	refusal.Investigate(req, rule, h.prober.fetcher(r.site, r.siteRoute(), r.grant))
+	refusal.Investigate(req, rule, h.prober.fetcher(r.site, r.siteRoute(req), r.grant))
 	return first
 }
 
@@ -53,7 +55,7 @@ func detach(resp *http.Response) {
 	if err != nil || len(page) > maxRefusalBytes {
 		page = nil
 		resp.ContentLength = 0
-		resp.Header.Set("Content-Length", "0")
+		http1.SetFraming(resp.Header, 0)
 		resp.Header.Del("Content-Encoding")
 	}
 	resp.Body = io.NopCloser(bytes.NewReader(page))

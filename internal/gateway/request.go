@@ -1,14 +1,13 @@
 package gateway
 
 import (
-	"context"
 	"errors"
+	"net/http"
 	"sync/atomic"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
-	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
@@ -50,27 +49,13 @@ type request struct {
 // overTLS reports whether the gateway itself speaks TLS to r's site.
 func (r *request) overTLS() bool { return r.inside != nil && r.inside.TLSName != "" }
 
-// siteRoute returns the route to r's site, without a proxy.
-func (r *request) siteRoute() upstream.Route {
+// siteRoute returns the route for req, which r stands for, without a proxy.
+func (r *request) siteRoute(req *http.Request) upstream.Route {
+	to := upstream.Route{Token: r.grant.Name, Target: r.destination.Target}
 	if r.overTLS() {
-		return upstream.Route{Token: r.grant.Name, Target: r.inside.Target, TLSName: r.inside.TLSName}
-	}
-	return upstream.Route{Token: r.grant.Name, Target: r.destination.Target}
-}
-
-// route returns the route for an attempt of r through u.
-func (r *request) route(u *upstream.Proxy, l basicauth.Login, replayable bool) upstream.Route {
-	to := r.siteRoute()
-	to.Proxy = u
-	to.Login = l
-	to.BeforeSend = func() error {
-		if r.ticket.ClientLeft() {
-			r.ticket.NotSent()
-			r.ticket.Cancel()
-			return context.Canceled
-		}
-		r.committed.Store(!replayable)
-		return nil
+		to.Target = r.inside.Target
+		to.TLSName = r.inside.TLSName
+		to.ClientVersion = upstream.Version(req.ProtoMajor)
 	}
 	return to
 }

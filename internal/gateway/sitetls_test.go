@@ -1,18 +1,19 @@
 package gateway
 
 import (
+	"crypto/rsa"
 	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"golang.org/x/net/http2"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
@@ -119,56 +120,9 @@ func TestSiteTLS_NeverRepeatsAPostThatWasSent(t *testing.T) {
 	})
 }
 
-// framingSite is an HTTP/2 site that calls greet for each connection, and answer for each request.
-func framingSite(greet func(*http2.Framer), answer func(f *http2.Framer, stream uint32)) func(*tls.Conn) {
-	return func(c *tls.Conn) {
-		_, _ = io.CopyN(io.Discard, c, int64(len(http2.ClientPreface)))
-		f := http2.NewFramer(c, c)
-		_ = f.WriteSettings()
-		greet(f)
-		for {
-			frame, err := f.ReadFrame()
-			if err != nil {
-				return
-			}
-			if frame.Header().Type == http2.FrameHeaders {
-				answer(f, frame.Header().StreamID)
-			}
-		}
-	}
-}
-
-func TestSiteTLS_SiteThatRejectsStreamsGetsNoFlood(t *testing.T) {
-	nothing := func(*http2.Framer) {}
-	goAway := func(f *http2.Framer) { _ = f.WriteGoAway(0, http2.ErrCodeNo, nil) }
-	for name, c := range map[string]struct {
-		greet func(*http2.Framer)
-		code  http2.ErrCode
-	}{
-		"protocol error": {nothing, http2.ErrCodeProtocol},
-		"refused stream": {nothing, http2.ErrCodeRefusedStream},
-		"GOAWAY":         {goAway, http2.ErrCodeRefusedStream},
-	} {
-		for method, limit := range map[string]int{http.MethodPost: 1, http.MethodGet: 2} {
-			t.Run(name+" "+method, func(t *testing.T) {
-				l := withTLS(newLab(t))
-				var requests atomic.Int32
-				l.rawSite = framingSite(c.greet, func(f *http2.Framer, stream uint32) {
-					requests.Add(1)
-					_ = f.WriteRSTStream(stream, c.code)
-				})
-				l.start(l.exits("a")...)
-				client := l.crawler(intercepted)
-				client.do(client.newRequest(method, "/", nil)).assertRefused(t, http.StatusBadGateway, "no valid response")
-				assert.LessOrEqual(t, int(requests.Load()), limit)
-				assert.LessOrEqual(t, l.siteConnections(), 4)
-			})
-		}
-	}
-}
-
 func TestSiteTLS_SilentHTTP2ConnectionIsGivenUp(t *testing.T) {
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
+		l.clientHTTP2 = true
 		l.rawSite = func(c *tls.Conn) { silent(nil, c) }
 		a := l.exits("a")[0]
 		l.rawSite = nil
@@ -278,4 +232,39 @@ func TestSiteTLS_VerifiesTheSiteOfATunnelToAnAddress(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestSiteTLS_OffersOlderCipherSuitesLast(t *testing.T) {
+	key, err := rsa.GenerateKey(nil, 2048)
+	require.NoError(t, err)
+	older := []uint16{
+		tls.TLS_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_RSA_WITH_AES_256_CBC_SHA, tls.TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256,
+	}
+	for _, suite := range append(older, tls.TLS_RSA_WITH_3DES_EDE_CBC_SHA, tls.TLS_ECDHE_RSA_WITH_RC4_128_SHA) {
+		simulateSockets(t, func(t *testing.T, l *tlsLab) {
+			leaf := certificates.Node{}.Sign(t, certificates.Request{Name: site, Key: key})
+			l.opts.SiteRoots = leaf.Roots()
+			l.certificate = func(_, _ string) (*tls.Certificate, error) { return leaf.Alone(), nil }
+			l.siteTLS.MaxVersion = tls.VersionTLS12
+			l.siteTLS.CipherSuites = []uint16{suite}
+			l.siteTLS.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+				modern := slices.Index(hello.CipherSuites, tls.TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA)
+				assert.NotContains(t, hello.CipherSuites[:modern], suite)
+				return nil, nil
+			}
+			l.start(l.exits("a")...)
+			served := l.crawler(intercepted).get("/").status == http.StatusOK
+			assert.Equal(t, slices.Contains(older, suite), served, tls.CipherSuiteName(suite))
+		})
+	}
+}
+
+func TestSiteTLS_SessionDoesNotOutliveItsCertificate(t *testing.T) {
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.omitIntermediate("http://ca.invalid/")
+		l.start(l.exits("a")...)
+		require.Equal(t, http.StatusOK, l.crawler(intercepted).get("/").status)
+		advance(time.Hour + time.Minute)
+		l.crawler(intercepted).get("/").assertRefused(t, http.StatusBadGateway, "has expired")
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"syscall"
 )
 
 // Hijack takes the listener's connection from the HTTP server, without deadlines. buffered holds
@@ -44,4 +45,14 @@ func Reset(c io.Closer) {
 		Reset(c.NetConn()) // first, or TLS would announce a clean end
 	}
 	_ = c.Close()
+}
+
+// RawConn returns nil unless c is a bare TCP connection.
+func RawConn(c io.Closer) syscall.RawConn {
+	tcp, ok := c.(*net.TCPConn)
+	if !ok {
+		return nil
+	}
+	raw, _ := tcp.SyscallConn()
+	return raw
 }

@@ -15,35 +15,26 @@ const (
 	burstTime = 250 * time.Millisecond
 )
 
-// bufferPool implements httputil.BufferPool.
-type bufferPool struct{ pool sync.Pool }
-
-var buffers bufferPool
-
-func (p *bufferPool) Get() []byte {
-	if b, ok := p.pool.Get().(*[bufferSize]byte); ok {
-		return b[:]
-	}
-	return make([]byte, bufferSize)
+// bufferPool lends buffers of one size.
+type bufferPool struct {
+	size int
+	pool sync.Pool
 }
 
-func (p *bufferPool) Put(b []byte) { p.pool.Put((*[bufferSize]byte)(b)) }
+var (
+	buffers = &bufferPool{size: bufferSize}
+	// recordBuffers are for responses that arrive in TLS records, which would not fill a larger buffer.
+	recordBuffers = &bufferPool{size: 16 << 10}
+)
 
-// recordPool is a bufferPool for responses that arrive in TLS records, which would not fill a larger buffer.
-type recordPool struct{ pool sync.Pool }
-
-const recordBufferSize = 16 << 10
-
-var recordBuffers recordPool
-
-func (p *recordPool) Get() []byte {
-	if b, ok := p.pool.Get().(*[recordBufferSize]byte); ok {
-		return b[:]
+func (p *bufferPool) get() *[]byte {
+	if b, ok := p.pool.Get().(*[]byte); ok {
+		return b
 	}
-	return make([]byte, recordBufferSize)
+	return new(make([]byte, p.size))
 }
 
-func (p *recordPool) Put(b []byte) { p.pool.Put((*[recordBufferSize]byte)(b)) }
+func (p *bufferPool) put(b *[]byte) { p.pool.Put(b) }
 
 // copyPortable copies from any connection. It returns the read error, io.EOF or errWrite.
 func (s *stream) copyPortable() error {
@@ -60,10 +51,10 @@ func (s *stream) copyPortable() error {
 }
 
 func (s *stream) copyBuffered() error {
-	buf := buffers.Get()
-	defer buffers.Put(buf)
+	buf := buffers.get()
+	defer buffers.put(buf)
 	for {
-		if _, err := s.copyOnce(buf); err != nil {
+		if _, err := s.copyOnce(*buf); err != nil {
 			return err
 		}
 	}

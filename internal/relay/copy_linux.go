@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"io"
-	"net"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -22,7 +21,7 @@ var pipeSlots = make(chan struct{}, maxPipes)
 // copy returns the read error, io.EOF or errWrite. On bare TCP it borrows a buffer only while there
 // are bytes to copy, and a full buffer starts a burst of splicing.
 func (s *stream) copy() error {
-	src := rawConn(s.src)
+	src := RawConn(s.src)
 	if src == nil {
 		return s.copyPortable()
 	}
@@ -35,8 +34,8 @@ func (s *stream) copy() error {
 		if r.n <= 0 {
 			return cmp.Or(r.err, io.EOF)
 		}
-		err := s.forward(r.buf[:r.n])
-		buffers.Put(r.buf)
+		err := s.forward((*r.buf)[:r.n])
+		buffers.put(r.buf)
 		r.buf = nil
 		if err == nil && r.n == bufferSize {
 			err = s.splice(src)
@@ -47,39 +46,29 @@ func (s *stream) copy() error {
 	}
 }
 
-// rawConn returns nil unless c is a bare TCP connection.
-func rawConn(c io.Closer) syscall.RawConn {
-	tcp, ok := c.(*net.TCPConn)
-	if !ok {
-		return nil
-	}
-	raw, _ := tcp.SyscallConn()
-	return raw
-}
-
 // socketRead is the result of a non-blocking read. It holds a borrowed buffer if n is positive.
 type socketRead struct {
-	buf []byte
+	buf *[]byte
 	n   int
 	err error
 }
 
 func (r *socketRead) try(fd uintptr) (done bool) {
-	buf := buffers.Get()
+	buf := buffers.get()
 	for r.err = unix.EINTR; errors.Is(r.err, unix.EINTR); {
-		r.n, r.err = unix.Read(int(fd), buf)
+		r.n, r.err = unix.Read(int(fd), *buf)
 	}
 	if r.n > 0 {
 		r.buf = buf
 		return true
 	}
-	buffers.Put(buf)
+	buffers.put(buf)
 	return !errors.Is(r.err, unix.EAGAIN)
 }
 
 // splice moves bytes inside the kernel for one burst. It does nothing if no pipe is available.
 func (s *stream) splice(src syscall.RawConn) error {
-	dst := rawConn(s.dst)
+	dst := RawConn(s.dst)
 	if dst == nil || !s.maySplice() {
 		return nil
 	}

@@ -11,7 +11,7 @@ import (
 func cork(c io.Closer) {
 	if w, ok := c.(wrapper); ok {
 		cork(w.NetConn())
-	} else if raw := rawConn(c); raw != nil {
+	} else if raw := RawConn(c); raw != nil {
 		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_CORK, 1) })
 	}
 }

@@ -14,7 +14,7 @@ func segmentsReceived(t *testing.T, c net.Conn) uint32 {
 	}
 	var info *unix.TCPInfo
 	var err error
-	require.NoError(t, rawConn(c).Control(func(fd uintptr) {
+	require.NoError(t, RawConn(c).Control(func(fd uintptr) {
 		info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 	}))
 	require.NoError(t, err)

@@ -1,79 +1,74 @@
 package relay
 
 import (
+	"errors"
 	"io"
-	"maps"
 	"net/http"
-	"sync"
+	"slices"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/http1"
+	"github.com/egressfleet/egressfleet/internal/http1/h1server"
 )
 
-// maxFrameData limits HTTP/2 DATA frames to half a TLS record. net/http keeps a buffer the size
-// of a connection's largest frame for as long as the connection is open.
-const maxFrameData = 8 << 10
+const (
+	// MaxFrameSize is the largest HTTP/2 frame that a peer may send. net/http keeps a buffer of that size for
+	// each connection, and would allow 1 MiB.
+	MaxFrameSize = 16 << 10
+	// maxFrameData limits HTTP/2 DATA frames to half a TLS record. net/http keeps a buffer the size
+	// of a connection's largest frame for as long as the connection is open.
+	maxFrameData = 8 << 10
+	// headDelay is how long a response's head waits for the body, so that a short response leaves in one write.
+	headDelay = time.Millisecond
+)
 
-// download is the http.ResponseWriter that ReverseProxy writes to.
-type download struct {
-	exchange *exchange
-	header   http.Header
-	res      *http.Response // the final response, once accepted
-	body     io.Writer
-	raw      *rawResponse // set if the response bypasses the HTTP server
-
-	mu                 sync.Mutex // orders the response heads
-	continued, started bool
+// download passes on a final response. If that is cut off, it panics with http.ErrAbortHandler, so that the client
+// does not take it for a complete one.
+func (x *exchange) download(res *http.Response) {
+	x.writeHead(res)
+	err := x.copyBody(res)
+	unknownLength := res.ContentLength < 0
+	if err != nil || unknownLength {
+		_ = x.control.Flush() // or the server would drop the last bytes, or make up a length
+	}
+	if err != nil {
+		if unknownLength && http1.IsHTTP10(x.r) { // without chunks, a normal close marks the end of the body
+			x.resetClient()
+		}
+		panic(http.ErrAbortHandler)
+	}
+	for name, values := range res.Trailer {
+		x.w.Header().Del(name) // net/http would repeat a header of that name as a trailer
+		x.w.Header()[http.TrailerPrefix+name] = values
+	}
 }
 
-func (d *download) Header() http.Header { return d.header }
-
-// inform sends a 1xx response, which HTTP/1.0 clients must not get (RFC 9110, section 15.2).
-func (d *download) inform(code int, header http.Header) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	x := d.exchange
-	if d.started || !x.r.ProtoAtLeast(1, 1) || (code == http.StatusContinue && d.continued) {
-		return
+func (x *exchange) resetClient() {
+	x.upload.stop()
+	if conn, _, err := Hijack(x.w); err == nil {
+		Reset(conn)
 	}
-	d.continued = d.continued || code == http.StatusContinue
-	h := x.w.Header()
-	final := maps.Clone(h) // set by the Forwarder's caller
-	clear(h)
-	maps.Copy(h, header)
-	x.w.WriteHeader(code)
-	clear(h)
-	maps.Copy(h, final)
 }
 
-func (d *download) WriteHeader(code int) {
-	x := d.exchange
-	if code < http.StatusOK {
-		x.idle.touch()
-		d.inform(code, d.header)
-		return
+func (x *exchange) writeHead(res *http.Response) {
+	h := x.responseHeader(res.Header)
+	for _, name := range []string{"Date", "Content-Type", "Content-Length"} {
+		if _, ok := h[name]; !ok {
+			h[name] = nil // keeps the server from adding it
+		}
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.started = true
-	h := x.responseHeader(d.header)
-	if d.res.ProtoAtLeast(2, 0) && !x.isHTTP2() && len(d.res.Trailer) > 0 && x.r.Method != http.MethodHead {
+	if x.isHTTP2() && res.StatusCode == http.StatusNoContent {
+		h.Del("Content-Length") // a wrong one is an error in HTTP/2
+	}
+	if !x.isHTTP2() && len(res.Trailer) > 0 && x.r.Method != http.MethodHead {
 		h.Del("Content-Length") // in HTTP/1.1, only chunks can be followed by trailers
-		d.res.ContentLength = -1
+		res.ContentLength = -1
 	}
-	switch {
-	case x.isHTTP2(): // has no reason phrase, and can drop a request body without closing the connection
-		if code == http.StatusNoContent {
-			h.Del("Content-Length") // a wrong one is an error in HTTP/2
-		}
-	case !x.upload.complete.Load():
-		h.Set("Connection", "close") // the rest of the request may never be read
-	case reasonPhrase(d.res) != http.StatusText(code) || http.StatusText(code) == "":
-		d.raw = startRawResponse(x, d.res, h)
-		if d.raw != nil {
-			d.body = d.raw.body
-			return
-		}
+	if w, hasReasons := x.w.(h1server.StatusWriter); hasReasons {
+		w.WriteStatus(res.StatusCode, res.Status)
+	} else {
+		x.w.WriteHeader(res.StatusCode)
 	}
-	preserveResponse(h, code)
-	x.w.WriteHeader(code)
 }
 
 // responseHeader adds the site's headers to those set by the Forwarder's caller.
@@ -85,50 +80,63 @@ func (x *exchange) responseHeader(site http.Header) http.Header {
 	return h
 }
 
-func (d *download) Write(p []byte) (written int, err error) {
-	limit := len(p)
-	if d.exchange.isHTTP2() {
+// copyBody sends each piece as it arrives, except the last. The server sends that one after the handler has returned,
+// so that the client's next request does not find this one still counted.
+func (x *exchange) copyBody(res *http.Response) error {
+	pool := buffers
+	if isIntercepted(x.r) {
+		pool = recordBuffers
+	}
+	buffer := pool.get()
+	defer pool.put(buffer)
+
+	var copied int64
+	n, readErr := x.readFirstPiece(res.Body, *buffer)
+	for {
+		if err := x.write((*buffer)[:n]); err != nil {
+			return err
+		}
+		if errors.Is(readErr, io.EOF) {
+			return nil
+		}
+		if readErr != nil {
+			return readErr
+		}
+		copied += int64(n)
+		if isLast := copied == res.ContentLength && x.upload.complete.Load(); !isLast {
+			if err := x.control.Flush(); err != nil {
+				return err
+			}
+		}
+		n, readErr = res.Body.Read(*buffer)
+	}
+}
+
+// readFirstPiece sends the head by itself if the body takes longer than headDelay.
+func (x *exchange) readFirstPiece(body io.Reader, p []byte) (int, error) {
+	flushed := make(chan struct{})
+	timer := time.AfterFunc(headDelay, func() {
+		defer close(flushed)
+		_ = x.control.Flush()
+	})
+	n, err := body.Read(p)
+	if prevented := timer.Stop(); !prevented {
+		<-flushed
+	}
+	return n, err
+}
+
+func (x *exchange) write(p []byte) error {
+	limit := bufferSize
+	if x.isHTTP2() {
 		limit = maxFrameData
 	}
-	for written < len(p) && err == nil {
-		var n int
-		n, err = d.body.Write(p[written:min(written+limit, len(p))])
-		d.exchange.progress(0, int64(n))
-		written += n
-	}
-	return written, err
-}
-
-// FlushError is called by http.ResponseController.
-func (d *download) FlushError() error {
-	if d.raw != nil {
-		return d.raw.out.Flush()
-	}
-	return d.exchange.control.Flush()
-}
-
-// finish ends the response so that the client can tell whether it was cut off.
-func (d *download) finish(cut bool) {
-	if !d.started {
-		return
-	}
-	if d.raw != nil {
-		d.raw.finish(cut)
-		return
-	}
-	x := d.exchange
-	unknownLength := d.res.ContentLength < 0
-	if cut || unknownLength {
-		_ = d.FlushError() // or the server would drop the last bytes, or make up a length
-	}
-	if cut && unknownLength && !x.r.ProtoAtLeast(1, 1) {
-		// Without chunks, a normal close marks the end of the body.
-		if conn, _, err := Hijack(x.w); err == nil {
-			Reset(conn)
+	for piece := range slices.Chunk(p, limit) {
+		n, err := x.w.Write(piece)
+		x.progress(0, int64(n))
+		if err != nil {
+			return err
 		}
 	}
-	for name, values := range d.res.Trailer {
-		x.w.Header().Del(name) // a header of that name would be repeated as a trailer
-		x.w.Header()[http.TrailerPrefix+name] = values
-	}
+	return nil
 }

@@ -2,22 +2,21 @@ package relay
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"log"
 	"net/http"
-	"net/http/httputil"
+	"net/http/httptrace"
 	"os"
-	"slices"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/http1"
 )
 
 // Forwarder passes on requests for an absolute URL and their responses, without their hop-by-hop
-// headers. It adds no header and logs nothing.
+// headers. It adds no header and logs nothing. For HTTP/1 it needs the server of package h1server.
 type Forwarder struct {
-	// Transport is a *Transport or a wrapper around one. A wrapper that copies the request must
-	// share its Trailer map, which Request.Clone does not.
+	// Transport sends the request. If it makes a copy, that must share the Trailer map, which
+	// Request.Clone does not.
 	Transport http.RoundTripper
 	// ModifyResponse, if set, sees each final response. Its error goes to ErrorHandler.
 	ModifyResponse func(*http.Response) error
@@ -34,11 +33,7 @@ type Forwarder struct {
 
 var (
 	errIdle = fmt.Errorf("no traffic within the idle timeout: %w", os.ErrDeadlineExceeded)
-	// errUpgraded stops ReverseProxy after the exchange has relayed an upgrade itself.
-	errUpgraded = errors.New("connection upgraded")
-
-	discardLog = log.New(io.Discard, "", 0)
-	longAgo    = time.Unix(1, 0)
+	longAgo = time.Unix(1, 0)
 )
 
 // ServeHTTP returns when the exchange or the upgraded connection ends, or r's context is cancelled.
@@ -47,13 +42,13 @@ var (
 func (f *Forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
-	x := &exchange{Forwarder: f, w: w, r: r, control: http.NewResponseController(w), cancel: cancel}
+	x := &exchange{Forwarder: f, w: w, r: r, control: http.NewResponseController(w)}
 	x.idle = newIdleTimer(func() { cancel(errIdle) })
 	x.upload.exchange = x
 	x.upload.complete.Store(r.ContentLength == 0)
-	x.download = download{exchange: x, header: http.Header{}, body: w}
+	x.interim.exchange = x
 	err := x.run(ctx)
-	if err == nil || errors.Is(err, errUpgraded) {
+	if err == nil {
 		return
 	}
 	if x.interrupted {
@@ -69,13 +64,12 @@ func (f *Forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // exchange is one request and its response.
 type exchange struct {
 	*Forwarder
-	w        http.ResponseWriter
-	r        *http.Request
-	control  *http.ResponseController
-	cancel   context.CancelCauseFunc
-	idle     *idleTimer
-	upload   upload
-	download download
+	w       http.ResponseWriter
+	r       *http.Request
+	control *http.ResponseController
+	idle    *idleTimer
+	upload  upload
+	interim interim
 
 	interrupted bool // by the idle timer or the request's context
 }
@@ -83,33 +77,39 @@ type exchange struct {
 // isHTTP2 reports whether the exchange is one stream of the client's connection, and not all of it.
 func (x *exchange) isHTTP2() bool { return x.r.ProtoAtLeast(2, 0) }
 
-// run returns an error only if the response has not started, or errUpgraded.
-func (x *exchange) run(ctx context.Context) (err error) {
-	_ = x.control.EnableFullDuplex()
+// run returns an error only if the response has not started.
+func (x *exchange) run(ctx context.Context) error {
 	stop := x.watch(ctx)
-	cut := true
 	defer func() {
 		stop()
 		x.upload.stop()
-		x.download.finish(cut)
 	}()
-	proxy := httputil.ReverseProxy{
-		Rewrite:        restoreRequest,
-		Transport:      x.Transport,
-		ModifyResponse: func(res *http.Response) error { return x.accept(ctx, res) },
-		ErrorHandler:   func(_ http.ResponseWriter, _ *http.Request, cause error) { err = cause },
-		FlushInterval:  time.Millisecond, // lets a short response leave in one write
-		BufferPool:     &buffers,
-		ErrorLog:       discardLog,
+
+	out := x.r.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: x.interim.forward}))
+	out.Header = requestHeader(x.r)
+	out.Close = false
+	out.Body = nil
+	if x.r.ContentLength != 0 {
+		out.Body = io.NopCloser(&x.upload)
 	}
-	if x.r.URL.Scheme == "https" {
-		proxy.BufferPool = &recordBuffers
+	res, err := x.Transport.RoundTrip(out)
+	x.interim.stop()
+	if err != nil {
+		return err
 	}
-	in := x.r.WithContext(ctx)
-	in.Body = io.NopCloser(&x.upload)
-	proxy.ServeHTTP(&x.download, in)
-	cut = false
-	return err
+	if res.ProtoMajor == 2 && !x.upload.complete.Load() {
+		res.Body = closeInBackground{res.Body}
+	}
+	defer res.Body.Close()
+
+	if err := x.accept(res); err != nil {
+		return err
+	}
+	if res.StatusCode == http.StatusSwitchingProtocols {
+		return x.upgrade(ctx, res)
+	}
+	x.download(res)
+	return nil
 }
 
 // watch runs the idle timer and interrupts I/O on the client's connection when ctx ends.
@@ -133,7 +133,8 @@ func (x *exchange) watch(ctx context.Context) (stop func()) {
 			<-interrupted
 		}
 		if ctx.Err() != nil {
-			x.interrupted, timeout = true, lingerTime
+			x.interrupted = true
+			timeout = lingerTime
 		}
 		if timeout > 0 {
 			_ = x.control.SetWriteDeadline(time.Now().Add(timeout))
@@ -141,28 +142,26 @@ func (x *exchange) watch(ctx context.Context) (stop func()) {
 	}
 }
 
-// accept handles the head of the final response.
-func (x *exchange) accept(ctx context.Context, res *http.Response) error {
+// accept checks the head of the final response, and prepares it for the client.
+func (x *exchange) accept(res *http.Response) error {
+	const maxStatus = 999
 	x.idle.touch()
-	if res.StatusCode < http.StatusContinue {
-		return fmt.Errorf("malformed HTTP status code %03d", res.StatusCode)
-	}
-	if res.ProtoMajor == 2 && !x.upload.complete.Load() {
-		res.Body = closeInBackground{res.Body}
-	}
-	if len(slices.Compact(slices.Clone(res.Header["Content-Length"]))) > 1 { // net/http checks that only in HTTP/1
-		return errors.New("the response has conflicting lengths")
-	}
-	if x.ModifyResponse != nil {
-		if err := x.ModifyResponse(res); err != nil {
+	if res.ProtoMajor == 2 { // in which net/http checks neither
+		if res.StatusCode < http.StatusOK || res.StatusCode > maxStatus {
+			return fmt.Errorf("malformed HTTP status code %03d", res.StatusCode)
+		}
+		if _, err := http1.Length(res.Header); err != nil {
 			return err
 		}
 	}
-	if res.StatusCode == http.StatusSwitchingProtocols {
-		return x.upgrade(ctx, res)
+	if res.StatusCode != http.StatusSwitchingProtocols {
+		announceTrailer(res.Header, res.Trailer)
+		adaptResponseHeader(res.Header, x.r)
 	}
-	x.download.res = res
-	return nil
+	if x.ModifyResponse == nil {
+		return nil
+	}
+	return x.ModifyResponse(res)
 }
 
 // closeInBackground is the body of an early HTTP/2 response. Its Close waits for a blocked read of the

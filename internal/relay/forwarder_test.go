@@ -5,18 +5,19 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"os"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/http1/h1server"
 )
 
 // What the peers see is tested in testsuite/integration/fidelity.
@@ -29,24 +30,27 @@ const (
 	upgrade   = "Connection: Upgrade\r\nUpgrade: websocket\r\n\r\n"
 )
 
-func dialTo(c net.Conn) TransportOptions {
-	return TransportOptions{Dial: func(context.Context, string, string) (net.Conn, error) { return c, nil }}
+func dialTo(c net.Conn) *Transport {
+	return &Transport{Dial: func(context.Context, string, string) (net.Conn, error) { return c, nil }}
 }
 
 // forward sends request through f. done is closed when the handler has returned.
 func forward(ctx context.Context, t *testing.T, f *Forwarder, request string) (client, site net.Conn, done chan bool) {
 	t.Helper()
 	site, back := tcpLeg(t)
-	f.Transport, done = NewTransport(dialTo(back)), make(chan bool)
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	f.Transport, done = dialTo(back), make(chan bool)
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer close(done)
 		w.Header().Set("X-Caller", "kept")
 		f.ServeHTTP(w, r)
-	}))
-	server.Config.BaseContext = func(net.Listener) context.Context { return ctx }
-	server.Start()
-	t.Cleanup(server.Close)
-	client, err := net.Dial("tcp", server.Listener.Addr().String())
+	})
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = listener.Close() })
+	go func() {
+		_ = h1server.New(h1server.Options{Handler: handler, Logger: slog.Default()}).Serve(ctx, listener)
+	}()
+	client, err = net.Dial("tcp", listener.Addr().String())
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = client.Close() })
 	require.NoError(t, client.SetDeadline(time.Now().Add(waitTimeout)))
@@ -66,15 +70,14 @@ func TestForwarder_EndsStalledExchange(t *testing.T) {
 		request, response  string
 		floodUp, floodDown bool
 	}{
-		"no response":         {request: get + "\r\n"},
-		"silent client":       {request: post + endless},
-		"site does not read":  {request: post + endless, floodUp: true},
-		"silent site":         {request: get + "\r\n", response: "HTTP/1.1 200 OK\r\n" + endless},
-		"both silent":         {request: post + endless, response: "HTTP/1.1 200 OK\r\n" + endless},
-		"unread response":     {request: get + "\r\n", response: "HTTP/1.1 200 OK\r\n" + endless, floodDown: true},
-		"unread raw response": {request: get + "\r\n", response: "HTTP/1.1 200 Fine\r\n" + endless, floodDown: true},
-		"silent upgrade":      {request: get + upgrade, response: switching + upgrade},
-		"unread upgrade":      {request: get + upgrade, response: switching + upgrade, floodDown: true},
+		"no response":        {request: get + "\r\n"},
+		"silent client":      {request: post + endless},
+		"site does not read": {request: post + endless, floodUp: true},
+		"silent site":        {request: get + "\r\n", response: "HTTP/1.1 200 OK\r\n" + endless},
+		"both silent":        {request: post + endless, response: "HTTP/1.1 200 OK\r\n" + endless},
+		"unread response":    {request: get + "\r\n", response: "HTTP/1.1 200 OK\r\n" + endless, floodDown: true},
+		"silent upgrade":     {request: get + upgrade, response: switching + upgrade},
+		"unread upgrade":     {request: get + upgrade, response: switching + upgrade, floodDown: true},
 	} {
 		for cause, idle := range map[error]time.Duration{
 			os.ErrDeadlineExceeded: 100 * time.Millisecond, context.Canceled: 0,
@@ -132,7 +135,7 @@ func TestForwarder_CountsSlowTrafficAsProgress(t *testing.T) {
 			trickle(site, 5)
 		}()
 		var sent, received atomic.Int64
-		f := Forwarder{Transport: NewTransport(dialTo(back)), IdleTimeout: time.Minute}
+		f := Forwarder{Transport: dialTo(back), IdleTimeout: time.Minute}
 		f.Count = func(_ *http.Request, s, r int64) { sent.Add(s); received.Add(r) }
 		w := httptest.NewRecorder()
 		f.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "http://site.test/", body))
@@ -166,20 +169,17 @@ func TestForwarder_RejectedResponseBecomesBadGateway(t *testing.T) {
 	require.True(t, res.Close, "the unread body must not be parsed as a request")
 }
 
-func TestTransport_LogsInToProxyAndLeavesRequestUnchanged(t *testing.T) {
-	next := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header()["X-Seen"] = []string{r.RequestURI, r.Header.Get("Proxy-Authorization")}
-	}))
-	defer next.Close()
-	proxy := &url.URL{Scheme: "http", Host: next.Listener.Addr().String(), User: url.UserPassword("a", "b")}
-	transport := NewTransport(TransportOptions{Proxy: http.ProxyURL(proxy)})
-	defer transport.CloseIdleConnections()
-	for _, target := range []string{"http://site.test//a|b?%zz", "http://[2001:db8::1]:81/", "http://u:p@site.test/"} {
-		r := httptest.NewRequest(http.MethodGet, target, nil)
-		before := r.Clone(r.Context())
-		res, err := transport.RoundTrip(r)
+func TestForwarder_ResponseWithOwnReasonPhraseShowsWhetherItWasCut(t *testing.T) {
+	const chunk = "HTTP/1.1 200 Fine\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n"
+	for response, want := range map[string]error{chunk: io.ErrUnexpectedEOF, chunk + "0\r\n\r\n": nil} {
+		client, site, _ := forward(t.Context(), t, &Forwarder{}, get+"\r\n")
+		respond(site, response)
+		require.NoError(t, site.Close())
+		res, err := http.ReadResponse(bufio.NewReader(client), nil)
 		require.NoError(t, err)
-		require.Equal(t, []string{strings.Replace(target, "u:p@", "", 1), "Basic YTpi"}, res.Header["X-Seen"])
-		require.Equal(t, before, r)
+		require.Equal(t, "200 Fine", res.Status)
+		body, err := io.ReadAll(res.Body)
+		require.Equal(t, "ab", string(body))
+		require.ErrorIs(t, err, want)
 	}
 }

@@ -2,80 +2,55 @@ package relay
 
 import (
 	"context"
-	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httptrace"
 	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
-// siteTransport starts a site, and returns its URL and a Transport.
-func siteTransport(t *testing.T, handler http.HandlerFunc) (string, *Transport) {
-	t.Helper()
-	site := httptest.NewServer(handler)
-	t.Cleanup(site.Close)
-	return site.URL, NewTransport(TransportOptions{})
-}
+func TestTransport_ResendsOnlyIfAReusedConnectionDidNotTakeTheRequest(t *testing.T) {
+	for name, c := range map[string]struct {
+		method, response string
+		sends, conns     int32
+	}{
+		"served":    {http.MethodGet, "HTTP/1.1 200 OK\r\n\r\n", 1, 1},
+		"closed":    {http.MethodGet, "", 2, 2},
+		"408":       {http.MethodGet, "HTTP/1.1 408 Request Timeout\r\n\r\n", 2, 2},
+		"malformed": {http.MethodGet, "nonsense\r\n\r\n", 1, 1},
+		"POST":      {http.MethodPost, "", 1, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var sends, conns atomic.Int32
+			site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Path == "/first" {
+					return
+				}
+				sends.Add(1)
+				if conn, _, err := Hijack(w); err == nil {
+					_, _ = io.WriteString(conn, c.response)
+					_ = conn.Close()
+				}
+			}))
+			defer site.Close()
+			transport := &Transport{Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+				conns.Add(1)
+				return new(net.Dialer).DialContext(ctx, network, addr)
+			}}
+			first, cancel := context.WithCancel(t.Context())
+			res, err := transport.RoundTrip(httptest.NewRequestWithContext(first, http.MethodGet, site.URL+"/first", nil))
+			require.NoError(t, err)
+			require.NoError(t, drain(res.Body))
+			cancel() // must not affect the connection any more
 
-func fetch(ctx context.Context, transport *Transport, url string) error {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return err
-	}
-	res, err := transport.RoundTrip(r)
-	if err != nil {
-		return err
-	}
-	return res.Body.Close()
-}
-
-func TestTransport_ResendsWhenConnectionsPreviousRequestIsCancelled(t *testing.T) {
-	t.Parallel()
-	var sends atomic.Int32
-	arrived, closed := make(chan struct{}), make(chan struct{})
-	url, transport := siteTransport(t, func(_ http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/second" && sends.Add(1) == 1 {
-			close(arrived)
-			<-r.Context().Done()
-			close(closed)
-		}
-	})
-	first, cancel := context.WithCancelCause(t.Context())
-	defer cancel(nil)
-	second := make(chan error, 1)
-	// The hook runs when the connection is back in the pool, and the first request has no response yet.
-	first = httptrace.WithClientTrace(first, &httptrace.ClientTrace{PutIdleConn: func(error) {
-		go func() { second <- fetch(t.Context(), transport, url+"/second") }()
-		<-arrived
-		cancel(errors.New("the first client has left"))
-		<-closed
-	}})
-
-	_ = fetch(first, transport, url+"/first") // may get its response or its cancellation
-	require.NoError(t, <-second)
-	require.EqualValues(t, 2, sends.Load())
-}
-
-func TestTransport_DoesNotResendAfterMalformedResponse(t *testing.T) {
-	t.Parallel()
-	var sends atomic.Int32
-	url, transport := siteTransport(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/second" {
-			sends.Add(1)
-			if conn, _, err := Hijack(w); err == nil {
-				_, _ = io.WriteString(conn, "nonsense\r\n\r\n")
-				_ = conn.Close()
+			if res, err := transport.RoundTrip(httptest.NewRequest(c.method, site.URL+"/second", nil)); err == nil {
+				require.NoError(t, res.Body.Close())
 			}
-		}
-	})
-	first, cancel := context.WithCancel(t.Context())
-	require.NoError(t, fetch(first, transport, url+"/first"))
-	cancel()
-
-	require.ErrorContains(t, fetch(t.Context(), transport, url+"/second"), "malformed")
-	require.EqualValues(t, 1, sends.Load())
+			require.Equal(t, c.sends, sends.Load())
+			require.Equal(t, c.conns, conns.Load())
+		})
+	}
 }

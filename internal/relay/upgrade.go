@@ -8,14 +8,14 @@ import (
 	"net/http"
 
 	"golang.org/x/net/http/httpguts"
+
+	"github.com/egressfleet/egressfleet/internal/http1"
 )
 
-// upgrade relays a 101 response and the connection that follows, then returns errUpgraded.
-// ReverseProxy would lose the bytes that arrived with the request, and has no timeout.
+// upgrade relays a 101 response and the connection that follows.
 func (x *exchange) upgrade(ctx context.Context, res *http.Response) error {
 	server, ok := res.Body.(io.ReadWriteCloser)
-	if !ok || !httpguts.HeaderValuesContainsToken(x.r.Header["Connection"], "Upgrade") ||
-		!httpguts.HeaderValuesContainsToken(x.r.Header["Upgrade"], res.Header.Get("Upgrade")) {
+	if !ok || !IsUpgrade(x.r) || !httpguts.HeaderValuesContainsToken(x.r.Header["Upgrade"], res.Header.Get("Upgrade")) {
 		return errors.New("the site switched to a protocol that the client did not offer")
 	}
 	if !x.upload.complete.Load() {
@@ -31,7 +31,7 @@ func (x *exchange) upgrade(ctx context.Context, res *http.Response) error {
 	})()
 	// If either write fails, the tunnel finds that connection broken and ends.
 	out := bufio.NewWriter(client)
-	writeHead(out, res, x.responseHeader(res.Header))
+	http1.WriteResponseHead(out, x.r, res.Status, x.responseHeader(res.Header))
 	_ = out.Flush()
 	if len(early) > 0 {
 		n, _ := server.Write(early)
@@ -42,5 +42,5 @@ func (x *exchange) upgrade(ctx context.Context, res *http.Response) error {
 	tunnel := Tunnel{IdleTimeout: x.IdleTimeout, HalfCloseTimeout: x.HalfCloseTimeout, Count: x.progress}
 	tunnel.newPair(client, server).start(func() { close(done) })
 	<-done
-	return errUpgraded
+	return nil
 }

@@ -18,8 +18,8 @@ type upload struct {
 	complete    atomic.Bool
 	interrupted atomic.Bool
 
-	mu               sync.Mutex // held during Read
-	started, stopped bool
+	mu      sync.Mutex // held during Read
+	stopped bool
 }
 
 func (u *upload) Read(p []byte) (int, error) {
@@ -32,11 +32,6 @@ func (u *upload) Read(p []byte) (int, error) {
 	if u.stopped {
 		return 0, http.ErrBodyReadAfterClose
 	}
-	if !u.started && x.r.Header.Get("Expect") != "" {
-		// The server would send its own 100 on the first read, racing with the site's.
-		x.download.inform(http.StatusContinue, nil)
-	}
-	u.started = true
 	n, err := x.r.Body.Read(p)
 	u.complete.Store(errors.Is(err, io.EOF))
 	x.progress(int64(n), 0)
@@ -63,7 +58,5 @@ func (u *upload) stop() {
 	u.stopped = true
 	if unread := u.interrupted.Load() || !u.complete.Load(); unread && !u.exchange.isHTTP2() {
 		u.exchange.w.Header().Set("Connection", "close")
-		// The server discards the rest of the body, so that a reset does not overtake the response.
-		_ = u.exchange.control.SetReadDeadline(time.Now().Add(lingerTime))
 	}
 }

@@ -92,8 +92,8 @@ func openTunnel(t *testing.T) (client, target net.Conn) {
 		return l
 	}
 	front, back := listen(), listen()
-	server := newProxyServer(front.Addr(), nil, slog.New(slog.DiscardHandler))
-	go func() { _ = server.serve(front) }()
+	server := newProxyServer(front, nil, slog.New(slog.DiscardHandler))
+	go func() { _ = server.serve(t.Context()) }()
 	t.Cleanup(func() { server.shutdown(context.WithoutCancel(t.Context()), 0) })
 
 	client, err := net.Dial("tcp", front.Addr().String())

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"os"
 	"sync"
-	"time"
 
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
@@ -20,7 +19,7 @@ type proxyHandler struct {
 	dial      dialFunc
 	tunnel    relay.Tunnel
 	forwarder relay.Forwarder
-	// active counts requests and tunnels, because http.Server.Shutdown ignores hijacked connections.
+	// active counts requests and tunnels, because the server's Shutdown ignores hijacked connections.
 	active sync.WaitGroup
 }
 
@@ -32,7 +31,7 @@ func newProxyHandler(dial dialFunc, login loginHash) *proxyHandler {
 		dial:   dial,
 		tunnel: relay.Tunnel{IdleTimeout: idleTimeout},
 		forwarder: relay.Forwarder{
-			Transport:    relay.NewTransport(relay.TransportOptions{Dial: dial}),
+			Transport:    &relay.Transport{Dial: dial},
 			ErrorHandler: targetFailed,
 			IdleTimeout:  idleTimeout,
 		},
@@ -98,8 +97,6 @@ func (h *proxyHandler) wait(ctx context.Context) {
 
 // refuse also closes the connection, because the bytes after a CONNECT are not a request.
 func refuse(w http.ResponseWriter, code int, text string) {
-	// The server reads the rest of a request body before it closes.
-	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(readHeaderTimeout))
 	w.Header().Set("Connection", "close")
 	http.Error(w, text, code)
 }

@@ -2,11 +2,12 @@ package local
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net"
-	"net/http"
+	"sync/atomic"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/http1/h1server"
 )
 
 const (
@@ -18,30 +19,33 @@ const (
 
 // proxyServer is the HTTP server around the forward proxy.
 type proxyServer struct {
-	http    *http.Server
-	handler *proxyHandler
+	listener net.Listener
+	http     *h1server.Server
+	handler  *proxyHandler
+	stopping atomic.Bool
 }
 
-func newProxyServer(listenAddr net.Addr, login loginHash, log *slog.Logger) *proxyServer {
-	handler := newProxyHandler(newDialer(listenAddr).DialContext, login)
+func newProxyServer(l net.Listener, login loginHash, log *slog.Logger) *proxyServer {
+	handler := newProxyHandler(newDialer(l.Addr()).DialContext, login)
 	return &proxyServer{
-		handler: handler,
-		http: &http.Server{
-			Handler:           handler,
-			ReadHeaderTimeout: readHeaderTimeout,
-			IdleTimeout:       idleTimeout,
-			MaxHeaderBytes:    maxHeaderBytes,
-			ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelWarn),
-		},
+		listener: l,
+		handler:  handler,
+		http: h1server.New(h1server.Options{
+			Handler:        handler,
+			HeaderTimeout:  readHeaderTimeout,
+			IdleTimeout:    idleTimeout,
+			MaxHeaderBytes: maxHeaderBytes,
+			Logger:         log,
+		}),
 	}
 }
 
 // Serve runs the forward proxy on l and closes it. When ctx is done, Serve shuts down gracefully
 // and returns nil. Other loopback backends use it, such as the fake Compute Engine.
 func Serve(ctx context.Context, l net.Listener, log *slog.Logger) error {
-	s := newProxyServer(l.Addr(), nil, log)
+	s := newProxyServer(l, nil, log)
 	serveErr := make(chan error, 1)
-	go func() { serveErr <- s.serve(l) }()
+	go func() { serveErr <- s.serve(ctx) }()
 	select {
 	case <-ctx.Done():
 		s.shutdown(context.WithoutCancel(ctx), shutdownGrace)
@@ -51,9 +55,11 @@ func Serve(ctx context.Context, l net.Listener, log *slog.Logger) error {
 	}
 }
 
-func (s *proxyServer) serve(l net.Listener) error {
-	err := s.http.Serve(loopbackListener{l})
-	if errors.Is(err, http.ErrServerClosed) {
+// serve returns nil after shutdown. Requests outlive ctx until then.
+func (s *proxyServer) serve(ctx context.Context) error {
+	defer s.listener.Close()
+	err := s.http.Serve(context.WithoutCancel(ctx), loopbackListener{s.listener})
+	if s.stopping.Load() {
 		return nil
 	}
 	return err
@@ -63,8 +69,11 @@ func (s *proxyServer) serve(l net.Listener) error {
 func (s *proxyServer) shutdown(ctx context.Context, grace time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
-	if err := s.http.Shutdown(ctx); err == nil {
+	s.stopping.Store(true)
+	_ = s.listener.Close()
+	s.http.Shutdown(ctx)
+	if ctx.Err() == nil {
 		s.handler.wait(ctx)
 	}
-	_ = s.http.Close()
+	s.http.Close()
 }

@@ -14,6 +14,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -138,21 +139,22 @@ func TestProxy_CutOffPageIsAnError(t *testing.T) {
 
 func TestProxy_KeepsSurplusResponseBytesOutOfLog(t *testing.T) {
 	t.Parallel()
+	var dropped atomic.Bool
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
 			defer conn.Close()
 			_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\noks3nt1nel")
+			_, _ = io.Copy(io.Discard, conn)
+			dropped.Store(true)
 		}
 	}))
 	t.Cleanup(site.Close)
 	f := newFixture(t)
 	_, body := get(t, proxyClient(t, f.createRunning("u")), site.URL)
 	require.Equal(t, "ok", body)
-	var log []byte
-	require.Eventually(t, func() bool {
-		log, _ = os.ReadFile(f.path(f.instanceDirs()[0], "log"))
-		return strings.Contains(string(log), "Unsolicited response")
-	}, waitTimeout, tick)
+	require.Eventually(t, dropped.Load, waitTimeout, tick)
+	log, err := os.ReadFile(f.path(f.instanceDirs()[0], "log"))
+	require.NoError(t, err)
 	require.NotContains(t, string(log), "s3nt1nel")
 }
 

@@ -17,8 +17,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/egressfleet/egressfleet/internal/telemetry/stdlog"
 )
 
 // Command is the first argument of a process started as an instance. The program's main function
@@ -49,7 +47,6 @@ func Main(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	log := slog.New(slog.NewTextHandler(&cappedWriter{dst: os.Stderr, remaining: logLimit}, nil))
-	stdlog.SetOutput(slog.NewLogLogger(log.Handler(), slog.LevelWarn).Writer())
 	if err := runInstance(ctx, *dir, *login, log); err != nil {
 		log.Error("ended", slog.String("error", err.Error()))
 		return 1
@@ -73,9 +70,9 @@ func runInstance(ctx context.Context, dir string, requireLogin bool, log *slog.L
 			return err
 		}
 	}
-	server := newProxyServer(listener.Addr(), login, log)
+	server := newProxyServer(listener, login, log)
 	serveErr := make(chan error, 1)
-	go func() { serveErr <- server.serve(listener) }()
+	go func() { serveErr <- server.serve(ctx) }()
 	if err := signalReady(alive); err != nil {
 		return err
 	}

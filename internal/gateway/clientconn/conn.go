@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/netip"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/relay"
@@ -79,7 +78,7 @@ func (c *Conn) HasHungUp() bool {
 	if socket, ok := c.socket().(interface{ HasHungUp() bool }); ok { // a transport other than TCP
 		return socket.HasHungUp()
 	}
-	raw := rawConn(c.socket())
+	raw := relay.RawConn(c.socket())
 	if raw == nil {
 		return false
 	}
@@ -91,18 +90,8 @@ func (c *Conn) HasHungUp() bool {
 // ClosedAndSilent reports whether the client has closed its side, and has been sent nothing for d. Asking the
 // kernel on demand costs the relay nothing.
 func (c *Conn) ClosedAndSilent(d time.Duration) (silent bool) {
-	if raw := rawConn(c.socket()); raw != nil {
+	if raw := relay.RawConn(c.socket()); raw != nil {
 		_ = raw.Control(func(fd uintptr) { silent = peerClosed(int(fd)) && sentNothingFor(int(fd), d) })
 	}
 	return silent
-}
-
-// rawConn returns nil unless socket is a TCP connection.
-func rawConn(socket net.Conn) syscall.RawConn {
-	tcp, ok := socket.(*net.TCPConn)
-	if !ok {
-		return nil
-	}
-	raw, _ := tcp.SyscallConn()
-	return raw
 }

@@ -2,19 +2,19 @@ package clientconn
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net"
 	"slices"
 	"sync/atomic"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
+	"github.com/egressfleet/egressfleet/internal/http1"
 )
 
-var errUnknownProtocol = errors.New("neither HTTP nor SOCKS5")
+const errUnknownProtocol http1.SyntaxError = "the protocol is neither HTTP nor SOCKS5"
 
-// httpConn is a Conn as net/http sees it. Its first read detects the protocol. A SOCKS5
-// connection is handed over, and appears closed to net/http.
+// httpConn is a Conn as the HTTP server sees it. Its first read detects the protocol. A SOCKS5
+// connection is handed over, and appears closed to the HTTP server.
 type httpConn struct {
 	*Conn
 	detected bool
@@ -40,7 +40,7 @@ func (c *httpConn) Read(p []byte) (int, error) {
 		go c.listener.opts.ServeSOCKS(c.Conn)
 		return 0, io.EOF
 	case p[0] <= ' ' || p[0] > '~':
-		// net/http would wait for the end of the line from a SOCKS4 or TLS client.
+		// The HTTP server would wait for the end of the line from a SOCKS4 or TLS client.
 		return 0, errUnknownProtocol
 	default:
 		return n, err

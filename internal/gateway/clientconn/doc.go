@@ -1,5 +1,5 @@
 // Package clientconn accepts and counts the connections of the gateway's clients.
 //
 // A Listener serves HTTP and SOCKS5 on one port, and tells them apart by the first byte. Its Conn knows what
-// net/http does not tell: whether it is between two requests, and whether its client has left.
+// the HTTP server does not tell: whether it is between two requests, and whether its client has left.
 package clientconn

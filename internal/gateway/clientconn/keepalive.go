@@ -2,7 +2,6 @@ package clientconn
 
 import (
 	"net"
-	"net/http"
 	"sync"
 	"time"
 )
@@ -30,17 +29,17 @@ func (c *Conn) IdleSince() time.Time {
 	return c.idle.start
 }
 
-// TrackIdle is the HTTP server's ConnState hook.
-func TrackIdle(conn net.Conn, state http.ConnState) {
-	if c, ok := conn.(*httpConn); ok && state == http.StateIdle {
-		c.SetIdle(true)
+// TrackIdle is the HTTP server's OnIdle hook.
+func TrackIdle(conn net.Conn, idle bool) {
+	if c, ok := conn.(*httpConn); ok {
+		c.SetIdle(idle)
 	}
 }
 
-// CloseIfIdle makes net/http close c, provided that it has been between requests for at least d.
+// CloseIfIdle makes the HTTP server close c, provided that it has been between requests for at least d.
 //
 // It fails the pending read instead of closing the socket. If that read has just returned a request,
-// net/http sets a new deadline and serves it. The lock keeps the two deadlines in that order.
+// the HTTP server sets a new deadline and serves it. The lock keeps the two deadlines in that order.
 func (c *Conn) CloseIfIdle(d time.Duration) bool {
 	c.idle.mu.Lock()
 	defer c.idle.mu.Unlock()

@@ -26,7 +26,7 @@ const (
 	maxDiscardTime, maxDiscardPause = 30 * time.Second, 2 * time.Second
 )
 
-// Listener tracks and limits client connections, including those that net/http has handed over.
+// Listener tracks and limits client connections, including those that the HTTP server has handed over.
 type Listener struct {
 	net.Listener
 	opts      Options
@@ -71,7 +71,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if raw := rawConn(socket); raw != nil && l.opts.Descriptors.Check(raw) != nil {
+		if raw := relay.RawConn(socket); raw != nil && l.opts.Descriptors.Check(raw) != nil {
 			_ = socket.Close()
 			continue
 		}

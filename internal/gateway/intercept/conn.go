@@ -55,7 +55,7 @@ func (c *tunnelConn) readMore() error {
 	return err
 }
 
-// expectRequest reads ahead until it is clear whether c starts with an HTTP/1 request line. net/http would
+// expectRequest reads ahead until it is clear whether c starts with an HTTP/1 request line. The HTTP server would
 // answer other protocols with a bare 400, and only after a line break. It gets to refuse a line over limit.
 func (c *tunnelConn) expectRequest(limit int) *proxyerr.Error {
 	for len(c.Pending) <= limit {

@@ -24,7 +24,7 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 		return outer, readError(err)
 	}
 	if outer.Pending[0] != recordTypeHandshake {
-		return outer, outer.expectRequest(s.server.MaxHeaderBytes)
+		return outer, outer.expectRequest(s.opts.MaxHeaderBytes)
 	}
 	secure := tls.Server(outer, s.config)
 	if err := secure.HandshakeContext(ctx); err != nil {
@@ -39,7 +39,7 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 		return secure, nil // net/http serves HTTP/2 only on a bare *tls.Conn
 	}
 	inner := &tunnelConn{PrefixedConn: relay.PrefixedConn{Conn: secure}, tunnel: t}
-	return inner, inner.expectRequest(s.server.MaxHeaderBytes)
+	return inner, inner.expectRequest(s.opts.MaxHeaderBytes)
 }
 
 func (s *Server) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {

@@ -1,14 +1,12 @@
 package intercept
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
-	"io"
-	"log"
 	"net"
 	"net/http"
+	"sync"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -17,68 +15,61 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
+	"github.com/egressfleet/egressfleet/internal/http1/h1server"
 	"github.com/egressfleet/egressfleet/internal/relay"
-)
-
-const (
-	// maxStreams limits the concurrent requests of one HTTP/2 connection. RFC 9113, section 6.5.2, recommends
-	// no less.
-	maxStreams = 100
-	// uploadWindow is how much of each HTTP/2 request's body is buffered.
-	uploadWindow = 64 << 10
-	// connectionWindow has room for every stream. Otherwise uploads that wait for their turn would fill it, and stall
-	// the one that they are waiting for. net/http documents a maximum of 4 MiB, but takes any valid window.
-	connectionWindow = (maxStreams + 1) * uploadWindow
 )
 
 // Server plays the site in intercepted tunnels.
 type Server struct {
-	issuer  *ca.Issuer
-	config  *tls.Config // shared, so that clients can resume their sessions
-	server  *http.Server
-	tunnels *handover
+	issuer *ca.Issuer
+	config *tls.Config // shared, so that clients can resume their sessions
+	opts   h1server.Options
+
+	http1Server                *h1server.Server
+	http2Server                *http.Server
+	http1Tunnels, http2Tunnels *handover
 }
 
-// NewServer takes over server, whose handler gets the requests inside the tunnels.
-func NewServer(issuer *ca.Issuer, server *http.Server) *Server {
-	s := &Server{issuer: issuer, server: server, tunnels: newHandover()}
+// NewServer returns a Server whose opts.Handler gets the requests inside the tunnels, in either version of HTTP.
+func NewServer(issuer *ca.Issuer, opts h1server.Options) *Server {
+	opts.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
+		return context.WithValue(ctx, tunnelKey{}, tunnelOf(conn))
+	}
+	opts.OnIdle = func(conn net.Conn, idle bool) { tunnelOf(conn).Client.SetIdle(idle) }
+	s := &Server{
+		issuer:       issuer,
+		opts:         opts,
+		http1Server:  h1server.New(opts),
+		http2Server:  newHTTP2Server(opts),
+		http1Tunnels: newHandover(),
+		http2Tunnels: newHandover(),
+	}
 	s.config = &tls.Config{
 		MinVersion:     tls.VersionTLS12,
 		NextProtos:     []string{http2.NextProtoTLS, "http/1.1", "http/1.0"},
 		GetCertificate: s.certificate,
-	}
-	handler := server.Handler
-	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		if req.ProtoMajor == 1 { // a pipelined request arrives without a read or a change of state
-			FromContext(req.Context()).Client.SetIdle(false)
-		}
-		handler.ServeHTTP(w, req)
-	})
-	server.HTTP2 = &http.HTTP2Config{
-		MaxConcurrentStreams:          maxStreams,
-		MaxReadFrameSize:              relay.MaxFrameSize,
-		MaxReceiveBufferPerStream:     uploadWindow,
-		MaxReceiveBufferPerConnection: connectionWindow,
-		WriteByteTimeout:              server.IdleTimeout,
-	}
-	server.ErrorLog = log.New(panicsOnly{server.ErrorLog.Writer()}, "", 0)
-	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
-		return context.WithValue(ctx, tunnelKey{}, tunnelOf(conn))
-	}
-	server.ConnState = func(conn net.Conn, state http.ConnState) {
-		tunnelOf(conn).Client.SetIdle(state == http.StateIdle)
 	}
 	return s
 }
 
 // Run serves the opened tunnels until Shutdown is called.
 func (s *Server) Run(ctx context.Context) {
-	s.server.BaseContext = func(net.Listener) context.Context { return ctx }
-	_ = s.server.Serve(s.tunnels) // Accept fails only at the shutdown
+	s.http2Server.BaseContext = func(net.Listener) context.Context { return ctx }
+	// Accept fails only at the shutdown.
+	var servers sync.WaitGroup
+	servers.Go(func() { _ = s.http1Server.Serve(ctx, s.http1Tunnels) })
+	servers.Go(func() { _ = s.http2Server.Serve(s.http2Tunnels) })
+	servers.Wait()
 }
 
 // Shutdown closes each tunnel when its requests have ended. It returns when none is left or ctx is done.
-func (s *Server) Shutdown(ctx context.Context) { _ = s.server.Shutdown(ctx) }
+func (s *Server) Shutdown(ctx context.Context) {
+	_ = s.http1Tunnels.Close()
+	var servers sync.WaitGroup
+	servers.Go(func() { s.http1Server.Shutdown(ctx) })
+	servers.Go(func() { _ = s.http2Server.Shutdown(ctx) })
+	servers.Wait()
+}
 
 // Check refuses a tunnel for whose target the CA cannot sign.
 func (s *Server) Check(t target.Target) error {
@@ -95,14 +86,18 @@ func (s *Server) Check(t target.Target) error {
 func (s *Server) Open(ctx context.Context, t *Tunnel, accept func() error, negotiated func(*proxyerr.Error)) {
 	c := t.Client
 	stop := context.AfterFunc(ctx, func() { relay.Reset(c.Conn) })
-	_ = c.SetDeadline(time.Now().Add(s.server.ReadHeaderTimeout))
+	_ = c.SetDeadline(time.Now().Add(s.opts.HeaderTimeout))
 	_ = accept() // if this fails, so does the first read
 	conn, failure := s.negotiate(ctx, t)
 	stop()
 	negotiated(failure)
 	if failure == nil {
 		_ = c.SetDeadline(time.Time{})
-		s.tunnels.pass(conn)
+		if _, isHTTP1 := conn.(*tunnelConn); isHTTP1 {
+			s.http1Tunnels.pass(conn)
+		} else {
+			s.http2Tunnels.pass(conn)
+		}
 		return
 	}
 	if conn != nil {
@@ -111,14 +106,4 @@ func (s *Server) Open(ctx context.Context, t *Tunnel, accept func() error, negot
 		_ = relay.CloseWrite(conn)
 	}
 	c.CloseGracefully()
-}
-
-// panicsOnly drops the server's complaints about clients, some of which quote what was sent.
-type panicsOnly struct{ log io.Writer }
-
-func (w panicsOnly) Write(message []byte) (int, error) {
-	if bytes.HasPrefix(message, []byte("http: panic")) || bytes.HasPrefix(message, []byte("http2: panic")) {
-		return w.log.Write(message)
-	}
-	return len(message), nil
 }

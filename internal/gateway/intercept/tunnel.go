@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/gateway/username"
+	"github.com/egressfleet/egressfleet/internal/http1"
 )
 
 // Tunnel is a tunnel in which the gateway plays the site. Its fields are fixed once it is served.
@@ -65,6 +66,9 @@ func (t *Tunnel) Resolve(req *http.Request) (hostport string, err error) {
 	if req.Method == http.MethodConnect {
 		return "", proxyerr.BadRequest("an intercepted tunnel cannot carry CONNECT; remove " +
 			username.InterceptWord + " from the user name")
+	}
+	if !http1.ValidRequestLine(req.Method, req.RequestURI) { // net/http does not check that in HTTP/2
+		return "", proxyerr.BadRequest("the method or the path has a space or another invalid character")
 	}
 	scheme, host, defaultPort := "https", t.TLSName, ":443"
 	if t.TLSName == "" {

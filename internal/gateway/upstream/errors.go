@@ -15,7 +15,8 @@ var (
 		"the upstream proxy does not respond")
 	errNoResponse = proxyerr.AttemptError(proxyerr.FaultTarget, "connection_terminated",
 		"the target sent no valid response")
-	errUnreachable = proxyerr.AttemptError(proxyerr.FaultUpstream, "destination_unavailable",
+	errRefusedBySite = errNoResponse.WithHint("it keeps refusing the request")
+	errUnreachable   = proxyerr.AttemptError(proxyerr.FaultUpstream, "destination_unavailable",
 		"cannot connect to the upstream proxy")
 	ErrRefused = proxyerr.AttemptError(proxyerr.FaultUpstream, "connection_refused",
 		"the upstream proxy refused the connection")

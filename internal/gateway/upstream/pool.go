@@ -9,7 +9,6 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
-	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
 // idleTimeout is how long an unused connection is kept.
@@ -29,6 +28,7 @@ type link struct {
 	login   basicauth.Login
 	target  target.Target // of the tunnel; zero for a connection that ends at the proxy
 	tlsName string        // in the site's certificate
+	offered Version
 }
 
 // shareKey names a proxy by its address, because a vendor limits all logins of an endpoint together.
@@ -43,7 +43,7 @@ type share struct {
 
 // conn is a connection of the pool, whose lock guards the fields that change.
 type conn struct {
-	*relay.ServerConn
+	serverConn
 	link        link
 	share       *share
 	largeWindow bool         // HTTP/2 with largeWindow for each response
@@ -55,6 +55,7 @@ type conn struct {
 	idleSince time.Time
 }
 
+func (c *conn) isHTTP2() bool { return c.version() == HTTP2 }
 func (c *conn) expired() bool { return !c.expires.IsZero() && !time.Now().Before(c.expires) }
 
 // pool counts every connection of a Transport from before its dial until its close, and keeps the idle ones.
@@ -77,7 +78,7 @@ func (p *pool) take(l link, hasLargeWindow bool) *conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range slices.Backward(p.available[l]) {
-		otherWindow := c.IsHTTP2() && c.largeWindow != hasLargeWindow
+		otherWindow := c.isHTTP2() && c.largeWindow != hasLargeWindow
 		if otherWindow || c.expired() {
 			continue
 		}
@@ -88,7 +89,7 @@ func (p *pool) take(l link, hasLargeWindow bool) *conn {
 			p.endIdle(c)
 		}
 		c.users++
-		if !c.IsHTTP2() {
+		if !c.isHTTP2() {
 			p.withdraw(c)
 		}
 		return c
@@ -120,10 +121,10 @@ func (p *pool) open(l link, dial func() (*conn, error)) (*conn, error) {
 	c.link = l
 	c.share = s
 	c.users = 1
-	if c.reusable && c.IsHTTP2() {
+	if c.reusable && c.isHTTP2() {
 		// Requests that arrive together each dial, because the site might speak HTTP/1.1. One connection is enough.
 		c.reusable = !slices.ContainsFunc(p.available[l], func(other *conn) bool {
-			return other.IsHTTP2() && other.largeWindow == c.largeWindow && !other.expired() && other.Available() > 0
+			return other.isHTTP2() && other.largeWindow == c.largeWindow && !other.expired() && other.Available() > 0
 		})
 		if c.reusable {
 			p.available[l] = append(p.available[l], c)
@@ -134,8 +135,7 @@ func (p *pool) open(l link, dial func() (*conn, error)) (*conn, error) {
 
 // release ends one request's use of c.
 func (p *pool) release(c *conn) {
-	// HTTP/2 may still be winding up the stream. HTTP/1 is unavailable only if its exchange was cut short.
-	works := c.Err() == nil && (c.IsHTTP2() || c.Available() > 0)
+	works := c.Err() == nil
 	p.mu.Lock()
 	c.users--
 	if c.users > 0 {
@@ -152,10 +152,18 @@ func (p *pool) release(c *conn) {
 	c.idleSince = time.Now()
 	c.share.idle = append(c.share.idle, c)
 	p.idle.Add(1)
-	if !c.IsHTTP2() {
+	if !c.isHTTP2() {
 		p.available[c.link] = append(p.available[c.link], c)
 	}
 	p.mu.Unlock()
+}
+
+// retire gives c, which is in use, to no further request.
+func (p *pool) retire(c *conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	c.reusable = false
+	p.withdraw(c)
 }
 
 // trim closes idle connections until a share, and the pool as a whole, are within their allowance.
@@ -219,7 +227,7 @@ func (p *pool) close() {
 func (p *pool) closeAll(conns ...*conn) {
 	for _, c := range conns {
 		_ = c.Close()
-		if c.IsHTTP2() {
+		if c.isHTTP2() {
 			p.memory.addClosed()
 		}
 	}

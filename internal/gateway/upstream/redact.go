@@ -19,6 +19,7 @@ func redactLogin(resp *http.Response, l basicauth.Login) {
 		return
 	}
 	secrets := spellings(l)
+	resp.Status = string(redact([]byte(resp.Status), secrets))
 	for _, values := range resp.Header {
 		for i, value := range values {
 			values[i] = string(redact([]byte(value), secrets))

@@ -6,6 +6,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"net"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -13,15 +15,27 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/lru"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitecert"
 )
 
 // maxSiteSessions bounds the links whose TLS session is kept.
 const maxSiteSessions = 4096
 
+// siteCipherSuites adds to Go's defaults for TLS 1.2 those that browsers or curl still offer: RSA key exchange, and CBC
+// with SHA-256. crypto/tls puts them last, whatever their order here.
+var siteCipherSuites = sync.OnceValue(func() (ids []uint16) {
+	for _, suite := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
+		if !suite.Insecure || strings.Contains(suite.Name, "_WITH_AES_") { // not RC4 or 3DES
+			ids = append(ids, suite.ID)
+		}
+	}
+	return ids
+})
+
 // siteTLS makes the TLS connections to sites.
 type siteTLS struct {
-	roots   *x509.CertPool // nil for the system's
-	timeout time.Duration
+	verifier *sitecert.Verifier
+	timeout  time.Duration
 
 	mu       sync.Mutex
 	sessions *lru.Cache[link, tls.ClientSessionCache]
@@ -29,18 +43,26 @@ type siteTLS struct {
 
 func newSiteTLS(roots *x509.CertPool, timeout time.Duration, maxConnections int) *siteTLS {
 	sessions := lru.New[link, tls.ClientSessionCache](min(maxSiteSessions, maxConnections))
-	return &siteTLS{roots: roots, timeout: timeout, sessions: sessions}
+	return &siteTLS{verifier: sitecert.NewVerifier(roots), timeout: timeout, sessions: sessions}
 }
 
 // handshake returns a verified connection to l's site. If that fails, it closes the tunnel.
-func (s *siteTLS) handshake(ctx context.Context, tunnel net.Conn, l link, offerHTTP2 bool) (net.Conn, error) {
+func (s *siteTLS) handshake(ctx context.Context, tunnel net.Conn, l link, offerHTTP2 bool) (*tls.Conn, error) {
 	config := &tls.Config{
 		ServerName:         l.tlsName,
-		RootCAs:            s.roots,
+		CipherSuites:       siteCipherSuites(),
 		MinVersion:         tls.VersionTLS12,
 		NextProtos:         []string{"http/1.1"},
 		ClientSessionCache: s.session(l),
-		Renegotiation:      tls.RenegotiateOnceAsClient,
+		Renegotiation:      tls.RenegotiateFreelyAsClient,
+		// The verification of crypto/tls can use no intermediate that the site has not sent.
+		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection replaces it
+		VerifyConnection: func(state tls.ConnectionState) error {
+			if state.DidResume { // a session of this link, whose certificate has been verified and has not expired
+				return nil
+			}
+			return s.verifier.Verify(l.tlsName, state.PeerCertificates)
+		},
 	}
 	if offerHTTP2 {
 		config.NextProtos = []string{http2.NextProtoTLS, "http/1.1"}
@@ -50,7 +72,7 @@ func (s *siteTLS) handshake(ctx context.Context, tunnel net.Conn, l link, offerH
 	secure := tls.Client(tunnel, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		_ = tunnel.Close()
-		return nil, handshakeError(err)
+		return nil, err
 	}
 	return secure, nil
 }
@@ -70,6 +92,12 @@ func (s *siteTLS) session(l link) tls.ClientSessionCache {
 func isTLSAlert(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
 	return ok && op.Op == "remote error"
+}
+
+// refusesProtocols reports whether the site speaks none of the offered protocols (RFC 7301, section 3.2).
+func refusesProtocols(err error) bool {
+	const noApplicationProtocol = tls.AlertError(120)
+	return isTLSAlert(err) && strings.HasSuffix(err.Error(), noApplicationProtocol.Error())
 }
 
 // handshakeError classifies a failed TLS handshake with a site.
@@ -105,7 +133,8 @@ func certificateProblem(err error) string {
 	case invalid.Reason == x509.Expired:
 		return "has expired, or is not valid yet"
 	case errors.As(err, new(x509.UnknownAuthorityError)), errors.As(err, new(x509.SystemRootsError)):
-		return "is signed by an unknown authority; if you trust it, add it to gateway.intercept.siteCA"
+		return "lacks an intermediate that cannot be fetched, or " +
+			"is signed by an unknown authority; if you trust it, add it to gateway.intercept.siteCA"
 	default:
 		return "is invalid"
 	}

@@ -14,6 +14,7 @@ import (
 	"math/big"
 	"net"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -101,4 +102,13 @@ func write(t testing.TB, file string, text []byte) {
 	t.Helper()
 	const ownerOnly = 0o600
 	require.NoError(t, os.WriteFile(file, text, ownerOnly))
+}
+
+// RequireHTTP2 is a GetConfigForClient that answers a client without HTTP/2 with the alert no_application_protocol,
+// as Node.js does. With only "h2" in NextProtos, crypto/tls would let it in.
+func RequireHTTP2(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	if slices.Contains(hello.SupportedProtos, "h2") {
+		return nil, nil
+	}
+	return &tls.Config{NextProtos: []string{"none"}}, nil
 }

@@ -31,38 +31,18 @@ func differences() scenarios {
 		}
 	}
 	return scenarios{
-		"bad escape in the path":       refused("GET http://SITE/%zz HTTP/1.1\nHost: SITE\n", "400"),
 		"request line without colon":   refused(get+"nonsense\n", "400"),
 		"no Host":                      refused("GET http://SITE/ HTTP/1.1\n", "400"),
 		"request transfer coding":      refused(post+"Transfer-Encoding: gzip\n", "501"),
-		"unknown expectation":          refused(get+"Expect: more\n", "417"),
-		"response line without colon":  badResponse(ok + "nonsense\n"),
 		"response transfer coding":     badResponse(ok + "Transfer-Encoding: gzip, chunked\n"),
 		"conflicting response lengths": badResponse(ok + "Content-Length: 1\nContent-Length: 2\n"),
 		"status below 100":             badResponse("HTTP/1.1 099 Low\n"),
 		"upgrade that was not offered": badResponse(switching + upgrade),
-		"POST without a length": func(x *exchange) {
-			x.client.send(post + "\n")
-			x.accept().expectHead("POST / HTTP/1.1\nHost: SITE\n" + x.either("", emptyBody))
-		},
-		"HTTP 1.0": func(x *exchange) {
-			x.client.send(get10)
-			x.accept().expectHead("GET / HTTP/" + x.either("1.0", "1.1") + "\nHost: SITE\n")
-			x.respond("HTTP/1.0 200 OK\n", "page")
-			require.NoError(x.t, x.site.Close())
-			x.client.expectEnd("page", nil)
-		},
-		"header named beside close": func(x *exchange) {
-			x.request(get)
-			x.site.send(ok + emptyBody + "Connection: close, X-Hop\nX-Hop: a\n\n")
-			x.client.expectHead(ok + emptyBody + x.either("", "X-Hop: a\n"))
-		},
 		"interim reason phrase": func(x *exchange) {
 			x.request(get)
 			x.site.send("HTTP/1.1 103 Soon\n\n")
 			x.client.expectHead("HTTP/1.1 103 " + x.either("Soon", "Early Hints"))
 		},
-		"Pragma without Cache-Control": pragmaWithoutCacheControl,
 		"half-closing client": func(x *exchange) {
 			x.request(get)
 			require.NoError(x.t, x.client.CloseWrite())
@@ -76,18 +56,6 @@ func differences() scenarios {
 			require.NoError(x.t, err)
 			require.NotContains(x.t, string(got), "200 OK")
 		},
-	}
-}
-
-// pragmaWithoutCacheControl expects the one header that net/http adds (RFC 7234, section 5.4).
-func pragmaWithoutCacheControl(x *exchange) {
-	const pragma = "Pragma: no-cache\n"
-	added := x.either("", "Cache-Control: no-cache\n")
-	x.client.send(get + pragma + "\n")
-	x.accept().expectHead("GET / HTTP/1.1\nHost: SITE\n" + pragma + added)
-	for _, head := range []string{"HTTP/1.1 103 Early Hints\n", ok + emptyBody} {
-		x.site.send(head + pragma + "\n")
-		x.client.expectHead(head + pragma + added)
 	}
 }
 
@@ -133,6 +101,18 @@ func beyondTinyproxy() scenarios {
 			x.site.reset()
 			x.client.expectHead(forbidden)
 			x.client.expect("no")
+		},
+		"upload that goes on after its acknowledgement": func(x *exchange) {
+			x.request(post + "Content-Length: 2\n")
+			x.respond(ok+"Content-Length: 2\n", "ok")
+			x.client.expect("ok")
+			x.client.send("hi")
+			x.site.expect("hi")
+		},
+		"expectation refused": func(x *exchange) {
+			x.request(post + expect)
+			x.respond(forbidden, "no")
+			x.site.expectEnd("", nil)
 		},
 		"expectation met": func(x *exchange) {
 			x.request(post + expect)

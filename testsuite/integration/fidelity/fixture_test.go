@@ -2,6 +2,7 @@ package fidelity
 
 import (
 	"bufio"
+	"crypto/tls"
 	"io"
 	"net"
 	"net/http/httputil"
@@ -31,8 +32,11 @@ type scenarios map[string]func(*exchange)
 type proxy struct {
 	addr      string
 	reference bool // it is tinyproxy
-	// wrapClient and wrapSite, if set, put further protocols under a script's messages.
-	wrapClient, wrapSite func(*peer)
+	// wrapClient and siteTLS, if set, put further protocols under a script's messages.
+	wrapClient func(*peer)
+	siteTLS    *tls.Config
+	// demandsHTTP2 is set if the site refuses a handshake that offers only the client's HTTP/1.1.
+	demandsHTTP2 bool
 	// codesOnly is set if HTTP/2 is involved, which has no reason phrases.
 	codesOnly bool
 }
@@ -81,9 +85,14 @@ type exchange struct {
 func (x *exchange) accept() *peer {
 	require.NoError(x.t, x.listener.SetDeadline(time.Now().Add(timeout)))
 	x.site = x.newPeer(x.listener.Accept())
-	if x.wrapSite != nil {
-		x.wrapSite(x.site)
+	if x.siteTLS == nil {
+		return x.site
 	}
+	conn := tls.Server(x.site.tcp, x.siteTLS)
+	if err := conn.HandshakeContext(x.t.Context()); err != nil && x.demandsHTTP2 {
+		return x.accept()
+	}
+	x.site.useTLS(conn, x.siteTLS.NextProtos[0])
 	return x.site
 }
 

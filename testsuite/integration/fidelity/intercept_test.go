@@ -1,5 +1,3 @@
-//go:build tools
-
 package fidelity
 
 import (
@@ -25,31 +23,49 @@ const (
 	h2 = "h2"
 )
 
-// intercepting starts a gateway, whose clients ask for interception and whose sites use TLS.
-func intercepting(t *testing.T, clientProtocol, siteProtocol string) proxy {
+// tlsGateway is a gateway with a CA, in front of a local proxy.
+type tlsGateway struct {
+	addr  string
+	site  certificates.Certificate // which the gateway trusts
+	roots *x509.CertPool           // for the site and the gateway
+}
+
+func newTLSGateway(t *testing.T) tlsGateway {
 	t.Helper()
 	certificate, key, err := ca.Generate(nil, time.Now())
 	require.NoError(t, err)
 	files := keypair.Files{Certificate: writeFile(t, string(certificate)), Key: writeFile(t, string(key))}
 	issuer, err := ca.Open(files, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
-	client := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1", NextProtos: []string{clientProtocol}}
-	require.True(t, client.RootCAs.AppendCertsFromPEM(certificate))
-	siteCertificate := certificates.New(t, time.Hour)
-	site := siteCertificate.Server()
+	site := certificates.New(t, time.Hour)
+	roots := site.Roots()
+	require.True(t, roots.AppendCertsFromPEM(certificate))
+	return tlsGateway{addr: interceptingGatewayTo(t, localProxy(t), issuer, site.Roots()), site: site, roots: roots}
+}
+
+// intercepting starts a gateway, whose clients ask for interception and whose sites use TLS.
+func intercepting(t *testing.T, clientProtocol, siteProtocol string) proxy {
+	t.Helper()
+	g := newTLSGateway(t)
+	client := &tls.Config{RootCAs: g.roots, ServerName: "127.0.0.1", NextProtos: []string{clientProtocol}}
+	site := g.site.Server()
 	site.NextProtos = []string{siteProtocol}
+	if siteProtocol == h2 {
+		site.GetConfigForClient = certificates.RequireHTTP2
+	}
 
 	login := base64.StdEncoding.EncodeToString([]byte("tls-intercept:any"))
 	return proxy{
-		addr:      interceptingGatewayTo(t, localProxy(t), issuer, siteCertificate.Roots()),
-		codesOnly: clientProtocol == h2 || siteProtocol == h2,
+		addr:         g.addr,
+		codesOnly:    clientProtocol == h2 || siteProtocol == h2,
+		demandsHTTP2: clientProtocol == h1 && siteProtocol == h2,
 		wrapClient: func(p *peer) {
 			p.send("CONNECT SITE HTTP/1.1\nHost: SITE\nProxy-Authorization: Basic " + login + "\n\n")
 			p.expectStatus("200")
 			p.inTunnel = true
 			p.useTLS(tls.Client(p.tcp, client), clientProtocol)
 		},
-		wrapSite: func(p *peer) { p.useTLS(tls.Server(p.tcp, site), siteProtocol) },
+		siteTLS: site,
 	}
 }
 
@@ -74,10 +90,13 @@ func interceptedScenarios(t *testing.T, client, site string) scenarios {
 		x.client.send("GET http://SITE/ HTTP/1.1\nHost: other.test\n\n")
 		x.client.expectStatus("421")
 	}
+	if client == h1 && site == h1 {
+		maps.Copy(all, writtenForTheSite())
+	}
 	var onlyHTTP1 []string
 	if client == h2 || site == h2 {
 		maps.Copy(all, http2Differences(client, site))
-		onlyHTTP1 = []string{"^upgrade", "keep-alive", "reset during an upload"}
+		onlyHTTP1 = []string{"^upgrade", "keep-alive", "reset during an upload", "expectation refused"}
 	}
 	if client == h2 {
 		maps.Copy(all, http2ClientDifferences())
@@ -86,7 +105,8 @@ func interceptedScenarios(t *testing.T, client, site string) scenarios {
 	}
 	if site == h2 {
 		maps.Copy(all, http2SiteDifferences())
-		onlyHTTP1 = append(onlyHTTP1, "^response (line|transfer coding|with hop-by-hop)", "beside close")
+		onlyHTTP1 = append(onlyHTTP1, "^response (line|transfer coding|with hop-by-hop)", "beside close",
+			"^HTTP 1.0|after its acknowledgement")
 	}
 	for _, pattern := range onlyHTTP1 {
 		before := len(all)
@@ -106,24 +126,54 @@ func changed(method, sent, received string) func(*exchange) {
 	}
 }
 
-// http2Differences replaces scenarios with what net/http does if either side speaks HTTP/2.
+// writtenForTheSite replaces the scenarios whose messages a proxy changes, but a tunnel does not.
+func writtenForTheSite() scenarios {
+	const hopByHop = "Connection: X-Hop\nX-Hop: a\nKeep-Alive: 5\nTE: trailers\n"
+	responds := func(header string) func(*exchange) {
+		return func(x *exchange) {
+			x.request(get)
+			x.respond(ok + emptyBody + header)
+		}
+	}
+	all := scenarios{
+		"request with hop-by-hop headers":  changed("GET", hopByHop+"Proxy-Authorization: Basic YTpi\n", hopByHop),
+		"response with hop-by-hop headers": responds("Connection: X-Hop\nX-Hop: a\nUpgrade: h2\n"),
+		"header named beside close":        responds("Connection: close, X-Hop\nX-Hop: a\n"),
+	}
+	for name, target := range map[string]string{
+		"request with userinfo": "https://ann:plum@SITE/",
+		"request with no path":  "https://SITE",
+		"request with HTTP://":  "HTTPS://SITE/",
+		"query without a path":  "https://SITE?a=/b",
+	} {
+		all[name] = func(x *exchange) { x.request("GET " + target + " HTTP/1.1\nHost: SITE\n") }
+	}
+	return all
+}
+
+// http2Differences replaces scenarios with what happens if either side speaks HTTP/2.
 func http2Differences(client, site string) scenarios {
-	// in chooses the text for a protocol.
-	in := func(protocol, http1, http2 string) string { return map[string]string{h1: http1, h2: http2}[protocol] }
-	const pragma, added, cookies = "Pragma: no-cache\n", "Cache-Control: no-cache\n", "Cookie: b=1\nCookie: a=2\n"
-	const agents = "User-Agent: b\nUser-Agent: a\n"
-	return scenarios{
-		"Pragma without Cache-Control": func(x *exchange) {
-			changed("GET", pragma, pragma+in(client, added, ""))(x)
-			x.site.send(ok + emptyBody + pragma + "\n")
-			x.client.expectHead(ok + emptyBody + pragma + in(site, added, ""))
-		},
+	const cookies, agents = "Cookie: b=1\nCookie: a=2\n", "User-Agent: b\nUser-Agent: a\n"
+	all := scenarios{
+		"POST without a length": changed("POST", "", emptyBody),
 		"repeated headers": func(x *exchange) { // RFC 9113, section 8.2.3, joins cookies for HTTP/1.1
-			received := in(site, "Cookie: b=1; a=2\n"+agents, cookies+"User-Agent: b\n")
-			changed("GET", cookies+agents, received)(x)
+			received := map[string]string{h1: "Cookie: b=1; a=2\n" + agents, h2: cookies + "User-Agent: b\n"}
+			changed("GET", cookies+agents, received[site])(x)
 			x.respond(ok + emptyBody + "Set-Cookie: b=1\nSet-Cookie: a=2\n")
 		},
 	}
+	if client == h1 {
+		dropsHints := func(x *exchange) {
+			x.request(get)
+			x.site.send("HTTP/1.1 103 Early Hints\nLink: </a>\n\n")
+			x.respond(ok + emptyBody)
+		}
+		all["interim responses"] = dropsHints
+		all["interim reason phrase"] = dropsHints
+		all["request with hop-by-hop headers"] = changed("GET",
+			"Connection: X-Hop, TE\nX-Hop: a\nKeep-Alive: 5\nTE: gzip, trailers\n", "TE: trailers\n")
+	}
+	return all
 }
 
 func http2ClientDifferences() scenarios {
@@ -134,9 +184,15 @@ func http2ClientDifferences() scenarios {
 		x.site.expect("hi")
 		x.respond(ok + emptyBody)
 	}
+	resets := func(path string) func(*exchange) {
+		return func(x *exchange) {
+			x.client.send("GET http://SITE" + path + " HTTP/1.1\nHost: SITE\n\n")
+			x.client.body = x.client.in
+			x.client.expectEnd("", nil)
+		}
+	}
 	return scenarios{
 		"expectation met": ownContinue, "expectation met late": ownContinue,
-		"unknown expectation": func(x *exchange) { x.request(get + "Expect: more\n") },
 		"no body: 204 with headers": func(x *exchange) { // a wrong length would be an error in HTTP/2
 			const head = "HTTP/1.1 204 No Content\nContent-Type: a/b\n"
 			x.request(get)
@@ -144,11 +200,8 @@ func http2ClientDifferences() scenarios {
 			x.client.expectHead(head)
 			x.client.expectEnd("", nil)
 		},
-		"bad escape in the path": func(x *exchange) { // resets the stream
-			x.client.send("GET http://SITE/%zz HTTP/1.1\nHost: SITE\n\n")
-			x.client.body = x.client.in
-			x.client.expectEnd("", nil)
-		},
+		`target "/%zz"`:  resets("/%zz"),
+		`target "/100%"`: resets("/100%"),
 	}
 }
 

@@ -13,13 +13,14 @@ func requests() scenarios {
 	for _, target := range []string{
 		"/", "/a;b=c?d=e;f=g", "/?a=%zz&b=%&c=%4", `/{a}|^"<>\?{b}|^"`, "/é/\xff?é=\xff", "//a//b", "//a|b?c", "//",
 		"/a/../b/./c/..", "/a?", "/a??", "/%2f%2F%41%7e%00", "/a%2Fb|c", "/?b=1&a=2&&b", "/a#b", "/*", "/[a]!$'()",
-		"/http://other.test/@a", "/" + strings.Repeat("a", 16000),
+		"/http://other.test/@a", "/%zz", "/100%", "/" + strings.Repeat("a", 16000),
 	} {
 		all[fmt.Sprintf("target %.30q", target)] = func(x *exchange) {
 			x.request("GET http://SITE" + target + " HTTP/1.1\nHost: SITE\n")
 		}
 	}
 	for name, header := range map[string]string{
+		"Pragma":                   "Pragma: no-cache\n",
 		"another Pragma":           "Pragma: other\n",
 		"Pragma and max-age":       "Pragma: no-cache\nCache-Control: max-age=5\n",
 		"Cache-Control":            "Cache-Control: no-cache\n",
@@ -27,6 +28,7 @@ func requests() scenarios {
 		"forwarding headers":       "Forwarded: for=a\nX-Forwarded-For: b\nX-Forwarded-Host: c\nX-Forwarded-Proto: d\n",
 		"browser headers":          "User-Agent: a\nAccept-Encoding: br\nAuthorization: Basic YTpi\nRange: bytes=1-\n",
 		"empty headers":            "User-Agent:\nX-Empty:\n",
+		"an unknown expectation":   "Expect: more\n",
 		"odd headers":              "x_under.score: caf\xe9\n",
 		"a large header":           "Cookie: " + strings.Repeat("a", 60000) + "\n",
 	} {
@@ -39,6 +41,14 @@ func requests() scenarios {
 			x.request(head+"Content-Length: 2\n", "hi")
 			x.site.expect("hi")
 		}
+	}
+	all["POST without a length"] = func(x *exchange) { x.request(post) }
+	all["HTTP 1.0"] = func(x *exchange) {
+		x.client.send(get10)
+		x.accept().expectHead("GET / HTTP/1.0\nHost: SITE\n")
+		x.respond("HTTP/1.0 200 OK\n", "page")
+		require.NoError(x.t, x.site.Close())
+		x.client.expectEnd("page", nil)
 	}
 	for name, head := range map[string]string{
 		"userinfo":     "GET http://ann:plum@SITE/ HTTP/1.1\nHost: SITE\n",
@@ -56,7 +66,7 @@ func requests() scenarios {
 	return all
 }
 
-// statusLines has a standard and a custom reason phrase, which the Forwarder writes differently.
+// statusLines has a standard and a custom reason phrase.
 var statusLines = map[string]string{"standard": ok, "custom": "HTTP/1.1 200 Fine\n"}
 
 func responses() scenarios {
@@ -75,6 +85,7 @@ func responses() scenarios {
 		all["status "+status] = page("HTTP/1.1 " + status + "\n")
 	}
 	for name, header := range map[string]string{
+		"Pragma":                   "Pragma: no-cache\n",
 		"another Pragma":           "Pragma: other\n",
 		"Pragma and max-age":       "Pragma: no-cache\nCache-Control: max-age=5\n",
 		"Cache-Control":            "Cache-Control: no-cache\n",
@@ -106,6 +117,16 @@ func responses() scenarios {
 	all["response with hop-by-hop headers"] = func(x *exchange) {
 		x.request(get)
 		x.site.send(ok + emptyBody + "Connection: X-Hop\nX-Hop: a\nKeep-Alive: 5\nProxy-Authenticate: Basic\n\n")
+		x.client.expectHead(ok + emptyBody)
+	}
+	all["header named beside close"] = func(x *exchange) {
+		x.request(get)
+		x.site.send(ok + emptyBody + "Connection: close, X-Hop\nX-Hop: a\n\n")
+		x.client.expectHead(ok + emptyBody)
+	}
+	all["response line without colon"] = func(x *exchange) {
+		x.request(get)
+		x.site.send(ok + "nonsense\n" + emptyBody + "\n")
 		x.client.expectHead(ok + emptyBody)
 	}
 	all["interim responses"] = func(x *exchange) {

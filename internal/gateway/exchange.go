@@ -1,0 +1,133 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitecert"
+	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
+)
+
+// maxResends is how often a request starts over at no exit's expense. After that it fails over as usual, because the
+// site may be refusing one exit.
+const maxResends = 2
+
+// errResend ends a failover without blame.
+var errResend = &proxyerr.Error{Fault: proxyerr.FaultNone}
+
+// RoundTrip sends req through an upstream, with failover.
+func (h *plainHandler) RoundTrip(req *http.Request) (*http.Response, error) {
+	if own := applyMaxForwards(req); own != nil {
+		return own, nil
+	}
+	r := requestOf(req)
+	body, err := newRequestBody(req, r.ticket, h.transport)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := h.exchange(req, body, h.selection(r, req.UserAgent()))
+	if err != nil || !r.site.Rule.IsBan(resp.StatusCode) {
+		return resp, err
+	}
+	return h.afterRefusal(req, body, resp), nil
+}
+
+// exchange returns the first response that any upstream of s gets from the site.
+func (h *plainHandler) exchange(req *http.Request, body *requestBody, s *balancer.Selection) (*http.Response, error) {
+	r := requestOf(req)
+	x := &sender{plainHandler: h, req: req, body: body}
+	err := h.failover(req.Context(), r, s, x.send)
+	for errors.Is(err, errResend) {
+		if x.incomplete != nil {
+			r.ticket.NotSent() // the issuer may belong to the same site, and need its turn
+			h.prober.completeChain(req, x.incomplete)
+		}
+		err = h.failover(req.Context(), r, s, x.send)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	resp := x.resp
+	resp.Request = req
+	exit := r.ticket.Exit()
+	rule := r.site.Rule
+	r.site.Observe(exit.ExitID, x.sent, resp)
+	r.ticket.Answered()
+	h.recorder.countAttempt(r, outcomeOfResponse(rule, resp), time.Since(x.sent))
+	if len(rule.BanStatus) > 0 && rule.Serves(resp.StatusCode) {
+		h.banWatch.Served(r.destination.Host, exit)
+	}
+	return resp, nil
+}
+
+// sender makes the attempts of a plain request.
+type sender struct {
+	*plainHandler
+	req      *http.Request
+	body     *requestBody
+	resends  int
+	demanded upstream.Version
+
+	// These describe the latest attempt.
+	sent       time.Time
+	resp       *http.Response
+	incomplete *sitecert.IncompleteChain
+}
+
+// send is an upstream.SendFunc.
+func (x *sender) send(ctx context.Context, u *upstream.Proxy, l basicauth.Login) (err error) {
+	r := requestOf(x.req)
+	if !x.body.replayable && !r.overTLS() { // over TLS, opening the tunnel is the check
+		x.transport.MakeRoom(r.grant.Name, u)
+		if err := x.dialer.Preflight(ctx, u, l, r.destination.Host); err != nil {
+			return err
+		}
+	}
+	route := r.siteRoute(x.req)
+	route.Proxy = u
+	route.Login = l
+	route.DemandedVersion = x.demanded
+	route.BeforeSend = x.beforeSend
+	out := *x.req
+	out.Body = x.body.open()
+	x.sent = time.Now()
+	x.resp, err = x.transport.Send(ctx, &out, route) //nolint:bodyclose // exchange returns it
+	if err != nil && x.body.failed.Load() {
+		return errRequestBody
+	}
+
+	resend, ok := errors.AsType[*upstream.ResendError](err)
+	if !ok {
+		return err
+	}
+	if !x.body.canRestart() {
+		return errBodyNotKept
+	}
+	r.committed.Store(false)
+	x.demanded = cmp.Or(resend.Version, x.demanded)
+	x.incomplete = resend.Chain
+	if x.resends == maxResends {
+		return err
+	}
+	x.resends++
+	return errResend
+}
+
+func (x *sender) beforeSend(version upstream.Version) error {
+	r := requestOf(x.req)
+	if r.ticket.ClientLeft() {
+		r.ticket.NotSent()
+		r.ticket.Cancel()
+		return context.Canceled
+	}
+	r.committed.Store(!x.body.replayable)
+	x.body.keeping.Store(version == upstream.HTTP2) // HTTP/1 has no way to declare a request unprocessed
+	return nil
+}

@@ -1,0 +1,46 @@
+package gateway
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/url"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/sitecert"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
+	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
+)
+
+// completeChain fetches the certificates that the site of req has omitted, through the exit of its latest attempt.
+func (p *prober) completeChain(req *http.Request, chain *sitecert.IncompleteChain) {
+	// The request's own context would pass the issuer's interim responses on to the client.
+	ctx, cancel := context.WithTimeout(context.Background(), p.opts.Limits.AttemptTimeout)
+	defer cancel()
+	defer context.AfterFunc(req.Context(), cancel)()
+	chain.Complete(ctx, func(ctx context.Context, u *url.URL) (content []byte, location string) {
+		return p.fetchIssuer(ctx, req, u)
+	})
+}
+
+// fetchIssuer requests u as if the client of req had: it must pass the filter, and keeps to the limits of its own site.
+func (p *prober) fetchIssuer(ctx context.Context, req *http.Request, u *url.URL) (content []byte, location string) {
+	to, err := target.Parse(u.Host, httpPort)
+	if err != nil || p.opts.checkTarget(to) != nil {
+		return nil, ""
+	}
+	r := requestOf(req)
+	_, _, _ = p.fetch(ctx, ownRequest{
+		site:  p.admission.Site(to.Host, to.Site()),
+		exit:  r.ticket.Exit(),
+		route: upstream.Route{Token: r.grant.Name, Target: to},
+		page:  ownPage(http.MethodGet, to, u.RequestURI(), req.UserAgent()),
+		read: func(resp *http.Response) {
+			if resp.StatusCode == http.StatusOK {
+				content, _ = io.ReadAll(io.LimitReader(resp.Body, sitecert.MaxFileSize))
+			} else {
+				location = resp.Header.Get("Location")
+			}
+		},
+	})
+	return content, location
+}

@@ -1,0 +1,94 @@
+package upstream
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"golang.org/x/net/http2"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/sitecert"
+	"github.com/egressfleet/egressfleet/internal/http1/h1client"
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+// acquire returns a connection for the request, together with a large window if the connection needs one.
+func (x *exchange) acquire(ctx context.Context) (c *conn, err error) {
+	l := x.to.link(x.offered)
+	hasLargeWindow := false
+	if x.offered == HTTP2 {
+		hasLargeWindow = x.memory.takeLargeWindow()
+	}
+	if x.reuse {
+		c = x.pool.take(l, hasLargeWindow)
+	}
+	if c == nil {
+		c, err = x.pool.open(l, func() (*conn, error) { return x.dial(ctx, hasLargeWindow) })
+	}
+	needsLargeWindow := err == nil && c.largeWindow
+	if hasLargeWindow && !needsLargeWindow {
+		x.memory.releaseLargeWindow()
+	}
+	return c, err
+}
+
+func (t *Transport) release(c *conn) {
+	if c.largeWindow {
+		t.memory.releaseLargeWindow()
+	}
+	t.pool.release(c)
+}
+
+func (x *exchange) dial(ctx context.Context, hasLargeWindow bool) (*conn, error) {
+	socket, protocol, err := x.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := &conn{reusable: x.to.mayShare(x.req)}
+	if x.maxAge > 0 && x.to.Proxy.Listed {
+		c.expires = time.Now().Add(x.maxAge)
+	}
+	if protocol != http2.NextProtoTLS {
+		c.serverConn = &http1Conn{Conn: h1client.NewConn(socket), unconfirmed: protocol == ""}
+		return c, nil
+	}
+	connector := x.small
+	if hasLargeWindow {
+		connector = x.large
+		c.largeWindow = true
+	}
+	c.serverConn, err = connector.start(ctx, socket)
+	if err != nil {
+		return nil, exchangeError(err, x.to)
+	}
+	return c, nil
+}
+
+// connect returns a connection to whichever party reads the request, and the protocol that a site has selected in
+// its TLS handshake.
+func (x *exchange) connect(ctx context.Context) (_ net.Conn, protocol string, _ error) {
+	to := x.to
+	if to.endsAtProxy() {
+		socket, err := x.dialer.dial(ctx, to.Proxy)
+		return socket, "", err
+	}
+	tunnel, early, err := x.dialer.Tunnel(ctx, to.Proxy, to.Login, to.Target.String())
+	if err != nil || to.TLSName == "" {
+		return tunnel, "", err
+	}
+	offerHTTP2 := x.offered == HTTP2 && x.memory.allowsConnection()
+	secure, err := x.tls.handshake(ctx, &relay.PrefixedConn{Conn: tunnel, Pending: early}, to.link(x.offered), offerHTTP2)
+	if err == nil {
+		return secure, secure.ConnectionState().NegotiatedProtocol, nil
+	}
+
+	failure := handshakeError(err)
+	if chain, ok := errors.AsType[*sitecert.IncompleteChain](err); ok {
+		return nil, "", &ResendError{Failure: failure, Chain: chain}
+	}
+	if other := x.otherVersion(HTTP1); other != 0 && refusesProtocols(err) {
+		return nil, "", &ResendError{Failure: failure, Version: other}
+	}
+	return nil, "", failure
+}

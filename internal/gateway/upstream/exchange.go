@@ -1,0 +1,180 @@
+package upstream
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitecert"
+	"github.com/egressfleet/egressfleet/internal/http1"
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+// ResendError is a failure for which the proxy is not to blame, and after which another attempt is likely to work.
+// That attempt is safe whatever the method: the site has not processed the request, or it is Repeatable.
+//
+// The Transport leaves it to the caller, because it needs a turn at the site like any other.
+type ResendError struct {
+	Failure *proxyerr.Error // for the client, if there is no other attempt
+	// Version, if it is not 0, is the Route.DemandedVersion of the next attempt.
+	Version Version
+	// Chain, if set, must be completed first.
+	Chain *sitecert.IncompleteChain
+}
+
+func (e *ResendError) Error() string { return e.Failure.Error() }
+func (e *ResendError) Unwrap() error { return e.Failure }
+
+// errStaleConn means that a connection from the pool would not take a request, which may be sent once more.
+var errStaleConn = errors.New("the connection has ended")
+
+// exchange is one attempt of a request.
+type exchange struct {
+	*Transport
+	req     *http.Request
+	to      *Route
+	offered Version
+
+	reuse    bool // it may take a connection that is already open
+	metStale bool
+}
+
+// Send makes one attempt of req, and returns the site's response. The caller must close its body.
+func (t *Transport) Send(ctx context.Context, req *http.Request, to Route) (*http.Response, error) {
+	x := &exchange{
+		Transport: t,
+		req:       to.withProxyFields(req),
+		to:        &to,
+		offered:   t.demands.choose(req, &to),
+		reuse:     to.mayShare(req),
+	}
+	resp, err := x.run(ctx)
+	if errors.Is(err, errStaleConn) {
+		resp, err = x.run(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if to.TLSName != "" { // no proxy can read or forge the response
+		return resp, nil
+	}
+	if to.endsAtProxy() || resp.StatusCode == http.StatusProxyAuthRequired {
+		if failure := errorPage(resp); failure != nil {
+			_ = resp.Body.Close()
+			return nil, failure
+		}
+	}
+	redactLogin(resp, to.Login)
+	return resp, nil
+}
+
+// run sends the request once.
+func (x *exchange) run(ctx context.Context) (*http.Response, error) {
+	c, err := x.acquire(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = ctx.Err() // the connection would write the request first
+	if err == nil && x.to.BeforeSend != nil {
+		err = x.to.BeforeSend(c.version())
+	}
+	if err != nil {
+		c.Release() // the reservation
+		x.release(c)
+		return nil, err
+	}
+
+	isReused := c.requests.Add(1) > 1
+	resp, err := c.send(ctx, x.req, x.to)
+	if err != nil {
+		x.release(c)
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		return nil, x.explain(c, err)
+	}
+	relay.OnEnd(resp, func() { x.release(c) })
+	if isReused && !x.metStale && relay.RejectsConnection(resp) {
+		x.pool.retire(c)
+		_ = resp.Body.Close()
+		return nil, x.stale(c)
+	}
+	if err := x.checkVersion(c, resp); err != nil {
+		_ = resp.Body.Close()
+		return nil, err
+	}
+	return resp, nil
+}
+
+// stale prepares the second run. If one idle HTTP/1 connection has been closed, the older ones probably have too.
+func (x *exchange) stale(c *conn) error {
+	x.metStale = true
+	x.reuse = c.isHTTP2()
+	return errStaleConn
+}
+
+// explain returns the error for an exchange that has failed on c.
+func (x *exchange) explain(c *conn, err error) error {
+	failure := exchangeError(err, x.to)
+	unanswered, ok := errors.AsType[*unansweredError](err)
+	if !ok {
+		return failure
+	}
+	if !unanswered.unprocessed && !relay.Repeatable(x.req) {
+		return failure
+	}
+	other := x.otherVersion(c.version())
+	switch {
+	case unanswered.wrongVersion && other != 0:
+		return &ResendError{Failure: failure, Version: other}
+	case unanswered.connectionEnded && c.requests.Load() > 1 && !x.metStale:
+		return x.stale(c)
+	case unanswered.refused:
+		return &ResendError{Failure: errRefusedBySite}
+	default:
+		return failure
+	}
+}
+
+// checkVersion returns a *ResendError if resp demands another version of HTTP. Applications also use those statuses
+// for errors of their own, so they do not show that a POST went unprocessed.
+func (x *exchange) checkVersion(c *conn, resp *http.Response) error {
+	if !refusesVersion(resp) {
+		if c.version() == x.to.DemandedVersion {
+			x.demands.confirm(x.to)
+		}
+		return nil
+	}
+	if other := x.otherVersion(c.version()); other != 0 && relay.Repeatable(x.req) {
+		return &ResendError{Failure: errRefusedBySite, Version: other}
+	}
+	return nil
+}
+
+// otherVersion returns the version to try after one has failed, or 0 if there is none.
+func (x *exchange) otherVersion(failed Version) Version {
+	siteLacksHTTP2 := x.offered == HTTP2 && failed == HTTP1
+	switch {
+	case x.to.DemandedVersion != 0, siteLacksHTTP2, !x.to.mayUseHTTP2(x.req):
+		return 0
+	case failed == HTTP2:
+		return HTTP1
+	default:
+		return HTTP2
+	}
+}
+
+// exchangeError classifies a failed exchange. Once a tunnel is open, a broken connection is the site's doing.
+func exchangeError(err error, to *Route) *proxyerr.Error {
+	failure := proxyerr.From(err)
+	problem, _ := errors.AsType[http1.SyntaxError](err)
+	switch {
+	case to.endsAtProxy(), errors.As(err, new(*proxyerr.Error)), failure.Fault != proxyerr.FaultUnclear:
+		return failure.WithHint(string(problem))
+	case isTLSAlert(err): // in TLS 1.3, the client finishes its handshake before the site has accepted it
+		return handshakeError(err)
+	default:
+		return errNoResponse.WithHint(string(problem))
+	}
+}
