@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -28,13 +29,14 @@ type folderFixture struct {
 	*fixture
 	site    *httptest.Server // also the health target
 	gateway string           // host:port
+	served  *sync.Map        // its keys are the addresses that any client has got responses through
 }
 
 func newFolderFixture(t *testing.T, provider string) folderFixture {
 	t.Helper()
 	port := fleettest.Port(t)
 	site := httptest.NewTLSServer(http.HandlerFunc(serveAddress))
-	f := folderFixture{newFixture(t), site, fmt.Sprint("127.0.0.1:", port)}
+	f := folderFixture{newFixture(t), site, fmt.Sprint("127.0.0.1:", port), new(sync.Map)}
 	t.Cleanup(f.site.Close)
 	f.ConfigureDev()
 	f.Setenv("EGRESSFLEET_GATEWAY_PORT", port)
@@ -63,7 +65,7 @@ func (f folderFixture) edit(file, from, to string) {
 }
 
 // client returns a function that requests the site through the Pool, on a new connection, and
-// returns the address that the site saw.
+// returns the address that the site saw. It also notes that address in f.served.
 func (f folderFixture) client() func() (string, error) {
 	transport := f.site.Client().Transport.(*http.Transport).Clone()
 	transport.DisableKeepAlives = true
@@ -77,6 +79,9 @@ func (f folderFixture) client() func() (string, error) {
 		}
 		defer res.Body.Close()
 		body, err := io.ReadAll(res.Body)
+		if err == nil {
+			f.served.Store(string(body), true)
+		}
 		return string(body), err
 	}
 }
@@ -97,12 +102,19 @@ func (f folderFixture) waitServing(old map[string]v1.Proxy) (members map[string]
 		}
 		return len(list.Items) == 2 && len(members) == 2
 	}, "the Pool does not have two new members")
-	request, seen := f.client(), map[string]bool{}
+
+	// The requests of all clients count, because they share the gateway's rotation. sendRequests makes five
+	// between two polls, so the poll is every sixth request and may always get the same one of two members.
+	f.served.Clear()
+	request := f.client()
 	fleettest.Eventually(f.T, func() bool {
-		if address, err := request(); err == nil && members[address].Status.IP != "" {
-			seen[address] = true
+		_, _ = request()
+		for address := range members {
+			if _, ok := f.served.Load(address); !ok {
+				return false
+			}
 		}
-		return len(seen) == len(members)
+		return true
 	}, "requests do not go through both members")
 	return members
 }
