@@ -60,6 +60,9 @@ func TestBackoff_PausesTheSiteForAsLongAsItAsks(t *testing.T) {
 	}{
 		"seconds":      {anySite, "429 \r\nRetry-After: 7", 7 * time.Second},
 		"a date":       {anySite, "429 \r\nRetry-After: Mon, 01 Jan 1990 00:00:09 GMT" + date, 9 * time.Second},
+		"a US zone":    {anySite, "503 \r\nRetry-After: 31-dec-1989 19:00:09 EST" + date, 9 * time.Second},
+		"unknown zone": {anySite, "429 \r\nRetry-After: Monday, 01-Jan-90 01:00:09 CET" + date, time.Second},
+		"repeated":     {anySite, "429 \r\nRetry-After: 7, 7", 7 * time.Second},
 		"no header":    {anySite, "429 ", time.Second},
 		"nonsense":     {anySite, "429 \r\nRetry-After: NaN", time.Second},
 		"503":          {anySite, "503 \r\nRetry-After: 3", 3 * time.Second},

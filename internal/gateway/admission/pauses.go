@@ -1,14 +1,12 @@
 package admission
 
 import (
-	"errors"
 	"log/slog"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/egressfleet/egressfleet/api/feedback"
-	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
+	"github.com/egressfleet/egressfleet/internal/base/retryafter"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
 
@@ -81,31 +79,11 @@ func (s *Site) paused(exitID string) time.Duration {
 func RateLimitOf(resp *http.Response, now time.Time) (retryAfter time.Duration, limited bool) {
 	switch resp.StatusCode {
 	case http.StatusTooManyRequests:
-		return parseRetryAfter(resp.Header, now), true
+		return retryafter.Delay(resp.Header, now), true
 	case http.StatusServiceUnavailable:
-		retryAfter = parseRetryAfter(resp.Header, now)
+		retryAfter = retryafter.Delay(resp.Header, now)
 		return retryAfter, retryAfter > 0
 	default:
 		return 0, false
 	}
-}
-
-// parseRetryAfter reads seconds or a date (RFC 9110, section 10.2.3), and returns 0 for anything else. A
-// date is compared with the response's own, because the site's clock may be wrong.
-func parseRetryAfter(h http.Header, now time.Time) time.Duration {
-	text := h.Get("Retry-After")
-	// The standard has only whole seconds, but some sites send fractions.
-	seconds, err := strconv.ParseFloat(text, 64)
-	isNumber := err == nil || errors.Is(err, strconv.ErrRange)
-	if isNumber && seconds > 0 {
-		return time.Duration(min(seconds, pacing.MaxPause.Seconds()) * float64(time.Second))
-	}
-	until, err := http.ParseTime(text)
-	if err != nil {
-		return 0
-	}
-	if date, err := http.ParseTime(h.Get("Date")); err == nil {
-		now = date
-	}
-	return max(until.Sub(now), 0)
 }

@@ -9,11 +9,11 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strconv"
 	"syscall"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/retryafter"
 )
 
 const (
@@ -68,7 +68,7 @@ func download(
 	defer response.Body.Close()
 	if code := response.StatusCode; code != http.StatusOK {
 		// The server's own status text may quote the URL.
-		return nil, parseRetryAfter(response.Header.Get("Retry-After")),
+		return nil, retryafter.Delay(response.Header, time.Now()),
 			fmt.Errorf("the server answered with status %d; check the URL and the account with the vendor", code)
 	}
 	if content, err = limitfile.ReadAll(response.Body, "the response", maxFileBytes); err != nil {
@@ -85,17 +85,6 @@ func download(
 func endsWithLineEnd(content []byte) bool {
 	content = bytes.TrimSuffix(content, []byte{0}) // UTF-16
 	return bytes.HasSuffix(content, []byte("\n")) || bytes.HasSuffix(content, []byte("\r"))
-}
-
-// parseRetryAfter accepts seconds or a date (RFC 9110, section 10.2.3).
-func parseRetryAfter(text string) time.Duration {
-	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil {
-		return time.Duration(seconds) * time.Second
-	}
-	if at, err := http.ParseTime(text); err == nil {
-		return time.Until(at)
-	}
-	return 0
 }
 
 // withoutURL replaces an error of net/http with a fixed text. Removing the URL from the original

@@ -133,6 +133,7 @@ func TestURL_RetriesWithBackoffFromFailedStart(t *testing.T) {
 func TestURL_HonoursRetryAfter(t *testing.T) {
 	for header, want := range map[string]string{
 		"900": "15m0s", "Sat, 01 Jan 2000 00:02:00 GMT": "2m0s", "99999999": "1h0m0s", "0": "5s", "soon": "5s",
+		"1990-01-01T00:03:00Z\r\nDate: 1 Jan 1990 00:00:00 UTC": "3m0s",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			v := &vendor{response: response("429 Too Many Requests", "", "Retry-After: "+header)}
