@@ -24,23 +24,41 @@ func (l *tlsLab) endToEnd(http2 bool) crawler {
 	return l.crawler("http://crawler:x@")
 }
 
+// serveParts takes 100 ms for a page with the size in its path. A query asks for so many parts, one each second.
+func serveParts(w http.ResponseWriter, req *http.Request) {
+	size, _ := strconv.Atoi(req.URL.Path[1:])
+	<-time.After(100 * time.Millisecond)
+	_, _ = w.Write(make([]byte, size))
+	parts, _ := strconv.Atoi(req.URL.RawQuery)
+	for range parts - 1 {
+		<-time.After(time.Second)
+		if _, err := w.Write(make([]byte, size)); err != nil {
+			return
+		}
+	}
+}
+
+// leaveFirstExit makes the gateway stop using the first of two exits.
+func (l *tlsLab) leaveFirstExit(exits []*testUpstream, reason string) {
+	switch reason {
+	case "ban":
+		l.ban(exits[0], site)
+	case "age":
+		l.setFleet(exits[1]) // or the rotation could bring a new tunnel back to it
+	case "ejection":
+		l.setReachable(exits[0], false)
+		l.ejectFor(l.balancer.Candidates()[0], upstream.ErrRefused)
+	}
+}
+
 // eachReasonToLeave runs test with a client that has a tunnel through the exit "a", and must leave it from now on.
-// The site takes 100 ms for a page with the size in its path. A query asks for so many parts, one each second.
+// The site is serveParts.
 func eachReasonToLeave(t *testing.T, http2 bool, test func(t *testing.T, l *tlsLab, c crawler, reason string)) {
 	for _, reason := range []string{"ban", "ejection", "age"} {
 		t.Run(fmt.Sprintf("%s, HTTP2 %t", reason, http2), func(t *testing.T) {
 			simulateSockets(t, func(t *testing.T, l *tlsLab) {
 				l.siteHTTP2 = true
-				l.handler = func(w http.ResponseWriter, req *http.Request) {
-					size, _ := strconv.Atoi(req.URL.Path[1:])
-					<-time.After(100 * time.Millisecond)
-					_, _ = w.Write(make([]byte, size))
-					parts, _ := strconv.Atoi(req.URL.RawQuery)
-					for range parts - 1 {
-						<-time.After(time.Second)
-						_, _ = w.Write(make([]byte, size))
-					}
-				}
+				l.handler = serveParts
 				if reason == "age" {
 					l.opts.Limits.MaxTunnelAge = time.Second
 				}
@@ -48,15 +66,7 @@ func eachReasonToLeave(t *testing.T, http2 bool, test func(t *testing.T, l *tlsL
 				l.start(exits...)
 				c := l.endToEnd(http2)
 				require.Equal(t, "a", c.get("/2000").exit)
-				switch reason {
-				case "ban":
-					l.ban(exits[0], site)
-				case "age":
-					l.setFleet(exits[1]) // or the rotation could bring a new tunnel back to it
-				case "ejection":
-					l.setReachable(exits[0], false)
-					l.ejectFor(l.balancer.Candidates()[0], upstream.ErrRefused)
-				}
+				l.leaveFirstExit(exits, reason)
 				test(t, l, c, reason)
 			})
 		})
@@ -176,5 +186,47 @@ func TestLeaving_OnlyAgeSparesAnEndlessHTTP2Transfer(t *testing.T) {
 		n, err := io.Copy(io.Discard, c.open(c.newRequest(http.MethodGet, "/8192?330", nil)).Body)
 		assert.Greater(t, n, int64(300*8192))
 		assert.Equal(t, reason == "age", err == nil)
+	})
+}
+
+func TestLeaving_OverAgeHTTP2DownloadGetsFiveMinutesAfterBanOrEjection(t *testing.T) {
+	for _, reason := range []string{"ban", "ejection"} {
+		simulateSockets(t, func(t *testing.T, l *tlsLab) {
+			l.siteHTTP2 = true
+			l.handler = serveParts
+			l.opts.Limits.MaxTunnelAge = time.Second
+			exits := l.exits("a", "b")
+			l.start(exits...)
+			c := l.endToEnd(true)
+			body := c.open(c.newRequest(http.MethodGet, "/8192?900", nil)).Body
+			_, err := io.CopyN(io.Discard, body, 360*8192) // six minutes
+			require.NoError(t, err)
+
+			l.leaveFirstExit(exits, reason)
+			start := time.Now()
+			_, err = io.Copy(io.Discard, body)
+			require.Error(t, err, reason)
+			assert.WithinRange(t, time.Now(), start.Add(5*time.Minute), start.Add(5*time.Minute+15*time.Second), reason)
+		})
+	}
+}
+
+func TestLeaving_BriefEjectionsSpareSlowResponseInOverAgeTunnel(t *testing.T) {
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.logArrivals()
+		l.opts.Limits.MaxTunnelAge = time.Second
+		exits := l.exits("a", "b")
+		l.start(exits...)
+		wait := l.endToEnd(false).fetchAll(1, "/70s")
+		advance(2 * leaveGrace)
+		for range 2 {
+			l.leaveFirstExit(exits, "ejection")
+			advance(3 * maintenanceInterval / 2)
+			require.Equal(t, []string{"a"}, l.ejected())
+			l.setReachable(exits[0], true)
+			advance(2 * leaveGrace)
+			require.Empty(t, l.ejected())
+		}
+		assert.Equal(t, map[int]int{200: 1}, wait())
 	})
 }

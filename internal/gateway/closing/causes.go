@@ -23,8 +23,9 @@ type causes struct {
 	drainEnd, shutdownAt     time.Time
 	overdue                  bool // drainEnd has passed, but the view is stale
 	banned, ejected, expired bool
-	graceOver                bool // one of those has held for leaveGrace
-	timeUp                   bool // and for finalGrace
+	leaveGraceOver           bool // mustLeave has held for leaveGrace
+	finalGraceOver           bool // the exit has been banned, or ejected, for finalGrace
+	exitDown                 bool // the exit has been ejected for leaveGrace
 	limited                  bool // see admission.Gate.ShouldYield
 }
 
@@ -35,9 +36,9 @@ func (c causes) mustLeave() bool { return c.banned || c.ejected || c.expired }
 func (c causes) goal() (relay.Goal, reason) {
 	goal := relay.Goal{
 		Soon:            c.mustLeave() || c.limited,
-		LastRequest:     c.graceOver,
-		NoControlFrames: c.timeUp && (c.banned || c.ejected),
-		ServerDown:      c.graceOver && c.ejected,
+		LastRequest:     c.leaveGraceOver,
+		NoControlFrames: c.finalGraceOver,
+		ServerDown:      c.exitDown,
 	}
 	draining := !c.drainEnd.IsZero()
 	stopping := !c.shutdownAt.IsZero()

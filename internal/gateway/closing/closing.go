@@ -47,10 +47,31 @@ type Tunnel struct {
 
 type openTunnel struct {
 	Tunnel
-	expires      time.Time // zero without a maximum age
-	drainEnd     time.Time // zero unless the exit is draining, or was until it went
-	leavingSince time.Time // since when the client must leave the exit, or zero
-	reason       reason
+	expires  time.Time // zero without a maximum age
+	drainEnd time.Time // zero unless the exit is draining, or was until it went
+	reason   reason
+
+	// A ban and an ejection are timed by themselves, because they end transfers that age does not. On a shared
+	// clock, a tunnel that has long been over-age would have used up their grace before they began.
+	leaving stopwatch // of causes.mustLeave
+	banned  stopwatch
+	ejected stopwatch
+}
+
+// stopwatch measures how long a condition has held without a break.
+type stopwatch struct {
+	since time.Time // zero while the condition does not hold
+}
+
+func (s *stopwatch) update(holds bool, now time.Time) (heldFor time.Duration) {
+	if !holds {
+		s.since = time.Time{}
+		return 0
+	}
+	if s.since.IsZero() {
+		s.since = now
+	}
+	return now.Sub(s.since)
 }
 
 // New returns a Tracker. Call Review once a second.
@@ -133,15 +154,13 @@ func (c *Tracker) updateGoal(t *openTunnel, overdue bool, now time.Time) {
 		// An exit that refuses new connections may still carry its old ones, which is better than no exit.
 		current.ejected, _ = selection.Available()
 	}
-	switch {
-	case !current.mustLeave():
-		t.leavingSince = time.Time{}
-	case t.leavingSince.IsZero():
-		t.leavingSince = now
-	default:
-		current.graceOver = now.Sub(t.leavingSince) >= leaveGrace
-		current.timeUp = now.Sub(t.leavingSince) >= finalGrace
-	}
+	leavingFor := t.leaving.update(current.mustLeave(), now)
+	bannedFor := t.banned.update(current.banned, now)
+	ejectedFor := t.ejected.update(current.ejected, now)
+	current.leaveGraceOver = leavingFor >= leaveGrace
+	current.finalGraceOver = max(bannedFor, ejectedFor) >= finalGrace
+	current.exitDown = ejectedFor >= leaveGrace
+
 	goal, why := current.goal()
 	if why != "" {
 		t.reason = why
