@@ -36,13 +36,18 @@ func (t *Ticket) NewGate(ctx context.Context, onRequest func()) *Gate {
 
 func (g *Gate) paused() time.Duration { return g.ticket.request.Site.paused(g.ticket.Exit().ExitID) }
 
-// Delay returns what remains of a pause.
+// Delay returns what remains of a pause, and cancels the tunnel if its client has left during one.
+//
+// The relay calls it repeatedly for as long as it keeps data back. Controller.Review cannot do the check, because
+// nothing would tell it when to stop: a tunnel that is closing drops the data without a call to AwaitTurn.
 func (g *Gate) Delay() time.Duration {
 	pause := g.paused()
 	if pause == 0 || g.ctx.Err() != nil {
 		return 0
 	}
-	g.ticket.holdsData.Store(true) // until AwaitTurn returns
+	if g.ClientLeft() {
+		g.ticket.Cancel()
+	}
 	return pause
 }
 
@@ -53,13 +58,13 @@ func (g *Gate) Delay() time.Duration {
 // its turn, though not during a pause, and later requests make up for it.
 func (g *Gate) AwaitTurn(data relay.DataKind) bool {
 	t := g.ticket
-	defer t.holdsData.Store(false)
 	kind := pacing.LaterInTunnel
 	if data == relay.FirstRequest {
 		kind = pacing.FirstInTunnel
 	}
 	if started := t.controller.pacer.TryInTunnel(t.pacingRequest(kind)); !started {
 		t.holdsData.Store(true)
+		defer t.holdsData.Store(false)
 		if admitted := g.waitOrBorrow(kind); !admitted {
 			return false
 		}
