@@ -41,13 +41,13 @@ type Controller struct {
 	opts  Options
 	pacer *pacing.Pacer
 
-	mu       sync.Mutex          // also guards all accounts and slots
-	accounts map[string]*account // by token name
-	slots    map[*clientconn.Conn]*slot
-	tickets  map[*Ticket]*access.Grant // the grant follows edits of the token
-	running  int                       // requests under way
-	further  int                       // those of them that share their connection with an earlier one
-	queued   int                       // requests that wait for a place
+	mu           sync.Mutex          // also guards all accounts and slots
+	accounts     map[string]*account // by token name
+	slots        map[*clientconn.Conn]*slot
+	tickets      map[*Ticket]*access.Grant // the grant follows edits of the token
+	running      int                       // requests under way
+	extraStreams int                       // those of them that share their connection with an earlier one
+	queued       int                       // requests that wait for a place
 }
 
 // account is what one token holds and waits for.
@@ -58,10 +58,10 @@ type account struct {
 	reclaimedAt time.Time
 	hasIdle     bool // as of reclaimedAt
 
-	running int       // requests under way
-	tunnels int       // those of them that are relayed tunnels
-	further int       // those of them that share their connection with an earlier one
-	queue   []*Ticket // further requests that wait; oldest first
+	running      int       // requests under way
+	tunnels      int       // those of them that are relayed tunnels
+	extraStreams int       // those of them that share their connection with an earlier one
+	queue        []*Ticket // extra streams that wait; oldest first
 }
 
 // New returns a Controller. Call Review once a second.
@@ -79,14 +79,14 @@ func New(opts Options) *Controller {
 
 // Allowance returns how many connections to exits may stay open for a token's HTTP requests.
 //
-// Through each proxy, that is one for each of its client connections and further requests, which is what it could
+// Through each proxy, that is one for each of its client connections and extra streams, which is what it could
 // have there with tunnels. Idle connections also share MaxConnections with the requests under way.
 func (c *Controller) Allowance(token string) upstream.Allowance {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	allowed := upstream.Allowance{Idle: c.opts.MaxConnections - c.running}
 	if a := c.accounts[token]; a != nil {
-		allowed.PerProxy = len(a.counted) + len(a.abandoned) + a.further - a.tunnels
+		allowed.PerProxy = len(a.counted) + len(a.abandoned) + a.extraStreams - a.tunnels
 	}
 	return allowed
 }

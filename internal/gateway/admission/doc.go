@@ -3,7 +3,7 @@
 // Each request has a Ticket, which takes these things in this order:
 //
 //  1. A slot of its token, for its connection (slots.go). The connection keeps it for later requests.
-//  2. A place among the requests under way (streams.go). Only a further request on an HTTP/2 connection can have
+//  2. A place among the requests under way (streams.go). Only an extra stream on an HTTP/2 connection can have
 //     to wait for one.
 //  3. The certainty that there is an exit. If there is none, it wakes a Pool and waits (pools.go).
 //  4. A turn at its site (turn.go), which package pacing grants when all of the site's limits allow it.

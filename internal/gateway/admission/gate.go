@@ -63,8 +63,8 @@ func (g *Gate) AwaitTurn(data relay.DataKind) bool {
 		kind = pacing.FirstInTunnel
 	}
 	if started := t.controller.pacer.TryInTunnel(t.pacingRequest(kind)); !started {
-		t.holdsData.Store(true)
-		defer t.holdsData.Store(false)
+		t.waitsToSend.Store(true)
+		defer t.waitsToSend.Store(false)
 		if admitted := g.waitOrBorrow(kind); !admitted {
 			return false
 		}
@@ -122,7 +122,7 @@ func (g *Gate) wait(kind pacing.Kind, deadline time.Time) error {
 	}
 }
 
-// ClientLeft is that of the tunnel's ticket.
+// ClientLeft reports whether the tunnel's client has closed or half-closed its connection.
 func (g *Gate) ClientLeft() bool { return g.ticket.ClientLeft() }
 
 // ShouldYield reports whether the tunnel should close between two requests: another request waits for its place

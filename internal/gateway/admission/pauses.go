@@ -72,7 +72,11 @@ func (s *Site) pause(limit feedback.RateLimit) time.Duration {
 // paused returns what remains of the pause that applies to requests through an exit.
 func (s *Site) paused(exitID string) time.Duration {
 	pacer := s.controller.pacer
-	return max(pacer.Paused(s.Name, ""), pacer.Paused(s.Name, s.pausedExit(exitID)))
+	left := pacer.Paused(s.Name, "")
+	if s.Rule.Backoff == siterule.BackoffExit { // a report that names no exit still pauses the whole site
+		left = max(left, pacer.Paused(s.Name, exitID))
+	}
+	return left
 }
 
 // RateLimitOf reports whether a response asks for fewer requests, and for how long if it says.

@@ -193,7 +193,8 @@ func (c *Controller) freeSlot(s *slot) {
 	a := s.account
 	if _, counted := a.counted[s]; !counted {
 		same := func(other *slot) bool { return other == s }
-		a.abandoned, a.waiting = slices.DeleteFunc(a.abandoned, same), slices.DeleteFunc(a.waiting, same)
+		a.abandoned = slices.DeleteFunc(a.abandoned, same)
+		a.waiting = slices.DeleteFunc(a.waiting, same)
 		return
 	}
 	delete(a.counted, s)

@@ -10,15 +10,16 @@ import (
 
 // The connection limits assume that a connection carries one request at a time, with one set of buffers and one
 // connection to an exit. An HTTP/2 connection carries up to a hundred, so the same limits apply to the requests
-// under way: a further request on a connection waits until its token and the gateway are below them.
+// under way. An extra stream is a request on a connection that already has one under way. It waits until its token
+// and the gateway are below the limits.
 //
 // A connection's only request never waits here. So every connection makes progress, and one token's streams cannot
 // shut out another's connections. The price is that new connections can take the total above a limit for a
-// while, by as many as there are further requests. To keep that within the gateway's memory, those may take only
+// while, by as many as there are extra streams. To keep that within the gateway's memory, those may take only
 // a quarter of its limit.
 
-// minFurther keeps HTTP/2 concurrent in a very small gateway.
-const minFurther = 16
+// minExtraStreams keeps HTTP/2 concurrent in a very small gateway.
+const minExtraStreams = 16
 
 // minQueue lets one connection queue all its streams, however low the limits are.
 const minQueue = 100
@@ -62,19 +63,19 @@ func (c *Controller) startOrQueue(t *Ticket) (started <-chan struct{}, err error
 	return t.started, nil
 }
 
-// hasRoom reports whether a token may start a further request. Like the methods below, it needs the lock.
+// hasRoom reports whether a token may start an extra stream. Like the methods below, it needs the lock.
 func (c *Controller) hasRoom(a *account) bool {
-	maxFurther := max(c.opts.MaxConnections/4, minFurther)
-	return c.further < maxFurther && c.running < c.opts.MaxConnections && c.belowTokenLimit(a.running)
+	maxExtraStreams := max(c.opts.MaxConnections/4, minExtraStreams)
+	return c.extraStreams < maxExtraStreams && c.running < c.opts.MaxConnections && c.belowTokenLimit(a.running)
 }
 
 func (c *Controller) start(t *Ticket) {
 	c.count(t, 1)
 	t.slot.running = append(t.slot.running, t)
-	t.running = true
 }
 
-// count adds t to the totals or subtracts it, while it is not in its slot's list.
+// count changes the totals by 1 for a request that starts, or by -1 for one that ends. t must not be in
+// t.slot.running during the call, because any request in that list makes t an extra stream.
 func (c *Controller) count(t *Ticket, change int) {
 	a := t.slot.account
 	c.running += change
@@ -83,20 +84,20 @@ func (c *Controller) count(t *Ticket, change int) {
 		a.tunnels += change
 	}
 	if len(t.slot.running) > 0 {
-		c.further += change
-		a.further += change
+		c.extraStreams += change
+		a.extraStreams += change
 	}
 }
 
 // leave takes t out of the queue, or passes on its place.
 func (c *Controller) leave(t *Ticket) {
 	s := t.slot
-	if !t.running {
+	i := slices.Index(s.running, t)
+	if i < 0 {
 		c.dequeue(t)
 		return
 	}
-	t.running = false
-	s.running = slices.DeleteFunc(s.running, func(other *Ticket) bool { return other == t })
+	s.running = slices.Delete(s.running, i, i+1)
 	c.count(t, -1)
 	for next := c.nextQueued(s); next != nil; next = c.nextQueued(s) {
 		c.dequeue(next)
@@ -105,8 +106,10 @@ func (c *Controller) leave(t *Ticket) {
 	}
 }
 
-// nextQueued returns the request to start now that one on freed has ended, or nil. If that connection is not left
-// without a request, the token with the fewest goes first.
+// nextQueued returns the queued request to start after a request on the connection of freed has ended, or nil.
+//
+// If that connection now has no request under way, its oldest queued one starts whatever the limits. Otherwise the
+// place goes to the token that has room and the fewest requests under way.
 func (c *Controller) nextQueued(freed *slot) *Ticket {
 	if c.queued == 0 {
 		return nil

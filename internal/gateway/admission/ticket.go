@@ -11,9 +11,9 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 )
 
-// promptly is the time within which a request is sent without asking whether its client is still there, which
-// takes a system call.
-const promptly = 50 * time.Millisecond
+// hangUpCheckAfter is the age from which a request is checked for a client that has left. A younger one is sent
+// without the check, which takes a system call.
+const hangUpCheckAfter = 50 * time.Millisecond
 
 // Request is what the Controller knows of an authenticated request.
 type Request struct {
@@ -36,14 +36,13 @@ type Ticket struct {
 
 	// The Controller's lock guards these.
 	slot    *slot
-	running bool
 	started chan struct{} // closed when a queued request may run
 
 	turn      *pacing.Turn // of the current attempt
 	selection atomic.Pointer[balancer.Selection]
 	exit      atomic.Pointer[balancer.Candidate]
-	// holdsData is set while the client's request has arrived, and waits to be sent.
-	holdsData atomic.Bool
+	// waitsToSend is set while the client's request has arrived, and waits to be sent.
+	waitsToSend atomic.Bool
 }
 
 // NewTicket returns a ticket that holds nothing yet, and the context that its Cancel ends. The caller must
@@ -97,11 +96,13 @@ func (t *Ticket) Selection() *balancer.Selection { return t.selection.Load() }
 
 // ClientLeft reports whether the client has closed its connection while the request was delayed. net/http
 // notices that only once the request's body has been read.
-func (t *Ticket) ClientLeft() bool { return time.Since(t.created) > promptly && t.conn.HasHungUp() }
+func (t *Ticket) ClientLeft() bool {
+	return time.Since(t.created) > hangUpCheckAfter && t.conn.HasHungUp()
+}
 
 // review is called with the Controller's lock.
 func (t *Ticket) review() {
-	if t.holdsData.Load() && t.ClientLeft() {
+	if t.waitsToSend.Load() && t.ClientLeft() {
 		t.Cancel()
 	}
 	if selection := t.Selection(); selection != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
@@ -17,8 +18,8 @@ func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*bala
 	kind := pacing.NewTunnel // whose handler watches the client, and can tell a close from a half-close
 	if !t.request.Tunnel {
 		kind = pacing.PlainRequest
-		t.holdsData.Store(true)
-		defer t.holdsData.Store(false)
+		t.waitsToSend.Store(true)
+		defer t.waitsToSend.Store(false)
 	}
 
 	var deadline time.Time
@@ -77,7 +78,7 @@ func (t *Ticket) awaitTurn(ctx context.Context, kind pacing.Kind, deadline time.
 	if err != nil {
 		return nil, err
 	}
-	if turn.Waited() && t.holdsData.Load() && t.ClientLeft() {
+	if turn.Waited() && t.waitsToSend.Load() && t.ClientLeft() {
 		t.Cancel()
 	}
 	if ctx.Err() != nil {
@@ -108,12 +109,7 @@ func awaitRest(ctx context.Context, rest time.Duration, deadline time.Time) erro
 	if left <= 0 {
 		return turnTimedOut(&pacing.TimeoutError{Paused: true, RetryAfter: rest})
 	}
-	select {
-	case <-time.After(min(rest, left)):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return sleep.For(ctx, min(rest, left))
 }
 
 func turnTimedOut(timeout *pacing.TimeoutError) *proxyerr.Error {

@@ -92,18 +92,19 @@ func TestSelection_ExaminesFewOfManyUpstreams(t *testing.T) {
 	require.NoError(t, err)
 	bans := feedback.New(nil, feedback.Options{Logger: log, Clock: fleetview.SystemClock{}})
 	b := New(Options{List: list, Bans: bans, MaxSessions: 10})
-	first := b.Begin(Query{Grant: access.Everything()})
+	noRest := func(string) time.Duration { return 0 }
+	first := b.Begin(Query{Grant: access.Everything(), Rest: noRest})
 	_, err = first.Next()
 	require.NoError(t, err)
-	members := first.group.candidates
-	require.Len(t, members, len(lines))
+	candidates := first.group.candidates
+	require.Len(t, candidates, len(lines))
 
 	// A new sticky id scans the hashes, and examines only those that beat the best so far.
 	for session, most := range map[string]int{"": 1, "cart": 30} {
-		r := b.Begin(Query{Grant: first.Grant, Session: session})
+		r := b.Begin(Query{Grant: first.Grant, Session: session, Rest: noRest})
 		_, err := r.Next()
 		require.NoError(t, err)
-		assert.Same(t, &members[0], &r.group.candidates[0], "the group is filled once")
+		assert.Same(t, &candidates[0], &r.group.candidates[0], "the group is filled once")
 		examined := 0
 		require.NotNil(t, b.choose(r, func(*Candidate) bool { examined++; return true }))
 		assert.LessOrEqual(t, examined, most, session)

@@ -117,9 +117,9 @@ func (b *Balancer) recordSiteCheck(c SiteCheck, failure *proxyerr.Error) {
 // pingEjected pings unreachable upstreams whose backoff has ended, which needs no traffic. It starts
 // at most maxChecks pings, from index next of the table, and returns where to go on.
 func (b *Balancer) pingEjected(ctx context.Context, running *errgroup.Group, next int) int {
-	members := b.inventory.current().candidates
-	for end, started := next+len(members), 0; next < end && started < maxChecks; next++ {
-		m := members[next%len(members)]
+	candidates := b.inventory.current().candidates
+	for end, started := next+len(candidates), 0; next < end && started < maxChecks; next++ {
+		m := candidates[next%len(candidates)]
 		e := m.ejection.Load()
 		if e == nil || !e.unreachable || !m.backoffDue() || m.checking.Swap(true) {
 			continue
@@ -134,5 +134,5 @@ func (b *Balancer) pingEjected(ctx context.Context, running *errgroup.Group, nex
 		}
 		started++
 	}
-	return next % max(len(members), 1)
+	return next % max(len(candidates), 1)
 }

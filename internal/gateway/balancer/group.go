@@ -74,7 +74,8 @@ func (g *group) fill(t *table) {
 	g.table = t
 	for _, m := range t.candidates {
 		if g.contains(m) {
-			g.candidates, g.exitHashes = append(g.candidates, m), append(g.exitHashes, m.exitHash)
+			g.candidates = append(g.candidates, m)
+			g.exitHashes = append(g.exitHashes, m.exitHash)
 		}
 	}
 	first := 0

@@ -36,7 +36,8 @@ func (u *proxyHealth) succeed(site string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.ejection.Store(nil)
-	u.servedAt, u.unreached = time.Now(), nil
+	u.servedAt = time.Now()
+	u.unreached = nil
 	if u.lastSite != site {
 		u.lastSite = strings.Clone(site)
 	}

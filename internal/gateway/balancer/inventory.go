@@ -123,22 +123,26 @@ func (inv *inventory) rebuild(listed []*Candidate) {
 	for _, m := range fleet {
 		byKey[m.Key] = m
 	}
-	members := slices.Concat(fleet, listed)
+	candidates := slices.Concat(fleet, listed)
 	inv.table = &table{
-		candidates: members, byKey: byKey, listed: members[len(fleet):], fleetUnknown: inv.view != nil && inv.source == nil,
+		candidates:   candidates,
+		byKey:        byKey,
+		listed:       candidates[len(fleet):],
+		fleetUnknown: inv.view != nil && inv.source == nil,
 	}
 }
 
-func sortAndHash(members []*Candidate) {
-	slices.SortFunc(members, func(a, b *Candidate) int {
+func sortAndHash(candidates []*Candidate) {
+	slices.SortFunc(candidates, func(a, b *Candidate) int {
 		return cmp.Or(cmp.Compare(a.ExitID, b.ExitID), cmp.Compare(a.Name, b.Name))
 	})
-	for _, m := range members {
-		m.exitHash, m.nameHash = xxhash.Sum64String(m.ExitID), xxhash.Sum64String(m.Name)
+	for _, m := range candidates {
+		m.exitHash = xxhash.Sum64String(m.ExitID)
+		m.nameHash = xxhash.Sum64String(m.Name)
 	}
 }
 
-func (inv *inventory) fleetCandidates() (members []*Candidate) {
+func (inv *inventory) fleetCandidates() (candidates []*Candidate) {
 	if inv.source == nil {
 		return nil
 	}
@@ -165,16 +169,16 @@ func (inv *inventory) fleetCandidates() (members []*Candidate) {
 			}
 			return logins[key.LoginRef]
 		})
-		members = append(members, &Candidate{
+		candidates = append(candidates, &Candidate{
 			proxyHealth: u, Resource: p, labels: e.Labels, ExitID: cmp.Or(e.EgressIP, e.IP), withheld: !usable,
 			Attrs: proxyselector.Attributes{Pool: e.Pool, Namespace: e.Namespace, Provider: e.Provider, Region: e.Region},
 		})
 	}
-	return members
+	return candidates
 }
 
 // listCandidates returns the list's entries, sorted. Those in the previous table keep their state.
-func (inv *inventory) listCandidates(previous *table) (members []*Candidate) {
+func (inv *inventory) listCandidates(previous *table) (candidates []*Candidate) {
 	if inv.list == nil {
 		return nil
 	}
@@ -185,13 +189,13 @@ func (inv *inventory) listCandidates(previous *table) (members []*Candidate) {
 		} else {
 			u = &proxyHealth{Proxy: upstream.NewListEntry(e)}
 		}
-		members = append(members, &Candidate{
+		candidates = append(candidates, &Candidate{
 			proxyHealth: u, ExitID: e.ID, Attrs: proxyselector.Attributes{Provider: staticProvider, Region: e.Region},
 			row: listRow{inv.list, e.Labels},
 		})
 	}
-	sortAndHash(members)
-	return members
+	sortAndHash(candidates)
+	return candidates
 }
 
 // upstream returns the known upstream with this key, or a new one.
@@ -202,7 +206,7 @@ func (inv *inventory) upstream(key upstream.Key, firstLogin func() *basicauth.Lo
 	return &proxyHealth{Proxy: upstream.NewFleetProxy(key, firstLogin())}
 }
 
-// View is the part of *fleetview.View that a Gateway uses.
+// View is the part of *fleetview.View that gives the current proxies of the fleet.
 type View interface {
 	Current() (fleetview.State, bool)
 }

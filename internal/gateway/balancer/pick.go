@@ -47,7 +47,7 @@ func (b *Balancer) pick(t *table, sel *Selection) (*Candidate, error) {
 
 // pickRested returns an allowed upstream that is not resting for sel's site.
 func (b *Balancer) pickRested(sel *Selection, allowed func(*Candidate) bool) (*Candidate, error) {
-	rested := func(m *Candidate) bool { return allowed(m) && sel.rest(m) == 0 }
+	rested := func(m *Candidate) bool { return allowed(m) && sel.Rest(m.ExitID) == 0 }
 	if sel.RefusedBy != nil { // the site may have banned several exits
 		trusted := func(m *Candidate) bool {
 			return rested(m) && !sel.hasTried(m) && !sel.Suspected(m.ExitID) && b.works(sel, m)
@@ -70,7 +70,7 @@ func (b *Balancer) pickRested(sel *Selection, allowed func(*Candidate) bool) (*C
 
 // checkRested returns a RestingError if m is resting for sel's site.
 func (sel *Selection) checkRested(m *Candidate) error {
-	if rest := sel.rest(m); rest > 0 {
+	if rest := sel.Rest(m.ExitID); rest > 0 {
 		return RestingError(rest)
 	}
 	return nil
@@ -83,7 +83,7 @@ func (sel *Selection) shortestRest(allowed func(*Candidate) bool) (shortest time
 		if !allowed(m) || sel.hasTried(m) {
 			continue
 		}
-		if rest := max(sel.rest(m), time.Nanosecond); shortest == 0 || rest < shortest {
+		if rest := max(sel.Rest(m.ExitID), time.Nanosecond); shortest == 0 || rest < shortest {
 			shortest = rest
 		}
 	}
@@ -190,9 +190,10 @@ func (b *Balancer) pickNext(g *group, host string, usable func(*Candidate) bool)
 		defer func() { g.next = *cursor }()
 	}
 	for turn := *cursor; turn < *cursor+len(g.exits); turn++ {
-		members, round := g.exits[turn%len(g.exits)], turn/len(g.exits)
-		for i := range members {
-			if m := members[(round+i)%len(members)]; usable(m) {
+		candidates := g.exits[turn%len(g.exits)]
+		round := turn / len(g.exits)
+		for i := range candidates {
+			if m := candidates[(round+i)%len(candidates)]; usable(m) {
 				*cursor = turn + 1
 				return m
 			}

@@ -35,7 +35,7 @@ type Query struct {
 	Destination Destination
 	UserAgent   string // of a plain request
 
-	// Rest, if set, returns how long an exit must not be used for the site.
+	// Rest returns how long an exit must not be used for the site. Next requires it.
 	Rest func(exitID string) time.Duration
 
 	// RefusedBy, if set, got a ban's status for the request, which now needs another exit.
@@ -109,13 +109,6 @@ func (sel *Selection) excludes(m *Candidate) bool {
 
 // MayRetry reports whether the request has an attempt left.
 func (sel *Selection) MayRetry() bool { return sel.counted < maxAttempts && len(sel.tried) < maxTries }
-
-func (sel *Selection) rest(m *Candidate) time.Duration {
-	if sel.Rest == nil {
-		return 0
-	}
-	return sel.Rest(m.ExitID)
-}
 
 // Failed notes that m failed an attempt, and reports whether that ejected it. final says that the request
 // cannot be repeated, so only a later one can show whether the site was at fault.

@@ -118,13 +118,13 @@ func (h *siteHealth) avoidance(d Destination, u *upstream.Proxy) (why trouble, a
 }
 
 // reachedBy returns the candidates that most recently reached d's host and its site. Either may be nil.
-func (h *siteHealth) reachedBy(d Destination) (members []*Candidate) {
+func (h *siteHealth) reachedBy(d Destination) (candidates []*Candidate) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, s := range d.scopes {
-		members = append(members, h.state(s).reachedBy)
+		candidates = append(candidates, h.state(s).reachedBy)
 	}
-	return members
+	return candidates
 }
 
 func (h *siteHealth) addSuspect(d Destination, failure suspect) {

@@ -100,7 +100,7 @@ func (i *investigation) run(ctx context.Context) {
 			continue
 		}
 		losses++
-		i.mark.rounds++ // these comparisons follow one another
+		i.mark.rounds++ // each of these comparisons starts after the previous one has ended
 		if settled := i.PeerServed(); settled {
 			return
 		}

@@ -18,8 +18,9 @@ const (
 	lossesToBan  = 7
 	randomMemory = time.Hour
 
-	// roundsToBan is how many of the losses must follow one another. When a site refuses everyone for a moment, all
-	// requests in flight are refused and their retries served, which is one event however many they are.
+	// roundsToBan is how many of the losses must not overlap in time: the refusal of each came after the previous
+	// one was counted. When a site refuses everyone for a moment, all requests in flight are refused and their
+	// retries served, which is one event however many they are.
 	roundsToBan = 3
 
 	// refusalsToInvestigate is how many refusals in a row make the gateway compare an exit itself. It does so
