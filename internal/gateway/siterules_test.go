@@ -225,3 +225,17 @@ func TestRate_ReplacesSiteRate(t *testing.T) {
 		}
 	})
 }
+
+func TestRate_WaitingRequestFollowsAnEditOfItsToken(t *testing.T) {
+	for namespace, wantExit := range map[string]string{"default": "a", "other": ""} {
+		eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
+			l.useSites(`[{match: "*", rate: 0.08}]`) // the second turn comes between two reviews
+			rewrite := l.useTokens("two: scopes: [gateway]")
+			l.start(l.upstream("a", working))
+			require.Equal(t, "a", l.request(p, site, tokenTwo).exit)
+			waiting := l.send(p, tokenTwo)
+			rewrite("two: scopes: [gateway], namespaces: [" + namespace + "]")
+			assert.Equal(t, wantExit, (<-waiting).exit)
+		})
+	}
+}

@@ -59,10 +59,24 @@ func (t *Ticket) claimExit(selection *balancer.Selection, kind pacing.Kind) (*ba
 	if err != nil {
 		return nil, err
 	}
+	if t.tokenHasLost(exit) {
+		t.Cancel()
+		return nil, context.Canceled
+	}
 	if rest := t.request.Site.claim(exit.ExitID, kind); rest > 0 { // another request has picked it too
 		return nil, balancer.RestingError(rest)
 	}
 	return exit, nil
+}
+
+// tokenHasLost reports whether an edit of the token has ruled out an exit since the request arrived. The selection
+// knows only the token as it was, and Controller.Review would notice the edit after the request had been sent.
+func (t *Ticket) tokenHasLost(exit *balancer.Candidate) bool {
+	grant := currentGrant(t.controller.opts.Tokens, t.request.Grant)
+	if grant == t.request.Grant {
+		return false
+	}
+	return grant == nil || !exit.VisibleTo(grant)
 }
 
 func (t *Ticket) pacingRequest(kind pacing.Kind) pacing.Request {
