@@ -17,9 +17,10 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 )
 
-const crawlSteps = 24
+const crawlSteps = 29
 
 // crawlModel runs clients of every kind against sites with every rule, and checks what the sites and exits see.
 type crawlModel struct {
@@ -29,6 +30,9 @@ type crawlModel struct {
 	fleet    []*testUpstream
 	crawlers map[string]crawler
 	clients  sync.WaitGroup
+
+	rewriteTokens   func(...string)
+	temporalReturns *time.Timer // refreshes the view of the fleet
 }
 
 // TestModel_AllFeaturesTogether checks the first four invariants of the package after each random step.
@@ -65,7 +69,7 @@ func newCrawlModel(l *tlsLab, seed uint64) *crawlModel {
 	l.handler = m.sites.ServeHTTP
 	l.siteHTTP2 = seed%3 == 0
 	l.useSites(fmt.Sprintf(crawlRules, seed%2 == 0))
-	l.useTokens("one: scopes: [gateway]", "two: scopes: [gateway]", "probe: scopes: [gateway]")
+	m.rewriteTokens = l.useTokens(crawlTokens("one: scopes: [gateway]")...)
 	l.opts.Limits.MaxConnectionsPerToken = crawlTokenLimit
 	l.opts.Limits.SiteRate = crawlSiteRate
 	l.opts.Limits.MaxTunnelAge = 40 * time.Second
@@ -74,7 +78,13 @@ func newCrawlModel(l *tlsLab, seed uint64) *crawlModel {
 		m.fleet = append(m.fleet, l.exitToHandler(name))
 	}
 	l.start(m.fleet...)
+	m.temporalReturns = time.AfterFunc(time.Minute, func() { l.setFleet(m.fleet...) })
 	return m
+}
+
+// crawlTokens returns the tokens that are never edited, and others.
+func crawlTokens(others ...string) []string {
+	return append(others, "two: scopes: [gateway]", "probe: scopes: [gateway]")
 }
 
 func (m *crawlModel) oneOf(options ...string) string { return options[m.rand.IntN(len(options))] }
@@ -100,7 +110,9 @@ func (m *crawlModel) randomJob(host string, ways ...string) job {
 func (m *crawlModel) step() {
 	readable := []string{"plain", "http1", "http2"}
 	limited := m.oneOf(pacedSite, defaultSite, restingSite)
-	switch m.oneOf("pause", "pause", "streams", "hosts", "pool", "unused", "flaky", "flaky", "ban", "outage") {
+	switch m.oneOf(
+		"pause", "pause", "streams", "hosts", "pool", "unused", "flaky", "flaky", "ban", "outage", "stale", "token",
+	) {
 	case "pause":
 		m.run(m.randomJob(limited, readable...), "/limit")
 	case "streams":
@@ -135,10 +147,50 @@ func (m *crawlModel) step() {
 		u := m.fleet[m.rand.IntN(2)]
 		m.setReachable(u, false)
 		time.AfterFunc(10*time.Second, func() { m.setReachable(u, true) })
+	case "stale":
+		m.loseTemporal()
+	case "token":
+		m.editToken()
 	}
 	for range 3 {
 		m.run(m.randomJob(limited, "plain", "tunnel", "socks", "http1", "http2"), m.oneOf("/", "/1500ms"), "/")
 	}
+}
+
+// loseTemporal makes the view of the fleet too old to use for a moment. It then leaves the view stale but usable
+// during the next steps.
+func (m *crawlModel) loseTemporal() {
+	state, _ := m.Current()
+	setAge := func(age time.Duration) {
+		m.lab.fleet.Store(&fleetview.State{Snapshot: state.Snapshot, Stale: true, Age: age})
+		m.pools.notify()
+	}
+	m.temporalReturns.Reset(time.Minute)
+	setAge(m.opts.Limits.MaxStale + time.Second)
+	assert.Equal(m.t, http.StatusServiceUnavailable, m.probe(), "a view past maxStale is used")
+	advance(3 * time.Second)
+	setAge(time.Minute)
+}
+
+// editToken takes every exit from a token while it has requests under way, and then restores the token.
+func (m *crawlModel) editToken() {
+	const reloadTime = 3 * time.Second
+	for _, way := range []string{"plain", "tunnel", "http2", "http2"} {
+		m.run(job{way, "one", "provider-local", "GET", bulkSite, time.Minute}, "/20s")
+	}
+	advance(time.Second)
+	m.rewriteTokens(crawlTokens(m.oneOf("renamed: scopes: [gateway]", "one: scopes: [gateway], namespaces: [other]"))...)
+	advance(reloadTime)
+	underWay := m.sites.arrivals(func(a *arrival) bool { return a.token == "one" && a.end.IsZero() })
+	assert.Empty(m.t, underWay, "a token still uses an exit that it has lost")
+	m.rewriteTokens(crawlTokens("one: scopes: [gateway]")...)
+	advance(reloadTime)
+}
+
+// probe requests the quiet site with a token that has no other traffic.
+func (m *crawlModel) probe() (status int) {
+	j := job{"plain", "probe", "provider-local", "GET", quietSite, 15 * time.Second}
+	return j.fetch(m.crawlerFor(j), "/")
 }
 
 func (m *crawlModel) crawlerFor(j job) crawler {
@@ -220,10 +272,10 @@ func (m *crawlModel) checkHeld() {
 	}
 }
 
-// checkTurns requires a site to be free while nobody uses it, and to get nothing from clients that have left.
+// checkTurns requires that unused tunnels and requests that wait for a Pool do not block their site, and that no
+// site gets a request from a client that has left.
 func (m *crawlModel) checkTurns() {
-	probe := job{"plain", "probe", "provider-local", "GET", quietSite, 15 * time.Second}
-	assert.Equal(m.t, http.StatusOK, probe.fetch(m.crawlerFor(probe), "/"), "rule 2: unused turns block a site")
+	assert.Equal(m.t, http.StatusOK, m.probe(), "rule 2: unused turns block a site")
 	late := m.sites.arrivals(func(a *arrival) bool { return a.token != "" && a.start.After(a.clientLeaves) })
 	assert.Empty(m.t, late, "rule 2: sent after the client had left")
 }

@@ -34,3 +34,26 @@ func TestRun_ServesOneMoreRequestOnKeepAliveConnection(t *testing.T) {
 		assert.True(t, l.hasStopped())
 	})
 }
+
+func TestRun_ServesQueuedHTTP2StreamsUntilGraceEnds(t *testing.T) {
+	for path, served := range map[string]int{"/1s": 10, "/8s": 4} {
+		simulateSockets(t, func(t *testing.T, l *tlsLab) {
+			l.limitTokens(2)
+			l.opts.Limits.ShutdownGrace = 20 * time.Second
+			l.logArrivals()
+			a := l.exits("a")[0]
+			l.start(a)
+			wait := l.http2Crawler("one").fetchAll(10, path)
+			assert.Equal(t, 2, l.underWay(), "the others are queued")
+
+			l.stop()
+			advance(l.opts.Limits.ShutdownGrace)
+			assert.True(t, l.hasStopped(), path)
+			statuses := wait()
+			assert.Equal(t, served, statuses[200], path)
+			assert.Equal(t, 10-served, statuses[503]+statuses[0], "the others get 503, unless the close overtakes it")
+			assert.Zero(t, l.underWay(), path)
+			assert.Zero(t, a.open.Load(), path)
+		})
+	}
+}
