@@ -68,7 +68,7 @@ func (f folderFixture) sendRequests() (stop func()) {
 		defer ticker.Stop()
 		for ; ctx.Err() == nil; <-ticker.C {
 			sent++
-			if _, err := request(); !assert.NoError(f.T, err, "request %d", sent) {
+			if err := request(); !assert.NoError(f.T, err, "request %d", sent) {
 				return
 			}
 		}

@@ -65,24 +65,24 @@ func (f folderFixture) edit(file, from, to string) {
 }
 
 // client returns a function that requests the site through the Pool, on a new connection, and
-// returns the address that the site saw. It also notes that address in f.served.
-func (f folderFixture) client() func() (string, error) {
+// notes in f.served the address that the site saw.
+func (f folderFixture) client() func() error {
 	transport := f.site.Client().Transport.(*http.Transport).Clone()
 	transport.DisableKeepAlives = true
 	transport.Proxy = http.ProxyURL(&url.URL{
 		Scheme: "http", Host: f.gateway, User: url.UserPassword("pool-default", strings.TrimSpace(f.Read("token"))),
 	})
-	return func() (string, error) {
+	return func() error {
 		res, err := (&http.Client{Transport: transport, Timeout: fleettest.Timeout}).Get(f.site.URL)
 		if err != nil {
-			return "", err
+			return err
 		}
 		defer res.Body.Close()
 		body, err := io.ReadAll(res.Body)
 		if err == nil {
 			f.served.Store(string(body), true)
 		}
-		return string(body), err
+		return err
 	}
 }
 
@@ -108,7 +108,7 @@ func (f folderFixture) waitServing(old map[string]v1.Proxy) (members map[string]
 	f.served.Clear()
 	request := f.client()
 	fleettest.Eventually(f.T, func() bool {
-		_, _ = request()
+		_ = request()
 		for address := range members {
 			if _, ok := f.served.Load(address); !ok {
 				return false
