@@ -13,7 +13,8 @@
 //     its admission.Ticket has everything that it waits for and holds.
 //  4. The ticket waits for a Pool if it must, then for a turn at the site, and then takes an exit from package
 //     balancer. Package upstream makes the attempt. The balancer learns the result, and after a failure this step
-//     is repeated (dispatcher.failover).
+//     is repeated (dispatcher.failover). It also starts over if the site refuses the stream or its version of HTTP,
+//     or omits a certificate that package sitecert can fetch (exchange.go).
 //  5. The status of a plain response can pause the site, or count towards a ban in package banwatch (refusal.go).
 //     Package relay carries the response or the tunnel. Package closing ends a tunnel that must leave its exit.
 //  6. The ticket is released, and the request is counted and logged (dispatcher.finish, recorder.go).
@@ -23,16 +24,17 @@
 //
 // # Invariants
 //
-// The name in parentheses is where each one is kept. TestModel_AllFeaturesTogether checks the first four.
+// The name in parentheses is where each one is kept. TestModel_AllFeaturesTogether checks the first four, apart
+// from buffers and descriptors.
 //
 //   - Everything held is counted: connections and streams (admission.Ticket.Admit), and the connections to sites
 //     with their buffers (upstream.Transport). Some descriptors always stay free (descriptors.Limit).
 //   - A request waits for nothing while it has a site's turn (admission.Ticket.Next), and is not sent once its
-//     client has left (request.route, admission.Gate).
+//     client has left (sender.beforeSend, admission.Gate).
 //   - One queue applies all of a site's limits, also to retries and to the gateway's own requests (pacing.Pacer).
 //   - A ban needs pages that the exit was refused and a peer was served, and leaves another exit (banwatch.Watch).
 //   - A tunnel leaves a banned, ejected or over-age exit by a deadline (closing.Tracker).
-//   - A request that is not idempotent is sent at most once (request.committed).
+//   - A request that is not idempotent is sent again only if the site has declared it unprocessed (request.committed).
 //   - The gateway never resolves or connects to a target itself (upstream.Dialer), and never calls Temporal on the
 //     path of a request.
 //

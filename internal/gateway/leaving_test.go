@@ -122,6 +122,7 @@ func TestLeaving_BusyConnectionThroughAListEntryTakesNoRequestPastItsAge(t *test
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.opts.Limits.MaxTunnelAge = 5 * time.Second
 		l.siteHTTP2 = true
+		l.clientHTTP2 = true
 		l.logArrivals()
 		l.useList(logins(l.exits("a")[0], 1)...)
 		l.start()

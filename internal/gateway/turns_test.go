@@ -120,7 +120,7 @@ func TestTurns_CloseBehindAnUploadLeavesItIncomplete(t *testing.T) {
 			c.send(strings.TrimSuffix(orderRequest, "der"))
 			advance(2 * time.Second)
 
-			// The end of the body arrives together with the close. The padding keeps net/http from reading as far
+			// The end of the body arrives together with the close. The padding keeps the server from reading as far
 			// as the close, which would race with the gateway's own check.
 			sent := c.Conn.(*socket).out
 			sent.change(func() {

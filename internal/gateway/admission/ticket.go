@@ -94,8 +94,8 @@ func (t *Ticket) RestoreExit(exit *balancer.Candidate) { t.exit.Store(exit) }
 // Selection returns the selection of the latest attempt, or nil.
 func (t *Ticket) Selection() *balancer.Selection { return t.selection.Load() }
 
-// ClientLeft reports whether the client has closed its connection while the request was delayed. net/http
-// notices that only once the request's body has been read.
+// ClientLeft reports whether the client has closed its connection while the request was delayed. The HTTP
+// server notices that only once the request's body has been read.
 func (t *Ticket) ClientLeft() bool {
 	return time.Since(t.created) > hangUpCheckAfter && t.conn.HasHungUp()
 }

@@ -5,4 +5,7 @@
 // whose proxy has gone silent. A Transport sends HTTP requests, either to the proxy or to the site through a
 // tunnel, and keeps idle connections within the Allowance of their token. Each failure is classified as a
 // proxyerr.Error, from which the caller decides whether to try another proxy.
+//
+// Transport.Send (exchange.go) picks a version of HTTP (version.go), takes or opens a connection (connect.go), and
+// sends the request on it (serverconn.go, http2.go). It returns a ResendError if the site wants the request again.
 package upstream
