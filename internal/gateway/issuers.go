@@ -17,6 +17,7 @@ func (p *prober) completeChain(req *http.Request, chain *sitecert.IncompleteChai
 	ctx, cancel := context.WithTimeout(context.Background(), p.opts.Limits.AttemptTimeout)
 	defer cancel()
 	defer context.AfterFunc(req.Context(), cancel)()
+	//nolint:contextcheck // see above
 	chain.Complete(ctx, func(ctx context.Context, u *url.URL) (content []byte, location string) {
 		return p.fetchIssuer(ctx, req, u)
 	})

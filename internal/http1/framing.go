@@ -141,6 +141,6 @@ func SetFraming(h http.Header, length int64) {
 	delete(h, transferEncoding)
 	announced, err := strconv.ParseUint(h.Get(contentLength), 10, 63)
 	if err != nil || int64(announced) != length || len(h[contentLength]) > 1 {
-		h.Set(contentLength, strconv.FormatInt(length, 10))
+		h.Set(contentLength, strconv.FormatInt(length, 10)) //nolint:gosec // the other field is deleted above
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/net/http2"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitecert"
 	"github.com/egressfleet/egressfleet/internal/http1/h1client"
 	"github.com/egressfleet/egressfleet/internal/relay"
@@ -41,6 +42,9 @@ func (t *Transport) release(c *conn) {
 }
 
 func (x *exchange) dial(ctx context.Context, hasLargeWindow bool) (*conn, error) {
+	if err := x.fitMemory(ctx); err != nil {
+		return nil, err
+	}
 	socket, protocol, err := x.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -65,6 +69,23 @@ func (x *exchange) dial(ctx context.Context, hasLargeWindow bool) (*conn, error)
 	return c, nil
 }
 
+// fitMemory gives up HTTP/2 for a new connection if there is no memory for it, or waits if the site needs it.
+func (x *exchange) fitMemory(ctx context.Context) error {
+	if x.offered != HTTP2 {
+		return nil
+	}
+	wait := x.memory.timeUntilRoom()
+	switch {
+	case wait == 0:
+		return nil
+	case x.demanded:
+		return sleep.For(ctx, wait)
+	default:
+		x.offered = HTTP1
+		return nil
+	}
+}
+
 // connect returns a connection to whichever party reads the request, and the protocol that a site has selected in
 // its TLS handshake.
 func (x *exchange) connect(ctx context.Context) (_ net.Conn, protocol string, _ error) {
@@ -77,8 +98,7 @@ func (x *exchange) connect(ctx context.Context) (_ net.Conn, protocol string, _ 
 	if err != nil || to.TLSName == "" {
 		return tunnel, "", err
 	}
-	offerHTTP2 := x.offered == HTTP2 && x.memory.allowsConnection()
-	secure, err := x.tls.handshake(ctx, &relay.PrefixedConn{Conn: tunnel, Pending: early}, to.link(x.offered), offerHTTP2)
+	secure, err := x.tls.handshake(ctx, &relay.PrefixedConn{Conn: tunnel, Pending: early}, to.link(x.offered))
 	if err == nil {
 		return secure, secure.ConnectionState().NegotiatedProtocol, nil
 	}

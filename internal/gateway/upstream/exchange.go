@@ -32,9 +32,11 @@ var errStaleConn = errors.New("the connection has ended")
 // exchange is one attempt of a request.
 type exchange struct {
 	*Transport
-	req     *http.Request
-	to      *Route
-	offered Version
+	req *http.Request
+	to  *Route
+
+	offered  Version
+	demanded bool // the site needs that version
 
 	reuse    bool // it may take a connection that is already open
 	metStale bool
@@ -42,13 +44,8 @@ type exchange struct {
 
 // Send makes one attempt of req, and returns the site's response. The caller must close its body.
 func (t *Transport) Send(ctx context.Context, req *http.Request, to Route) (*http.Response, error) {
-	x := &exchange{
-		Transport: t,
-		req:       to.withProxyFields(req),
-		to:        &to,
-		offered:   t.demands.choose(req, &to),
-		reuse:     to.mayShare(req),
-	}
+	x := &exchange{Transport: t, req: to.withProxyFields(req), to: &to, reuse: to.mayShare(req)}
+	x.offered, x.demanded = t.demands.choose(req, &to)
 	resp, err := x.run(ctx)
 	if errors.Is(err, errStaleConn) {
 		resp, err = x.run(ctx)

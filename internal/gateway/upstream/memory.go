@@ -23,7 +23,7 @@ const (
 //
 // A response can fill its whole window, so only some get a large one. And net/http does not stop the timers of
 // a closed connection, which stays in memory until they fire. While there are too many of those, new
-// connections use HTTP/1.1.
+// connections use HTTP/1.1 where they can.
 type http2Memory struct {
 	largeWindows chan struct{} // has an element for each one in use
 	maxClosed    int
@@ -59,12 +59,16 @@ func (m *http2Memory) addClosed() {
 	m.closedAt = append(m.closedAt, time.Now())
 }
 
-// allowsConnection reports whether a new connection may use HTTP/2.
-func (m *http2Memory) allowsConnection() bool {
+// timeUntilRoom returns how long it takes until a new connection may use HTTP/2.
+func (m *http2Memory) timeUntilRoom() time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for len(m.closedAt) > 0 && time.Since(m.closedAt[0]) >= m.retention {
 		m.closedAt = m.closedAt[1:]
 	}
-	return len(m.closedAt) < m.maxClosed
+	surplus := len(m.closedAt) - m.maxClosed
+	if surplus < 0 {
+		return 0
+	}
+	return m.retention - time.Since(m.closedAt[surplus])
 }

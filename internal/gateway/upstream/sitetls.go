@@ -47,7 +47,7 @@ func newSiteTLS(roots *x509.CertPool, timeout time.Duration, maxConnections int)
 }
 
 // handshake returns a verified connection to l's site. If that fails, it closes the tunnel.
-func (s *siteTLS) handshake(ctx context.Context, tunnel net.Conn, l link, offerHTTP2 bool) (*tls.Conn, error) {
+func (s *siteTLS) handshake(ctx context.Context, tunnel net.Conn, l link) (*tls.Conn, error) {
 	config := &tls.Config{
 		ServerName:         l.tlsName,
 		CipherSuites:       siteCipherSuites(),
@@ -64,7 +64,7 @@ func (s *siteTLS) handshake(ctx context.Context, tunnel net.Conn, l link, offerH
 			return s.verifier.Verify(l.tlsName, state.PeerCertificates)
 		},
 	}
-	if offerHTTP2 {
+	if l.offered == HTTP2 {
 		config.NextProtos = []string{http2.NextProtoTLS, "http/1.1"}
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)

@@ -52,19 +52,19 @@ func (r *Route) demandKey() demandKey {
 }
 
 // choose returns the highest version to offer for req. A site that lacks HTTP/2 still selects HTTP/1.
-func (d *demands) choose(req *http.Request, to *Route) Version {
+func (d *demands) choose(req *http.Request, to *Route) (_ Version, demanded bool) {
 	if !to.mayUseHTTP2(req) {
-		return HTTP1
+		return HTTP1, false
 	}
 	if to.DemandedVersion != 0 {
-		return to.DemandedVersion
+		return to.DemandedVersion, true
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if known, ok := d.sites.Get(to.demandKey()); ok && time.Now().Before(known.until) {
-		return known.version
+		return known.version, true
 	}
-	return to.ClientVersion
+	return to.ClientVersion, false
 }
 
 // confirm notes that the demanded version has worked.
