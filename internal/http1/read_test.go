@@ -195,3 +195,10 @@ func TestReadRequest_WithLengthAndChunksIsTheLast(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, http.Header{"x-sum": {"1"}}, req.Trailer)
 }
+
+func TestRead_AcceptsALongBodyOfSmallSignedChunks(t *testing.T) {
+	chunk := "1;chunk-signature=" + strings.Repeat("f", 64) + "|a|"
+	text := inChunks + "|" + strings.Repeat(chunk, maxOverhead) + "0||"
+	assert.NoError(t, requestError(post+text))
+	assert.NoError(t, responseError(ok+text))
+}
