@@ -34,6 +34,8 @@ func handle(w http.ResponseWriter, req *http.Request) {
 		w.Header().Set("Content-Length", "4")
 	case "/slow":
 		<-time.After(time.Hour)
+	case "/deadline":
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(time.Second))
 	case "/panic":
 		panic("a bug")
 	}
@@ -89,6 +91,12 @@ func TestServer_DropsASlowHead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		assert.Empty(t, converse(t, newServer(io.Discard), "", get))
 		assert.Equal(t, served, converse(t, newServer(io.Discard), get, get[:9], get[9:]))
+	})
+}
+
+func TestServer_WriteDeadlineEndsWithItsResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		assert.Equal(t, served+served, converse(t, newServer(io.Discard), "GET /deadline HTTP/1.1|Host: a||", get))
 	})
 }
 
