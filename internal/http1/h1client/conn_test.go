@@ -82,3 +82,17 @@ func TestConn_CancelledResponseWithoutALengthIsNotComplete(t *testing.T) {
 	_, err := io.ReadAll(body)
 	require.ErrorIs(t, err, context.Canceled)
 }
+
+func TestConn_WithholdsABodyThatTheServerRefusesInAdvance(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		conn, _ := connect(t, "HTTP/1.1 413 Too Large\r\nContent-Length: 4\r\n\r\npage")
+		body := strings.NewReader("order")
+		req := httptest.NewRequest(http.MethodPost, "/", body)
+		req.Header.Set("Expect", "100-continue")
+		res, err := conn.Send(t.Context(), req, "/")
+		require.NoError(t, err)
+		defer res.Body.Close()
+		synctest.Wait()
+		require.Equal(t, len("order"), body.Len(), "the body must stay unread")
+	})
+}
