@@ -34,7 +34,8 @@ type requestBody struct {
 	req        *http.Request
 	ticket     *admission.Ticket
 	transport  *upstream.Transport
-	keeping    atomic.Bool
+	keeping    atomic.Bool // what is read should be kept
+	answered   atomic.Bool // the response has begun, so a client that closes has not given up
 	failed     atomic.Bool // reading from the client failed, which is no upstream's fault
 
 	mu    sync.Mutex // held during a read, which can outlive its attempt
@@ -104,7 +105,7 @@ func (b *requestBody) readFromClient(p []byte) (int, error) {
 	ended := errors.Is(err, io.EOF)
 	// A client's close is queued behind its data, so after a large upload it shows only now. Without the last
 	// piece, the site does not get a complete request.
-	if ended && b.ticket.ClientLeft() {
+	if ended && !b.answered.Load() && b.ticket.ClientLeft() {
 		b.ticket.Cancel()
 		return 0, context.Canceled
 	}

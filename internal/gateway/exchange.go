@@ -54,6 +54,7 @@ func (h *plainHandler) exchange(req *http.Request, body *requestBody, s *balance
 		return nil, err
 	}
 
+	body.answered.Store(true)
 	resp := x.resp
 	resp.Request = req
 	exit := r.ticket.Exit()

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/net/http2"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
@@ -455,4 +456,15 @@ func TestIntercept_ShutdownServesOneMoreRequest(t *testing.T) {
 			assert.True(t, l.hasStopped())
 		})
 	}
+}
+
+func TestIntercept_BusySiteMayIgnorePingsDuringAPost(t *testing.T) {
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.scriptHTTP2(func(f *http2.Framer, stream uint32) {
+			<-time.After(time.Minute)
+			serves("200")(f, stream)
+		})
+		l.start(l.exits("a")...)
+		assert.Equal(t, http.StatusOK, l.crawler(intercepted).post("order").status)
+	})
 }

@@ -124,3 +124,15 @@ func TestVersions_HTTP2PathCannotForgeARequestLine(t *testing.T) {
 		assert.Zero(t, l.siteConnections())
 	})
 }
+
+func TestVersions_HTTP2ResponseWithoutABodyMayHaveALength(t *testing.T) {
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.requireHTTP2()
+		l.scriptHTTP2(serves("304", hpack.HeaderField{Name: "content-length", Value: "99"}))
+		l.start(l.exits("a")...)
+		c := l.rawTLS(site+":443", site)
+		for range 2 { // a response that counted as cut off would close the connection
+			assert.Equal(t, http.StatusNotModified, c.roundTrip("GET / HTTP/1.1\r\nHost: "+site+"\r\n\r\n").status)
+		}
+	})
+}

@@ -92,8 +92,13 @@ func responseFraming(res *http.Response, repaired bool) (framing, error) {
 	if isChunked {
 		h.Set(transferEncoding, strings.Join(codings, ", "))
 	}
+	_, lengthErr := Length(h)
+	needsLength := !isChunked && HasBody(res.Request.Method, res.StatusCode)
+	if lengthErr != nil && !needsLength {
+		delete(h, contentLength)
+	}
 	f, err := tidyFraming(h, isChunked)
-	f.irregular = f.irregular || disputed || len(codings) != len(written)
+	f.irregular = f.irregular || disputed || lengthErr != nil || len(codings) != len(written)
 	return f, err
 }
 

@@ -41,7 +41,7 @@ var acceptedResponses = []struct {
 }{
 	{ok + "b: 1|A:2|B:\t3 |" + sized, ok + "b: 1|A:2|B:\t3|Content-Length: 4||", true},
 	{"||http/1.1  200\n" + sized, "HTTP/1.1 200 |Content-Length: 4||", true},
-	{"HTTP/2 200OK|" + sized, ok + "Content-Length: 4||", true},
+	{"\ufeffHTTP/2 200OK|" + sized, ok + "Content-Length: 4||", true},
 	{ok + "X(y): a\x01b|A: b| c|" + sized, ok + "X(y): a\x01b|A: b c|Content-Length: 4||", true},
 	{"HTTP/1.0 200 OK|Connection: keep-alive|" + sized, ok + "Connection: keep-alive|Content-Length: 4||", true},
 	{ok + inChunks + "|1;a=b|p|003 |age|0|x: 1||", ok + inChunks + "|", true},
@@ -57,7 +57,8 @@ var acceptedResponses = []struct {
 	{ok + "Transfer-Encoding: identity|" + sized, ok + "Content-Length: 4||", false},
 	{ok + inChunks + inChunks + chunks, ok + inChunks + "|", false},
 	{ok + "Content-Length: 1|" + inChunks + chunks, ok + inChunks + "|", false},
-	{"HTTP/1.0 200 OK|Connection: keep-alive|" + inChunks + chunks, ok + "Connection: keep-alive|" + inChunks + "|", false},
+	{"HTTP/1.0 200 OK|Connection:keep-alive|" + inChunks + chunks, ok + "Connection:keep-alive|" + inChunks + "|", false},
+	{ok + "Content-Length: x|" + inChunks + chunks, ok + inChunks + "|", false},
 	{ok + inChunks + "|4\npage\n0\n\n", ok + inChunks + "|", false},
 	{ok + inChunks + "|4|page|0|nonsense||", ok + inChunks + "|", false},
 }
@@ -190,7 +191,8 @@ func TestReadRequest_WithLengthAndChunksIsTheLast(t *testing.T) {
 	req, err := ReadRequest(reader(post+"Content-Length: 1|"+inChunks+"|0|Content-Length: 9|x-sum: 1||"), 1<<10)
 	require.NoError(t, err)
 	assert.True(t, req.Close)
-	assert.Equal(t, post+inChunks+"|", written(func(w *bufio.Writer) { require.NoError(t, WriteRequestHead(w, req, "/")) }))
+	assert.Equal(t, post+inChunks+"|",
+		written(func(w *bufio.Writer) { require.NoError(t, WriteRequestHead(w, req, "/")) }))
 	_, err = io.ReadAll(req.Body)
 	require.NoError(t, err)
 	assert.Equal(t, http.Header{"x-sum": {"1"}}, req.Trailer)
@@ -201,4 +203,16 @@ func TestRead_AcceptsALongBodyOfSmallSignedChunks(t *testing.T) {
 	text := inChunks + "|" + strings.Repeat(chunk, maxOverhead) + "0||"
 	assert.NoError(t, requestError(post+text))
 	assert.NoError(t, responseError(ok+text))
+}
+
+func TestReadResponse_WithoutABodyLosesMisleadingFraming(t *testing.T) {
+	for _, status := range []string{"HTTP/1.1 204 A|", "HTTP/1.1 304 A|"} {
+		for _, fields := range []string{inChunks, "Content-Length: 0|Content-Length: 9|"} {
+			res, err := ReadResponse(reader(status+fields+"|"), acceptsGzip)
+			require.NoError(t, err)
+			assert.True(t, res.Close)
+			assert.Equal(t, status+"|",
+				written(func(w *bufio.Writer) { WriteResponseHead(w, acceptsGzip, res.Status, res.Header) }))
+		}
+	}
 }

@@ -47,8 +47,13 @@ func ReadResponse(in *bufio.Reader, req *http.Request) (*http.Response, error) {
 	res.ContentLength = f.length
 	switch {
 	case !HasBody(req.Method, res.StatusCode):
-		// The fields of a 304, or of a response to HEAD, describe another response. A 204 may really send that body.
-		if res.StatusCode == http.StatusNoContent && (f.chunked || f.length > 0) {
+		// The fields of a 304, or of a response to HEAD, describe another response. But some sites do send the body
+		// that they announce, and some clients wait for the last chunk.
+		if f.chunked && req.Method != http.MethodHead {
+			delete(res.Header, transferEncoding)
+			res.Close = true
+		}
+		if f.length > 0 && res.StatusCode == http.StatusNoContent {
 			res.Close = true
 		}
 		res.ContentLength = 0
@@ -65,8 +70,8 @@ func ReadResponse(in *bufio.Reader, req *http.Request) (*http.Response, error) {
 	return res, nil
 }
 
-// statusLine allows any case and spacing, and any version from 1 on.
-var statusLine = regexp.MustCompile(`^[ \t]*(?i:HTTP)/([1-9](?:\.[0-9])?)[ \t]+([1-9][0-9][0-9])([^0-9].*)?$`)
+// statusLine allows a byte order mark, any case and spacing, and any version from 1 on.
+var statusLine = regexp.MustCompile(`^[ \t\x{FEFF}]*(?i:HTTP)/([1-9](?:\.[0-9])?)[ \t]+([1-9][0-9][0-9])([^0-9].*)?$`)
 
 func parseStatusLine(line string) (*http.Response, error) {
 	parts := statusLine.FindStringSubmatch(line)

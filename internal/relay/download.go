@@ -26,6 +26,11 @@ const (
 // does not take it for a complete one.
 func (x *exchange) download(res *http.Response) {
 	x.writeHead(res)
+	if !http1.HasBody(x.r.Method, res.StatusCode) {
+		// The read only ends the exchange. In HTTP/2 it fails if the head has a length, as that of a 304 may.
+		_, _ = x.readFirstPiece(res.Body, make([]byte, 1))
+		return
+	}
 	err := x.copyBody(res)
 	unknownLength := res.ContentLength < 0
 	if err != nil || unknownLength {
@@ -37,7 +42,18 @@ func (x *exchange) download(res *http.Response) {
 		}
 		panic(http.ErrAbortHandler)
 	}
-	for name, values := range res.Trailer {
+	x.setTrailer(res.Trailer)
+}
+
+func (x *exchange) setTrailer(trailer http.Header) {
+	if x.isHTTP2() && len(trailer) > 0 {
+		trailer = canonical(trailer)
+		ToHTTP2(trailer)
+	}
+	for name, values := range trailer {
+		if len(values) == 0 { // with an empty trailer, net/http never ends an HTTP/2 stream
+			continue
+		}
 		x.w.Header().Del(name) // net/http would repeat a header of that name as a trailer
 		x.w.Header()[http.TrailerPrefix+name] = values
 	}

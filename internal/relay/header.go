@@ -86,3 +86,14 @@ func announceTrailer(h, trailer http.Header) {
 		h.Set("Trailer", strings.Join(slices.Sorted(maps.Keys(trailer)), ", "))
 	}
 }
+
+// canonical returns fields under their canonical names.
+func canonical(written http.Header) http.Header {
+	h := http.Header{}
+	for name, values := range written {
+		for _, value := range values {
+			h.Add(name, value)
+		}
+	}
+	return h
+}

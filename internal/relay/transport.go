@@ -62,7 +62,9 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func (t *Transport) send(conn *h1client.Conn, addr string, r *http.Request) (*http.Response, error) {
-	res, err := conn.Send(r.Context(), r, PathAndQuery(r))
+	res, err := SendWhole(r.Context(), r, func(ctx context.Context, r *http.Request) (*http.Response, error) {
+		return conn.Send(ctx, r, PathAndQuery(r))
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -57,11 +57,8 @@ func (x *exchange) dial(ctx context.Context, hasLargeWindow bool) (*conn, error)
 		c.serverConn = &http1Conn{Conn: h1client.NewConn(socket), unconfirmed: protocol == ""}
 		return c, nil
 	}
-	connector := x.small
-	if hasLargeWindow {
-		connector = x.large
-		c.largeWindow = true
-	}
+	c.largeWindow = hasLargeWindow
+	connector := x.connectors[http2Kind{largeWindow: hasLargeWindow, pinged: c.reusable}]
 	c.serverConn, err = connector.start(ctx, socket)
 	if err != nil {
 		return nil, exchangeError(err, x.to)

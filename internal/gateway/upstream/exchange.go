@@ -83,7 +83,9 @@ func (x *exchange) run(ctx context.Context) (*http.Response, error) {
 	}
 
 	isReused := c.requests.Add(1) > 1
-	resp, err := c.send(ctx, x.req, x.to)
+	resp, err := relay.SendWhole(ctx, x.req, func(ctx context.Context, req *http.Request) (*http.Response, error) {
+		return c.send(ctx, req, x.to)
+	})
 	if err != nil {
 		x.release(c)
 		if ctx.Err() != nil {

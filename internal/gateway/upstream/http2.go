@@ -24,8 +24,26 @@ type http2Connector struct{ transport *http.Transport }
 
 type openConnKey struct{}
 
+// http2Kind is what differs between HTTP/2 connections.
+type http2Kind struct {
+	largeWindow bool
+	// pinged finds a shared connection that has died. A site that is very busy misses pings too, and a request with a
+	// connection of its own could not be repeated after that.
+	pinged bool
+}
+
+func newHTTP2Connectors(pingInterval time.Duration) map[http2Kind]*http2Connector {
+	return map[http2Kind]*http2Connector{
+		{largeWindow: false, pinged: false}: newHTTP2Connector(smallWindow, 0),
+		{largeWindow: false, pinged: true}:  newHTTP2Connector(smallWindow, pingInterval),
+		{largeWindow: true, pinged: false}:  newHTTP2Connector(largeWindow, 0),
+		{largeWindow: true, pinged: true}:   newHTTP2Connector(largeWindow, pingInterval),
+	}
+}
+
 // newHTTP2Connector returns a connector. streamWindow is how much of a response is buffered for a slow client.
-// A connection is pinged after a silence of pingInterval, and closed if the reply takes over half as long.
+// Unless pingInterval is 0, a connection is pinged after that much silence, and closed if the reply takes over half
+// as long.
 func newHTTP2Connector(streamWindow int, pingInterval time.Duration) *http2Connector {
 	// net/http negotiates HTTP/2 only on a bare *tls.Conn. The connection that it gets here is wrapped, so it is told
 	// to assume HTTP/2, and knows nothing of the TLS beneath.

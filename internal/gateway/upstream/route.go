@@ -71,7 +71,9 @@ func (r *Route) withProxyFields(req *http.Request) *http.Request {
 	if r.Login != (basicauth.Login{}) {
 		out.Header.Set("Proxy-Authorization", r.Login.Header())
 	}
-	if !r.mayShare(req) && !relay.IsUpgrade(req) {
+	// If the proxy closes first, the gateway's port is free at once. But a server that is asked to close may do so
+	// before it has read the body.
+	if !r.mayShare(req) && !relay.IsUpgrade(req) && req.ContentLength == 0 {
 		out.Header.Set("Connection", "close")
 	}
 	return &out

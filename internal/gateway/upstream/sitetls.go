@@ -118,7 +118,8 @@ func handshakeError(err error) (e *proxyerr.Error) {
 		e = proxyerr.AttemptError(proxyerr.FaultTarget, "tls_protocol_error", "the site does not use TLS on this port")
 	default:
 		e = proxyerr.AttemptError(proxyerr.FaultTarget, "tls_protocol_error",
-			"the site broke off the TLS handshake; it may need a client certificate, or a version before TLS 1.2")
+			"the site broke off the TLS handshake; it may need a client certificate, "+
+				"or a version or cipher suite that browsers no longer offer")
 	}
 	e.EmptyTunnel = true
 	return e

@@ -25,26 +25,25 @@ type TransportOptions struct {
 
 // Transport sends HTTP requests through upstreams. It is safe for concurrent use.
 type Transport struct {
-	dialer       *Dialer
-	maxAge       time.Duration
-	pool         *pool
-	memory       *http2Memory
-	tls          *siteTLS
-	large, small *http2Connector // by window
-	demands      *demands
+	dialer     *Dialer
+	maxAge     time.Duration
+	pool       *pool
+	memory     *http2Memory
+	tls        *siteTLS
+	connectors map[http2Kind]*http2Connector
+	demands    *demands
 }
 
 // NewTransport returns a Transport. Call Run to close its idle connections.
 func NewTransport(d *Dialer, opts TransportOptions) *Transport {
 	memory := newHTTP2Memory(opts.MaxConnections, d.timeout)
 	return &Transport{
-		dialer:  d,
-		maxAge:  opts.MaxTunnelAge,
-		memory:  memory,
-		tls:     newSiteTLS(opts.SiteRoots, d.timeout, opts.MaxConnections),
-		large:   newHTTP2Connector(largeWindow, d.timeout),
-		small:   newHTTP2Connector(smallWindow, d.timeout),
-		demands: &demands{sites: lru.New[demandKey, demand](maxDemands)},
+		dialer:     d,
+		maxAge:     opts.MaxTunnelAge,
+		memory:     memory,
+		tls:        newSiteTLS(opts.SiteRoots, d.timeout, opts.MaxConnections),
+		connectors: newHTTP2Connectors(d.timeout),
+		demands:    &demands{sites: lru.New[demandKey, demand](maxDemands)},
 		pool: &pool{
 			allowance: opts.Allowance,
 			memory:    memory,

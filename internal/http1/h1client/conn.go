@@ -33,7 +33,7 @@ func NewConn(socket net.Conn) *Conn {
 	return &Conn{socket: socket, in: bufio.NewReader(socket), out: bufio.NewWriter(socket), closed: make(chan struct{})}
 }
 
-// Err returns why c is closed, or nil. Once a response has been read or closed, nil means that c can be used again.
+// Err returns why c is closed, or nil. Once a response has been closed, nil means that c can be used again.
 func (c *Conn) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

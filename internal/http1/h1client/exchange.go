@@ -20,8 +20,8 @@ var ErrNoResponse = errors.New("the connection closed without a response")
 // Send sends req with the given target, and returns the final response. Interim ones go to the Got1xxResponse of
 // the httptrace.ClientTrace in ctx. The caller must read or close the response's body, which after a 101 is a net.Conn.
 //
-// Unless req.ContentLength is 0, req.Body is read in the background, possibly after the exchange has ended.
-// It is not closed.
+// Unless req.ContentLength is 0, req.Body is read in the background and then closed. That can outlast the
+// response, so such a request is the last on its connection.
 func (c *Conn) Send(ctx context.Context, req *http.Request, target string) (*http.Response, error) {
 	if err := c.endIdle(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoResponse, err)
@@ -81,16 +81,13 @@ func (x *exchange) roundTrip(target string, trace *httptrace.ClientTrace) (*http
 			}
 		}
 		if x.upload != nil && (isFinal || res.StatusCode == http.StatusContinue) {
-			x.upload.answer(wantsBody(res))
+			x.upload.answer(res.StatusCode < http.StatusMultipleChoices)
 		}
 		if isFinal {
 			return res, nil
 		}
 	}
 }
-
-// wantsBody reports whether a server that has sent res may still be reading the request.
-func wantsBody(res *http.Response) bool { return res.StatusCode < http.StatusMultipleChoices }
 
 func (x *exchange) Read(p []byte) (int, error) {
 	if x.err != nil {
@@ -101,8 +98,6 @@ func (x *exchange) Read(p []byte) (int, error) {
 	case err == nil:
 	case !errors.Is(err, io.EOF):
 		x.err = x.conn.fail(err)
-	case n > 0 && x.isUploading():
-		// The next Read waits for the upload, and the client may first want these bytes.
 	default:
 		x.finish()
 		x.err = io.EOF
@@ -110,22 +105,11 @@ func (x *exchange) Read(p []byte) (int, error) {
 	return n, x.err
 }
 
-func (x *exchange) isUploading() bool { return x.upload != nil && !x.upload.isComplete() }
-
 // finish frees or closes the connection after the whole response.
 func (x *exchange) finish() {
 	c := x.conn
-	if x.isUploading() {
-		// A server may acknowledge a request before it reads the body. Closing now would cut off the body, while
-		// the client is told of success.
-		if wantsBody(x.res) {
-			c.beginIdle()
-			select {
-			case <-x.upload.complete:
-			case <-c.closed:
-			}
-		}
-		_ = x.Close()
+	if x.upload != nil {
+		c.beginIdle() // the upload may go on until either side closes
 		return
 	}
 	if alreadyClosed := x.ended.Swap(true); alreadyClosed {
@@ -140,7 +124,7 @@ func (x *exchange) finish() {
 	c.beginIdle()
 }
 
-// Close closes the connection, unless the response has been read. It may be called during a Read.
+// Close closes the connection, unless it is ready for another request. It may be called during a Read.
 func (x *exchange) Close() error {
 	if alreadyEnded := x.ended.Swap(true); alreadyEnded {
 		return nil

@@ -17,14 +17,14 @@ const (
 
 // upload sends a request's body while the response is being read.
 type upload struct {
-	wanted   chan bool     // gets the server's first answer to the head
-	complete chan struct{} // closed when the whole body has been written
+	wanted chan bool // gets the server's first answer to the head
 }
 
 func startUpload(c *Conn, req *http.Request) *upload {
-	u := &upload{wanted: make(chan bool, 1), complete: make(chan struct{})}
+	u := &upload{wanted: make(chan bool, 1)}
 	expectsContinue := http1.ExpectsContinue(req)
 	go func() {
+		defer req.Body.Close()
 		if expectsContinue {
 			if wanted := u.awaitAnswer(c); !wanted {
 				return
@@ -76,21 +76,8 @@ func (u *upload) send(c *Conn, req *http.Request) error {
 		if err != nil {
 			return err
 		}
-		if serverClosed := c.out.Flush() != nil; serverClosed {
+		if serverClosed := c.out.Flush() != nil; serverClosed || isLast {
 			return nil
 		}
-		if isLast {
-			close(u.complete)
-			return nil
-		}
-	}
-}
-
-func (u *upload) isComplete() bool {
-	select {
-	case <-u.complete:
-		return true
-	default:
-		return false
 	}
 }

@@ -40,6 +40,8 @@ type response struct {
 	held   []byte
 	body   io.Writer // nil until the head has been written
 	isLast bool      // on its connection
+
+	handlerDone bool
 }
 
 // newResponse also replaces the body of req.
@@ -115,8 +117,7 @@ func (w *response) start() {
 	w.WriteStatus(http.StatusOK, "200 OK")
 	h, out := w.head, w.conn.rw.Writer
 	isHTTP10 := http1.IsHTTP10(w.req)
-	w.isLast = w.req.Close || http1.AsksToClose(h, false) || w.conn.server.stopping.Load() ||
-		!w.requestBody.complete.Load()
+	w.isLast = w.req.Close || http1.AsksToClose(h, false) || w.conn.server.stopping.Load() || w.abandonsRequest()
 	length, err := http1.Length(h)
 	if err != nil {
 		length = -1
@@ -148,8 +149,19 @@ func (w *response) start() {
 	_, _ = w.body.Write(w.held) // out keeps its error
 }
 
+// abandonsRequest reports whether the rest of the request's body is not wanted. As long as it may be, the client must
+// not be told of a close, or curl would stop sending.
+func (w *response) abandonsRequest() bool {
+	if w.requestBody.complete.Load() {
+		return false
+	}
+	neverAsked := http1.ExpectsContinue(w.req) && !w.continued
+	return w.handlerDone || neverAsked || w.code >= http.StatusBadRequest
+}
+
 // finish completes the response after the handler has returned, and reports whether another may follow.
 func (w *response) finish() (reusable bool) {
+	w.handlerDone = true
 	w.WriteStatus(http.StatusOK, "200 OK")
 	trailer := http.Header{}
 	for key, values := range w.header {
@@ -158,7 +170,8 @@ func (w *response) finish() (reusable bool) {
 		}
 	}
 	isAllHeld := w.body == nil && !w.hasFraming() && len(trailer) == 0
-	if isAllHeld && http1.HasBody(w.req.Method, w.code) {
+	knowsLength := len(w.held) > 0 || http1.HasBody(w.req.Method, w.code) // a handler may write no body for HEAD
+	if isAllHeld && knowsLength {
 		http1.SetFraming(w.head, int64(len(w.held)))
 	}
 	w.start()
@@ -167,7 +180,7 @@ func (w *response) finish() (reusable bool) {
 		tooShort = framed.End(trailer)
 	}
 	err := w.conn.rw.Flush()
-	return err == nil && tooShort == nil && !w.isLast
+	return err == nil && tooShort == nil && !w.isLast && w.requestBody.complete.Load()
 }
 
 func (w *response) FlushError() error {

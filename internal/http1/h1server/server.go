@@ -3,8 +3,8 @@
 // A handler can treat it like the server of net/http, except that:
 //
 //   - Headers keep their layout (http1.LayoutKey), and a response can have any reason phrase (StatusWriter).
-//   - The request's body can be read during the response, but not after the handler has returned. A response that
-//     starts before the end of that body closes the connection.
+//   - The request's body can be read during the response, but not after the handler has returned. If some of it
+//     is left unread, the connection closes.
 //   - Trailers need http.TrailerPrefix, and no Content-Type is guessed.
 package h1server
 

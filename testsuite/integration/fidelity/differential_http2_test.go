@@ -67,6 +67,12 @@ func seededRequest(seed uint64, host string) *http.Request {
 
 func TestDifferential_InterceptedHTTP2LooksLikeATunnel(t *testing.T) {
 	t.Parallel()
+	eachSeed(t, compareHTTP2)
+}
+
+// compareHTTP2 has a gateway of its own, because one that closes over a hundred connections a second stops offering
+// HTTP/2.
+func compareHTTP2(t *testing.T, g generator) {
 	proxy := newTLSGateway(t)
 	requests := make(chan parsed, 1)
 	site := httptest.NewUnstartedServer(seededSite(requests))
@@ -76,13 +82,12 @@ func TestDifferential_InterceptedHTTP2LooksLikeATunnel(t *testing.T) {
 	t.Cleanup(site.Close)
 
 	client := func(user string) *http.Transport {
-		transport := &http.Transport{
+		return &http.Transport{
 			Proxy:           http.ProxyURL(&url.URL{Scheme: "http", Host: proxy.addr, User: url.UserPassword(user, "any")}),
 			TLSClientConfig: &tls.Config{RootCAs: proxy.roots}, ForceAttemptHTTP2: true,
 		}
-		return transport
 	}
-	play := func(t *testing.T, client *http.Transport, seed uint64) [2]parsed {
+	play := func(client *http.Transport, seed uint64) [2]parsed {
 		res, err := client.RoundTrip(seededRequest(seed, site.Listener.Addr().String()))
 		require.NoError(t, err)
 		defer res.Body.Close()
@@ -96,10 +101,8 @@ func TestDifferential_InterceptedHTTP2LooksLikeATunnel(t *testing.T) {
 	tunnel, intercepted := client("crawler"), client("tls-intercept")
 	defer tunnel.CloseIdleConnections()
 	defer intercepted.CloseIdleConnections()
-	eachSeed(t, func(t *testing.T, g generator) {
-		for range exchangesPerSeed {
-			seed := g.Uint64()
-			require.Equal(t, play(t, tunnel, seed), play(t, intercepted, seed))
-		}
-	})
+	for range exchangesPerSeed {
+		seed := g.Uint64()
+		require.Equal(t, play(tunnel, seed), play(intercepted, seed))
+	}
 }

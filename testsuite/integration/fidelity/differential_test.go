@@ -61,9 +61,13 @@ func (m *message) readBody(in *bufio.Reader) (err error) {
 
 // withoutKnownDifferences removes from a response's head what docs/reference/http.md says may differ.
 func withoutKnownDifferences(head []string) []string {
+	status := strings.Fields(head[0])[1]
 	framed := false
 	return slices.DeleteFunc(head, func(line string) bool {
 		name, _, _ := strings.Cut(strings.ToLower(line), ":")
+		if name == "transfer-encoding" && !hasBody("GET", status) {
+			return true
+		}
 		if name == "content-length" || name == "transfer-encoding" {
 			repeated := framed
 			framed = true
@@ -153,7 +157,8 @@ func (g tlsGateway) tunnel(t *testing.T, user, addr string) net.Conn {
 func eachSeed(t *testing.T, test func(*testing.T, generator)) {
 	t.Helper()
 	for seed := range *seeds {
-		if passed := t.Run(fmt.Sprint(seed), func(t *testing.T) { test(t, generator{rand.New(rand.NewPCG(seed, 0))}) }); !passed {
+		g := generator{rand.New(rand.NewPCG(seed, 0))}
+		if passed := t.Run(fmt.Sprint(seed), func(t *testing.T) { test(t, g) }); !passed {
 			return
 		}
 	}

@@ -96,17 +96,23 @@ func interceptedScenarios(t *testing.T, client, site string) scenarios {
 	var onlyHTTP1 []string
 	if client == h2 || site == h2 {
 		maps.Copy(all, http2Differences(client, site))
-		onlyHTTP1 = []string{"^upgrade", "keep-alive", "reset during an upload", "expectation refused"}
+		onlyHTTP1 = []string{"^upgrade", "keep-alive", "reset during an upload", "expectation refused", "^HTTP 1.0"}
 	}
 	if client == h2 {
 		maps.Copy(all, http2ClientDifferences())
 		onlyHTTP1 = append(onlyHTTP1, "HTTP 1.0", "half-closing", "no Host", "query without a path",
 			"^request (line|transfer coding|with (hop-by-hop|userinfo|no path|HTTP://))")
 	}
+	if client == h2 && site == h1 {
+		all["trailer with a control byte"] = func(x *exchange) {
+			x.request(get)
+			x.respond(ok+chunked, "1\na\n0\nX-Sum: \x01\n\n")
+			x.client.expectEnd("a", nil)
+		}
+	}
 	if site == h2 {
 		maps.Copy(all, http2SiteDifferences())
-		onlyHTTP1 = append(onlyHTTP1, "^response (line|transfer coding|with hop-by-hop)", "beside close",
-			"^HTTP 1.0|after its acknowledgement")
+		onlyHTTP1 = append(onlyHTTP1, "^response (line|transfer coding|with hop-by-hop)", "beside close")
 	}
 	for _, pattern := range onlyHTTP1 {
 		before := len(all)
@@ -199,6 +205,17 @@ func http2ClientDifferences() scenarios {
 			x.site.send(head + emptyBody + "\n")
 			x.client.expectHead(head)
 			x.client.expectEnd("", nil)
+		},
+		"trailers that HTTP2 forbids": func(x *exchange) {
+			x.request(get)
+			x.respond(ok+chunked, "1\na\n0\nupgrade: a\nx-sum: 1\n\n")
+			x.client.expectEnd("a", nil)
+			require.Equal(x.t, []string{"X-Sum: 1"}, x.client.head())
+		},
+		"announced trailer that does not come": func(x *exchange) {
+			x.request(get)
+			x.respond(ok+chunked+"Trailer: X-Sum\n", "1\na\n0\n\n")
+			x.client.expectEnd("a", nil)
 		},
 		`target "/%zz"`:  resets("/%zz"),
 		`target "/100%"`: resets("/100%"),
