@@ -70,11 +70,12 @@ func TestServer_FramesResponsesAndKnowsWhenToClose(t *testing.T) {
 		"POST /echo HTTP/1.1|Host: a|Content-Length: 2||hi|": "HTTP/1.1 200 OK|Content-Length: 2||hi" + served,
 		"POST /echo HTTP/1.1|Host: a|Expect: 100-continue|Content-Length: 2||hi": "HTTP/1.1 100 Continue||" +
 			"HTTP/1.1 200 OK|Content-Length: 2||hi" + served,
-		"GET /stream HTTP/1.1|Host: a||":                    "HTTP/1.1 200 OK|Transfer-Encoding: chunked||4|page|0||" + served,
-		"HEAD /stream HTTP/1.1|Host: a||":                   "HTTP/1.1 200 OK||" + served,
+		"GET /stream HTTP/1.1|Host: a||":          "HTTP/1.1 200 OK|Transfer-Encoding: chunked||4|page|0||" + served,
+		"HEAD /stream HTTP/1.1|Host: a||":         "HTTP/1.1 200 OK||" + served,
+		"GET /slow HTTP/1.1|Host: a||":            served + served,
+		"GET / HTTP/1.0|Connection: keep-alive||": "HTTP/1.0 200 OK|Connection: keep-alive|Content-Length: 0||" + served,
+
 		"HEAD /echo HTTP/1.1|Host: a|Content-Length: 2||hi": "HTTP/1.1 200 OK|Content-Length: 2||" + served,
-		"GET /slow HTTP/1.1|Host: a||":                      served + served,
-		"GET / HTTP/1.0|Connection: keep-alive||":           "HTTP/1.0 200 OK|Connection: keep-alive|Content-Length: 0||" + served,
 
 		"GET /stream HTTP/1.0|Connection: keep-alive||":      "HTTP/1.0 200 OK|Connection: close||page",
 		"GET / HTTP/1.1|Host: a|Connection: close||":         "HTTP/1.1 200 OK|Connection: close|Content-Length: 0||",
