@@ -1,4 +1,17 @@
-"""A Scrapy downloader middleware for the egressfleet gateway. See docs/guides/scrapy.md in the repository."""
+"""A Scrapy downloader middleware for the egressfleet gateway. See docs/guides/scrapy.md in the repository.
+
+The path of one request, which _middleware drives:
+
+1. It waits until the gateway is up and its host has room (_admission). While the host is paused, it waits outside
+   Scrapy's downloader (_parking).
+2. Plain HTTP goes straight to the gateway (_gateway). HTTPS gets a tunnel to itself (_tunnels), through a relay
+   that reads which exit the gateway chose (_relay).
+3. The response is judged before any middleware sees it (_verdicts). A refusal is kept from Scrapy's cache and
+   redirects (_requests).
+4. Rate limits and bans are reported to the gateway (_feedback, _bans, _refusals).
+
+The package replaces no part of Scrapy or Twisted, and uses none of their private names.
+"""
 
 from ._middleware import GatewayMiddleware
 

@@ -9,10 +9,14 @@ from io import BytesIO
 from time import monotonic
 from urllib.parse import unquote, urlsplit
 
+from scrapy import Request
 from scrapy.utils.defer import maybe_deferred_to_future
+from scrapy.utils.httpobj import urlparse_cached
 from twisted.internet.defer import Deferred
 from twisted.web.client import Agent, FileBodyProducer, readBody
 from twisted.web.http_headers import Headers
+
+from ._reactor import reactor
 
 SETTING = "EGRESSFLEET_GATEWAY"
 REPORT_TIMEOUT = 5  # seconds
@@ -37,11 +41,28 @@ class Gateway:
         if parts.path.strip("/") or parts.query or parts.fragment:
             raise _invalid("has text after the port")
         self.url = "http://" + parts.netloc.rpartition("@")[2]
-        self._user, self._token = unquote(parts.username or ""), unquote(parts.password or "")
+        self.address = (parts.hostname, port)
+        self._user = unquote(parts.username or "")
+        self._token = unquote(parts.password or "")
         self.intercepts = "tls-intercept" in map(str.strip, self._user.split(","))
         self._warned: set[str] = set()
         self._down_since: float | None = None
         self._reconnect_at = 0.0
+
+    def reads(self, request: Request) -> bool:
+        """Reports whether the gateway sees the response to request, and so writes its Proxy-Status."""
+        return self.intercepts or urlparse_cached(request).scheme == "http"
+
+    async def is_gone(self) -> bool:
+        """Tells the gateway's failure from a site's, since both can break a connection.
+
+        Connecting would not show it: a load balancer or a container's port accepts, and then hangs up.
+        """
+        try:
+            await self._call(b"GET")  # any status will do
+        except Exception:
+            return True
+        return False
 
     def note_refusal(self, patience: float) -> bool:
         """Notes a failure to connect, and returns whether the gateway has been down for less than patience."""
@@ -69,21 +90,13 @@ class Gateway:
 
         It bypasses Scrapy's downloader, where it would wait behind pages and show the token to other middlewares.
         """
-        from twisted.internet import reactor  # importing it earlier would install the default reactor
-
         report: dict[str, str | float] = {"kind": kind, "domain": host, "proxy": proxy_status}
         if retry_after:
             report["retryAfter"] = retry_after
         if count:
             report["count"] = count
-        headers = Headers({"Content-Type": ["application/json"]})
-        if self._token:
-            headers.addRawHeader("Authorization", f"Bearer {self._token}")
-        body = FileBodyProducer(BytesIO(json.dumps(report).encode()))
-        sent: Deferred[int] = Agent(reactor).request(b"POST", f"{self.url}/v1/discovery/report".encode(), headers, body)
-        sent.addCallback(lambda response: readBody(response).addCallback(lambda _: response.code))
         try:
-            status = await maybe_deferred_to_future(sent.addTimeout(REPORT_TIMEOUT, reactor))
+            status = await self._call(b"POST", FileBodyProducer(BytesIO(json.dumps(report).encode())))
         except Exception:
             problem = f"it gave no answer within {REPORT_TIMEOUT} s; check that it is running"
         else:
@@ -97,6 +110,17 @@ class Gateway:
             }.get(status, "check its log, and that it is of a release with site rules")
         self.warn_once(f"Cannot report to the gateway {self.url}: {problem}. The crawl goes on and obeys Retry-After")
         return False
+
+    async def _call(self, method: bytes, body: FileBodyProducer | None = None) -> int:
+        """Returns the status with which the report route answers."""
+        headers = Headers({"Content-Type": ["application/json"]})
+        if self._token:
+            headers.addRawHeader("Authorization", f"Bearer {self._token}")
+        url = f"{self.url}/v1/discovery/report".encode()
+        sent: Deferred[int] = Agent(reactor()).request(method, url, headers, body)
+        sent.addCallback(lambda response: readBody(response).addCallback(lambda _: response.code))
+        status: int = await maybe_deferred_to_future(sent.addTimeout(REPORT_TIMEOUT, reactor()))
+        return status
 
     def warn_once(self, message: str) -> None:
         if message not in self._warned:

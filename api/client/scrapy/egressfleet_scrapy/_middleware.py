@@ -2,210 +2,234 @@
 
 from __future__ import annotations
 
-from inspect import Parameter, signature
-from time import monotonic
+from dataclasses import dataclass, field
+from weakref import WeakKeyDictionary
 
-from scrapy import Request, Spider, signals
+from scrapy import Request, Spider, exceptions, signals
 from scrapy.crawler import Crawler
-from scrapy.downloadermiddlewares.httpcompression import HttpCompressionMiddleware
 from scrapy.downloadermiddlewares.retry import get_retry_request
-from scrapy.http import Headers, Response
-from scrapy.settings import Settings
-from scrapy.utils.datatypes import LocalCache
+from scrapy.http import Response
 from scrapy.utils.defer import maybe_deferred_to_future
 from scrapy.utils.httpobj import urlparse_cached
-from scrapy.utils.misc import load_object
 from twisted.internet import error
-from twisted.internet.task import deferLater
+from twisted.internet.defer import Deferred
 
-from ._bans import BanWatch
-from ._gateway import SETTING, Gateway, logger
-from ._headers import MAX_PAUSE, details_of, exit_of, is_gateway_error, proxy_status, retry_after
-from ._refusals import RefusalReporter
-from ._tunnels import MAX_HOSTS, Route, Tunnels, routes
+from ._admission import Admission, slot_of
+from ._feedback import REFUSALS, Feedback
+from ._gateway import SETTING, Gateway
+from ._headers import exit_of, is_gateway_error, proxy_status
+from ._parking import Parking
+from ._pauses import Pauses
+from ._relay import Route, Tunnel
+from ._requests import host_of, is_proxied, rescheduled, set_proxy, switch_on, undo_changes, unset_proxy
+from ._settings import allows_retry, bind_address, check_order, check_reactor
+from ._tunnels import Tunnels
+from ._verdicts import Judge, Verdict
 
 # Keys of Request.meta.
 EXIT = "egressfleet_exit"
-_PROXIED = "_egressfleet_proxied"
-_REFUSALS = "_egressfleet_refusals"
+_SCHEDULED = "_egressfleet_scheduled"  # has the URL, so that it means nothing in a copy for another page
+_REFETCH = "_egressfleet_refetch"
 
-_POLL_INTERVAL = 0.1  # seconds
 # Scrapy connects only to the gateway, so these mean that it is down and that nothing was sent.
-_UNREACHABLE = (error.ConnectionRefusedError, error.NoRouteError, error.DNSLookupError)
+_UNREACHABLE = (
+    error.ConnectionRefusedError,
+    error.NoRouteError,
+    error.DNSLookupError,
+    # Scrapy 2.15 and later raise these instead.
+    getattr(exceptions, "DownloadConnectionRefusedError", error.ConnectionRefusedError),
+    getattr(exceptions, "CannotResolveHostError", error.DNSLookupError),
+)
+
+
+@dataclass
+class _Attempt:
+    """One pass of a request through the middleware."""
+
+    skips_cache: bool
+    slot: str | None = None  # set once the request has reached the downloader
+    tunnel: Tunnel | None = None
+    verdict: Verdict | None = None
+    verdict_error: Exception | None = None  # from is_ban, or from decompression
+    reports: list[Deferred[None]] = field(default_factory=list)
 
 
 class GatewayMiddleware:
-    """Sends requests through the gateway in EGRESSFLEET_GATEWAY, and reports bans and rate limits to it."""
+    """Sends requests through the gateway in EGRESSFLEET_GATEWAY, and reports bans and rate limits to it.
+
+    Scrapy's cache is nearer to the downloader than this middleware, so it stores a request and its response before
+    process_response runs. The downloader's signals come earlier, and no other middleware can skip them. They therefore
+    add and remove the login, and judge the response. The hooks below are in the order in which Scrapy calls them.
+    """
 
     def __init__(self, crawler: Crawler) -> None:
+        check_order(crawler.settings, type(self))
+        check_reactor(crawler.settings)
         self._crawler = crawler
         self._gateway = Gateway(crawler.settings.get(SETTING))
-        self._ban_status = _ban_status(crawler.settings)
-        _check_order(crawler.settings, type(self))
-        self._bans, self._tunnels = BanWatch(), Tunnels()
-        compression = crawler.settings.getbool("COMPRESSION_ENABLED")
-        self._decompressor = HttpCompressionMiddleware.from_crawler(crawler) if compression else None
-        self._paused_until: dict[str, float] = LocalCache(MAX_HOSTS)
-        self._reporting: list[str] = []  # the host of each report under way
-        crawler.signals.connect(self._tunnels.close_all, signals.spider_closed)
-        self._refusals = RefusalReporter(lambda host, status, count: self._send("denied", host, status, count=count))
-        crawler.signals.connect(self._refusals.finish, signals.spider_closed)
+        self._judge = Judge(crawler)
+        self._tunnels = Tunnels(self._gateway.address)
+        pauses = Pauses()
+        self._parking = Parking(crawler, pauses)
+        self._admission = Admission(crawler.settings, self._gateway, pauses, self._parking)
+        self._feedback = Feedback(crawler, self._gateway, pauses, self._tunnels)
+        self._attempts: WeakKeyDictionary[Request, _Attempt] = WeakKeyDictionary()
+        crawler.signals.connect(self._request_scheduled, signals.request_scheduled)
+        crawler.signals.connect(self._request_reached_downloader, signals.request_reached_downloader)
+        crawler.signals.connect(self._response_downloaded, signals.response_downloaded)
+        crawler.signals.connect(self._request_left_downloader, signals.request_left_downloader)
+        crawler.signals.connect(self._tunnels.close, signals.spider_closed)
 
     @classmethod
     def from_crawler(cls, crawler: Crawler) -> GatewayMiddleware:
         return cls(crawler)
 
+    def _request_scheduled(self, request: Request) -> None:
+        request.meta[_SCHEDULED] = request.url
+
     async def process_request(self, request: Request, spider: Spider | None = None) -> Request | None:
-        from twisted.internet import reactor  # importing it earlier would install the default reactor
-
-        self._unset_proxy(request)  # a later middleware may have rescheduled it
+        if request in self._attempts:
+            # A spider may yield one object twice. Two downloads must not share its meta and headers.
+            return rescheduled(request)
+        undo_changes(request)
         request.meta.pop(EXIT, None)
+        scheduled = request.meta.pop(_SCHEDULED, None) == request.url
+        if "proxy" in request.meta or urlparse_cached(request).scheme not in ("http", "https"):
+            return None
+
+        attempt = _Attempt(skips_cache=_REFETCH in request.meta)
+        self._attempts[request] = attempt
+        admitted = await self._admission.wait(request, scheduled=scheduled)
+        if not admitted:
+            return rescheduled(request)
+        if attempt.skips_cache:
+            del request.meta[_REFETCH]
+            switch_on(request, "dont_cache")
+        set_proxy(request, self._gateway.url)
+        return None
+
+    def _request_reached_downloader(self, request: Request) -> None:
+        attempt = self._attempts.get(request)
+        if attempt is None or not is_proxied(request):
+            self._attempts.pop(request, None)
+            return
+        attempt.slot = slot_of(request)
+        self._admission.download_started(request, attempt.slot)
+        refusals = request.meta.get(REFUSALS, {})
+        login = self._gateway.login(sticky=not refusals)
         url = urlparse_cached(request)
-        if "proxy" in request.meta or url.scheme not in ("http", "https"):
-            return None
-        host = url.hostname or ""
-        while self._gateway.is_down() or host in self._reporting or self._paused_until.get(host, 0) > monotonic():
-            await maybe_deferred_to_future(deferLater(reactor, _POLL_INTERVAL))
-            if not self._crawler.crawling:  # a pause must not delay a shutdown
-                return request.replace(dont_filter=True)
-        self._paused_until.pop(host, None)
-
-        refusals = request.meta.get(_REFUSALS, {})
+        if url.scheme == "http":
+            set_proxy(request, self._gateway.url, login)
+            return
+        route = Route(host_of(request), url.port or 443, login, bind_address(self._crawler.settings, request))
         # An intercepted tunnel has no exit of its own, so a new one would not avoid any.
-        routes[request] = Route(self._tunnels, host, avoid=() if self._gateway.intercepts else refusals)
-        request.meta.update({"proxy": self._gateway.url, _PROXIED: True})
-        if login := self._gateway.login(sticky=not refusals):
-            request.headers["Proxy-Authorization"] = login
-        return None
+        attempt.tunnel = self._tunnels.lend(route, avoid=() if self._gateway.intercepts else refusals)
+        set_proxy(request, self._tunnels.relay_url(), attempt.tunnel.key)
 
-    def process_exception(self, request: Request, exception: Exception, spider: Spider | None = None) -> Request | None:
-        self._unset_proxy(request)
-        route = routes.pop(request, None)
-        if route is None:
+    def _response_downloaded(self, request: Request, response: Response) -> None:
+        attempt = self._attempts.get(request)
+        if attempt is None:
+            return
+        undo_changes(request)
+        self._gateway.note_response()
+        headers = response.headers
+        if attempt.tunnel and not self._gateway.intercepts:
+            headers = attempt.tunnel.connect_headers  # the site's own Proxy-Status could name any exit
+        status = proxy_status(headers)
+        request.meta[EXIT] = exit_of(status)
+        try:
+            attempt.verdict = self._judge.verdict(request, response, status)
+        except Exception as failure:  # from a signal, Scrapy would only log it, and deliver the response
+            attempt.verdict_error = failure
+
+        if attempt.verdict is not Verdict.PAGE:
+            switch_on(request, "dont_cache")
+            request.meta.pop("cached_response", None)  # with dont_cache, the cache would leave its stale page here
+        if attempt.verdict is Verdict.GATEWAY_ERROR:
+            self._feedback.gateway_failed(request, headers)
+        elif attempt.verdict:
+            attempt.reports = self._feedback.site_answered(request, response, attempt.verdict, status)
+
+    def _request_left_downloader(self, request: Request) -> None:
+        attempt = self._attempts.get(request)
+        if attempt is None or attempt.slot is None:
+            return
+        unset_proxy(request)
+        if tunnel := attempt.tunnel:
+            self._tunnels.take_back(tunnel, failed=attempt.verdict is None)
+            if is_gateway_error(proxy_status(tunnel.connect_headers)):
+                self._gateway.note_response()
+                self._feedback.gateway_failed(request, tunnel.connect_headers)
+        self._admission.download_ended(request, attempt.slot)
+
+    async def process_exception(
+        self, request: Request, exception: Exception, spider: Spider | None = None
+    ) -> Request | None:
+        """Repeats a request that failed because the gateway is down. Its retries would be used up within a moment."""
+        undo_changes(request)
+        attempt = self._attempts.pop(request, None)
+        if attempt is None or attempt.slot is None:
             return None
-        patience = self._crawler.settings.getfloat("DOWNLOAD_TIMEOUT")
-        if isinstance(exception, _UNREACHABLE) and self._gateway.note_refusal(patience):
-            return request.replace(dont_filter=True)  # or a restart would use up the retries of the whole queue
-        self._obey_gateway(route.host, route.connect_headers)
-        return None
+        if attempt.tunnel and is_gateway_error(proxy_status(attempt.tunnel.connect_headers)):
+            return None
+        unsent = attempt.tunnel.unreachable if attempt.tunnel else isinstance(exception, _UNREACHABLE)
+        if not unsent:
+            gone = await self._gateway.is_gone()
+            if not gone:
+                return None
+        settings = self._crawler.settings
+        worth_waiting = self._gateway.note_refusal(patience=settings.getfloat("DOWNLOAD_TIMEOUT"))
+        may_send_twice = request.method in ("GET", "HEAD") and allows_retry(settings, request)
+        repeatable = unsent or may_send_twice
+        return rescheduled(request) if worth_waiting and repeatable else None
 
     async def process_response(
         self, request: Request, response: Response, spider: Spider | None = None
     ) -> Request | Response:
-        self._unset_proxy(request)
-        route = routes.pop(request, None)
-        if route is None or "cached" in response.flags:
+        undo_changes(request)
+        attempt = self._attempts.pop(request, None)
+        if attempt is None:
             return response
-        self._gateway.note_response()
-        # Inside an end-to-end tunnel, Proxy-Status comes from the site, which could name any exit.
-        end_to_end = urlparse_cached(request).scheme == "https" and not self._gateway.intercepts
-        headers = route.connect_headers if end_to_end else response.headers
-        host, status = route.host, proxy_status(headers)
-        exit = request.meta[EXIT] = exit_of(status)
-        if exit is None:
-            self._obey_gateway(host, headers)
-            if not status:
-                self._gateway.warn_once(
-                    f"A response names no exit, so nothing is reported; check that {SETTING} is an egressfleet "
-                    "gateway, and that DOWNLOAD_HANDLERS has Scrapy's default handlers"
-                )
+        if attempt.verdict_error:
+            raise attempt.verdict_error
+        for report in attempt.reports:
+            await maybe_deferred_to_future(report)
+            self._parking.release()  # or this page's retries would be each pause's trial, and soon be used up
+
+        if "cached" in response.flags:
+            return self._check_cached(request, response, attempt)
+        if attempt.verdict in (None, Verdict.PAGE):
             return response
-
-        pause = retry_after(response.headers)
-        if response.status == 429 or response.status == 503 and pause:
-            if not await self._report("rateLimited", host, status, pause):
-                self._pause(host, pause or min(2 ** request.meta.get("retry_times", 0), MAX_PAUSE))
-            return response  # to RetryMiddleware
-
-        refusals = request.meta.get(_REFUSALS, {})
-        response, refused = self._judge(request, response)
-        if refused:
-            request.meta[_REFUSALS] = {**refusals, exit: self._bans.refused(host, exit, status)}
-            if end_to_end or response.status != 403:  # otherwise the gateway has counted it
-                self._refusals.add(host, status)
+        if attempt.verdict is Verdict.REFUSED:
             if retry := self._retry(request):
                 return retry
-        elif response.status >= 500:
-            return response  # it shows nothing, but RetryMiddleware's next attempt may
-        else:
-            for banned in self._bans.served(host, exit, refusals):
-                logger.info("%s refuses the exit %s and serves others; reporting a ban", host, exit_of(banned))
-                await self._report("banned", host, banned)
-        request.meta.pop(_REFUSALS, None)  # a redirect or the spider may copy meta to another page
-        return response
+            request.meta.pop(REFUSALS, None)  # the spider may copy meta to another page
+        return _as_failure(request, response)  # RetryMiddleware repeats rate limits and the gateway's errors
 
-    def _unset_proxy(self, request: Request) -> None:
-        """Keeps the token out of copies of the request, which may be stored or be given another proxy."""
-        if request.meta.pop(_PROXIED, False):
-            request.headers.pop("Proxy-Authorization", None)
-            if request.meta.get("proxy") == self._gateway.url:
-                del request.meta["proxy"]
-
-    def _obey_gateway(self, host: str, headers: Headers) -> None:
-        """Handles the gateway's own errors, which say nothing of the site and are never reported."""
-        status = proxy_status(headers)
-        if not is_gateway_error(status):
-            return
-        self._pause(host, retry_after(headers))
-        if "Proxy-Authenticate" in headers:
-            self._gateway.warn_once(f"The login is refused; put a token with the gateway scope in {SETTING}")
-        else:
-            self._gateway.warn_once(f"The gateway failed a request: {details_of(status)}")
-
-    def _pause(self, host: str, seconds: float) -> None:
-        if seconds:
-            self._paused_until[host] = max(self._paused_until.get(host, 0), monotonic() + seconds)
-
-    async def _report(self, kind: str, host: str, status: str, pause: float = 0) -> bool:
-        """Holds back host's requests until the gateway has the report, and gives them new tunnels."""
-        self._reporting.append(host)
-        try:
-            accepted = await self._send(kind, host, status, pause)
-        finally:
-            self._reporting.remove(host)
-        self._tunnels.close(host)
-        return accepted
-
-    async def _send(self, kind: str, host: str, status: str, pause: float = 0, count: int = 0) -> bool:
-        accepted = await self._gateway.report(kind, host, status, pause, count)
-        self._crawler.stats.inc_value(f"egressfleet/{'reported' if accepted else 'report_failed'}/{kind}")
-        return accepted
-
-    def _judge(self, request: Request, response: Response) -> tuple[Response, bool]:
-        """Returns the response, which it may have decompressed, and whether that is a refusal."""
-        spider = self._crawler.spider
-        if response.status in self._ban_status or not hasattr(spider, "is_ban"):
-            return response, response.status in self._ban_status
-        # To see redirects, this middleware comes before Scrapy's decompression. is_ban needs the text, too.
-        if self._decompressor:
-            decompress = self._decompressor.process_response
-            needs_spider = signature(decompress).parameters["spider"].default is Parameter.empty  # before Scrapy 2.14
-            response = decompress(request, response, spider) if needs_spider else decompress(request, response)
-        return response, bool(spider.is_ban(response))
+    def _check_cached(self, request: Request, response: Response, attempt: _Attempt) -> Request | Response:
+        """Replaces a refusal that an earlier crawl has cached. It says nothing of today's exits."""
+        status = proxy_status(response.headers) if self._gateway.reads(request) else ""
+        if self._judge.verdict(request, response, status) is Verdict.PAGE:
+            return response
+        if attempt.skips_cache or self._crawler.settings.getbool("HTTPCACHE_IGNORE_MISSING"):
+            return _as_failure(request, response)
+        copy = rescheduled(request)
+        copy.meta[_REFETCH] = True
+        copy.headers.pop("If-None-Match", None)
+        copy.headers.pop("If-Modified-Since", None)
+        return copy
 
     def _retry(self, request: Request) -> Request | None:
-        if request.meta.get("dont_retry") or not self._crawler.settings.getbool("RETRY_ENABLED"):
+        if not allows_retry(self._crawler.settings, request):
             return None
         # By default a retry comes after all other requests, and the banned exit would stay in use until then.
         return get_retry_request(request, spider=self._crawler.spider, reason="refused", priority_adjust=1)
 
 
-def _ban_status(settings: Settings) -> set[int]:
-    name = "EGRESSFLEET_BAN_STATUS"
-    try:
-        statuses = {int(status) for status in settings.getlist(name, [403])}
-        if all(400 <= status <= 599 and status != 429 for status in statuses):
-            return statuses
-    except (TypeError, ValueError):
-        pass
-    raise ValueError(f"{name}: {settings[name]!r} is invalid; use a list of statuses from 400 to 599, except 429")
+def _as_failure(request: Request, response: Response) -> Response:
+    """Returns a response that Scrapy neither follows nor takes for a success.
 
-
-def _check_order(settings: Settings, middleware: type) -> None:
-    """Requires a place after RetryMiddleware and RedirectMiddleware, and before HttpProxyMiddleware."""
-    for name, order in settings.getdict("DOWNLOADER_MIDDLEWARES").items():
-        if order is not None and load_object(name) is middleware and not 600 < order < 750:
-            raise ValueError(
-                f"DOWNLOADER_MIDDLEWARES: at {order}, {middleware.__name__} would miss responses or lose its login; "
-                "use 610, or another number from 601 to 749"
-            )
+    An exception would lose the body. If is_ban mistook robots.txt for a refusal, Scrapy would then ignore its rules.
+    """
+    switch_on(request, "dont_redirect")  # Scrapy follows a meta refresh whatever the status
+    return response if response.status >= 400 else response.replace(status=403)

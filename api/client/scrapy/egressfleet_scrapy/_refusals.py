@@ -7,7 +7,8 @@ from collections.abc import Awaitable, Callable
 
 from scrapy.utils.defer import deferred_from_coro, maybe_deferred_to_future
 from twisted.internet.defer import Deferred
-from twisted.internet.task import deferLater
+
+from ._reactor import sleep
 
 INTERVAL = 0.2  # seconds between reports
 MAX_COUNT = 10_000  # of one report, as in the gateway
@@ -36,10 +37,8 @@ class RefusalReporter:
             await maybe_deferred_to_future(self._sending)
 
     async def _send_all(self) -> None:
-        from twisted.internet import reactor  # importing it earlier would install the default reactor
-
         while self._waiting:
-            await maybe_deferred_to_future(deferLater(reactor, INTERVAL))
+            await sleep(INTERVAL)
             host, proxy_status = next(iter(self._waiting))
             if not await self._send(host, proxy_status, min(self._waiting.pop((host, proxy_status)), MAX_COUNT)):
                 self._waiting.clear()  # each might take as long to fail

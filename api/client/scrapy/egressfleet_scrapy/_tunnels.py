@@ -1,123 +1,104 @@
-"""Learns and chooses the exit of an HTTPS request. All use of Scrapy's private names is in this file.
+"""Decides which tunnel carries an HTTPS request.
 
-The gateway names a tunnel's exit in its response to CONNECT, which Scrapy discards. Scrapy also has no public way to
-tell which pooled tunnel carried a request, or to ask for a new one. So this module wraps ScrapyAgent._get_agent, which
-makes a Twisted agent for each download, and adjusts the agents of the middleware's requests only.
+Scrapy does not tell which pooled connection it used, but it never shares one between two proxy logins. So each tunnel
+has its own login at the relay, its key, and is lent to one download at a time.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
-from dataclasses import dataclass, field
-from typing import Any
-from weakref import WeakKeyDictionary
+import hmac
+from base64 import b64encode
+from collections.abc import Collection
+from itertools import count
+from secrets import token_bytes
 
-from scrapy import Request
-from scrapy import __version__ as scrapy_version
-from scrapy.core.downloader.handlers import http11
-from scrapy.http import Headers
-from scrapy.utils.datatypes import LocalCache
-from twisted.internet.defer import Deferred, ensureDeferred
-from twisted.web.client import HTTPConnectionPool
-from w3lib.http import headers_raw_to_dict
+from twisted.internet.interfaces import IListeningPort
+from twisted.internet.protocol import Factory
 
-from ._headers import exit_of, proxy_status
+from ._reactor import reactor
+from ._relay import Route, ScrapySide, Tunnel
 
-# The gateway gives each tunnel the next exit, but other clients take turns too, and there may be only one exit.
-MAX_CONNECTS = 6
-MAX_HOSTS = 10_000
+# Seconds until a closed tunnel's key is used again. Scrapy must have seen the close, or it would send into it.
+KEY_REUSE_DELAY = 2
+BACKLOG = 4096  # a broad crawl opens all of CONCURRENT_REQUESTS at once
 
 
 class Tunnels:
-    """Pools tunnels by host, so that one host's can be closed."""
+    def __init__(self, gateway: tuple[str, int]) -> None:
+        self._gateway = gateway
+        self._secret = token_bytes()
+        self._listener: IListeningPort | None = None
+        self._keys: set[bytes] = set()
+        self._lent: dict[bytes, Tunnel] = {}
+        self._idle: dict[Route, list[Tunnel]] = {}
+        self._retiring: set[Tunnel] = set()  # lent, and to be closed afterwards
 
-    def __init__(self) -> None:
-        self._pools: dict[str, HTTPConnectionPool] = LocalCache(MAX_HOSTS)  # an evicted pool's tunnels time out
+    def relay_url(self) -> str:
+        """Returns the relay's proxy URL. The first call starts the relay."""
+        if self._listener is None:
+            factory = Factory.forProtocol(lambda: ScrapySide(self._gateway, self._lent.get, self._closed))
+            factory.noisy = False
+            self._listener = reactor().listenTCP(0, factory, backlog=BACKLOG, interface="127.0.0.1")
+        return f"http://127.0.0.1:{self._listener.getHost().port}"
 
-    def pool(self, host: str, size: int) -> HTTPConnectionPool:
-        if host not in self._pools:
-            self._pools[host] = _new_pool(persistent=True)
-            self._pools[host].maxPersistentPerHost = size
-        return self._pools[host]
+    def lend(self, route: Route, avoid: Collection[str]) -> Tunnel:
+        """Returns a tunnel for one download. One that must avoid exits is new, and is not used again."""
+        if route in self._idle and not avoid:
+            tunnel = self._idle[route][-1]
+            self._remove_idle(tunnel)
+        else:
+            tunnel = Tunnel(route, self._new_key(route.host), avoid)
+        self._lent[tunnel.key] = tunnel
+        if avoid:
+            self._retiring.add(tunnel)
+        return tunnel
 
-    def close(self, host: str) -> None:
+    def take_back(self, tunnel: Tunnel, *, failed: bool) -> None:
+        must_close = failed or tunnel in self._retiring
+        if must_close and tunnel.connection:
+            tunnel.connection.close()
+        self._retiring.discard(tunnel)
+        del self._lent[tunnel.key]
+        if tunnel.connection:
+            self._idle.setdefault(tunnel.route, []).append(tunnel)
+        else:
+            self._free_key(tunnel)
+
+    def replace(self, host: str) -> None:
         """Closes the idle tunnels to host now, and the others after their responses."""
-        if pool := self._pools.pop(host, None):
-            pool.cachedConnectionTimeout = 0
-            pool.closeCachedConnections()
+        self._retiring.update(tunnel for tunnel in self._lent.values() if tunnel.route.host == host)
+        for route in list(self._idle):
+            if route.host == host:
+                self._close_idle(route)
 
-    def close_all(self) -> None:
-        for host in list(self._pools):
-            self.close(host)
+    def close(self) -> None:
+        for route in list(self._idle):
+            self._close_idle(route)
+        if self._listener:
+            self._listener.stopListening()
 
+    def _close_idle(self, route: Route) -> None:
+        for tunnel in list(self._idle[route]):
+            if tunnel.connection:
+                tunnel.connection.close()
 
-@dataclass
-class Route:
-    """The way of one download through the gateway."""
+    def _closed(self, tunnel: Tunnel) -> None:
+        if tunnel.key not in self._lent:
+            self._remove_idle(tunnel)
+            self._free_key(tunnel)
 
-    tunnels: Tunnels
-    host: str
-    avoid: Collection[str]  # exits
-    connect_headers: Headers = field(default_factory=Headers)  # of the tunnel that carried the request, or was refused
+    def _remove_idle(self, tunnel: Tunnel) -> None:
+        self._idle[tunnel.route].remove(tunnel)
+        if not self._idle[tunnel.route]:
+            del self._idle[tunnel.route]
 
+    def _new_key(self, host: str) -> bytes:
+        """Returns host's first free key. Random keys would leak memory: Twisted's pool never forgets a login."""
+        digests = (hmac.digest(self._secret, f"{number} {host}".encode(), "sha256") for number in count())
+        keys = (b"Basic " + b64encode(f"tunnel:{digest.hex()}".encode()) for digest in digests)
+        key = next(key for key in keys if key not in self._keys)
+        self._keys.add(key)
+        return key
 
-routes: WeakKeyDictionary[Request, Route] = WeakKeyDictionary()
-
-
-@dataclass
-class _Endpoint:
-    """Opens a tunnel, and marks each of its responses with the headers of the response to CONNECT."""
-
-    route: Route
-    new_endpoint: Callable[[], http11.TunnelingTCP4ClientEndpoint]  # each connects only once
-
-    def connect(self, factory: object) -> Deferred[object]:
-        return ensureDeferred(self._connect(factory))
-
-    async def _connect(self, factory: object) -> object:
-        for remaining in reversed(range(MAX_CONNECTS)):
-            endpoint = self.new_endpoint()
-            try:
-                connection = await endpoint.connect(factory)
-            finally:
-                head = bytes(endpoint._connectBuffer).partition(b"\r\n\r\n")[0]
-                headers = self.route.connect_headers = Headers(headers_raw_to_dict(head))
-            if not remaining or exit_of(proxy_status(headers)) not in self.route.avoid:
-                break
-            connection.transport.abortConnection()
-        _on_response(connection, lambda response: setattr(response, "connect_headers", headers))
-        return connection
-
-
-def _on_response(client: Any, observe: Callable[[Any], None]) -> None:
-    """Has observe called with each response of a Twisted agent or connection."""
-    request = client.request
-
-    def passing(response: object) -> object:
-        observe(response)
-        return response
-
-    client.request = lambda *args: request(*args).addCallback(passing)
-
-
-def _new_pool(*, persistent: bool) -> HTTPConnectionPool:
-    from twisted.internet import reactor  # importing it earlier would install the default reactor
-
-    return HTTPConnectionPool(reactor, persistent)
-
-
-def _get_agent(self: http11.ScrapyAgent, request: Request, timeout: float) -> object:
-    agent = _scrapy_get_agent(self, request, timeout)
-    if request in routes and isinstance(agent, http11.TunnelingAgent):
-        route, get_endpoint, size = routes[request], agent._getEndpoint, agent._pool.maxPersistentPerHost
-        agent._pool = _new_pool(persistent=False) if route.avoid else route.tunnels.pool(route.host, size)
-        agent._getEndpoint = lambda uri: _Endpoint(route, lambda: get_endpoint(uri))
-        _on_response(agent, lambda response: setattr(route, "connect_headers", response.connect_headers))
-    return agent
-
-
-try:
-    _scrapy_get_agent = http11.ScrapyAgent._get_agent
-except AttributeError:
-    raise ImportError(f"Scrapy {scrapy_version} is not supported; upgrade egressfleet-scrapy, or use 2.14") from None
-http11.ScrapyAgent._get_agent = _get_agent
+    def _free_key(self, tunnel: Tunnel) -> None:
+        reactor().callLater(KEY_REUSE_DELAY, self._keys.remove, tunnel.key)

@@ -1,0 +1,99 @@
+"""Keeps the requests of paused hosts outside Scrapy's downloader.
+
+A request that waits in a middleware counts towards CONCURRENT_REQUESTS, so one paused host would soon stop the crawl.
+The scheduler cannot keep it either, because it would hand it out again at once.
+"""
+
+from __future__ import annotations
+
+import pickle
+from pathlib import Path
+from typing import NoReturn
+
+from scrapy import Request, Spider, signals
+from scrapy.crawler import Crawler
+from scrapy.exceptions import DontCloseSpider, IgnoreRequest
+from scrapy.utils.request import request_from_dict
+from twisted.internet.task import LoopingCall
+
+from ._gateway import logger
+from ._pauses import Pauses
+from ._requests import host_of, rescheduled
+
+MAX_PARKED = 100_000  # the scheduler's queue may be on disk, or endless
+RELEASE_INTERVAL = 0.1  # seconds
+JOB_FILE = "egressfleet.parked"
+
+
+class Parked(IgnoreRequest):
+    """The request's host is paused. A copy of the request is scheduled after the pause."""
+
+
+class Parking:
+    def __init__(self, crawler: Crawler, pauses: Pauses) -> None:
+        self._crawler = crawler
+        self._pauses = pauses
+        self._requests: dict[str, list[Request]] = {}
+        self._count = 0
+        self._timer = LoopingCall(self.release)
+        job_dir = crawler.settings.get("JOBDIR")
+        self._job_file = Path(job_dir, JOB_FILE) if job_dir else None
+        crawler.signals.connect(self._spider_opened, signals.spider_opened)
+        crawler.signals.connect(self._spider_idle, signals.spider_idle)
+        crawler.signals.connect(self._spider_closed, signals.spider_closed)
+
+    def has_room(self) -> bool:
+        return self._count < MAX_PARKED
+
+    def park(self, request: Request) -> NoReturn:
+        self._add(rescheduled(request))
+        # Scrapy calls the errback of an ignored request, but this one has not failed. So that one call is skipped.
+        errback = request.errback
+        request.errback = lambda _: setattr(request, "errback", errback)
+        raise Parked
+
+    def release(self) -> None:
+        """Schedules the requests of the hosts whose pause is over."""
+        for host in list(self._requests):
+            if not self._pauses.is_paused(host):
+                self._schedule(host)
+
+    def _add(self, request: Request) -> None:
+        self._requests.setdefault(host_of(request), []).append(request)
+        self._count += 1
+
+    def _schedule(self, host: str) -> None:
+        requests = self._requests.pop(host)
+        self._count -= len(requests)
+        for request in requests:
+            self._crawler.engine.crawl(request)
+
+    def _spider_opened(self, spider: Spider) -> None:
+        self._timer.start(RELEASE_INTERVAL, now=False)
+        if self._job_file and self._job_file.exists():
+            for record in pickle.loads(self._job_file.read_bytes()):
+                self._add(request_from_dict(pickle.loads(record), spider=spider))
+
+    def _spider_idle(self) -> None:
+        if self._requests:
+            raise DontCloseSpider
+
+    def _spider_closed(self, spider: Spider) -> None:
+        """Keeps the requests for the next run. Scrapy sends no signal before it closes its own queue in JOBDIR."""
+        if self._timer.running:
+            self._timer.stop()
+        if self._job_file:
+            self._job_file.write_bytes(pickle.dumps(self._records(spider)))
+            return
+        for host in list(self._requests):  # the scheduler's queue may be in a database
+            self._schedule(host)
+
+    def _records(self, spider: Spider) -> list[bytes]:
+        records = []
+        for requests in self._requests.values():
+            for request in requests:
+                try:
+                    records.append(pickle.dumps(request.to_dict(spider=spider)))
+                except (ValueError, TypeError, AttributeError, pickle.PicklingError):
+                    logger.warning("Cannot keep %s in JOBDIR; make its callbacks and meta serializable", request)
+        return records

@@ -1,0 +1,47 @@
+"""Reads and checks Scrapy's settings."""
+
+from __future__ import annotations
+
+from scrapy import Request
+from scrapy.settings import Settings
+from scrapy.utils.misc import load_object
+
+
+def ban_status(settings: Settings) -> set[int]:
+    name = "EGRESSFLEET_BAN_STATUS"
+    try:
+        statuses = {int(status) for status in settings.getlist(name, [403])}
+        if all(400 <= status <= 599 and status != 429 for status in statuses):
+            return statuses
+    except (TypeError, ValueError):
+        pass
+    raise ValueError(f"{name}: {settings[name]!r} is invalid; use a list of statuses from 400 to 599, except 429")
+
+
+def check_order(settings: Settings, middleware: type) -> None:
+    """Requires a place after RetryMiddleware and RedirectMiddleware, and before HttpProxyMiddleware."""
+    for name, order in settings.getdict("DOWNLOADER_MIDDLEWARES").items():
+        if order is not None and load_object(name) is middleware and not 600 < order < 750:
+            raise ValueError(
+                f"DOWNLOADER_MIDDLEWARES: at {order}, {middleware.__name__} would miss responses or lose its login; "
+                "use 610, or another number from 601 to 749"
+            )
+
+
+def check_reactor(settings: Settings) -> None:
+    if not settings.getbool("TWISTED_REACTOR_ENABLED", True):
+        raise ValueError("TWISTED_REACTOR_ENABLED: egressfleet_scrapy needs Twisted's reactor; set it to True")
+
+
+def bind_address(settings: Settings, request: Request) -> tuple[str, int] | None:
+    """Returns the local address from which Scrapy would connect to the gateway."""
+    address = request.meta.get("bindaddress") or settings.get("DOWNLOAD_BIND_ADDRESS")
+    if not address:
+        return None
+    if isinstance(address, str):
+        return address, 0
+    return address[0], address[1]
+
+
+def allows_retry(settings: Settings, request: Request) -> bool:
+    return bool(settings.getbool("RETRY_ENABLED")) and not request.meta.get("dont_retry")
