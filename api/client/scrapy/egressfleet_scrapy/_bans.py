@@ -5,8 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from uuid import uuid4
 
-from scrapy.utils.datatypes import LocalCache
-
 ROUNDS_TO_BAN = 3
 MAX_SUSPECTS = 10_000
 
@@ -26,11 +24,13 @@ class BanWatch:
     """
 
     def __init__(self) -> None:
-        self._suspects: dict[tuple[str, str], _Suspect] = LocalCache(MAX_SUSPECTS)
+        self._suspects: dict[tuple[str, str], _Suspect] = {}
 
     def refused(self, host: str, exit: str, proxy_status: str) -> str:
         """Notes a refusal, and returns the ID of its round."""
         if (host, exit) not in self._suspects:
+            if len(self._suspects) >= MAX_SUSPECTS:
+                del self._suspects[next(iter(self._suspects))]  # the oldest
             self._suspects[host, exit] = _Suspect(proxy_status)
         return self._suspects[host, exit].round_id
 

@@ -32,7 +32,8 @@ class Feedback:
 
     def gateway_failed(self, request: Request, headers: Headers) -> None:
         """Handles the gateway's own errors, which say nothing of the site and are never reported."""
-        self._pauses.pause(host_of(request), retry_after(headers))
+        if seconds := retry_after(headers):
+            self._pauses.pause(host_of(request), seconds)
         if "Proxy-Authenticate" in headers:
             self._gateway.warn_once(f"The login is refused; put a token with the gateway scope in {SETTING}")
         else:

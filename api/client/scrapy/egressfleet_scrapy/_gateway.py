@@ -16,6 +16,7 @@ from twisted.internet.defer import Deferred
 from twisted.web.client import Agent, FileBodyProducer, readBody
 from twisted.web.http_headers import Headers
 
+from ._headers import is_gateway_starting
 from ._reactor import reactor
 
 SETTING = "EGRESSFLEET_GATEWAY"
@@ -64,18 +65,19 @@ class Gateway:
             return True
         return False
 
-    def note_refusal(self, patience: float) -> bool:
-        """Notes a failure to connect, and returns whether the gateway has been down for less than patience."""
+    def note_outage(self, patience: float) -> bool:
+        """Notes that the gateway is down or starting, and returns whether that has lasted for less than patience."""
         now = monotonic()
         self._down_since = self._down_since or now
-        self.warn_once(f"Cannot connect to the gateway {self.url}; requests wait for it for up to DOWNLOAD_TIMEOUT")
+        self.warn_once(f"The gateway {self.url} is not available; requests wait for it for up to DOWNLOAD_TIMEOUT")
         if now - self._down_since >= patience:
             return False
         self._reconnect_at = now + RECONNECT_INTERVAL
         return True
 
-    def note_response(self) -> None:
-        self._down_since = None
+    def note_response(self, proxy_status: str) -> None:
+        if not is_gateway_starting(proxy_status):
+            self._down_since = None
 
     def is_down(self) -> bool:
         return monotonic() < self._reconnect_at

@@ -22,6 +22,11 @@ def is_gateway_error(status: str) -> bool:
     return status.startswith("egressfleet; error=")
 
 
+def is_gateway_starting(status: str) -> bool:
+    """Reports whether the gateway has yet to load its proxies. Only the text tells this from a lack of exits."""
+    return is_gateway_error(status) and details_of(status).startswith("the gateway has no current list of proxies")
+
+
 def details_of(status: str) -> str:
     """Returns the gateway's explanation of its error."""
     return status.partition('; details="')[2].removesuffix('"')

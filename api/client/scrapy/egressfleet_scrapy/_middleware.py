@@ -17,7 +17,7 @@ from twisted.internet.defer import Deferred
 from ._admission import Admission, slot_of
 from ._feedback import REFUSALS, Feedback
 from ._gateway import SETTING, Gateway
-from ._headers import exit_of, is_gateway_error, proxy_status
+from ._headers import exit_of, is_gateway_error, is_gateway_starting, proxy_status
 from ._parking import Parking
 from ._pauses import Pauses
 from ._relay import Route, Tunnel
@@ -49,6 +49,7 @@ class _Attempt:
     skips_cache: bool
     slot: str | None = None  # set once the request has reached the downloader
     tunnel: Tunnel | None = None
+    status: str = ""  # the gateway's Proxy-Status
     verdict: Verdict | None = None
     verdict_error: Exception | None = None  # from is_ban, or from decompression
     reports: list[Deferred[None]] = field(default_factory=list)
@@ -105,7 +106,9 @@ class GatewayMiddleware:
         if attempt.skips_cache:
             del request.meta[_REFETCH]
             switch_on(request, "dont_cache")
-        set_proxy(request, self._gateway.url)
+        # The login follows in a signal, where an exception would not stop the download. The relay then refuses it.
+        is_plain = urlparse_cached(request).scheme == "http"
+        set_proxy(request, self._gateway.url if is_plain else self._tunnels.relay_url())
         return None
 
     def _request_reached_downloader(self, request: Request) -> None:
@@ -131,14 +134,14 @@ class GatewayMiddleware:
         if attempt is None:
             return
         undo_changes(request)
-        self._gateway.note_response()
         headers = response.headers
         if attempt.tunnel and not self._gateway.intercepts:
             headers = attempt.tunnel.connect_headers  # the site's own Proxy-Status could name any exit
-        status = proxy_status(headers)
-        request.meta[EXIT] = exit_of(status)
+        attempt.status = proxy_status(headers)
+        self._gateway.note_response(attempt.status)
+        request.meta[EXIT] = exit_of(attempt.status)
         try:
-            attempt.verdict = self._judge.verdict(request, response, status)
+            attempt.verdict = self._judge.verdict(request, response, attempt.status)
         except Exception as failure:  # from a signal, Scrapy would only log it, and deliver the response
             attempt.verdict_error = failure
 
@@ -148,7 +151,7 @@ class GatewayMiddleware:
         if attempt.verdict is Verdict.GATEWAY_ERROR:
             self._feedback.gateway_failed(request, headers)
         elif attempt.verdict:
-            attempt.reports = self._feedback.site_answered(request, response, attempt.verdict, status)
+            attempt.reports = self._feedback.site_answered(request, response, attempt.verdict, attempt.status)
 
     def _request_left_downloader(self, request: Request) -> None:
         attempt = self._attempts.get(request)
@@ -157,31 +160,29 @@ class GatewayMiddleware:
         unset_proxy(request)
         if tunnel := attempt.tunnel:
             self._tunnels.take_back(tunnel, failed=attempt.verdict is None)
-            if is_gateway_error(proxy_status(tunnel.connect_headers)):
-                self._gateway.note_response()
+            connect_status = proxy_status(tunnel.connect_headers)
+            if is_gateway_error(connect_status):
+                attempt.status = connect_status
+                self._gateway.note_response(connect_status)
                 self._feedback.gateway_failed(request, tunnel.connect_headers)
         self._admission.download_ended(request, attempt.slot)
 
     async def process_exception(
         self, request: Request, exception: Exception, spider: Spider | None = None
     ) -> Request | None:
-        """Repeats a request that failed because the gateway is down. Its retries would be used up within a moment."""
         undo_changes(request)
         attempt = self._attempts.pop(request, None)
         if attempt is None or attempt.slot is None:
             return None
-        if attempt.tunnel and is_gateway_error(proxy_status(attempt.tunnel.connect_headers)):
+        unreachable = attempt.tunnel.unreachable if attempt.tunnel else isinstance(exception, _UNREACHABLE)
+        if unreachable or is_gateway_starting(attempt.status):
+            return self._repeat_after_outage(request)
+        # The site may have received the request.
+        may_send_twice = request.method in ("GET", "HEAD") and allows_retry(self._crawler.settings, request)
+        if is_gateway_error(attempt.status) or not may_send_twice:
             return None
-        unsent = attempt.tunnel.unreachable if attempt.tunnel else isinstance(exception, _UNREACHABLE)
-        if not unsent:
-            gone = await self._gateway.is_gone()
-            if not gone:
-                return None
-        settings = self._crawler.settings
-        worth_waiting = self._gateway.note_refusal(patience=settings.getfloat("DOWNLOAD_TIMEOUT"))
-        may_send_twice = request.method in ("GET", "HEAD") and allows_retry(settings, request)
-        repeatable = unsent or may_send_twice
-        return rescheduled(request) if worth_waiting and repeatable else None
+        gone = await self._gateway.is_gone()
+        return self._repeat_after_outage(request) if gone else None
 
     async def process_response(
         self, request: Request, response: Response, spider: Spider | None = None
@@ -200,6 +201,9 @@ class GatewayMiddleware:
             return self._check_cached(request, response, attempt)
         if attempt.verdict in (None, Verdict.PAGE):
             return response
+        if is_gateway_starting(attempt.status):
+            if repeat := self._repeat_after_outage(request):
+                return repeat
         if attempt.verdict is Verdict.REFUSED:
             if retry := self._retry(request):
                 return retry
@@ -218,6 +222,11 @@ class GatewayMiddleware:
         copy.headers.pop("If-None-Match", None)
         copy.headers.pop("If-Modified-Since", None)
         return copy
+
+    def _repeat_after_outage(self, request: Request) -> Request | None:
+        """Uses no retry, or a restart of the gateway would use up those of the whole queue within a moment."""
+        worth_waiting = self._gateway.note_outage(patience=self._crawler.settings.getfloat("DOWNLOAD_TIMEOUT"))
+        return rescheduled(request) if worth_waiting else None
 
     def _retry(self, request: Request) -> Request | None:
         if not allows_retry(self._crawler.settings, request):

@@ -46,6 +46,7 @@ class Parking:
         return self._count < MAX_PARKED
 
     def park(self, request: Request) -> NoReturn:
+        logger.debug("Keeping %s until its host's pause ends", request)
         self._add(rescheduled(request))
         # Scrapy calls the errback of an ignored request, but this one has not failed. So that one call is skipped.
         errback = request.errback

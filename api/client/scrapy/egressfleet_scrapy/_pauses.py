@@ -6,7 +6,6 @@ from dataclasses import dataclass
 from time import monotonic
 
 from scrapy import Request
-from scrapy.utils.datatypes import LocalCache
 
 from ._requests import host_of
 
@@ -33,7 +32,7 @@ class Pauses:
     """
 
     def __init__(self) -> None:
-        self._hosts: dict[str, _Pause] = LocalCache(MAX_HOSTS)
+        self._hosts: dict[str, _Pause] = {}
 
     def is_paused(self, host: str) -> bool:
         return host in self._hosts and self._hosts[host].holds_requests()
@@ -73,5 +72,7 @@ class Pauses:
 
     def _of(self, host: str) -> _Pause:
         if host not in self._hosts:
+            if len(self._hosts) >= MAX_HOSTS:
+                del self._hosts[next(iter(self._hosts))]  # the oldest
             self._hosts[host] = _Pause(since=monotonic())
         return self._hosts[host]

@@ -63,7 +63,7 @@ class _Side(Protocol):
         if self._peer:
             self._peer.transport.write(data)
             return
-        if _END_OF_HEAD in self._head or len(self._head) > MAX_HEAD:
+        if _END_OF_HEAD in self._head or len(self._head) + len(data) > MAX_HEAD:
             self.hang_up()
             return
         self._head += data

@@ -47,6 +47,7 @@ def unset_proxy(request: Request) -> None:
 def rescheduled(request: Request) -> Request:
     """Returns a copy that passes the duplicate filter, and uses none of the request's retries."""
     copy = request.replace(dont_filter=True)
+    unset_proxy(copy)
     if not request.dont_filter:
         copy.meta[_FILTERED] = True  # or its redirects would pass the duplicate and offsite filters too
     return copy
