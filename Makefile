@@ -175,6 +175,11 @@ test-tools: tool-temporal build ## test with real browsers, clients, proxies and
 	$(TEST_TOOLS) -run '^TestPage_' ./testsuite/e2e
 	$(TEST_TOOLS) -v -run '^TestCrawl_' ./testsuite/e2e
 
+test-scrapy: tool-temporal ## run the Scrapy middleware's unit tests and one crawl, on two versions of Scrapy
+	@$(need-linux)
+	@$(call need,sites,scrapy conda-scrapy-python)
+	$(TEST_TOOLS) -parallel 4 -run '^TestSites_Middleware(PassesItsUnitTests|SurvivesBanPauseAndRestart)$$' ./testsuite/e2e
+
 test-sites: tool-temporal ## crawl sites that limit and ban, with Scrapy and its middleware
 	@$(need-linux)
 	@$(call need,sites,git scrapy conda-scrapy-python)

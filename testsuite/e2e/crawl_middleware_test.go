@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -50,7 +51,19 @@ func TestSites_Middleware(t *testing.T) {
 			"retries when the gateway does not answer":  middlewareTest.retriesWhenGatewayDoesNotAnswer,
 			"loses no page while the gateway is down":   middlewareTest.losesNoPageWhileGatewayIsDown,
 			"leaves a request's own proxy":              middlewareTest.leavesOwnProxy,
-			"ignores cached responses":                  middlewareTest.ignoresCachedResponses,
+			"caches no refusal":                         middlewareTest.cachesNoRefusal,
+			"replaces a cached refusal":                 middlewareTest.replacesCachedRefusal,
+			"keeps a stale page after a refusal":        middlewareTest.keepsStalePageAfterRefusal,
+			"fails a page that stays refused":           middlewareTest.failsPageThatStaysRefused,
+			"fails a page if is_ban raises":             middlewareTest.failsPageIfIsBanRaises,
+			"keeps the cookies of a refusal":            middlewareTest.keepsCookiesOfRefusal,
+			"obeys a robots.txt that was refused":       middlewareTest.obeysRefusedRobotsFile,
+			"crawls other sites during a pause":         middlewareTest.crawlsOtherSitesDuringPause,
+			"keeps paused requests in JOBDIR":           middlewareTest.keepsPausedRequestsInJobDir,
+			"waits for a gateway that is starting":      middlewareTest.waitsForStartingGateway,
+			"repeats no POST that may have been sent":   middlewareTest.repeatsNoSentPost,
+			"opens no more tunnels than Scrapy would":   middlewareTest.opensNoFurtherTunnels,
+			"follows exits when tunnels close":          middlewareTest.followsExitsWhenTunnelsClose,
 			"follows exits in an intercepted tunnel":    middlewareTest.followsExitsInInterceptedTunnel,
 			"obeys errors in an intercepted tunnel":     middlewareTest.obeysErrorsInInterceptedTunnel,
 			"refuses bad settings":                      middlewareTest.refusesBadSettings,
@@ -258,13 +271,18 @@ func (m middlewareTest) startFaultyGateway(fault func(net.Conn)) (proxy string) 
 }
 
 func (m middlewareTest) startFrontEnd(address string, fault func(net.Conn)) (proxy string) {
+	return m.startFrontEndFor(address, func(start string) bool { return start == "POST /" }, fault)
+}
+
+// startFrontEndFor gives fault the connections whose first six bytes match, and passes on the others.
+func (m middlewareTest) startFrontEndFor(address string, match func(string) bool, fault func(net.Conn)) (proxy string) {
 	listener, err := net.Listen("tcp", address)
 	require.NoError(m, err)
 	m.Cleanup(func() { _ = listener.Close() })
 	serve := func(client net.Conn) {
 		defer func() { _ = client.Close() }()
 		in := bufio.NewReader(client)
-		if start, _ := in.Peek(len("POST /")); string(start) == "POST /" {
+		if start, _ := in.Peek(len("POST /")); match(string(start)) {
 			fault(client)
 			_, _ = io.Copy(io.Discard, in)
 		} else if gateway, err := net.Dial("tcp", strings.TrimPrefix(m.fleet.gateway.url, "http://")); err == nil {
@@ -290,7 +308,7 @@ func (m middlewareTest) staysPoliteWhenReportsFail() {
 		warning string
 	}{
 		"forbidden": {sendStatus(http.StatusForbidden), "gateway scope in EGRESSFLEET_GATEWAY"},
-		"hang-up":   {func(c net.Conn) { _ = c.Close() }, "no answer"},
+		"hang-up":   {hangUp, "no answer"},
 		"silence":   {func(net.Conn) {}, "no answer"},
 	} {
 		m.run(name, func(m middlewareTest) {
@@ -389,14 +407,16 @@ func (m middlewareTest) retriesWhenGatewayDoesNotAnswer() {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(m, err)
 	defer func() { _ = silent.Close() }()
-	for gateway, reason := range map[string]string{
-		fleettest.LocalURL(fleettest.Port(m.T)): "ConnectionRefusedError",
-		"http://" + silent.Addr().String():      "TimeoutError",
+	for gateway, reasons := range map[string][]string{
+		fleettest.LocalURL(fleettest.Port(m.T)): {"ConnectionRefusedError': 2,", "TunnelError': 2,"},
+		"http://" + silent.Addr().String():      {"TimeoutError': 4,"},
 	} {
 		settings := withMiddleware(withLogin(gateway, "pool-shop:"+crawlToken)).with("DOWNLOAD_TIMEOUT", 1)
 		s := m.start(settings, site.secure.URL, site.plain.URL)
 		require.Empty(m, s.pages())
-		require.Regexp(m, "'retry/reason_count/.*"+reason+"': 4,", s.Log.String())
+		for _, reason := range reasons {
+			require.Regexp(m, "'retry/reason_count/.*"+reason, s.Log.String())
+		}
 		require.NotContains(m, s.Log.String(), "Unhandled")
 	}
 	require.Zero(m, site.visitCount(), "no request may go directly")
@@ -423,13 +443,23 @@ func (m middlewareTest) leavesOwnProxy() {
 	}
 }
 
-func (m middlewareTest) ignoresCachedResponses() {
-	site := startOwnSite(m.T, respondWith(http.StatusTooManyRequests))
-	settings := m.settings().with("HTTPCACHE_ENABLED", true).with("HTTPCACHE_DIR", m.TempDir())
-	s := m.start(settings, site.plain.URL)
-	require.Len(m, s.pages(), 1)
-	require.Contains(m, s.Log.String(), "'httpcache/hit': 2,")
-	require.Contains(m, s.Log.String(), "'egressfleet/reported/rateLimited': 1,")
+func (m middlewareTest) opensNoFurtherTunnels() {
+	site := startOwnSite(m.T, servePage)
+	settings := m.settings().with("CONCURRENT_REQUESTS_PER_DOMAIN", 2)
+	m.start(settings, pageURLs(site.secure.URL, 40)...).requireServedByMiddleware(40)
+	require.LessOrEqual(m, len(countBy(site.visitsSince(0), byTunnel)), 2)
+}
+
+func (m middlewareTest) followsExitsWhenTunnelsClose() {
+	requests := map[netip.AddrPort]int{}
+	site := startOwnSite(m.T, func(w http.ResponseWriter, r *http.Request, v visit) {
+		requests[v.from]++
+		if requests[v.from] == 3 {
+			panic(http.ErrAbortHandler) // Twisted repeats the request in a new tunnel, and does not tell Scrapy
+		}
+		servePage(w, r, v)
+	})
+	m.start(m.settings(), pageURLs(site.secure.URL, 100)...).requireServedByMiddleware(100)
 }
 
 func (m middlewareTest) refusesBadSettings() {

@@ -30,7 +30,7 @@ import (
 const (
 	middlewareDir  = "api/client/scrapy"
 	middlewareName = "egressfleet_scrapy.GatewayMiddleware"
-	// condaPython has conda-forge's Scrapy. `.ci/full sites` puts it on PATH.
+	// condaPython has conda-forge's Scrapy. The scripts in .ci put it on PATH.
 	condaPython = "conda-scrapy-python"
 
 	crawlToken  = "crawl-s3cret"

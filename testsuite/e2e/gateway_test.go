@@ -23,6 +23,7 @@ type gatewayProcess struct {
 	*fleettest.Process
 	url     string
 	metrics fleettest.API
+	args    []string
 }
 
 func (f *fixture) startGateway(args ...string) gatewayProcess {
@@ -32,6 +33,7 @@ func (f *fixture) startGateway(args ...string) gatewayProcess {
 		fmt.Sprint("--gateway-port=", port), fmt.Sprint("--metrics-port=", metrics))
 	g := gatewayProcess{
 		Process: fleettest.Start(f.T, f.Command("worker", args...)),
+		args:    args,
 		url:     fleettest.LocalURL(port), metrics: fleettest.NewAPI(f.T, fleettest.LocalURL(metrics)).WithoutRetries(),
 	}
 	g.WaitUntil(g.metrics.Ready)

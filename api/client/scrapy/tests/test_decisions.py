@@ -1,4 +1,4 @@
-"""Tests of the decisions that need no gateway. `make test-sites` runs them, and the end-to-end tests."""
+"""Tests of the decisions that need no gateway. `make test-scrapy` runs them."""
 
 import traceback
 import unittest

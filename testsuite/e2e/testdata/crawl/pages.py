@@ -1,6 +1,6 @@
 """Fetches pages with Scrapy's default retries: pages.py URL...
 
-SETTINGS in the environment has further Scrapy settings as JSON. The spider follows a response's header Next, and
+SETTINGS in the environment has further Scrapy settings as JSON. The spider follows a response's headers Next, and
 prints a line of JSON for each response that reaches it. crawl_scrapy_test.go reads those.
 """
 
@@ -8,6 +8,8 @@ import json
 import os
 import sys
 from collections.abc import AsyncIterator, Iterator
+from functools import partialmethod
+from importlib import import_module
 
 import scrapy
 from scrapy.crawler import CrawlerProcess
@@ -24,9 +26,16 @@ class PagesSpider(scrapy.Spider):
 
     def start_requests(self) -> Iterator[scrapy.Request]:
         for url in sys.argv[1:]:
-            yield scrapy.Request(url, meta=self.settings.getdict("TEST_META"))
+            method = self.settings.get("TEST_METHOD", "GET")
+            yield scrapy.Request(url, method=method, meta=self.settings.getdict("TEST_META"), errback=self.failed)
+
+    def failed(self, failure: Failure) -> Failure:
+        print("errback", failure.type.__name__, flush=True)
+        return failure
 
     def is_ban(self, response: Response) -> bool:
+        if response.body == b"break is_ban":
+            raise LookupError
         return b"CAPTCHA" in response.body or response.headers.get("Location") == b"/captcha"
 
     def parse(self, response: Response) -> Iterator[scrapy.Request]:
@@ -38,11 +47,15 @@ class PagesSpider(scrapy.Spider):
             "request": repr((response.meta, response.request.headers)),
         }
         print("page", json.dumps(page), flush=True)
-        if path := response.headers.get("Next"):
+        for path in response.headers.getlist("Next"):
             yield response.follow(path.decode(), meta=self.settings.getdict("TEST_META"))
 
 
 if __name__ == "__main__":
+    # For its first cookie, Scrapy would download the public suffix list.
+    extractor = import_module("tldextract").TLDExtract
+    extractor.__init__ = partialmethod(extractor.__init__, suffix_list_urls=(), cache_dir=None)
+
     settings = {"TELNETCONSOLE_ENABLED": False, "HTTPERROR_ALLOW_ALL": True, **json.loads(os.environ["SETTINGS"])}
     process = CrawlerProcess(settings)
     failures: list[Failure] = []
