@@ -36,7 +36,7 @@ class Gateway:
         except ValueError:
             raise _invalid("has an invalid host or port") from None  # the cause may quote the token
         if parts.scheme != "http":
-            raise _invalid("does not start with http://, and Scrapy opens tunnels through no other kind of proxy")
+            raise _invalid("does not start with http://, and the middleware can use no other kind of proxy")
         if not parts.hostname or not port:
             raise _invalid("lacks a host or a port")
         if parts.path.strip("/") or parts.query or parts.fragment:
