@@ -30,5 +30,6 @@ jobs:
       # .ci/run installs these itself only as root.
       - run: >-
           sudo apt-get update -q && sudo apt-get install -y -q --no-install-recommends
-          flake8 mypy python3-typeshed python3-httpx python3-aiohttp
+          flake8 mypy python3-typeshed python3-httpx python3-aiohttp python3-scrapy
+      - uses: mamba-org/setup-micromamba@v2
       - run: .ci/run
