@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
-from email.utils import mktime_tz, parsedate_tz
 from time import time
 
 from scrapy.http import Headers
+
+from ._dates import split_values, timestamp
 
 MAX_PAUSE = 15 * 60  # seconds, as in the gateway
 
@@ -41,21 +42,27 @@ def exit_of(status: str) -> str | None:
 
 
 def retry_after(headers: Headers) -> float:
-    """Returns Retry-After (RFC 9110, section 10.2.3) in seconds, or 0 if it is missing or invalid."""
-    text = _text(headers, "Retry-After")
-    if re.fullmatch(r"[0-9]+(\.[0-9]+)?", text):
-        seconds = float(text)
-    else:  # The site's clock may be wrong, so a date is compared with the response's own.
-        seconds = _timestamp(text) - (_timestamp(_text(headers, "Date")) or time())
-    return min(max(seconds, 0), MAX_PAUSE)
+    """Returns the longest Retry-After (RFC 9110, section 10.2.3) in seconds, or 0 if it is missing or invalid."""
+    # The site's clock may be wrong, so a date is compared with the response's own.
+    dates = split_values(b",".join(headers.getlist("Date")))
+    sent = timestamp(dates[0]) if dates else None
+    now = time() if sent is None else sent
+    longest = max((_delay_of_line(line, now) for line in headers.getlist("Retry-After")), default=0)
+    return min(longest, MAX_PAUSE)
 
 
-def _timestamp(text: str) -> float:
-    try:
-        date = parsedate_tz(text)
-        return mktime_tz(date) if date else 0
-    except (ValueError, OverflowError):
-        return 0
+def _delay_of_line(line: bytes, now: float) -> float:
+    """Returns 0 unless every value is readable. Otherwise "Jan 2, 2030" would mean 2030 seconds."""
+    longest = 0.0
+    for value in split_values(line):
+        if re.fullmatch(r"\+?([0-9]+\.?[0-9]*|\.[0-9]+)(E[+-]?[0-9]+)?", value):
+            longest = max(longest, float(value))
+            continue
+        until = timestamp(value)
+        if until is None:
+            return 0
+        longest = max(longest, until - now)
+    return longest
 
 
 def _text(headers: Headers, name: str) -> str:
