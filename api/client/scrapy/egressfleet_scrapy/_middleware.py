@@ -23,7 +23,7 @@ from ._pauses import Pauses
 from ._relay import Route, Tunnel
 from ._requests import host_of, is_proxied, rescheduled, set_proxy, switch_on, undo_changes, unset_proxy
 from ._settings import allows_retry, bind_address, check_order, check_reactor
-from ._tunnels import Tunnels
+from ._tunnels import Tunnels, tunnel_capacity
 from ._verdicts import Judge, Verdict
 
 # Keys of Request.meta.
@@ -69,7 +69,7 @@ class GatewayMiddleware:
         self._crawler = crawler
         self._gateway = Gateway(crawler.settings.get(SETTING))
         self._judge = Judge(crawler)
-        self._tunnels = Tunnels(self._gateway.address)
+        self._tunnels = Tunnels(self._gateway.address, tunnel_capacity())
         pauses = Pauses()
         self._parking = Parking(crawler, pauses)
         self._admission = Admission(crawler.settings, self._gateway, pauses, self._parking)

@@ -7,6 +7,7 @@ has its own login at the relay, its key, and is lent to one download at a time.
 from __future__ import annotations
 
 import hmac
+import sys
 from base64 import b64encode
 from collections.abc import Collection
 from itertools import count
@@ -21,16 +22,32 @@ from ._relay import Route, ScrapySide, Tunnel
 # Seconds until a closed tunnel's key is used again. Scrapy must have seen the close, or it would send into it.
 KEY_REUSE_DELAY = 2
 BACKLOG = 4096  # a broad crawl opens all of CONCURRENT_REQUESTS at once
+FILES_PER_TUNNEL = 3  # Scrapy's socket, and the relay's two
+
+
+def tunnel_capacity() -> int:
+    """Returns how many tunnels fit in half of the process's file descriptors."""
+    if sys.platform == "win32":
+        files = 512  # the limit of select
+    else:
+        import resource
+
+        files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+        if files == resource.RLIM_INFINITY:
+            return sys.maxsize
+    return files // 2 // FILES_PER_TUNNEL
 
 
 class Tunnels:
-    def __init__(self, gateway: tuple[str, int]) -> None:
+    def __init__(self, gateway: tuple[str, int], capacity: int) -> None:
         self._gateway = gateway
+        self._capacity = capacity
         self._secret = token_bytes()
         self._listener: IListeningPort | None = None
         self._keys: set[bytes] = set()
         self._lent: dict[bytes, Tunnel] = {}
         self._idle: dict[Route, list[Tunnel]] = {}
+        self._idle_order: dict[Tunnel, None] = {}  # the longest idle comes first
         self._retiring: set[Tunnel] = set()  # lent, and to be closed afterwards
 
     def relay_url(self) -> str:
@@ -47,6 +64,7 @@ class Tunnels:
             tunnel = self._idle[route][-1]
             self._remove_idle(tunnel)
         else:
+            self._make_room()
             tunnel = Tunnel(route, self._new_key(route.host), avoid)
         self._lent[tunnel.key] = tunnel
         if avoid:
@@ -61,6 +79,7 @@ class Tunnels:
         del self._lent[tunnel.key]
         if tunnel.connection:
             self._idle.setdefault(tunnel.route, []).append(tunnel)
+            self._idle_order[tunnel] = None
         else:
             self._free_key(tunnel)
 
@@ -77,6 +96,14 @@ class Tunnels:
         if self._listener:
             self._listener.stopListening()
 
+    def _make_room(self) -> None:
+        """Scrapy keeps each host's connections for minutes, so a crawl of many hosts would run out of descriptors."""
+        if len(self._lent) + len(self._idle_order) < self._capacity:
+            return
+        longest_idle = next(iter(self._idle_order), None)
+        if longest_idle and longest_idle.connection:
+            longest_idle.connection.close()
+
     def _close_idle(self, route: Route) -> None:
         for tunnel in list(self._idle[route]):
             if tunnel.connection:
@@ -88,6 +115,7 @@ class Tunnels:
             self._free_key(tunnel)
 
     def _remove_idle(self, tunnel: Tunnel) -> None:
+        del self._idle_order[tunnel]
         self._idle[tunnel.route].remove(tunnel)
         if not self._idle[tunnel.route]:
             del self._idle[tunnel.route]

@@ -1,6 +1,7 @@
 """Tests of the relay and its tunnels, on Twisted's reactor without sockets."""
 
 import unittest
+from dataclasses import replace
 from typing import Any
 from unittest.mock import patch
 
@@ -34,7 +35,7 @@ class TunnelsTest(unittest.TestCase):
         patcher = patch("twisted.internet.reactor", self.reactor, create=True)
         patcher.start()
         self.addCleanup(patcher.stop)
-        self.tunnels = Tunnels(("gateway.test", 8888))
+        self.tunnels = Tunnels(("gateway.test", 8888), capacity=3)
         self.tunnels.relay_url()
 
     def send(self, data: bytes) -> Transport:
@@ -50,6 +51,26 @@ class TunnelsTest(unittest.TestCase):
         for byte in f'HTTP/1.1 200 OK\r\nProxy-Status: egressfleet; next-hop="{exit}"\r\n\r\n'.encode():
             protocol.dataReceived(bytes([byte]))
         return transport
+
+    def download(self, host: str) -> Transport:
+        """Opens a tunnel, leaves it idle, and returns its connection to the gateway."""
+        tunnel = self.tunnels.lend(replace(ROUTE, host=host), ())
+        self.connect(tunnel.key)
+        transport = self.answer("a")
+        self.tunnels.take_back(tunnel, failed=False)
+        return transport
+
+    def test_closes_the_longest_idle_tunnel_at_its_capacity(self) -> None:
+        transports = [self.download(host) for host in (ROUTE.host, "b.test", "c.test")]
+        self.tunnels.take_back(self.tunnels.lend(ROUTE, ()), failed=False)
+        transports.append(self.download("d.test"))
+        self.assertEqual([transport.disconnecting for transport in transports], [False, True, False, False])
+
+    def test_exceeds_its_capacity_rather_than_close_a_lent_tunnel(self) -> None:
+        idle = self.download("b.test")
+        lent = [self.connect(self.tunnels.lend(ROUTE, ()).key) for _ in range(5)]
+        self.assertTrue(idle.disconnecting)
+        self.assertFalse(any(transport.disconnecting for transport in lent))
 
     def test_listens_only_on_loopback(self) -> None:
         self.assertEqual(self.reactor.tcpServers[0][3], "127.0.0.1")
