@@ -5,6 +5,7 @@ import unittest
 from base64 import b64decode
 from email.utils import formatdate
 from time import time
+from unittest.mock import patch
 
 from scrapy.http import Headers
 
@@ -92,6 +93,16 @@ class GatewayTest(unittest.TestCase):
                 gateway = Gateway(f"http://{login}127.0.0.1:8888/\n")
                 self.assertEqual(gateway.url, "http://127.0.0.1:8888")
                 self.assertEqual(b64decode((gateway.login(sticky=sticky) or b"").removeprefix(b"Basic ")), want)
+
+    def test_times_each_outage_from_its_own_start(self) -> None:
+        gateway = Gateway("http://127.0.0.1:8888")
+        with patch("egressfleet_scrapy._gateway.monotonic") as clock, self.assertLogs("egressfleet_scrapy"):
+            clock.return_value = 1000
+            self.assertTrue(gateway.note_outage(patience=180))
+            clock.return_value = 1180
+            self.assertFalse(gateway.note_outage(patience=180))
+            gateway.note_response('egressfleet; next-hop="a"')
+            self.assertTrue(gateway.note_outage(patience=180))
 
     def test_intercepts_only_if_the_user_name_asks(self) -> None:
         for login, want in {
