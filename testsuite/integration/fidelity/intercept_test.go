@@ -50,6 +50,7 @@ func intercepting(t *testing.T, clientProtocol, siteProtocol string) proxy {
 	client := &tls.Config{RootCAs: g.roots, ServerName: "127.0.0.1", NextProtos: []string{clientProtocol}}
 	site := g.site.Server()
 	site.NextProtos = []string{siteProtocol}
+	site.SessionTicketsDisabled = true // if the gateway closed before it had read one, the site would see a reset
 	if siteProtocol == h2 {
 		site.GetConfigForClient = certificates.RequireHTTP2
 	}
