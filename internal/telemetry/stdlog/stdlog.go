@@ -15,7 +15,7 @@ import (
 const unsolicited = "Unsolicited response received on idle HTTP channel"
 
 // SetOutput is log.SetOutput, but drops the data that net/http quotes. Every process that
-// forwards HTTP must call it first.
+// sends requests with net/http, such as probes, must call it first.
 func SetOutput(w io.Writer) { log.SetOutput(filter{w}) }
 
 type filter struct{ w io.Writer }

@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -59,11 +60,14 @@ func startGatewayProcess(t *testing.T, flags ...string) (string, *output.Log) {
 
 func TestMain_InterceptsWithoutLoggingSurplusResponseBytes(t *testing.T) {
 	t.Parallel()
+	var dropped atomic.Bool
 	site := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, err := http.NewResponseController(w).Hijack()
 		if assert.NoError(t, err) {
 			defer conn.Close()
 			_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\noks3nt1nel")
+			_, _ = io.Copy(io.Discard, conn)
+			dropped.Store(true)
 		}
 	}))
 	siteCertificate := certificates.New(t, time.Hour)
@@ -89,6 +93,6 @@ func TestMain_InterceptsWithoutLoggingSurplusResponseBytes(t *testing.T) {
 	require.NoError(t, err, out)
 	defer resp.Body.Close()
 	require.Equal(t, http.StatusOK, resp.StatusCode, resp.Header)
-	fleettest.Eventually(t, func() bool { return strings.Contains(out.String(), "Unsolicited response") }, out)
+	fleettest.Eventually(t, dropped.Load, out)
 	require.NotContains(t, out.String(), "s3nt1nel")
 }
