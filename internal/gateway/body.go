@@ -118,7 +118,7 @@ func (b *requestBody) readFromClient(p []byte) (int, error) {
 	return n, err
 }
 
-// keep adds the next piece to what is kept. If there is no room for it, the earlier ones are of no use either.
+// keep appends piece to b.kept. A body that outgrows b.limit cannot be repeated, so b.kept is then freed.
 func (b *requestBody) keep(piece []byte) {
 	if !b.keeping.Load() || b.read > int64(len(b.kept)) {
 		return

@@ -30,7 +30,8 @@
 //   - Everything held is counted: connections and streams (admission.Ticket.Admit), and the connections to sites
 //     with their buffers (upstream.Transport). Some descriptors always stay free (descriptors.Limit).
 //   - A request waits for nothing while it has a site's turn (admission.Ticket.Next), and is not sent once its
-//     client has left (sender.beforeSend, admission.Gate).
+//     client has left (sender.beforeSend, admission.Gate). The one exception is the wait for memory, at a site that
+//     demands HTTP/2 (upstream's fitMemory).
 //   - One queue applies all of a site's limits, also to retries and to the gateway's own requests (pacing.Pacer).
 //   - A ban needs pages that the exit was refused and a peer was served, and leaves another exit (banwatch.Watch).
 //   - A tunnel leaves a banned, ejected or over-age exit by a deadline (closing.Tracker).

@@ -14,11 +14,11 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
-// maxResends is how often a request starts over at no exit's expense. After that it fails over as usual, because the
-// site may be refusing one exit.
+// maxResends is how often a request starts over without a failure for its exit. After that it fails over as usual,
+// because the site may be refusing one exit.
 const maxResends = 2
 
-// errResend ends a failover without blame.
+// errResend makes failover return without blaming the exit, so that exchange can start over.
 var errResend = &proxyerr.Error{Fault: proxyerr.FaultNone}
 
 // RoundTrip sends req through an upstream, with failover.

@@ -8,7 +8,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/http1/h1server"
 )
 
-// serverOptions returns those of an HTTP server with the gateway's limits.
+// serverOptions returns the options for an HTTP server with the gateway's limits.
 func (g *Gateway) serverOptions(handler http.HandlerFunc) h1server.Options {
 	return h1server.Options{
 		Handler:        handler,

@@ -14,16 +14,16 @@ import (
 // completeChain fetches the certificates that the site of req has omitted, through the exit of its latest attempt.
 func (p *prober) completeChain(req *http.Request, chain *sitecert.IncompleteChain) {
 	// The request's own context would pass the issuer's interim responses on to the client.
-	ctx, cancel := context.WithTimeout(context.Background(), p.opts.Limits.AttemptTimeout)
+	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	defer context.AfterFunc(req.Context(), cancel)()
 	//nolint:contextcheck // see above
-	chain.Complete(ctx, func(ctx context.Context, u *url.URL) (content []byte, location string) {
+	chain.Complete(ctx, p.opts.Limits.AttemptTimeout, func(ctx context.Context, u *url.URL) ([]byte, string) {
 		return p.fetchIssuer(ctx, req, u)
 	})
 }
 
-// fetchIssuer requests u as if the client of req had: it must pass the filter, and keeps to the limits of its own site.
+// fetchIssuer requests u for the client of req. The destination filter and the site rules of u's host apply.
 func (p *prober) fetchIssuer(ctx context.Context, req *http.Request, u *url.URL) (content []byte, location string) {
 	to, err := target.Parse(u.Host, httpPort)
 	if err != nil || p.opts.checkTarget(to) != nil {

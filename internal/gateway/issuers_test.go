@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
@@ -122,4 +123,29 @@ func TestIssuers_ThatHangsCostsNoExit(t *testing.T) {
 			assert.Equal(t, http.StatusOK, c.get("/").status)
 		})
 	}
+}
+
+// The requests that wait behind the hanging fetch must each get the whole time for their own.
+func TestIssuers_ThatHangsThroughOneExitLosesNoRequestWhileTemporalIsDown(t *testing.T) {
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.omitIntermediate("http://ca.invalid/").intervene = func(exit string, c net.Conn, _ *http.Request) bool {
+			if exit == "a" {
+				silent(nil, c)
+				return true
+			}
+			<-time.After(100 * time.Millisecond)
+			return false
+		}
+		l.start(l.exits("a", "b", "c", "d")...)
+		state, _ := l.Current()
+		l.fleet.Store(&fleetview.State{Snapshot: state.Snapshot, Stale: true, Age: time.Minute})
+		var results []func() map[int]int
+		for range 4 {
+			results = append(results, l.crawler(intercepted).fetchAll(1, "/"))
+			advance(10 * time.Millisecond)
+		}
+		for _, wait := range results {
+			assert.Equal(t, map[int]int{200: 1}, wait())
+		}
+	})
 }

@@ -49,7 +49,7 @@ type request struct {
 // overTLS reports whether the gateway itself speaks TLS to r's site.
 func (r *request) overTLS() bool { return r.inside != nil && r.inside.TLSName != "" }
 
-// siteRoute returns the route for req, which r stands for, without a proxy.
+// siteRoute returns the route to r's site, without a proxy. req gives the client's version of HTTP.
 func (r *request) siteRoute(req *http.Request) upstream.Route {
 	to := upstream.Route{Token: r.grant.Name, Target: r.destination.Target}
 	if r.overTLS() {

@@ -136,3 +136,23 @@ func TestVersions_HTTP2ResponseWithoutABodyMayHaveALength(t *testing.T) {
 		}
 	})
 }
+
+func TestVersions_ReturnsToHTTP2IfTheSiteRefusesHTTP1(t *testing.T) {
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.requireHTTP2()
+		l.scriptHTTP2(resets(http2.ErrCodeProtocol), serves("200"))
+		l.start(l.exits("a", "b", "c")...)
+		got := l.crawler(intercepted).get("/")
+		assert.Equal(t, http.StatusOK, got.status, got.body)
+	})
+}
+
+func TestVersions_SiteThatFailsInBothGetsNoFlood(t *testing.T) {
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.requireHTTP2()
+		l.scriptHTTP2(resets(http2.ErrCodeProtocol))
+		l.start(l.exits("a", "b", "c", "d", "e", "f")...)
+		l.crawler(intercepted).get("/").assertRefused(t, http.StatusBadGateway, "no valid response")
+		assert.Equal(t, 5, l.siteConnections())
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/url"
 	"slices"
+	"time"
 )
 
 const (
@@ -31,9 +32,14 @@ func (c *IncompleteChain) Unwrap() error { return c.error }
 
 // Complete fetches what is missing, so that the next Verify can succeed. Callers that need the same issuer take
 // turns, and so share the first success.
-func (c *IncompleteChain) Complete(ctx context.Context, fetch FetchFunc) {
+//
+// The wait and the fetching may each take timeout. With one deadline for both, the callers behind a hanging exit would
+// start with no time left, and their failures would block the certificate for every exit.
+func (c *IncompleteChain) Complete(ctx context.Context, timeout time.Duration, fetch FetchFunc) {
 	v, leaf := c.verifier, c.sent[0]
-	unlock, err := v.fetching.Lock(ctx, issuerOf(leaf))
+	waiting, stopWaiting := context.WithTimeout(ctx, timeout)
+	defer stopWaiting()
+	unlock, err := v.fetching.Lock(waiting, issuerOf(leaf))
 	if err != nil {
 		return
 	}
@@ -41,6 +47,8 @@ func (c *IncompleteChain) Complete(ctx context.Context, fetch FetchFunc) {
 	if stillNeeded := errors.As(v.Verify(c.name, c.sent), new(*IncompleteChain)); !stillNeeded {
 		return
 	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	if chain := c.search(ctx, fetch); chain != nil {
 		v.remember(chain)
 	} else if !errors.Is(ctx.Err(), context.Canceled) {

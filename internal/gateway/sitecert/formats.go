@@ -22,7 +22,7 @@ type signedData struct {
 // authorities serve PEM.
 func parseCertificates(file []byte) []*x509.Certificate {
 	certificates := parseDER(file)
-	file = bytes.TrimPrefix(file, []byte("\ufeff"))
+	file = bytes.ReplaceAll(file, []byte("\ufeff"), nil) // encoding/pem skips a block after a byte order mark
 	for {
 		var block *pem.Block
 		block, file = pem.Decode(file)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -52,7 +53,7 @@ func (h *hierarchy) fetch(_ context.Context, u *url.URL) (content []byte, locati
 // visit verifies as a caller would.
 func (h *hierarchy) visit(ctx context.Context, name string, sent ...*x509.Certificate) error {
 	if chain, ok := errors.AsType[*IncompleteChain](h.Verify(name, sent)); ok {
-		chain.Complete(ctx, h.fetch)
+		chain.Complete(ctx, time.Minute, h.fetch)
 	}
 	return h.Verify(name, sent)
 }
@@ -108,7 +109,7 @@ func TestVerifier_IsNotBlockedByAForgeryOrByClientsThatLeave(t *testing.T) {
 		var chain *IncompleteChain
 		require.ErrorAs(t, h.Verify(site, []*x509.Certificate{h.leaf.Certificate}), &chain)
 		ctx, leave := context.WithCancel(t.Context())
-		chain.Complete(ctx, func(context.Context, *url.URL) ([]byte, string) {
+		chain.Complete(ctx, time.Minute, func(context.Context, *url.URL) ([]byte, string) {
 			leave()
 			return nil, ""
 		})

@@ -14,7 +14,7 @@ import (
 // ResendError is a failure for which the proxy is not to blame, and after which another attempt is likely to work.
 // That attempt is safe whatever the method: the site has not processed the request, or it is Repeatable.
 //
-// The Transport leaves it to the caller, because it needs a turn at the site like any other.
+// The Transport leaves that attempt to the caller, because each attempt needs a turn at the site.
 type ResendError struct {
 	Failure *proxyerr.Error // for the client, if there is no other attempt
 	// Version, if it is not 0, is the Route.DemandedVersion of the next attempt.
@@ -38,8 +38,8 @@ type exchange struct {
 	offered  Version
 	demanded bool // the site needs that version
 
-	reuse    bool // it may take a connection that is already open
-	metStale bool
+	reuse   bool // it may take a connection that is already open
+	isRerun bool // the first run has failed with errStaleConn
 }
 
 // Send makes one attempt of req, and returns the site's response. The caller must close its body.
@@ -94,10 +94,10 @@ func (x *exchange) run(ctx context.Context) (*http.Response, error) {
 		return nil, x.explain(c, err)
 	}
 	relay.OnEnd(resp, func() { x.release(c) })
-	if isReused && !x.metStale && relay.RejectsConnection(resp) {
+	if isReused && !x.isRerun && relay.RejectsConnection(resp) {
 		x.pool.retire(c)
 		_ = resp.Body.Close()
-		return nil, x.stale(c)
+		return nil, x.prepareRerun(c)
 	}
 	if err := x.checkVersion(c, resp); err != nil {
 		_ = resp.Body.Close()
@@ -106,9 +106,10 @@ func (x *exchange) run(ctx context.Context) (*http.Response, error) {
 	return resp, nil
 }
 
-// stale prepares the second run. If one idle HTTP/1 connection has been closed, the older ones probably have too.
-func (x *exchange) stale(c *conn) error {
-	x.metStale = true
+// prepareRerun returns errStaleConn. An HTTP/1 request then opens a new connection, because if one idle connection
+// has been closed, the older ones probably have too.
+func (x *exchange) prepareRerun(c *conn) error {
+	x.isRerun = true
 	x.reuse = c.isHTTP2()
 	return errStaleConn
 }
@@ -127,8 +128,8 @@ func (x *exchange) explain(c *conn, err error) error {
 	switch {
 	case unanswered.wrongVersion && other != 0:
 		return &ResendError{Failure: failure, Version: other}
-	case unanswered.connectionEnded && c.requests.Load() > 1 && !x.metStale:
-		return x.stale(c)
+	case unanswered.connectionEnded && c.requests.Load() > 1 && !x.isRerun:
+		return x.prepareRerun(c)
 	case unanswered.refused:
 		return &ResendError{Failure: errRefusedBySite}
 	default:
@@ -145,7 +146,8 @@ func (x *exchange) checkVersion(c *conn, resp *http.Response) error {
 		}
 		return nil
 	}
-	if other := x.otherVersion(c.version()); other != 0 && relay.Repeatable(x.req) {
+	triedBoth := x.to.DemandedVersion != 0
+	if other := x.otherVersion(c.version()); other != 0 && !triedBoth && relay.Repeatable(x.req) {
 		return &ResendError{Failure: errRefusedBySite, Version: other}
 	}
 	return nil
@@ -155,7 +157,7 @@ func (x *exchange) checkVersion(c *conn, resp *http.Response) error {
 func (x *exchange) otherVersion(failed Version) Version {
 	siteLacksHTTP2 := x.offered == HTTP2 && failed == HTTP1
 	switch {
-	case x.to.DemandedVersion != 0, siteLacksHTTP2, !x.to.mayUseHTTP2(x.req):
+	case siteLacksHTTP2, !x.to.mayUseHTTP2(x.req):
 		return 0
 	case failed == HTTP2:
 		return HTTP1

@@ -27,8 +27,8 @@ type openConnKey struct{}
 // http2Kind is what differs between HTTP/2 connections.
 type http2Kind struct {
 	largeWindow bool
-	// pinged finds a shared connection that has died. A site that is very busy misses pings too, and a request with a
-	// connection of its own could not be repeated after that.
+	// pinged is set for shared connections, so that a dead one is noticed. A POST's own connection is not pinged: a
+	// very busy site misses pings too, and the POST could not be repeated after that.
 	pinged bool
 }
 

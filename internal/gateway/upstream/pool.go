@@ -158,7 +158,7 @@ func (p *pool) release(c *conn) {
 	p.mu.Unlock()
 }
 
-// retire gives c, which is in use, to no further request.
+// retire keeps new requests from using c, which closes when its current ones have ended.
 func (p *pool) retire(c *conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

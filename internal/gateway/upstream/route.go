@@ -18,7 +18,7 @@ type Route struct {
 	Login   basicauth.Login
 	Target  target.Target
 	TLSName string // in the site's certificate; empty for HTTP without TLS
-	// ClientVersion is spoken to a site with TLS, unless that lacks it or has demanded the other.
+	// ClientVersion is used over TLS, unless the site lacks that version or has demanded the other.
 	ClientVersion Version
 	// DemandedVersion is 0, or comes from the ResendError of an earlier attempt.
 	DemandedVersion Version

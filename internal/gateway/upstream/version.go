@@ -27,8 +27,8 @@ const (
 	maxDemands     = 4096
 )
 
-// demands remembers the sites that have refused a client's version and served the other, so that not each request
-// is sent twice.
+// demands remembers the sites that have refused a client's version and served the other, so that later requests
+// start with the version that works.
 type demands struct {
 	mu    sync.Mutex
 	sites *lru.Cache[demandKey, demand]
