@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable
 from dataclasses import dataclass, field
 from weakref import WeakKeyDictionary
 
@@ -167,9 +168,10 @@ class GatewayMiddleware:
                 self._feedback.gateway_failed(request, tunnel.connect_headers)
         self._admission.download_ended(request, attempt.slot)
 
-    async def process_exception(
+    def process_exception(
         self, request: Request, exception: Exception, spider: Spider | None = None
-    ) -> Request | None:
+    ) -> Request | Awaitable[Request | None] | None:
+        # It was released as a plain function, which a subclass may call without await.
         undo_changes(request)
         attempt = self._attempts.pop(request, None)
         if attempt is None or attempt.slot is None:
@@ -181,6 +183,9 @@ class GatewayMiddleware:
         may_send_twice = request.method in ("GET", "HEAD") and allows_retry(self._crawler.settings, request)
         if is_gateway_error(attempt.status) or not may_send_twice:
             return None
+        return self._repeat_if_gateway_is_gone(request)
+
+    async def _repeat_if_gateway_is_gone(self, request: Request) -> Request | None:
         gone = await self._gateway.is_gone()
         return self._repeat_after_outage(request) if gone else None
 
