@@ -15,7 +15,7 @@ const MaxResponseHead = 300 << 10
 // ReadResponse reads the head of the next response to req, which may be an interim one. Its Body reads on from in,
 // and fills its Trailer. Close is final only at the end of the body.
 //
-// Lines that are no fields are dropped. Unlike in net/http, the Header keeps Trailer and Transfer-Encoding.
+// Malformed header lines are dropped. Unlike in net/http, the Header keeps Trailer and Transfer-Encoding.
 func ReadResponse(in *bufio.Reader, req *http.Request) (*http.Response, error) {
 	first, err := in.Peek(1)
 	if err != nil {

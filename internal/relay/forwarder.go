@@ -146,7 +146,7 @@ func (x *exchange) watch(ctx context.Context) (stop func()) {
 func (x *exchange) accept(res *http.Response) error {
 	const maxStatus = 999
 	x.idle.touch()
-	if res.ProtoMajor == 2 { // in which net/http checks neither
+	if res.ProtoMajor == 2 { // net/http checks neither the status nor the length in HTTP/2
 		if res.StatusCode < http.StatusOK || res.StatusCode > maxStatus {
 			return fmt.Errorf("malformed HTTP status code %03d", res.StatusCode)
 		}

@@ -19,8 +19,8 @@ type interim struct {
 
 // forward passes on a site's interim response.
 //
-// Many HTTP/1 clients take any but 100 for the final response, and then the real one for the answer to their next
-// request. Sites therefore send 103 only in HTTP/2 (RFC 8297, section 3), and it must not leave that version.
+// Many HTTP/1 clients take a 103 for the final response, and the real one for the answer to their next request.
+// Sites therefore send 103 only in HTTP/2 (RFC 8297, section 3). From such a site, an HTTP/1 client gets only 100.
 func (i *interim) forward(code int, header textproto.MIMEHeader) error {
 	x := i.exchange
 	x.idle.touch()

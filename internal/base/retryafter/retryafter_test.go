@@ -2,46 +2,22 @@ package retryafter
 
 import (
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 var noon = time.Date(2030, time.January, 2, 12, 0, 0, 0, time.UTC)
 
 func TestDelay_ReadsEachSpellingOfADateInBothHeaders(t *testing.T) {
-	for _, date := range []string{
-		"Wed, 02 Jan 2030 12:02:00 GMT",
-		"Wednesday, 02-Jan-30 12:02:00 GMT",
-		"Wed Jan  2 12:02:00 2030",
-		"Wed, 02 Jan 2030 12:02:00 UTC",
-		"Wed, 02 Jan 2030 12:02:00 UT",
-		"Wed, 02 Jan 2030 12:02:00 Z",
-		"Wed, 02 Jan 2030 12:02:00 -0000",
-		"Wed, 02 Jan 2030 17:32:00 +0530",
-		"Wed, 02 Jan 2030 09:02:00 -03:00",
-		"Wed, 2 Jan 2030 12:02:00 GMT",
-		"Wed, 02 Jan 30 12:02:00 GMT",
-		"Wed, 02-Jan-2030 12:02:00 GMT",
-		"02 Jan 2030 12:02:00 GMT",
-		"wed,02 jAN 2030\t12:02:00  gmt",
-		"2030-01-02T12:02:00Z",
-		"2030-01-02t12:02:00.000z",
-		"2030-01-02T13:02:00+01:00",
-		"2030-01-02T13:02:00+0100",
-		"2030-01-02 12:02:00 UTC",
-		"Wed, 02 Jan 2030 07:02:00 EST",
-		"Wed, 02 Jan 2030 08:02:00 EDT",
-		"Wed, 02 Jan 2030 06:02:00 CST",
-		"Wed, 02 Jan 2030 07:02:00 CDT",
-		"Wed, 02 Jan 2030 05:02:00 MST",
-		"Wed, 02 Jan 2030 06:02:00 MDT",
-		"Wed, 02 Jan 2030 04:02:00 PST",
-		"Wednesday, 02-Jan-30 05:02:00 PDT",
-		"Wed, 02 Jan 2030 12:02:00 GMT, Wed, 02 Jan 2030 12:02:00 GMT",
-	} {
+	// Each line is two minutes past noon. The Scrapy middleware's tests read this file too.
+	dates, err := os.ReadFile("testdata/dates.txt")
+	require.NoError(t, err)
+	for date := range strings.SplitSeq(strings.TrimSpace(string(dates)), "\n") {
 		assert.Equal(t, 2*time.Minute, Delay(http.Header{"Retry-After": {date}}, noon), "Retry-After: %s", date)
 		dated := http.Header{"Retry-After": {"Wed, 02 Jan 2030 12:05:00 GMT"}, "Date": {date}}
 		assert.Equal(t, 3*time.Minute, Delay(dated, noon), "Date: %s", date)

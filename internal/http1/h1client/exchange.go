@@ -44,7 +44,7 @@ func (c *Conn) Send(ctx context.Context, req *http.Request, target string) (*htt
 	return res, nil
 }
 
-// exchange is a request and its response, whose Body it is.
+// exchange is one request and its response. It also serves as the response's Body.
 type exchange struct {
 	conn          *Conn
 	req           *http.Request

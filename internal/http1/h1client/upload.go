@@ -76,7 +76,8 @@ func (u *upload) send(c *Conn, req *http.Request) error {
 		if err != nil {
 			return err
 		}
-		if serverClosed := c.out.Flush() != nil; serverClosed || isLast {
+		serverClosed := c.out.Flush() != nil
+		if serverClosed || isLast {
 			return nil
 		}
 	}

@@ -16,7 +16,7 @@ type clientIO struct {
 	left   func() // called when a read or a write fails
 
 	watched      chan struct{} // closed when the background read has ended; nil without one
-	interrupting atomic.Bool   // that read fails by our own doing
+	interrupting atomic.Bool   // stopWatching is making the background read fail
 }
 
 func (c *clientIO) Read(p []byte) (int, error) {

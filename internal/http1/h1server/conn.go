@@ -19,7 +19,7 @@ import (
 const (
 	// headSlack is allowed beyond MaxHeaderBytes, as in net/http.
 	headSlack = 4 << 10
-	// requestStart is how much of a request ends the idle time. A stray line break after a body is less.
+	// requestStart is how many bytes show that a request has begun. A stray line break after a body has fewer.
 	requestStart = 4
 	// lingerTime is how long input is discarded after the last response.
 	lingerTime = 500 * time.Millisecond
@@ -38,7 +38,6 @@ type conn struct {
 }
 
 func (s *Server) serve(ctx context.Context, socket net.Conn) {
-	ctx = context.WithValue(ctx, http.LocalAddrContextKey, socket.LocalAddr())
 	if s.opts.ConnContext != nil {
 		ctx = s.opts.ConnContext(ctx, socket)
 	}

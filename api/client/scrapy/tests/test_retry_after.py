@@ -1,11 +1,13 @@
 """The cases of internal/base/retryafter, so that a site is paused equally long with and without interception."""
 
 import unittest
+from pathlib import Path
 
 from scrapy.http import Headers
 
 from egressfleet_scrapy._headers import MAX_PAUSE, retry_after
 
+DATES = Path(__file__).resolve().parents[4] / "internal/base/retryafter/testdata/dates.txt"
 NOON = "Wed, 02 Jan 2030 12:00:00 GMT"
 
 
@@ -15,36 +17,7 @@ def delay(*lines: str, date: str = NOON) -> float:
 
 class RetryAfterTest(unittest.TestCase):
     def test_reads_each_spelling_of_a_date_in_both_headers(self) -> None:
-        for date in [
-            "Wed, 02 Jan 2030 12:02:00 GMT",
-            "Wednesday, 02-Jan-30 12:02:00 GMT",
-            "Wed Jan  2 12:02:00 2030",
-            "Wed, 02 Jan 2030 12:02:00 UTC",
-            "Wed, 02 Jan 2030 12:02:00 UT",
-            "Wed, 02 Jan 2030 12:02:00 Z",
-            "Wed, 02 Jan 2030 12:02:00 -0000",
-            "Wed, 02 Jan 2030 17:32:00 +0530",
-            "Wed, 02 Jan 2030 09:02:00 -03:00",
-            "Wed, 2 Jan 2030 12:02:00 GMT",
-            "Wed, 02 Jan 30 12:02:00 GMT",
-            "Wed, 02-Jan-2030 12:02:00 GMT",
-            "02 Jan 2030 12:02:00 GMT",
-            "wed,02 jAN 2030\t12:02:00  gmt",
-            "2030-01-02T12:02:00Z",
-            "2030-01-02t12:02:00.000z",
-            "2030-01-02T13:02:00+01:00",
-            "2030-01-02T13:02:00+0100",
-            "2030-01-02 12:02:00 UTC",
-            "Wed, 02 Jan 2030 07:02:00 EST",
-            "Wed, 02 Jan 2030 08:02:00 EDT",
-            "Wed, 02 Jan 2030 06:02:00 CST",
-            "Wed, 02 Jan 2030 07:02:00 CDT",
-            "Wed, 02 Jan 2030 05:02:00 MST",
-            "Wed, 02 Jan 2030 06:02:00 MDT",
-            "Wed, 02 Jan 2030 04:02:00 PST",
-            "Wednesday, 02-Jan-30 05:02:00 PDT",
-            "Wed, 02 Jan 2030 12:02:00 GMT, Wed, 02 Jan 2030 12:02:00 GMT",
-        ]:
+        for date in DATES.read_text().strip().split("\n"):
             with self.subTest(date):
                 self.assertEqual(delay(date), 120)
                 self.assertEqual(delay("Wed, 02 Jan 2030 12:05:00 GMT", date=date), 180)
