@@ -209,7 +209,8 @@ func startSpider(t *testing.T, python string, settings scrapySettings, urls ...s
 	t.Helper()
 	text, err := json.Marshal(settings)
 	require.NoError(t, err)
-	cmd := exec.Command(python, append([]string{"-B", "testdata/crawl/pages.py"}, urls...)...)
+	// Scrapy logs in its signal handler. Without -u, that fails during another log write, and the signal is lost.
+	cmd := exec.Command(python, append([]string{"-B", "-u", "testdata/crawl/pages.py"}, urls...)...)
 	cmd.Env = []string{
 		"SETTINGS=" + string(text), "PYTHONPATH=" + fleettest.RepoPath(t, middlewareDir), "HOME=" + t.TempDir(),
 	}
