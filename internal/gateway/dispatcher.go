@@ -61,10 +61,11 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 	}
 	r.site = d.admission.Site(to.Host, r.destination.Site)
 	return r.ticket.Admit(ctx, admission.Request{
-		Grant:    r.grant,
-		Site:     r.site,
-		Tunnel:   r.protocol.isTunnel() && !r.name.Intercept,
-		OnReview: func() { d.recorder.flushBytes(r) },
+		Grant:       r.grant,
+		Site:        r.site,
+		Tunnel:      r.protocol.isTunnel() && !r.name.Intercept,
+		FailOnPause: r.failOnPause,
+		OnReview:    func() { d.recorder.flushBytes(r) },
 	})
 }
 

@@ -64,6 +64,7 @@ func (h *plainHandler) serveProxyRequest(w http.ResponseWriter, req *http.Reques
 		h.refuse(w, req, err)
 		return
 	}
+	r.failOnPause = asksToFailOnPause(req)
 	h.forward(w, req, req.URL.Host)
 }
 
@@ -73,6 +74,7 @@ func (h *plainHandler) serveIntercepted(w http.ResponseWriter, req *http.Request
 	ctx, r := h.begin(req.Context(), protocolIntercepted, tunnel.Client)
 	defer h.finish(ctx, r)
 	r.inside = tunnel
+	r.failOnPause = tunnel.FailOnPause
 	req = withRequest(ctx, req, r)
 	var err error
 	r.identity, err = h.auth.fromLogin(r.client.Addr, tunnel.Login)

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/net/http/httpguts"
+
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
@@ -39,11 +41,18 @@ type request struct {
 	identity
 	destination balancer.Destination
 	site        *admission.Site
+	failOnPause bool
 
 	// committed is set once an upstream may have received a request that cannot be repeated.
 	committed atomic.Bool
 
 	tally
+}
+
+// asksToFailOnPause reads an option of the client's connection. Every proxy drops Proxy-Connection, so a gateway of an
+// earlier release does not pass the option on to a site.
+func asksToFailOnPause(req *http.Request) bool {
+	return httpguts.HeaderValuesContainsToken(req.Header["Proxy-Connection"], "fail-on-pause")
 }
 
 // overTLS reports whether the gateway itself speaks TLS to r's site.

@@ -34,6 +34,7 @@ func (h *tunnelHandler) serveConnect(w http.ResponseWriter, req *http.Request) {
 	c.Pending = early
 	// The tunnel outlives this handler, and a half-close by the client, which both cancel req's context.
 	ctx, r := h.begin(context.WithoutCancel(req.Context()), protocolConnect, c)
+	r.failOnPause = asksToFailOnPause(req)
 	header := req.Header.Get("Proxy-Authorization")
 	r.identity, err = h.auth.fromHeader(c.Addr, header)
 	switch {
@@ -86,7 +87,7 @@ func (h *tunnelHandler) openIntercepted(ctx context.Context, r *request, hostpor
 		h.refuse(ctx, r, r.client, err)
 		return
 	}
-	tunnel := &intercept.Tunnel{Client: r.client, Login: l, Target: r.destination.Target}
+	tunnel := &intercept.Tunnel{Client: r.client, Login: l, Target: r.destination.Target, FailOnPause: r.failOnPause}
 	accept := func() error { return r.protocol.reply(r.client, nil, nil) }
 	h.interceptor.Open(ctx, tunnel, accept, func(failure *proxyerr.Error) {
 		h.recorder.countResult(r, failure)

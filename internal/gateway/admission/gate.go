@@ -31,12 +31,14 @@ type Gate struct {
 // NewGate returns the gate of t's open tunnel. t.Cancel must end ctx. onRequest is called for each request after
 // the first.
 func (t *Ticket) NewGate(ctx context.Context, onRequest func()) *Gate {
+	t.failOnPause = false
 	return &Gate{ctx: ctx, ticket: t, onRequest: onRequest}
 }
 
 func (g *Gate) paused() time.Duration { return g.ticket.request.Site.paused(g.ticket.Exit().ExitID) }
 
-// Delay returns what remains of a pause, and cancels the tunnel if its client has left during one.
+// Delay returns what remains of a pause. It cancels the tunnel if its client has left during one, or has asked not
+// to wait.
 //
 // The relay calls it repeatedly for as long as it keeps data back. Controller.Review cannot do the check, because
 // nothing would tell it when to stop: a tunnel that is closing drops the data without a call to AwaitTurn.
@@ -45,7 +47,8 @@ func (g *Gate) Delay() time.Duration {
 	if pause == 0 || g.ctx.Err() != nil {
 		return 0
 	}
-	if g.ClientLeft() {
+	tooLong := g.ticket.failOnPause && pause > shortPause
+	if tooLong || g.ClientLeft() {
 		g.ticket.Cancel()
 	}
 	return pause
@@ -72,6 +75,9 @@ func (g *Gate) AwaitTurn(data relay.DataKind) bool {
 	if g.ctx.Err() != nil {
 		return false
 	}
+	if data == relay.FirstRequest {
+		t.failOnPause = t.request.FailOnPause
+	}
 	if data == relay.LaterRequest {
 		g.onRequest()
 	}
@@ -85,7 +91,7 @@ func (g *Gate) waitOrBorrow(kind pacing.Kind) (admitted bool) {
 		return err == nil
 	}
 	for pause := g.paused(); pause > 0; pause = g.paused() {
-		if err := awaitRest(g.ctx, pause, deadline); err != nil {
+		if err := t.awaitRest(g.ctx, pause, deadline); err != nil {
 			return false
 		}
 	}
@@ -113,7 +119,7 @@ func (g *Gate) wait(kind pacing.Kind, deadline time.Time) error {
 			return nil
 		}
 		turn.Cancel()
-		if err := awaitRest(ctx, rest, deadline); err != nil {
+		if err := t.awaitRest(ctx, rest, deadline); err != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
 		if t.ClientLeft() {

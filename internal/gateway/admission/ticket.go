@@ -21,6 +21,8 @@ type Request struct {
 	Site  *Site
 	// Tunnel is set for a tunnel that is relayed, rather than intercepted.
 	Tunnel bool
+	// FailOnPause is set if the client has other work, and would rather be told of a pause than wait for its end.
+	FailOnPause bool
 	// OnReview is called in each Review until the ticket is released. It must not block.
 	OnReview func()
 }
@@ -43,6 +45,9 @@ type Ticket struct {
 	exit      atomic.Pointer[balancer.Candidate]
 	// waitsToSend is set while the client's request has arrived, and waits to be sent.
 	waitsToSend atomic.Bool
+	// failOnPause is Request.FailOnPause, except from a tunnel's opening until its first request has gone. Inside a
+	// tunnel, failing means closing it, and HTTP clients repeat a request after that only on a used connection.
+	failOnPause bool
 }
 
 // NewTicket returns a ticket that holds nothing yet, and the context that its Cancel ends. The caller must
@@ -55,6 +60,7 @@ func (c *Controller) NewTicket(ctx context.Context, conn *clientconn.Conn) (cont
 // Admit waits until the request is within the limits of its token and of the gateway.
 func (t *Ticket) Admit(ctx context.Context, r Request) error {
 	t.request = r
+	t.failOnPause = r.FailOnPause
 	if err := t.controller.acquireSlot(ctx, t); err != nil {
 		return err
 	}

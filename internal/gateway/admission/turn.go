@@ -11,6 +11,9 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
+// shortPause is waited out even with Request.FailOnPause, because Retry-After counts in whole seconds.
+const shortPause = time.Second
+
 // Next ends the previous attempt, waits until another may go to the site, and returns its upstream.
 func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*balancer.Candidate, error) {
 	t.endTurn()
@@ -44,7 +47,7 @@ func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*bala
 		turn.Cancel()
 
 		if rest, resting := errors.AsType[balancer.RestingError](err); resting {
-			err = awaitRest(ctx, time.Duration(rest), deadline)
+			err = t.awaitRest(ctx, time.Duration(rest), deadline)
 		} else if _, gone := selection.Available(); gone != nil {
 			err = nil // the last exit went during the wait, and a Pool may bring another
 		}
@@ -80,7 +83,11 @@ func (t *Ticket) tokenHasLost(exit *balancer.Candidate) bool {
 }
 
 func (t *Ticket) pacingRequest(kind pacing.Kind) pacing.Request {
-	return t.request.Site.request(pacing.Client{Token: t.request.Grant.Name, Addr: t.conn.Addr}, kind)
+	r := t.request.Site.request(pacing.Client{Token: t.request.Grant.Name, Addr: t.conn.Addr}, kind)
+	if t.failOnPause {
+		r.MaxPause = shortPause
+	}
+	return r
 }
 
 // awaitTurn returns a turn at the site, unless the client has left by then.
@@ -118,9 +125,10 @@ func (t *Ticket) endTurn() {
 }
 
 // awaitRest waits for a rest to end, or for the deadline. Past that, it fails with what remains.
-func awaitRest(ctx context.Context, rest time.Duration, deadline time.Time) error {
+func (t *Ticket) awaitRest(ctx context.Context, rest time.Duration, deadline time.Time) error {
 	left := time.Until(deadline)
-	if left <= 0 {
+	tooLong := t.failOnPause && rest > shortPause
+	if left <= 0 || tooLong {
 		return turnTimedOut(&pacing.TimeoutError{Paused: true, RetryAfter: rest})
 	}
 	return sleep.For(ctx, min(rest, left))

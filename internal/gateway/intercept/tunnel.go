@@ -24,6 +24,8 @@ type Tunnel struct {
 	// TLSName is the site's name in the certificates on both sides. It is empty if the tunnel carries
 	// HTTP without TLS.
 	TLSName string
+	// FailOnPause is an option of the CONNECT request, which applies to each request inside.
+	FailOnPause bool
 }
 
 // siteName returns the host of the tunnel. A SOCKS5 client may have resolved that itself, so an address

@@ -49,6 +49,8 @@ type Request struct {
 	Limits Limits
 	Client Client
 	Kind   Kind
+	// MaxPause, if set, ends the wait as soon as the site is paused for longer.
+	MaxPause time.Duration
 }
 
 // isLimited reports whether a rate or the concurrency applies.
@@ -71,7 +73,7 @@ type Pacer struct {
 func New() *Pacer { return &Pacer{queues: map[string]*queue{}} }
 
 // Acquire waits for a turn, which the caller must release or cancel. Its error is that of ctx, or a
-// *TimeoutError at the deadline.
+// *TimeoutError at the deadline or for a pause over r.MaxPause.
 func (p *Pacer) Acquire(ctx context.Context, r Request, deadline time.Time) (*Turn, error) {
 	if !r.isLimited() && p.allPausesOver() {
 		return nil, nil //nolint:nilnil // see Turn
@@ -88,6 +90,9 @@ func (p *Pacer) Acquire(ctx context.Context, r Request, deadline time.Time) (*Tu
 	case <-ctx.Done():
 		t.Cancel()
 		return nil, ctx.Err()
+	case left := <-t.pauseTooLong:
+		t.Cancel()
+		return nil, &TimeoutError{Paused: true, RetryAfter: left}
 	case <-timeout.C:
 		defer t.Cancel()
 		return nil, t.timeoutError()
@@ -140,6 +145,8 @@ func (p *Pacer) enqueue(r Request) (_ *Turn, granted bool) {
 	q.dispatch()
 	if !t.held {
 		t.granted = make(chan struct{})
+		t.pauseTooLong = make(chan time.Duration, 1)
+		t.notePause(time.Until(p.pauses.get(pauseKey{site: r.Site}).until))
 	}
 	return t, t.held
 }

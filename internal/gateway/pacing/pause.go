@@ -88,6 +88,9 @@ func (p *Pacer) Pause(site, exit string, at time.Time, retryAfter time.Duration)
 	if last := p.lastOverAt.Load(); last == nil || next.overAt().After(*last) {
 		p.lastOverAt.Store(new(next.overAt()))
 	}
+	if q := p.queues[site]; q != nil && exit == "" {
+		q.notePause(time.Until(next.until))
+	}
 	return next.length
 }
 

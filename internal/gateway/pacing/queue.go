@@ -90,6 +90,14 @@ func (q *queue) dispatch() {
 	}
 }
 
+func (q *queue) notePause(left time.Duration) {
+	for _, s := range q.line {
+		for _, t := range s.waiting {
+			t.notePause(left)
+		}
+	}
+}
+
 func (q *queue) full() bool { return q.concurrency > 0 && q.held >= q.concurrency }
 
 func (q *queue) dispatchAfter(wait time.Duration) {

@@ -13,6 +13,9 @@ type Turn struct {
 	share   *share
 	granted chan struct{} // closed when the turn is held; nil if it never waited
 
+	maxPause     time.Duration
+	pauseTooLong chan time.Duration // receives what remains of a pause over maxPause
+
 	rateScope                    string
 	spacing                      time.Duration // of the rate
 	rateBooking, slowdownBooking uint32        // 0 if there is none
@@ -21,11 +24,22 @@ type Turn struct {
 }
 
 func newTurn(r Request) *Turn {
-	t := &Turn{kind: r.Kind, spacing: r.Limits.spacing()}
+	t := &Turn{kind: r.Kind, spacing: r.Limits.spacing(), maxPause: r.MaxPause}
 	if t.spacing > 0 {
 		t.rateScope = strings.Clone(cmp.Or(r.Limits.RateScope, r.Site)) // the table must not retain a request's head
 	}
 	return t
+}
+
+// notePause tells a waiting turn what remains of its site's pause.
+func (t *Turn) notePause(left time.Duration) {
+	if t.maxPause == 0 || left <= t.maxPause {
+		return
+	}
+	select {
+	case t.pauseTooLong <- left:
+	default: // it has been told before
+	}
 }
 
 // Waited reports whether the turn was not granted at once.
