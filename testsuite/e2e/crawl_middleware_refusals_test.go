@@ -167,13 +167,7 @@ func (m middlewareTest) obeysRefusedRobotsFile() {
 		respondWith(http.StatusTooManyRequests, "Retry-After", "2"),
 		respondWithHTML(http.StatusOK, "User-agent: *\nDisallow: /private\nDisallow: /CAPTCHA\n"), // misleads is_ban
 	)
-	site := startOwnSite(m.T, func(w http.ResponseWriter, r *http.Request, v visit) {
-		if v.path == "/robots.txt" {
-			robots(w, r, v)
-		} else {
-			servePage(w, r, v)
-		}
-	})
+	site := startOwnSite(m.T, withRobotsFile(robots, servePage))
 	// Without the report, the retry for robots.txt waits in the middleware.
 	settings := withMiddleware(m.startFaultyGateway(sendStatus(http.StatusInternalServerError)))
 	s := m.start(settings.with("ROBOTSTXT_OBEY", true), site.secure.URL+"/private", site.secure.URL+"/public")

@@ -3,7 +3,7 @@
 The path of one request, which _middleware drives:
 
 1. It waits until the gateway is up and its host has room (_admission). While the host is paused, it waits outside
-   Scrapy's downloader (_parking).
+   Scrapy's downloader (_parking), and the host's robots.txt is postponed (_robots).
 2. Plain HTTP goes straight to the gateway (_gateway). HTTPS gets a tunnel to itself (_tunnels), through a relay
    that reads which exit the gateway chose (_relay).
 3. The response is judged before any middleware sees it (_verdicts). A refusal is kept from Scrapy's cache and

@@ -15,6 +15,7 @@ from ._parking import Parking
 from ._pauses import Pauses
 from ._reactor import sleep
 from ._requests import host_of
+from ._robots import Robots
 
 # In seconds.
 POLL_INTERVAL = 0.1
@@ -39,10 +40,11 @@ class Admission:
     Further ones would wait in the slot's queue, where each would hold a tunnel, and no pause could stop them.
     """
 
-    def __init__(self, settings: Settings, gateway: Gateway, pauses: Pauses, parking: Parking) -> None:
+    def __init__(self, settings: Settings, gateway: Gateway, pauses: Pauses, parking: Parking, robots: Robots) -> None:
         self._gateway = gateway
         self._pauses = pauses
         self._parking = parking
+        self._robots = robots
         self._slots: dict[str, _Slot] = {}
         self._slot_settings = settings.getdict("DOWNLOAD_SLOTS")
         self._concurrency = settings.getint("CONCURRENT_REQUESTS_PER_DOMAIN")
@@ -50,28 +52,39 @@ class Admission:
             self._concurrency = settings.getint("CONCURRENT_REQUESTS_PER_IP") or self._concurrency
 
     async def wait(self, request: Request, *, scheduled: bool) -> bool:
-        """Returns True once request may go, or False if it must return to the scheduler. It may raise Parked.
+        """Returns True once request may go, or False if it must return to the scheduler. It may raise IgnoreRequest.
 
-        A request that did not come from the scheduler, such as one for robots.txt, can only wait here, because its
+        A request that did not come from the scheduler, such as a media pipeline's, can only wait here, because its
         sender awaits the result of this very download.
         """
-        host = host_of(request)
         slot = slot_of(request)
-        held_since = monotonic()
-        while True:
-            if scheduled and self._pauses.has_lasted(host, PARK_AFTER) and self._parking.has_room():
-                self._parking.park(request)
-            if self._gateway.is_down() or self._pauses.is_paused(host):
-                if scheduled and monotonic() - held_since >= RESCHEDULE_AFTER:
-                    return False
-                await sleep(POLL_INTERVAL)
-            elif self._is_full(slot):
-                waiter: Deferred[None] = Deferred()
-                self._slots[slot].waiters.append(waiter)
-                await maybe_deferred_to_future(waiter)
-                held_since = monotonic()
-            else:
+        while await self._wait_for_host(request, host_of(request), scheduled):
+            if not self._is_full(slot):
                 return True
+            waiter: Deferred[None] = Deferred()
+            self._slots[slot].waiters.append(waiter)
+            await maybe_deferred_to_future(waiter)
+        return False
+
+    async def obey_postponed_robots(self, request: Request, *, scheduled: bool) -> bool:
+        """Is wait for the robots.txt of request's site, if a pause has postponed that."""
+        while not await self._robots.check(request):
+            if not await self._wait_for_host(request, self._robots.paused_host(request), scheduled):
+                return False
+        return True
+
+    async def _wait_for_host(self, request: Request, host: str, scheduled: bool) -> bool:
+        held_since = monotonic()
+        while self._gateway.is_down() or self._pauses.is_paused(host):
+            if self._pauses.has_lasted(host, PARK_AFTER):
+                if not scheduled:
+                    self._robots.postpone_if_robots_file(request)
+                elif self._parking.has_room():
+                    self._parking.park(request, host)
+            if scheduled and monotonic() - held_since >= RESCHEDULE_AFTER:
+                return False
+            await sleep(POLL_INTERVAL)
+        return True
 
     def download_started(self, request: Request, slot: str) -> None:
         self._pauses.download_started(request)

@@ -10,7 +10,7 @@ from twisted.internet.defer import Deferred
 
 from ._bans import BanWatch
 from ._gateway import SETTING, Gateway, logger
-from ._headers import MAX_PAUSE, details_of, exit_of, proxy_status, retry_after
+from ._headers import MAX_PAUSE, details_of, exit_of, is_pause, proxy_status, retry_after
 from ._pauses import Pauses
 from ._refusals import RefusalReporter
 from ._requests import host_of
@@ -30,14 +30,21 @@ class Feedback:
         self._refusals = RefusalReporter(lambda host, status, count: self._send("denied", host, status, count=count))
         crawler.signals.connect(self._refusals.finish, signals.spider_closed)
 
-    def gateway_failed(self, request: Request, headers: Headers) -> None:
-        """Handles the gateway's own errors, which say nothing of the site and are never reported."""
-        if seconds := retry_after(headers):
+    def gateway_failed(self, request: Request, headers: Headers) -> bool:
+        """Handles the gateway's own errors, which say nothing of the site and are never reported.
+
+        It returns True if request has only met a pause that it could have waited for, and so has not failed.
+        """
+        seconds = retry_after(headers)
+        if seconds:
             self._pauses.pause(host_of(request), seconds)
+        if is_pause(proxy_status(headers)) and 0 < seconds <= self._crawler.settings.getfloat("DOWNLOAD_TIMEOUT"):
+            return True
         if "Proxy-Authenticate" in headers:
             self._gateway.warn_once(f"The login is refused; put a token with the gateway scope in {SETTING}")
         else:
             self._gateway.warn_once(f"The gateway failed a request: {details_of(proxy_status(headers))}")
+        return False
 
     def site_answered(
         self, request: Request, response: Response, verdict: Verdict, status: str

@@ -1,4 +1,4 @@
-"""Reads the headers Proxy-Status and Retry-After."""
+"""The headers that the middleware exchanges with the gateway and with sites."""
 
 from __future__ import annotations
 
@@ -10,6 +10,9 @@ from scrapy.http import Headers
 from ._dates import split_values, timestamp
 
 MAX_PAUSE = 15 * 60  # seconds, as in the gateway
+# A value of Proxy-Connection. Without it, a request for a paused site waits at the gateway, and meanwhile counts
+# towards CONCURRENT_REQUESTS.
+FAIL_ON_PAUSE = b"fail-on-pause"
 
 
 def proxy_status(headers: Headers) -> str:
@@ -26,6 +29,11 @@ def is_gateway_error(status: str) -> bool:
 def is_gateway_starting(status: str) -> bool:
     """Reports whether the gateway has yet to load its proxies. Only the text tells this from a lack of exits."""
     return is_gateway_error(status) and details_of(status).startswith("the gateway has no current list of proxies")
+
+
+def is_pause(status: str) -> bool:
+    """Reports whether the gateway has kept a request from a paused site."""
+    return is_gateway_error(status) and details_of(status).startswith("the site has asked for fewer requests")
 
 
 def details_of(status: str) -> str:

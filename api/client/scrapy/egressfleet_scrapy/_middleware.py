@@ -18,11 +18,21 @@ from twisted.internet.defer import Deferred
 from ._admission import Admission, slot_of
 from ._feedback import REFUSALS, Feedback
 from ._gateway import SETTING, Gateway
-from ._headers import exit_of, is_gateway_error, is_gateway_starting, proxy_status
+from ._headers import FAIL_ON_PAUSE, exit_of, is_gateway_error, is_gateway_starting, proxy_status
 from ._parking import Parking
 from ._pauses import Pauses
 from ._relay import Route, Tunnel
-from ._requests import host_of, is_proxied, rescheduled, set_proxy, switch_on, undo_changes, unset_proxy
+from ._requests import (
+    host_of,
+    is_proxied,
+    is_repeated_by_twisted,
+    rescheduled,
+    set_proxy,
+    switch_on,
+    undo_changes,
+    unset_proxy,
+)
+from ._robots import Robots
 from ._settings import allows_retry, bind_address, check_order, check_reactor
 from ._tunnels import Tunnels, tunnel_capacity
 from ._verdicts import Judge, Verdict
@@ -51,6 +61,7 @@ class _Attempt:
     slot: str | None = None  # set once the request has reached the downloader
     tunnel: Tunnel | None = None
     status: str = ""  # the gateway's Proxy-Status
+    met_pause: bool = False  # the gateway has not sent it, and it goes again after the pause
     verdict: Verdict | None = None
     verdict_error: Exception | None = None  # from is_ban, or from decompression
     reports: list[Deferred[None]] = field(default_factory=list)
@@ -73,7 +84,8 @@ class GatewayMiddleware:
         self._tunnels = Tunnels(self._gateway.address, tunnel_capacity())
         pauses = Pauses()
         self._parking = Parking(crawler, pauses)
-        self._admission = Admission(crawler.settings, self._gateway, pauses, self._parking)
+        self._robots = Robots(crawler, pauses)
+        self._admission = Admission(crawler.settings, self._gateway, pauses, self._parking, self._robots)
         self._feedback = Feedback(crawler, self._gateway, pauses, self._tunnels)
         self._attempts: WeakKeyDictionary[Request, _Attempt] = WeakKeyDictionary()
         crawler.signals.connect(self._request_scheduled, signals.request_scheduled)
@@ -96,11 +108,17 @@ class GatewayMiddleware:
         undo_changes(request)
         request.meta.pop(EXIT, None)
         scheduled = request.meta.pop(_SCHEDULED, None) == request.url
-        if "proxy" in request.meta or urlparse_cached(request).scheme not in ("http", "https"):
+        attempt = _Attempt(skips_cache=_REFETCH in request.meta)
+        uses_gateway = "proxy" not in request.meta and urlparse_cached(request).scheme in ("http", "https")
+        if uses_gateway:
+            self._attempts[request] = attempt
+        allowed = await self._admission.obey_postponed_robots(request, scheduled=scheduled)
+        if not allowed:
+            return rescheduled(request)
+        if not uses_gateway:
             return None
 
-        attempt = _Attempt(skips_cache=_REFETCH in request.meta)
-        self._attempts[request] = attempt
+        self._robots.restore_retries(request)
         admitted = await self._admission.wait(request, scheduled=scheduled)
         if not admitted:
             return rescheduled(request)
@@ -124,8 +142,12 @@ class GatewayMiddleware:
         url = urlparse_cached(request)
         if url.scheme == "http":
             set_proxy(request, self._gateway.url, login)
+            request.headers["Proxy-Connection"] = FAIL_ON_PAUSE
             return
-        route = Route(host_of(request), url.port or 443, login, bind_address(self._crawler.settings, request))
+        # Unless the gateway intercepts an open tunnel, it can only close it, and that would fail a POST.
+        fail_on_pause = self._gateway.intercepts or is_repeated_by_twisted(request)
+        source = bind_address(self._crawler.settings, request)
+        route = Route(host_of(request), url.port or 443, login, source, fail_on_pause)
         # An intercepted tunnel has no exit of its own, so a new one would not avoid any.
         attempt.tunnel = self._tunnels.lend(route, avoid=() if self._gateway.intercepts else refusals)
         set_proxy(request, self._tunnels.relay_url(), attempt.tunnel.key)
@@ -150,7 +172,7 @@ class GatewayMiddleware:
             switch_on(request, "dont_cache")
             request.meta.pop("cached_response", None)  # with dont_cache, the cache would leave its stale page here
         if attempt.verdict is Verdict.GATEWAY_ERROR:
-            self._feedback.gateway_failed(request, headers)
+            attempt.met_pause = self._feedback.gateway_failed(request, headers)
         elif attempt.verdict:
             attempt.reports = self._feedback.site_answered(request, response, attempt.verdict, attempt.status)
 
@@ -165,7 +187,7 @@ class GatewayMiddleware:
             if is_gateway_error(connect_status):
                 attempt.status = connect_status
                 self._gateway.note_response(connect_status)
-                self._feedback.gateway_failed(request, tunnel.connect_headers)
+                attempt.met_pause = self._feedback.gateway_failed(request, tunnel.connect_headers)
         self._admission.download_ended(request, attempt.slot)
 
     def process_exception(
@@ -176,6 +198,8 @@ class GatewayMiddleware:
         attempt = self._attempts.pop(request, None)
         if attempt is None or attempt.slot is None:
             return None
+        if attempt.met_pause:
+            return rescheduled(request)
         unreachable = attempt.tunnel.unreachable if attempt.tunnel else isinstance(exception, _UNREACHABLE)
         if unreachable or is_gateway_starting(attempt.status):
             return self._repeat_after_outage(request)
@@ -206,6 +230,8 @@ class GatewayMiddleware:
             return self._check_cached(request, response, attempt)
         if attempt.verdict in (None, Verdict.PAGE):
             return response
+        if attempt.met_pause:
+            return rescheduled(request)
         if is_gateway_starting(attempt.status):
             if repeat := self._repeat_after_outage(request):
                 return repeat

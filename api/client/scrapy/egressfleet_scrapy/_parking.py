@@ -45,9 +45,10 @@ class Parking:
     def has_room(self) -> bool:
         return self._count < MAX_PARKED
 
-    def park(self, request: Request) -> NoReturn:
+    def park(self, request: Request, host: str) -> NoReturn:
+        """Keeps request until the pause of host ends."""
         logger.debug("Keeping %s until its host's pause ends", request)
-        self._add(rescheduled(request))
+        self._add(rescheduled(request), host)
         # Scrapy calls the errback of an ignored request, but this one has not failed. So that one call is skipped.
         errback = request.errback
         request.errback = lambda _: setattr(request, "errback", errback)
@@ -59,8 +60,8 @@ class Parking:
             if not self._pauses.is_paused(host):
                 self._schedule(host)
 
-    def _add(self, request: Request) -> None:
-        self._requests.setdefault(host_of(request), []).append(request)
+    def _add(self, request: Request, host: str) -> None:
+        self._requests.setdefault(host, []).append(request)
         self._count += 1
 
     def _schedule(self, host: str) -> None:
@@ -73,7 +74,8 @@ class Parking:
         self._timer.start(RELEASE_INTERVAL, now=False)
         if self._job_file and self._job_file.exists():
             for record in pickle.loads(self._job_file.read_bytes()):
-                self._add(request_from_dict(pickle.loads(record), spider=spider))
+                request = request_from_dict(pickle.loads(record), spider=spider)
+                self._add(request, host_of(request))
 
     def _spider_idle(self) -> None:
         if self._requests:

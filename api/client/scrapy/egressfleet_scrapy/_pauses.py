@@ -28,7 +28,7 @@ class Pauses:
     """A host is paused for a known time, while a report is under way, or until a trial request returns.
 
     Once the gateway has accepted a rate limit, its rules decide how long the pause lasts and whether it covers every
-    exit. So one request, the trial, goes ahead and waits at the gateway.
+    exit. So one request, the trial, goes ahead. The gateway serves it, or says how long to wait.
     """
 
     def __init__(self) -> None:

@@ -16,7 +16,7 @@ from twisted.internet.endpoints import TCP4ClientEndpoint, connectProtocol
 from twisted.internet.protocol import Protocol
 from w3lib.http import headers_raw_to_dict
 
-from ._headers import exit_of, proxy_status
+from ._headers import FAIL_ON_PAUSE, exit_of, proxy_status
 from ._reactor import reactor
 
 # The gateway gives each tunnel the next exit, but other clients take turns too, and there may be only one exit.
@@ -34,6 +34,7 @@ class Route:
     port: int
     login: bytes | None = field(repr=False)  # for the gateway
     bind_address: tuple[str, int] | None = None
+    fail_on_pause: bool = False
 
 
 @dataclass(eq=False)
@@ -127,6 +128,8 @@ class ScrapySide(_Side):
         lines = [f"CONNECT {host}:{route.port} HTTP/1.1".encode(), f"Host: {host}:{route.port}".encode()]
         if route.login:
             lines.append(b"Proxy-Authorization: " + route.login)
+        if route.fail_on_pause:
+            lines.append(b"Proxy-Connection: " + FAIL_ON_PAUSE)
         upstream.transport.write(b"\r\n".join(lines) + _END_OF_HEAD)
 
     def gateway_answered(self, upstream: _GatewaySide, head: bytes) -> None:

@@ -17,6 +17,11 @@ def host_of(request: Request) -> str:
     return urlparse_cached(request).hostname or ""
 
 
+def is_repeated_by_twisted(request: Request) -> bool:
+    """Reports whether Twisted sends request again, without telling Scrapy, if a used connection closes under it."""
+    return request.method in ("GET", "HEAD") and not request.body
+
+
 def switch_on(request: Request, key: str) -> None:
     """Sets one of Scrapy's switches in meta, such as dont_cache."""
     if not request.meta.get(key):
@@ -41,6 +46,7 @@ def unset_proxy(request: Request) -> None:
     if is_proxied(request):
         del request.meta["proxy"]
         request.headers.pop("Proxy-Authorization", None)
+        request.headers.pop("Proxy-Connection", None)
     request.meta.pop(_PROXIED, None)
 
 

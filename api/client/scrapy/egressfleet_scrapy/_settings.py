@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from scrapy import Request
+from scrapy.downloadermiddlewares.robotstxt import RobotsTxtMiddleware
 from scrapy.settings import Settings
 from scrapy.utils.misc import load_object
 
@@ -26,6 +27,26 @@ def check_order(settings: Settings, middleware: type) -> None:
                 f"DOWNLOADER_MIDDLEWARES: at {order}, {middleware.__name__} would miss responses or lose its login; "
                 "use 610, or another number from 601 to 749"
             )
+
+
+def robots_middleware(settings: Settings) -> type[RobotsTxtMiddleware] | None:
+    """Returns the class that enforces robots.txt, if there is exactly one and it comes before the gateway's."""
+    if not settings.getbool("ROBOTSTXT_OBEY"):
+        return None
+    orders: dict[type[RobotsTxtMiddleware], int | None] = {}
+    for setting in ("DOWNLOADER_MIDDLEWARES_BASE", "DOWNLOADER_MIDDLEWARES"):
+        for name, order in settings.getdict(setting).items():
+            try:
+                component = load_object(name)
+            except (ImportError, NameError, ValueError):  # Scrapy reports it, unless it is turned off
+                continue
+            if isinstance(component, type) and issubclass(component, RobotsTxtMiddleware):
+                orders[component] = order
+    enabled = [(component, order) for component, order in orders.items() if order is not None]
+    if len(enabled) != 1:
+        return None
+    robots, order = enabled[0]
+    return robots if order <= 600 else None
 
 
 def check_reactor(settings: Settings) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from enum import Enum, auto
-from inspect import Parameter, signature
 
 from scrapy import Request
 from scrapy.crawler import Crawler
@@ -11,6 +10,7 @@ from scrapy.downloadermiddlewares.httpcompression import HttpCompressionMiddlewa
 from scrapy.http import Response
 
 from ._headers import is_gateway_error, retry_after
+from ._hooks import spider_argument
 from ._settings import ban_status
 
 
@@ -48,7 +48,4 @@ class Judge:
             return response
         copy = response.copy()  # decompression changes the headers of its argument
         decompress = self._decompressor.process_response
-        spider = signature(decompress).parameters.get("spider")
-        if spider and spider.default is Parameter.empty:  # before Scrapy 2.14
-            return decompress(request, copy, self._crawler.spider)
-        return decompress(request, copy)
+        return decompress(request, copy, *spider_argument(decompress, self._crawler))
