@@ -6,18 +6,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/egressfleet/egressfleet/api/feedback"
 )
 
 const (
 	failOnPause      = "Proxy-Connection: keep-alive, Fail-On-Pause\r\n"
 	impatientConnect = "CONNECT " + site + ":443 HTTP/1.1\r\nHost: " + site + "\r\n" + failOnPause + "\r\n"
 )
-
-func (l *lab) pauseSite(d time.Duration) {
-	l.opts.Bans.TakeRateLimit(feedback.RateLimit{Domain: site, At: time.Now(), RetryAfter: d})
-}
 
 func TestFailOnPause_RefusesAtOnce(t *testing.T) {
 	for _, backoff := range []string{"site", "exit"} {

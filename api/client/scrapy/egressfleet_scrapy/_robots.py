@@ -26,15 +26,12 @@ from ._requests import host_of
 from ._settings import robots_middleware
 
 
-class Postponed(IgnoreRequest):
-    """The host of a robots.txt is paused. The file is requested again after the pause."""
-
-
 @dataclass
 class _Site:
     paused_host: str  # a redirect can lead to another host than the site's
     retries: int  # or a robots.txt that always answers 429 would be requested for ever
     middleware: RobotsTxtMiddleware | None = None  # set while it fetches or has the file
+    has_file: bool = False
 
 
 class Robots:
@@ -45,11 +42,11 @@ class Robots:
         self._sites: dict[str, _Site] = {}  # by host and port, as in Scrapy
 
     def postpone_if_robots_file(self, request: Request) -> None:
-        """Raises Postponed if request is the robots middleware's."""
+        """Raises IgnoreRequest if request is the robots middleware's."""
         netloc = _netloc_of_robots_file(request)
         if netloc and self._middleware_class:
             self._sites[netloc] = _Site(host_of(request), request.meta.get("retry_times", 0))
-            raise Postponed
+            raise IgnoreRequest("robots.txt is postponed")  # Scrapy 2.8 would log a subclass as an error
 
     def restore_retries(self, request: Request) -> None:
         """Counts the retries of a postponed robots.txt against its new request."""
@@ -66,14 +63,24 @@ class Robots:
             if self._pauses.is_paused(site.paused_host):
                 return False
             site.middleware = self._middleware_class.from_crawler(self._crawler)
-        hook = site.middleware.process_request
+        if not site.has_file:
+            # This call only waits for the file. With the asyncio reactor, Scrapy 2.14 gives the rules to just one of
+            # the requests that wait, and allows the others.
+            await self._process(site.middleware, request)
+            postponed_again = self._sites[netloc] is not site
+            if postponed_again:
+                return False
+            site.has_file = True
+        await self._process(site.middleware, request)
+        return True
+
+    async def _process(self, middleware: RobotsTxtMiddleware, request: Request) -> None:
+        hook = middleware.process_request
         result = hook(request, *spider_argument(hook, self._crawler))
         if isinstance(result, Deferred):
             await maybe_deferred_to_future(result)
         elif isawaitable(result):
             await result
-        postponed_again = self._sites[netloc] is not site
-        return not postponed_again
 
     def paused_host(self, request: Request) -> str:
         """Returns the host for which request must wait after check has returned False."""
