@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/api/feedback"
 )
 
 const (
@@ -52,5 +54,30 @@ func TestFailOnPause_ClosesOnlyAUsedTunnel(t *testing.T) {
 		require.True(t, tunnel.echoes())
 		l.pauseSite(5 * time.Second)
 		require.False(t, tunnel.echoes())
+	})
+}
+
+func TestFailOnPause_WaitsOutTheLastSecondInATunnel(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		l.start(l.upstream("a", working))
+		tunnel := l.client()
+		require.Equal(t, http.StatusOK, tunnel.roundTrip(impatientConnect).status)
+		require.True(t, tunnel.echoes())
+		l.pauseSite(5 * time.Second)
+		advance(4 * time.Second)
+		require.True(t, tunnel.echoes())
+	})
+}
+
+func TestFailOnPause_IgnoresThePauseOfAnotherExit(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		l.useSites(`[{match: "*", rate: 0.1, backoff: exit}]`)
+		l.start(l.upstream("a", working))
+		l.get("/", "")
+		time.AfterFunc(time.Second, func() {
+			limit := feedback.RateLimit{Domain: site, Exit: "203.0.113.9", At: time.Now(), RetryAfter: time.Minute}
+			l.opts.Bans.TakeRateLimit(limit)
+		})
+		require.Equal(t, http.StatusOK, l.get("/", failOnPause).status)
 	})
 }
