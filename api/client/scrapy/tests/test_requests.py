@@ -4,6 +4,7 @@ import unittest
 
 from scrapy import Request
 
+from egressfleet_scrapy._headers import FAIL_ON_PAUSE
 from egressfleet_scrapy._requests import rescheduled, set_proxy, switch_on, undo_changes
 
 
@@ -19,3 +20,11 @@ class UndoTest(unittest.TestCase):
         undo_changes(copy)
         self.assertFalse(copy.dont_filter)
         self.assertEqual(copy.meta, {"dont_cache": True})
+
+    def test_removes_the_option_for_the_gateway(self) -> None:
+        # After a redirect to HTTPS, the header would travel inside the tunnel and reach the site.
+        request = Request("http://shop.test")
+        set_proxy(request, "http://gateway.test:8888")
+        request.headers["Proxy-Connection"] = FAIL_ON_PAUSE
+        undo_changes(request)
+        self.assertEqual(request.headers, {})
