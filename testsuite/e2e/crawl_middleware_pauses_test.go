@@ -3,8 +3,11 @@
 package e2e
 
 import (
+	"io"
+	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -112,4 +115,27 @@ func (m middlewareTest) givesUpOnRobotsFileThatOnlyPauses() {
 	site := startOwnSite(m.T, withRobotsFile(respondWith(http.StatusTooManyRequests, "Retry-After", "3"), servePage))
 	m.start(m.settings().with("ROBOTSTXT_OBEY", true), site.secure.URL+"/public").requireServedByMiddleware(1)
 	require.Equal(m, map[string]int{"/robots.txt": 3, "/public": 1}, countBy(site.visitsSince(0), byPath))
+}
+
+func (m middlewareTest) fetchesRobotsFileAfterAnyPause() {
+	site := startOwnSite(m.T, withRobotsFile(disallowPrivate, servePage))
+	m.pause(site, 15)
+	settings := m.settings().with("ROBOTSTXT_OBEY", true).with("RETRY_ENABLED", false).with("DOWNLOAD_TIMEOUT", 5)
+	m.start(settings, site.plain.URL+"/private", site.plain.URL+"/public").requireServedByMiddleware(1)
+}
+
+// The front end opens the first tunnel itself, and closes it when the spider has learned of the pause from the second.
+func (m middlewareTest) repeatsFirstRequestThatPauseCuts() {
+	site := startOwnSite(m.T, servePage)
+	m.pause(site, 15)
+	var opened atomic.Bool
+	tunnels := make(chan net.Conn, 1)
+	proxy := m.startFrontEndFor("127.0.0.1:0", func(string) bool { return !opened.Swap(true) }, func(c net.Conn) {
+		_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
+		tunnels <- c
+	})
+	s := m.start(withMiddleware(proxy).with("RETRY_ENABLED", false), pageURLs(site.secure.URL, 2)...)
+	s.WaitUntil(func() bool { return strings.Contains(s.Log.String(), "until its host's pause ends") })
+	hangUp(<-tunnels)
+	s.requireServedByMiddleware(2)
 }

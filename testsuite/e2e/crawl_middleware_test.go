@@ -62,6 +62,8 @@ func TestSites_Middleware(t *testing.T) {
 			"crawls on while robots.txt is paused":      middlewareTest.crawlsOnWhileRobotsFileIsPaused,
 			"obeys a postponed robots.txt":              middlewareTest.obeysPostponedRobotsFile,
 			"gives up on a robots.txt that only pauses": middlewareTest.givesUpOnRobotsFileThatOnlyPauses,
+			"fetches robots.txt after any pause":        middlewareTest.fetchesRobotsFileAfterAnyPause,
+			"repeats a first request that a pause cuts": middlewareTest.repeatsFirstRequestThatPauseCuts,
 			"loses no request to a pause in a tunnel":   middlewareTest.losesNoRequestToPauseInTunnel,
 			"keeps paused requests in JOBDIR":           middlewareTest.keepsPausedRequestsInJobDir,
 			"waits for a gateway that is starting":      middlewareTest.waitsForStartingGateway,

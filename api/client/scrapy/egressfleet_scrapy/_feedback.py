@@ -14,6 +14,7 @@ from ._headers import MAX_PAUSE, details_of, exit_of, is_pause, proxy_status, re
 from ._pauses import Pauses
 from ._refusals import RefusalReporter
 from ._requests import host_of
+from ._robots import is_robots_file
 from ._tunnels import Tunnels
 from ._verdicts import Verdict
 
@@ -38,7 +39,9 @@ class Feedback:
         seconds = retry_after(headers)
         if seconds:
             self._pauses.pause(host_of(request), seconds)
-        if is_pause(proxy_status(headers)) and 0 < seconds <= self._crawler.settings.getfloat("DOWNLOAD_TIMEOUT"):
+        # If robots.txt failed, Scrapy would ignore its rules.
+        may_wait = seconds <= self._crawler.settings.getfloat("DOWNLOAD_TIMEOUT") or is_robots_file(request)
+        if is_pause(proxy_status(headers)) and seconds > 0 and may_wait:
             return True
         if "Proxy-Authenticate" in headers:
             self._gateway.warn_once(f"The login is refused; put a token with the gateway scope in {SETTING}")

@@ -83,6 +83,7 @@ class GatewayMiddleware:
         self._judge = Judge(crawler)
         self._tunnels = Tunnels(self._gateway.address, tunnel_capacity())
         pauses = Pauses()
+        self._pauses = pauses
         self._parking = Parking(crawler, pauses)
         self._robots = Robots(crawler, pauses)
         self._admission = Admission(crawler.settings, self._gateway, pauses, self._parking, self._robots)
@@ -203,6 +204,10 @@ class GatewayMiddleware:
         unreachable = attempt.tunnel.unreachable if attempt.tunnel else isinstance(exception, _UNREACHABLE)
         if unreachable or is_gateway_starting(attempt.status):
             return self._repeat_after_outage(request)
+        # A long pause closes every tunnel to the site, and Twisted repeats nothing that was a tunnel's first request.
+        was_cut = attempt.tunnel is not None and not is_gateway_error(attempt.status)
+        if was_cut and is_repeated_by_twisted(request) and self._pauses.is_paused(host_of(request)):
+            return rescheduled(request)
         # The site may have received the request.
         may_send_twice = request.method in ("GET", "HEAD") and allows_retry(self._crawler.settings, request)
         if is_gateway_error(attempt.status) or not may_send_twice:

@@ -87,6 +87,10 @@ class Robots:
         return self._sites[urlparse_cached(request).netloc].paused_host
 
 
+def is_robots_file(request: Request) -> bool:
+    return _netloc_of_robots_file(request) != ""
+
+
 def _netloc_of_robots_file(request: Request) -> str:
     """Returns the site whose robots.txt request asks for, also after redirects, or ""."""
     if not request.meta.get("dont_obey_robotstxt"):

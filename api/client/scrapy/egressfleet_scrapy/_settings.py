@@ -30,7 +30,11 @@ def check_order(settings: Settings, middleware: type) -> None:
 
 
 def robots_middleware(settings: Settings) -> type[RobotsTxtMiddleware] | None:
-    """Returns the class that enforces robots.txt, if there is exactly one and it comes before the gateway's."""
+    """Returns the class that enforces robots.txt, if its download can be postponed.
+
+    There must be exactly one, before the gateway's. It must also treat a missing file as Scrapy's own does: a subclass
+    that forbids everything then would drop the site's pages.
+    """
     if not settings.getbool("ROBOTSTXT_OBEY"):
         return None
     orders: dict[type[RobotsTxtMiddleware], int | None] = {}
@@ -46,7 +50,11 @@ def robots_middleware(settings: Settings) -> type[RobotsTxtMiddleware] | None:
     if len(enabled) != 1:
         return None
     robots, order = enabled[0]
-    return robots if order <= 600 else None
+    overrides_decision = any(
+        getattr(robots, name, None) is not getattr(RobotsTxtMiddleware, name, None)
+        for name in ("robot_parser", "process_request_2")
+    )
+    return robots if order <= 600 and not overrides_decision else None
 
 
 def check_reactor(settings: Settings) -> None:
