@@ -211,3 +211,11 @@ func TestNamed_FollowsRemovalOfGatewayScope(t *testing.T) {
 		t.Fatal("the old grant was not revoked")
 	}
 }
+
+func TestFind_KnowsATokenAsSoonAsItIsWritten(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, "tokens: []\n")
+	require.Nil(t, f.Find(secret))
+	f.write(oneToken("scopes: [read]"))
+	require.NotNil(t, f.Find(secret))
+}

@@ -13,7 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/document"
 )
 
-// reloadInterval is the minimum time between reads of the file.
+// reloadInterval is the time between reads of the file, unless an unknown token arrives.
 const reloadInterval = time.Second
 
 // File is a tokens file that is reloaded when it changes. It is safe for concurrent use.
@@ -26,9 +26,10 @@ type File struct {
 
 	mu        sync.Mutex // serialises reloads
 	checkedAt time.Time
-	text      []byte // last content read
-	lastErr   string // suppresses repeated log lines
-	wasBlank  bool   // the last reload found no tokens, and left the decision to the next
+	text      []byte      // last content read
+	info      os.FileInfo // from just before that read; may be nil
+	lastErr   string      // suppresses repeated log lines
+	wasBlank  bool        // the last reload found no tokens, and left the decision to the next
 }
 
 // Open loads a tokens file of up to 4 MiB. An error names the file, the line and the key, but never
@@ -41,6 +42,7 @@ func Open(path string, log *slog.Logger, now func() time.Time) (*File, error) {
 		now = time.Now
 	}
 	f := &File{path: path, log: log, now: now, checkedAt: now()}
+	f.info, _ = os.Stat(path)
 	text, err := limitfile.Read(path, maxFileBytes)
 	if err != nil {
 		return nil, fmt.Errorf("api.tokensFile: %w", err)
@@ -59,7 +61,10 @@ func Open(path string, log *slog.Logger, now func() time.Time) (*File, error) {
 // Find returns a token's grant, or nil if the token is unknown. While the file is invalid or
 // missing, the last valid tokens stay in effect, including any that the edit meant to remove.
 func (f *File) Find(token string) *Grant {
-	return f.current().find(token).grant
+	if grant := f.current().find(token).grant; grant != nil {
+		return grant
+	}
+	return f.latest().find(token).grant
 }
 
 // Named returns the grant of the token with a name, or nil. It checks no password.
@@ -83,12 +88,31 @@ func (f *File) current() *tokenSet {
 	return f.tokens.Load()
 }
 
-func (f *File) reload() {
-	now := f.now()
-	if now.Sub(f.checkedAt) < reloadInterval {
-		return
+// latest includes an edit that has only just been made, so that a token works as soon as it has been written. A flood
+// of wrong tokens costs one stat each, and reads nothing.
+func (f *File) latest() *tokenSet {
+	info, err := os.Stat(f.path)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err == nil && !sameVersion(info, f.info) {
+		f.read(f.now())
 	}
+	return f.tokens.Load()
+}
+
+func sameVersion(a, b os.FileInfo) bool {
+	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
+}
+
+func (f *File) reload() {
+	if now := f.now(); now.Sub(f.checkedAt) >= reloadInterval {
+		f.read(now)
+	}
+}
+
+func (f *File) read(now time.Time) {
 	f.checkedAt = now
+	f.info, _ = os.Stat(f.path)
 	wasBlank := f.wasBlank
 	f.wasBlank = false
 	text, err := limitfile.Read(f.path, maxFileBytes)
