@@ -2398,7 +2398,7 @@ components:
       description: The traffic that one gateway process has carried. Fields may be added.
       required: [since, total, sites, exits, tokens, siteCount, forgottenRequests]
       properties:
-        since: { type: string, format: date-time, description: When the gateway started. }
+        since: { type: string, format: date-time, description: When counting began. }
         token: { type: string, description: Set if every figure covers only the traffic of this token. }
         total: { $ref: '#/components/schemas/Traffic' }
         sites:

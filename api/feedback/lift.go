@@ -26,6 +26,20 @@ func (b *Box) List() v1.BanList {
 	return v1.BanList{Items: b.bans.active(b.clock.Now()), Stale: b.loadFailed.Load()}
 }
 
+// Restore adds bans from the List of an earlier process. It omits those that this process knows to be lifted, and
+// reports none of them again.
+func (b *Box) Restore(bans []v1.Ban) {
+	b.bans.mu.Lock()
+	defer b.bans.mu.Unlock()
+	for _, ban := range bans {
+		k := banKey{ban.Domain, ban.Exit}
+		if until := ban.Until.Unix(); until > b.bans.lifts[k].Through {
+			b.bans.put("", k, until, 0)
+		}
+	}
+	b.bans.shrink()
+}
+
 // Lift ends up to fleet.MaxFeedback of the bans from List, and stops their reports from counting
 // against their Proxies. Reports made afterwards ban again.
 //

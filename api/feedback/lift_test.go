@@ -68,3 +68,17 @@ func TestBox_SendsReportMadeAfterLiftDespiteQueuedDuplicate(t *testing.T) {
 	require.True(t, f.For(site)(exit))
 	require.True(t, f.batches[1].Reports[0].At.After(f.batches[0].Lifts[0].At))
 }
+
+func TestRestore_KeepsBansUnlessTheyAreLifted(t *testing.T) {
+	t.Parallel()
+	saved := []v1.Ban{{Domain: site, Exit: exit, Until: epoch.Add(time.Hour)}}
+	f := newFixture()
+	f.Restore(saved)
+	require.True(t, f.For(site)(exit))
+
+	f.bans = fleet.Bans{Revision: 1, Lifts: stored(epoch.Add(time.Second).UnixNano())}
+	f.Load(t.Context())
+	require.False(t, f.For(site)(exit), "lifted while the gateway was down")
+	f.Restore(saved)
+	require.False(t, f.For(site)(exit), "lifted while its predecessor was still running")
+}

@@ -4,7 +4,7 @@ import "time"
 
 // Statistics is the traffic that one gateway process has carried.
 type Statistics struct {
-	Since time.Time `json:"since"` // when the gateway started
+	Since time.Time `json:"since"` // when counting began
 	// Token is set if every figure covers only the traffic of this token.
 	Token  string        `json:"token,omitempty"`
 	Total  Traffic       `json:"total"`

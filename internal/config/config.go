@@ -172,6 +172,9 @@ type Listen struct {
 // Address returns host:port.
 func (l Listen) Address() string { return net.JoinHostPort(l.Host, strconv.Itoa(l.Port)) }
 
+// IsLoopback reports whether only this machine can connect.
+func (l Listen) IsLoopback() bool { return isLoopback(l.Host) }
+
 // Echo configures the probe target for local proxies, which the api role serves. It is
 // unauthenticated, so it listens only on loopback.
 type Echo struct {

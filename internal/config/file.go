@@ -13,14 +13,22 @@ import (
 
 const maxFileBytes = 1 << 20
 
+// ReadFile returns the text of s.File, or nil if there is none.
+func (s Sources) ReadFile() ([]byte, error) {
+	if s.File == "" {
+		return nil, nil
+	}
+	text, err := limitfile.Read(s.File, maxFileBytes)
+	if err != nil {
+		return nil, fmt.Errorf("configuration file: %w", err)
+	}
+	return text, nil
+}
+
 // applyFile overrides the defaults from a YAML or JSON file.
-func (l *layers) applyFile(path string) error {
+func (l *layers) applyFile(path string, text []byte) error {
 	if path == "" {
 		return nil
-	}
-	text, err := limitfile.Read(path, maxFileBytes)
-	if err != nil {
-		return fmt.Errorf("configuration file: %w", err)
 	}
 	root, err := document.Format{Limit: maxFileBytes}.One(text)
 	if err == nil {

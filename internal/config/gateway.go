@@ -20,6 +20,7 @@ type Gateway struct {
 	URL string // optional; how clients reach the gateway
 
 	Intercept Intercept
+	StateDir  string // optional
 
 	// UpstreamsFile or UpstreamsURL optionally lists proxies outside the fleet.
 	UpstreamsFile    string
@@ -112,6 +113,11 @@ func gatewaySettings() []setting {
 			"gateway.alwaysChallenge", "gateway-always-challenge", off, "answer 407 to HTTP clients that send no login, " +
 				"even where none is needed, so that browsers send their user name",
 			func(c *Config, v string) error { return setBool(&c.Gateway.AlwaysChallenge, v) },
+		},
+		{
+			"gateway.stateDir", "gateway-state-dir", "", "directory in which the gateway keeps the fleet, sticky ids, " +
+				"bans, pauses and statistics across restarts; one for each gateway",
+			func(c *Config, v string) error { c.Gateway.StateDir = v; return nil },
 		},
 		{
 			"gateway.accessLog", "gateway-access-log", off, "log every gateway request",

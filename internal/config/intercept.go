@@ -63,7 +63,7 @@ func interceptSettings() []setting {
 		},
 		{
 			keySiteCA, "gateway-intercept-site-ca", "", "PEM roots that verify intercepted sites, in addition to " +
-				"the system's; read at startup",
+				"the system's, reloaded on change",
 			func(c *Config, v string) error { c.Gateway.Intercept.SiteCA = v; return nil },
 		},
 	}

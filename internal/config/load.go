@@ -44,15 +44,27 @@ func Load(flags *pflag.FlagSet, file string) (Config, error) {
 
 // Load is like the Load function, but reads only from s.
 func (s Sources) Load() (Config, error) {
-	l := newLayers()
-	if err := l.applyFile(s.File); err != nil {
+	text, err := s.ReadFile()
+	if err != nil {
 		return Config{}, err
 	}
+	v, err := s.Parse(text)
+	return v.Config, err
+}
+
+// Parse is Load for a given text of the file. With an error, the result has the settings that are valid.
+func (s Sources) Parse(text []byte) (Version, error) {
+	l := newLayers()
+	fileErr := l.applyFile(s.File, text)
+	v := Version{Text: text, inFile: l.texts()}
 	warnings := l.applyEnv(s.Environ)
 	l.applyFlags(s.Flags)
-	c, err := l.config()
-	c.Warnings = warnings
-	return c, err
+	v.effective = l.texts()
+	v.from = l.from
+	var err error
+	v.Config, err = l.config()
+	v.Warnings = warnings
+	return v, cmp.Or(fileErr, err)
 }
 
 // layers holds the effective value and the source of each setting.
@@ -72,6 +84,15 @@ func newLayers() *layers {
 func (l *layers) put(key, value, from string) {
 	l.values.Set(key, value)
 	l.from[key] = from
+}
+
+// texts returns the value of each setting by its key.
+func (l *layers) texts() map[string]string {
+	texts := map[string]string{}
+	for _, s := range settings() {
+		texts[s.key] = l.values.GetString(s.key)
+	}
+	return texts
 }
 
 // applyEnv applies the variables, and returns warnings for those it ignores.

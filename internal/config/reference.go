@@ -16,7 +16,11 @@ func WriteReference(w io.Writer) error {
 		if s.def != "" {
 			def = "`" + s.def + "`"
 		}
-		if _, err := fmt.Fprintf(w, "| `%s` | `%s` | `--%s` | %s | %s |\n", s.key, s.env(), s.flag, def, s.help); err != nil {
+		help := s.help
+		if IsLive(s.key) {
+			help += ". Applies while running"
+		}
+		if _, err := fmt.Fprintf(w, "| `%s` | `%s` | `--%s` | %s | %s |\n", s.key, s.env(), s.flag, def, help); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ const EnvPrefix = "EGRESSFLEET_"
 const (
 	EnvAPIPort         = EnvPrefix + "API_PORT"
 	EnvGatewayPort     = EnvPrefix + "GATEWAY_PORT"
+	EnvGatewayStateDir = EnvPrefix + "GATEWAY_STATE_DIR"
 	EnvSecretsDir      = EnvPrefix + "SECRETS_DIR"
 	EnvMetricsPort     = EnvPrefix + "METRICS_PORT"
 	EnvTemporalPort    = EnvPrefix + "TEMPORAL_PORT"

@@ -8,6 +8,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/username"
 	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
@@ -18,8 +19,6 @@ var (
 		Status: http.StatusProxyAuthRequired, Result: proxyerr.ResultUnauthorized, Kind: "http_request_denied",
 		Details: "send an API token with the gateway scope as the proxy password",
 	}
-	errNoCA = proxyerr.BadRequest(username.InterceptWord + " needs a CA: run \"egressfleet ca create\", and set " +
-		"gateway.intercept.certificate and gateway.intercept.key")
 	errLoginExpired = proxyerr.Forbidden("http_request_denied", "the login that opened this tunnel is no longer valid")
 )
 
@@ -32,6 +31,7 @@ type identity struct {
 // authenticator turns logins into identities. If only the user name is wrong, it returns the grant with the error.
 type authenticator struct {
 	opts     *Options
+	settings *liveSettings
 	balancer *balancer.Balancer
 }
 
@@ -88,10 +88,11 @@ func (a *authenticator) parseName(text string, grant *access.Grant) (username.Na
 	if err != nil {
 		return name, err
 	}
-	if a.opts.CA == nil && name.Intercept {
-		return name, errNoCA
+	hasCA := a.settings.Load().CA != nil
+	if !hasCA && name.Intercept {
+		return name, intercept.ErrNoCA
 	}
-	if a.opts.CA != nil {
+	if hasCA {
 		if err := name.CheckInterceptWord(text); err != nil {
 			return name, err
 		}

@@ -21,6 +21,7 @@ const httpPort = 80
 // dispatcher takes a request of any protocol through its steps: begin, admit, failover and finish.
 type dispatcher struct {
 	opts      *Options
+	settings  *liveSettings
 	auth      *authenticator
 	admission *admission.Controller
 	balancer  *balancer.Balancer
@@ -107,7 +108,7 @@ func (d *dispatcher) failover(
 			selection.Succeeded(exit, !r.protocol.isTunnel())
 			return nil
 		case ctx.Err() != nil:
-			if time.Since(start) >= min(minAbandonedWait, d.opts.Limits.AttemptTimeout) {
+			if time.Since(start) >= min(minAbandonedWait, d.settings.limits().AttemptTimeout) {
 				selection.Abandoned(exit, r.overTLS())
 			}
 			return failure

@@ -22,6 +22,11 @@
 // A tunnel with tls-intercept goes to package intercept after step 3. Each request inside it then takes
 // steps 2 to 6 as plain HTTP does.
 //
+// # Edits and restarts
+//
+// Reconfigure passes new settings to each part (settings.go). StateParts is what package statestore keeps (state.go),
+// and HandOver leaves new connections to another process (shutdown.go).
+//
 // # Invariants
 //
 // The name in parentheses is where each one is kept. TestModel_AllFeaturesTogether checks the first four, apart

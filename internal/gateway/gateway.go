@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"net"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,9 +30,10 @@ const (
 
 // Gateway is a forward proxy in front of other proxies.
 type Gateway struct {
-	opts    Options
-	metrics *metrics
-	stats   *sitestats.Table
+	opts     Options // except for its Settings
+	settings *liveSettings
+	metrics  *metrics
+	stats    *sitestats.Table
 
 	admission   *admission.Controller
 	dialer      *upstream.Dialer
@@ -40,69 +42,58 @@ type Gateway struct {
 	banWatch    *banwatch.Watch
 	closing     *closing.Tracker
 	interceptor *intercept.Server
+	server      *h1server.Server
 
 	dispatcher *dispatcher
 	tunnels    *tunnelHandler
 	plain      *plainHandler
 
 	stopping atomic.Bool
+	replaced chan struct{} // closed by HandOver
 }
 
 // New returns a Gateway. Call Run to serve clients.
 func New(opts Options) *Gateway {
-	g := &Gateway{opts: opts, metrics: newMetrics(opts), stats: sitestats.New()}
-	limits := opts.Limits
+	g := &Gateway{
+		opts: opts, settings: new(liveSettings), metrics: newMetrics(opts), stats: sitestats.New(),
+		replaced: make(chan struct{}),
+	}
 	readLogin := loginReader(opts)
 
 	g.admission = admission.New(admission.Options{
-		MaxConnections:         limits.MaxConnections,
-		MaxConnectionsPerToken: limits.MaxConnectionsPerToken,
-		Tokens:                 opts.Tokens,
-		Pools:                  opts.Pools,
-		WakeTimeout:            limits.WakeTimeout,
-		Sites:                  opts.Sites,
-		SiteRate:               limits.SiteRate,
-		SiteWait:               limits.SiteWait,
-		TunnelWait:             limits.IdleTimeout,
-		Feedback:               opts.Bans,
-		Pauses:                 g.metrics.pauses,
-		Logger:                 opts.Logger,
-	})
-	g.dialer = upstream.NewDialer(limits.AttemptTimeout, opts.Descriptors, readLogin)
-	g.transport = upstream.NewTransport(g.dialer, upstream.TransportOptions{
-		SiteRoots:      opts.SiteRoots,
-		MaxConnections: limits.MaxConnections,
-		MaxTunnelAge:   limits.MaxTunnelAge,
-		Allowance:      g.admission.Allowance,
-	})
-	own := &prober{Dialer: g.dialer, transport: g.transport, admission: g.admission, opts: &g.opts}
+		Tokens:   opts.Tokens,
+		Pools:    opts.Pools,
+		Feedback: opts.Bans,
+		Pauses:   g.metrics.pauses,
+		Logger:   opts.Logger,
+	}, opts.admissionLimits())
+	g.dialer = upstream.NewDialer(opts.Limits.AttemptTimeout, opts.Descriptors, readLogin)
+	g.transport = upstream.NewTransport(g.dialer, g.admission.Allowance)
+	own := &prober{Dialer: g.dialer, transport: g.transport, admission: g.admission, opts: &g.opts, settings: g.settings}
 	g.balancer = balancer.New(balancer.Options{
-		View:           opts.View,
-		MaxStale:       limits.MaxStale,
-		List:           opts.List,
-		ReadLogin:      readLogin,
-		Bans:           opts.Bans,
-		MaxSessions:    limits.MaxSessions,
-		SessionTimeout: limits.SessionTimeout,
-		Prober:         own,
-		HealthTarget:   opts.HealthTarget,
-		RequestProbe:   opts.Probe,
-		Logger:         opts.Logger,
-		Ejections:      g.metrics.ejections,
-		Avoidances:     g.metrics.avoidances,
-	})
+		View:         opts.View,
+		List:         opts.List,
+		ReadLogin:    readLogin,
+		Bans:         opts.Bans,
+		Prober:       own,
+		HealthTarget: opts.HealthTarget,
+		RequestProbe: opts.Probe,
+		Logger:       opts.Logger,
+		Ejections:    g.metrics.ejections,
+		Avoidances:   g.metrics.avoidances,
+	}, opts.Limits.balancerLimits())
 	registerSelectionGauges(promauto.With(opts.Metrics), g.balancer)
 	g.banWatch = banwatch.New(banwatch.Options{Balancer: g.balancer, Bans: g.metrics.bans, Logger: opts.Logger})
 	g.closing = closing.New(closing.Options{
 		View:   opts.View,
-		MaxAge: limits.MaxTunnelAge,
 		Closed: g.metrics.tunnelsClosed,
 		Cut:    g.metrics.tunnelsCut,
 	})
 
 	g.dispatcher = &dispatcher{
 		opts:      &g.opts,
-		auth:      &authenticator{opts: &g.opts, balancer: g.balancer},
+		settings:  g.settings,
+		auth:      &authenticator{opts: &g.opts, settings: g.settings, balancer: g.balancer},
 		admission: g.admission,
 		balancer:  g.balancer,
 		dialer:    g.dialer,
@@ -110,13 +101,26 @@ func New(opts Options) *Gateway {
 		recorder:  newRecorder(opts, g.metrics, g.stats),
 	}
 	g.plain = newPlainHandler(g.dispatcher, g.banWatch, own, &g.stopping)
-	g.interceptor = intercept.NewServer(opts.CA, g.serverOptions(g.plain.serveIntercepted))
+	g.interceptor = intercept.NewServer(h1server.Options{
+		Handler: http.HandlerFunc(g.plain.serveIntercepted),
+		Logger:  opts.Logger,
+	})
 	g.tunnels = &tunnelHandler{dispatcher: g.dispatcher, interceptor: g.interceptor, closing: g.closing}
+	g.server = h1server.New(h1server.Options{
+		Handler:     http.HandlerFunc(g.serveHTTP),
+		Logger:      opts.Logger,
+		ConnContext: clientconn.NewContext,
+		OnIdle:      clientconn.TrackIdle,
+	})
+	g.Reconfigure(opts.Settings)
 	return g
 }
 
 // Ready reports whether the gateway accepts clients and knows its upstreams. An empty fleet is ready.
 func (g *Gateway) Ready() bool { return !g.stopping.Load() && g.balancer.Ready() }
+
+// HasList reports whether the whole list of upstreams is in use, or there is none.
+func (g *Gateway) HasList() bool { return g.balancer.HasList() }
 
 // SessionExit returns the exit that last served a token's sticky id. egressIP is empty for a list entry.
 func (g *Gateway) SessionExit(grant *access.Grant, id string) (exit, egressIP string, ok bool) {
@@ -126,23 +130,19 @@ func (g *Gateway) SessionExit(grant *access.Grant, id string) (exit, egressIP st
 // Busy reports whether an authenticated request arrived in the last ten seconds.
 func (g *Gateway) Busy() bool { return g.dispatcher.lastRequest.Within(busyWindow) }
 
-// Run serves l until ctx is done. It then closes l, and gives active requests and tunnels
-// Limits.ShutdownGrace to finish. Shortly before that ends, tunnels are closed between requests.
+// Run serves l until ctx is done. It then closes l, and gives active requests and tunnels Limits.ShutdownGrace to
+// finish. After HandOver, it also returns once the last client has left.
 func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	// Requests and background work outlive ctx by the grace period.
 	base, abort := context.WithCancel(context.WithoutCancel(ctx))
 	clients := clientconn.NewListener(l, clientconn.Options{
 		TLS:         g.opts.TLS,
-		Limit:       g.opts.Limits.MaxConnections,
+		Limit:       func() int { return g.settings.limits().MaxConnections },
 		Descriptors: g.opts.Descriptors,
 		Gauge:       g.metrics.connections,
 		ServeSOCKS:  func(c *clientconn.Conn) { g.tunnels.serveSOCKS(base, c) },
 		Closed:      g.admission.ConnClosed,
 	})
-	serving := g.serverOptions(g.serveHTTP)
-	serving.ConnContext = clientconn.NewContext
-	serving.OnIdle = clientconn.TrackIdle
-	server := h1server.New(serving)
 
 	var background sync.WaitGroup
 	background.Go(func() { g.interceptor.Run(base) })
@@ -155,18 +155,27 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 			g.closing.Review()
 		})
 	})
-	failed := make(chan error, 1)
-	background.Go(func() { failed <- server.Serve(base, clients) })
+	var serveErr error
+	accepting := make(chan struct{})
+	go func() {
+		defer close(accepting)
+		serveErr = g.server.Serve(base, clients)
+	}()
 
 	var err error
 	select {
 	case <-ctx.Done():
-	case err = <-failed:
+	case <-g.replaced:
+	case <-accepting:
+		err = serveErr
 	}
 	g.stopping.Store(true)
-	grace, cancel := context.WithTimeout(base, g.opts.Limits.ShutdownGrace)
-	defer cancel()
-	g.windDown(grace, server, clients)
+	_ = clients.Close()
+	<-accepting // a connection that has just been accepted must count as a client
+	if g.isReplaced() {
+		g.outlastClients(ctx, clients)
+	}
+	g.windDown(base, clients)
 
 	abort()
 	g.admission.CancelAll()

@@ -64,7 +64,7 @@ func newLab(t *testing.T) *lab {
 	log := slog.New(slog.NewTextHandler(&l.logs, nil))
 	l.opts = Options{
 		View: l, Bans: feedback.New(nil, feedback.Options{Logger: log, Clock: fleetview.SystemClock{}}),
-		Limits: DefaultLimits(), Logger: log, Metrics: prometheus.NewRegistry(),
+		Settings: Settings{Limits: DefaultLimits()}, Logger: log, Metrics: prometheus.NewRegistry(),
 	}
 	l.opts.Pools = pooluse.New(&l.pools, l.pools.use, log)
 	return l

@@ -4,20 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"time"
-
-	"github.com/egressfleet/egressfleet/internal/http1/h1server"
 )
-
-// serverOptions returns the options for an HTTP server with the gateway's limits.
-func (g *Gateway) serverOptions(handler http.HandlerFunc) h1server.Options {
-	return h1server.Options{
-		Handler:        handler,
-		HeaderTimeout:  g.opts.Limits.HeaderTimeout,
-		IdleTimeout:    g.opts.Limits.IdleTimeout,
-		MaxHeaderBytes: g.opts.Limits.MaxHeaderBytes,
-		Logger:         g.opts.Logger,
-	}
-}
 
 // serveHTTP dispatches a request by the form of its target (RFC 9112, section 3.2).
 func (g *Gateway) serveHTTP(w http.ResponseWriter, req *http.Request) {
@@ -25,7 +12,7 @@ func (g *Gateway) serveHTTP(w http.ResponseWriter, req *http.Request) {
 	case req.Method == http.MethodConnect:
 		g.tunnels.serveConnect(w, req)
 	case !req.URL.IsAbs() && g.opts.Handler != nil && strings.HasPrefix(req.URL.Path, "/v1/"):
-		closeAfterResponse(w, g.opts.Limits.HeaderTimeout)
+		closeAfterResponse(w, g.settings.limits().HeaderTimeout)
 		g.opts.Handler.ServeHTTP(w, req)
 	default:
 		g.plain.serveProxyRequest(w, req)

@@ -18,7 +18,7 @@ func (p *prober) completeChain(req *http.Request, chain *sitecert.IncompleteChai
 	defer cancel()
 	defer context.AfterFunc(req.Context(), cancel)()
 	//nolint:contextcheck // see above
-	chain.Complete(ctx, p.opts.Limits.AttemptTimeout, func(ctx context.Context, u *url.URL) ([]byte, string) {
+	chain.Complete(ctx, p.settings.limits().AttemptTimeout, func(ctx context.Context, u *url.URL) ([]byte, string) {
 		return p.fetchIssuer(ctx, req, u)
 	})
 }

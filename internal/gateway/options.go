@@ -47,13 +47,8 @@ type Options struct {
 	// Handler, if set, serves requests for the gateway's own paths under /v1/.
 	Handler http.Handler
 
-	// Sites holds the rules for sites.
-	Sites siterule.Rules
-
-	// CA signs the certificates of intercepted tunnels. If it is nil, clients cannot ask for interception.
-	CA *ca.Issuer
-	// SiteRoots verifies the sites of intercepted tunnels. If it is nil, the system's roots do.
-	SiteRoots *x509.CertPool
+	// Settings are in force until the first call of Reconfigure.
+	Settings
 
 	// Descriptors is the process's limit on open files, of which the gateway leaves some free.
 	Descriptors descriptors.Limit
@@ -61,9 +56,18 @@ type Options struct {
 	TLS                 *tls.Config // nil serves plain TCP
 	AllowPrivateTargets bool
 	AccessLog           bool
-	Limits              Limits
 	Logger              *slog.Logger
 	Metrics             prometheus.Registerer
+}
+
+// Settings are the options that can change while a Gateway runs.
+type Settings struct {
+	Sites  siterule.Rules
+	Limits Limits
+	// CA signs the certificates of intercepted tunnels. If it is nil, clients cannot ask for interception.
+	CA *ca.Issuer
+	// SiteRoots verifies the sites of intercepted tunnels. If it is nil, the system's roots do.
+	SiteRoots *x509.CertPool
 }
 
 // Source gives a token's permissions to clients in Prefix that send no password.

@@ -20,7 +20,7 @@ import (
 // intercepted tunnels.
 type plainHandler struct {
 	*dispatcher
-	forwarder *relay.Forwarder
+	forwarder relay.Forwarder // without its timeouts
 	banWatch  *banwatch.Watch
 	prober    *prober
 	stopping  *atomic.Bool
@@ -35,12 +35,10 @@ func requestOf(req *http.Request) *request {
 
 func newPlainHandler(d *dispatcher, watch *banwatch.Watch, p *prober, stopping *atomic.Bool) *plainHandler {
 	h := &plainHandler{dispatcher: d, banWatch: watch, prober: p, stopping: stopping}
-	h.forwarder = &relay.Forwarder{
-		Transport:        h,
-		ModifyResponse:   h.addProxyStatus,
-		ErrorHandler:     h.fail,
-		IdleTimeout:      d.opts.Limits.IdleTimeout,
-		HalfCloseTimeout: d.opts.Limits.HalfCloseTimeout,
+	h.forwarder = relay.Forwarder{
+		Transport:      h,
+		ModifyResponse: h.addProxyStatus,
+		ErrorHandler:   h.fail,
 		Count: func(req *http.Request, sent, received int64) {
 			d.recorder.countBytes(requestOf(req), sent, received)
 		},
@@ -114,7 +112,11 @@ func (h *plainHandler) forward(w http.ResponseWriter, req *http.Request, hostpor
 	if !strings.EqualFold(strings.TrimSuffix(req.URL.Hostname(), "."), r.destination.Host) {
 		req.URL.Host = strings.TrimSuffix(r.destination.String(), ":80")
 	}
-	h.forwarder.ServeHTTP(w, req)
+	limits := h.settings.limits()
+	forwarder := h.forwarder
+	forwarder.IdleTimeout = limits.IdleTimeout
+	forwarder.HalfCloseTimeout = limits.HalfCloseTimeout
+	forwarder.ServeHTTP(w, req)
 
 	if req.ProtoMajor == 2 {
 		// The server would send the end of the body after the request has stopped counting, and a client that does

@@ -23,6 +23,7 @@ type prober struct {
 	transport *upstream.Transport
 	admission *admission.Controller
 	opts      *Options
+	settings  *liveSettings
 }
 
 func (p *prober) OpenTunnel(ctx context.Context, u *upstream.Proxy, hostport string) *proxyerr.Error {
@@ -114,7 +115,7 @@ func (p *prober) inTurn(
 		return false, nil
 	}
 	defer turn.Release()
-	ctx, cancel := context.WithTimeout(ctx, 2*p.opts.Limits.AttemptTimeout) // to connect, and to get an answer
+	ctx, cancel := context.WithTimeout(ctx, 2*p.settings.limits().AttemptTimeout) // to connect, and to get an answer
 	defer cancel()
 	return true, p.Attempt(ctx, exit.Proxy, nil, send)
 }

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -54,6 +55,61 @@ func TestRun_ServesQueuedHTTP2StreamsUntilGraceEnds(t *testing.T) {
 			assert.Equal(t, 10-served, statuses[503]+statuses[0], "the others get 503, unless the close overtakes it")
 			assert.Zero(t, l.underWay(), path)
 			assert.Zero(t, a.open.Load(), path)
+		})
+	}
+}
+
+func TestRun_DoesNotWaitForIdleTunnels(t *testing.T) {
+	simulateTLS(t, func(t *testing.T, l *tlsLab) {
+		l.start(l.upstream("a", scriptedSite))
+		used := l.openTunnel("")
+		assert.True(t, used.fetch("page."))
+		l.openTunnel("")
+		advance(10 * time.Second)
+		l.rawTunnel(site + ":443")
+		l.stop()
+		advance(3 * time.Second)
+		assert.True(t, l.hasStopped())
+	})
+}
+
+func TestHandOver_ClosesNothingThatCouldLoseARequest(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		tunnels := l.upstream("a", scriptedSite)
+		l.start(tunnels)
+		busy, download := l.openTunnel(""), l.openTunnel("")
+		tunnels.set(working)
+		keepAlive := l.client()
+		keepAlive.request(protocolHTTP, site, "")
+
+		l.HandOver()
+		assert.Less(t, busy.crawl("100ms page."), 5*time.Second)
+		assert.True(t, download.fetch("first 2m rest."), "it outlasts shutdownGrace")
+		assert.Equal(t, http.StatusOK, keepAlive.request(protocolHTTP, site, "").status)
+		assert.True(t, keepAlive.isClosed())
+		assert.False(t, l.hasStopped())
+		_ = download.Close()
+		advance(time.Second)
+		assert.True(t, l.hasStopped())
+	})
+}
+
+func TestHandOver_EndsWithAStopOrAfterAnHour(t *testing.T) {
+	for _, stop := range []bool{true, false} {
+		withTunnel(t, func(t *testing.T, l *lab, _ *testUpstream, c *client) {
+			c.send(strings.Repeat("more 1s ", 4000) + "\n")
+			go c.rest()
+			l.HandOver()
+			if stop {
+				advance(time.Minute)
+				l.stop()
+			} else {
+				advance(maxHandOver)
+			}
+			advance(l.opts.Limits.ShutdownGrace - time.Second)
+			assert.False(t, l.hasStopped())
+			advance(2 * time.Second)
+			assert.True(t, l.hasStopped())
 		})
 	}
 }

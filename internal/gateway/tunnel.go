@@ -49,7 +49,7 @@ func (h *tunnelHandler) serveConnect(w http.ResponseWriter, req *http.Request) {
 
 func (h *tunnelHandler) serveSOCKS(ctx context.Context, c *clientconn.Conn) {
 	ctx, r := h.begin(ctx, protocolSOCKS, c)
-	_ = c.SetDeadline(r.start.Add(h.opts.Limits.HeaderTimeout))
+	_ = c.SetDeadline(r.start.Add(h.settings.limits().HeaderTimeout))
 	var l basicauth.Login
 	var authErr error
 	authenticate := func(user, password string) bool {
@@ -158,8 +158,8 @@ func (h *tunnelHandler) startRelay(r *request, out io.Writer, server net.Conn, e
 	}
 
 	tunnel := relay.Tunnel{
-		IdleTimeout:      h.opts.Limits.IdleTimeout,
-		HalfCloseTimeout: h.opts.Limits.HalfCloseTimeout,
+		IdleTimeout:      h.settings.limits().IdleTimeout,
+		HalfCloseTimeout: h.settings.limits().HalfCloseTimeout,
 		Count:            func(sent, received int64) { h.recorder.countBytes(r, sent, received) },
 	}
 	closer, start := tunnel.Prepare(c.Conn, server, c.Pending)
@@ -181,7 +181,7 @@ func (h *tunnelHandler) refuse(ctx context.Context, r *request, out io.Writer, e
 	e := r.explain(err)
 	h.recorder.countResult(r, e)
 	h.finish(ctx, r)
-	_ = r.client.SetWriteDeadline(time.Now().Add(h.opts.Limits.HeaderTimeout))
+	_ = r.client.SetWriteDeadline(time.Now().Add(h.settings.limits().HeaderTimeout))
 	_ = r.protocol.reply(out, nil, e)
 	r.client.CloseGracefully()
 }

@@ -25,6 +25,11 @@ type Goal struct {
 	NoControlFrames bool
 	// ServerDown, with Soon, gives up on a response that does not come.
 	ServerDown bool
+	// KeepSilent, with Soon, leaves a tunnel open that has shown no finished response, however long it is silent.
+	KeepSilent bool
+	// CloseIdle closes the tunnel after a long silence, unless it has carried data since this was set. One that has is
+	// kept until the Deadline, because its silence may be a pause in a download.
+	CloseIdle bool
 	// Deadline, if set, is when the tunnel will stop working. The Closer itself cuts nothing then.
 	Deadline time.Time
 }
@@ -69,6 +74,7 @@ type Closer struct {
 	history                history
 	requests               requestFinder
 	goal                   Goal
+	closeIdleSetAt         time.Duration
 	held                   bool // written under both locks
 	clientEnded, siteEnded bool
 	ignoredSiteData        bool // the latest data from the site is not in the history
@@ -84,6 +90,9 @@ func (c *Closer) SetGoal(goal Goal) {
 	defer c.mu.Unlock()
 	if goal == c.goal || c.refusedAt > 0 { // data has been dropped, so the tunnel cannot go on
 		return
+	}
+	if goal.CloseIdle && !c.goal.CloseIdle {
+		c.closeIdleSetAt = c.now()
 	}
 	c.goal = goal
 	if !goal.LastRequest {
@@ -133,7 +142,9 @@ func (c *Closer) nextAction() action {
 	switch {
 	case c.refusedAt > 0:
 		return decideAfterRefusal(&c.history, silence, c.now()-c.refusedAt)
-	case c.goal.Soon && silence >= c.maxSilence():
+	case c.goal.Soon && !c.goal.KeepSilent && silence >= c.maxSilence():
+		return actionClose
+	case c.goal.CloseIdle && c.isIdle(silence):
 		return actionClose
 	default:
 		return decide(&c.history, silence, c.left(), c.goal.Soon)

@@ -59,3 +59,13 @@ func (c *Closer) maxSilence() time.Duration {
 		return noDeadline
 	}
 }
+
+// isIdle decides for Goal.CloseIdle. The caller holds mu.
+func (c *Closer) isIdle(silence time.Duration) bool {
+	if c.history.last >= c.closeIdleSetAt {
+		return false
+	}
+	quiet, _ := quietPeriod(&c.history, false)
+	responseHasEnded := c.history.answered() && silence >= max(quiet, longQuiet)
+	return responseHasEnded || silence >= c.maxSilence()
+}

@@ -61,11 +61,8 @@ func NewMeter(r prometheus.Registerer) (metric.Meter, error) {
 		Meter("temporal-sdk-go"), nil
 }
 
-// ServeMetrics serves /metrics, /healthz and /readyz on l, so that processes without the API
-// also have health checks. When ctx is done, it closes l and returns nil.
-func ServeMetrics(
-	ctx context.Context, l net.Listener, r *prometheus.Registry, ready func() bool, log *slog.Logger,
-) error {
+// MetricsHandler serves /metrics, /healthz and /readyz, so that processes without the API also have health checks.
+func MetricsHandler(r *prometheus.Registry, ready func() bool, log *slog.Logger) http.Handler {
 	mux := http.NewServeMux()
 	get := func(path string, h http.HandlerFunc) {
 		mux.Handle("GET "+path, h)
@@ -80,8 +77,13 @@ func ServeMetrics(
 			http.Error(w, "not ready", http.StatusServiceUnavailable)
 		}
 	})
+	return mux
+}
+
+// ServeMetrics serves handler on l. When ctx is done, it closes l and returns nil.
+func ServeMetrics(ctx context.Context, l net.Listener, handler http.Handler, log *slog.Logger) error {
 	s := &http.Server{
-		Handler: mux, ReadHeaderTimeout: readHeaderTimeout,
+		Handler: handler, ReadHeaderTimeout: readHeaderTimeout,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 	}
 	stopped := make(chan struct{})

@@ -65,7 +65,8 @@ func TestServeMetrics_StopsOnCancel(t *testing.T) {
 	done := make(chan error, 1)
 	var up atomic.Bool
 	go func() {
-		done <- telemetry.ServeMetrics(ctx, l, telemetry.NewRegistry(), up.Load, slog.New(slog.DiscardHandler))
+		log := slog.New(slog.DiscardHandler)
+		done <- telemetry.ServeMetrics(ctx, l, telemetry.MetricsHandler(telemetry.NewRegistry(), up.Load, log), log)
 	}()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	require.Contains(t, get(t, client, "http://"+l.Addr().String()+"/metrics"), "egressfleet_build_info{")
@@ -85,7 +86,7 @@ func TestServeMetrics_FailsOnClosedListener(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	require.NoError(t, l.Close())
-	err = telemetry.ServeMetrics(t.Context(), l, telemetry.NewRegistry(), nil, slog.New(slog.DiscardHandler))
+	err = telemetry.ServeMetrics(t.Context(), l, http.NotFoundHandler(), slog.New(slog.DiscardHandler))
 	require.ErrorIs(t, err, net.ErrClosed)
 }
 

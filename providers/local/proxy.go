@@ -31,11 +31,9 @@ func newProxyServer(l net.Listener, login loginHash, log *slog.Logger) *proxySer
 		listener: l,
 		handler:  handler,
 		http: h1server.New(h1server.Options{
-			Handler:        handler,
-			HeaderTimeout:  readHeaderTimeout,
-			IdleTimeout:    idleTimeout,
-			MaxHeaderBytes: maxHeaderBytes,
-			Logger:         log,
+			Handler: handler,
+			Limits:  h1server.Limits{HeaderTimeout: readHeaderTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes},
+			Logger:  log,
 		}),
 	}
 }

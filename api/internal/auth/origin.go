@@ -1,13 +1,12 @@
 package auth
 
 import (
-	"net"
 	"net/http"
-	"strings"
 
 	"github.com/labstack/echo/v4"
 
 	"github.com/egressfleet/egressfleet/api/internal/problem"
+	"github.com/egressfleet/egressfleet/internal/base/localhost"
 )
 
 var crossOrigin = http.NewCrossOriginProtection()
@@ -37,18 +36,9 @@ func RequireSameOrigin(next echo.HandlerFunc) echo.HandlerFunc {
 
 // checkLocal protects a server without tokens from DNS rebinding and cross-site requests.
 func checkLocal(r *http.Request) error {
-	if !isLocalhostOrIP(r.Host) {
+	if !localhost.IsNameOrIP(r.Host) {
 		return problem.Forbidden.ForField("Host", r.Host,
 			"is not allowed without a tokens file; use localhost or an IP address")
 	}
 	return checkSameOrigin(r)
-}
-
-func isLocalhostOrIP(host string) bool {
-	name, _, err := net.SplitHostPort(host)
-	if err != nil {
-		name = host
-	}
-	name = strings.ToLower(strings.TrimSuffix(strings.Trim(name, "[]"), "."))
-	return name == "localhost" || strings.HasSuffix(name, ".localhost") || net.ParseIP(name) != nil
 }

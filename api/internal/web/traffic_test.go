@@ -45,7 +45,8 @@ func TestTraffic_SumsGatewayCounters(t *testing.T) {
 	registry := &recordingRegistry{Registry: prometheus.NewRegistry()}
 	logger := slog.New(slog.DiscardHandler)
 	bans := feedback.New(nil, feedback.Options{Logger: logger, Clock: fleetview.SystemClock{}})
-	gateway.New(gateway.Options{Bans: bans, Metrics: registry, Logger: logger, Limits: gateway.DefaultLimits()})
+	settings := gateway.Settings{Limits: gateway.DefaultLimits()}
+	gateway.New(gateway.Options{Bans: bans, Metrics: registry, Logger: logger, Settings: settings})
 	for result, n := range map[string]float64{
 		"ok": 1, "canceled": 2, "no_upstream": 4, "target_error": 8, "limited": 16, "challenged": 32,
 	} {

@@ -24,7 +24,7 @@ func (v *View) ListProxies(ctx context.Context) ([]*v1.Proxy, error) {
 	err := v.catchUp(ctx)
 	state, loaded := v.Current()
 	stale := err != nil && state.Age > staleAfter
-	if !loaded || stale {
+	if !loaded || stale || state.Restored {
 		return nil, err
 	}
 	return state.Proxies, nil

@@ -24,6 +24,7 @@ type Snapshot struct {
 	At        time.Time     // start of the refresh that produced it
 	Proxies   []*v1.Proxy   // in every phase
 	Endpoints []v1.Endpoint // reachable proxies, including unhealthy ones
+	Restored  bool          // it was saved by an earlier process, and has only what a gateway needs
 
 	revision       int64 // of the listing
 	overlayVersion int64
@@ -93,6 +94,7 @@ func (v *View) publish(at time.Time, refreshFailed bool) {
 		next.Endpoints = discovery.Endpoints(merged.Proxies)
 		next.index = sync.OnceValue(func() map[string]*v1.Proxy { return buildIndex(merged.Proxies) })
 	}
+	next.Restored = v.restored
 	next.Seq++
 	next.At = at
 	next.overlayVersion = version

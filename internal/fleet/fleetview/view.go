@@ -60,8 +60,9 @@ type View struct {
 	refreshes   singleflight.Group
 	lastAttempt atomic.Pointer[attempt] // nil until a refresh has ended
 
-	mu      sync.Mutex // guards listing and stores to snapshot
-	listing fleet.Listing
+	mu       sync.Mutex // guards the following, and stores to snapshot
+	listing  fleet.Listing
+	restored bool // listing comes from Restore
 }
 
 // New returns an empty View. Call Run to fill it.
@@ -75,7 +76,10 @@ func New(source Source, opts Options) *View {
 func (v *View) Bans() *feedback.Box { return v.bans }
 
 // Loaded reports whether a refresh has ever succeeded.
-func (v *View) Loaded() bool { return v.snapshot.Load() != nil }
+func (v *View) Loaded() bool {
+	s := v.snapshot.Load()
+	return s != nil && !s.Restored
+}
 
 // Changed returns a channel that is closed when the view may have changed. Call it before
 // Current, so that no change is missed.
@@ -183,6 +187,7 @@ func (v *View) setListing(listing fleet.Listing, at time.Time) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.listing = listing
+	v.restored = false
 	v.overlay.expire()
 	v.publish(at, false)
 	v.changes.notify()

@@ -3,6 +3,7 @@ package admission
 import (
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,23 +13,13 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
-	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
 // Options configures a Controller.
 type Options struct {
-	MaxConnections         int
-	MaxConnectionsPerToken int          // 0 is unlimited
-	Tokens                 *access.File // nil without a tokens file
-
-	Pools       *pooluse.Reporter // nil without Temporal
-	WakeTimeout time.Duration
-
-	Sites      siterule.Rules
-	SiteRate   float64 // of a site whose rule has none
-	SiteWait   time.Duration
-	TunnelWait time.Duration // replaces SiteWait inside an open tunnel
+	Tokens *access.File      // nil without a tokens file
+	Pools  *pooluse.Reporter // nil without Temporal
 
 	// Feedback exchanges pauses with clients and other gateways.
 	Feedback *feedback.Box
@@ -38,8 +29,9 @@ type Options struct {
 
 // Controller admits requests. It is safe for concurrent use.
 type Controller struct {
-	opts  Options
-	pacer *pacing.Pacer
+	opts    Options
+	pacer   *pacing.Pacer
+	current atomic.Pointer[limitsInForce]
 
 	mu           sync.Mutex          // also guards all accounts and slots
 	accounts     map[string]*account // by token name
@@ -65,7 +57,7 @@ type account struct {
 }
 
 // New returns a Controller. Call Review once a second.
-func New(opts Options) *Controller {
+func New(opts Options, limits Limits) *Controller {
 	c := &Controller{
 		opts:     opts,
 		pacer:    pacing.New(),
@@ -73,6 +65,7 @@ func New(opts Options) *Controller {
 		slots:    map[*clientconn.Conn]*slot{},
 		tickets:  map[*Ticket]*access.Grant{},
 	}
+	c.current.Store(newLimitsInForce(limits))
 	opts.Feedback.OnRateLimit(c.takeRateLimit)
 	return c
 }
@@ -84,7 +77,7 @@ func New(opts Options) *Controller {
 func (c *Controller) Allowance(token string) upstream.Allowance {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	allowed := upstream.Allowance{Idle: c.opts.MaxConnections - c.running}
+	allowed := upstream.Allowance{Idle: c.limits().MaxConnections - c.running}
 	if a := c.accounts[token]; a != nil {
 		allowed.PerProxy = len(a.counted) + len(a.abandoned) + a.extraStreams - a.tunnels
 	}

@@ -86,7 +86,7 @@ func (g *Gate) AwaitTurn(data relay.DataKind) bool {
 
 func (g *Gate) waitOrBorrow(kind pacing.Kind) (admitted bool) {
 	t := g.ticket
-	deadline := time.Now().Add(cmp.Or(t.controller.opts.TunnelWait, pacing.MaxPause))
+	deadline := time.Now().Add(cmp.Or(t.controller.limits().TunnelWait, pacing.MaxPause))
 	if err := g.wait(kind, deadline); !errors.Is(err, errAboutToBeCut) {
 		return err == nil
 	}
@@ -133,8 +133,12 @@ func (g *Gate) ClientLeft() bool { return g.ticket.ClientLeft() }
 
 // ShouldYield reports whether the tunnel should close between two requests: another request waits for its place
 // in the site's concurrency, or a pause is too long to wait out in it. A new tunnel is told how long that is.
+//
+// A tunnel that was opened before its site had a concurrency has no place in it, and must get one by reconnecting.
 func (g *Gate) ShouldYield() bool {
-	return g.ticket.turn.Wanted() || g.paused() > g.ticket.controller.opts.SiteWait
+	site := g.ticket.request.Site.Current()
+	lacksPlace := site.Rule.Concurrency > 0 && !g.ticket.turn.CountsFor(site.Name)
+	return lacksPlace || g.ticket.turn.Wanted() || g.paused() > g.ticket.controller.limits().SiteWait
 }
 
 // SetCutTime tells when the tunnel will be cut. The zero time is never.

@@ -24,6 +24,7 @@ func (s *Site) pausedExit(exit string) string {
 // Observe starts the pause that a response asks for, or notes that it asks for none. sent is when the request
 // was. Without a rule it does nothing.
 func (s *Site) Observe(exitID string, sent time.Time, resp *http.Response) {
+	s = s.Current()
 	if s.Rule.Backoff != siterule.BackoffSite && s.Rule.Backoff != siterule.BackoffExit {
 		return
 	}
@@ -71,6 +72,7 @@ func (s *Site) pause(limit feedback.RateLimit) time.Duration {
 
 // paused returns what remains of the pause that applies to requests through an exit.
 func (s *Site) paused(exitID string) time.Duration {
+	s = s.Current()
 	pacer := s.controller.pacer
 	left := pacer.Paused(s.Name, "")
 	if s.Rule.Backoff == siterule.BackoffExit { // a report that names no exit still pauses the whole site

@@ -11,44 +11,62 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
 )
 
-// Site is a host's rule, and its place among the hosts that share limits and pauses. It does not change.
+// Site is a host's rule, and its place among the hosts that share limits and pauses. Its fields do not change, but its
+// methods follow an edit of the rules.
 type Site struct {
 	Name string // of the hosts that share limits and pauses
 	Rule *siterule.Rule
 
 	controller *Controller
+	limits     *limitsInForce // from which Name and Rule come
 	host       string
 	domain     string // registrable
 }
 
 // Site returns the site of a host with a given registrable domain.
-func (c *Controller) Site(host, domain string) *Site {
-	rule := c.opts.Sites.For(host)
-	return &Site{Name: cmp.Or(rule.Scope, domain), Rule: rule, controller: c, host: host, domain: domain}
+func (c *Controller) Site(host, domain string) *Site { return c.site(host, domain, c.limits()) }
+
+func (c *Controller) site(host, domain string, l *limitsInForce) *Site {
+	rule := l.Sites.For(host)
+	return &Site{Name: cmp.Or(rule.Scope, domain), Rule: rule, controller: c, limits: l, host: host, domain: domain}
+}
+
+// Current returns s under the rules that are in force. A tunnel can outlive many edits.
+func (s *Site) Current() *Site {
+	if s.limits == s.controller.limits() {
+		return s
+	}
+	return s.controller.Site(s.host, s.domain)
 }
 
 // ParseSite is Site for a host that is named in a report or a query.
 func (c *Controller) ParseSite(host string) (_ *Site, valid bool) {
+	return c.parseSite(host, c.limits())
+}
+
+func (c *Controller) parseSite(host string, l *limitsInForce) (_ *Site, valid bool) {
 	t, err := target.Parse(net.JoinHostPort(host, "80"), 0)
 	if err != nil {
 		return nil, false
 	}
-	return c.Site(t.Host, t.Site()), true
+	return c.site(t.Host, t.Site(), l), true
 }
 
 // request returns what to ask the pacer for. SiteRate counts by registrable domain, even if a rule gives some of
 // its hosts a concurrency or pauses of their own.
 func (s *Site) request(client pacing.Client, kind pacing.Kind) pacing.Request {
+	s = s.Current()
 	limits := pacing.Limits{Rate: s.Rule.Rate, Concurrency: s.Rule.Concurrency}
 	if limits.Rate == 0 {
-		limits.Rate = s.controller.opts.SiteRate
+		limits.Rate = s.limits.SiteRate
 		limits.RateScope = s.domain
 	}
-	return pacing.Request{Site: s.Name, Limits: limits, Client: client, Kind: kind}
+	return pacing.Request{Site: s.Name, Limits: limits, Client: client, Kind: kind, Outdated: s.limits.replaced}
 }
 
 // Rest returns how long an exit must not be used for the site.
 func (s *Site) Rest(exitID string) time.Duration {
+	s = s.Current()
 	if s.Rule.Backoff != siterule.BackoffExit {
 		return 0
 	}
@@ -57,6 +75,7 @@ func (s *Site) Rest(exitID string) time.Duration {
 
 // claim is Rest for a request that goes through the exit if the result is 0.
 func (s *Site) claim(exitID string, kind pacing.Kind) time.Duration {
+	s = s.Current()
 	if s.Rule.Backoff != siterule.BackoffExit {
 		return 0
 	}
@@ -67,7 +86,7 @@ func (s *Site) claim(exitID string, kind pacing.Kind) time.Duration {
 // If so, the caller must release the turn.
 func (s *Site) AwaitOwnTurn(ctx context.Context, exitID string) (_ *pacing.Turn, granted bool) {
 	c := s.controller
-	turn, err := c.pacer.Acquire(ctx, s.request(pacing.Client{}, pacing.PlainRequest), time.Now().Add(c.opts.SiteWait))
+	turn, err := c.pacer.Acquire(ctx, s.request(pacing.Client{}, pacing.PlainRequest), time.Now().Add(c.limits().SiteWait))
 	if err != nil {
 		return nil, false
 	}

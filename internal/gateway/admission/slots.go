@@ -120,7 +120,7 @@ func (c *Controller) enqueue(t *Ticket) (s *slot, waiting bool) {
 }
 
 func (c *Controller) belowTokenLimit(n int) bool {
-	return c.opts.MaxConnectionsPerToken == 0 || n < c.opts.MaxConnectionsPerToken
+	return c.limits().MaxConnectionsPerToken == 0 || n < c.limits().MaxConnectionsPerToken
 }
 
 // keepWaiting looks for room, and takes s out of the queue if it has waited long enough.
@@ -176,7 +176,7 @@ func (s *slot) looksAbandoned() bool { return s.conn.ClosedAndSilent(abandonedAf
 // it may have only as many of those as its limit, and one more cuts the oldest that is still silent.
 func (c *Controller) abandon(s *slot) {
 	a := s.account
-	if len(a.abandoned) >= c.opts.MaxConnectionsPerToken {
+	if len(a.abandoned) >= c.limits().MaxConnectionsPerToken {
 		i := slices.IndexFunc(a.abandoned, (*slot).looksAbandoned)
 		if i < 0 {
 			return

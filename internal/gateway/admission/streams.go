@@ -33,7 +33,7 @@ func (c *Controller) awaitPlace(ctx context.Context, t *Ticket) error {
 	if started == nil {
 		return err
 	}
-	timeout := time.NewTimer(c.opts.SiteWait)
+	timeout := time.NewTimer(c.limits().SiteWait)
 	defer timeout.Stop()
 	select {
 	case <-started:
@@ -53,7 +53,7 @@ func (c *Controller) startOrQueue(t *Ticket) (started <-chan struct{}, err error
 	switch {
 	case len(t.slot.running) == 0, c.hasRoom(a):
 		c.start(t)
-	case len(a.queue) >= max(c.opts.MaxConnections, minQueue): // a waiting request holds memory too
+	case len(a.queue) >= max(c.limits().MaxConnections, minQueue): // a waiting request holds memory too
 		return nil, errTooManyStreams
 	default:
 		t.started = make(chan struct{})
@@ -65,8 +65,8 @@ func (c *Controller) startOrQueue(t *Ticket) (started <-chan struct{}, err error
 
 // hasRoom reports whether a token may start an extra stream. Like the methods below, it needs the lock.
 func (c *Controller) hasRoom(a *account) bool {
-	maxExtraStreams := max(c.opts.MaxConnections/4, minExtraStreams)
-	return c.extraStreams < maxExtraStreams && c.running < c.opts.MaxConnections && c.belowTokenLimit(a.running)
+	maxExtraStreams := max(c.limits().MaxConnections/4, minExtraStreams)
+	return c.extraStreams < maxExtraStreams && c.running < c.limits().MaxConnections && c.belowTokenLimit(a.running)
 }
 
 func (c *Controller) start(t *Ticket) {

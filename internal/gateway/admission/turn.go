@@ -31,7 +31,7 @@ func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*bala
 			return nil, err
 		}
 		if deadline.IsZero() {
-			deadline = time.Now().Add(t.controller.opts.SiteWait)
+			deadline = time.Now().Add(t.controller.limits().SiteWait)
 		}
 		turn, err := t.awaitTurn(ctx, kind, deadline)
 		if err != nil {
@@ -93,6 +93,9 @@ func (t *Ticket) pacingRequest(kind pacing.Kind) pacing.Request {
 // awaitTurn returns a turn at the site, unless the client has left by then.
 func (t *Ticket) awaitTurn(ctx context.Context, kind pacing.Kind, deadline time.Time) (*pacing.Turn, error) {
 	turn, err := t.controller.pacer.Acquire(ctx, t.pacingRequest(kind), deadline)
+	for errors.Is(err, pacing.ErrOutdated) {
+		turn, err = t.controller.pacer.Acquire(ctx, t.pacingRequest(kind), deadline)
+	}
 	if timeout, ok := errors.AsType[*pacing.TimeoutError](err); ok {
 		return nil, turnTimedOut(timeout)
 	}

@@ -31,15 +31,11 @@ const (
 
 // Options configures a Balancer.
 type Options struct {
-	View     View            // nil without Temporal
-	MaxStale time.Duration   // age at which View is no longer used
-	List     *proxylist.File // nil without an upstream list
+	View View            // nil without Temporal
+	List *proxylist.File // nil without an upstream list
 	// ReadLogin returns the login in a secret, or nil if that is unreadable.
 	ReadLogin func(v1.SecretRef) *basicauth.Login
 	Bans      *feedback.Box
-
-	MaxSessions    int
-	SessionTimeout time.Duration
 
 	Prober Prober
 	// HealthTarget, if set, is the host:port to which list entries are probed.
@@ -49,6 +45,13 @@ type Options struct {
 
 	Logger                *slog.Logger
 	Ejections, Avoidances prometheus.Counter
+}
+
+// Limits are the settings that can change while a Balancer runs.
+type Limits struct {
+	MaxStale       time.Duration // age at which Options.View is no longer used
+	MaxSessions    int
+	SessionTimeout time.Duration
 }
 
 // Prober makes the connections with which a Balancer tests its upstreams.
@@ -80,17 +83,26 @@ type Balancer struct {
 }
 
 // New returns a Balancer. Call Run to keep it up to date.
-func New(opts Options) *Balancer {
+func New(opts Options, limits Limits) *Balancer {
 	return &Balancer{
 		opts:      opts,
-		inventory: newInventory(opts),
+		inventory: newInventory(opts, limits.MaxStale),
 		health:    newSiteHealth(),
 		checks:    make(checkQueue, maxQueuedChecks),
 		probes:    newProbeQueue(opts.RequestProbe, opts.Logger),
 		groups:    lru.New[groupKey, *group](maxGroups),
 		cursors:   lru.New[cursorKey, *int](maxSites),
-		sessions:  newSessionTable(opts.MaxSessions, opts.SessionTimeout),
+		sessions:  newSessionTable(limits.MaxSessions, limits.SessionTimeout),
 	}
+}
+
+// SetLimits applies at once, except that a lower MaxSessions removes sticky ids only as new ones arrive.
+func (b *Balancer) SetLimits(l Limits) {
+	b.inventory.maxStale.Store(int64(l.MaxStale))
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.sessions.limit = l.MaxSessions
+	b.sessions.timeout = l.SessionTimeout
 }
 
 // Run checks upstreams, reloads the list and expires sticky ids, until ctx is done.
@@ -101,6 +113,7 @@ func (b *Balancer) Run(ctx context.Context) {
 	background.Go(func() { b.runChecks(ctx) })
 	background.Go(func() { b.probeList(ctx) })
 	background.Go(func() { // a long list takes many seconds to load
+		b.inventory.reloadList(ctx)
 		timing.Every(ctx, upkeepInterval, func() { b.inventory.reloadList(ctx) })
 	})
 
@@ -122,11 +135,14 @@ func (b *Balancer) Ready() bool {
 			return false
 		}
 	}
-	if b.opts.List != nil && !b.opts.List.Loaded() {
+	if !b.HasList() {
 		return false // a rollout must not replace gateways that have the whole list
 	}
 	return b.opts.List != nil || b.inventory.snapshot() != nil
 }
+
+// HasList reports whether the whole list is in use, or there is none.
+func (b *Balancer) HasList() bool { return !b.inventory.current().listUnknown }
 
 // Candidates returns every upstream that may get requests, ejected or not. The result must not be changed.
 func (b *Balancer) Candidates() []*Candidate { return b.inventory.current().candidates }

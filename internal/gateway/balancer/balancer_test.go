@@ -91,7 +91,7 @@ func TestSelection_ExaminesFewOfManyUpstreams(t *testing.T) {
 	list, err := proxylist.Open(path, proxylist.Options{Logger: log})
 	require.NoError(t, err)
 	bans := feedback.New(nil, feedback.Options{Logger: log, Clock: fleetview.SystemClock{}})
-	b := New(Options{List: list, Bans: bans, MaxSessions: 10})
+	b := New(Options{List: list, Bans: bans}, Limits{MaxSessions: 10})
 	noRest := func(string) time.Duration { return 0 }
 	first := b.Begin(Query{Grant: access.Everything(), Rest: noRest})
 	_, err = first.Next()
@@ -116,7 +116,7 @@ func TestSiteHealth_IgnoresSilenceWhereNoAnswerIsDue(t *testing.T) {
 		port uint16
 		sent int64
 	}{"control": {443, 1}, "another port": {25, 1}, "nothing sent": {443, 0}} {
-		b := New(Options{})
+		b := New(Options{}, Limits{})
 		d := DestinationOf(target.Target{Host: site, Port: c.port}, false)
 		b.Begin(Query{Destination: d}).TunnelEnded(newCandidate(), c.sent, 0)
 		assert.Equal(t, name == "control", len(b.health.state(d.scopes[0]).suspects) > 0, name)

@@ -10,12 +10,14 @@ import (
 // Candidate is an upstream with its attributes in one table.
 type Candidate struct {
 	*proxyHealth
-	Resource *v1.Proxy // nil for a list entry
-	Attrs    proxyselector.Attributes
-	labels   map[string]string
-	row      listRow
-	ExitID   string // the egress IP as bans know it, or the list entry's ID
-	withheld bool   // held, unhealthy or not probed yet
+	Resource      *v1.Proxy // nil for a list entry
+	Attrs         proxyselector.Attributes
+	labels        map[string]string
+	row           listRow
+	ExitID        string // the egress IP as bans know it, or the list entry's ID
+	withheld      bool   // held, unhealthy or not probed yet
+	retiresEarly  bool   // see markOlderMembers
+	isPlaceholder bool   // it only names the upstream of a restored pin
 	// exitHash and nameHash are the inputs of rendezvous hashing.
 	exitHash, nameHash uint64
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -28,6 +29,7 @@ type table struct {
 	byKey        map[upstream.Key]*Candidate // the fleet's
 	listed       []*Candidate                // the list's; an index of a long list would double its size
 	fleetUnknown bool                        // the fleet view has not loaded, or is too old
+	listUnknown  bool                        // the list has not loaded, or only in part
 }
 
 // find returns the table's version of a candidate of an earlier table, or nil.
@@ -57,20 +59,23 @@ func (t *table) entry(id string) *Candidate {
 // inventory merges the fleet view and the upstream list into a table.
 type inventory struct {
 	view      View
-	maxStale  time.Duration
+	maxStale  atomic.Int64 // a time.Duration
 	list      *proxylist.File
 	readLogin func(v1.SecretRef) *basicauth.Login
 
-	mu     sync.Mutex
-	source *fleetview.Snapshot // table was built from this snapshot
-	table  *table
-	known  map[upstream.Key]*proxyHealth // includes held and unhealthy proxies, which need their logins later
+	mu         sync.Mutex
+	source     *fleetview.Snapshot // table was built from this snapshot
+	table      *table
+	listLoaded bool                          // table has the whole list, or there is none
+	known      map[upstream.Key]*proxyHealth // includes held and unhealthy proxies, which need their logins later
 }
 
-func newInventory(opts Options) *inventory {
+func newInventory(opts Options, maxStale time.Duration) *inventory {
 	inv := &inventory{
-		view: opts.View, maxStale: opts.MaxStale, list: opts.List, readLogin: opts.ReadLogin,
+		view: opts.View, list: opts.List, readLogin: opts.ReadLogin,
 	}
+	inv.maxStale.Store(int64(maxStale))
+	inv.listLoaded = inv.list == nil || inv.list.Loaded()
 	inv.rebuild(inv.listCandidates(new(table)))
 	return inv
 }
@@ -81,7 +86,7 @@ func (inv *inventory) snapshot() *fleetview.Snapshot {
 		return nil
 	}
 	state, ok := inv.view.Current()
-	tooOld := state.Stale && state.Age > inv.maxStale
+	tooOld := state.Stale && state.Age > time.Duration(inv.maxStale.Load())
 	if !ok || tooOld {
 		return nil
 	}
@@ -100,14 +105,29 @@ func (inv *inventory) current() *table {
 	return inv.table
 }
 
+// awaitsFleet reports whether this process has yet to hear from Temporal.
+func (inv *inventory) awaitsFleet() bool {
+	if inv.view == nil {
+		return false
+	}
+	state, ok := inv.view.Current()
+	return !ok || state.Restored
+}
+
 // reloadList prepares the new candidates without the lock, which every request needs. Calls must not overlap.
 func (inv *inventory) reloadList(ctx context.Context) {
-	if inv.list == nil || !inv.list.Reload(ctx) {
+	if inv.list == nil {
+		return
+	}
+	changed := inv.list.Reload(ctx)
+	completed := inv.list.Loaded() && inv.current().listUnknown
+	if !changed && !completed {
 		return
 	}
 	listed := inv.listCandidates(inv.current())
 	inv.mu.Lock()
 	defer inv.mu.Unlock()
+	inv.listLoaded = inv.list.Loaded()
 	inv.rebuild(listed)
 }
 
@@ -119,6 +139,7 @@ func (inv *inventory) rebuild(listed []*Candidate) {
 	}
 	fleet = slices.DeleteFunc(fleet, func(m *Candidate) bool { return m.withheld })
 	sortAndHash(fleet)
+	markOlderMembers(fleet)
 	byKey := make(map[upstream.Key]*Candidate, len(fleet))
 	for _, m := range fleet {
 		byKey[m.Key] = m
@@ -129,6 +150,28 @@ func (inv *inventory) rebuild(listed []*Candidate) {
 		byKey:        byKey,
 		listed:       candidates[len(fleet):],
 		fleetUnknown: inv.view != nil && inv.source == nil,
+		listUnknown:  !inv.listLoaded,
+	}
+}
+
+// markOlderMembers marks the older half of each Pool, whose members a rotation, a rollout or scaling down retires
+// first.
+func markOlderMembers(fleet []*Candidate) {
+	type poolKey struct{ namespace, name string }
+	pools := map[poolKey][]*Candidate{}
+	for _, m := range fleet {
+		if m.Attrs.Pool != "" {
+			key := poolKey{m.Attrs.Namespace, m.Attrs.Pool}
+			pools[key] = append(pools[key], m)
+		}
+	}
+	byAge := func(a, b *Candidate) int { return a.Resource.Metadata.CreatedAt.Compare(b.Resource.Metadata.CreatedAt) }
+	for _, members := range pools {
+		slices.SortFunc(members, byAge)
+		median := members[len(members)/2]
+		for _, m := range members {
+			m.retiresEarly = byAge(m, median) < 0
+		}
 	}
 }
 

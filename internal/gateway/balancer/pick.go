@@ -100,6 +100,11 @@ func (b *Balancer) pickUntried(sel *Selection, allowed func(*Candidate) bool) *C
 			return m
 		}
 	}
+	if sel.moving { // or a rotation would move the id again at its next step
+		if m := b.choose(sel, func(m *Candidate) bool { return !m.retiresEarly && working(m) }); m != nil {
+			return m
+		}
+	}
 	for _, usable := range []func(*Candidate) bool{
 		working, func(m *Candidate) bool { return untried(m) && !m.IsEjected() }, untried,
 	} {

@@ -23,8 +23,10 @@ const tlsPort = 443
 // Reasons why a request has no upstream.
 var (
 	ErrFleetUnknown = proxyerr.NoUpstream("the gateway has no current list of proxies; check its connection to Temporal")
-	ErrNoMatch      = proxyerr.NoUpstream("no ready proxy matches the user name and the token")
-	errAllBanned    = proxyerr.NoUpstream("the site has banned every matching exit")
+	errListUnknown  = proxyerr.NoUpstream("the gateway has no current list of proxies; " +
+		"check gateway.upstreamsURL and the gateway's log")
+	ErrNoMatch   = proxyerr.NoUpstream("no ready proxy matches the user name and the token")
+	errAllBanned = proxyerr.NoUpstream("the site has banned every matching exit")
 )
 
 // Query is what the balancer knows of a request.
@@ -56,6 +58,7 @@ type Selection struct {
 type attempts struct {
 	group    *group
 	stalePin *Candidate        // the sticky id's pinned candidate, if it has left the group or is banned
+	moving   bool              // the sticky id is pinned, but this attempt needs another candidate
 	tried    []*Candidate      // and failed
 	failures []*proxyerr.Error // parallel to tried
 	counted  int               // failures that count towards maxAttempts
@@ -96,6 +99,26 @@ func (sel *Selection) Available() (working bool, err error) {
 		err = nil
 	}
 	return false, err
+}
+
+// Loading returns the refusal for a request that matches no upstream so far, but may match one that the gateway
+// does not know yet. Otherwise it returns nil.
+func (sel *Selection) Loading() error {
+	b := sel.balancer
+	t := b.inventory.current()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	anyEntry := proxyselector.Attributes{Provider: staticProvider, Region: sel.Selector.Region}
+	switch {
+	case len(b.group(t, sel).candidates) > 0:
+		return nil
+	case b.inventory.awaitsFleet():
+		return ErrFleetUnknown
+	case t.listUnknown && sel.Selector.Matches(anyEntry):
+		return errListUnknown
+	default:
+		return nil
+	}
 }
 
 // IsBanned reports whether the request's site has banned m's exit.

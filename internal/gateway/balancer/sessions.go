@@ -117,6 +117,10 @@ func (b *Balancer) pickPinned(sel *Selection, allowed func(*Candidate) bool) *Ca
 		sel.skipped = append(sel.skipped, origin)
 	}
 	m := g.find(p.candidate)
+	if m != nil && p.candidate.isPlaceholder {
+		p.candidate = m
+	}
+	sel.moving = p.candidate != nil
 	if m == nil || !allowed(m) {
 		sel.stalePin = p.candidate
 		return nil

@@ -41,7 +41,7 @@ type Listener struct {
 // Options configures a Listener.
 type Options struct {
 	TLS         *tls.Config // nil serves plain TCP
-	Limit       int         // of open connections
+	Limit       func() int  // of open connections
 	Descriptors descriptors.Limit
 	Gauge       prometheus.Gauge
 	// ServeSOCKS takes over a connection that turns out to speak SOCKS5.
@@ -92,7 +92,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 func (l *Listener) add(c *Conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	c.OverLimit = len(l.conns)-l.refused >= l.opts.Limit
+	c.OverLimit = len(l.conns)-l.refused >= l.opts.Limit()
 	if c.OverLimit {
 		if l.refused >= maxRefusals {
 			return false

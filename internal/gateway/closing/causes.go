@@ -26,6 +26,7 @@ type causes struct {
 	leaveGraceOver           bool // mustLeave has held for leaveGrace
 	finalGraceOver           bool // the exit has been banned, or ejected, for finalGrace
 	exitDown                 bool // the exit has been ejected for leaveGrace
+	replaced                 bool // see Tracker.HandOver
 	limited                  bool // see admission.Gate.ShouldYield
 }
 
@@ -35,13 +36,15 @@ func (c causes) mustLeave() bool { return c.banned || c.ejected || c.expired }
 // goal returns the zero Goal if the tunnel may stay open. The reason is that of the deadline, if any.
 func (c causes) goal() (relay.Goal, reason) {
 	goal := relay.Goal{
-		Soon:            c.mustLeave() || c.limited,
+		Soon:            c.mustLeave() || c.limited || c.replaced,
 		LastRequest:     c.leaveGraceOver,
 		NoControlFrames: c.finalGraceOver,
 		ServerDown:      c.exitDown,
 	}
 	draining := !c.drainEnd.IsZero()
 	stopping := !c.shutdownAt.IsZero()
+	goal.KeepSilent = c.replaced && !c.mustLeave() && !c.limited
+	goal.CloseIdle = stopping && !c.replaced
 	drainEndsFirst := !stopping || c.drainEnd.Before(c.shutdownAt)
 	switch {
 	case draining && !c.overdue && drainEndsFirst:

@@ -25,7 +25,6 @@ const finalGrace = 5 * time.Minute
 // Options configures a Tracker.
 type Options struct {
 	View        balancer.View          // nil without Temporal
-	MaxAge      time.Duration          // 0 is unlimited
 	Closed, Cut *prometheus.CounterVec // by reason
 }
 
@@ -35,7 +34,9 @@ type Tracker struct {
 
 	mu         sync.Mutex // also guards the fields of the tunnels
 	tunnels    map[*openTunnel]struct{}
-	shutdownAt time.Time // the end of the grace period; zero until the gateway stops
+	maxAge     time.Duration // 0 is unlimited
+	replaced   bool          // from HandOver until ShutDown
+	shutdownAt time.Time     // the end of the grace period; zero until the gateway stops
 }
 
 // Tunnel is a tunnel that is being relayed.
@@ -47,7 +48,8 @@ type Tunnel struct {
 
 type openTunnel struct {
 	Tunnel
-	expires  time.Time // zero without a maximum age
+	opened   time.Time
+	extraAge float64   // the part of the maximum age by which this tunnel may exceed it
 	drainEnd time.Time // zero unless the exit is draining, or was until it went
 	reason   reason
 
@@ -56,6 +58,10 @@ type openTunnel struct {
 	leaving stopwatch // of causes.mustLeave
 	banned  stopwatch
 	ejected stopwatch
+}
+
+func (t *openTunnel) expiry(maxAge time.Duration) time.Time {
+	return t.opened.Add(maxAge).Add(time.Duration(float64(maxAge) * t.extraAge))
 }
 
 // stopwatch measures how long a condition has held without a break.
@@ -86,11 +92,9 @@ func New(opts Options) *Tracker {
 
 // Track adds a tunnel. Call untrack when it has ended, before its ticket is released.
 func (c *Tracker) Track(tunnel Tunnel) (untrack func()) {
-	t := &openTunnel{Tunnel: tunnel}
-	if maxAge := c.opts.MaxAge; maxAge > 0 {
-		// Up to a tenth more, so that tunnels that were opened together do not all stall together.
-		t.expires = time.Now().Add(maxAge).Add(rand.N(maxAge/10 + 1)) //nolint:gosec // not a secret
-	}
+	t := &openTunnel{Tunnel: tunnel, opened: time.Now()}
+	// Up to a tenth more, so that tunnels that were opened together do not all stall together.
+	t.extraAge = rand.Float64() / 10 //nolint:gosec // not a secret
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.tunnels[t] = struct{}{}
@@ -113,9 +117,27 @@ func (c *Tracker) untrack(t *openTunnel) {
 	}
 }
 
+// SetMaxAge sets the age at which tunnels are closed, also for those that are open. 0 is unlimited.
+func (c *Tracker) SetMaxAge(age time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.maxAge = age
+}
+
+// HandOver closes each tunnel between two requests, so that its client connects to the gateway's successor.
+// With a deadline to wait for, a silence that may be a pause in a response is no reason to close.
+func (c *Tracker) HandOver(deadline time.Time) {
+	c.mu.Lock()
+	c.replaced = true
+	c.shutdownAt = deadline
+	c.mu.Unlock()
+	c.Review()
+}
+
 // ShutDown tells every tunnel when it will be cut.
 func (c *Tracker) ShutDown(deadline time.Time) {
 	c.mu.Lock()
+	c.replaced = false
 	c.shutdownAt = deadline
 	c.mu.Unlock()
 	c.Review()
@@ -147,7 +169,8 @@ func (c *Tracker) updateGoal(t *openTunnel, overdue bool, now time.Time) {
 		overdue:    overdue,
 		shutdownAt: c.shutdownAt,
 		banned:     selection.IsBanned(exit),
-		expired:    !t.expires.IsZero() && !now.Before(t.expires),
+		expired:    c.maxAge > 0 && !now.Before(t.expiry(c.maxAge)),
+		replaced:   c.replaced,
 		limited:    t.Gate.ShouldYield(),
 	}
 	if exit.IsEjected() {

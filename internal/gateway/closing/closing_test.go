@@ -12,13 +12,13 @@ import (
 
 func TestClosing_SpreadsMaximumAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &Tracker{opts: Options{MaxAge: 100 * time.Second}, tunnels: map[*openTunnel]struct{}{}}
+		c := &Tracker{tunnels: map[*openTunnel]struct{}{}}
 		for range 100 {
 			c.Track(Tunnel{})
 		}
 		seconds := map[time.Duration]bool{}
 		for tunnel := range c.tunnels {
-			age := time.Until(tunnel.expires)
+			age := time.Until(tunnel.expiry(100 * time.Second))
 			assert.InDelta(t, 105, age.Seconds(), 5)
 			seconds[age.Truncate(time.Second)] = true
 		}
@@ -35,7 +35,7 @@ func TestCloseCauses_EarliestDeadlineGivesReason(t *testing.T) {
 		{drainEnd: late, shutdownAt: early, overdue: true}: forShutdown,
 	} {
 		goal, reason := c.goal()
-		assert.Equal(t, relay.Goal{Soon: c.banned, Deadline: early}, goal)
+		assert.Equal(t, relay.Goal{Soon: c.banned, CloseIdle: !c.shutdownAt.IsZero(), Deadline: early}, goal)
 		assert.Equal(t, want, reason)
 	}
 }

@@ -24,7 +24,7 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 		return outer, readError(err)
 	}
 	if outer.Pending[0] != recordTypeHandshake {
-		return outer, outer.expectRequest(s.opts.MaxHeaderBytes)
+		return outer, outer.expectRequest(s.limits.Load().MaxHeaderBytes)
 	}
 	secure := tls.Server(outer, s.config)
 	if err := secure.HandshakeContext(ctx); err != nil {
@@ -39,11 +39,15 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 		return secure, nil // net/http serves HTTP/2 only on a bare *tls.Conn
 	}
 	inner := &tunnelConn{PrefixedConn: relay.PrefixedConn{Conn: secure}, tunnel: t}
-	return inner, inner.expectRequest(s.opts.MaxHeaderBytes)
+	return inner, inner.expectRequest(s.limits.Load().MaxHeaderBytes)
 }
 
 func (s *Server) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	certificate, err := s.issuer.Certificate(tunnelOf(hello.Conn).siteName(hello.ServerName))
+	issuer := s.issuer.Load()
+	if issuer == nil { // it was removed after the tunnel had opened
+		return nil, ErrNoCA
+	}
+	certificate, err := issuer.Certificate(tunnelOf(hello.Conn).siteName(hello.ServerName))
 	if err != nil {
 		return nil, issuerError(err)
 	}

@@ -2,11 +2,13 @@ package intercept
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"log"
 	"log/slog"
 	"net"
 	"net/http"
+	"sync"
 
 	"github.com/egressfleet/egressfleet/internal/http1/h1server"
 	"github.com/egressfleet/egressfleet/internal/relay"
@@ -23,14 +25,67 @@ const (
 	connectionWindow = (maxStreams + 1) * uploadWindow
 )
 
+// http2Servers has a server for each set of limits that has been in force, because net/http cannot change those of a
+// running one.
+type http2Servers struct {
+	opts    h1server.Options
+	serving sync.WaitGroup
+
+	mu       sync.Mutex
+	byLimits map[h1server.Limits]http2Server
+	stopped  bool
+}
+
+type http2Server struct {
+	*http.Server
+	tunnels *handover
+}
+
+// pass has conn served within limits, or closes it after a shutdown.
+func (s *http2Servers) pass(conn net.Conn, limits h1server.Limits) {
+	server, running := s.server(limits)
+	if !running {
+		_ = conn.Close()
+		return
+	}
+	server.tunnels.pass(conn)
+}
+
+func (s *http2Servers) server(limits h1server.Limits) (_ http2Server, running bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	server, exists := s.byLimits[limits]
+	if exists || s.stopped {
+		return server, !s.stopped
+	}
+	opts := s.opts
+	opts.Limits = limits
+	server = http2Server{Server: newHTTP2Server(opts), tunnels: newHandover()}
+	s.byLimits[limits] = server
+	s.serving.Go(func() { _ = server.Serve(server.tunnels) }) // Accept fails only at the shutdown
+	return server, true
+}
+
+func (s *http2Servers) shutdown(ctx context.Context) {
+	var servers sync.WaitGroup
+	s.mu.Lock()
+	s.stopped = true
+	for _, server := range s.byLimits {
+		servers.Go(func() { _ = server.Shutdown(ctx) })
+	}
+	s.mu.Unlock()
+	servers.Wait()
+	s.serving.Wait()
+}
+
 // newHTTP2Server returns a server with the same handler, limits and hooks as that for HTTP/1.
 func newHTTP2Server(opts h1server.Options) *http.Server {
 	warnings := slog.NewLogLogger(opts.Logger.Handler(), slog.LevelWarn)
 	return &http.Server{
 		Handler:           opts.Handler,
-		ReadHeaderTimeout: opts.HeaderTimeout,
-		IdleTimeout:       opts.IdleTimeout,
-		MaxHeaderBytes:    opts.MaxHeaderBytes,
+		ReadHeaderTimeout: opts.Limits.HeaderTimeout,
+		IdleTimeout:       opts.Limits.IdleTimeout,
+		MaxHeaderBytes:    opts.Limits.MaxHeaderBytes,
 		ConnContext:       opts.ConnContext,
 		ConnState:         func(conn net.Conn, state http.ConnState) { opts.OnIdle(conn, state == http.StateIdle) },
 		ErrorLog:          log.New(panicsOnly{warnings.Writer()}, "", 0),
@@ -39,7 +94,7 @@ func newHTTP2Server(opts h1server.Options) *http.Server {
 			MaxReadFrameSize:              relay.MaxFrameSize,
 			MaxReceiveBufferPerStream:     uploadWindow,
 			MaxReceiveBufferPerConnection: connectionWindow,
-			WriteByteTimeout:              opts.IdleTimeout,
+			WriteByteTimeout:              opts.Limits.IdleTimeout,
 		},
 		DisableGeneralOptionsHandler: true,
 	}

@@ -5,8 +5,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
-	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -15,35 +15,42 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
+	"github.com/egressfleet/egressfleet/internal/gateway/username"
 	"github.com/egressfleet/egressfleet/internal/http1/h1server"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
+// ErrNoCA refuses a client that asks for interception while the gateway has no CA.
+var ErrNoCA = proxyerr.BadRequest(username.InterceptWord + " needs a CA: run \"egressfleet ca create\", and set " +
+	"gateway.intercept.certificate and gateway.intercept.key")
+
 // Server plays the site in intercepted tunnels.
 type Server struct {
-	issuer *ca.Issuer
+	issuer atomic.Pointer[ca.Issuer] // nil without a CA
+	limits atomic.Pointer[h1server.Limits]
 	config *tls.Config // shared, so that clients can resume their sessions
-	opts   h1server.Options
 
-	http1Server                *h1server.Server
-	http2Server                *http.Server
-	http1Tunnels, http2Tunnels *handover
+	http1Server  *h1server.Server
+	http1Tunnels *handover
+	http2        *http2Servers
+	// stopped is done once Shutdown has been called.
+	stopped context.Context //nolint:containedctx // it belongs to no request
+	stop    context.CancelFunc
 }
 
 // NewServer returns a Server whose opts.Handler gets the requests inside the tunnels, in either version of HTTP.
-func NewServer(issuer *ca.Issuer, opts h1server.Options) *Server {
+// Call Configure before the first tunnel.
+func NewServer(opts h1server.Options) *Server {
 	opts.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 		return context.WithValue(ctx, tunnelKey{}, tunnelOf(conn))
 	}
 	opts.OnIdle = func(conn net.Conn, idle bool) { tunnelOf(conn).Client.SetIdle(idle) }
 	s := &Server{
-		issuer:       issuer,
-		opts:         opts,
 		http1Server:  h1server.New(opts),
-		http2Server:  newHTTP2Server(opts),
 		http1Tunnels: newHandover(),
-		http2Tunnels: newHandover(),
+		http2:        &http2Servers{opts: opts, byLimits: map[h1server.Limits]http2Server{}},
 	}
+	s.stopped, s.stop = context.WithCancel(context.Background())
 	s.config = &tls.Config{
 		MinVersion:     tls.VersionTLS12,
 		NextProtos:     []string{http2.NextProtoTLS, "http/1.1", "http/1.0"},
@@ -52,28 +59,35 @@ func NewServer(issuer *ca.Issuer, opts h1server.Options) *Server {
 	return s
 }
 
+// Configure sets the CA, which may be nil, and the limits. An open HTTP/2 connection keeps its limits.
+func (s *Server) Configure(issuer *ca.Issuer, limits h1server.Limits) {
+	s.issuer.Store(issuer)
+	s.limits.Store(&limits)
+	s.http1Server.SetLimits(limits)
+}
+
 // Run serves the opened tunnels until Shutdown is called.
 func (s *Server) Run(ctx context.Context) {
-	s.http2Server.BaseContext = func(net.Listener) context.Context { return ctx }
-	// Accept fails only at the shutdown.
-	var servers sync.WaitGroup
-	servers.Go(func() { _ = s.http1Server.Serve(ctx, s.http1Tunnels) })
-	servers.Go(func() { _ = s.http2Server.Serve(s.http2Tunnels) })
-	servers.Wait()
+	_ = s.http1Server.Serve(ctx, s.http1Tunnels) // Accept fails only at the shutdown
 }
 
 // Shutdown closes each tunnel when its requests have ended. It returns when none is left or ctx is done.
 func (s *Server) Shutdown(ctx context.Context) {
+	s.stop()
 	_ = s.http1Tunnels.Close()
 	var servers sync.WaitGroup
 	servers.Go(func() { s.http1Server.Shutdown(ctx) })
-	servers.Go(func() { _ = s.http2Server.Shutdown(ctx) })
+	servers.Go(func() { s.http2.shutdown(ctx) })
 	servers.Wait()
 }
 
 // Check refuses a tunnel for whose target the CA cannot sign.
 func (s *Server) Check(t target.Target) error {
-	err := s.issuer.Check(t.Host)
+	issuer := s.issuer.Load()
+	if issuer == nil {
+		return ErrNoCA
+	}
+	err := issuer.Check(t.Host)
 	mayBringName := t.IsAddress() && errors.Is(err, ca.ErrNotPermitted) // in its handshake
 	if err == nil || mayBringName {
 		return nil
@@ -86,17 +100,20 @@ func (s *Server) Check(t target.Target) error {
 func (s *Server) Open(ctx context.Context, t *Tunnel, accept func() error, negotiated func(*proxyerr.Error)) {
 	c := t.Client
 	stop := context.AfterFunc(ctx, func() { relay.Reset(c.Conn) })
-	_ = c.SetDeadline(time.Now().Add(s.opts.HeaderTimeout))
+	_ = c.SetDeadline(time.Now().Add(s.limits.Load().HeaderTimeout))
+	endWait := func() { _ = c.SetReadDeadline(time.Now()) }
+	stopWatching := context.AfterFunc(s.stopped, endWait) //nolint:contextcheck // it is the server's, not the request's
 	_ = accept() // if this fails, so does the first read
 	conn, failure := s.negotiate(ctx, t)
 	stop()
+	stopWatching()
 	negotiated(failure)
 	if failure == nil {
 		_ = c.SetDeadline(time.Time{})
 		if _, isHTTP1 := conn.(*tunnelConn); isHTTP1 {
 			s.http1Tunnels.pass(conn)
 		} else {
-			s.http2Tunnels.pass(conn)
+			s.http2.pass(conn, *s.limits.Load())
 		}
 		return
 	}

@@ -7,6 +7,7 @@ package pacing
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"strings"
 	"sync"
@@ -19,7 +20,7 @@ type Limits struct {
 	Rate float64 // starts per second
 	// RateScope, if set, replaces the site as the name under which Rate is counted.
 	RateScope   string
-	Concurrency int // must be the same for all requests to a site
+	Concurrency int // that of the latest request applies to the whole site
 }
 
 func (l Limits) spacing() time.Duration {
@@ -34,6 +35,9 @@ type Client struct {
 	Token string
 	Addr  netip.Addr
 }
+
+// ErrOutdated means that the turn must be requested again, with the current limits.
+var ErrOutdated = errors.New("the site's limits have changed")
 
 // TimeoutError means that a turn did not come in time.
 type TimeoutError struct {
@@ -51,6 +55,8 @@ type Request struct {
 	Kind   Kind
 	// MaxPause, if set, ends the wait as soon as the site is paused for longer.
 	MaxPause time.Duration
+	// Outdated, if set, is closed when Site or Limits may have changed.
+	Outdated <-chan struct{}
 }
 
 // isLimited reports whether a rate or the concurrency applies.
@@ -72,7 +78,7 @@ type Pacer struct {
 // New returns a Pacer.
 func New() *Pacer { return &Pacer{queues: map[string]*queue{}} }
 
-// Acquire waits for a turn, which the caller must release or cancel. Its error is that of ctx, or a
+// Acquire waits for a turn, which the caller must release or cancel. Its error is that of ctx, ErrOutdated, or a
 // *TimeoutError at the deadline or for a pause over r.MaxPause.
 func (p *Pacer) Acquire(ctx context.Context, r Request, deadline time.Time) (*Turn, error) {
 	if !r.isLimited() && p.allPausesOver() {
@@ -90,6 +96,9 @@ func (p *Pacer) Acquire(ctx context.Context, r Request, deadline time.Time) (*Tu
 	case <-ctx.Done():
 		t.Cancel()
 		return nil, ctx.Err()
+	case <-r.Outdated:
+		t.Cancel()
+		return nil, ErrOutdated
 	case left := <-t.pauseTooLong:
 		t.Cancel()
 		return nil, &TimeoutError{Paused: true, RetryAfter: left}
@@ -137,9 +146,10 @@ func (p *Pacer) enqueue(r Request) (_ *Turn, granted bool) {
 		if pauseIsOver && !r.isLimited() {
 			return nil, true
 		}
-		q = &queue{pacer: p, site: strings.Clone(r.Site), concurrency: r.Limits.Concurrency, clients: map[party]*share{}}
+		q = &queue{pacer: p, site: strings.Clone(r.Site), clients: map[party]*share{}}
 		p.queues[q.site] = q
 	}
+	q.concurrency = r.Limits.Concurrency
 	t := newTurn(r)
 	q.add(t, party{Client: r.Client, inTunnel: r.Kind.inTunnel(), first: r.Kind == FirstInTunnel})
 	q.dispatch()

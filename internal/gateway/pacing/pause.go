@@ -84,14 +84,19 @@ func (p *Pacer) Pause(site, exit string, at time.Time, retryAfter time.Duration)
 	if !next.until.After(old.until) || !next.until.After(time.Now()) {
 		return 0
 	}
-	p.pauses.set(pauseKey{strings.Clone(site), exit}, next)
+	p.setPause(pauseKey{strings.Clone(site), exit}, next)
+	return next.length
+}
+
+// setPause records a pause that ends later than the previous one. The caller holds the lock.
+func (p *Pacer) setPause(key pauseKey, next pause) {
+	p.pauses.set(key, next)
 	if last := p.lastOverAt.Load(); last == nil || next.overAt().After(*last) {
 		p.lastOverAt.Store(new(next.overAt()))
 	}
-	if q := p.queues[site]; q != nil && exit == "" {
+	if q := p.queues[key.site]; q != nil && key.exit == "" {
 		q.notePause(time.Until(next.until))
 	}
-	return next.length
 }
 
 // Succeed records that a site served a request that was sent at a given time, which resets the backoff.

@@ -86,6 +86,9 @@ func (t *Turn) answer() {
 	}
 }
 
+// CountsFor reports whether t takes room in the concurrency of a site.
+func (t *Turn) CountsFor(site string) bool { return t != nil && t.queue.site == site }
+
 // Wanted reports whether a client that holds no more than t's is waiting for the site's concurrency.
 // A tunnel can be kept for as long as its client likes, so it should then be closed.
 func (t *Turn) Wanted() bool {

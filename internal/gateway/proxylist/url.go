@@ -15,21 +15,16 @@ const (
 	maxRetryAfter = time.Hour
 )
 
-// OpenURL downloads a list, and makes Reload do so again after each refresh interval. A failed first
-// download is logged and retried, since a restart would not cure the vendor's outage; see Loaded.
+// OpenURL returns a list that the first Reload downloads, and later ones after each refresh interval. It is empty until
+// then, so that a vendor's outage delays nothing else; see Loaded.
 //
 // The URL usually holds an API key, so no part of it appears in an error or a log line.
-func OpenURL(ctx context.Context, url string, refresh time.Duration, opts Options) (*File, error) {
-	return openURL(ctx, &urlSource{url: url, refresh: refresh, client: newClient(newTransport())}, opts)
+func OpenURL(url string, refresh time.Duration, opts Options) (*File, error) {
+	return openURL(&urlSource{url: url, refresh: refresh, client: newClient(newTransport())}, opts)
 }
 
-func openURL(ctx context.Context, from *urlSource, opts Options) (*File, error) {
-	f, err := newFile(from, opts, slog.String("source", "gateway.upstreamsURL"))
-	if err != nil {
-		return nil, err
-	}
-	f.Reload(ctx)
-	return f, nil
+func openURL(from *urlSource, opts Options) (*File, error) {
+	return newFile(from, opts, slog.String("source", "gateway.upstreamsURL"))
 }
 
 // urlSource decides when to download.

@@ -51,9 +51,10 @@ func response(status, body string, headers ...string) string {
 func (v *vendor) open(t *testing.T) (*File, *bytes.Buffer) {
 	t.Helper()
 	var log bytes.Buffer
-	f, err := openURL(t.Context(), &urlSource{url: secretURL, refresh: refresh, client: newClient(v)},
+	f, err := openURL(&urlSource{url: secretURL, refresh: refresh, client: newClient(v)},
 		Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	require.NoError(t, err)
+	f.Reload(t.Context())
 	return f, &log
 }
 
@@ -153,8 +154,9 @@ func TestOpenURL_NamesNetworkFailuresWithoutAddress(t *testing.T) {
 		working.URL: "loaded the upstream list", closed.URL: "connection refused", untrusted.URL: "certificate",
 	} {
 		var log bytes.Buffer
-		_, err := OpenURL(t.Context(), url+"/s3nt1nel", refresh, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		f, err := OpenURL(url+"/s3nt1nel", refresh, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		require.NoError(t, err)
+		f.Reload(t.Context())
 		require.Contains(t, log.String(), want)
 		require.NotRegexp(t, `s3nt1nel|127\.0`, log.String())
 	}

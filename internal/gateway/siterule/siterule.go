@@ -60,6 +60,17 @@ func (rs Rules) For(host string) *Rule {
 	return &noRule
 }
 
+// Scopes returns the scopes of the rules, sorted.
+func (rs Rules) Scopes() (scopes []string) {
+	for _, r := range rs {
+		if r.Scope != "" {
+			scopes = append(scopes, r.Scope)
+		}
+	}
+	slices.Sort(scopes)
+	return slices.Compact(scopes)
+}
+
 // parent returns the next less specific match, or "" after Any.
 func parent(match string) string {
 	if match == Any {

@@ -67,10 +67,10 @@ type Summary struct {
 func (t *Table) Report(q Query) Report {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r := reporter{Query: q, start: t.start, now: time.Since(t.start)}
+	r := reporter{Query: q, origin: t.origin, now: time.Since(t.origin)}
 	tokens, sites := r.visible(t.tokens.Values()), r.visible(t.sites.Values())
 	report := Report{
-		Since: t.start, Total: r.summarize("", tokens),
+		Since: t.since, Total: r.summarize("", tokens),
 		Tokens: r.top(groupBy(tokens, tokenOf)), Exits: r.top(groupBy(r.visible(t.exits.Values()), exitOf)),
 	}
 	report.Forgotten = report.Total.Requests
@@ -101,8 +101,8 @@ func groupBy(rows []*row, name func(*row) string) map[string][]*row {
 // reporter summarizes rows while the Table is locked.
 type reporter struct {
 	Query
-	start time.Time
-	now   time.Duration
+	origin time.Time
+	now    time.Duration
 }
 
 // visible returns the rows that the query may count, brought up to date.
@@ -160,12 +160,12 @@ func (r *reporter) summarize(name string, rows []*row) Summary {
 	for _, row := range rows {
 		s.add(row)
 		latencies = append(latencies, row.latencies[:min(row.responses, latencySamples)]...)
-		for _, cause := range row.causes[:min(row.runLength, causeSamples)] {
+		for _, cause := range unroll(row.causes[:], row.runLength) {
 			if causes[cause]++; causes[cause] > causes[s.Cause] {
 				s.Cause = cause
 			}
 		}
-		since := r.start.Add(row.failingSince)
+		since := r.origin.Add(row.failingSince)
 		if row.failing && (s.FailingSince.IsZero() || since.Before(s.FailingSince)) {
 			s.FailingSince = since
 		}

@@ -21,7 +21,7 @@ const (
 // Point is the attempts of one Step.
 type Point struct{ Requests, Failed uint32 }
 
-// row is the traffic of one key. Times count from the start of the Table, so a change of the clock does
+// row is the traffic of one key. Times count from the origin of the Table, so a change of the clock does
 // not affect them.
 type row struct {
 	key
@@ -56,8 +56,7 @@ func (r *row) add(s *Sample, now time.Duration) {
 		r.addBytes(s)
 	}
 	if s.Latency > 0 {
-		r.latencies[r.responses%latencySamples] = float32(s.Latency.Seconds())
-		r.responses++
+		r.addLatency(float32(s.Latency.Seconds()))
 	}
 	if s.Outcome != NoOutcome {
 		r.advance(now)
@@ -82,11 +81,26 @@ func (r *row) takeBackOK() {
 func (r *row) addBytes(s *Sample) {
 	r.sent += s.Sent
 	r.received += s.Received
-	i := slices.IndexFunc(r.providers, func(p providerBytes) bool { return p.provider == s.Exit.Provider })
+	r.addProviderBytes(s.Exit.Provider, s.Sent+s.Received)
+}
+
+func (r *row) addProviderBytes(provider string, n int64) {
+	i := slices.IndexFunc(r.providers, func(p providerBytes) bool { return p.provider == provider })
 	if i < 0 {
-		i, r.providers = len(r.providers), append(r.providers, providerBytes{provider: s.Exit.Provider})
+		i = len(r.providers)
+		r.providers = append(r.providers, providerBytes{provider: provider})
 	}
-	r.providers[i].bytes += s.Sent + s.Received
+	r.providers[i].bytes += n
+}
+
+func (r *row) addLatency(seconds float32) {
+	r.latencies[r.responses%latencySamples] = seconds
+	r.responses++
+}
+
+func (r *row) addCause(outcome Outcome) {
+	r.causes[r.runLength%causeSamples] = outcome
+	r.runLength++
 }
 
 func (r *row) addOutcome(outcome Outcome, now time.Duration) {
@@ -103,8 +117,7 @@ func (r *row) addOutcome(outcome Outcome, now time.Duration) {
 		r.failingSince = now
 		r.runLength = 0
 	}
-	r.causes[r.runLength%causeSamples] = outcome
-	r.runLength++
+	r.addCause(outcome)
 	r.lastFailure = now
 }
 

@@ -55,16 +55,18 @@ type key struct{ token, site, exit string }
 
 // Table is safe for concurrent use.
 type Table struct {
-	start time.Time
+	// origin is where the times of rows count from. It precedes every Point that is recent, also a restored one.
+	origin time.Time
 
 	mu                              sync.Mutex
+	since                           time.Time // when counting began
 	tokens, sites, exits, siteExits *lru.Cache[key, *row]
 }
 
 // New returns an empty Table.
 func New() *Table {
 	return &Table{
-		start:  time.Now(),
+		origin: time.Now().Add(-Steps * Step), since: time.Now(),
 		tokens: lru.New[key, *row](maxTokens), sites: lru.New[key, *row](maxSites),
 		exits: lru.New[key, *row](maxExits), siteExits: lru.New[key, *row](maxSiteExits),
 	}
@@ -74,7 +76,7 @@ func New() *Table {
 func (t *Table) Add(s Sample) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now := time.Since(t.start)
+	now := time.Since(t.origin)
 	rowOf(t.tokens, key{token: s.Token}).add(&s, now)
 	rowOf(t.sites, key{token: s.Token, site: s.Site}).add(&s, now)
 	if s.Exit.ID != "" {

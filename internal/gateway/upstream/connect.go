@@ -50,15 +50,16 @@ func (x *exchange) dial(ctx context.Context, hasLargeWindow bool) (*conn, error)
 		return nil, err
 	}
 	c := &conn{reusable: x.to.mayShare(x.req)}
-	if x.maxAge > 0 && x.to.Proxy.Listed {
-		c.expires = time.Now().Add(x.maxAge)
+	settings := x.settings.Load()
+	if settings.MaxTunnelAge > 0 && x.to.Proxy.Listed {
+		c.expires = time.Now().Add(settings.MaxTunnelAge)
 	}
 	if protocol != http2.NextProtoTLS {
 		c.serverConn = &http1Conn{Conn: h1client.NewConn(socket), unconfirmed: protocol == ""}
 		return c, nil
 	}
 	c.largeWindow = hasLargeWindow
-	connector := x.connectors[http2Kind{largeWindow: hasLargeWindow, pinged: c.reusable}]
+	connector := settings.connectors[http2Kind{largeWindow: hasLargeWindow, pinged: c.reusable}]
 	c.serverConn, err = connector.start(ctx, socket)
 	if err != nil {
 		return nil, exchangeError(err, x.to)
@@ -95,7 +96,8 @@ func (x *exchange) connect(ctx context.Context) (_ net.Conn, protocol string, _ 
 	if err != nil || to.TLSName == "" {
 		return tunnel, "", err
 	}
-	secure, err := x.tls.handshake(ctx, &relay.PrefixedConn{Conn: tunnel, Pending: early}, to.link(x.offered))
+	toSite := &relay.PrefixedConn{Conn: tunnel, Pending: early}
+	secure, err := x.settings.Load().tls.handshake(ctx, toSite, to.link(x.offered))
 	if err == nil {
 		return secure, secure.ConnectionState().NegotiatedProtocol, nil
 	}

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -35,9 +36,9 @@ const (
 
 // Dialer connects to upstreams.
 type Dialer struct {
-	timeout time.Duration // for a whole handshake; TCP and TLS may take half of it
-	DialTCP func(ctx context.Context, network, addr string) (net.Conn, error)
-	Roots   *x509.CertPool // nil for the system's
+	attemptTimeout atomic.Int64
+	DialTCP        func(ctx context.Context, network, addr string) (net.Conn, error)
+	Roots          *x509.CertPool // nil for the system's
 	// readLogin reads a secret again. It returns nil if that fails.
 	readLogin func(v1.SecretRef) *basicauth.Login
 
@@ -51,17 +52,23 @@ func NewDialer(timeout time.Duration, limit descriptors.Limit, readLogin func(v1
 		KeepAlive: -1, // idle timeouts make it unnecessary
 		Control:   func(_, _ string, socket syscall.RawConn) error { return limit.Check(socket) },
 	}
-	return &Dialer{
-		timeout:   timeout,
+	d := &Dialer{
 		DialTCP:   tcp.DialContext,
 		readLogin: readLogin,
 		sessions:  tls.NewLRUClientSessionCache(maxListSessions),
 	}
+	d.SetTimeout(timeout)
+	return d
 }
+
+// SetTimeout changes the time for opening a tunnel. TCP and TLS may take half of it.
+func (d *Dialer) SetTimeout(timeout time.Duration) { d.attemptTimeout.Store(int64(timeout)) }
+
+func (d *Dialer) timeout() time.Duration { return time.Duration(d.attemptTimeout.Load()) }
 
 // dial returns a connection to u itself.
 func (d *Dialer) dial(ctx context.Context, u *Proxy) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, d.timeout/2)
+	ctx, cancel := context.WithTimeout(ctx, d.timeout()/2)
 	defer cancel()
 	conn, err := d.DialTCP(ctx, "tcp", u.Addr)
 	if err != nil {
@@ -98,7 +105,7 @@ func (d *Dialer) tlsConfig(u *Proxy) *tls.Config {
 func (d *Dialer) Tunnel(
 	ctx context.Context, u *Proxy, l basicauth.Login, hostport string,
 ) (conn net.Conn, early []byte, err error) {
-	deadline := time.Now().Add(d.timeout)
+	deadline := time.Now().Add(d.timeout())
 	socket, err := d.dial(ctx, u)
 	if err != nil {
 		return nil, nil, err

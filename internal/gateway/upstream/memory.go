@@ -25,33 +25,38 @@ const (
 // a closed connection, which stays in memory until they fire. While there are too many of those, new
 // connections use HTTP/1.1 where they can.
 type http2Memory struct {
-	largeWindows chan struct{} // has an element for each one in use
-	maxClosed    int
-	retention    time.Duration
-
-	mu       sync.Mutex
-	closedAt []time.Time // oldest first
+	mu              sync.Mutex
+	largeWindows    int // in use
+	maxLargeWindows int
+	closedAt        []time.Time // oldest first
+	maxClosed       int
+	retention       time.Duration
 }
 
-func newHTTP2Memory(maxConnections int, pingInterval time.Duration) *http2Memory {
-	return &http2Memory{
-		largeWindows: make(chan struct{}, max(maxConnections/connectionsPerLargeWindow, 1)),
-		maxClosed:    min(maxConnections, maxClosed),
-		retention:    max(pingInterval, minRetention),
-	}
+func (m *http2Memory) configure(maxConnections int, pingInterval time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.maxLargeWindows = max(maxConnections/connectionsPerLargeWindow, 1)
+	m.maxClosed = min(maxConnections, maxClosed)
+	m.retention = max(pingInterval, minRetention)
 }
 
 // takeLargeWindow reports whether one was free.
 func (m *http2Memory) takeLargeWindow() bool {
-	select {
-	case m.largeWindows <- struct{}{}:
-		return true
-	default:
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.largeWindows >= m.maxLargeWindows {
 		return false
 	}
+	m.largeWindows++
+	return true
 }
 
-func (m *http2Memory) releaseLargeWindow() { <-m.largeWindows }
+func (m *http2Memory) releaseLargeWindow() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.largeWindows--
+}
 
 func (m *http2Memory) addClosed() {
 	m.mu.Lock()

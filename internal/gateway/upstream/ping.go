@@ -57,7 +57,7 @@ func (d *Dialer) TestTunnel(ctx context.Context, u *Proxy, l basicauth.Login, ho
 
 // awaitReaction connects to u, calls prompt, and waits for data or a hang-up.
 func (d *Dialer) awaitReaction(ctx context.Context, u *Proxy, prompt func(net.Conn)) error {
-	ctx, cancel := context.WithTimeout(ctx, d.timeout/2)
+	ctx, cancel := context.WithTimeout(ctx, d.timeout()/2)
 	defer cancel()
 	conn, err := d.dial(ctx, u)
 	if err != nil {

@@ -3,6 +3,7 @@ package upstream
 import (
 	"context"
 	"crypto/x509"
+	"sync/atomic"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/lru"
@@ -12,45 +13,61 @@ import (
 // sweepInterval is how soon idle connections follow an Allowance that has shrunk.
 const sweepInterval = time.Second
 
-// TransportOptions configures a Transport.
-type TransportOptions struct {
+// TransportSettings are what can change while a Transport runs.
+type TransportSettings struct {
 	SiteRoots *x509.CertPool // nil for the system's
 	// MaxConnections is the gateway's limit, from which the Transport sizes its buffers and caches.
 	MaxConnections int
+	AttemptTimeout time.Duration
 	// MaxTunnelAge is how long a connection through a list entry is used, if it is not 0. A vendor's rotating
 	// endpoint changes its address only for a new connection.
 	MaxTunnelAge time.Duration
-	Allowance    func(token string) Allowance
 }
 
 // Transport sends HTTP requests through upstreams. It is safe for concurrent use.
 type Transport struct {
-	dialer     *Dialer
-	maxAge     time.Duration
-	pool       *pool
-	memory     *http2Memory
-	tls        *siteTLS
-	connectors map[http2Kind]*http2Connector
-	demands    *demands
+	dialer   *Dialer
+	pool     *pool
+	memory   *http2Memory
+	demands  *demands
+	settings atomic.Pointer[connectionSettings]
 }
 
-// NewTransport returns a Transport. Call Run to close its idle connections.
-func NewTransport(d *Dialer, opts TransportOptions) *Transport {
-	memory := newHTTP2Memory(opts.MaxConnections, d.timeout)
+// connectionSettings is what new connections are made with.
+type connectionSettings struct {
+	TransportSettings
+	tls        *siteTLS
+	connectors map[http2Kind]*http2Connector
+}
+
+// NewTransport returns a Transport. Call Configure before the first request, and Run to close idle connections.
+func NewTransport(d *Dialer, allowance func(token string) Allowance) *Transport {
+	memory := new(http2Memory)
 	return &Transport{
-		dialer:     d,
-		maxAge:     opts.MaxTunnelAge,
-		memory:     memory,
-		tls:        newSiteTLS(opts.SiteRoots, d.timeout, opts.MaxConnections),
-		connectors: newHTTP2Connectors(d.timeout),
-		demands:    &demands{sites: lru.New[demandKey, demand](maxDemands)},
+		dialer:  d,
+		memory:  memory,
+		demands: &demands{sites: lru.New[demandKey, demand](maxDemands)},
 		pool: &pool{
-			allowance: opts.Allowance,
+			allowance: allowance,
 			memory:    memory,
 			shares:    map[shareKey]*share{},
 			available: map[link][]*conn{},
 		},
 	}
+}
+
+// Configure applies to new connections. A change forgets the TLS sessions with sites, which other roots may
+// have verified.
+func (t *Transport) Configure(s TransportSettings) {
+	if old := t.settings.Load(); old != nil && old.TransportSettings == s {
+		return
+	}
+	t.memory.configure(s.MaxConnections, s.AttemptTimeout)
+	t.settings.Store(&connectionSettings{
+		TransportSettings: s,
+		tls:               newSiteTLS(s.SiteRoots, s.AttemptTimeout, s.MaxConnections),
+		connectors:        newHTTP2Connectors(s.AttemptTimeout),
+	})
 }
 
 // Run closes idle connections as they fall due, and all of them when ctx is done.

@@ -17,10 +17,10 @@ type watchdog struct {
 }
 
 // watch returns a context that is cancelled with ErrSilent if u stops responding before the
-// watchdog is stopped. Detection takes at most two intervals and a ping, which is d.timeout.
+// watchdog is stopped. Detection takes at most two intervals and a ping, which is d.timeout().
 func (d *Dialer) watch(ctx context.Context, u *Proxy) (context.Context, *watchdog) {
 	ctx, cancel := context.WithCancelCause(ctx) // released with the request
-	interval := d.timeout / 4
+	interval := d.timeout() / 4
 	w := new(watchdog)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -50,5 +50,5 @@ func (w *watchdog) stop() {
 // with other requests to accept it, may still finish those that it has.
 func (d *Dialer) IsSilent(ctx context.Context, u *Proxy) bool {
 	_, err, _ := u.pings.Do("", func() (any, error) { return nil, d.Ping(context.WithoutCancel(ctx), u) })
-	return err != nil && proxyerr.From(err).IsTimeout() && !u.lastResponse.Within(d.timeout/2)
+	return err != nil && proxyerr.From(err).IsTimeout() && !u.lastResponse.Within(d.timeout()/2)
 }

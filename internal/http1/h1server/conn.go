@@ -80,9 +80,9 @@ func (s *Server) logPanic(ctx context.Context) {
 
 // serveRequest reports whether the connection can carry another request after this one.
 func (c *conn) serveRequest(ctx context.Context) bool {
-	opts := &c.server.opts
-	c.limitReads(opts.HeaderTimeout)
-	req, err := http1.ReadRequest(c.rw.Reader, opts.MaxHeaderBytes+headSlack)
+	limits := c.server.limits.Load()
+	c.limitReads(limits.HeaderTimeout)
+	req, err := http1.ReadRequest(c.rw.Reader, limits.MaxHeaderBytes+headSlack)
 	if err != nil {
 		c.refuse(err)
 		return false
@@ -97,7 +97,7 @@ func (c *conn) serveRequest(ctx context.Context) bool {
 	req = req.WithContext(requestCtx)
 	req.RemoteAddr = c.socket.RemoteAddr().String()
 	w := newResponse(c, req)
-	opts.Handler.ServeHTTP(w, req)
+	c.server.opts.Handler.ServeHTTP(w, req)
 	cancel()
 	if c.hijacked {
 		return false
@@ -114,7 +114,7 @@ func (c *conn) serveRequest(ctx context.Context) bool {
 
 // awaitRequest reports whether another request has begun.
 func (c *conn) awaitRequest() bool {
-	c.limitReads(c.server.opts.IdleTimeout)
+	c.limitReads(c.server.limits.Load().IdleTimeout)
 	if running := c.setIdle(true); !running {
 		return false
 	}

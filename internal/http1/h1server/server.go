@@ -25,13 +25,18 @@ import (
 // acceptRetryDelay is the wait after Accept has failed, usually for lack of file descriptors.
 const acceptRetryDelay = 100 * time.Millisecond
 
-// Options configures a Server. A timeout of 0 is no limit.
-type Options struct {
-	Handler        http.Handler
+// Limits bounds what a client may take. A timeout of 0 is no limit.
+type Limits struct {
 	HeaderTimeout  time.Duration
 	IdleTimeout    time.Duration // between requests
 	MaxHeaderBytes int
-	Logger         *slog.Logger
+}
+
+// Options configures a Server.
+type Options struct {
+	Handler http.Handler
+	Limits  Limits
+	Logger  *slog.Logger
 	// ConnContext, if set, returns the context for a connection's requests.
 	ConnContext func(context.Context, net.Conn) context.Context
 	// OnIdle, if set, is called with true after a response, and with false once the next head has been read.
@@ -42,6 +47,7 @@ type Options struct {
 // Server serves connections until they close or are hijacked.
 type Server struct {
 	opts     Options
+	limits   atomic.Pointer[Limits]
 	stopping atomic.Bool   // written under mu
 	drained  chan struct{} // closed when it is stopping and has no connection
 
@@ -51,8 +57,13 @@ type Server struct {
 
 // New returns a Server.
 func New(opts Options) *Server {
-	return &Server{opts: opts, drained: make(chan struct{}), conns: map[*conn]bool{}}
+	s := &Server{opts: opts, drained: make(chan struct{}), conns: map[*conn]bool{}}
+	s.SetLimits(opts.Limits)
+	return s
 }
+
+// SetLimits applies to every connection from its next request on.
+func (s *Server) SetLimits(l Limits) { s.limits.Store(&l) }
 
 // Serve accepts connections until l is closed, and returns that error. Their requests end with ctx.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {

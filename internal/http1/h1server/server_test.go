@@ -43,7 +43,7 @@ func handle(w http.ResponseWriter, req *http.Request) {
 
 func newServer(log io.Writer) *Server {
 	return New(Options{
-		Handler: http.HandlerFunc(handle), HeaderTimeout: time.Second, IdleTimeout: time.Minute,
+		Handler: http.HandlerFunc(handle), Limits: Limits{HeaderTimeout: time.Second, IdleTimeout: time.Minute},
 		Logger: slog.New(slog.NewTextHandler(log, nil)),
 	})
 }

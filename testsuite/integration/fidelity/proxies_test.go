@@ -45,8 +45,9 @@ func interceptingGatewayTo(t *testing.T, upstream string, issuer *ca.Issuer, sit
 	require.NoError(t, err)
 	g := gateway.New(gateway.Options{
 		Bans: feedback.New(nil, feedback.Options{Logger: log, Clock: fleetview.SystemClock{}}),
-		List: list, AllowPrivateTargets: true, Limits: gateway.DefaultLimits(),
-		Logger: log, Metrics: prometheus.NewRegistry(), CA: issuer, SiteRoots: siteRoots,
+		List: list, AllowPrivateTargets: true,
+		Logger: log, Metrics: prometheus.NewRegistry(),
+		Settings: gateway.Settings{Limits: gateway.DefaultLimits(), CA: issuer, SiteRoots: siteRoots},
 	})
 	l, done := listen(t), make(chan error, 1)
 	go func() { done <- g.Run(t.Context(), l) }()

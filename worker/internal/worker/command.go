@@ -3,10 +3,12 @@ package worker
 import (
 	"context"
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 )
 
@@ -31,11 +33,20 @@ func NewCommand(run RunFunc) *cobra.Command {
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cfg, err := config.Load(cmd.Flags(), file)
+			supervisor, err := supervision.Inherit()
 			if err != nil {
-				return usageError{err}
+				return err
 			}
-			return run(cmd.Context(), cfg, Options{Log: cmd.ErrOrStderr()})
+			opts := Options{
+				Log:        cmd.ErrOrStderr(),
+				Sources:    config.Sources{File: file, Environ: os.Environ(), Flags: cmd.Flags()},
+				Supervisor: supervisor,
+			}
+			err = loadAndRun(cmd.Context(), run, opts)
+			if err != nil && supervisor != nil {
+				supervisor.Send(supervision.Message{Kind: supervision.Failed, Text: err.Error()})
+			}
+			return err
 		},
 	}
 	root.Flags().StringVar(&file, "config", "", "configuration file, in YAML")
@@ -43,8 +54,40 @@ func NewCommand(run RunFunc) *cobra.Command {
 	config.AddFlags(root.Flags())
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	root.CompletionOptions.DisableDefaultCmd = true
-	root.AddCommand(newVersionCommand(), newConfigCommand(), newReadyCommand())
+	root.AddCommand(newVersionCommand(), newConfigCommand(), newCheckCommand(), newReadyCommand())
 	return root
+}
+
+func loadAndRun(ctx context.Context, run RunFunc, opts Options) (err error) {
+	var text []byte
+	if opts.Supervisor != nil {
+		text = opts.Supervisor.Start.Settings
+	}
+	if text == nil {
+		if text, err = opts.Sources.ReadFile(); err != nil {
+			return usageError{err}
+		}
+	}
+	if opts.Version, err = opts.Sources.Parse(text); err != nil {
+		return usageError{err}
+	}
+	return run(ctx, opts.Version.Config, opts)
+}
+
+func newCheckCommand() *cobra.Command {
+	var file string
+	cmd := &cobra.Command{
+		Use: "check", Short: "Exit 0 if the settings are valid, and 2 otherwise", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if _, err := config.Load(cmd.Flags(), file); err != nil {
+				return usageError{err}
+			}
+			return nil
+		},
+	}
+	cmd.Flags().StringVar(&file, "config", "", "configuration file, in YAML")
+	config.AddFlags(cmd.Flags())
+	return cmd
 }
 
 func newVersionCommand() *cobra.Command {

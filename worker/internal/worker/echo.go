@@ -18,13 +18,13 @@ func (p *process) listenEcho(ctx context.Context) (err error) {
 			return fmt.Errorf("echo.certificate (%s): %w", config.EnvEchoCertificate, err)
 		}
 	}
-	l, err := listen(ctx, p.cfg.Echo.Listen(), "the echo target", config.EnvEchoPort)
+	l, err := p.listen(ctx, p.cfg.Echo.Listen(), "the echo target", config.EnvEchoPort)
 	if err != nil {
 		return err
 	}
 	p.addresses.Echo = l.Addr().String()
-	p.onStop(p.background(ctx, "echo target", func(ctx context.Context) error {
+	p.onStop(p.untilReplaced(p.background(ctx, "echo target", func(ctx context.Context) error {
 		return p.echo.Serve(ctx, l, p.log)
-	}))
+	})))
 	return nil
 }

@@ -31,10 +31,10 @@ func (p *process) addressLookup() func(context.Context) (netip.Addr, error) {
 
 // keepFirewalls runs before the wait for Temporal, because the gateway needs the firewalls without it.
 func (p *process) keepFirewalls(ctx context.Context) error {
-	p.onStop(p.background(ctx, "firewalls", func(ctx context.Context) error {
+	p.onStop(p.untilReplaced(p.background(ctx, "firewalls", func(ctx context.Context) error {
 		p.firewalls.Run(ctx, p.providers)
 		return nil
-	}))
+	})))
 	return nil
 }
 

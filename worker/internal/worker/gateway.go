@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"sync/atomic"
 
@@ -16,18 +15,19 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/descriptors"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
+	"github.com/egressfleet/egressfleet/internal/gateway/statestore"
 	"github.com/egressfleet/egressfleet/internal/secrets"
 )
 
 // readUpstreams loads the optional list of proxies outside the fleet.
-func (p *process) readUpstreams(ctx context.Context) (err error) {
+func (p *process) readUpstreams(context.Context) (err error) {
 	cfg := p.cfg.Gateway
 	options := proxylist.Options{Scheme: cfg.UpstreamsScheme, Format: cfg.UpstreamsFormat, Logger: p.log}
 	switch {
 	case cfg.UpstreamsFile != "":
 		p.upstreams, err = proxylist.Open(cfg.UpstreamsFile, options) //nolint:contextcheck // reads a local file
 	case cfg.UpstreamsURL != "":
-		p.upstreams, err = proxylist.OpenURL(ctx, string(cfg.UpstreamsURL), cfg.UpstreamsRefresh, options)
+		p.upstreams, err = proxylist.OpenURL(string(cfg.UpstreamsURL), cfg.UpstreamsRefresh, options)
 	}
 	if err != nil {
 		return usageError{err}
@@ -35,17 +35,18 @@ func (p *process) readUpstreams(ctx context.Context) (err error) {
 	return nil
 }
 
-// serveGateway starts the gateway. Until the view has loaded, requests for the fleet's proxies
-// return 503.
+// serveGateway starts the gateway. It accepts connections from beginServing on.
 func (p *process) serveGateway(ctx context.Context) error {
 	options, err := p.gatewayOptions() //nolint:contextcheck // handlers use the request context
 	if err != nil {
 		return usageError{err}
 	}
-	// Keep-alive and MPTCP cost CPU per tunnel, and the idle timeout already covers dead peers.
-	tcp := &net.ListenConfig{KeepAlive: -1}
-	tcp.SetMultipathTCP(false)
-	l, err := listenWith(ctx, tcp, p.cfg.Gateway.Listen, "the gateway", config.EnvGatewayPort)
+	if dir := p.cfg.Gateway.StateDir; dir != "" {
+		if err := statestore.Prepare(dir); err != nil {
+			return usageError{fmt.Errorf("gateway.stateDir: %w", err)}
+		}
+	}
+	l, err := p.listenGateway(ctx)
 	if err != nil {
 		return err
 	}
@@ -53,7 +54,14 @@ func (p *process) serveGateway(ctx context.Context) error {
 	g := gateway.New(options)
 	p.gateway.Store(g)
 	p.watchers = append(p.watchers, g.Busy)
-	p.drains = append(p.drains, p.background(ctx, "gateway", func(ctx context.Context) error { return g.Run(ctx, l) }))
+	p.drains = append(p.drains, p.background(ctx, "gateway", func(ctx context.Context) error {
+		err := g.Run(ctx, l)
+		close(p.gatewayEnded)
+		if p.replaced.Load() {
+			<-ctx.Done() // that was no failure
+		}
+		return err
+	}))
 	p.log.Info("the gateway is listening", slog.String("address", p.addresses.Gateway),
 		slog.Int("maxConnections", options.Limits.MaxConnections), slog.Int("maxSessions", options.Limits.MaxSessions))
 	return nil
@@ -63,11 +71,10 @@ func (p *process) gatewayOptions() (options gateway.Options, err error) {
 	cfg := p.cfg.Gateway
 	store := &secrets.Store{Dir: p.cfg.SecretsDir, Getenv: os.Getenv}
 	options = gateway.Options{
-		Bans: p.bans, List: p.upstreams, Tokens: p.tokens, ReadLogin: store.Login, Sites: cfg.Sites,
+		Bans: p.bans, List: p.upstreams, Tokens: p.tokens, ReadLogin: store.Login,
 		Handler:             server.NewReportHandler(p.bans, p.serverOptions()),
 		AllowPrivateTargets: cfg.AllowPrivateTargets, AccessLog: cfg.AccessLog, Logger: p.log, Metrics: p.registry,
-		AlwaysChallenge: cfg.AlwaysChallenge, Limits: gatewayLimits(p.cfg, currentHeapLimit(), descriptorLimit()),
-		Descriptors: descriptors.Limit(descriptorLimit()),
+		AlwaysChallenge: cfg.AlwaysChallenge, Descriptors: descriptors.Limit(descriptorLimit()),
 	}
 	if p.view != nil {
 		options.View = p.view
@@ -80,7 +87,7 @@ func (p *process) gatewayOptions() (options gateway.Options, err error) {
 	if options.Sources, err = gatewaySources(cfg.Sources, p.tokens); err != nil {
 		return options, err
 	}
-	if options.CA, options.SiteRoots, err = cfg.Intercept.Open(p.log); err != nil {
+	if options.Settings, err = p.gatewaySettings(p.cfg); err != nil {
 		return options, err
 	}
 	options.TLS, err = serverTLS(cfg.TLS, "gateway.tls", p.log)

@@ -99,6 +99,7 @@ func proxyStatus(t *testing.T, proxy string, roots *x509.CertPool) int {
 func TestGatewayRole_Returns503WhileWaitingForTemporal(t *testing.T) {
 	t.Parallel()
 	cfg := gatewayConfig(t)
+	cfg.Gateway.WakeTimeout = time.Second
 	out := runGateway(t, cfg)
 	fleettest.Eventually(t, func() bool { return strings.Count(out.String(), "cannot be reached yet") > 1 })
 	require.Equal(t, http.StatusServiceUnavailable, proxyStatus(t, "http://"+cfg.Gateway.Address(), nil))
@@ -122,6 +123,9 @@ func TestGatewayRole_IsReadyOnlyWithDownloadedList(t *testing.T) {
 	for path, want := range map[string]int{"/file": http.StatusOK, "/missing": http.StatusServiceUnavailable} {
 		cfg := gatewayConfig(t)
 		cfg.Installation, cfg.Gateway.UpstreamsURL = "", config.Secret(vendor.URL+path+"?key=s3nt1nel")
+		if want != http.StatusOK {
+			cfg.Gateway.WakeTimeout = time.Second
+		}
 		out := runGateway(t, cfg)
 		fleettest.Eventually(t, func() bool { return strings.Contains(out.String(), "egressfleet is up") })
 		require.Equal(t, want, proxyStatus(t, "http://"+cfg.Gateway.Address(), nil))
@@ -201,4 +205,24 @@ func TestRun_RejectsUnusableFilesBeforeDialing(t *testing.T) {
 			require.Equal(t, 2, worker.ExitCode(new(output.Log), err))
 		})
 	}
+}
+
+func TestGatewayRole_StartsWhileTheVendorHangs(t *testing.T) {
+	t.Parallel()
+	list, answer := upstreamsFile(t), make(chan struct{})
+	vendor := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case <-answer:
+			http.ServeFile(w, r, list)
+		case <-r.Context().Done():
+		}
+	}))
+	t.Cleanup(vendor.Close)
+	cfg := gatewayConfig(t)
+	cfg.Installation, cfg.Gateway.UpstreamsURL = "", config.Secret(vendor.URL)
+	out := runGateway(t, cfg)
+	fleettest.Eventually(t, func() bool { return strings.Contains(out.String(), "egressfleet is up") })
+	require.NotContains(t, out.String(), "cannot load the upstream list")
+	close(answer)
+	require.Equal(t, http.StatusOK, proxyStatus(t, "http://"+cfg.Gateway.Address(), nil))
 }

@@ -5,14 +5,49 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/egressfleet/egressfleet/internal/config"
 )
 
-// listen opens a TCP port. Errors name the listener and the variable that sets its port.
-func listen(ctx context.Context, addr config.Listen, name, variable string) (net.Listener, error) {
+// listen returns the supervisor's socket for addr, or else opens the port. Errors name the listener and the variable
+// that sets its port.
+func (p *process) listen(ctx context.Context, addr config.Listen, name, variable string) (net.Listener, error) {
+	if l := p.inherit(addr); l != nil {
+		return l, nil
+	}
 	return listenWith(ctx, &net.ListenConfig{}, addr, name, variable)
+}
+
+// listenGateway returns a listener that accepts only once the gateway's state is restored.
+func (p *process) listenGateway(ctx context.Context) (net.Listener, error) {
+	if l := p.inherit(p.cfg.Gateway.Listen); l != nil {
+		return l, nil
+	}
+	// Keep-alive and MPTCP cost CPU per tunnel, and the idle timeout already covers dead peers.
+	tcp := &net.ListenConfig{KeepAlive: -1}
+	tcp.SetMultipathTCP(false)
+	l, err := listenWith(ctx, tcp, p.cfg.Gateway.Listen, "the gateway", config.EnvGatewayPort)
+	if err != nil {
+		return nil, err
+	}
+	return newGatedListener(l, p.serving), nil
+}
+
+// inherit returns nil unless the supervisor has a socket for addr.
+func (p *process) inherit(addr config.Listen) *gatedListener {
+	if p.opts.Supervisor == nil {
+		return nil
+	}
+	socket, ok := p.opts.Supervisor.Listeners[addr.Address()]
+	if !ok {
+		return nil
+	}
+	l := newGatedListener(socket, p.serving)
+	p.inherited = append(p.inherited, l)
+	return l
 }
 
 func listenWith(
@@ -28,4 +63,45 @@ func listenWith(
 	default:
 		return l, nil
 	}
+}
+
+// gatedListener accepts connections only from the opening of its gate until release. Outside that time, the server that
+// calls Accept just waits.
+type gatedListener struct {
+	net.Listener
+	gate      <-chan struct{}
+	released  atomic.Bool
+	closed    chan struct{}
+	closeOnce sync.Once
+}
+
+func newGatedListener(l net.Listener, gate <-chan struct{}) *gatedListener {
+	return &gatedListener{Listener: l, gate: gate, closed: make(chan struct{})}
+}
+
+func (l *gatedListener) Accept() (net.Conn, error) {
+	select {
+	case <-l.gate:
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+	conn, err := l.Listener.Accept()
+	if err != nil && l.released.Load() {
+		<-l.closed
+	}
+	return conn, err
+}
+
+// release leaves further connections to the other processes that have the socket.
+func (l *gatedListener) release() {
+	l.released.Store(true)
+	_ = l.Listener.Close()
+}
+
+func (l *gatedListener) Close() error {
+	l.closeOnce.Do(func() { close(l.closed) })
+	if l.released.Load() {
+		return nil
+	}
+	return l.Listener.Close()
 }

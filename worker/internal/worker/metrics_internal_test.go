@@ -152,8 +152,10 @@ func registered(t *testing.T) *catalogue {
 	list, err := proxylist.Open(path, proxylist.Options{})
 	require.NoError(t, err)
 	gateway.New(gateway.Options{
-		View: view, Bans: view.Bans(), List: list, Logger: log, Metrics: c, Limits: gateway.DefaultLimits(),
+		View: view, Bans: view.Bans(), List: list, Logger: log, Metrics: c,
+		Settings: gateway.Settings{Limits: gateway.DefaultLimits()},
 	})
+	newSettingsMetrics(c)
 	c.MustRegister(newScheduleMetrics(nil, nil))
 	c.MustRegister(telemetry.NewBuildInfo())
 	return c

@@ -9,6 +9,9 @@ import (
 
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/api/workflowservice/v1"
+
+	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 )
 
 // inNamespace makes a startup step wait for the Temporal namespace, which an installer may
@@ -16,12 +19,22 @@ import (
 func (p *process) inNamespace(step func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		ctx = asStartupCall(ctx)
-		return awaitNamespace(ctx, p.cfg.Temporal.Namespace, p.dialTimeout(), p.log, func(ctx context.Context) error {
+		return p.retryStep(ctx, func(ctx context.Context) error {
 			if err := p.describeNamespace(ctx); isNamespaceNotFound(err) {
 				return err
 			}
 			return step(ctx)
 		})
+	}
+}
+
+// retryStep is awaitNamespace, except that a gateway outlasts any outage of Temporal. Exiting would cut its tunnels.
+func (p *process) retryStep(ctx context.Context, step func(context.Context) error) error {
+	for {
+		err := awaitNamespace(ctx, p.cfg.Temporal.Namespace, p.dialTimeout(), p.log, step)
+		if !isTemporary(err) || !p.cfg.HasRole(config.RoleGateway) || ctx.Err() != nil {
+			return err
+		}
 	}
 }
 
@@ -36,8 +49,8 @@ func (p *process) describeNamespace(ctx context.Context) error {
 	return err
 }
 
-// awaitNamespace retries step until timeout while the namespace is missing or Temporal times
-// out. Other errors are returned immediately.
+// awaitNamespace retries step until timeout while the namespace is missing or Temporal is
+// unavailable. Other errors are returned immediately.
 func awaitNamespace(
 	ctx context.Context, namespace string, timeout time.Duration, log *slog.Logger, step func(context.Context) error,
 ) error {
@@ -46,11 +59,11 @@ func awaitNamespace(
 	for logged := false; ; logged = true {
 		err := step(ctx)
 		unknown := isNamespaceNotFound(err)
-		if !unknown && !isTimeout(err) {
+		if !unknown && !isTemporary(err) {
 			return err
 		}
 		if !unknown {
-			log.Warn("temporal request timed out", slog.String("error", err.Error()))
+			log.Warn("temporal is unavailable, or its request timed out", slog.String("error", err.Error()))
 		} else if !logged {
 			log.Warn("temporal namespace does not exist yet", slog.String("namespace", namespace),
 				slog.Duration("waitingFor", timeout))
@@ -72,8 +85,11 @@ func isNamespaceNotFound(err error) bool {
 	return unknown
 }
 
-// isTimeout matches the timeouts of a server that is overloaded or has just lost a node.
-func isTimeout(err error) bool {
-	_, ok := errors.AsType[*serviceerror.DeadlineExceeded](err)
-	return ok || errors.Is(err, context.DeadlineExceeded)
+// isTemporary matches the errors of a server that is starting, is overloaded, or has just gone or lost a node.
+func isTemporary(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) ||
+		fleeterr.HasType[*serviceerror.DeadlineExceeded](err) ||
+		fleeterr.HasType[*serviceerror.Unavailable](err) ||
+		fleeterr.HasType[*serviceerror.ResourceExhausted](err) ||
+		fleeterr.HasType[*serviceerror.FailedPrecondition](err) // "no poller seen", from the scheduler
 }

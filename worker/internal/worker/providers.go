@@ -60,10 +60,10 @@ func (p *process) watchProviders(ctx context.Context) {
 	} else {
 		p.onStop(watcher.Close)
 	}
-	p.onStop(p.background(ctx, "providers", func(ctx context.Context) error {
+	p.onStop(p.untilReplaced(p.background(ctx, "providers", func(ctx context.Context) error {
 		p.providers.Follow(ctx, watcher)
 		return nil
-	}))
+	})))
 }
 
 // logReload logs the outcome of a load. Registry errors contain no secrets.

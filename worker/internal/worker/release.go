@@ -118,6 +118,6 @@ func retry(ctx context.Context, attempts int, fn func(context.Context) error) er
 func (p *process) openReleaser(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	p.releaser.open(ctx, p.fleet)
-	p.onStop(func() error { cancel(); p.releaser.work.Wait(); return nil })
+	p.onStop(p.untilReplaced(func() error { cancel(); p.releaser.work.Wait(); return nil }))
 	return nil
 }

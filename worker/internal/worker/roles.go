@@ -42,7 +42,11 @@ func (p *process) prepareNamespace(ctx context.Context) error {
 	if err := p.fleet.EnsureInstallation(ctx); err != nil {
 		return err
 	}
-	return p.fleet.EnsureSchedules(ctx, configuredSchedules(p.cfg.Intervals)...)
+	return p.ensureSchedules(ctx, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
+		defer cancel()
+		return p.fleet.EnsureSchedules(ctx, configuredSchedules(p.cfg.Intervals)...)
+	})
 }
 
 // readKeys loads the optional payload encryption keys.
@@ -69,9 +73,14 @@ func (p *process) codecEndpoint() (http.Handler, error) {
 	return endpoint, nil
 }
 
+// startWorker waits for a Temporal that has gone away since the checks of its namespace.
 func (p *process) startWorker(ctx context.Context) error {
+	worker.SetStickyWorkflowCacheSize(p.capacity().workflows)
+	return p.retryStep(ctx, p.tryStartWorker)
+}
+
+func (p *process) tryStartWorker(ctx context.Context) error {
 	limits := p.capacity()
-	worker.SetStickyWorkflowCacheSize(limits.workflows)
 	w := worker.New(p.temporal, proxy.TaskQueue, worker.Options{
 		WorkerStopTimeout:                      workerStopTimeout,
 		MaxConcurrentActivityExecutionSize:     limits.activities,
@@ -92,7 +101,7 @@ func (p *process) startWorker(ctx context.Context) error {
 	if err := w.Start(); err != nil {
 		return fmt.Errorf("worker: %w", err)
 	}
-	p.onStop(func() error { w.Stop(); return nil })
+	p.onStop(p.untilReplaced(func() error { w.Stop(); return nil }))
 	return nil
 }
 
@@ -116,7 +125,7 @@ func autoscalingPollers() worker.PollerBehavior {
 }
 
 func (p *process) listenAPI(ctx context.Context) (err error) {
-	p.api, err = listen(ctx, p.cfg.API.Listen, "the API", config.EnvAPIPort)
+	p.api, err = p.listen(ctx, p.cfg.API.Listen, "the API", config.EnvAPIPort)
 	if err != nil {
 		return err
 	}
@@ -143,7 +152,8 @@ func (p *process) serveAPI(ctx context.Context) error {
 	p.registry.MustRegister(p.view)   // only this role exports the fleet's gauges
 	s := server.New(p.fleet, options) //nolint:contextcheck // handlers use the request context
 	p.watchers = append(p.watchers, s.Watched)
-	p.drains = append(p.drains, p.background(ctx, "API", func(ctx context.Context) error { return s.Run(ctx, p.api) }))
+	stop := p.background(ctx, "API", func(ctx context.Context) error { return s.Run(ctx, p.api) })
+	p.drains = append(p.drains, p.untilReplaced(stop))
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"math"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,6 +25,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/internal/base/localhost"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/echo"
@@ -32,6 +34,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
 	"github.com/egressfleet/egressfleet/internal/gateway"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
+	"github.com/egressfleet/egressfleet/internal/gateway/statestore"
+	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/internal/telemetry/tracing"
 	"github.com/egressfleet/egressfleet/providers/registry"
@@ -48,6 +52,11 @@ type Options struct {
 	DialTimeout time.Duration
 	// Up, if set, is called when startup is complete.
 	Up func(Addresses)
+	// Sources and Version are where the configuration comes from. If they name a file, its edits are followed.
+	Sources config.Sources
+	Version config.Version
+	// Supervisor is nil unless "egressfleet up" or "dev" has started the process.
+	Supervisor *supervision.Supervisor
 }
 
 // Addresses are the bound host:port addresses. Those of disabled roles are empty.
@@ -59,12 +68,27 @@ type Addresses struct{ API, Gateway, Metrics, Echo string }
 func Run(ctx context.Context, cfg config.Config, opts Options) (err error) {
 	p := &process{
 		cfg: cfg, opts: opts, registry: telemetry.NewRegistry(), failed: make(chan error, 1),
-		log: telemetry.NewLogger(opts.Log, cfg.Log.Level, cfg.Log.Format == config.FormatJSON),
+		log:     telemetry.NewLogger(opts.Log, cfg.Log.Level, cfg.Log.Format == config.FormatJSON),
+		serving: make(chan struct{}), gatewayEnded: make(chan struct{}), mayServe: make(chan struct{}),
 	}
 	for _, warning := range cfg.Warnings {
 		p.log.Warn(warning)
 	}
 	defer func() { err = errors.Join(err, p.stop()) }()
+	untilReplaced, stopFollowing := p.followSupervisor(ctx)
+	defer stopFollowing()
+	err = p.run(untilReplaced)
+	if err == nil && errors.Is(context.Cause(untilReplaced), errReplaced) {
+		err = p.handOver(ctx)
+	}
+	if err == nil {
+		p.log.Info("stopping")
+	}
+	return err
+}
+
+// run starts the components, and returns when one fails or ctx is done.
+func (p *process) run(ctx context.Context) error {
 	for _, step := range p.steps() {
 		if err := step(ctx); err != nil {
 			if ctx.Err() != nil {
@@ -75,9 +99,9 @@ func Run(ctx context.Context, cfg config.Config, opts Options) (err error) {
 	}
 	p.up.Store(true)
 	p.logStartup()
+	p.tell(supervision.Message{Kind: supervision.Ready})
 	select {
 	case <-ctx.Done():
-		p.log.Info("stopping")
 		return nil
 	case err := <-p.failed:
 		return err
@@ -112,20 +136,30 @@ type process struct {
 	up        atomic.Bool // startup is complete
 	stopping  atomic.Bool
 
+	serving      chan struct{} // closed once connections may be accepted
+	mayServe     chan struct{} // closed when the supervisor lets a standby take over
+	gatewayEnded chan struct{}
+	inherited    []*gatedListener
+	handOvers    []func() error // stop what a successor takes over at once; see untilReplaced
+	replaced     atomic.Bool
+
 	// The api and gateway roles share these.
-	view      *fleetview.View   // nil without Temporal
-	poolUse   *pooluse.Reporter // nil without Temporal
-	watchers  []func() bool     // see viewWatched; complete before runView
-	bans      *feedback.Box
-	tokens    *access.File    // nil disables authentication
-	upstreams *proxylist.File // may be nil
-	gateway   atomic.Pointer[gateway.Gateway]
+	view         *fleetview.View   // nil without Temporal
+	poolUse      *pooluse.Reporter // nil without Temporal
+	watchers     []func() bool     // see viewWatched; complete before runView
+	bans         *feedback.Box
+	tokens       *access.File    // nil disables authentication
+	upstreams    *proxylist.File // may be nil
+	gateway      atomic.Pointer[gateway.Gateway]
+	state        *statestore.Store // nil without gateway.stateDir
+	gatewayFiles gatewayFiles
 }
 
 // steps returns the startup sequence. Ports and providers come first, so that local errors
 // surface before the wait for Temporal. The API and the gateway are served during that wait, so
 // that a supervisor does not mistake a Temporal outage for a dead process. Their calls to Temporal
 // fail until the gate opens, which must follow every check of the namespace and precede the workers.
+// A standby serves only after those checks, because its predecessor does so meanwhile.
 func (p *process) steps() []func(context.Context) error {
 	type step = func(context.Context) error
 	steps := []step{p.openTraces, p.serveMetrics, p.readKeys}
@@ -143,11 +177,14 @@ func (p *process) steps() []func(context.Context) error {
 	add(has(config.RoleAPI) || has(config.RoleGateway), p.readTokens)
 	add(needsTemporal, p.openClient)
 	add(needsView, p.openView)
-	add(has(config.RoleGateway), p.readUpstreams, p.serveGateway)
+	add(has(config.RoleGateway), p.readUpstreams, p.serveGateway, p.announceList)
 	add(has(config.RoleAPI), p.serveAPI)
+	add(p.opts.Sources.File != "" || has(config.RoleGateway), p.followSettings)
+	add(!p.isStandby(), p.beginServing)
 	add(needsTemporal, p.awaitTemporal)
 	add(has(config.RoleWorker), p.inNamespace(p.prepareNamespace))
 	add(has(config.RoleOutside), p.inNamespace(p.prepareOutside))
+	add(p.isStandby(), p.awaitHandOver, p.beginServing)
 	add(needsTemporal, p.gate.open)
 	add(needsView, p.runView)
 	add(has(config.RoleWorker), p.startWorker, p.openReleaser, p.renewPools)
@@ -159,7 +196,16 @@ func (p *process) steps() []func(context.Context) error {
 // ready reports whether every role can do its job.
 func (p *process) ready() bool {
 	g := p.gateway.Load()
-	return p.up.Load() && !p.stopping.Load() && (g == nil || g.Ready())
+	switch {
+	case p.stopping.Load():
+		return false
+	case slices.Equal(p.cfg.Roles, []config.Role{config.RoleGateway}): // a restored view needs no Temporal
+		return g != nil && g.Ready()
+	case g == nil:
+		return p.up.Load()
+	default:
+		return p.up.Load() && g.Ready() && p.view.Loaded()
+	}
 }
 
 // onStop registers a cleanup. Cleanups run in reverse order.
@@ -211,14 +257,19 @@ func (p *process) background(
 }
 
 func (p *process) serveMetrics(ctx context.Context) error {
-	l, err := listen(ctx, p.cfg.Metrics, "metrics", config.EnvMetricsPort)
+	l, err := p.listen(ctx, p.cfg.Metrics, "metrics", config.EnvMetricsPort)
 	if err != nil {
 		return err
 	}
 	p.addresses.Metrics = l.Addr().String()
-	p.onStop(p.background(ctx, "metrics", func(ctx context.Context) error {
-		return telemetry.ServeMetrics(ctx, l, p.registry, p.ready, p.log)
-	}))
+	handler := telemetry.MetricsHandler(p.registry, p.ready, p.log)
+	// A supervised worker may share its machine with a browser. Others may be behind a proxy that passes on a name.
+	if p.opts.Supervisor != nil && p.cfg.Metrics.IsLoopback() {
+		handler = localhost.Guard(handler)
+	}
+	p.onStop(p.untilReplaced(p.background(ctx, "metrics", func(ctx context.Context) error {
+		return telemetry.ServeMetrics(ctx, l, handler, p.log)
+	})))
 	return nil
 }
 
@@ -251,7 +302,7 @@ func (p *process) openClient(context.Context) (err error) {
 func (p *process) awaitTemporal(ctx context.Context) error {
 	timeout := p.dialTimeout()
 	if p.cfg.HasRole(config.RoleGateway) {
-		timeout = math.MaxInt64 // exiting would cut the tunnels through the upstreams file
+		timeout = math.MaxInt64 // exiting would cut the tunnels
 	}
 	trial, err := dial(asStartupCall(ctx), p.server, timeout, p.log)
 	if err != nil {

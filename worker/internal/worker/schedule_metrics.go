@@ -131,6 +131,6 @@ func unixSeconds(at time.Time) float64 { return float64(at.UnixMilli()) / 1000 }
 func (p *process) watchSchedules(ctx context.Context) error {
 	metrics := newScheduleMetrics(p.fleet.ScheduleState, p.log)
 	p.registry.MustRegister(metrics)
-	p.onStop(p.background(ctx, "schedules", metrics.run))
+	p.onStop(p.untilReplaced(p.background(ctx, "schedules", metrics.run)))
 	return nil
 }

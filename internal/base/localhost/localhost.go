@@ -1,0 +1,32 @@
+// Package localhost protects HTTP servers that rely on their loopback address from DNS rebinding.
+//
+// A web page can make its own name resolve to 127.0.0.1, and then read the responses of local servers as its own. Its
+// requests still carry that name in the Host header.
+package localhost
+
+import (
+	"net"
+	"net/http"
+	"strings"
+)
+
+// IsNameOrIP reports whether a Host header is one that no DNS server controls: localhost, or an IP address.
+func IsNameOrIP(host string) bool {
+	name, _, err := net.SplitHostPort(host)
+	if err != nil {
+		name = host
+	}
+	name = strings.ToLower(strings.TrimSuffix(strings.Trim(name, "[]"), "."))
+	return name == "localhost" || strings.HasSuffix(name, ".localhost") || net.ParseIP(name) != nil
+}
+
+// Guard answers 403 to requests for any other host.
+func Guard(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !IsNameOrIP(r.Host) {
+			http.Error(w, "this port has no login, so its Host must be localhost or an IP address", http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}

@@ -1,0 +1,94 @@
+package admission
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
+	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
+)
+
+// Limits are the settings that can change while a Controller runs.
+type Limits struct {
+	MaxConnections         int
+	MaxConnectionsPerToken int // 0 is unlimited
+	WakeTimeout            time.Duration
+
+	Sites      siterule.Rules
+	SiteRate   float64 // of a site whose rule has none
+	SiteWait   time.Duration
+	TunnelWait time.Duration // replaces SiteWait inside an open tunnel
+}
+
+type limitsInForce struct {
+	Limits
+	replaced chan struct{} // closed when other limits are in force
+}
+
+func newLimitsInForce(l Limits) *limitsInForce {
+	return &limitsInForce{Limits: l, replaced: make(chan struct{})}
+}
+
+func (c *Controller) limits() *limitsInForce { return c.current.Load() }
+
+// SetLimits applies to new requests, to those that wait and to those in open tunnels. A lower limit on connections
+// closes none. Calls must not overlap.
+func (c *Controller) SetLimits(l Limits) {
+	old := c.limits()
+	next := newLimitsInForce(l)
+	// The first call leaves no moment at which a renamed site is not paused. The second covers the pauses that have
+	// begun in between.
+	c.carryPauses(c.savePauses(old), next)
+	c.current.Store(next)
+	c.carryPauses(c.savePauses(old), next)
+	close(old.replaced)
+}
+
+// SavedPauses is stored, so its fields must keep their meaning.
+type SavedPauses struct {
+	// Scopes are the domains that were sites of their own because of a rule.
+	Scopes []string            `json:"scopes,omitempty"`
+	Pauses []pacing.SavedPause `json:"pauses,omitempty"`
+}
+
+// SavePauses returns the pauses, and the rates that have been learned from them.
+func (c *Controller) SavePauses() SavedPauses { return c.savePauses(c.limits()) }
+
+// RestorePauses adds pauses, which may have been saved under other rules.
+func (c *Controller) RestorePauses(saved SavedPauses) { c.carryPauses(saved, c.limits()) }
+
+func (c *Controller) savePauses(l *limitsInForce) SavedPauses {
+	return SavedPauses{Scopes: l.Sites.Scopes(), Pauses: c.pacer.SavePauses()}
+}
+
+// carryPauses gives each pause to the sites that its hosts belong to under l.
+//
+// A pause is kept under the name of its site, and rules decide that name. A new rule for api.shop.example splits that
+// host from shop.example, and removing the rule joins them again. Either edit is most likely made just when the
+// site has asked for a pause, and must not end it.
+func (c *Controller) carryPauses(saved SavedPauses, l *limitsInForce) {
+	newScopes := slices.DeleteFunc(l.Sites.Scopes(), func(scope string) bool {
+		return slices.Contains(saved.Scopes, scope)
+	})
+	for _, pause := range saved.Pauses {
+		hosts := []string{pause.Site}
+		for _, scope := range newScopes {
+			if strings.HasSuffix(scope, "."+pause.Site) {
+				hosts = append(hosts, scope)
+			}
+		}
+		for _, host := range hosts {
+			s, valid := c.parseSite(host, l)
+			if !valid {
+				continue
+			}
+			carried := pause
+			carried.Site = s.Name
+			if s.Rule.Backoff != siterule.BackoffNone {
+				carried.Exit = s.pausedExit(pause.Exit)
+			}
+			c.pacer.RestorePause(carried)
+		}
+	}
+}

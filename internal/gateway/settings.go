@@ -1,0 +1,53 @@
+package gateway
+
+import (
+	"sync/atomic"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
+	"github.com/egressfleet/egressfleet/internal/http1/h1server"
+)
+
+// liveSettings holds the Settings that are in force.
+type liveSettings struct{ atomic.Pointer[Settings] }
+
+func (s *liveSettings) limits() *Limits { return &s.Load().Limits }
+
+// Reconfigure applies new settings without closing a connection. Pauses and learned rates carry over, and open
+// tunnels follow the new rules. A timeout that has already started keeps its length. Calls must not overlap.
+func (g *Gateway) Reconfigure(s Settings) {
+	g.admission.SetLimits(s.admissionLimits())
+	g.balancer.SetLimits(s.Limits.balancerLimits())
+	g.dialer.SetTimeout(s.Limits.AttemptTimeout)
+	g.transport.Configure(upstream.TransportSettings{
+		SiteRoots:      s.SiteRoots,
+		MaxConnections: s.Limits.MaxConnections,
+		AttemptTimeout: s.Limits.AttemptTimeout,
+		MaxTunnelAge:   s.Limits.MaxTunnelAge,
+	})
+	g.closing.SetMaxAge(s.Limits.MaxTunnelAge)
+	g.server.SetLimits(s.Limits.serverLimits())
+	g.interceptor.Configure(s.CA, s.Limits.serverLimits())
+	g.settings.Store(&s)
+}
+
+func (s Settings) admissionLimits() admission.Limits {
+	return admission.Limits{
+		MaxConnections:         s.Limits.MaxConnections,
+		MaxConnectionsPerToken: s.Limits.MaxConnectionsPerToken,
+		WakeTimeout:            s.Limits.WakeTimeout,
+		Sites:                  s.Sites,
+		SiteRate:               s.Limits.SiteRate,
+		SiteWait:               s.Limits.SiteWait,
+		TunnelWait:             s.Limits.IdleTimeout,
+	}
+}
+
+func (l Limits) balancerLimits() balancer.Limits {
+	return balancer.Limits{MaxStale: l.MaxStale, MaxSessions: l.MaxSessions, SessionTimeout: l.SessionTimeout}
+}
+
+func (l Limits) serverLimits() h1server.Limits {
+	return h1server.Limits{HeaderTimeout: l.HeaderTimeout, IdleTimeout: l.IdleTimeout, MaxHeaderBytes: l.MaxHeaderBytes}
+}

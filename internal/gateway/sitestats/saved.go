@@ -1,0 +1,180 @@
+package sitestats
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/lru"
+)
+
+// Saved is the content of a Table. It is stored, so its fields and the numbers of the outcomes must keep their
+// meaning. Each list starts with the row that has been unused for longest.
+type Saved struct {
+	Since     time.Time  `json:"since"`
+	Taken     time.Time  `json:"taken,omitzero"` // tells two equal results of Take apart
+	Tokens    []savedRow `json:"tokens,omitempty"`
+	Sites     []savedRow `json:"sites,omitempty"`
+	Exits     []savedRow `json:"exits,omitempty"`
+	SiteExits []savedRow `json:"siteExits,omitempty"`
+}
+
+type savedRow struct {
+	Token string `json:"token"` // its name
+	Site  string `json:"site,omitempty"`
+	Exit  string `json:"exit,omitempty"`
+	Proxy string `json:"proxy,omitempty"`
+
+	Counts        [outcomes]int64  `json:"counts"`
+	Sent          int64            `json:"sent,omitempty"`
+	Received      int64            `json:"received,omitempty"`
+	ProviderBytes map[string]int64 `json:"providerBytes,omitempty"`
+	Points        []savedPoint     `json:"points,omitempty"`
+	Latencies     []float32        `json:"latencies,omitempty"` // oldest first
+
+	Causes       []Outcome `json:"causes,omitempty"` // oldest first
+	FailingSince time.Time `json:"failingSince,omitzero"`
+	LastFailure  time.Time `json:"lastFailure,omitzero"`
+}
+
+type savedPoint struct {
+	At       int64  `json:"at"` // the middle of its Step, in Unix seconds
+	Requests uint32 `json:"requests"`
+	Failed   uint32 `json:"failed,omitempty"`
+}
+
+// Save returns a copy of t.
+func (t *Table) Save() Saved {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.save()
+}
+
+// Take is Save, but also empties t. A Table that restores each result counts everything once.
+func (t *Table) Take() Saved {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	saved := t.save()
+	if t.tokens.Len() > 0 {
+		saved.Taken = time.Now()
+	}
+	t.tokens.Purge()
+	t.sites.Purge()
+	t.exits.Purge()
+	t.siteExits.Purge()
+	return saved
+}
+
+func (t *Table) save() Saved {
+	saveRows := func(rows *lru.Cache[key, *row]) (saved []savedRow) {
+		for _, r := range rows.Values() {
+			saved = append(saved, r.save(t.origin))
+		}
+		return saved
+	}
+	return Saved{
+		Since: t.since, Tokens: saveRows(t.tokens), Sites: saveRows(t.sites), Exits: saveRows(t.exits),
+		SiteExits: saveRows(t.siteExits),
+	}
+}
+
+// IsValid reports whether s names only known outcomes.
+func (s Saved) IsValid() bool {
+	for _, r := range slices.Concat(s.Tokens, s.Sites, s.Exits, s.SiteExits) {
+		if slices.ContainsFunc(r.Causes, func(cause Outcome) bool { return cause >= outcomes }) {
+			return false
+		}
+	}
+	return true
+}
+
+// Restore adds valid traffic to that of t.
+func (t *Table) Restore(s Saved) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !s.Since.IsZero() && s.Since.Before(t.since) {
+		t.since = s.Since.Local()
+	}
+	restoreRows := func(rows *lru.Cache[key, *row], saved []savedRow) {
+		for _, r := range saved {
+			rowOf(rows, key{r.Token, r.Site, r.Exit}).restore(r, t.origin)
+		}
+	}
+	restoreRows(t.tokens, s.Tokens)
+	restoreRows(t.sites, s.Sites)
+	restoreRows(t.exits, s.Exits)
+	restoreRows(t.siteExits, s.SiteExits)
+}
+
+func (r *row) save(origin time.Time) savedRow {
+	saved := savedRow{
+		Token: r.token, Site: r.site, Exit: r.exit, Proxy: r.proxy,
+		Counts: r.counts, Sent: r.sent, Received: r.received, ProviderBytes: map[string]int64{},
+		Latencies: unroll(r.latencies[:], r.responses), Causes: unroll(r.causes[:], r.runLength),
+	}
+	for _, p := range r.providers {
+		saved.ProviderBytes[p.provider] = p.bytes
+	}
+	for step := max(r.lastStep-Steps+1, 0); step <= r.lastStep; step++ {
+		if p := r.points[step%Steps]; p.Requests > 0 {
+			middle := origin.Add(time.Duration(step)*Step + Step/2)
+			saved.Points = append(saved.Points, savedPoint{middle.Unix(), p.Requests, p.Failed})
+		}
+	}
+	if r.runLength > 0 {
+		saved.LastFailure = origin.Add(r.lastFailure)
+	}
+	if r.failing {
+		saved.FailingSince = origin.Add(r.failingSince)
+	}
+	return saved
+}
+
+// unroll returns a copy of a ring to which n values have been added, oldest first.
+func unroll[T float32 | Outcome](ring []T, n int) []T {
+	if n <= len(ring) {
+		return slices.Clone(ring[:n])
+	}
+	oldest := n % len(ring)
+	return slices.Concat(ring[oldest:], ring[:oldest])
+}
+
+func (r *row) restore(saved savedRow, origin time.Time) {
+	now := time.Since(origin)
+	r.advance(now)
+	r.proxy = cmp.Or(r.proxy, saved.Proxy)
+	for outcome, n := range saved.Counts {
+		r.counts[outcome] += n
+	}
+	r.sent += saved.Sent
+	r.received += saved.Received
+	for provider, n := range saved.ProviderBytes {
+		r.addProviderBytes(provider, n)
+	}
+	for _, seconds := range saved.Latencies {
+		r.addLatency(seconds)
+	}
+	for _, p := range saved.Points {
+		step := min(int(time.Unix(p.At, 0).Sub(origin)/Step), r.lastStep)
+		if step > r.lastStep-Steps {
+			r.points[step%Steps].Requests += p.Requests
+			r.points[step%Steps].Failed += p.Failed
+		}
+	}
+
+	if time.Since(saved.LastFailure) >= Steps*Step {
+		return
+	}
+	for _, cause := range saved.Causes {
+		r.addCause(cause)
+	}
+	r.lastFailure = max(r.lastFailure, min(saved.LastFailure.Sub(origin), now))
+	if saved.FailingSince.IsZero() {
+		return
+	}
+	since := saved.FailingSince.Sub(origin)
+	if !r.failing || since < r.failingSince {
+		r.failingSince = since
+	}
+	r.failing = true
+}

@@ -1,0 +1,220 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/gateway/statestore"
+)
+
+// keepState restores the state in dir and saves it there, until stop is called.
+func (l *lab) keepState(dir string) (_ *statestore.Store, stop func()) {
+	store, err := statestore.Open(l.t.Context(), dir, l.StateParts(), func(problem string) { l.t.Error(problem) })
+	require.NoError(l.t, err)
+	ctx, cancel := context.WithCancel(l.t.Context())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		store.Run(ctx)
+	}()
+	stop = func() {
+		cancel()
+		<-done
+	}
+	l.t.Cleanup(stop)
+	return store, stop
+}
+
+// successor returns a lab that has not started, with the same settings and network as l.
+func (l *lab) successor() *lab {
+	next := newLab(l.t)
+	next.simulated = true
+	next.nextPort = l.nextPort
+	next.opts.Settings = l.opts.Settings
+	next.opts.Tokens = l.opts.Tokens
+	l.listeners.Range(func(address, listener any) bool {
+		next.listeners.Store(address, listener)
+		return true
+	})
+	return next
+}
+
+func (l *lab) stickyExits(n int) (exits []string) {
+	for i := range n {
+		exits = append(exits, l.exit(fmt.Sprint("session-s", i)))
+	}
+	return exits
+}
+
+func TestState_SurvivesARestart(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		dir := t.TempDir()
+		exits := l.upstreams(working, "a", "b", "c", "d")
+		l.start(exits[:2]...)
+		_, stop := l.keepState(dir)
+		pinned := l.stickyExits(40)
+		l.ban(exits[0], "news.invalid")
+		l.opts.Bans.TakeRateLimit(feedback.RateLimit{Domain: "slow.invalid", At: time.Now(), RetryAfter: 20 * time.Second})
+		advance(time.Second)
+		before := l.Statistics(everything)
+		stop()
+
+		next := l.successor()
+		next.start(exits...)
+		next.keepState(dir)
+		require.Equal(t, before, next.Statistics(everything))
+		require.Equal(t, pinned, next.stickyExits(40))
+		require.True(t, next.opts.Bans.For("news.invalid")(exits[0].Status.EgressIP))
+		_, took := next.timed(protocolHTTP, "slow.invalid", "")
+		require.Equal(t, 19*time.Second, took)
+		_, took = next.timed(protocolHTTP, "slow.invalid", "")
+		require.Equal(t, 500*time.Millisecond, took, "the learned rate")
+	})
+}
+
+func TestState_ReachesTheSuccessorUntilTheLastClientLeaves(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		dir := t.TempDir()
+		exits := l.upstreams(working, "a", "b", "c", "d")
+		l.start(exits[0])
+		store, stop := l.keepState(dir)
+		l.countExits(3, "")
+		store.Release()
+
+		next := l.successor()
+		next.start(exits...)
+		next.keepState(dir)
+		next.countExits(2, "")
+		var pinned []string
+		for range 3 { // equal traffic in each late file
+			pinned = l.stickyExits(10)
+			advance(time.Second)
+		}
+		l.opts.Bans.TakeRateLimit(feedback.RateLimit{Domain: "slow.invalid", At: time.Now(), RetryAfter: 20 * time.Second})
+		stop()
+		advance(time.Second)
+
+		require.EqualValues(t, 3+2+30, next.Statistics(everything).Total.Requests)
+		require.Equal(t, pinned, next.stickyExits(10))
+		_, took := next.timed(protocolHTTP, "slow.invalid", "")
+		require.Equal(t, 19*time.Second, took)
+	})
+}
+
+func TestState_KeepsThePinOfAnExitThatIsNotKnownYet(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		dir := t.TempDir()
+		exits := l.upstreams(working, "a", "b", "c", "d")
+		l.start(exits[0])
+		_, stop := l.keepState(dir)
+		pinned := l.stickyExits(10)
+		stop()
+
+		next := l.successor()
+		next.start()
+		next.keepState(dir)
+		next.setFleet(exits...)
+		require.Equal(t, pinned, next.stickyExits(10))
+
+		next.setReachable(exits[0], false)
+		moved := next.stickyExits(10)
+		advance(2 * time.Minute)
+		require.Equal(t, moved, next.stickyExits(10))
+		next.setReachable(exits[0], true)
+		advance(5 * time.Minute)
+		require.Empty(t, next.ejected())
+		require.Equal(t, moved, next.stickyExits(10), "an ejection moves a restored pin for good, as it does any other")
+	})
+}
+
+func TestState_HoldsNoSecret(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		dir := t.TempDir()
+		l.useTokens("shop: scopes: [gateway]")
+		l.useList("http://ann:secret-password@" + l.upstream("a", working).addr)
+		l.start()
+		_, stop := l.keepState(dir)
+		require.Equal(t, http.StatusOK, l.request(protocolHTTP, site, "session-secret7:secret-shop").status)
+		stop()
+		names, err := filepath.Glob(filepath.Join(dir, "*.json"))
+		require.NoError(t, err)
+		require.Len(t, names, len(l.StateParts()))
+		for _, name := range names {
+			text, err := os.ReadFile(name)
+			require.NoError(t, err)
+			require.NotRegexp(t, "secret|private|ann", string(text), name)
+		}
+	})
+}
+
+// The files hold four sticky ids, a ban and a pause, as of the start of simulated time. Later releases must read them.
+func TestState_OpensFormat1(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		dir := t.TempDir()
+		require.NoError(t, os.CopyFS(dir, os.DirFS("testdata/state1")))
+		exits := l.upstreams(working, "a", "b", "c", "d")
+		l.start(exits...)
+		l.keepState(dir)
+		require.EqualValues(t, 4, l.Statistics(everything).Sites[0].Requests)
+		require.Equal(t, []string{"b", "b", "b", "b"}, l.stickyExits(4))
+		require.True(t, l.opts.Bans.For("news.invalid")(exits[0].Status.EgressIP))
+		_, took := l.timed(protocolHTTP, "slow.invalid", "")
+		require.Equal(t, 20*time.Second, took)
+	})
+}
+
+func TestGateway_WaitsUntilItKnowsAnExit(t *testing.T) {
+	restored := &fleetview.State{Snapshot: &fleetview.Snapshot{Restored: true}, Stale: true}
+	for name, state := range map[string]*fleetview.State{"no view": nil, "restored view": restored} {
+		t.Run(name, func(t *testing.T) {
+			eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
+				l.start()
+				l.fleet.Store(state)
+				late, took := l.timed(p, site, "")
+				late.assertRefused(t, http.StatusServiceUnavailable, "no current list")
+				require.Equal(t, l.opts.Limits.WakeTimeout, took)
+
+				waiting := l.send(p, "")
+				advance(10 * time.Second)
+				l.setFleet(l.upstream("a", working))
+				require.Equal(t, "a", (<-waiting).exit)
+			})
+		})
+	}
+}
+
+func TestSessions_MoveToTheYoungerHalfOfAPool(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		var members []*testUpstream
+		for i, name := range []string{"e", "d", "c", "b", "a"} { // oldest first
+			m := l.member("shop", name)
+			m.Metadata.CreatedAt = time.Unix(int64(i+1), 0)
+			members = append(members, m)
+		}
+		l.start(members...)
+		before := l.stickyExits(100)
+		require.Subset(t, before, []string{"a", "b", "c", "d", "e"}, "a new id may get any member")
+
+		l.setFleet(members[1:]...)
+		for i, exit := range l.stickyExits(100) {
+			if before[i] == "e" {
+				require.Contains(t, []string{"a", "b"}, exit)
+			} else {
+				require.Equal(t, before[i], exit)
+			}
+		}
+
+		l.ban(members[3], site)
+		l.ban(members[4], site)
+		require.Subset(t, []string{"c", "d"}, l.stickyExits(100), "an older member is better than none")
+	})
+}

@@ -1,0 +1,221 @@
+package statestore
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/internal/base/timing"
+)
+
+const (
+	saveInterval = 5 * time.Second
+	// lateInterval is how often late files are written, and looked for.
+	lateInterval = 500 * time.Millisecond
+	// lockTimeout allows for a predecessor that is just saving its state.
+	lockTimeout      = 10 * time.Second
+	lockPollInterval = 20 * time.Millisecond
+
+	maxFileBytes = 256 << 20
+
+	lockFile      = "lock"
+	lateSuffix    = ".late"
+	damagedSuffix = ".damaged"
+	tempSuffix    = ".tmp"
+	dirMode       = 0o700
+	fileMode      = 0o600
+)
+
+// Store is a state directory. It is safe for concurrent use.
+type Store struct {
+	dir    string
+	parts  []Part
+	report func(problem string)
+
+	mu      sync.Mutex
+	lock    *os.File // nil once it is released
+	savedAt time.Time
+	written map[string][sha256.Size]byte // by part
+	failing bool                         // the latest save has failed
+}
+
+// Prepare creates dir if needed, and checks that files can be written there. Another process may own it.
+func Prepare(dir string) error {
+	if err := os.MkdirAll(dir, dirMode); err != nil {
+		return err
+	}
+	lock, err := openLock(dir)
+	if err != nil {
+		return err
+	}
+	return lock.Close()
+}
+
+func openLock(dir string) (*os.File, error) {
+	return os.OpenFile(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, fileMode) //nolint:gosec // a setting
+}
+
+// Open takes over a prepared directory, and restores the parts in order. report gets the problems that do not stop
+// the gateway, such as a damaged file.
+func Open(ctx context.Context, dir string, parts []Part, report func(problem string)) (*Store, error) {
+	lock, err := openLock(dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := acquire(ctx, lock); err != nil {
+		_ = lock.Close()
+		return nil, err
+	}
+	s := &Store{dir: dir, parts: parts, report: report, lock: lock, written: map[string][sha256.Size]byte{}}
+	for _, part := range parts {
+		s.restore(part, s.path(part))
+	}
+	s.addLateFiles()
+	return s, nil
+}
+
+func acquire(ctx context.Context, lock *os.File) error {
+	deadline := time.Now().Add(lockTimeout)
+	for {
+		err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		if !errors.Is(err, syscall.EWOULDBLOCK) {
+			return err
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%q is in use by another gateway; give each its own directory", filepath.Dir(lock.Name()))
+		}
+		if err := sleep.For(ctx, lockPollInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// Run saves the state until ctx is done, and then for the last time.
+func (s *Store) Run(ctx context.Context) {
+	timing.Every(ctx, lateInterval, s.update)
+	s.Release()
+	s.update()
+}
+
+// Release saves the state, and lets another process open the directory. Further calls do nothing.
+func (s *Store) Release() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.lock == nil {
+		return
+	}
+	s.save(Last)
+	_ = s.lock.Close()
+	s.lock = nil
+}
+
+func (s *Store) update() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.lock == nil {
+		s.save(Late)
+		return
+	}
+	s.addLateFiles()
+	if time.Since(s.savedAt) >= saveInterval {
+		s.save(Periodic)
+	}
+}
+
+func (s *Store) path(part Part) string { return filepath.Join(s.dir, part.name+".json") }
+
+// restore sets a file aside if it cannot be used, because the next save would destroy it.
+func (s *Store) restore(part Part, path string) {
+	text, err := limitfile.Read(path, maxFileBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	if err == nil {
+		err = part.restore(text)
+	}
+	if err == nil {
+		return
+	}
+	aside := s.path(part) + damagedSuffix
+	if renameErr := os.Rename(path, aside); renameErr != nil {
+		s.report(fmt.Sprintf("the gateway goes on without %s: %v", path, err))
+		return
+	}
+	s.report(fmt.Sprintf("the gateway goes on without %s: %v; the file is now %s", path, err, filepath.Base(aside)))
+}
+
+func (s *Store) addLateFiles() {
+	entries, _ := os.ReadDir(s.dir) // the next save reports a lost directory
+	for _, part := range s.parts {
+		for _, e := range entries {
+			if !strings.HasPrefix(e.Name(), part.name+".") || !strings.HasSuffix(e.Name(), lateSuffix) {
+				continue
+			}
+			// Renaming first keeps a file that cannot be removed from being counted again and again.
+			taken := s.path(part) + ".taken"
+			if err := os.Rename(filepath.Join(s.dir, e.Name()), taken); err == nil {
+				s.restore(part, taken)
+				_ = os.Remove(taken)
+			}
+		}
+	}
+}
+
+func (s *Store) save(stage Stage) {
+	s.savedAt = time.Now()
+	var errs []error
+	for _, part := range s.parts {
+		errs = append(errs, s.savePart(part, stage))
+	}
+	err := cmp.Or(errs...)
+	if err != nil && !s.failing {
+		s.report(fmt.Sprintf("the gateway cannot save its state, and a restart would lose what is new; retrying: %v", err))
+	}
+	s.failing = err != nil
+}
+
+func (s *Store) savePart(part Part, stage Stage) error {
+	text, err := part.encode(stage)
+	if err != nil {
+		return err
+	}
+	sum := sha256.Sum256(text)
+	if sum == s.written[part.name] {
+		return nil
+	}
+	path := s.path(part)
+	if stage == Late {
+		path = filepath.Join(s.dir, fmt.Sprintf("%s.%d-%d%s", part.name, time.Now().UnixNano(), os.Getpid(), lateSuffix))
+	}
+	if err := replaceFile(path, text); err != nil {
+		return err
+	}
+	s.written[part.name] = sum
+	return nil
+}
+
+// replaceFile syncs before it renames, or a crash of the machine could leave the file empty.
+func replaceFile(path string, text []byte) error {
+	temp := path + tempSuffix
+	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, fileMode) //nolint:gosec // in the state directory
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		_ = os.Remove(temp)
+		return err
+	}
+	return os.Rename(temp, path)
+}

@@ -1,0 +1,161 @@
+package supervision
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"sync"
+	"syscall"
+)
+
+// Variable is set to "1" for a worker that has a supervisor.
+const Variable = "EGRESSFLEET_SUPERVISED"
+
+// A worker inherits its end of the link, and then the sockets of Start.
+const (
+	linkDescriptor        = 3
+	firstSocketDescriptor = 4
+)
+
+// Kind is the meaning of a Message.
+type Kind string
+
+// What a supervisor sends after Start.
+const (
+	HandOver Kind = "handOver"
+	Serve    Kind = "serve"
+)
+
+// What a worker sends.
+const (
+	Prepared Kind = "prepared"
+	Released Kind = "released"
+	Ready    Kind = "ready"
+	Listed   Kind = "listed" // its list of upstreams has loaded
+	Edited   Kind = "edited" // Settings is the latest text of the settings file that it has applied
+	Notice   Kind = "notice" // Text is for the user
+	Failed   Kind = "failed" // Text is why it is about to exit
+)
+
+// Message is any message after Start.
+type Message struct {
+	Kind     Kind   `json:"kind"`
+	Text     string `json:"text,omitempty"`
+	Settings []byte `json:"settings,omitempty"`
+}
+
+// Start is the supervisor's first message.
+type Start struct {
+	// Sockets has the configured host:port of each inherited socket.
+	Sockets []string `json:"sockets,omitempty"`
+	// Settings, if set, replaces the text of the settings file. Edited, if set, is applied as an edit of it. A worker
+	// that has crashed thus comes back as it was, even if the file is invalid now or has edits that await a restart.
+	Settings []byte `json:"settings,omitempty"`
+	Edited   []byte `json:"edited,omitempty"`
+	// Standby is set if another worker is serving.
+	Standby bool `json:"standby,omitempty"`
+	// AwaitList delays Prepared until the list of upstreams has loaded, because the other worker has its own.
+	AwaitList bool `json:"awaitList,omitempty"`
+}
+
+// Link is one end of the connection. Send and Close are safe for concurrent use.
+type Link struct {
+	conn    net.Conn
+	decoder *json.Decoder
+
+	mu      sync.Mutex
+	encoder *json.Encoder
+}
+
+// NewLink returns a link on conn.
+func NewLink(conn net.Conn) *Link {
+	return &Link{conn: conn, decoder: json.NewDecoder(conn), encoder: json.NewEncoder(conn)}
+}
+
+// linkOf closes f, whose copy in the link no further child inherits.
+func linkOf(f *os.File) (*Link, error) {
+	defer f.Close()
+	conn, err := net.FileConn(f)
+	if err != nil {
+		return nil, err
+	}
+	return NewLink(conn), nil
+}
+
+// Pair returns a supervisor's link, and the first extra file for its worker. Close that once the worker has started.
+func Pair() (_ *Link, workerEnd *os.File, _ error) {
+	syscall.ForkLock.RLock() // or another child could inherit the descriptors
+	ends, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
+	if err == nil {
+		syscall.CloseOnExec(ends[0])
+		syscall.CloseOnExec(ends[1])
+	}
+	syscall.ForkLock.RUnlock()
+	if err != nil {
+		return nil, nil, os.NewSyscallError("socketpair", err)
+	}
+	workerEnd = os.NewFile(uintptr(ends[1]), "link")
+	link, err := linkOf(os.NewFile(uintptr(ends[0]), "link"))
+	if err != nil {
+		return nil, nil, errors.Join(err, workerEnd.Close())
+	}
+	return link, workerEnd, nil
+}
+
+// SendStart must precede Send.
+func (l *Link) SendStart(s Start) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_ = l.encoder.Encode(s) // as in Send
+}
+
+// Send ignores errors. They mean that the peer has exited, which Receive reports.
+func (l *Link) Send(m Message) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_ = l.encoder.Encode(m)
+}
+
+// Receive returns the next message, or false once the link is closed.
+func (l *Link) Receive() (m Message, ok bool) {
+	err := l.decoder.Decode(&m)
+	return m, err == nil
+}
+
+// Close ends the link for both sides.
+func (l *Link) Close() { _ = l.conn.Close() }
+
+// Supervisor is what a worker has inherited.
+type Supervisor struct {
+	*Link
+	Start     Start
+	Listeners map[string]net.Listener // by their address in Start.Sockets
+}
+
+// Inherit returns this process's supervisor, or nil if it has none. Call it before starting any child, which would
+// otherwise inherit the sockets and keep their ports open.
+func Inherit() (*Supervisor, error) {
+	if os.Getenv(Variable) != "1" {
+		return nil, nil //nolint:nilnil // a supervisor is optional
+	}
+	_ = os.Unsetenv(Variable)
+	link, err := linkOf(os.NewFile(linkDescriptor, "link"))
+	if err != nil {
+		return nil, fmt.Errorf("%s is only for \"egressfleet up\" to set; unset it: %w", Variable, err)
+	}
+	s := &Supervisor{Link: link, Listeners: map[string]net.Listener{}}
+	if err := link.decoder.Decode(&s.Start); err != nil {
+		return nil, fmt.Errorf("the supervisor sent no instructions: %w", err)
+	}
+	for i, address := range s.Start.Sockets {
+		f := os.NewFile(uintptr(firstSocketDescriptor+i), address)
+		s.Listeners[address], err = net.FileListener(f)
+		_ = f.Close()
+		if err != nil {
+			return nil, fmt.Errorf("the inherited socket for %s: %w", address, err)
+		}
+	}
+	return s, nil
+}

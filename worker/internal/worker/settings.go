@@ -1,0 +1,194 @@
+package worker
+
+import (
+	"bytes"
+	"context"
+	"crypto/x509"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/timing"
+	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/gateway"
+	"github.com/egressfleet/egressfleet/internal/gateway/ca"
+	"github.com/egressfleet/egressfleet/internal/supervision"
+)
+
+// settingsPollInterval is the time between two reads of the settings file.
+const settingsPollInterval = 500 * time.Millisecond
+
+// gatewayFiles is what has been loaded for gateway.intercept.
+type gatewayFiles struct {
+	names     config.Intercept
+	siteCA    []byte
+	issuer    *ca.Issuer // follows its own files
+	siteRoots *x509.CertPool
+}
+
+// readSiteCA returns nil for a file that cannot be read, which Intercept.Open then reports.
+func readSiteCA(names config.Intercept) []byte {
+	const maxBytes = 4 << 20
+	if names.SiteCA == "" {
+		return nil
+	}
+	text, _ := limitfile.Read(names.SiteCA, maxBytes)
+	return text
+}
+
+// gatewaySettings keeps the CA unless that has changed, and with it the certificates that it has issued.
+func (p *process) gatewaySettings(cfg config.Config) (gateway.Settings, error) {
+	names := cfg.Gateway.Intercept
+	siteCA := readSiteCA(names)
+	if names != p.gatewayFiles.names || !bytes.Equal(siteCA, p.gatewayFiles.siteCA) {
+		issuer, siteRoots, err := names.Open(p.log)
+		if err != nil {
+			return gateway.Settings{}, err
+		}
+		p.gatewayFiles = gatewayFiles{names: names, siteCA: siteCA, issuer: issuer, siteRoots: siteRoots}
+	}
+	cfg.Roles = p.cfg.Roles // which share the memory until a restart
+	return gateway.Settings{
+		Sites:     cfg.Gateway.Sites,
+		Limits:    gatewayLimits(cfg, currentHeapLimit(), descriptorLimit()),
+		CA:        p.gatewayFiles.issuer,
+		SiteRoots: p.gatewayFiles.siteRoots,
+	}, nil
+}
+
+// settingsFollower applies the edits of the settings file, and reports those that it cannot apply.
+type settingsFollower struct {
+	*process
+	applied config.Version // its live settings are in force
+	seen    settingsInput  // at the previous poll
+	done    settingsInput  // as of the latest success
+	failure string         // as reported last
+
+	settingsMetrics
+}
+
+// settingsInput is the content of the files from which live settings come.
+type settingsInput struct{ text, siteCA string }
+
+func (p *process) followSettings(ctx context.Context) error {
+	if p.opts.Sources.File == "" && p.cfg.Gateway.Intercept.SiteCA == "" {
+		return nil
+	}
+	f := &settingsFollower{
+		process:         p,
+		applied:         p.opts.Version,
+		done:            settingsInput{string(p.opts.Version.Text), string(p.gatewayFiles.siteCA)},
+		settingsMetrics: newSettingsMetrics(p.registry),
+	}
+	if s := p.opts.Supervisor; s != nil && s.Start.Edited != nil {
+		f.apply(ctx, s.Start.Edited)
+	}
+	p.onStop(p.background(ctx, "settings", func(ctx context.Context) error {
+		timing.Every(ctx, settingsPollInterval, func() { f.poll(ctx) })
+		return nil
+	}))
+	return nil
+}
+
+type settingsMetrics struct{ invalid, needsRestart prometheus.Gauge }
+
+func newSettingsMetrics(r prometheus.Registerer) settingsMetrics {
+	factory := promauto.With(r)
+	return settingsMetrics{
+		invalid: factory.NewGauge(prometheus.GaugeOpts{
+			Name: "egressfleet_settings_reload_failed",
+			Help: "1 while the settings file is invalid, and the previous settings remain in force.",
+		}),
+		needsRestart: factory.NewGauge(prometheus.GaugeOpts{
+			Name: "egressfleet_settings_restart_needed",
+			Help: "Settings whose edits apply only after a restart.",
+		}),
+	}
+}
+
+// poll acts only on content that two reads in a row have found. A file that is rewritten in place is empty or cut
+// short for a moment, and may then be valid but lack its site rules.
+//
+// An invalid edit is tried at each poll, because it may name a file that is about to be written.
+func (f *settingsFollower) poll(ctx context.Context) {
+	text, readErr := f.opts.Sources.ReadFile()
+	input := settingsInput{text: string(text)}
+	if f.gateway.Load() != nil {
+		input.siteCA = string(readSiteCA(f.applied.Gateway.Intercept))
+	}
+	settled := input == f.seen
+	f.seen = input
+	switch {
+	case !settled:
+	case readErr != nil:
+		f.reportFailure(ctx, readErr.Error())
+	case input != f.done || f.failure != "":
+		f.apply(ctx, text)
+	}
+}
+
+func (f *settingsFollower) apply(ctx context.Context, text []byte) {
+	next, err := f.opts.Sources.Parse(text)
+	if err != nil {
+		f.reportFailure(ctx, next.Locate(err))
+		return
+	}
+	var reloaded []string
+	if g := f.gateway.Load(); g != nil {
+		settings, err := f.gatewaySettings(next.Config)
+		if err != nil {
+			f.reportFailure(ctx, next.Locate(err))
+			return
+		}
+		g.Reconfigure(settings)
+		reloaded = slices.DeleteFunc(next.Changed(f.applied), func(key string) bool { return !config.IsLive(key) })
+		if len(reloaded) == 0 && string(f.gatewayFiles.siteCA) != f.done.siteCA {
+			reloaded = []string{"gateway.intercept.siteCA"}
+		}
+	}
+	f.tell(supervision.Message{Kind: supervision.Edited, Settings: text})
+	f.reportSuccess(ctx, next, reloaded)
+	f.applied = next
+	f.done = settingsInput{string(text), string(f.gatewayFiles.siteCA)}
+	f.failure = ""
+}
+
+func (f *settingsFollower) reportFailure(ctx context.Context, failure string) {
+	f.invalid.Set(1)
+	if failure != f.failure {
+		f.failure = failure
+		f.notify(ctx, slog.LevelError, "cannot apply the edited settings, so the previous ones stay: "+failure)
+	}
+}
+
+func (f *settingsFollower) reportSuccess(ctx context.Context, next config.Version, reloaded []string) {
+	f.invalid.Set(0)
+	switch {
+	case len(reloaded) > 0:
+		f.notify(ctx, slog.LevelInfo, "applied the edited settings: "+strings.Join(reloaded, ", "))
+	case f.failure != "":
+		f.notify(ctx, slog.LevelInfo, "the settings are valid again")
+	}
+	if ignored := next.Overridden(f.applied); len(ignored) > 0 {
+		f.notify(ctx, slog.LevelWarn, "these edits have no effect: "+strings.Join(ignored, ", "))
+	}
+
+	waiting := slices.DeleteFunc(next.Changed(f.opts.Version), config.IsLive)
+	f.needsRestart.Set(float64(len(waiting)))
+	justEdited := next.Changed(f.applied)
+	if slices.ContainsFunc(waiting, func(key string) bool { return slices.Contains(justEdited, key) }) {
+		f.notify(ctx, slog.LevelWarn, "these edits need a restart: "+strings.Join(waiting, ", ")+f.restartHint())
+	}
+}
+
+func (f *settingsFollower) restartHint() string {
+	if s := f.opts.Supervisor; s != nil && len(s.Listeners) > 0 { // "dev" passes none
+		return `; run "egressfleet restart"`
+	}
+	return ""
+}
