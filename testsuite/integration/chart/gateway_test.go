@@ -3,6 +3,7 @@
 package chart_test
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -146,4 +147,24 @@ func TestGateway_OmitsFieldsThatClusterWouldReject(t *testing.T) {
 		require.Nil(t, gatewayObject[appsv1.Deployment](t, objects, "Deployment").Spec.Template.Spec.Containers[0].Lifecycle)
 		require.Empty(t, gatewayObject[corev1.Service](t, objects, "Service").Spec.ExternalTrafficPolicy)
 	}
+}
+
+func TestGateway_RollsOnlyForSettingsThatItDoesNotReload(t *testing.T) {
+	t.Parallel()
+	checksumWith := func(args ...string) string {
+		return checksum(new(gatewayObject[appsv1.Deployment](t, render(t, "everything", args...), "Deployment")))
+	}
+	var reference strings.Builder
+	require.NoError(t, config.WriteReference(&reference))
+	// The chart's own values for the CA and the grace also change the Pod.
+	partOfPod := regexp.MustCompile(`intercept|shutdownGrace`)
+	var edits []string
+	for _, match := range regexp.MustCompile("(?m)^\\| `(gateway\\.\\S+)`").FindAllStringSubmatch(reference.String(), -1) {
+		if key := match[1]; config.IsLive(key) && !partOfPod.MatchString(key) {
+			edits = append(edits, "--set", "config."+key+"=7")
+		}
+	}
+	require.Contains(t, edits, "config.gateway.sites=7")
+	require.Equal(t, checksumWith(), checksumWith(edits...))
+	require.NotEqual(t, checksumWith(), checksumWith("--set", "config.gateway.alwaysChallenge=true"))
 }

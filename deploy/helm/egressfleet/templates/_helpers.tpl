@@ -126,3 +126,17 @@ codec:
 {{- end }}
 {{- end }}
 {{- end -}}
+
+{{/* Renders .Values.config without the settings that a running gateway reloads. */}}
+{{- define "egressfleet.startupConfig" -}}
+{{- $config := deepCopy (.Values.config | default dict) -}}
+{{- $gateway := $config.gateway | default dict -}}
+{{- range list "attemptTimeout" "headerTimeout" "idleTimeout" "maxConnections" "maxConnectionsPerToken" "maxHeaderBytes" "maxSessions" "maxStale" "maxTunnelAge" "sessionTimeout" "siteRate" "siteWait" "sites" "wakeTimeout" -}}
+{{- $_ := unset $gateway . -}}
+{{- $_ := unset $config (printf "gateway.%s" .) -}}
+{{- end -}}
+{{- if not $gateway -}}
+{{- $_ := unset $config "gateway" -}}
+{{- end -}}
+{{- toJson $config -}}
+{{- end -}}

@@ -31,8 +31,8 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
       annotations:
-        # Settings are read only at startup, so a change must roll the Pods. The providers file is reloaded.
-        checksum/config: {{ list (include "egressfleet.config" .) .Values.config | toJson | sha256sum }}
+        # A change must roll the Pods, unless they reload it, as they do the providers file and the gateway's limits.
+        checksum/config: {{ list (include "egressfleet.config" .) (include "egressfleet.startupConfig" .) | toJson | sha256sum }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
