@@ -190,6 +190,11 @@ test-intercept: tool-temporal ## crawl with eight real clients through a gateway
 	@$(call need,intercept,curl chromium certutil scrapy node npm)
 	$(TEST_TOOLS) -v -run '^TestIntercept_' ./testsuite/e2e
 
+test-restarts: tool-temporal ## crawl with real clients through edits, restarts and kills under `up`
+	@$(need-linux)
+	@$(call need,restarts,chromium scrapy node npm)
+	$(TEST_TOOLS) -v -parallel 4 -run '^TestNeverStops_' ./testsuite/e2e
+
 test-clouds: tool-temporal build ## run Pools on the fakes of gcp, aws, hetzner and digitalocean
 	@$(need-linux)
 	$(TEST_TOOLS) -v -parallel 4 -skip '^TestDroplets_' $(SUITES)/clouds

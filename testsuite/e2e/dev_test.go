@@ -27,6 +27,7 @@ func TestDev_KeepsInstancesAcrossRestart(t *testing.T) {
 	dev := f.StartDev()
 	proxy, url := curlExample(t, dev)
 	require.Contains(t, fleettest.Fetch(t, proxy, url, nil), "ok")
+	f.requireNoRebinding(dev.Log.String())
 	endpoints := f.Endpoints()
 	instances := f.Instances()
 	require.Len(t, instances, 4, "two proxies and two members")

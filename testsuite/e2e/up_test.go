@@ -77,6 +77,7 @@ func TestUp_RunsLocalFolderAcrossRestarts(t *testing.T) {
 	require.Len(t, f.Instances(), 2, "the Pool's members and no sample")
 	require.Contains(t, f.starter("providers"), "local")
 	require.Contains(t, f.starterFails("up"), "in use")
+	f.requireNoRebinding(up.Log.String())
 	f.starter("scale", "default", "--replicas", "3", "--wait")
 
 	up.Interrupt()

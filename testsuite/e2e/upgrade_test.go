@@ -97,6 +97,8 @@ func testOpensFleetFolder(t *testing.T, from release) {
 	require.Contains(t, f.starter("timeline", "pool", "default"), "from 2 to 3", "the worker replays the history")
 	require.Contains(t, f.starter("get", "pools"), "3/3", "pool.yaml is not applied again")
 	require.Contains(t, fetch(t, f.poolURL(f.Read("token")), site), "hello", "the token and the login work")
+	f.starter("restart")
+	require.Contains(t, fetch(t, f.poolURL(f.Read("token")), site), "hello")
 	require.Equal(t, instances, f.Instances())
 
 	f.starter("down")

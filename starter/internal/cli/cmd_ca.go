@@ -85,7 +85,7 @@ func caText(w folder.WrittenCA, limited bool) string {
 		certificate, _ = filepath.Rel(w.Folder, certificate) // both are absolute
 		key, _ = filepath.Rel(w.Folder, key)
 	}
-	fmt.Fprintf(&b, "\nAdd this under \"gateway:\" in %s, and restart the gateway:\n"+
+	fmt.Fprintf(&b, "\nAdd this under \"gateway:\" in %s, which a running gateway reloads:\n"+
 		"  intercept:\n    certificate: %s\n    key: %s\n", settings, yamlPath(certificate), yamlPath(key))
 	fmt.Fprintf(&b, "\nA client opts in with the proxy user name tls-intercept, or pool-NAME,tls-intercept.\n"+
 		"Trust the CA in that client only, never system-wide, as with: curl --cacert %s\n", shellWord(w.Certificate))

@@ -40,7 +40,7 @@ func (o topOptions) emptyText(v view, s v1.Statistics) string {
 	if s.ForgottenRequests > 0 {
 		return text + " is known; older rows have made room for others"
 	}
-	return text + " since the gateway started " + age(v.now, s.Since) + " ago"
+	return text + " since counting began " + age(v.now, s.Since) + " ago"
 }
 
 func totalLine(v view, s v1.Statistics) string {

@@ -117,7 +117,7 @@ func TestTop_SaysThatGatewayIsEmpty(t *testing.T) {
 	api := apiFlag(t, countingGateway{sitestats.New()}.handler())
 	out, _, code := runLine(t, nil, "top"+api)
 	require.Zero(t, code)
-	require.Equal(t, "no traffic since the gateway started 3h ago\n", out)
+	require.Equal(t, "no traffic since counting began 3h ago\n", out)
 	out, _, _ = runLine(t, nil, "top -o json"+api)
 	var s v1.Statistics
 	require.NoError(t, json.Unmarshal([]byte(out), &s))

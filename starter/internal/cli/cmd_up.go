@@ -15,7 +15,17 @@ const upHelp = `Run the folder that "egressfleet init" wrote until Ctrl-C: an em
 the API and the gateway. Other commands use this fleet when they run in the folder.
 
 up applies the objects in pool.yaml that have changed since it last started. On exit the instances
-keep running, and up lists them; "egressfleet down" deletes them.`
+keep running, and up lists them; "egressfleet down" deletes them.
+
+Once it has started, up restarts a Temporal or a worker that exits or gets stuck. Edits of the site
+rules, the CA and the gateway's limits apply within seconds; "egressfleet restart" applies others.`
+
+const restartHelp = `Make the running "egressfleet up" use the current egressfleet.yaml, and the worker and
+Temporal that are installed with this command. The ports stay open: a new worker takes the new
+connections, while the old one finishes its own. Sticky ids, bans, pauses and statistics carry over.
+
+If the new worker does not start, the old one stays, and restart exits with 1. It does not apply
+pool.yaml; use "egressfleet apply" for that.`
 
 const downHelp = `Stop "egressfleet up" if it is running, delete the folder's instances on every backend that it has
 used, and then delete its database. Your files stay. On a terminal, down asks first. It also deletes
@@ -35,6 +45,19 @@ func (a *app) upCommand() *cobra.Command {
 				return usagef("%s: %w", cmd.CommandPath(), err)
 			}
 			return standalone.Up(cmd.Context(), a.Out)
+		},
+	}
+}
+
+func (a *app) restartCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "restart [DIR]", Short: "Apply new settings or a new release without losing a request", Long: restartHelp,
+		Args: usage(cobra.MaximumNArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := folder.Enter(folderArg(args)); err != nil {
+				return usagef("%s: %w", cmd.CommandPath(), err)
+			}
+			return standalone.Restart(cmd.Context(), a.Out)
 		},
 	}
 }

@@ -115,7 +115,8 @@ func NewCommand(streams Streams, deps Deps) *cobra.Command {
 		a.replaceCommand(), a.retryCommand(), a.holdCommand(), a.resumeCommand(), a.deleteCommand(),
 		a.scaleCommand(), a.rotateCommand(), a.unbanCommand(), a.tokenCommand(), a.certificateCommand(),
 		a.providersCommand(), a.gcCommand(), a.driftCommand(), a.healthCommand(), a.checkCommand(), a.openCommand(),
-		a.drainCommand(), a.adoptCommand(), a.initCommand(), a.doctorCommand(), a.upCommand(), a.downCommand(),
+		a.drainCommand(), a.adoptCommand(), a.initCommand(), a.doctorCommand(), a.upCommand(), a.restartCommand(),
+		a.downCommand(),
 		a.caCommand(), a.topCommand(), a.devCommand(), a.completionCommand(), a.exitCodesTopic(), a.versionCommand())
 	if err := a.registerCompletions(root); err != nil { // a flag is undefined or registered twice
 		root.RunE = func(*cobra.Command, []string) error { return err }

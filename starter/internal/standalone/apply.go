@@ -9,7 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
+	"strings"
+	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
@@ -67,8 +70,12 @@ const (
 	undoEdits editPolicy = true
 )
 
+// applyTimeout bounds the attempts to apply one document.
+const applyTimeout = time.Minute
+
 // applyManifest applies new and changed documents, and sets r.applied. An object that the user has
-// deleted stays deleted until its document changes.
+// deleted stays deleted until its document changes. A document that fails does not hold up the others, and is
+// tried again at the next start.
 func (r *runner) applyManifest(
 	ctx context.Context, client *fleet.Client, entries []manifest.Entry, policy editPolicy,
 ) error {
@@ -76,25 +83,42 @@ func (r *runner) applyManifest(
 	if err != nil {
 		return err
 	}
+	var errs []error
 	for _, e := range entries {
-		changed, err := record.update(e)
-		wanted := changed
-		if err == nil && !changed {
-			wanted, err = exists(ctx, client, e)
-		}
-		if err == nil && wanted && (changed || policy == undoEdits) {
-			err = applyEntry(ctx, client, e)
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", e.Name(), err)
-		}
-		if wanted {
+		next := maps.Clone(record)
+		wanted, err := next.apply(ctx, client, e, policy)
+		switch {
+		case err != nil:
+			errs = append(errs, fmt.Errorf("%s: %w", e.Name(), err))
+			continue
+		case wanted:
 			r.applied = append(r.applied, e)
-		} else {
+		default:
 			r.logf("  %s was deleted, and is not created again", e.Name())
 		}
+		record = next
 	}
-	return statedir.WriteJSON(r.state.Path(statedir.AppliedFile), record)
+	errs = append(errs, statedir.WriteJSON(r.state.Path(statedir.AppliedFile), record))
+	return errors.Join(errs...)
+}
+
+// apply records e and applies it if needed. wanted is false if the user has deleted its object.
+func (a appliedRecord) apply(
+	ctx context.Context, client *fleet.Client, e manifest.Entry, policy editPolicy,
+) (wanted bool, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
+	defer cancel()
+	changed, err := a.update(e)
+	if err != nil {
+		return false, err
+	}
+	if !changed {
+		found, err := exists(ctx, client, e)
+		if err != nil || !found || policy == keepEdits {
+			return found, err
+		}
+	}
+	return true, applyEntry(ctx, client, e)
 }
 
 // exists reports whether an object exists and is not being deleted.
@@ -133,7 +157,10 @@ func applyObject[T v1.Proxy | v1.Pool](
 	var final error
 	err := poll(ctx, func(ctx context.Context) error {
 		_, _, err := apply(ctx, p, fleet.Request{ID: rand.Text()})
-		if errors.Is(err, fleet.ErrUnavailable) || errors.Is(err, fleet.ErrConflict) {
+		conflict, _ := errors.AsType[*fleet.ConflictError](err)
+		isAboutSpec := conflict != nil && strings.HasPrefix(conflict.Field, "spec.") // no wait resolves that
+		mayPass := errors.Is(err, fleet.ErrConflict) && !isAboutSpec
+		if errors.Is(err, fleet.ErrUnavailable) || mayPass {
 			return err
 		}
 		final = err

@@ -89,33 +89,6 @@ func TestStart_ErrorNamesProgram(t *testing.T) {
 	require.ErrorContains(t, err, "the graceful: ")
 }
 
-func TestRotateLog_KeepsPreviousLog(t *testing.T) {
-	t.Parallel()
-	path := filepath.Join(t.TempDir(), "worker.log")
-	for _, content := range []string{"first", "second", "third"} {
-		f, err := rotateLog(path)
-		require.NoError(t, err)
-		_, err = f.WriteString(content)
-		require.NoError(t, err)
-		require.NoError(t, f.Close())
-	}
-	now, err := os.ReadFile(path)
-	require.NoError(t, err)
-	before, err := os.ReadFile(path + ".1")
-	require.NoError(t, err)
-	require.Equal(t, "third second", string(now)+" "+string(before))
-}
-
-func TestTail_StartsAtLineBoundary(t *testing.T) {
-	t.Parallel()
-	path := filepath.Join(t.TempDir(), "log")
-	line := strings.Repeat("x", 99) + "\n"
-	require.NoError(t, os.WriteFile(path, []byte(strings.Repeat(line, 100)), 0o600))
-	got := tail(path)
-	require.Equal(t, strings.TrimSuffix(strings.Repeat("  "+line, tailBytes/100-1), "\n"), got)
-	require.Contains(t, tail(path+"x"), "no such file")
-}
-
 func TestRunner_Result(t *testing.T) {
 	t.Parallel()
 	dead := &exitError{name: "the worker", status: "exit status 1", log: "l", tail: "  t"}

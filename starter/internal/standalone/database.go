@@ -45,7 +45,7 @@ func openDatabase(
 	var errs [3]error
 	r.keys, errs[0] = codec.Open(keys)
 	r.settings.programs.temporal, errs[1] = companion.TemporalFor(ctx, state.Path(statedir.DatabaseFile))
-	errs[2] = pickFreePorts(ctx, &r.settings.temporal, &r.settings.ui)
+	errs[2] = pickFreePort(ctx, &r.settings.temporal)
 	if err := errors.Join(errs[:]...); err != nil {
 		return nil, stop, err
 	}
@@ -66,17 +66,14 @@ func openDatabase(
 	}, nil
 }
 
-// pickFreePorts avoids the configured ports, on which another directory's server may run.
-func pickFreePorts(ctx context.Context, ports ...*portSetting) error {
-	for _, p := range ports {
-		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", net.JoinHostPort(env.Loopback, "0"))
-		if err != nil {
-			return err
-		}
-		defer func() { _ = l.Close() }() // held until all are picked, so that they differ
-		p.port = int(netip.MustParseAddrPort(l.Addr().String()).Port())
+// pickFreePort avoids the configured port, on which another directory's server may run.
+func pickFreePort(ctx context.Context, p *portSetting) error {
+	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", net.JoinHostPort(env.Loopback, "0"))
+	if err != nil {
+		return err
 	}
-	return nil
+	p.port = int(netip.MustParseAddrPort(l.Addr().String()).Port())
+	return l.Close()
 }
 
 // noDatabase stands in for a database that was never created, has been removed or cannot be read.

@@ -17,6 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/starter/internal/teardown"
 )
@@ -77,7 +78,7 @@ func (c *cleaner) waitForWorker(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, workerGrace)
 	defer cancel()
 	log := c.state.Path(statedir.LogDir, statedir.WorkerLog)
-	for hasWriter(log) {
+	for logfile.HasWriter(log) {
 		c.logf("waiting for the worker of the last run to exit …")
 		if teardown.Pause(ctx, pollInterval) != nil {
 			c.blocked = append(c.blocked, fmt.Errorf("the worker of the last run can still create instances; "+

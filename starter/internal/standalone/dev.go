@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
 	"time"
 
@@ -17,10 +18,14 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+	"github.com/egressfleet/egressfleet/starter/internal/webui"
 )
 
 // readyLine is printed last when the fleet is ready. Scripts wait for it.
 const readyLine = "egressfleet is ready"
+
+// startTimeout bounds the start of Temporal, and that of a worker.
+const startTimeout = 2 * time.Minute
 
 // Run starts the fleet and blocks until ctx is done or a child exits. Cancellation after startup
 // is not an error. Progress is written to out.
@@ -46,7 +51,12 @@ func runSamples(ctx context.Context, s Settings, keys *codec.Ring, out io.Writer
 	}
 	runCtx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	r := &runner{out: out, settings: s, state: state, keys: keys, abort: abort}
+	r := &runner{out: out, settings: s, state: state, keys: keys, abort: abort, webUI: new(webui.Backend)}
+	closeWebUI, err := r.serveWebUI(ctx)
+	if err != nil {
+		return err
+	}
+	defer closeWebUI()
 	defer r.watchDisk(ctx, disk.Check)()
 	stopRecording := r.recordChanges(s.providersPath(state), func() error { return s.record(state) })
 	err = r.up(runCtx)
@@ -103,7 +113,8 @@ type runner struct {
 	state    *statedir.Dir
 	keys     *codec.Ring // payload encryption keys; may be empty
 	abort    context.CancelCauseFunc
-	beside   *child // backend program, or nil
+	webUI    *webui.Backend // nil if Temporal runs without
+	beside   *child         // backend program, or nil
 	server   *child
 	worker   *child
 	applied  []manifest.Entry // the manifest without the objects that the user has deleted
@@ -123,8 +134,8 @@ type step struct {
 // up starts everything and prints the banner. It stops at the first error.
 func (r *runner) up(ctx context.Context) error {
 	if err := r.runSteps(ctx, []step{
-		{"starting the Temporal dev server", 2 * time.Minute, r.startServer},
-		{"starting the worker", 2 * time.Minute, r.startWorker},
+		{"starting the Temporal dev server", startTimeout, r.startServer},
+		{"starting the worker", startTimeout, r.startWorker},
 		{"applying the samples", time.Minute, r.applySamples},
 		{"waiting until they carry traffic", 3 * time.Minute, r.waitSamples},
 	}); err != nil {
@@ -136,7 +147,7 @@ func (r *runner) up(ctx context.Context) error {
 func (r *runner) runSteps(ctx context.Context, steps []step) error {
 	for _, s := range steps {
 		r.logf("%s …", s.name)
-		timeoutCtx, cancel := context.WithTimeoutCause(ctx, s.timeout, fmt.Errorf("took longer than %s", s.timeout))
+		timeoutCtx, cancel := withStepTimeout(ctx, s.timeout)
 		err := s.do(timeoutCtx)
 		cancel()
 		if err != nil {
@@ -146,18 +157,27 @@ func (r *runner) runSteps(ctx context.Context, steps []step) error {
 	return nil
 }
 
+func withStepTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("took longer than %s", timeout))
+}
+
 // down stops the children. The worker goes first, so that it can report its last activity
-// results to Temporal. A second Ctrl-C kills them.
-func (r *runner) down(ctx context.Context) {
+// results to Temporal. Those that it has replaced stop with it. A second Ctrl-C kills them.
+func (r *runner) down(ctx context.Context, replaced ...*child) {
 	killCtx, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	for _, c := range []struct {
-		*child
-		grace time.Duration
-	}{{r.worker, workerGrace}, {r.server, serverGrace}, {r.beside, serverGrace}} {
-		if c.child != nil && !c.exited() {
+	stopChild := func(c *child, grace time.Duration) {
+		if c != nil && !c.exited() {
 			r.logf("stopping %s …", c.name)
-			c.stop(killCtx, c.grace)
+			c.stop(killCtx, grace)
 		}
 	}
+	var others sync.WaitGroup
+	for _, c := range replaced {
+		others.Go(func() { c.stop(killCtx, workerGrace) })
+	}
+	stopChild(r.worker, workerGrace)
+	others.Wait()
+	stopChild(r.server, serverGrace)
+	stopChild(r.beside, serverGrace)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
+	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
@@ -88,7 +89,8 @@ func (r *runner) discardUnfinishedDatabase(startErr error) error {
 // the environment selects, and its disk is full.
 func CheckRunningDisk() error {
 	state := statedir.At(cmp.Or(os.Getenv(config.EnvDevDir), defaultDevDir))
-	if full := disk.Check(state.Root()); full != nil && hasWriter(state.Path(statedir.LogDir, statedir.ServerLog)) {
+	full := disk.Check(state.Root())
+	if full != nil && logfile.HasWriter(state.Path(statedir.LogDir, statedir.ServerLog)) {
 		return full
 	}
 	return nil

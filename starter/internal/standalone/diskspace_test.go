@@ -45,7 +45,7 @@ func TestStartServer_RemovesOnlyADatabaseThatItLeftUnfinished(t *testing.T) {
 		}
 		ctx, abort := context.WithCancelCause(t.Context())
 		r := &runner{out: io.Discard, state: state, abort: abort, keys: new(codec.Ring)}
-		require.NoError(t, pickFreePorts(ctx, &r.settings.temporal))
+		require.NoError(t, pickFreePort(ctx, &r.settings.temporal))
 		r.settings.programs.temporal = filepath.Join(t.TempDir(), "temporal")
 		script := "#!/bin/sh\ntouch '" + state.Path(statedir.DatabaseFile) + "'\nexit 1\n"
 		require.NoError(t, harness.WriteExecutable(r.settings.programs.temporal, script))

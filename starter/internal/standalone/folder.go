@@ -21,16 +21,22 @@ const uiPortOffset = 1000
 // folderConfig is the configuration of the fleet folder in the working directory.
 type folderConfig struct {
 	config.Config
+	text    []byte   // of the settings file
 	environ []string // of the worker
 }
 
 // loadFolder reads the settings as the worker will. Variables can set ports, but cannot point the
-// worker at another installation or Temporal server.
+// worker at another installation or Temporal server. With an error, the result has the settings that are valid.
 func loadFolder(environ []string) (folderConfig, error) {
 	environ = append(childEnv(environ, "CODEC_", "SECRET_", "GATEWAY_",
 		"API_PORT=", "METRICS_PORT=", "ECHO_PORT=", "TEMPORAL_PORT="), config.EnvPrefix+"ROLES=api,gateway,worker")
-	cfg, err := config.Sources{File: folder.SettingsFile, Environ: environ}.Load()
-	return folderConfig{cfg, environ}, err
+	sources := config.Sources{File: folder.SettingsFile, Environ: environ}
+	text, err := sources.ReadFile()
+	if err != nil {
+		return folderConfig{environ: environ}, err
+	}
+	version, err := sources.Parse(text)
+	return folderConfig{Config: version.Config, text: text, environ: environ}, err
 }
 
 // settings returns the ports of the fleet's processes.

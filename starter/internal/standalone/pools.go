@@ -8,7 +8,6 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/summary"
 )
 
@@ -39,8 +38,7 @@ func (r *runner) waitPool(ctx context.Context, m v1.Metadata) error {
 
 // followPools prints the Pools' progress until they are ready, and returns false if ctx ends
 // first. It has no timeout, because a stalled Pool recovers once its cause is fixed.
-func (r *folderRunner) followPools(ctx context.Context, client *fleet.Client) bool {
-	_, pools := manifest.Split(r.applied)
+func (r *runner) followPools(ctx context.Context, client *fleet.Client, pools []v1.Pool) bool {
 	for _, want := range pools {
 		lastLine := ""
 		if poll(ctx, func(ctx context.Context) error {

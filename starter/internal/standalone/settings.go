@@ -49,6 +49,23 @@ type portSetting struct {
 
 func (p portSetting) address() string { return net.JoinHostPort(env.Loopback, strconv.Itoa(p.port)) }
 
+func (p portSetting) listen(ctx context.Context) (net.Listener, error) {
+	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", p.address())
+	if err != nil {
+		return nil, fmt.Errorf("port %d for %s is in use on %s: free it, or set %s to another port (%w)",
+			p.port, p.name, env.Loopback, p.variable, err)
+	}
+	return l, nil
+}
+
+func (p portSetting) checkFree(ctx context.Context) error {
+	l, err := p.listen(ctx)
+	if err != nil {
+		return err
+	}
+	return l.Close()
+}
+
 // RunSettings returns the settings for Run from the environment and the flags of "egressfleet dev".
 func RunSettings(providers, proxies string, beside []string) (Settings, error) {
 	s, err := settingsFromEnv(os.Getenv)
@@ -140,14 +157,7 @@ func (s *Settings) checkDistinct() error {
 func (s *Settings) checkFree(ctx context.Context) error {
 	var errs []error
 	for _, p := range s.ports() {
-		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", p.address())
-		if err != nil {
-			errs = append(errs, fmt.Errorf(
-				"port %d for %s is in use on %s: free it, or set %s to another port (%w)",
-				p.port, p.name, env.Loopback, p.variable, err))
-			continue
-		}
-		_ = l.Close()
+		errs = append(errs, p.checkFree(ctx))
 	}
 	return errors.Join(errs...)
 }

@@ -131,12 +131,13 @@ func TestCheckSamplePorts_ReportsWildcardListener(t *testing.T) {
 
 func TestServerArgs_SetDatabaseAndSearchAttributes(t *testing.T) {
 	t.Parallel()
-	s := Settings{temporal: portSetting{port: 3}, ui: portSetting{port: 4}}
+	s := Settings{temporal: portSetting{port: 3}}
 	require.Equal(t, []string{
-		"server", "start-dev", "--ip", "127.0.0.1", "--port", "3", "--ui-port", "4", "--db-filename", "/x/temporal.db",
+		"server", "start-dev", "--ip", "127.0.0.1", "--port", "3", "--db-filename", "/x/temporal.db",
 		"--sqlite-pragma", "journal_mode=WAL", "--sqlite-pragma", "synchronous=NORMAL",
 		"--dynamic-config-value", "system.forceSearchAttributesCacheRefreshOnRead=false",
 		"--dynamic-config-value", "frontend.enableServerVersionCheck=false",
+		"--dynamic-config-value", "frontend.httpAllowedHosts=[]",
 		"--search-attribute", "ProxyPhase=Keyword", "--search-attribute", "ProxyProvider=Keyword",
 		"--search-attribute", "ProxyRegion=Keyword", "--search-attribute", "ProxyReason=Keyword",
 		"--search-attribute", "ProxyHealthy=Bool", "--search-attribute", "ProxyChanged=Datetime",

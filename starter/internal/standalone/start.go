@@ -50,25 +50,59 @@ func (r *runner) startServer(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	r.server, err = start(program{
-		name: "the Temporal dev server", path: r.settings.programs.temporal,
-		args: r.settings.serverArgs(r.state.Path(statedir.DatabaseFile)), env: serverEnv(os.Environ()),
-		log: r.state.Path(statedir.LogDir, statedir.ServerLog),
-	}, r.abort)
-	if err != nil {
+	if r.server, err = r.spawnServer(ctx, firstOfRun, r.abort); err != nil {
 		return err
 	}
-	err = poll(ctx, func(ctx context.Context) error {
+	err = r.awaitServer(ctx)
+	if isNew {
+		return r.discardUnfinishedDatabase(err)
+	}
+	return err
+}
+
+// turn tells the first process of a program, which starts a new log, from its successors.
+type turn bool
+
+const (
+	firstOfRun turn = true
+	successor  turn = false
+)
+
+// spawnServer starts Temporal, with the Web UI if r has one.
+func (r *runner) spawnServer(ctx context.Context, t turn, exited context.CancelCauseFunc) (*child, error) {
+	ui := []string{"--headless"}
+	if r.webUI != nil {
+		address, err := r.webUI.Choose(ctx)
+		if err != nil {
+			return nil, err
+		}
+		ui = []string{"--ui-ip", address.Addr().String(), "--ui-port", strconv.Itoa(int(address.Port()))}
+	}
+	return start(program{
+		name: "the Temporal dev server", path: r.settings.programs.temporal,
+		args: append(r.settings.serverArgs(r.state.Path(statedir.DatabaseFile)), ui...), env: serverEnv(os.Environ()),
+		log: r.state.Path(statedir.LogDir, statedir.ServerLog), continuesLog: t == successor,
+	}, exited)
+}
+
+// awaitServer waits until Temporal responds.
+func (r *runner) awaitServer(ctx context.Context) error {
+	return poll(ctx, func(ctx context.Context) error {
 		c, err := r.dialServer(ctx)
 		if err == nil {
 			c.Close()
 		}
 		return err
 	})
-	if isNew {
-		return r.discardUnfinishedDatabase(err)
+}
+
+// serveWebUI opens the Web UI's port.
+func (r *runner) serveWebUI(ctx context.Context) (stop func(), _ error) {
+	l, err := r.settings.ui.listen(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return err
+	return r.webUI.Serve(l), nil
 }
 
 // serverArgs returns the dev server's arguments. Ports that are not set here are random. WAL
@@ -85,12 +119,14 @@ func (s *Settings) serverArgs(database string) []string {
 	}
 	args := []string{
 		"server", "start-dev", "--ip", env.Loopback,
-		"--port", strconv.Itoa(s.temporal.port), "--ui-port", strconv.Itoa(s.ui.port),
+		"--port", strconv.Itoa(s.temporal.port),
 		"--db-filename", database,
 		"--sqlite-pragma", "journal_mode=WAL", "--sqlite-pragma", "synchronous=" + synchronous,
 		"--dynamic-config-value", "system.forceSearchAttributesCacheRefreshOnRead=false",
 		// By default the server reports to Temporal's makers, to ask them for a newer version.
 		"--dynamic-config-value", "frontend.enableServerVersionCheck=false",
+		// Nothing uses the HTTP API, whose port a web page could find and reach through DNS rebinding.
+		"--dynamic-config-value", "frontend.httpAllowedHosts=[]",
 	}
 	for _, key := range proxy.SearchAttributes() {
 		args = append(args, "--search-attribute", fmt.Sprintf("%s=%s", key.GetName(), key.GetValueType()))
@@ -137,22 +173,14 @@ func (r *runner) launchWorker(ctx context.Context) error {
 		}
 		r.abort(cause)
 	}
-	if err := r.spawnWorker(r.state.Path(statedir.WorkerFile), workerEnv(os.Environ()), exited); err != nil {
+	w, err := r.spawnWorker(workerOptions{
+		settingsFile: r.state.Path(statedir.WorkerFile), environ: workerEnv(os.Environ()), turn: firstOfRun, exited: exited,
+	})
+	if err != nil {
 		return err
 	}
+	r.worker = w.child
 	return poll(ctx, r.api().ready)
-}
-
-// spawnWorker starts a worker that uses this run's Temporal server.
-func (r *runner) spawnWorker(settingsFile string, environ []string, exited context.CancelCauseFunc) (err error) {
-	r.worker, err = start(program{
-		name: "the worker", path: r.settings.programs.worker,
-		args: []string{"--config", settingsFile}, log: r.state.Path(statedir.LogDir, statedir.WorkerLog),
-		env: append(slices.Clone(environ),
-			"TEMPORAL_ADDRESS="+r.settings.temporal.address(), "TEMPORAL_NAMESPACE="+devNamespace,
-			"TEMPORAL_CONFIG_FILE="+os.DevNull),
-	}, exited)
-	return err
 }
 
 // withFleet calls use with a client of this run's Temporal server.

@@ -7,22 +7,19 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"slices"
-	"sync"
 	"syscall"
-	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/codec"
-	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+	"github.com/egressfleet/egressfleet/starter/internal/webui"
 )
 
-// folderRunner runs the fleet of a folder.
+// folderRunner has the settings of a folder as they were at a start or a restart.
 type folderRunner struct {
 	*runner
 	folder  folderConfig
@@ -31,7 +28,7 @@ type folderRunner struct {
 	existing []resource
 }
 
-// Up runs the fleet folder in the working directory until ctx is done or a child exits, and then
+// Up runs the fleet folder in the working directory until ctx is done or the startup fails, and then
 // reports the instances that remain. Cancellation after startup is not an error.
 func Up(ctx context.Context, out io.Writer) error {
 	return withDiskSpace(folder.StateDir, func() error { return runFolder(ctx, out) })
@@ -46,25 +43,21 @@ func runFolder(ctx context.Context, out io.Writer) error {
 	defer state.Close()
 	runCtx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	r := &folderRunner{runner: &runner{out: out, state: state, abort: abort}}
+	r := &folderRunner{runner: &runner{out: out, state: state, webUI: new(webui.Backend)}}
 	if err := r.prepare(ctx); err != nil {
 		return err
 	}
-	withdraw, err := folder.Running{
-		PID: os.Getpid(), Temporal: r.settings.temporal.address(), API: localURL(r.folder.API.Listen, r.folder.API.TLS),
-		CodecKeys: r.folder.Codec.Keys, CodecCurrent: r.folder.Codec.Current,
-	}.Publish()
+	s, err := newSupervisor(ctx, r, abort)
+	defer func() { s.withdraw() }()
 	if err != nil {
+		s.close(ctx)
 		return err
 	}
-	defer withdraw()
 	defer r.watchDisk(ctx, disk.Check)()
-	stopRecording := r.recordChanges(r.folder.ProvidersFile, func() error { return r.folder.record(state) })
-	err = r.result(ctx, runCtx, r.run(runCtx))
+	err = r.result(ctx, runCtx, s.run(runCtx))
 	abort(nil)
-	r.down(ctx)
-	stopRecording()
-	r.reportInstances(ctx)
+	s.close(ctx)
+	s.config.Load().reportInstances(ctx)
 	return err
 }
 
@@ -73,20 +66,22 @@ func (r *folderRunner) prepare(ctx context.Context) (err error) {
 	if r.folder, err = loadFolder(os.Environ()); err != nil {
 		return err
 	}
-	if err := folder.CheckEdited(r.folder.ProvidersFile); err != nil {
+	if err := r.readPorts(); err != nil {
 		return err
 	}
-	if r.settings, err = r.folder.settings(os.Getenv); err != nil {
-		return err
-	}
+	hasFleet := r.state.Has(statedir.DatabaseFile) && r.state.Has(statedir.AppliedFile)
 	var errs [2]error
 	r.entries, errs[0] = r.folder.manifest()
+	if errs[0] != nil && hasFleet { // a mistake in the file must not keep the existing proxies out of use
+		r.warnNotApplied(errs[0])
+		errs[0] = nil
+	}
 	r.keys, errs[1] = codec.Open(codec.Options{Dir: r.folder.Codec.Keys, Current: r.folder.Codec.Current})
 	if err := errors.Join(errs[0], errs[1], r.settings.checkFree(ctx), r.settings.findPrograms(ctx, r.state)); err != nil {
 		return err
 	}
 	// A new database would create a second set of instances beside those of a lost one.
-	if !r.state.Has(statedir.DatabaseFile) || !r.state.Has(statedir.AppliedFile) {
+	if !hasFleet {
 		r.logf("checking the providers …")
 		if r.existing, err = r.folder.inventory(ctx); err != nil {
 			return fmt.Errorf("%w\nnothing was started; check %s and the credentials", err, r.folder.ProvidersFile)
@@ -95,42 +90,24 @@ func (r *folderRunner) prepare(ctx context.Context) (err error) {
 	return r.folder.record(r.state)
 }
 
-// run starts the fleet and reports on it until ctx is done.
-func (r *folderRunner) run(ctx context.Context) error {
-	if err := r.runSteps(ctx, []step{
-		{"starting Temporal", 2 * time.Minute, r.startServer},
-		{"starting the worker", 2 * time.Minute, r.startFolderWorker},
-		{"applying " + folder.PoolFile, time.Minute, r.apply},
-	}); err != nil {
+// readPorts sets r.settings from r.folder, unless that still has placeholders.
+func (r *folderRunner) readPorts() (err error) {
+	if err := folder.CheckEdited(r.folder.ProvidersFile); err != nil {
 		return err
 	}
-	_, _ = io.WriteString(r.out, r.banner())
-	return r.withFleet(ctx, func(client *fleet.Client) error {
-		var watch sync.WaitGroup
-		watch.Go(func() { r.watchFirewalls(ctx, client) })
-		if r.followPools(ctx, client) {
-			r.logf("%s", readyLine)
-		}
-		watch.Wait()
-		return nil
-	})
-}
-
-func (r *folderRunner) startFolderWorker(ctx context.Context) error {
-	environ := r.folder.environ
-	if r.folder.Temporal.UI == "" {
-		environ = append(slices.Clone(environ), config.EnvPrefix+"TEMPORAL_UI=http://"+r.settings.ui.address())
-	}
-	if err := r.spawnWorker(folder.SettingsFile, environ, r.abort); err != nil {
-		return err
-	}
-	return poll(ctx, apiClient{base: localURL(r.folder.Metrics, config.TLS{})}.ready) // the API may use TLS
+	r.settings, err = r.folder.settings(os.Getenv)
+	return err
 }
 
 // apply applies the Pool file, unless instances have to be adopted first.
 func (r *folderRunner) apply(ctx context.Context) error {
-	return r.withFleet(ctx, func(client *fleet.Client) error {
-		unknown, err := unknownResources(ctx, client, r.existing)
+	dialCtx, cancel := withStepTimeout(ctx, applyTimeout)
+	defer cancel()
+	if err := r.awaitServer(dialCtx); err != nil {
+		return err
+	}
+	return r.withFleet(dialCtx, func(client *fleet.Client) error {
+		unknown, err := unknownResources(dialCtx, client, r.existing)
 		if err != nil {
 			return err
 		}
@@ -143,6 +120,11 @@ func (r *folderRunner) apply(ctx context.Context) error {
 			r.folder.Installation, resourceTable(unknown), r.settings.command, folder.PoolFile)
 		return nil
 	})
+}
+
+func (r *folderRunner) warnNotApplied(err error) {
+	r.logf("warning: not applied: %v\n  The rest of the fleet runs. Fix the cause, and run \"%s apply -f %s\".",
+		err, r.settings.command, folder.PoolFile)
 }
 
 // unknownResources returns the resources whose owner the database has no record of.

@@ -32,6 +32,7 @@ const (
 	TempSuffix    = ".tmp"
 	LogDir        = "log"
 	InstancesDir  = "instances"
+	GatewayDir    = "gateway"
 
 	// In LogDir.
 	BackendLog = "backend.log"
@@ -217,10 +218,11 @@ func (d *Dir) Remove() (left bool, _ error) {
 	return false, err
 }
 
-// RemoveDatabase deletes Temporal's database and the files that describe it. The server must be stopped.
+// RemoveDatabase deletes Temporal's database and the files that describe it, including the gateway's copy
+// of the fleet. The server must be stopped.
 func (d *Dir) RemoveDatabase() error {
 	for _, name := range []string{
-		AppliedFile, AppliedFile + TempSuffix,
+		AppliedFile, AppliedFile + TempSuffix, GatewayDir,
 		DatabaseFile, DatabaseFile + "-wal", DatabaseFile + "-shm", DatabaseFile + companion.VersionSuffix,
 	} {
 		if err := os.RemoveAll(d.Path(name)); err != nil {

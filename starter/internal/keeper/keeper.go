@@ -1,0 +1,165 @@
+// Package keeper keeps one process running: it starts the process again when that exits or gets stuck.
+package keeper
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	// The delay before a start doubles from minDelay to maxDelay, until a process has run for stableAfter.
+	minDelay    = 250 * time.Millisecond
+	maxDelay    = 15 * time.Second
+	stableAfter = time.Minute
+
+	checkInterval = 5 * time.Second
+	checkTimeout  = 5 * time.Second
+	// A process is stuck after maxFailures failed checks in a row. Counting them, rather than the time since the last
+	// success, spares the processes of a machine that wakes from sleep.
+	maxFailures = 6
+	// Until its first success, a process is checked more often, and may fail many more checks.
+	startCheckInterval = time.Second
+	maxStartFailures   = 60
+)
+
+// Service is a program with one current process, which is running when the Keeper starts.
+type Service interface {
+	// Start starts another process after the current one has exited. It need not wait until that works.
+	Start(context.Context) error
+	// Exited is closed when the current process has exited.
+	Exited() <-chan struct{}
+	// ExitReason describes that exit.
+	ExitReason() string
+	// Check fails if the current process does not do its work.
+	Check(context.Context) error
+	// Kill returns when the current process has exited.
+	Kill()
+}
+
+// Keeper calls the methods of its Service from one goroutine.
+type Keeper struct {
+	name    string
+	service Service
+	logf    func(format string, args ...any)
+	jobs    chan func()
+
+	startedAt time.Time
+	delay     time.Duration
+	starting  bool // no check has passed since the last start
+	failures  int
+}
+
+// New returns a Keeper that reports what it does to logf.
+func New(name string, service Service, logf func(format string, args ...any)) *Keeper {
+	return &Keeper{name: name, service: service, logf: logf, jobs: make(chan func())}
+}
+
+// Do runs job on the Keeper's goroutine, so that it can replace the current process. That may have exited.
+func (k *Keeper) Do(ctx context.Context, job func() error) error {
+	result := make(chan error, 1)
+	select {
+	case k.jobs <- func() { result <- job() }:
+		return <-result
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// Run keeps the service running until ctx is done.
+func (k *Keeper) Run(ctx context.Context) {
+	k.startedAt = time.Now()
+	for {
+		problem := k.watch(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		k.revive(ctx, problem)
+	}
+}
+
+// watch returns when the process has exited or has been killed, and says which.
+func (k *Keeper) watch(ctx context.Context) (problem string) {
+	for {
+		interval, allowed := checkInterval, maxFailures
+		if k.starting {
+			interval, allowed = startCheckInterval, maxStartFailures
+		}
+		select {
+		case <-ctx.Done():
+			return ""
+		case job := <-k.jobs:
+			job()
+			k.failures = 0
+		case <-k.service.Exited():
+			return k.service.ExitReason()
+		case <-time.After(interval):
+			err := k.check(ctx)
+			if k.failures >= allowed && ctx.Err() == nil {
+				k.service.Kill()
+				return "is stuck (" + err.Error() + ")"
+			}
+		}
+	}
+}
+
+// check does not wait for its timeout if the process exits.
+func (k *Keeper) check(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	exited := k.service.Exited()
+	go func() {
+		select {
+		case <-exited:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	if err := k.service.Check(ctx); err != nil {
+		k.failures++
+		return err
+	}
+	if k.starting {
+		k.logf("%s is running again", k.name)
+	}
+	k.starting = false
+	k.failures = 0
+	return nil
+}
+
+// revive returns when there is a new process, or ctx is done.
+func (k *Keeper) revive(ctx context.Context, problem string) {
+	if !k.starting && time.Since(k.startedAt) >= stableAfter {
+		k.delay = 0
+	}
+	for {
+		k.delay = min(max(2*k.delay, minDelay), maxDelay)
+		k.logf("warning: %s %s; restarting it in %s", k.name, problem, k.delay)
+		err := k.startAfter(ctx, k.delay)
+		if err == nil || ctx.Err() != nil {
+			break
+		}
+		problem = "cannot be started (" + err.Error() + ")"
+	}
+	k.startedAt = time.Now()
+	k.starting = true
+	k.failures = 0
+}
+
+// startAfter lets jobs run during the delay, because a job may be the cure.
+func (k *Keeper) startAfter(ctx context.Context, delay time.Duration) error {
+	due := time.After(delay)
+	dead := k.service.Exited()
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-due:
+			return k.service.Start(ctx)
+		case job := <-k.jobs:
+			job()
+			if replaced := k.service.Exited() != dead; replaced {
+				return nil
+			}
+		}
+	}
+}

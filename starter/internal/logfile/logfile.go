@@ -1,0 +1,121 @@
+// Package logfile manages the files to which child processes write their output.
+//
+// A child writes straight to its file, so its last lines are kept even if its parent is killed. It also inherits a lock
+// on the file, which shows whether it is still running.
+package logfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"syscall"
+)
+
+const (
+	// previousSuffix names the file with the older lines.
+	previousSuffix = ".1"
+	fileMode       = 0o600
+	// tailBytes is how much Tail returns.
+	tailBytes = 2000
+)
+
+// Create keeps an existing log as the previous one, and is otherwise like Append.
+func Create(path string) (*os.File, error) {
+	if err := os.Rename(path, path+previousSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	return Append(path)
+}
+
+// Append opens a log for a child, which holds the lock until it exits. Several children may share a log.
+func Append(path string) (*os.File, error) {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, fileMode) //nolint:gosec // our own log
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_SH); err != nil {
+		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
+	}
+	return f, nil
+}
+
+// HasWriter reports whether a child that was started with this log has not exited.
+func HasWriter(path string) bool {
+	f, err := os.Open(path) //nolint:gosec // our own log
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK)
+}
+
+// Rotate makes a log of over maxBytes the previous one. It copies and truncates, because the writers cannot reopen the
+// file. A line that is written between the end of the copy and the truncation is lost.
+func Rotate(path string, maxBytes int64) error {
+	if Size(path) <= maxBytes {
+		return nil
+	}
+	current, err := os.OpenFile(path, os.O_RDWR, 0) //nolint:gosec // our own log
+	if err != nil {
+		return err
+	}
+	defer current.Close()
+	previous, err := os.OpenFile(path+previousSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, fileMode) //nolint:gosec // too
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(previous, current)
+	if err == nil {
+		err = current.Truncate(0)
+	}
+	return errors.Join(err, previous.Close())
+}
+
+// Size returns 0 for a log that does not exist.
+func Size(path string) int64 {
+	info, err := os.Stat(path)
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
+// read returns the last bytes of a log, and whether there are more before them.
+func read(path string, from, maxBytes int64) (text []byte, cut bool, _ error) {
+	f, err := os.Open(path) //nolint:gosec // our own log
+	if err != nil {
+		return nil, false, err
+	}
+	defer f.Close()
+	size := Size(path)
+	if from > size { // it has been rotated
+		from = 0
+	}
+	start := max(from, size-maxBytes)
+	text, err = io.ReadAll(io.NewSectionReader(f, start, maxBytes))
+	return text, start > from, err
+}
+
+// Contains reports whether a log has text after an earlier Size. It looks at the last MiB at most.
+func Contains(path string, from int64, text string) bool {
+	added, _, _ := read(path, from, 1<<20)
+	return bytes.Contains(added, []byte(text))
+}
+
+// Tail returns the end of a log, indented.
+func Tail(path string) string {
+	text, cut, err := read(path, 0, tailBytes)
+	if err != nil {
+		return "  (" + err.Error() + ")"
+	}
+	if cut { // drop the partial first line
+		_, text, _ = bytes.Cut(text, []byte("\n"))
+	}
+	if len(text) == 0 {
+		return "  (empty)"
+	}
+	return "  " + strings.ReplaceAll(strings.TrimSpace(string(text)), "\n", "\n  ")
+}

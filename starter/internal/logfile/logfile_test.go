@@ -1,0 +1,63 @@
+package logfile
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestCreate_KeepsPreviousLog(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "worker.log")
+	for _, content := range []string{"first", "second", "third"} {
+		f, err := Create(path)
+		require.NoError(t, err)
+		_, err = f.WriteString(content)
+		require.NoError(t, err)
+		require.NoError(t, f.Close())
+	}
+	now, err := os.ReadFile(path)
+	require.NoError(t, err)
+	before, err := os.ReadFile(path + ".1")
+	require.NoError(t, err)
+	require.Equal(t, "third second", string(now)+" "+string(before))
+}
+
+func TestTail_StartsAtLineBoundary(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "log")
+	line := strings.Repeat("x", 99) + "\n"
+	require.NoError(t, os.WriteFile(path, []byte(strings.Repeat(line, 100)), 0o600))
+	got := Tail(path)
+	require.Equal(t, strings.TrimSuffix(strings.Repeat("  "+line, tailBytes/100-1), "\n"), got)
+	require.Contains(t, Tail(path+"x"), "no such file")
+}
+
+func TestRotate_KeepsWriterAndOlderLines(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "log")
+	writer, err := Append(path)
+	require.NoError(t, err)
+	for _, line := range []string{"one\n", "two\n", "3\n"} {
+		_, err := writer.WriteString(line)
+		require.NoError(t, err)
+		require.NoError(t, Rotate(path, 4))
+	}
+	require.Equal(t, "  one\n  two", Tail(path+".1"))
+	require.Equal(t, "  3", Tail(path))
+	require.True(t, HasWriter(path))
+	require.NoError(t, writer.Close())
+	require.False(t, HasWriter(path))
+}
+
+func TestContains_LooksOnlyAtNewLines(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "log")
+	require.NoError(t, os.WriteFile(path, []byte("stuck\nfine\n"), 0o600))
+	require.True(t, Contains(path, 0, "stuck"))
+	require.False(t, Contains(path, int64(len("stuck\n")), "stuck"))
+	require.True(t, Contains(path, 1000, "stuck"), "after a rotation, every line is new")
+}

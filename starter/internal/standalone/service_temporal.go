@@ -1,0 +1,104 @@
+package standalone
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"go.temporal.io/api/common/v1"
+	"go.temporal.io/api/serviceerror"
+	"go.temporal.io/api/workflowservice/v1"
+
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/starter/internal/logfile"
+)
+
+// stuckText is SQLite's error, which a server that is stuck keeps logging. A busy one logs it now and then.
+const stuckText = "interrupted (9)"
+
+// temporalService is the Temporal server of a folder, as a keeper.Service.
+type temporalService struct {
+	config  *folderRunner // with which current was started
+	current *child
+	program os.FileInfo // as it was then
+	logSize int64       // at the previous check
+}
+
+// startFirst returns when the run's first server responds.
+func (s *temporalService) startFirst(ctx context.Context) error {
+	s.program, _ = os.Stat(s.config.settings.programs.temporal)
+	err := s.config.startServer(ctx)
+	s.current = s.config.server
+	return err
+}
+
+func (s *temporalService) Start(ctx context.Context) error {
+	program, _ := os.Stat(s.config.settings.programs.temporal)
+	next, err := s.config.spawnServer(ctx, successor, ignoreExit)
+	if err != nil {
+		return err
+	}
+	s.current = next
+	s.program = program
+	return nil
+}
+
+func (s *temporalService) Exited() <-chan struct{} { return s.current.done }
+
+func (s *temporalService) ExitReason() string { return s.current.exitReason() }
+
+func (s *temporalService) Kill() { s.current.kill() }
+
+// Check reads both of the server's stores, because its health check answers without the database.
+func (s *temporalService) Check(ctx context.Context) error {
+	from := s.logSize
+	s.logSize = logfile.Size(s.current.log)
+	if logfile.Contains(s.current.log, from, stuckText) {
+		return fmt.Errorf("it keeps logging %q", stuckText)
+	}
+	c, err := s.config.dialServer(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	_, err = c.WorkflowService().DescribeWorkflowExecution(ctx, &workflowservice.DescribeWorkflowExecutionRequest{
+		Namespace: devNamespace, Execution: &common.WorkflowExecution{WorkflowId: "egressfleet-up-check"},
+	})
+	if err != nil && !fleeterr.HasType[*serviceerror.NotFound](err) {
+		return err
+	}
+	_, err = c.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{PageSize: 1})
+	return err
+}
+
+// differsFrom reports whether next has another port or another program.
+func (s *temporalService) differsFrom(next *folderRunner) bool {
+	program, err := os.Stat(next.settings.programs.temporal)
+	sameProgram := err == nil && os.SameFile(program, s.program) && program.ModTime().Equal(s.program.ModTime())
+	return !sameProgram || next.settings.temporal.port != s.config.settings.temporal.port
+}
+
+// replace stops the server, because only one can use the database, and starts that of next. If that fails, it goes back
+// to the previous settings.
+func (s *temporalService) replace(ctx context.Context, next *folderRunner) error {
+	previous := s.config
+	err := s.restartWith(ctx, next)
+	if err != nil && ctx.Err() == nil {
+		return errors.Join(err, s.restartWith(ctx, previous))
+	}
+	return err
+}
+
+func (s *temporalService) restartWith(ctx context.Context, next *folderRunner) error {
+	s.current.stop(context.WithoutCancel(ctx), serverGrace)
+	s.config = next
+	if err := s.Start(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := withStepTimeout(ctx, startTimeout)
+	defer cancel()
+	ctx, stop := s.current.whileRunning(ctx)
+	defer stop()
+	return next.awaitServer(ctx)
+}

@@ -1,0 +1,127 @@
+package standalone
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/supervision"
+	"github.com/egressfleet/egressfleet/starter/internal/sockets"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+)
+
+// workerOptions describes a worker to start.
+type workerOptions struct {
+	settingsFile string
+	environ      []string
+	start        supervision.Start // without its Sockets
+	sockets      sockets.Set
+	turn         turn
+	exited       context.CancelCauseFunc
+}
+
+// workerProcess is a worker, and what it has told its supervisor.
+type workerProcess struct {
+	*child
+	link *supervision.Link
+
+	// Each of these is closed by its message.
+	prepared, released, ready chan struct{}
+	heardAll                  chan struct{} // closed when the link has ended
+
+	listed  atomic.Bool
+	edited  atomic.Pointer[[]byte] // never nil
+	failure string                 // valid after heardAll
+}
+
+// spawnWorker starts a worker that uses this run's Temporal server.
+func (r *runner) spawnWorker(opts workerOptions) (*workerProcess, error) {
+	link, workerEnd, err := supervision.Pair()
+	if err != nil {
+		return nil, err
+	}
+	defer workerEnd.Close()
+	files := []*os.File{workerEnd}
+	for addr, socket := range opts.sockets {
+		opts.start.Sockets = append(opts.start.Sockets, addr.Address())
+		files = append(files, socket)
+	}
+	c, err := start(program{
+		name: "the worker", path: r.settings.programs.worker, args: []string{"--config", opts.settingsFile},
+		log: r.state.Path(statedir.LogDir, statedir.WorkerLog), continuesLog: opts.turn == successor, files: files,
+		env: append(slices.Clone(opts.environ),
+			"TEMPORAL_ADDRESS="+r.settings.temporal.address(), "TEMPORAL_NAMESPACE="+devNamespace,
+			"TEMPORAL_CONFIG_FILE="+os.DevNull, supervision.Variable+"=1"),
+	}, opts.exited)
+	if err != nil {
+		link.Close()
+		return nil, err
+	}
+	w := &workerProcess{
+		child: c, link: link, prepared: make(chan struct{}), released: make(chan struct{}),
+		ready: make(chan struct{}), heardAll: make(chan struct{}),
+	}
+	w.edited.Store(&opts.start.Edited)
+	go func() {
+		link.SendStart(opts.start)
+		w.listen(func(notice string) { r.logf("%s", notice) })
+	}()
+	return w, nil
+}
+
+func (w *workerProcess) listen(show func(notice string)) {
+	defer close(w.heardAll)
+	defer w.link.Close()
+	prepared := sync.OnceFunc(func() { close(w.prepared) })
+	released := sync.OnceFunc(func() { close(w.released) })
+	ready := sync.OnceFunc(func() { close(w.ready) })
+	for m, ok := w.link.Receive(); ok; m, ok = w.link.Receive() {
+		switch m.Kind {
+		case supervision.Prepared:
+			prepared()
+		case supervision.Released:
+			released()
+		case supervision.Ready:
+			ready()
+		case supervision.Listed:
+			w.listed.Store(true)
+		case supervision.Edited:
+			w.edited.Store(new(m.Settings))
+		case supervision.Notice:
+			show(m.Text)
+		case supervision.Failed:
+			w.failure = m.Text
+		default:
+		}
+	}
+}
+
+// await returns when event is closed. If the worker exits first, the error says why.
+func (w *workerProcess) await(ctx context.Context, event <-chan struct{}) error {
+	select {
+	case <-event:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-w.done:
+	}
+	if failure := w.lastWords(); failure != "" {
+		return errors.New(failure)
+	}
+	return w.exitError()
+}
+
+// lastWords returns the reason that a worker has given for its exit, if any.
+func (w *workerProcess) lastWords() string {
+	const patience = time.Second // a wrapper script may have left a process that keeps the link open
+	select {
+	case <-w.heardAll:
+		return w.failure
+	case <-time.After(patience):
+		return ""
+	}
+}

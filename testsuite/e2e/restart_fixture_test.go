@@ -1,0 +1,112 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+)
+
+const (
+	temporalProgram = "temporal"
+	workerProgram   = "egressfleet-worker"
+)
+
+// supervisedFleet is a local fleet folder whose programs a test can replace, and whose processes it can signal.
+type supervisedFleet struct {
+	folderFixture
+	up *fleettest.Process
+}
+
+func newSupervisedFleet(t *testing.T) *supervisedFleet {
+	t.Helper()
+	f := &supervisedFleet{folderFixture: newFolderFixture(t, "--provider", "local")}
+	// The CLI looks for the other programs beside its own file, so a symbolic link would not do.
+	dir, err := os.MkdirTemp(bin, "release-") //nolint:usetesting // a hard link needs the same file system
+	require.NoError(t, err)
+	require.NoError(t, os.Link(filepath.Join(bin, "egressfleet"), filepath.Join(dir, "starter")))
+	f.Bin = dir
+	f.install(temporalProgram, "")
+	f.install(workerProgram, "")
+	return f
+}
+
+// install replaces a program with a script that runs first, and then the real program. A server notes its process ID.
+func (f *supervisedFleet) install(program, first string) {
+	f.T.Helper()
+	script := fmt.Sprintf("#!/bin/sh\ncase $1 in server|--config)\n%s\necho $$ >'%s';; esac\nexec '%s' \"$@\"\n",
+		first, f.Path(program+".pid"), filepath.Join(bin, program))
+	path := filepath.Join(f.Bin, program)
+	require.NoError(f.T, os.WriteFile(path+".new", []byte(script), 0o700))
+	require.NoError(f.T, os.Rename(path+".new", path))
+}
+
+func (f *supervisedFleet) start() { f.up = f.StartFleet("up") }
+
+// pid returns the ID of the latest process of a program.
+func (f *supervisedFleet) pid(program string) int {
+	f.T.Helper()
+	pid, err := strconv.Atoi(strings.TrimSpace(f.Read(program + ".pid")))
+	require.NoError(f.T, err)
+	return pid
+}
+
+// expectOutput runs action, and waits until "up" has printed text once more.
+func (f *supervisedFleet) expectOutput(text string, action func()) {
+	f.T.Helper()
+	before := strings.Count(f.up.Log.String(), text)
+	action()
+	f.up.WaitUntil(func() bool { return strings.Count(f.up.Log.String(), text) > before })
+}
+
+func (f *supervisedFleet) signal(program string, signal syscall.Signal) {
+	f.T.Helper()
+	require.NoError(f.T, syscall.Kill(f.pid(program), signal))
+}
+
+func (f *supervisedFleet) killTemporal() {
+	f.T.Helper()
+	f.expectOutput("Temporal is running again", func() { f.signal(temporalProgram, syscall.SIGKILL) })
+}
+
+func (f *supervisedFleet) editSettings(from, to, report string) {
+	f.T.Helper()
+	f.expectOutput(report, func() { f.edit("egressfleet.yaml", from, to) })
+}
+
+// stickyURL returns the proxy URL for a sticky id. It may be followed by further keys.
+func (f *supervisedFleet) stickyURL(id, token string) string {
+	return strings.Replace(f.poolURL(token), "pool-default", "pool-default,session-"+id, 1)
+}
+
+// requestsOf returns the number of a token's requests in the statistics.
+func (f *supervisedFleet) requestsOf(token string) int {
+	f.T.Helper()
+	req, err := http.NewRequestWithContext(f.T.Context(), http.MethodGet, "http://"+f.gateway+"/v1/sites", nil)
+	require.NoError(f.T, err)
+	req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(f.Read("token")))
+	resp, err := http.DefaultClient.Do(req)
+	require.NoError(f.T, err)
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	require.NoError(f.T, err)
+	var statistics v1.Statistics
+	require.NoError(f.T, json.Unmarshal(body, &statistics), "%s", body)
+	for _, traffic := range statistics.Tokens {
+		if traffic.Name == token {
+			return int(traffic.Requests)
+		}
+	}
+	return 0
+}
