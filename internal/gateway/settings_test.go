@@ -164,3 +164,13 @@ func TestReconfigure_AddsReplacesAndRemovesTheCA(t *testing.T) {
 		require.Equal(t, http.StatusForbidden, crawlers[0].get("/").status)
 	})
 }
+
+func TestReconfigure_EndsAPauseIfBackoffIsTurnedOff(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		l.start(l.upstream("a", working))
+		l.pauseSite(10 * time.Minute)
+		waiting := l.send(protocolHTTP, "")
+		l.editSites(`[{match: shop.invalid, backoff: none}]`)
+		require.Equal(t, http.StatusOK, answered(t, waiting).status)
+	})
+}

@@ -30,6 +30,7 @@ const (
 
 // What a worker sends.
 const (
+	Waiting  Kind = "waiting" // Text is what its startup needs next
 	Prepared Kind = "prepared"
 	Released Kind = "released"
 	Ready    Kind = "ready"
@@ -50,10 +51,12 @@ type Message struct {
 type Start struct {
 	// Sockets has the configured host:port of each inherited socket.
 	Sockets []string `json:"sockets,omitempty"`
-	// Settings, if set, replaces the text of the settings file. Edited, if set, is applied as an edit of it. A worker
-	// that has crashed thus comes back as it was, even if the file is invalid now or has edits that await a restart.
+	// Settings, if set, replaces the text of the settings file.
 	Settings []byte `json:"settings,omitempty"`
-	Edited   []byte `json:"edited,omitempty"`
+	// Edited is set for a worker that follows a crash, to the latest text that its predecessor applied. Such a worker
+	// takes the settings that apply while running from the file, or from Edited if the file is invalid. It thus comes
+	// back even then, and applies no edit that awaits a restart.
+	Edited []byte `json:"edited,omitempty"`
 	// Standby is set if another worker is serving.
 	Standby bool `json:"standby,omitempty"`
 	// AwaitList delays Prepared until the list of upstreams has loaded, because the other worker has its own.

@@ -82,8 +82,11 @@ func TestRestart_LeavesTheOldWorkerIfTheNewOneFails(t *testing.T) {
 	}
 	f.install(workerProgram, "echo a broken release; exit 3")
 	require.Regexp(t, "(?s)exit status 3.*a broken release", f.starterFails("restart"))
+	f.install(temporalProgram, "echo a broken server; exit 4")
+	require.Regexp(t, "(?s)runs as before.*exit status 4.*a broken server", f.starterFails("restart"))
 
 	require.NoError(t, syscall.Kill(first, 0))
+	require.Contains(t, f.starter("get", "pools"), "2/2")
 	require.Contains(t, fetch(t, f.poolURL(f.Read("token")), site), "hello")
 	require.NotContains(t, f.Read("state/log/worker.log"), "handing over")
 }
@@ -140,6 +143,39 @@ func TestUp_RunsDespiteDocumentsThatCannotBeApplied(t *testing.T) {
 	f.start()
 	require.Contains(t, f.up.Log.String(), "not applied: pool.yaml:")
 	require.Contains(t, fetch(t, f.poolURL(f.Read("token")), site), "hello")
+}
+
+func TestRestart_FollowsTheFilesThatTheSettingsName(t *testing.T) {
+	t.Parallel()
+	f := newSupervisedFleet(t)
+	f.starter("ca", "create")
+	const intercept = "\n  intercept: {certificate: ca.crt, key: ca.key}"
+	f.edit("egressfleet.yaml", "  port: 8888", "  port: 8888"+intercept)
+	f.start()
+	site := startSite(t, false)
+
+	vendor := httptest.NewServer(http.NotFoundHandler())
+	defer vendor.Close()
+	f.Write("other.yaml", f.Read("tokens.yaml"))
+	f.edit("egressfleet.yaml", "tokens.yaml", "other.yaml")
+	f.edit("egressfleet.yaml", "  port: 8888", "  port: 8888\n  upstreamsURL: "+vendor.URL)
+	f.expectOutput("cannot load the upstream list", func() { f.starter("restart") })
+	token, err := f.Command("starter", "token", "create", "new", "--scope", "gateway").Output()
+	require.NoError(t, err)
+	require.Contains(t, fetch(t, f.poolURL(string(token)), site), "hello")
+
+	for file, report := range map[string]string{
+		"other.yaml": "warning: cannot reload the tokens file", "providers.yaml": "warning: the providers file cannot be used",
+	} {
+		valid := f.Read(file)
+		f.expectOutput(report, func() { f.Write(file, "x: [") })
+		f.Write(file, valid)
+	}
+
+	require.NoError(t, os.Remove(f.Path("ca.crt")))
+	f.expectOutput("ca.crt", func() { f.signal(workerProgram, syscall.SIGKILL) })
+	f.edit("egressfleet.yaml", intercept, "")
+	require.Contains(t, fetch(t, f.poolURL(string(token)), site), "hello")
 }
 
 // statusForHost returns the status of a request that names host, as a page's does after DNS rebinding.

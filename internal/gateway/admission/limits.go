@@ -66,7 +66,7 @@ func (c *Controller) savePauses(l *limitsInForce) SavedPauses {
 //
 // A pause is kept under the name of its site, and rules decide that name. A new rule for api.shop.example splits that
 // host from shop.example, and removing the rule joins them again. Either edit is most likely made just when the
-// site has asked for a pause, and must not end it.
+// site has asked for a pause, and must not end it. Only a rule that turns pauses off does.
 func (c *Controller) carryPauses(saved SavedPauses, l *limitsInForce) {
 	newScopes := slices.DeleteFunc(l.Sites.Scopes(), func(scope string) bool {
 		return slices.Contains(saved.Scopes, scope)
@@ -83,11 +83,13 @@ func (c *Controller) carryPauses(saved SavedPauses, l *limitsInForce) {
 			if !valid {
 				continue
 			}
+			if s.Rule.Backoff == siterule.BackoffNone {
+				c.pacer.ForgetPause(s.Name, pause.Exit)
+				continue
+			}
 			carried := pause
 			carried.Site = s.Name
-			if s.Rule.Backoff != siterule.BackoffNone {
-				carried.Exit = s.pausedExit(pause.Exit)
-			}
+			carried.Exit = s.pausedExit(pause.Exit)
 			c.pacer.RestorePause(carried)
 		}
 	}

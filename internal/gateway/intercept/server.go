@@ -103,7 +103,7 @@ func (s *Server) Open(ctx context.Context, t *Tunnel, accept func() error, negot
 	_ = c.SetDeadline(time.Now().Add(s.limits.Load().HeaderTimeout))
 	endWait := func() { _ = c.SetReadDeadline(time.Now()) }
 	stopWatching := context.AfterFunc(s.stopped, endWait) //nolint:contextcheck // it is the server's, not the request's
-	_ = accept() // if this fails, so does the first read
+	_ = accept()                                          // if this fails, so does the first read
 	conn, failure := s.negotiate(ctx, t)
 	stop()
 	stopWatching()

@@ -51,3 +51,10 @@ func (p *Pacer) RestorePause(s SavedPause) {
 		p.setPause(key, restored)
 	}
 }
+
+// ForgetPause ends a pause and its slowdown.
+func (p *Pacer) ForgetPause(site, exit string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.pauses.values, pauseKey{site, exit})
+}

@@ -174,6 +174,7 @@ func (s *Store) addLateFiles() {
 
 func (s *Store) save(stage Stage) {
 	s.savedAt = time.Now()
+	_ = os.Mkdir(s.dir, dirMode) // in case it has been deleted; any other failure shows below
 	var errs []error
 	for _, part := range s.parts {
 		errs = append(errs, s.savePart(part, stage))

@@ -124,14 +124,15 @@ func TestOpen_SetsADamagedFileAside(t *testing.T) {
 
 func TestStore_ReportsAFailingSaveOnceAndRecovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dir := filepath.Join(t.TempDir(), "state")
+		parent := filepath.Join(t.TempDir(), "state")
+		dir := filepath.Join(parent, "gateway")
 		require.NoError(t, Prepare(dir))
 		c := openCounter(t, dir)
-		require.NoError(t, os.RemoveAll(dir))
+		require.NoError(t, os.RemoveAll(parent))
 		c.n = 7
 		c.runFor(time.Minute)
 		require.Len(t, c.problems, 1)
-		require.NoError(t, Prepare(dir))
+		require.NoError(t, os.Mkdir(parent, 0o700))
 		c.runFor(saveInterval)
 		require.Equal(t, 7, openCounter(t, dir).n)
 	})

@@ -16,6 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/policy/labelselector"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone"
 	"github.com/egressfleet/egressfleet/starter/internal/tokens"
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
@@ -27,7 +28,7 @@ const (
 )
 
 const tokenCreateHelp = `Generate a token, add its hash to a tokens file, and print the token. It is stored nowhere
-else, so save it now. Workers that read the file accept it within two seconds. "token delete"
+else, so save it now. Workers that read the file accept it at once. "token delete"
 revokes it.`
 
 //nolint:gosec // help text, not a credential
@@ -75,7 +76,7 @@ func (a *app) tokenCreateCommand() *cobra.Command {
 	flags.BoolVar(&o.noSharedSecrets, "no-shared-secrets", false, "allow specs to use no shared secret")
 	flags.Float64Var(&o.entry.RequestsPerSecond, "requests-per-second", 0, "limit on API requests (default: 50)")
 	flags.StringVar(&o.file, "file", "", "tokens file, created if missing (default: "+envTokensFile+
-		", or an existing "+defaultTokensFile+" in this directory)")
+		", the folder's api.tokensFile, or an existing "+defaultTokensFile+")")
 	return cmd
 }
 
@@ -128,9 +129,15 @@ func (o *tokenOptions) checkRestrictions(cmd *cobra.Command) error {
 	return nil
 }
 
+// folderTokensFile returns the file that the fleet of the working directory uses, or else the usual name.
+func folderTokensFile() string {
+	cfg, _ := standalone.LoadFolder() // a mistake in another setting must not keep a token from being revoked
+	return cmp.Or(cfg.API.TokensFile, defaultTokensFile)
+}
+
 func (a *app) createToken(o tokenOptions) error {
 	named := cmp.Or(o.file, os.Getenv(envTokensFile))
-	path := cmp.Or(named, defaultTokensFile)
+	path := cmp.Or(named, folderTokensFile())
 	_, err := os.Stat(path) //nolint:gosec // the operator names the file
 	isNew := errors.Is(err, fs.ErrNotExist)
 	if isNew && named == "" {

@@ -26,7 +26,7 @@ type existingFile struct{ flag string }
 
 func (f *existingFile) addFlag(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.flag, "file", "",
-		"tokens file (default: "+envTokensFile+", or "+defaultTokensFile+" in this directory)")
+		"tokens file (default: "+envTokensFile+", the folder's api.tokensFile, or "+defaultTokensFile+")")
 }
 
 func (f *existingFile) path(cmd *cobra.Command) (string, error) {
@@ -36,7 +36,7 @@ func (f *existingFile) path(cmd *cobra.Command) (string, error) {
 	if cmd.Flags().Changed("namespace") { // it would look like a filter
 		return "", usagef("%s: tokens belong to no namespace; omit -n", cmd.CommandPath())
 	}
-	path := cmp.Or(f.flag, os.Getenv(envTokensFile), defaultTokensFile)
+	path := cmp.Or(f.flag, os.Getenv(envTokensFile), folderTokensFile())
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) { //nolint:gosec // the operator names the file
 		return "", usagef("%s: %s does not exist; change to the directory that \"egressfleet init\" wrote, "+
 			"or name the workers' tokens file with --file", cmd.CommandPath(), path)

@@ -44,10 +44,45 @@ func TemporalFor(ctx context.Context, database string) (path string, err error) 
 	return current().temporalFor(ctx, database)
 }
 
+// FindTemporalFor is TemporalFor, but records nothing. Call UseTemporal before running the result on the database.
+func FindTemporalFor(ctx context.Context, database string) (path string, err error) {
+	path, _, err = current().findTemporalFor(ctx, database)
+	return path, err
+}
+
+// UseTemporal records that the Temporal CLI at path is about to use database, unless its server is too old for that.
+func UseTemporal(ctx context.Context, path, database string) error {
+	last, err := lastServer(database)
+	if err != nil {
+		return err
+	}
+	version, err := embeddedServer(ctx, path)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	if version.compare(last) < 0 {
+		return fmt.Errorf("%s has server %s, but %s was written by %s; install that or a newer one",
+			path, version, database, last)
+	}
+	return recordServer(database, version)
+}
+
+func recordServer(database string, version serverVersion) error {
+	return os.WriteFile(database+VersionSuffix, []byte(version.String()+"\n"), 0o600)
+}
+
 func (s searchPath) temporalFor(ctx context.Context, database string) (string, error) {
-	oldest, err := lastServer(database)
+	path, version, err := s.findTemporalFor(ctx, database)
 	if err != nil {
 		return "", err
+	}
+	return path, recordServer(database, version)
+}
+
+func (s searchPath) findTemporalFor(ctx context.Context, database string) (string, serverVersion, error) {
+	oldest, err := lastServer(database)
+	if err != nil {
+		return "", oldest, err
 	}
 	reason := "egressfleet needs"
 	if oldest.compare(oldestServer) > 0 {
@@ -55,11 +90,7 @@ func (s searchPath) temporalFor(ctx context.Context, database string) (string, e
 	} else {
 		oldest = oldestServer
 	}
-	path, version, err := s.temporal(ctx, oldest, reason)
-	if err != nil {
-		return "", err
-	}
-	return path, os.WriteFile(database+VersionSuffix, []byte(version.String()+"\n"), 0o600)
+	return s.temporal(ctx, oldest, reason)
 }
 
 // lastServer returns the version recorded for a database, or zero if there is none.

@@ -24,9 +24,13 @@ const (
 	// directory.
 	socketPath     = folder.StateDir + "/control.sock"
 	requestTimeout = 5 * time.Second
+	queuedAfter    = 3 * time.Second
 	// acceptRetryDelay follows a lack of file descriptors.
 	acceptRetryDelay = time.Second
 )
+
+// ErrStopping means that nobody takes the request.
+var ErrStopping = errors.New(`"egressfleet up" is stopping, or cannot take restarts; see its output`)
 
 // Restart asks for a restart with the programs that are installed beside the caller.
 type Restart struct {
@@ -89,8 +93,7 @@ func serveRequest(ctx context.Context, conn net.Conn, handle Handler) {
 func (r Restart) Send(ctx context.Context, out io.Writer) error {
 	conn, err := (&net.Dialer{}).DialContext(ctx, "unix", socketPath)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) {
-		return errors.New(`the running "egressfleet up" takes no restarts, because it is stopping or is of release ` +
-			"0.3.0 or earlier; stop it and start it again")
+		return ErrStopping
 	}
 	if err != nil {
 		return err
@@ -100,15 +103,20 @@ func (r Restart) Send(ctx context.Context, out io.Writer) error {
 	if err := json.NewEncoder(conn).Encode(r); err != nil {
 		return err
 	}
+	queued := time.AfterFunc(queuedAfter, func() {
+		_, _ = fmt.Fprintln(out, `waiting for "egressfleet up", which is starting or busy with another restart …`)
+	})
+	defer queued.Stop()
 	replies := json.NewDecoder(conn)
 	for {
 		var next reply
 		err := replies.Decode(&next)
+		queued.Stop()
 		switch {
 		case ctx.Err() != nil:
 			return errors.New(`interrupted; the restart goes on, and "egressfleet up" prints its result`)
 		case err != nil:
-			return errors.New(`"egressfleet up" has stopped during the restart; see its output`)
+			return ErrStopping
 		case next.Error != "":
 			return errors.New(next.Error)
 		case next.Done:

@@ -19,8 +19,9 @@ const runningFile = StateDir + "/running.json"
 // not do, because another folder's fleet may be using them.
 type Running struct {
 	PID          int    `json:"pid"`
-	Temporal     string `json:"temporal"` // host:port
-	API          string `json:"api"`      // URL
+	Version      string `json:"version,omitempty"` // empty up to release 0.3.0
+	Temporal     string `json:"temporal"`          // host:port
+	API          string `json:"api"`               // URL
 	CodecKeys    string `json:"codecKeys,omitempty"`
 	CodecCurrent string `json:"codecCurrent,omitempty"`
 }

@@ -105,9 +105,9 @@ func Contains(path string, from int64, text string) bool {
 	return bytes.Contains(added, []byte(text))
 }
 
-// Tail returns the end of a log, indented.
-func Tail(path string) string {
-	text, cut, err := read(path, 0, tailBytes)
+// Tail returns the end of what a log has gained since an earlier Size, indented.
+func Tail(path string, from int64) string {
+	text, cut, err := read(path, from, tailBytes)
 	if err != nil {
 		return "  (" + err.Error() + ")"
 	}

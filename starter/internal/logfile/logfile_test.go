@@ -31,9 +31,9 @@ func TestTail_StartsAtLineBoundary(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	line := strings.Repeat("x", 99) + "\n"
 	require.NoError(t, os.WriteFile(path, []byte(strings.Repeat(line, 100)), 0o600))
-	got := Tail(path)
+	got := Tail(path, 0)
 	require.Equal(t, strings.TrimSuffix(strings.Repeat("  "+line, tailBytes/100-1), "\n"), got)
-	require.Contains(t, Tail(path+"x"), "no such file")
+	require.Contains(t, Tail(path+"x", 0), "no such file")
 }
 
 func TestRotate_KeepsWriterAndOlderLines(t *testing.T) {
@@ -46,8 +46,9 @@ func TestRotate_KeepsWriterAndOlderLines(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, Rotate(path, 4))
 	}
-	require.Equal(t, "  one\n  two", Tail(path+".1"))
-	require.Equal(t, "  3", Tail(path))
+	require.Equal(t, "  one\n  two", Tail(path+".1", 0))
+	require.Equal(t, "  two", Tail(path+".1", 4))
+	require.Equal(t, "  3", Tail(path, 0))
 	require.True(t, HasWriter(path))
 	require.NoError(t, writer.Close())
 	require.False(t, HasWriter(path))

@@ -34,6 +34,7 @@ type program struct {
 type child struct {
 	program
 	cmd      *exec.Cmd
+	logStart int64 // where its own lines begin
 	stopping atomic.Bool
 	done     chan struct{} // closed once the process has been reaped
 }
@@ -58,7 +59,7 @@ func start(p program, abort context.CancelCauseFunc) (*child, error) {
 		return nil, err
 	}
 	defer func() { _ = log.Close() }() // the child has its own descriptor
-	c := &child{program: p, done: make(chan struct{})}
+	c := &child{program: p, logStart: logfile.Size(p.log), done: make(chan struct{})}
 	c.cmd = exec.Command(p.path, p.args...) //nolint:gosec // a sibling binary, terminated by stop
 	c.cmd.Env = p.env
 	c.cmd.ExtraFiles = p.files
@@ -92,7 +93,8 @@ func (c *child) run(started chan<- error, abort context.CancelCauseFunc) {
 
 // exitError must follow the exit.
 func (c *child) exitError() *exitError {
-	return &exitError{name: c.name, status: c.cmd.ProcessState.String(), log: c.log, tail: logfile.Tail(c.log)}
+	tail := logfile.Tail(c.log, c.logStart)
+	return &exitError{name: c.name, status: c.cmd.ProcessState.String(), log: c.log, tail: tail}
 }
 
 // exitReason is a short form of exitError, to follow the child's name.

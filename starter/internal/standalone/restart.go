@@ -23,19 +23,22 @@ import (
 // Restart makes the "egressfleet up" of the folder in the working directory use the current settings, and the programs
 // that are installed with this CLI. It returns when the new worker is ready.
 func Restart(ctx context.Context, out io.Writer) error {
-	_, wasStarted, err := folder.Current()
+	running, wasStarted, err := folder.Current()
 	if err != nil {
 		return err
 	}
 	if !wasStarted {
 		return folder.ErrNotRunning
 	}
+	if running.Version == "" {
+		return errors.New(`the running "egressfleet up" is of release 0.3.0 or earlier; stop it and start it again`)
+	}
 	request := control.Restart{Version: telemetry.Version()}
 	if request.Worker, err = companion.Worker(); err != nil {
 		return err
 	}
 	database := filepath.Join(folder.StateDir, statedir.DatabaseFile)
-	if request.Temporal, err = companion.TemporalFor(ctx, database); err != nil {
+	if request.Temporal, err = companion.FindTemporalFor(ctx, database); err != nil {
 		return err
 	}
 	return request.Send(ctx, out)
@@ -50,8 +53,15 @@ func (s *supervisor) restart(ctx context.Context, request control.Restart, tellC
 	}
 	say("restarting …")
 	next, worker, err := s.switchProcesses(ctx, request, say)
+	if ctx.Err() != nil {
+		return control.ErrStopping
+	}
 	if err != nil {
-		err = fmt.Errorf("the restart failed, and the fleet runs as before: %w", err)
+		outcome := "the fleet runs as before"
+		if errors.Is(err, errTemporalDown) {
+			outcome = "the old worker goes on serving"
+		}
+		err = fmt.Errorf("the restart failed, and %s: %w", outcome, err)
 		old.logf("warning: %v", err)
 		return err
 	}
@@ -120,7 +130,7 @@ func (s *supervisor) switchProcesses(
 	}
 	err = s.workerKeeper.Do(ctx, func() error {
 		defer func() { worker = s.worker.current }()
-		return s.worker.replace(ctx, next, set)
+		return s.worker.replace(ctx, next, set, say)
 	})
 	if err == nil {
 		return next, worker, nil

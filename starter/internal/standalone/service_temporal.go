@@ -11,11 +11,15 @@ import (
 	"go.temporal.io/api/workflowservice/v1"
 
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/logfile"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
 // stuckText is SQLite's error, which a server that is stuck keeps logging. A busy one logs it now and then.
 const stuckText = "interrupted (9)"
+
+var errTemporalDown = errors.New("Temporal is down, and \"up\" keeps trying to start it") //nolint:staticcheck // a name
 
 // temporalService is the Temporal server of a folder, as a keeper.Service.
 type temporalService struct {
@@ -34,7 +38,13 @@ func (s *temporalService) startFirst(ctx context.Context) error {
 }
 
 func (s *temporalService) Start(ctx context.Context) error {
-	program, _ := os.Stat(s.config.settings.programs.temporal)
+	path := s.config.settings.programs.temporal
+	program, _ := os.Stat(path)
+	if s.isOtherProgram(path) {
+		if err := companion.UseTemporal(ctx, path, s.config.state.Path(statedir.DatabaseFile)); err != nil {
+			return err
+		}
+	}
 	next, err := s.config.spawnServer(ctx, successor, ignoreExit)
 	if err != nil {
 		return err
@@ -74,18 +84,57 @@ func (s *temporalService) Check(ctx context.Context) error {
 
 // differsFrom reports whether next has another port or another program.
 func (s *temporalService) differsFrom(next *folderRunner) bool {
-	program, err := os.Stat(next.settings.programs.temporal)
-	sameProgram := err == nil && os.SameFile(program, s.program) && program.ModTime().Equal(s.program.ModTime())
-	return !sameProgram || next.settings.temporal.port != s.config.settings.temporal.port
+	return s.isOtherProgram(next.settings.programs.temporal) ||
+		next.settings.temporal.port != s.config.settings.temporal.port
+}
+
+func (s *temporalService) isOtherProgram(path string) bool {
+	program, err := os.Stat(path)
+	return err != nil || !os.SameFile(program, s.program) || !program.ModTime().Equal(s.program.ModTime())
+}
+
+// tryOut starts the Temporal of r on an empty database. An installation has usually overwritten the running program, so
+// once that has been stopped, there is no way back.
+func (r *folderRunner) tryOut(ctx context.Context) error {
+	dir, err := os.MkdirTemp(r.state.Root(), "trial-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir) //nolint:errcheck // nothing reads it
+	ctx, cancel := withStepTimeout(ctx, startTimeout)
+	defer cancel()
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	trial := &runner{state: statedir.At(dir), keys: r.keys, abort: abort}
+	trial.settings.programs = r.settings.programs
+	if err := pickFreePort(ctx, &trial.settings.temporal); err != nil {
+		return err
+	}
+	err = trial.startServer(ctx)
+	if trial.server != nil {
+		trial.server.kill()
+	}
+	if exit, ok := errors.AsType[*exitError](err); ok {
+		return fmt.Errorf("%s does not start (%s):\n%s", r.settings.programs.temporal, exit.status, exit.tail)
+	}
+	return err
 }
 
 // replace stops the server, because only one can use the database, and starts that of next. If that fails, it goes back
 // to the previous settings.
 func (s *temporalService) replace(ctx context.Context, next *folderRunner) error {
+	if s.isOtherProgram(next.settings.programs.temporal) {
+		if err := next.tryOut(ctx); err != nil {
+			return err
+		}
+	}
 	previous := s.config
 	err := s.restartWith(ctx, next)
-	if err != nil && ctx.Err() == nil {
-		return errors.Join(err, s.restartWith(ctx, previous))
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	if backErr := s.restartWith(ctx, previous); backErr != nil {
+		return fmt.Errorf("%w: %w", errTemporalDown, err)
 	}
 	return err
 }

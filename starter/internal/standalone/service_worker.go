@@ -2,6 +2,7 @@ package standalone
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -16,6 +17,9 @@ import (
 
 // releaseTimeout is how long a worker has to hand over. No connection is accepted meanwhile.
 const releaseTimeout = 10 * time.Second
+
+// slowRestart is when a restart says what it is waiting for.
+const slowRestart = 5 * time.Second
 
 // workerService is the worker of a folder, as a keeper.Service.
 type workerService struct {
@@ -105,18 +109,20 @@ func (s *workerService) Kill() { s.current.kill() }
 
 // replace starts a worker with the settings of next, and lets it take over once it is prepared. With an error, nothing
 // has changed. Package supervision describes the steps.
-func (s *workerService) replace(ctx context.Context, next *folderRunner, set sockets.Set) error {
+func (s *workerService) replace(ctx context.Context, next *folderRunner, set sockets.Set, say func(string)) error {
 	old := s.current
 	opts := next.workerOptions(set)
-	opts.start.Standby = true
-	opts.start.AwaitList = old.listed.Load() && !old.exited()
+	opts.start.Standby = !old.exited() // otherwise nothing serves, and the new worker must not wait for Temporal
+	opts.start.AwaitList = opts.start.Standby && old.listed.Load()
 	w, err := next.spawnWorker(opts)
 	if err != nil {
 		return err
 	}
-	if err := s.awaitPrepared(ctx, w); err != nil {
-		w.kill()
-		return err
+	if opts.start.Standby {
+		if err := s.awaitPrepared(ctx, w, say); err != nil {
+			w.kill()
+			return err
+		}
 	}
 
 	// A port that is given up must close with the old worker's socket, or connections would queue where none accepts.
@@ -138,15 +144,16 @@ func (s *workerService) replace(ctx context.Context, next *folderRunner, set soc
 
 // awaitPrepared gives up if the current worker exits meanwhile. Nothing serves then, and w may be waiting for a
 // Temporal or a list that does not come.
-func (s *workerService) awaitPrepared(ctx context.Context, w *workerProcess) error {
-	tooSlow := fmt.Errorf("it was not ready to take over within %s; it needs Temporal, and any list of upstreams "+
-		"that the running worker has loaded; see %s", startTimeout, w.log)
-	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, tooSlow)
+func (s *workerService) awaitPrepared(ctx context.Context, w *workerProcess, say func(string)) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	if !s.current.exited() {
-		var stop func()
-		ctx, stop = s.current.whileRunning(ctx)
-		defer stop()
+	progress := time.AfterFunc(slowRestart, func() { say("the new worker is waiting for " + *w.waitingFor.Load() + " …") })
+	defer progress.Stop()
+	ctx, stop := s.current.whileRunning(ctx)
+	defer stop()
+	err := w.await(ctx, w.prepared)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("after %s, it was still waiting for %s; see %s", startTimeout, *w.waitingFor.Load(), w.log)
 	}
-	return w.await(ctx, w.prepared)
+	return err
 }

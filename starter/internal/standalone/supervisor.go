@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/starter/internal/control"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/keeper"
@@ -80,7 +81,7 @@ func newSupervisor(ctx context.Context, r *folderRunner, abort context.CancelCau
 func (r *folderRunner) running() folder.Running {
 	return folder.Running{
 		PID: os.Getpid(), Temporal: r.settings.temporal.address(), API: localURL(r.folder.API.Listen, r.folder.API.TLS),
-		CodecKeys: r.folder.Codec.Keys, CodecCurrent: r.folder.Codec.Current,
+		CodecKeys: r.folder.Codec.Keys, CodecCurrent: r.folder.Codec.Current, Version: telemetry.Version(),
 	}
 }
 

@@ -33,9 +33,10 @@ type workerProcess struct {
 	prepared, released, ready chan struct{}
 	heardAll                  chan struct{} // closed when the link has ended
 
-	listed  atomic.Bool
-	edited  atomic.Pointer[[]byte] // never nil
-	failure string                 // valid after heardAll
+	listed     atomic.Bool
+	edited     atomic.Pointer[[]byte] // never nil
+	waitingFor atomic.Pointer[string] // never nil
+	failure    string                 // valid after heardAll
 }
 
 // spawnWorker starts a worker that uses this run's Temporal server.
@@ -65,7 +66,11 @@ func (r *runner) spawnWorker(opts workerOptions) (*workerProcess, error) {
 		child: c, link: link, prepared: make(chan struct{}), released: make(chan struct{}),
 		ready: make(chan struct{}), heardAll: make(chan struct{}),
 	}
-	w.edited.Store(&opts.start.Edited)
+	w.edited.Store(&opts.start.Settings)
+	if opts.start.Edited != nil {
+		w.edited.Store(&opts.start.Edited)
+	}
+	w.waitingFor.Store(new("its own startup"))
 	go func() {
 		link.SendStart(opts.start)
 		w.listen(func(notice string) { r.logf("%s", notice) })
@@ -81,6 +86,8 @@ func (w *workerProcess) listen(show func(notice string)) {
 	ready := sync.OnceFunc(func() { close(w.ready) })
 	for m, ok := w.link.Receive(); ok; m, ok = w.link.Receive() {
 		switch m.Kind {
+		case supervision.Waiting:
+			w.waitingFor.Store(new(m.Text))
 		case supervision.Prepared:
 			prepared()
 		case supervision.Released:

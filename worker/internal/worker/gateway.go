@@ -22,7 +22,7 @@ import (
 // readUpstreams loads the optional list of proxies outside the fleet.
 func (p *process) readUpstreams(context.Context) (err error) {
 	cfg := p.cfg.Gateway
-	options := proxylist.Options{Scheme: cfg.UpstreamsScheme, Format: cfg.UpstreamsFormat, Logger: p.log}
+	options := proxylist.Options{Scheme: cfg.UpstreamsScheme, Format: cfg.UpstreamsFormat, Logger: p.fileLog()}
 	switch {
 	case cfg.UpstreamsFile != "":
 		p.upstreams, err = proxylist.Open(cfg.UpstreamsFile, options) //nolint:contextcheck // reads a local file
@@ -87,7 +87,7 @@ func (p *process) gatewayOptions() (options gateway.Options, err error) {
 	if options.Sources, err = gatewaySources(cfg.Sources, p.tokens); err != nil {
 		return options, err
 	}
-	if options.Settings, err = p.gatewaySettings(p.cfg); err != nil {
+	if options.Settings, err = p.initialSettings(); err != nil {
 		return options, err
 	}
 	options.TLS, err = serverTLS(cfg.TLS, "gateway.tls", p.log)

@@ -70,7 +70,7 @@ func (p *process) watchProviders(ctx context.Context) {
 func (p *process) logReload(o registry.Outcome) {
 	switch {
 	case o.Err != nil:
-		p.log.Error("the providers file cannot be used; keeping the previous providers",
+		p.fileLog().Error("the providers file cannot be used; keeping the previous providers",
 			slog.String("error", o.Err.Error()), slog.Any("providers", o.Names))
 	case !o.First:
 		p.log.Info("providers reloaded", slog.String("change", o.String()))

@@ -181,7 +181,7 @@ func (p *process) readTokens(context.Context) (err error) {
 	if p.cfg.API.TokensFile == "" {
 		return nil
 	}
-	if p.tokens, err = access.Open(p.cfg.API.TokensFile, p.log, nil); err != nil {
+	if p.tokens, err = access.Open(p.cfg.API.TokensFile, p.fileLog(), nil); err != nil {
 		return usageError{err}
 	}
 	return nil

@@ -67,7 +67,7 @@ type Addresses struct{ API, Gateway, Metrics, Echo string }
 // connections and providers.
 func Run(ctx context.Context, cfg config.Config, opts Options) (err error) {
 	p := &process{
-		cfg: cfg, opts: opts, registry: telemetry.NewRegistry(), failed: make(chan error, 1),
+		cfg: cfg, opts: opts, initial: opts.Version, registry: telemetry.NewRegistry(), failed: make(chan error, 1),
 		log:     telemetry.NewLogger(opts.Log, cfg.Log.Level, cfg.Log.Format == config.FormatJSON),
 		serving: make(chan struct{}), gatewayEnded: make(chan struct{}), mayServe: make(chan struct{}),
 	}
@@ -153,6 +153,7 @@ type process struct {
 	gateway      atomic.Pointer[gateway.Gateway]
 	state        *statestore.Store // nil without gateway.stateDir
 	gatewayFiles gatewayFiles
+	initial      config.Version // the gateway's first live settings come from it
 }
 
 // steps returns the startup sequence. Ports and providers come first, so that local errors
@@ -304,6 +305,7 @@ func (p *process) awaitTemporal(ctx context.Context) error {
 	if p.cfg.HasRole(config.RoleGateway) {
 		timeout = math.MaxInt64 // exiting would cut the tunnels
 	}
+	p.tell(supervision.Message{Kind: supervision.Waiting, Text: "Temporal"})
 	trial, err := dial(asStartupCall(ctx), p.server, timeout, p.log)
 	if err != nil {
 		return err

@@ -61,6 +61,27 @@ func (p *process) gatewaySettings(cfg config.Config) (gateway.Settings, error) {
 	}, nil
 }
 
+// initialSettings returns the settings with which the gateway starts; see supervision.Start.Edited.
+func (p *process) initialSettings() (gateway.Settings, error) {
+	s := p.opts.Supervisor
+	if s == nil || s.Start.Edited == nil {
+		return p.gatewaySettings(p.cfg)
+	}
+	if text, err := p.opts.Sources.ReadFile(); err == nil {
+		if settings, err := p.startWith(text); err == nil {
+			return settings, nil
+		}
+	}
+	return p.startWith(s.Start.Edited) // the follower reports what is wrong with the file
+}
+
+func (p *process) startWith(text []byte) (_ gateway.Settings, err error) {
+	if p.initial, err = p.opts.Sources.Parse(text); err != nil {
+		return gateway.Settings{}, err
+	}
+	return p.gatewaySettings(p.initial.Config)
+}
+
 // settingsFollower applies the edits of the settings file, and reports those that it cannot apply.
 type settingsFollower struct {
 	*process
@@ -81,12 +102,12 @@ func (p *process) followSettings(ctx context.Context) error {
 	}
 	f := &settingsFollower{
 		process:         p,
-		applied:         p.opts.Version,
+		applied:         p.initial,
 		done:            settingsInput{string(p.opts.Version.Text), string(p.gatewayFiles.siteCA)},
 		settingsMetrics: newSettingsMetrics(p.registry),
 	}
-	if s := p.opts.Supervisor; s != nil && s.Start.Edited != nil {
-		f.apply(ctx, s.Start.Edited)
+	if !bytes.Equal(p.initial.Text, p.opts.Version.Text) {
+		f.apply(ctx, p.initial.Text) // for the supervisor and the metrics
 	}
 	p.onStop(p.background(ctx, "settings", func(ctx context.Context) error {
 		timing.Every(ctx, settingsPollInterval, func() { f.poll(ctx) })
@@ -134,6 +155,10 @@ func (f *settingsFollower) poll(ctx context.Context) {
 
 func (f *settingsFollower) apply(ctx context.Context, text []byte) {
 	next, err := f.opts.Sources.Parse(text)
+	if err != nil && len(bytes.TrimSpace(text)) == 0 {
+		f.reportFailure(ctx, f.opts.Sources.File+" is empty")
+		return
+	}
 	if err != nil {
 		f.reportFailure(ctx, next.Locate(err))
 		return

@@ -3,7 +3,6 @@ package worker
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"sync"
 	"time"
 
@@ -26,18 +25,6 @@ func (p *process) tell(m supervision.Message) {
 	if p.opts.Supervisor != nil {
 		p.opts.Supervisor.Send(m)
 	}
-}
-
-// notify logs text, and has the supervisor show it. A replaced worker leaves that to its successor.
-func (p *process) notify(ctx context.Context, level slog.Level, text string) {
-	if p.replaced.Load() {
-		return
-	}
-	p.log.LogAttrs(ctx, level, text)
-	if level >= slog.LevelWarn {
-		text = "warning: " + text
-	}
-	p.tell(supervision.Message{Kind: supervision.Notice, Text: text})
 }
 
 // followSupervisor returns a context that also ends when the supervisor has gone, or with errReplaced.
@@ -73,6 +60,9 @@ func (p *process) awaitList(ctx context.Context) error {
 
 // announceList tells the supervisor when a successor would have to wait for its own list.
 func (p *process) announceList(ctx context.Context) error {
+	if p.upstreams == nil {
+		return nil
+	}
 	p.onStop(p.background(ctx, "list", func(ctx context.Context) error {
 		if err := p.awaitList(ctx); err == nil {
 			p.tell(supervision.Message{Kind: supervision.Listed})
@@ -86,6 +76,7 @@ func (p *process) announceList(ctx context.Context) error {
 // awaitHandOver is a standby's last step before it serves.
 func (p *process) awaitHandOver(ctx context.Context) error {
 	if p.opts.Supervisor.Start.AwaitList {
+		p.tell(supervision.Message{Kind: supervision.Waiting, Text: "its list of upstreams, as the old worker has one"})
 		if err := p.awaitList(ctx); err != nil {
 			return err
 		}

@@ -31,7 +31,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
       annotations:
-        # A change must roll the Pods, unless they reload it, as they do the providers file and the gateway's limits.
+        # A change must roll the Pods, unless they reload it, as they do the providers file and site rules.
         checksum/config: {{ list (include "egressfleet.config" .) (include "egressfleet.startupConfig" .) | toJson | sha256sum }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
