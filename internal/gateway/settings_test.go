@@ -123,6 +123,16 @@ func TestReconfigure_AppliesLimits(t *testing.T) {
 			advance(5 * time.Second)
 			require.Zero(t, l.balancer.SessionCount())
 		}},
+		"maxStale": {func(l *Limits) { l.MaxStale = time.Second }, func(t *testing.T, l *lab, _ *client) {
+			state, _ := l.Current()
+			state.Stale, state.Age = true, 2*time.Second
+			l.fleet.Store(&state)
+			l.get("/", "").assertRefused(t, http.StatusServiceUnavailable, "no current list")
+		}},
+		"maxSessions": {func(l *Limits) { l.MaxSessions = 2 }, func(t *testing.T, l *lab, _ *client) {
+			l.stickyExits(5)
+			require.Equal(t, 2, l.balancer.SessionCount())
+		}},
 		"attemptTimeout": {func(l *Limits) { l.AttemptTimeout = time.Second }, func(t *testing.T, l *lab, _ *client) {
 			l.setFleet(l.upstream("b", silent))
 			_, took := l.timed(protocolConnect, site, "")

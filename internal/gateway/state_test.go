@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/feedback"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 	"github.com/egressfleet/egressfleet/internal/gateway/statestore"
@@ -217,4 +218,87 @@ func TestSessions_MoveToTheYoungerHalfOfAPool(t *testing.T) {
 		l.ban(members[4], site)
 		require.Subset(t, []string{"c", "d"}, l.stickyExits(100), "an older member is better than none")
 	})
+}
+
+func TestState_KeepsThePinsOfListEntries(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		dir := t.TempDir()
+		var entries []string
+		for _, u := range l.upstreams(working, "a", "b", "c", "d") {
+			entries = append(entries, "http://"+u.addr)
+		}
+		l.useList(entries[0])
+		l.start()
+		_, stop := l.keepState(dir)
+		pinned := l.stickyExits(40)
+		stop()
+
+		next := l.successor()
+		next.useList(entries...)
+		next.start()
+		next.keepState(dir)
+		require.Equal(t, pinned, next.stickyExits(40))
+	})
+}
+
+func TestState_LateFileMovesNoIDThatTheSuccessorHasPinned(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		dir := t.TempDir()
+		exits := l.upstreams(working, "a", "b", "c", "d")
+		l.start(exits[0])
+		store, stop := l.keepState(dir)
+		store.Release()
+
+		next := l.successor()
+		next.start(exits...)
+		next.keepState(dir)
+		pinned := next.stickyExits(40)
+		require.NotEqual(t, pinned, l.stickyExits(40))
+		stop()
+		advance(time.Second)
+		require.Equal(t, pinned, next.stickyExits(40))
+	})
+}
+
+// A client reports a ban by its sticky id, and may do so just after a restart.
+func TestState_KeepsTheLastExitOfAStickyID(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		dir := t.TempDir()
+		exit := l.upstream("a", working)
+		l.useTokens("shop: scopes: [gateway]")
+		l.start(exit)
+		_, stop := l.keepState(dir)
+		require.Equal(t, "a", l.exit("session-ann:secret-shop"))
+		stop()
+
+		next := l.successor()
+		next.start(exit)
+		next.keepState(dir)
+		_, egressIP, known := next.SessionExit(&access.Grant{Name: "shop"}, "ann")
+		require.True(t, known)
+		require.Equal(t, exit.Status.EgressIP, egressIP)
+	})
+}
+
+func TestState_SetsAsideSessionsWithAnIndexOutOfRange(t *testing.T) {
+	for _, indexes := range []string{
+		`"exit":1,"pins":[{"selector":0,"upstream":0}]`,
+		`"exit":0,"pins":[{"selector":1,"upstream":0}]`,
+		`"exit":0,"pins":[{"selector":0,"upstream":-1}]`,
+	} {
+		simulate(t, func(t *testing.T, l *lab) {
+			path := filepath.Join(t.TempDir(), "sessions.json")
+			writeLines(t, path, `{"format":1,"state":{"upstreams":[{"name":"a"}],"selectors":[{}],`,
+				fmt.Sprintf(`"sessions":[{"id":1,"usedAt":%d,%s}]}}`, time.Now().Unix(), indexes))
+			l.start(l.upstream("a", working))
+			var problems []string
+			report := func(problem string) { problems = append(problems, problem) }
+			store, err := statestore.Open(t.Context(), filepath.Dir(path), l.StateParts(), report)
+			require.NoError(t, err)
+			defer store.Release()
+			require.Len(t, problems, 1, indexes)
+			require.FileExists(t, path+".damaged")
+			require.Zero(t, l.balancer.SessionCount())
+		})
+	}
 }
