@@ -36,6 +36,14 @@ func TestRestart_AppliesSettingsAndKeepsState(t *testing.T) {
 	require.Contains(t, f.starterFails("restart"), "not running")
 	f.start()
 	site := startSite(t, false)
+	for _, log := range []string{f.Path("state/log/worker.log"), f.Path("state/log/temporal.log")} {
+		const tooLong = 33 << 20
+		require.NoError(t, os.Truncate(log, tooLong))
+		fleettest.Eventually(t, func() bool {
+			info, err := os.Stat(log)
+			return err == nil && info.Size() < tooLong
+		}, "up rotates "+log)
+	}
 	pinned := f.stickyExits(site)
 	f.starter("scale", "default", "--replicas", "4", "--wait")
 	first := f.pid(workerProgram)

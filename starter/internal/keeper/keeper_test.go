@@ -16,6 +16,7 @@ type fakeService struct {
 	mu       sync.Mutex
 	exited   chan struct{}
 	hangs    bool
+	warmUp   time.Duration // after an exit, checks fail for this long
 	startErr error
 	starts   []time.Duration // since the previous exit
 	exitedAt time.Time
@@ -48,8 +49,14 @@ func (s *fakeService) Exited() <-chan struct{} {
 func (*fakeService) ExitReason() string { return "crashed" }
 
 func (s *fakeService) Check(ctx context.Context) error {
-	var hangs bool
-	s.change(func() { hangs = s.hangs })
+	var hangs, warmsUp bool
+	s.change(func() {
+		hangs = s.hangs
+		warmsUp = time.Since(s.exitedAt) < s.warmUp
+	})
+	if warmsUp {
+		return errors.New("connection refused")
+	}
 	if hangs {
 		<-ctx.Done()
 		return errors.New("no answer")
@@ -105,6 +112,17 @@ func TestKeeper_KillsOnlyAProcessThatStaysStuck(t *testing.T) {
 		advance(70 * time.Second)
 		require.Equal(t, []string{"warning: it is stuck (no answer); restarting it in 250ms", "it is running again"}, s.lines)
 	})
+}
+
+func TestKeeper_WaitsForASlowStartButNotForever(t *testing.T) {
+	for warmUp, starts := range map[time.Duration]int{50 * time.Second: 1, time.Hour: 2} {
+		withKeeper(t, func(t *testing.T, _ *Keeper, s *fakeService) {
+			s.change(func() { s.warmUp = warmUp })
+			s.Kill()
+			advance(90 * time.Second)
+			require.Len(t, s.starts, starts, warmUp)
+		})
+	}
 }
 
 func TestKeeper_NoticesAnExitDuringACheck(t *testing.T) {

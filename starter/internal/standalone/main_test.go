@@ -19,12 +19,16 @@ const (
 	modeGraceful   = "graceful"    // exits on SIGTERM
 	modeIgnoreTerm = "ignore-term" // ignores SIGTERM
 	modeParent     = "parent"      // starts a graceful child and waits
+	modeSupervised = "supervised"  // is a worker that only speaks the protocol of package supervision
 )
 
 // Like the worker, the test binary doubles as an instance of the local provider.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == local.Command {
 		os.Exit(local.Main(os.Args[2:]))
+	}
+	if os.Getenv(helperModeVar) == modeSupervised {
+		os.Exit(runSupervisedWorker())
 	}
 	if len(os.Args) == 3 && os.Args[1] == "--config" {
 		fmt.Println(fakeWorker(os.Args[2]))
