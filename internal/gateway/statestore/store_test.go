@@ -42,7 +42,11 @@ func openCounter(t *testing.T, dir string) *counter {
 	return c
 }
 
-func (c *counter) kill() { _ = c.lock.Close() }
+func (c *counter) kill() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_ = c.lock.Close()
+}
 
 // runFor updates the store as Run does.
 func (c *counter) runFor(d time.Duration) {

@@ -51,7 +51,7 @@ func restartedWorker(t *testing.T) (_ *workerService, old *child, out *output.Lo
 	old = s.current.child
 	t.Cleanup(old.kill)
 	t.Cleanup(s.Kill)
-	require.NoError(t, s.replace(t.Context(), withSettings("second"), nil))
+	require.NoError(t, s.replace(t.Context(), withSettings("second"), nil, func(string) {}))
 	return s, old, out
 }
 
