@@ -87,7 +87,8 @@ func TestNeverStops_FollowsTheFilesThatTheSettingsName(t *testing.T) {
 	require.Contains(t, fetch(t, f.poolURL(string(token)), site), "hello")
 
 	for file, report := range map[string]string{
-		"other.yaml": "warning: cannot reload the tokens file", "providers.yaml": "warning: the providers file cannot be used",
+		"other.yaml":     "warning: cannot reload the tokens file",
+		"providers.yaml": "warning: the providers file cannot be used",
 	} {
 		valid := f.Read(file)
 		f.expectOutput(report, func() { f.Write(file, "x: [") })

@@ -100,7 +100,7 @@ func (r *folderRunner) tryOut(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir) //nolint:errcheck // nothing reads it
+	defer os.RemoveAll(dir)
 	ctx, cancel := withStepTimeout(ctx, startTimeout)
 	defer cancel()
 	ctx, abort := context.WithCancelCause(ctx)

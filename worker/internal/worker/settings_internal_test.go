@@ -57,7 +57,7 @@ func TestSettingsFollower_ClearsItsGaugesWhenAnEditIsUndone(t *testing.T) {
 	} {
 		poll(edit)
 		poll(edit)
-		require.EqualValues(t, 1, testutil.ToFloat64(gauge), edit)
+		require.InDelta(t, 1, testutil.ToFloat64(gauge), 0, edit)
 		poll(original)
 		poll(original)
 		require.Zero(t, testutil.ToFloat64(gauge), edit)
