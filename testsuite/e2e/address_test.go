@@ -99,7 +99,13 @@ func TestUp_FirewallFollowsThisMachinesAddress(t *testing.T) {
 // page returns a page as the folder's admin token sees it.
 func (f folderFixture) page(path string) string {
 	f.T.Helper()
-	request, err := http.NewRequestWithContext(f.T.Context(), http.MethodGet, f.URL+path, http.NoBody)
+	return f.getAsAdmin(f.URL + path)
+}
+
+// getAsAdmin returns the body at url, fetched with the folder's admin token.
+func (f folderFixture) getAsAdmin(url string) string {
+	f.T.Helper()
+	request, err := http.NewRequestWithContext(f.T.Context(), http.MethodGet, url, http.NoBody)
 	require.NoError(f.T, err)
 	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(f.Read("token")))
 	response, err := http.DefaultClient.Do(request)

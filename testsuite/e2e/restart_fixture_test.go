@@ -3,8 +3,6 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -93,16 +91,9 @@ func (f *supervisedFleet) stickyURL(id, token string) string {
 // requestsOf returns the number of a token's requests in the statistics.
 func (f *supervisedFleet) requestsOf(token string) int {
 	f.T.Helper()
-	req, err := http.NewRequestWithContext(f.T.Context(), http.MethodGet, "http://"+f.gateway+"/v1/sites", nil)
-	require.NoError(f.T, err)
-	req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(f.Read("token")))
-	resp, err := http.DefaultClient.Do(req)
-	require.NoError(f.T, err)
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	require.NoError(f.T, err)
+	body := f.getAsAdmin("http://" + f.gateway + "/v1/sites")
 	var statistics v1.Statistics
-	require.NoError(f.T, json.Unmarshal(body, &statistics), "%s", body)
+	require.NoError(f.T, json.Unmarshal([]byte(body), &statistics), "%s", body)
 	for _, traffic := range statistics.Tokens {
 		if traffic.Name == token {
 			return int(traffic.Requests)

@@ -127,17 +127,17 @@ func (c *Tracker) SetMaxAge(age time.Duration) {
 // HandOver closes each tunnel between two requests, so that its client connects to the gateway's successor.
 // With a deadline to wait for, a silence that may be a pause in a response is no reason to close.
 func (c *Tracker) HandOver(deadline time.Time) {
-	c.mu.Lock()
-	c.replaced = true
-	c.shutdownAt = deadline
-	c.mu.Unlock()
-	c.Review()
+	c.closeBy(deadline, true)
 }
 
 // ShutDown tells every tunnel when it will be cut.
 func (c *Tracker) ShutDown(deadline time.Time) {
+	c.closeBy(deadline, false)
+}
+
+func (c *Tracker) closeBy(deadline time.Time, replaced bool) {
 	c.mu.Lock()
-	c.replaced = false
+	c.replaced = replaced
 	c.shutdownAt = deadline
 	c.mu.Unlock()
 	c.Review()

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
@@ -32,7 +33,6 @@ const (
 	lockFile      = "lock"
 	lateSuffix    = ".late"
 	damagedSuffix = ".damaged"
-	tempSuffix    = ".tmp"
 	dirMode       = 0o700
 	fileMode      = 0o600
 )
@@ -199,24 +199,9 @@ func (s *Store) savePart(part Part, stage Stage) error {
 	if stage == Late {
 		path = filepath.Join(s.dir, fmt.Sprintf("%s.%d-%d%s", part.name, time.Now().UnixNano(), os.Getpid(), lateSuffix))
 	}
-	if err := replaceFile(path, text); err != nil {
+	if err := atomicfile.Write(path, text, fileMode); err != nil {
 		return err
 	}
 	s.written[part.name] = sum
 	return nil
-}
-
-// replaceFile syncs before it renames, or a crash of the machine could leave the file empty.
-func replaceFile(path string, text []byte) error {
-	temp := path + tempSuffix
-	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, fileMode) //nolint:gosec // in the state directory
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(text)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		_ = os.Remove(temp)
-		return err
-	}
-	return os.Rename(temp, path)
 }

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
@@ -29,7 +30,7 @@ const (
 	ProvidersFile = "providers.yaml"
 	RecordFile    = "backends.json"
 	AppliedFile   = "applied.json"
-	TempSuffix    = ".tmp"
+	TempSuffix    = atomicfile.TempSuffix
 	LogDir        = "log"
 	InstancesDir  = "instances"
 	GatewayDir    = "gateway"
@@ -76,15 +77,7 @@ func WriteJSON[T any](path string, value T) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(path+TempSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, FileMode) //nolint:gosec // our own file
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(text)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(path+TempSuffix, path)
+	return atomicfile.Write(path, text, FileMode)
 }
 
 // OpenDev creates a dev directory if needed, and locks it.
