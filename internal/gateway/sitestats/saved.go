@@ -12,7 +12,7 @@ import (
 // meaning. Each list starts with the row that has been unused for longest.
 type Saved struct {
 	Since     time.Time  `json:"since"`
-	Taken     time.Time  `json:"taken,omitzero"` // tells two equal results of Take apart
+	Taken     time.Time  `json:"taken,omitzero"` // set by Take, so that equal traffic is not skipped as already saved
 	Tokens    []savedRow `json:"tokens,omitempty"`
 	Sites     []savedRow `json:"sites,omitempty"`
 	Exits     []savedRow `json:"exits,omitempty"`

@@ -29,7 +29,7 @@ const (
 	acceptRetryDelay = time.Second
 )
 
-// ErrStopping means that nobody takes the request.
+// ErrStopping means that "egressfleet up" is running but does not accept restart requests.
 var ErrStopping = errors.New(`"egressfleet up" is stopping, or cannot take restarts; see its output`)
 
 // Restart asks for a restart with the programs that are installed beside the caller.

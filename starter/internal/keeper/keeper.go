@@ -54,7 +54,8 @@ func New(name string, service Service, logf func(format string, args ...any)) *K
 	return &Keeper{name: name, service: service, logf: logf, jobs: make(chan func())}
 }
 
-// Do runs job on the Keeper's goroutine, so that it can replace the current process. That may have exited.
+// Do runs job on the Keeper's goroutine, so that job can replace the current process.
+// That process may have exited already.
 func (k *Keeper) Do(ctx context.Context, job func() error) error {
 	result := make(chan error, 1)
 	select {
@@ -145,7 +146,7 @@ func (k *Keeper) revive(ctx context.Context, problem string) {
 	k.failures = 0
 }
 
-// startAfter lets jobs run during the delay, because a job may be the cure.
+// startAfter lets jobs run during the delay, because a job may replace the dead process with a working one.
 func (k *Keeper) startAfter(ctx context.Context, delay time.Duration) error {
 	due := time.After(delay)
 	dead := k.service.Exited()

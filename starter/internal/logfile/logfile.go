@@ -63,7 +63,7 @@ func Rotate(path string, maxBytes int64) error {
 		return err
 	}
 	defer current.Close()
-	previous, err := os.OpenFile(path+previousSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, fileMode) //nolint:gosec // too
+	previous, err := os.OpenFile(path+previousSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, fileMode) //nolint:gosec // ours
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func Rotate(path string, maxBytes int64) error {
 	return errors.Join(err, previous.Close())
 }
 
-// Size returns 0 for a log that does not exist.
+// Size returns the length of the log in bytes, or 0 if the log does not exist.
 func Size(path string) int64 {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -99,13 +99,14 @@ func read(path string, from, maxBytes int64) (text []byte, cut bool, _ error) {
 	return text, start > from, err
 }
 
-// Contains reports whether a log has text after an earlier Size. It looks at the last MiB at most.
+// Contains reports whether the log at path contains text after the byte offset from. It reads the last MiB at most.
 func Contains(path string, from int64, text string) bool {
 	added, _, _ := read(path, from, 1<<20)
 	return bytes.Contains(added, []byte(text))
 }
 
-// Tail returns the end of what a log has gained since an earlier Size, indented.
+// Tail returns the last lines of the log at path, indented for an error message.
+// It ignores the text before the byte offset from, which is usually an earlier result of Size.
 func Tail(path string, from int64) string {
 	text, cut, err := read(path, from, tailBytes)
 	if err != nil {

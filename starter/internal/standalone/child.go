@@ -91,7 +91,7 @@ func (c *child) run(started chan<- error, abort context.CancelCauseFunc) {
 	}
 }
 
-// exitError must follow the exit.
+// exitError describes how the child ended. Call it only after the child has exited.
 func (c *child) exitError() *exitError {
 	tail := logfile.Tail(c.log, c.logStart)
 	return &exitError{name: c.name, status: c.cmd.ProcessState.String(), log: c.log, tail: tail}

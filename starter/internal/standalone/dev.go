@@ -113,7 +113,7 @@ type runner struct {
 	state    *statedir.Dir
 	keys     *codec.Ring // payload encryption keys; may be empty
 	abort    context.CancelCauseFunc
-	webUI    *webui.Backend // nil if Temporal runs without
+	webUI    *webui.Backend // nil if Temporal runs without its Web UI
 	beside   *child         // backend program, or nil
 	server   *child
 	worker   *child

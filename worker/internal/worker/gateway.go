@@ -58,7 +58,8 @@ func (p *process) serveGateway(ctx context.Context) error {
 		err := g.Run(ctx, l)
 		close(p.gatewayEnded)
 		if p.replaced.Load() {
-			<-ctx.Done() // that was no failure
+			// A replaced gateway ends before the worker does. Returning now would be reported as a failure.
+			<-ctx.Done()
 		}
 		return err
 	}))

@@ -67,7 +67,7 @@ class Admission:
         return False
 
     async def obey_postponed_robots(self, request: Request, *, scheduled: bool) -> bool:
-        """Is wait for the robots.txt of request's site, if a pause has postponed that."""
+        """Waits for a robots.txt that a pause has postponed, and applies it to request. It returns as wait does."""
         while not await self._robots.check(request):
             if not await self._wait_for_host(request, self._robots.paused_host(request), scheduled):
                 return False
