@@ -23,6 +23,10 @@ type Statistics struct {
 	History TrafficHistory `json:"history,omitzero"`
 	// Gateways are those that were asked. The figures leave out each one that has an Error.
 	Gateways []Gateway `json:"gateways,omitempty"`
+	// Budgets are those that apply to the token.
+	Budgets []Budget `json:"budgets,omitempty"`
+	// UnreachablePeers are the gateways with which another one should share limits, but cannot.
+	UnreachablePeers []Gateway `json:"unreachablePeers,omitempty"`
 }
 
 // Gateway is one gateway process of an installation.
@@ -59,6 +63,13 @@ type SiteTraffic struct {
 	RateLimit float64 `json:"rateLimit,omitempty"`
 	// ExitStates has every exit that the token may use. It is set only if the query selects this site.
 	ExitStates []ExitState `json:"exitStates,omitempty"`
+
+	// Denied is set if a rule refuses the site.
+	Denied bool `json:"denied,omitempty"`
+	// ExitSelector is the exits of the site's rule, such as "pool-fixed".
+	ExitSelector string `json:"exitSelector,omitempty"`
+	// Robots has up to 10 of the site's robots.txt files that the gateway obeys, the strictest first.
+	Robots []RobotsFile `json:"robots,omitempty"`
 }
 
 // ExitState says whether the gateway uses an exit for a site.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/document"
+	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
 
@@ -43,6 +44,10 @@ type Gateway struct {
 	SiteRate               float64 // per second; 0 is unlimited
 	Sites                  siterule.Rules
 	SiteWait               time.Duration
+	SharedRate             bool // rates are for all of Peers together
+
+	Identity Identity
+	Budgets  []budget.Budget
 
 	HeaderTimeout, IdleTimeout, SessionTimeout, WakeTimeout, MaxStale, ShutdownGrace time.Duration
 
@@ -66,7 +71,7 @@ const (
 )
 
 func (g Gateway) validate(tokensFile string) error {
-	errs := []error{g.TLS.validate("gateway.tls"), g.Intercept.validate(), g.validateUpstreams()}
+	errs := []error{g.TLS.validate("gateway.tls"), g.Intercept.validate(), g.validateUpstreams(), g.validateSharing()}
 	if tokensFile == "" && !isLoopback(g.Host) {
 		errs = append(errs, fmt.Errorf("gateway.host: %q is not a loopback address and needs api.tokensFile: "+
 			"without tokens the gateway would be an open proxy", g.Host))

@@ -44,3 +44,15 @@ func isHostAndPort(text string) bool {
 	_, err = hostname.Parse(host)
 	return err == nil
 }
+
+func sharingSettings() []setting {
+	return []setting{
+		{
+			"gateway.sharedRate", "gateway-shared-rate", off, "apply gateway.siteRate and the rates of gateway.sites to " +
+				"all of gateway.peers together, instead of to each gateway",
+			func(c *Config, v string) error { return setBool(&c.Gateway.SharedRate, v) },
+		},
+	}
+}
+
+func (g Gateway) validateSharing() error { return nil }

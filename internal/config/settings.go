@@ -68,6 +68,7 @@ func settings() []setting {
 	all := slices.Concat(
 		apiSettings(), addressSettings(), processSettings(), capacitySettings(), deploymentSettings(), sweepSettings(),
 		codecSettings(), feedbackSettings(), gatewaySettings(), gatewayLimitSettings(),
+		sharingSettings(), identitySettings(), budgetSettings(),
 		gatewayTimeoutSettings(), interceptSettings(), upstreamsSettings(),
 	)
 	slices.SortFunc(all, func(a, b setting) int { return strings.Compare(a.key, b.key) })

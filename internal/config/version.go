@@ -18,7 +18,10 @@ type Version struct {
 
 // liveSettings returns the settings that a running gateway reloads.
 func liveSettings() []setting {
-	return slices.Concat(gatewayLimitSettings(), gatewayTimeoutSettings(), interceptSettings())
+	return slices.Concat(
+		gatewayLimitSettings(), sharingSettings(), identitySettings(), budgetSettings(), gatewayTimeoutSettings(),
+		interceptSettings(),
+	)
 }
 
 // IsLive reports whether an edit of a setting applies without a restart.

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"crypto/rand"
 	"net"
 	"net/http"
 	"sync"
@@ -15,10 +16,12 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/banwatch"
+	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/closing"
 	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
+	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 	"github.com/egressfleet/egressfleet/internal/http1/h1server"
@@ -47,6 +50,7 @@ type Gateway struct {
 	server      *h1server.Server
 
 	dispatcher *dispatcher
+	robots     *robotsGuard
 	tunnels    *tunnelHandler
 	plain      *plainHandler
 
@@ -56,21 +60,28 @@ type Gateway struct {
 
 // New returns a Gateway. Call Run to serve clients.
 func New(opts Options) *Gateway {
+	if opts.Ledger == nil {
+		opts.Ledger = budget.NewLedger(budget.Options{Writer: rand.Text(), Logger: opts.Logger, Metrics: opts.Metrics})
+	}
 	g := &Gateway{
 		opts: opts, settings: new(liveSettings), metrics: newMetrics(opts), stats: sitestats.New(),
 		requests: requestlog.New(), replaced: make(chan struct{}),
 	}
 	readLogin := loginReader(opts)
+	robotsCache := robots.NewCache()
 
 	g.admission = admission.New(admission.Options{
-		Tokens:   opts.Tokens,
-		Pools:    opts.Pools,
-		Feedback: opts.Bans,
-		Pauses:   g.metrics.pauses,
-		Logger:   opts.Logger,
+		Tokens:     opts.Tokens,
+		Pools:      opts.Pools,
+		Pacer:      opts.Peers.Pacer(),
+		CrawlDelay: robotsCache.Delay,
+		Feedback:   opts.Bans,
+		Pauses:     g.metrics.pauses,
+		Logger:     opts.Logger,
 	}, opts.admissionLimits())
 	g.dialer = upstream.NewDialer(opts.Limits.AttemptTimeout, opts.Descriptors, readLogin)
 	g.transport = upstream.NewTransport(g.dialer, g.admission.Allowance)
+	g.meter()
 	own := &prober{Dialer: g.dialer, transport: g.transport, admission: g.admission, opts: &g.opts, settings: g.settings}
 	g.balancer = balancer.New(balancer.Options{
 		View:         opts.View,
@@ -102,12 +113,13 @@ func New(opts Options) *Gateway {
 		transport: g.transport,
 		recorder:  newRecorder(opts, g.metrics, g.stats, g.requests),
 	}
-	g.plain = newPlainHandler(g.dispatcher, g.banWatch, own, &g.stopping)
+	g.robots = newRobotsGuard(g.dispatcher, robotsCache)
+	g.plain = newPlainHandler(g.dispatcher, g.robots, g.banWatch, own, &g.stopping)
 	g.interceptor = intercept.NewServer(h1server.Options{
 		Handler: http.HandlerFunc(g.plain.serveIntercepted),
 		Logger:  opts.Logger,
 	})
-	g.tunnels = &tunnelHandler{dispatcher: g.dispatcher, interceptor: g.interceptor, closing: g.closing}
+	g.tunnels = &tunnelHandler{dispatcher: g.dispatcher, robots: g.robots, interceptor: g.interceptor, closing: g.closing}
 	g.server = h1server.New(h1server.Options{
 		Handler:     http.HandlerFunc(g.serveHTTP),
 		Logger:      opts.Logger,
@@ -151,6 +163,8 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	background.Go(func() { g.balancer.Run(base) })
 	background.Go(func() { g.transport.Run(base) })
 	background.Go(func() { g.banWatch.Run(base) })
+	background.Go(func() { g.robots.run(base) })
+	background.Go(func() { g.opts.Peers.Run(base) })
 	background.Go(func() {
 		timing.Every(base, maintenanceInterval, func() {
 			g.admission.Review()

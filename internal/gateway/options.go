@@ -18,8 +18,10 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
 	"github.com/egressfleet/egressfleet/internal/gateway/descriptors"
+	"github.com/egressfleet/egressfleet/internal/gateway/peering"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
@@ -30,6 +32,9 @@ type Options struct {
 	Pools *pooluse.Reporter // nil without Temporal
 	List  *proxylist.File   // nil without an upstream list
 	Bans  *feedback.Box
+	// Ledger counts the bytes of budgets. If it is nil, the gateway has one of its own.
+	Ledger *budget.Ledger
+	Peers  *peering.Group // nil without gateway.peers
 
 	// Tokens authenticates clients. If it is nil, only loopback clients are served.
 	Tokens  *access.File
@@ -64,6 +69,11 @@ type Options struct {
 type Settings struct {
 	Sites  siterule.Rules
 	Limits Limits
+	// Agent is the product token that selects a group of robots.txt. If it is empty, the group for * applies.
+	Agent   string
+	Budgets []budget.Budget
+	// SharedRate makes each rate a limit for all peers together.
+	SharedRate bool
 	// CA signs the certificates of intercepted tunnels. If it is nil, clients cannot ask for interception.
 	CA *ca.Issuer
 	// SiteRoots verifies the sites of intercepted tunnels. If it is nil, the system's roots do.

@@ -17,6 +17,8 @@ func (s *liveSettings) limits() *Limits { return &s.Load().Limits }
 // Reconfigure applies new settings without closing a connection. Pauses and learned rates carry over, and open
 // tunnels follow the new rules. A timeout that has already started keeps its length. Calls must not overlap.
 func (g *Gateway) Reconfigure(s Settings) {
+	g.opts.Ledger.SetBudgets(s.Budgets)
+	g.robots.configure(s)
 	g.admission.SetLimits(s.admissionLimits())
 	g.balancer.SetLimits(s.Limits.balancerLimits())
 	g.dialer.SetTimeout(s.Limits.AttemptTimeout)
@@ -39,6 +41,7 @@ func (s Settings) admissionLimits() admission.Limits {
 		WakeTimeout:            s.Limits.WakeTimeout,
 		Sites:                  s.Sites,
 		SiteRate:               s.Limits.SiteRate,
+		SharedRate:             s.SharedRate,
 		SiteWait:               s.Limits.SiteWait,
 		TunnelWait:             s.Limits.IdleTimeout,
 	}

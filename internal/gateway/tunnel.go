@@ -21,6 +21,7 @@ import (
 // tunnelHandler serves CONNECT and SOCKS5.
 type tunnelHandler struct {
 	*dispatcher
+	robots      *robotsGuard
 	interceptor *intercept.Server
 	closing     *closing.Tracker
 }
@@ -114,6 +115,9 @@ func (h *tunnelHandler) dial(
 	ctx context.Context, r *request, hostport string,
 ) (server net.Conn, early []byte, err error) {
 	if err := h.admit(ctx, r, hostport); err != nil {
+		return nil, nil, err
+	}
+	if err := h.robots.checkTunnel(ctx, r); err != nil {
 		return nil, nil, err
 	}
 	start := time.Now()

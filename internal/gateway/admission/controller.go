@@ -21,6 +21,10 @@ type Options struct {
 	Tokens *access.File      // nil without a tokens file
 	Pools  *pooluse.Reporter // nil without Temporal
 
+	Pacer *pacing.Pacer
+	// CrawlDelay returns the delay in the robots.txt of a host.
+	CrawlDelay func(host string) time.Duration
+
 	// Feedback exchanges pauses with clients and other gateways.
 	Feedback *feedback.Box
 	Pauses   prometheus.Counter
@@ -60,7 +64,7 @@ type account struct {
 func New(opts Options, limits Limits) *Controller {
 	c := &Controller{
 		opts:     opts,
-		pacer:    pacing.New(),
+		pacer:    opts.Pacer,
 		accounts: map[string]*account{},
 		slots:    map[*clientconn.Conn]*slot{},
 		tickets:  map[*Ticket]*access.Grant{},

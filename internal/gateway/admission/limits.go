@@ -17,6 +17,7 @@ type Limits struct {
 
 	Sites      siterule.Rules
 	SiteRate   float64 // of a site whose rule has none
+	SharedRate bool    // rates are for all gateways together
 	SiteWait   time.Duration
 	TunnelWait time.Duration // replaces SiteWait inside an open tunnel
 }

@@ -71,6 +71,11 @@ func (s *Site) request(client pacing.Client, kind pacing.Kind) pacing.Request {
 		limits.Rate = s.limits.SiteRate
 		limits.RateScope = s.domain
 	}
+	limits.SharedRate = s.limits.SharedRate
+	if s.Rule.ObeysRobots {
+		limits.Delay = s.controller.opts.CrawlDelay(s.host)
+		limits.DelayScope = s.host
+	}
 	return pacing.Request{Site: s.Name, Limits: limits, Client: client, Kind: kind, Outdated: s.limits.replaced}
 }
 

@@ -21,13 +21,19 @@ type Limits struct {
 	// RateScope, if set, replaces the site as the name under which Rate is counted.
 	RateScope   string
 	Concurrency int // that of the latest request applies to the whole site
+	// SharedRate makes Rate a limit for all gateways together.
+	SharedRate bool
+
+	// Delay is the least time between two starts under the name DelayScope, for all gateways together.
+	Delay      time.Duration
+	DelayScope string
 }
 
 func (l Limits) spacing() time.Duration {
 	if l.Rate == 0 {
-		return 0
+		return l.Delay
 	}
-	return time.Duration(float64(time.Second) / l.Rate)
+	return max(l.Delay, time.Duration(float64(time.Second)/l.Rate))
 }
 
 // Client is a party that gets an equal share of a site.
@@ -64,7 +70,7 @@ type Request struct {
 // isLimited reports whether a rate or the concurrency applies.
 func (r *Request) isLimited() bool {
 	needsRoom := r.Limits.Concurrency > 0 && !r.Kind.inTunnel()
-	return r.Limits.Rate > 0 || needsRoom
+	return r.Limits.Rate > 0 || r.Limits.Delay > 0 || needsRoom
 }
 
 // Pacer is safe for concurrent use.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
 )
 
@@ -52,6 +53,8 @@ type Error struct {
 	// RetryAfter is when the request could succeed. It is 0 if that is unknown.
 	RetryAfter time.Duration
 	Paused     bool // the site has asked for a pause, which ends after RetryAfter
+	// Rule is set if a limit of the operator or of the site refuses the request. Repeating it would not help.
+	Rule v1.Rule
 
 	Fault        Fault
 	LoginRefused bool
@@ -99,6 +102,13 @@ func BadRequest(details string) *Error {
 // Forbidden returns a 403.
 func Forbidden(kind, details string) *Error {
 	return &Error{Status: http.StatusForbidden, Result: ResultForbidden, Kind: kind, Details: details}
+}
+
+// Refused returns the 403 for a request that a rule does not allow. details must name the rule in words.
+func Refused(rule v1.Rule, details string) *Error {
+	e := Forbidden("http_request_denied", details)
+	e.Rule = rule
+	return e
 }
 
 // TooManyRequests returns a 429.

@@ -39,6 +39,9 @@ func (e *Error) header() http.Header {
 	if e.Paused {
 		status += "; paused"
 	}
+	if e.Rule != "" {
+		status += "; rule=" + string(e.Rule)
+	}
 	h := http.Header{
 		"Proxy-Status":           {status + "; details=" + Quote(e.Details)},
 		"Content-Type":           {"text/plain; charset=utf-8"},

@@ -24,6 +24,7 @@ type entry struct {
 	Backoff     Backoff  `document:"lower"   json:"backoff"`
 	BanStatus   *[]int   `json:"banStatus"`
 	RetryBanned *bool    `json:"retryBanned"`
+	Robots      string   `document:"lower"   json:"robots"`
 
 	source document.Value
 }
@@ -121,6 +122,9 @@ func (e entry) inherit(r Rule) *Rule {
 	r.Backoff = cmp.Or(e.Backoff, r.Backoff, BackoffSite)
 	r.Rate, r.Concurrency = *cmp.Or(e.Rate, &r.Rate), *cmp.Or(e.Concurrency, &r.Concurrency)
 	r.BanStatus, r.RetryBanned = *cmp.Or(e.BanStatus, &r.BanStatus), *cmp.Or(e.RetryBanned, &r.RetryBanned)
+	if e.Robots != "" {
+		r.ObeysRobots = e.Robots == "obey"
+	}
 	return &r
 }
 

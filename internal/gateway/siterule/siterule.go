@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
 
 // Any is the match of the rule for every site.
@@ -31,6 +33,14 @@ type Rule struct {
 	Backoff     Backoff // empty if no rule matches
 	BanStatus   []int
 	RetryBanned bool
+
+	// DeniedBy is the match of the rule that denies the hosts, or empty.
+	DeniedBy string
+	// Exits narrows the exits of each request. ExitsText is how it was written.
+	Exits     proxyselector.Selector
+	ExitsText string
+	// ObeysRobots is set by robots: obey.
+	ObeysRobots bool
 }
 
 // IsBan reports whether a response with that status may mean that the site has banned the exit.

@@ -78,6 +78,11 @@ func (p *process) gatewayOptions() (options gateway.Options, err error) {
 		AllowPrivateTargets: cfg.AllowPrivateTargets, AccessLog: cfg.AccessLog, Logger: p.log, Metrics: p.registry,
 		AlwaysChallenge: cfg.AlwaysChallenge, Descriptors: descriptors.Limit(descriptorLimit()),
 	}
+	options.Ledger = p.ledger
+	if options.Peers, err = p.peerGroup(); err != nil {
+		return options, err
+	}
+	options.Handler = options.Peers.Handler(options.Handler)
 	if p.view != nil {
 		options.View = p.view
 		options.Pools = p.poolUse

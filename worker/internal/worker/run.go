@@ -33,6 +33,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
 	"github.com/egressfleet/egressfleet/internal/gateway"
+	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/gateway/statestore"
 	"github.com/egressfleet/egressfleet/internal/supervision"
@@ -154,6 +155,7 @@ type process struct {
 	upstreams    *proxylist.File // may be nil
 	gateway      atomic.Pointer[gateway.Gateway]
 	gatewayID    string
+	ledger       *budget.Ledger    // nil without the gateway role
 	state        *statestore.Store // nil without gateway.stateDir
 	gatewayFiles gatewayFiles
 	sources      problemSources
@@ -182,7 +184,7 @@ func (p *process) steps() []func(context.Context) error {
 	add(has(config.RoleAPI) || has(config.RoleGateway), p.readTokens)
 	add(needsTemporal, p.openClient)
 	add(needsView, p.openView)
-	add(has(config.RoleGateway), p.readUpstreams, p.serveGateway, p.announceList)
+	add(has(config.RoleGateway), p.readUpstreams, p.openLedger, p.serveGateway, p.announceList)
 	add(has(config.RoleAPI), p.serveAPI)
 	add(p.opts.Sources.File != "" || has(config.RoleGateway), p.followSettings)
 	add(!p.isStandby(), p.beginServing)

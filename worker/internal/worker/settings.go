@@ -55,10 +55,13 @@ func (p *process) gatewaySettings(cfg config.Config) (gateway.Settings, error) {
 	}
 	cfg.Roles = p.cfg.Roles // which share the memory until a restart
 	return gateway.Settings{
-		Sites:     cfg.Gateway.Sites,
-		Limits:    gatewayLimits(cfg, currentHeapLimit(), descriptorLimit()),
-		CA:        p.gatewayFiles.issuer,
-		SiteRoots: p.gatewayFiles.siteRoots,
+		Sites:      cfg.Gateway.Sites,
+		Limits:     gatewayLimits(cfg, currentHeapLimit(), descriptorLimit()),
+		Agent:      cfg.Gateway.Identity.Agent,
+		Budgets:    cfg.Gateway.Budgets,
+		SharedRate: cfg.Gateway.SharedRate,
+		CA:         p.gatewayFiles.issuer,
+		SiteRoots:  p.gatewayFiles.siteRoots,
 	}, nil
 }
 

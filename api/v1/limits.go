@@ -1,0 +1,52 @@
+package v1
+
+import "time"
+
+// Rule is a kind of limit for which the gateway refuses a request. More may be added.
+type Rule string
+
+// The rules, as the parameter "rule" of Proxy-Status names them.
+const (
+	RuleDeny   Rule = "deny"   // the site has deny in gateway.sites
+	RuleSites  Rule = "sites"  // the site is not in the token's sites
+	RuleExits  Rule = "exits"  // the site's exits exclude all that the user name or the token allows
+	RuleRobots Rule = "robots" // robots.txt disallows the request, or cannot be fetched
+	RuleBudget Rule = "budget" // a budget is spent, or its usage is unknown
+)
+
+// Budget is an entry of gateway.budgets with its usage.
+type Budget struct {
+	// One of these is set. The provider "static" is the list of upstreams.
+	Provider string `json:"provider,omitempty"`
+	Token    string `json:"token,omitempty"`
+
+	Per       string      `json:"per"` // "day" or "month"
+	Bytes     int64       `json:"bytes"`
+	UsedBytes int64       `json:"usedBytes"` // in this period, by all gateways that this one has heard from
+	ResetsAt  time.Time   `json:"resetsAt"`
+	State     BudgetState `json:"state"`
+	// Error says why the usage cannot be read or saved, and after "; " what to do about it.
+	Error string `json:"error,omitempty"`
+}
+
+// BudgetState says whether a Budget lets traffic pass.
+type BudgetState string
+
+// The states of a Budget.
+const (
+	BudgetOK      BudgetState = "ok"
+	BudgetWarning BudgetState = "warning" // 80% or more is used
+	BudgetSpent   BudgetState = "spent"
+	BudgetUnknown BudgetState = "unknown" // its usage cannot be read, so it is treated as spent
+)
+
+// RobotsFile is what the gateway knows of the robots.txt of one origin.
+type RobotsFile struct {
+	Origin       string    `json:"origin"` // such as "https://shop.example"
+	FetchedAt    time.Time `json:"fetchedAt"`
+	DelaySeconds float64   `json:"delaySeconds,omitempty"` // its Crawl-delay
+	// DisallowsAll is set if no page may be fetched.
+	DisallowsAll bool `json:"disallowsAll,omitempty"`
+	// Error says why the latest fetch failed. Unless an earlier copy is in use, DisallowsAll is then set.
+	Error string `json:"error,omitempty"`
+}

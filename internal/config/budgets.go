@@ -1,0 +1,3 @@
+package config
+
+func budgetSettings() []setting { return nil }
