@@ -190,6 +190,11 @@ test-scrapy: tool-temporal ## run the Scrapy middleware's unit tests and one cra
 	@$(call need,sites,scrapy conda-scrapy-python)
 	$(TEST_TOOLS) -parallel 4 -run '^TestSites_Middleware(PassesItsUnitTests|SurvivesBanPauseAndRestart)$$' ./testsuite/e2e
 
+test-limits: tool-temporal ## check deny, robots.txt and budgets with nginx, Squid, curl and Scrapy
+	@$(need-linux)
+	@$(call need,limits,nginx squid curl scrapy conda-scrapy-python)
+	$(TEST_TOOLS) -v -parallel 3 -run '^TestLimits_' ./testsuite/e2e
+
 test-sites: tool-temporal ## crawl sites that limit and ban, with Scrapy and its middleware
 	@$(need-linux)
 	@$(call need,sites,git scrapy conda-scrapy-python)

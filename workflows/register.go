@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/pool"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
+	"github.com/egressfleet/egressfleet/workflows/usagelog"
 )
 
 // Register registers every workflow type with w.
@@ -31,4 +32,5 @@ func Register(w worker.WorkflowRegistry, timing proxy.Timing) {
 	w.RegisterWorkflowWithOptions(adoption.Run, workflow.RegisterOptions{Name: adoption.WorkflowType})
 	w.RegisterWorkflowWithOptions(feedback.Run, workflow.RegisterOptions{Name: feedback.WorkflowType})
 	w.RegisterWorkflowWithOptions(installation.Run, workflow.RegisterOptions{Name: installation.WorkflowType})
+	w.RegisterWorkflowWithOptions(usagelog.Run, workflow.RegisterOptions{Name: usagelog.WorkflowType})
 }

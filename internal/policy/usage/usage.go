@@ -62,9 +62,20 @@ func compareKeys(a, b Key) int {
 }
 
 // Recent returns the counts that a budget may still need at now.
-func (r Record) Recent(now time.Time) Record {
-	oldest := DayOf(now.AddDate(0, 0, -keptDays))
-	return slices.DeleteFunc(slices.Clone(r), func(c Count) bool { return c.Day < oldest })
+func (r Record) Recent(now time.Time) Record { return r.Since(DayOf(now.AddDate(0, 0, -keptDays))) }
+
+// Since returns the counts of a day and of all later ones.
+func (r Record) Since(first Day) Record {
+	return slices.DeleteFunc(slices.Clone(r), func(c Count) bool { return c.Day < first })
+}
+
+// Beyond returns the counts that would change other if they were merged into it.
+func (r Record) Beyond(other Record) Record {
+	has := make(map[Key]int64, len(other))
+	for _, c := range other {
+		has[c.Key] = c.Bytes
+	}
+	return slices.DeleteFunc(slices.Clone(r), func(c Count) bool { return c.Bytes <= has[c.Key] })
 }
 
 // By returns the counts of one writer.

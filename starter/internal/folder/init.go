@@ -123,7 +123,9 @@ func render(provider string, r Result) ([]File, error) {
 		Scope               access.Scope
 		Replicas            int
 		HasCloudInit        bool
+		BillsEveryByte      bool
 	}{Result: r, Provider: provider, TokenHash: tokens.Hash(token), Scope: access.ScopeAdmin, Replicas: 2}
+	values.BillsEveryByte = provider == "aws" || provider == "gcp" // the other clouds include terabytes
 	if provider == "local" && runtime.GOOS != "linux" { // members would share one address and port
 		values.Replicas = 1
 	}

@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
@@ -45,6 +47,42 @@ func TestInit_WritesNoPublicTargetIfOneIsGiven(t *testing.T) {
 		require.Equal(t, config.Health{Target: "127.0.0.1:1"}, cfg.Health, provider)
 		require.NotContains(t, read(t, dir, SettingsFile), DefaultHealthTarget)
 		require.NotContains(t, read(t, dir, SettingsFile), DefaultFallbackTarget)
+	}
+}
+
+func TestInit_SetsABudgetOnlyWhereEveryByteIsBilled(t *testing.T) {
+	t.Parallel()
+	for _, provider := range Types() {
+		dir := t.TempDir()
+		_, err := Init(dir, Options{Provider: provider})
+		require.NoError(t, err)
+		cfg, err := config.Sources{File: filepath.Join(dir, SettingsFile)}.Load()
+		require.NoError(t, err)
+		if provider != "aws" && provider != "gcp" {
+			require.Empty(t, cfg.Gateway.Budgets, provider)
+			continue
+		}
+		require.Len(t, cfg.Gateway.Budgets, 1)
+		require.Equal(t, provider, cfg.Gateway.Budgets[0].Provider)
+		require.Equal(t, budget.PerMonth, cfg.Gateway.Budgets[0].Per)
+	}
+}
+
+func TestInit_CommentedLimitsAreValid(t *testing.T) {
+	t.Parallel()
+	example := regexp.MustCompile(`(?m)^( +)# ( *- \{|identity:|budgets:)`)
+	for _, provider := range []string{"local", "aws"} {
+		dir := t.TempDir()
+		_, err := Init(dir, Options{Provider: provider})
+		require.NoError(t, err)
+		file := filepath.Join(dir, SettingsFile)
+		require.NoError(t, os.WriteFile(file, []byte(example.ReplaceAllString(read(t, file), "$1$2")), 0o600))
+		cfg, err := config.Sources{File: file}.Load()
+		require.NoError(t, err)
+		require.Equal(t, "ShopBot", cfg.Gateway.Identity.Agent)
+		require.Len(t, cfg.Gateway.Budgets, 2)
+		require.NotEmpty(t, cfg.Gateway.Sites.For("asked-us-to-stop.example").DeniedBy)
+		require.True(t, cfg.Gateway.Sites.For("news.example").ObeysRobots)
 	}
 }
 

@@ -72,6 +72,8 @@ var recordings = map[string]recording{
 
 	"TestFeedback_LiftReachesOtherProcessesAndStopsCounting": {"Feedback", "feedback", "lift"},
 
+	"TestUsage_NeedsNoWorkerAndSurvivesContinueAsNew": {"Usage", "usagelog", "continue-as-new"},
+
 	"TestFeedback_MassReportsStopAtFloor":    {"Feedback", "feedback", "wave"},
 	"TestAdopt_RecoversFromLostDatabase":     {"Adoption", "adoption", "lost-database"},
 	"TestAdopt_ContinuesAfterProviderError":  {"Adoption", "adoption", "provider-error"},

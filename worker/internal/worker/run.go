@@ -185,6 +185,7 @@ func (p *process) steps() []func(context.Context) error {
 	add(needsTemporal, p.openClient)
 	add(needsView, p.openView)
 	add(has(config.RoleGateway), p.readUpstreams, p.openLedger, p.serveGateway, p.announceList)
+	add(has(config.RoleGateway) && needsTemporal, p.syncUsage)
 	add(has(config.RoleAPI), p.serveAPI)
 	add(p.opts.Sources.File != "" || has(config.RoleGateway), p.followSettings)
 	add(!p.isStandby(), p.beginServing)

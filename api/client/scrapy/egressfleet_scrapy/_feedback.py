@@ -10,7 +10,7 @@ from twisted.internet.defer import Deferred
 
 from ._bans import BanWatch
 from ._gateway import SETTING, Gateway, logger
-from ._headers import MAX_PAUSE, details_of, exit_of, is_pause, proxy_status, retry_after
+from ._headers import MAX_PAUSE, details_of, exit_of, is_pause, proxy_status, retry_after, rule_of
 from ._pauses import Pauses
 from ._refusals import RefusalReporter
 from ._requests import host_of
@@ -36,6 +36,9 @@ class Feedback:
 
         It returns True if request has only met a pause that it could have waited for, and so has not failed.
         """
+        if rule := rule_of(proxy_status(headers)):
+            self._refused_by_rule(rule, details_of(proxy_status(headers)))
+            return False
         seconds = retry_after(headers)
         if seconds:
             self._pauses.pause(host_of(request), seconds)
@@ -48,6 +51,13 @@ class Feedback:
         else:
             self._gateway.warn_once(f"The gateway failed a request: {details_of(proxy_status(headers))}")
         return False
+
+    def _refused_by_rule(self, rule: str, details: str) -> None:
+        """Warns once for each kind of rule. The details name a site or a path, so there is no end to them."""
+        key = f"egressfleet/refused/{rule}"
+        if self._crawler.stats.get_value(key) is None:
+            logger.warning("The gateway refused a request: %s. The statistic %s counts the rest", details, key)
+        self._crawler.stats.inc_value(key)
 
     def site_answered(
         self, request: Request, response: Response, verdict: Verdict, status: str

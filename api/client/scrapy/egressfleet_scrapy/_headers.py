@@ -36,9 +36,17 @@ def is_pause(status: str) -> bool:
     return is_gateway_error(status) and details_of(status).startswith("the site has asked for fewer requests")
 
 
+def rule_of(status: str) -> str | None:
+    """Returns the kind of rule by which the gateway has refused a request, such as "deny", or None."""
+    parameters = status.partition('; details="')[0]
+    match = re.search(r"; rule=([a-z]+)", parameters)
+    return match[1] if match and is_gateway_error(status) else None
+
+
 def details_of(status: str) -> str:
     """Returns the gateway's explanation of its error."""
-    return status.partition('; details="')[2].removesuffix('"')
+    quoted = status.partition('; details="')[2].removesuffix('"')
+    return re.sub(r"\\(.)", r"\1", quoted)
 
 
 def exit_of(status: str) -> str | None:

@@ -9,7 +9,7 @@ from weakref import WeakKeyDictionary
 from scrapy import Request, Spider, exceptions, signals
 from scrapy.crawler import Crawler
 from scrapy.downloadermiddlewares.retry import get_retry_request
-from scrapy.http import Response
+from scrapy.http import Response, TextResponse
 from scrapy.utils.defer import maybe_deferred_to_future
 from scrapy.utils.httpobj import urlparse_cached
 from twisted.internet import error
@@ -18,7 +18,7 @@ from twisted.internet.defer import Deferred
 from ._admission import Admission, slot_of
 from ._feedback import REFUSALS, Feedback
 from ._gateway import SETTING, Gateway
-from ._headers import FAIL_ON_PAUSE, exit_of, is_gateway_error, is_gateway_starting, proxy_status
+from ._headers import FAIL_ON_PAUSE, details_of, exit_of, is_gateway_error, is_gateway_starting, proxy_status, rule_of
 from ._parking import Parking
 from ._pauses import Pauses
 from ._relay import Route, Tunnel
@@ -193,7 +193,7 @@ class GatewayMiddleware:
 
     def process_exception(
         self, request: Request, exception: Exception, spider: Spider | None = None
-    ) -> Request | Awaitable[Request | None] | None:
+    ) -> Request | Response | Awaitable[Request | None] | None:
         # It was released as a plain function, which a subclass may call without await.
         undo_changes(request)
         attempt = self._attempts.pop(request, None)
@@ -201,6 +201,8 @@ class GatewayMiddleware:
             return None
         if attempt.met_pause:
             return rescheduled(request)
+        if rule_of(attempt.status):
+            return _refusal(request, attempt.status)
         unreachable = attempt.tunnel.unreachable if attempt.tunnel else isinstance(exception, _UNREACHABLE)
         if unreachable or is_gateway_starting(attempt.status):
             return self._repeat_after_outage(request)
@@ -237,6 +239,8 @@ class GatewayMiddleware:
             return response
         if attempt.met_pause:
             return rescheduled(request)
+        if rule_of(attempt.status):
+            switch_on(request, "dont_retry")  # RETRY_HTTP_CODES may have 403
         if is_gateway_starting(attempt.status):
             if repeat := self._repeat_after_outage(request):
                 return repeat
@@ -269,6 +273,18 @@ class GatewayMiddleware:
             return None
         # By default a retry comes after all other requests, and the banned exit would stay in use until then.
         return get_retry_request(request, spider=self._crawler.spider, reason="refused", priority_adjust=1)
+
+
+def _refusal(request: Request, status: str) -> Response:
+    """Returns the 403 of a tunnel that a rule has refused, as a plain request gets it.
+
+    Scrapy raises TunnelError for it, which RetryMiddleware would repeat.
+    """
+    switch_on(request, "dont_retry")
+    switch_on(request, "dont_cache")
+    headers = {"Proxy-Status": status, "Content-Type": "text/plain; charset=utf-8"}
+    body = details_of(status).encode() + b"\n"
+    return TextResponse(request.url, status=403, headers=headers, body=body, request=request)
 
 
 def _as_failure(request: Request, response: Response) -> Response:

@@ -11,7 +11,21 @@ from scrapy.http import Headers
 
 from egressfleet_scrapy._bans import BanWatch
 from egressfleet_scrapy._gateway import Gateway
-from egressfleet_scrapy._headers import exit_of, proxy_status, retry_after
+from egressfleet_scrapy._headers import details_of, exit_of, proxy_status, retry_after, rule_of
+
+
+class RuleTest(unittest.TestCase):
+    def test_reads_the_rule_only_from_the_parameters_of_an_error(self) -> None:
+        for status, want in {
+            'egressfleet; error=http_request_denied; rule=robots; details="no"': "robots",
+            'egressfleet; error=destination_unavailable; details="for /a; rule=deny"': None,
+            'egressfleet; next-hop="a; rule=deny"': None,
+        }.items():
+            with self.subTest(status):
+                self.assertEqual(rule_of(status), want)
+
+    def test_unquotes_the_details(self) -> None:
+        self.assertEqual(details_of(r'egressfleet; error=x; details="the rule \"a\\b\""'), r'the rule "a\b"')
 
 
 class BanWatchTest(unittest.TestCase):

@@ -1,0 +1,189 @@
+package usagesync_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/internal/fleet/usagesync"
+	"github.com/egressfleet/egressfleet/internal/gateway/budget"
+	"github.com/egressfleet/egressfleet/internal/policy/usage"
+)
+
+var shop = usage.Subject{Token: "shop"}
+
+func used(writer string, bytes int64) usage.Record {
+	return usage.Record{{Key: usage.Key{Subject: shop, Day: usage.DayOf(time.Now()), Writer: writer}, Bytes: bytes}}
+}
+
+type store struct {
+	mu             sync.Mutex
+	record         usage.Record
+	err            error
+	reads, signals int
+}
+
+func (s *store) Usage(context.Context) (usage.Record, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reads++
+	return s.record, s.err
+}
+
+func (s *store) StoreUsage(ctx context.Context, counts usage.Record) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := errors.Join(s.err, ctx.Err()); err != nil {
+		return err
+	}
+	s.signals++
+	s.record = usage.Merge(s.record, counts)
+	return nil
+}
+
+// fixture runs in a synctest bubble. Between two calls of pass, the test has the store to itself.
+type fixture struct {
+	*store
+	t      *testing.T
+	ledger *budget.Ledger
+	stop   func()
+}
+
+func start(t *testing.T, s *store) *fixture {
+	t.Helper()
+	log := slog.New(slog.DiscardHandler)
+	ledger := budget.NewLedger(budget.Options{Writer: "self", InTemporal: true, Logger: log})
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { usagesync.Run(ctx, s, ledger, log) })
+	f := &fixture{store: s, t: t, ledger: ledger}
+	f.stop = func() {
+		f.mu.Unlock()
+		cancel()
+		running.Wait()
+		f.mu.Lock()
+	}
+	synctest.Wait()
+	f.mu.Lock()
+	t.Cleanup(f.stop)
+	return f
+}
+
+func (f *fixture) pass(d time.Duration) {
+	f.mu.Unlock()
+	defer f.mu.Lock()
+	require.NoError(f.t, sleep.For(f.t.Context(), d))
+	synctest.Wait()
+}
+
+func (f *fixture) setBudget() {
+	f.ledger.SetBudgets([]budget.Budget{{Subject: shop, Bytes: 1000, Per: budget.PerMonth, ResetDay: 1}})
+	f.pass(time.Second)
+}
+
+func (f *fixture) report() v1.Budget { return f.ledger.Report()[0] }
+
+func TestRun_CallsTemporalOnlyOnceThereIsABudget(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, &store{record: used("earlier", 1000)})
+		f.pass(time.Hour)
+		require.Zero(t, f.reads+f.signals)
+		f.setBudget()
+		require.Equal(t, v1.BudgetSpent, f.report().State)
+	})
+}
+
+func TestRun_SignalsOnceAMinuteAndOnlyOnChange(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, &store{})
+		f.setBudget()
+		for second := range int64(600) {
+			f.ledger.Merge(used("peer", second+1))
+			f.pass(time.Second)
+		}
+		require.Equal(t, 10, f.signals)
+		f.pass(time.Hour)
+		require.Equal(t, 11, f.signals)
+		require.Equal(t, used("peer", 600), f.record)
+	})
+}
+
+func TestRun_LearnsOfOtherGatewaysWithinAMinute(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, &store{})
+		f.setBudget()
+		f.record = used("other", 900)
+		f.pass(time.Minute)
+		require.EqualValues(t, 900, f.report().UsedBytes)
+		require.Zero(t, f.signals)
+	})
+}
+
+func TestRun_StoresTheLastCountsAtShutdown(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, &store{})
+		f.setBudget()
+		f.ledger.Merge(used("peer", 1))
+		f.pass(time.Second)
+		f.ledger.Merge(used("peer", 2))
+		f.stop()
+		require.Equal(t, used("peer", 2), f.record)
+	})
+}
+
+func TestRun_RestoresARecordThatTemporalHasLost(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, &store{record: used("earlier", 500)})
+		f.setBudget()
+		f.record = nil
+		f.pass(time.Minute)
+		require.Equal(t, used("earlier", 500), f.record)
+	})
+}
+
+func TestRun_NeverReadsAnOutageAsZero(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, &store{record: used("earlier", 500), err: errors.New("Temporal is down")})
+		f.setBudget()
+		require.NotNil(t, f.ledger.Refusal(shop))
+		require.NotContains(t, f.report().Error, "Temporal is down", "every call fails while a process starts")
+		f.pass(time.Minute)
+		require.Equal(t, v1.BudgetUnknown, f.report().State)
+		require.Contains(t, f.report().Error, "Temporal is down")
+
+		f.err = nil
+		f.pass(time.Second)
+		require.Nil(t, f.ledger.Refusal(shop))
+		require.Empty(t, f.report().Error)
+		require.EqualValues(t, 500, f.report().UsedBytes)
+	})
+}
+
+func TestRun_KeepsServingAndCatchesUpAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, &store{})
+		f.setBudget()
+		f.err = errors.New("Temporal is down")
+		f.ledger.Merge(used("peer", 7))
+		f.pass(time.Hour)
+		require.Nil(t, f.ledger.Refusal(shop))
+		f.err = nil
+		f.pass(time.Second)
+		require.Equal(t, used("peer", 7), f.record)
+	})
+}

@@ -1,0 +1,68 @@
+package realserver
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/usage"
+	"github.com/egressfleet/egressfleet/workflows/usagelog"
+)
+
+func usedToday(writer string, bytes int64) usage.Record {
+	key := usage.Key{Subject: usage.Subject{Provider: "aws"}, Day: usage.DayOf(time.Now()), Writer: writer}
+	return usage.Record{{Key: key, Bytes: bytes}}
+}
+
+func TestUsage_NeedsNoWorkerAndSurvivesContinueAsNew(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	c := fleet.New(fx.temporal, fx.name, fleet.WithTaskQueue(fx.queue))
+	id := usagelog.WorkflowID(fx.name)
+	read := func() usage.Record {
+		record, err := c.Usage(t.Context())
+		require.NoError(t, err)
+		return record
+	}
+	runID := func() string {
+		run, err := fx.temporal.DescribeWorkflowExecution(t.Context(), id, "")
+		require.NoError(t, err)
+		return run.GetWorkflowExecutionInfo().GetExecution().GetRunId()
+	}
+	require.Empty(t, read())
+
+	var want usage.Record
+	for i := range int64(60) {
+		counts := usedToday("a", i+1)
+		want = usage.Merge(want, counts)
+		require.NoError(t, c.StoreUsage(t.Context(), counts))
+	}
+	require.Equal(t, want, read())
+
+	first := runID()
+	fx.startWorker()
+	require.Eventually(t, func() bool { return runID() != first }, waitFor, tick)
+	require.Equal(t, want, read())
+
+	later := usedToday("b", 5)
+	require.NoError(t, c.StoreUsage(t.Context(), later))
+	want = usage.Merge(want, later)
+	require.Eventually(t, func() bool { return len(read()) == len(want) }, waitFor, tick)
+
+	require.NoError(t, fx.temporal.CancelWorkflow(t.Context(), id, ""))
+	require.Error(t, fx.temporal.GetWorkflow(t.Context(), id, "").Get(t.Context(), nil))
+	require.Equal(t, want, read(), "a closed run still has the record")
+	fx.replay(id)
+}
+
+func TestUsage_FailsForARecordThatCannotBeDecoded(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	c := fleet.New(fx.temporal, fx.name, fleet.WithTaskQueue(fx.queue))
+	id := usagelog.WorkflowID(fx.name)
+	require.NoError(t, c.StoreUsage(t.Context(), usedToday("a", 1)))
+	require.NoError(t, fx.temporal.SignalWorkflow(t.Context(), id, "", usagelog.SignalCounts, "not a record"))
+	_, err := c.Usage(t.Context())
+	require.ErrorContains(t, err, "cannot decode event")
+	require.NoError(t, fx.temporal.TerminateWorkflow(t.Context(), id, "", "end of the test"))
+}
