@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -55,4 +56,11 @@ func sharingSettings() []setting {
 	}
 }
 
-func (g Gateway) validateSharing() error { return nil }
+// validateSharing applies only to the gateway role, so other roles may read the same file without gateway.peers.
+func (g Gateway) validateSharing() error {
+	if g.SharedRate && len(g.Peers) == 0 {
+		return errors.New("gateway.sharedRate: needs gateway.peers, or each gateway would use the whole rate; " +
+			"list all gateways there, or unset gateway.sharedRate")
+	}
+	return nil
+}

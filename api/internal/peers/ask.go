@@ -9,10 +9,14 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
 )
 
 // askTimeout bounds the greeting and the request together. A page waits this long for a hung gateway.
 const askTimeout = 2 * time.Second
+
+// List names the gateways of an installation.
+type List = peerlist.List
 
 // Client asks the gateways of other processes. A nil Client has none.
 type Client struct {
@@ -114,7 +118,7 @@ func onePerGateway[T any](answers []Answer[T], asked map[string]int) []Answer[T]
 	return distinct
 }
 
-func fetch[T any](ctx context.Context, c *Client, peer Peer, m message) (T, error) {
+func fetch[T any](ctx context.Context, c *Client, peer peerlist.Peer, m message) (T, error) {
 	var value, none T
 	m.withCredential = true
 	r, err := c.send(ctx, peer, m)
@@ -131,7 +135,7 @@ func fetch[T any](ctx context.Context, c *Client, peer Peer, m message) (T, erro
 }
 
 // greet returns the ID of the gateway at peer.
-func (c *Client) greet(ctx context.Context, peer Peer) (id string, err error) {
+func (c *Client) greet(ctx context.Context, peer peerlist.Peer) (id string, err error) {
 	r, err := c.send(ctx, peer, message{method: http.MethodGet, path: greetingPath})
 	if err != nil {
 		return "", err

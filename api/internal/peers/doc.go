@@ -2,7 +2,7 @@
 //
 // [Get] and [Post] take three steps, for all gateways in parallel:
 //
-//  1. [List.Find] resolves the setting gateway.peers to addresses.
+//  1. [peerlist.List.Find] resolves the setting gateway.peers to addresses.
 //  2. A greeting without a credential learns the ID of the gateway at each address; see [Greet].
 //  3. Each gateway gets the request once, with the caller's own credential, and applies that token's restrictions.
 //

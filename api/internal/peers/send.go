@@ -17,6 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/auth"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
+	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
 )
 
 const (
@@ -49,7 +50,7 @@ type response struct {
 
 // send makes one request on a connection of its own, because a gateway's port closes it after each response.
 // It uses a bare Transport, which follows no redirect and ignores HTTP_PROXY: the credential goes only to peer.
-func (c *Client) send(ctx context.Context, peer Peer, m message) (response, error) {
+func (c *Client) send(ctx context.Context, peer peerlist.Peer, m message) (response, error) {
 	scheme := "http://"
 	if c.CertificateFile != "" {
 		scheme = "https://"
@@ -72,7 +73,7 @@ func (c *Client) send(ctx context.Context, peer Peer, m message) (response, erro
 			return new(net.Dialer).DialContext(ctx, "tcp", peer.Address)
 		},
 		DialTLSContext: func(context.Context, string, string) (net.Conn, error) {
-			return dialTLS(ctx, peer, c.CertificateFile)
+			return peerlist.DialTLS(ctx, peer, c.CertificateFile)
 		},
 	}
 	resp, err := transport.RoundTrip(req)

@@ -3,6 +3,12 @@
 //
 // One queue for each site checks all of these at the moment that it grants a turn. With a queue for each
 // limit, requests that had passed one would pile up at the next, and leave it together.
+//
+// A rate is counted by site and a delay by host, each in a schedule of its own. A turn that waits for its host's delay
+// stands aside, so that it does not hold up the site's other hosts.
+//
+// A limit that several gateways share adds one condition: the turn must start within a window, which this gateway
+// has reserved for itself (window.go) in the Calendar of one of them.
 package pacing
 
 import (
@@ -31,9 +37,9 @@ type Limits struct {
 
 func (l Limits) spacing() time.Duration {
 	if l.Rate == 0 {
-		return l.Delay
+		return 0
 	}
-	return max(l.Delay, time.Duration(float64(time.Second)/l.Rate))
+	return time.Duration(float64(time.Second) / l.Rate)
 }
 
 // Client is a party that gets an equal share of a site.
@@ -67,7 +73,7 @@ type Request struct {
 	Outdated <-chan struct{}
 }
 
-// isLimited reports whether a rate or the concurrency applies.
+// isLimited reports whether a rate, a delay or the concurrency applies.
 func (r *Request) isLimited() bool {
 	needsRoom := r.Limits.Concurrency > 0 && !r.Kind.inTunnel()
 	return r.Limits.Rate > 0 || r.Limits.Delay > 0 || needsRoom
@@ -77,17 +83,23 @@ func (r *Request) isLimited() bool {
 type Pacer struct {
 	lastOverAt  atomic.Pointer[time.Time] // the latest pause.overAt; nil before the first pause
 	nextUnpause atomic.Pointer[chan struct{}]
+	peers       Peers // nil for a gateway on its own
 
 	mu       sync.Mutex
 	queues   map[string]*queue // of the sites with a turn that is held or awaited
 	rates    table[string, schedule]
+	delays   table[string, schedule]
+	windows  table[windowKey, window]
 	pauses   table[pauseKey, pause]
 	unpaused table[string, unpausedAt] // by site
 }
 
-// New returns a Pacer.
-func New() *Pacer {
-	p := &Pacer{queues: map[string]*queue{}}
+// New returns the Pacer of a gateway on its own.
+func New() *Pacer { return NewShared(nil) }
+
+// NewShared returns a Pacer that keeps delays and shared rates together with other gateways.
+func NewShared(peers Peers) *Pacer {
+	p := &Pacer{peers: peers, queues: map[string]*queue{}}
 	p.nextUnpause.Store(new(make(chan struct{})))
 	return p
 }
@@ -98,7 +110,7 @@ func (p *Pacer) Acquire(ctx context.Context, r Request, deadline time.Time) (*Tu
 	if !r.isLimited() && p.allPausesOver() {
 		return nil, nil //nolint:nilnil // see Turn
 	}
-	t, granted := p.enqueue(r)
+	t, granted := p.enqueue(r, deadline)
 	if granted {
 		return t, nil
 	}
@@ -140,8 +152,12 @@ func (p *Pacer) TryInTunnel(r Request) (started bool) {
 	if q := p.queues[r.Site]; q != nil && len(q.line) > 0 {
 		return false
 	}
-	t, now := newTurn(r), time.Now()
+	t := p.newTurn(r)
+	now := time.Now()
 	if p.wait(r.Site, t, now) > 0 {
+		return false
+	}
+	if t.isShared() && !p.windows.get(t.windowKey(r.Site)).includes(now) {
 		return false
 	}
 	p.book(r.Site, t, now)
@@ -152,10 +168,17 @@ func (p *Pacer) TryInTunnel(r Request) (started bool) {
 func (p *Pacer) Borrow(r Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.book(strings.Clone(r.Site), newTurn(r), time.Now())
+	site := strings.Clone(r.Site)
+	t := p.newTurn(r)
+	now := time.Now()
+	if t.isShared() {
+		// The window stays unused, so the other gateways make up for the start too.
+		go p.peers.Reserve(p.claim(t, p.wait(site, t, now), 1, MaxPause))
+	}
+	p.book(site, t, now)
 }
 
-func (p *Pacer) enqueue(r Request) (_ *Turn, granted bool) {
+func (p *Pacer) enqueue(r Request, deadline time.Time) (_ *Turn, granted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	q := p.queues[r.Site]
@@ -168,8 +191,9 @@ func (p *Pacer) enqueue(r Request) (_ *Turn, granted bool) {
 		p.queues[q.site] = q
 	}
 	q.concurrency = r.Limits.Concurrency
-	t := newTurn(r)
-	q.add(t, party{Client: r.Client, inTunnel: r.Kind.inTunnel(), first: r.Kind == FirstInTunnel})
+	t := p.newTurn(r)
+	t.timesOutAt = deadline
+	q.add(t, party{Client: r.Client, host: t.delay.scope, inTunnel: r.Kind.inTunnel(), first: r.Kind == FirstInTunnel})
 	q.dispatch()
 	if !t.held {
 		t.granted = make(chan struct{})
@@ -179,22 +203,20 @@ func (p *Pacer) enqueue(r Request) (_ *Turn, granted bool) {
 	return t, t.held
 }
 
-// wait returns the time until the site's pause and rate allow t. Like the methods below, it needs the lock.
+// wait returns the time until the site's pause and rate and the host's delay allow t. Like the methods below, it
+// needs the lock.
 func (p *Pacer) wait(site string, t *Turn, now time.Time) time.Duration {
-	wait := p.pauses.get(pauseKey{site: site}).wait(t.kind, now)
-	if t.spacing > 0 {
-		wait = max(wait, p.rates.get(t.rateScope).wait(t.kind, now))
-	}
-	return wait
+	return max(
+		p.pauses.get(pauseKey{site: site}).wait(t.kind, now),
+		t.rate.wait(&p.rates, t.kind, now),
+		t.delay.wait(&p.delays, t.kind, now),
+	)
 }
 
-// book enters t in the schedules of its rate and of the site's slowdown.
+// book enters t in the schedules of its rate, its delay and the site's slowdown.
 func (p *Pacer) book(site string, t *Turn, now time.Time) {
-	if t.spacing > 0 {
-		s := p.rates.get(t.rateScope)
-		t.rateBooking = s.book(t.kind, now, t.spacing)
-		p.rates.set(t.rateScope, s)
-	}
+	t.rate.book(&p.rates, t.kind, now, p.spacing(t.rate))
+	t.delay.book(&p.delays, t.kind, now, p.spacing(t.delay))
 	last := p.pauses.get(pauseKey{site: site})
 	if spacing := last.spacing(now); spacing > 0 {
 		t.slowdownBooking = last.schedule.book(t.kind, now, spacing)
@@ -203,14 +225,19 @@ func (p *Pacer) book(site string, t *Turn, now time.Time) {
 }
 
 func (p *Pacer) cancelBookings(site string, t *Turn) {
-	if t.rateBooking > 0 {
-		s := p.rates.get(t.rateScope)
-		s.cancel(t.kind, t.rateBooking)
-		p.rates.set(t.rateScope, s)
-	}
+	t.rate.cancel(&p.rates, t.kind)
+	t.delay.cancel(&p.delays, t.kind)
 	if t.slowdownBooking > 0 {
 		last := p.pauses.get(pauseKey{site: site})
 		last.schedule.cancel(t.kind, t.slowdownBooking)
 		p.pauses.set(pauseKey{site: site}, last)
 	}
+}
+
+// spacing returns the time that must follow a start under l.
+func (p *Pacer) spacing(l limit) time.Duration {
+	if !l.shared {
+		return l.spacing
+	}
+	return time.Duration(float64(min(l.spacing, maxSharedSpacing)) * p.peers.Stretch())
 }

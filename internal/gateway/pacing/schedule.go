@@ -15,6 +15,13 @@ const (
 
 func (k Kind) inTunnel() bool { return k == FirstInTunnel || k == LaterInTunnel }
 
+// competesWith reports whether turns of two kinds must be a spacing apart; see schedule.
+func (k Kind) competesWith(other Kind) bool {
+	bothStart := k != FirstInTunnel && other != FirstInTunnel
+	bothRequest := k != NewTunnel && other != NewTunnel
+	return bothStart || bothRequest
+}
+
 // schedule spaces out turns.
 //
 // A tunnel and its first request count as one, but they happen at different times. If only the tunnel waited, a

@@ -17,20 +17,32 @@ type Turn struct {
 	deadline     time.Time          // set once a pause beyond it ends the wait
 	pauseTooLong chan time.Duration // receives what remains of a pause over maxPause, or beyond deadline
 
-	rateScope                    string
-	spacing                      time.Duration // of the rate
-	rateBooking, slowdownBooking uint32        // 0 if there is none
-	kind                         Kind
-	held, pending                bool
+	timesOutAt time.Time
+
+	rate, delay     limit
+	slowdownBooking uint32 // 0 if there is none
+	kind            Kind
+	held, pending   bool
 }
 
-func newTurn(r Request) *Turn {
-	t := &Turn{kind: r.Kind, spacing: r.Limits.spacing(), maxPause: r.MaxPause}
-	if t.spacing > 0 {
-		t.rateScope = strings.Clone(cmp.Or(r.Limits.RateScope, r.Site)) // the table must not retain a request's head
+// newTurn clones the scopes, because the tables must not retain a request's head.
+func (p *Pacer) newTurn(r Request) *Turn {
+	t := &Turn{kind: r.Kind, maxPause: r.MaxPause}
+	hasPeers := p.peers != nil
+	if spacing := r.Limits.spacing(); spacing > 0 {
+		t.rate = limit{spacing: spacing, shared: hasPeers && r.Limits.SharedRate}
+	}
+	if r.Limits.Delay > 0 {
+		host := strings.Clone(cmp.Or(r.Limits.DelayScope, r.Site))
+		t.delay = limit{scope: host, spacing: r.Limits.Delay, shared: hasPeers}
+	}
+	if t.rate.spacing > 0 || t.isShared() { // Claim.Site needs it too
+		t.rate.scope = strings.Clone(cmp.Or(r.Limits.RateScope, r.Site))
 	}
 	return t
 }
+
+func (t *Turn) isShared() bool { return t.rate.shared || t.delay.shared }
 
 // notePause tells a waiting turn what remains of its site's pause.
 func (t *Turn) notePause(left time.Duration) {
@@ -67,7 +79,8 @@ func (t *Turn) Release() {
 	t.queue.remove(t)
 }
 
-// Cancel is Release for a turn in which nothing has reached the site. It then does not count towards the rate.
+// Cancel is Release for a turn in which nothing has reached the site. It then does not count towards the rate
+// or the delay.
 func (t *Turn) Cancel() {
 	if t == nil {
 		return
@@ -123,10 +136,18 @@ func (t *Turn) timeoutError() *TimeoutError {
 	if left := last.until.Sub(now); left > 0 {
 		return &TimeoutError{Paused: true, RetryAfter: left}
 	}
-	others := -1 // t is still in line
-	for _, s := range q.line {
-		others += len(s.waiting)
+	wait := q.pacer.wait(q.site, t, now)
+	if t.isShared() {
+		wait = max(wait, q.pacer.windows.get(t.windowKey(q.site)).Opens.Sub(now))
 	}
-	spacing := max(t.spacing, last.spacing(now))
-	return &TimeoutError{RetryAfter: q.pacer.wait(q.site, t, now) + time.Duration(max(others, 0))*spacing}
+	var atSite, atHost time.Duration // numbers of turns in line, among which t still is
+	for _, s := range q.line {
+		atSite += time.Duration(len(s.waiting))
+		if s.host == t.delay.scope {
+			atHost += time.Duration(len(s.waiting))
+		}
+	}
+	forRate := max(atSite-1, 0) * max(q.pacer.spacing(t.rate), last.spacing(now))
+	forDelay := max(atHost-1, 0) * q.pacer.spacing(t.delay)
+	return &TimeoutError{RetryAfter: wait + max(forRate, forDelay)}
 }

@@ -1,25 +1,127 @@
-// Package peering lets the gateways in gateway.peers keep one delay, one rate and one budget together.
 package peering
 
 import (
 	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"log/slog"
+	"net"
 	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
 
-	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
+	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
 )
 
+const (
+	roundInterval = time.Second
+	// minRoundGap bounds the extra rounds that a stranger's calls can cause.
+	minRoundGap = 100 * time.Millisecond
+)
+
+// Options configures a Group.
+type Options struct {
+	List peerlist.List // may include this gateway
+	// CertificateFile, if set, means that the gateways have TLS. It holds the certificate to expect, or its CA.
+	CertificateFile string
+	Ledger          Ledger
+	Logger          *slog.Logger
+	// OnPeerRequest, if set, is called for each request that has proved to come from a peer.
+	OnPeerRequest func(*http.Request)
+	// Dial, if set, replaces TCP without TLS.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+}
+
 // Group is this gateway's link to the others. A nil Group is a gateway on its own.
-type Group struct{}
+type Group struct {
+	opts       Options
+	id, secret string
+	pacer      *pacing.Pacer
+	calendar   pacing.Calendar // of the sites that this gateway owns
 
-// Run keeps in touch with the other gateways until ctx is done.
-func (g *Group) Run(context.Context) {}
+	view        atomic.Pointer[view] // nil until met is closed
+	met         chan struct{}        // closed after the first round
+	roundWanted chan struct{}
+	leaving     atomic.Bool
+	reserved    timing.Stamp // the latest call of Reserve
 
-// Handler serves the requests of other gateways, and passes the rest to next.
-func (g *Group) Handler(next http.Handler) http.Handler { return next }
+	mu       sync.Mutex
+	links    map[string]*link    // by address
+	contacts map[string]*contact // by ID
+}
 
-// Pacer returns a Pacer that shares its turns with the other gateways.
-func (g *Group) Pacer() *pacing.Pacer { return pacing.New() }
+// New returns a Group. Its turns wait until Run is called.
+func New(opts Options) *Group {
+	g := &Group{
+		opts: opts, secret: rand.Text(), met: make(chan struct{}), roundWanted: make(chan struct{}, 1),
+		links: map[string]*link{}, contacts: map[string]*contact{},
+	}
+	g.id = idOf(g.secret)
+	g.pacer = pacing.NewShared(g)
+	return g
+}
 
-// Unreachable returns the gateways with which this one should share limits, but cannot.
-func (g *Group) Unreachable() []v1.Gateway { return nil }
+func idOf(secret string) string {
+	sum := sha256.Sum256([]byte(secret))
+	return hex.EncodeToString(sum[:])
+}
+
+func isID(text string) bool {
+	sum, err := hex.DecodeString(text)
+	return err == nil && len(sum) == sha256.Size
+}
+
+// Pacer returns the Pacer that shares its turns with the other gateways.
+func (g *Group) Pacer() *pacing.Pacer {
+	if g == nil {
+		return pacing.New()
+	}
+	return g.pacer
+}
+
+// Run keeps in touch with the other gateways until ctx is done, and then sends them the last counts.
+func (g *Group) Run(ctx context.Context) {
+	if g == nil {
+		return
+	}
+	defer g.sayGoodbye(context.WithoutCancel(ctx))
+	ticker := time.NewTicker(roundInterval)
+	defer ticker.Stop()
+	g.round(ctx)
+	g.updateView()
+	close(g.met)
+	for sleep.For(ctx, minRoundGap) == nil {
+		select {
+		case <-ticker.C:
+		case <-g.roundWanted:
+		case <-ctx.Done():
+			return
+		}
+		g.round(ctx)
+		g.updateView()
+		g.logUnreachable()
+	}
+}
+
+// Leave says that this gateway's port has closed, or belongs to its successor. The gateway goes on keeping the shared
+// limits for the clients that it still has.
+func (g *Group) Leave() {
+	if g == nil {
+		return
+	}
+	g.leaving.Store(true)
+	g.wantRound()
+}
+
+// wantRound brings the next round forward, because the members may have changed.
+func (g *Group) wantRound() {
+	select {
+	case g.roundWanted <- struct{}{}:
+	default:
+	}
+}

@@ -1,4 +1,5 @@
-package peers
+// Package peerlist resolves the setting gateway.peers, and connects to the gateways that it names.
+package peerlist
 
 import (
 	"context"
@@ -24,6 +25,7 @@ type List struct {
 // Peer is one address of a List.
 type Peer struct {
 	Address string // ip:port, or the entry if Err is set
+	Entry   string // of the List
 	Host    string // as in the entry
 	Err     error  // why the entry has no address
 }
@@ -53,15 +55,15 @@ func (l List) Find(ctx context.Context) []Peer {
 func (l List) resolve(ctx context.Context, entry string) []Peer {
 	host, port, err := net.SplitHostPort(entry)
 	if err != nil {
-		return []Peer{{Address: entry, Err: err}}
+		return []Peer{{Address: entry, Entry: entry, Err: err}}
 	}
 	ips, err := l.lookup(ctx, host)
 	if err != nil {
-		return []Peer{{Address: entry, Host: host, Err: err}}
+		return []Peer{{Address: entry, Entry: entry, Host: host, Err: err}}
 	}
 	found := make([]Peer, len(ips))
 	for i, ip := range slices.SortedFunc(slices.Values(ips), netip.Addr.Compare) {
-		found[i] = Peer{Address: net.JoinHostPort(ip.Unmap().String(), port), Host: host}
+		found[i] = Peer{Address: net.JoinHostPort(ip.Unmap().String(), port), Entry: entry, Host: host}
 	}
 	return found
 }

@@ -1,0 +1,171 @@
+package pacing
+
+import "time"
+
+const (
+	// MaxBurst is the most time that one window takes from its first start to its last.
+	MaxBurst = 200 * time.Millisecond
+	// A window stays open after its last start is due, because timers fire late. That slack is a twentieth of the
+	// spacing, within these bounds. It slows a site only when the next window is another gateway's.
+	minSlack, maxSlack = 25 * time.Millisecond, 250 * time.Millisecond
+	// reserveAhead is how long before a turn is due its window is reserved, so that the round trip does not lower the
+	// rate. A window that was reserved much earlier would often lapse, or outlast a pause that is lifted.
+	reserveAhead = 250 * time.Millisecond
+	// askAgainAfter is the wait after no window was free in time. A turn with a later deadline may have come by then.
+	askAgainAfter = time.Second
+	// maxSharedSpacing keeps sums of spacings from overflowing.
+	maxSharedSpacing = 30 * 24 * time.Hour
+)
+
+// Peers are the gateways with which a Pacer shares limits.
+type Peers interface {
+	// Reserve returns a window for c. It may block for about a second.
+	Reserve(c Claim) Window
+	// Stretch returns the factor for each shared spacing, which leaves room for gateways that take no part. It is at
+	// least 1, and must not block.
+	Stretch() float64
+}
+
+// Window is a time in which no other gateway starts a request under the same limits.
+//
+// The Pacer's own schedules space the starts within a window, and from one of its windows to the next. So a gateway
+// that has no competitor loses nothing, and one window serves many starts of a high rate.
+type Window struct {
+	Opens time.Time
+	// Closes is zero if nothing was free within Claim.Within. Opens then says when something is.
+	Closes time.Time
+	// RenewAt is when to ask for the next window, if that should follow without a gap.
+	RenewAt time.Time
+}
+
+func (w Window) includes(at time.Time) bool { return !at.Before(w.Opens) && !at.After(w.Closes) }
+
+// windowKey identifies the turns that can use the same window.
+type windowKey struct {
+	site, rateScope, delayScope string
+	kind                        Kind
+}
+
+func (t *Turn) windowKey(site string) windowKey {
+	key := windowKey{site: site, rateScope: t.rate.scope, delayScope: t.delay.scope, kind: t.kind}
+	if t.kind == LaterInTunnel {
+		key.kind = PlainRequest // which a schedule treats alike
+	}
+	return key
+}
+
+// window is the latest Window of a key.
+type window struct {
+	Window
+	asking bool      // for the next one
+	askAt  time.Time // set if nothing was free
+}
+
+func (w window) expiresAt() time.Time { return later(w.Closes, w.askAt) }
+
+// ForgetWindows makes waiting turns reserve again. Call it when the Calendars that gave their windows may no longer be
+// those that other gateways use.
+func (p *Pacer) ForgetWindows() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.windows = table[windowKey, window]{}
+	for _, q := range p.queues {
+		if q.mayStandAside {
+			q.dispatch()
+		}
+	}
+}
+
+// claim returns the request for a window that fits a number of turns like t, of which the first is due after wait.
+func (p *Pacer) claim(t *Turn, wait time.Duration, turns int, within time.Duration) Claim {
+	c := Claim{Site: t.rate.scope, Kind: t.kind, After: wait, Within: within}
+	if t.rate.shared {
+		c.RateSpacing = p.spacing(t.rate)
+	}
+	if t.delay.shared {
+		c.Host = t.delay.scope
+		c.Delay = p.spacing(t.delay)
+	}
+	spacing := max(p.spacing(t.rate), c.Delay)
+	furtherStarts := min(time.Duration(turns-1), MaxBurst/spacing)
+	slack := min(max(spacing/20, minSlack), maxSlack)
+	c.Length = furtherStarts*spacing + slack
+	return c
+}
+
+// asideForWindow returns how long other turns may pass t while it waits for its window.
+//
+// They may not take the place in the rate or the concurrency that t is about to need. Its window would lapse, and
+// so would each that it reserved after that.
+func (q *queue) asideForWindow(t *Turn, now time.Time) time.Duration {
+	w := q.pacer.windows.get(t.windowKey(q.site))
+	competes := t.rate.spacing > 0 || q.concurrency > 0
+	switch {
+	case w.includes(now):
+		return 0
+	case w.asking && competes:
+		return 0
+	case w.asking:
+		return never
+	case w.Closes.IsZero():
+		return w.askAt.Sub(now)
+	default:
+		return w.Opens.Sub(now) - t.rate.spacing
+	}
+}
+
+// needsWindow reports whether to reserve a window now for t, which this gateway's own limits allow after wait.
+func (q *queue) needsWindow(t *Turn, wait time.Duration, now time.Time) bool {
+	w := q.pacer.windows.get(t.windowKey(q.site))
+	if w.asking || wait > reserveAhead || now.Before(w.askAt) {
+		return false
+	}
+	fits := w.includes(later(now.Add(wait), w.Opens))
+	endsSoon := w.includes(now) && !now.Before(w.RenewAt)
+	return !fits || (endsSoon && wait > 0)
+}
+
+// waitForWindow returns the time until t may start, or needs a window. This gateway's own limits allow it after wait.
+func (q *queue) waitForWindow(t *Turn, wait time.Duration, now time.Time) time.Duration {
+	w := q.pacer.windows.get(t.windowKey(q.site))
+	start := later(now.Add(wait), w.Opens)
+	switch {
+	case w.includes(start):
+		return start.Sub(now)
+	case w.asking:
+		return never
+	default:
+		return max(wait-reserveAhead, w.askAt.Sub(now))
+	}
+}
+
+// reserveWindow asks for a window for t and the turns like it, and calls dispatch with the answer.
+func (q *queue) reserveWindow(t *Turn, wait time.Duration, now time.Time) {
+	p := q.pacer
+	key := t.windowKey(q.site)
+	turns := 0
+	lastTimeout := now
+	for _, s := range q.line {
+		if s.waiting[0].windowKey(q.site) == key {
+			turns += len(s.waiting)
+			lastTimeout = later(lastTimeout, s.waiting[len(s.waiting)-1].timesOutAt)
+		}
+	}
+	claim := p.claim(t, wait, turns, lastTimeout.Sub(now))
+
+	current := p.windows.get(key)
+	current.asking = true
+	p.windows.set(key, current)
+	go func() {
+		next := window{Window: p.peers.Reserve(claim)}
+		if next.Closes.IsZero() {
+			next.askAt = time.Now().Add(askAgainAfter)
+		}
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.windows.set(key, next)
+		if waiting := p.queues[key.site]; waiting != nil {
+			waiting.dispatch()
+		}
+	}()
+}

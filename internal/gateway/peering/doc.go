@@ -1,0 +1,28 @@
+// Package peering lets the gateways in gateway.peers keep one delay, one rate and one budget together.
+//
+// # Staying in touch
+//
+// Once a second, a gateway resolves gateway.peers, greets each new address and sends it an exchange (links.go). The
+// exchange and its answer carry the counts of budgets that the other side lacks (usage.go). The gateways that accept an
+// exchange are the members of this gateway's view (view.go).
+//
+// # Taking turns
+//
+// Each site has one owner among the members, by rendezvous hashing. A gateway with a waiting turn reserves a window in
+// the owner's pacing.Calendar (reserve.go). The owner does the same, so it has no advantage.
+//
+// # Who may call
+//
+// Each process has a random secret, and its ID is the secret's hash. A greeting returns the ID to anyone. Any other
+// call carries the secret, and is accepted if the callee has got its hash from an address in its own gateway.peers
+// (serve.go). So whoever answers at a listed address is trusted, and nobody else, whatever token they have.
+//
+// # Invariants
+//
+//   - A window is cut by the round trip at both ends, so a slow network makes a site slower, never faster (windowOf).
+//   - A listed gateway that takes no part keeps its share of each limit, because it may be crawling (Group.Stretch).
+//   - A gateway waits one spacing after a site's owner has changed, because the new owner does not know the last
+//     start (view.ownerOf). That includes its own start, before which it must also have called its peers.
+//   - A gateway that has closed its port owns nothing, but goes on calling. Those that know it introduce it to
+//     gateways that start later (Group.Leave).
+package peering

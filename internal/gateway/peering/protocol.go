@@ -1,0 +1,45 @@
+package peering
+
+import (
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/policy/usage"
+)
+
+// Gateways of different releases meet during an update, so these names and the fields below must keep their meaning.
+const (
+	// pathPrefix is under /v1/, because a gateway's port treats any other path as a proxy request.
+	pathPrefix   = "/v1/peer/"
+	greetPath    = pathPrefix + "greet"    // returns a greeting
+	exchangePath = pathPrefix + "exchange" // takes and returns an exchange
+	reservePath  = pathPrefix + "reserve"  // takes a pacing.Claim, and returns a booking
+
+	secretHeader = "Egressfleet-Peer-Secret" //nolint:gosec // the name of a header
+	// calleeHeader has the ID that the caller expects. What it sends depends on what that process already has.
+	calleeHeader = "Egressfleet-Peer-Callee"
+)
+
+const (
+	maxMessageBytes = 4 << 20
+	maxCounts       = 5000 // in one message; the rest follow in the next
+	maxGateways     = 256
+)
+
+type greeting struct {
+	ID string `json:"id"`
+}
+
+type exchange struct {
+	Counts usage.Record `json:"counts,omitempty"`
+	// Complete says that the receiver now has all the sender's counts, which include those of earlier processes.
+	Complete bool `json:"complete,omitempty"`
+	// Leaving is set by a caller that can no longer be called.
+	Leaving bool `json:"leaving,omitempty"`
+	// Introduces has, in an answer, the IDs of such callers.
+	Introduces []string `json:"introduces,omitempty"`
+}
+
+type booking struct {
+	Wait   time.Duration `json:"wait"`
+	Booked bool          `json:"booked"`
+}
