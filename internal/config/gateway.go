@@ -98,13 +98,13 @@ func gatewaySettings() []setting {
 			func(c *Config, v string) error { return setGatewayURL(&c.Gateway.URL, v) },
 		},
 		{
-			keyPeers, "gateway-peers", "", "comma-separated HOST:PORT of the gateways whose traffic the api role " +
-				"shows, besides that of its own process; a name stands for all its addresses",
+			keyPeers, "gateway-peers", "", "comma-separated HOST:PORT of all gateways; a name stands for all its " +
+				"addresses. They keep one Crawl-delay and one budget together, and the api role shows their traffic",
 			func(c *Config, v string) error { return setPeers(&c.Gateway.Peers, v) },
 		},
 		{
 			"gateway.tls.certificate", "gateway-tls-certificate", "", "PEM certificate chain for the gateway, " +
-				"reloaded on change; unset disables TLS. The api role verifies gateway.peers with it",
+				"reloaded on change; unset disables TLS. The api and gateway roles verify gateway.peers with it",
 			func(c *Config, v string) error { c.Gateway.TLS.Certificate = v; return nil },
 		},
 		{

@@ -186,6 +186,7 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 		err = serveErr
 	}
 	g.stopping.Store(true)
+	g.opts.Peers.Leave()
 	_ = clients.Close()
 	<-accepting // a connection that has just been accepted must count as a client
 	if g.isReplaced() {

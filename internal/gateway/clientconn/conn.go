@@ -60,7 +60,7 @@ func (c *Conn) CloseGracefully() {
 	_ = c.Close()
 }
 
-// Forget stops counting c. Call it after closing the connection beneath c directly.
+// Forget stops counting c. Call it after closing the connection beneath c directly, or if c is not a client's.
 func (c *Conn) Forget() { c.listener.remove(c) }
 
 // DiscardUploadOnClose notes that a request was answered before the end of its body.

@@ -79,9 +79,7 @@ func (p *process) gatewayOptions() (options gateway.Options, err error) {
 		AlwaysChallenge: cfg.AlwaysChallenge, Descriptors: descriptors.Limit(descriptorLimit()),
 	}
 	options.Ledger = p.ledger
-	if options.Peers, err = p.peerGroup(); err != nil {
-		return options, err
-	}
+	options.Peers = p.peerGroup()
 	options.Handler = options.Peers.Handler(options.Handler)
 	if p.view != nil {
 		options.View = p.view
