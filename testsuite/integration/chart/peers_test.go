@@ -39,10 +39,21 @@ func TestPeers_NameEveryGatewayPod(t *testing.T) {
 		require.Equal(t, gateway.Spec.Selector.MatchLabels, service.Spec.Selector)
 		_, cfg := apiDeployment(t, objects)
 		require.Equal(t, []string{service.Name + ".everything.svc:3128"}, cfg.Gateway.Peers)
+		files := writeConfigMap(t, objectsOfKind[corev1.ConfigMap](t, objects, "ConfigMap"))
+		require.Equal(t, cfg.Gateway.Peers, loadConfig(t, files, gateway).Gateway.Peers)
 	}
 
 	_, cfg := apiDeployment(t, render(t, "everything", "--set", "config.gateway.peers={elsewhere:1}"))
 	require.Equal(t, []string{"elsewhere:1"}, cfg.Gateway.Peers)
+}
+
+func TestPeers_SharedRateSuitsEveryRole(t *testing.T) {
+	t.Parallel()
+	objects := render(t, "everything", "--set", "together=false,config.gateway.sharedRate=true")
+	files := writeConfigMap(t, objectsOfKind[corev1.ConfigMap](t, objects, "ConfigMap"))
+	for _, d := range objectsOfKind[appsv1.Deployment](t, objects, "Deployment") {
+		require.True(t, loadConfig(t, files, d).Gateway.SharedRate, d.Name)
+	}
 }
 
 func TestPeers_APIMountsCertificateWithoutKey(t *testing.T) {
@@ -54,7 +65,7 @@ func TestPeers_APIMountsCertificateWithoutKey(t *testing.T) {
 	require.Equal(t, []corev1.KeyToPath{{Key: "tls.crt", Path: "tls.crt"}}, secret.Items)
 }
 
-func TestPeers_PoliciesLetOnlyAPIReachGateways(t *testing.T) {
+func TestPeers_PoliciesLetOnlyAPIAndGatewaysReachGateways(t *testing.T) {
 	t.Parallel()
 	objects := render(t, "everything", "--set", "together=false,outside.enabled=true")
 	gateway := gatewayObject[appsv1.Deployment](t, objects, "Deployment").Spec.Template.Labels
@@ -79,8 +90,8 @@ func TestPeers_PoliciesLetOnlyAPIReachGateways(t *testing.T) {
 			}
 		}
 	}
-	require.Equal(t, []string{"everything-egressfleet-api gateway"}, admitted)
-	require.Equal(t, []string{"everything-egressfleet-api 3128"}, sent)
+	require.ElementsMatch(t, []string{"everything-egressfleet-api gateway", "everything-egressfleet-gateway gateway"}, admitted)
+	require.ElementsMatch(t, []string{"everything-egressfleet-api 3128", "everything-egressfleet-gateway 3128"}, sent)
 
 	openEgress := render(t, "everything", "--set-json", "networkPolicy.egress=[]")
 	for _, policy := range objectsOfKind[networkingv1.NetworkPolicy](t, openEgress, "NetworkPolicy") {

@@ -91,7 +91,7 @@ spec:
                   key: {{ .Values.gateway.upstreamsURL.key | default "url" | quote }}
             {{- end }}
             {{- $hasPeers := or ((.Values.config).gateway).peers (get (.Values.config | default dict) "gateway.peers") }}
-            {{- if and $part.api (.Values.gateway).enabled (not $hasPeers) }}
+            {{- if and (or $part.api $part.gateway) (.Values.gateway).enabled (not $hasPeers) }}
             # Not in worker.yaml, because an older image rejects an unknown key but only warns about a variable.
             - {name: EGRESSFLEET_GATEWAY_PEERS, value: "{{ $fullname }}-peers.{{ .Release.Namespace }}.svc:{{ .Values.gateway.port }}"}
             {{- end }}

@@ -31,7 +31,8 @@ spec:
     # appProtocol stops a service mesh from treating proxy requests as ordinary HTTP.
     - {name: gateway, port: {{ .Values.gateway.port }}, targetPort: gateway, appProtocol: tcp}
 ---
-# The API asks every gateway for its traffic. It includes unready Pods, because they are the ones to report.
+# The API asks every gateway for its traffic, and the gateways share their limits. It includes unready Pods, because
+# they are the ones to report, and a gateway must meet the others before it gets clients.
 apiVersion: v1
 kind: Service
 metadata:
@@ -79,27 +80,34 @@ spec:
             matchLabels:
               {{- include "egressfleet.selector" . | nindent 14 }}
               egressfleet/api: "true"
-{{- if .Values.networkPolicy.egress }}
----
-# Adds to networkPolicy.egress. Without that value, this policy would forbid the API's other traffic.
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: {{ include "egressfleet.fullname" . }}-peers
-  labels: {{- include "egressfleet.labels" . | nindent 4 }}
-spec:
-  podSelector:
-    matchLabels:
-      {{- include "egressfleet.selector" . | nindent 6 }}
-      egressfleet/api: "true"
-  policyTypes: [Egress]
-  egress:
-    - ports: [{port: {{ .Values.gateway.port }}, protocol: TCP}]
-      to:
         - podSelector:
             matchLabels:
               {{- include "egressfleet.selector" . | nindent 14 }}
               app.kubernetes.io/component: gateway
+{{- if .Values.networkPolicy.egress }}
+{{- $callers := dict "peers" (dict "egressfleet/api" "true") "gateway-peers" (dict "app.kubernetes.io/component" "gateway") }}
+{{- range $name, $label := $callers }}
+---
+# Adds to networkPolicy.egress. Without that value, this policy would forbid these Pods' other traffic.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "egressfleet.fullname" $ }}-{{ $name }}
+  labels: {{- include "egressfleet.labels" $ | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "egressfleet.selector" $ | nindent 6 }}
+      {{- toYaml $label | nindent 6 }}
+  policyTypes: [Egress]
+  egress:
+    - ports: [{port: {{ $.Values.gateway.port }}, protocol: TCP}]
+      to:
+        - podSelector:
+            matchLabels:
+              {{- include "egressfleet.selector" $ | nindent 14 }}
+              app.kubernetes.io/component: gateway
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}
