@@ -34,7 +34,7 @@ func (l *lab) startWithPeer() (peer *lab) {
 		each.useSites(`[{match: "*", rate: 1}]`)
 		each.opts.SharedRate = true
 		each.opts.Limits.MaxConnections = 4
-		each.opts.Ledger = budget.NewLedger(budget.Options{Writer: "w", Logger: each.opts.Logger, Metrics: each.opts.Metrics})
+		each.opts.Ledger = budget.NewLedger(budget.Options{Logger: each.opts.Logger, Metrics: each.opts.Metrics})
 		each.opts.Peers = peering.New(peering.Options{
 			List:   peerlist.List{Entries: []string{"127.0.0.1:1", "127.0.0.1:2"}},
 			Ledger: each.opts.Ledger, Logger: each.opts.Logger, OnPeerRequest: UncountConnection, Dial: dial,

@@ -30,7 +30,8 @@ func (f gatewayFarm) startSharing(count int, rate float64) (workers []farmWorker
 		w := farmWorker{gateway: peers[i]}
 		w.cmd = f.Command("worker", "--role=gateway", "--metrics-port=0", "--echo-port=0",
 			fmt.Sprint("--gateway-port=", port), "--gateway-tls-key="+f.Path("tls.key"),
-			"--gateway-peers="+strings.Join(peers, ","), "--gateway-shared-rate=true", fmt.Sprint("--gateway-site-rate=", rate))
+			"--gateway-peers="+strings.Join(peers, ","), "--gateway-shared-rate=true",
+			fmt.Sprint("--gateway-site-rate=", rate))
 		w.Process = fleettest.Start(f.T, w.cmd)
 		w.WaitUntil(func() bool { return strings.Contains(w.Log.String(), "egressfleet is up") })
 		workers = append(workers, w)

@@ -18,9 +18,14 @@ func TestCalendar_KeepsASpacingBetweenGateways(t *testing.T) {
 		change(&c)
 		return c
 	}
-	delayed := with(func(c *Claim) { c.Host, c.Delay = "www", 10*s })
+	delayed := with(func(c *Claim) {
+		c.Host = "www"
+		c.Delay = 10 * s
+	})
 	tunnel := with(func(c *Claim) { c.Kind = NewTunnel })
 	first := with(func(c *Claim) { c.Kind = FirstInTunnel })
+	inASecond := with(func(c *Claim) { c.After = s })
+	urgent := with(func(c *Claim) { c.Within = s })
 	type step struct {
 		gateway string
 		claim   Claim
@@ -29,10 +34,10 @@ func TestCalendar_KeepsASpacingBetweenGateways(t *testing.T) {
 	for name, steps := range map[string][]step{
 		"in order of arrival":            {{"a", rate, 0}, {"b", rate, 2 * s}, {"c", rate, 4 * s}},
 		"not between its own":            {{"a", rate, 0}, {"a", rate, 0}, {"b", rate, 2 * s}},
-		"no extension past another's":    {{"a", rate, 0}, {"b", rate, 2 * s}, {"a", with(func(c *Claim) { c.After = s }), 4 * s}},
+		"no extension past another's":    {{"a", rate, 0}, {"b", rate, 2 * s}, {"a", inASecond, 4 * s}},
 		"before a host's distant window": {{"a", delayed, 0}, {"b", delayed, 11 * s}, {"c", rate, 2 * s}},
 		"a tunnel and its first request": {{"a", tunnel, 0}, {"b", first, 0}, {"c", tunnel, 2 * s}, {"d", rate, 4 * s}},
-		"nothing that is too late":       {{"a", rate, 0}, {"b", with(func(c *Claim) { c.Within = s }), 2 * s}, {"c", rate, 2 * s}},
+		"nothing that is too late":       {{"a", rate, 0}, {"b", urgent, 2 * s}, {"c", rate, 2 * s}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var calendar Calendar
@@ -59,7 +64,11 @@ func TestClaim_IsValidOnlyWithinBounds(t *testing.T) {
 	t.Parallel()
 	require.True(t, Claim{Site: "shop", Delay: time.Hour, Length: time.Second}.IsValid())
 	for _, c := range []Claim{
-		{}, {Length: time.Hour}, {Length: 1, Delay: -1}, {Length: 1, After: never}, {Length: 1, Kind: 9},
+		{},
+		{Length: time.Hour},
+		{Length: 1, Delay: -1},
+		{Length: 1, After: never},
+		{Length: 1, Kind: 9},
 		{Length: 1, Host: strings.Repeat("a", 256)},
 	} {
 		require.False(t, c.IsValid(), "%+v", c)

@@ -36,7 +36,8 @@ func (g *Group) Reserve(c pacing.Claim) pacing.Window {
 	sent.After = max(c.After-roundTrip, 0)
 	sent.Length += 2 * roundTrip
 	answer, err := call[pacing.Claim, booking](context.Background(), ownerClient, reservePath, g.credentials(owner), sent)
-	isWrong := answer.Wait < sent.After || (answer.Booked && answer.Wait > sent.Within)
+	isInTime := answer.Wait <= sent.Within
+	isWrong := answer.Wait < sent.After || answer.Booked != isInTime
 	if err != nil || isWrong {
 		g.wantRound()
 		return ownShare(c, len(v.members), asked)

@@ -231,7 +231,9 @@ func TestOwner_SuccessorWaitsOneDelay(t *testing.T) {
 
 func TestOwner_WrongAnswersLeaveAGatewayItsShare(t *testing.T) {
 	t.Parallel()
-	for _, answer := range []string{"<html>", `{"wait": -5, "booked": true}`, `{"wait": 9000000000000000, "booked": true}`} {
+	for _, answer := range []string{
+		"<html>", "{}", `{"wait": -5, "booked": true}`, `{"wait": 9000000000000000, "booked": true}`,
+	} {
 		simulate(t, func(t *testing.T, c *cluster) {
 			nodes := c.startAll(2)
 			nodes[0].fault.Store(new(func(w http.ResponseWriter, r *http.Request) bool {

@@ -11,7 +11,8 @@ import (
 )
 
 func counted(writer string, bytes int64) usage.Record {
-	return usage.Record{{Key: usage.Key{Subject: usage.Subject{Token: "shop"}, Day: "2000-01-01", Writer: writer}, Bytes: bytes}}
+	key := usage.Key{Subject: usage.Subject{Token: "shop"}, Day: "2000-01-01", Writer: writer}
+	return usage.Record{{Key: key, Bytes: bytes}}
 }
 
 func (n *node) total() (bytes int64) {
