@@ -90,7 +90,8 @@ func TestPeers_PoliciesLetOnlyAPIAndGatewaysReachGateways(t *testing.T) {
 			}
 		}
 	}
-	require.ElementsMatch(t, []string{"everything-egressfleet-api gateway", "everything-egressfleet-gateway gateway"}, admitted)
+	wantAdmitted := []string{"everything-egressfleet-api gateway", "everything-egressfleet-gateway gateway"}
+	require.ElementsMatch(t, wantAdmitted, admitted)
 	require.ElementsMatch(t, []string{"everything-egressfleet-api 3128", "everything-egressfleet-gateway 3128"}, sent)
 
 	openEgress := render(t, "everything", "--set-json", "networkPolicy.egress=[]")
