@@ -134,7 +134,7 @@ func (c *cluster) dial(_ context.Context, _, to string) (net.Conn, error) {
 type node struct {
 	*Group
 	cluster  *cluster
-	ctx      context.Context //nolint:containedctx // the life of the process
+	ctx      context.Context // the life of the process
 	stop     func()
 	port     *port
 	ledger   *fakeLedger
