@@ -48,6 +48,8 @@ type Ticket struct {
 	// failOnPause is Request.FailOnPause, except from a tunnel's opening until its first request has gone. Inside a
 	// tunnel, failing means closing it, and HTTP clients repeat a request after that only on a used connection.
 	failOnPause bool
+	// outlivesClient is set by NewOwnTicket.
+	outlivesClient bool
 }
 
 // NewTicket returns a ticket that holds nothing yet, and the context that its Cancel ends. The caller must
@@ -103,7 +105,7 @@ func (t *Ticket) Selection() *balancer.Selection { return t.selection.Load() }
 // ClientLeft reports whether the client has closed its connection while the request was delayed. The HTTP
 // server notices that only once the request's body has been read.
 func (t *Ticket) ClientLeft() bool {
-	return time.Since(t.created) > hangUpCheckAfter && t.conn.HasHungUp()
+	return !t.outlivesClient && time.Since(t.created) > hangUpCheckAfter && t.conn.HasHungUp()
 }
 
 // review is called with the Controller's lock.

@@ -116,7 +116,7 @@ func (t *Ticket) awaitTurn(ctx context.Context, kind pacing.Kind, wait patience)
 		turn, err = acquire()
 	}
 	if timeout, ok := errors.AsType[*pacing.TimeoutError](err); ok {
-		return nil, turnTimedOut(timeout)
+		return nil, blameDelay(turnTimedOut(timeout), t.pacingRequest(kind).Limits)
 	}
 	if err != nil {
 		return nil, err

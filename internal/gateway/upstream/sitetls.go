@@ -100,6 +100,13 @@ func refusesProtocols(err error) bool {
 	return isTLSAlert(err) && strings.HasSuffix(err.Error(), noApplicationProtocol.Error())
 }
 
+// ErrNotTLS is the failure for a site that answers a TLS handshake in another protocol.
+var ErrNotTLS = func() *proxyerr.Error {
+	e := proxyerr.AttemptError(proxyerr.FaultTarget, "tls_protocol_error", "the site does not use TLS on this port")
+	e.EmptyTunnel = true
+	return e
+}()
+
 // handshakeError classifies a failed TLS handshake with a site.
 //
 // After a bad certificate, other upstreams are tried, because this one may have led somewhere else. It is
@@ -115,7 +122,7 @@ func handshakeError(err error) (e *proxyerr.Error) {
 		e = proxyerr.AttemptTimeout(proxyerr.FaultTarget, "connection_timeout",
 			"the site did not complete the TLS handshake in time")
 	case errors.As(err, new(tls.RecordHeaderError)):
-		e = proxyerr.AttemptError(proxyerr.FaultTarget, "tls_protocol_error", "the site does not use TLS on this port")
+		return ErrNotTLS
 	default:
 		e = proxyerr.AttemptError(proxyerr.FaultTarget, "tls_protocol_error",
 			"the site broke off the TLS handshake; it may need a client certificate, "+
