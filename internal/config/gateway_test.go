@@ -48,7 +48,6 @@ func TestLoad_RejectsInvalidGatewaySettings(t *testing.T) {
 		"TLS_CERTIFICATE=c":       `gateway.tls.certificate: "c" needs gateway.tls.key`,
 		"INTERCEPT_KEY=k":         `gateway.intercept.key: "k" needs gateway.intercept.certificate`,
 		"INTERCEPT_CERTIFICATE=c": `gateway.intercept.certificate: "c" needs gateway.intercept.key`,
-		"INTERCEPT_SITE_CA=s":     `gateway.intercept.siteCA: "s" needs gateway.intercept.certificate`,
 		"SOURCES=10.0.0.0/8=NAME": "gateway.sources: 10.0.0.0/8 names a token and needs api.tokensFile",
 		"SOURCES=::1/128=a,NAME":  "gateway.sources: entry 2: is not CIDR=TOKEN_NAME",
 		"SOURCES=10.0.0.1=NAME":   `"10.0.0.1" is not a CIDR`,

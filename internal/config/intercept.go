@@ -27,13 +27,13 @@ func (i Intercept) Enabled() bool { return i.CA != TLS{} }
 
 // Open loads the files. The issuer is nil without a CA, and the roots are nil without SiteCA.
 func (i Intercept) Open(log *slog.Logger) (issuer *ca.Issuer, siteRoots *x509.CertPool, err error) {
-	if !i.Enabled() {
-		return nil, nil, nil
-	}
 	if i.SiteCA != "" {
 		if siteRoots, err = ca.SiteRoots(i.SiteCA); err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", keySiteCA, err)
 		}
+	}
+	if !i.Enabled() { // the gateway still verifies the sites whose robots.txt it fetches
+		return nil, siteRoots, nil
 	}
 	issuer, err = ca.Open(keypair.Files{
 		Certificate: i.CA.Certificate, CertificateSetting: keyInterceptCertificate,
@@ -42,13 +42,7 @@ func (i Intercept) Open(log *slog.Logger) (issuer *ca.Issuer, siteRoots *x509.Ce
 	return issuer, siteRoots, err
 }
 
-func (i Intercept) validate() error {
-	if i.SiteCA != "" && !i.Enabled() {
-		return fmt.Errorf("%s: %q needs %s and %s; \"egressfleet ca create\" writes both",
-			keySiteCA, i.SiteCA, keyInterceptCertificate, keyInterceptKey)
-	}
-	return i.CA.validate(keyIntercept)
-}
+func (i Intercept) validate() error { return i.CA.validate(keyIntercept) }
 
 func interceptSettings() []setting {
 	return []setting{
@@ -62,8 +56,8 @@ func interceptSettings() []setting {
 			func(c *Config, v string) error { c.Gateway.Intercept.CA.Key = v; return nil },
 		},
 		{
-			keySiteCA, "gateway-intercept-site-ca", "", "PEM roots that verify intercepted sites, in addition to " +
-				"the system's, reloaded on change",
+			keySiteCA, "gateway-intercept-site-ca", "", "PEM roots that verify sites for interception and robots.txt, " +
+				"in addition to the system's, reloaded on change",
 			func(c *Config, v string) error { c.Gateway.Intercept.SiteCA = v; return nil },
 		},
 	}
