@@ -1,0 +1,38 @@
+package config
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/ca"
+)
+
+func TestAgent_MustBeAProductToken(t *testing.T) {
+	var agent string
+	for _, valid := range []string{"", "ShopBot", "shop_bot-news"} {
+		require.NoError(t, setAgent(&agent, valid))
+		assert.Equal(t, valid, agent)
+	}
+	for invalid, fix := range map[string]string{"PriceBot/1.0": "PriceBot", "My Bot": "My", "*": "ShopBot", "B2": "B"} {
+		assert.ErrorContains(t, setAgent(&agent, invalid), `without a version, such as "`+fix+`"`)
+	}
+}
+
+func TestSiteCA_WorksWithoutInterception(t *testing.T) {
+	certificate, _, err := ca.Generate(nil, time.Now())
+	require.NoError(t, err)
+	files := Intercept{SiteCA: filepath.Join(t.TempDir(), "sites.crt")}
+	require.NoError(t, os.WriteFile(files.SiteCA, certificate, 0o600))
+
+	require.NoError(t, files.validate())
+	issuer, roots, err := files.Open(slog.New(slog.DiscardHandler))
+	require.NoError(t, err)
+	assert.Nil(t, issuer)
+	assert.NotNil(t, roots)
+}

@@ -1,0 +1,154 @@
+package robots
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
+)
+
+func secure(host string) Origin {
+	return Origin{Target: target.Target{Host: host, Port: 443}, TLS: true}
+}
+
+func serves(text string) FetchFunc {
+	return func(_ context.Context, agent string) (*File, error) { return Parse(text, agent), nil }
+}
+
+func fails(err error) FetchFunc {
+	return func(context.Context, string) (*File, error) { return nil, err }
+}
+
+func mustLoad(t *testing.T, c *Cache, origin Origin, run FetchFunc) Status {
+	status, err := c.Load(t.Context(), origin, "", run)
+	require.NoError(t, err)
+	return status
+}
+
+func liveHeap() int {
+	runtime.GC()
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int(stats.HeapAlloc)
+}
+
+func TestCache_StaysWithinItsBytes(t *testing.T) {
+	for name, c := range map[string]struct {
+		hosts int
+		text  string
+	}{
+		"empty files": {30_000, ""},
+		"large files": {8, anyone + "Disallow: /" + strings.Repeat("é", maxFileBytes/2)},
+		"many rules":  {8, anyone + strings.Repeat("Allow:/\n", maxFileBytes/8)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			before := liveHeap()
+			cache := NewCache()
+			inUse := secure("in-use.example")
+			mustLoad(t, cache, inUse, serves(""))
+			for i := range c.hosts {
+				mustLoad(t, cache, secure(fmt.Sprintf("www.host-%d.example", i)), serves(c.text))
+				require.False(t, cache.Lookup(inUse, "").Due)
+			}
+			assert.Less(t, liveHeap()-before, minCacheBytes)
+			assert.True(t, cache.Lookup(secure("www.host-0.example"), "").Due)
+			cache.Clear()
+			assert.Empty(t, cache.byHost)
+			assert.Empty(t, cache.byDomain)
+		})
+	}
+}
+
+func TestCache_KeepsTheDelayOfEachOriginWhileItIsInUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCache()
+		plain := Origin{Target: target.Target{Host: "shop.example", Port: 80}}
+		mustLoad(t, c, plain, serves(anyone+"Crawl-delay: 9"))
+		mustLoad(t, c, secure("shop.example"), serves(anyone+"Crawl-delay: 2"))
+		assert.Equal(t, 9*time.Second, c.Delay("shop.example"))
+		assert.Zero(t, c.Delay("www.shop.example"))
+
+		<-time.After(maxAge)
+		assert.True(t, c.Lookup(secure("shop.example"), "").Due)
+		assert.Equal(t, 2*time.Second, c.Delay("shop.example"))
+	})
+}
+
+func TestCache_TriesTheNextRequesterOnlyIfTheSiteHasNotAnswered(t *testing.T) {
+	errNoExit := errors.New("no exit")
+	for first, secondFetches := range map[error]bool{
+		errNoExit: true, &Failure{Unanswered: true}: true, &Failure{Reason: "500"}: false,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := NewCache()
+			origin := secure("shop.example")
+			go func() {
+				status, err := c.Load(t.Context(), origin, "first", func(context.Context, string) (*File, error) {
+					<-time.After(time.Second)
+					return nil, first
+				})
+				assert.Nil(t, status.File)
+				assert.Equal(t, errors.Is(first, errNoExit), err != nil)
+			}()
+			synctest.Wait()
+			assert.Equal(t, secondFetches, mustLoad(t, c, origin, serves("")).File != nil)
+		})
+	}
+}
+
+func TestCache_EndsAFetchThatNobodyWaitsFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCache()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := c.Load(ctx, secure("shop.example"), "", func(ctx context.Context, _ string) (*File, error) {
+			<-ctx.Done()
+			return nil, &Failure{Reason: "cut off"}
+		})
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		synctest.Wait()
+		assert.Empty(t, c.loads)
+		assert.True(t, c.Lookup(secure("shop.example"), "").Due)
+	})
+}
+
+func TestCache_DropsAFileThatWasFetchedForAnotherAgent(t *testing.T) {
+	c := NewCache()
+	mustLoad(t, c, secure("shop.example"), func(context.Context, string) (*File, error) {
+		c.Configure("ShopBot", 0)
+		return new(File), nil
+	})
+	assert.True(t, c.Lookup(secure("shop.example"), "").Due)
+}
+
+func TestCache_ReportsTheStrictestFilesOfADomain(t *testing.T) {
+	c := NewCache()
+	for i := range 20 {
+		mustLoad(t, c, secure(fmt.Sprintf("a%d.shop.example", i)), serves(""))
+	}
+	mustLoad(t, c, secure("slow.shop.example"), serves(anyone+"Crawl-delay: 1.5"))
+	mustLoad(t, c, secure("down.shop.example"), fails(&Failure{Reason: "the site answered 500"}))
+	for _, host := range []string{"closed.shop.example", "hidden.shop.example", "other.example"} {
+		mustLoad(t, c, secure(host), serves(anyone+"Disallow: /"))
+	}
+
+	files := c.Files("shop.example", func(host string) bool { return host != "hidden.shop.example" })
+	require.Len(t, files, 10)
+	var got []string
+	for _, f := range files[:4] {
+		got = append(got, fmt.Sprintf("%s %t %g %s", f.Origin, f.DisallowsAll, f.DelaySeconds, f.Error))
+	}
+	assert.Equal(t, []string{
+		"https://closed.shop.example true 0 ", "https://down.shop.example true 0 the site answered 500",
+		"https://slow.shop.example false 1.5 ", "https://a0.shop.example false 0 ",
+	}, got)
+}

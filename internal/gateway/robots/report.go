@@ -1,0 +1,67 @@
+package robots
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
+
+const maxReportedFiles = 10
+
+// Files describes the files of the hosts that belong to a registrable domain and pass has. It returns at most 10,
+// first those that stop or slow the crawl the most. Its cost does not grow with the number of other domains.
+func (c *Cache) Files(domain string, has func(host string) bool) []v1.RobotsFile {
+	// Requests need the lock, so it is not held for has or for sorting. What describe reads does not change.
+	entries := slices.DeleteFunc(c.entriesInUse(domain), func(e *entry) bool { return !has(e.origin.Host) })
+	var files []v1.RobotsFile
+	for _, e := range entries {
+		files = append(files, e.describe())
+	}
+	slices.SortFunc(files, func(a, b v1.RobotsFile) int {
+		return cmp.Or(
+			cmp.Compare(severity(b), severity(a)),
+			cmp.Compare(b.DelaySeconds, a.DelaySeconds),
+			cmp.Compare(a.Origin, b.Origin),
+		)
+	})
+	return slices.Clone(files[:min(len(files), maxReportedFiles)])
+}
+
+func (c *Cache) entriesInUse(domain string) (entries []*entry) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	for e := range c.byDomain[domain] {
+		if e.agent == c.agent && e.isInUse(now) {
+			entries = append(entries, e)
+		}
+	}
+	return entries
+}
+
+func (e *entry) describe() v1.RobotsFile {
+	described := v1.RobotsFile{Origin: e.origin.String(), FetchedAt: e.fetchedAt, DisallowsAll: true}
+	if e.file != nil {
+		described.DelaySeconds = e.file.delaySeconds
+		described.DisallowsAll = e.file.totalRefusal != ""
+	}
+	if e.failure != nil {
+		described.Error = e.failure.Reason
+	}
+	return described
+}
+
+func severity(f v1.RobotsFile) int {
+	switch {
+	case f.DisallowsAll:
+		return 3
+	case f.DelaySeconds > 0:
+		return 2
+	case f.Error != "":
+		return 1
+	default:
+		return 0
+	}
+}
