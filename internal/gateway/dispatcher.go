@@ -29,6 +29,8 @@ type dispatcher struct {
 	transport *upstream.Transport
 	recorder  *recorder
 
+	reviewRobots func(*request) // set by newRobotsGuard
+
 	lastRequest timing.Stamp
 }
 
@@ -68,7 +70,10 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 		Site:        r.site,
 		Tunnel:      r.protocol.isTunnel() && !r.name.Intercept,
 		FailOnPause: r.failOnPause,
-		OnReview:    func() { d.recorder.flushBytes(r) },
+		OnReview: func() {
+			d.recorder.flushBytes(r)
+			d.reviewRobots(r)
+		},
 	})
 }
 
