@@ -11,6 +11,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/hostname"
 	"github.com/egressfleet/egressfleet/internal/document"
+	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
 
 // The range of a rate. The lowest is a request in about 17 minutes.
@@ -24,9 +25,12 @@ type entry struct {
 	Backoff     Backoff  `document:"lower"   json:"backoff"`
 	BanStatus   *[]int   `json:"banStatus"`
 	RetryBanned *bool    `json:"retryBanned"`
+	Deny        *bool    `json:"deny"`
+	Exits       string   `json:"exits"`
 	Robots      string   `document:"lower"   json:"robots"`
 
-	source document.Value
+	source   document.Value
+	selector proxyselector.Selector // of Exits
 }
 
 // Read returns the rules in a list. Its error covers every invalid rule.
@@ -58,12 +62,17 @@ func Read(list document.Value) (Rules, error) {
 func byGenerality(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }
 
 func readEntry(item document.Value) (e entry, err error) {
+	if err := checkSplitExits(item); err != nil {
+		return e, err
+	}
 	if err := item.Decode(&e); err != nil {
 		return e, err
 	}
 	e.source = item
 	e.Match, err = normalizeMatch(item.Get("match"), e.Match)
-	return e, errors.Join(err, e.checkLimits(), e.checkResponses())
+	var exitsErr error
+	e.selector, exitsErr = e.readExits()
+	return e, errors.Join(err, e.checkLimits(), e.checkResponses(), e.checkDeny(), exitsErr, e.checkRobots())
 }
 
 func normalizeMatch(v document.Value, match string) (string, error) {
@@ -122,9 +131,7 @@ func (e entry) inherit(r Rule) *Rule {
 	r.Backoff = cmp.Or(e.Backoff, r.Backoff, BackoffSite)
 	r.Rate, r.Concurrency = *cmp.Or(e.Rate, &r.Rate), *cmp.Or(e.Concurrency, &r.Concurrency)
 	r.BanStatus, r.RetryBanned = *cmp.Or(e.BanStatus, &r.BanStatus), *cmp.Or(e.RetryBanned, &r.RetryBanned)
-	if e.Robots != "" {
-		r.ObeysRobots = e.Robots == "obey"
-	}
+	e.restrict(&r)
 	return &r
 }
 

@@ -2,6 +2,7 @@
 package siterule
 
 import (
+	"fmt"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -36,11 +37,18 @@ type Rule struct {
 
 	// DeniedBy is the match of the rule that denies the hosts, or empty.
 	DeniedBy string
-	// Exits narrows the exits of each request. ExitsText is how it was written.
+	// Exits narrows the exits of each request. ExitsText is how it was written, and ExitsBy is the match of the rule
+	// that has it. All three are zero if any exit may serve.
 	Exits     proxyselector.Selector
 	ExitsText string
+	ExitsBy   string
 	// ObeysRobots is set by robots: obey.
 	ObeysRobots bool
+}
+
+// DescribeExits names the rule's exits in a message.
+func (r *Rule) DescribeExits() string {
+	return fmt.Sprintf("exits: %s in the rule for %s", r.ExitsText, r.ExitsBy)
 }
 
 // IsBan reports whether a response with that status may mean that the site has banned the exit.
@@ -79,6 +87,27 @@ func (rs Rules) Scopes() (scopes []string) {
 	}
 	slices.Sort(scopes)
 	return slices.Compact(scopes)
+}
+
+// Denied returns the matches of the rules that say deny: true, sorted. Any may be among them.
+func (rs Rules) Denied() (matches []string) {
+	for match, r := range rs {
+		if r.DeniedBy == match {
+			matches = append(matches, match)
+		}
+	}
+	slices.Sort(matches)
+	return matches
+}
+
+// HasExits reports whether any rule narrows the exits.
+func (rs Rules) HasExits() bool {
+	for _, r := range rs {
+		if r.ExitsBy != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // parent returns the next less specific match, or "" after Any.

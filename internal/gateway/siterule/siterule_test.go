@@ -19,8 +19,16 @@ func TestFor_TakesEachFieldFromTheMostSpecificRule(t *testing.T) {
 - {match: 192.0.2.1, rate: 1}`)
 	require.NoError(t, err)
 	forbidden := []int{403}
-	other := siterule.Rule{Concurrency: 8, Backoff: siterule.BackoffSite, BanStatus: forbidden}
-	for host, want := range map[string]siterule.Rule{
+	type fields struct {
+		scope       string
+		rate        float64
+		concurrency int
+		backoff     siterule.Backoff
+		banStatus   []int
+		retryBanned bool
+	}
+	other := fields{concurrency: 8, backoff: siterule.BackoffSite, banStatus: forbidden}
+	for host, want := range map[string]fields{
 		"shop.example":          {"shop.example", 2, 4, siterule.BackoffExit, forbidden, true},
 		"a.b.shop.example":      {"shop.example", 2, 4, siterule.BackoffExit, forbidden, true},
 		"api.shop.example":      {"shop.example", 2, 4, siterule.BackoffExit, []int{}, false},
@@ -29,7 +37,10 @@ func TestFor_TakesEachFieldFromTheMostSpecificRule(t *testing.T) {
 		"192.0.2.1":             {"192.0.2.1", 1, 8, siterule.BackoffSite, forbidden, false},
 		"myshop.example":        other, "192.0.2.11": other, "2001:db8::1": other,
 	} {
-		require.Equal(t, want, *rules.For(host), host)
+		require.Equal(t, siterule.Rule{
+			Scope: want.scope, Rate: want.rate, Concurrency: want.concurrency, Backoff: want.backoff,
+			BanStatus: want.banStatus, RetryBanned: want.retryBanned,
+		}, *rules.For(host), host)
 	}
 }
 
