@@ -36,6 +36,7 @@ type Grant struct {
 	scope      Scope  // the highest ordered scope, if any
 	gateway    bool   // ScopeGateway is listed
 	namespaces []string
+	sites      []string // sorted; empty allows all
 	selector   labels.Selector
 	limiter    *rate.Limiter // nil for no rate limit
 	done       chan struct{} // nil if it cannot be revoked
@@ -120,7 +121,7 @@ func (g *Grant) revoke(removed bool) {
 
 func (g *Grant) equal(other *Grant) bool {
 	return g.Name == other.Name && g.scope == other.scope && g.gateway == other.gateway &&
-		slices.Equal(g.namespaces, other.namespaces) &&
+		slices.Equal(g.namespaces, other.namespaces) && slices.Equal(g.sites, other.sites) &&
 		g.Labels() == other.Labels() && g.limiter.Limit() == other.limiter.Limit() &&
 		g.allSharedSecrets == other.allSharedSecrets && slices.Equal(g.sharedSecrets, other.sharedSecrets)
 }

@@ -25,6 +25,8 @@ type tokenConfig struct {
 	Scopes     []Scope        `json:"scopes" document:"lower"`
 	Namespaces document.Value `json:"namespaces"`
 	Labels     document.Value `json:"labels"` // label selector
+	// Sites lists the domains and addresses that it may reach through the gateway.
+	Sites document.Value `json:"sites"`
 	// SharedSecrets lists the NAME/KEY pairs that its specs may refer to.
 	SharedSecrets document.Value `json:"sharedSecrets"`
 	// PerSecond is the sustained request rate.

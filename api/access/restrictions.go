@@ -21,7 +21,7 @@ func selectorTerms(selector string) int { return 1 + strings.Count(selector, ","
 
 // restrict sets the grant's restrictions.
 func (c tokenConfig) restrict(g *Grant) (err error) {
-	for _, v := range []document.Value{c.Namespaces, c.Labels} {
+	for _, v := range []document.Value{c.Namespaces, c.Labels, c.Sites} {
 		if v.Exists() && v.IsEmpty() {
 			return v.Errorf("is empty; give it a value, or remove the key to allow all")
 		}
@@ -30,6 +30,10 @@ func (c tokenConfig) restrict(g *Grant) (err error) {
 		return v.Errorf("is empty; give it a value: [NAME/KEY, ...], or [] to allow none")
 	}
 	if g.namespaces, err = parseList(c.Namespaces, dnsLabel, notLabel+", and write several as [a, b]"); err != nil {
+		return err
+	}
+	g.sites, err = parseSites(c.Sites)
+	if err != nil {
 		return err
 	}
 	g.allSharedSecrets = !c.SharedSecrets.Exists()

@@ -10,6 +10,7 @@ tokens:
   - name: spider
     sha256: 9d2e7b41c05f8a63e1b74d90a6c3f528b07e19d4c8a5362f71e0b9d45a8c6f13
     scopes: [gateway] # the gateway's password; among the other scopes, only admin includes it
+    sites: [shop.example, cdn.example] # with their subdomains; the gateway refuses other sites
 
   - name: dashboard
     sha256: 1f0e62c4b73a95d87dc08a9be5513fd26c2b6f04a19d87e3350c6bd4f2819ea7

@@ -13,6 +13,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/hostname"
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/policy/labelselector"
@@ -57,6 +58,7 @@ func (a *app) tokenCreateCommand() *cobra.Command {
 		Use: "create NAME", Short: "Create a token and add it to a tokens file", Long: tokenCreateHelp,
 		Args: exactly(1), ValidArgsFunction: cobra.NoFileCompletions,
 		Example: "  TOKEN=$(egressfleet token create crawler --scope gateway,discovery)\n" +
+			"  egressfleet token create prices --scope gateway --site shop.example,cdn.example\n" +
 			"  egressfleet token create shop --scope write -n shop --no-shared-secrets --file /etc/egressfleet/tokens.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.entry.Name = args[0]
@@ -71,6 +73,8 @@ func (a *app) tokenCreateCommand() *cobra.Command {
 	// It hides the global flag, which would otherwise be accepted and restrict nothing.
 	flags.StringSliceVarP(&o.entry.Namespaces, "namespace", "n", nil, "allow only these namespaces (default: all)")
 	flags.StringArrayVarP(&o.selectors, "labels", "l", nil, "allow only proxies that match this label selector")
+	flags.StringSliceVar(&o.entry.Sites, "site", nil,
+		"allow only these domains, with their subdomains, through the gateway (default: all)")
 	flags.StringSliceVar(&o.entry.SharedSecrets, "shared-secret", nil,
 		"allow specs to use only these shared secrets, as NAME/KEY (default: all)")
 	flags.BoolVar(&o.noSharedSecrets, "no-shared-secrets", false, "allow specs to use no shared secret")
@@ -82,7 +86,7 @@ func (a *app) tokenCreateCommand() *cobra.Command {
 
 // checkNotEmpty keeps an unset shell variable from lifting a restriction.
 func checkNotEmpty(cmd *cobra.Command) error {
-	for _, name := range []string{"namespace", "labels", "shared-secret", "file"} {
+	for _, name := range []string{"namespace", "labels", "site", "shared-secret", "file"} {
 		if f := cmd.Flags().Lookup(name); f.Changed && strings.Trim(f.Value.String(), `[]", `) == "" {
 			return usagef("--%s is empty; give it a value or omit it", name)
 		}
@@ -112,6 +116,13 @@ func (o *tokenOptions) checkRestrictions(cmd *cobra.Command) error {
 	for _, name := range append([]string{e.Name}, e.Namespaces...) {
 		if !v1.IsName(name) {
 			return usagef("%q is not a DNS label; use at most 63 lower-case letters, digits and -", name)
+		}
+	}
+	for i, site := range e.Sites {
+		e.Sites[i] = strings.TrimSpace(site)
+		if _, err := hostname.Parse(e.Sites[i]); err != nil {
+			return usagef("--site: %q is not a domain or an address; write one such as shop.example, "+
+				"which includes its subdomains", site)
 		}
 	}
 	e.Labels = strings.Join(o.selectors, ",")

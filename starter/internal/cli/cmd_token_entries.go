@@ -81,7 +81,7 @@ func tokenTable(v view, entries []tokens.Entry) string {
 		return "no tokens, so every client is refused\n"
 	}
 	const all = "(all)" // in brackets, because "all" is a valid namespace
-	rows := [][]string{{"NAME", "SCOPES", "NAMESPACES", "LABELS", "SHARED-SECRETS", "RATE"}}
+	rows := [][]string{{"NAME", "SCOPES", "NAMESPACES", "LABELS", "SHARED-SECRETS", "RATE", "SITES"}}
 	for _, e := range entries {
 		var scopes []string
 		for _, s := range e.Scopes {
@@ -96,7 +96,7 @@ func tokenTable(v view, entries []tokens.Entry) string {
 		}
 		rows = append(rows, []string{
 			e.Name, strings.Join(scopes, ","), cmp.Or(strings.Join(e.Namespaces, ","), all), cmp.Or(e.Labels, all),
-			secrets, rate,
+			secrets, rate, cmp.Or(strings.Join(e.Sites, ","), all),
 		})
 	}
 	return v.Table("", rows)

@@ -21,6 +21,7 @@ type item struct {
 	Scopes            []access.Scope `yaml:"scopes,flow"`
 	Namespaces        []string       `yaml:"namespaces,flow,omitempty"`
 	Labels            string         `yaml:"labels,omitempty"`
+	Sites             []string       `yaml:"sites,flow,omitempty"`
 	SharedSecrets     *[]string      `yaml:"sharedSecrets,flow,omitempty"`
 	RequestsPerSecond float64        `yaml:"requestsPerSecond,omitempty"`
 }
@@ -76,7 +77,7 @@ func (f *file) add(e Entry, hash string) ([]byte, error) {
 	if f.unknown {
 		return nil, errUnknownLayout
 	}
-	added := item{e.Name, hash, e.Scopes, e.Namespaces, e.Labels, nil, e.RequestsPerSecond}
+	added := item{e.Name, hash, e.Scopes, e.Namespaces, e.Labels, e.Sites, nil, e.RequestsPerSecond}
 	if e.SharedSecrets != nil {
 		added.SharedSecrets = &e.SharedSecrets
 	}

@@ -61,6 +61,7 @@ func decodeEntry(v document.Value) (stored, error) {
 		Scopes            []access.Scope `json:"scopes" document:"lower"`
 		Namespaces        []string       `json:"namespaces"`
 		Labels            document.Value `json:"labels"`
+		Sites             []string       `json:"sites"`
 		SharedSecrets     []string       `json:"sharedSecrets"`
 		RequestsPerSecond float64        `json:"requestsPerSecond"`
 	}
@@ -68,5 +69,9 @@ func decodeEntry(v document.Value) (stored, error) {
 	if e.SharedSecrets == nil && v.Get("sharedSecrets").Exists() {
 		e.SharedSecrets = []string{}
 	}
-	return stored{Entry{e.Name, e.Scopes, e.Namespaces, "", e.SharedSecrets, e.RequestsPerSecond}, e.SHA256}, err
+	entry := Entry{
+		Name: e.Name, Scopes: e.Scopes, Namespaces: e.Namespaces, Sites: e.Sites, SharedSecrets: e.SharedSecrets,
+		RequestsPerSecond: e.RequestsPerSecond,
+	}
+	return stored{entry, e.SHA256}, err
 }

@@ -28,6 +28,7 @@ type Entry struct {
 	Scopes     []access.Scope `json:"scopes"`
 	Namespaces []string       `json:"namespaces,omitempty"`
 	Labels     string         `json:"labels,omitempty"` // label selector
+	Sites      []string       `json:"sites,omitempty"`
 	// SharedSecrets lists NAME/KEY pairs. Nil allows all, and an empty list none.
 	SharedSecrets     []string `json:"sharedSecrets,omitzero"`
 	RequestsPerSecond float64  `json:"requestsPerSecond,omitempty"` // 0 for the default
