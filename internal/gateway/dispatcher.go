@@ -38,8 +38,8 @@ func (d *dispatcher) begin(ctx context.Context, p protocol, c *clientconn.Conn) 
 	return ctx, &request{protocol: p, client: c, start: time.Now(), ticket: ticket}
 }
 
-// admit checks an authenticated request against the destination filter, and waits until it is within the
-// connection limits.
+// admit checks an authenticated request against the destination filter and the rules, and waits until it is within
+// the connection limits.
 func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) error {
 	d.lastRequest.Touch()
 	r.requested = ""
@@ -63,13 +63,18 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 	}
 	r.site = d.admission.Site(to.Host, r.destination.Site)
 	defer r.addWait(time.Now())
-	return r.ticket.Admit(ctx, admission.Request{
-		Grant:       r.grant,
-		Site:        r.site,
-		Tunnel:      r.protocol.isTunnel() && !r.name.Intercept,
-		FailOnPause: r.failOnPause,
-		OnReview:    func() { d.recorder.flushBytes(r) },
+	err = r.ticket.Admit(ctx, admission.Request{
+		InterceptedHost: r.interceptedHost(),
+		Grant:           r.grant,
+		Site:            r.site,
+		Tunnel:          r.protocol.isTunnel() && !r.name.Intercept,
+		FailOnPause:     r.failOnPause,
+		OnReview:        func() { d.recorder.flushBytes(r) },
 	})
+	if err != nil {
+		return err
+	}
+	return r.checkSelector()
 }
 
 // checkTarget is the destination filter.
@@ -110,6 +115,9 @@ func (d *dispatcher) failover(
 			selection.Succeeded(exit, !r.protocol.isTunnel())
 			return nil
 		}
+		if refusal := r.ticket.Refusal(); refusal != nil { // a rule has cut the attempt short
+			return refusal
+		}
 		r.noteFailure(failure.Phrase())
 		switch {
 		case ctx.Err() != nil:
@@ -131,6 +139,9 @@ func (d *dispatcher) failover(
 			return &last
 		}
 		exit, err = r.nextExit(ctx, selection)
+		if refusal := admission.RefusalIn(err); refusal != nil {
+			return refusal
+		}
 		if err != nil {
 			return &last
 		}

@@ -138,8 +138,9 @@ func (h *plainHandler) forward(w http.ResponseWriter, req *http.Request, hostpor
 
 // refuse answers a request that has not been admitted. Nothing counts it, so it must end at once.
 func (h *plainHandler) refuse(w http.ResponseWriter, req *http.Request, err error) {
-	e := proxyerr.From(err)
-	h.recorder.countResult(requestOf(req), e)
+	r := requestOf(req)
+	e := r.explain(err)
+	h.recorder.countResult(r, e)
 	if req.ProtoMajor == 2 {
 		if e.Result == proxyerr.ResultLimited || e.Result == proxyerr.ResultCanceled {
 			e.RespondWithoutBody(w) // flow control could delay a body, and the other streams go on
@@ -160,6 +161,9 @@ func (h *plainHandler) fail(w http.ResponseWriter, req *http.Request, err error)
 
 func (h *plainHandler) addProxyStatus(resp *http.Response) error {
 	r := requestOf(resp.Request)
+	if refusal := r.ticket.Refusal(); refusal != nil { // the response could only be cut off
+		return refusal
+	}
 	r.status = resp.StatusCode
 	h.recorder.countResult(r, nil)
 	exit := r.ticket.Exit()

@@ -2,10 +2,13 @@ package gateway
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"net/http"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/banwatch"
 	"github.com/egressfleet/egressfleet/internal/http1"
 )
 
@@ -40,8 +43,21 @@ func (h *plainHandler) afterRefusal(req *http.Request, body *requestBody, first 
 		}
 		r.ticket.RestoreExit(exit)
 	}
-	refusal.Investigate(req, rule, h.prober.fetcher(r.site, r.siteRoute(req), r.grant))
+	refusal.Investigate(req, rule, h.comparisonFetcher(r, req))
 	return first
+}
+
+// comparisonFetcher returns the function that requests the pages of ban comparisons for r. Their bytes count for r's
+// token, so they stop when its budget is spent.
+func (h *plainHandler) comparisonFetcher(r *request, req *http.Request) banwatch.FetchFunc {
+	grant := r.grant
+	fetch := h.prober.fetcher(r.site, r.siteRoute(req), grant)
+	return func(ctx context.Context, page *http.Request, exit *balancer.Candidate) (status int, ok bool) {
+		if h.admission.IsSpent(grant) {
+			return 0, false
+		}
+		return fetch(ctx, page, exit)
+	}
 }
 
 // detach frees the connection of a response that may still be needed. Left open during the retry, it would be a

@@ -89,10 +89,47 @@ func (r *request) siteRoute(req *http.Request) upstream.Route {
 	return to
 }
 
+// opensIntercepted reports whether r is an intercepted tunnel itself, which uses no exit.
+func (r *request) opensIntercepted() bool { return r.protocol.isTunnel() && r.name.Intercept }
+
+// interceptedHost returns the target of the intercepted tunnel that r is, or is inside. Otherwise it returns "".
+func (r *request) interceptedHost() string {
+	switch {
+	case r.inside != nil:
+		return r.inside.Target.Host
+	case r.opensIntercepted():
+		return r.destination.Host
+	default:
+		return ""
+	}
+}
+
+// checkSelector refuses a user name that contradicts the exits of the site's rule. The selection would notice that
+// too, but only after the wait for robots.txt.
+func (r *request) checkSelector() error {
+	if r.site.Rule.ExitsBy == "" || r.opensIntercepted() {
+		return nil
+	}
+	if _, refusal := balancer.Narrow(r.name.Selector, r.site.Rule); refusal != nil {
+		return refusal
+	}
+	return nil
+}
+
 // explain returns the refusal for err.
 func (r *request) explain(err error) *proxyerr.Error {
-	if errors.Is(err, balancer.ErrNoMatch) {
-		return balancer.ErrNoMatch.WithHint(username.NoMatchHint(r.name.Selector))
+	if refusal := r.ticket.Refusal(); refusal != nil { // err says only that the request was cancelled
+		return refusal
 	}
-	return proxyerr.From(err)
+	e := proxyerr.From(err)
+	if errors.Is(err, balancer.ErrNoMatch) {
+		e = e.WithHint(username.NoMatchHint(r.name.Selector))
+	}
+	if e.Result != proxyerr.ResultNoUpstream || r.site == nil {
+		return e
+	}
+	if rule := r.site.Current().Rule; rule.ExitsBy != "" {
+		return e.WithHint("the site is limited to " + rule.DescribeExits())
+	}
+	return e
 }

@@ -92,6 +92,9 @@ func (h *tunnelHandler) openIntercepted(ctx context.Context, r *request, hostpor
 	tunnel := &intercept.Tunnel{Client: r.client, Login: l, Target: r.destination.Target, FailOnPause: r.failOnPause}
 	accept := func() error { return r.protocol.reply(r.client, nil, nil) }
 	h.interceptor.Open(ctx, tunnel, accept, func(failure *proxyerr.Error) {
+		if failure != nil {
+			failure = r.explain(failure)
+		}
 		h.recorder.countResult(r, failure)
 		h.finish(ctx, r)
 	})
@@ -175,7 +178,9 @@ func (h *tunnelHandler) startRelay(r *request, out io.Writer, server net.Conn, e
 	start(func() {
 		r.ticket.OnCancel(cancel) // nothing is left to abort
 		untrack()
-		r.ticket.Selection().TunnelEnded(r.ticket.Exit(), r.sent.Load(), r.received.Load())
+		if r.ticket.Refusal() == nil { // a tunnel that a rule has cut says nothing about its exit
+			r.ticket.Selection().TunnelEnded(r.ticket.Exit(), r.sent.Load(), r.received.Load())
+		}
 		h.finish(ctx, r)
 		c.Forget()
 	})

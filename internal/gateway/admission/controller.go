@@ -11,6 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/feedback"
 	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
+	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
@@ -20,6 +21,8 @@ import (
 type Options struct {
 	Tokens *access.File      // nil without a tokens file
 	Pools  *pooluse.Reporter // nil without Temporal
+
+	Ledger *budget.Ledger
 
 	Pacer *pacing.Pacer
 	// CrawlDelay returns the delay in the robots.txt of a host.
@@ -89,12 +92,14 @@ func (c *Controller) Allowance(token string) upstream.Allowance {
 	return allowed
 }
 
-// Review ends the requests of revoked tokens and of clients that have left, and refreshes what the others hold.
+// Review ends the requests of revoked tokens, those that a rule refuses and those of clients that have left. It
+// refreshes what the others hold.
 func (c *Controller) Review() {
 	if c.opts.Tokens != nil {
 		c.opts.Tokens.Look()
 		c.revoke()
 	}
+	c.enforce()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for t := range c.tickets {

@@ -14,6 +14,8 @@
 // The turn comes late because every client of the site competes for it. A ticket never waits while it has one: if
 // step 5 finds that the exit is resting or gone, or that the client has left, it gives the turn back unused.
 //
+// A rule that refuses the request, such as deny or a budget, ends it before step 1 or at any later time (rules.go).
+//
 // Ticket.Release returns whatever the ticket has, and Ticket.Cancel ends its request at any step. The
 // Controller knows all tickets, so it can revoke a token, drop the requests of clients that have left, and say how
 // many connections to exits a token may keep open.

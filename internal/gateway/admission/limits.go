@@ -25,10 +25,14 @@ type Limits struct {
 type limitsInForce struct {
 	Limits
 	replaced chan struct{} // closed when other limits are in force
+	// These spare requests the search for a rule if no site has the field.
+	hasDeny, hasExits bool
 }
 
 func newLimitsInForce(l Limits) *limitsInForce {
-	return &limitsInForce{Limits: l, replaced: make(chan struct{})}
+	return &limitsInForce{
+		Limits: l, replaced: make(chan struct{}), hasDeny: len(l.Sites.Denied()) > 0, hasExits: l.Sites.HasExits(),
+	}
 }
 
 func (c *Controller) limits() *limitsInForce { return c.current.Load() }
@@ -43,6 +47,7 @@ func (c *Controller) SetLimits(l Limits) {
 	c.carryPauses(c.savePauses(old), next)
 	c.current.Store(next)
 	c.carryPauses(c.savePauses(old), next)
+	c.enforce()
 	close(old.replaced)
 }
 

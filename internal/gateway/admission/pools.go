@@ -11,6 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
+	"github.com/egressfleet/egressfleet/internal/policy/usage"
 )
 
 // newPoolTimeout allows for the view to list a new Pool.
@@ -33,14 +34,17 @@ func (t *Ticket) awaitExit(ctx context.Context, selection *balancer.Selection) e
 		return err
 	}
 	working, err = selection.Available()
+	if refusal := c.selectionRefusal(selection, err); refusal != nil {
+		return refusal
+	}
 	if working || c.opts.Pools == nil {
 		return err
 	}
 	if errors.Is(err, balancer.ErrNoMatch) {
-		c.awaitNewPool(ctx, &selection.Query)
+		c.awaitNewPool(ctx, selection)
 		_, err = selection.Available()
 	}
-	expected := c.wakePools(&selection.Query, err)
+	expected := c.wakePools(selection, err)
 	if err == nil || !expected { // an ejected upstream is still worth a try
 		return err
 	}
@@ -49,7 +53,11 @@ func (t *Ticket) awaitExit(ctx context.Context, selection *balancer.Selection) e
 		if err == nil {
 			return true
 		}
-		expected := c.wakePools(&selection.Query, err)
+		if refusal := c.selectionRefusal(selection, err); refusal != nil {
+			err = refusal
+			return true
+		}
+		expected := c.wakePools(selection, err)
 		return !expected
 	})
 	switch {
@@ -73,7 +81,7 @@ func (c *Controller) awaitSources(ctx context.Context, selection *balancer.Selec
 		}
 		if c.opts.Pools != nil {
 			_, unavailable := selection.Available()
-			if expected := c.wakePools(&selection.Query, unavailable); expected {
+			if expected := c.wakePools(selection, unavailable); expected {
 				return nil
 			}
 		}
@@ -86,29 +94,73 @@ func (c *Controller) awaitSources(ctx context.Context, selection *balancer.Selec
 	}
 }
 
-// awaitNewPool waits briefly if q names a Pool that the view lacks, because it may have just been applied.
-func (c *Controller) awaitNewPool(ctx context.Context, q *balancer.Query) {
-	if q.Selector.Pool == "" {
+// awaitNewPool waits briefly if the selection names a Pool that the view lacks, because it may have just been applied.
+func (c *Controller) awaitNewPool(ctx context.Context, selection *balancer.Selection) {
+	wanted, _ := selection.Wanted()
+	if wanted.Pool == "" {
 		return
 	}
-	named := proxyselector.Selector{Pool: q.Selector.Pool, Namespace: q.Selector.Namespace}
+	named := proxyselector.Selector{Pool: wanted.Pool, Namespace: wanted.Namespace}
 	c.opts.Pools.Wait(ctx, min(newPoolTimeout, c.limits().WakeTimeout), func() bool {
-		return len(c.opts.Pools.Match(named, q.Grant)) > 0
+		return len(c.opts.Pools.Match(named, selection.Grant)) > 0
 	})
 }
 
-// wakePools records a use of each Pool that q matches. It reports whether one of them is expected
+// wakePools records a use of each Pool that can serve the selection. It reports whether one of them is expected
 // to resolve unavailable soon.
-func (c *Controller) wakePools(q *balancer.Query, unavailable error) (expected bool) {
-	for _, p := range c.opts.Pools.Match(q.Selector, q.Grant) {
+func (c *Controller) wakePools(selection *balancer.Selection, unavailable error) (expected bool) {
+	pools, _ := c.usablePools(selection)
+	for _, p := range pools {
 		c.opts.Pools.Use(p.Metadata.Namespace, p.Metadata.Name)
-		// Pools and proxies are listed separately, so a Pool can be ready before its members
-		// appear, or after they have gone to sleep.
-		ready := p.Status.Phase == v1.PoolReady && p.Status.ReadyReplicas > 0
-		lagging := ready && errors.Is(unavailable, balancer.ErrNoMatch)
-		expected = expected || lagging || pooluse.Starting(p)
+		expected = expected || p.isExpected(unavailable)
 	}
 	return expected && !errors.Is(unavailable, balancer.ErrFleetUnknown)
+}
+
+// usablePool is a Pool that can have a member which a selection may use.
+type usablePool struct {
+	*v1.Pool
+	partlySpent bool // it can also have members of a spent provider
+}
+
+// isExpected reports whether p is about to give an exit to a selection that has none because of unavailable.
+func (p usablePool) isExpected(unavailable error) bool {
+	// Pools and proxies are listed separately, so a Pool can be ready before its members appear, or after they have
+	// gone to sleep. But if the selection has found spent exits, they may be all the members that p has.
+	ready := p.Status.Phase == v1.PoolReady && p.Status.ReadyReplicas > 0
+	onlyOthersSpent := RefusalIn(unavailable) != nil && !p.partlySpent
+	membersMissing := errors.Is(unavailable, balancer.ErrNoMatch) || onlyOthersSpent
+	return (ready && membersMissing) || pooluse.Starting(p.Pool)
+}
+
+// usablePools returns the Pools that can serve a selection. spent is the refusal of a budget that rules out some of the
+// members that they or other matching Pools can have.
+func (c *Controller) usablePools(selection *balancer.Selection) (pools []usablePool, spent *proxyerr.Error) {
+	wanted, refusal := selection.Wanted()
+	if refusal != nil || c.opts.Pools == nil {
+		return nil, nil
+	}
+	for _, p := range c.opts.Pools.Match(wanted, selection.Grant) {
+		var usable, partlySpent bool
+		for _, e := range p.Spec.Entries() {
+			member := proxyselector.Attributes{
+				Pool: p.Metadata.Name, Namespace: p.Metadata.Namespace, Provider: e.Provider, Region: e.Placement.Region,
+			}
+			if !wanted.Matches(member) {
+				continue
+			}
+			if refusal := c.budgetRefusal(usage.Subject{Provider: e.Provider}); refusal != nil {
+				spent = refusal
+				partlySpent = true
+			} else {
+				usable = true
+			}
+		}
+		if usable {
+			pools = append(pools, usablePool{Pool: p, partlySpent: partlySpent})
+		}
+	}
+	return pools, spent
 }
 
 // keepPoolAwake records a use of the Pool that serves t, if any.

@@ -98,11 +98,18 @@ func (s *Site) claim(exitID string, kind pacing.Kind) time.Duration {
 }
 
 // AwaitOwnTurn waits until a request of the gateway itself may go through an exit, and reports whether it may.
-// If so, the caller must release the turn.
+// If so, the caller must release the turn. It never may at a denied site. Allows says whether the rules allow the exit.
 func (s *Site) AwaitOwnTurn(ctx context.Context, exitID string) (_ *pacing.Turn, granted bool) {
 	c := s.controller
+	if s.isDenied() {
+		return nil, false
+	}
 	turn, err := c.pacer.Acquire(ctx, s.request(pacing.Client{}, pacing.PlainRequest), time.Now().Add(c.limits().SiteWait))
 	if err != nil {
+		return nil, false
+	}
+	if s.isDenied() { // by an edit during the wait
+		turn.Cancel()
 		return nil, false
 	}
 	if rest := s.claim(exitID, pacing.PlainRequest); rest > 0 {

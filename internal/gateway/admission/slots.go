@@ -36,6 +36,20 @@ type slot struct {
 	grant   *access.Grant // follows edits of the token
 	granted chan struct{} // closed when a waiting slot is counted; nil if it never waited
 	running []*Ticket     // the connection's requests under way
+	// intercepted is set if the connection is an intercepted tunnel, which has no ticket while it is idle.
+	intercepted *hosts
+}
+
+// take makes s the slot of t.
+func (s *slot) take(t *Ticket) {
+	t.slot = s
+	if t.request.InterceptedHost == "" {
+		return
+	}
+	if s.intercepted == nil {
+		s.intercepted = new(hosts)
+	}
+	*s.intercepted = t.hosts()
 }
 
 func (s *slot) cancelRequests() {
@@ -102,14 +116,14 @@ func (c *Controller) enqueue(t *Ticket) (s *slot, waiting bool) {
 	if old := c.slots[t.conn]; old != nil {
 		if _, held := a.counted[old]; held {
 			old.grant = grant
-			t.slot = old
+			old.take(t)
 			return old, false
 		}
 		c.freeSlot(old)
 	}
 	s = &slot{account: a, conn: t.conn, grant: grant}
 	c.slots[t.conn] = s
-	t.slot = s
+	s.take(t)
 	if c.belowTokenLimit(len(a.counted)) {
 		a.counted[s] = struct{}{}
 		return s, false

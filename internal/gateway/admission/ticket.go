@@ -9,6 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
 // hangUpCheckAfter is the age from which a request is checked for a client that has left. A younger one is sent
@@ -21,6 +22,8 @@ type Request struct {
 	Site  *Site
 	// Tunnel is set for a tunnel that is relayed, rather than intercepted.
 	Tunnel bool
+	// InterceptedHost is the target of an intercepted tunnel, for the tunnel itself and each request inside.
+	InterceptedHost string
 	// FailOnPause is set if the client has other work, and would rather be told of a pause than wait for its end.
 	FailOnPause bool
 	// OnReview is called in each Review until the ticket is released. It must not block.
@@ -43,6 +46,9 @@ type Ticket struct {
 	turn      *pacing.Turn // of the current attempt
 	selection atomic.Pointer[balancer.Selection]
 	exit      atomic.Pointer[balancer.Candidate]
+	refusal   atomic.Pointer[proxyerr.Error] // set before a rule cancels the request
+	// choosing is set during Next, when exit is that of an attempt which is over.
+	choosing atomic.Bool
 	// waitsToSend is set while the client's request has arrived, and waits to be sent.
 	waitsToSend atomic.Bool
 	// failOnPause is Request.FailOnPause, except from a tunnel's opening until its first request has gone. Inside a
@@ -57,10 +63,13 @@ func (c *Controller) NewTicket(ctx context.Context, conn *clientconn.Conn) (cont
 	return ctx, &Ticket{controller: c, conn: conn, created: time.Now(), canceler: canceler{action: cancel}}
 }
 
-// Admit waits until the request is within the limits of its token and of the gateway.
+// Admit waits until the request is within the limits of its token and of the gateway, unless a rule refuses it.
 func (t *Ticket) Admit(ctx context.Context, r Request) error {
 	t.request = r
 	t.failOnPause = r.FailOnPause
+	if err := t.checkArrival(ctx); err != nil {
+		return err
+	}
 	if err := t.controller.acquireSlot(ctx, t); err != nil {
 		return err
 	}
@@ -114,6 +123,8 @@ func (t *Ticket) review() {
 	if selection := t.Selection(); selection != nil {
 		selection.TouchSession()
 	}
-	t.keepPoolAwake()
+	if t.Refusal() == nil {
+		t.keepPoolAwake()
+	}
 	t.request.OnReview()
 }

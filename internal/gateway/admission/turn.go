@@ -30,6 +30,8 @@ type patience struct {
 func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*balancer.Candidate, error) {
 	t.endTurn()
 	t.selection.Store(selection)
+	t.choosing.Store(true)
+	defer t.choosing.Store(false)
 	kind := pacing.NewTunnel // whose handler watches the client, and can tell a close from a half-close
 	if !t.request.Tunnel {
 		kind = pacing.PlainRequest
@@ -39,6 +41,9 @@ func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*bala
 
 	var wait patience
 	for {
+		if err := t.checkRules(); err != nil {
+			return nil, err
+		}
 		if err := t.awaitExit(ctx, selection); err != nil {
 			return nil, err
 		}
@@ -72,6 +77,9 @@ func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*bala
 }
 
 func (t *Ticket) claimExit(selection *balancer.Selection, kind pacing.Kind) (*balancer.Candidate, error) {
+	if err := t.checkRules(); err != nil {
+		return nil, err
+	}
 	exit, err := selection.Next()
 	if err != nil {
 		return nil, err

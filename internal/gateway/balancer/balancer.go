@@ -16,8 +16,10 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/lru"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
+	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
@@ -36,6 +38,10 @@ type Options struct {
 	// ReadLogin returns the login in a secret, or nil if that is unreadable.
 	ReadLogin func(v1.SecretRef) *basicauth.Login
 	Bans      *feedback.Box
+
+	// ExitRule, if set, returns the rule of a host if that has exits, or else nil.
+	ExitRule func(host string) *siterule.Rule
+	Ledger   *budget.Ledger // may be nil
 
 	Prober Prober
 	// HealthTarget, if set, is the host:port to which list entries are probed.
@@ -76,7 +82,8 @@ type Balancer struct {
 	outages   atomic.Uint64 // the current outageCount
 
 	mu       sync.Mutex
-	table    *table // the table from which groups were filled
+	table    *table   // the table from which groups were filled
+	spent    []string // the providers that they leave out
 	groups   *lru.Cache[groupKey, *group]
 	cursors  *lru.Cache[cursorKey, *int]
 	sessions *sessionTable

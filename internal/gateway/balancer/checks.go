@@ -71,7 +71,7 @@ func (b *Balancer) runChecks(ctx context.Context) {
 }
 
 func (b *Balancer) ejectIfSilent(ctx context.Context, m *Candidate) {
-	if !m.IsEjected() && b.opts.Prober.IsSilent(ctx, m.Proxy) {
+	if !m.IsEjected() && !b.isSpent(m) && b.opts.Prober.IsSilent(ctx, m.Proxy) {
 		b.ejectFor(m, upstream.ErrSilent)
 	}
 }
@@ -79,6 +79,9 @@ func (b *Balancer) ejectIfSilent(ctx context.Context, m *Candidate) {
 // runCheck spares the site if a ping can tell whether the upstream is back.
 func (b *Balancer) runCheck(ctx context.Context, c SiteCheck) {
 	m := c.Candidate
+	if b.isSpent(m) {
+		return
+	}
 	e := m.ejection.Load()
 	var passed bool
 	if e != nil && e.unreachable {
@@ -121,7 +124,10 @@ func (b *Balancer) pingEjected(ctx context.Context, running *errgroup.Group, nex
 	for end, started := next+len(candidates), 0; next < end && started < maxChecks; next++ {
 		m := candidates[next%len(candidates)]
 		e := m.ejection.Load()
-		if e == nil || !e.unreachable || !m.backoffDue() || m.checking.Swap(true) {
+		if e == nil || !e.unreachable || !m.backoffDue() || b.isSpent(m) {
+			continue
+		}
+		if queued := m.checking.Swap(true); queued {
 			continue
 		}
 		if !running.TryGo(func() error {

@@ -19,6 +19,8 @@ type group struct {
 	groupHistory
 
 	table      *table
+	spent      []string // providers whose upstreams are not among the candidates
+	leftOut    string   // one of them that has a matching upstream, if any
 	candidates []*Candidate
 	exitHashes []uint64       // of candidates; contiguous, because each new sticky id scans them
 	exits      [][]*Candidate // candidates by exit
@@ -48,34 +50,52 @@ func (h *groupHistory) recordOutage(now outageCount) {
 	h.outageEnd = time.Now()
 }
 
-func (b *Balancer) group(t *table, sel *Selection) *group {
-	key := groupKey{selector: sel.Selector}
-	if sel.Grant.Restricted() {
-		key.grant = sel.Grant
+// group returns the group of sel, or the reason why that has no candidates. The caller holds the lock.
+func (b *Balancer) group(t *table, sel *Selection) (*group, error) {
+	wanted, refusal := sel.Wanted()
+	if refusal != nil {
+		return nil, refusal
+	}
+	g := b.groupFor(t, wanted, sel.Grant)
+	if len(g.candidates) == 0 {
+		return nil, b.noMatchError(g)
+	}
+	return g, nil
+}
+
+func (b *Balancer) groupFor(t *table, s proxyselector.Selector, grant *access.Grant) *group {
+	key := groupKey{selector: s}
+	if grant.Restricted() {
+		key.grant = grant
 	}
 	g, ok := b.groups.Get(key)
 	if !ok {
 		g = &group{key: key}
 		b.groups.Add(key, g)
 	}
-	if b.table != t {
+	spent := b.spentProviders(t)
+	if b.table != t || !slices.Equal(b.spent, spent) {
 		b.table = t
+		b.spent = spent
 		for _, old := range b.groups.Values() { // so that unused groups retain no old table
 			*old = group{key: old.key, groupHistory: old.groupHistory}
 		}
 	}
 	if g.table == nil {
-		g.fill(t)
+		g.fill(t, spent)
 	}
 	return g
 }
 
-func (g *group) fill(t *table) {
+func (g *group) fill(t *table, spent []string) {
 	g.table = t
+	g.spent = spent
 	for _, m := range t.candidates {
 		if g.contains(m) {
 			g.candidates = append(g.candidates, m)
 			g.exitHashes = append(g.exitHashes, m.exitHash)
+		} else if g.leftOut == "" && g.matches(m) {
+			g.leftOut = m.Attrs.Provider
 		}
 	}
 	first := 0
@@ -88,6 +108,10 @@ func (g *group) fill(t *table) {
 }
 
 func (g *group) contains(m *Candidate) bool {
+	return !slices.Contains(g.spent, m.Attrs.Provider) && g.matches(m)
+}
+
+func (g *group) matches(m *Candidate) bool {
 	return g.key.selector.Matches(m.Attrs) && (g.key.grant == nil || m.VisibleTo(g.key.grant))
 }
 

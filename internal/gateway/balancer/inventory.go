@@ -29,6 +29,7 @@ type table struct {
 	byKey        map[upstream.Key]*Candidate // the fleet's
 	listed       []*Candidate                // the list's; an index of a long list would double its size
 	fleet        []*v1.Proxy                 // including those that are no candidates
+	providers    []string                    // of the candidates
 	fleetUnknown bool                        // the fleet view has not loaded, or is too old
 	listUnknown  bool                        // the list has not loaded, or only in part
 }
@@ -39,13 +40,6 @@ func (t *table) find(old *Candidate) *Candidate {
 		return t.entry(old.Name)
 	}
 	return t.byKey[old.Key]
-}
-
-func (t *table) noMatchError() error {
-	if t.fleetUnknown {
-		return ErrFleetUnknown
-	}
-	return ErrNoMatch
 }
 
 // entry returns the list entry with an ID, or nil.
@@ -150,12 +144,29 @@ func (inv *inventory) rebuild(listed []*Candidate) {
 		candidates:   candidates,
 		byKey:        byKey,
 		listed:       candidates[len(fleet):],
+		providers:    providersOf(fleet, listed),
 		fleetUnknown: inv.view != nil && inv.source == nil,
 		listUnknown:  !inv.listLoaded,
 	}
 	if inv.source != nil {
 		inv.table.fleet = inv.source.Proxies
 	}
+}
+
+func providersOf(fleet, listed []*Candidate) (providers []string) {
+	if len(listed) > 0 {
+		providers = append(providers, staticProvider)
+	}
+	for _, m := range fleet {
+		if !slices.Contains(providers, m.Attrs.Provider) {
+			providers = append(providers, m.Attrs.Provider)
+		}
+	}
+	return providers
+}
+
+func attributesOf(e v1.Endpoint) proxyselector.Attributes {
+	return proxyselector.Attributes{Pool: e.Pool, Namespace: e.Namespace, Provider: e.Provider, Region: e.Region}
 }
 
 // markOlderMembers marks the older half of each Pool, whose members a rotation, a rollout or scaling down retires
@@ -218,7 +229,7 @@ func (inv *inventory) fleetCandidates() (candidates []*Candidate) {
 		})
 		candidates = append(candidates, &Candidate{
 			proxyHealth: u, Resource: p, labels: e.Labels, ExitID: cmp.Or(e.EgressIP, e.IP), withheld: !usable,
-			Attrs: proxyselector.Attributes{Pool: e.Pool, Namespace: e.Namespace, Provider: e.Provider, Region: e.Region},
+			Attrs: attributesOf(e),
 		})
 	}
 	return candidates

@@ -28,6 +28,9 @@ func (b *Balancer) probeList(ctx context.Context) {
 	defer batches.Wait()
 	next := 0
 	timing.Every(ctx, time.Second, func() {
+		if b.budgetRefusal(staticProvider) != nil { // the vendor bills probes too
+			return
+		}
 		var batch []*Candidate
 		if batch, next = dueEntries(b.inventory.current().listed, next); len(batch) > 0 {
 			batches.Go(func() { b.probeEntries(ctx, batch) })

@@ -25,9 +25,9 @@ func (b *Balancer) outageCount() outageCount { return outageCount(b.outages.Load
 func (b *Balancer) pick(t *table, sel *Selection) (*Candidate, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	g := b.group(t, sel)
-	if len(g.candidates) == 0 {
-		return nil, t.noMatchError()
+	g, err := b.group(t, sel)
+	if err != nil {
+		return nil, err
 	}
 	sel.group = g
 	if g.allEjected() {

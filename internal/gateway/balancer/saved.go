@@ -45,8 +45,9 @@ type savedSession struct {
 
 // savedPin has indexes of Selectors and Upstreams.
 type savedPin struct {
-	Selector int `json:"selector"`
-	Upstream int `json:"upstream"`
+	Selector int  `json:"selector"`
+	Upstream int  `json:"upstream"`
+	Narrowed bool `json:"narrowed,omitempty"`
 }
 
 // indexer numbers the distinct values that it is given.
@@ -111,7 +112,7 @@ func (b *Balancer) SaveSessions(since time.Time) (saved SavedSessions) {
 			for _, p := range s.pins {
 				if p.candidate != nil {
 					selector := selectors.index(savedSelector(p.selector))
-					next.Pins = append(next.Pins, savedPin{selector, upstreams.index(saveUpstream(p.candidate))})
+					next.Pins = append(next.Pins, savedPin{selector, upstreams.index(saveUpstream(p.candidate)), p.narrowed})
 				}
 			}
 			if len(next.Pins) == 0 {
@@ -172,7 +173,7 @@ func (b *Balancer) RestoreSessions(saved SavedSessions) {
 			s.exit = exit
 		}
 		for _, savedPin := range old.Pins {
-			p := s.pinFor(proxyselector.Selector(saved.Selectors[savedPin.Selector]))
+			p := s.pinFor(proxyselector.Selector(saved.Selectors[savedPin.Selector]), savedPin.Narrowed)
 			if p.candidate == nil {
 				p.candidate = candidates[savedPin.Upstream]
 			}

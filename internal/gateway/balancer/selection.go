@@ -32,8 +32,8 @@ var (
 // Query is what the balancer knows of a request.
 type Query struct {
 	Grant       *access.Grant
-	Selector    proxyselector.Selector
-	Session     string // sticky id
+	Selector    proxyselector.Selector // of the user name; see Selection.Wanted
+	Session     string                 // sticky id
 	Destination Destination
 	UserAgent   string // of a plain request
 
@@ -84,12 +84,12 @@ func (sel *Selection) Available() (working bool, err error) {
 	banned := b.opts.Bans.For(sel.Destination.Host)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	candidates := b.group(t, sel).candidates
-	if len(candidates) == 0 {
-		return false, t.noMatchError()
+	g, err := b.group(t, sel)
+	if err != nil {
+		return false, err
 	}
 	err = errAllBanned
-	for _, m := range candidates {
+	for _, m := range g.candidates {
 		if banned(m.ExitID) || sel.excludes(m) {
 			continue
 		}
@@ -108,13 +108,14 @@ func (sel *Selection) Loading() error {
 	t := b.inventory.current()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	anyEntry := proxyselector.Attributes{Provider: staticProvider, Region: sel.Selector.Region}
+	wanted, refusal := sel.Wanted()
+	anyEntry := proxyselector.Attributes{Provider: staticProvider, Region: wanted.Region}
 	switch {
-	case len(b.group(t, sel).candidates) > 0:
+	case refusal != nil, len(b.groupFor(t, wanted, sel.Grant).candidates) > 0:
 		return nil
 	case b.inventory.awaitsFleet():
 		return ErrFleetUnknown
-	case t.listUnknown && sel.Selector.Matches(anyEntry):
+	case t.listUnknown && wanted.Matches(anyEntry):
 		return errListUnknown
 	default:
 		return nil

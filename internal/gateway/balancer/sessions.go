@@ -10,7 +10,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
 
-// maxPins is the number of selectors with which one sticky id can be pinned at a time.
+// maxPins is the number of selectors with which one sticky id can be pinned at a time. The selectors that the
+// rules of sites have narrowed are counted apart, so that visiting many such sites cannot cost an id its usual exit.
 const maxPins = 8
 
 // sessionKey includes the token's name, so that one client cannot move another's sticky ids.
@@ -33,6 +34,7 @@ type session struct {
 
 type pin struct {
 	selector  proxyselector.Selector
+	narrowed  bool // selector is not that of a user name, but includes the exits of a site's rule
 	candidate *Candidate
 	moved     *move // nil unless an ejection moved the pin
 }
@@ -95,13 +97,47 @@ func (mv *move) wasFalseAlarm() bool {
 	return mv.from.ejection.Load() != mv.ejection && mv.ejection.confirmed.Load() == 0
 }
 
-func (s *session) pinFor(sel proxyselector.Selector) *pin {
-	i := slices.IndexFunc(s.pins, func(p pin) bool { return p.selector == sel })
-	if i >= 0 {
-		return &s.pins[i]
+// findPin returns nil if there is no pin for a selector.
+func (s *session) findPin(selector proxyselector.Selector) *pin {
+	i := slices.IndexFunc(s.pins, func(p pin) bool { return p.selector == selector })
+	if i < 0 {
+		return nil
 	}
-	s.pins = append(s.pins[max(0, len(s.pins)-maxPins+1):], pin{selector: sel})
+	return &s.pins[i]
+}
+
+// pinFor is findPin, but adds a missing pin. That may replace the oldest of its kind.
+func (s *session) pinFor(selector proxyselector.Selector, narrowed bool) *pin {
+	if p := s.findPin(selector); p != nil {
+		return p
+	}
+	sameKind := 0
+	for i, p := range slices.Backward(s.pins) {
+		if p.narrowed == narrowed {
+			sameKind++
+		}
+		if sameKind == maxPins {
+			s.pins = slices.Delete(s.pins, i, i+1)
+			break
+		}
+	}
+	s.pins = append(s.pins, pin{selector: selector, narrowed: narrowed})
 	return &s.pins[len(s.pins)-1]
+}
+
+// pinOf returns the pin for sel's group. If a rule has narrowed the group, a new pin starts at the id's usual exit,
+// provided that the rule allows it. A new rule then moves only the ids that it must.
+func (s *session) pinOf(sel *Selection) *pin {
+	wanted := sel.group.key.selector
+	narrowed := wanted != sel.Selector
+	p := s.pinFor(wanted, narrowed)
+	if !narrowed || p.candidate != nil {
+		return p
+	}
+	if usual := s.findPin(sel.Selector); usual != nil && usual.candidate != nil && wanted.Matches(usual.candidate.Attrs) {
+		p.candidate = usual.candidate
+	}
+	return p
 }
 
 // pickPinned returns the candidate that sel's sticky id is pinned to, or nil if this attempt needs another.
@@ -112,7 +148,7 @@ func (s *session) pinFor(sel proxyselector.Selector) *pin {
 func (b *Balancer) pickPinned(sel *Selection, allowed func(*Candidate) bool) *Candidate {
 	s := b.sessions.use(sessionKeyOf(sel.Grant, sel.Session))
 	b.applyReport(s, sel)
-	g, p := sel.group, s.pinFor(sel.Selector)
+	g, p := sel.group, s.pinOf(sel)
 	if origin := p.reconsider(g); origin != nil {
 		sel.skipped = append(sel.skipped, origin)
 	}
@@ -163,7 +199,7 @@ func (b *Balancer) recordExit(sel *Selection, m *Candidate) {
 		s.since = now
 	}
 	s.exit = m
-	p := s.pinFor(sel.Selector)
+	p := s.pinOf(sel)
 	// A stale pin may have been moved by a concurrent request.
 	if p.candidate == nil || p.candidate == sel.stalePin {
 		p.candidate = m

@@ -9,6 +9,8 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
@@ -34,11 +36,16 @@ func (q *StateQuery) concerns(domain string) bool {
 // ExitStates returns every upstream that a token may use, and every other proxy of the fleet that it may see. Those
 // that are not in use come first. Bans and avoidance can be limited to one host of the site, which the message names.
 //
-// It reads what pick reads: the table, the bans, ejections, avoidance and rests. A new reason to pass over an
-// upstream needs a case in stateOf.
+// It reads what pick reads: the table, the rule, budgets, bans, ejections, avoidance and rests. A new reason to pass
+// over an upstream needs a case in stateOf.
 func (b *Balancer) ExitStates(q StateQuery) []v1.ExitState {
 	t := b.inventory.current()
 	site := siteStates{StateQuery: q, bans: b.bansOf(&q), avoided: b.health.avoidedPlaces()}
+	site.rule = b.exitRule(q.Site)
+	site.spent = map[string]*proxyerr.Error{}
+	for _, provider := range t.providers {
+		site.spent[provider] = b.budgetRefusal(provider)
+	}
 
 	var unused, used []v1.ExitState
 	isCandidate := map[*v1.Proxy]bool{}
@@ -122,9 +129,17 @@ type siteStates struct {
 	StateQuery
 	bans    map[string]v1.Ban // by exit
 	avoided map[*upstream.Proxy][]*place
+	rule    *siterule.Rule             // nil unless it has exits
+	spent   map[string]*proxyerr.Error // by provider
 }
 
 func (s *siteStates) stateOf(m *Candidate) v1.ExitState {
+	if s.rule != nil && !s.rule.Exits.Matches(m.Attrs) {
+		return v1.ExitState{Reason: "rule", Message: "it does not match " + s.rule.DescribeExits()}
+	}
+	if refusal := s.spent[m.Attrs.Provider]; refusal != nil {
+		return v1.ExitState{Reason: "budget", Message: refusal.Phrase()}
+	}
 	if ban, banned := s.bans[m.ExitID]; banned {
 		return v1.ExitState{Reason: "banned", Message: "banned by " + ban.Domain, Until: ban.Until}
 	}
