@@ -73,6 +73,7 @@ func New(opts Options) *Gateway {
 	g.admission = admission.New(admission.Options{
 		Tokens:     opts.Tokens,
 		Pools:      opts.Pools,
+		Ledger:     opts.Ledger,
 		Pacer:      opts.Peers.Pacer(),
 		CrawlDelay: robotsCache.Delay,
 		Feedback:   opts.Bans,
@@ -88,6 +89,8 @@ func New(opts Options) *Gateway {
 		List:         opts.List,
 		ReadLogin:    readLogin,
 		Bans:         opts.Bans,
+		ExitRule:     g.admission.ExitRule,
+		Ledger:       opts.Ledger,
 		Prober:       own,
 		HealthTarget: opts.HealthTarget,
 		RequestProbe: opts.Probe,

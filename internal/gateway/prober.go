@@ -110,8 +110,15 @@ func (p *prober) fetch(ctx context.Context, own ownRequest) (status int, sent bo
 func (p *prober) inTurn(
 	ctx context.Context, site *admission.Site, exit *balancer.Candidate, send upstream.SendFunc,
 ) (sent bool, failure *proxyerr.Error) {
+	if !site.Allows(exit) {
+		return false, nil
+	}
 	turn, granted := site.AwaitOwnTurn(ctx, exit.ExitID)
 	if !granted {
+		return false, nil
+	}
+	if !site.Allows(exit) { // that can change during the wait
+		turn.Cancel()
 		return false, nil
 	}
 	defer turn.Release()
