@@ -31,6 +31,11 @@ func (h *Handler) ReportProxy(
 	if err != nil {
 		return nil, err
 	}
+	grant := access.Of(ctx)
+	if !grant.AllowsSite(domain) { // bans and pauses hold back every token
+		return nil, problem.Forbidden.ForField("domain", report.Domain,
+			"is not among the sites of the token "+grant.Name+"; add it to the token's sites, or use another token")
+	}
 	f := filters{p.Namespace, p.Pool, p.Provider, p.Region, p.Zone, p.Labels, string(p.Healthy), domain}
 	q, err := h.newQuery(ctx, queryKey{filters: f})
 	if err != nil {
@@ -40,7 +45,6 @@ func (h *Handler) ReportProxy(
 	if err != nil {
 		return nil, err
 	}
-	grant := access.Of(ctx)
 	report.Domain = domain
 	resolver := exitResolver{handler: h, grant: grant, state: state, report: report, now: h.Clock.Now().UTC()}
 	exit, err := resolver.resolve()

@@ -95,6 +95,10 @@ func checkUnpause(ctx context.Context, s v1.SiteSelector) (host string, err erro
 		return "", problem.Forbidden.New("token " + grant.Name + " is restricted, and a pause holds back every token; " +
 			"use a token without namespaces or labels")
 	}
+	if grant := access.Of(ctx); !grant.AllowsSite(host) {
+		return "", problem.Forbidden.New(host + " is not among the sites of the token " + grant.Name +
+			"; add it to the token's sites, or use another token")
+	}
 	return host, nil
 }
 
