@@ -210,7 +210,7 @@ func (inv *inventory) fleetCandidates() (candidates []*Candidate) {
 		if ref := p.LoginRef(); ref != nil {
 			key.LoginRef = *ref
 		}
-		u := inv.upstream(key, func() *basicauth.Login {
+		u := inv.upstream(key, e.Provider, func() *basicauth.Login {
 			if _, read := logins[key.LoginRef]; !read {
 				logins[key.LoginRef] = inv.readLogin(key.LoginRef)
 			}
@@ -246,11 +246,11 @@ func (inv *inventory) listCandidates(previous *table) (candidates []*Candidate) 
 }
 
 // upstream returns the known upstream with this key, or a new one.
-func (inv *inventory) upstream(key upstream.Key, firstLogin func() *basicauth.Login) *proxyHealth {
+func (inv *inventory) upstream(key upstream.Key, provider string, firstLogin func() *basicauth.Login) *proxyHealth {
 	if u := inv.known[key]; u != nil {
 		return u
 	}
-	return &proxyHealth{Proxy: upstream.NewFleetProxy(key, firstLogin())}
+	return &proxyHealth{Proxy: upstream.NewFleetProxy(key, provider, firstLogin())}
 }
 
 // View is the part of *fleetview.View that gives the current proxies of the fleet.
