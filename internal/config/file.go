@@ -103,6 +103,8 @@ func (r *fileReader) value(key string, v document.Value) error {
 		err = v.Decode(&items)
 	case keySites:
 		items[0], err = siteRulesText(v)
+	case keyBudgets:
+		items[0], err = budgetsText(v)
 	default:
 		items[0], err = v.Text()
 	}

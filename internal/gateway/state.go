@@ -41,6 +41,7 @@ func (g *Gateway) StateParts() []statestore.Part {
 			g.stats.Restore(saved)
 			return true
 		}),
+		g.opts.Ledger.StatePart(),
 	}
 }
 

@@ -47,8 +47,11 @@ func Reset(c io.Closer) {
 	_ = c.Close()
 }
 
-// RawConn returns nil unless c is a bare TCP connection.
+// RawConn returns nil unless c is a TCP connection, bare or Metered.
 func RawConn(c io.Closer) syscall.RawConn {
+	if metered, ok := c.(Metered); ok {
+		c = metered.Socket()
+	}
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {
 		return nil

@@ -34,6 +34,7 @@ func (s *stream) copy() error {
 		if r.n <= 0 {
 			return cmp.Or(r.err, io.EOF)
 		}
+		countDirect(s.src, r.n)
 		err := s.forward((*r.buf)[:r.n])
 		buffers.put(r.buf)
 		r.buf = nil
@@ -107,6 +108,7 @@ func (s *stream) spliceThrough(p *pipe, src, dst syscall.RawConn) error {
 		if p.n == 0 {
 			return p.err // nil at EOF, which the next read reports
 		}
+		countDirect(s.src, p.n)
 		if admitted, err := s.forwardPipe(p, dst, drain); !admitted || err != nil {
 			return err
 		}
@@ -136,6 +138,7 @@ func (s *stream) forwardPipe(p *pipe, dst syscall.RawConn, drain func(uintptr) b
 		if err := dst.Write(drain); err != nil {
 			return true, s.wrote(0, err)
 		}
+		countDirect(s.dst, p.n)
 		err = s.wrote(p.n, p.err)
 	}
 	return admitted, err

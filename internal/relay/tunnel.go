@@ -24,7 +24,7 @@ type Tunnel struct {
 // Start relays in the background until both directions have ended, then closes both connections
 // and calls done. Closing both connections ends the tunnel early.
 //
-// A bare *net.TCPConn is fastest. A wrapper passes on half-closes and resets if it has the methods
+// A *net.TCPConn, bare or Metered, is fastest. A wrapper passes on half-closes and resets if it has the methods
 // CloseWrite and SetLinger, or NetConn.
 func (t *Tunnel) Start(client, server net.Conn, done func()) {
 	t.newPair(client, server).start(done)

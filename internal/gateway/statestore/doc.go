@@ -9,4 +9,6 @@
 //
 // A late file is removed before the state that includes it is saved. A kill in between loses it, which is no more than
 // a kill loses anyway. The other order would count its traffic twice.
+//
+// A Keeper has files of the same names and format, but its own rules for those that are late or damaged.
 package statestore

@@ -1,14 +1,5 @@
 package statestore
 
-import (
-	"encoding/json"
-	"errors"
-	"fmt"
-)
-
-// format is the version of the files. Adding a field does not change it.
-const format = 1
-
 // Stage is the occasion on which a Part is saved.
 type Stage int
 
@@ -25,34 +16,29 @@ const (
 type Part struct {
 	name    string
 	encode  func(Stage) ([]byte, error)
-	restore func([]byte) error
-}
+	restore func(path string) error
 
-type file[T any] struct {
-	Format int `json:"format"`
-	State  T   `json:"state"`
+	keeper Keeper // if it is set, the other fields are not
 }
-
-var errDamaged = errors.New("it is not a whole state file")
 
 // NewPart returns a Part that is stored as JSON. restore adds to the current state, unless it finds the value invalid.
 func NewPart[T any](name string, save func(Stage) T, restore func(T) (valid bool)) Part {
 	return Part{
 		name:   name,
-		encode: func(stage Stage) ([]byte, error) { return json.Marshal(file[T]{format, save(stage)}) },
-		restore: func(text []byte) error {
-			var f file[T]
-			err := json.Unmarshal(text, &f) // its error may quote the file
-			if f.Format > format {
-				return fmt.Errorf("it has format %d of a newer release, and this one reads format %d", f.Format, format)
-			}
-			if err != nil || f.Format != format {
-				return errDamaged
-			}
-			if valid := restore(f.State); !valid {
-				return errDamaged
-			}
-			return nil
+		encode: func(stage Stage) ([]byte, error) { return Encode(save(stage)) },
+		restore: func(path string) error {
+			_, err := ReadFile(path, restore)
+			return err
 		},
 	}
 }
+
+// Keeper reads and writes its own files, for state that the gateway must not go on without. Its calls never overlap.
+type Keeper interface {
+	// Load is called when the directory is opened, and then twice a second while this process owns it.
+	Load(dir string)
+	Save(dir string, stage Stage) error
+}
+
+// NewKeptPart returns a Part whose files are left to k.
+func NewKeptPart(k Keeper) Part { return Part{keeper: k} }

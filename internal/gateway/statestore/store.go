@@ -9,13 +9,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
-	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 )
@@ -28,13 +26,9 @@ const (
 	lockTimeout      = 10 * time.Second
 	lockPollInterval = 20 * time.Millisecond
 
-	maxFileBytes = 256 << 20
-
-	lockFile      = "lock"
-	lateSuffix    = ".late"
-	damagedSuffix = ".damaged"
-	dirMode       = 0o700
-	fileMode      = 0o600
+	lockFile = "lock"
+	dirMode  = 0o700
+	fileMode = 0o600
 )
 
 // Store is a state directory. It is safe for concurrent use.
@@ -79,7 +73,9 @@ func Open(ctx context.Context, dir string, parts []Part, report func(problem str
 	}
 	s := &Store{dir: dir, parts: parts, report: report, lock: lock, written: map[string][sha256.Size]byte{}}
 	for _, part := range parts {
-		s.restore(part, s.path(part))
+		if part.keeper == nil {
+			s.restore(part, s.path(part))
+		}
 	}
 	s.addLateFiles()
 	return s, nil
@@ -144,21 +140,15 @@ func (s *Store) update() {
 	}
 }
 
-func (s *Store) path(part Part) string { return filepath.Join(s.dir, part.name+".json") }
+func (s *Store) path(part Part) string { return MainFile(s.dir, part.name) }
 
 // restore sets a file aside if it cannot be used, because the next save would destroy it.
 func (s *Store) restore(part Part, path string) {
-	text, err := limitfile.Read(path, maxFileBytes)
-	if errors.Is(err, fs.ErrNotExist) {
+	err := part.restore(path)
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		return
 	}
-	if err == nil {
-		err = part.restore(text)
-	}
-	if err == nil {
-		return
-	}
-	aside := s.path(part) + damagedSuffix
+	aside := DamagedFile(s.dir, part.name)
 	if renameErr := os.Rename(path, aside); renameErr != nil {
 		s.report(fmt.Sprintf("the gateway goes on without %s: %v", path, err))
 		return
@@ -167,15 +157,15 @@ func (s *Store) restore(part Part, path string) {
 }
 
 func (s *Store) addLateFiles() {
-	entries, _ := os.ReadDir(s.dir) // the next save reports a lost directory
 	for _, part := range s.parts {
-		for _, e := range entries {
-			if !strings.HasPrefix(e.Name(), part.name+".") || !strings.HasSuffix(e.Name(), lateSuffix) {
-				continue
-			}
+		if part.keeper != nil {
+			part.keeper.Load(s.dir)
+			continue
+		}
+		for _, path := range LateFiles(s.dir, part.name) {
 			// Renaming first keeps a file that cannot be removed from being counted again and again.
 			taken := s.path(part) + ".taken"
-			if err := os.Rename(filepath.Join(s.dir, e.Name()), taken); err == nil {
+			if err := os.Rename(path, taken); err == nil {
 				s.restore(part, taken)
 				_ = os.Remove(taken)
 			}
@@ -198,6 +188,9 @@ func (s *Store) save(stage Stage) {
 }
 
 func (s *Store) savePart(part Part, stage Stage) error {
+	if part.keeper != nil {
+		return part.keeper.Save(s.dir, stage)
+	}
 	text, err := part.encode(stage)
 	if err != nil {
 		return err
@@ -208,7 +201,7 @@ func (s *Store) savePart(part Part, stage Stage) error {
 	}
 	path := s.path(part)
 	if stage == Late {
-		path = filepath.Join(s.dir, fmt.Sprintf("%s.%d-%d%s", part.name, time.Now().UnixNano(), os.Getpid(), lateSuffix))
+		path = NewLateFile(s.dir, part.name)
 	}
 	if err := atomicfile.Write(path, text, fileMode); err != nil {
 		return err

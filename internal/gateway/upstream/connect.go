@@ -89,10 +89,10 @@ func (x *exchange) fitMemory(ctx context.Context) error {
 func (x *exchange) connect(ctx context.Context) (_ net.Conn, protocol string, _ error) {
 	to := x.to
 	if to.endsAtProxy() {
-		socket, err := x.dialer.dial(ctx, to.Proxy)
+		socket, err := x.dialer.dial(ctx, to.Proxy, to.Token)
 		return socket, "", err
 	}
-	tunnel, early, err := x.dialer.Tunnel(ctx, to.Proxy, to.Login, to.Target.String())
+	tunnel, early, err := x.dialer.Tunnel(ctx, to.Proxy, to.Login, to.Token, to.Target.String())
 	if err != nil || to.TLSName == "" {
 		return tunnel, "", err
 	}

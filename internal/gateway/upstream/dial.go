@@ -39,6 +39,7 @@ type Dialer struct {
 	attemptTimeout atomic.Int64
 	DialTCP        func(ctx context.Context, network, addr string) (net.Conn, error)
 	Roots          *x509.CertPool // nil for the system's
+	Meter          Meter          // nil counts nothing
 	// readLogin reads a secret again. It returns nil if that fails.
 	readLogin func(v1.SecretRef) *basicauth.Login
 
@@ -66,13 +67,16 @@ func (d *Dialer) SetTimeout(timeout time.Duration) { d.attemptTimeout.Store(int6
 
 func (d *Dialer) timeout() time.Duration { return time.Duration(d.attemptTimeout.Load()) }
 
-// dial returns a connection to u itself.
-func (d *Dialer) dial(ctx context.Context, u *Proxy) (net.Conn, error) {
+// dial returns a connection to u itself. Its bytes are counted for token, unless that is empty.
+func (d *Dialer) dial(ctx context.Context, u *Proxy, token string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout()/2)
 	defer cancel()
 	conn, err := d.DialTCP(ctx, "tcp", u.Addr)
 	if err != nil {
 		return nil, dialError(err)
+	}
+	if d.Meter != nil {
+		conn = &meteredConn{Conn: conn, meter: d.Meter, proxy: u, token: token}
 	}
 	if u.Scheme != SchemeHTTPS {
 		return conn, nil
@@ -101,12 +105,12 @@ func (d *Dialer) tlsConfig(u *Proxy) *tls.Config {
 }
 
 // Tunnel returns a connection through u to hostport, and any of the target's data that was read
-// with the upstream's response.
+// with the upstream's response. token is the name of the token that it serves, or empty for the gateway's own.
 func (d *Dialer) Tunnel(
-	ctx context.Context, u *Proxy, l basicauth.Login, hostport string,
+	ctx context.Context, u *Proxy, l basicauth.Login, token, hostport string,
 ) (conn net.Conn, early []byte, err error) {
 	deadline := time.Now().Add(d.timeout())
-	socket, err := d.dial(ctx, u)
+	socket, err := d.dial(ctx, u, token)
 	if err != nil {
 		return nil, nil, err
 	}

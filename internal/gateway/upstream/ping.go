@@ -48,7 +48,7 @@ func (d *Dialer) Preflight(ctx context.Context, u *Proxy, l basicauth.Login, hos
 
 // TestTunnel opens a tunnel and closes it.
 func (d *Dialer) TestTunnel(ctx context.Context, u *Proxy, l basicauth.Login, hostport string) error {
-	conn, _, err := d.Tunnel(ctx, u, l, hostport)
+	conn, _, err := d.Tunnel(ctx, u, l, "", hostport)
 	if err == nil {
 		_ = conn.Close()
 	}
@@ -59,7 +59,7 @@ func (d *Dialer) TestTunnel(ctx context.Context, u *Proxy, l basicauth.Login, ho
 func (d *Dialer) awaitReaction(ctx context.Context, u *Proxy, prompt func(net.Conn)) error {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout()/2)
 	defer cancel()
-	conn, err := d.dial(ctx, u)
+	conn, err := d.dial(ctx, u, "")
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (d *Dialer) awaitReaction(ctx context.Context, u *Proxy, prompt func(net.Co
 
 // CheckTunnel opens a tunnel. With wantData, it also starts a TLS handshake.
 func (d *Dialer) CheckTunnel(ctx context.Context, u *Proxy, l basicauth.Login, to target.Target, wantData bool) error {
-	conn, early, err := d.Tunnel(ctx, u, l, to.String())
+	conn, early, err := d.Tunnel(ctx, u, l, "", to.String())
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/certpin"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 )
 
@@ -26,9 +27,10 @@ type Key struct {
 // Proxy is an upstream proxy. It is safe for concurrent use.
 type Proxy struct {
 	Key
-	Listed bool                            // it is a list entry
-	pinned *tls.Config                     // for a fleet proxy with TLS; holds its session
-	login  atomic.Pointer[basicauth.Login] // nil while its secret is unreadable
+	Provider string                          // whose budget its bytes count towards
+	Listed   bool                            // it is a list entry
+	pinned   *tls.Config                     // for a fleet proxy with TLS; holds its session
+	login    atomic.Pointer[basicauth.Login] // nil while its secret is unreadable
 
 	lastResponse timing.Stamp
 	pings        singleflight.Group
@@ -38,8 +40,8 @@ type Proxy struct {
 }
 
 // NewFleetProxy returns an instance of a fleet proxy. l is nil if its secret is unreadable.
-func NewFleetProxy(key Key, l *basicauth.Login) *Proxy {
-	u := &Proxy{Key: key}
+func NewFleetProxy(key Key, provider string, l *basicauth.Login) *Proxy {
+	u := &Proxy{Key: key, Provider: provider}
 	if key.Scheme == SchemeHTTPS {
 		u.pinned = certpin.Config(key.Certificate)
 	}
@@ -49,7 +51,7 @@ func NewFleetProxy(key Key, l *basicauth.Login) *Proxy {
 
 // NewListEntry returns the proxy of a list entry.
 func NewListEntry(e proxylist.Entry) *Proxy {
-	u := &Proxy{Key: Key{Name: e.ID, Scheme: e.Scheme, Addr: e.Addr}, Listed: true}
+	u := &Proxy{Key: Key{Name: e.ID, Scheme: e.Scheme, Addr: e.Addr}, Provider: budget.ListProvider, Listed: true}
 	u.login.Store(&basicauth.Login{User: e.User, Password: e.Password})
 	return u
 }

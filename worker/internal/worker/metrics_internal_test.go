@@ -43,11 +43,14 @@ const (
 // guards against unbounded cardinality.
 func labelValues() map[string]string {
 	return map[string]string{
-		"provider": "configured providers; for `egressfleet_proxies`, up to 50 from specs, then `(other)`",
-		"op":       "`create`, `get`, `delete`, `list`, `prepare`",
-		"class":    "`ok` and the four error classes",
-		"phase":    "phases of a Proxy or a Pool",
-		"pool":     "`namespace/name` of up to 200 Pools; the rest are summed as `(other)`",
+		"provider": "configured providers; for `egressfleet_proxies`, up to 50 from specs, then `(other)`; budgets: " +
+			"also `static`, the list",
+		"token": "names of the tokens in `gateway.budgets`, which has up to 200 entries",
+		"per":   "`day`, `month`",
+		"op":    "`create`, `get`, `delete`, `list`, `prepare`",
+		"class": "`ok` and the four error classes",
+		"phase": "phases of a Proxy or a Pool",
+		"pool":  "`namespace/name` of up to 200 Pools; the rest are summed as `(other)`",
 		"reason": "reasons of the Provisioned, Deleting and Stalled conditions; tunnels: `drain`, `shutdown`, " +
 			"`ban`, `age`, `limit`",
 		"sweep": "`orphan-gc`, `drift-sweep`",
@@ -64,7 +67,7 @@ func labelValues() map[string]string {
 		"protocol":  "`connect`, `http`, `socks5`, `intercepted`",
 		"direction": "`sent` by clients, `received` by clients",
 		"state": "upstreams: `ready`, `ejected`; Pools: `desired`, `current`, `ready`, `updated`, `deleting`, " +
-			"`stranded`",
+			"`stranded`; budgets: `ok`, `warning`, `spent`, `unknown`",
 		"version":   "the egressfleet version",
 		"goversion": "the Go version",
 	}

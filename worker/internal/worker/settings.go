@@ -43,6 +43,9 @@ func readSiteCA(names config.Intercept) []byte {
 
 // gatewaySettings keeps the CA unless that has changed, and with it the certificates that it has issued.
 func (p *process) gatewaySettings(cfg config.Config) (gateway.Settings, error) {
+	if err := p.checkBudgets(cfg.Gateway.Budgets); err != nil {
+		return gateway.Settings{}, err
+	}
 	names := cfg.Gateway.Intercept
 	siteCA := readSiteCA(names)
 	if names != p.gatewayFiles.names || !bytes.Equal(siteCA, p.gatewayFiles.siteCA) {

@@ -1,0 +1,5 @@
+//go:build !linux && !darwin
+
+package upstream
+
+func unreadBytes(int) int { return 0 }
