@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"io"
+	"net"
 	"net/http"
 	"testing"
 	"time"
@@ -180,6 +181,34 @@ func TestSpentBudget_CutsTransfersWithinASecond(t *testing.T) {
 		assert.ErrorIs(t, err, io.ErrUnexpectedEOF)
 		assert.Empty(t, l.ejected())
 	})
+}
+
+// Real sockets let a tunnel use splice, and the gateway's own count spends the budget.
+func TestSpentBudget_EndsAnEndlessDownloadOnSockets(t *testing.T) {
+	for _, p := range []protocol{protocolConnect, protocolHTTP} {
+		t.Run(string(p), func(t *testing.T) {
+			l := newLab(t)
+			small := providerBudget("local")
+			small.Bytes = 1 << 20
+			l.opts.Budgets = []budget.Budget{small}
+			l.start(l.upstream("a", httpProxy(func(_ *testUpstream, c net.Conn, _ *http.Request) {
+				_, err := io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\nstart\n")
+				for piece := make([]byte, 64<<10); err == nil; <-time.After(time.Millisecond) {
+					_, err = c.Write(piece)
+				}
+			})))
+			var download io.Reader
+			if p == protocolConnect {
+				download = l.openTunnel("").reader
+			} else {
+				download = l.startDownload("")
+			}
+			_, err := io.Copy(io.Discard, download)
+			require.Error(t, err, "the end looks like that of a complete transfer")
+			l.request(p, site, "").assertRule(t, v1.RuleBudget, "")
+			assert.Empty(t, l.ejected())
+		})
+	}
 }
 
 func TestSpentBudget_RefusesWaitingRequests(t *testing.T) {

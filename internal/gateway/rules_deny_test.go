@@ -227,12 +227,40 @@ func TestDeny_DoesNotBlameTheExit(t *testing.T) {
 	})
 }
 
+// Each cut tunnel has carried a request and no answer, like one to a site that blocks the exit.
+func TestDeny_DoesNotBlameTheExitOfAnEmptyTunnel(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		slow := l.member("slow", "slow")
+		slow.set(httpProxy(func(u *testUpstream, c net.Conn, _ *http.Request) {
+			_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
+			silent(u, c)
+		}))
+		l.start(slow, l.member("good", "good"))
+		for range failureThreshold {
+			c := l.client()
+			c.send("CONNECT " + site + ":443 HTTP/1.1\r\nProxy-Authorization: " + login{"pool-slow", ""}.basic() + "\r\n\r\n")
+			go c.rest()
+			advance(time.Second)
+			c.send("hello")
+			advance(time.Second)
+			l.editSites(denySite)
+			l.editSites(`[]`)
+			good := l.openTunnel("pool-good")
+			require.True(t, good.echoes())
+			require.NoError(t, good.Close())
+			advance(time.Minute)
+		}
+		assert.Zero(t, testutil.ToFloat64(l.metrics.avoidances))
+	})
+}
+
 func TestRules_StopBanComparisons(t *testing.T) {
 	const bans = `{match: "*", banStatus: [403], rate: 0.5}`
 	for name, stop := range map[string]func(*lab){
 		"deny":     func(l *lab) { l.editSites(`[` + bans + `, {match: shop.invalid, deny: true}]`) },
 		"exits":    func(l *lab) { l.editSites(`[` + bans + `, {match: shop.invalid, exits: pool-other}]`) },
 		"provider": func(l *lab) { l.spend(providerBudget("local")) },
+		"token":    func(l *lab) { l.spend(tokenBudget("anybody")) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T, l *lab) {

@@ -24,6 +24,9 @@ var errPoolStarting = proxyerr.NoUpstream("the pool has no usable member yet; re
 // awaitExit fails unless the selection has an upstream. If there is none for the first attempt, it waits for
 // the list of proxies if that is still loading. Then it wakes the matching Pools and waits for a member.
 func (t *Ticket) awaitExit(ctx context.Context, selection *balancer.Selection) error {
+	if err := t.checkRules(); err != nil { // a refused request must wake no Pool
+		return err
+	}
 	c := t.controller
 	working, err := selection.Available()
 	isRetry := t.Exit() != nil

@@ -41,9 +41,6 @@ func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*bala
 
 	var wait patience
 	for {
-		if err := t.checkRules(); err != nil {
-			return nil, err
-		}
 		if err := t.awaitExit(ctx, selection); err != nil {
 			return nil, err
 		}
