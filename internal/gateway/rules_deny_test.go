@@ -254,8 +254,16 @@ func TestDeny_DoesNotBlameTheExitOfAnEmptyTunnel(t *testing.T) {
 	})
 }
 
+// slowWriter delays each write by a second.
+type slowWriter struct{ net.Conn }
+
+func (c slowWriter) Write(p []byte) (int, error) {
+	<-time.After(time.Second)
+	return c.Conn.Write(p)
+}
+
 func TestRules_StopBanComparisons(t *testing.T) {
-	const bans = `{match: "*", banStatus: [403], rate: 0.5}`
+	const bans = `{match: "*", banStatus: [403]}`
 	for name, stop := range map[string]func(*lab){
 		"deny":     func(l *lab) { l.editSites(`[` + bans + `, {match: shop.invalid, deny: true}]`) },
 		"exits":    func(l *lab) { l.editSites(`[` + bans + `, {match: shop.invalid, exits: pool-other}]`) },
@@ -265,14 +273,18 @@ func TestRules_StopBanComparisons(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T, l *lab) {
 				l.useSites(`[` + bans + `]`)
-				all := l.upstreams(bansExits("a"), "a", "b")
+				slow := func(u *testUpstream, c net.Conn) {
+					bansExits("a")(u, slowWriter{c})
+				}
+				all := l.upstreams(slow, "a", "b")
 				l.start(all...)
 				for refused := 0; refused < refusalsToInvestigate; {
 					if l.get("/", "").status == http.StatusForbidden {
 						refused++
 					}
 				}
-				advance(time.Second) // the first comparison now waits for its turn
+				advance(time.Millisecond)
+				require.Len(t, all[0].received(), refusalsToInvestigate+1, "the first comparison is under way")
 				sent := len(all[0].received()) + len(all[1].received())
 				stop(l)
 				advance(time.Minute)
