@@ -38,7 +38,7 @@ var streams = httpProxy(func(u *testUpstream, c net.Conn, _ *http.Request) {
 func (l *lab) startDownload(header string) io.Reader {
 	c := l.client()
 	c.send("GET http://" + site + "/ HTTP/1.1\r\nHost: " + site + "\r\n" + header + "\r\n")
-	resp, err := http.ReadResponse(c.reader, nil) //nolint:bodyclose // the connection is closed
+	resp, err := http.ReadResponse(c.reader, nil)
 	require.NoError(l.t, err)
 	require.Equal(l.t, http.StatusOK, resp.StatusCode)
 	_, err = io.ReadFull(resp.Body, make([]byte, len("start\n")))
@@ -126,10 +126,10 @@ func TestDeny_ClosesIdleInterceptedTunnels(t *testing.T) {
 			l.rawTLS(site+":443", site)
 			l.rawTLS(otherSite+":443", otherSite)
 			advance(time.Second)
-			require.EqualValues(t, 4, l.connections())
+			require.Equal(t, 4, l.connections())
 			l.editSites(denySite)
 			advance(2 * time.Second)
-			assert.EqualValues(t, 1, l.connections())
+			assert.Equal(t, 1, l.connections())
 		})
 	}
 }
@@ -335,7 +335,7 @@ func TestTokenSites_EditAppliesToOpenTunnelsAndWaitingRequests(t *testing.T) {
 		rewrite("one: scopes: [gateway], sites: [" + otherSite + "]")
 		advance(2 * time.Second)
 		answered(t, waiting).assertRule(t, v1.RuleSites, site)
-		assert.EqualValues(t, 1, l.connections())
+		assert.Equal(t, 1, l.connections())
 		assert.False(t, lost.echoes())
 		assert.True(t, kept.echoes())
 	})
