@@ -30,6 +30,8 @@ type patience struct {
 func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*balancer.Candidate, error) {
 	t.endTurn()
 	t.selection.Store(selection)
+	t.choosing.Store(true)
+	defer t.choosing.Store(false)
 	kind := pacing.NewTunnel // whose handler watches the client, and can tell a close from a half-close
 	if !t.request.Tunnel {
 		kind = pacing.PlainRequest
@@ -72,6 +74,9 @@ func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*bala
 }
 
 func (t *Ticket) claimExit(selection *balancer.Selection, kind pacing.Kind) (*balancer.Candidate, error) {
+	if err := t.checkRules(); err != nil {
+		return nil, err
+	}
 	exit, err := selection.Next()
 	if err != nil {
 		return nil, err
@@ -116,7 +121,7 @@ func (t *Ticket) awaitTurn(ctx context.Context, kind pacing.Kind, wait patience)
 		turn, err = acquire()
 	}
 	if timeout, ok := errors.AsType[*pacing.TimeoutError](err); ok {
-		return nil, turnTimedOut(timeout)
+		return nil, blameDelay(turnTimedOut(timeout), t.pacingRequest(kind).Limits)
 	}
 	if err != nil {
 		return nil, err
