@@ -13,8 +13,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 	"github.com/egressfleet/egressfleet/internal/policy/disruption"
+	"github.com/egressfleet/egressfleet/internal/policy/usage"
 )
 
 // load loads a configuration from file content, variables and flags.
@@ -81,6 +83,7 @@ gateway:
    upstreamsFormat: "host:port:user:password", sources: [10.0.0.0/8=a, "fd00::/8=b"], allowPrivateTargets: true,
    accessLog: true, maxConnections: 11, maxConnectionsPerToken: 12, maxSessions: 13, maxHeaderBytes: 2048,
    sites: [{match: "*", rate: 0.5, banStatus: [403]}], siteWait: 10s,
+   budgets: [{provider: aws, bytes: 500GB, per: month}],
    intercept: {certificate: ca.crt, key: ca.key, siteCA: sites.crt},
    siteRate: 0.5, headerTimeout: 1s, idleTimeout: 2s, sessionTimeout: 3s, maxStale: 4m, shutdownGrace: 5s,
    wakeTimeout: 6s, attemptTimeout: 7s, upstreamsRefresh: 8m, maxTunnelAge: 9m, alwaysChallenge: true}
@@ -124,6 +127,7 @@ func TestLoad_ReadsEveryFileKey(t *testing.T) {
 			SiteWait: 10 * time.Second, Sites: siterule.Rules{"*": {Rate: 0.5, Backoff: "site", BanStatus: []int{403}}},
 			WakeTimeout: 6 * time.Second, AttemptTimeout: 7 * time.Second, UpstreamsRefresh: 8 * time.Minute,
 			MaxTunnelAge: 9 * time.Minute, AlwaysChallenge: true,
+			Budgets:   []budget.Budget{{Subject: usage.Subject{Provider: "aws"}, Bytes: 500e9, Per: "month", ResetDay: 1}},
 			Intercept: config.Intercept{CA: config.TLS{Certificate: "ca.crt", Key: "ca.key"}, SiteCA: "sites.crt"},
 		},
 		Metrics: config.Listen{Host: "127.0.0.1", Port: 2},

@@ -153,6 +153,45 @@ groups:
           description: It uses the previous list, but would have none after a restart.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetgatewaylistnotloading
 
+      # Gateways share a budget, so these two fire once for all of them.
+      - alert: EgressfleetGatewayBudgetLow
+        expr: max by (provider, token, per) (egressfleet_gateway_budget_state{state="warning"}) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 80% of the traffic budget of {{ $labels.provider }}{{ $labels.token }} for this {{ $labels.per }} is used
+          description: At 100%, the gateway stops its traffic until the next period.
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetgatewaybudgetlow
+
+      - alert: EgressfleetGatewayBudgetSpent
+        expr: max by (provider, token, per) (egressfleet_gateway_budget_state{state="spent"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The traffic budget of {{ $labels.provider }}{{ $labels.token }} for this {{ $labels.per }} is spent
+          description: The gateway carries none of its traffic until the next period, or until the budget is raised.
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetgatewaybudgetspent
+
+      - alert: EgressfleetGatewayBudgetUnknown
+        expr: max by (job, instance) (egressfleet_gateway_budget_state{state="unknown"}) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The gateway on {{ $labels.instance }} cannot read the usage of its budgets
+          description: It treats every budget as spent.
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetgatewaybudgetunknown
+
+      - alert: EgressfleetGatewayBudgetError
+        expr: |
+          max by (job, instance) (egressfleet_gateway_budget_error) == 1
+            unless on (job, instance) egressfleet_gateway_budget_state{state="unknown"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A budget of the gateway on {{ $labels.instance }} may not hold
+          description: Its usage cannot be saved, or its name matches no token or provider.
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetgatewaybudgeterror
+
       # The reason is left out, so that a change of reason does not restart the delay.
       - alert: EgressfleetPoolStalled
         expr: max by (pool) (egressfleet_pool_phase{phase="Stalled"}) > 0

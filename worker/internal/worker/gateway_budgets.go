@@ -17,8 +17,13 @@ import (
 	"github.com/egressfleet/egressfleet/providers/registry"
 )
 
-// budgetNamesInterval is how soon a budget is reported whose token or provider has been renamed or removed.
-const budgetNamesInterval = 2 * time.Second
+const (
+	// budgetNamesInterval is how soon a budget is reported whose token or provider has been renamed or removed.
+	budgetNamesInterval = 2 * time.Second
+	// providerCheckInterval is how often a gateway without a providers file reads the workers' provider check.
+	providerCheckInterval = 2 * time.Minute
+	providerCheckTimeout  = 5 * time.Second
+)
 
 // openLedger must follow the steps that read the tokens, the providers and the list.
 func (p *process) openLedger(ctx context.Context) error {
@@ -27,8 +32,8 @@ func (p *process) openLedger(ctx context.Context) error {
 		Logger: p.fileLog(), Metrics: p.registry,
 	})
 	p.onStop(p.background(ctx, "names of budgets", func(ctx context.Context) error {
-		var reported map[usage.Subject]string
-		timing.Every(ctx, budgetNamesInterval, func() { reported = p.reviewBudgetNames(ctx, reported) })
+		watch := &budgetNamesWatch{process: p}
+		timing.Every(ctx, budgetNamesInterval, func() { watch.review(ctx) })
 		return nil
 	}))
 	return nil
@@ -37,14 +42,14 @@ func (p *process) openLedger(ctx context.Context) error {
 // checkBudgets refuses budgets that could not work.
 //
 // It checks the name only of a budget that is not in force yet. One that has lost its token or provider since then is
-// reported by reviewBudgetNames, and must block neither an edit of another setting nor the restart after a crash.
+// reported by budgetNamesWatch, and must block neither an edit of another setting nor the restart after a crash.
 func (p *process) checkBudgets(budgets []budget.Budget) error {
 	if len(budgets) == 0 {
 		return nil
 	}
 	errs := []error{p.cfg.CheckBudgetStorage(budgets)}
 	inForce := p.budgetsInForce()
-	unmatched := p.unmatchedSubjects(budgets)
+	unmatched := p.unmatchedSubjects(budgets, p.ownProviders())
 	for i, b := range budgets {
 		isInForce := slices.ContainsFunc(inForce, func(old budget.Budget) bool { return old.Subject == b.Subject })
 		if problem := unmatched[b.Subject]; problem != "" && !isInForce {
@@ -67,36 +72,62 @@ func (p *process) budgetsInForce() []budget.Budget {
 	return applied.Gateway.Budgets
 }
 
-// reviewBudgetNames reports the budgets in force whose names match nothing, and returns their problems.
-func (p *process) reviewBudgetNames(ctx context.Context, reported map[usage.Subject]string) map[usage.Subject]string {
-	unmatched := p.unmatchedSubjects(p.ledger.Budgets())
-	if maps.Equal(unmatched, reported) {
-		return reported
+// budgetNamesWatch reports the budgets in force whose names match nothing.
+type budgetNamesWatch struct {
+	*process
+	reported map[usage.Subject]string
+
+	checked   providerNames // from the workers' latest provider check
+	checkedAt time.Time
+}
+
+func (w *budgetNamesWatch) review(ctx context.Context) {
+	budgets := w.ledger.Budgets()
+	var providers providerNames
+	if slices.ContainsFunc(budgets, func(b budget.Budget) bool { return b.Provider != "" }) {
+		providers = w.currentProviders(ctx)
 	}
-	p.ledger.SetUnmatched(unmatched)
+	unmatched := w.unmatchedSubjects(budgets, providers)
+	if maps.Equal(unmatched, w.reported) {
+		return
+	}
+	w.ledger.SetUnmatched(unmatched)
 	for s, problem := range unmatched {
-		if reported[s] == "" {
-			p.notify(ctx, slog.LevelError, fmt.Sprintf("gateway.budgets: the budget of %s limits nothing now, "+
-				"and the next start will refuse it: %s", s.Provider+s.Token, problem))
+		if w.reported[s] == "" {
+			w.notify(ctx, slog.LevelError, fmt.Sprintf("gateway.budgets: the budget of %s limits nothing, "+
+				"and may stop the next start: %s", s.Provider+s.Token, problem))
 		}
 	}
-	return unmatched
+	w.reported = unmatched
+}
+
+// currentProviders asks Temporal if there is no providers file. The answer can be minutes old, which is good enough for
+// a report, but not for refusing a setting.
+func (w *budgetNamesWatch) currentProviders(ctx context.Context) providerNames {
+	if own := w.ownProviders(); own.known || !w.up.Load() {
+		return own
+	}
+	if time.Since(w.checkedAt) >= providerCheckInterval {
+		w.checkedAt = time.Now()
+		ctx, cancel := context.WithTimeout(ctx, providerCheckTimeout)
+		defer cancel()
+		if _, checks, err := w.fleet.LastChecks(ctx); err == nil {
+			w.checked = providerNames{names: slices.Sorted(maps.Keys(checks)), known: len(checks) > 0}
+		}
+	}
+	return w.checked
 }
 
 // unmatchedSubjects returns the problem of each subject whose name matches nothing.
-func (p *process) unmatchedSubjects(budgets []budget.Budget) map[usage.Subject]string {
-	if len(budgets) == 0 {
-		return nil
-	}
-	providers, known := p.providerNames()
+func (p *process) unmatchedSubjects(budgets []budget.Budget, providers providerNames) map[usage.Subject]string {
 	problems := map[usage.Subject]string{}
 	for _, b := range budgets {
 		var problem string
 		switch {
 		case b.Token != "":
 			problem = p.tokenProblem(b.Token)
-		case known || b.Provider == budget.ListProvider:
-			problem = p.providerProblem(b.Provider, providers)
+		case providers.known || b.Provider == budget.ListProvider:
+			problem = p.providerProblem(b.Provider, providers.names)
 		}
 		if problem != "" {
 			problems[b.Subject] = problem
@@ -137,20 +168,27 @@ func (p *process) providerProblem(name string, providers []string) string {
 	return fmt.Sprintf("there is no provider %s; use one of %s, or remove the budget", document.Quote(name), choices)
 }
 
-// providerNames returns the providers of the fleet. known is false for a gateway that has no usable providers file.
-func (p *process) providerNames() (names []string, known bool) {
+// providerNames are the providers of the fleet.
+type providerNames struct {
+	names []string
+	known bool
+}
+
+// ownProviders returns what the providers file has. A gateway need not have one.
+func (p *process) ownProviders() providerNames {
 	switch {
 	case p.cfg.Standalone():
-		return nil, true
+		return providerNames{known: true}
 	case p.providers != nil:
-		names = p.providers.Names()
-		return names, len(names) > 0 || p.providers.Status().Fault == ""
+		names := p.providers.Names()
+		return providerNames{names: names, known: len(names) > 0 || p.providers.Status().Fault == ""}
 	case p.cfg.ProvidersFile == "":
-		return nil, false
+		return providerNames{}
 	}
 	entries, err := registry.LoadFile(p.cfg.ProvidersFile) // the gateway role builds no providers
+	providers := providerNames{known: err == nil}
 	for _, e := range entries {
-		names = append(names, e.Name)
+		providers.names = append(providers.names, e.Name)
 	}
-	return names, err == nil
+	return providers
 }

@@ -299,6 +299,43 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertname="EgressfleetGatewayListNotLoading"}', eval_time: 10m, exp_samples: []}
 
+  - name: a budget of two gateways runs low, is spent and starts again
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_gateway_budget_state{provider="aws", per="month", state="warning", instance="a"}', values: '1x9 0x20'}
+      - {series: 'egressfleet_gateway_budget_state{provider="aws", per="month", state="warning", instance="b"}', values: '1x9 0x20'}
+      - {series: 'egressfleet_gateway_budget_state{provider="aws", per="month", state="spent", instance="a"}', values: '0x9 1x9 0x10'}
+      - {series: 'egressfleet_gateway_budget_state{provider="aws", per="month", state="spent", instance="b"}', values: '0x9 1x9 0x10'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayBudgetLow", alertstate="firing"}', eval_time: 0m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetGatewayBudgetLow", alertstate="firing"}
+        eval_time: 2m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetGatewayBudgetLow", alertstate="firing", severity="warning", provider="aws", per="month"}', value: 1}]
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayBudgetSpent"}', eval_time: 2m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayBudgetSpent", alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetGatewayBudgetSpent", alertstate="firing"}
+        eval_time: 12m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetGatewayBudgetSpent", alertstate="firing", severity="critical", provider="aws", per="month"}', value: 1}]
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayBudgetLow"}', eval_time: 12m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayBudgetSpent"}', eval_time: 25m, exp_samples: []}
+  - name: the usage of a budget cannot be read, and then cannot be saved
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_gateway_budget_state{provider="aws", per="month", state="unknown", instance="a"}', values: '1x9 0x20'}
+      - {series: 'egressfleet_gateway_budget_error{provider="aws", per="month", instance="a"}', values: '1x19 0x10'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayBudgetUnknown", alertstate="firing"}', eval_time: 1m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetGatewayBudgetUnknown", alertstate="firing"}
+        eval_time: 3m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetGatewayBudgetUnknown", alertstate="firing", severity="critical", instance="a"}', value: 1}]
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayBudgetError"}', eval_time: 8m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayBudgetUnknown"}', eval_time: 12m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayBudgetError", alertstate="firing"}', eval_time: 14m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetGatewayBudgetError", alertstate="firing"}
+        eval_time: 16m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetGatewayBudgetError", alertstate="firing", severity="warning", instance="a"}', value: 1}]
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayBudgetError"}', eval_time: 25m, exp_samples: []}
+
   - name: a Pool stays stalled while its reason changes
     interval: 1m
     input_series:
