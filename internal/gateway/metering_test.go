@@ -99,8 +99,9 @@ func (l *lab) requireCounted(s usage.Subject, atExit *atomic.Int64, tolerance fl
 }
 
 var (
-	localProvider = usage.Subject{Provider: "local"}
-	listProvider  = usage.Subject{Provider: budget.ListProvider}
+	meteredFleet = usage.Subject{Provider: "local"}
+	meteredList  = usage.Subject{Provider: budget.ListProvider}
+	meteredToken = usage.Subject{Token: "shop"}
 )
 
 // meteredExit starts the gateway with one exit of a scheme, and returns its provider.
@@ -110,7 +111,7 @@ func (l *tlsLab) meteredExit(scheme string, atExit *atomic.Int64) usage.Subject 
 	case "socks5":
 		l.useList("socks5://" + l.upstream("a", countedIn(atExit, behindSOCKS(exit))).addr)
 		l.start()
-		return listProvider
+		return meteredList
 	case "https":
 		pinned := certificates.New(l.t, time.Hour)
 		secure := func(u *testUpstream, c net.Conn) {
@@ -122,7 +123,7 @@ func (l *tlsLab) meteredExit(scheme string, atExit *atomic.Int64) usage.Subject 
 	default:
 		l.start(l.upstream("a", countedIn(atExit, exit)))
 	}
-	return localProvider
+	return meteredFleet
 }
 
 func TestMetering_AgreesWithTheExitsSocket(t *testing.T) {
@@ -136,7 +137,6 @@ func TestMetering_AgreesWithTheExitsSocket(t *testing.T) {
 		"intercepted":        {"http://tls-intercept:secret-shop@", "https", false},
 		"intercepted HTTP/2": {"http://tls-intercept:secret-shop@", "https", true},
 	}
-	shop := usage.Subject{Token: "shop"}
 	other := usage.Subject{Token: "other"}
 	for name, client := range clients {
 		for _, scheme := range []string{"http", "https", "socks5"} {
@@ -153,7 +153,7 @@ func TestMetering_AgreesWithTheExitsSocket(t *testing.T) {
 						_, _ = w.Write(body)
 					}
 					l.useTokens("shop: scopes: [gateway]", "other: scopes: [gateway]")
-					l.opts.Budgets = ampleBudgets(localProvider, listProvider, shop, other)
+					l.opts.Budgets = ampleBudgets(meteredFleet, meteredList, meteredToken, other)
 					var atExit atomic.Int64
 					provider := l.meteredExit(scheme, &atExit)
 
@@ -162,10 +162,10 @@ func TestMetering_AgreesWithTheExitsSocket(t *testing.T) {
 					req.URL.Scheme = client.siteScheme
 					require.Equal(t, http.StatusOK, c.do(req).status)
 
-					require.Greater(t, l.metered(shop), int64(size))
 					l.requireCounted(provider, &atExit, 0.02)
-					require.Eventually(t, func() bool { return l.metered(shop) > int64(2*size) }, 10*time.Second, time.Millisecond)
-					require.LessOrEqual(t, l.metered(shop), l.metered(provider))
+					hasBothBodies := func() bool { return l.metered(meteredToken) > int64(2*size) }
+					require.Eventually(t, hasBothBodies, 10*time.Second, time.Millisecond)
+					require.LessOrEqual(t, l.metered(meteredToken), l.metered(provider))
 					require.Zero(t, l.metered(other))
 				})
 			}
@@ -177,19 +177,19 @@ func TestMetering_CountsFailedAttemptsAndTheGatewaysOwnChecks(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		var atExits atomic.Int64
 		anybody := usage.Subject{Token: "anybody"}
-		l.opts.Budgets = ampleBudgets(localProvider, anybody)
+		l.opts.Budgets = ampleBudgets(meteredFleet, anybody)
 		failing := l.upstream("a", countedIn(&atExits, respondsStatus(http.StatusProxyAuthRequired)))
 		l.start(failing, l.upstream("b", countedIn(&atExits, working)))
 		require.Equal(t, "b", l.exit(""))
 		advance(time.Second)
 		require.NotEmpty(t, failing.received())
-		require.Equal(t, atExits.Load(), l.metered(localProvider))
+		require.Equal(t, atExits.Load(), l.metered(meteredFleet))
 
 		ofToken := l.metered(anybody)
 		require.NoError(t, l.dialer.Ping(t.Context(), l.balancer.Candidates()[0].Proxy))
 		advance(time.Second)
-		require.Greater(t, l.metered(localProvider), ofToken)
-		require.Equal(t, atExits.Load(), l.metered(localProvider))
+		require.Greater(t, l.metered(meteredFleet), ofToken)
+		require.Equal(t, atExits.Load(), l.metered(meteredFleet))
 		require.Equal(t, ofToken, l.metered(anybody))
 	})
 }
@@ -200,19 +200,19 @@ func TestMetering_CountsATunnelThatIsOlderThanItsBudget(t *testing.T) {
 		c := l.openTunnel("")
 		advance(time.Second)
 		settings := l.opts.Settings
-		settings.Budgets = ampleBudgets(localProvider)
+		settings.Budgets = ampleBudgets(meteredFleet)
 		l.Reconfigure(settings)
 		require.True(t, c.echoes())
 		advance(time.Second)
-		require.EqualValues(t, 2*len("ping\n"), l.metered(localProvider))
+		require.EqualValues(t, 2*len("ping\n"), l.metered(meteredFleet))
 	})
 }
 
 func TestMetering_CountsWhatArrivesButIsNeverRead(t *testing.T) {
 	l := newLab(t)
 	var atExit atomic.Int64
-	l.opts.Budgets = ampleBudgets(localProvider)
+	l.opts.Budgets = ampleBudgets(meteredFleet)
 	l.start(l.upstream("a", countedIn(&atExit, working)))
 	require.NoError(t, l.dialer.Ping(t.Context(), l.balancer.Candidates()[0].Proxy)) // reads one byte of the answer
-	l.requireCounted(localProvider, &atExit, 0.001)
+	l.requireCounted(meteredFleet, &atExit, 0.001)
 }

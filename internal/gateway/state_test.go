@@ -143,6 +143,7 @@ func TestState_HoldsNoSecret(t *testing.T) {
 		dir := t.TempDir()
 		l.useTokens("shop: scopes: [gateway]")
 		l.useList("http://ann:secret-password@" + l.upstream("a", working).addr)
+		l.opts.Budgets = ampleBudgets(meteredList, meteredToken)
 		l.start()
 		_, stop := l.keepState(dir)
 		require.Equal(t, http.StatusOK, l.request(protocolHTTP, site, "session-secret7:secret-shop").status)
