@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"regexp"
 	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/document"
@@ -16,6 +17,9 @@ const (
 	// maxResetDay is the last day that every month has.
 	maxResetDay = 28
 )
+
+// providerName is a DNS label. A gateway without a providers file can check no more than that.
+var providerName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 
 // entry is a budget as it is written.
 type entry struct {
@@ -99,8 +103,11 @@ func (e entry) checkSubject(item document.Value) error {
 		return item.Errorf("needs a provider or a token; write provider: %s for the upstream list", ListProvider)
 	case e.Provider != "" && e.Token != "":
 		return item.Errorf("has both a provider and a token; write one budget for each")
-	case len(e.Provider)+len(e.Token) > maxNameBytes:
-		return item.Errorf("has a name of over %d characters; write the name of a provider or a token", maxNameBytes)
+	case e.Provider != "" && !providerName.MatchString(e.Provider):
+		return item.Get("provider").Errorf("%s is not a provider's name; write one from the providers file, or %s",
+			document.Quote(e.Provider), ListProvider)
+	case len(e.Token) > maxNameBytes:
+		return item.Get("token").Errorf("is too long; write the name of an entry in api.tokensFile")
 	default:
 		return nil
 	}

@@ -53,6 +53,7 @@ func TestParse_NamesTheFieldAndTheFix(t *testing.T) {
 		"[{token: a, bytes: 1GB, per: day, resetDay: 2}]":    "resetDay: has no effect",
 		"[{token: a, bytes: 1GB, per: month, resetDay: 0}]":  "use 1 to 28",
 		"[{token: a, bytes: 1GB, per: month, resetDay: 29}]": "use 1 to 28",
+		"[{provider: aws., bytes: 1GB, per: day}]":           "is not a provider's name",
 		"[{bytes: 1GB, per: day}]":                           "needs a provider or a token",
 		"[{token: a, provider: b, bytes: 1GB, per: day}]":    "has both",
 		"[" + valid + ", " + valid + "]":                     "[1]: is a second budget per day",

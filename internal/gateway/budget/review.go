@@ -15,7 +15,6 @@ import (
 const (
 	// reviewInterval is how late a new period or a warning can be while there is traffic.
 	reviewInterval = 100 * time.Millisecond
-	// warningPercent is also in the alert rules' text.
 	warningPercent = 80
 	resetLayout    = "2006-01-02 15:04 UTC"
 )
