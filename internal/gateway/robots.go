@@ -25,6 +25,10 @@ const (
 // maxPendingRenewals is how many origins one review can pass to run. The others get their turn a second later.
 const maxPendingRenewals = 256
 
+// maxOverdue is how long a tunnel stays open while its file cannot be renewed. Under a Crawl-delay that is longer than
+// gateway.siteWait, a busy tunnel takes every turn itself, and would follow the old file for ever.
+const maxOverdue = 10 * time.Minute
+
 const robotsAdvice = "set robots: ignore for the site in gateway.sites if its owner permits that"
 
 // robotsGuard applies robots.txt to the requests for sites whose rule obeys it.
@@ -183,6 +187,8 @@ func (g *robotsGuard) reviewTunnel(r *request) {
 	}
 	status := g.cache.Lookup(r.origin(), r.requester())
 	switch {
+	case status.File != nil && time.Since(status.NextFetch) > maxOverdue:
+		r.ticket.Cancel()
 	case status.Due:
 		g.requestRenewal(r)
 	case status.File == nil, status.File.TotalRefusal() != "":

@@ -46,6 +46,9 @@ func (g *robotsGuard) fetch(ctx context.Context, r *request, agent string) (*rob
 			location.Scheme = upstream.SchemeHTTP
 			x, err = g.get(ctx, r, origin, location, agent)
 		}
+		if refusal := admission.RefusalIn(err); refusal != nil && origin.Host != r.destination.Host {
+			return nil, refusal.WithHint("the robots.txt of " + r.destination.Host + " redirects to " + origin.Host)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -108,7 +111,7 @@ func (g *robotsGuard) get(
 		return nil, &robots.Failure{Reason: "it redirects to a private address", Forbidden: true}
 	}
 	if match := own.site.Rule.DeniedBy; match != "" {
-		return nil, &robots.Failure{Reason: "it leads to a site that the rule for " + match + " denies", Forbidden: true}
+		return nil, &robots.Failure{Reason: "it redirects to a site that the rule for " + match + " denies", Forbidden: true}
 	}
 
 	userAgent := proxyerr.ProxyName
@@ -160,9 +163,6 @@ type robotsExchange struct {
 
 // send is an upstream.SendFunc.
 func (x *robotsExchange) send(ctx context.Context, u *upstream.Proxy, l basicauth.Login) error {
-	if x.own.site.Current().Rule.DeniedBy != "" { // since the request began to wait
-		return proxyerr.ErrCanceled
-	}
 	ctx, cancel := context.WithTimeout(ctx, 2*x.settings.limits().AttemptTimeout) // to connect, and to get the file
 	defer cancel()
 	route := x.own.siteRoute(x.page)
