@@ -565,13 +565,17 @@ func TestRobots_ClosesATunnelThatLeavesNoTurnForItsFile(t *testing.T) {
 		l.serveRules("User-agent: *\nCrawl-delay: 3500\n")
 		l.start(l.exits("a")...)
 		c := l.endToEnd(false)
-		crawler := job{method: http.MethodGet, host: site, patience: 2 * time.Hour}
-		for range 27 {
-			if status := crawler.fetch(c, "/page"); status != http.StatusOK {
+		for range 28 {
+			resp, err := c.Do(c.newRequest(http.MethodGet, "/page", nil))
+			if err != nil {
 				break
 			}
+			_, _ = io.Copy(io.Discard, resp.Body)
+			require.NoError(t, resp.Body.Close())
 		}
-		age := l.visitsTo("/page")[len(l.visitsTo("/page"))-1].at.Sub(l.fetches()[len(l.fetches())-1].at)
-		assert.Less(t, age, 25*time.Hour)
+		pages := l.visitsTo("/page")
+		fetches := l.fetches()
+		require.GreaterOrEqual(t, len(pages), 24)
+		assert.Less(t, pages[len(pages)-1].at.Sub(fetches[len(fetches)-1].at), 24*time.Hour+maxOverdue)
 	})
 }
