@@ -159,7 +159,8 @@ func (p *process) providerProblem(name string, providers []string) string {
 		return "provider static is the upstream list, and this gateway has none; " +
 			"set gateway.upstreamsFile or gateway.upstreamsURL, or remove the budget"
 	case len(providers) == 0:
-		return fmt.Sprintf("there is no provider %s; add it to the providers file, or remove the budget", document.Quote(name))
+		return fmt.Sprintf("there is no provider %s; add it to the providers file, or remove the budget",
+			document.Quote(name))
 	}
 	choices := strings.Join(providers, ", ")
 	if p.upstreams != nil {
