@@ -127,7 +127,7 @@ func TestLedger_LosesNoBytesToConcurrentReviews(t *testing.T) {
 		wg.Go(func() {
 			for range 500 {
 				l.spend(1)
-				l.Refusal(shop)
+				_ = l.Refusal(shop)
 				l.SetBudgets([]Budget{daily})
 			}
 		})

@@ -3,6 +3,7 @@ package budget
 import (
 	"cmp"
 	"fmt"
+	"log/slog"
 	"math"
 	"strings"
 	"sync/atomic"
@@ -178,16 +179,16 @@ func (l *Ledger) logChanges(reports []v1.Budget) {
 		if report.State == cmp.Or(previous[b.identity()], v1.BudgetOK) {
 			continue
 		}
-		log := l.opts.Logger.With("usedBytes", report.UsedBytes)
+		log := l.opts.Logger.With(slog.Int64("usedBytes", report.UsedBytes), slog.Time("resetsAt", report.ResetsAt))
 		switch report.State {
 		case v1.BudgetUnknown:
-			log.Error("the usage of "+b.phrase()+" is unknown, so its traffic is refused", "error", report.Error)
+			log.Error("the usage of "+b.phrase()+" is unknown, so its traffic is refused", slog.String("error", report.Error))
 		case v1.BudgetSpent:
 			log.Error(spentText(b, report))
 		case v1.BudgetWarning:
-			log.Warn(fmt.Sprintf("%d%% or more of %s is used", warningPercent, b.phrase()), "resetsAt", report.ResetsAt)
+			log.Warn(fmt.Sprintf("%d%% or more of %s is used", warningPercent, b.phrase()))
 		case v1.BudgetOK:
-			log.Info(b.phrase()+" has room again", "resetsAt", report.ResetsAt)
+			log.Info(b.phrase() + " has room again")
 		}
 	}
 }
