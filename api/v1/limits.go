@@ -10,8 +10,8 @@ const (
 	RuleDeny   Rule = "deny"   // the site has deny in gateway.sites
 	RuleSites  Rule = "sites"  // the site is not in the token's sites
 	RuleExits  Rule = "exits"  // the site's exits exclude all that the user name or the token allows
-	RuleRobots Rule = "robots" // robots.txt disallows the request, or cannot be fetched
-	RuleBudget Rule = "budget" // a budget is spent, or its usage is unknown
+	RuleRobots Rule = "robots" // robots.txt disallows the request
+	RuleBudget Rule = "budget" // a budget is spent
 )
 
 // Budget is an entry of gateway.budgets with its usage.
@@ -37,7 +37,7 @@ const (
 	BudgetOK      BudgetState = "ok"
 	BudgetWarning BudgetState = "warning" // 80% or more is used
 	BudgetSpent   BudgetState = "spent"
-	BudgetUnknown BudgetState = "unknown" // its usage cannot be read, so it is treated as spent
+	BudgetUnknown BudgetState = "unknown" // its usage cannot be read, so its traffic is refused
 )
 
 // RobotsFile is what the gateway knows of the robots.txt of one origin.

@@ -50,7 +50,10 @@ type syncer struct {
 	reported     bool
 }
 
-// Run exchanges counts with Temporal until ctx is done, and then sends the last ones. Without budgets it makes no call.
+// Run exchanges counts with Temporal until ctx is done, and then sends the last ones.
+//
+// It reads the record once even without budgets. Otherwise the usage of a budget that an edit adds would be unknown
+// for a moment, and its open transfers would be cut.
 func Run(ctx context.Context, store Store, ledger Ledger, log *slog.Logger) {
 	s := &syncer{store: store, ledger: ledger, log: log}
 	s.poll(ctx)
@@ -58,27 +61,19 @@ func Run(ctx context.Context, store Store, ledger Ledger, log *slog.Logger) {
 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastCallTimeout)
 	defer cancel()
-	if !s.hasWork() {
-		return
-	}
 	if err := s.send(ctx); err != nil {
 		log.Warn("cannot store the last usage of budgets in Temporal", slog.String("error", err.Error()))
 	}
 }
 
-// hasWork stays true after the last budget has been removed, so that its count is stored for its return.
-func (s *syncer) hasWork() bool { return s.ledger.HasBudgets() || !s.readAt.IsZero() }
-
 func (s *syncer) poll(ctx context.Context) {
-	if !s.hasWork() {
-		return
-	}
 	var readErr, sendErr error
-	if s.ledger.HasBudgets() && time.Since(s.readAt) >= syncInterval {
+	isOutdated := s.ledger.HasBudgets() && time.Since(s.readAt) >= syncInterval
+	if s.readAt.IsZero() || isOutdated {
 		readErr = s.read(ctx)
 	}
 	// A record that cannot be decoded can still be added to, so a failed read does not stop the signal.
-	if time.Since(s.sentAt) >= syncInterval {
+	if s.ledger.HasBudgets() && time.Since(s.sentAt) >= syncInterval {
 		sendErr = s.send(ctx)
 	}
 	if ctx.Err() == nil {
@@ -130,7 +125,7 @@ func (s *syncer) noteResult(err error) {
 		return
 	}
 	s.ledger.SetTemporalError(err)
-	if !s.reported {
+	if !s.reported && s.ledger.HasBudgets() {
 		s.log.Warn("cannot read or store the usage of budgets in Temporal", slog.String("error", err.Error()))
 		s.reported = true
 	}

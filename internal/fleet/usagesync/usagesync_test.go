@@ -18,7 +18,10 @@ import (
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
 )
 
-var shop = usage.Subject{Token: "shop"}
+var (
+	shop    = usage.Subject{Token: "shop"}
+	budgets = []budget.Budget{{Subject: shop, Bytes: 1000, Per: budget.PerMonth, ResetDay: 1}}
+)
 
 func used(writer string, bytes int64) usage.Record {
 	return usage.Record{{Key: usage.Key{Subject: shop, Day: usage.DayOf(time.Now()), Writer: writer}, Bytes: bytes}}
@@ -85,19 +88,20 @@ func (f *fixture) pass(d time.Duration) {
 }
 
 func (f *fixture) setBudget() {
-	f.ledger.SetBudgets([]budget.Budget{{Subject: shop, Bytes: 1000, Per: budget.PerMonth, ResetDay: 1}})
+	f.ledger.SetBudgets(budgets)
 	f.pass(time.Second)
 }
 
 func (f *fixture) report() v1.Budget { return f.ledger.Report()[0] }
 
-func TestRun_CallsTemporalOnlyOnceThereIsABudget(t *testing.T) {
+func TestRun_ReadsOnceWithoutBudgetsSoThatANewOneIsKnown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, &store{record: used("earlier", 1000)})
 		f.pass(time.Hour)
-		require.Zero(t, f.reads+f.signals)
-		f.setBudget()
+		require.Equal(t, 1, f.reads)
+		require.Zero(t, f.signals)
+		f.ledger.SetBudgets(budgets)
 		require.Equal(t, v1.BudgetSpent, f.report().State)
 	})
 }

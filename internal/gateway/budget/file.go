@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
 	"github.com/egressfleet/egressfleet/internal/gateway/statestore"
@@ -19,6 +20,9 @@ const (
 	partName = "budgets"
 	fileMode = 0o600
 )
+
+// IsStateFile reports whether a file in the state directory holds usage.
+func IsStateFile(name string) bool { return strings.HasPrefix(name, partName+".") }
 
 // saved is stored, so its fields must keep their meaning.
 type saved struct {

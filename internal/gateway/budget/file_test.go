@@ -154,6 +154,22 @@ func TestFile_IsSetAsideOnceTheUsageIsComplete(t *testing.T) {
 	})
 }
 
+func TestFile_ThatIsDamagedIsNotReplacedByANewPeersZero(t *testing.T) {
+	withDir(t, func(t *testing.T, dir, path string) {
+		require.NoError(t, os.WriteFile(path, []byte("damaged"), 0o600))
+		p := start(t, dir, Options{}, daily)
+		p.Complete(usage.Record{count(today, "b", 1)})
+		advance(time.Minute)
+		require.Equal(t, v1.BudgetUnknown, p.Report()[0].State)
+		require.Equal(t, "damaged", textOf(t, path))
+
+		require.NoError(t, os.Remove(path))
+		advance(time.Second)
+		require.Nil(t, p.Refusal(shop))
+		require.Equal(t, 1, p.used())
+	})
+}
+
 func TestFile_ThatIsMissingIsNotZeroWithTemporal(t *testing.T) {
 	withDir(t, func(t *testing.T, dir, _ string) {
 		for range 2 {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -23,8 +24,8 @@ type Options struct {
 	// InTemporal says that Temporal has a record too, so the usage is unknown until Complete has been called or
 	// the file of gateway.stateDir has been read.
 	InTemporal bool
-	// InFile says that there is a gateway.stateDir, so the usage is unknown until a File has looked there or Complete
-	// has been called.
+	// InFile says that there is a gateway.stateDir, so without Temporal the usage is unknown until a File has
+	// looked there.
 	InFile  bool
 	Logger  *slog.Logger          // optional
 	Metrics prometheus.Registerer // optional
@@ -119,7 +120,12 @@ func (l *Ledger) Refusal(s usage.Subject) *proxyerr.Error {
 	if a == nil || a.refusal == "" {
 		return nil
 	}
-	return proxyerr.Refused(v1.RuleBudget, a.refusal)
+	refusal := proxyerr.Refused(v1.RuleBudget, a.refusal)
+	if a.unknown { // which may be over in seconds, and crawlers drop a URL for good after a 403
+		refusal.Status = http.StatusServiceUnavailable
+		refusal.Kind = "proxy_internal_error"
+	}
+	return refusal
 }
 
 // AwaitKnown returns once the usage is known, if there is a budget. It gives up when ctx is done, and does not wait
@@ -170,10 +176,13 @@ func (l *Ledger) Merge(r usage.Record) {
 }
 
 // Complete is Merge for a record that includes the counts of earlier processes. The usage is known from then on.
+//
+// Without Temporal, only the file can make it known. A peer that is new takes its own missing file for zero, and would
+// pass that off as the content of a damaged one.
 func (l *Ledger) Complete(r usage.Record) {
 	l.update(func() {
 		l.merge(r)
-		l.known = true
+		l.known = l.known || l.opts.InTemporal
 	})
 }
 

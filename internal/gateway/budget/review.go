@@ -35,6 +35,7 @@ type account struct {
 	left    int64 // of the tightest budget
 
 	refusal   string    // the details; empty while traffic may pass
+	unknown   bool
 	refusedTo time.Time // when the budget in refusal starts again
 }
 
@@ -144,7 +145,7 @@ func temporalProblem(err error) string {
 	case strings.Contains(err.Error(), "; "):
 		return err.Error()
 	default:
-		return fmt.Sprintf("the usage in Temporal cannot be read or saved: %v; check that Temporal and a worker run", err)
+		return fmt.Sprintf("the usage in Temporal cannot be read or saved: %v; check that Temporal runs", err)
 	}
 }
 
@@ -154,6 +155,7 @@ func (a *account) include(b Budget, report v1.Budget) {
 	a.left = min(a.left, b.Bytes-report.UsedBytes)
 	switch {
 	case report.State == v1.BudgetUnknown:
+		a.unknown = true
 		a.refusal = "the usage of " + b.phrase() + " is unknown; egressfleet status and the gateway's log say why"
 	case report.State == v1.BudgetSpent && report.ResetsAt.After(a.refusedTo):
 		a.refusal = spentText(b, report)

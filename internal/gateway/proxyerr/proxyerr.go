@@ -53,7 +53,7 @@ type Error struct {
 	// RetryAfter is when the request could succeed. It is 0 if that is unknown.
 	RetryAfter time.Duration
 	Paused     bool // the site has asked for a pause, which ends after RetryAfter
-	// Rule is set if a limit of the operator or of the site refuses the request. Repeating it would not help.
+	// Rule is set if a limit of the operator or of the site refuses the request.
 	Rule v1.Rule
 
 	Fault        Fault

@@ -39,7 +39,7 @@ func (e *Error) header() http.Header {
 	if e.Paused {
 		status += "; paused"
 	}
-	if e.Rule != "" {
+	if e.Rule != "" && e.Status == http.StatusForbidden { // clients take it as final
 		status += "; rule=" + string(e.Rule)
 	}
 	h := http.Header{

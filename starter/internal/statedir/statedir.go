@@ -17,6 +17,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 )
 
@@ -192,7 +193,9 @@ func (d *Dir) Remove() (left bool, _ error) {
 	if err := d.RemoveDatabase(); err != nil {
 		return true, err
 	}
-	rest := []string{WorkerFile, ProvidersFile, LogDir, InstancesDir, RecordFile + TempSuffix, RecordFile, DevLockFile}
+	rest := []string{
+		WorkerFile, ProvidersFile, LogDir, InstancesDir, GatewayDir, RecordFile + TempSuffix, RecordFile, DevLockFile,
+	}
 	if err := d.removeAll(rest); err != nil {
 		return true, err
 	}
@@ -205,8 +208,23 @@ func (d *Dir) Remove() (left bool, _ error) {
 
 // RemoveDatabase deletes Temporal's database and the files that describe it, including the gateway's copy
 // of the fleet. The server must be stopped.
+//
+// It keeps the usage of budgets. A fleet that goes up and down each day still gets one bill for the month.
 func (d *Dir) RemoveDatabase() error {
-	return d.removeAll(append([]string{AppliedFile + TempSuffix, GatewayDir}, DatabaseFiles()...))
+	entries, err := os.ReadDir(d.Path(GatewayDir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	var gatewayFiles []string
+	for _, e := range entries {
+		if !budget.IsStateFile(e.Name()) {
+			gatewayFiles = append(gatewayFiles, filepath.Join(GatewayDir, e.Name()))
+		}
+	}
+	if keepsNothing := len(gatewayFiles) == len(entries); keepsNothing {
+		gatewayFiles = []string{GatewayDir}
+	}
+	return d.removeAll(slices.Concat(gatewayFiles, []string{AppliedFile + TempSuffix}, DatabaseFiles()))
 }
 
 // ForgetDatabase deletes what is left of a database that has been lost, so that it is not taken to describe a new one.
