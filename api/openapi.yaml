@@ -2517,6 +2517,10 @@ components:
           type: array
           items: { $ref: '#/components/schemas/Gateway' }
         monthlyCost: { type: string, description: 'An estimate for the instances, in words.' }
+        budgets:
+          type: array
+          items: { $ref: '#/components/schemas/Budget' }
+        limits: { $ref: '#/components/schemas/SiteLimits' }
         problems:
           type: array
           description: Worst first. All is well if there is none.
@@ -2552,6 +2556,7 @@ components:
         proxy: { type: string, description: 'The proxy that it is about, as namespace/name.' }
         provider: { type: string }
         site: { type: string }
+        token: { type: string, description: The name of the token that it is about. }
         gateway: { type: string }
       x-go-type: v1.FleetProblem
       x-go-type-import: *v1
@@ -2590,7 +2595,68 @@ components:
         gateways:
           type: array
           items: { $ref: '#/components/schemas/Gateway' }
+        budgets:
+          type: array
+          description: |
+            Every budget. If `token` is set, only that token's, and those that stop a provider which it may use.
+          items: { $ref: '#/components/schemas/Budget' }
+        limits: { $ref: '#/components/schemas/SiteLimits' }
+        unreachablePeers:
+          type: array
+          description: The gateways with which another one should share limits, but cannot. Absent if `token` is set.
+          items: { $ref: '#/components/schemas/Gateway' }
       x-go-type: v1.Statistics
+      x-go-type-import: *v1
+
+    Budget:
+      type: object
+      description: An entry of `gateway.budgets` with its usage. It has either `provider` or `token`.
+      required: [per, bytes, usedBytes, resetsAt, state]
+      properties:
+        provider: { type: string, description: '`static` is the list of upstreams.' }
+        token: { type: string, description: The token's name. }
+        per: { type: string, description: '`day` or `month`.' }
+        bytes: { type: integer, format: int64, description: The limit. }
+        usedBytes: { type: integer, format: int64, description: 'In this period, by all gateways.' }
+        resetsAt: { type: string, format: date-time }
+        state:
+          type: string
+          description: '`ok`, `warning` from 80%, `spent`, or `unknown`, which stops traffic as `spent` does.'
+        error: { type: string, description: Why the usage cannot be read or saved. }
+        cost:
+          type: object
+          description: The estimated cost of `usedBytes` by currency, if the provider's price is known.
+          additionalProperties: { type: number }
+      x-go-type: v1.Budget
+      x-go-type-import: *v1
+
+    SiteLimits:
+      type: object
+      description: A summary of what `gateway.sites` forbids or shares. Fields may be added.
+      properties:
+        deniedSites: { type: integer, description: 'The rules with `deny`, apart from that for `*`.' }
+        deniesByDefault: { type: boolean, description: 'The rule for `*` has `deny`.' }
+        exitRules: { type: integer, description: 'The rules that have or inherit `exits`.' }
+        robotsAgent:
+          type: string
+          description: The name for which robots.txt is read, or `*`. Absent if no rule obeys robots.txt.
+        sharedRate: { type: boolean, description: 'The setting `gateway.sharedRate`.' }
+      x-go-type: v1.SiteLimits
+      x-go-type-import: *v1
+
+    RobotsFile:
+      type: object
+      description: What the gateway knows of the robots.txt of one origin.
+      required: [origin, fetchedAt]
+      properties:
+        origin: { type: string, description: 'Such as `https://shop.example`.' }
+        fetchedAt: { type: string, format: date-time }
+        delaySeconds: { type: number, description: Its Crawl-delay. }
+        disallowsAll: { type: boolean, description: No page may be fetched. }
+        error:
+          type: string
+          description: Why the latest fetch failed. Unless an earlier copy is in use, `disallowsAll` is then set.
+      x-go-type: v1.RobotsFile
       x-go-type-import: *v1
 
     Gateway:
@@ -2656,6 +2722,16 @@ components:
           description: The failures in the same steps.
           items: { type: integer, format: int64 }
         failingSince: { type: string, format: date-time, description: When the current run of failures began. }
+        refusals:
+          type: object
+          description: |
+            What a rule did not allow, by `deny`, `sites`, `exits`, `robots` or `budget`. More may be added.
+            A refusal is neither a request nor a failure.
+          additionalProperties: { type: integer, format: int64 }
+        lastRefusals:
+          type: object
+          description: The time of each rule's latest refusal, if that was in the last 10 minutes.
+          additionalProperties: { type: string, format: date-time }
         medianSeconds:
           type: number
           description: The time until the latest responses began or tunnels opened. Absent if there were none.
@@ -2685,6 +2761,13 @@ components:
         rateLimit:
           type: number
           description: The requests a second that its rule, or the slowdown after a pause, allows now.
+        rateLimitShared: { type: boolean, description: 'The gateways keep `rateLimit` together.' }
+        denied: { type: boolean, description: "The site's rule has `deny`." }
+        exitSelector: { type: string, description: "The `exits` of the site's rule, such as `pool-fixed`." }
+        robots:
+          type: array
+          description: Up to 10 of the site's robots.txt files that the gateway obeys, the strictest first.
+          items: { $ref: '#/components/schemas/RobotsFile' }
         exitStates:
           type: array
           description: Every exit that the token may use. It is set only if the parameter `site` is.
@@ -2761,6 +2844,7 @@ components:
         status: { type: integer, description: 'What the client got. Absent if it left first.' }
         failed: { type: boolean }
         error: { type: string, description: Why the gateway answered in place of the site. }
+        rule: { type: string, description: 'The rule that refused it, as in `refusals`. `failed` is then true.' }
         attempts:
           type: array
           description: The exits that were tried, in order.

@@ -74,6 +74,7 @@ type Fleet struct {
 	Notice    Badge
 	Charts    []chart // empty without statistics
 	Costs     costTable
+	Limits    limitsPanel
 	NoProxies string
 }
 
@@ -102,6 +103,7 @@ func NewFleet(in FleetInput) Fleet {
 	f.Sites = sitesPanelOf(SitesInput{
 		Viewer: in.Viewer, Now: in.Now, Statistics: in.Traffic, Limit: traffictext.DefaultLimit,
 	}, topSites)
+	f.Limits = limitsPanelOf(in.Now, in.Traffic)
 	hasStatistics := !in.Traffic.Since.IsZero()
 	if hasStatistics {
 		f.Charts = chartsOf(in.Now, in.Traffic.Total, in.Traffic.History)

@@ -39,6 +39,7 @@ type requestRow struct {
 	At                   Moment
 	Token, Host, Gateway string
 	Status               Badge
+	Rule                 v1.Rule
 	Error                string
 	Attempts             []attempt
 	Waited, Took         string
@@ -83,7 +84,7 @@ func requestRowOf(r v1.GatewayRequest) requestRow {
 	row := requestRow{
 		At:    Moment{At: r.At.UTC().Format(time.RFC3339), Text: r.At.UTC().Format(time.TimeOnly)},
 		Token: r.Token, Host: r.Host, Gateway: r.Gateway, Status: statusBadge(r), Error: r.Error,
-		Took: traffictext.Latency(r.Seconds),
+		Rule: r.Rule, Took: traffictext.Latency(r.Seconds),
 	}
 	if r.WaitSeconds >= time.Millisecond.Seconds() {
 		row.Waited = traffictext.Latency(r.WaitSeconds)
@@ -104,7 +105,7 @@ func statusBadge(r v1.GatewayRequest) Badge {
 	case r.Status >= 400:
 		b.Tone = Warn
 	}
-	if r.Failed {
+	if r.Failed && r.Rule == "" {
 		b.Tone = Bad
 	}
 	return b

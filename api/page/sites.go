@@ -45,6 +45,8 @@ type Sites struct {
 	Statuses      string // all of Total's
 	Silent        []v1.Gateway
 	Requests      string // the URL of the requests that this page counts
+	Limits        limitsPanel
+	Rules         siteRules // of the selected site
 }
 
 type failureCount struct{ Cause, Count string }
@@ -72,6 +74,7 @@ func NewSites(in SitesInput) Sites {
 	for _, order := range traffictext.Orders() {
 		s.Orders = append(s.Orders, orderLink{order, in.urlWith("order", order), order == chosen})
 	}
+	s.Limits = limitsPanelOf(in.Now, stats)
 	total := stats.Total
 	s.Total = trafficRowOf(in.Now, total)
 	switch {
@@ -83,6 +86,8 @@ func NewSites(in SitesInput) Sites {
 		s.Site = site.Name
 		s.Total = in.siteRow(site, siteURL(site.Name))
 		s.Requests = requestsURL(url.Values{"site": {site.Name}})
+		s.Limits = stoppingBudgets(in.Now, stats.Budgets)
+		s.Rules = siteRulesOf(in.Now, site)
 		s.Tables = []trafficTable{siteExits(in.Now, site)}
 	default:
 		s.Tables = []trafficTable{
@@ -144,6 +149,11 @@ func (t trafficTable) IsPriced() bool {
 	return slices.ContainsFunc(t.Rows, func(row trafficRow) bool { return row.IsPriced })
 }
 
+// HasLimits reports whether the table needs a column for rules and refusals.
+func (t trafficTable) HasLimits() bool {
+	return slices.ContainsFunc(t.Rows, func(row trafficRow) bool { return row.Refusals != "" || len(row.Rules) > 0 })
+}
+
 func (in SitesInput) table(kind string, list []v1.Traffic) trafficTable {
 	t := trafficTable{Kind: kind, Count: thousands(len(list))}
 	if len(list) == in.Limit {
@@ -178,6 +188,7 @@ func (in SitesInput) siteRow(site v1.SiteTraffic, back string) trafficRow {
 	}
 	row.Through, row.MoreExits = failingExits(site, in.Limit)
 	row.Rate = traffictext.Rate(site)
+	row.Rules = traffictext.SiteRules(site)
 	row.Paused = timeLeft(in.Now, site.PausedUntil)
 	if row.Paused.At != "" {
 		row.Unpause = unpauseFormOf(in.Viewer, site.Name, back)

@@ -31,7 +31,7 @@ type trafficRow struct {
 	Bytes, Sent, Received  string
 	Cost                   string
 	IsPriced               bool // Cost has an amount
-	Statuses               string
+	Statuses, Refusals     string
 	State                  exitState // set for the exits of a site
 	// Steps and FailedSteps are the SVG paths of the recent requests and failures, on one scale.
 	Steps, FailedSteps string
@@ -41,6 +41,7 @@ type trafficRow struct {
 	Through   []failingExit
 	MoreExits string
 	Rate      string
+	Rules     []string
 	Paused    Moment // the time left
 	Unpause   unpauseForm
 }
@@ -58,6 +59,7 @@ func trafficRowOf(now time.Time, t v1.Traffic) trafficRow {
 	}
 	row.ProxyPath = proxyPathOf(t.Proxy)
 	row.Statuses = traffictext.Statuses(t, namedStatuses)
+	row.Refusals = traffictext.Refusals(t)
 	row.IsPriced = len(t.Cost) > 0
 	if len(t.RecentRequests) > 0 {
 		peak := slices.Max(t.RecentRequests)

@@ -63,6 +63,10 @@ func TestContract_DeclaresEveryField(t *testing.T) {
 		v1.FleetStatus{},
 		v1.FleetProblem{},
 		v1.PoolSummary{},
+		v1.Budget{},
+		v1.SiteLimits{},
+		v1.RobotsFile{},
+		v1.GatewayRequest{},
 	} {
 		goType := reflect.TypeOf(value)
 		var fields []string

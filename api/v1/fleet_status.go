@@ -17,6 +17,9 @@ type FleetStatus struct {
 	Gateways []Gateway `json:"gateways,omitempty"`
 	// MonthlyCost is an estimate for the instances in words, such as "35.64 USD a month for 3 instances".
 	MonthlyCost string `json:"monthlyCost,omitempty"`
+	// Budgets and Limits are as in Statistics.
+	Budgets []Budget   `json:"budgets,omitempty"`
+	Limits  SiteLimits `json:"limits,omitzero"`
 	// Problems come worst first. All is well if there is none.
 	Problems []FleetProblem `json:"problems"`
 }
@@ -46,6 +49,7 @@ type FleetProblem struct {
 	Proxy    string `json:"proxy,omitempty"`
 	Provider string `json:"provider,omitempty"`
 	Site     string `json:"site,omitempty"`
+	Token    string `json:"token,omitempty"`   // its name
 	Gateway  string `json:"gateway,omitempty"` // the Name of a Gateway
 }
 
@@ -82,4 +86,12 @@ const (
 	ProblemScheduleStopped     = "ScheduleStopped"
 	ProblemUnappliedEdit       = "UnappliedEdit"
 	ProblemProcessRestarted    = "ProcessRestarted"
+	ProblemBudgetLow           = "BudgetLow"
+	ProblemBudgetSpent         = "BudgetSpent"
+	ProblemBudgetRecord        = "BudgetRecord" // the usage of budgets cannot be read or saved
+	ProblemRobotsUnreachable   = "RobotsUnreachable"
+	ProblemRobotsDisallowsAll  = "RobotsDisallowsAll"
+	ProblemCrawlDelay          = "CrawlDelay"    // requests time out while they wait for a site's Crawl-delay
+	ProblemExitsExcluded       = "ExitsExcluded" // the exits of a site's rule leave no exit
+	ProblemPeerUnreachable     = "PeerUnreachable"
 )

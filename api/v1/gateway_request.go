@@ -27,6 +27,8 @@ type GatewayRequest struct {
 	Failed bool `json:"failed"`
 	// Error is why the gateway answered in place of the site.
 	Error string `json:"error,omitempty"`
+	// Rule is set if a rule refused the request. Failed is then true, and Error names the rule in words.
+	Rule Rule `json:"rule,omitempty"`
 	// Attempts are the exits that were tried, in order.
 	Attempts []Attempt `json:"attempts"`
 	// WaitSeconds is the time spent waiting for a limit, a pause or a Pool.

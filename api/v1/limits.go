@@ -14,9 +14,22 @@ const (
 	RuleBudget Rule = "budget" // a budget is spent, or its usage is unknown
 )
 
+// SiteLimits sums up what gateway.sites forbids or shares.
+type SiteLimits struct {
+	DeniedSites     int  `json:"deniedSites,omitempty"`     // the rules with deny, apart from that for "*"
+	DeniesByDefault bool `json:"deniesByDefault,omitempty"` // the rule for "*" has deny
+	ExitRules       int  `json:"exitRules,omitempty"`       // the rules that have or inherit exits
+	// RobotsAgent is the name for which robots.txt is read, or "*". It is empty if no rule obeys robots.txt.
+	RobotsAgent string `json:"robotsAgent,omitempty"`
+	SharedRate  bool   `json:"sharedRate,omitempty"` // gateway.sharedRate
+}
+
+// ListProvider is the Provider of the budget for the list of upstreams.
+const ListProvider = "static"
+
 // Budget is an entry of gateway.budgets with its usage.
 type Budget struct {
-	// One of these is set. The provider "static" is the list of upstreams.
+	// One of these is set.
 	Provider string `json:"provider,omitempty"`
 	Token    string `json:"token,omitempty"`
 
@@ -27,7 +40,12 @@ type Budget struct {
 	State     BudgetState `json:"state"`
 	// Error says why the usage cannot be read or saved, and after "; " what to do about it.
 	Error string `json:"error,omitempty"`
+	// Cost is an estimate for UsedBytes by currency, if the provider's price of traffic is known.
+	Cost map[string]float64 `json:"cost,omitempty"`
 }
+
+// StopsTraffic reports whether the gateway carries nothing for the budget's provider or token.
+func (b Budget) StopsTraffic() bool { return b.State == BudgetSpent || b.State == BudgetUnknown }
 
 // BudgetState says whether a Budget lets traffic pass.
 type BudgetState string

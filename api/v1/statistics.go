@@ -23,8 +23,10 @@ type Statistics struct {
 	History TrafficHistory `json:"history,omitzero"`
 	// Gateways are those that were asked. The figures leave out each one that has an Error.
 	Gateways []Gateway `json:"gateways,omitempty"`
-	// Budgets are those that apply to the token.
-	Budgets []Budget `json:"budgets,omitempty"`
+	// Budgets has every budget. If Token is set, it has only that token's, and those that stop a provider which the
+	// token may use.
+	Budgets []Budget   `json:"budgets,omitempty"`
+	Limits  SiteLimits `json:"limits,omitzero"`
 	// UnreachablePeers are the gateways with which another one should share limits, but cannot.
 	UnreachablePeers []Gateway `json:"unreachablePeers,omitempty"`
 }
@@ -61,6 +63,8 @@ type SiteTraffic struct {
 	Rate float64 `json:"rate,omitempty"`
 	// RateLimit is the requests a second that its rule, or the slowdown after a pause, allows now. 0 is no limit.
 	RateLimit float64 `json:"rateLimit,omitempty"`
+	// RateLimitShared is set if the gateways keep RateLimit together, instead of each keeping a part of it.
+	RateLimitShared bool `json:"rateLimitShared,omitempty"`
 	// ExitStates has every exit that the token may use. It is set only if the query selects this site.
 	ExitStates []ExitState `json:"exitStates,omitempty"`
 
@@ -118,6 +122,11 @@ type Traffic struct {
 	RecentFailures []int64 `json:"recentFailures"`
 	// FailingSince is when the current run of failures began, if there is one.
 	FailingSince time.Time `json:"failingSince,omitzero"`
+
+	// Refusals counts what a rule did not allow. A refusal is neither a request nor a failure.
+	Refusals map[Rule]int64 `json:"refusals,omitempty"`
+	// LastRefusals has the time of each rule's latest refusal, if that was in the last 10 minutes.
+	LastRefusals map[Rule]time.Time `json:"lastRefusals,omitempty"`
 
 	// The latency of the latest responses. Both are 0 if there was none.
 	MedianSeconds float64 `json:"medianSeconds,omitempty"`

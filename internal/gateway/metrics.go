@@ -4,13 +4,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
 // metrics holds the gateway's collectors. All label values come from fixed sets.
 type metrics struct {
-	requests                  *prometheus.CounterVec
+	requests, refusals        *prometheus.CounterVec
 	sent, received            prometheus.Counter
 	failovers, ejections      prometheus.Counter
 	avoidances                prometheus.Counter
@@ -30,6 +31,10 @@ func newMetrics(opts Options) *metrics {
 		requests: factory.NewCounterVec(prometheus.CounterOpts{
 			Name: "egressfleet_gateway_requests_total", Help: "Tunnels and HTTP requests, by protocol and result.",
 		}, []string{"protocol", "result"}),
+		refusals: factory.NewCounterVec(prometheus.CounterOpts{
+			Name: "egressfleet_gateway_refusals_total",
+			Help: "Tunnels and HTTP requests that a rule did not allow: deny, sites, exits, robots or budget.",
+		}, []string{"rule"}),
 		failovers: factory.NewCounter(prometheus.CounterOpts{
 			Name: "egressfleet_gateway_failovers_total", Help: "Attempts that followed a failed one.",
 		}),
@@ -69,6 +74,9 @@ func newMetrics(opts Options) *metrics {
 		} {
 			m.requests.WithLabelValues(string(p), string(r))
 		}
+	}
+	for _, rule := range []v1.Rule{v1.RuleDeny, v1.RuleSites, v1.RuleExits, v1.RuleRobots, v1.RuleBudget} {
+		m.refusals.WithLabelValues(string(rule))
 	}
 	if opts.List != nil && opts.Metrics != nil {
 		opts.Metrics.MustRegister(opts.List)

@@ -25,6 +25,7 @@ type tally struct {
 	status         int // that the client got, or would get in HTTP; 0 if it left first
 	result         proxyerr.Result
 	errorKind      string
+	rule           v1.Rule // that refused the request, if one did
 	sent, received atomic.Int64
 	flushed        struct{ sent, received int64 } // the part that is in the statistics
 }
@@ -55,6 +56,7 @@ func (rec *recorder) countResult(r *request, e *proxyerr.Error) {
 	if e != nil {
 		r.result = e.Result
 		r.errorKind = e.Kind
+		r.rule = e.Rule
 		r.status = e.Status
 	}
 	if r.result == proxyerr.ResultCanceled {
@@ -64,17 +66,31 @@ func (rec *recorder) countResult(r *request, e *proxyerr.Error) {
 		rec.listRequest(r, e)
 	}
 	rec.metrics.requests.WithLabelValues(string(r.protocol), string(r.result)).Inc()
+	if r.rule != "" {
+		rec.countRefusal(r)
+		return
+	}
 	notSent := r.result == proxyerr.ResultLimited || r.result == proxyerr.ResultNoUpstream
 	if notSent && r.site != nil {
 		rec.addSample(r, nil, &sitestats.Sample{Outcome: sitestats.NotSent})
 	}
 }
 
+// countRefusal counts a request that a rule did not allow, possibly before its site was looked up.
+func (rec *recorder) countRefusal(r *request) {
+	rec.metrics.refusals.WithLabelValues(string(r.rule)).Inc()
+	site := r.destination.Site
+	if r.site != nil {
+		site = r.site.Current().Name
+	}
+	rec.stats.AddRefusal(r.grant.Name, site, r.rule)
+}
+
 // listRequest enters r among the latest requests. e is nil unless the gateway answered in place of the site.
 func (rec *recorder) listRequest(r *request, e *proxyerr.Error) {
 	entry := requestlog.Entry{
 		At: r.start, Host: r.host(), Tunnel: r.protocol.isTunnel(), Status: r.status, Failures: r.failures,
-		Wait: r.waited, Duration: time.Since(r.start),
+		Wait: r.waited, Duration: time.Since(r.start), Rule: r.rule,
 	}
 	if r.grant != nil {
 		entry.Token = r.grant.Name
@@ -178,6 +194,9 @@ func (rec *recorder) logAccess(ctx context.Context, r *request) {
 	}
 	if r.errorKind != "" {
 		attrs = append(attrs, slog.String("error", r.errorKind))
+	}
+	if r.rule != "" {
+		attrs = append(attrs, slog.String("rule", string(r.rule)))
 	}
 	rec.accessLog.LogAttrs(ctx, slog.LevelInfo, "gateway request", attrs...)
 }

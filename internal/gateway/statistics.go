@@ -25,6 +25,13 @@ func (g *Gateway) Statistics(q sitestats.Query) sitestats.Report {
 	q.Paused = g.pausedSites(grant)
 	report := g.stats.Report(q)
 	report.Ejected = g.balancer.Ejected(grant, q.Limit)
+	report.Budgets = g.opts.Ledger.Report()
+	report.Limits = siteLimitsOf(g.settings.Load())
+	if q.Token == "" {
+		report.UnreachablePeers = g.opts.Peers.Unreachable()
+	} else {
+		report.Budgets = budgetsShownTo(q.Token, report.Budgets, g.providersOf(grant))
+	}
 
 	if isSelected && len(report.Sites) == 0 {
 		report.Sites = []sitestats.Site{{Summary: sitestats.Summary{Name: q.Site}, PausedUntil: q.Paused[q.Site]}}
@@ -36,9 +43,7 @@ func (g *Gateway) Statistics(q sitestats.Query) sitestats.Report {
 		})
 	}
 	for i := range report.Sites {
-		if s, ok := g.admission.ParseSite(report.Sites[i].Name); ok {
-			report.Sites[i].RateLimit = s.RateLimit()
-		}
+		g.describeLimits(&report.Sites[i], q.Token)
 	}
 	return report
 }

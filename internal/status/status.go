@@ -70,6 +70,8 @@ func Of(in Input) v1.FleetStatus {
 	}
 	if in.Statistics != nil {
 		s.Gateways = in.Statistics.Gateways
+		s.Budgets = in.Statistics.Budgets
+		s.Limits = in.Statistics.Limits
 		if slices.ContainsFunc(s.Gateways, hasAnswered) || len(s.Gateways) == 0 {
 			s.Traffic = &in.Statistics.Total
 		}
@@ -101,6 +103,7 @@ func (in Input) problems() []v1.FleetProblem {
 	all := slices.Concat(
 		in.Known, in.providerProblems(), in.unownedProblems(), in.fleetProblems(),
 		in.gatewayProblems(), in.exitProblems(), in.siteProblems(), in.banProblems(),
+		in.budgetProblems(), in.ruleProblems(), in.peerProblems(),
 	)
 	for i := range all {
 		all[i].Since = all[i].Since.UTC()
@@ -127,10 +130,12 @@ func severityRank(s v1.Severity) int {
 func kindRank(kind string) int {
 	return slices.Index([]string{
 		v1.ProblemFleetStopped, v1.ProblemStorage, v1.ProblemWorkerDown, v1.ProblemWorkerStarting,
-		v1.ProblemTemporalDown, v1.ProblemGatewayDown,
+		v1.ProblemTemporalDown, v1.ProblemGatewayDown, v1.ProblemBudgetSpent, v1.ProblemBudgetRecord,
 		v1.ProblemInvalidEdit, v1.ProblemListFailing, v1.ProblemFirewallClosed, v1.ProblemProviderFailing,
-		v1.ProblemPoolFailing, v1.ProblemProxyFailing, v1.ProblemNoExits, v1.ProblemExitFailing, v1.ProblemSitePaused,
-		v1.ProblemSiteFailing, v1.ProblemExitsBanned, v1.ProblemCertificateExpiring, v1.ProblemUnownedInstances,
+		v1.ProblemPoolFailing, v1.ProblemProxyFailing, v1.ProblemNoExits, v1.ProblemExitFailing, v1.ProblemExitsExcluded,
+		v1.ProblemSitePaused, v1.ProblemRobotsUnreachable, v1.ProblemRobotsDisallowsAll, v1.ProblemCrawlDelay,
+		v1.ProblemSiteFailing, v1.ProblemExitsBanned, v1.ProblemPeerUnreachable, v1.ProblemBudgetLow,
+		v1.ProblemCertificateExpiring, v1.ProblemUnownedInstances,
 		v1.ProblemScheduleStopped, v1.ProblemUnappliedEdit, v1.ProblemProcessRestarted,
 	}, kind)
 }

@@ -73,17 +73,22 @@ func (in Input) gatewayProblems() (problems []v1.FleetProblem) {
 // does, and no health probe covers list entries.
 //
 // A proxy that is no longer ready is left out, because it has a problem of its own or is gone. That cannot be told
-// while the list of proxies is stale, or missing after a restart without Temporal.
+// while the list of proxies is stale, or missing after a restart without Temporal. So is an exit whose provider a budget
+// has stopped, because the gateway would not use it anyway.
 func (in Input) exitProblems() []v1.FleetProblem {
 	if in.Statistics == nil {
 		return nil
 	}
 	ready := map[string]bool{}
+	providers := map[string]string{"": v1.ListProvider} // by ExitState.Proxy
 	for _, p := range in.Proxies {
-		ready[p.Metadata.Namespace+"/"+p.Metadata.Name] = isReady(p)
+		name := p.Metadata.Namespace + "/" + p.Metadata.Name
+		ready[name] = isReady(p)
+		providers[name] = p.Spec.Provider
 	}
 	ejected := slices.DeleteFunc(slices.Clone(in.Statistics.Ejected), func(s v1.ExitState) bool {
-		return s.Proxy != "" && !in.Stale && !ready[s.Proxy]
+		isNotReady := s.Proxy != "" && !in.Stale && !ready[s.Proxy]
+		return isNotReady || slices.Contains(in.stoppedProviders(), providers[s.Proxy])
 	})
 	if len(ejected) == 0 {
 		return nil
@@ -113,12 +118,20 @@ func exitName(s v1.ExitState) string {
 	return explain.Clean(cmp.Or(strings.TrimPrefix(s.Proxy, "default/"), s.Name))
 }
 
+// latestRequests returns the requests to a site, newest first. It leaves out refusals, which are not failures.
+func (in Input) latestRequests(site string) (requests []v1.GatewayRequest) {
+	for _, r := range slices.Backward(in.Requests) {
+		isToSite := r.Host == site || strings.HasSuffix(r.Host, "."+site)
+		if isToSite && r.Rule == "" {
+			requests = append(requests, r)
+		}
+	}
+	return requests
+}
+
 // latestError returns why the latest request to a site or one of its attempts failed, or "".
 func (in Input) latestError(site string) string {
-	for _, r := range slices.Backward(in.Requests) {
-		if r.Host != site && !strings.HasSuffix(r.Host, "."+site) {
-			continue
-		}
+	for _, r := range in.latestRequests(site) {
 		for _, a := range slices.Backward(r.Attempts) {
 			if a.Error != "" {
 				return a.Error
@@ -135,7 +148,7 @@ func (in Input) siteProblems() []v1.FleetProblem {
 	if in.Statistics == nil {
 		return nil
 	}
-	var paused, failing []v1.FleetProblem
+	var paused, delayed, failing []v1.FleetProblem
 	for _, s := range in.Statistics.Sites {
 		r := runOf(s.Traffic, in.Now)
 		switch {
@@ -143,12 +156,15 @@ func (in Input) siteProblems() []v1.FleetProblem {
 			paused = append(paused, in.pausedSite(s))
 		case s.Cause == "exitError" && !r.isCritical():
 			// The other exits have taken its requests.
+		case r.isFailing() && in.waitsForDelay(s):
+			delayed = append(delayed, delayedSite(s, r))
 		case r.isFailing():
 			failing = append(failing, in.failingSite(s, r))
 		}
 	}
 	return slices.Concat(
 		abridge(paused, "are paused", "egressfleet top"),
+		abridge(delayed, "get more requests than their Crawl-delay allows", "egressfleet top"),
 		abridge(failing, "fail", "egressfleet top"),
 	)
 }
@@ -187,7 +203,8 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 		p.Cause = "The exits fail, so the site may be fine." + latest
 		p.Next = fmt.Sprintf(`Fix the proxies first. "egressfleet top %s" shows the state of each exit.`, name)
 	case "notSent":
-		p.Cause = "The gateway did not send them, because of a pause, a limit or the lack of an exit." + latest
+		p.Cause = "The gateway did not send them, because of a pause, a limit or the lack of an exit." + latest +
+			in.fewerExitsNote(s)
 		p.Next = "For a pause or a limit, send fewer at once. " +
 			fmt.Sprintf(`Otherwise "egressfleet top %s" shows why each exit is not used.`, name)
 	default:

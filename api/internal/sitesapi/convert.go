@@ -20,12 +20,19 @@ func statisticsOf(r sitestats.Report, prices price.ByProvider) v1.Statistics {
 		Since: r.Since.UTC(), Total: trafficOf(r.Total, prices), Sites: make([]v1.SiteTraffic, len(r.Sites)),
 		Exits: listOf(r.Exits, prices), Tokens: listOf(r.Tokens, prices), Ejected: r.Ejected,
 		SiteCount: r.SiteCount, ForgottenRequests: r.Forgotten, History: historyOf(r.History),
-		ProviderBytes: r.Total.ProviderBytes,
+		ProviderBytes: r.Total.ProviderBytes, Limits: r.Limits, UnreachablePeers: r.UnreachablePeers,
+	}
+	for _, budget := range r.Budgets {
+		if budget.Provider != "" {
+			budget.Cost, _ = prices.Traffic(map[string]int64{budget.Provider: budget.UsedBytes})
+		}
+		s.Budgets = append(s.Budgets, budget)
 	}
 	for i, site := range r.Sites {
 		s.Sites[i] = v1.SiteTraffic{
 			Traffic: trafficOf(site.Summary, prices), Exits: listOf(site.Exits, prices),
 			PausedUntil: site.PausedUntil.UTC(), Rate: site.Rate, RateLimit: site.RateLimit, ExitStates: site.ExitStates,
+			RateLimitShared: site.RateLimitShared, Denied: site.Denied, ExitSelector: site.ExitSelector, Robots: site.Robots,
 		}
 	}
 	return s
@@ -65,6 +72,7 @@ func trafficOf(s sitestats.Summary, prices price.ByProvider) v1.Traffic {
 		RecentRequests: make([]int64, len(s.Recent)), RecentFailures: make([]int64, len(s.Recent)),
 		FailingSince: s.FailingSince.UTC(), MedianSeconds: s.Median.Seconds(), P95Seconds: s.P95.Seconds(),
 		SentBytes: s.Sent, ReceivedBytes: s.Received, Statuses: statusesOf(s.Statuses),
+		Refusals: s.Refusals, LastRefusals: s.LastRefusals,
 	}
 	for outcome, cause := range causes {
 		if n := s.Outcomes[outcome]; n > 0 {

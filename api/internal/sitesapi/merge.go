@@ -20,6 +20,8 @@ func mergeStatistics(parts []v1.Statistics, order sitestats.Order, limit int) v1
 	var sites []v1.SiteTraffic
 	var histories []v1.TrafficHistory
 	var ejected []v1.ExitState
+	var budgets []v1.Budget
+	var unreachable []v1.Gateway
 	for _, part := range parts {
 		merged.Since = earliest(merged.Since, part.Since)
 		merged.SiteCount = max(merged.SiteCount, part.SiteCount)
@@ -31,6 +33,13 @@ func mergeStatistics(parts []v1.Statistics, order sitestats.Order, limit int) v1
 		sites = append(sites, part.Sites...)
 		histories = append(histories, part.History)
 		ejected = append(ejected, part.Ejected...)
+		budgets = append(budgets, part.Budgets...)
+		unreachable = append(unreachable, part.UnreachablePeers...)
+		merged.Limits = mergeSiteLimits(merged.Limits, part.Limits)
+	}
+	merged.Budgets = mergeBudgets(budgets)
+	for _, same := range groupBy(unreachable, func(g v1.Gateway) string { return g.Name }) {
+		merged.UnreachablePeers = append(merged.UnreachablePeers, same[0])
 	}
 	merged.Total = sumTraffic(totals)
 	merged.Exits = mergeRows(exits, order, limit)
@@ -56,19 +65,19 @@ func mergeSite(parts []v1.SiteTraffic, order sitestats.Order, limit int) v1.Site
 	var merged v1.SiteTraffic
 	var totals, exits []v1.Traffic
 	var states []v1.ExitState
-	unlimited := false
+	var files []v1.RobotsFile
 	for _, part := range parts {
 		totals = append(totals, part.Traffic)
 		exits = append(exits, part.Exits...)
 		states = append(states, part.ExitStates...)
 		merged.PausedUntil = latest(merged.PausedUntil, part.PausedUntil)
 		merged.Rate += part.Rate
-		merged.RateLimit += part.RateLimit
-		unlimited = unlimited || part.RateLimit == 0
+		merged.Denied = merged.Denied || part.Denied
+		merged.ExitSelector = cmp.Or(merged.ExitSelector, part.ExitSelector)
+		files = append(files, part.Robots...)
 	}
-	if unlimited {
-		merged.RateLimit = 0
-	}
+	merged.RateLimit, merged.RateLimitShared = mergeRateLimits(parts)
+	merged.Robots = mergeRobotsFiles(files)
 	merged.Traffic = sumTraffic(totals)
 	merged.Exits = mergeRows(exits, order, limit)
 	var used, unused []v1.ExitState
@@ -154,6 +163,7 @@ func sumTraffic(parts []v1.Traffic) v1.Traffic {
 		addByKey(sum.Failures, part.Failures)
 		addByKey(sum.Statuses, part.Statuses)
 		addByKey(sum.Cost, part.Cost)
+		addRefusals(&sum, part)
 		addSteps(sum.RecentRequests, part.RecentRequests)
 		addSteps(sum.RecentFailures, part.RecentFailures)
 		sum.FailingSince = earliest(sum.FailingSince, part.FailingSince)
@@ -246,7 +256,8 @@ func rank(t v1.Traffic, order sitestats.Order) []float64 {
 	default:
 		failed := float64(sumOf(t.RecentFailures))
 		recent := float64(sumOf(t.RecentRequests))
-		return []float64{sitestats.FailureRank(failed, recent), failed, recent, requests}
+		refused := sitestats.RefusalRank(len(t.LastRefusals) > 0, recent)
+		return []float64{sitestats.FailureRank(failed, recent), failed, refused, recent, requests}
 	}
 }
 

@@ -260,6 +260,9 @@ type BanList = v1.BanList
 // BanSelector Selects the bans that match all given fields.
 type BanSelector = v1.BanSelector
 
+// Budget An entry of `gateway.budgets` with its usage. It has either `provider` or `token`.
+type Budget = v1.Budget
+
 // CloudInit The instance's user data. Set at most one field. Responses replace literal content with
 // `redacted:sha256:<hex>:<bytes>` in `inline`.
 type CloudInit = v1.CloudInit
@@ -530,6 +533,9 @@ type Report = v1.Report
 // Reported The result of a report, and the next proxy. Fields may be added.
 type Reported = v1.Reported
 
+// RobotsFile What the gateway knows of the robots.txt of one origin.
+type RobotsFile = v1.RobotsFile
+
 // Rollout Limits how members are replaced. `maxSurge` and `maxUnavailable` must not both be 0.
 type Rollout = v1.Rollout
 
@@ -541,6 +547,9 @@ type Scale = v1.Scale
 
 // SecretRef A reference to one key of a secret.
 type SecretRef = v1.SecretRef
+
+// SiteLimits A summary of what `gateway.sites` forbids or shares. Fields may be added.
+type SiteLimits = v1.SiteLimits
 
 // SiteSelector Names a site.
 type SiteSelector = v1.SiteSelector

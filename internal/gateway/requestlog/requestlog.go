@@ -32,6 +32,7 @@ type Entry struct {
 	Tunnel, Failed bool
 	Status         int
 	Error          string
+	Rule           v1.Rule
 	// Failures are the attempts that failed. Served is the one after them, and has no Exit if there was none.
 	Failures       []v1.Attempt
 	Served         v1.Attempt
@@ -157,6 +158,7 @@ func (e *Entry) request() v1.GatewayRequest {
 	}
 	return v1.GatewayRequest{
 		At: e.At.UTC(), Token: e.Token, Host: e.Host, Tunnel: e.Tunnel, Status: e.Status, Failed: e.Failed, Error: e.Error,
+		Rule:        e.Rule,
 		Attempts:    attempts,
 		WaitSeconds: e.Wait.Round(time.Millisecond).Seconds(),
 		Seconds:     e.Duration.Round(time.Millisecond).Seconds(),

@@ -16,7 +16,7 @@ type Order int
 
 // The orders.
 const (
-	ByFailures Order = iota // paused sites, then the highest share of recent failures, then their number
+	ByFailures Order = iota // paused sites, then the highest share of recent failures, their number, and RefusalRank
 	ByRequests
 	ByBytes
 )
@@ -46,7 +46,11 @@ type Report struct {
 	Forgotten int64
 	History   History // of Query.Proxy, or else of Query.Site, or else of Total
 
-	Ejected []v1.ExitState // a Table leaves this to the gateway
+	// A Table leaves these to the gateway.
+	Ejected          []v1.ExitState
+	Budgets          []v1.Budget
+	Limits           v1.SiteLimits
+	UnreachablePeers []v1.Gateway
 }
 
 // Site is the traffic to a site, and through each of its exits.
@@ -56,8 +60,12 @@ type Site struct {
 	PausedUntil time.Time // from Query.Paused
 
 	// A Table leaves these to the gateway.
-	RateLimit  float64 // requests a second; 0 is unlimited
-	ExitStates []v1.ExitState
+	RateLimit       float64 // requests a second; 0 is unlimited
+	RateLimitShared bool
+	ExitStates      []v1.ExitState
+	Denied          bool
+	ExitSelector    string
+	Robots          []v1.RobotsFile
 }
 
 // Summary is the traffic of a site, an exit or a token.
@@ -80,6 +88,10 @@ type Summary struct {
 	FailingSince time.Time
 	// Cause is the most frequent among the latest failures, or NoOutcome if none is recent.
 	Cause Outcome
+
+	// Refusals are not among the Requests. LastRefusals has only the rules whose latest refusal is recent.
+	Refusals     map[v1.Rule]int64
+	LastRefusals map[v1.Rule]time.Time
 }
 
 // Report returns the traffic that q selects.
@@ -192,11 +204,13 @@ func (r *reporter) top(groups map[string][]*row, paused map[string]time.Time) []
 }
 
 // rank is the sort keys of a group, most significant first.
-type rank [5]float64
+type rank [6]float64
 
 func (r *reporter) rank(rows []*row, isPaused bool) rank {
 	var failed, recent, requests, bytes float64
+	refused := false
 	for _, row := range rows {
+		refused = refused || row.hasRecentRefusal(r.now)
 		for _, p := range row.points {
 			failed += float64(p.Failed)
 			recent += float64(p.Requests)
@@ -214,7 +228,7 @@ func (r *reporter) rank(rows []*row, isPaused bool) rank {
 		if isPaused {
 			paused = 1
 		}
-		return rank{paused, FailureRank(failed, recent), failed, recent, requests}
+		return rank{paused, FailureRank(failed, recent), failed, RefusalRank(refused, recent), recent, requests}
 	}
 }
 
@@ -243,6 +257,7 @@ func (r *reporter) summarize(name string, rows []*row) Summary {
 			s.FailingSince = since
 		}
 	}
+	s.Refusals, s.LastRefusals = r.sumRefusals(rows)
 	slices.Sort(latencies)
 	s.Median, s.P95 = percentile(latencies, 50), percentile(latencies, 95)
 	return s

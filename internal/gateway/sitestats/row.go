@@ -32,6 +32,7 @@ type row struct {
 	sent, received int64
 	providers      []providerBytes
 	statuses       statusCounts
+	refusals       []refusalCount
 	history        series
 
 	points   [Steps]Point          // a ring, indexed by the number of the step

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/lru"
 )
 
@@ -33,10 +34,17 @@ type savedRow struct {
 	Latencies     []float32        `json:"latencies,omitempty"` // oldest first
 	Statuses      map[int]int64    `json:"statuses,omitempty"`
 	History       []savedBucket    `json:"history,omitempty"`
+	Refusals      []savedRefusals  `json:"refusals,omitempty"`
 
 	Causes       []Outcome `json:"causes,omitempty"` // oldest first
 	FailingSince time.Time `json:"failingSince,omitzero"`
 	LastFailure  time.Time `json:"lastFailure,omitzero"`
+}
+
+type savedRefusals struct {
+	Rule  v1.Rule   `json:"rule"`
+	Count int64     `json:"count"`
+	Last  time.Time `json:"last"`
 }
 
 type savedPoint struct {
@@ -120,6 +128,9 @@ func (r *row) save(origin time.Time) savedRow {
 		Statuses: map[int]int64{}, History: r.history.save(),
 	}
 	r.statuses.addTo(saved.Statuses)
+	for _, c := range r.refusals {
+		saved.Refusals = append(saved.Refusals, savedRefusals{Rule: c.rule, Count: c.n, Last: origin.Add(c.last)})
+	}
 	for _, p := range r.providers {
 		saved.ProviderBytes[p.provider] = p.bytes
 	}
@@ -160,6 +171,9 @@ func (r *row) restore(saved savedRow, origin time.Time) {
 	}
 	for outcome, n := range saved.Counts {
 		r.counts[outcome] += n
+	}
+	for _, c := range saved.Refusals {
+		r.addRefusals(refusalCount{rule: c.Rule, n: c.Count, last: min(c.Last.Sub(origin), now)})
 	}
 	r.sent += saved.Sent
 	r.received += saved.Received

@@ -94,7 +94,10 @@ func newRequestRow(v view, r v1.GatewayRequest) requestRow {
 		}
 		steps = append(steps, terminal.Clean(step))
 	}
-	if r.Error != "" {
+	switch {
+	case r.Rule != "":
+		steps = append(steps, terminal.Clean(fmt.Sprintf("refused by rule %s: %s", r.Rule, r.Error)))
+	case r.Error != "":
 		steps = append(steps, terminal.Clean("gateway: "+r.Error))
 	}
 	return requestRow{cells: cells, steps: steps}

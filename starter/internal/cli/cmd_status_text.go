@@ -73,6 +73,17 @@ func statusSummary(v view, s v1.FleetStatus) string {
 	if cost := costSummary(s); cost != "" {
 		b.WriteString(statusLine(v, "Cost", cost))
 	}
+	head = "Budgets"
+	for _, line := range budgetLines(v, s.Budgets) {
+		b.WriteString(statusLine(v, head, line))
+		head = ""
+	}
+	if limits := traffictext.Limits(s.Limits); limits != "" {
+		b.WriteString(statusLine(v, "Limits", limits))
+	}
+	if s.Traffic != nil && len(s.Traffic.Refusals) > 0 {
+		b.WriteString(statusLine(v, "Refused", traffictext.Refusals(*s.Traffic)+" in all"))
+	}
 	if b.Len() > 0 {
 		b.WriteString("\n")
 	}

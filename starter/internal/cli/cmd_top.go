@@ -19,7 +19,9 @@ STATE why any is not being used for that site. It exits with 3 if the site has h
 FAILED is the share of the last 10 minutes, CAUSE the most frequent of the latest failures, and
 THROUGH the exit with the most recent failures and the number of other failing exits. STATUSES counts
 the site's responses. RATE is the requests a second in the last minute and the limit on them, or the
-time left of a pause. A narrow terminal gets fewer columns, and a pipe gets all.
+time left of a pause. REFUSED counts what deny, robots.txt, a budget or another rule did not allow, and
+RULES says what holds back the site now; both appear only when they have something to show. A narrow
+terminal gets fewer columns, and a pipe gets all.
 
 ` + gatewaysHelp + ` A token that is restricted, or has only the
 scope gateway, sees only its own traffic.`
@@ -138,7 +140,9 @@ func (a *app) printTop(ctx context.Context, api *client.Client, o topOptions) er
 		}
 	}
 	a.warnOfNew(nil, leftOutGateways(s.Gateways))
-	hasRequests := slices.ContainsFunc(s.Sites, func(site v1.SiteTraffic) bool { return site.Requests > 0 })
+	hasRequests := slices.ContainsFunc(s.Sites, func(site v1.SiteTraffic) bool {
+		return site.Requests > 0 || len(site.Refusals) > 0
+	})
 	if o.site != "" && !hasRequests {
 		return codedError{fmt.Errorf("top: %s", o.emptyText(a.view(), s)), exitNotFound}
 	}

@@ -25,12 +25,13 @@ const (
 func (o topOptions) report(v view, s v1.Statistics) string {
 	rows := o.rows(v, s)
 	if o.site != "" && len(s.Sites) > 0 {
-		return o.siteReport(v, s.Sites[0], rows)
+		return budgetNotes(v, stoppingBudgets(s.Budgets)) + o.siteReport(v, s.Sites[0], rows)
 	}
 	if len(rows) == 0 {
-		return fitSentence(v, o.emptyText(v, s))
+		return fitSentence(v, o.emptyText(v, s)) + limitNotes(v, s)
 	}
-	return totalLines(v, s) + pauseNotes(v, s.Sites) + "\n" + o.table(v, rows) + o.limitNote(v, s, len(rows))
+	notes := totalLines(v, s) + limitNotes(v, s) + pauseNotes(v, s.Sites)
+	return notes + "\n" + o.table(v, rows) + o.limitNote(v, s, len(rows))
 }
 
 func (o topOptions) siteReport(v view, site v1.SiteTraffic, exitRows [][]string) string {
@@ -38,7 +39,7 @@ func (o topOptions) siteReport(v view, site v1.SiteTraffic, exitRows [][]string)
 	if len(site.Statuses) > shownStatuses && !v.wide {
 		text += fitSentence(v, "All statuses: "+traffictext.Statuses(site.Traffic, len(site.Statuses)))
 	}
-	text += pauseNotes(v, []v1.SiteTraffic{site}) + "\n"
+	text += siteRuleNotes(v, site) + pauseNotes(v, []v1.SiteTraffic{site}) + "\n"
 	if len(exitRows) == 0 {
 		return text + fitSentence(v, "no request to this site has got an exit")
 	}
@@ -157,6 +158,10 @@ func (o topOptions) fitTable(v view, header []string, rows [][]string) string {
 	if slices.Contains(header, "STATE") {
 		optional = append(optional, "STATUSES", "CAUSE")
 	}
+	header, rows = withLimitColumns(header, rows)
+	if slices.Contains(header, "REFUSED") {
+		optional = append(optional, "STATUSES")
+	}
 	if v.Width < widthForProxy {
 		optional = append(optional, "PROXY")
 	}
@@ -188,7 +193,7 @@ func (o topOptions) rows(v view, s v1.Statistics) (rows [][]string) {
 		}
 	default:
 		for _, token := range s.Tokens {
-			rows = append(rows, trafficRow(v, token))
+			rows = append(rows, append(trafficRow(v, token), limitCells(token, nil)...))
 		}
 	}
 	return rows
@@ -220,7 +225,8 @@ func (o topOptions) siteRow(v view, site v1.SiteTraffic) []string {
 	if !site.PausedUntil.IsZero() {
 		rate = "paused " + age(site.PausedUntil, v.now)
 	}
-	return append(trafficRow(v, site.Traffic, through), rate)
+	row := append(trafficRow(v, site.Traffic, through), rate)
+	return append(row, limitCells(site.Traffic, traffictext.SiteRules(site))...)
 }
 
 // trafficHeader names the cells of trafficRow. New columns go at the end, because scripts count them.

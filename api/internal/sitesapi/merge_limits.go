@@ -1,0 +1,110 @@
+package sitesapi
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
+
+// maxRobotsFiles is the length of SiteTraffic.Robots.
+const maxRobotsFiles = 10
+
+func addRefusals(sum *v1.Traffic, part v1.Traffic) {
+	if len(part.Refusals) == 0 {
+		return
+	}
+	if sum.Refusals == nil {
+		sum.Refusals = map[v1.Rule]int64{}
+		sum.LastRefusals = map[v1.Rule]time.Time{}
+	}
+	for rule, n := range part.Refusals {
+		sum.Refusals[rule] += n
+	}
+	for rule, at := range part.LastRefusals {
+		sum.LastRefusals[rule] = latest(sum.LastRefusals[rule], at)
+	}
+}
+
+// mergeRateLimits counts a shared limit once, and adds those that gateways keep alone. It returns 0 if any gateway has
+// no limit.
+func mergeRateLimits(parts []v1.SiteTraffic) (limit float64, isShared bool) {
+	var shared, separate float64
+	for _, part := range parts {
+		switch {
+		case part.RateLimit == 0:
+			return 0, false
+		case part.RateLimitShared:
+			shared = max(shared, part.RateLimit)
+		default:
+			separate += part.RateLimit
+		}
+	}
+	return shared + separate, separate == 0
+}
+
+// mergeSiteLimits keeps a limit that any gateway has. They differ only while an edit spreads.
+func mergeSiteLimits(a, b v1.SiteLimits) v1.SiteLimits {
+	return v1.SiteLimits{
+		DeniedSites:     max(a.DeniedSites, b.DeniedSites),
+		DeniesByDefault: a.DeniesByDefault || b.DeniesByDefault,
+		ExitRules:       max(a.ExitRules, b.ExitRules),
+		RobotsAgent:     cmp.Or(a.RobotsAgent, b.RobotsAgent),
+		SharedRate:      a.SharedRate || b.SharedRate,
+	}
+}
+
+// mergeBudgets returns each budget once, in the worst state that a gateway has it in. Each gateway's usage includes
+// what it has heard from the others, so the largest is the most complete, and a sum would count bytes twice.
+func mergeBudgets(budgets []v1.Budget) (merged []v1.Budget) {
+	key := func(b v1.Budget) string { return b.Provider + "/" + b.Token + "/" + b.Per }
+	for _, same := range groupBy(budgets, key) {
+		budget := slices.MaxFunc(same, func(a, b v1.Budget) int { return cmp.Compare(stateRank(a), stateRank(b)) })
+		budget.Cost = map[string]float64{}
+		for _, part := range same {
+			budget.UsedBytes = max(budget.UsedBytes, part.UsedBytes)
+			budget.Error = cmp.Or(budget.Error, part.Error)
+			for currency, amount := range part.Cost {
+				budget.Cost[currency] = max(budget.Cost[currency], amount)
+			}
+		}
+		merged = append(merged, budget)
+	}
+	return merged
+}
+
+func stateRank(b v1.Budget) int {
+	return slices.Index([]v1.BudgetState{v1.BudgetOK, v1.BudgetWarning, v1.BudgetUnknown, v1.BudgetSpent}, b.State)
+}
+
+// mergeRobotsFiles returns the strictest copy of each origin's file, because each gateway fetches its own.
+func mergeRobotsFiles(files []v1.RobotsFile) (merged []v1.RobotsFile) {
+	slices.SortFunc(files, strictestFirst)
+	for _, same := range groupBy(files, func(f v1.RobotsFile) string { return f.Origin }) {
+		merged = append(merged, same[0])
+	}
+	return merged[:min(len(merged), maxRobotsFiles)]
+}
+
+func strictestFirst(a, b v1.RobotsFile) int {
+	return cmp.Or(
+		trueFirst(a.DisallowsAll, b.DisallowsAll),
+		cmp.Compare(b.DelaySeconds, a.DelaySeconds),
+		trueFirst(a.Error != "", b.Error != ""),
+		strings.Compare(a.Origin, b.Origin),
+		b.FetchedAt.Compare(a.FetchedAt),
+	)
+}
+
+func trueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	default:
+		return 1
+	}
+}

@@ -1,0 +1,74 @@
+package sitestats
+
+import (
+	"slices"
+	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
+
+// refusalCount is the requests of a row that one rule did not allow. They are kept apart from the outcomes, because a
+// crawler that meets a disallowed path is working as intended, and must not make the site look as if it failed.
+type refusalCount struct {
+	rule v1.Rule
+	n    int64
+	last time.Duration
+}
+
+func (c refusalCount) isRecent(now time.Duration) bool { return now-c.last < Steps*Step }
+
+// AddRefusal counts a request that a rule did not allow.
+func (t *Table) AddRefusal(token, site string, rule v1.Rule) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	refusal := refusalCount{rule: rule, n: 1, last: time.Since(t.origin)}
+	rowOf(t.tokens, key{token: token}).addRefusals(refusal)
+	if site != "" {
+		rowOf(t.sites, key{token: token, site: site}).addRefusals(refusal)
+	}
+}
+
+func (r *row) addRefusals(more refusalCount) {
+	i := slices.IndexFunc(r.refusals, func(c refusalCount) bool { return c.rule == more.rule })
+	if i < 0 {
+		r.refusals = append(r.refusals, more)
+		return
+	}
+	r.refusals[i].n += more.n
+	r.refusals[i].last = max(r.refusals[i].last, more.last)
+}
+
+func (r *row) hasRecentRefusal(now time.Duration) bool {
+	return slices.ContainsFunc(r.refusals, func(c refusalCount) bool { return c.isRecent(now) })
+}
+
+// sumRefusals returns Summary.Refusals and Summary.LastRefusals.
+func (r *reporter) sumRefusals(rows []*row) (counts map[v1.Rule]int64, last map[v1.Rule]time.Time) {
+	var sum row
+	for _, row := range rows {
+		for _, c := range row.refusals {
+			sum.addRefusals(c)
+		}
+	}
+	if len(sum.refusals) == 0 {
+		return nil, nil
+	}
+	counts = map[v1.Rule]int64{}
+	last = map[v1.Rule]time.Time{}
+	for _, c := range sum.refusals {
+		counts[c.rule] = c.n
+		if c.isRecent(r.now) {
+			last[c.rule] = r.origin.Add(c.last).UTC()
+		}
+	}
+	return counts, last
+}
+
+// RefusalRank is 1 for a row whose recent requests were all refused, and otherwise 0. Without a request to its name,
+// a site that is wholly refused would come last, and a list of the first sites would never say why it is not crawled.
+func RefusalRank(hasRecentRefusal bool, recentRequests float64) float64 {
+	if hasRecentRefusal && recentRequests == 0 {
+		return 1
+	}
+	return 0
+}

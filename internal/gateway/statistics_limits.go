@@ -1,0 +1,93 @@
+package gateway
+
+import (
+	"cmp"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/hostname"
+	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
+)
+
+// describeLimits adds what a site's rule and its robots.txt say now. onlyToken is as sitestats.Query.Token.
+func (g *Gateway) describeLimits(site *sitestats.Site, onlyToken string) {
+	s, ok := g.admission.ParseSite(site.Name)
+	if !ok {
+		return
+	}
+	settings := g.settings.Load()
+	hasRate := s.Rule.Rate > 0 || settings.Limits.SiteRate > 0
+	site.RateLimit = s.RateLimit()
+	site.RateLimitShared = settings.SharedRate && hasRate
+	site.Denied = s.Rule.DeniedBy != ""
+	site.ExitSelector = s.Rule.ExitsText
+
+	hasAsked := site.Requests > 0 || len(site.Refusals) > 0
+	if onlyToken != "" && !hasAsked { // a file would tell the token what others crawl
+		return
+	}
+	name, err := hostname.Parse(s.Name)
+	if err != nil {
+		return
+	}
+	// The cache may still have the file of a host whose rule has since been edited.
+	isObeyed := func(host string) bool { return s.Has(host) && settings.Sites.For(host).ObeysRobots }
+	site.Robots = g.robots.cache.Files(name.Site(), isObeyed)
+}
+
+func siteLimitsOf(s *Settings) v1.SiteLimits {
+	limits := v1.SiteLimits{SharedRate: s.SharedRate}
+	for match, rule := range s.Sites {
+		switch {
+		case rule.DeniedBy != match: // it has no deny of its own
+		case match == siterule.Any:
+			limits.DeniesByDefault = true
+		default:
+			limits.DeniedSites++
+		}
+		if rule.ExitsText != "" && rule.DeniedBy == "" {
+			limits.ExitRules++
+		}
+		if rule.ObeysRobots {
+			limits.RobotsAgent = cmp.Or(s.Agent, "*")
+		}
+	}
+	return limits
+}
+
+// providersOf returns the providers of the upstreams that a token may use.
+func (g *Gateway) providersOf(grant *access.Grant) map[string]bool {
+	providers := map[string]bool{}
+	for _, m := range g.balancer.Candidates() {
+		switch {
+		case !m.VisibleTo(grant):
+		case m.Resource == nil:
+			providers[v1.ListProvider] = true
+		default:
+			providers[m.Resource.Spec.Provider] = true
+		}
+	}
+	return providers
+}
+
+// budgetsShownTo returns the budgets for a token that may see only its own traffic.
+//
+// A provider's usage is the traffic of every token. So the token sees such a budget only while that keeps it from
+// some of its exits, and learns no more from it than from a refusal.
+func budgetsShownTo(token string, budgets []v1.Budget, providers map[string]bool) (shown []v1.Budget) {
+	for _, b := range budgets {
+		b.Error = "" // it names files and servers
+		switch {
+		case b.Token == token:
+			shown = append(shown, b)
+		case providers[b.Provider] && b.StopsTraffic():
+			b.UsedBytes = 0
+			if b.State == v1.BudgetSpent {
+				b.UsedBytes = b.Bytes
+			}
+			shown = append(shown, b)
+		}
+	}
+	return shown
+}

@@ -1,0 +1,184 @@
+package status
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
+	"github.com/egressfleet/egressfleet/internal/gateway/traffictext"
+)
+
+// This file words what site rules, robots.txt and peers do to a crawl. A refusal by deny, by a token's sites or by a
+// path in robots.txt is what the operator or the site has asked for, and is no problem.
+
+// recovery is how long after the last refusal a success shows that the refusals have ended.
+const recovery = time.Minute
+
+// isStillRefused reports whether a rule has refused t's requests recently. Like a run of failures, that ends with a
+// success a minute after the last refusal, or else after ten minutes. A crawler that is refused often exits at once,
+// and its user must still find the reason some minutes later.
+func (in Input) isStillRefused(t v1.Traffic, rule v1.Rule) bool {
+	last, isRecent := t.LastRefusals[rule]
+	if !isRecent {
+		return false
+	}
+	sinceRecovery := in.Now.Sub(last) - recovery
+	return sinceRecovery <= 0 || !succeededWithin(t, sinceRecovery)
+}
+
+// succeededWithin reports whether a request has succeeded in the latest steps, which cover about d.
+func succeededWithin(t v1.Traffic, d time.Duration) bool {
+	steps := int(d/sitestats.Step) + 1
+	n := min(len(t.RecentRequests), len(t.RecentFailures))
+	for i := max(n-steps, 0); i < n; i++ {
+		if t.RecentRequests[i] > t.RecentFailures[i] {
+			return true
+		}
+	}
+	return false
+}
+
+func (in Input) ruleProblems() []v1.FleetProblem {
+	if in.Statistics == nil {
+		return nil
+	}
+	var excluded, unreachable, disallowing []v1.FleetProblem
+	for _, s := range in.Statistics.Sites {
+		if s.Denied {
+			continue
+		}
+		if in.isStillRefused(s.Traffic, v1.RuleExits) {
+			excluded = append(excluded, excludedSite(s))
+		}
+		if p, found := in.unreachableRobots(s); found {
+			unreachable = append(unreachable, p)
+		}
+		if p, found := in.disallowingRobots(s); found {
+			disallowing = append(disallowing, p)
+		}
+	}
+	return slices.Concat(
+		abridge(excluded, "have rules that leave no exit", "egressfleet top"),
+		abridge(unreachable, "do not serve their robots.txt", "egressfleet top"),
+		abridge(disallowing, "disallow every page", "egressfleet top"),
+	)
+}
+
+func excludedSite(s v1.SiteTraffic) v1.FleetProblem {
+	name := explain.Clean(s.Name)
+	rule := "The rule for one of its hosts has exits"
+	if s.ExitSelector != "" {
+		rule = "Its rule has exits: " + explain.Clean(s.ExitSelector)
+	}
+	return v1.FleetProblem{
+		Severity: v1.SeverityCritical, Kind: v1.ProblemExitsExcluded, Site: s.Name,
+		Summary: "Requests to " + name + " are refused, because its rule leaves them no exit",
+		Cause:   rule + ", and that matches no exit which the client's user name and token allow.",
+		Next: "Correct exits in gateway.sites or the client's user name, or add such an exit. " +
+			fmt.Sprintf(`"egressfleet requests --failed --site %s" shows which token is refused.`, name),
+	}
+}
+
+// unreachableRobots describes a robots.txt that cannot be fetched, while crawlers ask for the site.
+func (in Input) unreachableRobots(s v1.SiteTraffic) (_ v1.FleetProblem, found bool) {
+	i := slices.IndexFunc(s.Robots, func(f v1.RobotsFile) bool { return f.Error != "" })
+	requests, _ := traffictext.Recent(s.Traffic)
+	isRefused := in.isStillRefused(s.Traffic, v1.RuleRobots)
+	isWanted := isRefused || requests > 0
+	if i < 0 || !isWanted {
+		return v1.FleetProblem{}, false
+	}
+	file := s.Robots[i]
+	origin := explain.Clean(file.Origin)
+	p := v1.FleetProblem{
+		Severity: v1.SeverityWarning, Kind: v1.ProblemRobotsUnreachable, Site: s.Name,
+		Summary: "The robots.txt of " + origin + " cannot be fetched",
+		Cause:   "The gateway obeys an earlier copy.",
+		Next: "Wait: the gateway tries again by itself. If this lasts, try " + origin + "/robots.txt without the proxy, " +
+			fmt.Sprintf(`and see "egressfleet top %s" for the state of each exit.`, explain.Clean(s.Name)),
+	}
+	if file.DisallowsAll {
+		p.Severity = criticalIf(isRefused && !succeededWithin(s.Traffic, recovery))
+		p.Summary += ", so its pages are refused"
+		p.Cause = "Without the file, the gateway must assume that the site disallows everything."
+	}
+	p.Cause += explain.Quoted("Error", file.Error)
+	return p, true
+}
+
+// disallowingRobots describes a robots.txt that disallows everything, while crawlers ask for the site. It is only a
+// warning while another host of the site serves them.
+func (in Input) disallowingRobots(s v1.SiteTraffic) (_ v1.FleetProblem, found bool) {
+	i := slices.IndexFunc(s.Robots, func(f v1.RobotsFile) bool { return f.DisallowsAll && f.Error == "" })
+	if i < 0 || !in.isStillRefused(s.Traffic, v1.RuleRobots) {
+		return v1.FleetProblem{}, false
+	}
+	agent := "every crawler that it does not name"
+	if name := in.Statistics.Limits.RobotsAgent; name != "" && name != "*" {
+		agent = explain.Clean(name)
+	}
+	return v1.FleetProblem{
+		Severity: criticalIf(!succeededWithin(s.Traffic, recovery)), Kind: v1.ProblemRobotsDisallowsAll, Site: s.Name,
+		Summary: "The robots.txt of " + explain.Clean(s.Robots[i].Origin) + " disallows every page",
+		Cause:   "It does so for " + agent + ", so the gateway refuses the requests.",
+		Next: "Take the site out of the crawl, or give it deny: true in gateway.sites. " +
+			"If its owner has allowed your crawl, give it robots: ignore.",
+	}, true
+}
+
+// waitsForDelay reports whether a site's requests fail because they time out in the queue behind its Crawl-delay.
+func (in Input) waitsForDelay(s v1.SiteTraffic) bool {
+	delay := traffictext.CrawlDelay(s)
+	rateIsSlower := s.RateLimit > 0 && s.RateLimit < 1/delay
+	if s.Cause != "notSent" || delay == 0 || rateIsSlower {
+		return false
+	}
+	for _, r := range in.latestRequests(s.Name) {
+		if r.Error != "" && r.Status != 0 {
+			return r.Status == http.StatusTooManyRequests // and not, say, 503 for the lack of an exit
+		}
+	}
+	return true
+}
+
+func delayedSite(s v1.SiteTraffic, r run) v1.FleetProblem {
+	return v1.FleetProblem{
+		Severity: criticalIf(r.isCritical()), Kind: v1.ProblemCrawlDelay, Site: s.Name, Since: s.FailingSince,
+		Summary: fmt.Sprintf("%s requests to %s timed out while waiting for its Crawl-delay", r, explain.Clean(s.Name)),
+		Cause: fmt.Sprintf("Its robots.txt allows one request every %s, for all crawlers together, and they send more.",
+			traffictext.Delay(traffictext.CrawlDelay(s))),
+		Next: "Send fewer requests to it at once, or let them wait longer with gateway.siteWait. " +
+			"More exits do not help, because the delay is the site's.",
+	}
+}
+
+// fewerExitsNote names the limits that may have left a site's requests without an exit. It begins with a space.
+func (in Input) fewerExitsNote(s v1.SiteTraffic) (note string) {
+	if s.ExitSelector != "" {
+		note += " Its rule allows only the exits " + explain.Clean(s.ExitSelector) + "."
+	}
+	if stopped := in.stoppedProviders(); len(stopped) > 0 {
+		note += " A budget has stopped the exits of " + listOf(stopped, explain.Clean) + "."
+	}
+	return note
+}
+
+func (in Input) peerProblems() []v1.FleetProblem {
+	if in.Statistics == nil || len(in.Statistics.UnreachablePeers) == 0 {
+		return nil
+	}
+	peers := in.Statistics.UnreachablePeers
+	names := listOf(peers, func(g v1.Gateway) string { return explain.Clean(g.Name) })
+	return []v1.FleetProblem{{
+		Severity: v1.SeverityWarning, Kind: v1.ProblemPeerUnreachable, Gateway: peers[0].Name,
+		Summary: "Limits cannot be shared with " + agree(len(peers), "gateway ", "gateways ") + names,
+		Cause: "Gateways that are cut off from each other may together exceed a Crawl-delay, a shared rate or a budget." +
+			explain.Quoted("Details", peers[0].Error),
+		Next: "Check that each gateway runs this release, has the same tokens file, and reaches the others' ports. " +
+			"If one is gone for good, remove it from gateway.peers.",
+	}}
+}
