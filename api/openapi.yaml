@@ -2622,7 +2622,7 @@ components:
         state:
           type: string
           description: '`ok`, `warning` from 80%, `spent`, or `unknown`, which stops traffic as `spent` does.'
-        error: { type: string, description: Why the usage cannot be read or saved. }
+        error: { type: string, description: 'What is wrong, such as usage that cannot be saved, and the fix.' }
         cost:
           type: object
           description: The estimated cost of `usedBytes` by currency, if the provider's price is known.

@@ -88,7 +88,7 @@ const (
 	ProblemProcessRestarted    = "ProcessRestarted"
 	ProblemBudgetLow           = "BudgetLow"
 	ProblemBudgetSpent         = "BudgetSpent"
-	ProblemBudgetRecord        = "BudgetRecord" // the usage of budgets cannot be read or saved
+	ProblemBudgetFailing       = "BudgetFailing" // a budget has an Error, or its usage is unknown
 	ProblemRobotsUnreachable   = "RobotsUnreachable"
 	ProblemRobotsDisallowsAll  = "RobotsDisallowsAll"
 	ProblemCrawlDelay          = "CrawlDelay"    // requests time out while they wait for a site's Crawl-delay

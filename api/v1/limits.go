@@ -38,7 +38,7 @@ type Budget struct {
 	UsedBytes int64       `json:"usedBytes"` // in this period, by all gateways that this one has heard from
 	ResetsAt  time.Time   `json:"resetsAt"`
 	State     BudgetState `json:"state"`
-	// Error says why the usage cannot be read or saved, and after "; " what to do about it.
+	// Error says what is wrong, such as usage that cannot be saved, and after "; " what to do about it.
 	Error string `json:"error,omitempty"`
 	// Cost is an estimate for UsedBytes by currency, if the provider's price of traffic is known.
 	Cost map[string]float64 `json:"cost,omitempty"`

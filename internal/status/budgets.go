@@ -23,7 +23,7 @@ func (in Input) budgetProblems() (problems []v1.FleetProblem) {
 		case v1.BudgetOK, v1.BudgetUnknown:
 		}
 	}
-	return append(problems, in.recordProblems()...)
+	return append(problems, in.failingBudgets()...)
 }
 
 func subjectOf(b v1.Budget) string { return explain.Clean(traffictext.BudgetSubject(b)) }
@@ -84,9 +84,9 @@ func (in Input) refusesRequests(b v1.Budget) bool {
 	return false
 }
 
-// recordProblems describes usage that cannot be read or saved. The budgets share one record, so each fault of it is
-// one problem, however many budgets have it.
-func (in Input) recordProblems() (problems []v1.FleetProblem) {
+// failingBudgets describes those with an Error or an unknown usage. The budgets share one record, so each fault is one
+// problem, however many budgets have it.
+func (in Input) failingBudgets() (problems []v1.FleetProblem) {
 	type fault struct {
 		isUnknown bool
 		text      string
@@ -104,20 +104,20 @@ func (in Input) recordProblems() (problems []v1.FleetProblem) {
 		budgets[f] = append(budgets[f], b)
 	}
 	for _, f := range faults {
-		problems = append(problems, in.recordProblem(budgets[f]))
+		problems = append(problems, in.failingBudget(budgets[f]))
 	}
 	return problems
 }
 
-// recordProblem describes budgets that have the same Error, and whose usage is either known or unknown.
-func (in Input) recordProblem(budgets []v1.Budget) v1.FleetProblem {
+// failingBudget describes budgets that have the same Error, and whose usage is either known or unknown.
+func (in Input) failingBudget(budgets []v1.Budget) v1.FleetProblem {
 	first := budgets[0]
-	failure, fix, _ := strings.Cut(first.Error, "; ")
+	failure, fix := splitFix(first.Error)
 	names := listOf(budgets, subjectOf)
 	p := v1.FleetProblem{
-		Severity: v1.SeverityWarning, Kind: v1.ProblemBudgetRecord,
-		Summary: "The usage of " + names + " is not being stored safely",
-		Cause:   "The budget still applies, but a restart may lose some of its count.",
+		Severity: v1.SeverityWarning, Kind: v1.ProblemBudgetFailing,
+		Summary: agree(len(budgets), "The budget of ", "The budgets of ") + names + " may not hold",
+		Cause:   "The gateway cannot keep a reliable count.",
 		Next:    "The gateway's log says why. Check gateway.stateDir, and that the gateway reaches Temporal.",
 	}
 	if first.State == v1.BudgetUnknown {
@@ -135,6 +135,15 @@ func (in Input) recordProblem(budgets []v1.Budget) v1.FleetProblem {
 		p.Token = first.Token
 	}
 	return p
+}
+
+// splitFix splits a Budget's Error at its last "; ", because the failure may quote an error that has one too.
+func splitFix(text string) (failure, fix string) {
+	i := strings.LastIndex(text, "; ")
+	if i < 0 {
+		return text, ""
+	}
+	return text[:i], text[i+len("; "):]
 }
 
 // stoppedProviders returns the providers whose exits a budget has taken out of use.

@@ -130,7 +130,7 @@ func severityRank(s v1.Severity) int {
 func kindRank(kind string) int {
 	return slices.Index([]string{
 		v1.ProblemFleetStopped, v1.ProblemStorage, v1.ProblemWorkerDown, v1.ProblemWorkerStarting,
-		v1.ProblemTemporalDown, v1.ProblemGatewayDown, v1.ProblemBudgetSpent, v1.ProblemBudgetRecord,
+		v1.ProblemTemporalDown, v1.ProblemGatewayDown, v1.ProblemBudgetSpent, v1.ProblemBudgetFailing,
 		v1.ProblemInvalidEdit, v1.ProblemListFailing, v1.ProblemFirewallClosed, v1.ProblemProviderFailing,
 		v1.ProblemPoolFailing, v1.ProblemProxyFailing, v1.ProblemNoExits, v1.ProblemExitFailing, v1.ProblemExitsExcluded,
 		v1.ProblemSitePaused, v1.ProblemRobotsUnreachable, v1.ProblemRobotsDisallowsAll, v1.ProblemCrawlDelay,

@@ -36,19 +36,19 @@ func CrawlDelay(s v1.SiteTraffic) (seconds float64) {
 // Delay formats a Crawl-delay, as in "0.5s".
 func Delay(seconds float64) string { return strconv.FormatFloat(seconds, 'f', -1, 64) + "s" }
 
-// SiteRules returns a few words for each thing that holds back a site's crawl, the strictest first.
+// SiteRules returns a few words for each thing that holds back a site's crawl.
 func SiteRules(s v1.SiteTraffic) (terms []string) {
 	if s.Denied {
 		return []string{"denied"}
+	}
+	if delay := CrawlDelay(s); delay > 0 {
+		terms = append(terms, "delay "+Delay(delay))
 	}
 	switch {
 	case slices.ContainsFunc(s.Robots, func(f v1.RobotsFile) bool { return f.DisallowsAll && f.Error == "" }):
 		terms = append(terms, "robots.txt disallows all")
 	case slices.ContainsFunc(s.Robots, func(f v1.RobotsFile) bool { return f.Error != "" }):
 		terms = append(terms, "robots.txt unreachable")
-	}
-	if delay := CrawlDelay(s); delay > 0 {
-		terms = append(terms, "delay "+Delay(delay))
 	}
 	if len(terms) == 0 && len(s.Robots) > 0 {
 		terms = append(terms, "robots.txt")

@@ -1,0 +1,75 @@
+package sitesapi
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
+	"github.com/egressfleet/egressfleet/internal/provider/price"
+)
+
+func TestMergeStatistics_CountsABudgetOnceInItsWorstState(t *testing.T) {
+	t.Parallel()
+	usd := func(amount float64) map[string]float64 { return map[string]float64{"USD": amount} }
+	peers := []v1.Gateway{{Name: "c:1", Error: "refused"}}
+	got := mergeStatistics([]v1.Statistics{
+		{UnreachablePeers: peers, Limits: v1.SiteLimits{DeniedSites: 2, RobotsAgent: "ShopBot"}, Budgets: []v1.Budget{
+			{Provider: "aws", Per: "month", UsedBytes: 79, State: v1.BudgetOK, Cost: usd(7), Error: "disk full"},
+			{Provider: "aws", Per: "day", UsedBytes: 5, State: v1.BudgetOK},
+		}},
+		{UnreachablePeers: peers, Limits: v1.SiteLimits{DeniedSites: 2}, Budgets: []v1.Budget{
+			{Provider: "aws", Per: "month", UsedBytes: 81, State: v1.BudgetWarning, Cost: usd(8)},
+			{Provider: "aws", Per: "day", State: v1.BudgetUnknown},
+		}},
+		{}, // an earlier release
+	}, sitestats.ByFailures, 9)
+	require.Equal(t, []v1.Budget{
+		{Provider: "aws", Per: "month", UsedBytes: 81, State: v1.BudgetWarning, Cost: usd(8), Error: "disk full"},
+		{Provider: "aws", Per: "day", UsedBytes: 5, State: v1.BudgetUnknown, Cost: map[string]float64{}},
+	}, got.Budgets)
+	require.Equal(t, peers, got.UnreachablePeers)
+	require.Equal(t, v1.SiteLimits{DeniedSites: 2, RobotsAgent: "ShopBot"}, got.Limits)
+}
+
+func TestMergeSite_AddsRefusalsButNotSharedLimits(t *testing.T) {
+	t.Parallel()
+	part := func(lastMinute int, files ...v1.RobotsFile) v1.SiteTraffic {
+		return v1.SiteTraffic{
+			Traffic: v1.Traffic{
+				Refusals:     map[v1.Rule]int64{v1.RuleRobots: 3},
+				LastRefusals: map[v1.Rule]time.Time{v1.RuleRobots: minute(lastMinute)},
+			},
+			RateLimit: 2, RateLimitShared: true, ExitSelector: "pool-fixed", Robots: files,
+		}
+	}
+	delayed := v1.RobotsFile{Origin: "https://a", DelaySeconds: 2}
+	failed := v1.RobotsFile{Origin: "https://b", DisallowsAll: true, Error: "503"}
+	parts := []v1.SiteTraffic{part(2, delayed, v1.RobotsFile{Origin: "https://b"}), part(1, failed, delayed)}
+
+	got := mergeSite(parts, sitestats.ByFailures, 9)
+	require.Equal(t, map[v1.Rule]int64{v1.RuleRobots: 6}, got.Refusals)
+	require.Equal(t, map[v1.Rule]time.Time{v1.RuleRobots: minute(2)}, got.LastRefusals)
+	require.InDelta(t, 2, got.RateLimit, 0)
+	require.True(t, got.RateLimitShared)
+	require.Equal(t, []v1.RobotsFile{failed, delayed}, got.Robots)
+	require.Equal(t, "pool-fixed", got.ExitSelector)
+
+	got = mergeSite(append(parts, v1.SiteTraffic{RateLimit: 2, Denied: true}), sitestats.ByFailures, 9)
+	require.InDelta(t, 4, got.RateLimit, 0, "a gateway that does not share has a limit of its own")
+	require.False(t, got.RateLimitShared)
+	require.True(t, got.Denied)
+}
+
+func TestStatisticsOf_PricesOnlyTheBudgetOfAProvider(t *testing.T) {
+	t.Parallel()
+	prices := price.ByProvider{"aws": {Currency: "USD", Other: v1.InstancePrice{TrafficPerTB: new(90.0)}}}
+	budgets := statisticsOf(sitestats.Report{Budgets: []v1.Budget{
+		{Provider: "aws", UsedBytes: 500e9}, {Provider: v1.ListProvider, UsedBytes: 1e9}, {Token: "aws", UsedBytes: 1e9},
+	}}, prices).Budgets
+	require.InDelta(t, 45, budgets[0].Cost["USD"], 0.001)
+	require.Empty(t, budgets[1].Cost)
+	require.Empty(t, budgets[2].Cost)
+}
