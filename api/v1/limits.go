@@ -10,7 +10,7 @@ const (
 	RuleDeny   Rule = "deny"   // the site has deny in gateway.sites
 	RuleSites  Rule = "sites"  // the site is not in the token's sites
 	RuleExits  Rule = "exits"  // the site's exits exclude all that the user name or the token allows
-	RuleRobots Rule = "robots" // robots.txt disallows the request, or cannot be fetched
+	RuleRobots Rule = "robots" // robots.txt disallows the request, or redirects to a forbidden target
 	RuleBudget Rule = "budget" // a budget is spent, or its usage is unknown
 )
 

@@ -44,8 +44,7 @@ func TestStatistics_DescribeRobotsFilesWhileTheyAreObeyed(t *testing.T) {
 		got := report.Sites[0]
 		require.Equal(t, "provider-local", got.ExitSelector)
 		require.True(t, got.RateLimitShared)
-		require.Equal(t, map[v1.Rule]int64{v1.RuleRobots: 1}, got.Refusals)
-		require.Empty(t, outcomesOf(got.Summary))
+		require.Equal(t, outcomeCounts{sitestats.NotSent: 1}, outcomesOf(got.Summary), "package status relies on it")
 		require.Len(t, got.Robots, 1)
 		require.True(t, got.Robots[0].DisallowsAll)
 		require.Contains(t, got.Robots[0].Error, "500")

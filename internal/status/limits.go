@@ -83,11 +83,22 @@ func excludedSite(s v1.SiteTraffic) v1.FleetProblem {
 	}
 }
 
+func isMissing(f v1.RobotsFile) bool { return f.Error != "" && f.DisallowsAll }
+
+// lacksRobots reports whether a site's requests are not sent because its robots.txt cannot be fetched. That may soon
+// pass, so the gateway answers them with 503, and they count as failures rather than as refusals.
+func lacksRobots(s v1.SiteTraffic) bool {
+	return s.Cause == "notSent" && slices.ContainsFunc(s.Robots, isMissing)
+}
+
 // unreachableRobots describes a robots.txt that cannot be fetched, while crawlers ask for the site.
 func (in Input) unreachableRobots(s v1.SiteTraffic) (_ v1.FleetProblem, found bool) {
-	i := slices.IndexFunc(s.Robots, func(f v1.RobotsFile) bool { return f.Error != "" })
+	i := slices.IndexFunc(s.Robots, isMissing)
+	if i < 0 {
+		i = slices.IndexFunc(s.Robots, func(f v1.RobotsFile) bool { return f.Error != "" })
+	}
 	requests, _ := traffictext.Recent(s.Traffic)
-	isRefused := in.isStillRefused(s.Traffic, v1.RuleRobots)
+	isRefused := lacksRobots(s) || in.isStillRefused(s.Traffic, v1.RuleRobots)
 	isWanted := isRefused || requests > 0
 	if i < 0 || !isWanted {
 		return v1.FleetProblem{}, false

@@ -138,9 +138,15 @@ func TestOf_SiteRules(t *testing.T) {
 			},
 			nil,
 		},
+		"the file redirects to a denied site": {
+			func(in *status.Input) { addSite(in, byRobots).Robots = file(v1.RobotsFile{DisallowsAll: true, Error: "no"}) },
+			[]string{`^critical RobotsUnreachable`},
+		},
 		"the file cannot be fetched": {
 			func(in *status.Input) {
-				addSite(in, byRobots).Robots = file(v1.RobotsFile{DisallowsAll: true, Error: "the site answered 503"})
+				traffic := failing("a.example", "notSent", 9, 9)
+				traffic.RecentRequests = traffic.RecentFailures
+				addSite(in, traffic).Robots = file(v1.RobotsFile{DisallowsAll: true, Error: "the site answered 503"})
 			},
 			[]string{`^critical RobotsUnreachable: .*so its pages are refused.*answered 503`},
 		},

@@ -158,6 +158,8 @@ func (in Input) siteProblems() []v1.FleetProblem {
 			// The other exits have taken its requests.
 		case r.isFailing() && in.waitsForDelay(s):
 			delayed = append(delayed, delayedSite(s, r))
+		case lacksRobots(s):
+			// That has a problem of its own.
 		case r.isFailing():
 			failing = append(failing, in.failingSite(s, r))
 		}
