@@ -139,7 +139,9 @@ func TestOf_SiteRules(t *testing.T) {
 			nil,
 		},
 		"the file redirects to a denied site": {
-			func(in *status.Input) { addSite(in, byRobots).Robots = file(v1.RobotsFile{DisallowsAll: true, Error: "no"}) },
+			func(in *status.Input) {
+				addSite(in, byRobots).Robots = file(v1.RobotsFile{DisallowsAll: true, Error: "no"})
+			},
 			[]string{`^critical RobotsUnreachable`},
 		},
 		"the file cannot be fetched": {
