@@ -73,8 +73,8 @@ func (in Input) gatewayProblems() (problems []v1.FleetProblem) {
 // does, and no health probe covers list entries.
 //
 // A proxy that is no longer ready is left out, because it has a problem of its own or is gone. That cannot be told
-// while the list of proxies is stale, or missing after a restart without Temporal. So is an exit whose provider a budget
-// has stopped, because the gateway would not use it anyway.
+// while the list of proxies is stale, or missing after a restart without Temporal. So is an exit whose provider a
+// budget has stopped, because the gateway would not use it anyway.
 func (in Input) exitProblems() []v1.FleetProblem {
 	if in.Statistics == nil {
 		return nil
