@@ -189,7 +189,7 @@ func (in Input) peerProblems() []v1.FleetProblem {
 		Summary: "Limits cannot be shared with " + agree(len(peers), "gateway ", "gateways ") + names,
 		Cause: "Gateways that are cut off from each other may together exceed a Crawl-delay, a shared rate or a budget." +
 			explain.Quoted("Details", peers[0].Error),
-		Next: "Check that each gateway runs this release, has the same tokens file, and reaches the others' ports. " +
-			"If one is gone for good, remove it from gateway.peers.",
+		Next: "Check that each gateway runs this release, lists the others in gateway.peers, and reaches their ports. " +
+			"If one is gone for good, remove it from that setting.",
 	}}
 }
