@@ -2,7 +2,6 @@ package status
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
@@ -17,6 +16,9 @@ import (
 
 // recovery is how long after the last refusal a success shows that the refusals have ended.
 const recovery = time.Minute
+
+// statusTooManyRequests is the gateway's answer to a request that got no turn in time.
+const statusTooManyRequests = 429
 
 // isStillRefused reports whether a rule has refused t's requests recently. Like a run of failures, that ends with a
 // success a minute after the last refusal, or else after ten minutes. A crawler that is refused often exits at once,
@@ -150,7 +152,7 @@ func (in Input) waitsForDelay(s v1.SiteTraffic) bool {
 	}
 	for _, r := range in.latestRequests(s.Name) {
 		if r.Error != "" && r.Status != 0 {
-			return r.Status == http.StatusTooManyRequests // and not, say, 503 for the lack of an exit
+			return r.Status == statusTooManyRequests // and not, say, 503 for the lack of an exit
 		}
 	}
 	return true
