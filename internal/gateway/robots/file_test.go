@@ -37,7 +37,7 @@ func TestFile_JudgesPaths(t *testing.T) {
 		"own group only":      {anyone + "Disallow: /a\nUser-agent: SHOPBOT/2.1\nDisallow: /b", "/a", "/b"},
 		"empty own group":     {anyone + "Disallow: /\nUser-agent: ShopBot", "/a", ""},
 		"similar names":       {"User-agent: Shop\nUser-agent: ShopBot-News\nUser-agent:\nDisallow: /", "/a", ""},
-		"merged groups":       {anyone + "Disallow: /a\nUser-agent: x\nDisallow: /b\n" + anyone + "Disallow: /c", "/b", "/a /c"},
+		"merged groups":       {anyone + "Disallow:/a\nUser-agent:x\nDisallow:/b\n" + anyone + "Disallow:/c", "/b", "/a /c"},
 		"other records":       {anyone + "Crawl-delay: 1\nSitemap: /s\n\nUser-agent: x\nDisallow: /a", "/b", "/a"},
 		"rule before a group": {"Disallow: /a\n" + anyone, "/a", ""},
 		"sloppy":              {"\xEF\xBB\xBFuser agent : * # all\rDissallow:/a#b\r\n\tdisallow /c", "/b", "/a /c"},
