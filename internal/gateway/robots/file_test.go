@@ -26,7 +26,7 @@ func TestFile_JudgesPaths(t *testing.T) {
 		"wildcards":           {anyone + "Disallow: /*a*b$\nDisallow: *?q=", "/ba /abc", "/ab /abab /x/a/b /x?q=1"},
 		"end overlaps":        {anyone + "Disallow: /ab*b$", "/ab", "/abb"},
 		"literal * and $":     {anyone + "Disallow: /a%2A\nDisallow: /$b", "/ax /", "/a* /a%2a /$b /%24b"},
-		"escapes":             {anyone + "Disallow: /%7Ea\nDisallow: /é\nDisallow: /b c", "/b", "/~a /%7e%61 /%c3%a9 /é /b%20c"},
+		"escapes":             {anyone + "Disallow:/%7Ea\nDisallow:/é\nDisallow:/b c", "/b", "/~a /%7e%61 /%c3%a9 /é /b%20c"},
 		"escaped delimiters":  {anyone + "Disallow: /a/b\nDisallow: /c%3f", "/a%2Fb /c?", "/c%3F"},
 		"stray percent":       {anyone + "Disallow: /5%", "/5", "/5% /5%25 /5%zz"},
 		"dot segments":        {anyone + "Disallow: /p/", "/a/../b /a?/../p/ /.p/", "/a/../p/ /./p/x /%2e%2E/p/. /p/../a"},
