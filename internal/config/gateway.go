@@ -128,7 +128,7 @@ func gatewaySettings() []setting {
 		},
 		{
 			"gateway.stateDir", "gateway-state-dir", "", "directory in which the gateway keeps the fleet, sticky ids, " +
-				"bans, pauses and statistics across restarts; one for each gateway",
+				"bans, pauses, statistics and the usage of budgets across restarts; one for each gateway",
 			func(c *Config, v string) error { c.Gateway.StateDir = v; return nil },
 		},
 		{

@@ -10,7 +10,8 @@
 //     tunnel.go, and a request for an http:// URL to plain.go.
 //  2. The password gives the token, and the user name selects the exits (auth.go).
 //  3. The target passes the filter, and package admission lets the request in (dispatcher.admit). From here on,
-//     its admission.Ticket has everything that it waits for and holds.
+//     its admission.Ticket has everything that it waits for and holds. It is also where deny, exits and budgets
+//     refuse a request, at this step or any later one. robots.txt is checked next (robots.go).
 //  4. The ticket waits for a Pool if it must, then for a turn at the site, and then takes an exit from package
 //     balancer. Package upstream makes the attempt. The balancer learns the result, and after a failure this step
 //     is repeated (dispatcher.failover). It also starts over if the site refuses the stream or its version of HTTP,
@@ -27,6 +28,11 @@
 //
 // Reconfigure passes new settings to each part (settings.go). StateParts is what package statestore keeps (state.go),
 // and HandOver leaves new connections to another process (shutdown.go).
+//
+// # Budgets and other gateways
+//
+// Package upstream reports the bytes of each socket to package budget. Package peering exchanges those counts with
+// other gateways, and reserves the turns of shared limits for package pacing.
 //
 // # What the API sees
 //
@@ -45,6 +51,7 @@
 //     demands HTTP/2 (upstream's fitMemory).
 //   - One queue applies all of a site's limits, also to retries and to the gateway's own requests (pacing.Pacer).
 //   - A pause that has been lifted does not return from Temporal or from saved state (pacing.Pacer.Unpause).
+//   - A request that a rule refuses takes no turn, wakes no Pool and is never sent (admission's rules.go).
 //   - A ban needs pages that the exit was refused and a peer was served, and leaves another exit (banwatch.Watch).
 //   - A tunnel leaves a banned, ejected or over-age exit by a deadline (closing.Tracker).
 //   - A request that is not idempotent is sent again only if the site has declared it unprocessed (request.committed).

@@ -123,7 +123,7 @@ func (in Input) failingBudget(budgets []v1.Budget) v1.FleetProblem {
 	if first.State == v1.BudgetUnknown {
 		p.Severity = criticalIf(slices.ContainsFunc(budgets, in.refusesRequests))
 		p.Summary = "The usage of " + names + " is unknown, so " +
-			agree(len(budgets), "its budget counts", "their budgets count") + " as spent"
+			agree(len(budgets), "its", "their") + " traffic is refused"
 		p.Cause = "The gateway has not been able to read the record of what was used."
 	}
 	p.Cause += explain.Quoted("Error", failure)

@@ -178,7 +178,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The gateway on {{ $labels.instance }} cannot read the usage of its budgets
-          description: It treats every budget as spent.
+          description: It refuses the traffic of every budget.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetgatewaybudgetunknown
 
       - alert: EgressfleetGatewayBudgetError
