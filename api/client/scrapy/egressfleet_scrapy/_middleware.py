@@ -202,6 +202,8 @@ class GatewayMiddleware:
         if attempt.met_pause:
             return rescheduled(request)
         if rule_of(attempt.status):
+            attempt.verdict = Verdict.GATEWAY_ERROR
+            self._attempts[request] = attempt  # for process_response, which comes next
             return _refusal(request, attempt.status)
         unreachable = attempt.tunnel.unreachable if attempt.tunnel else isinstance(exception, _UNREACHABLE)
         if unreachable or is_gateway_starting(attempt.status):
@@ -280,7 +282,6 @@ def _refusal(request: Request, status: str) -> Response:
 
     Scrapy raises TunnelError for it, which RetryMiddleware would repeat.
     """
-    switch_on(request, "dont_retry")
     switch_on(request, "dont_cache")
     headers = {"Proxy-Status": status, "Content-Type": "text/plain; charset=utf-8"}
     body = details_of(status).encode() + b"\n"
