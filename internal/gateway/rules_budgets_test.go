@@ -129,6 +129,22 @@ func TestSpentProvider_RequestWaitsForTheMembersOfAReadyPool(t *testing.T) {
 	})
 }
 
+// A crawler drops a URL for good after a 403, and the saved copy of the fleet may lack an exit that can serve it.
+func TestSpentProvider_RequestWaitsForTheFleetToLoad(t *testing.T) {
+	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
+		aws := l.awsExit("aws")
+		l.start(aws)
+		saved := *l.fleet.Load()
+		saved.Restored = true
+		l.fleet.Store(&saved)
+		l.spend(providerBudget("aws"))
+		done := l.send(p, "")
+		advance(2 * maintenanceInterval)
+		l.setFleet(aws, l.upstream("local", working))
+		assert.Equal(t, "local", (<-done).exit)
+	})
+}
+
 func TestSpentList_GetsNoProbesOrPings(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		l.opts.HealthTarget = healthTarget

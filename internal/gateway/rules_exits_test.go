@@ -88,6 +88,18 @@ func TestExits_WakeOnlyTheirPool(t *testing.T) {
 	})
 }
 
+func TestExits_WaitForTheirPoolIfItIsJustApplied(t *testing.T) {
+	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
+		l.useSites(fixedExits)
+		l.start()
+		done := l.send(p, "")
+		l.pools.set(poolIn(v1.PoolProgressing, "fixed"))
+		advance(2 * newPoolTimeout)
+		l.setFleet(l.member("fixed", "a"))
+		assert.Equal(t, "a", answered(t, done).exit)
+	})
+}
+
 func TestExits_LimitRetriesAfterABan(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: shop.invalid, exits: pool-fixed, banStatus: [403], retryBanned: true}]`)
