@@ -373,6 +373,27 @@ func TestRobots_RedirectFollowsTheRulesOfItsTarget(t *testing.T) {
 	})
 }
 
+func TestRobots_RedirectOfAnInterceptedSiteConnectsToItsTarget(t *testing.T) {
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.serveFile(func(w http.ResponseWriter, req *http.Request) {
+			if req.Host == site {
+				http.Redirect(w, req, "https://cdn.invalid/robots.txt", http.StatusMovedPermanently)
+				return
+			}
+			_, _ = io.WriteString(w, privateRules)
+		})
+		exit := l.exits("a")[0]
+		l.start(exit)
+		l.crawler(intercepted).get("/private").assertRefused(t, 403, "line 2")
+
+		var tunnels []string // the lab's exits lead every tunnel to one server, so the response proves nothing
+		for _, req := range exit.received() {
+			tunnels = append(tunnels, req.Host)
+		}
+		assert.Equal(t, []string{site + ":443", "cdn.invalid:443"}, tunnels)
+	})
+}
+
 func TestRobots_DoesNotFollowAForbiddenRedirect(t *testing.T) {
 	for location, want := range map[string]string{
 		"http://127.0.0.1/robots.txt":      "it redirects to a private address",
@@ -557,6 +578,18 @@ func TestRobots_ClosesATunnelThatWouldNowBeRefused(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRobots_LeavesTheTunnelOfAnIgnoredSiteAlone(t *testing.T) {
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(`[{match: "*", robots: obey}, {match: shop.invalid, robots: ignore}]`)
+		l.serveRules(closedRules)
+		l.start(l.exits("a")...)
+		require.Equal(t, 200, l.endToEnd(false).get("/page").status)
+		advance(3 * maintenanceInterval)
+		assert.Equal(t, 1, l.underWay())
+		assert.Empty(t, l.fetches())
+	})
 }
 
 func TestRobots_ClosesATunnelThatLeavesNoTurnForItsFile(t *testing.T) {
