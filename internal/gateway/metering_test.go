@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
+	"github.com/egressfleet/egressfleet/internal/relay"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
@@ -215,4 +217,18 @@ func TestMetering_CountsWhatArrivesButIsNeverRead(t *testing.T) {
 	l.start(l.upstream("a", countedIn(&atExit, working)))
 	require.NoError(t, l.dialer.Ping(t.Context(), l.balancer.Candidates()[0].Proxy)) // reads one byte of the answer
 	l.requireCounted(meteredFleet, &atExit, 0.001)
+}
+
+// After a clean close, the site would take an aborted upload for a complete one.
+func TestMetering_PassesAClientsResetOnToTheExit(t *testing.T) {
+	l := newLab(t)
+	l.opts.Budgets = ampleBudgets(meteredFleet)
+	ended := make(chan error, 1)
+	l.start(l.upstream("a", httpProxy(func(_ *testUpstream, c net.Conn, _ *http.Request) {
+		_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\na\n")
+		_, err := io.ReadAll(c)
+		ended <- err
+	})))
+	relay.Reset(l.openTunnel("").Conn)
+	require.ErrorIs(t, <-ended, syscall.ECONNRESET)
 }
