@@ -31,6 +31,7 @@ type store struct {
 	mu             sync.Mutex
 	record         usage.Record
 	err            error
+	signalErr      error // of StoreUsage alone
 	reads, signals int
 }
 
@@ -44,7 +45,7 @@ func (s *store) Usage(context.Context) (usage.Record, error) {
 func (s *store) StoreUsage(ctx context.Context, counts usage.Record) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := errors.Join(s.err, ctx.Err()); err != nil {
+	if err := errors.Join(s.err, s.signalErr, ctx.Err()); err != nil {
 		return err
 	}
 	s.signals++
@@ -189,5 +190,20 @@ func TestRun_KeepsServingAndCatchesUpAfterAnOutage(t *testing.T) {
 		f.err = nil
 		f.pass(time.Second)
 		require.Equal(t, used("peer", 7), f.record)
+	})
+}
+
+func TestRun_ReportsAFailingSignalThoughReadsSucceed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, &store{signalErr: errors.New("signals are not permitted")})
+		f.setBudget()
+		f.ledger.Merge(used("peer", 7))
+		f.pass(time.Minute)
+		require.Contains(t, f.report().Error, "signals are not permitted")
+
+		f.signalErr = nil
+		f.pass(time.Second)
+		require.Empty(t, f.report().Error)
 	})
 }

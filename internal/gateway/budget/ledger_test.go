@@ -255,6 +255,15 @@ func TestLedger_RefusesUntilTemporalHasAnswered(t *testing.T) {
 	})
 }
 
+func TestLedger_ReportsAnOutageOfTemporalOnceTheUsageIsKnown(t *testing.T) {
+	t.Parallel()
+	l := newTestLedger(Options{InTemporal: true}, daily)
+	l.Complete(nil)
+	l.SetTemporalError(errors.New("connection refused"))
+	require.Equal(t, v1.BudgetOK, l.Report()[0].State)
+	require.Contains(t, l.Report()[0].Error, "connection refused")
+}
+
 func TestMetrics_FollowTheBudgets(t *testing.T) {
 	t.Parallel()
 	registry := prometheus.NewPedanticRegistry()

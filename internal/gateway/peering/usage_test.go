@@ -75,6 +75,24 @@ func TestUsage_NewGatewayIsCompleteOnlyWithTheWholeRecord(t *testing.T) {
 	})
 }
 
+// Gateways that start together while Temporal is down would otherwise all count from zero.
+func TestUsage_IncompleteGatewaysDoNotCompleteEachOther(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, c *cluster) {
+		nodes := c.startAll(2)
+		for _, n := range nodes {
+			n.ledger.setBudgets()
+		}
+		nodes[0].ledger.Merge(counted("a", 5))
+		advance(5 * time.Second)
+		for _, n := range nodes {
+			require.EqualValues(t, 5, n.total())
+			_, complete := n.ledger.Record()
+			require.False(t, complete)
+		}
+	})
+}
+
 func TestUsage_LeavingGatewayStillHearsAndSendsItsLastCounts(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, c *cluster) {

@@ -2,6 +2,7 @@ package worker_test
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -57,6 +58,23 @@ func TestGatewayRole_AcceptsAProvidersBudgetWithoutAProvidersFile(t *testing.T) 
 	cfg := gatewayConfig(t)
 	cfg.Gateway.Budgets = budgetOf(t, "provider: aws")
 	require.Contains(t, runGateway(t, cfg).String(), "the gateway is listening")
+}
+
+func TestGatewayRole_NeverReadsADamagedFileOfUsageAsZero(t *testing.T) {
+	t.Parallel()
+	cfg := gatewayConfig(t)
+	cfg.Installation = ""
+	cfg.Gateway.UpstreamsFile = upstreamsFile(t)
+	cfg.Gateway.StateDir = t.TempDir()
+	cfg.Gateway.Budgets = budgetOf(t, "provider: static")
+	file := filepath.Join(cfg.Gateway.StateDir, "budgets.json")
+	require.NoError(t, os.WriteFile(file, []byte("damaged"), 0o600))
+	runGateway(t, cfg)
+	proxy := "http://" + cfg.Gateway.Address()
+	require.Equal(t, http.StatusServiceUnavailable, proxyStatus(t, proxy, nil))
+
+	require.NoError(t, os.Remove(file))
+	fleettest.Eventually(t, func() bool { return proxyStatus(t, proxy, nil) == http.StatusOK })
 }
 
 func TestMain_ReportsABudgetThatHasLostItsToken(t *testing.T) {
