@@ -34,7 +34,7 @@ type account struct {
 	pending *atomic.Int64
 	left    int64 // of the tightest budget
 
-	refusal   string    // the details; empty while traffic may pass
+	refusal   string // the details; empty while traffic may pass
 	unknown   bool
 	refusedTo time.Time // when the budget in refusal starts again
 }

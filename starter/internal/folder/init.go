@@ -125,7 +125,8 @@ func render(provider string, r Result) ([]File, error) {
 		HasCloudInit        bool
 		BillsEveryByte      bool
 	}{Result: r, Provider: provider, TokenHash: tokens.Hash(token), Scope: access.ScopeAdmin, Replicas: 2}
-	values.BillsEveryByte = provider == "aws" || provider == "gcp" // the other clouds include terabytes
+	// The other clouds include terabytes with each server.
+	values.BillsEveryByte = provider == "aws" || provider == "gcp"
 	if provider == "local" && runtime.GOOS != "linux" { // members would share one address and port
 		values.Replicas = 1
 	}

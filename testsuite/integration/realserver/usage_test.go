@@ -26,9 +26,9 @@ func TestUsage_NeedsNoWorkerAndSurvivesContinueAsNew(t *testing.T) {
 		return record
 	}
 	runID := func() string {
-		run, err := fx.temporal.DescribeWorkflowExecution(t.Context(), id, "")
+		run, err := fx.temporal.DescribeWorkflow(t.Context(), id, "")
 		require.NoError(t, err)
-		return run.GetWorkflowExecutionInfo().GetExecution().GetRunId()
+		return run.WorkflowExecution.RunID
 	}
 	require.Empty(t, read())
 
