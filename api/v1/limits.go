@@ -65,6 +65,7 @@ type RobotsFile struct {
 	DelaySeconds float64   `json:"delaySeconds,omitempty"` // its Crawl-delay
 	// DisallowsAll is set if no page may be fetched.
 	DisallowsAll bool `json:"disallowsAll,omitempty"`
-	// Error says why the latest fetch failed. Unless an earlier copy is in use, DisallowsAll is then set.
+	// Error says why the latest fetch failed, and after "; " what to do if waiting will not help. Unless an earlier
+	// copy is in use, DisallowsAll is then set.
 	Error string `json:"error,omitempty"`
 }

@@ -85,3 +85,6 @@ func setUpstreamsURL(dst *Secret, text string) error {
 	}
 	return nil
 }
+
+// HasList reports whether the gateway has a list of upstreams.
+func (g Gateway) HasList() bool { return g.UpstreamsFile != "" || g.UpstreamsURL != "" }

@@ -170,6 +170,10 @@ func (rec *recorder) addSample(r *request, exit *balancer.Candidate, s *sitestat
 func (rec *recorder) finish(ctx context.Context, r *request) {
 	rec.flushBytes(r)
 	rec.countResult(r, proxyerr.ErrCanceled)
+	if cut := r.ticket.Refusal(); cut != nil && cut.Rule != "" && r.result == proxyerr.ResultOK {
+		r.rule = cut.Rule // a transfer or a tunnel that a rule has ended
+		rec.countRefusal(r)
+	}
 	if rec.accessLog != nil {
 		rec.logAccess(ctx, r)
 	}

@@ -529,7 +529,8 @@ func TestCrawlDelay_IsNamedInThe429(t *testing.T) {
 			got.assertRefused(t, 429, "the site's robots.txt has Crawl-delay: 100")
 			wait, err := time.ParseDuration(got.header.Get("Retry-After") + "s")
 			require.NoError(t, err)
-			assert.GreaterOrEqual(t, wait, 70*time.Second)
+			assert.Equal(t, 70*time.Second, wait, "the other requests time out too, and take no turn")
+			assert.Contains(t, got.header.Get("Proxy-Status"), "; delayed;")
 		}
 	})
 }

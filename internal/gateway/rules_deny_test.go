@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 )
 
 const denySite = `[{match: shop.invalid, deny: true}]`
@@ -112,6 +113,9 @@ func TestDeny_ClosesOnlyTheSitesOpenTunnels(t *testing.T) {
 			l.editSites(denySite)
 			assert.False(t, denied.echoes())
 			assert.True(t, other.echoes())
+			advance(time.Second)
+			refusals := l.Statistics(sitestats.Query{Limit: 1}).Total.Refusals
+			assert.Equal(t, map[v1.Rule]int64{v1.RuleDeny: 1}, refusals)
 		})
 	}
 }

@@ -17,8 +17,11 @@ import (
 // recovery is how long after the last refusal a success shows that the refusals have ended.
 const recovery = time.Minute
 
-// statusTooManyRequests is the gateway's answer to a request that got no turn in time.
-const statusTooManyRequests = 429
+// The gateway's answers to a request that got no turn in time, and to one that got no exit.
+const (
+	statusTooManyRequests = 429
+	statusUnavailable     = 503
+)
 
 // isStillRefused reports whether a rule has refused t's requests recently. Like a run of failures, that ends with a
 // success a minute after the last refusal, or else after ten minutes. A crawler that is refused often exits at once,
@@ -119,7 +122,11 @@ func (in Input) unreachableRobots(s v1.SiteTraffic) (_ v1.FleetProblem, found bo
 		p.Summary += ", so its pages are refused"
 		p.Cause = "Without the file, the gateway must assume that the site disallows everything."
 	}
-	p.Cause += explain.Quoted("Error", file.Error)
+	failure, fix := splitFix(file.Error)
+	p.Cause += explain.Quoted("Error", failure)
+	if fix != "" {
+		p.Next = "To fix it, " + explain.Clean(fix) + "."
+	}
 	return p, true
 }
 
@@ -150,12 +157,23 @@ func (in Input) waitsForDelay(s v1.SiteTraffic) bool {
 	if s.Cause != "notSent" || delay == 0 || rateIsSlower {
 		return false
 	}
-	for _, r := range in.latestRequests(s.Name) {
+	status := in.latestOwnStatus(s.Name)
+	return status == 0 || status == statusTooManyRequests // and not, say, 503 for the lack of an exit
+}
+
+// lacksRuleExits reports whether a site's requests are not sent because its rule's exits match no ready proxy.
+func (in Input) lacksRuleExits(s v1.SiteTraffic) bool {
+	return s.ExitSelector != "" && in.latestOwnStatus(s.Name) == statusUnavailable
+}
+
+// latestOwnStatus returns the latest status with which the gateway has answered in place of a site, or 0.
+func (in Input) latestOwnStatus(site string) int {
+	for _, r := range in.latestRequests(site) {
 		if r.Error != "" && r.Status != 0 {
-			return r.Status == statusTooManyRequests // and not, say, 503 for the lack of an exit
+			return r.Status
 		}
 	}
-	return true
+	return 0
 }
 
 func delayedSite(s v1.SiteTraffic, r run) v1.FleetProblem {

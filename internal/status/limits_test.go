@@ -140,9 +140,9 @@ func TestOf_SiteRules(t *testing.T) {
 		},
 		"the file redirects to a denied site": {
 			func(in *status.Input) {
-				addSite(in, byRobots).Robots = file(v1.RobotsFile{DisallowsAll: true, Error: "no"})
+				addSite(in, byRobots).Robots = file(v1.RobotsFile{DisallowsAll: true, Error: "no; allow that target"})
 			},
-			[]string{`^critical RobotsUnreachable`},
+			[]string{`^critical RobotsUnreachable: .*To fix it, allow that target`},
 		},
 		"the file cannot be fetched": {
 			func(in *status.Input) {
@@ -163,6 +163,13 @@ func TestOf_SiteRules(t *testing.T) {
 				addSite(in, refused("a.example", v1.RuleExits, 5*time.Minute)).ExitSelector = "pool-fixed"
 			},
 			[]string{`^critical ExitsExcluded: Requests to a.example.*exits: pool-fixed`},
+		},
+		"exits names a Pool that does not exist": {
+			func(in *status.Input) {
+				addSite(in, failing("a.example", "notSent", 9, 9)).ExitSelector = "pool-fixd"
+				in.Requests = []v1.GatewayRequest{{Host: "a.example", Status: 503, Error: "no ready proxy matches"}}
+			},
+			[]string{`SiteFailing: .*pool-fixd.*Check the spelling of exits`},
 		},
 		"exits has been corrected": {
 			func(in *status.Input) { addSite(in, served(refused("a.example", v1.RuleExits, 2*time.Minute))) }, nil,

@@ -209,6 +209,10 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 			in.fewerExitsNote(s)
 		p.Next = "For a pause or a limit, send fewer at once. " +
 			fmt.Sprintf(`Otherwise "egressfleet top %s" shows why each exit is not used.`, name)
+		if in.lacksRuleExits(s) {
+			p.Next = "Check the spelling of exits in the site's rule, and that what it names has a ready proxy. " +
+				fmt.Sprintf(`"egressfleet top %s" shows why each exit is not used.`, name)
+		}
 	default:
 		p.Cause = "The site fails, or the exits cannot reach it." + cmp.Or(latest, responses)
 		p.Next = "Check its address, and try it without the proxy. If it is overloaded, slow down or try later. " +

@@ -203,6 +203,26 @@ func requireSpaced(t *testing.T, start time.Time, visits []loggedRequest, delay 
 	require.Greater(t, gaps[len(gaps)/4], delay/2, "requests came in pairs")
 }
 
+func TestLimits_ScrapyLosesNoPageToADelayThatOutlastsItsWait(t *testing.T) {
+	t.Parallel()
+	const pages = 8
+	for _, name := range []string{"plain HTTP", "CONNECT", "intercepted HTTP/1.1"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := ways[name]
+			site := startNginx(t, "User-agent: *\nCrawl-delay: 1\n")
+			l := newLimitsLab(t, newFixtureWithoutTemporal(t))
+			l.configure(`siteWait: 1s, sites: [{match: "*", robots: obey}]`)
+			g := l.prepare().start()
+			settings := withMiddleware(g.proxy(w.scheme, w.user)).with("RETRY_ENABLED", false)
+			startSpider(t, systemPython, settings, pageURLs(w.base(site)+"/pages", pages)...).requireServed(pages)
+			visits := site.logged("/pages/")
+			require.Len(t, visits, pages)
+			requireSpaced(t, site.logged("/robots.txt")[0].at, visits, time.Second)
+		})
+	}
+}
+
 func TestLimits_DeniedSiteLogsNothing(t *testing.T) {
 	t.Parallel()
 	site := startNginx(t, "")

@@ -95,7 +95,10 @@ func (s *syncer) read(ctx context.Context) error {
 
 // send stores what Temporal lacks. That includes the counts of peers, one of which may have died since its last signal.
 func (s *syncer) send(ctx context.Context) error {
-	record, _ := s.ledger.Record()
+	record, complete := s.ledger.Record()
+	if !complete { // the next read would return this part, and it would pass for the whole
+		return nil
+	}
 	news := usagelog.Kept(record, time.Now()).Beyond(s.stored)
 	if len(news) == 0 {
 		return nil

@@ -178,6 +178,18 @@ func TestRun_NeverReadsAnOutageAsZero(t *testing.T) {
 	})
 }
 
+func TestRun_StoresNothingWhileTheUsageIsIncomplete(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, &store{err: errors.New("Temporal is down")})
+		f.setBudget()
+		f.ledger.Merge(used("peer", 7))
+		f.err = nil
+		f.stop()
+		require.Empty(t, f.record)
+	})
+}
+
 func TestRun_KeepsServingAndCatchesUpAfterAnOutage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

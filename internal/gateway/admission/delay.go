@@ -13,6 +13,7 @@ func blameDelay(e *proxyerr.Error, limits pacing.Limits) *proxyerr.Error {
 	if e.Paused || limits.Delay == 0 || isRateSlower {
 		return e
 	}
+	e.Delayed = true
 	e.Details = fmt.Sprintf("the site's robots.txt has Crawl-delay: %g, and the request's turn did not come in time; "+
 		"send fewer requests at once, or raise gateway.siteWait", limits.Delay.Seconds())
 	return e

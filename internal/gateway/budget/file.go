@@ -83,7 +83,8 @@ func (f *File) read(dir string) {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
 			if setAside := f.setAside(dir, path, err); !setAside {
-				problem = fmt.Sprintf("%s cannot be read: %v; put back a good copy, or delete it to count from 0", path, err)
+				problem = fmt.Sprintf("%s cannot be read: %v; put back a good copy, or delete it to go on without its counts",
+					path, err)
 			}
 		case isMain:
 			foundMain = true
@@ -94,7 +95,10 @@ func (f *File) read(dir string) {
 	f.loaded = f.loaded || problem == ""
 	l.update(func() {
 		l.readProblem = problem
-		if problem == "" && (foundMain || !l.opts.InTemporal) {
+		switch {
+		case !f.loaded: // Temporal may have answered first
+			l.known = l.restored
+		case problem == "" && (foundMain || l.answered || !l.opts.InTemporal):
 			l.known = true
 		}
 	})
@@ -120,9 +124,9 @@ func (f *File) merge(path string) error {
 func (f *File) setAside(dir, path string, cause error) (done bool) {
 	l := f.ledger
 	l.mu.Lock()
-	known := l.known
+	isSpare := l.restored || (f.loaded && l.known)
 	l.mu.Unlock()
-	if !known {
+	if !isSpare {
 		return false
 	}
 	aside := statestore.DamagedFile(dir, partName)

@@ -170,6 +170,27 @@ func TestFile_ThatIsDamagedIsNotReplacedByANewPeersZero(t *testing.T) {
 	})
 }
 
+func TestFile_ThatIsDamagedIsNotReplacedByANewTemporalsZero(t *testing.T) {
+	for _, temporalIsFirst := range []bool{false, true} {
+		withDir(t, func(t *testing.T, dir, path string) {
+			require.NoError(t, os.WriteFile(path, nil, 0o600))
+			p := &process{testLedger: newTestLedger(Options{InTemporal: true, InFile: true}, daily)}
+			if temporalIsFirst {
+				p.Complete(nil)
+			}
+			p.open(t, dir)
+			p.Complete(nil)
+			advance(time.Minute)
+			require.Equal(t, v1.BudgetUnknown, p.Report()[0].State)
+			require.Contains(t, p.Report()[0].Error, "budgets.json cannot be read")
+
+			require.NoError(t, os.Remove(path))
+			advance(time.Second)
+			require.Nil(t, p.Refusal(shop))
+		})
+	}
+}
+
 func TestFile_ThatIsMissingIsNotZeroWithTemporal(t *testing.T) {
 	withDir(t, func(t *testing.T, dir, _ string) {
 		for range 2 {

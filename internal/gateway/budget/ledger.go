@@ -44,6 +44,8 @@ type Ledger struct {
 	counts     *counts
 	today      usage.Day // as of the latest review
 	known      bool
+	answered   bool          // Temporal, or a peer that has read it, has given its record
+	restored   bool          // that record had counts
 	changed    chan struct{} // closed and replaced when AwaitKnown must look again
 	logged     map[identity]v1.BudgetState
 
@@ -155,7 +157,7 @@ func (l *Ledger) isLoading() bool {
 	switch {
 	case l.known:
 		return false
-	case l.opts.InTemporal:
+	case l.opts.InTemporal && !l.answered:
 		return l.temporalProblem == ""
 	default:
 		return l.readProblem == ""
@@ -178,11 +180,17 @@ func (l *Ledger) Merge(r usage.Record) {
 // Complete is Merge for a record that includes the counts of earlier processes. The usage is known from then on.
 //
 // Without Temporal, only the file can make it known. A peer that is new takes its own missing file for zero, and would
-// pass that off as the content of a damaged one.
+// pass that off as the content of a damaged one. For the same reason, an empty record does not replace a damaged file:
+// Temporal's database is new after "egressfleet down".
 func (l *Ledger) Complete(r usage.Record) {
 	l.update(func() {
 		l.merge(r)
-		l.known = l.known || l.opts.InTemporal
+		if !l.opts.InTemporal {
+			return
+		}
+		l.answered = true
+		l.restored = l.restored || len(r) > 0
+		l.known = l.known || l.restored || l.readProblem == ""
 	})
 }
 
@@ -206,7 +214,11 @@ func (l *Ledger) SetTemporalError(err error) {
 
 // SetUnmatched notes the subjects whose names match nothing, each with its problem, for Report.
 func (l *Ledger) SetUnmatched(problems map[usage.Subject]string) {
-	l.update(func() { l.unmatched = problems })
+	unmatched := make(map[usage.Subject]string, len(problems))
+	for s, problem := range problems {
+		unmatched[s] = "it limits nothing, and the gateway would refuse to start with it: " + problem
+	}
+	l.update(func() { l.unmatched = unmatched })
 }
 
 // Report returns the state of each budget, in the order of the setting.

@@ -141,13 +141,19 @@ func (t *Turn) timeoutError() *TimeoutError {
 		wait = max(wait, q.pacer.windows.get(t.windowKey(q.site)).Opens.Sub(now))
 	}
 	var atSite, atHost time.Duration // numbers of turns in line, among which t still is
+	lastTimeout := now
 	for _, s := range q.line {
 		atSite += time.Duration(len(s.waiting))
 		if s.host == t.delay.scope {
 			atHost += time.Duration(len(s.waiting))
+			for _, other := range s.waiting {
+				lastTimeout = later(lastTimeout, other.timesOutAt)
+			}
 		}
 	}
 	forRate := max(atSite-1, 0) * max(q.pacer.spacing(t.rate), last.spacing(now))
 	forDelay := max(atHost-1, 0) * q.pacer.spacing(t.delay)
+	// Under a long delay, most of the others time out too. A client that waited for them all would leave the site idle.
+	forDelay = min(forDelay, lastTimeout.Sub(now))
 	return &TimeoutError{RetryAfter: wait + max(forRate, forDelay)}
 }

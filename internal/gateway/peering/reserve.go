@@ -21,6 +21,9 @@ func (g *Group) Reserve(c pacing.Claim) pacing.Window {
 	v := g.view.Load()
 	owner, since := v.ownerOf(c.Site)
 	asked := time.Now()
+	if thawedAt := v.lastThaw(asked); thawedAt.After(since) {
+		since = thawedAt
+	}
 	if !since.IsZero() {
 		c.After = max(c.After, since.Add(settleTime+c.Spacing()).Sub(asked))
 	}

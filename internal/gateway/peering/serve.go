@@ -27,7 +27,8 @@ func (g *Group) Handler(next http.Handler) http.Handler {
 
 func (g *Group) serve(w http.ResponseWriter, r *http.Request) {
 	isGreeting := r.URL.Path == greetPath
-	expectsAnother := !isGreeting && r.Header.Get(calleeHeader) != g.id
+	callee := r.Header.Get(calleeHeader)
+	expectsAnother := callee != "" && callee != g.id
 	if g.leaving.Load() || expectsAnother {
 		w.Header().Set("Connection", "close") // the next connection may reach a successor
 		http.Error(w, "the gateway is stopping, or has been replaced", http.StatusGone)

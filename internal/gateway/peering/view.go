@@ -17,6 +17,9 @@ type view struct {
 	members map[string]*client // by ID; this gateway has a nil client
 	apart   int                // the listed gateways that take no part
 	past    []pastView         // the latest first
+
+	madeAt   time.Time
+	thawedAt time.Time // when this process last went on after standing still
 }
 
 type pastView struct {
@@ -52,6 +55,17 @@ func (v *view) ownerOf(site string) (owner string, since time.Time) {
 	return owner, time.Time{}
 }
 
+// lastThaw returns when this process last went on after standing still, as under SIGSTOP or in a paused VM.
+//
+// The other gateways have taken over its sites meanwhile, and its own view shows no change. So every site counts as
+// having changed its owner then. The age of the view tells of it even before the next round has run.
+func (v *view) lastThaw(now time.Time) time.Time {
+	if now.Sub(v.madeAt) > inTouchFor {
+		return now
+	}
+	return v.thawedAt
+}
+
 // Stretch implements pacing.Peers. With one of three gateways apart, the other two use two thirds of each limit.
 func (g *Group) Stretch() float64 {
 	v := g.view.Load()
@@ -63,7 +77,7 @@ func (g *Group) Stretch() float64 {
 
 // updateView applies the results of a round.
 func (g *Group) updateView() {
-	next := &view{members: map[string]*client{}}
+	next := &view{members: map[string]*client{}, madeAt: time.Now()}
 	g.mu.Lock()
 	for _, l := range g.links {
 		if l.isMember {
@@ -93,6 +107,9 @@ func (g *Group) updateView() {
 		next.past = slices.Concat([]pastView{{members: previous.ids(), until: time.Now()}}, kept)
 	default:
 		next.past = previous.past
+	}
+	if previous != nil {
+		next.thawedAt = previous.lastThaw(next.madeAt)
 	}
 	g.view.Store(next)
 	if changed {

@@ -53,6 +53,7 @@ type Error struct {
 	// RetryAfter is when the request could succeed. It is 0 if that is unknown.
 	RetryAfter time.Duration
 	Paused     bool // the site has asked for a pause, which ends after RetryAfter
+	Delayed    bool // the request's turn under a Crawl-delay has not come in time
 	// Rule is set if a limit of the operator or of the site refuses the request.
 	Rule v1.Rule
 

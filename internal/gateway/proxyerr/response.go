@@ -39,6 +39,9 @@ func (e *Error) header() http.Header {
 	if e.Paused {
 		status += "; paused"
 	}
+	if e.Delayed {
+		status += "; delayed"
+	}
 	if e.Rule != "" && e.Status == http.StatusForbidden { // clients take it as final
 		status += "; rule=" + string(e.Rule)
 	}

@@ -49,6 +49,9 @@ func (e *entry) describe() v1.RobotsFile {
 	}
 	if e.failure != nil {
 		described.Error = e.failure.Reason
+		if e.failure.Forbidden {
+			described.Error += "; allow that target, or give the site robots: ignore if its owner permits that"
+		}
 	}
 	return described
 }

@@ -65,6 +65,16 @@ func TestCheck_GoesOnAfterInvalidSettings(t *testing.T) {
 	f.requireFindings(providers.FindingFailed, "settings: .*secretDir", "pool: .*replica")
 }
 
+func TestCheck_RefusesABudgetWhoseNameMatchesNothing(t *testing.T) {
+	f := newFixture(t, "local")
+	budgets := "gateway:\n  budgets:\n"
+	for _, subject := range []string{"token: admin", "token: shpo", "provider: local", "provider: locl"} {
+		budgets += "    - {" + subject + ", bytes: 1GB, per: day}\n"
+	}
+	f.edit(folder.SettingsFile, "gateway:\n", budgets)
+	f.requireFindings(providers.FindingFailed, "budget 2: its token is not in", `budget 4: .*"locl".*use one of local`)
+}
+
 func TestCheck_RefusesAnInvalidFallbackTarget(t *testing.T) {
 	f := newFixture(t, "gcp")
 	f.edit("egressfleet.yaml", "# fallbackTarget: other.example:443", "fallbackTarget: 127.0.0.1:99999")

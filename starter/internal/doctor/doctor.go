@@ -87,6 +87,7 @@ func (d *Doctor) Check(ctx context.Context) error {
 	if d.settingsLoaded {
 		d.checkTokens()
 		d.checkProvidersFile(ctx)
+		d.checkBudgets()
 		if err := d.checkSelection(); err != nil {
 			return err
 		}

@@ -79,7 +79,11 @@ func newCheckCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "check", Short: "Exit 0 if the settings are valid, and 2 otherwise", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if _, err := config.Load(cmd.Flags(), file); err != nil {
+			cfg, err := config.Load(cmd.Flags(), file)
+			if err != nil {
+				return usageError{err}
+			}
+			if err := checkBudgetsOf(cmd.Context(), cfg); err != nil {
 				return usageError{err}
 			}
 			return nil

@@ -7,11 +7,10 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/timing"
-	"github.com/egressfleet/egressfleet/internal/document"
+	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
 	"github.com/egressfleet/egressfleet/providers/registry"
@@ -120,53 +119,23 @@ func (w *budgetNamesWatch) currentProviders(ctx context.Context) providerNames {
 
 // unmatchedSubjects returns the problem of each subject whose name matches nothing.
 func (p *process) unmatchedSubjects(budgets []budget.Budget, providers providerNames) map[usage.Subject]string {
-	problems := map[usage.Subject]string{}
-	for _, b := range budgets {
-		var problem string
-		switch {
-		case b.Token != "":
-			problem = p.tokenProblem(b.Token)
-		case providers.known || b.Provider == budget.ListProvider:
-			problem = p.providerProblem(b.Provider, providers.names)
-		}
-		if problem != "" {
-			problems[b.Subject] = problem
-		}
+	names := budget.Names{Providers: providers.names, KnowsProviders: providers.known, HasList: p.cfg.Gateway.HasList()}
+	if p.tokens != nil {
+		names.HasToken = func(name string) bool { return p.tokens.Named(name) != nil }
 	}
-	return problems
+	return names.Unmatched(budgets)
 }
 
-// tokenProblem does not quote an unknown name, because it may be the token itself.
-func (p *process) tokenProblem(name string) string {
-	switch {
-	case p.tokens == nil:
-		return "it is for a token, but api.tokensFile is not set; set that, or give the budget a provider instead"
-	case p.tokens.Named(name) == nil:
-		return "its token is not in api.tokensFile; use the name of an entry there, or remove the budget"
-	default:
-		return ""
+// checkBudgetsOf returns the error with which a gateway would refuse to start because of cfg's budgets.
+func checkBudgetsOf(ctx context.Context, cfg config.Config) error {
+	if !cfg.HasRole(config.RoleGateway) || len(cfg.Gateway.Budgets) == 0 {
+		return nil
 	}
-}
-
-func (p *process) providerProblem(name string, providers []string) string {
-	if p.upstreams != nil {
-		providers = append(slices.Clone(providers), budget.ListProvider)
+	p := &process{cfg: cfg, log: slog.New(slog.DiscardHandler)}
+	if err := p.readTokens(ctx); err != nil {
+		return err
 	}
-	switch {
-	case slices.Contains(providers, name):
-		return ""
-	case name == budget.ListProvider:
-		return "provider static is the upstream list, and this gateway has none; " +
-			"set gateway.upstreamsFile or gateway.upstreamsURL, or remove the budget"
-	case len(providers) == 0:
-		return fmt.Sprintf("there is no provider %s; add it to the providers file, or remove the budget",
-			document.Quote(name))
-	}
-	choices := strings.Join(providers, ", ")
-	if p.upstreams != nil {
-		choices += " (the upstream list)"
-	}
-	return fmt.Sprintf("there is no provider %s; use one of %s, or remove the budget", document.Quote(name), choices)
+	return p.checkBudgets(cfg.Gateway.Budgets)
 }
 
 // providerNames are the providers of the fleet.

@@ -105,3 +105,17 @@ func TestMain_ReportsABudgetThatHasLostItsToken(t *testing.T) {
 	write("gateway", "2GB")
 	waitFor("applied the edited settings: gateway.budgets")
 }
+
+func TestCheck_RefusesABudgetThatWouldStopTheStart(t *testing.T) {
+	t.Parallel()
+	check := func(subject string, args ...string) error {
+		cmd := worker.NewCommand(nil)
+		cmd.SetArgs(append(args, "check", "--role=gateway", "--gateway-upstreams-file", upstreamsFile(t),
+			"--api-tokens-file", scopeTokensFile(t), "--gateway-budgets=[{"+subject+", bytes: 1GB, per: day}]"))
+		return cmd.ExecuteContext(t.Context())
+	}
+	stateDir := "--gateway-state-dir=" + t.TempDir()
+	require.NoError(t, check("provider: static", stateDir))
+	require.ErrorContains(t, check("provider: static"), "set gateway.stateDir")
+	require.ErrorContains(t, check("token: shpo", stateDir), "its token is not in api.tokensFile")
+}

@@ -10,7 +10,7 @@ from twisted.internet.defer import Deferred
 
 from ._bans import BanWatch
 from ._gateway import SETTING, Gateway, logger
-from ._headers import MAX_PAUSE, details_of, exit_of, is_pause, proxy_status, retry_after, rule_of
+from ._headers import MAX_PAUSE, details_of, exit_of, is_delayed, is_pause, proxy_status, retry_after, rule_of
 from ._pauses import Pauses
 from ._refusals import RefusalReporter
 from ._requests import host_of
@@ -34,7 +34,8 @@ class Feedback:
     def gateway_failed(self, request: Request, headers: Headers) -> bool:
         """Handles the gateway's own errors, which say nothing of the site and are never reported.
 
-        It returns True if request has only met a pause that it could have waited for, and so has not failed.
+        It returns True if request has only met a Crawl-delay, or a pause that it could have waited for, and so has not
+        failed.
         """
         if rule := rule_of(proxy_status(headers)):
             self._refused_by_rule(rule, details_of(proxy_status(headers)))
@@ -42,6 +43,8 @@ class Feedback:
         seconds = retry_after(headers)
         if seconds:
             self._pauses.pause(host_of(request), seconds)
+        if is_delayed(proxy_status(headers)):
+            return True
         # If robots.txt failed, Scrapy would ignore its rules.
         may_wait = seconds <= self._crawler.settings.getfloat("DOWNLOAD_TIMEOUT") or is_robots_file(request)
         if is_pause(proxy_status(headers)) and seconds > 0 and may_wait:

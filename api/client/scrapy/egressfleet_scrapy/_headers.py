@@ -36,11 +36,19 @@ def is_pause(status: str) -> bool:
     return is_gateway_error(status) and details_of(status).startswith("the site has asked for fewer requests")
 
 
+def is_delayed(status: str) -> bool:
+    """Reports whether the gateway has not sent a request because its turn under a Crawl-delay did not come in time."""
+    return is_gateway_error(status) and "delayed" in _parameters_of(status)
+
+
+def _parameters_of(status: str) -> list[str]:
+    return status.partition('; details="')[0].split("; ")
+
+
 def rule_of(status: str) -> str | None:
     """Returns the kind of rule by which the gateway has refused a request, such as "deny", or None."""
-    parameters = status.partition('; details="')[0]
-    match = re.search(r"; rule=([a-z]+)", parameters)
-    return match[1] if match and is_gateway_error(status) else None
+    rules = [p.removeprefix("rule=") for p in _parameters_of(status) if p.startswith("rule=")]
+    return rules[0] if rules and is_gateway_error(status) else None
 
 
 def details_of(status: str) -> str:

@@ -1,0 +1,37 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/budget"
+	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/starter/internal/tokens"
+)
+
+// checkBudgets finds the names in gateway.budgets with which "egressfleet up" would not start. Other checks report
+// a file that cannot be read.
+func (d *Doctor) checkBudgets() {
+	budgets := d.config.Gateway.Budgets
+	if len(budgets) == 0 {
+		return
+	}
+	entries, err := registry.LoadFile(d.config.ProvidersFile)
+	names := budget.Names{KnowsProviders: err == nil, HasList: d.config.Gateway.HasList()}
+	for _, e := range entries {
+		names.Providers = append(names.Providers, e.Name)
+	}
+	if path := d.config.API.TokensFile; path != "" {
+		listed, err := tokens.List(path)
+		names.HasToken = func(name string) bool {
+			return err != nil || slices.ContainsFunc(listed, func(e tokens.Entry) bool { return e.Name == name })
+		}
+	}
+	unmatched := names.Unmatched(budgets)
+	for i, b := range budgets {
+		if problem, fix, found := strings.Cut(unmatched[b.Subject], "; "); found {
+			d.add("", failed("settings", fmt.Sprintf("gateway.budgets: budget %d: %s", i+1, problem), fix))
+		}
+	}
+}
