@@ -60,6 +60,7 @@ func newCloudFleet(t *testing.T) *cloudFleet {
 `
 	f.Write("providers.yaml",
 		"providers:\n"+fmt.Sprintf(entry, "primary", f.primary.URL)+fmt.Sprintf(entry, "standby", f.standby.URL))
+	f.Write("egressfleet.yaml", strings.Replace(f.Read("egressfleet.yaml"), "{provider: gcp,", "{provider: primary,", 1))
 	f.Write("pool.yaml", fmt.Sprintf(`kind: Pool
 metadata: {name: default}
 spec:
