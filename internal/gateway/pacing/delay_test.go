@@ -92,6 +92,20 @@ func TestDelay_CountsBorrowedStartsButNotCancelledOnes(t *testing.T) {
 	})
 }
 
+func TestDelay_RetryAfterIsKnownForATurnThatTimesOutAsItIsDue(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := New()
+		www := forHost("www", 10*time.Second, 0)
+		startTimes(t, p, www)
+		turn, _ := p.enqueue(www, time.Now().Add(10*time.Second))
+		defer turn.Cancel()
+		turn.queue.timer.Stop() // so that the timeout comes first
+		<-time.After(10 * time.Second)
+		require.Equal(t, &TimeoutError{RetryAfter: time.Second}, turn.timeoutError())
+	})
+}
+
 func TestDelay_RetryAfterCountsTheTurnsOfTheSameHost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

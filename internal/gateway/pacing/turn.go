@@ -155,5 +155,9 @@ func (t *Turn) timeoutError() *TimeoutError {
 	forDelay := max(atHost-1, 0) * q.pacer.spacing(t.delay)
 	// Under a long delay, most of the others time out too. A client that waited for them all would leave the site idle.
 	forDelay = min(forDelay, lastTimeout.Sub(now))
-	return &TimeoutError{RetryAfter: wait + max(forRate, forDelay)}
+	retryAfter := wait + max(forRate, forDelay)
+	if t.delay.spacing > 0 {
+		retryAfter = max(retryAfter, time.Second) // a turn may time out just as it is due, and 0 would mean unknown
+	}
+	return &TimeoutError{RetryAfter: retryAfter}
 }
