@@ -60,7 +60,8 @@ func (n Names) providerProblem(name string) string {
 		return "provider static is the upstream list, and this gateway has none; " +
 			"set gateway.upstreamsFile or gateway.upstreamsURL, or remove the budget"
 	case len(providers) == 0:
-		return fmt.Sprintf("there is no provider %s; add it to the providers file, or remove the budget", document.Quote(name))
+		return fmt.Sprintf("there is no provider %s; add it to the providers file, or remove the budget",
+			document.Quote(name))
 	}
 	choices := strings.Join(providers, ", ")
 	if n.HasList {
