@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/net/publicsuffix"
-
 	"github.com/egressfleet/egressfleet/internal/base/hostname"
 	"github.com/egressfleet/egressfleet/internal/document"
 )
@@ -49,7 +47,6 @@ func parseSite(v document.Value) (string, error) {
 	}
 	text = strings.TrimSpace(text)
 	host, err := hostname.Parse(text)
-	suffix, icann := publicsuffix.PublicSuffix(host.Name)
 	switch {
 	case text == "*":
 		return "", v.Errorf("is a wildcard; remove the key sites to allow all")
@@ -58,7 +55,7 @@ func parseSite(v document.Value) (string, error) {
 	case err != nil:
 		return "", v.Errorf("is not a domain or an address; write one without scheme, port or path, " +
 			"and several as [shop.example, cdn.example]")
-	case icann && suffix == host.Name:
+	case host.IsPublicSuffix():
 		return "", v.Errorf("is a public suffix; name a site, such as shop.example")
 	}
 	return host.Name, nil

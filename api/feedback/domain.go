@@ -4,8 +4,6 @@ import (
 	"net/netip"
 	"strings"
 
-	"golang.org/x/net/publicsuffix"
-
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/hostname"
 )
@@ -19,7 +17,7 @@ func Domain(field, text string) (string, error) {
 	}
 	name := host.Name
 	// A ban covers subdomains, so banning "com" would cover most sites.
-	if suffix, icann := publicsuffix.PublicSuffix(name); !host.IP.IsValid() && icann && suffix == name {
+	if host.IsPublicSuffix() {
 		return "", &v1.FieldError{
 			Field: field, Value: text, Problem: "is a public suffix; name a site, such as example." + name,
 		}

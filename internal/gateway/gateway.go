@@ -81,8 +81,8 @@ func New(opts Options) *Gateway {
 		Logger:     opts.Logger,
 	}, opts.admissionLimits())
 	g.dialer = upstream.NewDialer(opts.Limits.AttemptTimeout, opts.Descriptors, readLogin)
+	g.dialer.Meter = opts.Ledger
 	g.transport = upstream.NewTransport(g.dialer, g.admission.Allowance)
-	g.meter()
 	own := &prober{Dialer: g.dialer, transport: g.transport, admission: g.admission, opts: &g.opts, settings: g.settings}
 	g.balancer = balancer.New(balancer.Options{
 		View:         opts.View,

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
@@ -102,7 +103,7 @@ func (l *lab) requireCounted(s usage.Subject, atExit *atomic.Int64, tolerance fl
 
 var (
 	meteredFleet = usage.Subject{Provider: "local"}
-	meteredList  = usage.Subject{Provider: budget.ListProvider}
+	meteredList  = usage.Subject{Provider: v1.ListProvider}
 	meteredToken = usage.Subject{Token: "shop"}
 )
 

@@ -124,7 +124,7 @@ func (in Input) failingBudget(budgets []v1.Budget) v1.FleetProblem {
 		p.Severity = criticalIf(slices.ContainsFunc(budgets, in.refusesRequests))
 		p.Summary = "The usage of " + names + " is unknown, so " +
 			agree(len(budgets), "its", "their") + " traffic is refused"
-		p.Cause = "The gateway has not been able to read the record of what was used."
+		p.Cause = "The gateway cannot read its stored byte counts."
 	}
 	p.Cause += explain.Quoted("Error", failure)
 	if fix = explain.Clean(fix); fix != "" {

@@ -123,7 +123,7 @@ func TestOf_SiteRules(t *testing.T) {
 			func(in *status.Input) { addSite(in, served(byRobots)).Robots = disallowsAll },
 			[]string{`^warning RobotsDisallowsAll`},
 		},
-		"nobody asks any more": {
+		"the sites get no more requests": {
 			func(in *status.Input) {
 				addSite(in, v1.Traffic{Name: "a.example"}).Robots = disallowsAll
 				addSite(in, v1.Traffic{Name: "b.example"}).Robots = file(v1.RobotsFile{DisallowsAll: true, Error: "503"})

@@ -42,6 +42,12 @@ func (h Host) Site() string {
 	return h.Name
 }
 
+// IsPublicSuffix reports whether h is a name such as com or co.uk, under which unrelated sites register.
+func (h Host) IsPublicSuffix() bool {
+	suffix, icann := publicsuffix.PublicSuffix(h.Name)
+	return !h.IP.IsValid() && icann && suffix == h.Name
+}
+
 // Parse parses a host name or an IP address. It makes no lookups. An IPv6 address may be in brackets.
 func Parse(host string) (Host, error) {
 	switch {

@@ -21,7 +21,7 @@ import (
 )
 
 // staticProvider selects list entries in a user name.
-const staticProvider = "static"
+const staticProvider = v1.ListProvider
 
 // table is an immutable list of usable upstreams.
 type table struct {

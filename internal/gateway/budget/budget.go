@@ -7,9 +7,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
 )
 
-// ListProvider is the provider of the entries of the upstream list, as in a user name.
-const ListProvider = "static"
-
 // Period is the time after which a budget starts again.
 type Period string
 

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// keptDays is how far from today a count is of use, as in usage.Record.Recent.
+	// keptDays covers the longest period, and the one before it in case a clock was ahead.
 	keptDays = 63
 	// longestPeriodDays is how far back a budget can reach.
 	longestPeriodDays = 31

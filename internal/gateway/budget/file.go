@@ -97,8 +97,8 @@ func (f *File) read(dir string) {
 		l.readProblem = problem
 		switch {
 		case !f.loaded: // Temporal may have answered first
-			l.known = l.restored
-		case problem == "" && (foundMain || l.answered || !l.opts.InTemporal):
+			l.known = l.temporalHasCounts
+		case problem == "" && (foundMain || l.temporalRead || !l.opts.InTemporal):
 			l.known = true
 		}
 	})
@@ -124,9 +124,9 @@ func (f *File) merge(path string) error {
 func (f *File) setAside(dir, path string, cause error) (done bool) {
 	l := f.ledger
 	l.mu.Lock()
-	isSpare := l.restored || (f.loaded && l.known)
+	hasOtherSource := l.temporalHasCounts || (f.loaded && l.known)
 	l.mu.Unlock()
-	if !isSpare {
+	if !hasOtherSource {
 		return false
 	}
 	aside := statestore.DamagedFile(dir, partName)

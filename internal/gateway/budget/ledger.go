@@ -44,10 +44,12 @@ type Ledger struct {
 	counts     *counts
 	today      usage.Day // as of the latest review
 	known      bool
-	answered   bool          // Temporal, or a peer that has read it, has given its record
-	restored   bool          // that record had counts
 	changed    chan struct{} // closed and replaced when AwaitKnown must look again
 	logged     map[identity]v1.BudgetState
+
+	// These describe Temporal's record, which may also come through a peer.
+	temporalRead      bool
+	temporalHasCounts bool
 
 	// Each problem has a cause, and after "; " the fix. It is empty while all is well.
 	readProblem, saveProblem, temporalProblem string
@@ -157,7 +159,7 @@ func (l *Ledger) isLoading() bool {
 	switch {
 	case l.known:
 		return false
-	case l.opts.InTemporal && !l.answered:
+	case l.opts.InTemporal && !l.temporalRead:
 		return l.temporalProblem == ""
 	default:
 		return l.readProblem == ""
@@ -177,7 +179,7 @@ func (l *Ledger) Merge(r usage.Record) {
 	l.update(func() { l.merge(r) })
 }
 
-// Complete is Merge for a record that includes the counts of earlier processes. The usage is known from then on.
+// Complete is Merge for a record that includes the counts of earlier processes, which usually makes the usage known.
 //
 // Without Temporal, only the file can make it known. A peer that is new takes its own missing file for zero, and would
 // pass that off as the content of a damaged one. For the same reason, an empty record does not replace a damaged file:
@@ -188,9 +190,9 @@ func (l *Ledger) Complete(r usage.Record) {
 		if !l.opts.InTemporal {
 			return
 		}
-		l.answered = true
-		l.restored = l.restored || len(r) > 0
-		l.known = l.known || l.restored || l.readProblem == ""
+		l.temporalRead = true
+		l.temporalHasCounts = l.temporalHasCounts || len(r) > 0
+		l.known = l.known || l.temporalHasCounts || l.readProblem == ""
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/document"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
 )
@@ -26,7 +27,7 @@ func (n Names) Unmatched(budgets []Budget) map[usage.Subject]string {
 		switch {
 		case b.Token != "":
 			problem = n.tokenProblem(b.Token)
-		case n.KnowsProviders || b.Provider == ListProvider:
+		case n.KnowsProviders || b.Provider == v1.ListProvider:
 			problem = n.providerProblem(b.Provider)
 		}
 		if problem != "" {
@@ -51,12 +52,12 @@ func (n Names) tokenProblem(name string) string {
 func (n Names) providerProblem(name string) string {
 	providers := n.Providers
 	if n.HasList {
-		providers = append(slices.Clone(providers), ListProvider)
+		providers = append(slices.Clone(providers), v1.ListProvider)
 	}
 	switch {
 	case slices.Contains(providers, name):
 		return ""
-	case name == ListProvider:
+	case name == v1.ListProvider:
 		return "provider static is the upstream list, and this gateway has none; " +
 			"set gateway.upstreamsFile or gateway.upstreamsURL, or remove the budget"
 	case len(providers) == 0:

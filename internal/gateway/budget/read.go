@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/document"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
 )
@@ -100,12 +101,12 @@ func readBudget(item document.Value) (Budget, error) {
 func (e entry) checkSubject(item document.Value) error {
 	switch {
 	case e.Provider == "" && e.Token == "":
-		return item.Errorf("needs a provider or a token; write provider: %s for the upstream list", ListProvider)
+		return item.Errorf("needs a provider or a token; write provider: %s for the upstream list", v1.ListProvider)
 	case e.Provider != "" && e.Token != "":
 		return item.Errorf("has both a provider and a token; write one budget for each")
 	case e.Provider != "" && !providerName.MatchString(e.Provider):
 		return item.Get("provider").Errorf("%s is not a provider's name; write one from the providers file, or %s",
-			document.Quote(e.Provider), ListProvider)
+			document.Quote(e.Provider), v1.ListProvider)
 	case len(e.Token) > maxNameBytes:
 		return item.Get("token").Errorf("is too long; write the name of an entry in api.tokensFile")
 	default:

@@ -130,7 +130,7 @@ func (l *Ledger) whyUnknown() string {
 	switch {
 	case l.isLoading():
 		return "the usage has not been loaded yet; wait a moment"
-	case l.opts.InTemporal && !l.answered: // removing a damaged file would not help
+	case l.opts.InTemporal && !l.temporalRead: // removing a damaged file would not help
 		return l.temporalProblem
 	default:
 		return l.readProblem

@@ -15,7 +15,7 @@
 //
 // Each process has a random secret, and its ID is the secret's hash. A greeting returns the ID to anyone. Any other
 // call carries the secret, and is accepted if the callee has got its hash from an address in its own gateway.peers
-// (serve.go). So whoever answers at a listed address is trusted, and nobody else, whatever token they have.
+// (serve.go). So a gateway trusts only the processes at its listed addresses. An API token gives no access.
 //
 // # Invariants
 //

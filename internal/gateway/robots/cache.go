@@ -17,7 +17,7 @@ const (
 	// try takes a turn from the crawl.
 	staleRetryInterval = 5 * time.Minute
 	// idleAfter is how long an expired file still counts for its host after its last use. Without a limit, the delay
-	// of an origin that nobody visits any more would slow the host's other origins for ever.
+	// of an origin that gets no more requests would slow the host's other origins for ever.
 	idleAfter = time.Hour
 )
 

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/net/publicsuffix"
-
 	"github.com/egressfleet/egressfleet/internal/base/hostname"
 	"github.com/egressfleet/egressfleet/internal/document"
 	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
@@ -77,7 +75,6 @@ func readEntry(item document.Value) (e entry, err error) {
 
 func normalizeMatch(v document.Value, match string) (string, error) {
 	host, err := hostname.Parse(match)
-	suffix, icann := publicsuffix.PublicSuffix(host.Name)
 	switch {
 	case match == Any:
 		return match, nil
@@ -87,7 +84,7 @@ func normalizeMatch(v document.Value, match string) (string, error) {
 		return "", v.Invalid("has a wildcard; write only the domain, which includes its subdomains")
 	case err != nil:
 		return "", v.Invalid(`is not a domain; write one without scheme, port or path, such as shop.example, or "*"`)
-	case icann && suffix == host.Name:
+	case host.IsPublicSuffix():
 		return "", v.Invalid(`is a public suffix; name a site, or write "*"`)
 	}
 	return host.Name, nil

@@ -142,7 +142,7 @@ func BudgetShare(b v1.Budget) string {
 	}
 }
 
-// BudgetCost returns the cost of what a budget has used, or "" if that is unknown or nothing.
+// BudgetCost returns the cost of a budget's used bytes, or "" if that cost is unknown or zero.
 func BudgetCost(b v1.Budget) string {
 	if b.State == v1.BudgetUnknown {
 		return ""

@@ -11,7 +11,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/certpin"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
-	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 )
 
@@ -51,7 +50,7 @@ func NewFleetProxy(key Key, provider string, l *basicauth.Login) *Proxy {
 
 // NewListEntry returns the proxy of a list entry.
 func NewListEntry(e proxylist.Entry) *Proxy {
-	u := &Proxy{Key: Key{Name: e.ID, Scheme: e.Scheme, Addr: e.Addr}, Provider: budget.ListProvider, Listed: true}
+	u := &Proxy{Key: Key{Name: e.ID, Scheme: e.Scheme, Addr: e.Addr}, Provider: v1.ListProvider, Listed: true}
 	u.login.Store(&basicauth.Login{User: e.User, Password: e.Password})
 	return u
 }

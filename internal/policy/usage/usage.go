@@ -13,9 +13,6 @@ import (
 	"time"
 )
 
-// keptDays covers the longest period, and the one before it in case a clock was ahead.
-const keptDays = 63
-
 // Day is a day in UTC, such as "2026-12-29". Days sort as text.
 type Day string
 
@@ -60,9 +57,6 @@ func compareKeys(a, b Key) int {
 		cmp.Compare(a.Day, b.Day), cmp.Compare(a.Writer, b.Writer),
 	)
 }
-
-// Recent returns the counts that a budget may still need at now.
-func (r Record) Recent(now time.Time) Record { return r.Since(DayOf(now.AddDate(0, 0, -keptDays))) }
 
 // Since returns the counts of a day and of all later ones.
 func (r Record) Since(first Day) Record {
