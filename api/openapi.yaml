@@ -2605,7 +2605,35 @@ components:
           type: array
           description: The gateways with which another one should share limits, but cannot. Absent if `token` is set.
           items: { $ref: '#/components/schemas/Gateway' }
+        signing: { $ref: '#/components/schemas/Signing' }
       x-go-type: v1.Statistics
+      x-go-type-import: *v1
+
+    Signing:
+      type: object
+      description: What is wrong with the signatures of Web Bot Auth. Absent if nothing is.
+      properties:
+        directoryError: { type: string, description: 'What is wrong with the published key directory, and the fix.' }
+        unverifiable:
+          type: boolean
+          description: That error keeps sites from verifying requests, or from trusting them.
+        unsigned:
+          type: array
+          description: The recent traffic that went unsigned although its site's rule has `sign`, the latest first.
+          items: { $ref: '#/components/schemas/UnsignedTraffic' }
+      x-go-type: v1.Signing
+      x-go-type-import: *v1
+
+    UnsignedTraffic:
+      type: object
+      description: The requests of one token to one host that were not signed for one reason.
+      required: [host, token, reason, lastAt]
+      properties:
+        host: { type: string }
+        token: { type: string }
+        reason: { type: string, description: '`tunnel`, `plainHTTP` or `token`. More may be added.' }
+        lastAt: { type: string, format: date-time }
+      x-go-type: v1.UnsignedTraffic
       x-go-type-import: *v1
 
     Budget:
@@ -2641,6 +2669,7 @@ components:
           type: string
           description: The name for which robots.txt is read, or `*`. Absent if no rule obeys robots.txt.
         sharedRate: { type: boolean, description: 'The setting `gateway.sharedRate`.' }
+        signedAs: { type: string, description: 'The setting `gateway.identity.directory`. Absent if no rule has `sign`.' }
       x-go-type: v1.SiteLimits
       x-go-type-import: *v1
 
@@ -2764,6 +2793,7 @@ components:
         rateLimitShared: { type: boolean, description: 'The gateways keep `rateLimit` together.' }
         denied: { type: boolean, description: "The site's rule has `deny`." }
         exitSelector: { type: string, description: "The `exits` of the site's rule, such as `pool-fixed`." }
+        signed: { type: boolean, description: "The site's rule has `sign`." }
         robots:
           type: array
           description: Up to 10 of the site's robots.txt files that the gateway obeys, the strictest first.

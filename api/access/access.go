@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// Scope is a level of access. Each scope except ScopeGateway includes the lower ones.
+// Scope is a level of access. Each scope except ScopeGateway and ScopeSign includes the lower ones.
 type Scope string
 
 // Scopes, from lowest to highest.
@@ -23,10 +23,14 @@ const (
 )
 
 // ScopeGateway allows sending traffic through the gateway, reporting bans and reading the token's own
-// statistics. It includes no other scope, and only ScopeAdmin includes it.
+// statistics. It includes no other scope, and only ScopeSign and ScopeAdmin include it.
 const ScopeGateway Scope = "gateway"
 
-// Scopes returns the ordered scopes, lowest first. ScopeGateway is not among them.
+// ScopeSign is ScopeGateway with the operator's signature on the requests to sites whose rule has sign. Only ScopeAdmin
+// includes it.
+const ScopeSign Scope = "sign"
+
+// Scopes returns the ordered scopes, lowest first. ScopeGateway and ScopeSign are not among them.
 func Scopes() []Scope { return []Scope{ScopeDiscovery, ScopeRead, ScopeWrite, ScopeAdmin} }
 
 // Grant holds one token's permissions. They are immutable: editing the token revokes the Grant
@@ -34,7 +38,8 @@ func Scopes() []Scope { return []Scope{ScopeDiscovery, ScopeRead, ScopeWrite, Sc
 type Grant struct {
 	Name       string // identifies the token in the audit log
 	scope      Scope  // the highest ordered scope, if any
-	gateway    bool   // ScopeGateway is listed
+	gateway    bool   // ScopeGateway or ScopeSign is listed
+	sign       bool   // ScopeSign is listed
 	namespaces []string
 	sites      []string // sorted; empty allows all
 	selector   labels.Selector
@@ -56,13 +61,16 @@ func (g *Grant) May(s Scope) bool {
 	if s == ScopeGateway {
 		return g.gateway || g.scope == ScopeAdmin
 	}
+	if s == ScopeSign {
+		return g.sign || g.scope == ScopeAdmin
+	}
 	return slices.Index(Scopes(), s) <= slices.Index(Scopes(), g.scope)
 }
 
 // Only reports whether the grant has scope s and nothing that s does not include.
 func (g *Grant) Only(s Scope) bool {
-	if s == ScopeGateway {
-		return g.gateway && g.scope == ""
+	if s == ScopeGateway || s == ScopeSign {
+		return g.gateway && g.scope == "" && g.sign == (s == ScopeSign)
 	}
 	return g.scope == s && (!g.gateway || s == ScopeAdmin)
 }
@@ -120,7 +128,7 @@ func (g *Grant) revoke(removed bool) {
 }
 
 func (g *Grant) equal(other *Grant) bool {
-	return g.Name == other.Name && g.scope == other.scope && g.gateway == other.gateway &&
+	return g.Name == other.Name && g.scope == other.scope && g.gateway == other.gateway && g.sign == other.sign &&
 		slices.Equal(g.namespaces, other.namespaces) && slices.Equal(g.sites, other.sites) &&
 		g.Labels() == other.Labels() && g.limiter.Limit() == other.limiter.Limit() &&
 		g.allSharedSecrets == other.allSharedSecrets && slices.Equal(g.sharedSecrets, other.sharedSecrets)

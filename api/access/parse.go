@@ -42,7 +42,7 @@ const (
 const (
 	hashAdvice = `create a token with "egressfleet token create", or hash an existing one with "egressfleet token hash"`
 	notLabel   = "is not a DNS label; use up to 63 lower-case letters, digits and -"
-	scopeList  = "discovery, read, write, admin or gateway"
+	scopeList  = "discovery, read, write, admin, gateway or sign"
 )
 
 var dnsLabel = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
@@ -130,8 +130,9 @@ func parseEntry(v document.Value) (tokenEntry, error) {
 	case c.PerSecond <= 0 || c.PerSecond > maxRate:
 		return tokenEntry{}, v.Get("requestsPerSecond").Errorf("is out of range; use a rate above 0, up to %d", maxRate)
 	}
+	sign := slices.Contains(c.Scopes, ScopeSign)
 	g := &Grant{
-		Name: c.Name, gateway: slices.Contains(c.Scopes, ScopeGateway), done: make(chan struct{}),
+		Name: c.Name, gateway: sign || slices.Contains(c.Scopes, ScopeGateway), sign: sign, done: make(chan struct{}),
 		limiter: rate.NewLimiter(rate.Limit(c.PerSecond), max(1, int(burstSeconds*c.PerSecond))),
 	}
 	if g.scope, err = highestScope(c.Scopes, v.Get("scopes")); err != nil {
@@ -140,13 +141,13 @@ func parseEntry(v document.Value) (tokenEntry, error) {
 	return tokenEntry{sum, g}, c.restrict(g)
 }
 
-// highestScope returns the highest ordered scope, or "" for a token with only ScopeGateway.
+// highestScope returns the highest ordered scope, or "" for a token that is only for the gateway.
 func highestScope(scopes []Scope, source document.Value) (highest Scope, _ error) {
 	if len(scopes) == 0 {
 		return "", source.Errorf("is empty; use %s", scopeList)
 	}
 	for i, s := range scopes {
-		if s != ScopeGateway && !slices.Contains(Scopes(), s) {
+		if s != ScopeGateway && s != ScopeSign && !slices.Contains(Scopes(), s) {
 			items, _ := source.Items() // already decoded
 			return "", items[i].Errorf("is not a scope; use %s, and write several as [read, gateway]", scopeList)
 		}

@@ -115,6 +115,8 @@ type Options struct {
 	PoolUse *pooluse.Reporter
 	// Sessions, if set, returns the exit to which the gateway has pinned a sticky id.
 	Sessions func(grant *access.Grant, id string) (exit, egressIP string, ok bool)
+	// Signs, if set, reports whether the gateway signs a token's requests to a host. A report then bans no exit.
+	Signs func(grant *access.Grant, host string) bool
 	// List, if set, is the gateway's proxy list.
 	List *proxylist.File
 	// Deprecated: GatewayMetrics is ignored. The page's charts come from Statistics.

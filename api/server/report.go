@@ -22,7 +22,7 @@ func NewReportHandler(bans *feedback.Box, opts Options) http.Handler {
 	opts = opts.withDefaults()
 	discovery := &discoveryapi.Handler{
 		View: opts.View, Bans: bans, Clock: opts.Clock, Sessions: opts.Sessions, List: opts.List, OnGateway: true,
-		Statistics: opts.Statistics,
+		Statistics: opts.Statistics, Signs: opts.Signs,
 	}
 	catalog := rest.NewCatalog(opts.LastChecks, opts.Clock, opts.Providers)
 	sites := &sitesapi.Handler{

@@ -102,7 +102,7 @@ func (s *Server) registerRoutes(fleet Fleet, opts Options) {
 	s.rest = proxies
 	discovery := &discoveryapi.Handler{
 		View: s.view, Bans: s.view.Bans(), Clock: opts.Clock, Slots: s.watchers, Shutdown: s.stopping,
-		Sessions: opts.Sessions, List: opts.List, Statistics: opts.Statistics,
+		Sessions: opts.Sessions, List: opts.List, Statistics: opts.Statistics, Signs: opts.Signs,
 		PoolUse: s.poolUse, StartTimeout: opts.Limits.Handler / 2, // leaves time to respond
 	}
 	sites := &sitesapi.Handler{

@@ -94,4 +94,6 @@ const (
 	ProblemCrawlDelay          = "CrawlDelay"    // requests time out while they wait for a site's Crawl-delay
 	ProblemExitsExcluded       = "ExitsExcluded" // the exits of a site's rule leave no exit
 	ProblemPeerUnreachable     = "PeerUnreachable"
+	ProblemKeyDirectory        = "KeyDirectory" // the published keys of signed requests are wrong, or expire soon
+	ProblemUnsignedTraffic     = "UnsignedTraffic"
 )

@@ -22,6 +22,8 @@ type SiteLimits struct {
 	// RobotsAgent is the name for which robots.txt is read, or "*". It is empty if no rule obeys robots.txt.
 	RobotsAgent string `json:"robotsAgent,omitempty"`
 	SharedRate  bool   `json:"sharedRate,omitempty"` // gateway.sharedRate
+	// SignedAs is gateway.identity.directory. It is empty if no rule has sign.
+	SignedAs string `json:"signedAs,omitempty"`
 }
 
 // ListProvider is the Provider of the budget for the list of upstreams.

@@ -29,6 +29,7 @@ type Statistics struct {
 	Limits  SiteLimits `json:"limits,omitzero"`
 	// UnreachablePeers are the gateways with which another one should share limits, but cannot.
 	UnreachablePeers []Gateway `json:"unreachablePeers,omitempty"`
+	Signing          Signing   `json:"signing,omitzero"`
 }
 
 // Gateway is one gateway process of an installation.
@@ -72,6 +73,7 @@ type SiteTraffic struct {
 	Denied bool `json:"denied,omitempty"`
 	// ExitSelector is the exits of the site's rule, such as "pool-fixed".
 	ExitSelector string `json:"exitSelector,omitempty"`
+	Signed       bool   `json:"signed,omitempty"` // the site's rule has sign
 	// Robots has up to 10 of the site's robots.txt files that the gateway obeys, the strictest first.
 	Robots []RobotsFile `json:"robots,omitempty"`
 }

@@ -99,7 +99,7 @@ func (r *fileReader) value(key string, v document.Value) error {
 	var err error
 	items := make([]string, 1)
 	switch key {
-	case "roles", "codec.origins", keySources, keyPeers:
+	case "roles", "codec.origins", keySources, keyPeers, keyIdentityKeys:
 		err = v.Decode(&items)
 	case keySites:
 		items[0], err = siteRulesText(v)

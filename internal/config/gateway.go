@@ -71,7 +71,10 @@ const (
 )
 
 func (g Gateway) validate(tokensFile string) error {
-	errs := []error{g.TLS.validate("gateway.tls"), g.Intercept.validate(), g.validateUpstreams(), g.validateSharing()}
+	errs := []error{
+		g.TLS.validate("gateway.tls"), g.Intercept.validate(), g.validateUpstreams(), g.validateSharing(),
+		g.validateSigning(),
+	}
 	if tokensFile == "" && !isLoopback(g.Host) {
 		errs = append(errs, fmt.Errorf("gateway.host: %q is not a loopback address and needs api.tokensFile: "+
 			"without tokens the gateway would be an open proxy", g.Host))

@@ -2,14 +2,86 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
 
+	"github.com/egressfleet/egressfleet/internal/base/keypair"
+	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 )
 
-// Identity says who the crawler is.
+const (
+	keyIdentityDirectory = "gateway.identity.directory"
+	keyIdentityKeys      = "gateway.identity.keys"
+)
+
+// Identity says who the crawler is. Each field is optional.
 type Identity struct {
-	Agent string // the product token of robots.txt; optional
+	Agent     string   // the product token of robots.txt
+	Directory string   // the origin at which the keys are published
+	Keys      []string // files
+}
+
+// CanSign reports whether both the directory and a key are set.
+func (i Identity) CanSign() bool { return i.Directory != "" && len(i.Keys) > 0 }
+
+// Open reads the keys.
+func (i Identity) Open() (*botauth.Identity, error) {
+	keys, err := ReadIdentityKeys(i.Keys)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", keyIdentityKeys, err)
+	}
+	return &botauth.Identity{Origin: i.Directory, Keys: keys}, nil
+}
+
+// ReadIdentityKeys reads a key from each file.
+func ReadIdentityKeys(paths []string) (keys []botauth.Key, _ error) {
+	for n, path := range paths {
+		text, err := keypair.ReadPEM(path)
+		if failure, ok := errors.AsType[*fs.PathError](err); ok {
+			return nil, fmt.Errorf(`%s cannot be read: %w; name a file that "egressfleet identity create" has written`,
+				describeKeyFile(n, path), failure.Err)
+		}
+		if err != nil {
+			return nil, err
+		}
+		key, err := botauth.ParseKey(text)
+		if err != nil {
+			return nil, fmt.Errorf("%s %w", path, err)
+		}
+		if i := slices.IndexFunc(keys, func(k botauth.Key) bool { return k.ID == key.ID }); i >= 0 {
+			return nil, fmt.Errorf("%s has the same key as %s; remove one", path, paths[i])
+		}
+		keys = append(keys, key)
+	}
+	return keys, nil
+}
+
+// describeKeyFile names a file that may not exist. A key that was pasted in place of its file has no extension in any
+// encoding, and is not quoted.
+func describeKeyFile(index int, path string) string {
+	if filepath.Ext(path) == "" || strings.ContainsAny(path, "\n{") {
+		return fmt.Sprintf("file %d", index+1)
+	}
+	return path
+}
+
+func (g Gateway) validateSigning() error {
+	switch {
+	case !g.Sites.Signs():
+		return nil
+	case len(g.Identity.Keys) == 0:
+		return errors.New(keySites + ": sign needs " + keyIdentityKeys + `; make a key with "egressfleet identity create"`)
+	case g.Identity.Directory == "":
+		return errors.New(keySites + ": sign needs " + keyIdentityDirectory +
+			"; name the site that publishes your keys, such as https://bot.example")
+	default:
+		return nil
+	}
 }
 
 func identitySettings() []setting {
@@ -18,6 +90,16 @@ func identitySettings() []setting {
 			"gateway.identity.agent", "gateway-identity-agent", "", "the crawler's name in robots.txt, such as ShopBot; " +
 				"unset follows the rules for *",
 			func(c *Config, v string) error { return setAgent(&c.Gateway.Identity.Agent, v) },
+		},
+		{
+			keyIdentityDirectory, "gateway-identity-directory", "", "HTTPS origin that publishes the keys of signed " +
+				"requests, such as https://bot.example",
+			func(c *Config, v string) error { return setDirectory(&c.Gateway.Identity.Directory, v) },
+		},
+		{
+			keyIdentityKeys, "gateway-identity-keys", "", "comma-separated PEM files with Ed25519 keys, reloaded on change; " +
+				"the first signs the requests to sites with sign, and all are published",
+			func(c *Config, v string) error { c.Gateway.Identity.Keys = splitPaths(v); return nil },
 		},
 	}
 }
@@ -29,4 +111,20 @@ func setAgent(agent *string, value string) error {
 	}
 	*agent = value
 	return nil
+}
+
+func setDirectory(origin *string, value string) (err error) {
+	if value != "" {
+		*origin, err = botauth.ParseOrigin(value)
+	}
+	return err
+}
+
+func splitPaths(text string) (paths []string) {
+	for path := range strings.SplitSeq(text, ",") {
+		if path = strings.TrimSpace(path); path != "" {
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }

@@ -35,7 +35,7 @@ func (h *plainHandler) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	resp, err := h.exchange(req, body, h.selection(r, req.UserAgent()))
-	if err != nil || !r.site.Rule.IsBan(resp.StatusCode) {
+	if err != nil || r.signed || !r.site.Rule.IsBan(resp.StatusCode) {
 		return resp, err
 	}
 	return h.afterRefusal(req, body, resp), nil
@@ -62,7 +62,7 @@ func (h *plainHandler) exchange(req *http.Request, body *requestBody, s *balance
 	resp.Request = req
 	exit := r.ticket.Exit()
 	rule := r.site.Rule
-	r.site.Observe(exit.ExitID, x.sent, resp)
+	r.site.Observe(r.pausableExit(), x.sent, resp)
 	r.ticket.Answered()
 	h.recorder.countResponse(r, resp, time.Since(x.sent))
 	if len(rule.BanStatus) > 0 && rule.Serves(resp.StatusCode) {
@@ -81,6 +81,7 @@ type sender struct {
 
 	// These describe the latest attempt.
 	sent       time.Time
+	isSigned   bool // and has been given to a connection
 	resp       *http.Response
 	incomplete *sitecert.IncompleteChain
 }
@@ -102,11 +103,21 @@ func (x *sender) send(ctx context.Context, u *upstream.Proxy, l basicauth.Login)
 	out := *x.req
 	out.Body = x.body.open()
 	x.sent = time.Now()
+	x.isSigned = false
 	x.resp, err = x.transport.Send(ctx, &out, route) //nolint:bodyclose // exchange returns it
 	if err != nil && x.body.failed.Load() {
 		return errRequestBody
 	}
 
+	err = x.explain(err)
+	if err != nil && x.isSigned {
+		return r.afterSignedFailure(ctx, err)
+	}
+	return err
+}
+
+// explain returns what failover should make of the error of an attempt.
+func (x *sender) explain(err error) error {
 	resend, ok := errors.AsType[*upstream.ResendError](err)
 	if !ok {
 		return err
@@ -114,7 +125,7 @@ func (x *sender) send(ctx context.Context, u *upstream.Proxy, l basicauth.Login)
 	if !x.body.canRestart() {
 		return errBodyNotKept
 	}
-	r.committed.Store(false)
+	requestOf(x.req).committed.Store(false)
 	x.demanded = cmp.Or(resend.Version, x.demanded)
 	x.incomplete = resend.Chain
 	if x.resends == maxResends {
@@ -124,7 +135,7 @@ func (x *sender) send(ctx context.Context, u *upstream.Proxy, l basicauth.Login)
 	return errResend
 }
 
-func (x *sender) beforeSend(version upstream.Version) error {
+func (x *sender) beforeSend(out *http.Request, version upstream.Version) error {
 	r := requestOf(x.req)
 	if r.ticket.ClientLeft() {
 		r.ticket.NotSent()
@@ -133,5 +144,7 @@ func (x *sender) beforeSend(version upstream.Version) error {
 	}
 	r.committed.Store(!x.body.replayable)
 	x.body.keeping.Store(version == upstream.HTTP2) // HTTP/1 has no way to declare a request unprocessed
+	x.signAttempt(r, out, x.req.Header)
+	x.isSigned = r.signed && r.overTLS() // otherwise a failure may be the error page of the exit
 	return nil
 }

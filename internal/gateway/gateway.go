@@ -168,6 +168,7 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	background.Go(func() { g.banWatch.Run(base) })
 	background.Go(func() { g.robots.run(base) })
 	background.Go(func() { g.opts.Peers.Run(base) })
+	background.Go(func() { g.opts.Directory.Run(base) })
 	background.Go(func() {
 		timing.Every(base, maintenanceInterval, func() {
 			g.admission.Review()

@@ -18,6 +18,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
 	"github.com/egressfleet/egressfleet/internal/gateway/descriptors"
@@ -35,6 +36,8 @@ type Options struct {
 	// Ledger counts the bytes of budgets. If it is nil, the gateway has one of its own.
 	Ledger *budget.Ledger
 	Peers  *peering.Group // nil without gateway.peers
+	// Directory, if set, checks the published keys of Settings.Identity.
+	Directory *botauth.Watch
 
 	// Tokens authenticates clients. If it is nil, only loopback clients are served.
 	Tokens  *access.File
@@ -70,8 +73,10 @@ type Settings struct {
 	Sites  siterule.Rules
 	Limits Limits
 	// Agent is the product token that selects a group of robots.txt. If it is empty, the group for * applies.
-	Agent   string
-	Budgets []budget.Budget
+	Agent string
+	// Identity signs the requests to sites whose rule has sign. It is nil if none has.
+	Identity *botauth.Identity
+	Budgets  []budget.Budget
 	// SharedRate makes each rate a limit for all peers together.
 	SharedRate bool
 	// CA signs the certificates of intercepted tunnels. If it is nil, clients cannot ask for interception.

@@ -172,6 +172,10 @@ func (h *plainHandler) addProxyStatus(resp *http.Response) error {
 	}
 	// A site that forged our entry could get another exit reported as banned.
 	isOurs := func(entry string) bool { return strings.Contains(entry, proxyerr.ProxyName) }
-	resp.Header["Proxy-Status"] = append(slices.DeleteFunc(resp.Header["Proxy-Status"], isOurs), proxyStatus(exit))
+	status := proxyStatus(exit)
+	if r.signed {
+		status += "; signed"
+	}
+	resp.Header["Proxy-Status"] = append(slices.DeleteFunc(resp.Header["Proxy-Status"], isOurs), status)
 	return nil
 }

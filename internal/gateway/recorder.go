@@ -35,11 +35,12 @@ type recorder struct {
 	metrics   *metrics
 	stats     *sitestats.Table
 	requests  *requestlog.Log
+	unsigned  *sitestats.UnsignedLog
 	accessLog *slog.Logger // nil if it is off
 }
 
 func newRecorder(opts Options, m *metrics, stats *sitestats.Table, requests *requestlog.Log) *recorder {
-	rec := &recorder{metrics: m, stats: stats, requests: requests}
+	rec := &recorder{metrics: m, stats: stats, requests: requests, unsigned: sitestats.NewUnsignedLog()}
 	if opts.AccessLog {
 		rec.accessLog = opts.Logger
 	}
@@ -195,6 +196,9 @@ func (rec *recorder) logAccess(ctx context.Context, r *request) {
 	}
 	if m := r.ticket.Exit(); m != nil {
 		attrs = append(attrs, slog.String("exit", m.Name))
+	}
+	if r.signed {
+		attrs = append(attrs, slog.Bool("signed", true))
 	}
 	if r.errorKind != "" {
 		attrs = append(attrs, slog.String("error", r.errorKind))

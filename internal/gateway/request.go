@@ -47,7 +47,10 @@ type request struct {
 	destination balancer.Destination
 	site        *admission.Site
 	failOnPause bool
+	isOwn       bool // the gateway makes it itself, for a client that does not see the response
 
+	// signed is set once an attempt has had a signature of Web Bot Auth; see signing.go.
+	signed bool
 	// committed is set once an upstream may have received a request that cannot be repeated.
 	committed atomic.Bool
 

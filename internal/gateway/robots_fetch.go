@@ -76,7 +76,7 @@ var errLacksTLS = &proxyerr.Error{Fault: proxyerr.FaultNone, Details: "the site 
 func (g *robotsGuard) beginOwn(ctx context.Context, r *request, origin robots.Origin) (context.Context, *request) {
 	own := &request{
 		protocol: protocolHTTP, client: r.client, start: time.Now(), identity: r.identity, failOnPause: r.failOnPause,
-		destination: balancer.DestinationOf(origin.Target, !origin.TLS),
+		destination: balancer.DestinationOf(origin.Target, !origin.TLS), isOwn: true,
 	}
 	own.name.Session = "" // a failure must not move the client's sticky id
 	if origin.TLS {
@@ -169,13 +169,23 @@ func (x *robotsExchange) send(ctx context.Context, u *upstream.Proxy, l basicaut
 	route.Proxy = u
 	route.Login = l
 	route.DemandedVersion = x.demanded
+	isSigned := false
+	route.BeforeSend = func(out *http.Request, _ upstream.Version) error {
+		x.signAttempt(x.own, out, x.page.Header)
+		isSigned = x.own.signed
+		return nil
+	}
 	sent := time.Now()
-	resp, err := x.transport.Send(ctx, x.page, route)
+	out := *x.page
+	resp, err := x.transport.Send(ctx, &out, route)
+	if err != nil && isSigned {
+		return x.own.afterSignedFailure(ctx, x.explain(err))
+	}
 	if err != nil {
 		return x.explain(err)
 	}
 	defer resp.Body.Close()
-	x.own.site.Observe(x.own.ticket.Exit().ExitID, sent, resp)
+	x.own.site.Observe(x.own.pausableExit(), sent, resp)
 	x.own.ticket.Answered()
 
 	switch status := resp.StatusCode; {

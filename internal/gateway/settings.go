@@ -18,6 +18,7 @@ func (s *liveSettings) limits() *Limits { return &s.Load().Limits }
 // tunnels follow the new rules. A timeout that has already started keeps its length. Calls must not overlap.
 func (g *Gateway) Reconfigure(s Settings) {
 	g.opts.Ledger.SetBudgets(s.Budgets)
+	g.opts.Directory.Configure(s.Identity, s.SiteRoots)
 	g.robots.configure(s)
 	g.admission.SetLimits(s.admissionLimits())
 	g.balancer.SetLimits(s.Limits.balancerLimits())

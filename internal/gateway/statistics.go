@@ -27,6 +27,7 @@ func (g *Gateway) Statistics(q sitestats.Query) sitestats.Report {
 	report.Ejected = g.balancer.Ejected(grant, q.Limit)
 	report.Budgets = g.opts.Ledger.Report()
 	report.Limits = siteLimitsOf(g.settings.Load())
+	report.Signing = g.signingReport(q.Token)
 	if q.Token == "" {
 		report.UnreachablePeers = g.opts.Peers.Unreachable()
 	} else {

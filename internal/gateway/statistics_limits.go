@@ -22,6 +22,7 @@ func (g *Gateway) describeLimits(site *sitestats.Site, onlyToken string) {
 	site.RateLimitShared = settings.SharedRate && hasRate
 	site.Denied = s.Rule.DeniedBy != ""
 	site.ExitSelector = s.Rule.ExitsText
+	site.Signed = s.Rule.Sign
 
 	hasAsked := site.Requests > 0 || len(site.Refusals) > 0
 	if onlyToken != "" && !hasAsked { // a file would tell the token what others crawl
@@ -38,6 +39,9 @@ func (g *Gateway) describeLimits(site *sitestats.Site, onlyToken string) {
 
 func siteLimitsOf(s *Settings) v1.SiteLimits {
 	limits := v1.SiteLimits{SharedRate: s.SharedRate}
+	if s.Identity != nil {
+		limits.SignedAs = s.Identity.Origin
+	}
 	for match, rule := range s.Sites {
 		switch {
 		case rule.DeniedBy != match: // it has no deny of its own

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/closing"
@@ -136,6 +137,9 @@ func (h *tunnelHandler) dial(
 		return nil, nil, err
 	}
 	r.ticket.Answered()
+	if r.site.Rule.Sign {
+		h.noteUnsigned(r, v1.UnsignedTunnel)
+	}
 	h.recorder.countAttempt(r, sitestats.OK, time.Since(dialed))
 	h.recorder.metrics.connectSeconds.Observe(time.Since(start).Seconds())
 	return server, early, nil

@@ -103,7 +103,7 @@ func (in Input) problems() []v1.FleetProblem {
 	all := slices.Concat(
 		in.Known, in.providerProblems(), in.unownedProblems(), in.fleetProblems(),
 		in.gatewayProblems(), in.exitProblems(), in.siteProblems(), in.banProblems(),
-		in.budgetProblems(), in.ruleProblems(), in.peerProblems(),
+		in.budgetProblems(), in.ruleProblems(), in.peerProblems(), in.signingProblems(),
 	)
 	for i := range all {
 		all[i].Since = all[i].Since.UTC()
@@ -134,6 +134,7 @@ func kindRank(kind string) int {
 		v1.ProblemInvalidEdit, v1.ProblemListFailing, v1.ProblemFirewallClosed, v1.ProblemProviderFailing,
 		v1.ProblemPoolFailing, v1.ProblemProxyFailing, v1.ProblemNoExits, v1.ProblemExitFailing, v1.ProblemExitsExcluded,
 		v1.ProblemSitePaused, v1.ProblemRobotsUnreachable, v1.ProblemRobotsDisallowsAll, v1.ProblemCrawlDelay,
+		v1.ProblemKeyDirectory, v1.ProblemUnsignedTraffic,
 		v1.ProblemSiteFailing, v1.ProblemExitsBanned, v1.ProblemPeerUnreachable, v1.ProblemBudgetLow,
 		v1.ProblemCertificateExpiring, v1.ProblemUnownedInstances,
 		v1.ProblemScheduleStopped, v1.ProblemUnappliedEdit, v1.ProblemProcessRestarted,

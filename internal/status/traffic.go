@@ -198,6 +198,11 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 		p.Cause = "The site refuses them." + responses
 		p.Next = "Check the crawler's login, and that the site allows the crawl; slow it down or stop it if not. " +
 			fmt.Sprintf(`"egressfleet top %s" shows whether only some exits are refused.`, name)
+		if s.Signed {
+			p.Cause += " A refusal of a signed request is meant for the crawler, so no other exit is tried."
+			p.Next = `Run "egressfleet doctor" to check the published keys, and register them with the site or its CDN. ` +
+				"If it still refuses, stop the crawl or ask its owner."
+		}
 	case "rateLimited":
 		p.Cause = "The site asks for fewer requests." + responses
 		p.Next = "Give the site a lower rate in gateway.sites."

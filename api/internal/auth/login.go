@@ -58,7 +58,7 @@ func (a *Authenticator) login(c echo.Context) error {
 		return renderLogin(c, http.StatusUnauthorized, "Unknown token.")
 	}
 	c.Set(grantKey, grant)
-	if grant.Only(access.ScopeGateway) {
+	if grant.Only(access.ScopeGateway) || grant.Only(access.ScopeSign) {
 		return renderLogin(c, http.StatusForbidden, "This token is only for the gateway. Use one with the read scope.")
 	}
 	setSessionCookie(c, a.keys.Session(token, a.clock.Now().Add(sessionTTL)), int(sessionTTL.Seconds()))

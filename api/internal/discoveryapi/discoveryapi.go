@@ -32,8 +32,9 @@ type Handler struct {
 	PoolUse      *pooluse.Reporter // nil records no use
 	StartTimeout time.Duration     // how long a request waits for a Pool's first proxy
 
-	// Sessions, List and Statistics belong to this process's gateway. Each may be nil.
+	// Sessions, Signs, List and Statistics belong to this process's gateway. Each may be nil.
 	Sessions   func(grant *access.Grant, id string) (exit, egressIP string, ok bool)
+	Signs      func(grant *access.Grant, host string) bool
 	List       *proxylist.File
 	Statistics sitesapi.Gateway
 	// OnGateway accepts reports however old the view is, because a gateway serves through outages.

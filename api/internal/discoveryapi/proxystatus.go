@@ -2,6 +2,7 @@ package discoveryapi
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -30,4 +31,14 @@ func parseExit(text string) (name, ip string) {
 		}
 	}
 	return name, ip
+}
+
+// saysSigned reports whether text is a Proxy-Status value with the gateway's parameter "signed".
+func saysSigned(text string) bool {
+	member := gatewayMember.FindStringSubmatch(strings.TrimSpace(text))
+	if member == nil {
+		return false
+	}
+	isSigned := func(p []string) bool { return p[1] == "signed" }
+	return slices.ContainsFunc(parameter.FindAllStringSubmatch(member[1], -1), isSigned)
 }

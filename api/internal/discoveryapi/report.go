@@ -46,12 +46,21 @@ func (h *Handler) ReportProxy(
 		return nil, err
 	}
 	report.Domain = domain
+	// A site that refuses a signed request means the crawler, not the exit.
+	isSigned := h.isSigned(grant, report)
+	if isSigned && report.Kind.Bans() {
+		report.Kind = v1.ReportDenied
+	}
 	resolver := exitResolver{handler: h, grant: grant, state: state, report: report, now: h.Clock.Now().UTC()}
 	exit, err := resolver.resolve()
 	if err != nil {
 		return nil, err
 	}
-	result, err := h.record(grant, report, exit)
+	blamed := exit
+	if isSigned && report.Kind == v1.ReportRateLimited {
+		blamed.EgressIP = "" // which pauses the whole site
+	}
+	result, err := h.record(grant, report, blamed)
 	if err != nil {
 		return nil, err
 	}
@@ -62,12 +71,18 @@ func (h *Handler) ReportProxy(
 	result.AgeSeconds = staleSeconds(state)
 	// With an unknown exit, the pick could be the very proxy that was reported.
 	// After a rate limit, another proxy would only bring the site the same load.
-	offersAnother := !exit.unknown && report.Kind != v1.ReportRateLimited
+	offersAnother := !exit.unknown && report.Kind != v1.ReportRateLimited && !isSigned
 	if grant.May(access.ScopeDiscovery) && offersAnother && state.Age <= maxAge {
 		others := discovery.Part(state.Endpoints, func(e v1.Endpoint) bool { return !exit.is(e) && q.match(e) })
 		result.Proxy = discovery.Pick(others, report.Sticky)
 	}
 	return reportResponse{result, state.Age}, nil
+}
+
+// isSigned reports whether a report is about a signed request. Only a Proxy-Status says so for certain. Without one, the
+// site's rule decides.
+func (h *Handler) isSigned(grant *access.Grant, report v1.Report) bool {
+	return saysSigned(report.Proxy) || (h.Signs != nil && h.Signs(grant, report.Domain))
 }
 
 // reportState returns the state in which to look up an exit. On a gateway it may be empty.

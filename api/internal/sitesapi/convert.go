@@ -21,6 +21,7 @@ func statisticsOf(r sitestats.Report, prices price.ByProvider) v1.Statistics {
 		Exits: listOf(r.Exits, prices), Tokens: listOf(r.Tokens, prices), Ejected: r.Ejected,
 		SiteCount: r.SiteCount, ForgottenRequests: r.Forgotten, History: historyOf(r.History),
 		ProviderBytes: r.Total.ProviderBytes, Limits: r.Limits, UnreachablePeers: r.UnreachablePeers,
+		Signing: r.Signing,
 	}
 	for _, budget := range r.Budgets {
 		if budget.Provider != "" {
@@ -33,6 +34,7 @@ func statisticsOf(r sitestats.Report, prices price.ByProvider) v1.Statistics {
 			Traffic: trafficOf(site.Summary, prices), Exits: listOf(site.Exits, prices),
 			PausedUntil: site.PausedUntil.UTC(), Rate: site.Rate, RateLimit: site.RateLimit, ExitStates: site.ExitStates,
 			RateLimitShared: site.RateLimitShared, Denied: site.Denied, ExitSelector: site.ExitSelector, Robots: site.Robots,
+			Signed: site.Signed,
 		}
 	}
 	return s

@@ -36,6 +36,7 @@ func mergeStatistics(parts []v1.Statistics, order sitestats.Order, limit int) v1
 		budgets = append(budgets, part.Budgets...)
 		unreachable = append(unreachable, part.UnreachablePeers...)
 		merged.Limits = mergeSiteLimits(merged.Limits, part.Limits)
+		merged.Signing = mergeSigning(merged.Signing, part.Signing)
 	}
 	merged.Budgets = mergeBudgets(budgets)
 	for _, same := range groupBy(unreachable, func(g v1.Gateway) string { return g.Name }) {
@@ -73,6 +74,7 @@ func mergeSite(parts []v1.SiteTraffic, order sitestats.Order, limit int) v1.Site
 		merged.PausedUntil = latest(merged.PausedUntil, part.PausedUntil)
 		merged.Rate += part.Rate
 		merged.Denied = merged.Denied || part.Denied
+		merged.Signed = merged.Signed || part.Signed
 		merged.ExitSelector = cmp.Or(merged.ExitSelector, part.ExitSelector)
 		files = append(files, part.Robots...)
 	}

@@ -53,7 +53,24 @@ func mergeSiteLimits(a, b v1.SiteLimits) v1.SiteLimits {
 		ExitRules:       max(a.ExitRules, b.ExitRules),
 		RobotsAgent:     cmp.Or(a.RobotsAgent, b.RobotsAgent),
 		SharedRate:      a.SharedRate || b.SharedRate,
+		SignedAs:        cmp.Or(a.SignedAs, b.SignedAs),
 	}
+}
+
+// mergeSigning keeps the worse error of the directory, and the latest of each kind of unsigned traffic.
+func mergeSigning(a, b v1.Signing) v1.Signing {
+	merged := a
+	if a.DirectoryError == "" || b.Unverifiable {
+		merged = b
+	}
+	unsigned := slices.Concat(a.Unsigned, b.Unsigned)
+	slices.SortStableFunc(unsigned, func(a, b v1.UnsignedTraffic) int { return b.LastAt.Compare(a.LastAt) })
+	key := func(t v1.UnsignedTraffic) string { return t.Host + " " + t.Token + " " + string(t.Reason) }
+	merged.Unsigned = nil
+	for _, same := range groupBy(unsigned, key) {
+		merged.Unsigned = append(merged.Unsigned, same[0])
+	}
+	return merged
 }
 
 // mergeBudgets returns each budget once, in the worst state that a gateway has it in. Each gateway's usage includes

@@ -62,6 +62,8 @@ gateway:
   intercept: # for clients with tls-intercept in their user name
     secret: "" # Secret of type kubernetes.io/tls with the CA; if empty, they are refused
     siteCAKey: "" # optional key in that Secret with more roots for sites
+  identity: # for signed requests; see docs/guides/signing.md
+    secret: "" # Secret with the keys; config.gateway.identity.keys names each as /etc/egressfleet/gateway-identity/KEY
   preStopSeconds: 10 # how long a terminating Pod still accepts connections; needs Kubernetes 1.30
   shutdownGraceSeconds: 30 # how long its open tunnels then have to finish
   service:

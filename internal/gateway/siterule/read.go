@@ -9,6 +9,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/hostname"
 	"github.com/egressfleet/egressfleet/internal/document"
+	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
 	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
 
@@ -26,6 +27,9 @@ type entry struct {
 	Deny        *bool    `json:"deny"`
 	Exits       string   `json:"exits"`
 	Robots      string   `document:"lower"   json:"robots"`
+
+	Sign           *bool        `json:"sign"`
+	SignatureAgent botauth.Form `document:"lower" json:"signatureAgent"`
 
 	source   document.Value
 	selector proxyselector.Selector // of Exits
@@ -70,7 +74,7 @@ func readEntry(item document.Value) (e entry, err error) {
 	e.Match, err = normalizeMatch(item.Get("match"), e.Match)
 	var exitsErr error
 	e.selector, exitsErr = e.readExits()
-	return e, errors.Join(err, e.checkLimits(), e.checkResponses(), e.checkDeny(), exitsErr, e.checkRobots())
+	return e, errors.Join(err, e.checkLimits(), e.checkResponses(), e.checkDeny(), exitsErr, e.checkRobots(), e.checkSigning())
 }
 
 func normalizeMatch(v document.Value, match string) (string, error) {
@@ -129,6 +133,7 @@ func (e entry) inherit(r Rule) *Rule {
 	r.Rate, r.Concurrency = *cmp.Or(e.Rate, &r.Rate), *cmp.Or(e.Concurrency, &r.Concurrency)
 	r.BanStatus, r.RetryBanned = *cmp.Or(e.BanStatus, &r.BanStatus), *cmp.Or(e.RetryBanned, &r.RetryBanned)
 	e.restrict(&r)
+	e.setSigning(&r)
 	return &r
 }
 

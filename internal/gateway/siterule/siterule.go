@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
 	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
 
@@ -44,6 +45,9 @@ type Rule struct {
 	ExitsBy   string
 	// ObeysRobots is set by robots: obey.
 	ObeysRobots bool
+
+	Sign           bool
+	SignatureAgent botauth.Form
 }
 
 // DescribeExits names the rule's exits in a message.

@@ -51,6 +51,7 @@ type Report struct {
 	Budgets          []v1.Budget
 	Limits           v1.SiteLimits
 	UnreachablePeers []v1.Gateway
+	Signing          v1.Signing
 }
 
 // Site is the traffic to a site, and through each of its exits.
@@ -65,6 +66,7 @@ type Site struct {
 	ExitStates      []v1.ExitState
 	Denied          bool
 	ExitSelector    string
+	Signed          bool
 	Robots          []v1.RobotsFile
 }
 

@@ -53,6 +53,9 @@ func SiteRules(s v1.SiteTraffic) (terms []string) {
 	if len(terms) == 0 && len(s.Robots) > 0 {
 		terms = append(terms, "robots.txt")
 	}
+	if s.Signed {
+		terms = append(terms, "sign")
+	}
 	if s.ExitSelector != "" {
 		terms = append(terms, "exits "+s.ExitSelector)
 	}
@@ -94,6 +97,9 @@ func Limits(l v1.SiteLimits) string {
 		terms = append(terms, "robots.txt obeyed")
 	default:
 		terms = append(terms, "robots.txt obeyed as "+l.RobotsAgent)
+	}
+	if l.SignedAs != "" {
+		terms = append(terms, "requests signed as "+l.SignedAs)
 	}
 	if l.SharedRate {
 		terms = append(terms, "rates shared by the gateways")

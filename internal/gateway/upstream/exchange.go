@@ -74,7 +74,7 @@ func (x *exchange) run(ctx context.Context) (*http.Response, error) {
 	}
 	err = ctx.Err() // the connection would write the request first
 	if err == nil && x.to.BeforeSend != nil {
-		err = x.to.BeforeSend(c.version())
+		err = x.to.BeforeSend(x.req, c.version())
 	}
 	if err != nil {
 		c.Release() // the reservation

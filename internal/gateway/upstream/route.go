@@ -22,8 +22,9 @@ type Route struct {
 	ClientVersion Version
 	// DemandedVersion is 0, or comes from the ResendError of an earlier attempt.
 	DemandedVersion Version
-	// BeforeSend, if set, is called once a connection is ready. Its error stops the request.
-	BeforeSend func(Version) error
+	// BeforeSend, if set, is called each time that a connection is ready. It may replace the Header of the request.
+	// Its error stops the request.
+	BeforeSend func(*http.Request, Version) error
 }
 
 // endsAtProxy reports whether the proxy reads the request, rather than carrying it in a tunnel.

@@ -25,7 +25,7 @@ import (
 const (
 	envTokensFile     = config.EnvPrefix + "API_TOKENS_FILE"
 	defaultTokensFile = "tokens.yaml"
-	scopeChoices      = "discovery, read, write, admin or gateway"
+	scopeChoices      = "discovery, read, write, admin, gateway or sign"
 )
 
 const tokenCreateHelp = `Generate a token, add its hash to a tokens file, and print the token. It is stored nowhere
@@ -100,7 +100,7 @@ func (o *tokenOptions) parseScopes() error {
 	}
 	for _, text := range o.scopes {
 		scope := access.Scope(strings.ToLower(strings.TrimSpace(text)))
-		if scope != access.ScopeGateway && !slices.Contains(access.Scopes(), scope) {
+		if scope != access.ScopeGateway && scope != access.ScopeSign && !slices.Contains(access.Scopes(), scope) {
 			return usagef("--scope: %q is not a scope; use %s", text, scopeChoices)
 		}
 		if !slices.Contains(o.entry.Scopes, scope) {

@@ -34,8 +34,8 @@ func (a *app) commandGroups() []commandGroup {
 			a.describeCommand(), a.timelineCommand(), a.rotateCommand(), a.replaceCommand(), a.retryCommand(),
 			a.holdCommand(), a.resumeCommand(), a.deleteCommand(),
 		}},
-		{"access", "Tokens and certificates:", []*cobra.Command{
-			a.tokenCommand(), a.certificateCommand(), a.caCommand(),
+		{"access", "Tokens, certificates and keys:", []*cobra.Command{
+			a.tokenCommand(), a.certificateCommand(), a.caCommand(), a.identityCommand(),
 		}},
 		{"providers", "Providers:", []*cobra.Command{
 			a.providersCommand(), a.drainCommand(), a.adoptCommand(),

@@ -88,6 +88,7 @@ func (d *Doctor) Check(ctx context.Context) error {
 		d.checkTokens()
 		d.checkProvidersFile(ctx)
 		d.checkBudgets()
+		d.checkIdentity(ctx)
 		if err := d.checkSelection(); err != nil {
 			return err
 		}

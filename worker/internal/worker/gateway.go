@@ -12,6 +12,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway"
+	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/descriptors"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
@@ -79,6 +80,7 @@ func (p *process) gatewayOptions() (options gateway.Options, err error) {
 		AlwaysChallenge: cfg.AlwaysChallenge, Descriptors: descriptors.Limit(descriptorLimit()),
 	}
 	options.Ledger = p.ledger
+	options.Directory = botauth.NewWatch(p.log)
 	options.Peers = p.peerGroup()
 	options.Handler = options.Peers.Handler(options.Handler)
 	if p.view != nil {
@@ -121,6 +123,10 @@ func gatewaySources(configured []config.Source, tokens *access.File) ([]gateway.
 // sessionExit looks the gateway up on each call, because its report handler is built first.
 func (p *process) sessionExit(grant *access.Grant, id string) (exit, egressIP string, ok bool) {
 	return p.gateway.Load().SessionExit(grant, id)
+}
+
+func (p *process) signs(grant *access.Grant, host string) bool {
+	return p.gateway.Load().Signs(grant, host)
 }
 
 // gatewayStatistics looks the gateway up on each call, as sessionExit does.

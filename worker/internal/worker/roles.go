@@ -169,6 +169,7 @@ func (p *process) serverOptions() server.Options {
 	}
 	if p.cfg.HasRole(config.RoleGateway) {
 		options.Sessions = p.sessionExit
+		options.Signs = p.signs
 		options.Statistics = gatewayStatistics{&p.gateway, p.saveState}
 		options.GatewayAddress = p.gatewayName()
 		options.GatewayID = p.gatewayID

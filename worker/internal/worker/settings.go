@@ -3,6 +3,7 @@ package worker
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"crypto/x509"
 	"log/slog"
 	"slices"
@@ -23,12 +24,13 @@ import (
 // settingsPollInterval is the time between two reads of the settings file.
 const settingsPollInterval = 500 * time.Millisecond
 
-// gatewayFiles is what has been loaded for gateway.intercept.
+// gatewayFiles is what has been loaded for gateway.intercept and gateway.identity.
 type gatewayFiles struct {
 	names     config.Intercept
 	siteCA    []byte
 	issuer    *ca.Issuer // follows its own files
 	siteRoots *x509.CertPool
+	keys      string // see keysDigest
 }
 
 // readSiteCA returns nil for a file that cannot be read, which Intercept.Open then reports.
@@ -41,10 +43,28 @@ func readSiteCA(names config.Intercept) []byte {
 	return text
 }
 
+// keysDigest changes when the content of a key's file does, or when it becomes unreadable.
+func keysDigest(identity config.Identity) string {
+	hash := sha256.New()
+	for _, path := range identity.Keys {
+		text, _ := limitfile.Read(path, limitfile.MaxPEM)
+		hash.Write(append(text, 0))
+	}
+	return string(hash.Sum(nil))
+}
+
 // gatewaySettings keeps the CA unless that has changed, and with it the certificates that it has issued.
 func (p *process) gatewaySettings(cfg config.Config) (gateway.Settings, error) {
 	if err := p.checkBudgets(cfg.Gateway.Budgets); err != nil {
 		return gateway.Settings{}, err
+	}
+	keys := keysDigest(cfg.Gateway.Identity) // first, so that the next poll notices an edit during Open
+	identity, err := cfg.Gateway.Identity.Open()
+	if err != nil {
+		return gateway.Settings{}, err
+	}
+	if !cfg.Gateway.Sites.Signs() {
+		identity = nil
 	}
 	names := cfg.Gateway.Intercept
 	siteCA := readSiteCA(names)
@@ -56,11 +76,13 @@ func (p *process) gatewaySettings(cfg config.Config) (gateway.Settings, error) {
 		p.gatewayFiles = gatewayFiles{names: names, siteCA: siteCA, issuer: issuer, siteRoots: siteRoots}
 		p.sources.update(func() { p.sources.issuer = issuer })
 	}
+	p.gatewayFiles.keys = keys
 	cfg.Roles = p.cfg.Roles // which share the memory until a restart
 	return gateway.Settings{
 		Sites:      cfg.Gateway.Sites,
 		Limits:     gatewayLimits(cfg, currentHeapLimit(), descriptorLimit()),
 		Agent:      cfg.Gateway.Identity.Agent,
+		Identity:   identity,
 		Budgets:    cfg.Gateway.Budgets,
 		SharedRate: cfg.Gateway.SharedRate,
 		CA:         p.gatewayFiles.issuer,
@@ -101,16 +123,22 @@ type settingsFollower struct {
 }
 
 // settingsInput is the content of the files from which live settings come.
-type settingsInput struct{ text, siteCA string }
+type settingsInput struct{ text, siteCA, keys string }
+
+// loadedInput returns the input of the settings that are in force, which come from text.
+func (p *process) loadedInput(text []byte) settingsInput {
+	return settingsInput{text: string(text), siteCA: string(p.gatewayFiles.siteCA), keys: p.gatewayFiles.keys}
+}
 
 func (p *process) followSettings(ctx context.Context) error {
-	if p.opts.Sources.File == "" && p.cfg.Gateway.Intercept.SiteCA == "" {
+	namesFiles := p.cfg.Gateway.Intercept.SiteCA != "" || len(p.cfg.Gateway.Identity.Keys) > 0
+	if p.opts.Sources.File == "" && !namesFiles {
 		return nil
 	}
 	f := &settingsFollower{
 		process:         p,
 		applied:         p.initial,
-		done:            settingsInput{string(p.opts.Version.Text), string(p.gatewayFiles.siteCA)},
+		done:            p.loadedInput(p.opts.Version.Text),
 		settingsMetrics: newSettingsMetrics(p.registry),
 	}
 	if !bytes.Equal(p.initial.Text, p.opts.Version.Text) {
@@ -148,6 +176,7 @@ func (f *settingsFollower) poll(ctx context.Context) {
 	input := settingsInput{text: string(text)}
 	if f.gateway.Load() != nil {
 		input.siteCA = string(readSiteCA(f.applied.Gateway.Intercept))
+		input.keys = keysDigest(f.applied.Gateway.Identity)
 	}
 	settled := input == f.seen
 	f.seen = input
@@ -182,11 +211,14 @@ func (f *settingsFollower) apply(ctx context.Context, text []byte) {
 		if len(reloaded) == 0 && string(f.gatewayFiles.siteCA) != f.done.siteCA {
 			reloaded = []string{"gateway.intercept.siteCA"}
 		}
+		if len(reloaded) == 0 && f.gatewayFiles.keys != f.done.keys {
+			reloaded = []string{"gateway.identity.keys"}
+		}
 	}
 	f.tell(supervision.Message{Kind: supervision.Edited, Settings: text})
 	f.reportSuccess(ctx, next, reloaded)
 	f.applied = next
-	f.done = settingsInput{string(text), string(f.gatewayFiles.siteCA)}
+	f.done = f.loadedInput(text)
 	f.failure = ""
 }
 

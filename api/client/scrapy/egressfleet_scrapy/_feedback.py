@@ -10,7 +10,17 @@ from twisted.internet.defer import Deferred
 
 from ._bans import BanWatch
 from ._gateway import SETTING, Gateway, logger
-from ._headers import MAX_PAUSE, details_of, exit_of, is_delayed, is_pause, proxy_status, retry_after, rule_of
+from ._headers import (
+    MAX_PAUSE,
+    details_of,
+    exit_of,
+    is_delayed,
+    is_pause,
+    is_signed,
+    proxy_status,
+    retry_after,
+    rule_of,
+)
 from ._pauses import Pauses
 from ._refusals import RefusalReporter
 from ._requests import host_of
@@ -81,7 +91,8 @@ class Feedback:
 
         refusals = request.meta.get(REFUSALS, {})
         if verdict is Verdict.REFUSED:
-            request.meta[REFUSALS] = {**refusals, exit: self._bans.refused(host, exit, status)}
+            if not is_signed(status):  # or the site has refused the crawler, and not this exit
+                request.meta[REFUSALS] = {**refusals, exit: self._bans.refused(host, exit, status)}
             counted_by_gateway = response.status == 403 and self._gateway.reads(request)
             if not counted_by_gateway:
                 self._refusals.add(host, status)

@@ -13,6 +13,7 @@ MAX_PAUSE = 15 * 60  # seconds, as in the gateway
 # A value of Proxy-Connection. Without it, a request for a paused site waits at the gateway, and meanwhile counts
 # towards CONCURRENT_REQUESTS.
 FAIL_ON_PAUSE = b"fail-on-pause"
+SIGNED = "; signed"  # the last parameter of Proxy-Status
 
 
 def proxy_status(headers: Headers) -> str:
@@ -39,6 +40,16 @@ def is_pause(status: str) -> bool:
 def is_delayed(status: str) -> bool:
     """Reports whether the gateway has not sent a request because its turn under a Crawl-delay did not come in time."""
     return is_gateway_error(status) and "delayed" in _parameters_of(status)
+
+
+def is_signed(status: str) -> bool:
+    """Reports whether a Proxy-Status belongs to a response to a request with a signature of Web Bot Auth."""
+    return status.endswith(SIGNED)
+
+
+def has_signature(headers: Headers) -> bool:
+    """Reports whether the crawler has signed a request itself."""
+    return any(b'tag="web-bot-auth"' in value for value in headers.getlist("Signature-Input"))
 
 
 def _parameters_of(status: str) -> list[str]:

@@ -18,7 +18,18 @@ from twisted.internet.defer import Deferred
 from ._admission import Admission, slot_of
 from ._feedback import REFUSALS, Feedback
 from ._gateway import SETTING, Gateway
-from ._headers import FAIL_ON_PAUSE, details_of, exit_of, is_gateway_error, is_gateway_starting, proxy_status, rule_of
+from ._headers import (
+    FAIL_ON_PAUSE,
+    SIGNED,
+    details_of,
+    exit_of,
+    has_signature,
+    is_gateway_error,
+    is_gateway_starting,
+    is_signed,
+    proxy_status,
+    rule_of,
+)
 from ._parking import Parking
 from ._pauses import Pauses
 from ._relay import Route, Tunnel
@@ -162,6 +173,8 @@ class GatewayMiddleware:
         if attempt.tunnel and not self._gateway.intercepts:
             headers = attempt.tunnel.connect_headers  # the site's own Proxy-Status could name any exit
         attempt.status = proxy_status(headers)
+        if has_signature(request.headers) and exit_of(attempt.status) and not is_signed(attempt.status):
+            attempt.status += SIGNED  # the gateway cannot see that in a tunnel
         self._gateway.note_response(attempt.status)
         request.meta[EXIT] = exit_of(attempt.status)
         try:
@@ -241,7 +254,8 @@ class GatewayMiddleware:
             return response
         if attempt.met_pause:
             return rescheduled(request)
-        if rule_of(attempt.status):
+        crawler_is_refused = attempt.verdict is Verdict.REFUSED and is_signed(attempt.status)
+        if rule_of(attempt.status) or crawler_is_refused:
             switch_on(request, "dont_retry")  # RETRY_HTTP_CODES may have 403
         if is_gateway_starting(attempt.status):
             if repeat := self._repeat_after_outage(request):

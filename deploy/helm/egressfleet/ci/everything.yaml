@@ -13,6 +13,7 @@ gateway:
   port: 3128
   upstreamsFile: {secret: bought-proxies}
   tls: {secret: egressfleet-gateway-tls}
+  identity: {secret: egressfleet-identity}
   intercept: {secret: egressfleet-ca, siteCAKey: sites.crt}
   shutdownGraceSeconds: 120
   service: {type: LoadBalancer, sessionAffinity: ClientIP, loadBalancerSourceRanges: [203.0.113.0/24]}

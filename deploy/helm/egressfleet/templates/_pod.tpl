@@ -47,6 +47,9 @@ secrets:
 {{- with (.gateway.intercept).secret }}
   - {volume: gateway-intercept, secret: {{ . }}, path: gateway-intercept}
 {{- end }}
+{{- with (.gateway.identity).secret }}
+  - {volume: gateway-identity, secret: {{ . }}, path: gateway-identity}
+{{- end }}
 {{- with .gateway.upstreamsFile.secret }}
   - {volume: gateway-upstreams, secret: {{ . }}, path: gateway-upstreams}
 {{- end }}

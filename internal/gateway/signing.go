@@ -1,0 +1,100 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+// This file signs requests with Web Bot Auth.
+//
+// A signature names the crawler, so a site that refuses a signed request has refused the crawler and not its address.
+// Such a request is not repeated through another exit, and its refusal counts against none. request.signed carries
+// that rule to each place that would otherwise change exits: afterRefusal, the pause of backoff: exit, failover, and
+// through Proxy-Status the client's reports. It also holds for a signature that the client has made itself.
+
+// signAttempt signs out, which is about to be sent for r, if its site and its token ask for that. It replaces the
+// header of out, which other attempts share.
+func (d *dispatcher) signAttempt(r *request, out *http.Request, clientsOwn http.Header) {
+	if botauth.HasSignature(clientsOwn) {
+		r.signed = botauth.IsSigned(clientsOwn)
+		return
+	}
+	settings := d.settings.Load() // and not r.site.Rule, which a long wait may have outdated
+	if settings.Identity == nil {
+		return
+	}
+	host := r.destination.Host
+	rule := settings.Sites.For(host)
+	switch {
+	case !rule.Sign:
+	case !r.overTLS():
+		d.noteUnsigned(r, v1.UnsignedPlainHTTP)
+	case !r.grant.May(access.ScopeSign) && !r.isOwn:
+		d.noteUnsigned(r, v1.UnsignedToken)
+	default:
+		out.Header = clientsOwn.Clone()
+		settings.Identity.Sign(out.Header, botauth.Request{
+			Method: out.Method, Host: cmp.Or(out.Host, out.URL.Host), PathAndQuery: relay.PathAndQuery(out),
+		}, rule.SignatureAgent)
+		r.signed = true
+		if !r.isOwn {
+			d.recorder.unsigned.Signed(r.grant.Name, host)
+		}
+	}
+}
+
+func (d *dispatcher) noteUnsigned(r *request, reason v1.UnsignedReason) {
+	if !r.isOwn {
+		d.recorder.unsigned.Add(r.grant.Name, r.destination.Host, reason)
+	}
+}
+
+// afterSignedFailure returns the error of an attempt that was signed and sent, but got no response.
+//
+// Some sites refuse by hanging up. So unless the exit is known to have failed, r ends here, and no exit is blamed. ctx
+// is that of the attempt, which the watchdog cancels if the exit has gone silent.
+func (r *request) afterSignedFailure(ctx context.Context, err error) error {
+	failure := *proxyerr.From(err)
+	exitFailed := failure.Fault == proxyerr.FaultUpstream || errors.Is(ctx.Err(), context.Canceled)
+	if exitFailed || failure.Fault == proxyerr.FaultNone {
+		return err
+	}
+	r.committed.Store(true)
+	failure.Blameless = true
+	return failure.WithHint("a signed request is not repeated through another exit")
+}
+
+// pausableExit returns the exit that r's site may mean when it asks for fewer requests, or "" for all of them.
+func (r *request) pausableExit() string {
+	if r.signed {
+		return ""
+	}
+	return r.ticket.Exit().ExitID
+}
+
+// Signs reports whether the gateway signs a token's intercepted requests to a host.
+func (g *Gateway) Signs(grant *access.Grant, host string) bool {
+	return g.settings.Load().Sites.For(host).Sign && grant.May(access.ScopeSign)
+}
+
+// signingReport returns what is wrong with signatures. onlyToken is as sitestats.Query.Token.
+func (g *Gateway) signingReport(onlyToken string) (report v1.Signing) {
+	if fault := g.opts.Directory.Fault(); fault != nil {
+		report.DirectoryError = fault.Problem + "; " + fault.Fix
+		report.Unverifiable = fault.Severe
+	}
+	rules := g.settings.Load().Sites
+	report.Unsigned = g.dispatcher.recorder.unsigned.List(func(t v1.UnsignedTraffic) bool {
+		isVisible := onlyToken == "" || t.Token == onlyToken
+		return isVisible && rules.For(t.Host).Sign
+	})
+	return report
+}

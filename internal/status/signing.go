@@ -1,0 +1,72 @@
+package status
+
+import (
+	"slices"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/explain"
+)
+
+// This file words what is wrong with signed requests.
+
+func (in Input) signingProblems() (problems []v1.FleetProblem) {
+	if in.Statistics == nil {
+		return nil
+	}
+	signing := in.Statistics.Signing
+	if signing.DirectoryError != "" {
+		problems = append(problems, directoryProblem(in.Statistics.Limits.SignedAs, signing))
+	}
+	for _, reason := range []v1.UnsignedReason{v1.UnsignedTunnel, v1.UnsignedToken, v1.UnsignedPlainHTTP} {
+		var hosts, tokens []string
+		for _, t := range signing.Unsigned {
+			if t.Reason == reason {
+				hosts = append(hosts, t.Host)
+				tokens = append(tokens, t.Token)
+			}
+		}
+		if len(hosts) > 0 {
+			problems = append(problems, unsignedProblem(reason, distinct(hosts), distinct(tokens)))
+		}
+	}
+	return problems
+}
+
+func distinct(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+
+func directoryProblem(origin string, s v1.Signing) v1.FleetProblem {
+	summary := "The published keys of signed requests need attention"
+	if s.Unverifiable {
+		summary = "Sites cannot rely on the signed requests"
+	}
+	problem, fix := splitFix(s.DirectoryError)
+	return v1.FleetProblem{
+		Severity: criticalIf(s.Unverifiable), Kind: v1.ProblemKeyDirectory, Summary: summary,
+		Cause: "The key directory of " + explain.Clean(origin) + " " + explain.Clean(problem) + ".",
+		Next:  "To fix it, " + explain.Clean(fix) + ". The gateway looks again within a minute.",
+	}
+}
+
+func unsignedProblem(reason v1.UnsignedReason, hosts, tokens []string) v1.FleetProblem {
+	p := v1.FleetProblem{
+		Severity: v1.SeverityWarning, Kind: v1.ProblemUnsignedTraffic,
+		Summary: "Requests to " + listOf(hosts, explain.Clean) + " go unsigned",
+	}
+	if len(hosts) == 1 {
+		p.Site = hosts[0]
+	}
+	who := agree(len(tokens), "the token ", "the tokens ") + listOf(tokens, explain.Clean)
+	switch reason {
+	case v1.UnsignedTunnel:
+		p.Cause = "Clients with " + who + " open tunnels that the gateway does not intercept, so it cannot sign in them."
+		p.Next = "Put tls-intercept in their proxy user name, and let them trust the CA of gateway.intercept. " +
+			`"egressfleet ca create" makes one.`
+	case v1.UnsignedToken:
+		p.Cause = "A signature speaks for the operator, and " + who + agree(len(tokens), " lacks", " lack") + " the scope sign."
+		p.Next = "Add sign to the scopes in the tokens file, if that crawler may speak for you."
+	case v1.UnsignedPlainHTTP:
+		p.Cause = "Clients with " + who + " use plain HTTP, where anybody on the way could repeat a signature."
+		p.Next = "Crawl https:// URLs. If a site has none, give it sign: false in gateway.sites."
+	}
+	return p
+}
