@@ -109,8 +109,8 @@ func (a *app) identityDirectoryCommand() *cobra.Command {
 		Example: "  egressfleet identity directory\n  egressfleet identity directory --format nginx > key-directory.conf\n" +
 			"  egressfleet identity directory --key identity.key --directory https://bot.example",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkNotEmpty(cmd); err != nil {
-				return usagef("%s: %w", cmd.CommandPath(), err)
+			if cmd.Flags().Changed("directory") && o.origin == "" {
+				return usagef("%s: --directory is empty; name an HTTPS origin or omit it", cmd.CommandPath())
 			}
 			if !slices.Contains(formats, o.format) {
 				return usagef("%s: --format: %q is unknown; use http, body or nginx", cmd.CommandPath(), o.format)
