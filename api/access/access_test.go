@@ -146,7 +146,7 @@ func TestOpen_ErrorNamesKey(t *testing.T) {
 	hash := "sha256: " + hashOf(secret)
 	for _, bad := range []struct{ text, want string }{
 		{"token: []\n", `line 1: unknown key; did you mean "tokens"?`},
-		{oneToken("scopes: []"), "tokens[0].scopes: is empty; use discovery, read, write, admin or gateway"},
+		{oneToken("scopes: []"), "tokens[0].scopes: is empty; use discovery, read, write, admin, gateway or sign"},
 		{oneToken("role: admin"), "line 2: tokens[0]: unknown key; the keys are name, sha256, scopes"},
 		{oneToken("scopes: [a]"), `tokens[0].scopes[0]: is not a scope; use discovery`},
 		{oneToken("scopes: [read], namespaces: [A]"), `tokens[0].namespaces[0]: is not a DNS label`},

@@ -240,3 +240,30 @@ func TestReportHandler_TimesOutSlowBody(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, http.StatusRequestTimeout, resp.StatusCode)
 }
+
+func TestReport_HoldsTheRefusalOfASignedRequestAgainstNoExit(t *testing.T) {
+	t.Parallel()
+	const header = `egressfleet; next-hop="default/a"; exit-ip="203.0.113.7"`
+	for name, c := range map[string]struct {
+		report    v1.Report
+		ruleSigns bool
+		sent      string
+	}{
+		"by its header":           {v1.Report{Proxy: header + "; signed"}, false, ""},
+		"by the site's rule":      {v1.Report{Sticky: "cart", Kind: v1.ReportCaptcha}, true, ""},
+		"in an upstream's header": {v1.Report{Proxy: "other; signed, " + header}, false, "report a"},
+		"a timeout":               {v1.Report{Proxy: header + "; signed", Kind: v1.ReportTimeout}, true, "report a"},
+	} {
+		s, opts := gatewayOptions(t)
+		opts.Signs = func(_ *access.Grant, host string) bool { return c.ruleSigns && host == "example.com" }
+		s.server = server.New(s.fleet, opts)
+		opts.View.Refresh(t.Context())
+		status, result := serveReport(t, s.server.Handler(), reportRequest(t, "admin", c.report))
+		require.Equal(t, http.StatusOK, status, name)
+		require.Equal(t, c.sent, s.sentReports(t), name)
+		if c.sent == "" {
+			require.Nil(t, result.Proxy, name)
+			require.Zero(t, result.BannedUntil, name)
+		}
+	}
+}

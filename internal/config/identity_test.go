@@ -36,3 +36,21 @@ func TestSiteCA_WorksWithoutInterception(t *testing.T) {
 	assert.Nil(t, issuer)
 	assert.NotNil(t, roots)
 }
+
+func TestSign_NeedsADirectoryAndAKey(t *testing.T) {
+	parse := func(identity string) (Version, error) {
+		text := "installation: a\nroles: gateway\ngateway:\n  sites: [{match: a.example, sign: true}]\n  identity: " + identity
+		return Sources{File: "settings.yaml"}.Parse([]byte(text))
+	}
+	v, err := parse(`{directory: "https://Bot.example/", keys: [a.key, b.key]}`)
+	require.NoError(t, err)
+	assert.Equal(t, Identity{Directory: "https://bot.example", Keys: []string{"a.key", "b.key"}}, v.Gateway.Identity)
+	for identity, want := range map[string]string{
+		`{keys: a.key}`:                           "sign needs gateway.identity.directory",
+		`{directory: "https://bot.example"}`:      "sign needs gateway.identity.keys",
+		`{keys: a.key, directory: "bot.example"}`: "gateway.identity.directory: is not an HTTPS origin",
+	} {
+		_, err := parse(identity)
+		require.ErrorContains(t, err, want)
+	}
+}

@@ -15,7 +15,7 @@
 //  4. The ticket waits for a Pool if it must, then for a turn at the site, and then takes an exit from package
 //     balancer. Package upstream makes the attempt. The balancer learns the result, and after a failure this step
 //     is repeated (dispatcher.failover). It also starts over if the site refuses the stream or its version of HTTP,
-//     or omits a certificate that package sitecert can fetch (exchange.go).
+//     or omits a certificate that package sitecert can fetch (exchange.go). Package botauth signs each attempt.
 //  5. The status of a plain response can pause the site, or count towards a ban in package banwatch (refusal.go).
 //     Package relay carries the response or the tunnel. Package closing ends a tunnel that must leave its exit.
 //  6. Once its outcome is known, the request is entered in package requestlog. Package sitestats has counted each
@@ -53,6 +53,7 @@
 //   - A pause that has been lifted does not return from Temporal or from saved state (pacing.Pacer.Unpause).
 //   - A request that a rule refuses takes no turn, wakes no Pool and is never sent (admission's rules.go).
 //   - A ban needs pages that the exit was refused and a peer was served, and leaves another exit (banwatch.Watch).
+//   - The refusal of a signed request is not repeated through another exit, and counts against none (signing.go).
 //   - A tunnel leaves a banned, ejected or over-age exit by a deadline (closing.Tracker).
 //   - A request that is not idempotent is sent again only if the site has declared it unprocessed (request.committed).
 //   - The gateway never resolves or connects to a target itself (upstream.Dialer), and never calls Temporal on the

@@ -73,3 +73,19 @@ func TestStatisticsOf_PricesOnlyTheBudgetOfAProvider(t *testing.T) {
 	require.Empty(t, budgets[1].Cost)
 	require.Empty(t, budgets[2].Cost)
 }
+
+func TestMergeSigning_KeepsTheWorseErrorAndTheLatestTraffic(t *testing.T) {
+	traffic := func(host string, second int64) v1.UnsignedTraffic {
+		return v1.UnsignedTraffic{Host: host, Token: "ann", Reason: v1.UnsignedTunnel, LastAt: time.Unix(second, 0)}
+	}
+	parts := []v1.Statistics{
+		{Signing: v1.Signing{DirectoryError: "cannot be fetched", Unsigned: []v1.UnsignedTraffic{traffic("a", 1)}}},
+		{Signing: v1.Signing{DirectoryError: "has expired", Unverifiable: true}, Limits: v1.SiteLimits{SignedAs: "bot"}},
+		{Signing: v1.Signing{Unsigned: []v1.UnsignedTraffic{traffic("a", 3), traffic("b", 2)}}},
+	}
+	merged := mergeStatistics(parts, 0, 10)
+	require.Equal(t, "bot", merged.Limits.SignedAs)
+	require.Equal(t, v1.Signing{
+		DirectoryError: "has expired", Unverifiable: true, Unsigned: []v1.UnsignedTraffic{traffic("a", 3), traffic("b", 2)},
+	}, merged.Signing)
+}

@@ -548,6 +548,9 @@ type Scale = v1.Scale
 // SecretRef A reference to one key of a secret.
 type SecretRef = v1.SecretRef
 
+// Signing What is wrong with the signatures of Web Bot Auth. Absent if nothing is.
+type Signing = v1.Signing
+
 // SiteLimits A summary of what `gateway.sites` forbids or shares. Fields may be added.
 type SiteLimits = v1.SiteLimits
 
@@ -584,6 +587,9 @@ type TrafficPoint = v1.TrafficPoint
 
 // Unpaused The result of lifting a pause.
 type Unpaused = v1.Unpaused
+
+// UnsignedTraffic The requests of one token to one host that were not signed for one reason.
+type UnsignedTraffic = v1.UnsignedTraffic
 
 // Why The optional body of replace, retry, resume and rotate.
 type Why = v1.Why

@@ -114,19 +114,19 @@ func TestGateway_TakesListURLFromSecret(t *testing.T) {
 	}
 }
 
-func TestGateway_AloneMountsCA(t *testing.T) {
+func TestGateway_AloneMountsCAAndIdentity(t *testing.T) {
 	t.Parallel()
 	objects := render(t, "everything")
 	var holders []string
 	for _, d := range objectsOfKind[appsv1.Deployment](t, objects, "Deployment") {
 		for _, v := range d.Spec.Template.Spec.Volumes {
-			if v.Secret != nil && v.Secret.SecretName == "egressfleet-ca" {
+			if v.Secret != nil && slices.Contains([]string{"egressfleet-ca", "egressfleet-identity"}, v.Secret.SecretName) {
 				holders = append(holders, d.Name)
 			}
 		}
 	}
 	d := gatewayObject[appsv1.Deployment](t, objects, "Deployment")
-	require.Equal(t, []string{d.Name}, holders)
+	require.Equal(t, []string{d.Name, d.Name}, holders)
 	const dir = "/etc/egressfleet/gateway-intercept/"
 	want := config.Intercept{CA: config.TLS{Certificate: dir + "tls.crt", Key: dir + "tls.key"}, SiteCA: dir + "sites.crt"}
 	cfg := loadConfig(t, writeConfigMap(t, objectsOfKind[corev1.ConfigMap](t, objects, "ConfigMap")), d)

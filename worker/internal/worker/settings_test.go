@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ownhttp"
@@ -63,4 +64,21 @@ func TestMain_FollowsTheSettingsFile(t *testing.T) {
 	require.NoError(t, os.WriteFile(certificateFile, certificate, 0o600))
 	waitFor("applied the edited settings: gateway.intercept.certificate, gateway.intercept.key")
 	require.Equal(t, 1, strings.Count(log.String(), "worker.yaml: line 3"))
+}
+
+func TestMain_FollowsTheFileOfAKey(t *testing.T) {
+	t.Parallel()
+	newKey := func() []byte {
+		_, text, err := botauth.GenerateKey()
+		require.NoError(t, err)
+		return text
+	}
+	file := tempFile(t, string(newKey()))
+	_, log := startGatewayProcess(t, "--gateway-identity-keys", file)
+	require.NoError(t, os.WriteFile(file, newKey()[:60], 0o600))
+	fleettest.Eventually(t, func() bool { return strings.Contains(log.String(), "is not an unencrypted key") }, log)
+	require.NoError(t, os.WriteFile(file, newKey(), 0o600))
+	const applied = "applied the edited settings: gateway.identity.keys"
+	fleettest.Eventually(t, func() bool { return strings.Contains(log.String(), applied) }, log)
+	require.NotContains(t, log.String(), "MC4CAQAw")
 }
