@@ -212,6 +212,15 @@ func TestNamed_FollowsRemovalOfGatewayScope(t *testing.T) {
 	}
 }
 
+func TestNamed_FollowsRemovalOfSignScope(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, oneToken("scopes: [sign]"))
+	require.True(t, f.Named("crawler").May(access.ScopeSign))
+	f.write(oneToken("scopes: [gateway]"))
+	f.now = f.now.Add(time.Second)
+	require.False(t, f.Named("crawler").May(access.ScopeSign))
+}
+
 func TestFind_KnowsATokenAsSoonAsItIsWritten(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "tokens: []\n")

@@ -267,3 +267,18 @@ func TestReport_HoldsTheRefusalOfASignedRequestAgainstNoExit(t *testing.T) {
 		}
 	}
 }
+
+func TestReport_RateLimitOfASignedRequestPausesTheWholeSite(t *testing.T) {
+	t.Parallel()
+	const header = `egressfleet; next-hop="default/a"; exit-ip="203.0.113.7"`
+	for proxy, wantExit := range map[string]string{header: "203.0.113.7", header + "; signed": ""} {
+		s, opts := gatewayOptions(t)
+		opts.View.Refresh(t.Context())
+		var pausedExits []string
+		opts.View.Bans().OnRateLimit(func(l feedback.RateLimit) { pausedExits = append(pausedExits, l.Exit) })
+		request := reportRequest(t, "admin", v1.Report{Proxy: proxy, Kind: v1.ReportRateLimited})
+		status, _ := serveReport(t, s.server.Handler(), request)
+		require.Equal(t, http.StatusOK, status, proxy)
+		require.Equal(t, []string{wantExit}, pausedExits, proxy)
+	}
+}

@@ -1,6 +1,9 @@
 package gateway
 
 import (
+	"crypto/ed25519"
+	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -61,6 +64,16 @@ func (l *signingLab) newIdentity() *botauth.Identity {
 	return &botauth.Identity{Origin: "https://bot.invalid", Keys: []botauth.Key{key}}
 }
 
+// publishedKey returns the key that a site would find in the directory.
+func (l *signingLab) publishedKey() ed25519.PublicKey {
+	_, body := l.opts.Identity.Directory(time.Now(), time.Now())
+	var directory struct{ Keys []struct{ X string } }
+	require.NoError(l.t, json.Unmarshal([]byte(body), &directory))
+	key, err := base64.RawURLEncoding.DecodeString(directory.Keys[0].X)
+	require.NoError(l.t, err)
+	return key
+}
+
 func (l *signingLab) requestsFor(path string) []seenRequest {
 	l.seenMu.Lock()
 	defer l.seenMu.Unlock()
@@ -106,6 +119,25 @@ func TestSigning_SignsEachRequestAnew(t *testing.T) {
 			inputs[r.header.Get("Signature-Input")] = true
 		}
 		assert.Len(t, inputs, 3)
+	})
+}
+
+func TestSigning_CoversTheRequestAsTheSiteReceivesIt(t *testing.T) {
+	simulateSigning(t, func(t *testing.T, l *signingLab) {
+		l.start(l.exits("a")...)
+		c := l.crawler(intercepted)
+		require.Equal(t, http.StatusOK, c.do(c.newRequest(http.MethodDelete, "/a%2Fb?q=1", nil)).status)
+		require.NotEmpty(t, l.inputOf("/a/b"))
+
+		got := l.requestsFor("/a/b")[0].header
+		base := `"@authority": ` + site + "\n" +
+			`"@method": DELETE` + "\n" +
+			`"@path": /a%2Fb` + "\n" +
+			`"signature-agent": "https://bot.invalid"` + "\n" +
+			`"@signature-params": ` + strings.TrimPrefix(got.Get("Signature-Input"), "sig1=")
+		signature, err := base64.StdEncoding.DecodeString(strings.Split(got.Get("Signature"), ":")[1])
+		require.NoError(t, err)
+		assert.True(t, ed25519.Verify(l.publishedKey(), []byte(base), signature), base)
 	})
 }
 
@@ -267,6 +299,12 @@ func TestSigning_FailsOverFromAnExitThatIsGone(t *testing.T) {
 		}
 		assert.Equal(t, map[string]int{"b": 4}, c.countExits(4))
 		assert.Equal(t, []string{"a"}, l.ejected())
+
+		inputs := map[string]bool{}
+		for _, r := range l.requestsFor("/") {
+			assert.False(t, inputs[r.header.Get("Signature-Input")], "exit %s repeats a signature", r.exit)
+			inputs[r.header.Get("Signature-Input")] = true
+		}
 	})
 }
 
@@ -280,6 +318,21 @@ func TestSigning_SignsTheFetchOfRobotsForEveryToken(t *testing.T) {
 		assert.Equal(t, http.StatusServiceUnavailable, got.status)
 		assert.NotEmpty(t, l.inputOf("/robots.txt"))
 		assert.Empty(t, l.unsigned(""))
+	})
+}
+
+func TestSigning_ARateLimitOnRobotsPausesEveryExit(t *testing.T) {
+	simulateSigning(t, func(t *testing.T, l *signingLab) {
+		l.useSites(`[{match: "*", sign: true, robots: obey, backoff: exit}]`)
+		l.respond = func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Retry-After", "20")
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+		l.start(l.exits("a", "b")...)
+		l.crawler(intercepted).get("/page")
+		sites := l.Statistics(sitestats.Query{Limit: 1}).Sites
+		require.Len(t, sites, 1)
+		assert.NotZero(t, sites[0].PausedUntil)
 	})
 }
 

@@ -89,3 +89,9 @@ func TestMergeSigning_KeepsTheWorseErrorAndTheLatestTraffic(t *testing.T) {
 		DirectoryError: "has expired", Unverifiable: true, Unsigned: []v1.UnsignedTraffic{traffic("a", 3), traffic("b", 2)},
 	}, merged.Signing)
 }
+
+func TestStatisticsOf_PassesOnWhatIsWrongWithSignatures(t *testing.T) {
+	t.Parallel()
+	signing := v1.Signing{DirectoryError: "has expired", Unverifiable: true}
+	require.Equal(t, signing, statisticsOf(sitestats.Report{Signing: signing}, nil).Signing)
+}

@@ -168,6 +168,9 @@ func TestWatch_FollowsTheDirectoryAndTheIdentity(t *testing.T) {
 		require.NotNil(t, w.Fault(), "an edit of other settings does not hide it")
 		advance(5 * retryInterval)
 		assert.Equal(t, 1, strings.Count(log.String(), "\n"))
+		found.Store(&Fault{Problem: "has expired", Severe: true})
+		advance(5 * retryInterval)
+		assert.Equal(t, 1, strings.Count(log.String(), "has expired"), "a warning that turns severe is news")
 
 		found.Store(nil)
 		advance(retryInterval + 2*time.Second)

@@ -74,11 +74,14 @@ func TestMain_FollowsTheFileOfAKey(t *testing.T) {
 		return text
 	}
 	file := tempFile(t, string(newKey()))
-	_, log := startGatewayProcess(t, "--gateway-identity-keys", file)
+	nextFile := tempFile(t, string(newKey()))
+	_, log := startGatewayProcess(t, "--gateway-identity-keys", file+","+nextFile)
 	require.NoError(t, os.WriteFile(file, newKey()[:60], 0o600))
 	fleettest.Eventually(t, func() bool { return strings.Contains(log.String(), "is not an unencrypted key") }, log)
 	require.NoError(t, os.WriteFile(file, newKey(), 0o600))
 	const applied = "applied the edited settings: gateway.identity.keys"
 	fleettest.Eventually(t, func() bool { return strings.Contains(log.String(), applied) }, log)
+	require.NoError(t, os.WriteFile(nextFile, newKey(), 0o600))
+	fleettest.Eventually(t, func() bool { return strings.Count(log.String(), applied) == 2 }, log)
 	require.NotContains(t, log.String(), "MC4CAQAw")
 }

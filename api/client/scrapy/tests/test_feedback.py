@@ -1,13 +1,16 @@
 """Tests of which responses count as evidence of a ban."""
 
+import asyncio
 import unittest
 from unittest.mock import Mock, patch
 
 from scrapy import Request
-from scrapy.http import Response
+from scrapy.http import Headers, Response
+from scrapy.settings import Settings
 
 from egressfleet_scrapy._bans import ROUNDS_TO_BAN
 from egressfleet_scrapy._feedback import Feedback
+from egressfleet_scrapy._middleware import GatewayMiddleware, _Attempt
 from egressfleet_scrapy._pauses import Pauses
 from egressfleet_scrapy._verdicts import Verdict
 
@@ -25,6 +28,22 @@ def count_bans(*attempts: tuple[str, int], parameters: str = "") -> int:
     return start.call_count
 
 
+def is_repeated_after_refusal(signature_input: str) -> bool:
+    """Passes a 403 through the middleware. It has come through a tunnel, whose requests the gateway cannot read."""
+    settings = Settings({"EGRESSFLEET_GATEWAY": "http://127.0.0.1:1"})
+    with patch("egressfleet_scrapy._middleware.check_order"):
+        middleware = GatewayMiddleware(Mock(settings=settings))
+    request = Request("https://shop.test/", headers={"Signature-Input": signature_input})
+    response = Response(request.url, status=403)
+    tunnel = Mock(connect_headers=Headers({"Proxy-Status": 'egressfleet; next-hop="a"'}))
+    middleware._attempts[request] = _Attempt(skips_cache=False, tunnel=tunnel)
+    with patch.object(Feedback, "site_answered", return_value=[]):
+        middleware._response_downloaded(request, response)
+    with patch("egressfleet_scrapy._middleware.get_retry_request") as retry:
+        asyncio.run(middleware.process_response(request, response))
+    return retry.called
+
+
 class FeedbackTest(unittest.TestCase):
     def test_bans_nobody_if_the_other_exit_gets_a_server_error(self) -> None:
         self.assertEqual(count_bans(("a", 403), ("b", 500)), 0)
@@ -34,3 +53,7 @@ class FeedbackTest(unittest.TestCase):
 
     def test_bans_nobody_for_a_signed_request(self) -> None:
         self.assertEqual(count_bans(("a", 403), ("b", 200), parameters="; signed"), 0)
+
+    def test_does_not_repeat_a_refused_request_that_the_spider_has_signed(self) -> None:
+        self.assertFalse(is_repeated_after_refusal('sig1=("@authority");tag="web-bot-auth"'))
+        self.assertTrue(is_repeated_after_refusal('sig1=("@authority");tag="payments"'))
