@@ -205,6 +205,11 @@ test-intercept: tool-temporal ## crawl with eight real clients through a gateway
 	@$(call need,intercept,curl chromium certutil scrapy node npm)
 	$(TEST_TOOLS) -v -run '^TestIntercept_' ./testsuite/e2e
 
+test-signing: tool-temporal ## crawl a site that verifies signed requests, with curl, Scrapy and Chromium
+	@$(need-linux)
+	@$(call need,signing,nginx curl chromium certutil scrapy conda-scrapy-python node npm)
+	$(TEST_TOOLS) -v -parallel 3 -run '^TestSigning_' ./testsuite/e2e
+
 test-restarts: tool-temporal ## crawl with real clients through edits, restarts and kills under `up`
 	@$(need-linux)
 	@$(call need,restarts,chromium scrapy node npm)
