@@ -251,6 +251,7 @@ func TestReport_HoldsTheRefusalOfASignedRequestAgainstNoExit(t *testing.T) {
 	}{
 		"by its header":           {v1.Report{Proxy: header + "; signed"}, false, ""},
 		"by the site's rule":      {v1.Report{Sticky: "cart", Kind: v1.ReportCaptcha}, true, ""},
+		"an unsigned request":     {v1.Report{Proxy: header}, true, "report a"},
 		"in an upstream's header": {v1.Report{Proxy: "other; signed, " + header}, false, "report a"},
 		"a timeout":               {v1.Report{Proxy: header + "; signed", Kind: v1.ReportTimeout}, true, "report a"},
 	} {

@@ -43,8 +43,11 @@ func ReadIdentityKeys(paths []string) (keys []botauth.Key, _ error) {
 	for n, path := range paths {
 		text, err := keypair.ReadPEM(path)
 		if failure, ok := errors.AsType[*fs.PathError](err); ok {
-			return nil, fmt.Errorf(`%s cannot be read: %w; name a file that "egressfleet identity create" has written`,
-				describeKeyFile(n, path), failure.Err)
+			fix := `give the path of a file that "egressfleet identity create" has written, not the key itself`
+			if errors.Is(err, fs.ErrPermission) {
+				fix = "let this user read it"
+			}
+			return nil, fmt.Errorf("%s cannot be read: %w; %s", describeKeyFile(n, path), failure.Err, fix)
 		}
 		if err != nil {
 			return nil, err
@@ -113,10 +116,12 @@ func setAgent(agent *string, value string) error {
 	return nil
 }
 
-func setDirectory(origin *string, value string) (err error) {
-	if value != "" {
-		*origin, err = botauth.ParseOrigin(value)
+func setDirectory(origin *string, value string) error {
+	if value == "" {
+		return nil
 	}
+	parsed, err := botauth.ParseOrigin(value)
+	*origin = cmp.Or(parsed, "invalid") // or validateSigning would add that it is missing
 	return err
 }
 

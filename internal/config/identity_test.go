@@ -39,7 +39,8 @@ func TestSiteCA_WorksWithoutInterception(t *testing.T) {
 
 func TestSign_NeedsADirectoryAndAKey(t *testing.T) {
 	parse := func(identity string) (Version, error) {
-		text := "installation: a\nroles: gateway\ngateway:\n  sites: [{match: a.example, sign: true}]\n  identity: " + identity
+		text := "installation: a\nroles: gateway\ngateway:\n  sites: [{match: a.example, sign: true}]\n" +
+			"  identity: " + identity
 		return Sources{File: "settings.yaml"}.Parse([]byte(text))
 	}
 	v, err := parse(`{directory: "https://Bot.example/", keys: [a.key, b.key]}`)

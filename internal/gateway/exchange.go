@@ -111,7 +111,7 @@ func (x *sender) send(ctx context.Context, u *upstream.Proxy, l basicauth.Login)
 
 	err = x.explain(err)
 	if err != nil && x.isSigned {
-		return r.afterSignedFailure(ctx, err)
+		return x.afterSignedFailure(ctx, r, err)
 	}
 	return err
 }

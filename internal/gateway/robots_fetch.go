@@ -179,7 +179,7 @@ func (x *robotsExchange) send(ctx context.Context, u *upstream.Proxy, l basicaut
 	out := *x.page
 	resp, err := x.transport.Send(ctx, &out, route)
 	if err != nil && isSigned {
-		return x.own.afterSignedFailure(ctx, x.explain(err))
+		return x.afterSignedFailure(ctx, x.own, x.explain(err))
 	}
 	if err != nil {
 		return x.explain(err)

@@ -10,6 +10,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
@@ -37,7 +38,7 @@ func (d *dispatcher) signAttempt(r *request, out *http.Request, clientsOwn http.
 	case !rule.Sign:
 	case !r.overTLS():
 		d.noteUnsigned(r, v1.UnsignedPlainHTTP)
-	case !r.grant.May(access.ScopeSign) && !r.isOwn:
+	case !d.maySign(r, out):
 		d.noteUnsigned(r, v1.UnsignedToken)
 	default:
 		out.Header = clientsOwn.Clone()
@@ -51,6 +52,22 @@ func (d *dispatcher) signAttempt(r *request, out *http.Request, clientsOwn http.
 	}
 }
 
+// maySign reports whether out may speak for the operator.
+func (d *dispatcher) maySign(r *request, out *http.Request) bool {
+	// All tokens share a site's robots.txt, so it must not depend on who asks first. A redirect can name any URL, and
+	// gets no such exception.
+	if r.isOwn && relay.PathAndQuery(out) == robots.Path {
+		return true
+	}
+	grant := r.grant
+	select {
+	case <-grant.Over(): // by an edit during the wait
+		grant = d.opts.Tokens.Named(grant.Name)
+	default:
+	}
+	return grant != nil && grant.May(access.ScopeSign)
+}
+
 func (d *dispatcher) noteUnsigned(r *request, reason v1.UnsignedReason) {
 	if !r.isOwn {
 		d.recorder.unsigned.Add(r.grant.Name, r.destination.Host, reason)
@@ -59,16 +76,24 @@ func (d *dispatcher) noteUnsigned(r *request, reason v1.UnsignedReason) {
 
 // afterSignedFailure returns the error of an attempt that was signed and sent, but got no response.
 //
-// Some sites refuse by hanging up. So unless the exit is known to have failed, r ends here, and no exit is blamed. ctx
-// is that of the attempt, which the watchdog cancels if the exit has gone silent.
-func (r *request) afterSignedFailure(ctx context.Context, err error) error {
+// Some sites refuse by hanging up. The death of the exit looks the same, and only a ping tells the two apart. If the
+// exit is alive, r ends here, and no exit is blamed. ctx is that of the attempt, which the watchdog cancels if the exit
+// has gone silent.
+func (d *dispatcher) afterSignedFailure(ctx context.Context, r *request, err error) error {
 	failure := *proxyerr.From(err)
 	exitFailed := failure.Fault == proxyerr.FaultUpstream || errors.Is(ctx.Err(), context.Canceled)
 	if exitFailed || failure.Fault == proxyerr.FaultNone {
 		return err
 	}
+	if ctx.Err() == nil {
+		err := d.dialer.Ping(ctx, r.ticket.Exit().Proxy)
+		if err != nil && proxyerr.From(err).Fault == proxyerr.FaultUpstream {
+			return err
+		}
+	}
 	r.committed.Store(true)
 	failure.Blameless = true
+	failure.Signed = true
 	return failure.WithHint("a signed request is not repeated through another exit")
 }
 

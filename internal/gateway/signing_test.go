@@ -257,7 +257,9 @@ func TestSigning_ARefusalIsNeitherRepeatedNorHeldAgainstTheExit(t *testing.T) {
 				statuses := map[int]int{}
 				for i := range 60 {
 					path := fmt.Sprint("/", i)
-					statuses[get(path).status]++
+					got := get(path)
+					statuses[got.status]++
+					require.Contains(t, got.header.Get("Proxy-Status"), "; signed")
 					advance(time.Second)
 					require.NotEmpty(t, l.inputOf(path))
 				}
@@ -347,5 +349,52 @@ func TestSigning_ShowsInTheStatistics(t *testing.T) {
 		assert.True(t, report.Sites[0].Signed)
 		assert.Zero(t, report.Signing)
 		assert.Equal(t, 1, strings.Count(l.logs.String(), "signed=true"))
+	})
+}
+
+func TestSigning_FailsOverFromAnExitThatDiesUnderTheFirstRequest(t *testing.T) {
+	simulateSigning(t, func(t *testing.T, l *signingLab) {
+		exits := l.exits("a", "b")
+		l.respond = func(w http.ResponseWriter, _ *http.Request) {
+			if w.Header().Get("X-Exit") == "a" {
+				l.setReachable(exits[0], false)
+				panic(http.ErrAbortHandler)
+			}
+		}
+		l.start(exits...)
+		assert.Equal(t, "b", l.crawler(intercepted).get("/").exit)
+		assert.Equal(t, []string{"a"}, l.ejected())
+	})
+}
+
+func TestSigning_EndsForAWaitingRequestWhoseTokenLosesTheScope(t *testing.T) {
+	simulateSigning(t, func(t *testing.T, l *signingLab) {
+		l.useSites(`[{match: "*", sign: true, rate: 0.1}]`)
+		rewrite := l.useTokens("ann: scopes: [sign]")
+		l.start(l.exits("a")...)
+		c := l.crawler("http://tls-intercept:secret-ann@")
+		c.get("/first")
+		var waiting sync.WaitGroup
+		waiting.Go(func() { c.get("/second") })
+		advance(time.Second)
+		rewrite("ann: scopes: [gateway]")
+		waiting.Wait()
+		assert.NotEmpty(t, l.inputOf("/first"))
+		assert.Empty(t, l.inputOf("/second"))
+	})
+}
+
+func TestSigning_ARedirectOfRobotsNeedsTheScope(t *testing.T) {
+	simulateSigning(t, func(t *testing.T, l *signingLab) {
+		l.useSites(`[{match: "*", sign: true, robots: obey}]`)
+		l.useTokens("bob: scopes: [gateway]")
+		l.respond = func(w http.ResponseWriter, req *http.Request) {
+			if req.URL.Path == "/robots.txt" {
+				http.Redirect(w, req, "https://other.invalid/cart", http.StatusFound)
+			}
+		}
+		l.start(l.exits("a")...)
+		l.crawler("http://tls-intercept:secret-bob@").get("/page")
+		assert.Empty(t, l.inputOf("/cart"))
 	})
 }

@@ -9,6 +9,9 @@ import (
 
 // This file words what is wrong with signed requests.
 
+const signedRefusalFix = `Run "egressfleet doctor" to check the published keys, and register them with the site or ` +
+	"its CDN. If it still refuses, stop the crawl or ask its owner."
+
 func (in Input) signingProblems() (problems []v1.FleetProblem) {
 	if in.Statistics == nil {
 		return nil
@@ -58,13 +61,17 @@ func unsignedProblem(reason v1.UnsignedReason, hosts, tokens []string) v1.FleetP
 	who := agree(len(tokens), "the token ", "the tokens ") + listOf(tokens, explain.Clean)
 	switch reason {
 	case v1.UnsignedTunnel:
+		p.Summary += " in tunnels"
 		p.Cause = "Clients with " + who + " open tunnels that the gateway does not intercept, so it cannot sign in them."
 		p.Next = "Put tls-intercept in their proxy user name, and let them trust the CA of gateway.intercept. " +
 			`"egressfleet ca create" makes one.`
 	case v1.UnsignedToken:
-		p.Cause = "A signature speaks for the operator, and " + who + agree(len(tokens), " lacks", " lack") + " the scope sign."
+		p.Summary += " for " + who
+		p.Cause = "A signature speaks for the operator, and " + who + agree(len(tokens), " lacks", " lack") +
+			" the scope sign."
 		p.Next = "Add sign to the scopes in the tokens file, if that crawler may speak for you."
 	case v1.UnsignedPlainHTTP:
+		p.Summary += " over plain HTTP"
 		p.Cause = "Clients with " + who + " use plain HTTP, where anybody on the way could repeat a signature."
 		p.Next = "Crawl https:// URLs. If a site has none, give it sign: false in gateway.sites."
 	}

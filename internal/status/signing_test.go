@@ -28,6 +28,10 @@ func TestOf_Signing(t *testing.T) {
 			},
 			[]string{`^critical KeyDirectory: `, `^critical SiteFailing: .*meant for the crawler.*register them`},
 		},
+		"a site that hangs up": {
+			func(in *status.Input) { addSite(in, failing("a.example", "siteError", 9, 9)).Signed = true },
+			[]string{`^critical SiteFailing: .*by hanging up.*register them`},
+		},
 		"one problem for each reason": {
 			with(v1.Signing{Unsigned: []v1.UnsignedTraffic{
 				{Host: "c.example", Token: "ann", Reason: v1.UnsignedPlainHTTP},

@@ -200,8 +200,7 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 			fmt.Sprintf(`"egressfleet top %s" shows whether only some exits are refused.`, name)
 		if s.Signed {
 			p.Cause += " A refusal of a signed request is meant for the crawler, so no other exit is tried."
-			p.Next = `Run "egressfleet doctor" to check the published keys, and register them with the site or its CDN. ` +
-				"If it still refuses, stop the crawl or ask its owner."
+			p.Next = signedRefusalFix
 		}
 	case "rateLimited":
 		p.Cause = "The site asks for fewer requests." + responses
@@ -222,6 +221,10 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 		p.Cause = "The site fails, or the exits cannot reach it." + cmp.Or(latest, responses)
 		p.Next = "Check its address, and try it without the proxy. If it is overloaded, slow down or try later. " +
 			fmt.Sprintf(`"egressfleet requests --failed --site %s" lists the failures.`, name)
+		if s.Signed {
+			p.Cause += " Some sites refuse a signed request by hanging up."
+			p.Next = fmt.Sprintf(`"egressfleet requests --failed --site %s" lists the failures. `, name) + signedRefusalFix
+		}
 	}
 	return p
 }

@@ -33,12 +33,12 @@ func parseExit(text string) (name, ip string) {
 	return name, ip
 }
 
-// saysSigned reports whether text is a Proxy-Status value with the gateway's parameter "signed".
-func saysSigned(text string) bool {
+// parseSigned reports whether a Proxy-Status value has the gateway's parameter "signed".
+func parseSigned(text string) (signed, isProxyStatus bool) {
 	member := gatewayMember.FindStringSubmatch(strings.TrimSpace(text))
 	if member == nil {
-		return false
+		return false, false
 	}
 	isSigned := func(p []string) bool { return p[1] == "signed" }
-	return slices.ContainsFunc(parameter.FindAllStringSubmatch(member[1], -1), isSigned)
+	return slices.ContainsFunc(parameter.FindAllStringSubmatch(member[1], -1), isSigned), true
 }

@@ -79,10 +79,13 @@ func (h *Handler) ReportProxy(
 	return reportResponse{result, state.Age}, nil
 }
 
-// isSigned reports whether a report is about a signed request. Only a Proxy-Status says so for certain. Without one, the
-// site's rule decides.
+// isSigned reports whether a report is about a signed request. Only a Proxy-Status says so for certain. Without one,
+// the site's rule decides.
 func (h *Handler) isSigned(grant *access.Grant, report v1.Report) bool {
-	return saysSigned(report.Proxy) || (h.Signs != nil && h.Signs(grant, report.Domain))
+	if signed, isProxyStatus := parseSigned(report.Proxy); isProxyStatus {
+		return signed
+	}
+	return h.Signs != nil && h.Signs(grant, report.Domain)
 }
 
 // reportState returns the state in which to look up an exit. On a gateway it may be empty.

@@ -10,7 +10,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"net/http"
-	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -84,7 +83,7 @@ func TestDirectory_ReproducesTheDraftsVector(t *testing.T) {
 	header, body := id.Directory(time.Unix(vectorCreated, 0), time.Unix(4889289600, 0))
 	const exactBody = `{"keys":[{"kty":"OKP","crv":"Ed25519","kid":"poqkLGiymh_W0uP6PZFw-dvez3QJT5SolqXBCW38r0U",` +
 		`"x":"JrQLj5P_89iXES9-vFgrIy29clF9CC_oPPsw3c5D0bs","use":"sig"}]}`
-	assert.Equal(t, []byte(exactBody), []byte(body))
+	assert.Equal(t, exactBody, body) //nolint:testifylint // the digest covers each byte
 	assert.Equal(t, http.Header{
 		"Content-Type":   {"application/http-message-signatures-directory+json"},
 		"Content-Digest": {"sha-256=:CADMT2aBdV/rqQr/NIru64ERQkCobVvllA4V0fLFDu0=:"},
@@ -156,6 +155,7 @@ func TestParseKey_NamesTheFaultAndQuotesNothing(t *testing.T) {
 		encode(pemType, otherKey):                "is not an Ed25519 key",
 		encode(pemType, testKey[:20]):            "is not an Ed25519 key",
 		encode(pemType, testKey):                 "is the test key of RFC 9421",
+		string(text[:60]):                        "is damaged or cut short",
 		string(text) + string(text):              "has more than one key",
 	} {
 		_, err := ParseKey([]byte(text))
@@ -167,9 +167,9 @@ func TestParseKey_NamesTheFaultAndQuotesNothing(t *testing.T) {
 func TestKey_CannotBePrinted(t *testing.T) {
 	private := vectorKey(t)
 	id := Identity{Keys: []Key{newKey(private)}}
-	inDecimal := strings.Trim(fmt.Sprint(private.Seed()), "[]")
+	inDecimal := strings.Trim(fmt.Sprintf("%d", private.Seed()), "[]")
 	assert.NotContains(t, fmt.Sprintf("%v %+v", id, id), inDecimal)
-	assert.NotRegexp(t, regexp.MustCompile(`0x9f, 0x83, 0x62`), fmt.Sprintf("%#v", id))
+	assert.NotRegexp(t, `0x9f, 0x83, 0x62`, fmt.Sprintf("%#v", id))
 }
 
 func TestParseOrigin(t *testing.T) {

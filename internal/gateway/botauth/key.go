@@ -55,6 +55,9 @@ func GenerateKey() (key Key, pemText []byte, err error) {
 func ParseKey(pemText []byte) (Key, error) {
 	const advice = `; make a key with "egressfleet identity create"`
 	block, rest := pem.Decode(pemText)
+	if block == nil && bytes.Contains(pemText, []byte(pemType)) {
+		return Key{}, errors.New("is damaged or cut short; restore it from a backup")
+	}
 	if block == nil || block.Type != pemType {
 		return Key{}, errors.New(`is not an unencrypted key in PEM, which begins with "BEGIN ` + pemType + `"` + advice)
 	}

@@ -28,7 +28,10 @@ const (
 	clockSkew = time.Minute
 )
 
-const republish = `publish what "egressfleet identity directory" prints`
+const (
+	republish   = `publish what "egressfleet identity directory" prints`
+	checkServer = "check its web server, and gateway.identity.directory"
+)
 
 // Fault is what is wrong with a published directory.
 type Fault struct {
@@ -43,13 +46,28 @@ type Fault struct {
 func (id *Identity) Check(ctx context.Context, roots *x509.CertPool) *Fault {
 	resp, body, err := id.fetch(ctx, roots) //nolint:bodyclose // fetch has closed it
 	if err != nil {
-		if failure, ok := errors.AsType[*url.Error](err); ok {
-			err = failure.Err // without the URL, which the caller names
-		}
-		// Verifiers may still reach it from where they are.
-		return &Fault{Problem: "cannot be fetched: " + err.Error(), Fix: "check its web server, and " + republish}
+		return fetchFault(err)
 	}
 	return id.compare(resp, body, time.Now())
+}
+
+// fetchFault is never severe, because verifiers may have a copy, or reach the server from where they are.
+func fetchFault(err error) *Fault {
+	failure, ok := errors.AsType[*url.Error](err)
+	if ok {
+		err = failure.Err // without the URL, which the caller names
+	}
+	switch {
+	case ok && failure.Timeout():
+		return &Fault{Problem: "does not answer within " + fetchTimeout.String(), Fix: checkServer}
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return &Fault{
+			Problem: "cannot be fetched: " + err.Error(),
+			Fix:     "give its server a publicly trusted certificate, or for a test add its CA to gateway.intercept.siteCA",
+		}
+	default:
+		return &Fault{Problem: "cannot be fetched: " + err.Error(), Fix: checkServer}
+	}
 }
 
 func (id *Identity) fetch(ctx context.Context, roots *x509.CertPool) (*http.Response, []byte, error) {
@@ -80,8 +98,13 @@ func (id *Identity) fetch(ctx context.Context, roots *x509.CertPool) (*http.Resp
 func severe(problem, fix string) *Fault { return &Fault{Problem: problem, Fix: fix, Severe: true} }
 
 func (id *Identity) compare(resp *http.Response, body []byte, now time.Time) *Fault {
-	if resp.StatusCode != http.StatusOK {
-		return severe(fmt.Sprintf("answers %d, but verifiers need 200 without a redirect", resp.StatusCode), republish)
+	switch answers := fmt.Sprint("answers ", resp.StatusCode); {
+	case resp.StatusCode >= http.StatusInternalServerError:
+		return &Fault{Problem: answers, Fix: checkServer}
+	case resp.Header.Get("Location") != "":
+		return severe(answers+", but verifiers follow no redirect", "serve it at that URL itself")
+	case resp.StatusCode != http.StatusOK:
+		return severe(answers+" instead of 200", republish)
 	}
 	published, fault := publishedKeys(body)
 	if fault != nil {

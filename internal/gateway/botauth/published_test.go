@@ -78,14 +78,16 @@ func TestCheck_FindsEachFaultOfAPublishedDirectory(t *testing.T) {
 			p.publish(&Identity{Origin: "https://other.invalid", Keys: id.Keys}, 0, day)
 		}, "^severe has no valid signature"},
 		"without headers": {func(p *publication, _ *Identity) { p.header.Del("Signature") }, "^severe has no valid sig"},
-		"with a newline":  {func(p *publication, _ *Identity) { p.body += "\n" }, "^severe does not match its Content-Digest"},
-		"as text":         {func(p *publication, _ *Identity) { p.header.Del("Content-Type") }, "^severe .* wrong Content-Type"},
+		"with a newline":  {func(p *publication, _ *Identity) { p.body += "\n" }, "^severe .* its Content-Digest"},
+		"as text":         {func(p *publication, _ *Identity) { p.header.Del("Content-Type") }, "^severe .*Content-Type"},
 		"a page":          {func(p *publication, _ *Identity) { p.body = "<html>" }, "^severe is not a set of keys"},
 		"too large":       {func(p *publication, _ *Identity) { p.body = strings.Repeat(" ", 1<<20) }, "^warning cannot be"},
+		"down":            {func(p *publication, _ *Identity) { p.status = http.StatusBadGateway }, "^warning answers 502"},
+		"missing":         {func(p *publication, _ *Identity) { p.status = http.StatusNotFound }, "^severe answers 404"},
 		"redirected": {func(p *publication, _ *Identity) {
 			p.status = http.StatusFound
 			p.header.Set("Location", "/elsewhere")
-		}, "^severe answers 302"},
+		}, "^severe answers 302, but verifiers follow no redirect"},
 		"with the private key": {func(p *publication, _ *Identity) {
 			p.body = strings.Replace(p.body, `"use"`, `"d":"sentinel","use"`, 1)
 		}, "^severe shows a private key, with which anybody can sign$"},

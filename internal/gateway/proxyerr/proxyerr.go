@@ -54,6 +54,7 @@ type Error struct {
 	RetryAfter time.Duration
 	Paused     bool // the site has asked for a pause, which ends after RetryAfter
 	Delayed    bool // the request's turn under a Crawl-delay has not come in time
+	Signed     bool // the site has given no response to a signed request, which the client must not repeat
 	// Rule is set if a limit of the operator or of the site refuses the request.
 	Rule v1.Rule
 

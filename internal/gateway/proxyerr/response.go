@@ -42,6 +42,9 @@ func (e *Error) header() http.Header {
 	if e.Delayed {
 		status += "; delayed"
 	}
+	if e.Signed {
+		status += "; signed"
+	}
 	if e.Rule != "" && e.Status == http.StatusForbidden { // clients take it as final
 		status += "; rule=" + string(e.Rule)
 	}

@@ -74,7 +74,9 @@ func readEntry(item document.Value) (e entry, err error) {
 	e.Match, err = normalizeMatch(item.Get("match"), e.Match)
 	var exitsErr error
 	e.selector, exitsErr = e.readExits()
-	return e, errors.Join(err, e.checkLimits(), e.checkResponses(), e.checkDeny(), exitsErr, e.checkRobots(), e.checkSigning())
+	return e, errors.Join(
+		err, e.checkLimits(), e.checkResponses(), e.checkDeny(), exitsErr, e.checkRobots(), e.checkSigning(),
+	)
 }
 
 func normalizeMatch(v document.Value, match string) (string, error) {

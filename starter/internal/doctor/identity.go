@@ -14,7 +14,7 @@ func (d *Doctor) checkIdentity(ctx context.Context) {
 	gateway := d.config.Gateway
 	id, err := gateway.Identity.Open()
 	if err != nil {
-		d.add("", failed("gateway.identity", err.Error(), "correct that file, or its path in "+folder.SettingsFile))
+		d.add("", failed("signing keys", err.Error(), "correct that file, or its path in "+folder.SettingsFile))
 		return
 	}
 	for _, path := range gateway.Identity.Keys {

@@ -18,6 +18,7 @@ type problemSources struct {
 	mu           sync.Mutex
 	settings     settingsState
 	issuer       *ca.Issuer // may be nil
+	keyFailure   string     // see identityKeys.failure
 	certificates []portCertificate
 	schedules    *scheduleMetrics // may be nil
 }
@@ -100,6 +101,9 @@ func (s *problemSources) problems(restartFix string, now time.Time) (problems []
 	}
 	for _, c := range s.certificates {
 		problems = append(problems, certificateProblems(c.section, c.pair, now)...)
+	}
+	if s.keyFailure != "" {
+		problems = append(problems, status.InvalidEdit("key for signed requests", s.keyFailure))
 	}
 	if s.issuer != nil {
 		problems = append(problems, issuerProblems(s.issuer, now)...)

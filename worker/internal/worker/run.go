@@ -158,6 +158,7 @@ type process struct {
 	ledger       *budget.Ledger    // nil without the gateway role
 	state        *statestore.Store // nil without gateway.stateDir
 	gatewayFiles gatewayFiles
+	identityKeys identityKeys
 	sources      problemSources
 	initial      config.Version // the gateway's first live settings come from it
 }

@@ -3,7 +3,6 @@ package worker
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"crypto/x509"
 	"log/slog"
 	"slices"
@@ -24,13 +23,12 @@ import (
 // settingsPollInterval is the time between two reads of the settings file.
 const settingsPollInterval = 500 * time.Millisecond
 
-// gatewayFiles is what has been loaded for gateway.intercept and gateway.identity.
+// gatewayFiles is what has been loaded for gateway.intercept.
 type gatewayFiles struct {
 	names     config.Intercept
 	siteCA    []byte
 	issuer    *ca.Issuer // follows its own files
 	siteRoots *x509.CertPool
-	keys      string // see keysDigest
 }
 
 // readSiteCA returns nil for a file that cannot be read, which Intercept.Open then reports.
@@ -43,28 +41,14 @@ func readSiteCA(names config.Intercept) []byte {
 	return text
 }
 
-// keysDigest changes when the content of a key's file does, or when it becomes unreadable.
-func keysDigest(identity config.Identity) string {
-	hash := sha256.New()
-	for _, path := range identity.Keys {
-		text, _ := limitfile.Read(path, limitfile.MaxPEM)
-		hash.Write(append(text, 0))
-	}
-	return string(hash.Sum(nil))
-}
-
 // gatewaySettings keeps the CA unless that has changed, and with it the certificates that it has issued.
 func (p *process) gatewaySettings(cfg config.Config) (gateway.Settings, error) {
 	if err := p.checkBudgets(cfg.Gateway.Budgets); err != nil {
 		return gateway.Settings{}, err
 	}
-	keys := keysDigest(cfg.Gateway.Identity) // first, so that the next poll notices an edit during Open
-	identity, err := cfg.Gateway.Identity.Open()
+	keys, err := p.identityKeys.reload(cfg.Gateway.Identity)
 	if err != nil {
 		return gateway.Settings{}, err
-	}
-	if !cfg.Gateway.Sites.Signs() {
-		identity = nil
 	}
 	names := cfg.Gateway.Intercept
 	siteCA := readSiteCA(names)
@@ -76,13 +60,12 @@ func (p *process) gatewaySettings(cfg config.Config) (gateway.Settings, error) {
 		p.gatewayFiles = gatewayFiles{names: names, siteCA: siteCA, issuer: issuer, siteRoots: siteRoots}
 		p.sources.update(func() { p.sources.issuer = issuer })
 	}
-	p.gatewayFiles.keys = keys
 	cfg.Roles = p.cfg.Roles // which share the memory until a restart
 	return gateway.Settings{
 		Sites:      cfg.Gateway.Sites,
 		Limits:     gatewayLimits(cfg, currentHeapLimit(), descriptorLimit()),
 		Agent:      cfg.Gateway.Identity.Agent,
-		Identity:   identity,
+		Identity:   p.useKeys(keys, cfg.Gateway),
 		Budgets:    cfg.Gateway.Budgets,
 		SharedRate: cfg.Gateway.SharedRate,
 		CA:         p.gatewayFiles.issuer,
@@ -127,7 +110,7 @@ type settingsInput struct{ text, siteCA, keys string }
 
 // loadedInput returns the input of the settings that are in force, which come from text.
 func (p *process) loadedInput(text []byte) settingsInput {
-	return settingsInput{text: string(text), siteCA: string(p.gatewayFiles.siteCA), keys: p.gatewayFiles.keys}
+	return settingsInput{text: string(text), siteCA: string(p.gatewayFiles.siteCA), keys: p.identityKeys.digest}
 }
 
 func (p *process) followSettings(ctx context.Context) error {
@@ -211,7 +194,7 @@ func (f *settingsFollower) apply(ctx context.Context, text []byte) {
 		if len(reloaded) == 0 && string(f.gatewayFiles.siteCA) != f.done.siteCA {
 			reloaded = []string{"gateway.intercept.siteCA"}
 		}
-		if len(reloaded) == 0 && f.gatewayFiles.keys != f.done.keys {
+		if len(reloaded) == 0 && f.identityKeys.digest != f.done.keys && f.identityKeys.failure == "" {
 			reloaded = []string{"gateway.identity.keys"}
 		}
 	}

@@ -12,7 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
+	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
 
 // newFollower returns a follower of a file with text. Its poll function writes the file, and then polls once.
@@ -90,4 +92,33 @@ func TestGatewaySettings_ReloadsTheSiteCAOnlyWhenItChanges(t *testing.T) {
 	changed, err := p.gatewaySettings(cfg)
 	require.NoError(t, err)
 	require.False(t, first.SiteRoots.Equal(changed.SiteRoots))
+}
+
+func TestGatewaySettings_KeepsAKeyWhoseFileIsGone(t *testing.T) {
+	t.Parallel()
+	key, text, err := botauth.GenerateKey()
+	require.NoError(t, err)
+	file := filepath.Join(t.TempDir(), "identity.key")
+	require.NoError(t, os.WriteFile(file, text, 0o600))
+	var cfg config.Config
+	cfg.Gateway.Identity = config.Identity{Directory: "https://bot.invalid", Keys: []string{file}}
+	p := &process{log: slog.New(slog.DiscardHandler)}
+	settings, err := p.gatewaySettings(cfg)
+	require.NoError(t, err)
+	require.Nil(t, settings.Identity, "no rule signs")
+
+	require.NoError(t, os.Remove(file))
+	cfg.Gateway.Sites = siterule.Rules{siterule.Any: {Sign: true}}
+	settings, err = p.gatewaySettings(cfg)
+	require.NoError(t, err)
+	require.Equal(t, key.ID, settings.Identity.Keys[0].ID)
+	require.Contains(t, p.sources.problems("", time.Now())[0].Summary, "key for signed requests cannot be used")
+
+	cfg.Gateway.Identity.Keys = []string{file + ".next"}
+	_, err = p.gatewaySettings(cfg)
+	require.ErrorContains(t, err, "identity.key.next cannot be read")
+	require.NoError(t, os.WriteFile(file+".next", text, 0o600))
+	_, err = p.gatewaySettings(cfg)
+	require.NoError(t, err)
+	require.Empty(t, p.sources.problems("", time.Now()))
 }

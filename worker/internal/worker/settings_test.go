@@ -77,7 +77,7 @@ func TestMain_FollowsTheFileOfAKey(t *testing.T) {
 	nextFile := tempFile(t, string(newKey()))
 	_, log := startGatewayProcess(t, "--gateway-identity-keys", file+","+nextFile)
 	require.NoError(t, os.WriteFile(file, newKey()[:60], 0o600))
-	fleettest.Eventually(t, func() bool { return strings.Contains(log.String(), "is not an unencrypted key") }, log)
+	fleettest.Eventually(t, func() bool { return strings.Contains(log.String(), "is damaged or cut short") }, log)
 	require.NoError(t, os.WriteFile(file, newKey(), 0o600))
 	const applied = "applied the edited settings: gateway.identity.keys"
 	fleettest.Eventually(t, func() bool { return strings.Contains(log.String(), applied) }, log)

@@ -13,7 +13,7 @@ MAX_PAUSE = 15 * 60  # seconds, as in the gateway
 # A value of Proxy-Connection. Without it, a request for a paused site waits at the gateway, and meanwhile counts
 # towards CONCURRENT_REQUESTS.
 FAIL_ON_PAUSE = b"fail-on-pause"
-SIGNED = "; signed"  # the last parameter of Proxy-Status
+SIGNED = "; signed"  # a parameter of Proxy-Status
 
 
 def proxy_status(headers: Headers) -> str:
@@ -44,7 +44,7 @@ def is_delayed(status: str) -> bool:
 
 def is_signed(status: str) -> bool:
     """Reports whether a Proxy-Status belongs to a response to a request with a signature of Web Bot Auth."""
-    return status.endswith(SIGNED)
+    return "signed" in _parameters_of(status)
 
 
 def has_signature(headers: Headers) -> bool:

@@ -254,7 +254,8 @@ class GatewayMiddleware:
             return response
         if attempt.met_pause:
             return rescheduled(request)
-        crawler_is_refused = attempt.verdict is Verdict.REFUSED and is_signed(attempt.status)
+        # The gateway's own error has that parameter if the site has hung up.
+        crawler_is_refused = is_signed(attempt.status) and attempt.verdict is not Verdict.RATE_LIMITED
         if rule_of(attempt.status) or crawler_is_refused:
             switch_on(request, "dont_retry")  # RETRY_HTTP_CODES may have 403
         if is_gateway_starting(attempt.status):

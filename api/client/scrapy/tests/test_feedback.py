@@ -57,3 +57,17 @@ class FeedbackTest(unittest.TestCase):
     def test_does_not_repeat_a_refused_request_that_the_spider_has_signed(self) -> None:
         self.assertFalse(is_repeated_after_refusal('sig1=("@authority");tag="web-bot-auth"'))
         self.assertTrue(is_repeated_after_refusal('sig1=("@authority");tag="payments"'))
+
+    def test_turns_off_retries_if_the_site_hangs_up_on_a_signed_request(self) -> None:
+        settings = Settings({"EGRESSFLEET_GATEWAY": "http://tls-intercept:x@127.0.0.1:1"})
+        for parameters, is_final in (("; signed", True), ("", False)):
+            with patch("egressfleet_scrapy._middleware.check_order"):
+                middleware = GatewayMiddleware(Mock(settings=settings))
+            request = Request("https://shop.test/")
+            status = f'egressfleet; error=connection_terminated{parameters}; details="none; signed; none"'
+            response = Response(request.url, status=502, headers={"Proxy-Status": status})
+            middleware._attempts[request] = _Attempt(skips_cache=False)
+            with patch.object(Feedback, "gateway_failed", return_value=False):
+                middleware._response_downloaded(request, response)
+            asyncio.run(middleware.process_response(request, response))
+            self.assertEqual(request.meta.get("dont_retry", False), is_final)
