@@ -41,7 +41,7 @@ func Tunnels() runner.Part {
 	return newPart("tunnels", "CPU per short tunnel with site rules, against HAProxy.", clients, []runner.Figure{
 		{Name: "CPU against HAProxy", Unit: "µs/tunnel", Limit: runner.RatioAtMost(1.7)},
 	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
-		cpu, err := compare(ctx, r, cpuPerTunnel(dialTunnel, r.size), egressfleetWithRules(), haproxy(""))
+		cpu, err := compare(ctx, r, cpuPerTunnel(dialTunnel, r.size), egressfleetWithRules(), haproxy(unencrypted, ""))
 		return []runner.Sample{{Value: cpu[0], Baseline: cpu[1]}}, err
 	})
 }
@@ -52,7 +52,7 @@ func Transfers() runner.Part {
 		{Name: "CPU against HAProxy, 16 MiB responses", Unit: "s/GiB", Limit: runner.RatioAtMost(0.9)},
 		{Name: "CPU against HAProxy, 16 KiB responses", Unit: "s/GiB", Limit: runner.RatioAtMost(1.2)},
 	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
-		both := []subject{egressfleet(unencrypted), haproxy(spliceOptions)}
+		both := []subject{egressfleet(unencrypted), haproxy(unencrypted, spliceOptions)}
 		bulk, err := compare(ctx, r.named("bulk"), cpuPerGiB(bulkTunnels, bulkBytes), both...)
 		if err != nil {
 			return nil, err
@@ -62,22 +62,31 @@ func Transfers() runner.Part {
 	})
 }
 
-// TLS measures what encrypting the hop to the upstream costs. The size is the number of clients.
+// TLS measures tunnels and transfers with TLS to the upstream. The size is the number of clients.
 func TLS() runner.Part {
-	return newPart("tls", "CPU with TLS to the upstream, against none.", clients, []runner.Figure{
-		{Name: "CPU against none, resumed sessions", Unit: "µs/tunnel"},
-		{Name: "CPU against none, full handshakes", Unit: "µs/tunnel"},
-		{Name: "CPU against none, bulk", Unit: "s/GiB"},
-	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
-		plain, secure, full := egressfleet(unencrypted), egressfleet(resumed), egressfleet(fullHandshakes)
-		cpu, err := compare(ctx, r, cpuPerTunnel(dialTunnel, r.size), plain, secure, full)
-		if err != nil {
-			return nil, err
+	return newPart("tls", "CPU with TLS to the upstream, against HAProxy with the same.", clients, []runner.Figure{
+		{Name: "CPU against HAProxy, resumed sessions", Unit: "µs/tunnel"},
+		{Name: "CPU against HAProxy, full handshakes", Unit: "µs/tunnel"},
+		{Name: "CPU against HAProxy, 16 MiB responses", Unit: "s/GiB"},
+		{Name: "CPU against HAProxy, 16 KiB responses", Unit: "s/GiB"},
+	}, func(ctx context.Context, r round) (samples []runner.Sample, _ error) {
+		for _, c := range []struct {
+			name    string
+			measure measurement[float64]
+			stub    encryption
+		}{
+			{"tunnels", cpuPerTunnel(dialTunnel, r.size), resumed},
+			{"tunnels", cpuPerTunnel(dialTunnel, r.size), fullHandshakes},
+			{"bulk", cpuPerGiB(bulkTunnels, bulkBytes), fullHandshakes},
+			{"small", cpuPerGiB(r.size, smallBytes), fullHandshakes},
+		} {
+			cpu, err := compare(ctx, r.named(c.name), c.measure, egressfleet(c.stub), haproxy(c.stub, ""))
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", c.name, err)
+			}
+			samples = append(samples, runner.Sample{Value: cpu[0], Baseline: cpu[1]})
 		}
-		bulk, err := compare(ctx, r.named("bulk"), cpuPerGiB(bulkTunnels, bulkBytes), plain, secure)
-		return []runner.Sample{
-			{Value: cpu[1], Baseline: cpu[0]}, {Value: cpu[2], Baseline: cpu[0]}, {Value: bulk[1], Baseline: bulk[0]},
-		}, err
+		return samples, nil
 	})
 }
 
@@ -88,7 +97,7 @@ func Idle() runner.Part {
 		{Name: "RSS beside HAProxy", Unit: "KiB/tunnel", Limit: runner.AtMost(13)},
 		{Name: "descriptors beside HAProxy", Unit: "per tunnel", Limit: runner.AtMost(2.5), Always: true},
 	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
-		cost, err := compare(ctx, r, idleFootprint(dialTunnel, r.size), egressfleet(unencrypted), haproxy(""))
+		cost, err := compare(ctx, r, idleFootprint(dialTunnel, r.size), egressfleet(unencrypted), haproxy(unencrypted, ""))
 		return []runner.Sample{
 			{Value: cost[0].kib, Baseline: cost[1].kib}, {Value: cost[0].descriptors, Baseline: cost[1].descriptors},
 		}, err

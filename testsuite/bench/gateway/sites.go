@@ -72,7 +72,7 @@ func serveSites(ctx context.Context, caFile string, addresses []string) error {
 	return group.Wait()
 }
 
-// tunnelListener returns connections after answering their CONNECT.
+// tunnelListener returns connections that begin with a CONNECT.
 type tunnelListener struct{ net.Listener }
 
 func (l tunnelListener) Accept() (net.Conn, error) {
@@ -80,11 +80,27 @@ func (l tunnelListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	// After an error, the TLS handshake fails too.
-	if _, err := http.ReadRequest(bufio.NewReader(conn)); err == nil {
-		_, _ = io.WriteString(conn, established)
+	return &tunnelConn{Conn: conn}, nil
+}
+
+// tunnelConn answers the CONNECT in its first Read. Accept cannot wait for it, because a spare
+// connection of the gateway may never send one.
+type tunnelConn struct {
+	net.Conn
+	answered bool
+}
+
+func (c *tunnelConn) Read(p []byte) (int, error) {
+	if !c.answered {
+		c.answered = true
+		if _, err := http.ReadRequest(bufio.NewReader(c.Conn)); err != nil {
+			return 0, err
+		}
+		if _, err := io.WriteString(c.Conn, established); err != nil {
+			return 0, err
+		}
 	}
-	return conn, nil
+	return c.Conn.Read(p)
 }
 
 // servePage responds to /N with N zero bytes.

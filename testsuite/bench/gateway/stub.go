@@ -5,14 +5,11 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/binary"
+	"errors"
 	"io"
 	"net"
-	"os"
-	"time"
 
 	"golang.org/x/sync/errgroup"
-
-	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
 // StubCommand is the subcommand that runs StubMain.
@@ -38,6 +35,9 @@ const (
 	httpsSites     encryption = "sites" // none to the upstream, and HTTPS inside its tunnels
 )
 
+// toUpstream reports whether the hop to the upstream has TLS.
+func (e encryption) toUpstream() bool { return e == resumed || e == fullHandshakes }
+
 var chunk = make([]byte, chunkBytes)
 
 // StubMain serves an upstream proxy on each address. It plays the site itself and dials nothing.
@@ -47,28 +47,25 @@ func StubMain(ctx context.Context, args []string, _ io.Writer) error {
 	if mode == httpsSites {
 		return serveSites(ctx, certificateFile, addresses)
 	}
-	certificate, err := certificates.Generate(time.Now().Add(time.Hour))
-	if err == nil {
-		err = os.WriteFile(certificateFile, certificate.PEM, 0o600)
-	}
+	var counter handshakeCounter
+	config, err := stubTLSConfig(mode, certificateFile, &counter)
 	if err != nil {
 		return err
 	}
-	config := certificate.Server()
-	config.SessionTicketsDisabled = mode == fullHandshakes
 	group, ctx := errgroup.WithContext(ctx)
 	for _, address := range addresses {
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
 		if err != nil {
 			return err
 		}
-		if mode != unencrypted {
+		if mode.toUpstream() {
 			l = tls.NewListener(l, config)
 		}
 		context.AfterFunc(ctx, func() { _ = l.Close() })
 		group.Go(func() error { return accept(l, serveUpstream) })
 	}
-	return group.Wait()
+	err = group.Wait()
+	return errors.Join(err, counter.write(handshakesFile(certificateFile)))
 }
 
 func accept(l net.Listener, serve func(net.Conn)) error {

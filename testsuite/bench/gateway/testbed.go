@@ -90,6 +90,10 @@ func (b *testbed) open(ctx context.Context, s subject) (err error) {
 		}
 		stub.Argv = append(stub.Argv, loopback(b.upstreams[i]))
 	}
+	if s.stub.toUpstream() {
+		// Cleanups run in reverse order, so this one follows the end of the stub.
+		b.cleanups = append(b.cleanups, func() error { return b.checkHandshakes(s.stub) })
+	}
 	if err := b.serve(ctx, stub, loopback(b.upstreams[stubPorts-1])); err != nil {
 		return err
 	}
