@@ -298,12 +298,12 @@ e2e-cluster: tool-cluster ## test failover and recovery on a Temporal cluster (r
 ##@ Benchmarks (see docs/internals/performance.md)
 
 BENCH := $(if $(SIZES),-sizes $(SIZES)) $(if $(RUNS),-runs $(RUNS))
-bench: tool-bench ## run all, for about an hour (needs haproxy); bench-NAME runs one
+bench: tool-bench ## run all, for about an hour (needs haproxy and squid); bench-NAME runs one
 	@bin/bench $(BENCH)
 
 bench-short: tool-bench ## run each once at a small size, to check that it works
 	@$(need-linux)
-	@$(call need,bench,haproxy)
+	@$(call need,bench,haproxy squid)
 	@bin/bench -short $(BENCH)
 
 bench-%: tool-bench

@@ -28,7 +28,7 @@ import (
 // parts lists the benchmarks in the order in which they run.
 func parts() []runner.Part {
 	return []runner.Part{
-		gateway.Tunnels(), gateway.Transfers(), gateway.Idle(), gateway.TLS(), gateway.Intercept(),
+		gateway.Tunnels(), gateway.Transfers(), gateway.Idle(), gateway.TLS(), gateway.Intercept(), gateway.Distance(),
 		create.Part(), cost.Part(), cost.Detection(), pool.Part(), memory.Part(), scale.Part(),
 	}
 }

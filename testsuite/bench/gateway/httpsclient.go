@@ -12,6 +12,8 @@ import (
 	"net/http"
 	"net/url"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/keypair"
@@ -28,17 +30,32 @@ func (b *testbed) createCA() (keypair.Files, error) {
 	return files, err
 }
 
-// httpsConnection is a connection that the subject intercepts.
+// httpsConnection is a connection through a proxy to an HTTPS site.
 type httpsConnection struct {
 	*http.ClientConn
 	protocol protocol
+	host     string // of its requests
 }
 
-// dial is a dialer for p's site. It never resumes a TLS session.
+const httpsPort = 443
+
+func (b *testbed) interceptingProxy() *url.URL {
+	return &url.URL{Scheme: "http", Host: b.address, User: url.UserPassword("tls-intercept", b.token)}
+}
+
+// dial is a dialer for p's site, whose connections the subject intercepts.
 func (p protocol) dial(ctx context.Context, b *testbed, _ []byte) (connection, error) {
-	proxy := &url.URL{Scheme: "http", Host: b.address, User: url.UserPassword("tls-intercept", b.token)}
+	conn, err := p.connect(ctx, b.interceptingProxy(), b.roots, httpsPort)
+	if err != nil {
+		return nil, err
+	}
+	return conn, nil
+}
+
+// connect opens a connection through proxy to p's site. It never resumes a TLS session.
+func (p protocol) connect(ctx context.Context, proxy *url.URL, roots *x509.CertPool, port int) (httpsConnection, error) {
 	transport := &http.Transport{
-		Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: b.roots}, ForceAttemptHTTP2: p == http2,
+		Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: p == http2,
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			conn, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, network, address)
 			if err == nil {
@@ -47,16 +64,19 @@ func (p protocol) dial(ctx context.Context, b *testbed, _ []byte) (connection, e
 			return conn, err
 		},
 	}
-	conn, err := transport.NewClientConn(ctx, "https", p.site+":443")
-	if err != nil {
-		return nil, err
-	}
-	return httpsConnection{conn, p}, nil
+	address := net.JoinHostPort(p.site, strconv.Itoa(port))
+	conn, err := transport.NewClientConn(ctx, "https", address)
+	return httpsConnection{ClientConn: conn, protocol: p, host: strings.TrimSuffix(address, ":443")}, err
 }
 
 func (c httpsConnection) fetch(size uint32, buffer []byte) error {
+	return c.send(http.MethodGet, nil, size, buffer)
+}
+
+// send makes a request whose response has size bytes, and checks that response.
+func (c httpsConnection) send(method string, body io.Reader, size uint32, buffer []byte) error {
 	//nolint:noctx // the connection has a deadline
-	req, err := http.NewRequest(http.MethodGet, fmt.Sprintf("https://%s/%d", c.protocol.site, size), nil)
+	req, err := http.NewRequest(method, fmt.Sprintf("https://%s/%d", c.host, size), body)
 	if err != nil {
 		return err
 	}

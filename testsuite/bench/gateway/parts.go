@@ -1,5 +1,6 @@
 // Package gateway measures the worker binary's gateway role beside HAProxy and goproxy. The
-// client, the proxy under test and a stub upstream are separate processes.
+// client, the proxy under test and a stub upstream are separate processes. The part "distance"
+// has Squid instead of the stub.
 package gateway
 
 import (
@@ -97,7 +98,9 @@ func Idle() runner.Part {
 		{Name: "RSS beside HAProxy", Unit: "KiB/tunnel", Limit: runner.AtMost(13)},
 		{Name: "descriptors beside HAProxy", Unit: "per tunnel", Limit: runner.AtMost(2.5), Always: true},
 	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
-		cost, err := compare(ctx, r, idleFootprint(dialTunnel, r.size), egressfleet(unencrypted), haproxy(unencrypted, ""))
+		// Spares have a fixed number, so they are no part of the cost of a tunnel.
+		both := []subject{egressfleet(unencrypted, noSpares), haproxy(unencrypted, "")}
+		cost, err := compare(ctx, r, idleFootprint(dialTunnel, r.size), both...)
 		return []runner.Sample{
 			{Value: cost[0].kib, Baseline: cost[1].kib}, {Value: cost[0].descriptors, Baseline: cost[1].descriptors},
 		}, err

@@ -38,27 +38,35 @@ func writeCA(certificateFile string) (files keypair.Files, certificatePEM []byte
 		os.WriteFile(files.Certificate, certificatePEM, 0o600), os.WriteFile(files.Key, keyPEM, 0o600))
 }
 
-// serveSites serves an upstream proxy on each address, with the HTTPS sites inside its tunnels.
-func serveSites(ctx context.Context, caFile string, addresses []string) error {
+// sitesTLSConfig serves the site of each protocol, with a certificate from a new CA in caFile.
+func sitesTLSConfig(caFile string) (*tls.Config, error) {
 	files, _, err := writeCA(caFile)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	issuer, err := ca.Open(files, slog.Default())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	configs := map[string]*tls.Config{}
 	for _, p := range []protocol{http1, http2} {
 		certificate, err := issuer.Certificate(p.site)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		configs[p.site] = &tls.Config{Certificates: []tls.Certificate{*certificate}, NextProtos: []string{p.alpn}}
 	}
-	config := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	return &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		return configs[hello.ServerName], nil
-	}}
+	}}, nil
+}
+
+// serveSites serves an upstream proxy on each address, with the HTTPS sites inside its tunnels.
+func serveSites(ctx context.Context, caFile string, addresses []string) error {
+	config, err := sitesTLSConfig(caFile)
+	if err != nil {
+		return err
+	}
 	server := &http.Server{Handler: http.HandlerFunc(servePage), ReadHeaderTimeout: connTimeout}
 	group, ctx := errgroup.WithContext(ctx)
 	context.AfterFunc(ctx, func() { _ = server.Close() })

@@ -17,14 +17,29 @@ func egressfleetWithRules() subject {
 		"--gateway-sites", `[{match: "*", banStatus: [403], retryBanned: true, rate: 1000000, concurrency: 10000}]`)
 }
 
+// noSpares is the flag that turns spare connections off.
+const noSpares = "--gateway-spare-connections=false"
+
+// egressfleetIntercepting intercepts the sites that the stub plays.
 func egressfleetIntercepting() subject {
 	return subject{name: "egressfleet", stub: httpsSites, start: func(ctx context.Context, b *testbed) error {
+		return intercepting(unencrypted, b.certificateFile()).start(ctx, b)
+	}}
+}
+
+// intercepting is egressfleet with a CA of its own. It verifies sites with siteCAFile.
+func intercepting(stub encryption, siteCAFile string, flags ...string) subject {
+	return subject{name: "egressfleet", stub: stub, start: func(ctx context.Context, b *testbed) error {
 		files, err := b.createCA()
 		if err != nil {
 			return err
 		}
-		return egressfleet(unencrypted, "--gateway-intercept-site-ca", b.certificateFile(),
-			"--gateway-intercept-certificate", files.Certificate, "--gateway-intercept-key", files.Key).start(ctx, b)
+		interception := []string{
+			"--gateway-intercept-site-ca", siteCAFile,
+			"--gateway-intercept-certificate", files.Certificate,
+			"--gateway-intercept-key", files.Key,
+		}
+		return egressfleet(stub, append(interception, flags...)...).start(ctx, b)
 	}}
 }
 
