@@ -44,6 +44,7 @@ type Gateway struct {
 	SiteRate               float64 // per second; 0 is unlimited
 	Sites                  siterule.Rules
 	SiteWait               time.Duration
+	SpareConnections       bool
 	SharedRate             bool // rates are for all of Peers together
 
 	Identity Identity
@@ -152,6 +153,11 @@ func gatewayLimitSettings() []setting {
 			"gateway.maxConnectionsPerToken", "gateway-max-connections-per-token", "0", "open connections " +
 				"of one token, including idle ones, and its concurrent requests; 0 is unlimited",
 			func(c *Config, v string) error { return setUpTo(&c.Gateway.MaxConnectionsPerToken, v, maxPerToken) },
+		},
+		{
+			"gateway.spareConnections", "gateway-spare-connections", on, "keep connections to busy exits ready, which " +
+				"saves each new tunnel up to two round trips",
+			func(c *Config, v string) error { return setBool(&c.Gateway.SpareConnections, v) },
 		},
 		{
 			"gateway.maxSessions", "gateway-max-sessions", auto, "sticky ids pinned to an exit; " +

@@ -28,8 +28,8 @@ func AddFlags(flags *pflag.FlagSet) {
 		switch {
 		case s.key == "roles" || s.key == keySources || s.key == keyPeers:
 			flags.StringSlice(s.flag, strings.FieldsFunc(s.def, func(r rune) bool { return r == ',' }), usage)
-		case s.def == off:
-			flags.Bool(s.flag, false, usage)
+		case s.def == off || s.def == on:
+			flags.Bool(s.flag, s.def == on, usage)
 		default:
 			flags.String(s.flag, s.def, usage)
 		}

@@ -69,8 +69,11 @@ func setWithin(dst *int, text string, lower, upper int) error {
 	return nil
 }
 
-// off is the default of every boolean setting. Their flags take no value.
-const off = "false"
+// The default of each boolean setting is one of these. Their flags need no value.
+const (
+	off = "false"
+	on  = "true"
+)
 
 func setBool(dst *bool, text string) error {
 	var ok bool

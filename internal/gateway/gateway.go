@@ -82,7 +82,7 @@ func New(opts Options) *Gateway {
 	}, opts.admissionLimits())
 	g.dialer = upstream.NewDialer(opts.Limits.AttemptTimeout, opts.Descriptors, readLogin)
 	g.dialer.Meter = opts.Ledger
-	g.transport = upstream.NewTransport(g.dialer, g.admission.Allowance)
+	g.transport = upstream.NewTransport(g.dialer, g.admission.Allowance, g.metrics.spares)
 	own := &prober{Dialer: g.dialer, transport: g.transport, admission: g.admission, opts: &g.opts, settings: g.settings}
 	g.balancer = balancer.New(balancer.Options{
 		View:         opts.View,
@@ -164,7 +164,7 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	var background sync.WaitGroup
 	background.Go(func() { g.interceptor.Run(base) })
 	background.Go(func() { g.balancer.Run(base) })
-	background.Go(func() { g.transport.Run(base) })
+	background.Go(func() { g.transport.Run(base, g.balancer.IsInUse) })
 	background.Go(func() { g.banWatch.Run(base) })
 	background.Go(func() { g.robots.run(base) })
 	background.Go(func() { g.opts.Peers.Run(base) })

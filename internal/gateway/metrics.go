@@ -7,6 +7,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
 // metrics holds the gateway's collectors. All label values come from fixed sets.
@@ -19,6 +20,7 @@ type metrics struct {
 	tunnelsClosed, tunnelsCut *prometheus.CounterVec
 	connections               prometheus.Gauge
 	connectSeconds            prometheus.Histogram
+	spares                    upstream.SpareMetrics
 }
 
 func newMetrics(opts Options) *metrics {
@@ -26,7 +28,18 @@ func newMetrics(opts Options) *metrics {
 	bytes := factory.NewCounterVec(prometheus.CounterOpts{
 		Name: "egressfleet_gateway_bytes_total", Help: "Tunnel and body bytes sent to targets and received from them.",
 	}, []string{"direction"})
+	spares := factory.NewCounterVec(prometheus.CounterOpts{
+		Name: "egressfleet_gateway_spares_total",
+		Help: "Spare connections to exits, by how they ended: used, dead when they were needed, or unused.",
+	}, []string{"result"})
 	m := &metrics{
+		spares: upstream.SpareMetrics{
+			Open: factory.NewGauge(prometheus.GaugeOpts{
+				Name: "egressfleet_gateway_spare_connections", Help: "Connections to exits that are kept ready.",
+			}),
+			Used: spares.WithLabelValues("used"), Dead: spares.WithLabelValues("dead"),
+			Unused: spares.WithLabelValues("unused"),
+		},
 		sent: bytes.WithLabelValues("sent"), received: bytes.WithLabelValues("received"),
 		requests: factory.NewCounterVec(prometheus.CounterOpts{
 			Name: "egressfleet_gateway_requests_total", Help: "Tunnels and HTTP requests, by protocol and result.",

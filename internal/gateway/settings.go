@@ -28,6 +28,7 @@ func (g *Gateway) Reconfigure(s Settings) {
 		MaxConnections: s.Limits.MaxConnections,
 		AttemptTimeout: s.Limits.AttemptTimeout,
 		MaxTunnelAge:   s.Limits.MaxTunnelAge,
+		Spares:         s.SpareConnections,
 	})
 	g.closing.SetMaxAge(s.Limits.MaxTunnelAge)
 	g.server.SetLimits(s.Limits.serverLimits())

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -81,13 +82,20 @@ func New(opts Options, limits Limits) *Controller {
 // Allowance returns how many connections to exits may stay open for a token's HTTP requests.
 //
 // Through each proxy, that is one for each of its client connections and extra streams, which is what it could
-// have there with tunnels. Idle connections also share MaxConnections with the requests under way.
+// have there with tunnels. Spares may fill what that leaves of MaxConnectionsPerToken. Idle connections and spares also
+// share MaxConnections with the requests under way.
 func (c *Controller) Allowance(token string) upstream.Allowance {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	allowed := upstream.Allowance{Idle: c.limits().MaxConnections - c.running}
+	limits := c.limits()
+	allowed := upstream.Allowance{
+		Idle:   limits.MaxConnections - c.running,
+		Spares: cmp.Or(limits.MaxConnectionsPerToken, limits.MaxConnections),
+	}
 	if a := c.accounts[token]; a != nil {
-		allowed.PerProxy = len(a.counted) + len(a.abandoned) + a.extraStreams - a.tunnels
+		held := len(a.counted) + len(a.abandoned) + a.extraStreams
+		allowed.PerProxy = held - a.tunnels
+		allowed.Spares -= held
 	}
 	return allowed
 }

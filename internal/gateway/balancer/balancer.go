@@ -154,6 +154,15 @@ func (b *Balancer) HasList() bool { return !b.inventory.current().listUnknown }
 // Candidates returns every upstream that may get requests, ejected or not. The result must not be changed.
 func (b *Balancer) Candidates() []*Candidate { return b.inventory.current().candidates }
 
+// IsInUse reports whether u is a candidate.
+func (b *Balancer) IsInUse(u *upstream.Proxy) bool {
+	t := b.inventory.current()
+	if u.Listed {
+		return t.entry(u.Name) != nil
+	}
+	return t.byKey[u.Key] != nil
+}
+
 // MatchesAny reports whether a selector matches an upstream that a token may use.
 func (b *Balancer) MatchesAny(s proxyselector.Selector, grant *access.Grant) bool {
 	return slices.ContainsFunc(b.Candidates(), func(m *Candidate) bool {

@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"time"
@@ -11,7 +12,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitecert"
 	"github.com/egressfleet/egressfleet/internal/http1/h1client"
-	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
 // acquire returns a connection for the request, together with a large window if the connection needs one.
@@ -88,26 +88,53 @@ func (x *exchange) fitMemory(ctx context.Context) error {
 // its TLS handshake.
 func (x *exchange) connect(ctx context.Context) (_ net.Conn, protocol string, _ error) {
 	to := x.to
-	if to.endsAtProxy() {
+	switch {
+	case to.endsAtProxy():
+		x.spares.trim(shareKey{to.Token, to.Proxy.Addr})
 		socket, err := x.dialer.dial(ctx, to.Proxy, to.Token)
 		return socket, "", err
-	}
-	tunnel, early, err := x.dialer.Tunnel(ctx, to.Proxy, to.Login, to.Token, to.Target.String())
-	if err != nil || to.TLSName == "" {
+	case to.TLSName == "":
+		tunnel, _, err := x.Tunnel(ctx, to.Proxy, to.Login, to.Token, to.Target.String())
 		return tunnel, "", err
-	}
-	toSite := &relay.PrefixedConn{Conn: tunnel, Pending: early}
-	secure, err := x.settings.Load().tls.handshake(ctx, toSite, to.link(x.offered))
-	if err == nil {
+	default:
+		secure, err := x.connectTLS(ctx)
+		if err != nil {
+			return nil, "", err
+		}
 		return secure, secure.ConnectionState().NegotiatedProtocol, nil
 	}
+}
 
+func (x *exchange) connectTLS(ctx context.Context) (secure *tls.Conn, err error) {
+	to := x.to
+	// A connection that later requests will share needs no spare tunnel for them.
+	leaveSpare := !to.mayShare(x.req)
+	err = x.greetSite(ctx, to, leaveSpare, func(tunnel net.Conn) (err error) {
+		secure, err = x.settings.Load().tls.handshake(ctx, tunnel, to.link(x.offered))
+		if err != nil {
+			return &failedHandshakeError{err}
+		}
+		return nil
+	})
+	if failed, ok := errors.AsType[*failedHandshakeError](err); ok {
+		return nil, x.explainHandshake(failed.error)
+	}
+	return secure, err
+}
+
+// failedHandshakeError tells a failure inside a tunnel from one to open it.
+type failedHandshakeError struct{ error }
+
+func (e *failedHandshakeError) Unwrap() error { return e.error }
+
+// explainHandshake returns the error for a failed TLS handshake with the site.
+func (x *exchange) explainHandshake(err error) error {
 	failure := handshakeError(err)
 	if chain, ok := errors.AsType[*sitecert.IncompleteChain](err); ok {
-		return nil, "", &ResendError{Failure: failure, Chain: chain}
+		return &ResendError{Failure: failure, Chain: chain}
 	}
 	if other := x.otherVersion(HTTP1); other != 0 && refusesProtocols(err) {
-		return nil, "", &ResendError{Failure: failure, Version: other}
+		return &ResendError{Failure: failure, Version: other}
 	}
-	return nil, "", failure
+	return failure
 }

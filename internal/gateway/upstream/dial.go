@@ -114,6 +114,17 @@ func (d *Dialer) Tunnel(
 	if err != nil {
 		return nil, nil, err
 	}
+	early, err = requestTunnel(ctx, socket, deadline, u, l, hostport)
+	if err != nil {
+		return nil, nil, err
+	}
+	return socket, early, nil
+}
+
+// requestTunnel turns a connection to u into a tunnel, or closes it.
+func requestTunnel(
+	ctx context.Context, socket net.Conn, deadline time.Time, u *Proxy, l basicauth.Login, hostport string,
+) (early []byte, err error) {
 	_ = socket.SetDeadline(deadline)
 	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
 	if u.Scheme == schemeSOCKS {
@@ -126,10 +137,10 @@ func (d *Dialer) Tunnel(
 	}
 	if err != nil {
 		_ = socket.Close()
-		return nil, nil, err
+		return nil, err
 	}
 	_ = socket.SetDeadline(time.Time{})
-	return socket, early, nil
+	return early, nil
 }
 
 // connect sends an HTTP CONNECT request, and returns any bytes that it read past the response.

@@ -8,4 +8,7 @@
 //
 // Transport.Send (exchange.go) picks a version of HTTP (version.go), takes or opens a connection (connect.go), and
 // sends the request on it (serverconn.go, http2.go). It returns a ResendError if the site wants the request again.
+//
+// A new tunnel starts from a spare connection if there is one. spares.go decides how many are kept, and greet.go uses
+// them.
 package upstream

@@ -17,7 +17,8 @@ const idleTimeout = 30 * time.Second
 // Allowance is how many connections may stay open. Only idle ones are closed to meet it.
 type Allowance struct {
 	PerProxy int // of one token through one proxy, in use or idle
-	Idle     int // of all tokens through all proxies
+	Spares   int // of one token at one proxy, in addition to PerProxy
+	Idle     int // of all tokens through all proxies, including spares
 }
 
 // link is what two requests must have in common to share a connection or a TLS session. Either would show

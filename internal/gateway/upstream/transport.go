@@ -22,12 +22,15 @@ type TransportSettings struct {
 	// MaxTunnelAge is how long a connection through a list entry is used, if it is not 0. A vendor's rotating
 	// endpoint changes its address only for a new connection.
 	MaxTunnelAge time.Duration
+	// Spares lets the Transport open connections before they are needed.
+	Spares bool
 }
 
 // Transport sends HTTP requests through upstreams. It is safe for concurrent use.
 type Transport struct {
 	dialer   *Dialer
 	pool     *pool
+	spares   *spares
 	memory   *http2Memory
 	demands  *demands
 	settings atomic.Pointer[connectionSettings]
@@ -41,9 +44,9 @@ type connectionSettings struct {
 }
 
 // NewTransport returns a Transport. Call Configure before the first request, and Run to close idle connections.
-func NewTransport(d *Dialer, allowance func(token string) Allowance) *Transport {
+func NewTransport(d *Dialer, allowance func(token string) Allowance, metrics SpareMetrics) *Transport {
 	memory := new(http2Memory)
-	return &Transport{
+	t := &Transport{
 		dialer:  d,
 		memory:  memory,
 		demands: &demands{sites: lru.New[demandKey, demand](maxDemands)},
@@ -54,6 +57,14 @@ func NewTransport(d *Dialer, allowance func(token string) Allowance) *Transport 
 			available: map[link][]*conn{},
 		},
 	}
+	t.spares = &spares{
+		allowance: allowance,
+		pooled:    func() int { return int(t.pool.idle.Load()) },
+		metrics:   metrics,
+		shares:    map[shareKey][]*spare{},
+		lastUse:   lru.New[spareKey, time.Time](maxRecentUses),
+	}
+	return t
 }
 
 // Configure applies to new connections. A change forgets the TLS sessions with sites, which other roots may
@@ -62,6 +73,7 @@ func (t *Transport) Configure(s TransportSettings) {
 	if old := t.settings.Load(); old != nil && old.TransportSettings == s {
 		return
 	}
+	t.spares.setEnabled(s.Spares)
 	t.memory.configure(s.MaxConnections, s.AttemptTimeout)
 	t.settings.Store(&connectionSettings{
 		TransportSettings: s,
@@ -70,9 +82,14 @@ func (t *Transport) Configure(s TransportSettings) {
 	})
 }
 
-// Run closes idle connections as they fall due, and all of them when ctx is done.
-func (t *Transport) Run(ctx context.Context) {
-	timing.Every(ctx, sweepInterval, t.pool.sweep)
+// Run closes idle connections as they fall due, and all of them when ctx is done. isInUse reports whether new
+// requests may still go to a proxy.
+func (t *Transport) Run(ctx context.Context, isInUse func(*Proxy) bool) {
+	timing.Every(ctx, sweepInterval, func() {
+		t.pool.sweep()
+		t.spares.sweep(isInUse)
+	})
+	t.spares.setEnabled(false)
 	t.pool.close()
 }
 

@@ -70,6 +70,8 @@ func (p *process) gatewaySettings(cfg config.Config) (gateway.Settings, error) {
 		SharedRate: cfg.Gateway.SharedRate,
 		CA:         p.gatewayFiles.issuer,
 		SiteRoots:  p.gatewayFiles.siteRoots,
+
+		SpareConnections: cfg.Gateway.SpareConnections,
 	}, nil
 }
 

@@ -1,0 +1,43 @@
+package gateway
+
+import (
+	"net"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+// dropPackets makes the kernel ignore what arrives for c, as a router does that has forgotten the connection.
+func dropPackets(t *testing.T, c net.Conn) {
+	acceptNothing := unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}
+	_ = relay.RawConn(c).Control(func(fd uintptr) { // which fails if c has been closed
+		program := &unix.SockFprog{Len: 1, Filter: &acceptNothing}
+		assert.NoError(t, unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, program))
+	})
+}
+
+func TestSpares_OneWhosePacketsVanishCostsNoAttempt(t *testing.T) {
+	l := newLab(t)
+	l.opts.SpareConnections = true
+	l.opts.Limits.AttemptTimeout = time.Hour
+	accepted := make(chan net.Conn, 10)
+	l.start(l.upstream("a", func(u *testUpstream, c net.Conn) {
+		accepted <- c
+		working(u, c)
+	}))
+	require.Equal(t, map[string]int{"a": 2}, l.countExits(2, ""))
+	for range 3 {
+		c := <-accepted
+		t.Cleanup(func() { _ = c.Close() })
+		dropPackets(t, c)
+	}
+	require.Equal(t, "a", l.exit(""))
+	assert.InDelta(t, 1, testutil.ToFloat64(l.metrics.spares.Dead), 0)
+	l.requireNoFailure()
+}

@@ -1,0 +1,325 @@
+package gateway
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/relay"
+	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
+)
+
+const (
+	// dialTime is how long a connection to an exit takes on the simulated clock. Nothing else takes any time.
+	dialTime      = 200 * time.Millisecond
+	spareLifetime = 30 * time.Second
+	maxSpares     = 32
+)
+
+// farLab is a lab with spares, whose exits are far away.
+type farLab struct {
+	*tlsLab
+	dials atomic.Int32
+}
+
+func simulateFar(t *testing.T, test func(*testing.T, *farLab)) {
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.opts.SpareConnections = true
+		test(t, &farLab{tlsLab: l})
+	})
+}
+
+func (l *farLab) start(upstreams ...*testUpstream) {
+	l.lab.start(upstreams...)
+	synctest.Wait()
+	l.dialer.DialTCP = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		l.dials.Add(1)
+		select {
+		case <-time.After(dialTime):
+			return l.dial(ctx, network, addr)
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// burst opens and closes n tunnels at once, and returns how many had to wait. It then lets the spares get ready.
+func (l *farLab) burst(n int, userinfo string) (slow int) {
+	var waited atomic.Int32
+	var clients sync.WaitGroup
+	for range n {
+		clients.Go(func() {
+			start := time.Now()
+			assert.NotEmpty(l.t, l.exit(userinfo))
+			if time.Since(start) > 0 {
+				waited.Add(1)
+			}
+		})
+	}
+	clients.Wait()
+	advance(time.Second)
+	return int(waited.Load())
+}
+
+// warm leaves one spare at the only exit.
+func (l *farLab) warm(userinfo string) {
+	l.burst(1, userinfo)
+	l.burst(1, userinfo)
+	require.Equal(l.t, 1, l.spareCount())
+}
+
+func (l *lab) spareCount() int { return int(testutil.ToFloat64(l.metrics.spares.Open)) }
+
+func (l *lab) requireNoFailure() {
+	require.Zero(l.t, testutil.ToFloat64(l.metrics.failovers))
+	require.Empty(l.t, l.ejected())
+}
+
+func TestSpares_FollowDemand(t *testing.T) {
+	for _, scheme := range []string{"http", "socks5", "https"} {
+		t.Run(scheme, func(t *testing.T) {
+			simulateFar(t, func(t *testing.T, l *farLab) {
+				behaviours := map[string]behaviour{"http": working, "socks5": socksProxy(login{"ann", "x"})}
+				if scheme == "https" {
+					certificate := certificates.New(t, time.Hour)
+					behaviours[scheme] = overTLS(certificate.Server())
+					l.roots = certificate.Roots()
+				}
+				u := l.upstream("a", behaviours[scheme])
+				l.useList(scheme + "://ann:x@" + u.addr)
+				l.start()
+				assert.Equal(t, 1, l.burst(1, ""))
+				assert.Zero(t, u.open.Load(), "one use is no demand")
+				assert.Equal(t, 1, l.burst(1, ""))
+				for range 100 {
+					require.Zero(t, l.burst(1, ""))
+				}
+				assert.EqualValues(t, 1, u.open.Load())
+
+				assert.Equal(t, 9, l.burst(10, ""))
+				assert.Zero(t, l.burst(10, ""))
+				assert.EqualValues(t, 10, u.open.Load())
+				l.burst(100, "")
+				assert.EqualValues(t, maxSpares, u.open.Load())
+
+				for range 10 {
+					advance(9 * time.Second)
+					require.Zero(t, l.burst(1, ""))
+				}
+				assert.LessOrEqual(t, u.open.Load(), int32(3), "the uses of the last 30 seconds")
+				advance(spareLifetime)
+				assert.Zero(t, u.open.Load())
+				assert.Zero(t, l.spareCount())
+				l.requireNoFailure()
+			})
+		})
+	}
+}
+
+func TestSpares_AreNotKeptForExitsThatAreRarelyUsed(t *testing.T) {
+	simulateFar(t, func(t *testing.T, l *farLab) {
+		l.start(l.upstreams(working, "a", "b", "c", "d")...)
+		for range 12 {
+			l.burst(1, "")
+			advance(9 * time.Second)
+		}
+		assert.EqualValues(t, 12, l.dials.Load())
+	})
+}
+
+func TestSpares_ServeEveryLoginOfAVendorOnce(t *testing.T) {
+	simulateFar(t, func(t *testing.T, l *farLab) {
+		u := l.upstream("a", working)
+		l.useList(logins(u, 50)...)
+		l.start()
+		l.warm("")
+		users := map[string]bool{}
+		for range 20 {
+			require.Zero(t, l.burst(1, ""))
+		}
+		for _, req := range u.received() {
+			users[req.Header.Get("Proxy-Authorization")] = true
+		}
+		assert.Len(t, users, 22)
+		assert.EqualValues(t, 23, l.dials.Load(), "a new connection, and so a new address, for each tunnel")
+	})
+}
+
+// closesIdle returns a proxy that sends a text and hangs up if a connection is silent for five seconds.
+func closesIdle(then behaviour, farewell string) behaviour {
+	return func(u *testUpstream, c net.Conn) {
+		_ = c.SetReadDeadline(time.Now().Add(5 * time.Second))
+		first := make([]byte, 1)
+		if _, err := c.Read(first); err != nil {
+			_, _ = io.WriteString(c, farewell)
+			if farewell != "" { // a close would refuse the gateway's write, before it reads this
+				_ = c.SetReadDeadline(time.Time{})
+				silent(u, c)
+			}
+			return
+		}
+		_ = c.SetReadDeadline(time.Time{})
+		then(u, &relay.PrefixedConn{Conn: c, Pending: first})
+	}
+}
+
+func TestSpares_ADeadOneCostsNoAttemptAndNoTime(t *testing.T) {
+	for scheme, b := range map[string]behaviour{
+		"http":   closesIdle(working, ""),
+		"HTTP":   closesIdle(working, "HTTP/1.1 408 Request Timeout\r\n\r\n"),
+		"socks5": closesIdle(socksProxy(login{"ann", "x"}), ""),
+	} {
+		simulateFar(t, func(t *testing.T, l *farLab) {
+			l.useList(strings.ToLower(scheme) + "://ann:x@" + l.upstream("a", b).addr)
+			l.start()
+			l.burst(5, "")
+			advance(10 * time.Second)
+			start := time.Now()
+			require.Equal(t, "a", l.exit(""), scheme)
+			assert.Equal(t, dialTime, time.Since(start))
+			assert.Equal(t, 1, l.spareCount(), "the others of its age are dropped")
+			assert.InDelta(t, 1, testutil.ToFloat64(l.metrics.spares.Dead), 0)
+			l.requireNoFailure()
+		})
+	}
+}
+
+func TestSpares_AnAnswerIsNotAskedForAgain(t *testing.T) {
+	simulateFar(t, func(t *testing.T, l *farLab) {
+		u := l.upstream("a", failsFor(respondsStatus(http.StatusServiceUnavailable), otherSite))
+		l.start(u)
+		l.warm("")
+		require.Equal(t, http.StatusBadGateway, l.request(protocolConnect, otherSite, "").status)
+		assert.Len(t, u.received(), 3)
+	})
+}
+
+func TestSpares_FailOverFromAnExitThatIsGone(t *testing.T) {
+	simulateFar(t, func(t *testing.T, l *farLab) {
+		exits := l.upstreams(closesIdle(working, ""), "a", "b")
+		l.start(exits...)
+		l.burst(10, "")
+		l.setReachable(exits[0], false)
+		advance(10 * time.Second)
+		assert.Equal(t, map[string]int{"b": 10}, l.countExits(10, ""))
+		assert.Equal(t, []string{"a"}, l.ejected())
+		advance(time.Second)
+		assert.EqualValues(t, exits[1].open.Load(), l.spareCount())
+	})
+}
+
+func TestSpares_CloseAtOnce(t *testing.T) {
+	for name, change := range map[string]func(*farLab){
+		"when their exit drains": func(l *farLab) { l.setFleet() },
+		"when they are turned off": func(l *farLab) {
+			l.opts.SpareConnections = false
+			l.reconfigure()
+			require.Equal(l.t, 3, l.burst(3, ""))
+		},
+		"when the gateway stops": func(l *farLab) { l.stop() },
+	} {
+		simulateFar(t, func(t *testing.T, l *farLab) {
+			u := l.upstream("a", working)
+			l.start(u)
+			l.burst(5, "")
+			require.EqualValues(t, 4, u.open.Load())
+			change(l)
+			advance(time.Second)
+			assert.Zero(t, u.open.Load(), name)
+		})
+	}
+}
+
+func TestSpares_CountTowardsTheLimits(t *testing.T) {
+	for _, limits := range []struct{ token, gateway int }{{6, 1000}, {0, 6}} {
+		simulateFar(t, func(t *testing.T, l *farLab) {
+			l.limitTokens(limits.token)
+			l.opts.Limits.MaxConnections = limits.gateway
+			u := l.upstream("a", working)
+			l.start(u)
+			l.burst(3, tokenOne)
+			l.burst(3, tokenOne)
+			require.EqualValues(t, 3, u.open.Load())
+			for range 6 {
+				l.openTunnel(tokenOne)
+				advance(dialTime)
+				require.LessOrEqual(t, u.open.Load(), int32(6))
+			}
+			assert.Zero(t, l.spareCount())
+		})
+	}
+}
+
+func TestSpares_BelongToOneToken(t *testing.T) {
+	simulateFar(t, func(t *testing.T, l *farLab) {
+		l.limitTokens(0)
+		l.start(l.upstream("a", working))
+		l.warm(tokenOne)
+		assert.Equal(t, 1, l.burst(1, tokenTwo))
+	})
+}
+
+func TestSpares_LetAPostSkipTheTunnelButNeverSendItTwice(t *testing.T) {
+	for _, http2 := range []bool{false, true} {
+		simulateFar(t, func(t *testing.T, l *farLab) {
+			l.clientHTTP2, l.siteHTTP2 = http2, http2
+			var posts atomic.Int32
+			l.handler = func(_ http.ResponseWriter, req *http.Request) {
+				posts.Add(1)
+				if body, _ := io.ReadAll(req.Body); string(body) == "hang up" {
+					l.cutSiteConnections()
+				}
+			}
+			u := l.exits("a")[0]
+			l.start(u)
+			c := l.crawler(intercepted)
+			post := func(body string) (status int, waited time.Duration) {
+				defer advance(time.Second)
+				start := time.Now()
+				return c.post(body).status, time.Since(start)
+			}
+			post("")
+			post("")
+			for i := range 5 {
+				require.Len(t, u.received(), 3+i, "its tunnel is open already")
+				status, waited := post("order")
+				require.Equal(t, http.StatusOK, status)
+				require.Zero(t, waited)
+			}
+
+			l.cutSiteConnections()
+			synctest.Wait()
+			status, _ := post("order")
+			assert.Equal(t, http.StatusOK, status)
+			l.requireNoFailure()
+			status, _ = post("hang up")
+			assert.Equal(t, http.StatusBadGateway, status)
+			assert.EqualValues(t, 9, posts.Load())
+
+			advance(spareLifetime)
+			assert.Zero(t, u.open.Load())
+		})
+	}
+}
+
+func TestSpares_AreNoTunnelsForRequestsThatShareAConnection(t *testing.T) {
+	simulateFar(t, func(t *testing.T, l *farLab) {
+		l.handler = func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Connection", "close") }
+		l.start(l.exits("a")...)
+		l.crawler(intercepted).countExits(5)
+		advance(time.Second)
+		assert.Equal(t, 5, l.siteConnections())
+		assert.Positive(t, testutil.ToFloat64(l.metrics.spares.Used))
+	})
+}

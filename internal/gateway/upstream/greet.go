@@ -1,0 +1,129 @@
+package upstream
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"os"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+// This file uses spares. The first thing that is sent on one is a greeting: a request for a tunnel, or a TLS handshake
+// with the site. It carries nothing of the client's, so it is safe to send again, and its answer proves the connection
+// to be alive. That is why a POST may use a spare, but no idle connection.
+
+// minAckTimeout is added to the time that a spare took to open. It leaves room for a lost packet.
+const minAckTimeout = 500 * time.Millisecond
+
+// greetFunc sends a greeting and awaits its answer. If that fails, it closes conn.
+type greetFunc func(conn net.Conn) error
+
+// Tunnel is Dialer.Tunnel for a client, which gets a spare connection to u if there is one.
+func (t *Transport) Tunnel(
+	ctx context.Context, u *Proxy, l basicauth.Login, token, hostport string,
+) (tunnel net.Conn, early []byte, err error) {
+	key := spareKey{shareKey: shareKey{token, u.Addr}, scheme: u.Scheme}
+	if !u.Listed {
+		key.proxy = u
+	}
+	open := func(ctx context.Context) (net.Conn, error) { return t.dialer.dial(ctx, u, token) }
+	deadline := time.Now().Add(t.dialer.timeout())
+	err = t.greet(ctx, t.takeSpare(key, u, open), open, func(conn net.Conn) (err error) {
+		tunnel = conn
+		early, err = requestTunnel(ctx, conn, deadline, u, l, hostport)
+		return err
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	return tunnel, early, nil
+}
+
+// greetSite greets a site in a tunnel. With leaveSpare, that may be a spare one, and another is opened for the next
+// request.
+func (t *Transport) greetSite(ctx context.Context, to *Route, leaveSpare bool, greet greetFunc) error {
+	u, l, token, site := to.Proxy, to.Login, to.Token, to.Target
+	openWith := func(tunnel tunnelFunc) openFunc {
+		return func(ctx context.Context) (net.Conn, error) {
+			conn, early, err := tunnel(ctx, u, l, token, site.String())
+			if err != nil {
+				return nil, err
+			}
+			return &relay.PrefixedConn{Conn: conn, Pending: early}, nil
+		}
+	}
+	var s *spare
+	if leaveSpare {
+		key := spareKey{shareKey: shareKey{token, u.Addr}, proxy: u, login: l, target: site}
+		s = t.takeSpare(key, u, openWith(t.dialer.Tunnel))
+	}
+	return t.greet(ctx, s, openWith(t.Tunnel), greet)
+}
+
+type tunnelFunc func(ctx context.Context, u *Proxy, l basicauth.Login, token, hostport string) (net.Conn, []byte, error)
+
+func (t *Transport) takeSpare(key spareKey, u *Proxy, open openFunc) *spare {
+	if key.token == "" || u.preflightLogin.Load() { // the gateway's own check, or a proxy that has just failed
+		open = nil
+	}
+	return t.spares.take(key, open)
+}
+
+// greet greets on s, or on a connection from open if s is nil or dead.
+func (t *Transport) greet(ctx context.Context, s *spare, open openFunc, greet greetFunc) error {
+	if s != nil {
+		isDead, err := t.greetOnSpare(ctx, s, greet)
+		if !isDead {
+			return err
+		}
+		t.spares.metrics.Dead.Inc()
+		// Whatever has ended it has probably ended those that were ready beside it.
+		t.spares.drop(func(other *spare) bool { return other.key == s.key && other.isReady() })
+	}
+	conn, err := open(ctx)
+	if err != nil {
+		return err
+	}
+	return greet(conn)
+}
+
+func (t *Transport) greetOnSpare(ctx context.Context, s *spare, greet greetFunc) (isDead bool, err error) {
+	select {
+	case <-s.done:
+	case <-ctx.Done():
+		t.spares.discard([]*spare{s})
+		return false, context.Cause(ctx)
+	}
+	if s.err != nil { // just now, so a connection of the request's own would have failed too
+		return false, s.err
+	}
+
+	// A router that has forgotten the connection may drop its packets without a word. Waiting for the answer would not
+	// tell that from a slow site, but the proxy's kernel acknowledges the greeting within a round trip.
+	setAckTimeout(s.conn, minAckTimeout+s.took)
+	err = greet(s.conn)
+	setAckTimeout(s.conn, 0)
+	if err != nil && ctx.Err() == nil && meansDeadConnection(err) {
+		return true, nil
+	}
+	t.spares.metrics.Used.Inc()
+	return false, err
+}
+
+// meansDeadConnection reports whether a greeting has failed without an answer to it, and before its deadline.
+func meansDeadConnection(err error) bool {
+	if refusal, ok := errors.AsType[*proxyerr.Error](err); ok {
+		return refusal.Received == http.StatusRequestTimeout // some proxies say so before they close an idle connection
+	}
+	isAnswer := errors.As(err, new(socks5.Reply)) || errors.Is(err, socks5.ErrAuth) ||
+		errors.As(err, new(*tls.CertificateVerificationError))
+	isLate := errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded)
+	return !isAnswer && !isLate
+}

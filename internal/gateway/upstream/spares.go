@@ -1,0 +1,236 @@
+package upstream
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/egressfleet/egressfleet/internal/base/lru"
+	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
+)
+
+const (
+	// maxSpares bounds one token's spares at one address. They take places that a small proxy has few of.
+	maxSpares = 32
+	// maxRecentUses bounds the kinds of connection whose latest use is remembered.
+	maxRecentUses = 4096
+)
+
+// SpareMetrics describes the spare connections. Each field is required.
+type SpareMetrics struct {
+	Open               prometheus.Gauge
+	Used, Dead, Unused prometheus.Counter
+}
+
+// spareKey is what a spare must have in common with the request that takes it.
+type spareKey struct {
+	shareKey
+	scheme string
+	// proxy is nil for a connection that ends at a list entry. It has sent no login yet, so it suits every entry of a
+	// vendor's endpoint.
+	proxy *Proxy
+	// These are zero unless the spare is a tunnel to a site.
+	login  basicauth.Login
+	target target.Target
+}
+
+// openFunc opens a connection of one spareKey.
+type openFunc func(context.Context) (net.Conn, error)
+
+// spare is a connection that is opened before it is needed, and serves one request or tunnel.
+type spare struct {
+	key     spareKey
+	started time.Time
+	cancel  context.CancelFunc
+
+	done chan struct{} // closed when the fields below are set
+	conn net.Conn
+	err  error
+	took time.Duration
+}
+
+func (s *spare) isReady() bool {
+	select {
+	case <-s.done:
+		return true
+	default:
+		return false
+	}
+}
+
+func (s *spare) close() {
+	s.cancel()
+	<-s.done
+	if s.err == nil {
+		_ = s.conn.Close()
+	}
+}
+
+// spares keeps connections ready, so that a request need not wait for the round trips that open one.
+//
+// Each request that needs a connection leaves one more spare than it found ready: it replaces the one that it takes,
+// and adds one if it had to wait. So their number grows to what a burst needs, or to what a steady crawl takes while
+// one is being opened. Nothing else opens a spare, and an unused one closes after idleTimeout. So there are never more
+// than were needed in that time, and none once the traffic has ended.
+//
+// The first use within idleTimeout leaves no spare. A rotation over a long list would otherwise open two connections
+// for each that it uses.
+//
+// The oldest spare is taken first. A proxy that is at its limit leaves new connections unanswered, and the newest
+// spares would then wait for places that the oldest hold.
+type spares struct {
+	allowance func(token string) Allowance
+	pooled    func() int // the idle connections of the pool, which share Allowance.Idle
+	metrics   SpareMetrics
+
+	mu      sync.Mutex
+	enabled bool
+	shares  map[shareKey][]*spare // oldest first, including those that are being opened
+	total   int
+	lastUse *lru.Cache[spareKey, time.Time]
+}
+
+// take returns a spare, which may still be opening, or nil. It starts the spares for later requests with open, unless
+// that is nil.
+func (p *spares) take(key spareKey, open openFunc) (taken *spare) {
+	allowed := p.allowance(key.token)
+	p.mu.Lock()
+	if !p.enabled {
+		p.mu.Unlock()
+		return nil
+	}
+	wanted := 1
+	if i := slices.IndexFunc(p.shares[key.shareKey], func(s *spare) bool { return s.key == key }); i >= 0 {
+		taken = p.shares[key.shareKey][i]
+		p.remove(taken)
+		if !taken.isReady() {
+			wanted++
+		}
+	}
+	now := time.Now()
+	last, _ := p.lastUse.Get(key)
+	p.lastUse.Add(key, now)
+	if open != nil && now.Sub(last) < idleTimeout {
+		for range min(wanted, p.room(key.shareKey, allowed)) {
+			p.start(key, open)
+		}
+	}
+	surplus := p.removeSurplus(key.shareKey, allowed)
+	p.mu.Unlock()
+	p.discard(surplus)
+	return taken
+}
+
+// trim closes the spares that must give way to another connection of a share.
+func (p *spares) trim(key shareKey) {
+	allowed := p.allowance(key.token)
+	p.mu.Lock()
+	surplus := p.removeSurplus(key, allowed)
+	p.mu.Unlock()
+	p.discard(surplus)
+}
+
+// drop closes the spares that unwanted selects, and returns the shares that had any.
+func (p *spares) drop(unwanted func(*spare) bool) (keys []shareKey) {
+	var dropped []*spare
+	p.mu.Lock()
+	for key, share := range p.shares {
+		keys = append(keys, key)
+		for _, s := range share {
+			if unwanted(s) {
+				dropped = append(dropped, s)
+			}
+		}
+	}
+	for _, s := range dropped {
+		p.remove(s)
+	}
+	p.mu.Unlock()
+	p.discard(dropped)
+	return keys
+}
+
+// sweep closes the spares that are old, beyond an allowance that has shrunk, or at a proxy that is out of use.
+func (p *spares) sweep(isInUse func(*Proxy) bool) {
+	keys := p.drop(func(s *spare) bool {
+		hasLeft := s.key.proxy != nil && !isInUse(s.key.proxy)
+		return hasLeft || time.Since(s.started) >= idleTimeout
+	})
+	for _, key := range keys {
+		p.trim(key)
+	}
+}
+
+func (p *spares) setEnabled(enabled bool) {
+	p.mu.Lock()
+	p.enabled = enabled
+	p.mu.Unlock()
+	if !enabled {
+		p.drop(func(*spare) bool { return true })
+	}
+}
+
+// discard is called without the lock, because closing TLS writes to the connection.
+func (p *spares) discard(unused []*spare) {
+	for _, s := range unused {
+		s.close()
+		p.metrics.Unused.Inc()
+	}
+}
+
+// room returns how many more spares a share may have, which is negative if it has too many. Like the methods below, it
+// needs the lock.
+func (p *spares) room(key shareKey, allowed Allowance) int {
+	inShare := min(allowed.Spares, maxSpares) - len(p.shares[key])
+	inAll := allowed.Idle - p.pooled() - p.total
+	return min(inShare, inAll)
+}
+
+func (p *spares) removeSurplus(key shareKey, allowed Allowance) (surplus []*spare) {
+	for len(p.shares[key]) > 0 && p.room(key, allowed) < 0 {
+		oldest := p.shares[key][0]
+		p.remove(oldest)
+		surplus = append(surplus, oldest)
+	}
+	return surplus
+}
+
+func (p *spares) start(key spareKey, open openFunc) {
+	ctx, cancel := context.WithCancel(context.Background())
+	s := &spare{key: key, started: time.Now(), cancel: cancel, done: make(chan struct{})}
+	p.shares[key.shareKey] = append(p.shares[key.shareKey], s)
+	p.total++
+	p.metrics.Open.Inc()
+	go func() {
+		defer close(s.done)
+		defer cancel()
+		s.conn, s.err = open(ctx)
+		s.took = time.Since(s.started)
+		if s.err != nil { // it counts against nobody, unless a request is waiting for it
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.remove(s)
+		}
+	}()
+}
+
+// remove does nothing if s has been removed before.
+func (p *spares) remove(s *spare) {
+	share := p.shares[s.key.shareKey]
+	i := slices.Index(share, s)
+	if i < 0 {
+		return
+	}
+	p.total--
+	p.metrics.Open.Dec()
+	if len(share) == 1 {
+		delete(p.shares, s.key.shareKey)
+	} else {
+		p.shares[s.key.shareKey] = slices.Delete(share, i, i+1)
+	}
+}
