@@ -56,6 +56,9 @@ type lab struct {
 	listeners sync.Map // by address; the only places that dial connects to
 	nextPort  int
 	exits     int
+	// decidesLate makes upstreams behave as they do when a connection's first byte arrives, which for a spare is long
+	// after they have accepted it.
+	decidesLate bool
 }
 
 // newLab returns a lab on loopback TCP.

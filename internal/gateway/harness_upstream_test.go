@@ -13,6 +13,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
+	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
 // behaviour serves one connection to a test upstream, which also plays the site.
@@ -51,7 +52,15 @@ func (l *lab) upstream(name string, b behaviour) *testUpstream {
 			go func() {
 				defer u.open.Add(-1)
 				defer c.Close()
-				u.behaviour.Load().(behaviour)(u, c)
+				if !l.decidesLate {
+					u.behaviour.Load().(behaviour)(u, c)
+					return
+				}
+				first := make([]byte, 1)
+				_, err := c.Read(first)
+				if current, _ := l.listeners.Load(u.addr); err == nil && current == listener {
+					u.behaviour.Load().(behaviour)(u, &relay.PrefixedConn{Conn: c, Pending: first})
+				}
 			}()
 		}
 	}()
