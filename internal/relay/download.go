@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/http1"
@@ -18,8 +19,8 @@ const (
 	// maxFrameData limits HTTP/2 DATA frames to half a TLS record. net/http keeps a buffer the size
 	// of a connection's largest frame for as long as the connection is open.
 	maxFrameData = 8 << 10
-	// headDelay is how long a response's head waits for the body, so that a short response leaves in one write.
-	headDelay = time.Millisecond
+	// gatherTime is how long the start of a response waits for the rest, so that a short one leaves in one write.
+	gatherTime = time.Millisecond
 )
 
 // download passes on a final response. If that is cut off, it panics with http.ErrAbortHandler, so that the client
@@ -28,7 +29,8 @@ func (x *exchange) download(res *http.Response) {
 	x.writeHead(res)
 	if !http1.HasBody(x.r.Method, res.StatusCode) {
 		// The read only ends the exchange. In HTTP/2 it fails if the head has a length, as that of a 304 may.
-		_, _ = x.readFirstPiece(res.Body, make([]byte, 1))
+		defer x.gather().stop()
+		_, _ = res.Body.Read(make([]byte, 1))
 		return
 	}
 	err := x.copyBody(res)
@@ -96,8 +98,8 @@ func (x *exchange) responseHeader(site http.Header) http.Header {
 	return h
 }
 
-// copyBody sends each piece as it arrives, except the last. The server sends that one after the handler has returned,
-// so that the client's next request does not find this one still counted.
+// copyBody sends each piece as it arrives, except those of the first moment and the last. The server sends that one
+// after the handler has returned, so that the client's next request does not find this one still counted.
 func (x *exchange) copyBody(res *http.Response) error {
 	pool := buffers
 	if isIntercepted(x.r) {
@@ -105,11 +107,15 @@ func (x *exchange) copyBody(res *http.Response) error {
 	}
 	buffer := pool.get()
 	defer pool.put(buffer)
+	out := x.gather()
+	defer out.stop()
 
 	var copied int64
-	n, readErr := x.readFirstPiece(res.Body, *buffer)
 	for {
-		if err := x.write((*buffer)[:n]); err != nil {
+		n, readErr := res.Body.Read(*buffer)
+		copied += int64(n)
+		isLast := readErr != nil || (copied == res.ContentLength && x.upload.complete.Load())
+		if err := out.write((*buffer)[:n], isLast); err != nil {
 			return err
 		}
 		if errors.Is(readErr, io.EOF) {
@@ -118,28 +124,48 @@ func (x *exchange) copyBody(res *http.Response) error {
 		if readErr != nil {
 			return readErr
 		}
-		copied += int64(n)
-		if isLast := copied == res.ContentLength && x.upload.complete.Load(); !isLast {
-			if err := x.control.Flush(); err != nil {
-				return err
-			}
-		}
-		n, readErr = res.Body.Read(*buffer)
 	}
 }
 
-// readFirstPiece sends the head by itself if the body takes longer than headDelay.
-func (x *exchange) readFirstPiece(body io.Reader, p []byte) (int, error) {
-	flushed := make(chan struct{})
-	timer := time.AfterFunc(headDelay, func() {
-		defer close(flushed)
-		_ = x.control.Flush()
+// gatherer leaves the start of a response in the server's buffer for gatherTime. After that it flushes each write.
+type gatherer struct {
+	*exchange
+	timer *time.Timer
+
+	mu       sync.Mutex // keeps the timer's flush apart from writes
+	isOver   bool
+	isUnused bool // the handler no longer wants a flush
+}
+
+func (x *exchange) gather() *gatherer {
+	g := &gatherer{exchange: x}
+	g.timer = time.AfterFunc(gatherTime, func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.isOver = true
+		if !g.isUnused {
+			_ = x.control.Flush()
+		}
 	})
-	n, err := body.Read(p)
-	if prevented := timer.Stop(); !prevented {
-		<-flushed
+	return g
+}
+
+func (g *gatherer) write(p []byte, isLast bool) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.isUnused = isLast
+	if err := g.exchange.write(p); err != nil || isLast || !g.isOver {
+		return err
 	}
-	return n, err
+	return g.control.Flush()
+}
+
+// stop returns once the timer can no longer flush.
+func (g *gatherer) stop() {
+	g.timer.Stop()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.isUnused = true
 }
 
 func (x *exchange) write(p []byte) error {

@@ -17,6 +17,10 @@ import (
 // maxHeldBody is how much of a body is held back, so that a short response gets a length.
 const maxHeldBody = 2 << 10
 
+// responseBuffers hold a whole TLS record. A connection borrows one for each response, and has a smaller one for
+// anything else.
+var responseBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 16<<10) }}
+
 // StatusWriter is the http.ResponseWriter of this package.
 type StatusWriter interface {
 	// WriteStatus is WriteHeader for a final response with a status such as "403 Crawler Blocked".
@@ -38,8 +42,9 @@ type response struct {
 	status string
 	head   http.Header // the header at the time of WriteHeader
 	held   []byte
-	body   io.Writer // nil until the head has been written
-	isLast bool      // on its connection
+	out    *bufio.Writer // borrowed from when the head is written
+	body   io.Writer     // nil until the head has been written
+	isLast bool          // on its connection
 
 	handlerDone bool
 }
@@ -115,7 +120,9 @@ func (w *response) start() {
 		return
 	}
 	w.WriteStatus(http.StatusOK, "200 OK")
-	h, out := w.head, w.conn.rw.Writer
+	w.out, _ = responseBuffers.Get().(*bufio.Writer)
+	w.out.Reset(w.conn.client)
+	h, out := w.head, w.out
 	isHTTP10 := http1.IsHTTP10(w.req)
 	w.isLast = w.req.Close || http1.AsksToClose(h, false) || w.conn.server.stopping.Load() || w.abandonsRequest()
 	length, err := http1.Length(h)
@@ -179,7 +186,10 @@ func (w *response) finish() (reusable bool) {
 	if framed, ok := w.body.(*http1.BodyWriter); ok {
 		tooShort = framed.End(trailer)
 	}
-	err := w.conn.rw.Flush()
+	err := w.out.Flush()
+	w.out.Reset(nil)
+	responseBuffers.Put(w.out)
+	w.out = nil
 	return err == nil && tooShort == nil && !w.isLast && w.requestBody.complete.Load()
 }
 
@@ -188,7 +198,7 @@ func (w *response) FlushError() error {
 		return http.ErrHijacked
 	}
 	w.start()
-	return w.conn.rw.Flush()
+	return w.out.Flush()
 }
 
 func (w *response) SetReadDeadline(t time.Time) error  { return w.conn.socket.SetReadDeadline(t) }
