@@ -44,8 +44,9 @@
 // The name in parentheses is where each one is kept. TestModel_AllFeaturesTogether checks the first four, apart
 // from buffers and descriptors.
 //
-//   - Everything held is counted: connections and streams (admission.Ticket.Admit), and the connections to sites
-//     with their buffers (upstream.Transport). Some descriptors always stay free (descriptors.Limit).
+//   - Everything held is counted: connections and streams (admission.Ticket.Admit), and the spares and the
+//     connections to sites with their buffers (upstream.Transport). Some descriptors always stay free
+//     (descriptors.Limit).
 //   - A request waits for nothing while it has a site's turn (admission.Ticket.Next), and is not sent once its
 //     client has left (sender.beforeSend, admission.Gate). The one exception is the wait for memory, at a site that
 //     demands HTTP/2 (upstream's fitMemory).

@@ -64,7 +64,8 @@ func labelValues() map[string]string {
 		"target":   "checked targets, such as hosts or zones; health: the configured targets, as `host:port`",
 		"resource": "quota names",
 		"result": "reloads: `ok`, `failed`; gateway: `ok`, `bad_request`, `unauthorized`, `forbidden`, `limited`, " +
-			"`no_upstream`, `upstream_error`, `target_error`, `canceled`, `challenged` (a 407 to a request without a login)",
+			"`no_upstream`, `upstream_error`, `target_error`, `canceled`, `challenged` (a 407 to a request without a login); " +
+			"spares: `used`, `dead`, `unused`",
 		"protocol":  "`connect`, `http`, `socks5`, `intercepted`",
 		"direction": "`sent` by clients, `received` by clients",
 		"state": "upstreams: `ready`, `ejected`; Pools: `desired`, `current`, `ready`, `updated`, `deleting`, " +
