@@ -69,7 +69,7 @@ func newSpareLab(t *testing.T, scheme, squidOptions string) *spareLab {
 
 func (l *spareLab) configureSquid(scheme, options string) {
 	// Squid gives up root, so it could not enter a test's own directory.
-	dir, err := os.MkdirTemp("", "squid") //nolint:usetesting // see above
+	dir, err := os.MkdirTemp("", "squid")
 	require.NoError(l.t, err)
 	l.t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	require.NoError(l.t, os.Chmod(dir, 0o777))

@@ -53,7 +53,9 @@ func (p protocol) dial(ctx context.Context, b *testbed, _ []byte) (connection, e
 }
 
 // connect opens a connection through proxy to p's site. It never resumes a TLS session.
-func (p protocol) connect(ctx context.Context, proxy *url.URL, roots *x509.CertPool, port int) (httpsConnection, error) {
+func (p protocol) connect(
+	ctx context.Context, proxy *url.URL, roots *x509.CertPool, port int,
+) (httpsConnection, error) {
 	transport := &http.Transport{
 		Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: p == http2,
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
