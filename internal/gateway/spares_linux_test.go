@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"net"
 	"testing"
 	"time"
@@ -40,4 +41,30 @@ func TestSpares_OneWhosePacketsVanishCostsNoAttempt(t *testing.T) {
 	require.Equal(t, "a", l.exit(""))
 	assert.InDelta(t, 1, testutil.ToFloat64(l.metrics.spares.Dead), 0)
 	l.requireNoFailure()
+}
+
+// With the short timeout of its greeting, a tunnel would be cut by a moment of packet loss.
+func TestSpares_LoseTheirAckTimeoutOnceInUse(t *testing.T) {
+	l := newLab(t)
+	l.opts.SpareConnections = true
+	l.start(l.upstream("a", working))
+	dialed := make(chan net.Conn, 10)
+	l.dialer.DialTCP = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c, err := l.dial(ctx, network, addr)
+		if err == nil {
+			dialed <- c
+		}
+		return c, err
+	}
+	for range 3 {
+		defer l.openTunnel("").Close()
+	}
+	require.InDelta(t, 1, testutil.ToFloat64(l.metrics.spares.Used), 0)
+	for range len(dialed) {
+		_ = relay.RawConn(<-dialed).Control(func(fd uintptr) { // which fails if it has been closed
+			timeout, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)
+			assert.NoError(t, err)
+			assert.Zero(t, timeout)
+		})
+	}
 }

@@ -323,3 +323,88 @@ func TestSpares_AreNoTunnelsForRequestsThatShareAConnection(t *testing.T) {
 		assert.Positive(t, testutil.ToFloat64(l.metrics.spares.Used))
 	})
 }
+
+func TestSpares_ASlowSiteDoesNotMakeOneDead(t *testing.T) {
+	simulateFar(t, func(t *testing.T, l *farLab) {
+		u := l.upstream("a", failsFor(hangs, otherSite))
+		l.start(u)
+		l.warm("")
+		require.Equal(t, http.StatusGatewayTimeout, l.request(protocolConnect, otherSite, "").status)
+		assert.Zero(t, testutil.ToFloat64(l.metrics.spares.Dead))
+		assert.Len(t, u.received(), 3)
+	})
+}
+
+func TestSpares_GiveWayToPlainRequests(t *testing.T) {
+	simulateFar(t, func(t *testing.T, l *farLab) {
+		l.opts.Limits.MaxConnections = 3
+		l.start(l.upstream("a", failsFor(hangs, otherSite)))
+		l.warm("")
+		for range 3 {
+			l.client().send("GET http://" + otherSite + "/ HTTP/1.1\r\nHost: " + otherSite + "\r\n\r\n")
+			synctest.Wait()
+		}
+		assert.Zero(t, l.spareCount())
+	})
+}
+
+func TestSpares_GiveWayToALowerLimit(t *testing.T) {
+	simulateFar(t, func(t *testing.T, l *farLab) {
+		u := l.upstream("a", working)
+		l.start(u)
+		l.burst(5, "")
+		l.opts.Limits.MaxConnections = 2
+		l.reconfigure()
+		advance(time.Second)
+		assert.EqualValues(t, 2, u.open.Load())
+	})
+}
+
+// warmTunnel leaves a spare tunnel to the site, and a spare connection, at the only exit.
+func (l *farLab) warmTunnel() crawler {
+	c := l.crawler(intercepted)
+	for range 2 {
+		require.Equal(l.t, http.StatusOK, c.post("").status)
+		advance(time.Second)
+	}
+	require.Equal(l.t, 2, l.spareCount())
+	return c
+}
+
+func TestSpares_ATunnelServesOnlyItsOwnSite(t *testing.T) {
+	simulateFar(t, func(t *testing.T, l *farLab) {
+		u := l.exits("a")[0]
+		l.start(u)
+		c := l.warmTunnel()
+		req := c.newRequest(http.MethodPost, "/", strings.NewReader("order"))
+		req.URL.Host, req.Host = otherSite, otherSite
+		require.Equal(t, http.StatusOK, c.do(req).status)
+		tunnels := u.received()
+		assert.Equal(t, otherSite+":443", tunnels[len(tunnels)-1].Host)
+	})
+}
+
+func TestSpares_ATunnelThroughAListEntryIsKept(t *testing.T) {
+	simulateFar(t, func(t *testing.T, l *farLab) {
+		l.useList("http://" + l.exits("a")[0].addr)
+		l.start()
+		l.warmTunnel()
+		advance(spareLifetime / 2)
+		assert.Equal(t, 2, l.spareCount())
+	})
+}
+
+func TestSpares_OneIsClosedIfItsClientLeavesWhileItOpens(t *testing.T) {
+	simulateFar(t, func(t *testing.T, l *farLab) {
+		u := l.exits("a")[0]
+		l.start(u)
+		c := l.warmTunnel()
+		c.post("") // takes the tunnel that is ready
+		c.Timeout = dialTime / 2
+		// The gateway would not see the client leave behind an unread body.
+		_, err := c.Do(c.newRequest(http.MethodPost, "/", nil)) //nolint:bodyclose // it fails
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		advance(2 * spareLifetime)
+		assert.Zero(t, u.open.Load())
+	})
+}

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -182,4 +184,47 @@ func TestForwarder_ResponseWithOwnReasonPhraseShowsWhetherItWasCut(t *testing.T)
 		require.Equal(t, "ab", string(body))
 		require.ErrorIs(t, err, want)
 	}
+}
+
+// pipeListener accepts the connections that are sent to it.
+type pipeListener chan net.Conn
+
+func (l pipeListener) Addr() net.Addr { return new(net.TCPAddr) }
+func (l pipeListener) Close() error   { return nil }
+
+func (l pipeListener) Accept() (net.Conn, error) {
+	if c, ok := <-l; ok {
+		return c, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func TestForwarder_SendsShortResponseInOneWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var responding sync.WaitGroup
+		defer responding.Wait()
+		client, front := net.Pipe() // on which a read returns no more than one write
+		defer client.Close()
+		site, back := net.Pipe()
+		defer site.Close()
+		listener := make(pipeListener)
+		defer close(listener)
+		server := h1server.New(h1server.Options{Handler: &Forwarder{Transport: dialTo(back)}, Logger: slog.Default()})
+		go func() { _ = server.Serve(t.Context(), listener) }()
+		listener <- front
+
+		half := strings.Repeat("a", 6000)
+		responding.Go(func() {
+			respond(site, "HTTP/1.1 200 OK\r\nContent-Length: 12000\r\n\r\n"+half)
+			<-time.After(gatherTime / 2)
+			_, _ = io.WriteString(site, half)
+		})
+		_, err := io.WriteString(client, get+"\r\n")
+		require.NoError(t, err)
+		received := make([]byte, 64<<10)
+		n, err := client.Read(received)
+		require.NoError(t, err)
+		_, body, _ := strings.Cut(string(received[:n]), "\r\n\r\n")
+		require.Zero(t, 2*len(half)-len(body), "bytes that the first write lacks")
+	})
 }
