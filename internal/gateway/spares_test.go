@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"crypto/tls"
 	"io"
 	"net"
 	"net/http"
@@ -406,5 +407,34 @@ func TestSpares_OneIsClosedIfItsClientLeavesWhileItOpens(t *testing.T) {
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		advance(2 * spareLifetime)
 		assert.Zero(t, u.open.Load())
+	})
+}
+
+func TestSpares_GiveWayToAnotherTokenAtOnce(t *testing.T) {
+	simulateFar(t, func(t *testing.T, l *farLab) {
+		l.limitTokens(0)
+		l.opts.Limits.MaxConnections = 4
+		l.start(l.upstream("a", working))
+		l.burst(2, tokenOne)
+		l.burst(2, tokenOne)
+		require.Equal(t, 2, l.spareCount())
+		for open := 1; open <= 4; open++ {
+			l.openTunnel(tokenTwo)
+			require.LessOrEqual(t, open+l.spareCount(), 4)
+		}
+	})
+}
+
+func TestSpares_ASitesAlertDoesNotMakeOneDead(t *testing.T) {
+	simulateFar(t, func(t *testing.T, l *farLab) {
+		l.certificate = func(string, string) (*tls.Certificate, error) { return nil, io.EOF }
+		l.start(l.exits("a")...)
+		c := l.crawler(intercepted)
+		for range 3 {
+			require.Equal(t, http.StatusBadGateway, c.post("").status)
+			advance(time.Second)
+		}
+		assert.Positive(t, testutil.ToFloat64(l.metrics.spares.Used))
+		assert.Zero(t, testutil.ToFloat64(l.metrics.spares.Dead))
 	})
 }

@@ -122,8 +122,13 @@ func meansDeadConnection(err error) bool {
 	if refusal, ok := errors.AsType[*proxyerr.Error](err); ok {
 		return refusal.Received == http.StatusRequestTimeout // some proxies say so before they close an idle connection
 	}
-	isAnswer := errors.As(err, new(socks5.Reply)) || errors.Is(err, socks5.ErrAuth) ||
-		errors.As(err, new(*tls.CertificateVerificationError))
+	proxyAnswered := errors.As(err, new(socks5.Reply)) || errors.Is(err, socks5.ErrAuth)
+	siteAnswered := errors.As(err, new(*failedHandshakeError)) && isTLSAnswer(err)
 	isLate := errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded)
-	return !isAnswer && !isLate
+	return !proxyAnswered && !siteAnswered && !isLate
+}
+
+func isTLSAnswer(err error) bool {
+	isRejected := errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, new(tls.RecordHeaderError))
+	return isRejected || isTLSAlert(err)
 }

@@ -187,15 +187,28 @@ func (p *spares) discard(unused []*spare) {
 // needs the lock.
 func (p *spares) room(key shareKey, allowed Allowance) int {
 	inShare := min(allowed.Spares, maxSpares) - len(p.shares[key])
-	inAll := allowed.Idle - p.pooled() - p.total
-	return min(inShare, inAll)
+	return min(inShare, p.roomInAll(allowed))
 }
 
+func (p *spares) roomInAll(allowed Allowance) int { return allowed.Idle - p.pooled() - p.total }
+
+// removeSurplus takes from the given share first, and then from others while there are too many in all.
 func (p *spares) removeSurplus(key shareKey, allowed Allowance) (surplus []*spare) {
-	for len(p.shares[key]) > 0 && p.room(key, allowed) < 0 {
+	removeOldest := func(key shareKey) {
 		oldest := p.shares[key][0]
 		p.remove(oldest)
 		surplus = append(surplus, oldest)
+	}
+	for len(p.shares[key]) > 0 && p.room(key, allowed) < 0 {
+		removeOldest(key)
+	}
+	for other := range p.shares {
+		if p.roomInAll(allowed) >= 0 {
+			break
+		}
+		for len(p.shares[other]) > 0 && p.roomInAll(allowed) < 0 {
+			removeOldest(other)
+		}
 	}
 	return surplus
 }

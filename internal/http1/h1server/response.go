@@ -190,6 +190,7 @@ func (w *response) finish() (reusable bool) {
 	w.out.Reset(nil)
 	responseBuffers.Put(w.out)
 	w.out = nil
+	w.body = io.Discard // a late Write must not reach the next user of the buffer
 	return err == nil && tooShort == nil && !w.isLast && w.requestBody.complete.Load()
 }
 
@@ -198,6 +199,9 @@ func (w *response) FlushError() error {
 		return http.ErrHijacked
 	}
 	w.start()
+	if w.out == nil {
+		return net.ErrClosed
+	}
 	return w.out.Flush()
 }
 
