@@ -147,6 +147,12 @@ func (g *Gateway) SessionExit(grant *access.Grant, id string) (exit, egressIP st
 // Busy reports whether an authenticated request arrived in the last ten seconds.
 func (g *Gateway) Busy() bool { return g.dispatcher.lastRequest.Within(busyWindow) }
 
+// isInUse is an upstream.InUseFunc.
+func (g *Gateway) isInUse(token string, u *upstream.Proxy) bool {
+	hasToken := g.opts.Tokens == nil || g.opts.Tokens.Named(token) != nil
+	return hasToken && g.balancer.IsInUse(u)
+}
+
 // Run serves l until ctx is done. It then closes l, and gives active requests and tunnels Limits.ShutdownGrace to
 // finish. After HandOver, it also returns once the last client has left.
 func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
@@ -164,7 +170,7 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	var background sync.WaitGroup
 	background.Go(func() { g.interceptor.Run(base) })
 	background.Go(func() { g.balancer.Run(base) })
-	background.Go(func() { g.transport.Run(base, g.balancer.IsInUse) })
+	background.Go(func() { g.transport.Run(base, g.isInUse) })
 	background.Go(func() { g.banWatch.Run(base) })
 	background.Go(func() { g.robots.run(base) })
 	background.Go(func() { g.opts.Peers.Run(base) })

@@ -30,7 +30,7 @@ func newMetrics(opts Options) *metrics {
 	}, []string{"direction"})
 	spares := factory.NewCounterVec(prometheus.CounterOpts{
 		Name: "egressfleet_gateway_spares_total",
-		Help: "Spare connections to exits, by how they ended: used, dead when they were needed, or unused.",
+		Help: "Spare connections to exits, by how they ended: used, dead because the exit closed them, or unused.",
 	}, []string{"result"})
 	m := &metrics{
 		spares: upstream.SpareMetrics{

@@ -179,6 +179,7 @@ func TestSpares_ADeadOneCostsNoAttemptAndNoTime(t *testing.T) {
 	for scheme, b := range map[string]behaviour{
 		"http":   closesIdle(working, ""),
 		"HTTP":   closesIdle(working, "HTTP/1.1 408 Request Timeout\r\n\r\n"),
+		"Http":   closesIdle(working, "HTTP/1.1 407 Proxy Authentication Required\r\n\r\n"),
 		"socks5": closesIdle(socksProxy(login{"ann", "x"}), ""),
 	} {
 		simulateFar(t, func(t *testing.T, l *farLab) {
@@ -189,8 +190,8 @@ func TestSpares_ADeadOneCostsNoAttemptAndNoTime(t *testing.T) {
 			start := time.Now()
 			require.Equal(t, "a", l.exit(""), scheme)
 			assert.Equal(t, dialTime, time.Since(start))
-			assert.Equal(t, 1, l.spareCount(), "the others of its age are dropped")
-			assert.InDelta(t, 1, testutil.ToFloat64(l.metrics.spares.Dead), 0)
+			assert.Equal(t, 1, l.spareCount())
+			assert.InDelta(t, 4, testutil.ToFloat64(l.metrics.spares.Dead), 0)
 			l.requireNoFailure()
 		})
 	}
@@ -228,6 +229,7 @@ func TestSpares_CloseAtOnce(t *testing.T) {
 			l.reconfigure()
 			require.Equal(l.t, 3, l.burst(3, ""))
 		},
+		"when the rules change":  func(l *farLab) { l.editSites(`[{match: shop.invalid, deny: true}]`) },
 		"when the gateway stops": func(l *farLab) { l.stop() },
 	} {
 		simulateFar(t, func(t *testing.T, l *farLab) {
@@ -349,15 +351,17 @@ func TestSpares_GiveWayToPlainRequests(t *testing.T) {
 	})
 }
 
-func TestSpares_GiveWayToALowerLimit(t *testing.T) {
+func TestSpares_GiveWayToClientsThatHaveSentNothingYet(t *testing.T) {
 	simulateFar(t, func(t *testing.T, l *farLab) {
-		u := l.upstream("a", working)
-		l.start(u)
-		l.burst(5, "")
-		l.opts.Limits.MaxConnections = 2
-		l.reconfigure()
+		l.limitTokens(6)
+		l.start(l.upstream("a", working))
+		l.burst(3, tokenOne)
+		require.Equal(t, 2, l.spareCount())
+		for range 5 {
+			l.rawTLS(site+":443", site)
+		}
 		advance(time.Second)
-		assert.EqualValues(t, 2, u.open.Load())
+		assert.Equal(t, 1, l.spareCount())
 	})
 }
 
@@ -437,4 +441,96 @@ func TestSpares_ASitesAlertDoesNotMakeOneDead(t *testing.T) {
 		assert.Positive(t, testutil.ToFloat64(l.metrics.spares.Used))
 		assert.Zero(t, testutil.ToFloat64(l.metrics.spares.Dead))
 	})
+}
+
+func TestSpares_CloseWithTheirTokenOrListEntry(t *testing.T) {
+	simulateFar(t, func(t *testing.T, l *farLab) {
+		rewrite := l.limitTokens(0)
+		u := l.upstream("a", working)
+		list := l.useList(u.addr)
+		l.start()
+		l.burst(3, tokenOne)
+		l.burst(3, tokenTwo)
+		require.Equal(t, 4, l.spareCount())
+		rewrite("two: scopes: [gateway]")
+		advance(5 * time.Second)
+		assert.Equal(t, 2, l.spareCount())
+		writeLines(t, list, "192.0.2.1:8080")
+		advance(10 * time.Second)
+		assert.Zero(t, u.open.Load())
+	})
+}
+
+func TestSpares_AreNoTunnelsToASiteWithAConcurrency(t *testing.T) {
+	simulateFar(t, func(t *testing.T, l *farLab) {
+		l.useSites(`[{match: shop.invalid, concurrency: 1}]`)
+		l.start(l.exits("a")...)
+		for range 4 {
+			require.Equal(t, http.StatusOK, l.crawler(intercepted).post("").status)
+			advance(time.Second)
+		}
+		assert.Equal(t, 4, l.siteConnections())
+	})
+}
+
+// hasPlaces returns a proxy that serves a number of connections at once. Any other gets a refusal, or waits if that is
+// "wait".
+func hasPlaces(n int, refusal string) behaviour {
+	places := make(chan struct{}, n)
+	return func(u *testUpstream, c net.Conn) {
+		select {
+		case places <- struct{}{}:
+		default:
+			if refusal != "wait" {
+				_, _ = io.WriteString(c, refusal)
+				return
+			}
+			places <- struct{}{}
+		}
+		defer func() { <-places }()
+		working(u, c)
+	}
+}
+
+func TestSpares_GiveWayAtAProxyThatIsFull(t *testing.T) {
+	for _, refusal := range []string{"wait", "", "HTTP/1.1 429 Full\r\n\r\n", "HTTP/1.1 503 Full\r\n\r\n"} {
+		for _, p := range []protocol{protocolConnect, protocolHTTP} {
+			if p == protocolHTTP && refusal != "wait" {
+				continue // its refusal cannot be told from the site's
+			}
+			simulateFar(t, func(t *testing.T, l *farLab) {
+				l.limitTokens(0)
+				vendor := hasPlaces(4, refusal)
+				l.useList(l.upstream("a", vendor).addr, l.upstream("b", vendor).addr)
+				l.start()
+				var open []*client
+				for range 3 {
+					open = append(open, l.openTunnel(tokenOne))
+					advance(time.Second)
+				}
+				require.Equal(t, 1, l.spareCount(), "it has the last place")
+
+				token := tokenTwo
+				if strings.Contains(refusal, "503") { // it may be about the site, so only the refusal of a spare is a sign
+					token = tokenOne
+				}
+				got := l.request(p, site, token)
+				require.Equal(t, http.StatusOK, got.status, refusal)
+				assert.Empty(t, l.ejected())
+				for _, c := range open {
+					require.NoError(t, c.Close())
+				}
+				advance(time.Second)
+				for range 5 {
+					l.burst(4, tokenOne)
+				}
+				assert.Zero(t, l.spareCount(), refusal)
+				advance(5 * time.Minute)
+				for range 3 {
+					l.burst(1, tokenOne)
+				}
+				assert.Equal(t, 1, l.spareCount())
+			})
+		}
+	}
 }

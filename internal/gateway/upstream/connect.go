@@ -108,7 +108,7 @@ func (x *exchange) connect(ctx context.Context) (_ net.Conn, protocol string, _ 
 func (x *exchange) connectTLS(ctx context.Context) (secure *tls.Conn, err error) {
 	to := x.to
 	// A connection that later requests will share needs no spare tunnel for them.
-	leaveSpare := !to.mayShare(x.req)
+	leaveSpare := !to.mayShare(x.req) && !to.NoSpareTunnel
 	err = x.greetSite(ctx, to, leaveSpare, func(tunnel net.Conn) (err error) {
 		secure, err = x.settings.Load().tls.handshake(ctx, tunnel, to.link(x.offered))
 		if err != nil {

@@ -43,6 +43,9 @@ type Dialer struct {
 	// readLogin reads a secret again. It returns nil if that fails.
 	readLogin func(v1.SecretRef) *basicauth.Login
 
+	// onStall is called if a proxy is slow to take a connection.
+	onStall func(*Proxy)
+
 	// sessions holds the TLS sessions of list entries, by host. Each fleet proxy keeps its own.
 	sessions tls.ClientSessionCache
 }
@@ -56,6 +59,7 @@ func NewDialer(timeout time.Duration, limit descriptors.Limit, readLogin func(v1
 	d := &Dialer{
 		DialTCP:   tcp.DialContext,
 		readLogin: readLogin,
+		onStall:   func(*Proxy) {},
 		sessions:  tls.NewLRUClientSessionCache(maxListSessions),
 	}
 	d.SetTimeout(timeout)
@@ -71,6 +75,7 @@ func (d *Dialer) timeout() time.Duration { return time.Duration(d.attemptTimeout
 func (d *Dialer) dial(ctx context.Context, u *Proxy, token string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout()/2)
 	defer cancel()
+	defer d.watchForStall(u)()
 	conn, err := d.DialTCP(ctx, "tcp", u.Addr)
 	if err != nil {
 		return nil, dialError(err)

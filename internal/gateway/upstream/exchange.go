@@ -50,6 +50,9 @@ func (t *Transport) Send(ctx context.Context, req *http.Request, to Route) (*htt
 	if errors.Is(err, errStaleConn) {
 		resp, err = x.run(ctx)
 	}
+	if err != nil && to.endsAtProxy() && ctx.Err() == nil {
+		t.giveWayAfter(to.Proxy, err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -59,6 +62,7 @@ func (t *Transport) Send(ctx context.Context, req *http.Request, to Route) (*htt
 	if to.endsAtProxy() || resp.StatusCode == http.StatusProxyAuthRequired {
 		if failure := errorPage(resp); failure != nil {
 			_ = resp.Body.Close()
+			t.giveWayAfter(to.Proxy, failure)
 			return nil, failure
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
@@ -35,7 +36,7 @@ func (t *Transport) Tunnel(
 	}
 	open := func(ctx context.Context) (net.Conn, error) { return t.dialer.dial(ctx, u, token) }
 	deadline := time.Now().Add(t.dialer.timeout())
-	err = t.greet(ctx, t.takeSpare(key, u, open), open, func(conn net.Conn) (err error) {
+	err = t.greet(ctx, u, t.spares.take(key, u, open), open, func(conn net.Conn) (err error) {
 		tunnel = conn
 		early, err = requestTunnel(ctx, conn, deadline, u, l, hostport)
 		return err
@@ -62,22 +63,39 @@ func (t *Transport) greetSite(ctx context.Context, to *Route, leaveSpare bool, g
 	var s *spare
 	if leaveSpare {
 		key := spareKey{shareKey: shareKey{token, u.Addr}, proxy: u, login: l, target: site}
-		s = t.takeSpare(key, u, openWith(t.dialer.Tunnel))
+		s = t.spares.take(key, u, openWith(t.dialer.Tunnel))
 	}
-	return t.greet(ctx, s, openWith(t.Tunnel), greet)
+	return t.greet(ctx, u, s, openWith(t.Tunnel), greet)
 }
 
 type tunnelFunc func(ctx context.Context, u *Proxy, l basicauth.Login, token, hostport string) (net.Conn, []byte, error)
 
-func (t *Transport) takeSpare(key spareKey, u *Proxy, open openFunc) *spare {
-	if key.token == "" || u.preflightLogin.Load() { // the gateway's own check, or a proxy that has just failed
-		open = nil
+// greet greets through u, on s if that is not nil. If spares may have taken its place at u, it tries once more.
+func (t *Transport) greet(ctx context.Context, u *Proxy, s *spare, open openFunc, greet greetFunc) error {
+	start := time.Now()
+	err := t.greetOnce(ctx, s, open, greet)
+	if err == nil || ctx.Err() != nil || errors.As(err, new(*failedHandshakeError)) {
+		return err
 	}
-	return t.spares.take(key, open)
+	t.giveWayAfter(u, err)
+	if proxyerr.From(err).IsTimeout() || !t.spares.gaveWaySince(u, start) {
+		return err
+	}
+	if err := sleep.For(ctx, makeRoomTime); err != nil {
+		return err
+	}
+	return t.greetOnce(ctx, nil, open, greet)
 }
 
-// greet greets on s, or on a connection from open if s is nil or dead.
-func (t *Transport) greet(ctx context.Context, s *spare, open openFunc, greet greetFunc) error {
+// giveWayAfter closes the spares at u if err may mean that u is full.
+func (t *Transport) giveWayAfter(u *Proxy, err error) {
+	if fault := proxyerr.From(err).Fault; fault == proxyerr.FaultUpstream || fault == proxyerr.FaultUnclear {
+		t.spares.giveWay(u)
+	}
+}
+
+// greetOnce greets on s, or on a connection from open if s is nil or dead.
+func (t *Transport) greetOnce(ctx context.Context, s *spare, open openFunc, greet greetFunc) error {
 	if s != nil {
 		isDead, err := t.greetOnSpare(ctx, s, greet)
 		if !isDead {
@@ -96,13 +114,17 @@ func (t *Transport) greet(ctx context.Context, s *spare, open openFunc, greet gr
 
 func (t *Transport) greetOnSpare(ctx context.Context, s *spare, greet greetFunc) (isDead bool, err error) {
 	select {
-	case <-s.done:
+	case <-s.opened:
 	case <-ctx.Done():
 		t.spares.discard([]*spare{s})
 		return false, context.Cause(ctx)
 	}
 	if s.err != nil { // just now, so a connection of the request's own would have failed too
 		return false, s.err
+	}
+	if usable := s.claim(); !usable {
+		s.close()
+		return true, nil
 	}
 
 	// A router that has forgotten the connection may drop its packets without a word. Waiting for the answer would not

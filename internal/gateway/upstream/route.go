@@ -22,6 +22,8 @@ type Route struct {
 	ClientVersion Version
 	// DemandedVersion is 0, or comes from the ResendError of an earlier attempt.
 	DemandedVersion Version
+	// NoSpareTunnel is set for a site that must get no connection before its request.
+	NoSpareTunnel bool
 	// BeforeSend, if set, is called each time that a connection is ready. It may replace the Header of the request.
 	// Its error stops the request.
 	BeforeSend func(*http.Request, Version) error

@@ -2,7 +2,6 @@ package upstream
 
 import (
 	"context"
-	"net"
 	"slices"
 	"sync"
 	"time"
@@ -10,8 +9,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/egressfleet/egressfleet/internal/base/lru"
-	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
-	"github.com/egressfleet/egressfleet/internal/gateway/target"
 )
 
 const (
@@ -21,54 +18,13 @@ const (
 	maxRecentUses = 4096
 )
 
+// InUseFunc reports whether a token may still send requests through a proxy.
+type InUseFunc func(token string, u *Proxy) bool
+
 // SpareMetrics describes the spare connections. Each field is required.
 type SpareMetrics struct {
 	Open               prometheus.Gauge
 	Used, Dead, Unused prometheus.Counter
-}
-
-// spareKey is what a spare must have in common with the request that takes it.
-type spareKey struct {
-	shareKey
-	scheme string
-	// proxy is nil for a connection that ends at a list entry. It has sent no login yet, so it suits every entry of a
-	// vendor's endpoint.
-	proxy *Proxy
-	// These are zero unless the spare is a tunnel to a site.
-	login  basicauth.Login
-	target target.Target
-}
-
-// openFunc opens a connection of one spareKey.
-type openFunc func(context.Context) (net.Conn, error)
-
-// spare is a connection that is opened before it is needed, and serves one request or tunnel.
-type spare struct {
-	key     spareKey
-	started time.Time
-	cancel  context.CancelFunc
-
-	done chan struct{} // closed when the fields below are set
-	conn net.Conn
-	err  error
-	took time.Duration
-}
-
-func (s *spare) isReady() bool {
-	select {
-	case <-s.done:
-		return true
-	default:
-		return false
-	}
-}
-
-func (s *spare) close() {
-	s.cancel()
-	<-s.done
-	if s.err == nil {
-		_ = s.conn.Close()
-	}
 }
 
 // spares keeps connections ready, so that a request need not wait for the round trips that open one.
@@ -93,11 +49,12 @@ type spares struct {
 	shares  map[shareKey][]*spare // oldest first, including those that are being opened
 	total   int
 	lastUse *lru.Cache[spareKey, time.Time]
+	// crowdedAt is when the spares of a limitScope last gave way.
+	crowdedAt *lru.Cache[string, time.Time]
 }
 
-// take returns a spare, which may still be opening, or nil. It starts the spares for later requests with open, unless
-// that is nil.
-func (p *spares) take(key spareKey, open openFunc) (taken *spare) {
+// take returns a spare, which may still be opening, or nil. It starts the spares for later requests with open.
+func (p *spares) take(key spareKey, u *Proxy, open openFunc) (taken *spare) {
 	allowed := p.allowance(key.token)
 	p.mu.Lock()
 	if !p.enabled {
@@ -115,9 +72,11 @@ func (p *spares) take(key spareKey, open openFunc) (taken *spare) {
 	now := time.Now()
 	last, _ := p.lastUse.Get(key)
 	p.lastUse.Add(key, now)
-	if open != nil && now.Sub(last) < idleTimeout {
+	isInDemand := key.token != "" && now.Sub(last) < idleTimeout // the gateway's own checks have no token
+	isTroubled := u.preflightLogin.Load() || p.isCrowdedSince(u, now.Add(-crowdedTime))
+	if isInDemand && !isTroubled {
 		for range min(wanted, p.room(key.shareKey, allowed)) {
-			p.start(key, open)
+			p.start(key, u, open)
 		}
 	}
 	surplus := p.removeSurplus(key.shareKey, allowed)
@@ -135,7 +94,7 @@ func (p *spares) trim(key shareKey) {
 	p.discard(surplus)
 }
 
-// drop closes the spares that unwanted selects, and returns the shares that had any.
+// drop closes the spares that unwanted selects. It calls that with the lock, and returns the shares that had any.
 func (p *spares) drop(unwanted func(*spare) bool) (keys []shareKey) {
 	var dropped []*spare
 	p.mu.Lock()
@@ -155,23 +114,40 @@ func (p *spares) drop(unwanted func(*spare) bool) (keys []shareKey) {
 	return keys
 }
 
-// sweep closes the spares that are old, beyond an allowance that has shrunk, or at a proxy that is out of use.
-func (p *spares) sweep(isInUse func(*Proxy) bool) {
+// sweep closes the spares that are old, beyond an allowance that has shrunk, or of a token or proxy that is gone.
+func (p *spares) sweep(isInUse InUseFunc) {
 	keys := p.drop(func(s *spare) bool {
-		hasLeft := s.key.proxy != nil && !isInUse(s.key.proxy)
-		return hasLeft || time.Since(s.started) >= idleTimeout
+		return !isInUse(s.key.token, s.via) || time.Since(s.started) >= idleTimeout
 	})
 	for _, key := range keys {
 		p.trim(key)
 	}
 }
 
-func (p *spares) setEnabled(enabled bool) {
+// reset closes every spare, and says whether there may be new ones.
+func (p *spares) reset(enabled bool) {
 	p.mu.Lock()
 	p.enabled = enabled
 	p.mu.Unlock()
-	if !enabled {
-		p.drop(func(*spare) bool { return true })
+	p.drop(func(*spare) bool { return true })
+}
+
+// lose handles a spare that has failed by itself. That counts against no proxy. If a request has taken the spare, it
+// deals with the failure.
+func (p *spares) lose(s *spare) {
+	p.mu.Lock()
+	wasWaiting := p.remove(s)
+	isCrowded := wasWaiting && s.wasTurnedAway()
+	if isCrowded {
+		p.crowdedAt.Add(s.via.limitScope(), time.Now())
+	}
+	p.mu.Unlock()
+	if wasWaiting {
+		s.close()
+		p.metrics.Dead.Inc()
+	}
+	if isCrowded {
+		p.giveWay(s.via)
 	}
 }
 
@@ -213,31 +189,23 @@ func (p *spares) removeSurplus(key shareKey, allowed Allowance) (surplus []*spar
 	return surplus
 }
 
-func (p *spares) start(key spareKey, open openFunc) {
+func (p *spares) start(key spareKey, u *Proxy, open openFunc) {
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &spare{key: key, started: time.Now(), cancel: cancel, done: make(chan struct{})}
+	s := &spare{
+		key: key, via: u, started: time.Now(), cancel: cancel, opened: make(chan struct{}), watched: make(chan struct{}),
+	}
 	p.shares[key.shareKey] = append(p.shares[key.shareKey], s)
 	p.total++
 	p.metrics.Open.Inc()
-	go func() {
-		defer close(s.done)
-		defer cancel()
-		s.conn, s.err = open(ctx)
-		s.took = time.Since(s.started)
-		if s.err != nil { // it counts against nobody, unless a request is waiting for it
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			p.remove(s)
-		}
-	}()
+	go s.run(ctx, open, func() { p.lose(s) })
 }
 
-// remove does nothing if s has been removed before.
-func (p *spares) remove(s *spare) {
+// remove reports whether s had not been removed before.
+func (p *spares) remove(s *spare) (removed bool) {
 	share := p.shares[s.key.shareKey]
 	i := slices.Index(share, s)
 	if i < 0 {
-		return
+		return false
 	}
 	p.total--
 	p.metrics.Open.Dec()
@@ -246,4 +214,5 @@ func (p *spares) remove(s *spare) {
 	} else {
 		p.shares[s.key.shareKey] = slices.Delete(share, i, i+1)
 	}
+	return true
 }

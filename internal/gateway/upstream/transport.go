@@ -63,17 +63,19 @@ func NewTransport(d *Dialer, allowance func(token string) Allowance, metrics Spa
 		metrics:   metrics,
 		shares:    map[shareKey][]*spare{},
 		lastUse:   lru.New[spareKey, time.Time](maxRecentUses),
+		crowdedAt: lru.New[string, time.Time](maxRecentUses),
 	}
+	d.onStall = t.spares.giveWay
 	return t
 }
 
 // Configure applies to new connections. A change forgets the TLS sessions with sites, which other roots may
-// have verified.
+// have verified. Each call closes the spares, because the site of one may now be denied.
 func (t *Transport) Configure(s TransportSettings) {
+	t.spares.reset(s.Spares)
 	if old := t.settings.Load(); old != nil && old.TransportSettings == s {
 		return
 	}
-	t.spares.setEnabled(s.Spares)
 	t.memory.configure(s.MaxConnections, s.AttemptTimeout)
 	t.settings.Store(&connectionSettings{
 		TransportSettings: s,
@@ -82,14 +84,13 @@ func (t *Transport) Configure(s TransportSettings) {
 	})
 }
 
-// Run closes idle connections as they fall due, and all of them when ctx is done. isInUse reports whether new
-// requests may still go to a proxy.
-func (t *Transport) Run(ctx context.Context, isInUse func(*Proxy) bool) {
+// Run closes idle connections as they fall due, and all of them when ctx is done.
+func (t *Transport) Run(ctx context.Context, isInUse InUseFunc) {
 	timing.Every(ctx, sweepInterval, func() {
 		t.pool.sweep()
 		t.spares.sweep(isInUse)
 	})
-	t.spares.setEnabled(false)
+	t.spares.reset(false)
 	t.pool.close()
 }
 
