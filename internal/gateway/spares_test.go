@@ -407,7 +407,7 @@ func TestSpares_OneIsClosedIfItsClientLeavesWhileItOpens(t *testing.T) {
 		c.post("") // takes the tunnel that is ready
 		c.Timeout = dialTime / 2
 		// The gateway would not see the client leave behind an unread body.
-		_, err := c.Do(c.newRequest(http.MethodPost, "/", nil)) //nolint:bodyclose // it fails
+		_, err := c.Do(c.newRequest(http.MethodPost, "/", nil))
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		advance(2 * spareLifetime)
 		assert.Zero(t, u.open.Load())

@@ -119,18 +119,18 @@ func (d *Dialer) Tunnel(
 	if err != nil {
 		return nil, nil, err
 	}
-	early, err = requestTunnel(ctx, socket, deadline, u, l, hostport)
+	_ = socket.SetDeadline(deadline)
+	early, err = requestTunnel(ctx, socket, u, l, hostport)
 	if err != nil {
 		return nil, nil, err
 	}
 	return socket, early, nil
 }
 
-// requestTunnel turns a connection to u into a tunnel, or closes it.
+// requestTunnel turns a connection to u into a tunnel without a deadline, or closes it.
 func requestTunnel(
-	ctx context.Context, socket net.Conn, deadline time.Time, u *Proxy, l basicauth.Login, hostport string,
+	ctx context.Context, socket net.Conn, u *Proxy, l basicauth.Login, hostport string,
 ) (early []byte, err error) {
-	_ = socket.SetDeadline(deadline)
 	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
 	if u.Scheme == schemeSOCKS {
 		err = socks5.Connect(socket, l.User, l.Password, hostport)

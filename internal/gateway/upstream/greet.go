@@ -36,9 +36,11 @@ func (t *Transport) Tunnel(
 	}
 	open := func(ctx context.Context) (net.Conn, error) { return t.dialer.dial(ctx, u, token) }
 	deadline := time.Now().Add(t.dialer.timeout())
-	err = t.greet(ctx, u, t.spares.take(key, u, open), open, func(conn net.Conn) (err error) {
+	s := t.spares.take(key, u, open) //nolint:contextcheck // a spare outlives the request
+	err = t.greet(ctx, u, s, open, func(conn net.Conn) (err error) {
 		tunnel = conn
-		early, err = requestTunnel(ctx, conn, deadline, u, l, hostport)
+		_ = conn.SetDeadline(deadline)
+		early, err = requestTunnel(ctx, conn, u, l, hostport)
 		return err
 	})
 	if err != nil {
@@ -63,7 +65,7 @@ func (t *Transport) greetSite(ctx context.Context, to *Route, leaveSpare bool, g
 	var s *spare
 	if leaveSpare {
 		key := spareKey{shareKey: shareKey{token, u.Addr}, proxy: u, login: l, target: site}
-		s = t.spares.take(key, u, openWith(t.dialer.Tunnel))
+		s = t.spares.take(key, u, openWith(t.dialer.Tunnel)) //nolint:contextcheck // a spare outlives the request
 	}
 	return t.greet(ctx, u, s, openWith(t.Tunnel), greet)
 }
