@@ -28,21 +28,30 @@ func (c *Client) Follow(ctx context.Context) (Listing, error) { return c.cache.F
 // every few minutes then needs a few Visibility calls instead of one per page, and the projections
 // share their strings with the cache.
 func Cached[T any](ctx context.Context, c *Client, provider string, project func(v1.Proxy) T) ([]T, error) {
-	listing, err := c.Follow(ctx)
-	if codec.IsUnreadable(err) { // one memo with a missing codec key must not stop the work on all others
-		return AllPhases(ctx, c, provider, project)
-	}
+	matching, err := c.Shared(ctx, provider)
 	if err != nil {
 		return nil, err
 	}
-	matching := slices.DeleteFunc(slices.Clone(listing.Proxies), func(p *v1.Proxy) bool {
-		return p.Spec.Provider != provider
-	})
 	all := make([]T, len(matching))
 	for i, p := range matching {
 		all[i] = project(*p)
 	}
 	return all, nil
+}
+
+// Shared returns a provider's proxies in every phase, without copying them from the result of Follow.
+// The caller must not modify the proxies.
+func (c *Client) Shared(ctx context.Context, provider string) ([]*v1.Proxy, error) {
+	listing, err := c.Follow(ctx)
+	if codec.IsUnreadable(err) { // one memo with a missing codec key must not stop the work on all others
+		return AllPhases(ctx, c, provider, func(p v1.Proxy) *v1.Proxy { return &p })
+	}
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Clone(listing.Proxies), func(p *v1.Proxy) bool {
+		return p.Spec.Provider != provider
+	}), nil
 }
 
 // CachedUIDs is like LivingUIDs, but reads the result of Follow, which omits undecodable proxies.

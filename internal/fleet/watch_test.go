@@ -93,3 +93,14 @@ func TestCached_ServesSweeps(t *testing.T) {
 		})
 	}
 }
+
+func TestShared_DoesNotCopyProxies(t *testing.T) {
+	t.Parallel()
+	c := New(&openRunsClient{names: []string{"aws1", "gcp1"}}, "test")
+	shared, err := c.Shared(t.Context(), "gcp")
+	require.NoError(t, err)
+	listing, err := c.Follow(t.Context())
+	require.NoError(t, err)
+	require.Len(t, shared, 1)
+	require.Same(t, listing.Proxies[1], shared[0])
+}

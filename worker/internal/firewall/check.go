@@ -28,8 +28,8 @@ const bootTime = 2 * time.Minute
 type Check struct {
 	Keeper    *Keeper
 	Providers Providers
-	// Proxies lists the proxies of a provider.
-	Proxies func(ctx context.Context, provider string) ([]v1.Proxy, error)
+	// Proxies lists the proxies of a provider. They are shared and must not be modified.
+	Proxies func(ctx context.Context, provider string) ([]*v1.Proxy, error)
 	// Connect returns nil if address accepts a TCP connection within a few seconds.
 	Connect func(ctx context.Context, address string) error
 	// WorkerHosts returns the sorted names of the machines that run a worker.
@@ -118,7 +118,7 @@ func (c Check) checkAdmitted(ctx context.Context, provider string, address netip
 	if err != nil || slices.ContainsFunc(proxies, isHealthy) {
 		return admitted(address)
 	}
-	booted := slices.DeleteFunc(slices.Clone(proxies), func(p v1.Proxy) bool {
+	booted := slices.DeleteFunc(slices.Clone(proxies), func(p *v1.Proxy) bool {
 		return time.Since(p.Status.InstanceCreatedAt) < bootTime
 	})
 	if !c.blocked(ctx, booted) {
@@ -131,7 +131,7 @@ func (c Check) checkAdmitted(ctx context.Context, provider string, address netip
 
 // blocked reports whether there are proxies with public addresses, and a sample of them all
 // drop connections. A refusal counts as a response: it has passed the firewall.
-func (c Check) blocked(ctx context.Context, proxies []v1.Proxy) bool {
+func (c Check) blocked(ctx context.Context, proxies []*v1.Proxy) bool {
 	addresses := sample(proxies)
 	dialCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -148,7 +148,7 @@ func (c Check) blocked(ctx context.Context, proxies []v1.Proxy) bool {
 }
 
 // sample returns the host:port of some running proxies with public addresses, healthy ones first.
-func sample(proxies []v1.Proxy) []string {
+func sample(proxies []*v1.Proxy) []string {
 	var healthy, others []string
 	for _, p := range proxies {
 		ip, _ := netip.ParseAddr(p.Status.IP) // an invalid address is not public
@@ -166,7 +166,7 @@ func sample(proxies []v1.Proxy) []string {
 	return all[:min(len(all), sampleSize)]
 }
 
-func isHealthy(p v1.Proxy) bool { return p.Status.Healthy != nil && *p.Status.Healthy }
+func isHealthy(p *v1.Proxy) bool { return p.Status.Healthy != nil && *p.Status.Healthy }
 
 func admitted(address netip.Addr) []providers.TargetStatus {
 	return []providers.TargetStatus{{

@@ -42,7 +42,7 @@ func (c checkCase) run(t *testing.T) []providers.TargetStatus {
 	advance(2 * round)
 	return Check{
 		Keeper: f.keeper, Providers: f,
-		Proxies: func(context.Context, string) (all []v1.Proxy, _ error) {
+		Proxies: func(context.Context, string) (all []*v1.Proxy, _ error) {
 			for ip := range c.proxies {
 				p := running(ip)
 				if c.change != nil {
@@ -57,8 +57,8 @@ func (c checkCase) run(t *testing.T) []providers.TargetStatus {
 	}.Targets(t.Context(), "a")
 }
 
-func running(ip string) v1.Proxy {
-	return v1.Proxy{Spec: v1.ProxySpec{Port: 3128}, Status: v1.ProxyStatus{Phase: v1.PhaseRunning, IP: ip}}
+func running(ip string) *v1.Proxy {
+	return &v1.Proxy{Spec: v1.ProxySpec{Port: 3128}, Status: v1.ProxyStatus{Phase: v1.PhaseRunning, IP: ip}}
 }
 
 func runCheckCases(t *testing.T, cases map[string]checkCase) {
@@ -146,7 +146,7 @@ func TestCheck_SaysThatAutoNeedsATarget(t *testing.T) {
 }
 
 func TestSample_PrefersHealthyProxies(t *testing.T) {
-	var all []v1.Proxy
+	var all []*v1.Proxy
 	for i := range 2 * sampleSize {
 		all = append(all, running(fmt.Sprintf("192.0.2.%d", i)))
 	}

@@ -52,7 +52,7 @@ func (p *process) keepFirewalls(ctx context.Context) error {
 
 func (p *process) firewallCheck() firewall.Check {
 	return firewall.Check{
-		Keeper: p.firewalls, Providers: p.providers, Proxies: fleetadapter.Health{Client: p.fleet}.OfProvider,
+		Keeper: p.firewalls, Providers: p.providers, Proxies: p.fleet.Shared,
 		Connect: new(probe.Prober).Connect,
 		WorkerHosts: func(ctx context.Context) ([]string, error) {
 			queue, err := p.temporal.DescribeTaskQueue(ctx, proxy.TaskQueue, enums.TASK_QUEUE_TYPE_ACTIVITY)
