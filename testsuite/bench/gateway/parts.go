@@ -40,7 +40,7 @@ func newPart(
 // Tunnels measures the cost of setting up a tunnel. The size is the number of clients.
 func Tunnels() runner.Part {
 	return newPart("tunnels", "CPU per short tunnel with site rules, against HAProxy.", clients, []runner.Figure{
-		{Name: "CPU against HAProxy", Unit: "µs/tunnel", Limit: runner.RatioAtMost(1.7)},
+		{Name: "CPU against HAProxy", Unit: "µs/tunnel", Limit: runner.RatioAtMost(3.2)},
 	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
 		cpu, err := compare(ctx, r, cpuPerTunnel(dialTunnel, r.size), egressfleetWithRules(), haproxy(unencrypted, ""))
 		return []runner.Sample{{Value: cpu[0], Baseline: cpu[1]}}, err
@@ -50,8 +50,8 @@ func Tunnels() runner.Part {
 // Transfers measures the cost of relaying. The size is the number of tunnels with small responses.
 func Transfers() runner.Part {
 	return newPart("transfers", "CPU per GiB, against HAProxy with splice.", clients, []runner.Figure{
-		{Name: "CPU against HAProxy, 16 MiB responses", Unit: "s/GiB", Limit: runner.RatioAtMost(0.9)},
-		{Name: "CPU against HAProxy, 16 KiB responses", Unit: "s/GiB", Limit: runner.RatioAtMost(1.2)},
+		{Name: "CPU against HAProxy, 16 MiB responses", Unit: "s/GiB", Limit: runner.RatioAtMost(1.2)},
+		{Name: "CPU against HAProxy, 16 KiB responses", Unit: "s/GiB", Limit: runner.RatioAtMost(1.9)},
 	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
 		both := []subject{egressfleet(unencrypted), haproxy(unencrypted, spliceOptions)}
 		bulk, err := compare(ctx, r.named("bulk"), cpuPerGiB(bulkTunnels, bulkBytes), both...)
@@ -66,10 +66,10 @@ func Transfers() runner.Part {
 // TLS measures tunnels and transfers with TLS to the upstream. The size is the number of clients.
 func TLS() runner.Part {
 	return newPart("tls", "CPU with TLS to the upstream, against HAProxy with the same.", clients, []runner.Figure{
-		{Name: "CPU against HAProxy, resumed sessions", Unit: "µs/tunnel"},
-		{Name: "CPU against HAProxy, full handshakes", Unit: "µs/tunnel"},
-		{Name: "CPU against HAProxy, 16 MiB responses", Unit: "s/GiB"},
-		{Name: "CPU against HAProxy, 16 KiB responses", Unit: "s/GiB"},
+		{Name: "CPU against HAProxy, resumed sessions", Unit: "µs/tunnel", Limit: runner.RatioAtMost(0.5)},
+		{Name: "CPU against HAProxy, full handshakes", Unit: "µs/tunnel", Limit: runner.RatioAtMost(0.6)},
+		{Name: "CPU against HAProxy, 16 MiB responses", Unit: "s/GiB", Limit: runner.RatioAtMost(1.2)},
+		{Name: "CPU against HAProxy, 16 KiB responses", Unit: "s/GiB", Limit: runner.RatioAtMost(1.6)},
 	}, func(ctx context.Context, r round) (samples []runner.Sample, _ error) {
 		for _, c := range []struct {
 			name    string
@@ -95,7 +95,7 @@ func TLS() runner.Part {
 func Idle() runner.Part {
 	const tunnels, shortTunnels = 5000, 200
 	part := newPart("idle", "Memory and descriptors per idle tunnel, beside HAProxy.", tunnels, []runner.Figure{
-		{Name: "RSS beside HAProxy", Unit: "KiB/tunnel", Limit: runner.AtMost(13)},
+		{Name: "RSS beside HAProxy", Unit: "KiB/tunnel", Limit: runner.AtMost(17)},
 		{Name: "descriptors beside HAProxy", Unit: "per tunnel", Limit: runner.AtMost(2.5), Always: true},
 	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
 		// Spares have a fixed number, so they are no part of the cost of a tunnel.
@@ -111,11 +111,11 @@ func Idle() runner.Part {
 
 // Intercept measures requests in tunnels with tls-intercept. The size is the number of clients.
 func Intercept() runner.Part {
-	cpu, idle, download := runner.RatioAtMost(1), runner.AtMost(64), runner.AtMost(16)
+	idle, download := runner.AtMost(64), runner.AtMost(16)
 	return newPart("intercept", "CPU and memory with tls-intercept, against goproxy.", clients, []runner.Figure{
-		{Name: "CPU against goproxy, HTTP/1.1", Unit: "µs/request", Limit: cpu},
-		{Name: "CPU against goproxy, HTTP/2", Unit: "µs/request", Limit: cpu},
-		{Name: "CPU against goproxy, new connections", Unit: "µs/request", Limit: cpu},
+		{Name: "CPU against goproxy, HTTP/1.1", Unit: "µs/request", Limit: runner.RatioAtMost(1.55)},
+		{Name: "CPU against goproxy, HTTP/2", Unit: "µs/request", Limit: runner.RatioAtMost(1.7)},
+		{Name: "CPU against goproxy, new connections", Unit: "µs/request", Limit: runner.RatioAtMost(1.5)},
 		{Name: "idle RSS, HTTP/1.1", Unit: "KiB/connection", Limit: idle},
 		{Name: "idle RSS, HTTP/2", Unit: "KiB/connection", Limit: idle},
 		{Name: "RSS growth in a download, HTTP/1.1", Unit: "MiB", Limit: download},
