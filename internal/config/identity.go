@@ -121,7 +121,7 @@ func setDirectory(origin *string, value string) error {
 		return nil
 	}
 	parsed, err := botauth.ParseOrigin(value)
-	*origin = cmp.Or(parsed, "invalid") // or validateSigning would add that it is missing
+	*origin = cmp.Or(parsed, value) // an invalid value must not be reported as a missing one too
 	return err
 }
 

@@ -81,7 +81,7 @@ type sender struct {
 
 	// These describe the latest attempt.
 	sent       time.Time
-	isSigned   bool // and has been given to a connection
+	isSigned   bool // it has been signed, and sent to the site over TLS
 	resp       *http.Response
 	incomplete *sitecert.IncompleteChain
 }
@@ -145,6 +145,6 @@ func (x *sender) beforeSend(out *http.Request, version upstream.Version) error {
 	r.committed.Store(!x.body.replayable)
 	x.body.keeping.Store(version == upstream.HTTP2) // HTTP/1 has no way to declare a request unprocessed
 	x.signAttempt(r, out, x.req.Header)
-	x.isSigned = r.signed && r.overTLS() // otherwise a failure may be the error page of the exit
+	x.isSigned = r.signed && r.overTLS() // without TLS, a failure may be the exit's own error page
 	return nil
 }

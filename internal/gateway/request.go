@@ -47,7 +47,7 @@ type request struct {
 	destination balancer.Destination
 	site        *admission.Site
 	failOnPause bool
-	isOwn       bool // the gateway makes it itself, for a client that does not see the response
+	isOwn       bool // it is the gateway's fetch of a robots.txt, whose response no client sees
 
 	// signed is set once an attempt has had a signature of Web Bot Auth; see signing.go.
 	signed bool

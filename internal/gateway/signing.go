@@ -8,6 +8,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/robots"
@@ -21,11 +22,11 @@ import (
 // that rule to each place that would otherwise change exits: afterRefusal, the pause of backoff: exit, failover, and
 // through Proxy-Status the client's reports. It also holds for a signature that the client has made itself.
 
-// signAttempt signs out, which is about to be sent for r, if its site and its token ask for that. It replaces the
-// header of out, which other attempts share.
-func (d *dispatcher) signAttempt(r *request, out *http.Request, clientsOwn http.Header) {
-	if botauth.HasSignature(clientsOwn) {
-		r.signed = botauth.IsSigned(clientsOwn)
+// signAttempt signs out, which is about to be sent for r, if its site and its token ask for that. original is the
+// header without the gateway's signature. Other attempts share it, so out gets a copy.
+func (d *dispatcher) signAttempt(r *request, out *http.Request, original http.Header) {
+	if botauth.HasSignature(original) {
+		r.signed = botauth.IsSigned(original)
 		return
 	}
 	settings := d.settings.Load() // and not r.site.Rule, which a long wait may have outdated
@@ -41,7 +42,7 @@ func (d *dispatcher) signAttempt(r *request, out *http.Request, clientsOwn http.
 	case !d.maySign(r, out):
 		d.noteUnsigned(r, v1.UnsignedToken)
 	default:
-		out.Header = clientsOwn.Clone()
+		out.Header = original.Clone()
 		settings.Identity.Sign(out.Header, botauth.Request{
 			Method: out.Method, Host: cmp.Or(out.Host, out.URL.Host), PathAndQuery: relay.PathAndQuery(out),
 		}, rule.SignatureAgent)
@@ -59,12 +60,7 @@ func (d *dispatcher) maySign(r *request, out *http.Request) bool {
 	if r.isOwn && relay.PathAndQuery(out) == robots.Path {
 		return true
 	}
-	grant := r.grant
-	select {
-	case <-grant.Over(): // by an edit during the wait
-		grant = d.opts.Tokens.Named(grant.Name)
-	default:
-	}
+	grant := admission.CurrentGrant(d.opts.Tokens, r.grant) // the token may have been edited during the wait
 	return grant != nil && grant.May(access.ScopeSign)
 }
 

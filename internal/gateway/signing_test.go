@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -43,6 +44,7 @@ type seenRequest struct {
 
 func withSigning(inner *tlsLab) *signingLab {
 	l := &signingLab{tlsLab: inner, respond: func(http.ResponseWriter, *http.Request) {}}
+	l.opts.SpareConnections = true
 	l.useSites(signEverything)
 	l.opts.Identity = l.newIdentity()
 	l.handler = func(w http.ResponseWriter, req *http.Request) {
@@ -396,5 +398,28 @@ func TestSigning_ARedirectOfRobotsNeedsTheScope(t *testing.T) {
 		l.start(l.exits("a")...)
 		l.crawler("http://tls-intercept:secret-bob@").get("/page")
 		assert.Empty(t, l.inputOf("/cart"))
+	})
+}
+
+func TestSigning_APostOnASpareTunnelIsSignedWhenItIsSent(t *testing.T) {
+	simulateSigning(t, func(t *testing.T, l *signingLab) {
+		l.useSites(`[{match: "*", sign: true, robots: obey, rate: 0.05}]`)
+		l.start(l.exits("a")...)
+		c := l.crawler(intercepted)
+		for i := range 5 {
+			if i == 4 {
+				l.cutSiteConnections()
+			}
+			require.Equal(t, http.StatusOK, c.post("order").status)
+			advance(time.Second)
+		}
+		posts := l.requestsFor("/")
+		require.Len(t, posts, 5)
+		for _, post := range posts {
+			assert.Contains(t, post.header.Get("Signature-Input"), fmt.Sprintf(";created=%d;", post.at.Unix()))
+		}
+		assert.Positive(t, testutil.ToFloat64(l.metrics.spares.Used))
+		assert.Positive(t, testutil.ToFloat64(l.metrics.spares.Dead))
+		l.requireNoFailure()
 	})
 }

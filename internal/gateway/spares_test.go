@@ -176,19 +176,22 @@ func closesIdle(then behaviour, farewell string) behaviour {
 }
 
 func TestSpares_ADeadOneCostsNoAttemptAndNoTime(t *testing.T) {
-	for scheme, b := range map[string]behaviour{
-		"http":   closesIdle(working, ""),
-		"HTTP":   closesIdle(working, "HTTP/1.1 408 Request Timeout\r\n\r\n"),
-		"Http":   closesIdle(working, "HTTP/1.1 407 Proxy Authentication Required\r\n\r\n"),
-		"socks5": closesIdle(socksProxy(login{"ann", "x"}), ""),
+	for name, c := range map[string]struct {
+		scheme string
+		proxy  behaviour
+	}{
+		"closed": {"http", closesIdle(working, "")},
+		"408":    {"http", closesIdle(working, "HTTP/1.1 408 Request Timeout\r\n\r\n")},
+		"407":    {"http", closesIdle(working, "HTTP/1.1 407 Proxy Authentication Required\r\n\r\n")},
+		"SOCKS5": {"socks5", closesIdle(socksProxy(login{"ann", "x"}), "")},
 	} {
 		simulateFar(t, func(t *testing.T, l *farLab) {
-			l.useList(strings.ToLower(scheme) + "://ann:x@" + l.upstream("a", b).addr)
+			l.useList(c.scheme + "://ann:x@" + l.upstream("a", c.proxy).addr)
 			l.start()
 			l.burst(5, "")
 			advance(10 * time.Second)
 			start := time.Now()
-			require.Equal(t, "a", l.exit(""), scheme)
+			require.Equal(t, "a", l.exit(""), name)
 			assert.Equal(t, dialTime, time.Since(start))
 			assert.Equal(t, 1, l.spareCount())
 			assert.InDelta(t, 4, testutil.ToFloat64(l.metrics.spares.Dead), 0)

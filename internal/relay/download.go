@@ -29,7 +29,8 @@ func (x *exchange) download(res *http.Response) {
 	x.writeHead(res)
 	if !http1.HasBody(x.r.Method, res.StatusCode) {
 		// The read only ends the exchange. In HTTP/2 it fails if the head has a length, as that of a 304 may.
-		defer x.gather().stop()
+		out := x.gather()
+		defer out.stop()
 		_, _ = res.Body.Read(make([]byte, 1))
 		return
 	}
@@ -98,8 +99,8 @@ func (x *exchange) responseHeader(site http.Header) http.Header {
 	return h
 }
 
-// copyBody sends each piece as it arrives, except those of the first moment and the last. The server sends that one
-// after the handler has returned, so that the client's next request does not find this one still counted.
+// copyBody sends each piece as it arrives, once gatherTime has passed. It leaves the last piece to the server, which
+// sends it after the handler has returned, so that the client's next request does not find this one still counted.
 func (x *exchange) copyBody(res *http.Response) error {
 	pool := buffers
 	if isIntercepted(x.r) {
@@ -132,9 +133,9 @@ type gatherer struct {
 	*exchange
 	timer *time.Timer
 
-	mu       sync.Mutex // keeps the timer's flush apart from writes
-	isOver   bool
-	isUnused bool // the handler no longer wants a flush
+	mu         sync.Mutex // keeps the timer's flush apart from writes
+	hasExpired bool       // gatherTime has passed
+	isComplete bool       // the last piece has been written, and the server will send it
 }
 
 func (x *exchange) gather() *gatherer {
@@ -142,8 +143,8 @@ func (x *exchange) gather() *gatherer {
 	g.timer = time.AfterFunc(gatherTime, func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.isOver = true
-		if !g.isUnused {
+		g.hasExpired = true
+		if !g.isComplete {
 			_ = x.control.Flush()
 		}
 	})
@@ -153,9 +154,12 @@ func (x *exchange) gather() *gatherer {
 func (g *gatherer) write(p []byte, isLast bool) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.isUnused = isLast
-	if err := g.exchange.write(p); err != nil || isLast || !g.isOver {
+	g.isComplete = isLast
+	if err := g.exchange.write(p); err != nil {
 		return err
+	}
+	if isLast || !g.hasExpired {
+		return nil
 	}
 	return g.control.Flush()
 }
@@ -165,7 +169,7 @@ func (g *gatherer) stop() {
 	g.timer.Stop()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.isUnused = true
+	g.isComplete = true
 }
 
 func (x *exchange) write(p []byte) error {

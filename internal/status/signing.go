@@ -3,6 +3,7 @@ package status
 import (
 	"slices"
 
+	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/explain"
 )
@@ -59,10 +60,14 @@ func unsignedProblem(reason v1.UnsignedReason, hosts, tokens []string) v1.FleetP
 		p.Site = hosts[0]
 	}
 	who := agree(len(tokens), "the token ", "the tokens ") + listOf(tokens, explain.Clean)
+	clients := "Clients with " + who
+	if slices.Equal(tokens, []string{access.Everything().Name}) { // there is no tokens file
+		clients = "Clients"
+	}
 	switch reason {
 	case v1.UnsignedTunnel:
 		p.Summary += " in tunnels"
-		p.Cause = "Clients with " + who + " open tunnels that the gateway does not intercept, so it cannot sign in them."
+		p.Cause = clients + " open tunnels that the gateway does not intercept, so it cannot sign in them."
 		p.Next = "Put tls-intercept in their proxy user name, and let them trust the CA of gateway.intercept. " +
 			`"egressfleet ca create" makes one.`
 	case v1.UnsignedToken:
@@ -72,7 +77,7 @@ func unsignedProblem(reason v1.UnsignedReason, hosts, tokens []string) v1.FleetP
 		p.Next = "Add sign to the scopes in the tokens file, if that crawler may speak for you."
 	case v1.UnsignedPlainHTTP:
 		p.Summary += " over plain HTTP"
-		p.Cause = "Clients with " + who + " use plain HTTP, where anybody on the way could repeat a signature."
+		p.Cause = clients + " use plain HTTP, where anybody on the way could repeat a signature."
 		p.Next = "Crawl https:// URLs. If a site has none, give it sign: false in gateway.sites."
 	}
 	return p

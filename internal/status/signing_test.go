@@ -32,6 +32,10 @@ func TestOf_Signing(t *testing.T) {
 			func(in *status.Input) { addSite(in, failing("a.example", "siteError", 9, 9)).Signed = true },
 			[]string{`^critical SiteFailing: .*by hanging up.*register them`},
 		},
+		"without a tokens file": {
+			with(v1.Signing{Unsigned: []v1.UnsignedTraffic{{Host: "a.example", Token: "anybody", Reason: v1.UnsignedTunnel}}}),
+			[]string{`^warning UnsignedTraffic: .*Clients open tunnels`},
+		},
 		"one problem for each reason": {
 			with(v1.Signing{Unsigned: []v1.UnsignedTraffic{
 				{Host: "c.example", Token: "ann", Reason: v1.UnsignedPlainHTTP},

@@ -2,7 +2,6 @@ package discoveryapi
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -15,30 +14,27 @@ var (
 
 const parameterPattern = `;\s*([a-z0-9_.*-]+)(?:=("(?:[^"\\]|\\.)*"|[^;,\s]*))?`
 
+// gatewayParameters returns the parameters of the gateway's member of a Proxy-Status value, without quotes. It returns
+// nil for any other text.
+func gatewayParameters(text string) map[string]string {
+	member := gatewayMember.FindStringSubmatch(strings.TrimSpace(text))
+	if member == nil {
+		return nil
+	}
+	parameters := map[string]string{}
+	for _, p := range parameter.FindAllStringSubmatch(member[1], -1) {
+		parameters[p[1]] = strings.Trim(p[2], `"`)
+	}
+	return parameters
+}
+
 // parseExit returns the next-hop and exit-ip of a Proxy-Status value. Any other text is
 // returned as the name, without quotes.
 func parseExit(text string) (name, ip string) {
-	text = strings.TrimSpace(text)
-	name = strings.Trim(text, `"`)
-	if member := gatewayMember.FindStringSubmatch(text); member != nil {
-		for _, p := range parameter.FindAllStringSubmatch(member[1], -1) {
-			switch value := strings.Trim(p[2], `"`); p[1] {
-			case "next-hop":
-				name = value
-			case "exit-ip":
-				ip = value
-			}
-		}
+	parameters := gatewayParameters(text)
+	name, hasNextHop := parameters["next-hop"]
+	if !hasNextHop {
+		name = strings.Trim(strings.TrimSpace(text), `"`)
 	}
-	return name, ip
-}
-
-// parseSigned reports whether a Proxy-Status value has the gateway's parameter "signed".
-func parseSigned(text string) (signed, isProxyStatus bool) {
-	member := gatewayMember.FindStringSubmatch(strings.TrimSpace(text))
-	if member == nil {
-		return false, false
-	}
-	isSigned := func(p []string) bool { return p[1] == "signed" }
-	return slices.ContainsFunc(parameter.FindAllStringSubmatch(member[1], -1), isSigned), true
+	return name, parameters["exit-ip"]
 }

@@ -82,7 +82,8 @@ func (h *Handler) ReportProxy(
 // isSigned reports whether a report is about a signed request. Only a Proxy-Status says so for certain. Without one,
 // the site's rule decides.
 func (h *Handler) isSigned(grant *access.Grant, report v1.Report) bool {
-	if signed, isProxyStatus := parseSigned(report.Proxy); isProxyStatus {
+	if parameters := gatewayParameters(report.Proxy); parameters != nil {
+		_, signed := parameters["signed"]
 		return signed
 	}
 	return h.Signs != nil && h.Signs(grant, report.Domain)

@@ -130,14 +130,14 @@ func (c *Controller) revoke() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range c.slots {
-		if grant := currentGrant(c.opts.Tokens, s.grant); grant != nil {
+		if grant := CurrentGrant(c.opts.Tokens, s.grant); grant != nil {
 			s.grant = grant
 		} else {
 			s.conn.CloseIfIdle(0)
 		}
 	}
 	for t, old := range c.tickets {
-		grant := currentGrant(c.opts.Tokens, old)
+		grant := CurrentGrant(c.opts.Tokens, old)
 		exit := t.Exit()
 		switch {
 		case grant == old:
@@ -149,8 +149,8 @@ func (c *Controller) revoke() {
 	}
 }
 
-// currentGrant follows edits of old's token. It returns nil if the token may no longer use the gateway.
-func currentGrant(tokens *access.File, old *access.Grant) *access.Grant {
+// CurrentGrant follows edits of old's token. It returns nil if the token may no longer use the gateway.
+func CurrentGrant(tokens *access.File, old *access.Grant) *access.Grant {
 	select {
 	case <-old.Over():
 	default:

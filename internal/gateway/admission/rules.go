@@ -99,7 +99,7 @@ func (c *Controller) budgetRefusal(s usage.Subject) *proxyerr.Error {
 
 // requestRefusal returns why a token may not reach some hosts through any exit, or nil. It follows edits of the token.
 func (c *Controller) requestRefusal(grant *access.Grant, h hosts) *proxyerr.Error {
-	if edited := currentGrant(c.opts.Tokens, grant); edited != nil { // revoke deals with a token that is gone
+	if edited := CurrentGrant(c.opts.Tokens, grant); edited != nil { // revoke deals with a token that is gone
 		grant = edited
 	}
 	if refusal := c.hostsRefusal(grant, h); refusal != nil {

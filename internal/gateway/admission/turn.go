@@ -94,7 +94,7 @@ func (t *Ticket) claimExit(selection *balancer.Selection, kind pacing.Kind) (*ba
 // tokenHasLost reports whether an edit of the token has ruled out an exit since the request arrived. The selection
 // knows only the token as it was, and Controller.Review would notice the edit after the request had been sent.
 func (t *Ticket) tokenHasLost(exit *balancer.Candidate) bool {
-	grant := currentGrant(t.controller.opts.Tokens, t.request.Grant)
+	grant := CurrentGrant(t.controller.opts.Tokens, t.request.Grant)
 	if grant == t.request.Grant {
 		return false
 	}

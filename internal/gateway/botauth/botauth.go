@@ -17,7 +17,7 @@ import (
 const (
 	requestTag   = "web-bot-auth"
 	requestLabel = "sig1"
-	// requestLifetime bounds how long somebody who has seen a request can repeat it.
+	// requestLifetime bounds how long a captured request can be replayed.
 	requestLifetime = time.Minute
 	nonceBytes      = 64
 )

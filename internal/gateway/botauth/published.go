@@ -24,7 +24,7 @@ import (
 const (
 	fetchTimeout      = 10 * time.Second
 	maxDirectoryBytes = 256 << 10
-	// clockSkew is how far ahead the clock of whoever signed a directory may be.
+	// clockSkew is how far in the future a directory's signature may have been created.
 	clockSkew = time.Minute
 )
 

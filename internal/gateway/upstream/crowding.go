@@ -51,8 +51,8 @@ func (p *spares) isCrowdedSince(u *Proxy, since time.Time) bool {
 	return found && !at.Before(since)
 }
 
-// watchForStall makes the spares at u give way unless stop is called soon. It is for what a proxy answers by itself,
-// and leaves half of the time for that to the proxy once it has room.
-func (d *Dialer) watchForStall(u *Proxy) (stop func() bool) {
-	return time.AfterFunc(d.timeout()/4, func() { d.onStall(u) }).Stop
+// startStallTimer makes the spares at u give way unless the timer is stopped in time. A dial and a ping may each take
+// half of the attempt's timeout. The timer fires halfway through that, so that they can still succeed once u has room.
+func (d *Dialer) startStallTimer(u *Proxy) *time.Timer {
+	return time.AfterFunc(d.timeout()/4, func() { d.onStall(u) })
 }

@@ -75,7 +75,8 @@ func (d *Dialer) timeout() time.Duration { return time.Duration(d.attemptTimeout
 func (d *Dialer) dial(ctx context.Context, u *Proxy, token string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout()/2)
 	defer cancel()
-	defer d.watchForStall(u)()
+	stall := d.startStallTimer(u)
+	defer stall.Stop()
 	conn, err := d.DialTCP(ctx, "tcp", u.Addr)
 	if err != nil {
 		return nil, dialError(err)

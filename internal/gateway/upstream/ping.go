@@ -59,7 +59,8 @@ func (d *Dialer) TestTunnel(ctx context.Context, u *Proxy, l basicauth.Login, ho
 func (d *Dialer) awaitReaction(ctx context.Context, u *Proxy, prompt func(net.Conn)) error {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout()/2)
 	defer cancel()
-	defer d.watchForStall(u)()
+	stall := d.startStallTimer(u)
+	defer stall.Stop()
 	conn, err := d.dial(ctx, u, "")
 	if err != nil {
 		return err

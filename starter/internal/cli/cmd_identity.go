@@ -23,7 +23,7 @@ const identityCreateHelp = `Write a new Ed25519 key as PKCS #8 PEM into FILE, by
 settings to add. With this key, the gateway signs the requests to sites whose rule has sign: true, so
 that they can recognise the crawler at any address (Web Bot Auth).
 
-Whoever has the file can pose as your crawler. The command never overwrites a file. In a fleet folder,
+A copy of the file can pose as your crawler. The command never overwrites a file. In a fleet folder,
 it adds the file to .gitignore.`
 
 const identityDirectoryHelp = `Print the public keys of gateway.identity.keys, with the headers that prove them to be

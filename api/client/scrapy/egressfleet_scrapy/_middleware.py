@@ -254,7 +254,7 @@ class GatewayMiddleware:
             return response
         if attempt.met_pause:
             return rescheduled(request)
-        # The gateway's own error has that parameter if the site has hung up.
+        # A signed request ends here if the site has refused it or has hung up. After a rate limit it may go again.
         crawler_is_refused = is_signed(attempt.status) and attempt.verdict is not Verdict.RATE_LIMITED
         if rule_of(attempt.status) or crawler_is_refused:
             switch_on(request, "dont_retry")  # RETRY_HTTP_CODES may have 403
