@@ -1,4 +1,5 @@
-// Package memory measures the worker's resident memory and CPU use with a large idle fleet.
+// Package memory measures the worker's resident memory and CPU use with a large idle fleet, first without
+// probes and then with them.
 package memory
 
 import (
@@ -10,9 +11,11 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/proxyfarm"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -34,9 +37,11 @@ const (
 
 	settleTimeout = 15 * time.Minute
 
-	figureRSS     = "peak RSS"
-	figureIdleRSS = "peak RSS while idle"
-	figureIdleCPU = "idle CPU"
+	figureRSS       = "peak RSS"
+	figureIdleRSS   = "peak RSS while idle"
+	figureIdleCPU   = "idle CPU"
+	figureProbedRSS = "peak RSS with probes"
+	figureProbedCPU = "idle CPU with probes"
 )
 
 // settings shortens the schedules, so that each runs many times in a few minutes.
@@ -56,7 +61,7 @@ log: {level: warn}
 `
 
 var spec = v1.ProxySpec{
-	Provider: workerproc.Provider, Port: 3128, Placement: v1.Placement{Region: "us-central1"},
+	Provider: workerproc.Provider, Placement: v1.Placement{Region: "us-central1"},
 	// Each new proxy wakes once to check this deadline. After the default of 15 minutes, those checks would
 	// fall into the idle time, at the rate at which the fleet was created.
 	Deadlines: v1.Deadlines{FirstHealthy: "6h"},
@@ -65,12 +70,14 @@ var spec = v1.ProxySpec{
 // Part returns the resident memory benchmark. Creating the fleet takes minutes, so it runs once.
 func Part() runner.Part {
 	return runner.Part{
-		Name: "memory", Description: "the worker's peak RSS and CPU use with idle proxies",
+		Name: "memory", Description: "the worker's peak RSS and CPU use with idle proxies, without and with probes",
 		Size: fullSize, ShortSize: shortSize, Runs: 1, Open: open,
 		Figures: []runner.Figure{
 			{Name: figureRSS, Unit: "MiB", Limit: runner.AtMost(maxRSS), Always: true},
 			{Name: figureIdleRSS, Unit: "MiB"},
 			{Name: figureIdleCPU, Unit: "cores", Limit: runner.AtMost(maxIdleCores)},
+			{Name: figureProbedRSS, Unit: "MiB"},
+			{Name: figureProbedCPU, Unit: "cores"},
 		},
 	}
 }
@@ -81,6 +88,9 @@ type fixture struct {
 	idle  time.Duration
 	fleet *livefleet.Fleet
 	cloud *workerproc.Cloud
+	farm  *proxyfarm.Farm
+	// probes is whether new workers get the farm's probe target.
+	probes bool
 }
 
 // open creates the fleet with a temporary worker that has no memory limit.
@@ -98,6 +108,13 @@ func open(ctx context.Context, c runner.Config) (_ runner.Fixture, err error) {
 		return runner.Fixture{}, err
 	}
 	if fx.cloud, err = workerproc.NewCloud(ctx, c.Size); err != nil {
+		return runner.Fixture{}, err
+	}
+	spec := spec
+	if spec.Port, err = ports.Take(); err != nil {
+		return runner.Fixture{}, err
+	}
+	if err := fx.openProxies(ctx, spec.Port); err != nil {
 		return runner.Fixture{}, err
 	}
 	w, err := fx.startWorker(ctx, "", setupSettings)
@@ -126,19 +143,24 @@ func (fx *fixture) settle(ctx context.Context) error {
 			return fmt.Errorf("waiting until the fleet is idle: %w", err)
 		}
 		if round.Probed == fx.size && len(round.Changed)+round.Untold == 0 {
-			return nil
+			return fx.checkPassed(round)
 		}
 	}
 }
 
 func (fx *fixture) startWorker(ctx context.Context, memLimit, config string) (*workerproc.Worker, error) {
-	return workerproc.Start(ctx, workerproc.Options{
-		Temporal: fx.fleet.Server.Address, Backend: fx.cloud.URL, Heap: memLimit, Settings: config,
-	})
+	o := workerproc.Options{Temporal: fx.fleet.Server.Address, Backend: fx.cloud.URL, Heap: memLimit, Settings: config}
+	if fx.probes {
+		o.Farm = fx.farm
+	}
+	return workerproc.Start(ctx, o)
 }
 
 func (fx *fixture) close() error {
 	var errs []error
+	if fx.farm != nil {
+		errs = append(errs, fx.farm.Close())
+	}
 	if fx.cloud != nil {
 		errs = append(errs, fx.cloud.Close())
 	}
@@ -148,25 +170,46 @@ func (fx *fixture) close() error {
 	return errors.Join(errs...)
 }
 
-// run starts a new worker and measures it.
-func (fx *fixture) run(ctx context.Context, _ int) (_ runner.Samples, err error) {
+func (fx *fixture) run(ctx context.Context, _ int) (runner.Samples, error) {
+	if err := fx.setProbes(ctx, false); err != nil {
+		return nil, err
+	}
+	plain, err := fx.measure(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := fx.setProbes(ctx, true); err != nil {
+		return nil, err
+	}
+	probed, err := fx.measure(ctx)
+	return runner.Samples{
+		figureRSS: {Value: plain.rss}, figureIdleRSS: {Value: plain.idleRSS}, figureIdleCPU: {Value: plain.idleCores},
+		figureProbedRSS: {Value: probed.rss}, figureProbedCPU: {Value: probed.idleCores},
+	}, err
+}
+
+// measurement is what one worker has used.
+type measurement struct {
+	rss, idleRSS float64 // peaks in MiB
+	idleCores    float64
+}
+
+// measure starts a new worker and measures it.
+func (fx *fixture) measure(ctx context.Context) (m measurement, err error) {
 	w, err := fx.startWorker(ctx, heapLimit, settings)
 	if err != nil {
-		return nil, err
+		return m, err
 	}
 	defer func() { err = errors.Join(err, w.Close()) }()
-	idleCores, idleRSS, err := fx.measureIdle(ctx, w)
-	if err != nil {
-		return nil, err
+	if m.idleCores, m.idleRSS, err = fx.measureIdle(ctx, w); err != nil {
+		return m, err
 	}
 	if err := fx.wake(ctx); err != nil {
-		return nil, err
+		return m, err
 	}
 	used, err := w.Usage()
-	return runner.Samples{
-		figureRSS: {Value: float64(used.PeakRSS) / mebibyte}, figureIdleRSS: {Value: idleRSS},
-		figureIdleCPU: {Value: idleCores},
-	}, err
+	m.rss = float64(used.PeakRSS) / mebibyte
+	return m, err
 }
 
 // measureIdle returns the worker's average CPU use while idle, and its peak RSS in MiB.

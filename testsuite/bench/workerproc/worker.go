@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/proxyfarm"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 )
@@ -24,6 +25,8 @@ type Options struct {
 	Backend  string // Compute Engine endpoint URL
 	Heap     string // GOMEMLIMIT, such as "64MiB"; empty means no limit
 	Settings string // extra YAML configuration
+	// Farm provides the probe target. Without one, the worker sends no probes.
+	Farm *proxyfarm.Farm
 }
 
 // Worker is a running worker and API, with the gcp provider on gcefake.
@@ -49,7 +52,7 @@ func Start(ctx context.Context, o Options) (w *Worker, err error) {
 	if err := w.configure(o); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(w.dir))
 	}
-	if err := w.run(ctx, o.Heap); err != nil {
+	if err := w.run(ctx, o); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(w.dir))
 	}
 	return w, nil
@@ -71,12 +74,20 @@ func (w *Worker) configure(o Options) error {
 			fmt.Appendf(nil, settings, livefleet.Installation, providers, api, temporal, o.Settings), 0o600))
 }
 
-func (w *Worker) run(ctx context.Context, heap string) (err error) {
+func (w *Worker) run(ctx context.Context, o Options) (err error) {
 	if w.Process, err = NewProcess(w.dir, "worker", "--config", filepath.Join(w.dir, "worker.yaml")); err != nil {
 		return err
 	}
-	if heap != "" {
-		w.Env = append(w.Env, "GOMEMLIMIT="+heap)
+	if o.Heap != "" {
+		w.Env = append(w.Env, "GOMEMLIMIT="+o.Heap)
+	}
+	if o.Farm != nil {
+		roots := filepath.Join(w.dir, "target.pem")
+		if err := o.Farm.WriteCertificate(roots); err != nil {
+			return err
+		}
+		w.Argv = append(w.Argv, "--health-target", o.Farm.Target.Address())
+		w.Env = append(w.Env, "SSL_CERT_FILE="+roots)
 	}
 	return w.Launch(ctx)
 }
