@@ -40,7 +40,7 @@ func (g *Gateway) StateParts() []statestore.Part {
 			}
 			g.stats.Restore(saved)
 			return true
-		}),
+		}).WithRevision(g.stats.Revision),
 		g.opts.Ledger.StatePart(),
 	}
 }

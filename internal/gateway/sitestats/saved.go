@@ -54,6 +54,13 @@ type savedPoint struct {
 	NotSent  uint32 `json:"notSent,omitempty"`
 }
 
+// Revision returns a number that changes whenever t has something new to save.
+func (t *Table) Revision() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.revision
+}
+
 // Save returns a copy of t.
 func (t *Table) Save() Saved {
 	t.mu.Lock()
@@ -69,6 +76,7 @@ func (t *Table) Take() Saved {
 	if t.tokens.Len() > 0 {
 		saved.Taken = time.Now()
 	}
+	t.revision++
 	t.tokens.Purge()
 	t.sites.Purge()
 	t.exits.Purge()
@@ -78,6 +86,7 @@ func (t *Table) Take() Saved {
 
 func (t *Table) save() Saved {
 	saveRows := func(rows *lru.Cache[key, *row]) (saved []savedRow) {
+		saved = slices.Grow(saved, rows.Len())
 		for _, r := range rows.Values() {
 			saved = append(saved, r.save(t.origin))
 		}
@@ -103,6 +112,7 @@ func (s Saved) IsValid() bool {
 func (t *Table) Restore(s Saved) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.revision++
 	if !s.Since.IsZero() && s.Since.Before(t.since) {
 		t.since = s.Since.Local()
 	}

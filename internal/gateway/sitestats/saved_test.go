@@ -51,3 +51,21 @@ func TestSaved_RejectsAnUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	require.False(t, Saved{Exits: []savedRow{{Causes: []Outcome{outcomes}}}}.IsValid())
 }
+
+func TestTable_RevisionFollowsEveryChange(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*Table){
+		"Add":         func(table *Table) { table.Add(Sample{Site: "example.com", Outcome: OK}) },
+		"AddRefusal":  func(table *Table) { table.AddRefusal("crawler", "example.com", "deny") },
+		"EndFailures": func(table *Table) { table.EndFailures("example.com") },
+		"Restore":     func(table *Table) { table.Restore(Saved{}) },
+		"Take":        func(table *Table) { table.Take() },
+	} {
+		table := New()
+		before := table.Revision()
+		table.Save()
+		require.Equal(t, before, table.Revision())
+		change(table)
+		require.NotEqual(t, before, table.Revision(), name)
+	}
+}

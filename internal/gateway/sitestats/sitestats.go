@@ -73,6 +73,7 @@ type Table struct {
 	origin time.Time
 
 	mu                              sync.Mutex
+	revision                        uint64
 	since                           time.Time // when counting began
 	tokens, sites, exits, siteExits *lru.Cache[key, *row]
 	proxies                         *lru.Cache[string, string] // that last had each exit; a report names only the exit
@@ -92,6 +93,7 @@ func New() *Table {
 func (t *Table) Add(s Sample) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.revision++
 	clock := time.Now()
 	now := clock.Sub(t.origin)
 	unix := clock.Unix()
@@ -114,6 +116,7 @@ func (t *Table) Add(s Sample) {
 func (t *Table) EndFailures(site string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.revision++
 	for _, r := range t.sites.Values() {
 		if r.site == site {
 			r.failing = false

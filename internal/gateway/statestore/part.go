@@ -17,6 +17,8 @@ type Part struct {
 	name    string
 	encode  func(Stage) ([]byte, error)
 	restore func(path string) error
+	// revision may be nil.
+	revision func() uint64
 
 	keeper Keeper // if it is set, the other fields are not
 }
@@ -31,6 +33,13 @@ func NewPart[T any](name string, save func(Stage) T, restore func(T) (valid bool
 			return err
 		},
 	}
+}
+
+// WithRevision returns a Part that periodic saves skip until revision returns another number. It suits a state that is
+// too large to encode only to find it unchanged.
+func (p Part) WithRevision(revision func() uint64) Part {
+	p.revision = revision
+	return p
 }
 
 // Keeper reads and writes its own files, for state that the gateway must not go on without. Its calls never overlap.

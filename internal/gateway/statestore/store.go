@@ -41,7 +41,9 @@ type Store struct {
 	lock    *os.File // nil once it is released
 	savedAt time.Time
 	written map[string][sha256.Size]byte // by part
-	failing bool                         // the latest save has failed
+	// revisions has the revision that was saved last, for the parts that have one.
+	revisions map[string]uint64
+	failing   bool // the latest save has failed
 }
 
 // Prepare creates dir if needed, and checks that files can be written there. Another process may own it.
@@ -71,7 +73,10 @@ func Open(ctx context.Context, dir string, parts []Part, report func(problem str
 		_ = lock.Close()
 		return nil, err
 	}
-	s := &Store{dir: dir, parts: parts, report: report, lock: lock, written: map[string][sha256.Size]byte{}}
+	s := &Store{
+		dir: dir, parts: parts, report: report, lock: lock,
+		written: map[string][sha256.Size]byte{}, revisions: map[string]uint64{},
+	}
 	for _, part := range parts {
 		if part.keeper == nil {
 			s.restore(part, s.path(part))
@@ -191,6 +196,21 @@ func (s *Store) savePart(part Part, stage Stage) error {
 	if part.keeper != nil {
 		return part.keeper.Save(s.dir, stage)
 	}
+	if part.revision == nil || stage != Periodic {
+		return s.writePart(part, stage)
+	}
+	revision := part.revision() // before the state, so that a change in between is saved next time
+	if saved, ok := s.revisions[part.name]; ok && saved == revision {
+		return nil
+	}
+	if err := s.writePart(part, stage); err != nil {
+		return err
+	}
+	s.revisions[part.name] = revision
+	return nil
+}
+
+func (s *Store) writePart(part Part, stage Stage) error {
 	text, err := part.encode(stage)
 	if err != nil {
 		return err

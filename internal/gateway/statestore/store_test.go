@@ -141,3 +141,42 @@ func TestStore_ReportsAFailingSaveOnceAndRecovers(t *testing.T) {
 		require.Equal(t, 7, openCounter(t, dir).n)
 	})
 }
+
+func TestStore_EncodesPartOnlyAfterItsRevisionChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		var state uint64
+		var encodings int
+		save := func(Stage) uint64 {
+			encodings++
+			return state
+		}
+		accept := func(uint64) bool { return true }
+		part := NewPart("count", save, accept).WithRevision(func() uint64 { return state })
+		store, err := Open(t.Context(), dir, []Part{part}, func(string) {})
+		require.NoError(t, err)
+		c := &counter{Store: store}
+		t.Cleanup(c.kill)
+
+		c.runFor(time.Minute)
+		require.Equal(t, 1, encodings)
+
+		// A save that fails is repeated without another change.
+		path := MainFile(dir, "count")
+		require.NoError(t, os.Remove(path))
+		require.NoError(t, os.MkdirAll(filepath.Join(path, "obstacle"), dirMode))
+		state = 7
+		c.runFor(time.Minute)
+		require.NoError(t, os.RemoveAll(path))
+		c.runFor(time.Minute)
+		saved, err := ReadFile(path, accept)
+		require.NoError(t, err)
+		require.EqualValues(t, 7, saved)
+
+		encodings = 0
+		c.runFor(time.Minute)
+		require.Zero(t, encodings)
+		c.Release()
+		require.Equal(t, 1, encodings, "the last save also resets counters")
+	})
+}

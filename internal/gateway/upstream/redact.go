@@ -28,14 +28,22 @@ func redactLogin(resp *http.Response, l basicauth.Login) {
 	resp.Body = &redactingReader{ReadCloser: resp.Body, secrets: secrets}
 }
 
+// base64Escapers are the ways in which Base64 is escaped in URLs.
+var base64Escapers = []*strings.Replacer{
+	strings.NewReplacer("+", "%2B"),
+	strings.NewReplacer("+", "%2b"),
+	strings.NewReplacer("/", "%2F"),
+	strings.NewReplacer("/", "%2f"),
+	strings.NewReplacer("+", "%2B", "/", "%2F"),
+	strings.NewReplacer("+", "%2b", "/", "%2f"),
+}
+
 // spellings returns l as a page may quote it: decoded, or in Base64 with or without URL escapes.
 func spellings(l basicauth.Login) (all [][]byte) {
 	encoded := strings.TrimRight(strings.TrimPrefix(l.Header(), "Basic "), "=")
 	texts := []string{encoded}
-	for _, escapes := range [][]string{
-		{"+", "%2B"}, {"+", "%2b"}, {"/", "%2F"}, {"/", "%2f"}, {"+", "%2B", "/", "%2F"}, {"+", "%2b", "/", "%2f"},
-	} {
-		texts = append(texts, strings.NewReplacer(escapes...).Replace(encoded))
+	for _, escaper := range base64Escapers {
+		texts = append(texts, escaper.Replace(encoded))
 	}
 	if l.Password != "" {
 		texts = append(texts, l.User+":"+l.Password)
