@@ -215,6 +215,12 @@ test-restarts: tool-temporal ## crawl with real clients through edits, restarts 
 	@$(call need,restarts,chromium scrapy node npm)
 	$(TEST_TOOLS) -v -parallel 4 -run '^TestNeverStops_' ./testsuite/e2e
 
+SOAK := 20m
+test-soak: TIMEOUT := 0
+test-soak: tool-temporal ## look for leaks in `up` under traffic, reloads and faults for SOAK=20m; a shorter run gives no verdict
+	@$(need-linux)
+	$(TEST_TOOLS) -v -run '^TestSoak_' ./testsuite/e2e -soak $(SOAK)
+
 test-clouds: tool-temporal build ## run Pools on the fakes of gcp, aws, hetzner and digitalocean
 	@$(need-linux)
 	$(TEST_TOOLS) -v -parallel 4 -skip '^TestDroplets_' $(SUITES)/clouds
