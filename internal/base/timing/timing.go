@@ -27,6 +27,9 @@ type Stamp struct{ at atomic.Pointer[time.Time] }
 // Touch sets t to now.
 func (t *Stamp) Touch() { t.at.Store(new(time.Now())) }
 
+// Reset makes t as if it had never been touched.
+func (t *Stamp) Reset() { t.at.Store(nil) }
+
 // Within reports whether t is less than d ago.
 func (t *Stamp) Within(d time.Duration) bool {
 	at := t.at.Load()

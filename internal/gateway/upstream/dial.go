@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -17,7 +16,6 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/descriptors"
-	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
 )
 
@@ -87,27 +85,7 @@ func (d *Dialer) dial(ctx context.Context, u *Proxy, token string) (net.Conn, er
 	if u.Scheme != SchemeHTTPS {
 		return conn, nil
 	}
-	secure := tls.Client(conn, d.tlsConfig(u))
-	if err = secure.HandshakeContext(ctx); err == nil {
-		return secure, nil
-	}
-	_ = conn.Close()
-	if errors.As(err, new(*tls.CertificateVerificationError)) {
-		return nil, errCertificate
-	}
-	if proxyerr.IsTimeout(err) {
-		return nil, errTLSTimeout
-	}
-	return nil, errTLS
-}
-
-// tlsConfig pins the certificate of a fleet proxy. A list entry needs one for its name from a trusted CA.
-func (d *Dialer) tlsConfig(u *Proxy) *tls.Config {
-	if !u.Listed {
-		return u.pinned
-	}
-	host, _, _ := net.SplitHostPort(u.Addr)
-	return &tls.Config{ServerName: host, RootCAs: d.Roots, MinVersion: tls.VersionTLS12, ClientSessionCache: d.sessions}
+	return d.handshake(ctx, conn, u)
 }
 
 // Tunnel returns a connection through u to hostport, and any of the target's data that was read

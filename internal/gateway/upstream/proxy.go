@@ -31,6 +31,8 @@ type Proxy struct {
 	pinned   *tls.Config                     // for a fleet proxy with TLS; holds its session
 	login    atomic.Pointer[basicauth.Login] // nil while its secret is unreadable
 
+	declinedPostQuantum timing.Stamp // when a handshake last showed that it has no such key exchange
+
 	lastResponse timing.Stamp
 	pings        singleflight.Group
 	// preflightLogin is set by a failure that may be the upstream's own, until its next success.
