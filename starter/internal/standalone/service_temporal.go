@@ -17,6 +17,7 @@ import (
 )
 
 // stuckText is SQLite's error, which a server that is stuck keeps logging. A busy one logs it now and then.
+// The cause is an old driver, which a Temporal CLI on PATH may have; see tools/temporal/go.mod.
 const stuckText = "interrupted (9)"
 
 var errTemporalDown = errors.New("Temporal is down, and \"up\" keeps trying to start it") //nolint:staticcheck // a name
