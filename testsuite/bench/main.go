@@ -29,7 +29,7 @@ import (
 func parts() []runner.Part {
 	return []runner.Part{
 		gateway.Tunnels(), gateway.Transfers(), gateway.Idle(), gateway.TLS(), gateway.Intercept(), gateway.Distance(),
-		create.Part(), cost.Part(), cost.Detection(), pool.Part(), memory.Part(), scale.Part(),
+		create.Part(), cost.Part(), cost.Detection(), pool.Part(), memory.Part(), memory.Probes(), scale.Part(),
 	}
 }
 

@@ -1,5 +1,4 @@
-// Package memory measures the worker's resident memory and CPU use with a large idle fleet, first without
-// probes and then with them.
+// Package memory measures the worker's resident memory and CPU use with a large idle fleet, without and with probes.
 package memory
 
 import (
@@ -15,13 +14,14 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
-	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 const (
 	fullSize, shortSize = 10_000, 20
+	// probedSize is the largest fleet, in thousands, that has fitted maxRSS with probes.
+	probedSize = 3000
 
 	mebibyte     = 1 << 20
 	maxRSS       = 128     // MiB: the provider specification's limit, and the Helm chart's default
@@ -37,11 +37,9 @@ const (
 
 	settleTimeout = 15 * time.Minute
 
-	figureRSS       = "peak RSS"
-	figureIdleRSS   = "peak RSS while idle"
-	figureIdleCPU   = "idle CPU"
-	figureProbedRSS = "peak RSS with probes"
-	figureProbedCPU = "idle CPU with probes"
+	figureRSS     = "peak RSS"
+	figureIdleRSS = "peak RSS while idle"
+	figureIdleCPU = "idle CPU"
 )
 
 // settings shortens the schedules, so that each runs many times in a few minutes.
@@ -61,7 +59,7 @@ log: {level: warn}
 `
 
 var spec = v1.ProxySpec{
-	Provider: workerproc.Provider, Placement: v1.Placement{Region: "us-central1"},
+	Provider: workerproc.Provider, Port: 3128, Placement: v1.Placement{Region: "us-central1"},
 	// Each new proxy wakes once to check this deadline. After the default of 15 minutes, those checks would
 	// fall into the idle time, at the rate at which the fleet was created.
 	Deadlines: v1.Deadlines{FirstHealthy: "6h"},
@@ -70,14 +68,33 @@ var spec = v1.ProxySpec{
 // Part returns the resident memory benchmark. Creating the fleet takes minutes, so it runs once.
 func Part() runner.Part {
 	return runner.Part{
-		Name: "memory", Description: "the worker's peak RSS and CPU use with idle proxies, without and with probes",
-		Size: fullSize, ShortSize: shortSize, Runs: 1, Open: open,
+		Name: "memory", Description: "the worker's peak RSS and CPU use with idle proxies",
+		Size: fullSize, ShortSize: shortSize, Runs: 1,
+		Open: func(ctx context.Context, c runner.Config) (runner.Fixture, error) { return new(fixture).open(ctx, c) },
 		Figures: []runner.Figure{
 			{Name: figureRSS, Unit: "MiB", Limit: runner.AtMost(maxRSS), Always: true},
 			{Name: figureIdleRSS, Unit: "MiB"},
 			{Name: figureIdleCPU, Unit: "cores", Limit: runner.AtMost(maxIdleCores)},
-			{Name: figureProbedRSS, Unit: "MiB"},
-			{Name: figureProbedCPU, Unit: "cores"},
+		},
+	}
+}
+
+// Probes returns the same benchmark with a probe of every proxy each minute.
+func Probes() runner.Part {
+	return runner.Part{
+		Name: "memory-probes", Description: "the worker's peak RSS and CPU use with proxies that it probes",
+		Size: probedSize, ShortSize: shortSize, Runs: 1,
+		Open: func(ctx context.Context, c runner.Config) (runner.Fixture, error) {
+			farm, err := proxyfarm.Open(ctx)
+			if err != nil {
+				return runner.Fixture{}, err
+			}
+			return (&fixture{farm: farm}).open(ctx, c)
+		},
+		Figures: []runner.Figure{
+			{Name: figureRSS, Unit: "MiB", Limit: runner.AtMost(maxRSS)},
+			{Name: figureIdleRSS, Unit: "MiB"},
+			{Name: figureIdleCPU, Unit: "cores", Limit: runner.AtMost(maxIdleCores)},
 		},
 	}
 }
@@ -88,14 +105,13 @@ type fixture struct {
 	idle  time.Duration
 	fleet *livefleet.Fleet
 	cloud *workerproc.Cloud
-	farm  *proxyfarm.Farm
-	// probes is whether new workers get the farm's probe target.
-	probes bool
+	farm  *proxyfarm.Farm // nil without probes
 }
 
 // open creates the fleet with a temporary worker that has no memory limit.
-func open(ctx context.Context, c runner.Config) (_ runner.Fixture, err error) {
-	fx := &fixture{size: c.Size, idle: fullIdle}
+func (fx *fixture) open(ctx context.Context, c runner.Config) (_ runner.Fixture, err error) {
+	fx.size = c.Size
+	fx.idle = fullIdle
 	if c.Short {
 		fx.idle = shortIdle
 	}
@@ -111,11 +127,10 @@ func open(ctx context.Context, c runner.Config) (_ runner.Fixture, err error) {
 		return runner.Fixture{}, err
 	}
 	spec := spec
-	if spec.Port, err = ports.Take(); err != nil {
-		return runner.Fixture{}, err
-	}
-	if err := fx.openProxies(ctx, spec.Port); err != nil {
-		return runner.Fixture{}, err
+	if fx.farm != nil {
+		if spec.Port, err = fx.openProxies(); err != nil {
+			return runner.Fixture{}, err
+		}
 	}
 	w, err := fx.startWorker(ctx, "", setupSettings)
 	if err != nil {
@@ -149,11 +164,9 @@ func (fx *fixture) settle(ctx context.Context) error {
 }
 
 func (fx *fixture) startWorker(ctx context.Context, memLimit, config string) (*workerproc.Worker, error) {
-	o := workerproc.Options{Temporal: fx.fleet.Server.Address, Backend: fx.cloud.URL, Heap: memLimit, Settings: config}
-	if fx.probes {
-		o.Farm = fx.farm
-	}
-	return workerproc.Start(ctx, o)
+	return workerproc.Start(ctx, workerproc.Options{
+		Temporal: fx.fleet.Server.Address, Backend: fx.cloud.URL, Heap: memLimit, Settings: config, Farm: fx.farm,
+	})
 }
 
 func (fx *fixture) close() error {
@@ -170,46 +183,25 @@ func (fx *fixture) close() error {
 	return errors.Join(errs...)
 }
 
-func (fx *fixture) run(ctx context.Context, _ int) (runner.Samples, error) {
-	if err := fx.setProbes(ctx, false); err != nil {
-		return nil, err
-	}
-	plain, err := fx.measure(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if err := fx.setProbes(ctx, true); err != nil {
-		return nil, err
-	}
-	probed, err := fx.measure(ctx)
-	return runner.Samples{
-		figureRSS: {Value: plain.rss}, figureIdleRSS: {Value: plain.idleRSS}, figureIdleCPU: {Value: plain.idleCores},
-		figureProbedRSS: {Value: probed.rss}, figureProbedCPU: {Value: probed.idleCores},
-	}, err
-}
-
-// measurement is what one worker has used.
-type measurement struct {
-	rss, idleRSS float64 // peaks in MiB
-	idleCores    float64
-}
-
-// measure starts a new worker and measures it.
-func (fx *fixture) measure(ctx context.Context) (m measurement, err error) {
+// run starts a new worker and measures it.
+func (fx *fixture) run(ctx context.Context, _ int) (_ runner.Samples, err error) {
 	w, err := fx.startWorker(ctx, heapLimit, settings)
 	if err != nil {
-		return m, err
+		return nil, err
 	}
 	defer func() { err = errors.Join(err, w.Close()) }()
-	if m.idleCores, m.idleRSS, err = fx.measureIdle(ctx, w); err != nil {
-		return m, err
+	idleCores, idleRSS, err := fx.measureIdle(ctx, w)
+	if err != nil {
+		return nil, err
 	}
 	if err := fx.wake(ctx); err != nil {
-		return m, err
+		return nil, err
 	}
 	used, err := w.Usage()
-	m.rss = float64(used.PeakRSS) / mebibyte
-	return m, err
+	return runner.Samples{
+		figureRSS: {Value: float64(used.PeakRSS) / mebibyte}, figureIdleRSS: {Value: idleRSS},
+		figureIdleCPU: {Value: idleCores},
+	}, err
 }
 
 // measureIdle returns the worker's average CPU use while idle, and its peak RSS in MiB.
