@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"database/sql"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,6 +18,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	_ "modernc.org/sqlite"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ownhttp"
@@ -28,8 +30,6 @@ import (
 // descriptor for any of those exceeds its tolerance. So does a leak of 300 bytes for each visit.
 //
 // "up" has no metrics. Its resident memory stands for its heap and its goroutines.
-//
-// The database still grows a little: the timers of a deleted run stay in it until they are due, hours later.
 var soakGauges = []soakGauge{
 	{"worker heap KiB", 1024},
 	{"worker goroutines", 3},
@@ -37,7 +37,8 @@ var soakGauges = []soakGauge{
 	{"worker metric series", 10},
 	{"up memory KiB", 2048},
 	{"up descriptors", 1},
-	{"state database KiB", 256},
+	{"state database in use KiB", 256},
+	{"state database runs", 6},
 	{"state database log KiB", 256},
 	{"state gateway KiB", 256},
 	{"state logs KiB", 256},
@@ -107,7 +108,8 @@ func (f *soakFleet) read() soakSample {
 	metrics := f.metrics()
 	sample["worker heap KiB"] = metrics.liveHeap(f.T) >> 10
 	sample["worker goroutines"] = metrics.sum(f.T, "go_goroutines")
-	sample["worker metric series"] = int64(len(metrics))
+	sample["worker metric series"] = metrics.series()
+	sample["state database in use KiB"], sample["state database runs"] = f.readDatabase()
 	return sample
 }
 
@@ -142,10 +144,26 @@ func (f *soakFleet) readStateFolder() soakSample {
 	return sample
 }
 
+// readDatabase returns what Temporal's database holds, apart from timers.
+//
+// The size of the file is only reported. It never shrinks, so its lowest value follows the peaks of the workflows'
+// histories. It also has the timers of deleted runs, which Temporal removes when they are due, up to a week later.
+func (f *soakFleet) readDatabase() (kib, runs int64) {
+	f.T.Helper()
+	db, err := sql.Open("sqlite", "file:"+f.Path("state/temporal.db")+"?mode=ro&_pragma=busy_timeout(10000)")
+	require.NoError(f.T, err)
+	defer db.Close()
+	const query = `SELECT
+		(SELECT sum(pgsize) / 1024 FROM dbstat WHERE name NOT LIKE '%timer_tasks%'),
+		(SELECT count(*) FROM executions)`
+	require.NoError(f.T, db.QueryRowContext(f.T.Context(), query).Scan(&kib, &runs))
+	return kib, runs
+}
+
 func statePart(path string) string {
 	switch {
 	case path == "temporal.db":
-		return "database"
+		return "database file"
 	case strings.HasPrefix(path, "temporal.db-"):
 		return "database log"
 	case strings.HasPrefix(path, "gateway/"):
@@ -172,6 +190,17 @@ func (f *soakFleet) metrics() (lines metricLines) {
 		}
 	}
 	return lines
+}
+
+// series counts a histogram once, so that the first occurrence of a rare event does not look like many new labels.
+func (m metricLines) series() (count int64) {
+	for _, line := range m {
+		name, _, _ := strings.Cut(line, "{")
+		if !strings.HasSuffix(name, "_bucket") && !strings.HasSuffix(name, "_sum") {
+			count++
+		}
+	}
+	return count
 }
 
 // sum adds up the series of a metric, which must exist.

@@ -286,6 +286,7 @@ func TestSoak_ResourcesLevelOff(t *testing.T) {
 		f.padLogs()
 		f.runTraffic()
 		f.waitUntil(time.Now().Add(soakRest))
+		f.expireClosedRuns()
 		samples = append(samples, f.sample())
 		t.Logf("round %d of %d: %v", round+1, rounds, samples[round])
 		f.waitUntil(start.Add(soakRound))
