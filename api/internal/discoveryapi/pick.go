@@ -32,7 +32,7 @@ func (h *Handler) PickProxy(
 	}
 	pick := v1.Pick{
 		Version: v1.DiscoveryVersion, GeneratedAt: state.At.UTC(), Stale: state.Stale, AgeSeconds: staleSeconds(state),
-		Proxy: discovery.Pick(discovery.Part(state.Endpoints, q.match), p.Sticky),
+		Proxy: discovery.Pick(discovery.Part(state.Endpoints(), q.match), p.Sticky),
 	}
 	return pickResponse{pick, q.format, state.Age}, nil
 }

@@ -44,7 +44,7 @@ func (h *Handler) usePools(q query) []*v1.Pool {
 
 // starting reports whether q selects no proxy now, but one of its Pools is about to provide some.
 func (q query) starting(state fleetview.State, pools []*v1.Pool) bool {
-	if len(pools) == 0 || slices.ContainsFunc(state.Endpoints, q.match) {
+	if len(pools) == 0 || slices.ContainsFunc(state.Endpoints(), q.match) {
 		return false
 	}
 	return slices.ContainsFunc(pools, func(p *v1.Pool) bool {
@@ -63,7 +63,7 @@ func (h *Handler) currentFor(q query) (fleetview.State, error) {
 	if err != nil || q.pool == "" || q.monitors() {
 		return state, err
 	}
-	if _, loaded := h.View.Pools(); !loaded && !slices.ContainsFunc(state.Endpoints, q.match) {
+	if _, loaded := h.View.Pools(); !loaded && !slices.ContainsFunc(state.Endpoints(), q.match) {
 		return state, problem.DiscoveryUnknown.New("the pool list has not loaded yet")
 	}
 	if q.starting(state, pools) {

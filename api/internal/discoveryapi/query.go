@@ -85,7 +85,7 @@ func egressIP(e v1.Endpoint) string { return cmp.Or(e.EgressIP, e.IP) }
 func (q query) render(state fleetview.State) (discovery.Document, error) {
 	list := v1.Discovery{
 		GeneratedAt: state.At, Stale: state.Stale, AgeSeconds: staleSeconds(state),
-		Proxies: discovery.Part(state.Endpoints, q.match),
+		Proxies: discovery.Part(state.Endpoints(), q.match),
 	}
 	if !q.shuffle {
 		list.Proxies = discovery.First(list.Proxies, q.limit)

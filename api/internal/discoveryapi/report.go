@@ -73,7 +73,7 @@ func (h *Handler) ReportProxy(
 	// After a rate limit, another proxy would only bring the site the same load.
 	offersAnother := !exit.unknown && report.Kind != v1.ReportRateLimited && !isSigned
 	if grant.May(access.ScopeDiscovery) && offersAnother && state.Age <= maxAge {
-		others := discovery.Part(state.Endpoints, func(e v1.Endpoint) bool { return !exit.is(e) && q.match(e) })
+		others := discovery.Part(state.Endpoints(), func(e v1.Endpoint) bool { return !exit.is(e) && q.match(e) })
 		result.Proxy = discovery.Pick(others, report.Sticky)
 	}
 	return reportResponse{result, state.Age}, nil
