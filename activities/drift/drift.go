@@ -114,6 +114,8 @@ type Input struct {
 // instance.
 func (a *Activities) SweepDrift(ctx context.Context, in Input) (DriftReport, error) {
 	sweep := func(ctx context.Context, p providers.Provider) (DriftReport, error) {
+		endTurn := instance.AwaitSweep(ctx, a.Instances, in.Provider)
+		defer endTurn()
 		proxies, err := a.proxies(ctx, in.Provider)
 		if err != nil {
 			return DriftReport{}, err
@@ -129,11 +131,9 @@ func (a *Activities) SweepDrift(ctx context.Context, in Input) (DriftReport, err
 		r.Omitted = payload.SummarizeOmitted(listing.Omitted)
 		var hints []Hint
 		drifting := map[string]bool{}
-		for i, h := range detect(proxies, listing) {
-			if h.Reason != "" {
-				drifting[h.Proxy] = true
-				hints = append(hints, a.sendHint(ctx, proxies[i], h, in.Plan))
-			}
+		for _, d := range detect(proxies, listing) {
+			drifting[d.hint.Proxy] = true
+			hints = append(hints, a.sendHint(ctx, d.to, d.hint, in.Plan))
 		}
 		r.Rechecked = a.recheck(ctx, in, unverified(proxies, listing, drifting))
 		changed, err := a.secretHints(ctx, in.Provider, proxies, drifting)
@@ -203,15 +203,14 @@ func (r *DriftReport) setHints(hints []Hint) {
 	r.Hinted, r.Deferred, r.Unlisted = len(sent), len(deferred), len(hints)-len(r.Hints)
 }
 
-// detect returns one hint per proxy, with an empty Reason if it has not drifted.
-func detect(proxies []Expected, listing providers.Inventory) []Hint {
+// detect returns a hint for each proxy that has drifted.
+func detect(proxies []Expected, listing providers.Inventory) (hints []addressedHint) {
 	byID := make(map[string]*providers.Instance, len(listing.Instances))
 	for i := range listing.Instances {
 		byID[listing.Instances[i].ID] = &listing.Instances[i]
 	}
 	omitted := omittedMatcher(proxies, listing)
-	out := make([]Hint, len(proxies))
-	for i, e := range proxies {
+	for _, e := range proxies {
 		inst, found := byID[e.ID]
 		reason := ""
 		switch {
@@ -222,10 +221,10 @@ func detect(proxies []Expected, listing providers.Inventory) []Hint {
 			reason = "is not listed"
 		}
 		if reason != "" {
-			out[i] = Hint{Proxy: e.key(), ID: e.ID, Reason: reason}
+			hints = append(hints, addressedHint{to: e, hint: Hint{Proxy: e.key(), ID: e.ID, Reason: reason}})
 		}
 	}
-	return out
+	return hints
 }
 
 // driftReason describes how inst differs from e. A listing may leave the state and address

@@ -53,7 +53,13 @@ func TestDetect_ComparesListingWithStatus(t *testing.T) {
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, tc.want, detect([]Expected{e}, tc.all)[0].Reason)
+			hints := detect([]Expected{e}, tc.all)
+			if tc.want == "" {
+				require.Empty(t, hints)
+				return
+			}
+			require.Len(t, hints, 1)
+			require.Equal(t, tc.want, hints[0].hint.Reason)
 		})
 	}
 }

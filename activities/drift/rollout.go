@@ -9,8 +9,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/policy/disruption"
 )
 
-// secretHint is a hint about a changed secret, and its recipient.
-type secretHint struct {
+// addressedHint is a hint and its recipient.
+type addressedHint struct {
 	to   Expected
 	hint Hint
 }
@@ -19,7 +19,7 @@ type secretHint struct {
 // drifting holds the keys of the proxies that this sweep has already hinted.
 func (a *Activities) secretHints(
 	ctx context.Context, provider string, proxies []Expected, drifting map[string]bool,
-) ([]secretHint, error) {
+) ([]addressedHint, error) {
 	versions := a.readSecrets(proxies)
 	if !slices.ContainsFunc(proxies, versions.outdated) {
 		return nil, nil
@@ -35,9 +35,9 @@ func (a *Activities) secretHints(
 // plan applies the disruption budget to the outdated proxies. It is pure.
 func (v secretVersions) plan(
 	size disruption.Size, proxies []Expected, drifting map[string]bool, now time.Time,
-) (hints []secretHint) {
+) (hints []addressedHint) {
 	members := make([]disruption.Member, len(proxies))
-	pending := map[string]secretHint{}
+	pending := map[string]addressedHint{}
 	var targets []disruption.Target
 	for i, e := range proxies {
 		members[i] = e.Member
@@ -76,8 +76,8 @@ func (v secretVersions) targets(e Expected, m disruption.Member) (targets []disr
 	return targets
 }
 
-func newSecretHint(e Expected, changed secret, deferred string) secretHint {
-	return secretHint{e, Hint{
+func newSecretHint(e Expected, changed secret, deferred string) addressedHint {
+	return addressedHint{e, Hint{
 		Proxy: e.key(), ID: e.ID, Secret: true, Deferred: deferred,
 		Reason: fmt.Sprintf("secret %s has changed", changed.name()),
 	}}

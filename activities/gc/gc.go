@@ -81,6 +81,8 @@ func (a *Activities) SweepOrphans(ctx context.Context, in Input) (SweepReport, e
 	sweep := func(ctx context.Context, p providers.Provider) (SweepReport, error) {
 		ctx, cancel := invoke.SweepContext(ctx)
 		defer cancel()
+		endTurn := instance.AwaitSweep(ctx, a.Instances, in.Provider)
+		defer endTurn()
 		all, err := invoke.List(ctx, in.Provider, p)
 		if err != nil {
 			return SweepReport{}, err
@@ -94,6 +96,7 @@ func (a *Activities) SweepOrphans(ctx context.Context, in Input) (SweepReport, e
 			duplicates: duplicatesOf(all.Instances, owners.Installation),
 		}}
 		s.decideAll(ctx)
+		endTurn() // deletes may take minutes
 		report := s.collect(ctx, all.Instances)
 		report.Omitted = payload.SummarizeOmitted(all.Omitted)
 		if !in.Plan {

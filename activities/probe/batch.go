@@ -42,7 +42,12 @@ func (p *Prober) Batch(ctx context.Context, jobs []Job, progress func(done, tota
 	targets := make([]Target, len(jobs))
 	var group sync.WaitGroup
 	for i := range jobs {
-		group.Go(func() { results[i], targets[i] = b.runJob(ctx, jobs[i]) })
+		run := func() { results[i], targets[i] = b.runJob(ctx, jobs[i]) }
+		if jobs[i].Target.IsZero() { // it sends nothing, and hundreds of goroutines would take megabytes of stack
+			run()
+			continue
+		}
+		group.Go(run)
 	}
 	group.Wait()
 	b.recheck(ctx, results, targets)

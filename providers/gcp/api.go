@@ -55,7 +55,7 @@ type listing[T any] struct {
 
 type zoned[T any] struct {
 	zone string
-	item T
+	item *T // a pointer, so that found takes little memory to grow
 }
 
 // restAPI implements computeAPI with Google's client.

@@ -34,21 +34,23 @@ func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
 	if ctx.Err() != nil {
 		return providers.Inventory{}, p.fail(ctx, info, "", context.Cause(ctx))
 	}
+	// The order of these steps keeps the peak of memory low. The disks come in large pages, but few are kept. The
+	// instances are all kept, and the inventory is a second copy of them.
+	disks, err := p.api.listDisks(ctx, p.filter(), p.toLeftover)
+	if err != nil {
+		return providers.Inventory{}, p.fail(ctx, info, "", err)
+	}
 	instances, err := p.api.listInstances(ctx, p.filter(), 0, p.toEntry)
 	if err != nil {
 		return providers.Inventory{}, p.fail(ctx, info, "", err)
 	}
-	disks, err := p.api.listDisks(ctx, p.filter(), p.toLeftover)
-	if err != nil {
-		return providers.Inventory{}, p.fail(ctx, info, "", err)
+	if !upkeep.IsSkipped(ctx) {
+		p.syncRules(ctx, instances)
 	}
 	all := buildInventory(instances, disks)
 	if len(all.Omitted) > 0 {
 		p.reporter.Logger(ctx).LogAttrs(ctx, slog.LevelWarn, "gcp list omitted unreachable zones",
 			slog.String("omitted", strings.Join(all.Omitted, ", ")), slog.Int("zones", len(all.Omitted)))
-	}
-	if !upkeep.IsSkipped(ctx) {
-		p.syncRules(ctx, instances)
 	}
 	p.reporter.Logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "gcp list",
 		slog.Int("instances", len(all.Instances)), slog.Int("leftovers", len(all.Leftovers)),
@@ -110,7 +112,7 @@ func buildInventory(instances listing[listEntry], disks listing[providers.Leftov
 		}
 	}
 	for _, found := range disks.found {
-		all.Leftovers = append(all.Leftovers, found.item)
+		all.Leftovers = append(all.Leftovers, *found.item)
 	}
 	all.Omitted = append(all.Omitted, instances.omitted...)
 	all.Omitted = append(all.Omitted, disks.omitted...)

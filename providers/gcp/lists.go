@@ -111,7 +111,7 @@ func (l *listing[T]) add(s scoped[T]) {
 	}
 	l.reached++
 	for _, item := range s.items {
-		l.found = append(l.found, zoned[T]{zoneOf(s.scope), item})
+		l.found = append(l.found, zoned[T]{zoneOf(s.scope), &item})
 	}
 }
 

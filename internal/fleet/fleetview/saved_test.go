@@ -48,7 +48,7 @@ func TestSave_KeepsEndpointsAndNoSecret(t *testing.T) {
 	want, _ := live.Current()
 	got, ok := next.Current()
 	require.True(t, ok)
-	require.Equal(t, want.Endpoints, got.Endpoints)
+	require.Equal(t, want.Endpoints(), got.Endpoints())
 	require.Equal(t, ref, got.Proxies[0].LoginRef())
 	require.True(t, got.Stale)
 	require.GreaterOrEqual(t, got.Age, time.Hour, "a restart does not make it younger")

@@ -20,16 +20,26 @@ type State struct {
 
 // Snapshot is the fleet at one point in time. It is shared and must not be modified.
 type Snapshot struct {
-	Seq       int64         // increases with each snapshot of a View
-	At        time.Time     // start of the refresh that produced it
-	Proxies   []*v1.Proxy   // in every phase
-	Endpoints []v1.Endpoint // reachable proxies, including unhealthy ones
-	Restored  bool          // it was saved by an earlier process, and has only what a gateway needs
+	Seq      int64       // increases with each snapshot of a View
+	At       time.Time   // start of the refresh that produced it
+	Proxies  []*v1.Proxy // in every phase
+	Restored bool        // it was saved by an earlier process, and has only what a gateway needs
 
 	revision       int64 // of the listing
 	overlayVersion int64
 	refreshFailed  bool // a later refresh failed
-	index          func() map[string]*v1.Proxy
+
+	// These are built at their first use, which never comes in a process whose clients use only the gateway.
+	endpoints func() []v1.Endpoint
+	index     func() map[string]*v1.Proxy
+}
+
+// Endpoints returns the reachable proxies, including unhealthy ones.
+func (s *Snapshot) Endpoints() []v1.Endpoint {
+	if s.endpoints == nil {
+		return nil
+	}
+	return s.endpoints()
 }
 
 // Lookup finds a proxy by namespace/name or, if it is serving or draining, by ip:port. Held proxies
@@ -38,8 +48,9 @@ func (s *Snapshot) Lookup(key string) *v1.Proxy { return s.index()[canonicalAddr
 
 // HealthyMembers counts the proxies of a Pool that discovery lists by default.
 func (s *Snapshot) HealthyMembers(pool v1.Metadata) (n int) {
-	for i := range s.Endpoints {
-		if e := &s.Endpoints[i]; e.Healthy && e.Pool == pool.Name && e.Namespace == pool.Namespace {
+	endpoints := s.Endpoints()
+	for i := range endpoints {
+		if e := &endpoints[i]; e.Healthy && e.Pool == pool.Name && e.Namespace == pool.Namespace {
 			n++
 		}
 	}
@@ -91,7 +102,7 @@ func (v *View) publish(at time.Time, refreshFailed bool) {
 	if merged.Revision == 0 || merged.Revision != next.revision {
 		next.revision = merged.Revision
 		next.Proxies = merged.Proxies
-		next.Endpoints = discovery.Endpoints(merged.Proxies)
+		next.endpoints = sync.OnceValue(func() []v1.Endpoint { return discovery.Endpoints(merged.Proxies) })
 		next.index = sync.OnceValue(func() map[string]*v1.Proxy { return buildIndex(merged.Proxies) })
 	}
 	next.Restored = v.restored

@@ -81,7 +81,7 @@ func TestView_EarlierReadDoesNotUndoWrite(t *testing.T) {
 		view := New(slowSource{proxy: p}, Options{Clock: SystemClock{}, Logger: slog.New(slog.DiscardHandler)})
 		view.Refresh(t.Context())
 		before, _ := view.Current()
-		require.Len(t, before.Endpoints, 1)
+		require.Len(t, before.Endpoints(), 1)
 
 		changed := view.Changed()
 		var read sync.WaitGroup
@@ -95,7 +95,7 @@ func TestView_EarlierReadDoesNotUndoWrite(t *testing.T) {
 
 		<-changed
 		after, _ := view.Current()
-		require.Empty(t, after.Endpoints)
+		require.Empty(t, after.Endpoints())
 	})
 }
 

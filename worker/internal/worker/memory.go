@@ -64,7 +64,7 @@ type capacity struct {
 // Bounds of the automatically chosen capacity.
 var (
 	maxCapacity = capacity{workflows: 2000, tasks: 200, activities: 200}
-	minCapacity = capacity{workflows: 100, tasks: 8, activities: 16}
+	minCapacity = capacity{workflows: 50, tasks: 8, activities: 16}
 )
 
 // A cached workflow takes about workflowSize bytes, half for state and half for its coroutine's
@@ -72,7 +72,7 @@ var (
 // gets a quarter of the rest, because a garbage collector without headroom runs continuously and still
 // exceeds the limit.
 const (
-	reservedHeap  = 40 * mebibyte
+	reservedHeap  = 48 * mebibyte
 	workflowSize  = 64 << 10
 	workflowShare = 4
 )

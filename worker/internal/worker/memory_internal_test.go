@@ -38,10 +38,10 @@ func TestCapacity_ScalesWithHeap(t *testing.T) {
 		want capacity
 	}{
 		"unlimited":          {0, capacity{workflows: 2000, tasks: 200, activities: 200}},
-		"Helm chart heap":    {64, capacity{workflows: 100, tasks: 32, activities: 64}},
-		"double heap":        {128, capacity{workflows: 352, tasks: 64, activities: 128}},
+		"Helm chart heap":    {64, capacity{workflows: 64, tasks: 32, activities: 64}},
+		"double heap":        {128, capacity{workflows: 320, tasks: 64, activities: 128}},
 		"clamped to maximum": {4096, capacity{workflows: 2000, tasks: 200, activities: 200}},
-		"clamped to minimum": {8, capacity{workflows: 100, tasks: 8, activities: 16}},
+		"clamped to minimum": {8, capacity{workflows: 50, tasks: 8, activities: 16}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
