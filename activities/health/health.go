@@ -4,6 +4,7 @@ package health
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"go.temporal.io/sdk/activity"
@@ -112,23 +113,29 @@ func (a *Activities) HealthPages(ctx context.Context) ([][]byte, error) {
 func (a *Activities) ProbeBatch(ctx context.Context, cursor []byte) (BatchReport, error) {
 	ctx, stop := invoke.Heartbeat(ctx)
 	defer stop()
-	endTurn := a.stagger.await(ctx)
+	var progress atomic.Bool
+	endTurn := a.stagger.await(ctx, &progress)
 	defer endTurn()
 	page, err := a.Fleet.Page(ctx, BatchSize, cursor)
 	if err != nil {
 		return BatchReport{}, fmt.Errorf("listing the running proxies: %w", err)
 	}
-	return a.probeAll(ctx, page), nil
+	return a.probeAll(ctx, page, func() { progress.Store(true) }), nil
 }
 
-func (a *Activities) probeAll(ctx context.Context, page []v1.Proxy) BatchReport {
+// probeAll calls attempted after every attempt.
+func (a *Activities) probeAll(ctx context.Context, page []v1.Proxy, attempted func()) BatchReport {
 	ctx, cancel := invoke.AttemptContext(ctx)
 	defer cancel()
 	report := BatchReport{Tallies: map[string]Tally{}, Reasons: map[string]int{}}
 	proxies, jobs, errs := a.jobs(page)
-	results := a.Prober.Batch(ctx, jobs, delayProgress(time.Now, func(done, total int) {
+	heartbeat := delayProgress(time.Now, func(done, total int) {
 		activity.RecordHeartbeat(ctx, fmt.Sprintf("%d of %d", done, total))
-	}))
+	})
+	results := a.Prober.Batch(ctx, jobs, func(done, total int) {
+		attempted()
+		heartbeat(done, total)
+	})
 	for i, p := range proxies {
 		a.record(ctx, &report, *p, withSetupError(results[i], errs[i]))
 	}

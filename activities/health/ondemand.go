@@ -45,7 +45,7 @@ func (a *Activities) ProbeProxy(ctx context.Context, in ProbeInput) (BatchReport
 	case paused:
 		return BatchReport{}, nil
 	}
-	report := a.probeAll(ctx, []v1.Proxy{p})
+	report := a.probeAll(ctx, []v1.Proxy{p}, func() {})
 	if report.Untold > 0 {
 		return BatchReport{}, errors.New("the result could not be signalled to the proxy")
 	}

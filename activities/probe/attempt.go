@@ -13,6 +13,9 @@ import (
 	"github.com/egressfleet/egressfleet/internal/certpin"
 )
 
+// responseBufferSize holds a typical response to CONNECT. A worker has hundreds of these buffers at once.
+const responseBufferSize = 512
+
 // attempt probes the target once through the proxy.
 func (p *Prober) attempt(ctx context.Context, target Target, proxy Proxy) outcome {
 	if target.IsZero() {
@@ -141,7 +144,7 @@ func (s *session) exchange(proxy Proxy, name, request string) (response, outcome
 	// The write fails if the proxy has already refused; its response gives the reason.
 	_, _ = io.WriteString(s.conn, request)
 	m := &limitedConn{Conn: s.conn, limit: maxHeaderBytes}
-	r := bufio.NewReader(m)
+	r := bufio.NewReaderSize(m, responseBufferSize)
 	resp, err := readFinalResponse(r)
 	if err != nil {
 		detail := name + ": " + describeError(err)
