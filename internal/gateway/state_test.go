@@ -307,3 +307,23 @@ func TestState_SetsAsideSessionsWithAnIndexOutOfRange(t *testing.T) {
 		})
 	}
 }
+
+func TestState_StatisticsSurviveAKill(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		dir := t.TempDir()
+		exits := l.upstreams(working, "a")
+		l.start(exits...)
+		l.keepState(dir)
+		for range 2 { // the first periodic save is never skipped
+			l.countExits(3, "")
+			advance(10 * time.Second)
+		}
+		leftByKill := t.TempDir()
+		require.NoError(t, os.CopyFS(leftByKill, os.DirFS(dir)))
+
+		next := l.successor()
+		next.start(exits...)
+		next.keepState(leftByKill)
+		require.EqualValues(t, 2*3, next.Statistics(everything).Total.Requests)
+	})
+}
