@@ -66,8 +66,8 @@ func Transfers() runner.Part {
 // TLS measures tunnels and transfers with TLS to the upstream. The size is the number of clients.
 func TLS() runner.Part {
 	return newPart("tls", "CPU with TLS to the upstream, against HAProxy with the same.", clients, []runner.Figure{
-		{Name: "CPU against HAProxy, resumed sessions", Unit: "µs/tunnel", Limit: runner.RatioAtMost(0.5)},
-		{Name: "CPU against HAProxy, full handshakes", Unit: "µs/tunnel", Limit: runner.RatioAtMost(0.6)},
+		{Name: "CPU against HAProxy, resumed sessions", Unit: "µs/tunnel", Limit: runner.RatioAtMost(0.4)},
+		{Name: "CPU against HAProxy, full handshakes", Unit: "µs/tunnel", Limit: runner.RatioAtMost(0.45)},
 		{Name: "CPU against HAProxy, 16 MiB responses", Unit: "s/GiB", Limit: runner.RatioAtMost(1.2)},
 		{Name: "CPU against HAProxy, 16 KiB responses", Unit: "s/GiB", Limit: runner.RatioAtMost(1.6)},
 	}, func(ctx context.Context, r round) (samples []runner.Sample, _ error) {

@@ -20,8 +20,8 @@ import (
 
 const (
 	fullSize, shortSize = 10_000, 20
-	// probedSize is the largest fleet, in thousands, that has fitted maxRSS with probes.
-	probedSize = 3000
+	// probedSize is the largest fleet that has been seen to fit maxRSS with probes.
+	probedSize = 2000
 
 	mebibyte     = 1 << 20
 	maxRSS       = 128     // MiB: the provider specification's limit, and the Helm chart's default
