@@ -11,8 +11,9 @@ import (
 // would grow with the fleet: each batch has 200 connections open, with a TLS handshake on each.
 //
 // Running one batch at a time would not do either. A single hanging proxy keeps its batch waiting for
-// 25 seconds, though at almost no cost. So a batch holds up the next one for headStart, and for another
-// headStart each time that probes have ended in the last, as long as that leaves one for every batch that waits.
+// 25 seconds, though at almost no cost. So a batch holds up the next one for headStart. That time is
+// renewed while its probes keep ending, unless the waiting batches need the rest of maxStaggerDelay for
+// their own head starts.
 const (
 	headStart = time.Second
 	// maxStaggerDelay leaves a batch in which every proxy hangs the time to finish.

@@ -48,7 +48,7 @@ const (
 	maxFailedShare = 0.05
 )
 
-// soakVisit is one kind of visit: a new client requests a page, usually from a site that nobody has visited.
+// soakVisit is one kind of visit: a new client requests a page, usually from a site that is new to the gateway.
 type soakVisit struct {
 	name   string
 	way    string // a key of ways

@@ -29,7 +29,7 @@ type Snapshot struct {
 	overlayVersion int64
 	refreshFailed  bool // a later refresh failed
 
-	// These are built at their first use, which never comes in a process whose clients use only the gateway.
+	// These are built on first use. A process whose clients do not use discovery saves their memory.
 	endpoints func() []v1.Endpoint
 	index     func() map[string]*v1.Proxy
 }

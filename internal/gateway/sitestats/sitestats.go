@@ -73,7 +73,7 @@ type Table struct {
 	origin time.Time
 
 	mu                              sync.Mutex
-	revision                        uint64
+	revision                        uint64    // counts the changes; every method that makes one must increment it
 	since                           time.Time // when counting began
 	tokens, sites, exits, siteExits *lru.Cache[key, *row]
 	proxies                         *lru.Cache[string, string] // that last had each exit; a report names only the exit

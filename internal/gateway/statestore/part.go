@@ -14,11 +14,10 @@ const (
 
 // Part is one kind of state.
 type Part struct {
-	name    string
-	encode  func(Stage) ([]byte, error)
-	restore func(path string) error
-	// revision may be nil.
-	revision func() uint64
+	name     string
+	encode   func(Stage) ([]byte, error)
+	restore  func(path string) error
+	revision func() uint64 // nil unless WithRevision has set it
 
 	keeper Keeper // if it is set, the other fields are not
 }

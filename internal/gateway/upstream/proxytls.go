@@ -13,7 +13,7 @@ import (
 
 // By default, each handshake offers a new post-quantum key, which takes an eighth of a tunnel's CPU and 1.2 KB that a
 // vendor may bill. Few proxies can use it yet. So a proxy that has declined it gets the next offer only after
-// postQuantumRetry. The choice is part of the signed handshake, so nobody on the path can provoke that.
+// postQuantumRetry. The proxy signs its choice, so an attacker on the path cannot cause this downgrade.
 const postQuantumRetry = time.Hour
 
 // classicalCurves are the key exchanges of crypto/tls that are not post-quantum.

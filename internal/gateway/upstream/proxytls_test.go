@@ -36,7 +36,7 @@ func newCurveProxy(t *testing.T) *curveProxy {
 func (p *curveProxy) connect(curve tls.CurveID) (offered bool, err error) {
 	config := p.server.Clone()
 	config.CurvePreferences = []tls.CurveID{curve}
-	config.SessionTicketsDisabled = true // nobody would read them from the pipe
+	config.SessionTicketsDisabled = true // writing one would block, because the client never reads the pipe
 	offers := make(chan []tls.CurveID, 1)
 	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		offers <- hello.SupportedCurves

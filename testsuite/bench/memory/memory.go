@@ -70,7 +70,7 @@ func Part() runner.Part {
 	return runner.Part{
 		Name: "memory", Description: "the worker's peak RSS and CPU use with idle proxies",
 		Size: fullSize, ShortSize: shortSize, Runs: 1,
-		Open: func(ctx context.Context, c runner.Config) (runner.Fixture, error) { return new(fixture).open(ctx, c) },
+		Open: func(ctx context.Context, c runner.Config) (runner.Fixture, error) { return open(ctx, c, nil) },
 		Figures: []runner.Figure{
 			{Name: figureRSS, Unit: "MiB", Limit: runner.AtMost(maxRSS), Always: true},
 			{Name: figureIdleRSS, Unit: "MiB"},
@@ -81,22 +81,18 @@ func Part() runner.Part {
 
 // Probes returns the same benchmark with a probe of every proxy each minute.
 func Probes() runner.Part {
-	return runner.Part{
-		Name: "memory-probes", Description: "the worker's peak RSS and CPU use with proxies that it probes",
-		Size: probedSize, ShortSize: shortSize, Runs: 1,
-		Open: func(ctx context.Context, c runner.Config) (runner.Fixture, error) {
-			farm, err := proxyfarm.Open(ctx)
-			if err != nil {
-				return runner.Fixture{}, err
-			}
-			return (&fixture{farm: farm}).open(ctx, c)
-		},
-		Figures: []runner.Figure{
-			{Name: figureRSS, Unit: "MiB", Limit: runner.AtMost(maxRSS)},
-			{Name: figureIdleRSS, Unit: "MiB"},
-			{Name: figureIdleCPU, Unit: "cores", Limit: runner.AtMost(maxIdleCores)},
-		},
+	part := Part()
+	part.Name = "memory-probes"
+	part.Description = "the worker's peak RSS and CPU use with proxies that it probes"
+	part.Size = probedSize
+	part.Open = func(ctx context.Context, c runner.Config) (runner.Fixture, error) {
+		farm, err := proxyfarm.Open(ctx)
+		if err != nil {
+			return runner.Fixture{}, err
+		}
+		return open(ctx, c, farm)
 	}
+	return part
 }
 
 // fixture is an existing fleet without a worker.
@@ -108,10 +104,9 @@ type fixture struct {
 	farm  *proxyfarm.Farm // nil without probes
 }
 
-// open creates the fleet with a temporary worker that has no memory limit.
-func (fx *fixture) open(ctx context.Context, c runner.Config) (_ runner.Fixture, err error) {
-	fx.size = c.Size
-	fx.idle = fullIdle
+// open creates the fleet with a temporary worker that has no memory limit. It takes over farm, which may be nil.
+func open(ctx context.Context, c runner.Config, farm *proxyfarm.Farm) (_ runner.Fixture, err error) {
+	fx := &fixture{size: c.Size, idle: fullIdle, farm: farm}
 	if c.Short {
 		fx.idle = shortIdle
 	}
