@@ -3,8 +3,8 @@ package memory
 import (
 	"fmt"
 	"net/netip"
-	"sync"
 
+	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/workflows/health"
 )
@@ -15,27 +15,13 @@ func (fx *fixture) openProxies() (port int, err error) {
 		return 0, err
 	}
 	for n := range fx.size {
-		address := netip.AddrPortFrom(instanceIP(n), uint16(port)) //nolint:gosec // a port
+		address := netip.AddrPortFrom(workerproc.InstanceIP(n), uint16(port)) //nolint:gosec // a port
 		if err := fx.farm.OpenInstance(address, func() {}); err != nil {
 			return 0, err
 		}
 	}
-	var mu sync.Mutex
-	ips := map[uint64]netip.Addr{} // by serial number, which has gaps
-	fx.cloud.Addresses(func(serial uint64) string {
-		mu.Lock()
-		defer mu.Unlock()
-		if !ips[serial].IsValid() {
-			ips[serial] = instanceIP(len(ips))
-		}
-		return ips[serial].String()
-	})
+	fx.cloud.UseInstanceIPs()
 	return port, nil
-}
-
-// instanceIP returns the address of the n-th instance, up to 65,535.
-func instanceIP(n int) netip.Addr {
-	return netip.AddrFrom4([4]byte{127, 2, byte(n >> 8), byte(n)}) //nolint:gosec // the two low bytes
 }
 
 // checkPassed returns an error if probes are on and a proxy did not pass. A probe that fails before its TLS

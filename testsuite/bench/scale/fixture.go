@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -75,11 +74,6 @@ func (fx *fixture) close() error {
 	return errors.Join(errs...)
 }
 
-// instanceIP returns the address of the n-th instance, up to 65,535.
-func instanceIP(n int) netip.Addr {
-	return netip.AddrFrom4([4]byte{127, 1, byte(n >> 8), byte(n)}) //nolint:gosec // the two low bytes
-}
-
 // startProxies opens a proxy for each instance that the run creates, and as many spares as it rotates.
 func (fx *fixture) startProxies(ctx context.Context) (err error) {
 	if fx.proxyPort, err = ports.Take(); err != nil {
@@ -90,7 +84,7 @@ func (fx *fixture) startProxies(ctx context.Context) (err error) {
 	}
 	fx.closers = append(fx.closers, fx.farm.Close)
 	for n := range fx.Size + 2*rotatingPools*fx.replicas() {
-		ip, chosen := instanceIP(n), new(atomic.Int64)
+		ip, chosen := workerproc.InstanceIP(n), new(atomic.Int64)
 		fx.lastChosen[ip.String()] = chosen
 		address := netip.AddrPortFrom(ip, uint16(fx.proxyPort)) //nolint:gosec // a port
 		if err := fx.farm.OpenInstance(address, func() { chosen.Store(time.Now().UnixNano()) }); err != nil {
@@ -106,16 +100,7 @@ func (fx *fixture) startCloud(ctx context.Context) error {
 		return err
 	}
 	fx.closers = append(fx.closers, cloud.Close)
-	var mu sync.Mutex
-	ips := map[uint64]netip.Addr{} // by serial number, which has gaps
-	cloud.Addresses(func(serial uint64) string {
-		mu.Lock()
-		defer mu.Unlock()
-		if !ips[serial].IsValid() {
-			ips[serial] = instanceIP(len(ips))
-		}
-		return ips[serial].String()
-	})
+	cloud.UseInstanceIPs()
 	return os.WriteFile(filepath.Join(fx.dir, "providers.yaml"), gcefake.Providers(cloud.URL), 0o600)
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/netip"
+	"sync"
 	"time"
 
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
@@ -31,6 +33,25 @@ func NewCloud(ctx context.Context, capacity int) (*Cloud, error) {
 	c.srv = &http.Server{Handler: c, ReadHeaderTimeout: time.Minute}
 	go func() { _ = c.srv.Serve(l) }()
 	return c, nil
+}
+
+// InstanceIP returns the loopback address of the n-th instance, up to 65,535.
+func InstanceIP(n int) netip.Addr {
+	return netip.AddrFrom4([4]byte{127, 1, byte(n >> 8), byte(n)}) //nolint:gosec // the two low bytes
+}
+
+// UseInstanceIPs gives each new instance the next InstanceIP, where a benchmark can serve a proxy for it.
+func (c *Cloud) UseInstanceIPs() {
+	var mu sync.Mutex
+	ips := map[uint64]netip.Addr{} // by serial number, which has gaps
+	c.Addresses(func(serial uint64) string {
+		mu.Lock()
+		defer mu.Unlock()
+		if !ips[serial].IsValid() {
+			ips[serial] = InstanceIP(len(ips))
+		}
+		return ips[serial].String()
+	})
 }
 
 // Close stops the server.
