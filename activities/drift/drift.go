@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/gc"
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
+	"github.com/egressfleet/egressfleet/activities/internal/sweepturn"
 	"github.com/egressfleet/egressfleet/activities/payload"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/policy/disruption"
@@ -114,7 +115,7 @@ type Input struct {
 // instance.
 func (a *Activities) SweepDrift(ctx context.Context, in Input) (DriftReport, error) {
 	sweep := func(ctx context.Context, p providers.Provider) (DriftReport, error) {
-		endTurn := instance.AwaitSweep(ctx, a.Instances, in.Provider)
+		endTurn := sweepturn.Await(ctx, a.Instances, in.Provider)
 		defer endTurn()
 		proxies, err := a.proxies(ctx, in.Provider)
 		if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/activities/drift"
-	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/activities/internal/sweepturn"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/harness/activitytest"
 )
@@ -22,7 +22,7 @@ func TestDrift_HoldsUpOtherSweepUntilItEnds(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			start := time.Now()
-			endTurn := instance.AwaitSweep(ctx, r.acts.Instances, "fake")
+			endTurn := sweepturn.Await(ctx, r.acts.Instances, "fake")
 			endTurn()
 			return time.Since(start) > 0
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
+	"github.com/egressfleet/egressfleet/activities/internal/sweepturn"
 	"github.com/egressfleet/egressfleet/activities/ownership"
 	"github.com/egressfleet/egressfleet/activities/payload"
 	"github.com/egressfleet/egressfleet/providers"
@@ -81,7 +82,7 @@ func (a *Activities) SweepOrphans(ctx context.Context, in Input) (SweepReport, e
 	sweep := func(ctx context.Context, p providers.Provider) (SweepReport, error) {
 		ctx, cancel := invoke.SweepContext(ctx)
 		defer cancel()
-		endTurn := instance.AwaitSweep(ctx, a.Instances, in.Provider)
+		endTurn := sweepturn.Await(ctx, a.Instances, in.Provider)
 		defer endTurn()
 		all, err := invoke.List(ctx, in.Provider, p)
 		if err != nil {

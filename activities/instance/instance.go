@@ -30,7 +30,6 @@ type Activities struct {
 	HasProbeTarget func(provider string) bool
 
 	listingGates sync.Map // by provider
-	sweepTurns   sync.Map // by provider, a channel that is full during a sweep
 	secrets      secrets.Store
 	secretsOnce  sync.Once
 	preparing    prepareLimiter

@@ -1,4 +1,4 @@
-package instance_test
+package sweepturn_test
 
 import (
 	"context"
@@ -9,16 +9,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/activities/internal/sweepturn"
 )
 
-func TestAwaitSweep_WaitsForOtherSweepOfProvider(t *testing.T) {
+func TestAwait_WaitsForOtherSweepOfProvider(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := new(instance.Activities)
 		wait := func(provider string) (done func(), waited time.Duration) {
 			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Second)
 			defer cancel()
 			start := time.Now()
-			done = instance.AwaitSweep(ctx, a, provider)
+			done = sweepturn.Await(ctx, a, provider)
 			return done, time.Since(start)
 		}
 
