@@ -28,8 +28,9 @@ import (
 // parts lists the benchmarks in the order in which they run.
 func parts() []runner.Part {
 	return []runner.Part{
+		memory.Part(), memory.Probes(),
 		gateway.Tunnels(), gateway.Transfers(), gateway.Idle(), gateway.TLS(), gateway.Intercept(), gateway.Distance(),
-		create.Part(), cost.Part(), cost.Detection(), pool.Part(), memory.Part(), memory.Probes(), scale.Part(),
+		create.Part(), cost.Part(), cost.Detection(), pool.Part(), scale.Part(),
 	}
 }
 

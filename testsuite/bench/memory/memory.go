@@ -14,14 +14,13 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 const (
 	fullSize, shortSize = 10_000, 20
-	// probedSize is the largest fleet that has been seen to fit maxRSS with probes.
-	probedSize = 2000
 
 	mebibyte     = 1 << 20
 	maxRSS       = 128     // MiB: the provider specification's limit, and the Helm chart's default
@@ -70,7 +69,13 @@ func Part() runner.Part {
 	return runner.Part{
 		Name: "memory", Description: "the worker's peak RSS and CPU use with idle proxies",
 		Size: fullSize, ShortSize: shortSize, Runs: 1,
-		Open: func(ctx context.Context, c runner.Config) (runner.Fixture, error) { return open(ctx, c, nil) },
+		Open: func(ctx context.Context, c runner.Config) (runner.Fixture, error) {
+			fx, err := open(ctx, c, nil)
+			if err != nil {
+				return runner.Fixture{}, err
+			}
+			return runner.Fixture{Run: fx.run, Close: fx.close}, nil
+		},
 		Figures: []runner.Figure{
 			{Name: figureRSS, Unit: "MiB", Limit: runner.AtMost(maxRSS), Always: true},
 			{Name: figureIdleRSS, Unit: "MiB"},
@@ -79,34 +84,19 @@ func Part() runner.Part {
 	}
 }
 
-// Probes returns the same benchmark with a probe of every proxy each minute.
-func Probes() runner.Part {
-	part := Part()
-	part.Name = "memory-probes"
-	part.Description = "the worker's peak RSS and CPU use with proxies that it probes"
-	part.Size = probedSize
-	part.Open = func(ctx context.Context, c runner.Config) (runner.Fixture, error) {
-		farm, err := proxyfarm.Open(ctx)
-		if err != nil {
-			return runner.Fixture{}, err
-		}
-		return open(ctx, c, farm)
-	}
-	return part
-}
-
 // fixture is an existing fleet without a worker.
 type fixture struct {
 	size  int
+	spec  v1.ProxySpec
 	idle  time.Duration
 	fleet *livefleet.Fleet
 	cloud *workerproc.Cloud
 	farm  *proxyfarm.Farm // nil without probes
 }
 
-// open creates the fleet with a temporary worker that has no memory limit. It takes over farm, which may be nil.
-func open(ctx context.Context, c runner.Config, farm *proxyfarm.Farm) (_ runner.Fixture, err error) {
-	fx := &fixture{size: c.Size, idle: fullIdle, farm: farm}
+// open creates a fleet. It takes over farm, which may be nil.
+func open(ctx context.Context, c runner.Config, farm *proxyfarm.Farm) (_ *fixture, err error) {
+	fx := &fixture{spec: spec, idle: fullIdle, farm: farm}
 	if c.Short {
 		fx.idle = shortIdle
 	}
@@ -116,29 +106,40 @@ func open(ctx context.Context, c runner.Config, farm *proxyfarm.Farm) (_ runner.
 		}
 	}()
 	if fx.fleet, err = livefleet.StartServer(ctx); err != nil {
-		return runner.Fixture{}, err
+		return nil, err
 	}
-	if fx.cloud, err = workerproc.NewCloud(ctx, c.Size); err != nil {
-		return runner.Fixture{}, err
+	if fx.cloud, err = workerproc.NewCloud(ctx, max(c.Size, fullSize)); err != nil {
+		return nil, err
 	}
-	spec := spec
 	if fx.farm != nil {
-		if spec.Port, err = fx.openProxies(); err != nil {
-			return runner.Fixture{}, err
+		if fx.spec.Port, err = ports.Take(); err != nil {
+			return nil, err
+		}
+		fx.cloud.UseInstanceIPs()
+	}
+	return fx, fx.grow(ctx, c.Size)
+}
+
+// grow adds proxies up to size, with a temporary worker that has no memory limit.
+func (fx *fixture) grow(ctx context.Context, size int) (err error) {
+	if fx.farm != nil {
+		if err := fx.openProxies(size); err != nil {
+			return err
 		}
 	}
 	w, err := fx.startWorker(ctx, "", setupSettings)
 	if err != nil {
-		return runner.Fixture{}, err
+		return err
 	}
-	err = fx.fleet.Put(ctx, 0, c.Size, spec)
-	if err == nil {
-		err = fx.fleet.Await(ctx, c.Size, v1.PhaseRunning)
+	defer func() { err = errors.Join(err, w.Close()) }()
+	if err := fx.fleet.Put(ctx, fx.size, size, fx.spec); err != nil {
+		return err
 	}
-	if err == nil {
-		err = fx.settle(ctx)
+	if err := fx.fleet.Await(ctx, size, v1.PhaseRunning); err != nil {
+		return err
 	}
-	return runner.Fixture{Run: fx.run, Close: fx.close}, errors.Join(err, w.Close())
+	fx.size = size
+	return fx.settle(ctx)
 }
 
 // settle runs health rounds until one has nothing to tell any proxy. A proxy's first round signals it,
