@@ -2650,6 +2650,9 @@ components:
         state:
           type: string
           description: '`ok`, `warning` from 80%, `spent`, or `unknown`, which stops traffic as `spent` does.'
+        loading:
+          type: boolean
+          description: The usage is unknown only because the gateway has just started. Requests wait for it.
         error: { type: string, description: 'What is wrong, such as usage that cannot be saved, and the fix.' }
         cost:
           type: object

@@ -40,6 +40,8 @@ type Budget struct {
 	UsedBytes int64       `json:"usedBytes"` // in this period, by all gateways that this one has heard from
 	ResetsAt  time.Time   `json:"resetsAt"`
 	State     BudgetState `json:"state"`
+	// Loading is set if the usage is unknown only because the gateway has just started. Requests wait for it.
+	Loading bool `json:"loading,omitempty"`
 	// Error says what is wrong, such as usage that cannot be saved, and after "; " what to do about it.
 	Error string `json:"error,omitempty"`
 	// Cost is an estimate for UsedBytes by currency, if the provider's price of traffic is known.

@@ -98,6 +98,9 @@ func (in Input) failingBudgets() (problems []v1.FleetProblem) {
 		if f == (fault{}) {
 			continue
 		}
+		if b.Loading && !in.refusesRequests(b) { // every start passes this state, and requests wait for its end
+			continue
+		}
 		if budgets[f] == nil {
 			faults = append(faults, f)
 		}

@@ -37,6 +37,7 @@ func served(t v1.Traffic) v1.Traffic {
 func TestOf_Budgets(t *testing.T) {
 	t.Parallel()
 	spentProvider := v1.Budget{Provider: "gcp", State: v1.BudgetSpent}
+	loading := v1.Budget{Token: "ann", State: v1.BudgetUnknown, Loading: true, Error: "not loaded; wait"}
 	run(t, map[string]scenario{
 		"within its limit": {func(in *status.Input) { addBudget(in, v1.Budget{Token: "ann", State: v1.BudgetOK}, 1) }, nil},
 		"at 80%": {
@@ -85,6 +86,17 @@ func TestOf_Budgets(t *testing.T) {
 		"unknown, to a token that is not told why": {
 			func(in *status.Input) { addBudget(in, v1.Budget{Token: "ann", State: v1.BudgetUnknown}, 0) },
 			[]string{`^warning BudgetFailing: .* token ann is unknown.*log says why`},
+		},
+		"usage that is being loaded": {
+			func(in *status.Input) { addBudget(in, loading, 0) },
+			nil,
+		},
+		"usage that is loaded too late for the requests": {
+			func(in *status.Input) {
+				addBudget(in, loading, 0)
+				in.Statistics.Tokens = []v1.Traffic{refused("ann", v1.RuleBudget, 0)}
+			},
+			[]string{`^critical BudgetFailing: .* token ann is unknown.*not loaded`},
 		},
 		"usage that cannot be saved": {
 			func(in *status.Input) {

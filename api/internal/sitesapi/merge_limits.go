@@ -82,7 +82,9 @@ func mergeBudgets(budgets []v1.Budget) (merged []v1.Budget) {
 		budget.Cost = map[string]float64{}
 		for _, part := range same {
 			budget.UsedBytes = max(budget.UsedBytes, part.UsedBytes)
-			budget.Error = cmp.Or(budget.Error, part.Error)
+			if !part.Loading {
+				budget.Error = cmp.Or(budget.Error, part.Error)
+			}
 			for currency, amount := range part.Cost {
 				budget.Cost[currency] = max(budget.Cost[currency], amount)
 			}
@@ -92,7 +94,11 @@ func mergeBudgets(budgets []v1.Budget) (merged []v1.Budget) {
 	return merged
 }
 
+// stateRank puts a budget that is loading first, so that a gateway that starts hides nothing that another knows.
 func stateRank(b v1.Budget) int {
+	if b.Loading {
+		return -1
+	}
 	return slices.Index([]v1.BudgetState{v1.BudgetOK, v1.BudgetWarning, v1.BudgetUnknown, v1.BudgetSpent}, b.State)
 }
 

@@ -34,6 +34,20 @@ func TestMergeStatistics_CountsABudgetOnceInItsWorstState(t *testing.T) {
 	require.Equal(t, v1.SiteLimits{DeniedSites: 2, RobotsAgent: "ShopBot"}, got.Limits)
 }
 
+func TestMergeBudgets_StartingGatewayHidesNothing(t *testing.T) {
+	t.Parallel()
+	loading := v1.Budget{State: v1.BudgetUnknown, Loading: true, Error: "not loaded", Cost: map[string]float64{}}
+	for _, other := range []v1.Budget{
+		{State: v1.BudgetOK, UsedBytes: 5},
+		{State: v1.BudgetUnknown, Error: "damaged"},
+		loading,
+	} {
+		other.Cost = map[string]float64{}
+		require.Equal(t, []v1.Budget{other}, mergeBudgets([]v1.Budget{loading, other}))
+		require.Equal(t, []v1.Budget{other}, mergeBudgets([]v1.Budget{other, loading}))
+	}
+}
+
 func TestMergeSite_AddsRefusalsButNotSharedLimits(t *testing.T) {
 	t.Parallel()
 	part := func(lastMinute int, files ...v1.RobotsFile) v1.SiteTraffic {

@@ -239,10 +239,12 @@ func TestLedger_RefusesUntilTemporalHasAnswered(t *testing.T) {
 		require.Contains(t, l.Refusal(shop).Details, "is unknown")
 		require.Nil(t, l.Refusal(aws))
 		require.Empty(t, l.log.String(), "every start passes this state")
+		require.True(t, l.Report()[0].Loading)
 
 		l.SetTemporalError(errors.New("connection refused"))
 		<-done
 		require.Equal(t, v1.BudgetUnknown, l.Report()[0].State)
+		require.False(t, l.Report()[0].Loading)
 		require.Contains(t, l.Report()[0].Error, "connection refused; check that Temporal")
 
 		l.SetTemporalError(nil)

@@ -115,6 +115,7 @@ func (l *Ledger) report(b Budget, now time.Time) v1.Budget {
 	switch {
 	case !l.known:
 		report.State = v1.BudgetUnknown
+		report.Loading = l.isLoading()
 		report.Error = l.whyUnknown()
 	case report.UsedBytes >= b.Bytes:
 		report.State = v1.BudgetSpent
