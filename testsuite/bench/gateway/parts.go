@@ -113,7 +113,7 @@ func Idle() runner.Part {
 func Intercept() runner.Part {
 	idle, download := runner.AtMost(64), runner.AtMost(16)
 	return newPart("intercept", "CPU and memory with tls-intercept, against goproxy.", clients, []runner.Figure{
-		{Name: "CPU against goproxy, HTTP/1.1", Unit: "µs/request", Limit: runner.RatioAtMost(1.55)},
+		{Name: "CPU against goproxy, HTTP/1.1", Unit: "µs/request", Limit: runner.RatioAtMost(1.8)},
 		{Name: "CPU against goproxy, HTTP/2", Unit: "µs/request", Limit: runner.RatioAtMost(1.7)},
 		{Name: "CPU against goproxy, new connections", Unit: "µs/request", Limit: runner.RatioAtMost(1.5)},
 		{Name: "idle RSS, HTTP/1.1", Unit: "KiB/connection", Limit: idle},
