@@ -304,7 +304,7 @@ e2e-cluster: tool-cluster ## test failover and recovery on a Temporal cluster (r
 ##@ Benchmarks (see docs/internals/performance.md)
 
 BENCH := $(if $(SIZES),-sizes $(SIZES)) $(if $(RUNS),-runs $(RUNS))
-bench: tool-bench ## run all, for about an hour (needs haproxy and squid); bench-NAME runs one
+bench: tool-bench ## run all, for about 100 minutes (needs haproxy and squid); bench-NAME runs one
 	@bin/bench $(BENCH)
 
 bench-short: tool-bench ## run each once at a small size, to check that it works
