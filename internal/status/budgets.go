@@ -98,7 +98,8 @@ func (in Input) failingBudgets() (problems []v1.FleetProblem) {
 		if f == (fault{}) {
 			continue
 		}
-		if b.Loading && !in.refusesRequests(b) { // every start passes this state, and requests wait for its end
+		// Every gateway loads its usage when it starts, and requests wait for that.
+		if b.Loading && !in.refusesRequests(b) {
 			continue
 		}
 		if budgets[f] == nil {

@@ -19,10 +19,11 @@ type key struct {
 }
 
 // running has an entry for each key whose turn is taken. Its value is a channel that is closed when the turn ends.
+// It is not a field of instance.Activities, because that public package would have to export a way to reach it.
 var running sync.Map
 
-// Await waits until no other sweep of the worker and provider has the turn. The caller must call done when the next
-// may start, and may call it more than once.
+// Await takes the provider's turn in a worker. If another sweep keeps the turn for too long, Await returns without it.
+// Either way, the caller must call done when the next sweep may start, and may call it more than once.
 func Await(ctx context.Context, worker *instance.Activities, provider string) (done func()) {
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc

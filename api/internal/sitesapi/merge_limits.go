@@ -94,7 +94,8 @@ func mergeBudgets(budgets []v1.Budget) (merged []v1.Budget) {
 	return merged
 }
 
-// stateRank puts a budget that is loading first, so that a gateway that starts hides nothing that another knows.
+// stateRank is highest for the worst state. It is lowest for a budget that is still loading, so that a starting
+// gateway does not hide the state that its peers report.
 func stateRank(b v1.Budget) int {
 	if b.Loading {
 		return -1

@@ -48,12 +48,17 @@ func openProbed(ctx context.Context, c runner.Config) (runner.Fixture, error) {
 	if err != nil {
 		return runner.Fixture{}, err
 	}
-	step, maxSize := fullStep, fullSize
-	if c.Short {
-		step, maxSize = shortStep, c.Size+shortStep
+	step := fullStep
+	maxSize := c.Size // a size that the user has chosen is measured alone
+	switch {
+	case c.Short:
+		step = shortStep
+		maxSize = c.Size + shortStep
+	case c.Size == probedSize:
+		maxSize = fullSize
 	}
-	run := func(ctx context.Context, iteration int) (runner.Samples, error) {
-		if iteration > 0 {
+	run := func(ctx context.Context, _ int) (runner.Samples, error) {
+		if fx.size != c.Size {
 			return nil, errors.New("the fleet grows during a run, so it cannot be measured twice; use RUNS=1")
 		}
 		return fx.findLargest(ctx, step, maxSize)
