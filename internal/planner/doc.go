@@ -6,7 +6,7 @@
 // Pool short of current members. New ones are created as far as the surge allows, and outdated ones
 // are deleted as far as they have been replaced, or as the budget allows.
 //
-// Start reading at Next. docs/guides/pool-failures.md states the rules as users see them.
+// Start reading at Next. docs/reference/pool-failures.md states the rules as users see them.
 //
 // # One member, from create to delete
 //

@@ -10,7 +10,7 @@ import (
 )
 
 // The checks in this file judge a plan by the simulated proxies, not by the planner's records. The
-// numbers are those of the rules in docs/guides/pool-failures.md.
+// numbers are those of the rules in docs/reference/pool-failures.md.
 
 // snapshot is the world before a plan.
 type snapshot struct {
