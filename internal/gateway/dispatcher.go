@@ -86,7 +86,7 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 func (o *Options) checkTarget(to target.Target) error {
 	if !o.AllowPrivateTargets && to.Private() {
 		return proxyerr.Forbidden("destination_ip_prohibited",
-			"the target is a private address; start the gateway with --gateway-allow-private-targets to allow it")
+			"the target is a private address; to allow it, set gateway.allowPrivateTargets and restart")
 	}
 	return nil
 }

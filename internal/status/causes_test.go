@@ -33,3 +33,11 @@ func TestOf_SaysThatReplacementsHaveStopped(t *testing.T) {
 	set(p, v1.ConditionReplacementStopped, v1.ConditionTrue, v1.ReasonNeverHealthy, "")
 	requireProblems(t, status.Of(in).Problems, `Replacements have stopped.*"egressfleet retry shop-0"`)
 }
+
+func TestOf_ListsBanBeforeTheFailuresThatItCauses(t *testing.T) {
+	t.Parallel()
+	in := working()
+	addSite(&in, failing("a.example", "denied", 9, 9))
+	ban(&in, "a.example", in.Proxies...)
+	requireProblems(t, status.Of(in).Problems, `^critical ExitsBanned`, `^critical SiteFailing`)
+}

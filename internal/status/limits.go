@@ -56,7 +56,9 @@ func (in Input) ruleProblems() []v1.FleetProblem {
 		if s.Denied {
 			continue
 		}
-		if in.isStillRefused(s.Traffic, v1.RuleExits) {
+		// The statistics do not say whether the rule of a subdomain has exits, only whether any rule has.
+		mayHaveExits := s.ExitSelector != "" || in.Statistics.Limits.ExitRules > 0
+		if mayHaveExits && in.isStillRefused(s.Traffic, v1.RuleExits) {
 			excluded = append(excluded, excludedSite(s))
 		}
 		if p, found := in.unreachableRobots(s); found {

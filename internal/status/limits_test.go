@@ -176,6 +176,16 @@ func TestOf_SiteRules(t *testing.T) {
 			},
 			[]string{`^critical ExitsExcluded: Requests to a.example.*exits: pool-fixed`},
 		},
+		"the rule of a subdomain leaves no exit": {
+			func(in *status.Input) {
+				addSite(in, refused("a.example", v1.RuleExits, 5*time.Minute))
+				in.Statistics.Limits.ExitRules = 1
+			},
+			[]string{`^critical ExitsExcluded: .*The rule for one of its hosts has exits`},
+		},
+		"exits has been removed": {
+			func(in *status.Input) { addSite(in, refused("a.example", v1.RuleExits, 5*time.Second)) }, nil,
+		},
 		"exits names a Pool that does not exist": {
 			func(in *status.Input) {
 				addSite(in, failing("a.example", "notSent", 9, 9)).ExitSelector = "pool-fixd"

@@ -135,7 +135,7 @@ func kindRank(kind string) int {
 		v1.ProblemPoolFailing, v1.ProblemProxyFailing, v1.ProblemNoExits, v1.ProblemExitFailing, v1.ProblemExitsExcluded,
 		v1.ProblemSitePaused, v1.ProblemRobotsUnreachable, v1.ProblemRobotsDisallowsAll, v1.ProblemCrawlDelay,
 		v1.ProblemKeyDirectory, v1.ProblemUnsignedTraffic,
-		v1.ProblemSiteFailing, v1.ProblemExitsBanned, v1.ProblemPeerUnreachable, v1.ProblemBudgetLow,
+		v1.ProblemExitsBanned, v1.ProblemSiteFailing, v1.ProblemPeerUnreachable, v1.ProblemBudgetLow,
 		v1.ProblemCertificateExpiring, v1.ProblemUnownedInstances,
 		v1.ProblemScheduleStopped, v1.ProblemUnappliedEdit, v1.ProblemProcessRestarted,
 	}, kind)

@@ -181,6 +181,6 @@ func TestDown_KeepsRecordsOfRemovedProviderUntilItReturns(t *testing.T) {
 
 	restore()
 	f.Write("state/temporal.db", "Temporal cannot open this")
-	require.Contains(t, f.starter("down"), "deleted 1 instances")
+	require.Contains(t, f.starter("down"), "deleted 1 instance and")
 	require.Empty(t, cloud.Resources())
 }

@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
@@ -19,6 +20,8 @@ const (
 	// After a failure, the delay before the next comparison doubles from firstRetryDelay to maxRetryDelay.
 	firstRetryDelay = 2 * time.Second
 	maxRetryDelay   = time.Minute
+	// adoptionPoll is how often the database is asked whether instances that it lacked have been adopted.
+	adoptionPoll = 2 * time.Second
 	// compareTimeout bounds the calls to Temporal of one comparison.
 	compareTimeout = 2 * time.Minute
 )
@@ -59,6 +62,7 @@ type Auditor struct {
 	Options
 	takenBack map[string]bool    // by provider
 	named     map[[2]string]bool // the provider and ID of each finding that was printed last
+	adoptable []string           // the UIDs of the last findings that the database has no record of
 	failing   map[[2]string]bool // by the name and location of a backend
 	warned    string             // the problem that warn printed last
 	hasWorker bool               // Run has started
@@ -95,7 +99,8 @@ func (a *Auditor) Run(ctx context.Context) {
 		default:
 			retryDelay = firstRetryDelay
 		}
-		if err := sleep.For(ctx, delay); err != nil {
+		a.wait(ctx, delay)
+		if ctx.Err() != nil {
 			return
 		}
 		l := a.List(ctx, false)
@@ -110,11 +115,33 @@ func (a *Auditor) Run(ctx context.Context) {
 	}
 }
 
+// wait returns after the delay, or as soon as an adoptable instance has been adopted. Otherwise "status" would go on
+// advising a user to adopt what they just have. It asks only the database, because the providers have rate limits.
+func (a *Auditor) wait(ctx context.Context, delay time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, delay)
+	defer cancel()
+	if len(a.adoptable) == 0 {
+		<-ctx.Done()
+		return
+	}
+	for sleep.For(ctx, adoptionPoll) == nil {
+		var living map[string]bool
+		_ = a.Connect(ctx, func(db Database) (err error) { // the next comparison reports a failure
+			living, err = db.LivingUIDs(ctx)
+			return err
+		})
+		if slices.ContainsFunc(a.adoptable, func(uid string) bool { return living[uid] }) {
+			return
+		}
+	}
+}
+
 // audit compares l with the database, takes back what it may, and prints and returns the rest.
 func (a *Auditor) audit(ctx context.Context, l inventory.Listing) (findings []finding, _ error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
+	a.adoptable = nil
 	a.reportFailures(l)
 	a.recordTrials(ctx, l)
 	compareCtx, cancel := context.WithTimeout(ctx, compareTimeout)
@@ -134,6 +161,11 @@ func (a *Auditor) audit(ctx context.Context, l inventory.Listing) (findings []fi
 		findings = confirm(findings, a.List(ctx, true))
 	}
 	a.report(l, findings)
+	for _, f := range findings {
+		if f.cause == unrecorded {
+			a.adoptable = append(a.adoptable, f.UID)
+		}
+	}
 	return findings, nil
 }
 
@@ -188,7 +220,7 @@ func (a *Auditor) collectOrphans(ctx context.Context, db Database) error {
 	var errs []error
 	for _, s := range result.Sweeps {
 		if s.Deleted > 0 {
-			a.Logf("deleted %d instances on provider %q that could not be taken back", s.Deleted, s.Provider)
+			a.Logf("deleted %s on provider %q that could not be taken back", explain.Plural(s.Deleted, "instance"), s.Provider)
 		}
 		if s.Fault != nil {
 			errs = append(errs, errors.New(s.Provider+": "+s.Fault.Text))

@@ -113,6 +113,21 @@ func TestAuditor_AdvisesAdoptionAfterLosingTheDatabase(t *testing.T) {
 	})
 }
 
+func TestAuditor_NoticesAdoptionWithoutListingMoreOften(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		w.instance("news-a")
+		w.start(t, audit.Options{NewDatabase: true})
+		w.after(0)
+		listings := 0
+		w.afterList = func() { listings++ }
+		require.Empty(t, w.after(20*time.Second))
+		require.Zero(t, listings)
+
+		w.proxy("news-a")
+		require.Equal(t, "every listed instance belongs to a proxy again\n", w.after(2*time.Second))
+	})
+}
+
 func TestAuditor_TakesBackOnceWhenProviderReturns(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		w.instance("shop-a")
@@ -207,7 +222,7 @@ func TestAuditor_KeepsRestoreOpenWhileAnOrphanCannotBeDeleted(t *testing.T) {
 		require.False(t, w.restoreEnded)
 
 		w.sweepResult.Sweeps[0].Deleted = 1
-		require.Contains(t, w.after(time.Minute), `deleted 1 instances on provider "cloud"`)
+		require.Contains(t, w.after(time.Minute), `deleted 1 instance on provider "cloud"`)
 		require.True(t, w.restoreEnded)
 	})
 }

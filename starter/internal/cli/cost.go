@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
@@ -19,7 +20,8 @@ type checkedPrices struct {
 	err error // why there is no check
 }
 
-// readPrices needs no worker. Prices are an extra, so it gives up early and never fails a command.
+// readPrices needs a worker only in a new fleet, which has had no scheduled check yet. Prices are an extra, so it gives
+// up early and never fails a command.
 func (a *app) readPrices(ctx context.Context, f Fleet) checkedPrices {
 	if !a.isTableOutput() {
 		return checkedPrices{}
@@ -27,7 +29,15 @@ func (a *app) readPrices(ctx context.Context, f Fleet) checkedPrices {
 	ctx, cancel := context.WithTimeout(ctx, providerLookupTimeout)
 	defer cancel()
 	var last providercheck.Result
-	if _, err := f.LastResult(ctx, providercheck.Schedule, &last); err != nil {
+	_, err := f.LastResult(ctx, providercheck.Schedule, &last)
+	if errors.Is(err, fleet.ErrNoRun) {
+		check := schedules.ProviderCheck()
+		check.ID += "/prices" // so that it never conflicts with "check run"
+		if runErr := f.RunSweep(ctx, check, providercheck.Input{}, &last); runErr == nil {
+			err = nil
+		}
+	}
+	if err != nil {
 		return checkedPrices{err: err}
 	}
 	prices := price.ByProvider{}

@@ -47,6 +47,19 @@ func TestDescribe_ShowsCost(t *testing.T) {
 	require.NotContains(t, out, "\x1b")
 }
 
+func TestDescribe_RunsCheckForPricesOfNewFleet(t *testing.T) {
+	t.Parallel()
+	f := pricedFleet(nil)
+	sweeps := f.Sweeps.(*fakeSweeps)
+	sweeps.noRun = true
+	out, _, _ := runLine(t, f, "describe shop-1")
+	require.Contains(t, out, "11.65 USD a month")
+
+	sweeps.err = context.DeadlineExceeded // as without a worker
+	out, _, _ = runLine(t, f, "describe shop-1")
+	require.Contains(t, out, "none until the first provider check")
+}
+
 func TestGetPools_WideShowsCost(t *testing.T) {
 	t.Parallel()
 	const want = ` 23.30 USD +90.00 USD per TB +the providers file, as of 2026-12-01\n`

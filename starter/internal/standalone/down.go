@@ -12,6 +12,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/codec"
+	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
@@ -70,7 +71,8 @@ func deleteFleet(ctx context.Context, state *statedir.Dir, opts DownOptions, tri
 			return err
 		}
 	}
-	text := fmt.Sprintf("deleted %d instances and the database; \"egressfleet up\" starts afresh\n", len(c.deleted))
+	deleted := explain.Plural(len(c.deleted), "instance")
+	text := fmt.Sprintf("deleted %s and the database; \"egressfleet up\" starts afresh\n", deleted)
 	if verified := c.verified(); trialsDone && len(verified) > 0 {
 		text += inventory.NoneLeft(verified) + "\n"
 	}

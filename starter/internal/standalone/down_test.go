@@ -149,7 +149,7 @@ func TestDown_KeepsUnverifiedProviderWhateverHappensToTheFile(t *testing.T) {
 				require.Empty(t, other.Resources())
 			}
 			renew()
-			require.Contains(t, f.downSucceeds(), "deleted 1 instances")
+			require.Contains(t, f.downSucceeds(), "deleted 1 instance and")
 			require.Empty(t, lost.Resources())
 		})
 	}
@@ -290,7 +290,7 @@ func TestDown_FindsTestInstanceByItsMarks(t *testing.T) {
 		})
 	}
 	f.write(cloud.Provider("cloud"))
-	require.Contains(t, f.downSucceeds(), "deleted 1 instances")
+	require.Contains(t, f.downSucceeds(), "deleted 1 instance and")
 	require.Contains(t, cloud.Resources(), "server of-another-fleet")
 	require.NotContains(t, cloud.Resources(), "server doctor-abc")
 }
@@ -315,7 +315,7 @@ func TestDown_DoesNotCallProviderEmptyWhileDoctorIsTesting(t *testing.T) {
 
 	out, err := f.down()
 	require.ErrorIs(t, err, trial.ErrRunning)
-	require.Contains(t, out, "deleted 1 instances")
+	require.Contains(t, out, "deleted 1 instance and")
 	require.NotContains(t, out, "no instance is left")
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
@@ -123,7 +124,8 @@ func (c *cleaner) conclude(targets []*target) error {
 	if c.saveErr != nil {
 		text += fmt.Sprintf("this run's progress was not saved: %v\n", c.saveErr)
 	}
-	text += fmt.Sprintf("Deleted %d instances. Fix the cause and run:\n  %s", len(c.deleted), c.commandLine(nil))
+	deleted := explain.Plural(len(c.deleted), "instance")
+	text += fmt.Sprintf("Deleted %s. Fix the cause and run:\n  %s", deleted, c.commandLine(nil))
 	if len(names) > 0 {
 		text += "\nOr delete any instances there yourself, and drop the records with:\n  " + c.commandLine(names)
 	}
