@@ -237,8 +237,9 @@ func (s *suite) runDocBlock(ctx context.Context, page, section string, n int) er
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", script) //nolint:gosec // commands from the manual
 	cmd.Dir = s.dir
+	path := filepath.Join(s.dir, "bin") + ":" + s.database.bin + ":" + os.Getenv("PATH")
 	cmd.Env = []string{
-		"PATH=" + s.database.bin + ":" + os.Getenv("PATH"), "HOME=" + s.dir,
+		"PATH=" + path, "HOME=" + s.dir,
 		"PGHOST=" + databaseHost, "PGPORT=" + databasePort, "PGUSER=" + databaseUser,
 		fmt.Sprintf("TEMPORAL_ADDRESS=%s:%d", frontends, frontendPort), "TEMPORAL_NAMESPACE=" + temporalNamespace,
 	}

@@ -23,9 +23,9 @@ func TestRunbooks_ContainExecutedCommands(t *testing.T) {
 	}{
 		{productionPage, backupSection, 0, "pg_dump"},
 		{lostDatabasePage, restoreSection, blockRestore, "pg_restore"},
-		{lostDatabasePage, restoreSection, blockPauseGC, "bin/egressfleet gc pause"},
-		{lostDatabasePage, restoreSection, blockAdopt, "bin/egressfleet adopt --orphans --yes"},
-		{lostDatabasePage, restoreSection, blockResumeGC, "bin/egressfleet gc resume"},
+		{lostDatabasePage, restoreSection, blockPauseGC, "egressfleet gc pause"},
+		{lostDatabasePage, restoreSection, blockAdopt, "egressfleet adopt --orphans --yes"},
+		{lostDatabasePage, restoreSection, blockResumeGC, "egressfleet gc resume"},
 	} {
 		text, err := os.ReadFile(filepath.Join(root, c.page))
 		require.NoError(t, err)
