@@ -25,6 +25,7 @@ func newGatewayFixture(t *testing.T) *gatewayFixture {
 	login := fmt.Sprintf("http://%s:%s@", upstreamUser, upstreamPassword)
 	g.squid = login + g.startSquid()
 	g.tinyproxy = login + g.startTinyproxy(fmt.Sprintf("BasicAuth %s %s", upstreamUser, upstreamPassword))
+	g.env.Write("tokens.yaml", "tokens:\n") // a fleet folder has this file
 	g.token = g.env.Shell("exec 2>/dev/null\n" + g.snippet(gatewayGuide, "token") + `printf %s "$TOKEN"`)
 	return g
 }

@@ -66,7 +66,7 @@ var browserFlags = []string{"--gateway-sources", "127.0.0.1/32=crawler"}
 func TestGateway_AllSnippetsHaveTests(t *testing.T) {
 	t.Parallel()
 	known := append(slices.Collect(maps.Keys(gatewayClients)),
-		"first-request", "token", "url", "chromium", "playwright", "sticky", "report", "proxy")
+		"first-request", "token", "url", "chromium", "playwright", "sticky", "report")
 	for _, s := range loadSnippets(t, gatewayGuide) {
 		require.Contains(t, known, s.Name)
 	}
@@ -219,15 +219,24 @@ func TestGateway_ClientsNeverGoDirect(t *testing.T) {
 	})
 }
 
+// proxyWithLogin is a Proxy whose password the gateway knows and its clients do not.
+const proxyWithLogin = `metadata: {namespace: shop, name: exit-a}
+spec:
+  provider: local
+  port: 3130
+  authRef: {name: exits, key: login}
+`
+
 func TestGateway_ServesDevFleet(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.token = "any"
+	f.setProxy(f.snippet(gatewayGuide, "url"))
 	request := f.snippet(gatewayGuide, "first-request")
 	require.ElementsMatch(t, f.egressIPs, f.exits(strings.Repeat(request, sampleCount), shell))
 	checkStickyID(f, route{"http", "https"})
 
-	f.env.Run("starter", "apply", "-f", f.env.Write("proxy.yaml", f.snippet(gatewayGuide, "proxy")))
+	f.env.Run("starter", "apply", "-f", f.env.Write("proxy.yaml", proxyWithLogin))
 	var exit v1.Endpoint
 	fleettest.Eventually(t, func() bool {
 		for _, exit = range f.discovery().Proxies {
@@ -238,6 +247,8 @@ func TestGateway_ServesDevFleet(t *testing.T) {
 		return false
 	})
 	f.egressIPs = []string{exit.IP}
-	require.Equal(t, f.egressIPs, f.exits(f.replace(request, "http://", "http://namespace-shop:any@"), shell))
-	require.Contains(t, f.requireNoPage(f.replace(request, "http://127.0.0.1:8888", exit.URL), shell), "407")
+	f.proxy = f.replace(f.proxy, "crawler", "namespace-shop")
+	require.Equal(t, f.egressIPs, f.exits(request, shell))
+	f.proxy = exit.URL
+	require.Contains(t, f.requireNoPage(request, shell), "407")
 }

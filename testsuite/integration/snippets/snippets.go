@@ -25,8 +25,12 @@ var marker = regexp.MustCompile(`^<!-- snippet: ([a-z-]+)(, not run)? -->$`)
 
 const fence = "```"
 
+// outputFence opens a block that shows what the snippet above it prints.
+const outputFence = fence + "text"
+
 // Read returns the snippets of a Markdown text in order. Each fence must directly follow a
-// marker with a unique name. A "not run" marker must follow a paragraph that ends in NotRun.
+// marker with a unique name, except that a "text" block may show the output of the snippet
+// directly above it. A "not run" marker must follow a paragraph that ends in NotRun.
 func Read(text string) ([]Snippet, error) {
 	r := reader{seen: map[string]bool{}}
 	for number, line := range strings.Split(text, "\n") {
@@ -34,7 +38,7 @@ func Read(text string) ([]Snippet, error) {
 			return nil, fmt.Errorf("line %d: %w", number+1, err)
 		}
 	}
-	if r.inFence || r.next != nil {
+	if r.inFence || r.inOutput || r.next != nil {
 		return nil, errors.New("unterminated block")
 	}
 	return r.done, nil
@@ -47,12 +51,24 @@ type reader struct {
 	lastText string   // last non-empty line of prose
 	next     *Snippet // after a marker
 	inFence  bool
+	inOutput bool
+	// afterSnippet is set while only blank lines have followed a snippet.
+	afterSnippet bool
 }
 
 func (r *reader) line(line string) error {
+	opensOutput := r.afterSnippet && line == outputFence
+	if line != "" {
+		r.afterSnippet = false
+	}
 	switch {
+	case opensOutput:
+		r.inOutput = true
+	case r.inOutput:
+		r.inOutput = line != fence
 	case r.inFence && line == fence:
 		r.done, r.next, r.inFence = append(r.done, *r.next), nil, false
+		r.afterSnippet = true
 	case r.inFence:
 		r.next.Text += line + "\n"
 	case strings.HasPrefix(line, fence):

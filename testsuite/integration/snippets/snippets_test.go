@@ -23,6 +23,10 @@ curl -s a
 curl -s b
 ~~~
 
+~~~text
+the output
+~~~
+
 With Scrapy. Not run by our tests.
 
 <!-- snippet: scrapy, not run -->
@@ -42,6 +46,7 @@ func TestRead_RejectsInvalidMarkers(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ text, wantErr string }{
 		"no marker":        {"~~~sh\na\n~~~\n", "line 1: block without a marker"},
+		"detached output":  {"<!-- snippet: a -->\n~~~\n~~~\nProse.\n~~~text\n~~~\n", "line 5: block without a marker"},
 		"detached marker":  {"<!-- snippet: a -->\n\n~~~sh\na\n~~~\n", "line 2: marker \"a\" must directly precede"},
 		"marker only":      {"<!-- snippet: a -->", "unterminated block"},
 		"open fence":       {"<!-- snippet: a -->\n~~~sh\na\n", "unterminated block"},
