@@ -248,9 +248,9 @@ test-runbooks: tool-temporal build ## run the install, upgrade and rotation runb
 	$(TEST_TOOLS) $(SUITES)/runbooks
 
 # The trap removes this run's namespaces and their processes if it is interrupted.
-test-netns: tool-temporal ## test open-proxy detection across network namespaces (root)
+test-netns: tool-temporal build ## test open-proxy detection and your own servers as exits, in network namespaces (root)
 	@$(need-root)
-	@$(call need,netns,ip squid tinyproxy)
+	@$(call need,netns,ip squid tinyproxy sshd ssh nft curl openssl unshare)
 	@export NETNS_PREFIX=egf$$$$; ours() { ip netns list | awk -v p="$$NETNS_PREFIX-" 'index($$1, p) == 1 {print $$1}'; }; \
 	trap 'for n in $$(ours); do ip netns pids $$n | xargs -r kill -9; ip netns delete $$n; done' EXIT; \
 	$(TEST_TOOLS) $(SUITES)/namespaces
