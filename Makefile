@@ -49,7 +49,7 @@ clean-dev: any-temporal build ## delete the proxies and state of `make run`
 	@exec bin/egressfleet dev clean
 
 build: ## build bin/egressfleet and bin/egressfleet-worker, also called bin/starter and bin/worker
-	@test -x bin/egressfleet || echo "building the CLI and the worker; the first build takes about two minutes"
+	@test -x bin/egressfleet || echo "building the CLI and the worker; the first build takes about six minutes on two cores"
 	@test ! -L bin/egressfleet || rm bin/egressfleet
 	@go build -buildvcs=$(STAMP) -o bin/ ./starter/egressfleet ./worker/egressfleet-worker
 	@ln -sf egressfleet bin/starter
@@ -60,6 +60,13 @@ worker-static:
 
 generate: ## regenerate the API code and the reference pages
 	go generate $(PACKAGES)
+
+PICTURE_PACKAGES := chromium curl fonts-dejavu-core iproute2 nginx-light pngquant termtosvg util-linux
+pictures: tool-temporal build ## remake the screenshots and the recording in docs/images, in about half an hour
+	@$(need-linux)
+	@for p in chromium curl ip nginx pngquant termtosvg unshare; do PATH="$$PATH:/usr/sbin:/sbin" command -v $$p >/dev/null || \
+	{ echo "$$p is not installed; on Debian: apt-get install $(PICTURE_PACKAGES)" >&2; exit 1; }; done
+	@tools/pictures/pictures.sh
 
 clean: ## remove bin/
 	rm -rf bin
@@ -87,7 +94,7 @@ lint: tool-lint ## run golangci-lint, workflowcheck and actionlint
 	bin/actionlint
 
 PY_LINT     := tools/lint/python.cfg
-PYTHON_DIRS := api/client/scrapy/egressfleet_scrapy api/client/scrapy/tests testsuite/e2e/testdata/crawl
+PYTHON_DIRS := api/client/scrapy/egressfleet_scrapy api/client/scrapy/tests testsuite/e2e/testdata/crawl docs/samples/practice_site.py
 lint-python: ## run flake8 and mypy (needs them, and the Python packages in .ci/run)
 	flake8 --config $(PY_LINT) $(PYTHON_DIRS)
 	mypy --config-file $(PY_LINT) $(PYTHON_DIRS)
