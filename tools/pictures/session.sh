@@ -16,9 +16,9 @@ run() {
 }
 
 tour() {
-	export http_proxy="http://pool-shop:$TOKEN@127.0.0.1:8888" no_proxy=127.0.0.1
+	export PROXY="http://pool-shop:$TOKEN@127.0.0.1:8888"
 	run 'egressfleet get pools'
-	run "curl -sI 'http://shop.example/pages/[1-3]' | grep Proxy-Status"
+	run 'curl -sI -x "$PROXY" "http://shop.example/pages/[1-3]" | grep Proxy-Status'
 	run 'egressfleet rotate news --wait  # replaces every proxy of a Pool while the crawl goes on'
 	run 'egressfleet top'
 	run 'egressfleet status'
