@@ -202,10 +202,10 @@ test-limits: tool-temporal ## check deny, robots.txt and budgets with nginx, Squ
 	@$(call need,limits,nginx squid curl scrapy conda-scrapy-python)
 	$(TEST_TOOLS) -v -parallel 3 -run '^TestLimits_' ./testsuite/e2e
 
-test-sites: tool-temporal ## crawl sites that limit and ban, with Scrapy and its middleware
+test-sites: tool-temporal ## crawl sites that limit and ban, with Scrapy and its middleware, and run the tutorial
 	@$(need-linux)
-	@$(call need,sites,git scrapy conda-scrapy-python)
-	$(TEST_TOOLS) -v -parallel 4 -run '^TestSites_' ./testsuite/e2e
+	@$(call need,sites,git curl scrapy conda-scrapy-python)
+	$(TEST_TOOLS) -v -parallel 4 -run '^TestSites_|^TestManual_' ./testsuite/e2e
 
 test-intercept: tool-temporal ## crawl with eight real clients through a gateway that intercepts TLS
 	@$(need-linux)
