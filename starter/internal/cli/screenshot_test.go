@@ -18,7 +18,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/browser"
 )
 
-// screenshotDir is ignored by git. docs/images/cli.png is copied from it.
+// screenshotDir is ignored by git.
 const screenshotDir = "../../../bin/pictures"
 
 const screenshotCommands = `$ egressfleet get -A -o wide

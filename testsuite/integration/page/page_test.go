@@ -134,7 +134,7 @@ func TestPage_LightDarkAndNarrow(t *testing.T) {
 	}
 }
 
-// Copy these screenshots to docs/images when the page changes.
+// These screenshots of a fleet with problems are for review. `make pictures` makes those in docs/images.
 func TestPage_DocumentationScreenshots(t *testing.T) {
 	address := serve(t, newFakeFleet(time.Now(), 15).withPools(), nil)
 	overview := open(t, browser.Options{Width: 1440, Height: 1050})
