@@ -123,14 +123,15 @@ func (d *dispatcher) failover(
 		if refusal := r.ticket.Refusal(); refusal != nil { // a rule has cut the attempt short
 			return refusal
 		}
+		waited := time.Since(start)
+		if ctx.Err() != nil && waited >= min(minAbandonedWait, d.settings.limits().AttemptTimeout) {
+			selection.Abandoned(exit, r.overTLS())
+			d.recorder.countAbandoned(r, waited)
+			return failure
+		}
 		r.noteFailure(failure.Phrase())
 		switch {
-		case ctx.Err() != nil:
-			if time.Since(start) >= min(minAbandonedWait, d.settings.limits().AttemptTimeout) {
-				selection.Abandoned(exit, r.overTLS())
-			}
-			return failure
-		case failure.Fault == proxyerr.FaultNone:
+		case ctx.Err() != nil, failure.Fault == proxyerr.FaultNone:
 			return failure
 		case failure.Fault == proxyerr.FaultUpstream && !failure.IsTimeout():
 			r.ticket.NotSent()

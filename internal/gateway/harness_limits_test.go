@@ -2,7 +2,7 @@ package gateway
 
 import "time"
 
-// The figures that docs/reference/gateway.md promises. The parts of the gateway keep theirs private.
+// The figures that the gateway's pages in docs/reference promise. The parts of the gateway keep theirs private.
 const (
 	maxAttempts           = 3
 	maxTries              = 10

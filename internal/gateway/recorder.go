@@ -129,6 +129,13 @@ func (rec *recorder) countResponse(r *request, resp *http.Response, latency time
 	rec.addSample(r, r.ticket.Exit(), &sitestats.Sample{Outcome: outcome, Status: resp.StatusCode, Latency: latency})
 }
 
+// countAbandoned counts an attempt that outlasted its client. The gateway waits for a response for as long as the
+// client does, so this is the only sign of a site that hangs.
+func (rec *recorder) countAbandoned(r *request, waited time.Duration) {
+	r.noteFailure("the client gave up after " + waited.Round(time.Second).String() + " without a response")
+	rec.countAttempt(r, sitestats.SiteError, 0)
+}
+
 // countAttempt counts r's latest attempt. latency is 0 if it is not known.
 func (rec *recorder) countAttempt(r *request, outcome sitestats.Outcome, latency time.Duration) {
 	rec.addSample(r, r.ticket.Exit(), &sitestats.Sample{Outcome: outcome, Latency: latency})

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 )
 
@@ -51,6 +52,33 @@ func TestStatistics_ClassifyEachAttempt(t *testing.T) {
 				require.Equal(t, site, report.Sites[0].Name)
 				require.Equal(t, c.want, outcomesOf(report.Sites[0].Summary))
 				require.Equal(t, c.want, outcomesOf(report.Sites[0].Exits[0]))
+			})
+		})
+	}
+}
+
+func TestStatistics_CountSiteThatOutlastsItsClient(t *testing.T) {
+	for name, c := range map[string]struct {
+		patience time.Duration
+		want     outcomeCounts
+		reason   string
+	}{
+		"timed out": {
+			20 * time.Second, outcomeCounts{sitestats.SiteError: 1}, "the client gave up after 20s without a response",
+		},
+		"changed its mind": {time.Second, outcomeCounts{}, "the request was cancelled"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, l *lab) {
+				l.start(l.upstream("a", failsFor(silent, site)))
+				client := l.client()
+				client.send("GET http://" + site + "/ HTTP/1.1\r\nHost: " + site + "\r\n\r\n")
+				advance(c.patience)
+				require.NoError(t, client.Close())
+				advance(time.Minute)
+
+				require.Equal(t, c.want, outcomesOf(l.Statistics(everything).Total))
+				require.Equal(t, c.reason, l.latest(requestlog.Query{Limit: 1})[0].Attempts[0].Error)
 			})
 		})
 	}

@@ -116,8 +116,9 @@ func (in Input) unreachableRobots(s v1.SiteTraffic) (_ v1.FleetProblem, found bo
 		Severity: v1.SeverityWarning, Kind: v1.ProblemRobotsUnreachable, Site: s.Name,
 		Summary: "The robots.txt of " + origin + " cannot be fetched",
 		Cause:   "The gateway obeys an earlier copy.",
-		Next: "Wait: the gateway tries again by itself. If this lasts, try " + origin + "/robots.txt without the proxy, " +
-			fmt.Sprintf(`and see "egressfleet top %s" for the state of each exit.`, explain.Clean(s.Name)),
+		Next: "Check the site's name and port by trying " + origin + "/robots.txt without the proxy. " +
+			"The gateway tries again at a later request. " +
+			fmt.Sprintf(`"egressfleet top %s" shows the state of each exit.`, explain.Clean(s.Name)),
 	}
 	if file.DisallowsAll {
 		p.Severity = criticalIf(isRefused && !succeededWithin(s.Traffic, recovery))

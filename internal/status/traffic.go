@@ -211,7 +211,7 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 	case "notSent":
 		p.Cause = "The gateway did not send them, because of a pause, a limit or the lack of an exit." + latest +
 			in.fewerExitsNote(s)
-		p.Next = "For a pause or a limit, send fewer at once. " +
+		p.Next = "After a pause, give the site a lower rate in gateway.sites. For a limit, send fewer at once. " +
 			fmt.Sprintf(`Otherwise "egressfleet top %s" shows why each exit is not used.`, name)
 		if in.lacksRuleExits(s) {
 			p.Next = "Check the spelling of exits in the site's rule, and that what it names has a ready proxy. " +
@@ -219,7 +219,7 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 		}
 	default:
 		p.Cause = "The site fails, or the exits cannot reach it." + cmp.Or(latest, responses)
-		p.Next = "Check its address, and try it without the proxy. If it is overloaded, slow down or try later. " +
+		p.Next = "Check its name and port, and try it without the proxy. If it is overloaded, slow down or try later. " +
 			fmt.Sprintf(`"egressfleet requests --failed --site %s" lists the failures.`, name)
 		if s.Signed {
 			p.Cause += " Some sites refuse a signed request by hanging up."

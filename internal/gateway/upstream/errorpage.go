@@ -30,6 +30,11 @@ func errorPage(resp *http.Response) *proxyerr.Error {
 		e.Status = status
 		e.Received = status
 		return e
+	case status == http.StatusBadGateway, status == http.StatusServiceUnavailable, status == http.StatusGatewayTimeout:
+		e := refusalError(status)
+		e.Details = fmt.Sprintf("the upstream proxy got no response from the target: %d %s%s",
+			status, http.StatusText(status), unreachableAdvice)
+		return e
 	default:
 		e := refusalError(status)
 		e.Details = fmt.Sprintf("the upstream proxy sent its own error page: %d %s", status, http.StatusText(status))

@@ -59,8 +59,12 @@ func refusalError(status int) (e *proxyerr.Error) {
 	case http.StatusForbidden:
 		e = proxyerr.AttemptError(proxyerr.FaultTarget, "http_request_denied", details)
 	default:
-		e = proxyerr.AttemptError(proxyerr.FaultTarget, "destination_unavailable", details)
+		e = proxyerr.AttemptError(proxyerr.FaultTarget, "destination_unavailable", details+unreachableAdvice)
 	}
 	e.Received = status
 	return e
 }
+
+// unreachableAdvice follows a proxy's report that it could not reach a target. Proxies do not agree on a status for
+// each cause, so it names the usual ones.
+const unreachableAdvice = "; check that the target is up, and its name, port and scheme"

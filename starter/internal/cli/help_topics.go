@@ -56,6 +56,25 @@ func addHelpTopics(root *cobra.Command) {
 	}
 }
 
+// rejectUnknownTopics makes "help" fail for a word that names nothing. cobra would print the help of the words before it.
+func rejectUnknownTopics(root *cobra.Command) {
+	root.InitDefaultHelpCmd()
+	for _, cmd := range root.Commands() {
+		if cmd.Name() == "help" {
+			cmd.Args = checkHelpTopic
+		}
+	}
+}
+
+func checkHelpTopic(help *cobra.Command, args []string) error {
+	found, rest, _ := help.Root().Find(args) // an error leaves words in rest
+	if len(rest) == 0 || !found.HasSubCommands() {
+		return nil
+	}
+	list := strings.Replace(found.CommandPath(), help.Root().Name(), help.CommandPath(), 1)
+	return usagef("there is no help topic %q; %q lists the commands and topics", rest[0], list)
+}
+
 // command returns the command line that prints the topic.
 func (t helpTopic) command() string {
 	return "egressfleet help " + strings.TrimSpace(t.parent+" "+t.name)

@@ -56,3 +56,17 @@ func TestInit_RefersOnlyToInstalledHelp(t *testing.T) {
 		require.Contains(t, strings.SplitN(out, "\n", 2)[0], "`"+providerType+"`")
 	}
 }
+
+func TestHelp_RejectsUnknownTopic(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"help budgets", "help providers azure"} {
+		out, errOut, code := runLine(t, nil, line)
+		require.Equal(t, exitUsage, code, line)
+		require.Empty(t, out)
+		require.Regexp(t, `no help topic "(budgets|azure)"; "egressfleet help( providers)?" lists`, errOut)
+	}
+	for _, line := range []string{"help", "help get pools", "help token create"} {
+		_, errOut, code := runLine(t, nil, line)
+		require.Zero(t, code, errOut)
+	}
+}

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"cmp"
-	"fmt"
 
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -136,7 +135,7 @@ func (d *Doctor) estimateCost() {
 			d.add("", diagnosis.Pass(subject, d.redactor.redact(e.String())))
 		default:
 			d.add("", unknown(subject, d.redactor.redact(e.String()),
-				fmt.Sprintf("add the missing prices to the provider's price block in %s", d.config.ProvidersFile)))
+				"fix any failure of the provider, or else add the missing prices to its price block in "+d.config.ProvidersFile))
 		}
 	}
 }
