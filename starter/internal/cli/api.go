@@ -146,8 +146,12 @@ func (a *apiOptions) decodeResponse(res *http.Response, result any) error {
 	}
 	switch res.StatusCode {
 	case http.StatusUnauthorized, http.StatusForbidden:
-		return fmt.Errorf("%w; set %s or --api-token-file to a token with the %s scope",
+		err = fmt.Errorf("%w; set %s or --api-token-file to a token with the %s scope",
 			err, config.EnvAPIToken, a.neededScope())
+		if _, isFolder, _ := folder.Current(); !isFolder {
+			return fmt.Errorf(`%w, or, for a fleet of "egressfleet up", run this command in its folder`, err)
+		}
+		return err
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
 		return codedError{err, exitUnavailable}
 	case http.StatusBadGateway, http.StatusGatewayTimeout:

@@ -74,7 +74,8 @@ func TestAPI_SendsTokenFromFile(t *testing.T) {
 		},
 		"none": {nil, exitFailure, "returned 401 Unauthorized: " +
 			"a token is required: send it as Authorization: Bearer TOKEN; " +
-			"set EGRESSFLEET_API_TOKEN or --api-token-file to a token with the read scope"},
+			"set EGRESSFLEET_API_TOKEN or --api-token-file to a token with the read scope, " +
+			`or, for a fleet of "egressfleet up", run this command in its folder`},
 		"unknown token": {
 			[]string{"--api-token-file", tempFile(t, "token", "another")}, exitFailure, "returned 401 Unauthorized",
 		},

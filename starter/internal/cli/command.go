@@ -114,10 +114,10 @@ func NewCommand(streams Streams, deps Deps) *cobra.Command {
 	addGroups(root, a.commandGroups())
 	root.AddCommand(a.exitCodesTopic())
 	addHelpTopics(root)
-	rejectUnknownTopics(root)
 	if err := a.registerCompletions(root); err != nil { // a flag is undefined or registered twice
 		root.RunE = func(*cobra.Command, []string) error { return err }
 	}
+	addHelpCommand(root)
 	return root
 }
 

@@ -56,11 +56,13 @@ func addHelpTopics(root *cobra.Command) {
 	}
 }
 
-// rejectUnknownTopics makes "help" fail for a word that names nothing. cobra would print the help of the words before it.
-func rejectUnknownTopics(root *cobra.Command) {
+// addHelpCommand adds cobra's "help", but makes it fail for a word that names nothing. Otherwise it would print the help
+// of the words before that one.
+func addHelpCommand(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
 	for _, cmd := range root.Commands() {
 		if cmd.Name() == "help" {
+			cmd.Long = "Print the help of a command, or a topic such as site-rules. Without an argument, list both."
 			cmd.Args = checkHelpTopic
 		}
 	}
