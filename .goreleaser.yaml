@@ -32,7 +32,7 @@ builds:
   - {<<: *linux-arm64, id: starter-linux-arm64, main: ./starter/egressfleet, binary: starter-linux-arm64}
   - {<<: *darwin-arm64, id: starter-darwin-arm64, main: ./starter/egressfleet, binary: starter-darwin-arm64}
 
-# tools/release.sh packs these binaries into the tar.gz archives.
+# tools/release.sh packs these binaries into the tar.gz archives and the .deb and .rpm packages.
 archives:
   - formats: [binary]
     name_template: "{{ .Binary }}"

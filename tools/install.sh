@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Defines the installed files, for `make install`, `make uninstall` and the release archives.
+# Defines the installed files, for `make install`, `make uninstall`, the release archives and the packages.
 #
 #   tools/install.sh install PREFIX OS-ARCH CLI WORKER TEMPORAL
 #   tools/install.sh uninstall PREFIX

@@ -9,8 +9,8 @@ host=$(go env GOHOSTOS)-$(go env GOHOSTARCH)
 # These licences require their text to be shipped. MPL-2.0 also requires saying where the module's
 # source is, which tools/notices.sh does, and publishing any change to its files.
 allowed=0BSD,Apache-2.0,BSD-2-Clause,BSD-3-Clause,ISC,MIT,MPL-2.0
-# v0.1.0 has no licence file. It is one generated file, required by Temporal's API (MIT)
-# and written by the same authors. Ask them before publishing binaries.
+# No version of this module has a licence. It is one generated file, which Temporal's API (MIT)
+# imports. Ask its authors before publishing binaries.
 unlicensed=github.com/nexus-rpc/nexus-proto-annotations
 # The Temporal CLI also links Thrift, whose licence file includes the all-permissive licence.
 temporal_allowed=$allowed,GNU-All-permissive-Copying-License
@@ -53,21 +53,79 @@ licences() {
 	tools/notices.sh egressfleet "$all_platforms" >bin/THIRD_PARTY_LICENCES
 }
 
-# archive FILE OS-ARCH CLI WORKER packs the programs and the pinned Temporal CLI, laid out as
-# `make install` does. The archive lists no directories, so unpacking it over a prefix such as
-# /usr/local does not change their owner or mode.
-archive() (
-	name=$(basename "$1" .tar.gz) platform=$2
+# stage PREFIX OS-ARCH CLI WORKER lays out the programs and the pinned Temporal CLI as `make install` does.
+stage() (
+	platform=$2
 	go build -o "$tmp/build" ./tools/build
 	case $platform in
 	*-amd64) export GOAMD64=v1 ;;
 	*-arm64) export GOARM64=v8.0 ;;
 	esac
 	GOOS=${platform%-*} GOARCH=${platform#*-} "$tmp/build" -o "$tmp/$platform" temporal
-	tools/install.sh install "$tmp/$name" "$platform" "$3" "$4" "$tmp/$platform/temporal"
+	tools/install.sh install "$1" "$platform" "$3" "$4" "$tmp/$platform/temporal"
+)
+
+# archive FILE OS-ARCH CLI WORKER writes a tar.gz archive. The archive lists no directories, so
+# unpacking it over a prefix such as /usr/local does not change their owner or mode.
+archive() (
+	name=$(basename "$1" .tar.gz)
+	stage "$tmp/$name" "$2" "$3" "$4"
 	tar=$(command -v gtar || echo tar)
 	(cd "$tmp" && find "$name" -type f | LC_ALL=C sort |
 		"$tar" --owner=0 --group=0 --numeric-owner --mtime=2000-01-01T00:00Z -cf - -T -) | gzip -n >"$1"
+)
+
+# package_version VERSION prints a version that dpkg and rpm accept, and that both sort in the order
+# of the releases. Neither allows a hyphen here; "~" sorts before the release, and "+" after it.
+#
+#   v1.2.3-rc.1              1.2.3~rc.1
+#   v1.2.3                   1.2.3
+#   v1.2.3-dirty             1.2.3+0.dirty
+#   v1.2.3-4-gabc1234        1.2.3+4.gabc1234
+#   abc1234 (no tag yet)     0.0.0+COMMITS.gabc1234
+package_version() {
+	local tag=${1%-dirty} snapshot= commits
+	if [[ $tag =~ ^(.+)-([0-9]+)-(g[0-9a-f]+)$ ]]; then
+		tag=${BASH_REMATCH[1]}
+		snapshot=+${BASH_REMATCH[2]}.${BASH_REMATCH[3]}
+	elif [[ $tag =~ ^[0-9a-f]{7,}$ ]] && commits=$(git rev-list --count "$tag" 2>/dev/null); then
+		snapshot=+$commits.g$tag
+		tag=0.0.0
+	fi
+	if [[ $1 == *-dirty ]]; then
+		snapshot=${snapshot:-+0}.dirty
+	fi
+	local version=0.0.0+$tag # for a name such as "nightly"
+	if [[ $tag =~ ^v?([0-9]+(\.[0-9]+)*)(-(.+)|(\+.+))?$ ]]; then
+		version=${BASH_REMATCH[1]}${BASH_REMATCH[4]:+"~"}${BASH_REMATCH[4]}${BASH_REMATCH[5]}
+	fi
+	echo "${version//-/.}$snapshot"
+}
+
+# packages NAME linux-ARCH CLI WORKER writes NAME.deb and NAME.rpm, of release $VERSION.
+packages() (
+	out=$(cd "$(dirname "$1")" && pwd)/$(basename "$1")
+	nfpm=$PWD/bin/nfpm
+	dir=$tmp/package-$2
+	PACKAGE_VERSION=$(package_version "$VERSION")
+	export PACKAGE_VERSION PACKAGE_ARCH=${2#*-}
+	umask 022
+	mkdir -p "$dir/completions"
+	install -m 644 deploy/package/* "$dir"
+	stage "$dir/usr" "$2" "$3" "$4"
+	cli=$3
+	if [ "$2" != "$host" ]; then
+		cli=$tmp/egressfleet
+		CGO_ENABLED=0 go build -trimpath -buildvcs=false -o "$cli" ./starter/egressfleet
+	fi
+	for shell in bash zsh fish; do
+		"$cli" completion $shell >"$dir/completions/$shell"
+	done
+	cd "$dir"
+	TZ=UTC find . -exec touch -t 200001010000 {} + # for reproducibility
+	for format in deb rpm; do
+		"$nfpm" package --packager $format --target "$out.$format" >/dev/null
+	done
 )
 
 # check_version DIST verifies the version stamp of the binaries that can run on this machine.
@@ -93,10 +151,13 @@ dist() {
 	rm -f dist/{artifacts.json,config.yaml,metadata.json} # GoReleaser's own records
 	check_version dist
 	for platform in ${PLATFORMS//,/ }; do
-		file=egressfleet-$VERSION-$platform.tar.gz
-		archive "dist/$file" "$platform" "dist/starter-$platform" "dist/worker-$platform"
+		base=egressfleet-$VERSION-$platform
+		archive "dist/$base.tar.gz" "$platform" "dist/starter-$platform" "dist/worker-$platform"
+		if [[ $platform == linux-* ]]; then
+			packages "dist/$base" "$platform" "dist/starter-$platform" "dist/worker-$platform"
+		fi
 		bin/cyclonedx-gomod bin -json -std -notimestamp -noserial -output "dist/temporal-$platform.cdx.json" "$tmp/$platform/temporal"
-		(cd dist && sha256sum "$file" "temporal-$platform.cdx.json" >>SHA256SUMS)
+		(cd dist && sha256sum "$base".* "temporal-$platform.cdx.json" >>SHA256SUMS)
 	done
 	echo "release: version=$VERSION go=$(go env GOVERSION)"
 }
@@ -130,6 +191,7 @@ notes() {
 
 case ${1-} in
 dist | check | licences | notes) "$1" ;;
-archive) archive "${@:2}" ;;
-*) die "usage: $0 dist|check|licences|notes|archive FILE OS-ARCH CLI WORKER" ;;
+archive | packages) "$@" ;;
+package-version) package_version "$2" ;;
+*) die "usage: $0 dist|check|licences|notes|archive FILE OS-ARCH CLI WORKER|packages NAME OS-ARCH CLI WORKER|package-version VERSION" ;;
 esac
