@@ -113,7 +113,8 @@ packages() (
 	mkdir -p "$dir/completions"
 	install -m 644 deploy/package/* "$dir"
 	stage "$dir/usr" "$2" "$3" "$4"
-	cli=$3
+	# The completions are for the name by which the CLI is called, so $3 will not do.
+	cli=$dir/usr/bin/egressfleet
 	if [ "$2" != "$host" ]; then
 		cli=$tmp/egressfleet
 		CGO_ENABLED=0 go build -trimpath -buildvcs=false -o "$cli" ./starter/egressfleet

@@ -52,5 +52,9 @@ overrides:
   rpm:
     depends: [ca-certificates, /usr/sbin/useradd]
 
+# gzip takes several times as long on these 370 MB. zstd needs Debian 12, Ubuntu 18.04 or RHEL 8.
+deb:
+  compression: zstd
 rpm:
+  compression: zstd
   buildhost: localhost # for reproducibility
