@@ -1,0 +1,3 @@
+// Package packaging installs, upgrades and removes the .deb and the .rpm on a minimal Debian, which systemd-nspawn
+// boots with its own systemd and no outside network. Run it as root with `make test-package`.
+package packaging
