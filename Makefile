@@ -147,6 +147,12 @@ test-install: tool-temporal build ## run a fleet after make install, from an arc
 	@$(call need,install,git tar gzip)
 	$(TEST_TOOLS) $(SUITES)/install
 
+test-package: TIMEOUT := 30m
+test-package: tool-temporal tool-nfpm ## install, upgrade and remove the .deb and the .rpm under a real systemd (root)
+	@$(need-root)
+	@$(call need,package,debootstrap systemd-nspawn unshare nsenter findmnt dpkg rpm git)
+	$(TEST_TOOLS) $(SUITES)/package
+
 contract: ## run the conformance suite on every provider and mutant
 	@go run ./tools/contract
 
@@ -324,7 +330,7 @@ profile: tool-bench ## write CPU and heap profiles of PART=create to bin/profile
 
 ##@ Release (see docs/internals/releasing.md)
 
-dist: tool-sbom ## build archives, binaries, SBOMs and checksums into dist/; VERSION=v1.2.3 PLATFORMS=linux-amd64
+dist: tool-sbom tool-nfpm ## build archives, packages, binaries, SBOMs and checksums into dist/; VERSION=v1.2.3 PLATFORMS=linux-amd64
 	@tools/release.sh dist
 
 release-check: ## build twice and check that the binaries are identical
@@ -382,6 +388,9 @@ tool-helm:
 
 tool-sbom:
 	@$(TOOL) cyclonedx-gomod
+
+tool-nfpm:
+	@$(TOOL) nfpm
 
 tool-vuln:
 	@$(TOOL) govulncheck

@@ -49,6 +49,7 @@ func tools() []tool {
 		{"helm", "helm", "helm.sh/helm/v3/cmd/helm", "2 minutes", ""},
 		{"cyclonedx-gomod", "sbom", "github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod", "a minute", ""},
 		{"govulncheck", "vuln", "golang.org/x/vuln/cmd/govulncheck", "30 seconds", ""},
+		{"nfpm", "nfpm", "github.com/goreleaser/nfpm/v2/cmd/nfpm", "30 seconds", ""},
 	}
 	// The Kubernetes components share most packages, so only the first build is slow.
 	buildTime, ldflags := "5 minutes", kubernetesLDFlags(kubernetesVersion)
