@@ -1,5 +1,6 @@
-# syntax=docker/dockerfile:1
 # From the repository root: docker build -f deploy/image/Dockerfile -t egressfleet/worker:development .
+# `make image` builds the same image without an engine. Add files in rootfs.sh, and change the last
+# stage together with tools/image, whose test compares the two.
 FROM golang:1.26.8-bookworm AS build
 WORKDIR /src
 COPY go.mod go.sum ./
@@ -7,12 +8,11 @@ RUN go mod download
 COPY . .
 # The build context has no .git, so pass --build-arg VERSION=$(git describe --tags --always).
 ARG VERSION=devel
-RUN CGO_ENABLED=0 go build -trimpath -buildvcs=false \
-	-ldflags="-s -w -buildid= -X github.com/egressfleet/egressfleet/internal/telemetry.stamped=${VERSION}" \
-	-o /worker ./worker
+RUN deploy/image/rootfs.sh /rootfs "$VERSION" "$(go env GOARCH)"
 
-# Provides CA certificates, time zones and the nonroot user (65532), but no shell.
-FROM gcr.io/distroless/static-debian12:nonroot
-COPY --from=build /worker /worker
+FROM scratch
+COPY --from=build /rootfs /
+ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 USER 65532:65532
+WORKDIR /home/nonroot
 ENTRYPOINT ["/worker"]

@@ -52,7 +52,8 @@ func tools() []tool {
 	}
 	// The Kubernetes components share most packages, so only the first build is slow.
 	buildTime, ldflags := "5 minutes", kubernetesLDFlags(kubernetesVersion)
-	for _, part := range []string{"kube-apiserver", "kubelet", "kube-scheduler", "kube-controller-manager"} {
+	parts := []string{"kube-apiserver", "kubelet", "kube-scheduler", "kube-controller-manager", "kube-proxy"}
+	for _, part := range parts {
 		list = append(list, tool{part, "kubernetes", "k8s.io/kubernetes/cmd/" + part, buildTime, ldflags})
 		buildTime = "a minute (5 if kube-apiserver is not built yet)"
 	}

@@ -43,7 +43,9 @@ func (c *Cluster) credentials() (err error) {
 	if err != nil {
 		return err
 	}
-	server, err := c.ca.issue(subject{name: "kube-apiserver", hosts: []string{c.opts.Address, "127.0.0.1", "localhost"}})
+	server, err := c.ca.issue(subject{
+		name: "kube-apiserver", hosts: []string{c.opts.Address, "127.0.0.1", "localhost", "kubernetes.default.svc"},
+	})
 	if err != nil {
 		return err
 	}

@@ -39,6 +39,9 @@ type Options struct {
 	// Kwok simulates the kubelets of nodes created by AddNode. Without it, Pods run only on
 	// nodes from StartNode.
 	Kwok bool
+	// Services runs kube-proxy on each real node, and CoreDNS. Pods can then reach the API server, and
+	// the test can reach a Service at its cluster IP. It needs HostAddress as Address.
+	Services bool
 	// EvictAfter is the number of seconds before Pods on an unreachable node are evicted. Zero
 	// means the Kubernetes default of 300.
 	EvictAfter int
@@ -102,7 +105,7 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err := c.StartAPI(ctx); err != nil {
 		return err
 	}
-	return errors.Join(c.startControllers(), c.startKwok(ctx))
+	return errors.Join(c.startControllers(), c.startKwok(ctx), c.startClusterDNS(ctx))
 }
 
 // Stop stops the components in reverse dependency order.
@@ -147,9 +150,7 @@ func (c *Cluster) apiServerArgs(port, etcd int) []string {
 	argv := []string{
 		c.program("kube-apiserver"), "--etcd-servers", "http://127.0.0.1:" + strconv.Itoa(etcd),
 		"--bind-address", c.opts.Address, "--secure-port", strconv.Itoa(port),
-		// The endpoint reconciler rejects loopback addresses, and no Pod needs the API server.
-		"--advertise-address", c.opts.Address, "--endpoint-reconciler-type", "none",
-		"--service-cluster-ip-range", "10.96.0.0/16",
+		"--advertise-address", c.opts.Address, "--service-cluster-ip-range", serviceRange,
 		"--authorization-mode", "Node,RBAC", "--enable-admission-plugins", "NodeRestriction",
 		"--client-ca-file", key("ca.crt"), "--tls-cert-file", key("server.crt"), "--tls-private-key-file", key("server.key"),
 		"--kubelet-client-certificate", key("admin.crt"), "--kubelet-client-key", key("admin.key"),
@@ -158,6 +159,10 @@ func (c *Cluster) apiServerArgs(port, etcd int) []string {
 		"--token-auth-file", key("tokens.csv"), "--service-account-issuer", "https://kubelab",
 		"--service-account-key-file", key("accounts.crt"), "--service-account-signing-key-file", key("accounts.key"),
 		"--audit-policy-file", key("audit.yaml"), "--audit-log-path", c.Log("audit"), "--audit-log-mode", "blocking",
+	}
+	if !c.opts.Services {
+		// The endpoint reconciler rejects loopback addresses, and no Pod needs the API server.
+		argv = append(argv, "--endpoint-reconciler-type", "none")
 	}
 	if c.opts.EvictAfter > 0 {
 		after := strconv.Itoa(c.opts.EvictAfter)

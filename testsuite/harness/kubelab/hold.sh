@@ -1,4 +1,4 @@
-# PID 1 of a node. Arguments: the node's directory and the kubelet's root directory.
+# PID 1 of a machine. Arguments: the machine's directory and the kubelet's root directory.
 mount -t tmpfs run /run
 mkdir -p /run/containerd /run/netns /run/lock /run/sysctls "$2" "$1/kubelet" "$1/log" /var/lib/cni
 mount --bind "$1/kubelet" "$2"

@@ -3,7 +3,6 @@
 package kubelab
 
 import (
-	"archive/tar"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -18,6 +17,8 @@ import (
 	"time"
 
 	_ "embed"
+
+	"github.com/egressfleet/egressfleet/tools/image/oci"
 )
 
 const architecture = runtime.GOARCH
@@ -99,10 +100,7 @@ func buildSquid(ctx context.Context, dir, dest string) (err error) {
 		return err
 	}
 	built := filepath.Join(work, "image.tar")
-	squid := Image{
-		Ref: SquidImage, User: proxyUser, Layer: filepath.Join(work, "layer.tar"),
-		Entrypoint: []string{"/usr/sbin/squid", "-N", "-f", "/etc/squid/squid.conf"},
-	}
+	squid := labImage(SquidImage, filepath.Join(work, "layer.tar"), "/usr/sbin/squid", "-N", "-f", "/etc/squid/squid.conf")
 	if err := squid.Write(built); err != nil {
 		return err
 	}
@@ -137,31 +135,31 @@ func buildImages(ctx context.Context, root, dir string) (i images, err error) {
 	if _, err := os.Stat(i.squid); err != nil {
 		return i, fmt.Errorf("%w: Prepare was not called", err)
 	}
-	program, layer := filepath.Join(dir, "static"), filepath.Join(dir, "static.tar")
-	args := []string{"build", "-trimpath", "-o", program, "./testsuite/harness/kubelab/static"}
+	files, layer := filepath.Join(dir, "static"), filepath.Join(dir, "static.tar")
+	args := []string{"build", "-trimpath", "-o", filepath.Join(files, "static"), "./testsuite/harness/kubelab/static"}
 	build := exec.CommandContext(ctx, "go", args...) //nolint:gosec // fixed command
 	build.Dir, build.Env = root, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		return i, fmt.Errorf("go build ./testsuite/harness/kubelab/static: %w\n%s", err, out)
 	}
-	if err := staticLayer(program, layer); err != nil {
+	sbin := filepath.Join(files, "usr", "sbin")
+	err = errors.Join(
+		os.MkdirAll(sbin, 0o755), //nolint:gosec // the image's user is not the owner
+		os.Symlink("/static", filepath.Join(sbin, "squid")),
+		oci.WriteLayer(files, layer))
+	if err != nil {
 		return i, err
 	}
 	return i, errors.Join(
-		Image{Ref: ProxyImage, User: proxyUser, Entrypoint: []string{"/static", "proxy"}, Layer: layer}.Write(i.proxy),
-		Image{Ref: pauseImage, User: proxyUser, Entrypoint: []string{"/static", "pause"}, Layer: layer}.Write(i.pause))
+		labImage(ProxyImage, layer, "/static", "proxy").Write(i.proxy),
+		labImage(pauseImage, layer, "/static", "pause").Write(i.pause))
 }
 
-func staticLayer(program, dest string) (err error) {
-	out, err := os.Create(dest) //nolint:gosec // generated path
-	if err != nil {
-		return err
+func labImage(name, layer string, entrypoint ...string) oci.Image {
+	return oci.Image{
+		Name: name, Arch: architecture, Layer: layer,
+		Config: oci.Config{User: proxyUser, Entrypoint: entrypoint, Env: []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}},
 	}
-	defer func() { err = errors.Join(err, out.Close()) }()
-	layer := tar.NewWriter(out)
-	return errors.Join(putFile(layer, "static", program),
-		layer.WriteHeader(&tar.Header{Name: "usr/sbin/squid", Linkname: "/static", Typeflag: tar.TypeSymlink, Mode: 0o777}),
-		layer.Close())
 }
 
 // withFileLock calls do while holding an exclusive lock on path.

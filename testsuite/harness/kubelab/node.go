@@ -8,15 +8,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
-	"syscall"
 
 	corev1 "k8s.io/api/core/v1"
-
-	_ "embed"
-
-	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
 
 // HostAddress is the address at which nodes reach the API server and the test process.
@@ -33,23 +27,19 @@ const (
 
 // Node runs a kubelet, containerd and runc in their own namespaces.
 type Node struct {
+	machine
+
 	Name string
 
-	zone       string
-	cluster    *Cluster
-	number     int    // determines its addresses
-	dir        string // data and logs
-	holder     *program.Process
-	pid        int // PID 1 of its namespaces, as seen from outside
-	cgroup     cgroup
-	components []*program.Process
+	zone    string
+	cluster *Cluster
 }
 
 // StartNode starts a real node and waits until it is schedulable. It requires Prepare, Isolated
 // and a cluster listening on HostAddress. Stop the node before the cluster.
 func (c *Cluster) StartNode(ctx context.Context, name, zone string) (*Node, error) {
 	c.nodes++
-	n := &Node{Name: name, cluster: c, number: c.nodes, dir: filepath.Join(c.opts.Dir, name)}
+	n := &Node{Name: name, cluster: c, machine: machine{number: c.nodes, dir: filepath.Join(c.opts.Dir, name)}}
 	err := n.start(ctx, zone)
 	if err == nil {
 		err = c.WaitNode(ctx, name)
@@ -61,14 +51,14 @@ func (c *Cluster) StartNode(ctx context.Context, name, zone string) (*Node, erro
 	return n, nil
 }
 
-func (n *Node) start(ctx context.Context, zone string) (err error) {
-	if os.Getenv(isolatedEnv) == "" {
-		return errors.New("StartNode must run inside Isolated")
-	}
-	if err := os.MkdirAll(filepath.Join(n.dir, "cni"), 0o700); err != nil {
+func (n *Node) start(ctx context.Context, zone string) error {
+	if err := n.boot(ctx); err != nil {
 		return err
 	}
-	if n.cgroup, err = newCgroup(); err != nil {
+	if err := runCommands(ctx, "ip route replace "+n.podCIDR()+" via "+n.address()); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(n.file("cni"), 0o700); err != nil {
 		return err
 	}
 	archives, err := n.cluster.prepareImages(ctx)
@@ -78,56 +68,12 @@ func (n *Node) start(ctx context.Context, zone string) (err error) {
 	if err := errors.Join(n.writeConfig(zone)...); err != nil {
 		return err
 	}
-	if err := n.createNamespaces(ctx); err != nil {
+	if err := n.run(ctx, archives); err != nil {
 		return err
 	}
-	if err := n.connect(ctx); err != nil {
-		return err
-	}
-	return n.run(ctx, archives)
+	return n.startKubeProxy(ctx)
 }
 
-// holdScript is the node's PID 1. It mounts over the directories and sysctls that the node would
-// otherwise change on the host.
-//
-//go:embed hold.sh
-var holdScript string
-
-// kubeletDir is short because Unix socket paths have a length limit.
-const kubeletDir = "/run/kubelet"
-
-func (n *Node) createNamespaces(ctx context.Context) (err error) {
-	readyFile := filepath.Join(n.dir, "ready")
-	n.holder, err = run(n.dir, "holder", unshare(holdScript, n.dir, kubeletDir).Args...)
-	if err != nil {
-		return err
-	}
-	err = n.holder.WaitUntil(ctx, startTimeout, func(context.Context) error { _, err := os.Stat(readyFile); return err })
-	if err != nil {
-		return err
-	}
-	outer := strconv.Itoa(n.holder.PID())
-	text, err := os.ReadFile(filepath.Join("/proc", outer, "task", outer, "children")) //nolint:gosec // kernel interface
-	if err != nil {
-		return err
-	}
-	n.pid, err = strconv.Atoi(strings.TrimSpace(string(text)))
-	return err
-}
-
-// connect attaches the node to the bridge and adds a route to its Pods.
-func (n *Node) connect(ctx context.Context) error {
-	inNode := fmt.Sprintf("nsenter -t %d -n ", n.pid)
-	return runCommands(ctx,
-		fmt.Sprintf("ip link add %s type veth peer name eth0 netns %d", n.veth(), n.pid),
-		"ip link set "+n.veth()+" master "+bridge+" up",
-		inNode+"ip link set lo up", inNode+"ip addr add "+n.address()+"/16 dev eth0", inNode+"ip link set eth0 up",
-		inNode+"ip route add default via "+HostAddress,
-		"ip route replace "+n.podCIDR()+" via "+n.address())
-}
-
-func (n *Node) veth() string    { return "node" + strconv.Itoa(n.number) }
-func (n *Node) address() string { return "10.99.0." + strconv.Itoa(n.number+1) }
 func (n *Node) podCIDR() string { return fmt.Sprintf("10.244.%d.0/24", n.number) }
 
 // run starts containerd, imports the images and starts the kubelet.
@@ -142,7 +88,7 @@ func (n *Node) run(ctx context.Context, archives images) error {
 		return err
 	}
 	for _, tar := range []string{archives.pause, archives.proxy, archives.squid} {
-		if err := n.ctr(ctx, "images", "import", tar); err != nil {
+		if err := n.Import(ctx, tar); err != nil {
 			return err
 		}
 	}
@@ -153,24 +99,31 @@ func (n *Node) run(ctx context.Context, archives images) error {
 	return err
 }
 
-// startComponent starts a program in the node's namespaces.
-func (n *Node) startComponent(name string, argv ...string) (*program.Process, error) {
-	p, err := run(n.dir, name, append(n.enter(), argv...)...)
-	if err == nil {
-		n.components = append(n.components, p)
-	}
-	return p, err
-}
-
-func (n *Node) enter() []string {
-	return []string{"nsenter", "-t", strconv.Itoa(n.pid), "-n", "-m", "-p", "--"}
-}
-
 func (n *Node) ctr(ctx context.Context, args ...string) error {
-	return command(ctx, append(append(n.enter(), "ctr", "-n", "k8s.io"), args...)...)
+	_, err := n.Run(ctx, append([]string{"ctr", "-n", "k8s.io"}, args...)...)
+	return err
 }
 
-func (n *Node) file(name string) string { return filepath.Join(n.dir, name) }
+// Import makes the image in an archive available to the node's Pods.
+func (n *Node) Import(ctx context.Context, archive string) error {
+	return n.ctr(ctx, "images", "import", archive)
+}
+
+// ContainerDir returns the /proc directory of a container's main process. id is the ContainerID in
+// the Pod's status.
+func (n *Node) ContainerDir(ctx context.Context, id string) (string, error) {
+	tasks, err := n.Run(ctx, "ctr", "-n", "k8s.io", "tasks", "list")
+	if err != nil {
+		return "", err
+	}
+	for line := range strings.Lines(tasks) {
+		columns := strings.Fields(line) // TASK PID STATUS
+		if len(columns) > 1 && "containerd://"+columns[0] == id {
+			return n.ProcessDir(columns[1]), nil
+		}
+	}
+	return "", fmt.Errorf("container %s does not run on %s", id, n.Name)
+}
 
 // Disconnect takes the node off the network. Its processes keep running.
 func (n *Node) Disconnect(ctx context.Context) error {
@@ -189,33 +142,7 @@ func (n *Node) KillContainer(ctx context.Context, id string) error {
 
 // Stop kills every process on the node. Its API objects remain.
 func (n *Node) Stop() {
-	if n == nil {
-		return
+	if n != nil {
+		n.stop()
 	}
-	if n.pid > 0 {
-		_ = syscall.Kill(n.pid, syscall.SIGKILL) // may have exited already
-		for _, p := range n.components {
-			<-p.Exited()
-		}
-	}
-	stop(n.holder)
-	n.cgroup.remove()
-}
-
-func (n *Node) logTail() string {
-	var all []string
-	for _, p := range n.components {
-		all = append(all, p.LogTail())
-	}
-	return strings.Join(all, "\n")
-}
-
-// runCommands runs space-separated command lines until one fails.
-func runCommands(ctx context.Context, lines ...string) error {
-	for _, line := range lines {
-		if err := command(ctx, strings.Fields(line)...); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -48,6 +48,8 @@ tlsCertFile: %[1]s/node.crt
 tlsPrivateKeyFile: %[1]s/node.key
 failSwapOn: false
 resolvConf: %[1]s/resolv.conf
+clusterDNS: [%[4]s]
+clusterDomain: cluster.local
 podLogsDir: %[1]s/podlogs
 volumePluginDir: %[1]s/plugins
 imageGCHighThresholdPercent: 100
@@ -69,7 +71,7 @@ func (n *Node) writeConfig(zone string) []error {
 		write("resolv.conf", "nameserver "+HostAddress+"\n"),
 		write("containerd.toml", fmt.Sprintf(containerdFile, n.dir, pauseImage)),
 		write(filepath.Join("cni", "10-kubelab.conflist"), fmt.Sprintf(networkFile, n.dir, n.podCIDR())),
-		write("kubelet.yaml", fmt.Sprintf(kubeletFile, n.dir, n.cluster.pki, n.cgroup.name)),
+		write("kubelet.yaml", fmt.Sprintf(kubeletFile, n.dir, n.cluster.pki, n.cgroup.name, HostAddress)),
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 
 // Programs returns the binaries that a cluster needs from tools/build.
 func Programs() []string {
-	return []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kwok"}
+	return []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy", "kwok"}
 }
 
 // binDir returns the directory that holds Programs, after checking that all exist.

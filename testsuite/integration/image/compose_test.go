@@ -1,0 +1,106 @@
+//go:build integration && linux
+
+package image
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/kubelab"
+	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
+	"github.com/egressfleet/egressfleet/tools/image/oci"
+)
+
+const composeWorker = "egressfleet-worker-1"
+
+func TestCompose_WorkerIsHealthyAndCarriesRequests(t *testing.T) {
+	newSite(t)
+	d := newDocker(t)
+	d.client("docker", "load", "--input", temporalImage(t))
+	d.client("docker", "load", "--input", imageOf(t, oldVersion))
+	d.client("docker", "tag", oldImage, "egressfleet/worker:development")
+	t.Cleanup(d.logWorkerOnFailure)
+
+	// --wait returns once the worker's own health check has passed.
+	d.compose("up", "--wait", "--no-build", "--pull", "never", "worker")
+	require.Equal(t, "healthy", d.inspectWorker(".State.Health.Status"))
+	d.documented("/pools/")
+	require.Eventually(t, d.fetches, timeout, tick, "the Pool's proxies do not carry a request")
+	requireConfined(t, "worker", d.ProcessDir(d.inspectWorker(".State.Pid")), 256*mebibyte)
+
+	d.compose("stop", "worker")
+	require.Equal(t, "0", d.inspectWorker(".State.ExitCode"), "the worker must exit on SIGTERM, as PID 1")
+	d.compose("up", "--wait", "--no-build", "--pull", "never", "--no-deps", "worker")
+	require.Eventually(t, d.fetches, timeout, tick, "the proxies were not recreated after a restart")
+}
+
+// temporalImage returns an archive with bin/temporal.
+func temporalImage(t *testing.T) string {
+	t.Helper()
+	root, dir := t.TempDir(), t.TempDir()
+	run(t, "cp", repoPath(t, "bin/temporal"), root)
+	require.NoError(t, os.Mkdir(filepath.Join(root, "tmp"), 0o700))
+	image := oci.Image{
+		Name: "egressfleet.test/temporal:1", Arch: runtime.GOARCH, Layer: filepath.Join(dir, "layer.tar"),
+		Config: oci.Config{Entrypoint: []string{"/temporal"}, Env: []string{"HOME=/tmp"}},
+	}
+	archive := filepath.Join(dir, "temporal.tar")
+	require.NoError(t, oci.WriteLayer(root, image.Layer))
+	require.NoError(t, image.Write(archive))
+	return archive
+}
+
+func (d docker) compose(args ...string) {
+	d.t.Helper()
+	d.client(append([]string{
+		"docker-compose", "--file", repoPath(d.t, "docker-compose.yaml"),
+		"--file", repoPath(d.t, "testsuite/integration/image/testdata/stand-ins.yaml"),
+	}, args...)...)
+}
+
+func (d docker) inspectWorker(field string) string {
+	d.t.Helper()
+	return d.client("docker", "inspect", "--format", "{{"+field+"}}", composeWorker)
+}
+
+// documented runs the command of docs/operations/compose.md that contains text, on the engine's machine.
+func (d docker) documented(text string) {
+	d.t.Helper()
+	d.client("bash", "-ec", documentedBlock(d.t, "docs/operations/compose.md", text))
+}
+
+// fetches reports whether the page's request through the gateway succeeds, with the lab's site as its target.
+func (d docker) fetches() bool {
+	const target = "https://example.com/"
+	command := documentedBlock(d.t, "docs/operations/compose.md", target)
+	command = strings.ReplaceAll(command, target, "http://"+kubelab.HostName+"/")
+	out, err := d.Client(d.t.Context(), "bash", "-ec", command)
+	return err == nil && strings.Contains(out, `"ip"`)
+}
+
+// documentedBlock returns the page's only sh block that contains text.
+func documentedBlock(t *testing.T, page, text string) string {
+	t.Helper()
+	var found []string
+	for _, block := range manual.Blocks(read(t, repoPath(t, page))) {
+		if block.Language == "sh" && strings.Contains(block.Code, text) {
+			found = append(found, block.Code)
+		}
+	}
+	require.Len(t, found, 1, "blocks of %s with %q", page, text)
+	return found[0]
+}
+
+func (d docker) logWorkerOnFailure() {
+	if !d.t.Failed() {
+		return
+	}
+	out, err := d.Client(context.WithoutCancel(d.t.Context()), "sh", "-c", "docker logs --tail 50 "+composeWorker+" 2>&1")
+	d.t.Log(out, err)
+}
