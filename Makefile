@@ -294,6 +294,14 @@ test-chart: tool-helm tool-kubernetes ## install the Helm chart on a real API se
 	@$(call need,chart,etcd)
 	$(TEST_INTEGRATION) $(SUITES)/chart
 
+test-image: export PATH := $(PATH):/usr/sbin:/sbin
+test-image: ## run the container image under the Helm chart and under Docker Compose (root)
+	@$(need-root)
+	@$(call need,image,etcd containerd ctr runc debootstrap ip iptables unshare nsenter /usr/lib/cni/bridge coredns)
+	@$(call need,image,docker dockerd docker-compose skopeo curl)
+	@$(MAKE) --no-print-directory tool-temporal tool-helm tool-kubernetes
+	$(TEST_INTEGRATION) -v $(SUITES)/image
+
 e2e-memory: tool-temporal-server worker-static ## run PROXIES=2000 proxies on a worker with 128 MiB (root)
 	@go build -o bin/memory $(SUITES)/memory
 	@bin/memory $(if $(PROXIES),-proxies $(PROXIES))
@@ -326,6 +334,10 @@ profile: tool-bench ## write CPU and heap profiles of PART=create to bin/profile
 
 dist: tool-sbom ## build archives, binaries, SBOMs and checksums into dist/; VERSION=v1.2.3 PLATFORMS=linux-amd64
 	@tools/release.sh dist
+
+IMAGE_FILE := bin/image.tar
+image: ## build the container image into bin/image.tar, without an engine; VERSION=v1.2.3 ARCH=arm64 IMAGE=NAME:TAG
+	@go run ./tools/image -version '$(VERSION)' -arch '$(ARCH)' -name '$(IMAGE)' -o '$(IMAGE_FILE)'
 
 release-check: ## build twice and check that the binaries are identical
 	@tools/release.sh check
@@ -375,7 +387,7 @@ tool-jaeger:
 	@$(TOOL) jaeger
 
 tool-kubernetes:
-	@$(TOOL) kube-apiserver kube-controller-manager kube-scheduler kubelet kwok
+	@$(TOOL) kube-apiserver kube-controller-manager kube-scheduler kubelet kube-proxy kwok
 
 tool-helm:
 	@$(TOOL) helm
