@@ -3,6 +3,7 @@
 # A DNS label, one per Temporal namespace. Required.
 installation: ""
 
+# No image is published. docs/operations/helm.md shows how to build one.
 image:
   repository: ghcr.io/egressfleet/worker
   tag: "" # defaults to the chart's appVersion
@@ -38,6 +39,7 @@ api:
     key: tokens.yaml
   tls:
     secret: "" # Secret of type kubernetes.io/tls; if empty, the API serves plain HTTP
+  preStopSeconds: 10 # how long a terminating Pod still accepts connections; needs Kubernetes 1.30
   service:
     type: ClusterIP
     annotations: {}

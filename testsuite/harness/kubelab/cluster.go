@@ -154,6 +154,7 @@ func (c *Cluster) apiServerArgs(port, etcd int) []string {
 		"--authorization-mode", "Node,RBAC", "--enable-admission-plugins", "NodeRestriction",
 		"--client-ca-file", key("ca.crt"), "--tls-cert-file", key("server.crt"), "--tls-private-key-file", key("server.key"),
 		"--kubelet-client-certificate", key("admin.crt"), "--kubelet-client-key", key("admin.key"),
+		"--kubelet-preferred-address-types", "InternalIP", // no name server knows the nodes
 		// These features need watch progress notifications, which Debian's etcd lacks.
 		"--feature-gates", "SizeBasedListCostEstimate=false,WatchList=false",
 		"--token-auth-file", key("tokens.csv"), "--service-account-issuer", "https://kubelab",

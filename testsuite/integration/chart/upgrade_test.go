@@ -44,6 +44,12 @@ func newOperator(t *testing.T) *operator {
 // runDocumented runs the page's only code block that contains substr.
 func (o *operator) runDocumented(substr string) {
 	o.t.Helper()
+	o.run(o.documented(substr))
+}
+
+// documented returns the page's only code block that contains substr.
+func (o *operator) documented(substr string) string {
+	o.t.Helper()
 	page, err := os.ReadFile(repoPath(o.t, "docs/operations/helm.md"))
 	require.NoError(o.t, err)
 	var found []string
@@ -53,7 +59,7 @@ func (o *operator) runDocumented(substr string) {
 		}
 	}
 	require.Len(o.t, found, 1, "blocks of docs/operations/helm.md with %q", substr)
-	o.run(found[0])
+	return found[0]
 }
 
 // run runs a bash command with the pinned helm first on PATH.
@@ -72,8 +78,13 @@ func (o *operator) run(line string) (out string) {
 // upgrade writes values.yaml and runs the documented upgrade.
 func (o *operator) upgrade(values string) {
 	o.t.Helper()
-	require.NoError(o.t, os.WriteFile(filepath.Join(o.dir, "values.yaml"), []byte(values), 0o600))
+	o.writeValues(values)
 	o.runDocumented("helm upgrade")
+}
+
+func (o *operator) writeValues(values string) {
+	o.t.Helper()
+	require.NoError(o.t, os.WriteFile(filepath.Join(o.dir, "values.yaml"), []byte(values), 0o600))
 }
 
 // releaseObject is a snapshot of an object on the API server.
@@ -228,8 +239,9 @@ const (
 func TestChart_UpgradesAndRollsBackAsDocumented(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t)
+	o.writeValues(o.documented("installation:"))
 	o.runDocumented("helm install")
-	o.upgrade(minimal) // same values, but waits for the rollout
+	o.upgrade(minimal)
 	initial := o.objects()
 	o.waitForAccess(map[access]bool{{"create", "pods", "egress"}: false})
 	o.testProviderChanges(initial)

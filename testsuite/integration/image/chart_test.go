@@ -41,9 +41,9 @@ func TestChart_UpgradeLosesNoRequest(t *testing.T) {
 	createPool(api)
 	exits := r.proxyAddresses()
 	require.Len(t, exits, poolReplicas)
-	r.waitForGateways()
 
-	c := startCrawl(t, s, &url.URL{Scheme: "http", User: url.UserPassword("pool-crawl", crawlerToken), Host: r.service("gateway")})
+	gateway := &url.URL{Scheme: "http", User: url.UserPassword("pool-crawl", crawlerToken), Host: r.service("gateway")}
+	c := startCrawl(t, s, gateway, api.URL)
 	c.waitForProgress()
 	r.requireRunning(oldVersion)
 
@@ -66,7 +66,7 @@ func TestChart_UpgradeLosesNoRequest(t *testing.T) {
 func createPool(api fleettest.API) {
 	api.T.Helper()
 	require.Eventually(api.T, api.Ready, timeout, tick, "the API's Service does not answer")
-	spec := v1.ProxySpec{Provider: "kubernetes", Port: 3128}
+	spec := v1.ProxySpec{Provider: "kubernetes", Port: 3128, DrainTimeout: "1s"}
 	pool := v1.Pool{Spec: v1.PoolSpec{Replicas: new(poolReplicas), Template: v1.PoolTemplate{Spec: spec}}}
 	api.Expect(http.StatusCreated, http.MethodPut, poolPath, pool)
 	require.EventuallyWithT(api.T, func(t *assert.CollectT) {
@@ -75,23 +75,15 @@ func createPool(api fleettest.API) {
 	}, timeout, time.Second)
 }
 
-// waitForGateways waits until each gateway has learnt of the Pool.
-func (r *release) waitForGateways() {
-	r.t.Helper()
-}
-
 // requireNoProblems waits until the API reports no problem. It asks every gateway, by the headless Service's name.
 func requireNoProblems(api fleettest.API) {
 	api.T.Helper()
 	require.EventuallyWithT(api.T, func(t *assert.CollectT) {
-		var status struct{ Problems []json.RawMessage }
+		var status struct{ Gateways, Problems []json.RawMessage }
 		assert.True(t, api.GetJSON("/v1/status", &status))
 		assert.Empty(t, status.Problems, "%s", status.Problems)
-		_, b := api.Call("GET", "/v1/status", nil)
-		api.T.Log(string(b))
-		_, b = api.Call("GET", "/v1/sites", nil)
-		api.T.Log(string(b))
-	}, timeout, 5*time.Second)
+		assert.Len(t, status.Gateways, 2, "%s", status.Gateways)
+	}, timeout, time.Second)
 }
 
 func (r *release) proxyAddresses() (addresses []string) {

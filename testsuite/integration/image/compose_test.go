@@ -17,15 +17,19 @@ import (
 	"github.com/egressfleet/egressfleet/tools/image/oci"
 )
 
-const composeWorker = "egressfleet-worker-1"
+const (
+	composeWorker = "egressfleet-worker-1"
+	standIns      = "testsuite/integration/image/testdata/stand-ins.yaml"
+)
 
 func TestCompose_WorkerIsHealthyAndCarriesRequests(t *testing.T) {
+	require.NotContains(t, read(t, repoPath(t, standIns)), "worker:", "the worker must run as it is shipped")
 	newSite(t)
 	d := newDocker(t)
 	d.client("docker", "load", "--input", temporalImage(t))
 	d.client("docker", "load", "--input", imageOf(t, oldVersion))
 	d.client("docker", "tag", oldImage, "egressfleet/worker:development")
-	t.Cleanup(d.logWorkerOnFailure)
+	t.Cleanup(d.logOnFailure)
 
 	// --wait returns once the worker's own health check has passed.
 	d.compose("up", "--wait", "--no-build", "--pull", "never", "worker")
@@ -48,7 +52,7 @@ func temporalImage(t *testing.T) string {
 	require.NoError(t, os.Mkdir(filepath.Join(root, "tmp"), 0o700))
 	image := oci.Image{
 		Name: "egressfleet.test/temporal:1", Arch: runtime.GOARCH, Layer: filepath.Join(dir, "layer.tar"),
-		Config: oci.Config{Entrypoint: []string{"/temporal"}, Env: []string{"HOME=/tmp"}},
+		Config: oci.Config{Entrypoint: []string{"/temporal"}, Env: []string{"HOME=/tmp", "USER=root"}},
 	}
 	archive := filepath.Join(dir, "temporal.tar")
 	require.NoError(t, oci.WriteLayer(root, image.Layer))
@@ -59,8 +63,7 @@ func temporalImage(t *testing.T) string {
 func (d docker) compose(args ...string) {
 	d.t.Helper()
 	d.client(append([]string{
-		"docker-compose", "--file", repoPath(d.t, "docker-compose.yaml"),
-		"--file", repoPath(d.t, "testsuite/integration/image/testdata/stand-ins.yaml"),
+		"docker-compose", "--file", repoPath(d.t, "docker-compose.yaml"), "--file", repoPath(d.t, standIns),
 	}, args...)...)
 }
 
@@ -97,10 +100,11 @@ func documentedBlock(t *testing.T, page, text string) string {
 	return found[0]
 }
 
-func (d docker) logWorkerOnFailure() {
+func (d docker) logOnFailure() {
 	if !d.t.Failed() {
 		return
 	}
-	out, err := d.Client(context.WithoutCancel(d.t.Context()), "sh", "-c", "docker logs --tail 50 "+composeWorker+" 2>&1")
+	out, err := d.Client(context.WithoutCancel(d.t.Context()), 
+		"docker-compose", "--project-name", "egressfleet", "logs", "--tail", "50")
 	d.t.Log(out, err)
 }

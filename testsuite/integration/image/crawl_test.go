@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubelab"
@@ -32,6 +33,7 @@ const (
 // client sends one request at a time.
 type client struct {
 	name      string
+	method    string
 	url       string
 	transport *http.Transport
 	sent      atomic.Int64
@@ -42,21 +44,27 @@ type client struct {
 type crawl struct {
 	t       *testing.T
 	clients []*client
+	api     *client
 	stop    func() // lets the requests in flight finish
 }
 
 // startCrawl crawls the site through the gateway in three ways. Go repeats a GET that fails on a reused
 // connection, but not a POST, so the crawl uses POST.
-func startCrawl(t *testing.T, s *site, gateway *url.URL) *crawl {
+//
+// Crawlers also use the API, for discovery and to report bans, so one more client keeps connecting to that.
+func startCrawl(t *testing.T, s *site, gateway *url.URL, api string) *crawl {
 	t.Helper()
-	c := &crawl{t: t}
+	c := &crawl{t: t, api: &client{
+		name: "api", method: http.MethodGet, url: api + "/healthz", transport: &http.Transport{DisableKeepAlives: true},
+	}}
 	for i := range copies {
 		for _, kind := range []struct {
 			name, scheme string
 			reuse        bool
 		}{{"new-tunnels", "https", false}, {"kept-tunnel", "https", true}, {"plain-http", "http", true}} {
 			c.clients = append(c.clients, &client{
-				name: fmt.Sprintf("%s-%d", kind.name, i), url: kind.scheme + "://" + kubelab.HostName + "/",
+				name: fmt.Sprintf("%s-%d", kind.name, i), method: http.MethodPost,
+				url: kind.scheme + "://" + kubelab.HostName + "/",
 				transport: &http.Transport{
 					Proxy: http.ProxyURL(gateway), DisableKeepAlives: !kind.reuse,
 					TLSClientConfig: &tls.Config{RootCAs: s.ca.Roots(), ServerName: kubelab.HostAddress},
@@ -66,6 +74,7 @@ func startCrawl(t *testing.T, s *site, gateway *url.URL) *crawl {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
+	running.Go(func() { c.api.run(ctx) })
 	for _, each := range c.clients {
 		running.Go(func() { each.run(ctx) })
 	}
@@ -89,7 +98,7 @@ func (c *client) run(ctx context.Context) {
 }
 
 func (c *client) fetch(ctx context.Context, page string) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url+"?page="+page, http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, c.method, c.url+"?page="+page, http.NoBody)
 	if err != nil {
 		return err
 	}
@@ -125,7 +134,8 @@ func (c *crawl) requireNoLoss(s *site) {
 		lost = append(lost, each.lost...)
 	}
 	c.t.Logf("the crawl sent %d requests and lost %d", sent, len(lost))
-	require.NoError(c.t, errors.Join(lost...))
+	assert.NoError(c.t, errors.Join(lost...), "requests through the gateway")
+	assert.NoError(c.t, errors.Join(c.api.lost...), "requests to the API")
 
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -5,6 +5,7 @@ package image
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -25,7 +26,6 @@ import (
 const (
 	releaseNamespace = "egressfleet"
 	proxyNamespace   = "egress"
-	temporalAddress  = kubelab.HostAddress + ":7233"
 )
 
 const adminToken, crawlerToken = "token-of-the-admin", "token-of-the-crawler"
@@ -67,7 +67,8 @@ func startTemporal(t *testing.T) {
 	t.Helper()
 	temporal, err := devserver.NewProcess(filepath.Join(t.TempDir(), "temporal.db"))
 	require.NoError(t, err)
-	temporal.Address = temporalAddress // Pods cannot reach loopback
+	// Pods cannot reach loopback, and the server does not work on one other address alone.
+	temporal.Address = "0.0.0.0:7233"
 	require.NoError(t, temporal.Start(t.Context()))
 	t.Cleanup(func() { require.NoError(t, temporal.Stop(syscall.SIGKILL)) })
 }
@@ -111,6 +112,7 @@ func (r *release) logPodsOnFailure() {
 	for _, pod := range append(r.pods(releaseNamespace), r.pods(proxyNamespace)...) {
 		log, err := r.cluster.Admin.CoreV1().Pods(pod.Namespace).
 			GetLogs(pod.Name, &corev1.PodLogOptions{TailLines: new(int64(30))}).DoRaw(context.Background())
-		r.t.Logf("%s: %s %v\n%s %v", pod.Name, pod.Status.Phase, pod.Status.ContainerStatuses, log, err)
+		status, _ := json.Marshal(pod.Status.ContainerStatuses)
+		r.t.Logf("%s is %s: %s\n%s %v", pod.Name, pod.Status.Phase, status, log, err)
 	}
 }

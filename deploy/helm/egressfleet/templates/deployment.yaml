@@ -4,6 +4,12 @@
 {{- $part := . }}
 {{- with $ }}
 {{- $own := get .Values $part.name }}
+{{- $preStop := 0 }}
+{{- if $part.gateway }}
+{{- $preStop = $own.preStopSeconds }}
+{{- else if $part.api }}
+{{- $preStop = .Values.api.preStopSeconds }}
+{{- end }}
 {{- if and $part.api (not .Values.api.tokensFile.secret) }}
 {{- fail "api.tokensFile.secret is required because the API listens beyond loopback; set it to the Secret with the tokens file" }}
 {{- end }}
@@ -40,11 +46,11 @@ spec:
       {{- if $part.gateway }}
       serviceAccountName: {{ include "egressfleet.gatewayServiceAccount" . }}
       # The last 15 seconds are for flushing ban reports and telemetry.
-      terminationGracePeriodSeconds: {{ add $own.preStopSeconds $own.shutdownGraceSeconds 15 }}
+      terminationGracePeriodSeconds: {{ add $preStop $own.shutdownGraceSeconds 15 }}
       {{- else }}
       serviceAccountName: {{ include "egressfleet.serviceAccount" . }}
       # On shutdown the worker waits up to a minute for its activities.
-      terminationGracePeriodSeconds: 75
+      terminationGracePeriodSeconds: {{ add $preStop 75 }}
       {{- end }}
       automountServiceAccountToken: {{ and $part.worker $inCluster }}
       enableServiceLinks: false
@@ -107,10 +113,10 @@ spec:
             - {name: gateway, containerPort: {{ $own.port }}}
             {{- end }}
             - {name: metrics, containerPort: {{ .Values.metrics.port }}}
-          {{- if and $part.gateway $own.preStopSeconds (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}
+          {{- if and $preStop (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}
           # Connections keep arriving until every node has removed the Pod from the Service.
           lifecycle:
-            preStop: {sleep: {seconds: {{ $own.preStopSeconds }}}}
+            preStop: {sleep: {seconds: {{ $preStop }}}}
           {{- end }}
           {{- range $kind, $path := dict "livenessProbe" "/healthz" "readinessProbe" "/readyz" }}
           {{ $kind }}:
