@@ -104,7 +104,7 @@ func (d docker) logOnFailure() {
 	if !d.t.Failed() {
 		return
 	}
-	out, err := d.Client(context.WithoutCancel(d.t.Context()), 
+	out, err := d.Client(context.WithoutCancel(d.t.Context()),
 		"docker-compose", "--project-name", "egressfleet", "logs", "--tail", "50")
 	d.t.Log(out, err)
 }

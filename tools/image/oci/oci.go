@@ -43,10 +43,10 @@ type (
 	}
 	imageConfig struct {
 		Created      time.Time `json:"created"`
-		Architecture string `json:"architecture"`
-		OS           string `json:"os"`
-		Config       Config `json:"config"`
-		RootFS       rootFS `json:"rootfs"`
+		Architecture string    `json:"architecture"`
+		OS           string    `json:"os"`
+		Config       Config    `json:"config"`
+		RootFS       rootFS    `json:"rootfs"`
 	}
 	rootFS struct {
 		Type    string   `json:"type"`
