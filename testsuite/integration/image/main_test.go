@@ -63,7 +63,8 @@ func run(t *testing.T, argv ...string) string {
 // imageOf returns the archive of `make image VERSION=version`, which all tests share.
 func imageOf(t *testing.T, version string) string {
 	t.Helper()
-	archive := filepath.Join(os.TempDir(), "image-"+version+".tar") // Isolated removes this directory
+	shared := os.TempDir() //nolint:usetesting // outlives the test; Isolated removes it
+	archive := filepath.Join(shared, "image-"+version+".tar")
 	if _, err := os.Stat(archive); err != nil {
 		run(t, "make", "-C", repoPath(t, "."), "image", "VERSION="+version, "IMAGE_FILE="+archive)
 	}

@@ -40,12 +40,12 @@ func addFile(layer *tar.Writer, files fs.FS, name string) (err error) {
 	if info.Mode()&fs.ModeSticky != 0 {
 		header.Mode |= 0o1000
 	}
-	switch info.Mode().Type() {
-	case fs.ModeDir:
+	switch {
+	case info.IsDir():
 		header.Typeflag = tar.TypeDir
 		header.Name += "/"
 		return layer.WriteHeader(header)
-	case fs.ModeSymlink:
+	case info.Mode()&fs.ModeSymlink != 0:
 		header.Typeflag = tar.TypeSymlink
 		if header.Linkname, err = fs.ReadLink(files, name); err != nil {
 			return err
