@@ -2447,7 +2447,7 @@ components:
           description: The site's host name, without scheme or port. A ban includes subdomains.
         kind:
           type: string
-          enum: [banned, captcha, timeout, slow, rateLimited, denied]
+          enum: [banned, captcha, timeout, slow, rateLimited, denied, siteError]
         retryAfter:
           type: number
           minimum: 0
@@ -2456,7 +2456,7 @@ components:
           type: integer
           minimum: 0
           maximum: 10000
-          description: With `denied`, the number of refusals. The default is 1.
+          description: With `denied` or `siteError`, the number of requests. The default is 1.
         egressIP:
           type: string
           description: |

@@ -249,6 +249,7 @@ egressfleet_feedback_reports_total{kind="banned"} 25000
 egressfleet_feedback_reports_total{kind="captcha"} 0
 egressfleet_feedback_reports_total{kind="denied"} 0
 egressfleet_feedback_reports_total{kind="rateLimited"} 0
+egressfleet_feedback_reports_total{kind="siteError"} 0
 egressfleet_feedback_reports_total{kind="slow"} 0
 egressfleet_feedback_reports_total{kind="timeout"} 0
 # HELP egressfleet_feedback_waiting Reports queued for sending to Temporal.

@@ -73,11 +73,14 @@ func TestReport_RateLimitReachesTheGatewaysAndBansNothing(t *testing.T) {
 	require.Regexp(t, `^limit:203.0.113.7@\d+\+2500$`, s.fleet.batches[0].Bans[0].Key)
 }
 
-func TestReport_DeniedBansNothingAndCountsAgainstNoProxy(t *testing.T) {
+func TestReport_DeniedAndSiteErrorBanNothingAndCountAgainstNoProxy(t *testing.T) {
 	t.Parallel()
 	s := newFixture(sampleProxies()...)
 	s.server.Refresh(t.Context())
-	require.False(t, s.report(t, reportPath, "default/a", "example.com", v1.ReportDenied).Counted, "it has no gateway")
+	for _, kind := range []v1.ReportKind{v1.ReportDenied, v1.ReportSiteError} {
+		r := s.report(t, reportPath, "default/a", "example.com", kind, `, "count": 3`)
+		require.False(t, r.Counted, "it has no gateway")
+	}
 	require.Contains(t, s.names(t, "/v1/discovery?for=example.com"), "a")
 	s.server.SendReports(t.Context())
 	require.Empty(t, s.fleet.batches)

@@ -21,11 +21,15 @@ const (
 	ReportRateLimited ReportKind = "rateLimited"
 	// ReportDenied is a refusal that need not be a ban. It only counts in the statistics.
 	ReportDenied ReportKind = "denied"
+	// ReportSiteError is a 5xx status, or a site that did not answer in time. It only counts in the statistics.
+	ReportSiteError ReportKind = "siteError"
 )
 
 // ReportKinds returns every kind.
 func ReportKinds() []ReportKind {
-	return []ReportKind{ReportBanned, ReportCaptcha, ReportTimeout, ReportSlow, ReportRateLimited, ReportDenied}
+	return []ReportKind{
+		ReportBanned, ReportCaptcha, ReportTimeout, ReportSlow, ReportRateLimited, ReportDenied, ReportSiteError,
+	}
 }
 
 // Bans reports whether k means that a site blocks the egress IP.
@@ -49,7 +53,7 @@ type Report struct {
 	Sticky   string     `json:"sticky,omitempty"`   // sticky key for picking the next proxy
 	// RetryAfter is the site's Retry-After in seconds, for ReportRateLimited. 0 means that it sent none.
 	RetryAfter float64 `json:"retryAfter,omitempty"`
-	// Count is the number of refusals that a ReportDenied stands for. 0 means 1.
+	// Count is the number of requests that a ReportDenied or a ReportSiteError stands for. 0 means 1.
 	Count int `json:"count,omitempty"`
 }
 
@@ -75,8 +79,9 @@ func (r Report) Validate() error {
 
 func (r Report) validateCount() error {
 	const maxCount = 10_000
-	if r.Count > 0 && r.Kind != ReportDenied {
-		return &FieldError{"count", fmt.Sprint(r.Count), "applies only to the kind denied; remove it, or change the kind"}
+	if r.Count > 0 && r.Kind != ReportDenied && r.Kind != ReportSiteError {
+		const problem = "applies only to the kinds denied and siteError; remove it, or change the kind"
+		return &FieldError{"count", fmt.Sprint(r.Count), problem}
 	}
 	return validateRange("count", r.Count, maxCount)
 }

@@ -154,7 +154,7 @@ func outcomeOfReport(kind v1.ReportKind) sitestats.Outcome {
 		return sitestats.Denied
 	case v1.ReportRateLimited:
 		return sitestats.RateLimited
-	case v1.ReportTimeout:
+	case v1.ReportTimeout, v1.ReportSiteError:
 		return sitestats.SiteError
 	default:
 		return sitestats.NoOutcome

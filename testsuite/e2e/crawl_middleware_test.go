@@ -72,6 +72,11 @@ func TestSites_Middleware(t *testing.T) {
 			"follows exits when tunnels close":          middlewareTest.followsExitsWhenTunnelsClose,
 			"follows exits in an intercepted tunnel":    middlewareTest.followsExitsInInterceptedTunnel,
 			"obeys errors in an intercepted tunnel":     middlewareTest.obeysErrorsInInterceptedTunnel,
+			"crawls on beside a slow site":              middlewareTest.crawlsOnBesideSlowSite,
+			"keeps a slow site's requests in JOBDIR":    middlewareTest.keepsSlowSitesRequestsInJobDir,
+			"reports a site's errors":                   middlewareTest.reportsSiteErrors,
+			"reports a timeout in a tunnel":             middlewareTest.reportsTimeoutInTunnel,
+			"crawls on if the gateway is too old":       middlewareTest.crawlsOnIfGatewayKnowsNoSiteErrors,
 			"refuses bad settings":                      middlewareTest.refusesBadSettings,
 		} {
 			t.Run(version+"/"+name, func(t *testing.T) {
@@ -184,17 +189,17 @@ func (m middlewareTest) bansNoExitForForbiddenPage() {
 	require.Equal(m, []string{"reported/denied"}, s.reports())
 	require.Empty(m, m.fleet.bannedExits(m.T, site))
 
-	m.requireDenied(site, 60*3, "each of three attempts, once")
+	m.requireFailures(site, "denied", 60*3, "each of three attempts, once")
 }
 
-// requireDenied requires that the gateway's statistics have n refusals by site.
-func (m middlewareTest) requireDenied(site *crawlSite, n int, reason string) {
+// requireFailures requires that the gateway's statistics have n failures of site with that cause.
+func (m middlewareTest) requireFailures(site *crawlSite, cause string, n int, reason string) {
 	m.Helper()
 	var stats v1.Statistics
 	host, _, _ := strings.Cut(strings.TrimPrefix(site.plain.URL, "http://"), ":")
 	body := m.fleet.callGateway(m.T, http.MethodGet, "/v1/sites?site="+host, crawlToken, nil)
 	require.NoError(m, json.Unmarshal(body, &stats))
-	require.EqualValues(m, n, stats.Sites[0].Failures["denied"], reason)
+	require.EqualValues(m, n, stats.Sites[0].Failures[cause], reason)
 }
 
 func (m middlewareTest) followsExitsInInterceptedTunnel() {
@@ -206,7 +211,7 @@ func (m middlewareTest) followsExitsInInterceptedTunnel() {
 	require.Equal(m, m.fleet.exits, exitsOf(site.visitsSince(0), true))
 	require.Empty(m, s.warnings())
 	require.Empty(m, s.reports())
-	m.requireDenied(site, 1, "the gateway has seen the refusal itself")
+	m.requireFailures(site, "denied", 1, "the gateway has seen the refusal itself")
 }
 
 func (m middlewareTest) obeysErrorsInInterceptedTunnel() {

@@ -103,11 +103,12 @@ func (h *Handler) reportState() (fleetview.State, error) {
 }
 
 func (h *Handler) record(grant *access.Grant, report v1.Report, exit reportedExit) (result v1.Reported, err error) {
-	if report.Kind == v1.ReportDenied || report.Kind == v1.ReportRateLimited {
+	onlyForStatistics := report.Kind == v1.ReportDenied || report.Kind == v1.ReportSiteError
+	if onlyForStatistics || report.Kind == v1.ReportRateLimited {
 		h.Bans.Take(fleet.FeedbackReport{Kind: report.Kind}) // without a proxy, it only counts in the metrics
 	}
 	switch {
-	case report.Kind == v1.ReportDenied:
+	case onlyForStatistics:
 		result.Counted = h.Statistics != nil
 	case report.Kind == v1.ReportRateLimited: // the site wants fewer requests, whichever exit it told
 		const day = 24 * 60 * 60 // far beyond a gateway's limit, and safe from overflow

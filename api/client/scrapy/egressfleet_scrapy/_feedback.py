@@ -9,12 +9,14 @@ from scrapy.utils.defer import deferred_from_coro
 from twisted.internet.defer import Deferred
 
 from ._bans import BanWatch
+from ._failures import FailureReporter
 from ._gateway import SETTING, Gateway, logger
 from ._headers import (
     MAX_PAUSE,
     details_of,
     exit_of,
     is_delayed,
+    is_gateway_error,
     is_pause,
     is_signed,
     proxy_status,
@@ -22,7 +24,6 @@ from ._headers import (
     rule_of,
 )
 from ._pauses import Pauses
-from ._refusals import RefusalReporter
 from ._requests import host_of
 from ._robots import is_robots_file
 from ._tunnels import Tunnels
@@ -38,8 +39,13 @@ class Feedback:
         self._pauses = pauses
         self._tunnels = tunnels
         self._bans = BanWatch()
-        self._refusals = RefusalReporter(lambda host, status, count: self._send("denied", host, status, count=count))
-        crawler.signals.connect(self._refusals.finish, signals.spider_closed)
+        self._refusals = self._reporter_of("denied")
+        self._site_errors = self._reporter_of("siteError")
+
+    def _reporter_of(self, kind: str) -> FailureReporter:
+        reporter = FailureReporter(lambda host, status, count: self._send(kind, host, status, count=count))
+        self._crawler.signals.connect(reporter.finish, signals.spider_closed)
+        return reporter
 
     def gateway_failed(self, request: Request, headers: Headers) -> bool:
         """Handles the gateway's own errors, which say nothing of the site and are never reported.
@@ -72,6 +78,12 @@ class Feedback:
             logger.warning("The gateway refused a request: %s. The statistic %s counts the rest", details, key)
         self._crawler.stats.inc_value(key)
 
+    def site_failed(self, request: Request, status: str) -> None:
+        """Notes a 5xx status or a timeout for the gateway's statistics, if it happened inside an open tunnel."""
+        was_open = exit_of(status) is not None and not is_gateway_error(status)
+        if was_open and not self._gateway.reads(request):
+            self._site_errors.add(host_of(request), status)
+
     def site_answered(
         self, request: Request, response: Response, verdict: Verdict, status: str
     ) -> list[Deferred[None]]:
@@ -99,7 +111,8 @@ class Feedback:
             return []
 
         if response.status >= 500:
-            return []  # it shows nothing, but RetryMiddleware's next attempt may
+            self.site_failed(request, status)
+            return []  # it shows nothing about a ban, but RetryMiddleware's next attempt may
         reports = []
         for banned in self._bans.served(host, exit, refusals):
             logger.info("%s refuses the exit %s and serves others; reporting a ban", host, exit_of(banned))

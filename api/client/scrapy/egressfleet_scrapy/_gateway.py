@@ -104,6 +104,9 @@ class Gateway:
         else:
             if status == 200:
                 return True
+            if kind == "siteError" and status in (400, 422):
+                self.warn_once(f"The gateway {self.url} is too old to count sites' errors inside HTTPS; upgrade it")
+                return False
             problem = f"it answered {status}; " + {
                 401: f"put a valid token in {SETTING}",
                 403: f"put a token with the gateway scope in {SETTING}",

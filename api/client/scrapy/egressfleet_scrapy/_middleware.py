@@ -15,7 +15,7 @@ from scrapy.utils.httpobj import urlparse_cached
 from twisted.internet import error
 from twisted.internet.defer import Deferred
 
-from ._admission import Admission, slot_of
+from ._admission import Admission
 from ._feedback import REFUSALS, Feedback
 from ._gateway import SETTING, Gateway
 from ._headers import (
@@ -45,6 +45,7 @@ from ._requests import (
 )
 from ._robots import Robots
 from ._settings import allows_retry, bind_address, check_order, check_reactor
+from ._slots import Slots, slot_of
 from ._tunnels import Tunnels, tunnel_capacity
 from ._verdicts import Judge, Verdict
 
@@ -62,6 +63,7 @@ _UNREACHABLE = (
     getattr(exceptions, "DownloadConnectionRefusedError", error.ConnectionRefusedError),
     getattr(exceptions, "CannotResolveHostError", error.DNSLookupError),
 )
+_TIMED_OUT = (error.TimeoutError, getattr(exceptions, "DownloadTimeoutError", error.TimeoutError))
 
 
 @dataclass
@@ -97,7 +99,8 @@ class GatewayMiddleware:
         self._pauses = pauses
         self._parking = Parking(crawler, pauses)
         self._robots = Robots(crawler, pauses)
-        self._admission = Admission(crawler.settings, self._gateway, pauses, self._parking, self._robots)
+        self._slots = Slots(crawler, self._parking)
+        self._admission = Admission(self._gateway, pauses, self._parking, self._robots, self._slots)
         self._feedback = Feedback(crawler, self._gateway, pauses, self._tunnels)
         self._attempts: WeakKeyDictionary[Request, _Attempt] = WeakKeyDictionary()
         crawler.signals.connect(self._request_scheduled, signals.request_scheduled)
@@ -118,6 +121,7 @@ class GatewayMiddleware:
             # A spider may yield one object twice. Two downloads must not share its meta and headers.
             return rescheduled(request)
         undo_changes(request)
+        self._slots.request_arrived(request)
         request.meta.pop(EXIT, None)
         scheduled = request.meta.pop(_SCHEDULED, None) == request.url
         attempt = _Attempt(skips_cache=_REFETCH in request.meta)
@@ -225,6 +229,8 @@ class GatewayMiddleware:
         was_cut = attempt.tunnel is not None and not is_gateway_error(attempt.status)
         if was_cut and is_repeated_by_twisted(request) and self._pauses.is_paused(host_of(request)):
             return rescheduled(request)
+        if attempt.tunnel and isinstance(exception, _TIMED_OUT):
+            self._feedback.site_failed(request, proxy_status(attempt.tunnel.connect_headers))
         # The site may have received the request.
         may_send_twice = request.method in ("GET", "HEAD") and allows_retry(self._crawler.settings, request)
         if is_gateway_error(attempt.status) or not may_send_twice:
@@ -249,6 +255,7 @@ class GatewayMiddleware:
             self._parking.release()  # or this page's retries would be each pause's trial, and soon be used up
 
         if "cached" in response.flags:
+            self._slots.fill(slot_of(request))  # it has not used its place
             return self._check_cached(request, response, attempt)
         if attempt.verdict in (None, Verdict.PAGE):
             return response

@@ -1,12 +1,15 @@
-"""Keeps the requests of paused hosts outside Scrapy's downloader.
+"""Keeps the requests of paused hosts, and of slow sites that are busy, outside Scrapy's downloader.
 
-A request that waits in a middleware counts towards CONCURRENT_REQUESTS, so one paused host would soon stop the crawl.
+A request that waits in a middleware counts towards CONCURRENT_REQUESTS, so one such site would soon stop the crawl.
 The scheduler cannot keep it either, because it would hand it out again at once.
 """
 
 from __future__ import annotations
 
+import heapq
 import pickle
+from collections.abc import Collection
+from itertools import count
 from pathlib import Path
 from typing import NoReturn
 
@@ -18,7 +21,7 @@ from twisted.internet.task import LoopingCall
 
 from ._gateway import logger
 from ._pauses import Pauses
-from ._requests import host_of, rescheduled
+from ._requests import host_of, put_first, rescheduled
 
 MAX_PARKED = 100_000  # the scheduler's queue may be on disk, or endless
 RELEASE_INTERVAL = 0.1  # seconds
@@ -26,14 +29,16 @@ JOB_FILE = "egressfleet.parked"
 
 
 class Parked(IgnoreRequest):
-    """The request's host is paused. A copy of the request is scheduled after the pause."""
+    """The request's site is paused or busy. A copy of the request is scheduled later."""
 
 
 class Parking:
     def __init__(self, crawler: Crawler, pauses: Pauses) -> None:
         self._crawler = crawler
         self._pauses = pauses
-        self._requests: dict[str, list[Request]] = {}
+        self._requests: dict[str, list[Request]] = {}  # by paused host
+        self._backlogs: dict[str, list[tuple[int, int, Request]]] = {}  # by slot; heaps, by priority and then arrival
+        self._arrivals = count()
         self._count = 0
         self._timer = LoopingCall(self.release)
         job_dir = crawler.settings.get("JOBDIR")
@@ -49,10 +54,27 @@ class Parking:
         """Keeps request until the pause of host ends."""
         logger.debug("Keeping %s until its host's pause ends", request)
         self._add(rescheduled(request), host)
-        # Scrapy calls the errback of an ignored request, but this one has not failed. So that one call is skipped.
-        errback = request.errback
-        request.errback = lambda _: setattr(request, "errback", errback)
-        raise Parked
+        _end_download(request)
+
+    def park_in_backlog(self, request: Request, slot: str) -> NoReturn:
+        """Keeps request until release_next chooses it."""
+        logger.debug("Keeping %s until its site has a free place", request)
+        entry = (-request.priority, next(self._arrivals), rescheduled(request))
+        heapq.heappush(self._backlogs.setdefault(slot, []), entry)
+        self._count += 1
+        _end_download(request)
+
+    def slots_with_backlog(self) -> Collection[str]:
+        return self._backlogs.keys()
+
+    def release_next(self, slot: str) -> None:
+        """Schedules the most urgent request of slot's backlog."""
+        _, _, request = heapq.heappop(self._backlogs[slot])
+        if not self._backlogs[slot]:
+            del self._backlogs[slot]
+        self._count -= 1
+        put_first(request)  # or its place would stay empty while the scheduler works through other sites' requests
+        self._crawler.engine.crawl(request)
 
     def release(self) -> None:
         """Schedules the requests of the hosts whose pause is over."""
@@ -78,13 +100,16 @@ class Parking:
                 self._add(request, host_of(request))
 
     def _spider_idle(self) -> None:
-        if self._requests:
+        if self._count > 0:
             raise DontCloseSpider
 
     def _spider_closed(self, spider: Spider) -> None:
         """Keeps the requests for the next run. Scrapy sends no signal before it closes its own queue in JOBDIR."""
         if self._timer.running:
             self._timer.stop()
+        for slot, backlog in self._backlogs.items():
+            self._requests.setdefault(slot, []).extend(request for _, _, request in sorted(backlog))
+        self._backlogs.clear()
         if self._job_file:
             self._job_file.write_bytes(pickle.dumps(self._records(spider)))
             return
@@ -100,3 +125,10 @@ class Parking:
                 except (ValueError, TypeError, AttributeError, pickle.PicklingError):
                     logger.warning("Cannot keep %s in JOBDIR; make its callbacks and meta serializable", request)
         return records
+
+
+def _end_download(request: Request) -> NoReturn:
+    # Scrapy calls the errback of an ignored request, but this one has not failed. So that one call is skipped.
+    errback = request.errback
+    request.errback = lambda _: setattr(request, "errback", errback)
+    raise Parked

@@ -11,6 +11,9 @@ from scrapy.utils.httpobj import urlparse_cached
 _SWITCHED_ON = "_egressfleet_switched_on"
 _FILTERED = "_egressfleet_filtered"
 _PROXIED = "_egressfleet_proxied"
+_PRIORITY = "_egressfleet_priority"
+
+_FIRST = 2**31 - 1  # a priority above any that a spider would use
 
 
 def host_of(request: Request) -> str:
@@ -57,6 +60,20 @@ def rescheduled(request: Request) -> Request:
     if not request.dont_filter:
         copy.meta[_FILTERED] = True  # or its redirects would pass the duplicate and offsite filters too
     return copy
+
+
+def put_first(request: Request) -> None:
+    """Makes request the next that the scheduler hands out."""
+    request.meta[_PRIORITY] = request.priority
+    request.priority = _FIRST
+
+
+def restore_priority(request: Request) -> bool:
+    """Undoes put_first, and returns whether there was anything to undo."""
+    if _PRIORITY not in request.meta:
+        return False
+    request.priority = request.meta.pop(_PRIORITY)
+    return True
 
 
 def undo_changes(request: Request) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from scrapy import Request
+from scrapy.core.scheduler import Scheduler
 from scrapy.downloadermiddlewares.robotstxt import RobotsTxtMiddleware
 from scrapy.settings import Settings
 from scrapy.utils.misc import load_object
@@ -55,6 +56,11 @@ def robots_middleware(settings: Settings) -> type[RobotsTxtMiddleware] | None:
         for name in ("robot_parser", "process_request_2")
     )
     return robots if order <= 600 and not overrides_decision else None
+
+
+def has_own_queue(settings: Settings) -> bool:
+    """Reports whether the scheduler is Scrapy's. Another one may share its queue with other processes."""
+    return issubclass(load_object(settings["SCHEDULER"]), Scheduler)
 
 
 def check_reactor(settings: Settings) -> None:

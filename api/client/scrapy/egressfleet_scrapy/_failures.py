@@ -1,4 +1,4 @@
-"""Reports refusals for the gateway's statistics."""
+"""Reports refusals and sites' errors for the gateway's statistics."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ MAX_COUNT = 10_000  # of one report, as in the gateway
 MAX_WAITING = 100  # hosts and exits; more would delay the end of a crawl for too long
 
 
-class RefusalReporter:
+class FailureReporter:
     """Sends a few reports a second, each with a count.
 
-    A report for each refusal would exceed the token's request rate, and reports of bans and rate limits would fail.
+    A report for each failure would exceed the token's request rate, and reports of bans and rate limits would fail.
     """
 
     def __init__(self, send: Callable[[str, str, int], Awaitable[bool]]) -> None:

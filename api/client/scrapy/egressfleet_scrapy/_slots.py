@@ -1,0 +1,174 @@
+"""Shares the places in Scrapy's downloader among sites.
+
+A download slot, which is usually a host, gets only as many requests as Scrapy sends at a time. Further ones would wait
+in the slot's queue, where each would hold a tunnel, and no pause could stop them. They wait here instead.
+
+A request that waits here still takes one of the CONCURRENT_REQUESTS places. If its site is slow, such requests soon
+take them all, and every other site gets a request only when the slow one does. So a slow slot's further requests are
+parked in a backlog, and return one at a time as its downloads end.
+
+Parking moves a site's whole queue into memory, and each request passes the scheduler twice. A fast slot is spared that,
+and so is a crawl of one site, which would gain nothing.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from time import monotonic
+from urllib.parse import urlsplit
+
+from scrapy import Request, Spider, signals
+from scrapy.crawler import Crawler
+from scrapy.utils.defer import maybe_deferred_to_future
+from twisted.internet.defer import Deferred
+from twisted.internet.task import LoopingCall
+
+from ._parking import Parking
+from ._requests import host_of, restore_priority
+from ._settings import has_own_queue
+
+# In seconds.
+SLOW_AFTER = 0.5
+CHECK_INTERVAL = 0.1
+
+
+@dataclass
+class _Slot:
+    downloads: dict[Request, float] = field(default_factory=dict)  # with the time at which each began
+    waiters: list[Deferred[None]] = field(default_factory=list)
+    waiting: int = 0  # unlike waiters, it includes those that have been woken and have not run yet
+    returning: int = 0  # from the backlog, through the scheduler
+    is_slow: bool = False  # the latest download took SLOW_AFTER, or a request has since waited that long for a place
+
+    def places_taken(self) -> int:
+        return len(self.downloads) + self.waiting + self.returning
+
+
+def slot_of(request: Request) -> str:
+    slot: str | None = request.meta.get("download_slot")
+    return host_of(request) if slot is None else slot
+
+
+class Slots:
+    def __init__(self, crawler: Crawler, parking: Parking) -> None:
+        settings = crawler.settings
+        self._parking = parking
+        self._slots: dict[str, _Slot] = {}
+        self._slot_settings = settings.getdict("DOWNLOAD_SLOTS")
+        self._concurrency = settings.getint("CONCURRENT_REQUESTS_PER_DOMAIN")
+        if settings.getpriority("CONCURRENT_REQUESTS_PER_IP"):  # reading its default gives a deprecation warning
+            self._concurrency = settings.getint("CONCURRENT_REQUESTS_PER_IP") or self._concurrency
+        self._all_places: int = settings.getint("CONCURRENT_REQUESTS")
+        self._has_own_queue = has_own_queue(settings)
+        self._first_slot: str | None = None
+        self._has_several_sites = False
+        self._timer = LoopingCall(self._check_all)
+        crawler.signals.connect(self._spider_opened, signals.spider_opened)
+        crawler.signals.connect(self._note_site, signals.request_scheduled)
+        crawler.signals.connect(self._spider_idle, signals.spider_idle)
+        crawler.signals.connect(self._spider_closed, signals.spider_closed)
+
+    def request_arrived(self, request: Request) -> None:
+        self._note_site(request)  # a request from an earlier run's JOBDIR was not scheduled in this one
+        was_parked = restore_priority(request)
+        slot = self._slots.get(slot_of(request))
+        if was_parked and slot and slot.returning > 0:
+            slot.returning -= 1
+
+    def has_place(self, request: Request, *, scheduled: bool) -> bool:
+        name = slot_of(request)
+        if name not in self._slots:
+            return True
+        limit = self._share_of(name) if self._may_park(scheduled) else self._concurrency_of(name)
+        return len(self._slots[name].downloads) < limit
+
+    async def wait_or_park(self, request: Request, since: float, *, scheduled: bool) -> None:
+        """Parks a request that has had no place since that time, or returns when it should look for one again."""
+        name = slot_of(request)
+        slot = self._slots[name]
+        if monotonic() - since >= SLOW_AFTER:
+            slot.is_slow = True
+        if slot.is_slow and self._may_park(scheduled):
+            self._parking.park_in_backlog(request, name)
+        waiter: Deferred[None] = Deferred()
+        slot.waiters.append(waiter)
+        slot.waiting += 1
+        try:
+            await maybe_deferred_to_future(waiter)
+        finally:
+            slot.waiting -= 1
+
+    def download_started(self, request: Request, name: str) -> None:
+        self._slots.setdefault(name, _Slot()).downloads[request] = monotonic()
+
+    def download_ended(self, request: Request, name: str) -> None:
+        slot = self._slots[name]
+        slot.is_slow = monotonic() - slot.downloads.pop(request) >= SLOW_AFTER
+        self.fill(name)
+
+    def fill(self, name: str) -> None:
+        """Offers a slot's free places to the requests that wait, and then to its backlog."""
+        slot = self._slots.get(name)
+        if slot is None:
+            return
+        # All are woken, because the first may not take the place: the cache may answer it, or its host be paused.
+        waiters = slot.waiters
+        slot.waiters = []
+        for waiter in waiters:
+            waiter.callback(None)
+        while name in self._parking.slots_with_backlog() and slot.places_taken() < self._share_of(name):
+            slot.returning += 1
+            self._parking.release_next(name)
+
+    def _may_park(self, scheduled: bool) -> bool:
+        return scheduled and self._has_several_sites and self._has_own_queue and self._parking.has_room()
+
+    def _concurrency_of(self, name: str) -> int:
+        concurrency: int = self._slot_settings.get(name, {}).get("concurrency", self._concurrency)
+        return concurrency
+
+    def _share_of(self, name: str) -> int:
+        """Returns how many downloads a slot may have.
+
+        With Scrapy's defaults, the downloads of two slow sites would take every place, and Scrapy would not even look
+        at a third site's requests. So the slow sites share the places equally, and leave an eighth of them free.
+        """
+        is_unlimited = self._all_places == 0
+        if is_unlimited or not self._slots[name].is_slow:
+            return self._concurrency_of(name)
+        with_backlog = self._parking.slots_with_backlog()
+        sharers = len(with_backlog) if name in with_backlog else len(with_backlog) + 1
+        left_free = max(self._all_places // 8, 1)
+        share = max((self._all_places - left_free) // sharers, 1)
+        return min(share, self._concurrency_of(name))
+
+    def _check_all(self) -> None:
+        """Lets requests notice that they have waited for too long, and forgets the slots that are not in use."""
+        for name, slot in list(self._slots.items()):
+            self.fill(name)
+            if slot.places_taken() == 0:
+                del self._slots[name]
+
+    def _note_site(self, request: Request) -> None:
+        if self._first_slot is None:
+            self._first_slot = slot_of(request)
+        elif slot_of(request) != self._first_slot:
+            self._has_several_sites = True
+
+    def _spider_opened(self, spider: Spider) -> None:
+        self._timer.start(CHECK_INTERVAL, now=False)
+        # Before 2.13, Scrapy schedules a start URL only when it has a free place, so it may not reach the second site.
+        urls = getattr(spider, "start_urls", None)
+        if isinstance(urls, (list, tuple)):  # reading a generator would use it up
+            hosts = {urlsplit(url).hostname for url in urls if isinstance(url, str)}
+            if len(hosts) > 1:
+                self._has_several_sites = True
+
+    def _spider_idle(self) -> None:
+        """The scheduler is empty, so a request that has not returned was dropped, perhaps by another middleware."""
+        for slot in self._slots.values():
+            slot.returning = 0
+
+    def _spider_closed(self) -> None:
+        if self._timer.running:
+            self._timer.stop()

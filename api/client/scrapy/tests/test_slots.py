@@ -1,0 +1,97 @@
+"""Tests of how slow sites share Scrapy's downloader."""
+
+import unittest
+from unittest.mock import Mock, patch
+
+from scrapy import Request
+from scrapy.settings import Settings
+
+from egressfleet_scrapy._parking import Parked, Parking
+from egressfleet_scrapy._pauses import Pauses
+from egressfleet_scrapy._slots import SLOW_AFTER, Slots, slot_of
+
+
+class SharedScheduler:
+    pass
+
+
+class Crawl:
+    """Plays Scrapy's part, with its default settings and a clock that stands still."""
+
+    def __init__(self, test: unittest.TestCase, settings: Settings | None = None) -> None:
+        clock = patch("egressfleet_scrapy._slots.monotonic", return_value=0.0)
+        self.clock = clock.start()
+        test.addCleanup(clock.stop)
+        self.scheduled: list[Request] = []
+        self.downloads: list[Request] = []
+        crawler = Mock(settings=settings or Settings())
+        crawler.engine.crawl = self.scheduled.append
+        self.slots = Slots(crawler, Parking(crawler, Pauses()))
+
+    def send(self, request: Request) -> str:
+        self.slots.request_arrived(request)
+        if self.slots.has_place(request, scheduled=True):
+            self.slots.download_started(request, slot_of(request))
+            self.downloads.append(request)
+            return "sent"
+        waiting = self.slots.wait_or_park(request, self.clock(), scheduled=True)
+        with patch("egressfleet_scrapy._slots.maybe_deferred_to_future", side_effect=lambda waiter: waiter):
+            try:
+                waiting.send(None)
+            except Parked:
+                return "parked"
+        waiting.close()
+        return "waits"
+
+    def finish(self, host: str, seconds: float) -> None:
+        """Lets time pass, and ends host's oldest download."""
+        self.clock.return_value += seconds
+        request = next(request for request in self.downloads if slot_of(request) == host)
+        self.downloads.remove(request)
+        self.slots.download_ended(request, host)
+
+    def fill(self, host: str, seconds: float) -> str:
+        """Has host answer once in that time, and returns what becomes of the first request that finds no place."""
+        self.send(Request(f"http://{host}/"))
+        self.finish(host, seconds)
+        while (outcome := self.send(Request(f"http://{host}/"))) == "sent":
+            pass
+        return outcome
+
+
+class SlotsTest(unittest.TestCase):
+    def test_parks_nothing_in_a_crawl_of_one_site(self) -> None:
+        self.assertEqual(Crawl(self).fill("a", SLOW_AFTER), "waits")
+
+    def test_parks_only_the_requests_of_a_slow_site(self) -> None:
+        crawl = Crawl(self)
+        self.assertEqual(crawl.fill("fast", 0), "waits")
+        self.assertEqual(crawl.fill("slow", SLOW_AFTER), "parked")
+
+    def test_takes_no_backlog_from_a_scheduler_that_may_be_shared(self) -> None:
+        crawl = Crawl(self, Settings({"SCHEDULER": SharedScheduler}))
+        crawl.fill("fast", 0)
+        self.assertEqual(crawl.fill("slow", SLOW_AFTER), "waits")
+
+    def test_returns_the_most_urgent_request_for_each_download_that_ends(self) -> None:
+        crawl = Crawl(self)
+        crawl.send(Request("http://other/"))
+        crawl.fill("slow", SLOW_AFTER)
+        crawl.send(Request("http://slow/later", priority=-1))
+        crawl.send(Request("http://slow/urgent", priority=5))
+        for url, priority in (("http://slow/urgent", 5), ("http://slow/", 0), ("http://slow/later", -1)):
+            crawl.finish("slow", SLOW_AFTER)
+            (request,) = crawl.scheduled
+            self.assertGreater(request.priority, 1_000_000, "it must overtake the other sites' requests")
+            self.assertEqual(crawl.send(crawl.scheduled.pop()), "sent")
+            self.assertEqual((request.url, request.priority), (url, priority))
+
+    def test_two_slow_sites_leave_places_for_others(self) -> None:
+        crawl = Crawl(self)
+        crawl.send(Request("http://other/"))
+        crawl.finish("other", 0)
+        crawl.fill("a", SLOW_AFTER)
+        crawl.fill("b", SLOW_AFTER)
+        crawl.finish("a", SLOW_AFTER)
+        self.assertEqual(crawl.scheduled, [])
+        self.assertEqual([slot_of(request) for request in crawl.downloads], 7 * ["a"] + 7 * ["b"])

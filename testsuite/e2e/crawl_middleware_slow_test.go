@@ -1,0 +1,91 @@
+//go:build tools
+
+package e2e
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/stretchr/testify/require"
+)
+
+// startStalledSite starts a site that serves its pages only once resume is closed.
+func (m middlewareTest) startStalledSite(resume <-chan struct{}) *crawlSite {
+	return startOwnSite(m.T, func(w http.ResponseWriter, r *http.Request, v visit) {
+		select {
+		case <-resume:
+			servePage(w, r, v)
+		case <-m.Context().Done():
+		}
+	})
+}
+
+// alternatingURLs returns n pages of each site, with the sites in turn.
+func alternatingURLs(n int, bases ...string) (urls []string) {
+	for i := range n {
+		for _, base := range bases {
+			urls = append(urls, pageURLs(base, n)[i])
+		}
+	}
+	return urls
+}
+
+// To Scrapy, a request that waits for its turn at the gateway looks like one that waits for a stalled site.
+func (m middlewareTest) crawlsOnBesideSlowSite() {
+	const pages = 30
+	resume := make(chan struct{})
+	slow := m.startStalledSite(resume)
+	fast := startOwnSite(m.T, servePage)
+	s := m.start(m.settings().with("RETRY_ENABLED", false), alternatingURLs(pages, slow.plain.URL, fast.plain.URL)...)
+	s.waitForPages(pages)
+	close(resume)
+	s.requireServedByMiddleware(2 * pages)
+	require.Equal(m, pages, slow.visitCount())
+	require.NotContains(m, s.Log.String(), "errback")
+	require.Empty(m, s.warnings())
+}
+
+func (m middlewareTest) keepsSlowSitesRequestsInJobDir() {
+	const pages = 30
+	resume := make(chan struct{})
+	slow := m.startStalledSite(resume)
+	fast := startOwnSite(m.T, servePage)
+	dir := m.TempDir()
+	settings := m.settings().with("JOBDIR", dir)
+	urls := alternatingURLs(pages, slow.secure.URL, fast.secure.URL)
+	first := m.start(settings.with("CLOSESPIDER_PAGECOUNT", pages), urls...)
+	first.WaitUntil(func() bool { return strings.Contains(first.Log.String(), "Closing spider") })
+	close(resume)
+	served := len(first.pages())
+	require.Less(m, served, 2*pages, "the shutdown does not wait for parked requests")
+	m.requireNoLoginIn(dir)
+
+	m.start(settings).requireServedByMiddleware(2*pages - served)
+	require.Equal(m, pages, slow.visitCount())
+}
+
+func (m middlewareTest) reportsSiteErrors() {
+	broken := startOwnSite(m.T, respondWith(http.StatusInternalServerError))
+	s := m.start(m.settings(), append(pageURLs(broken.secure.URL, 5), pageURLs(broken.plain.URL, 5)...)...)
+	require.Len(m, s.pages(), 10)
+	require.Equal(m, []string{"reported/siteError"}, s.reports())
+	require.Empty(m, m.fleet.bannedExits(m.T, broken))
+	m.requireFailures(broken, "siteError", 10*3, "each of three attempts, once")
+}
+
+func (m middlewareTest) reportsTimeoutInTunnel() {
+	hanging := m.startStalledSite(nil)
+	s := m.start(m.settings().with("DOWNLOAD_TIMEOUT", 10).with("RETRY_ENABLED", false), hanging.secure.URL)
+	require.Empty(m, s.pages())
+	require.Equal(m, []string{"reported/siteError"}, s.reports())
+	m.requireFailures(hanging, "siteError", 1, "the timeout")
+}
+
+func (m middlewareTest) crawlsOnIfGatewayKnowsNoSiteErrors() {
+	site := startOwnSite(m.T, refusingOnce(respondWith(http.StatusInternalServerError)))
+	old := m.startFaultyGateway(sendStatus(http.StatusUnprocessableEntity))
+	s := m.start(withMiddleware(old), pageURLs(site.secure.URL, 5)...)
+	s.requireServedByMiddleware(5)
+	require.Len(m, s.warnings(), 1)
+	require.Contains(m, s.warnings()[0], "too old")
+}
