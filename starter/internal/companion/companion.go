@@ -63,7 +63,7 @@ func (s searchPath) worker() (string, error) {
 			return path, nil
 		}
 	}
-	return "", fmt.Errorf("%s; unpack a release archive, or run \"go install %s/worker/%s@%s\"",
+	return "", fmt.Errorf("%s; run \"make install\" in a checkout, or \"go install %s/worker/%s@%s\"",
 		s.missing(workerName), module, workerName, moduleVersion())
 }
 
