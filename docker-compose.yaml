@@ -97,7 +97,11 @@ services:
       - ./deploy/compose/providers.yaml:/etc/egressfleet/providers.yaml:ro
       - ./deploy/compose/api-tokens.yaml:/etc/egressfleet/api-tokens.yaml:ro
     read_only: true
-    tmpfs: ["/tmp:size=64m,uid=65532,gid=65532"]
+    tmpfs:
+      - /tmp:size=64m,uid=65532,gid=65532
+      # The local provider takes a missing directory for an unmounted disk, and would wait for it after a
+      # restart. An empty one tells it that the proxies are gone.
+      - /tmp/instances/local/instances:size=64m,uid=65532,gid=65532
     mem_limit: 256m
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]

@@ -4,6 +4,7 @@ package image
 
 import (
 	"context"
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubelab"
 	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
 	"github.com/egressfleet/egressfleet/tools/image/oci"
@@ -35,6 +37,8 @@ func TestCompose_WorkerIsHealthyAndCarriesRequests(t *testing.T) {
 	d.compose("up", "--wait", "--no-build", "--pull", "never", "worker")
 	require.Equal(t, "healthy", d.inspectWorker(".State.Health.Status"))
 	d.documented("/pools/")
+	// A member that is still to be created would hide a failure to recover from the restart below.
+	require.Eventually(t, d.poolIsReady, timeout, tick)
 	require.Eventually(t, d.fetches, timeout, tick, "the Pool's proxies do not carry a request")
 	requireConfined(t, "worker", d.ProcessDir(d.inspectWorker(".State.Pid")), 256*mebibyte)
 
@@ -76,6 +80,13 @@ func (d docker) inspectWorker(field string) string {
 func (d docker) documented(text string) {
 	d.t.Helper()
 	d.client("bash", "-ec", documentedBlock(d.t, "docs/operations/compose.md", text))
+}
+
+func (d docker) poolIsReady() bool {
+	out, err := d.Run(d.t.Context(), "curl", "--noproxy", "*", "-H", "Authorization: Bearer development-only",
+		"http://127.0.0.1:8080/v1/namespaces/default/pools/demo")
+	var pool v1.Pool
+	return err == nil && json.Unmarshal([]byte(out), &pool) == nil && pool.Status.ReadyReplicas == 2
 }
 
 // fetches reports whether the page's request through the gateway succeeds, with the lab's site as its target.
