@@ -31,16 +31,18 @@ func alternatingURLs(n int, bases ...string) (urls []string) {
 }
 
 // To Scrapy, a request that waits for its turn at the gateway looks like one that waits for a stalled site.
-func (m middlewareTest) crawlsOnBesideSlowSite() {
+func (m middlewareTest) crawlsOnBesideSlowSites() {
 	const pages = 30
 	resume := make(chan struct{})
-	slow := m.startStalledSite(resume)
+	plain := m.startStalledSite(resume)
+	secure := m.startStalledSite(resume)
 	fast := startOwnSite(m.T, servePage)
-	s := m.start(m.settings().with("RETRY_ENABLED", false), alternatingURLs(pages, slow.plain.URL, fast.plain.URL)...)
+	urls := alternatingURLs(pages, plain.plain.URL, secure.secure.URL, fast.plain.URL)
+	s := m.start(m.settings().with("RETRY_ENABLED", false), urls...)
 	s.waitForPages(pages)
 	close(resume)
-	s.requireServedByMiddleware(2 * pages)
-	require.Equal(m, pages, slow.visitCount())
+	s.requireServedByMiddleware(3 * pages)
+	require.Equal(m, 2*pages, plain.visitCount()+secure.visitCount())
 	require.NotContains(m, s.Log.String(), "errback")
 	require.Empty(m, s.warnings())
 }

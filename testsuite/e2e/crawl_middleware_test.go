@@ -72,7 +72,7 @@ func TestSites_Middleware(t *testing.T) {
 			"follows exits when tunnels close":          middlewareTest.followsExitsWhenTunnelsClose,
 			"follows exits in an intercepted tunnel":    middlewareTest.followsExitsInInterceptedTunnel,
 			"obeys errors in an intercepted tunnel":     middlewareTest.obeysErrorsInInterceptedTunnel,
-			"crawls on beside a slow site":              middlewareTest.crawlsOnBesideSlowSite,
+			"crawls on beside slow sites":               middlewareTest.crawlsOnBesideSlowSites,
 			"keeps a slow site's requests in JOBDIR":    middlewareTest.keepsSlowSitesRequestsInJobDir,
 			"reports a site's errors":                   middlewareTest.reportsSiteErrors,
 			"reports a timeout in a tunnel":             middlewareTest.reportsTimeoutInTunnel,

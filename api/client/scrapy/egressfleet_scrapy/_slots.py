@@ -54,6 +54,8 @@ class Slots:
         settings = crawler.settings
         self._parking = parking
         self._slots: dict[str, _Slot] = {}
+        self._downloads = 0  # of all slots
+        self._downloading_slots = 0
         self._slot_settings = settings.getdict("DOWNLOAD_SLOTS")
         self._concurrency = settings.getint("CONCURRENT_REQUESTS_PER_DOMAIN")
         if settings.getpriority("CONCURRENT_REQUESTS_PER_IP"):  # reading its default gives a deprecation warning
@@ -99,11 +101,19 @@ class Slots:
             slot.waiting -= 1
 
     def download_started(self, request: Request, name: str) -> None:
-        self._slots.setdefault(name, _Slot()).downloads[request] = monotonic()
+        slot = self._slots.setdefault(name, _Slot())
+        if not slot.downloads:
+            self._downloading_slots += 1
+        self._downloads += 1
+        slot.downloads[request] = monotonic()
 
     def download_ended(self, request: Request, name: str) -> None:
         slot = self._slots[name]
-        slot.is_slow = monotonic() - slot.downloads.pop(request) >= SLOW_AFTER
+        began = slot.downloads.pop(request)
+        slot.is_slow = monotonic() - began >= SLOW_AFTER
+        self._downloads -= 1
+        if not slot.downloads:
+            self._downloading_slots -= 1
         self.fill(name)
 
     def fill(self, name: str) -> None:
@@ -131,15 +141,17 @@ class Slots:
         """Returns how many downloads a slot may have.
 
         With Scrapy's defaults, the downloads of two slow sites would take every place, and Scrapy would not even look
-        at a third site's requests. So the slow sites share the places equally, and leave an eighth of them free.
+        at a third site's requests. So an eighth of the places stays free. A slot may have an equal share of the rest,
+        and whatever the others do not use. Fast slots are no exception: a site that hangs looks fast until too late.
         """
         is_unlimited = self._all_places == 0
-        if is_unlimited or not self._slots[name].is_slow:
+        if is_unlimited:
             return self._concurrency_of(name)
-        with_backlog = self._parking.slots_with_backlog()
-        sharers = len(with_backlog) if name in with_backlog else len(with_backlog) + 1
-        left_free = max(self._all_places // 8, 1)
-        share = max((self._all_places - left_free) // sharers, 1)
+        shared = self._all_places - max(self._all_places // 8, 1)
+        own = len(self._slots[name].downloads)
+        sharers = self._downloading_slots if own > 0 else self._downloading_slots + 1
+        left_by_others = shared - (self._downloads - own)
+        share = max(shared // sharers, left_by_others, 1)
         return min(share, self._concurrency_of(name))
 
     def _check_all(self) -> None:

@@ -86,12 +86,14 @@ class SlotsTest(unittest.TestCase):
             self.assertEqual(crawl.send(crawl.scheduled.pop()), "sent")
             self.assertEqual((request.url, request.priority), (url, priority))
 
-    def test_two_slow_sites_leave_places_for_others(self) -> None:
+    def test_two_sites_that_hang_leave_places_for_others(self) -> None:
         crawl = Crawl(self)
-        crawl.send(Request("http://other/"))
-        crawl.finish("other", 0)
-        crawl.fill("a", SLOW_AFTER)
-        crawl.fill("b", SLOW_AFTER)
-        crawl.finish("a", SLOW_AFTER)
-        self.assertEqual(crawl.scheduled, [])
-        self.assertEqual([slot_of(request) for request in crawl.downloads], 7 * ["a"] + 7 * ["b"])
+        for host in 8 * ["a", "b"]:
+            crawl.send(Request(f"http://{host}/"))
+        self.assertEqual([slot_of(request) for request in crawl.downloads], 7 * ["a", "b"])
+
+    def test_gives_a_site_the_places_that_others_do_not_use(self) -> None:
+        crawl = Crawl(self)
+        for host in ["a", "b", "c", *(9 * ["big"])]:
+            crawl.send(Request(f"http://{host}/"))
+        self.assertEqual(len(crawl.downloads), 3 + 8)
