@@ -260,17 +260,18 @@ func (m middlewareTest) reportsRateLimits() {
 	for name, c := range map[string]struct {
 		refusal answerFunc
 		reports []string
+		tunnels int
 	}{
-		"429":                  {respondWith(http.StatusTooManyRequests), reported},
-		"503 with Retry-After": {respondWith(http.StatusServiceUnavailable, "Retry-After", "1"), reported},
-		"503":                  {respondWith(http.StatusServiceUnavailable), nil},
+		"429":                  {respondWith(http.StatusTooManyRequests), reported, 2},
+		"503 with Retry-After": {respondWith(http.StatusServiceUnavailable, "Retry-After", "1"), reported, 2},
+		"503":                  {respondWith(http.StatusServiceUnavailable), []string{"reported/siteError"}, 1},
 	} {
 		m.run(name, func(m middlewareTest) {
 			site := startOwnSite(m.T, refusingOnce(c.refusal))
 			s := m.start(m.settings(), site.secure.URL)
 			s.requireServedByMiddleware(1)
 			require.Equal(m, c.reports, s.reports())
-			require.Len(m, countBy(site.visitsSince(0), byTunnel), 1+len(c.reports), "a report ends the tunnel")
+			require.Len(m, countBy(site.visitsSince(0), byTunnel), c.tunnels, "only a rate limit ends the tunnel")
 			require.Empty(m, m.fleet.bannedExits(m.T, site))
 		})
 	}
