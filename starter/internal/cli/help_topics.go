@@ -56,8 +56,8 @@ func addHelpTopics(root *cobra.Command) {
 	}
 }
 
-// addHelpCommand adds cobra's "help", but makes it fail for a word that names nothing. Otherwise it would print the help
-// of the words before that one.
+// addHelpCommand adds cobra's "help", but makes it fail for a word that names nothing. Otherwise it would print the
+// help of the words before that one.
 func addHelpCommand(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
 	for _, cmd := range root.Commands() {
