@@ -47,6 +47,9 @@ func run(o options, out string) (err error) {
 	if o, err = o.resolve(); err != nil {
 		return err
 	}
+	if err := checkOutput(out); err != nil {
+		return err
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := os.MkdirAll(filepath.Dir(out), 0o750); err != nil {
@@ -78,4 +81,15 @@ func run(o options, out string) (err error) {
 	}
 	_, err = fmt.Fprintf(os.Stdout, "wrote %s: %s for linux/%s\n", out, o.name, o.arch)
 	return err
+}
+
+// checkOutput rejects a destination that would otherwise fail only at the rename, after minutes of building.
+func checkOutput(out string) error {
+	_, file := filepath.Split(out)
+	info, err := os.Stat(out)
+	isDirectory := err == nil && info.IsDir()
+	if file == "" || isDirectory {
+		return fmt.Errorf("IMAGE_FILE: %q does not name a file; use a path such as bin/image.tar", out)
+	}
+	return nil
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"os"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"strings"
@@ -89,4 +90,22 @@ func TestResolve_RejectsInvalidOptions(t *testing.T) {
 		_, err := given.resolve()
 		require.ErrorContains(t, err, want)
 	}
+}
+
+func TestRun_RejectsOutputThatIsNoFileBeforeBuilding(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for _, out := range []string{"", dir, dir + "/new/"} {
+		require.ErrorContains(t, run(options{}, out), "IMAGE_FILE: ")
+	}
+}
+
+func TestRun_LeavesNothingAfterFailedBuild(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	// The script is not found, because tests do not run in the repository's root.
+	require.ErrorContains(t, run(options{}, filepath.Join(dir, "image.tar")), rootFSScript)
+	left, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	require.Empty(t, left)
 }
