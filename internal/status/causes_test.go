@@ -41,3 +41,10 @@ func TestOf_ListsBanBeforeTheFailuresThatItCauses(t *testing.T) {
 	ban(&in, "a.example", in.Proxies...)
 	requireProblems(t, status.Of(in).Problems, `^critical ExitsBanned`, `^critical SiteFailing`)
 }
+
+func TestOf_PointsToTheCrawlerForFailuresThatOnlyItSaw(t *testing.T) {
+	t.Parallel()
+	in := working()
+	addSite(&in, failing("a.example", "siteError", 9, 9))
+	requireProblems(t, status.Of(in).Problems, `inside an HTTPS tunnel are listed only in the crawler's log`)
+}
