@@ -125,6 +125,10 @@ func TestAuditor_NoticesAdoptionWithoutListingMoreOften(t *testing.T) {
 
 		w.proxy("news-a")
 		require.Equal(t, "every listed instance belongs to a proxy again\n", w.after(2*time.Second))
+
+		listings = 0
+		require.Empty(t, w.after(20*time.Second))
+		require.Zero(t, listings, "an adoption causes only one early listing")
 	})
 }
 

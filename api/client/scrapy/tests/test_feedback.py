@@ -51,6 +51,20 @@ class FeedbackTest(unittest.TestCase):
     def test_bans_if_the_page_is_served_after_a_server_error(self) -> None:
         self.assertEqual(count_bans(("a", 403), ("b", 500), ("b", 200)), 1)
 
+    def test_reports_a_site_error_only_from_inside_an_open_tunnel(self) -> None:
+        for status, gateway_reads, is_reported in (
+            ('egressfleet; next-hop="a"', False, True),
+            ('egressfleet; next-hop="a"', True, False),
+            ('egressfleet; error=connection_timeout; next-hop="a"', False, False),
+            ("", False, False),  # the gateway has not answered CONNECT
+        ):
+            with self.subTest(status=status, gateway_reads=gateway_reads):
+                gateway = Mock(reads=Mock(return_value=gateway_reads))
+                feedback = Feedback(crawler=Mock(), gateway=gateway, pauses=Pauses(), tunnels=Mock())
+                with patch("egressfleet_scrapy._feedback.FailureReporter.add") as add:
+                    feedback.site_failed(Request("https://shop.test/"), status)
+                self.assertEqual(add.called, is_reported)
+
     def test_bans_nobody_for_a_signed_request(self) -> None:
         self.assertEqual(count_bans(("a", 403), ("b", 200), parameters="; signed"), 0)
 

@@ -3,8 +3,10 @@
 import unittest
 from unittest.mock import Mock, patch
 
-from scrapy import Request
+from scrapy import Request, signals
+from scrapy.exceptions import DontCloseSpider
 from scrapy.settings import Settings
+from scrapy.signalmanager import SignalManager
 
 from egressfleet_scrapy._parking import Parked, Parking
 from egressfleet_scrapy._pauses import Pauses
@@ -24,7 +26,8 @@ class Crawl:
         test.addCleanup(clock.stop)
         self.scheduled: list[Request] = []
         self.downloads: list[Request] = []
-        crawler = Mock(settings=settings or Settings())
+        self.signals = SignalManager(self)
+        crawler = Mock(settings=settings or Settings(), signals=self.signals)
         crawler.engine.crawl = self.scheduled.append
         self.slots = Slots(crawler, Parking(crawler, Pauses()))
 
@@ -49,6 +52,11 @@ class Crawl:
         request = next(request for request in self.downloads if slot_of(request) == host)
         self.downloads.remove(request)
         self.slots.download_ended(request, host)
+
+    def stays_open_when_idle(self) -> bool:
+        """Announces that the scheduler is empty, and reports whether anything keeps the spider from closing."""
+        results = self.signals.send_catch_log(signals.spider_idle, dont_log=DontCloseSpider)
+        return any(result is not None and result.check(DontCloseSpider) for _, result in results)
 
     def fill(self, host: str, seconds: float) -> str:
         """Has host answer once in that time, and returns what becomes of the first request that finds no place."""
@@ -95,3 +103,22 @@ class SlotsTest(unittest.TestCase):
         crawl.finish("a", SLOW_AFTER)
         self.assertEqual(crawl.scheduled, [])
         self.assertEqual([slot_of(request) for request in crawl.downloads], 7 * ["a"] + 7 * ["b"])
+
+    def test_keeps_the_spider_open_until_the_backlog_is_empty(self) -> None:
+        crawl = Crawl(self)
+        crawl.send(Request("http://other/"))
+        crawl.fill("slow", SLOW_AFTER)
+        self.assertTrue(crawl.stays_open_when_idle())
+        crawl.finish("slow", SLOW_AFTER)
+        self.assertFalse(crawl.stays_open_when_idle())
+
+    def test_goes_on_if_another_middleware_drops_a_returning_request(self) -> None:
+        crawl = Crawl(self, Settings({"CONCURRENT_REQUESTS_PER_DOMAIN": 1}))
+        crawl.send(Request("http://other/"))
+        crawl.fill("slow", SLOW_AFTER)
+        crawl.send(Request("http://slow/last"))
+        crawl.finish("slow", SLOW_AFTER)
+        crawl.scheduled.clear()  # dropped
+        crawl.stays_open_when_idle()
+        crawl.slots.fill("slow")
+        self.assertEqual([request.url for request in crawl.scheduled], ["http://slow/last"])
