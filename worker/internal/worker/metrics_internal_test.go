@@ -56,7 +56,7 @@ func labelValues() map[string]string {
 		"rule":  "`deny`, `sites`, `exits`, `robots`, `budget`",
 		"sweep": "`orphan-gc`, `drift-sweep`",
 		"kind": "GC: `listed`, `living`, `young`, `doubts`, `orphans`; feedback: `banned`, `captcha`, `timeout`, " +
-			"`slow`, `rateLimited`, `denied`",
+			"`slow`, `rateLimited`, `denied`, `siteError`",
 		"schedule": "schedule IDs",
 		"verdict":  "`hold`, `replace`",
 		"why":      "`budget`, `disruption`, `floor`, `gone`, `pool`",
