@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"strings"
 	"syscall"
 )
@@ -20,6 +21,8 @@ const (
 	fileMode       = 0o600
 	// tailBytes is how much Tail returns.
 	tailBytes = 2000
+	// searchBytes is how much of a log's end is searched.
+	searchBytes = 1 << 20
 )
 
 // Create keeps an existing log as the previous one, and is otherwise like Append.
@@ -101,12 +104,15 @@ func read(path string, from, maxBytes int64) (text []byte, cut bool, _ error) {
 
 // Contains reports whether the log at path contains text after the byte offset from. It reads the last MiB at most.
 func Contains(path string, from int64, text string) bool {
-	added, _, _ := read(path, from, 1<<20)
+	added, _, _ := read(path, from, searchBytes)
 	return bytes.Contains(added, []byte(text))
 }
 
 // Tail returns the last lines of the log at path, indented for an error message.
 // It ignores the text before the byte offset from, which is usually an earlier result of Size.
+//
+// If a Go program has crashed, Tail returns the first lines of that crash instead. The last ones are only the
+// outermost calls of a stack, and do not give the reason.
 func Tail(path string, from int64) string {
 	text, cut, err := read(path, from, tailBytes)
 	if err != nil {
@@ -114,9 +120,30 @@ func Tail(path string, from int64) string {
 	}
 	if cut { // drop the partial first line
 		_, text, _ = bytes.Cut(text, []byte("\n"))
+		if crash := startOfCrash(path, from); crash != nil {
+			text = crash
+		}
 	}
 	if len(text) == 0 {
 		return "  (empty)"
 	}
 	return "  " + strings.ReplaceAll(strings.TrimSpace(string(text)), "\n", "\n  ")
+}
+
+// crashStart matches the first line that Go's runtime prints when it ends a program.
+var crashStart = regexp.MustCompile(`(?m)^(panic|fatal error): `)
+
+// startOfCrash returns the first lines of a crash after the byte offset from, or nil if there is none.
+func startOfCrash(path string, from int64) []byte {
+	text, _, _ := read(path, from, searchBytes)
+	match := crashStart.FindIndex(text)
+	if match == nil {
+		return nil
+	}
+	text = text[match[0]:]
+	text = text[:min(len(text), tailBytes)]
+	if end := bytes.LastIndexByte(text, '\n'); end >= 0 { // drop the partial last line
+		text = text[:end]
+	}
+	return text
 }

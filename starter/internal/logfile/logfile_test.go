@@ -36,6 +36,17 @@ func TestTail_StartsAtLineBoundary(t *testing.T) {
 	require.Contains(t, Tail(path+"x", 0), "no such file")
 }
 
+func TestTail_StartsAtCrashWhoseStackWouldHideItsReason(t *testing.T) {
+	t.Parallel()
+	for _, reason := range []string{"panic: no such table", "fatal error: concurrent map writes"} {
+		path := filepath.Join(t.TempDir(), "log")
+		stack := strings.Repeat("main.main()\n", tailBytes)
+		require.NoError(t, os.WriteFile(path, []byte("a line about a panic: none\n"+reason+"\n"+stack), 0o600))
+		require.Regexp(t, `^  `+reason+`(\n  main\.main\(\))+$`, Tail(path, 0))
+		require.Less(t, len(Tail(path, 0)), 2*tailBytes)
+	}
+}
+
 func TestRotate_KeepsWriterAndOlderLines(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "log")

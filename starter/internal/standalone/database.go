@@ -31,7 +31,21 @@ const databaseTimeout = 2 * time.Minute
 
 // openDatabase runs a Temporal server on the directory's database until stop is called, which is
 // needed after an error too. No worker runs, so no deleted instance is created again.
+//
+// Temporal can crash while it starts although its database is sound, for example if another program takes one of the
+// ports that it has chosen. So it gets a second try before the caller has to do without the database.
 func openDatabase(
+	ctx context.Context, state *statedir.Dir, keys codec.Options,
+) (_ proxyDatabase, stop func(), _ error) {
+	database, stop, err := tryOpenDatabase(ctx, state, keys)
+	if _, crashed := errors.AsType[*exitError](err); !crashed {
+		return database, stop, err
+	}
+	stop()
+	return tryOpenDatabase(ctx, state, keys)
+}
+
+func tryOpenDatabase(
 	ctx context.Context, state *statedir.Dir, keys codec.Options,
 ) (_ proxyDatabase, stop func(), _ error) {
 	stop = func() {}
