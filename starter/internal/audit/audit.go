@@ -116,7 +116,7 @@ func (a *Auditor) Run(ctx context.Context) {
 }
 
 // wait returns after the delay, or as soon as an adoptable instance has been adopted. Otherwise "status" would go on
-// advising a user to adopt what they just have. It asks only the database, because the providers have rate limits.
+// advising an adoption that is already done. wait polls only the database, because the providers have rate limits.
 func (a *Auditor) wait(ctx context.Context, delay time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, delay)
 	defer cancel()

@@ -56,19 +56,26 @@ func (a *app) warnAboutProviders(ctx context.Context, f Fleet, entries []manifes
 func (a *app) lookUpProviders(ctx context.Context, f Fleet, entries []manifest.Entry) (known configuredProviders) {
 	ctx, cancel := context.WithTimeout(ctx, providerLookupTimeout)
 	defer cancel()
-	var last, fresh providercheck.Result
+	var last providercheck.Result
 	if at, err := f.LastResult(ctx, providercheck.Schedule, &last); err == nil {
 		known = configuredProviders{resultsByName(last), " as of the check " + age(a.Now(), at) + " ago"}
 		if !slices.ContainsFunc(entries, known.lacksProviderOf) {
 			return known
 		}
 	}
-	check := schedules.ProviderCheck()
-	check.ID += "/apply" // so that it never conflicts with "check run"
-	if err := f.RunSweep(ctx, check, providercheck.Input{}, &fresh); err == nil {
+	if fresh, err := runProviderCheck(ctx, f, "apply"); err == nil {
 		known = configuredProviders{byName: resultsByName(fresh)}
 	}
 	return known
+}
+
+// runProviderCheck checks the providers now. purpose goes into the run's ID, so that it never conflicts with
+// "check run".
+func runProviderCheck(ctx context.Context, f Fleet, purpose string) (result providercheck.Result, _ error) {
+	check := schedules.ProviderCheck()
+	check.ID += "/" + purpose
+	err := f.RunSweep(ctx, check, providercheck.Input{}, &result)
+	return result, err
 }
 
 func resultsByName(r providercheck.Result) map[string]checkact.Result {

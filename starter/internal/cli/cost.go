@@ -9,7 +9,6 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
@@ -31,9 +30,8 @@ func (a *app) readPrices(ctx context.Context, f Fleet) checkedPrices {
 	var last providercheck.Result
 	_, err := f.LastResult(ctx, providercheck.Schedule, &last)
 	if errors.Is(err, fleet.ErrNoRun) {
-		check := schedules.ProviderCheck()
-		check.ID += "/prices" // so that it never conflicts with "check run"
-		if runErr := f.RunSweep(ctx, check, providercheck.Input{}, &last); runErr == nil {
+		if fresh, runErr := runProviderCheck(ctx, f, "prices"); runErr == nil {
+			last = fresh
 			err = nil
 		}
 	}

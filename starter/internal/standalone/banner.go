@@ -136,7 +136,7 @@ Logs      %s
 In another terminal, in this folder:
   curl%s -x "%s" https://example.com/
   %[8]s status    # shows whether it works, and what is wrong
-  %[8]s token create crawler --scope gateway    # gives a crawler a token that can do nothing else
+  %[8]s token create crawler --scope gateway    # gives a crawler a token that can only use the gateway
 
 `, s.gateway.url(), localURL(r.folder.API.Listen, r.folder.API.TLS), tokenPlace(s.command), s.ui.address(),
 		r.state.Path(statedir.LogDir), curlFlags(os.Getenv)+s.gateway.curlFlags(), url, s.command)

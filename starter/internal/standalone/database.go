@@ -32,8 +32,8 @@ const databaseTimeout = 2 * time.Minute
 // openDatabase runs a Temporal server on the directory's database until stop is called, which is
 // needed after an error too. No worker runs, so no deleted instance is created again.
 //
-// Temporal can crash while it starts although its database is sound, for example if another program takes one of the
-// ports that it has chosen. So it gets a second try before the caller has to do without the database.
+// Temporal can crash while it starts although its database is sound. So it gets a second try before the caller has to
+// do without the database.
 func openDatabase(
 	ctx context.Context, state *statedir.Dir, keys codec.Options,
 ) (_ proxyDatabase, stop func(), _ error) {
