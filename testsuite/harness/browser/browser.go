@@ -136,10 +136,12 @@ func Eval[T any](w *Window, expression string) (T, error) {
 	return chromedp.Run(w.ctx, chromedp.Evaluate[T](expression))
 }
 
-// WaitFor polls until a JavaScript expression is true.
+// WaitFor polls until a JavaScript expression is true on a page that has finished loading. The browser
+// shows a page while it parses it, so a heading can be there before the table that the test reads next.
 func (w *Window) WaitFor(expression string) error {
+	loadedAndTrue := "document.readyState === 'complete' && (" + expression + ")"
 	for {
-		if ok, err := Eval[bool](w, expression); err == nil && ok {
+		if ok, err := Eval[bool](w, loadedAndTrue); err == nil && ok {
 			return nil
 		}
 		select {

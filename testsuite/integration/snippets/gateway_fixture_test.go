@@ -25,9 +25,15 @@ func newGatewayFixture(t *testing.T) *gatewayFixture {
 	login := fmt.Sprintf("http://%s:%s@", upstreamUser, upstreamPassword)
 	g.squid = login + g.startSquid()
 	g.tinyproxy = login + g.startTinyproxy(fmt.Sprintf("BasicAuth %s %s", upstreamUser, upstreamPassword))
-	g.env.Write("tokens.yaml", "tokens:\n") // a fleet folder has this file
-	g.token = g.env.Shell("exec 2>/dev/null\n" + g.snippet(gatewayGuide, "token") + `printf %s "$TOKEN"`)
+	g.token = g.createToken()
 	return g
+}
+
+// createToken adds a token to tokens.yaml with the guide's command, and returns it.
+func (f *fixture) createToken() string {
+	f.T.Helper()
+	f.env.Write("tokens.yaml", "tokens:\n") // a fleet folder has this file
+	return f.env.Shell("exec 2>/dev/null\n" + f.snippet(gatewayGuide, "token") + `printf %s "$TOKEN"`)
 }
 
 // run runs a subtest against a new gateway, which has no bans, pins or ejections.

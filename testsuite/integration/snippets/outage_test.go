@@ -21,7 +21,7 @@ func TestSnippets_NeverGoDirectWhenDiscoveryFails(t *testing.T) {
 		"down":        func(*fixture) {},
 		"no Temporal": func(f *fixture) { f.startAPI(http.StatusServiceUnavailable) },
 		"token required": func(f *fixture) {
-			f.env.Shell(f.snippet(gatewayGuide, "token"))
+			f.createToken()
 			f.startAPI(http.StatusUnauthorized, "--api-tokens-file", "tokens.yaml")
 		},
 		"login page": func(f *fixture) {
