@@ -49,7 +49,7 @@ clean-dev: any-temporal build ## delete the proxies and state of `make run`
 	@exec bin/egressfleet dev clean
 
 build: ## build bin/egressfleet and bin/egressfleet-worker, also called bin/starter and bin/worker
-	@test -x bin/egressfleet || echo "building the CLI and the worker; the first time, this step takes about six minutes on two cores"
+	@test -x bin/egressfleet || echo "building the CLI and the worker; the first time, this step takes about 7 minutes on two cores"
 	@test ! -L bin/egressfleet || rm bin/egressfleet
 	@go build -buildvcs=$(STAMP) -o bin/ ./starter/egressfleet ./worker/egressfleet-worker
 	@ln -sf egressfleet bin/starter
