@@ -99,22 +99,22 @@ func TestLeaving_BusyHTTP2TunnelIsCutAtItsDeadline(t *testing.T) {
 	eachReasonToLeave(t, true, func(t *testing.T, l *tlsLab, c crawler, reason string) {
 		sites := l.logArrivals()
 		start := time.Now()
+		// Requests start by the clock. Those that wait for a response can fall into step, which leaves a moment at
+		// which the tunnel is closed without a cut.
 		var workers sync.WaitGroup
-		for range 8 {
-			workers.Go(func() {
-				for time.Since(start) < 2*leaveGrace {
-					job{method: http.MethodGet, host: site, patience: time.Minute}.fetch(c, "/310ms")
-				}
-			})
-			advance(30 * time.Millisecond)
-		}
+		workers.Go(func() {
+			for time.Since(start) < 2*leaveGrace {
+				workers.Go(func() { job{method: http.MethodGet, host: site, patience: time.Minute}.fetch(c, "/310ms") })
+				<-time.After(30 * time.Millisecond)
+			}
+		})
 		advance(leaveGrace + 3*time.Second)
 		before := len(sites.at(site))
 		advance(time.Second / 2)
 		assert.Empty(t, slices.DeleteFunc(sites.at(site)[before:], func(a *arrival) bool { return a.exit == "b" }))
 		workers.Wait()
 		assert.NotEmpty(t, sites.arrivals(func(a *arrival) bool { return a.exit == "b" }))
-		assert.InDelta(t, 1, l.tunnelCounts()["cut "+reason], 0)
+		assert.Equal(t, map[string]float64{"cut " + reason: 1}, l.tunnelCounts())
 	})
 }
 

@@ -98,6 +98,9 @@ func TestUp_RestartsWhatExits(t *testing.T) {
 	require.Equal(t, http.StatusRequestHeaderFieldsTooLarge, statusThrough(t, f.poolURL(f.Read("token")), long))
 
 	f.expectOutput("Temporal is running again", func() { f.install(temporalProgram, "") })
+	// The new worker has yet to connect, and a change that no worker takes within seconds is refused.
+	workerReady := fleettest.LocalURL(f.MetricsPort) + "/readyz"
+	f.up.WaitUntil(func() bool { return statusForHost(t, workerReady, "localhost") == http.StatusOK })
 	f.starter("scale", "default", "--replicas", "1", "--wait")
 	f.up.Interrupt()
 }
