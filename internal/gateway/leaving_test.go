@@ -99,8 +99,8 @@ func TestLeaving_BusyHTTP2TunnelIsCutAtItsDeadline(t *testing.T) {
 	eachReasonToLeave(t, true, func(t *testing.T, l *tlsLab, c crawler, reason string) {
 		sites := l.logArrivals()
 		start := time.Now()
-		// Requests start by the clock. Those that wait for a response can fall into step, which leaves a moment at
-		// which the tunnel is closed without a cut.
+		// Requests start by the clock, so that one always follows the tunnel's last request. If each waited for an
+		// earlier response instead, the tunnel would sometimes be closed without a cut.
 		var workers sync.WaitGroup
 		workers.Go(func() {
 			for time.Since(start) < 2*leaveGrace {
