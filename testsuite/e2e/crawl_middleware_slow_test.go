@@ -47,6 +47,32 @@ func (m middlewareTest) crawlsOnBesideSlowSites() {
 	require.Empty(m, s.warnings())
 }
 
+// The stalled site keeps the spider from becoming idle, as a long crawl's other work would.
+func (m middlewareTest) crawlsOnPastSkippedRequests() {
+	resumeSlow := make(chan struct{})
+	resumeStalled := make(chan struct{})
+	slow := m.startStalledSite(resumeSlow)
+	stalled := m.startStalledSite(resumeStalled)
+	settings := m.settings().
+		with("CONCURRENT_REQUESTS_PER_DOMAIN", 1).
+		with("SCHEDULER_MEMORY_QUEUE", "scrapy.squeues.FifoMemoryQueue").
+		with("DOWNLOADER_MIDDLEWARES", map[string]int{"__main__.SkipOnReturn": 50, middlewareName: 610})
+	urls := []string{stalled.plain.URL}
+	for _, path := range []string{"/first", "/drop", "/answer", "/last"} {
+		urls = append(urls, slow.plain.URL+path)
+	}
+	s := m.start(settings, urls...)
+	s.WaitUntil(func() bool { return strings.Count(s.Log.String(), "until its site has a free place") == 3 })
+	close(resumeSlow)
+	s.waitForPages(3)
+	close(resumeStalled)
+	require.Len(m, s.pages(), 4)
+	require.Equal(m, 2, slow.visitCount(), "the first page and the last")
+	require.Equal(m, 1, strings.Count(s.Log.String(), "errback IgnoreRequest"))
+	require.NotContains(m, s.Log.String(), "did not return")
+	s.requireCleanLog()
+}
+
 func (m middlewareTest) keepsSlowSitesRequestsInJobDir() {
 	const pages = 30
 	resume := make(chan struct{})

@@ -73,6 +73,7 @@ func TestSites_Middleware(t *testing.T) {
 			"follows exits in an intercepted tunnel":    middlewareTest.followsExitsInInterceptedTunnel,
 			"obeys errors in an intercepted tunnel":     middlewareTest.obeysErrorsInInterceptedTunnel,
 			"crawls on beside slow sites":               middlewareTest.crawlsOnBesideSlowSites,
+			"crawls on past a request that is skipped":  middlewareTest.crawlsOnPastSkippedRequests,
 			"keeps a slow site's requests in JOBDIR":    middlewareTest.keepsSlowSitesRequestsInJobDir,
 			"reports a site's errors":                   middlewareTest.reportsSiteErrors,
 			"reports a timeout in a tunnel":             middlewareTest.reportsTimeoutInTunnel,

@@ -213,6 +213,7 @@ class GatewayMiddleware:
     ) -> Request | Response | Awaitable[Request | None] | None:
         # It was released as a plain function, which a subclass may call without await.
         undo_changes(request)
+        self._slots.request_ended(request)
         attempt = self._attempts.pop(request, None)
         if attempt is None or attempt.slot is None:
             return None
@@ -245,6 +246,7 @@ class GatewayMiddleware:
         self, request: Request, response: Response, spider: Spider | None = None
     ) -> Request | Response:
         undo_changes(request)
+        self._slots.request_ended(request)
         attempt = self._attempts.pop(request, None)
         if attempt is None:
             return response

@@ -21,7 +21,7 @@ from twisted.internet.task import LoopingCall
 
 from ._gateway import logger
 from ._pauses import Pauses
-from ._requests import host_of, put_first, rescheduled
+from ._requests import host_of, rescheduled
 
 MAX_PARKED = 100_000  # the scheduler's queue may be on disk, or endless
 RELEASE_INTERVAL = 0.1  # seconds
@@ -57,7 +57,7 @@ class Parking:
         _end_download(request)
 
     def park_in_backlog(self, request: Request, slot: str) -> NoReturn:
-        """Keeps request until release_next chooses it."""
+        """Keeps request until take_next chooses it."""
         logger.debug("Keeping %s until its site has a free place", request)
         entry = (-request.priority, next(self._arrivals), rescheduled(request))
         heapq.heappush(self._backlogs.setdefault(slot, []), entry)
@@ -67,14 +67,13 @@ class Parking:
     def slots_with_backlog(self) -> Collection[str]:
         return self._backlogs.keys()
 
-    def release_next(self, slot: str) -> None:
-        """Schedules the most urgent request of slot's backlog."""
+    def take_next(self, slot: str) -> Request:
+        """Removes the most urgent request from slot's backlog."""
         _, _, request = heapq.heappop(self._backlogs[slot])
         if not self._backlogs[slot]:
             del self._backlogs[slot]
         self._count -= 1
-        put_first(request)  # or its place would stay empty while the scheduler works through other sites' requests
-        self._crawler.engine.crawl(request)
+        return request
 
     def release(self) -> None:
         """Schedules the requests of the hosts whose pause is over."""

@@ -68,12 +68,9 @@ def put_first(request: Request) -> None:
     request.priority = _FIRST
 
 
-def restore_priority(request: Request) -> bool:
-    """Undoes put_first, and returns whether there was anything to undo."""
-    if _PRIORITY not in request.meta:
-        return False
-    request.priority = request.meta.pop(_PRIORITY)
-    return True
+def restore_priority(request: Request) -> None:
+    """Undoes put_first."""
+    request.priority = request.meta.pop(_PRIORITY, request.priority)
 
 
 def undo_changes(request: Request) -> None:

@@ -9,11 +9,17 @@ parked in a backlog, and return one at a time as its downloads end.
 
 Parking moves a site's whole queue into memory, and each request passes the scheduler twice. A fast slot is spared that,
 and so is a crawl of one site, which would gain nothing.
+
+A place is reserved for each request that is on its way back. That request may never ask for it, because other code sees
+it first, and a slot whose places were all reserved for such requests would stop. Scrapy tells every middleware when one
+of them fails or answers a request, which frees the place at once. It tells nobody when a middleware replaces a request
+or a signal handler drops it. So a reservation also ends when the spider is idle, or after RESERVE_FOR.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from itertools import count
 from time import monotonic
 from urllib.parse import urlsplit
 
@@ -23,13 +29,17 @@ from scrapy.utils.defer import maybe_deferred_to_future
 from twisted.internet.defer import Deferred
 from twisted.internet.task import LoopingCall
 
+from ._gateway import logger
 from ._parking import Parking
-from ._requests import host_of, restore_priority
+from ._requests import host_of, put_first, restore_priority
 from ._settings import has_own_queue
 
 # In seconds.
 SLOW_AFTER = 0.5
 CHECK_INTERVAL = 0.1
+RESERVE_FOR = 60  # long, because a request also waits in the scheduler while other sites take every place
+
+_RESERVATION = "_egressfleet_reservation"  # a key of Request.meta; it has the slot's name and a serial number
 
 
 @dataclass
@@ -37,11 +47,11 @@ class _Slot:
     downloads: dict[Request, float] = field(default_factory=dict)  # with the time at which each began
     waiters: list[Deferred[None]] = field(default_factory=list)
     waiting: int = 0  # unlike waiters, it includes those that have been woken and have not run yet
-    returning: int = 0  # from the backlog, through the scheduler
+    reservations: dict[int, float] = field(default_factory=dict)  # by serial number, with the time at which each began
     is_slow: bool = False  # the latest download took SLOW_AFTER, or a request has since waited that long for a place
 
     def places_taken(self) -> int:
-        return len(self.downloads) + self.waiting + self.returning
+        return len(self.downloads) + self.waiting + len(self.reservations)
 
 
 def slot_of(request: Request) -> str:
@@ -52,7 +62,9 @@ def slot_of(request: Request) -> str:
 class Slots:
     def __init__(self, crawler: Crawler, parking: Parking) -> None:
         settings = crawler.settings
+        self._crawler = crawler
         self._parking = parking
+        self._serial_numbers = count()
         self._slots: dict[str, _Slot] = {}
         self._downloads = 0  # of all slots
         self._downloading_slots = 0
@@ -64,7 +76,7 @@ class Slots:
         self._has_own_queue = has_own_queue(settings)
         self._first_slot: str | None = None
         self._has_several_sites = False
-        self._timer = LoopingCall(self._check_all)
+        self._timer = LoopingCall(self.check_all)
         crawler.signals.connect(self._spider_opened, signals.spider_opened)
         crawler.signals.connect(self._note_site, signals.request_scheduled)
         crawler.signals.connect(self._spider_idle, signals.spider_idle)
@@ -72,10 +84,13 @@ class Slots:
 
     def request_arrived(self, request: Request) -> None:
         self._note_site(request)  # a request from an earlier run's JOBDIR was not scheduled in this one
-        was_parked = restore_priority(request)
-        slot = self._slots.get(slot_of(request))
-        if was_parked and slot and slot.returning > 0:
-            slot.returning -= 1
+        self._end_reservation(request)
+
+    def request_ended(self, request: Request) -> None:
+        """Passes on the place of a request that an earlier middleware has failed or answered on its way back."""
+        name = self._end_reservation(request)
+        if name is not None:
+            self.fill(name)
 
     def has_place(self, request: Request, *, scheduled: bool) -> bool:
         name = slot_of(request)
@@ -127,8 +142,34 @@ class Slots:
         for waiter in waiters:
             waiter.callback(None)
         while name in self._parking.slots_with_backlog() and slot.places_taken() < self._share_of(name):
-            slot.returning += 1
-            self._parking.release_next(name)
+            self._return_next(name)
+
+    def _return_next(self, name: str) -> None:
+        """Reserves a place for the most urgent request of a slot's backlog, and schedules it."""
+        request = self._parking.take_next(name)
+        number = next(self._serial_numbers)
+        self._slots[name].reservations[number] = monotonic()
+        request.meta[_RESERVATION] = (name, number)  # another middleware may move the request to a different slot
+        put_first(request)  # or its place would stay empty while the scheduler works through other sites' requests
+        self._crawler.engine.crawl(request)
+
+    def _end_reservation(self, request: Request) -> str | None:
+        """Undoes _return_next. It returns the slot's name, or None if request has not come from a backlog."""
+        restore_priority(request)
+        if _RESERVATION not in request.meta:
+            return None
+        reservation: tuple[str, int] = request.meta.pop(_RESERVATION)
+        name, number = reservation
+        if name in self._slots:
+            self._slots[name].reservations.pop(number, None)
+        return name
+
+    def _expire_reservations(self, name: str) -> None:
+        reservations = self._slots[name].reservations
+        for number, began in list(reservations.items()):
+            if monotonic() - began >= RESERVE_FOR:
+                logger.debug("A request for %s did not return within %d seconds; sending the next", name, RESERVE_FOR)
+                del reservations[number]
 
     def _may_park(self, scheduled: bool) -> bool:
         return scheduled and self._has_several_sites and self._has_own_queue and self._parking.has_room()
@@ -154,9 +195,10 @@ class Slots:
         share = max(shared // sharers, left_by_others, 1)
         return min(share, self._concurrency_of(name))
 
-    def _check_all(self) -> None:
+    def check_all(self) -> None:
         """Lets requests notice that they have waited for too long, and forgets the slots that are not in use."""
         for name, slot in list(self._slots.items()):
+            self._expire_reservations(name)
             self.fill(name)
             if slot.places_taken() == 0:
                 del self._slots[name]
@@ -177,9 +219,9 @@ class Slots:
                 self._has_several_sites = True
 
     def _spider_idle(self) -> None:
-        """The scheduler is empty, so a request that has not returned was dropped, perhaps by another middleware."""
+        """The scheduler is empty, so a request that has not returned was dropped or replaced."""
         for slot in self._slots.values():
-            slot.returning = 0
+            slot.reservations.clear()
 
     def _spider_closed(self) -> None:
         if self._timer.running:

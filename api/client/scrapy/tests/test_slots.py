@@ -10,7 +10,7 @@ from scrapy.signalmanager import SignalManager
 
 from egressfleet_scrapy._parking import Parked, Parking
 from egressfleet_scrapy._pauses import Pauses
-from egressfleet_scrapy._slots import SLOW_AFTER, Slots, slot_of
+from egressfleet_scrapy._slots import RESERVE_FOR, SLOW_AFTER, Slots, slot_of
 
 
 class SharedScheduler:
@@ -114,13 +114,43 @@ class SlotsTest(unittest.TestCase):
         crawl.finish("slow", SLOW_AFTER)
         self.assertFalse(crawl.stays_open_when_idle())
 
-    def test_goes_on_if_another_middleware_drops_a_returning_request(self) -> None:
-        crawl = Crawl(self, Settings({"CONCURRENT_REQUESTS_PER_DOMAIN": 1}))
-        crawl.send(Request("http://other/"))
-        crawl.fill("slow", SLOW_AFTER)
-        crawl.send(Request("http://slow/last"))
-        crawl.finish("slow", SLOW_AFTER)
-        crawl.scheduled.clear()  # dropped
-        crawl.stays_open_when_idle()
-        crawl.slots.fill("slow")
-        self.assertEqual([request.url for request in crawl.scheduled], ["http://slow/last"])
+
+class ReservationTest(unittest.TestCase):
+    """Each test starts with the request /1 on its way back to a slot of one place, and with /2 and /3 parked."""
+
+    def setUp(self) -> None:
+        self.crawl = Crawl(self, Settings({"CONCURRENT_REQUESTS_PER_DOMAIN": 1}))
+        self.crawl.send(Request("http://other/"))
+        self.crawl.send(Request("http://slow/"))
+        self.crawl.finish("slow", SLOW_AFTER)
+        for page in range(4):
+            self.crawl.send(Request(f"http://slow/{page}", priority=7))
+        self.crawl.finish("slow", SLOW_AFTER)
+        self.returning = self.crawl.scheduled.pop()
+
+    def scheduled_after(self, seconds: float) -> list[str]:
+        self.crawl.clock.return_value += seconds
+        self.crawl.slots.check_all()
+        return [request.url for request in self.crawl.scheduled]
+
+    def test_ends_when_another_middleware_fails_or_answers_the_request(self) -> None:
+        self.crawl.slots.request_ended(self.returning)
+        self.assertEqual([request.url for request in self.crawl.scheduled], ["http://slow/2"])
+        self.assertEqual(self.returning.priority, 7)
+
+    def test_ends_when_the_request_returns_for_a_different_slot(self) -> None:
+        self.crawl.send(self.returning.replace(url="http://mirror/1"))
+        self.assertEqual(self.scheduled_after(0), ["http://slow/2"])
+
+    def test_ends_when_the_spider_is_idle(self) -> None:
+        self.crawl.stays_open_when_idle()
+        self.assertEqual(self.scheduled_after(0), ["http://slow/2"])
+
+    def test_expires(self) -> None:
+        self.assertEqual(self.scheduled_after(RESERVE_FOR - 1), [])
+        self.assertEqual(self.scheduled_after(1), ["http://slow/2"])
+
+    def test_is_not_ended_by_a_request_whose_own_has_expired(self) -> None:
+        self.scheduled_after(RESERVE_FOR)
+        self.crawl.slots.request_ended(self.returning)
+        self.assertEqual(self.scheduled_after(0), ["http://slow/2"])

@@ -13,8 +13,22 @@ from importlib import import_module
 
 import scrapy
 from scrapy.crawler import CrawlerProcess
+from scrapy.exceptions import IgnoreRequest
 from scrapy.http import Response
 from twisted.python.failure import Failure
+
+
+class SkipOnReturn:
+    """A downloader middleware that drops /drop and answers /answer, but only when it sees them again."""
+
+    def process_request(self, request: scrapy.Request, spider: scrapy.Spider | None = None) -> Response | None:
+        is_back = request.meta.get("seen", False)
+        request.meta["seen"] = True
+        if is_back and request.url.endswith("/drop"):
+            raise IgnoreRequest
+        if is_back and request.url.endswith("/answer"):
+            return Response(request.url)
+        return None
 
 
 class PagesSpider(scrapy.Spider):
