@@ -5,6 +5,7 @@ MODULES  := . $(patsubst %/go.mod,%,$(wildcard tools/*/go.mod))
 PACKAGES := ./...
 SUITES   := ./testsuite/integration
 TIMEOUT  := 15m
+INTEGRATION_TIMEOUT := 30m
 PREFIX   ?= /usr/local
 # Not every shell expands the tilde in PREFIX=~/.local.
 DEST      = $(DESTDIR)$(patsubst ~%,$(HOME)%,$(PREFIX))
@@ -20,7 +21,7 @@ export CGO_ENABLED ?= 0
 export GOFLAGS     := $(strip $(filter-out -trimpath,$(GOFLAGS)) -trimpath)
 
 TEST_TOOLS       = go test -count=1 -tags=tools -timeout $(TIMEOUT)
-TEST_INTEGRATION = go test -count=1 -tags=integration -timeout 30m
+TEST_INTEGRATION = go test -count=1 -tags=integration -timeout $(INTEGRATION_TIMEOUT)
 
 need-linux = test "$$(uname -s)" = Linux || { echo "make $@ needs Linux" >&2; exit 1; }
 need-root  = $(need-linux); test "$$(id -u)" = 0 || { echo "make $@ needs root" >&2; exit 1; }
@@ -268,6 +269,8 @@ test-netns: tool-temporal build ## test open-proxy detection and your own server
 	trap 'for n in $$(ours); do ip netns pids $$n | xargs -r kill -9; ip netns delete $$n; done' EXIT; \
 	$(TEST_TOOLS) $(SUITES)/namespaces
 
+# Without /dev/kvm, the guests are emulated, and the suite takes about half an hour.
+test-integration-kvm: INTEGRATION_TIMEOUT := 60m
 test-integration-kvm: tool-temporal tool-jaeger build ## test the kvm provider on real libvirt (root)
 	@case " $(SKIP) " in *" kvm "*) echo "kvm: skipped by SKIP"; exit 0;; esac; \
 	go run ./tools/kvmlab check && go run ./tools/kvmlab images || exit 1; \
@@ -282,7 +285,7 @@ ifeq ($(filter kubernetes,$(SKIP)),)
 	@$(MAKE) --no-print-directory tool-temporal tool-kubernetes build
 	$(TEST_INTEGRATION) ./testsuite/harness/kubelab
 	@go test -c -tags=integration -o bin/kubernetes.test $(SUITES)/kubernetes
-	@cd $(SUITES)/kubernetes && "$(CURDIR)/bin/kubernetes.test" -test.timeout 30m
+	@cd $(SUITES)/kubernetes && "$(CURDIR)/bin/kubernetes.test" -test.timeout $(INTEGRATION_TIMEOUT)
 else
 	@echo "kubernetes: skipped by SKIP"
 endif
