@@ -10,6 +10,7 @@ from scrapy.signalmanager import SignalManager
 
 from egressfleet_scrapy._parking import Parked, Parking
 from egressfleet_scrapy._pauses import Pauses
+from egressfleet_scrapy._requests import undo_changes
 from egressfleet_scrapy._slots import RESERVE_FOR, SLOW_AFTER, Slots, slot_of
 
 
@@ -154,3 +155,31 @@ class ReservationTest(unittest.TestCase):
         self.scheduled_after(RESERVE_FOR)
         self.crawl.slots.request_ended(self.returning)
         self.assertEqual(self.scheduled_after(0), ["http://slow/2"])
+
+    def test_leaves_nothing_in_the_meta_that_a_spider_may_copy(self) -> None:
+        self.crawl.send(self.returning)
+        undo_changes(self.returning)
+        self.assertEqual(self.returning.meta, {})
+
+    def test_means_nothing_to_a_crawl_that_resumes_from_jobdir(self) -> None:
+        resumed = Crawl(self)
+        self.assertEqual(resumed.send(self.returning), "sent")
+        self.assertEqual(self.returning.priority, 7)
+
+
+class SeveralReservationsTest(unittest.TestCase):
+    def test_each_expires_at_its_own_time(self) -> None:
+        crawl = Crawl(self, Settings({"CONCURRENT_REQUESTS_PER_DOMAIN": 2}))
+        crawl.send(Request("http://other/"))
+        crawl.fill("slow", SLOW_AFTER)
+        for page in range(4):
+            crawl.send(Request(f"http://slow/{page}"))
+        crawl.finish("slow", SLOW_AFTER)
+        crawl.finish("slow", RESERVE_FOR / 2)
+        self.assertEqual(len(crawl.scheduled), 2)
+
+        for expected in (["http://slow/1"], ["http://slow/2"]):
+            crawl.scheduled.clear()  # dropped
+            crawl.clock.return_value += RESERVE_FOR / 2
+            crawl.slots.check_all()
+            self.assertEqual([request.url for request in crawl.scheduled], expected)
