@@ -11,9 +11,10 @@ Parking moves a site's whole queue into memory, and each request passes the sche
 and so is a crawl of one site, which would gain nothing.
 
 A place is reserved for each request that is on its way back. That request may never ask for it, because other code sees
-it first, and a slot whose places were all reserved for such requests would stop. Scrapy tells every middleware when one
-of them fails or answers a request, which frees the place at once. It tells nobody when a middleware replaces a request
-or a signal handler drops it. So a reservation also ends when the spider is idle, or after RESERVE_FOR.
+it first, and a slot whose places were all reserved for such requests would stop. If an earlier middleware fails or
+answers the request, Scrapy calls our process_exception or process_response, which frees the place at once. It calls
+neither if a later middleware then raises an exception, if a middleware replaces the request, or if a signal handler
+drops it. So a reservation also ends when the spider is idle, or after RESERVE_FOR.
 """
 
 from __future__ import annotations
