@@ -24,7 +24,8 @@ import (
 //
 // Its last arguments are URLs, called chains. It follows them concurrently, requesting CHAIN/0,
 // CHAIN/1 and so on until a page reads "last". It prints "version VERSION", "lost URL REASON" for
-// each page that does not arrive whole, and "done" at the end of each chain.
+// each page that does not arrive whole, and "done" at the end of each chain. Playwright also prints
+// "failed URL ERROR" with Chromium's own error.
 type crawlClient struct {
 	name    string
 	command []string

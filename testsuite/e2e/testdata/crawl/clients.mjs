@@ -53,6 +53,8 @@ async function playwright(get, pageOptions) {
   })
   console.log(`version Chromium ${browser.version()}`)
   const page = await browser.newPage(pageOptions)
+  // The exception from fetch does not give the cause.
+  page.on('requestfailed', (request) => console.log(`failed ${request.url()} ${request.failure().errorText}`))
   try {
     await page.goto(new URL('/', chains[0]).href)
     await crawl((url) => page.evaluate(get, url))
