@@ -26,8 +26,9 @@ type Options struct {
 
 const (
 	width, height = 1440, 900
-	// sessionTimeout limits the lifetime of a browser.
-	sessionTimeout = time.Minute
+	// sessionTimeout limits the lifetime of a browser, so that a wait that never ends fails its test. On a busy
+	// machine, a test that visits every page takes over a minute.
+	sessionTimeout = 3 * time.Minute
 	// maxTabs is the number of Tab presses after which an element counts as unreachable.
 	maxTabs      = 300
 	pollInterval = 50 * time.Millisecond
