@@ -10,11 +10,14 @@ parked in a backlog, and return one at a time as its downloads end.
 Parking moves a site's whole queue into memory, and each request passes the scheduler twice. A fast slot is spared that,
 and so is a crawl of one site, which would gain nothing.
 
-A place is reserved for each request that is on its way back. That request may never ask for it, because other code sees
-it first, and a slot whose places were all reserved for such requests would stop. If an earlier middleware fails or
-answers the request, Scrapy calls our process_exception or process_response, which frees the place at once. It calls
-neither if a later middleware then raises an exception, if a middleware replaces the request, or if a signal handler
-drops it. So a reservation also ends when the spider is idle, or after RESERVE_FOR.
+A place is reserved for each request that returns from a backlog. The request passes the scheduler and the earlier
+middlewares again, and may not get as far as this one. If its reservation stayed, the slot would in time run out of
+places and stop. So a reservation ends in any of these cases:
+
+- The request reaches this middleware's process_request.
+- An earlier middleware fails or answers the request, and Scrapy calls our process_exception or process_response.
+- The spider is idle, or RESERVE_FOR has passed. This covers a request of which Scrapy tells us nothing, such as one
+  that a middleware has replaced or a signal handler has dropped.
 """
 
 from __future__ import annotations
@@ -169,7 +172,7 @@ class Slots:
         reservations = self._slots[name].reservations
         for number, began in list(reservations.items()):
             if monotonic() - began >= RESERVE_FOR:
-                logger.debug("A request for %s did not return within %d seconds; sending the next", name, RESERVE_FOR)
+                logger.debug("A request for %s did not return within %d seconds; freeing its place", name, RESERVE_FOR)
                 del reservations[number]
 
     def _may_park(self, scheduled: bool) -> bool:
@@ -197,7 +200,7 @@ class Slots:
         return min(share, self._concurrency_of(name))
 
     def check_all(self) -> None:
-        """Lets requests notice that they have waited for too long, and forgets the slots that are not in use."""
+        """Ends old reservations, lets requests notice that they have waited for too long, and forgets unused slots."""
         for name, slot in list(self._slots.items()):
             self._expire_reservations(name)
             self.fill(name)

@@ -151,7 +151,7 @@ class ReservationTest(unittest.TestCase):
         self.assertEqual(self.scheduled_after(RESERVE_FOR - 1), [])
         self.assertEqual(self.scheduled_after(1), ["http://slow/2"])
 
-    def test_is_not_ended_by_a_request_whose_own_has_expired(self) -> None:
+    def test_late_request_does_not_end_the_next_reservation(self) -> None:
         self.scheduled_after(RESERVE_FOR)
         self.crawl.slots.request_ended(self.returning)
         self.assertEqual(self.scheduled_after(0), ["http://slow/2"])
@@ -161,7 +161,7 @@ class ReservationTest(unittest.TestCase):
         undo_changes(self.returning)
         self.assertEqual(self.returning.meta, {})
 
-    def test_means_nothing_to_a_crawl_that_resumes_from_jobdir(self) -> None:
+    def test_returning_request_is_sent_after_resuming_from_jobdir(self) -> None:
         resumed = Crawl(self)
         self.assertEqual(resumed.send(self.returning), "sent")
         self.assertEqual(self.returning.priority, 7)
