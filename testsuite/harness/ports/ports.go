@@ -71,5 +71,14 @@ func isFree(port int) bool {
 	if err != nil {
 		return false
 	}
-	return l.Close() == nil
+	if err := l.Close(); err != nil {
+		return false
+	}
+	// If another goroutine has just started a process, that child has a copy of the listener until it calls exec.
+	conn, err := net.Dial("tcp", "127.0.0.1:"+strconv.Itoa(port))
+	if err != nil {
+		return true
+	}
+	_ = conn.Close()
+	return false
 }
