@@ -23,3 +23,10 @@ func TestEscapeExcept_KeepsOnlyTheGivenSequences(t *testing.T) {
 	assert.Equal(t, "\\u0007\x1b[1ma\\u001b[2J\\u001b\x1b[0m\\u000d",
 		plaintext.EscapeExcept("\a\x1b[1ma\x1b[2J\x1b\x1b[0m\r", "\x1b[1m", "\x1b[0m"))
 }
+
+func TestLines_DifferOnlyInControlCharacters(t *testing.T) {
+	const text = " a\r\n\tb \x1b[2J\n"
+	assert.Equal(t, "a b \x1b[2J", plaintext.CollapseSpace(text))
+	assert.Equal(t, `a b \u001b[2J`, plaintext.OneLine(text))
+	assert.Equal(t, "a b \ufffd[2J", plaintext.PrintableLine(text))
+}
