@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/gateway/traffictext"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
+	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
 // Cost is the monthly estimate for some proxies. It is zero if there is nothing to show.

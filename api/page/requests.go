@@ -9,7 +9,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/gateway/traffictext"
+	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
 // maxRequests is how many requests a gateway keeps.

@@ -3,7 +3,7 @@ package request
 import (
 	"github.com/egressfleet/egressfleet/api/discovery"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/gateway/traffictext"
+	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
 // HealthValues are the values of a proxy list's health parameter.

@@ -18,7 +18,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/hostname"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
-	"github.com/egressfleet/egressfleet/internal/gateway/traffictext"
+	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
 // Gateway is the part of *gateway.Gateway that keeps statistics, the latest requests and pauses.

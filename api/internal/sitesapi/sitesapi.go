@@ -15,8 +15,8 @@ import (
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
-	"github.com/egressfleet/egressfleet/internal/gateway/traffictext"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
+	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
 // rowsPerRowShown widens the limit that each gateway gets. A row's sum lacks the gateways at which the row is

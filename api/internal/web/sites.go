@@ -14,7 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/page"
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/gateway/traffictext"
+	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
 var sitesParameters = []string{"site", "order", "limit", "live", "done"}

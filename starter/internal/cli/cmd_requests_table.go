@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/gateway/traffictext"
+	"github.com/egressfleet/egressfleet/internal/traffictext"
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/explain"
-	"github.com/egressfleet/egressfleet/internal/gateway/traffictext"
+	"github.com/egressfleet/egressfleet/internal/traffictext"
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/client"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/gateway/traffictext"
+	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
 const topHelp = `Show what the gateways have carried, per site, exit or token. With a site, list every exit, and under

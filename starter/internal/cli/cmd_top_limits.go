@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/gateway/traffictext"
+	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
 // shownBudgets is how many budgets get a line on a terminal, unless the output is wide.

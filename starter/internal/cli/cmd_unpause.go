@@ -9,7 +9,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/gateway/traffictext"
+	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
 const unpauseHelp = `Lift the pause that a site has asked for with 429 or Retry-After, so that its requests are sent
