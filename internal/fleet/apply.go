@@ -10,7 +10,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
-	"github.com/egressfleet/egressfleet/internal/policy/admission"
+	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -20,7 +20,7 @@ import (
 func (c *Client) Apply(
 	ctx context.Context, p v1.Proxy, req Request,
 ) (applied v1.Proxy, created bool, err error) {
-	if err := admission.Proxy(p); err != nil {
+	if err := speccheck.Proxy(p); err != nil {
 		return v1.Proxy{}, false, err
 	}
 	p.Metadata.Pool = "" // only a Pool creates members

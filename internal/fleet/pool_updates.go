@@ -11,7 +11,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
-	"github.com/egressfleet/egressfleet/internal/policy/admission"
+	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
 	"github.com/egressfleet/egressfleet/workflows/pool"
 )
 
@@ -20,7 +20,7 @@ const templateCloudInit = "spec.template.spec.cloudInit"
 // ApplyPool is Apply for a Pool. Errors: *v1.FieldError, *ConflictError, ErrUnavailable, or
 // ErrNoPool if the request has a precondition.
 func (c *Client) ApplyPool(ctx context.Context, p v1.Pool, req Request) (applied v1.Pool, created bool, err error) {
-	if err := admission.Pool(p); err != nil {
+	if err := speccheck.Pool(p); err != nil {
 		return v1.Pool{}, false, err
 	}
 	if req.ID == "" {

@@ -9,7 +9,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/policy/admission"
+	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
 	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -68,7 +68,7 @@ func (e *entity) validateApply(in ApplyInput) error {
 		return err
 	}
 	meta := v1.Metadata{Namespace: e.namespace, Name: e.name, Labels: in.Labels}
-	return admission.Pool(v1.Pool{Metadata: meta, Spec: spec})
+	return speccheck.Pool(v1.Pool{Metadata: meta, Spec: spec})
 }
 
 func (e *entity) apply(ctx workflow.Context, in ApplyInput) {

@@ -6,7 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/policy/admission"
+	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
 	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 	"github.com/egressfleet/egressfleet/workflows/internal/startcheck"
 )
@@ -48,6 +48,6 @@ func (in *Input) validate(ctx workflow.Context, namespace, name string) error {
 		if err := p.Validate(); err != nil {
 			return err
 		}
-		return startcheck.Refuse(ctx, admission.Pool(p))
+		return startcheck.Refuse(ctx, speccheck.Pool(p))
 	}
 }

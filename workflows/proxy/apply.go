@@ -9,7 +9,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/policy/admission"
+	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
 )
 
 func (e *entity) validateApply(in ApplyInput) error {
@@ -39,7 +39,7 @@ func (e *entity) validateSpec(spec v1.ProxySpec, only Only) error {
 	if e.state.isMember() && only.IfUID != "" {
 		return spec.ValidateIn(e.namespace)
 	}
-	return admission.ProxySpec(spec, e.namespace)
+	return speccheck.ProxySpec(spec, e.namespace)
 }
 
 // handleApply stores the spec and labels. Whether the instance has to be replaced is left to the

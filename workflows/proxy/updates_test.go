@@ -200,7 +200,7 @@ func TestApply_RejectsInvalidInput(t *testing.T) {
 	}
 }
 
-// unusableSpec is valid, but package admission refuses it.
+// unusableSpec is valid, but package speccheck refuses it.
 var unusableSpec = v1.ProxySpec{Provider: "fake", Port: 3128, HealthCheck: v1.HealthCheck{Target: "https://a"}}
 
 func TestRun_AcceptsStoredSpecThatAdmissionRefuses(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/policy/admission"
+	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
 	"github.com/egressfleet/egressfleet/workflows/internal/patch"
 	"github.com/egressfleet/egressfleet/workflows/internal/startcheck"
 )
@@ -87,7 +87,7 @@ func newEntity(ctx workflow.Context, t *Timing, in *Input) (*entity, error) {
 		err = cmp.Or(in.Spec.ValidateIn(namespace), validatePool(in.Pool, name))
 	}
 	if err == nil && in.isSubmitted() {
-		err = startcheck.Refuse(ctx, admission.ProxySpec(in.Spec, namespace))
+		err = startcheck.Refuse(ctx, speccheck.ProxySpec(in.Spec, namespace))
 	}
 	if err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/policy/admission"
+	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
 )
 
 // ApplyPool creates or updates a Pool.
@@ -23,7 +23,7 @@ func (h *Handler) ApplyPool(
 		return nil, err
 	}
 	desired := v1.Pool{Kind: v1.KindPool, Metadata: metadata, Spec: r.Body.Spec}
-	if err := cmp.Or(admission.Pool(desired), authorizePool(ctx, desired)); err != nil {
+	if err := cmp.Or(speccheck.Pool(desired), authorizePool(ctx, desired)); err != nil {
 		return nil, err
 	}
 	req, err := prepareApply(writeHeaders{r.Params.IdempotencyKey, r.Params.IfMatch}, desired)

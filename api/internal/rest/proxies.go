@@ -6,7 +6,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/policy/admission"
+	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
 )
 
 // ApplyProxy creates or updates a proxy.
@@ -21,7 +21,7 @@ func (h *Handler) ApplyProxy(
 		return nil, err
 	}
 	desired := v1.Proxy{Metadata: metadata, Spec: r.Body.Spec}
-	if err := admission.Proxy(desired); err != nil {
+	if err := speccheck.Proxy(desired); err != nil {
 		return nil, err
 	}
 	if err := authorizeProxy(ctx, desired); err != nil {

@@ -9,7 +9,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/document"
-	"github.com/egressfleet/egressfleet/internal/policy/admission"
+	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
 )
 
 // header holds the fields that every object and list may have.
@@ -161,7 +161,7 @@ func (d *decoder) proxy(v document.Value) (*v1.Proxy, error) {
 	}
 	p := &v1.Proxy{Metadata: o.Metadata.Metadata, Spec: o.Spec, Status: o.Status}
 	p.Metadata.Namespace = cmp.Or(p.Metadata.Namespace, d.namespace)
-	return p, withLines(v, errors.Join(p.Metadata.Validate(), admission.ProxySpec(p.Spec, p.Metadata.Namespace)))
+	return p, withLines(v, errors.Join(p.Metadata.Validate(), speccheck.ProxySpec(p.Spec, p.Metadata.Namespace)))
 }
 
 func (d *decoder) pool(v document.Value) (*v1.Pool, error) {
@@ -171,7 +171,7 @@ func (d *decoder) pool(v document.Value) (*v1.Pool, error) {
 	}
 	p := &v1.Pool{Kind: v1.KindPool, Metadata: o.Metadata.Metadata, Spec: o.Spec, Status: o.Status}
 	p.Metadata.Namespace = cmp.Or(p.Metadata.Namespace, d.namespace)
-	return p, withLines(v, admission.Pool(*p))
+	return p, withLines(v, speccheck.Pool(*p))
 }
 
 // withLines adds lines to validation errors, which start with their field.

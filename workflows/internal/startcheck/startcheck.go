@@ -3,14 +3,14 @@ package startcheck
 
 import "go.temporal.io/sdk/workflow"
 
-// The version marker of a run whose spec package admission refused. A stricter check needs a new
+// The version marker of a run whose spec package speccheck refused. A stricter check needs a new
 // change ID, or the runs that passed this one could not replay.
 const (
 	changeID       = "admission"
 	versionRefused = 1
 )
 
-// Refuse returns refusal, an error of package admission, unless the run is replayed from a release
+// Refuse returns refusal, an error of package speccheck, unless the run is replayed from a release
 // that accepted its spec. Only a run that then fails records the marker.
 func Refuse(ctx workflow.Context, refusal error) error {
 	if refusal != nil && workflow.GetVersion(ctx, changeID, workflow.DefaultVersion, versionRefused) == versionRefused {

@@ -1,8 +1,8 @@
-// Package admission decides whether a submitted Proxy or Pool could work. It adds to the checks of
+// Package speccheck decides whether a submitted Proxy or Pool could work. It adds to the checks of
 // api/v1 those that need the code which later uses a value. It does no I/O.
 //
 // Stored specs may predate these checks, so only the validation of api/v1 may be applied to them.
-package admission
+package speccheck
 
 import (
 	"cmp"

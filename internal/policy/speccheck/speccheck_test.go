@@ -1,4 +1,4 @@
-package admission_test
+package speccheck_test
 
 import (
 	"strings"
@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/policy/admission"
+	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
 )
 
 // admit submits a spec as a Proxy and as the template of a Pool.
@@ -15,7 +15,7 @@ func admit(s v1.ProxySpec) (proxyErr, poolErr error) {
 	s.Provider, s.Port = "local", 3128
 	meta := v1.Metadata{Namespace: "default", Name: "a"}
 	pool := v1.Pool{Metadata: meta, Spec: v1.PoolSpec{Replicas: new(1), Template: v1.PoolTemplate{Spec: s}}}
-	return admission.Proxy(v1.Proxy{Metadata: meta, Spec: s}), admission.Pool(pool)
+	return speccheck.Proxy(v1.Proxy{Metadata: meta, Spec: s}), speccheck.Pool(pool)
 }
 
 func TestAdmission_AcceptsTargetsThatCanBeProbed(t *testing.T) {
