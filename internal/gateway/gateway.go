@@ -79,7 +79,7 @@ func New(opts Options) *Gateway {
 		Feedback:   opts.Bans,
 		Pauses:     g.metrics.pauses,
 		Logger:     opts.Logger,
-	}, opts.admissionLimits())
+	}, opts.admissionSettings())
 	g.dialer = upstream.NewDialer(opts.Limits.AttemptTimeout, opts.Descriptors, readLogin)
 	g.dialer.Meter = opts.Ledger
 	g.transport = upstream.NewTransport(g.dialer, g.admission.Allowance, g.metrics.spares)

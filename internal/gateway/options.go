@@ -16,6 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
@@ -95,11 +96,10 @@ type Source struct {
 
 // Limits bounds a Gateway's resources. Start from DefaultLimits.
 type Limits struct {
-	MaxConnections         int
-	MaxConnectionsPerToken int // including idle keep-alive connections; 0 is unlimited
-	MaxHeaderBytes         int
-	MaxSessions            int     // pinned sticky ids
-	SiteRate               float64 // the rate of a site whose rule has none; 0 is unlimited
+	admission.Limits
+
+	MaxHeaderBytes int
+	MaxSessions    int // pinned sticky ids
 
 	HeaderTimeout    time.Duration // for a client's headers or SOCKS5 handshake
 	AttemptTimeout   time.Duration // for one upstream to open a tunnel
@@ -107,8 +107,6 @@ type Limits struct {
 	HalfCloseTimeout time.Duration // replaces IdleTimeout once one side of a tunnel has closed
 	MaxTunnelAge     time.Duration // after which a tunnel is closed between requests; 0 is unlimited
 	SessionTimeout   time.Duration // how long an unused sticky id stays pinned
-	WakeTimeout      time.Duration // how long a request waits for a member of a sleeping or starting Pool
-	SiteWait         time.Duration // how long a request waits for its turn at a site, or for the end of a pause
 	MaxStale         time.Duration // age at which the fleet view is no longer used
 	ShutdownGrace    time.Duration
 }
@@ -116,10 +114,20 @@ type Limits struct {
 // DefaultLimits returns the limits of an unconfigured gateway.
 func DefaultLimits() Limits {
 	return Limits{
-		MaxConnections: 10_000, MaxHeaderBytes: 64 << 10, MaxSessions: 100_000,
-		HeaderTimeout: 10 * time.Second, AttemptTimeout: 10 * time.Second, IdleTimeout: 5 * time.Minute,
-		HalfCloseTimeout: 30 * time.Second, SessionTimeout: 30 * time.Minute, MaxStale: time.Hour,
-		WakeTimeout: 30 * time.Second, SiteWait: 30 * time.Second, ShutdownGrace: 30 * time.Second,
+		Limits: admission.Limits{
+			MaxConnections: 10_000,
+			WakeTimeout:    30 * time.Second,
+			SiteWait:       30 * time.Second,
+		},
+		MaxHeaderBytes:   64 << 10,
+		MaxSessions:      100_000,
+		HeaderTimeout:    10 * time.Second,
+		AttemptTimeout:   10 * time.Second,
+		IdleTimeout:      5 * time.Minute,
+		HalfCloseTimeout: 30 * time.Second,
+		SessionTimeout:   30 * time.Minute,
+		MaxStale:         time.Hour,
+		ShutdownGrace:    30 * time.Second,
 	}
 }
 

@@ -20,7 +20,7 @@ func (g *Gateway) Reconfigure(s Settings) {
 	g.opts.Ledger.SetBudgets(s.Budgets)
 	g.opts.Directory.Configure(s.Identity, s.SiteRoots)
 	g.robots.configure(s)
-	g.admission.SetLimits(s.admissionLimits())
+	g.admission.Configure(s.admissionSettings())
 	g.balancer.SetLimits(s.Limits.balancerLimits())
 	g.dialer.SetTimeout(s.Limits.AttemptTimeout)
 	g.transport.Configure(upstream.TransportSettings{
@@ -36,16 +36,12 @@ func (g *Gateway) Reconfigure(s Settings) {
 	g.settings.Store(&s)
 }
 
-func (s Settings) admissionLimits() admission.Limits {
-	return admission.Limits{
-		MaxConnections:         s.Limits.MaxConnections,
-		MaxConnectionsPerToken: s.Limits.MaxConnectionsPerToken,
-		WakeTimeout:            s.Limits.WakeTimeout,
-		Sites:                  s.Sites,
-		SiteRate:               s.Limits.SiteRate,
-		SharedRate:             s.SharedRate,
-		SiteWait:               s.Limits.SiteWait,
-		TunnelWait:             s.Limits.IdleTimeout,
+func (s Settings) admissionSettings() admission.Settings {
+	return admission.Settings{
+		Limits:     s.Limits.Limits,
+		Sites:      s.Sites,
+		SharedRate: s.SharedRate,
+		TunnelWait: s.Limits.IdleTimeout,
 	}
 }
 

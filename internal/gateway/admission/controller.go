@@ -65,7 +65,7 @@ type account struct {
 }
 
 // New returns a Controller. Call Review once a second.
-func New(opts Options, limits Limits) *Controller {
+func New(opts Options, settings Settings) *Controller {
 	c := &Controller{
 		opts:     opts,
 		pacer:    opts.Pacer,
@@ -73,7 +73,7 @@ func New(opts Options, limits Limits) *Controller {
 		slots:    map[*clientconn.Conn]*slot{},
 		tickets:  map[*Ticket]*access.Grant{},
 	}
-	c.current.Store(newLimitsInForce(limits))
+	c.current.Store(newLimitsInForce(settings))
 	opts.Feedback.OnRateLimit(c.takeRateLimit)
 	opts.Feedback.OnUnpause(c.takeUnpause)
 	return c

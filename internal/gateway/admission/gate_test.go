@@ -27,7 +27,7 @@ func TestGate_HangUpCancelsTunnelOnlyWhileDataIsDelayed(t *testing.T) {
 	for _, stillDelayed := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			c := &Controller{pacer: pacing.New()}
-			c.current.Store(newLimitsInForce(Limits{}))
+			c.current.Store(newLimitsInForce(Settings{}))
 			site := c.Site("shop.invalid", "shop.invalid")
 			conn := new(testConn)
 			client := new(clientconn.Conn)

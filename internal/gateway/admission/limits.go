@@ -9,39 +9,44 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
 
-// Limits are the settings that can change while a Controller runs.
+// Limits bound how many requests are let in, and how long they wait.
 type Limits struct {
 	MaxConnections         int
-	MaxConnectionsPerToken int // 0 is unlimited
-	WakeTimeout            time.Duration
+	MaxConnectionsPerToken int     // including idle keep-alive connections; 0 is unlimited
+	SiteRate               float64 // the rate of a site whose rule has none; 0 is unlimited
 
+	WakeTimeout time.Duration // how long a request waits for a member of a sleeping or starting Pool
+	SiteWait    time.Duration // how long a request waits for its turn at a site, or for the end of a pause
+}
+
+// Settings can change while a Controller runs.
+type Settings struct {
+	Limits
 	Sites      siterule.Rules
-	SiteRate   float64 // of a site whose rule has none
-	SharedRate bool    // rates are for all gateways together
-	SiteWait   time.Duration
+	SharedRate bool          // rates are for all gateways together
 	TunnelWait time.Duration // replaces SiteWait inside an open tunnel
 }
 
 type limitsInForce struct {
-	Limits
+	Settings
 	replaced chan struct{} // closed when other limits are in force
 	// These spare requests the search for a rule if no site has the field.
 	hasDeny, hasExits bool
 }
 
-func newLimitsInForce(l Limits) *limitsInForce {
+func newLimitsInForce(s Settings) *limitsInForce {
 	return &limitsInForce{
-		Limits: l, replaced: make(chan struct{}), hasDeny: len(l.Sites.Denied()) > 0, hasExits: l.Sites.HasExits(),
+		Settings: s, replaced: make(chan struct{}), hasDeny: len(s.Sites.Denied()) > 0, hasExits: s.Sites.HasExits(),
 	}
 }
 
 func (c *Controller) limits() *limitsInForce { return c.current.Load() }
 
-// SetLimits applies to new requests, to those that wait and to those in open tunnels. A lower limit on connections
+// Configure applies to new requests, to those that wait and to those in open tunnels. A lower limit on connections
 // closes none. Calls must not overlap.
-func (c *Controller) SetLimits(l Limits) {
+func (c *Controller) Configure(s Settings) {
 	old := c.limits()
-	next := newLimitsInForce(l)
+	next := newLimitsInForce(s)
 	// The first call leaves no moment at which a renamed site is not paused. The second covers the pauses that have
 	// begun in between.
 	c.carryPauses(c.savePauses(old), next)
