@@ -9,6 +9,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/robots"
+	"github.com/egressfleet/egressfleet/internal/gateway/robotsguard"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
@@ -28,8 +30,10 @@ type dispatcher struct {
 	dialer    *upstream.Dialer
 	transport *upstream.Transport
 	recorder  *recorder
+	prober    *prober
 
-	reviewRobots func(*request) // set by newRobotsGuard
+	robots       *robotsguard.Guard
+	robotsReader *robots.Reader
 
 	lastRequest timing.Stamp
 }

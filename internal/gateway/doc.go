@@ -11,7 +11,7 @@
 //  2. The password gives the token, and the user name selects the exits (auth.go).
 //  3. The target passes the filter, and package admission lets the request in (dispatcher.admit). From here on,
 //     its admission.Ticket has everything that it waits for and holds. It is also where deny, exits and budgets
-//     refuse a request, at this step or any later one. robots.txt is checked next (robots.go).
+//     refuse a request, at this step or any later one. Package robotsguard checks robots.txt next (robots.go).
 //  4. The ticket waits for a Pool if it must, then for a turn at the site, and then takes an exit from package
 //     balancer. Package upstream makes the attempt. The balancer learns the result, and after a failure this step
 //     is repeated (dispatcher.failover). It also starts over if the site refuses the stream or its version of HTTP,

@@ -27,7 +27,7 @@ func (h *plainHandler) RoundTrip(req *http.Request) (*http.Response, error) {
 		return own, nil
 	}
 	r := requestOf(req)
-	if err := h.robots.checkRequest(r, req); err != nil {
+	if err := h.checkRobotsPage(r, req); err != nil {
 		return nil, err
 	}
 	body, err := newRequestBody(req, r.ticket, h.transport)

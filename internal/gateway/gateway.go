@@ -22,6 +22,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
 	"github.com/egressfleet/egressfleet/internal/gateway/robots"
+	"github.com/egressfleet/egressfleet/internal/gateway/robotsguard"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 	"github.com/egressfleet/egressfleet/internal/http1/h1server"
@@ -45,12 +46,13 @@ type Gateway struct {
 	transport   *upstream.Transport
 	balancer    *balancer.Balancer
 	banWatch    *banwatch.Watch
+	robots      *robotsguard.Guard
+	robotsCache *robots.Cache
 	closing     *closing.Tracker
 	interceptor *intercept.Server
 	server      *h1server.Server
 
 	dispatcher *dispatcher
-	robots     *robotsGuard
 	tunnels    *tunnelHandler
 	plain      *plainHandler
 
@@ -68,14 +70,15 @@ func New(opts Options) *Gateway {
 		requests: requestlog.New(), replaced: make(chan struct{}),
 	}
 	readLogin := loginReader(opts)
-	robotsCache := robots.NewCache()
+	g.robotsCache = robots.NewCache()
+	g.robots = robotsguard.New(g.robotsCache, opts.robotsSettings())
 
 	g.admission = admission.New(admission.Options{
 		Tokens:     opts.Tokens,
 		Pools:      opts.Pools,
 		Ledger:     opts.Ledger,
 		Pacer:      opts.Peers.Pacer(),
-		CrawlDelay: robotsCache.Delay,
+		CrawlDelay: g.robotsCache.Delay,
 		Feedback:   opts.Bans,
 		Pauses:     g.metrics.pauses,
 		Logger:     opts.Logger,
@@ -115,14 +118,17 @@ func New(opts Options) *Gateway {
 		dialer:    g.dialer,
 		transport: g.transport,
 		recorder:  newRecorder(opts, g.metrics, g.stats, g.requests),
+		prober:    own,
+
+		robots:       g.robots,
+		robotsReader: robots.NewReader(),
 	}
-	g.robots = newRobotsGuard(g.dispatcher, robotsCache)
-	g.plain = newPlainHandler(g.dispatcher, g.robots, g.banWatch, own, &g.stopping)
+	g.plain = newPlainHandler(g.dispatcher, g.banWatch, &g.stopping)
 	g.interceptor = intercept.NewServer(h1server.Options{
 		Handler: http.HandlerFunc(g.plain.serveIntercepted),
 		Logger:  opts.Logger,
 	})
-	g.tunnels = &tunnelHandler{dispatcher: g.dispatcher, robots: g.robots, interceptor: g.interceptor, closing: g.closing}
+	g.tunnels = &tunnelHandler{dispatcher: g.dispatcher, interceptor: g.interceptor, closing: g.closing}
 	g.server = h1server.New(h1server.Options{
 		Handler:     http.HandlerFunc(g.serveHTTP),
 		Logger:      opts.Logger,
@@ -172,7 +178,7 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	background.Go(func() { g.balancer.Run(base) })
 	background.Go(func() { g.transport.Run(base, g.isInUse) })
 	background.Go(func() { g.banWatch.Run(base) })
-	background.Go(func() { g.robots.run(base) })
+	background.Go(func() { g.robots.Run(base) })
 	background.Go(func() { g.opts.Peers.Run(base) })
 	background.Go(func() { g.opts.Directory.Run(base) })
 	background.Go(func() {

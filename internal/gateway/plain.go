@@ -21,9 +21,7 @@ import (
 type plainHandler struct {
 	*dispatcher
 	forwarder relay.Forwarder // without its timeouts
-	robots    *robotsGuard
 	banWatch  *banwatch.Watch
-	prober    *prober
 	stopping  *atomic.Bool
 }
 
@@ -34,10 +32,8 @@ func requestOf(req *http.Request) *request {
 	return r
 }
 
-func newPlainHandler(
-	d *dispatcher, robots *robotsGuard, watch *banwatch.Watch, p *prober, stopping *atomic.Bool,
-) *plainHandler {
-	h := &plainHandler{dispatcher: d, robots: robots, banWatch: watch, prober: p, stopping: stopping}
+func newPlainHandler(d *dispatcher, watch *banwatch.Watch, stopping *atomic.Bool) *plainHandler {
+	h := &plainHandler{dispatcher: d, banWatch: watch, stopping: stopping}
 	h.forwarder = relay.Forwarder{
 		Transport:      h,
 		ModifyResponse: h.addProxyStatus,

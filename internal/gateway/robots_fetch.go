@@ -33,18 +33,26 @@ var (
 	errRobotsBusy = proxyerr.TooManyRequests("the gateway is reading too many large robots.txt files; retry")
 )
 
-// fetch gets the robots.txt of r's origin through the exits of r's client. It is a robots.FetchFunc, so r may end
-// before it does.
-func (g *robotsGuard) fetch(ctx context.Context, r *request, agent string) (*robots.File, error) {
+// robotsFetcher implements robotsguard.Fetcher.
+type robotsFetcher struct {
+	*dispatcher
+	// waiting is the request that needs the file. It may end before the fetch does, so only those of its fields that do
+	// not change may be used.
+	waiting *request
+}
+
+// Fetch gets the robots.txt of the waiting request's origin through the exits of its client.
+func (f *robotsFetcher) Fetch(ctx context.Context, agent string) (*robots.File, error) {
+	r := f.waiting
 	origin := r.origin()
 	location := origin.URL()
 	location.Path = robots.Path
 	for range 1 + maxRobotsRedirects {
-		x, err := g.get(ctx, r, origin, location, agent)
+		x, err := f.get(ctx, origin, location, agent)
 		if errors.Is(err, errLacksTLS) {
 			origin.TLS = false
 			location.Scheme = upstream.SchemeHTTP
-			x, err = g.get(ctx, r, origin, location, agent)
+			x, err = f.get(ctx, origin, location, agent)
 		}
 		if refusal := admission.RefusalIn(err); refusal != nil && origin.Host != r.destination.Host {
 			return nil, refusal.WithHint("the robots.txt of " + r.destination.Host + " redirects to " + origin.Host)
@@ -71,9 +79,10 @@ func (g *robotsGuard) fetch(ctx context.Context, r *request, agent string) (*rob
 // errLacksTLS means that a tunnel's port, which is neither 80 nor 443, has turned out to carry plain HTTP.
 var errLacksTLS = &proxyerr.Error{Fault: proxyerr.FaultNone, Details: "the site does not use TLS on this port"}
 
-// beginOwn returns a request of the gateway to an origin, with the token and the selectors of r's client. It takes no
-// connection slot, because r has one. The caller must release its ticket.
-func (g *robotsGuard) beginOwn(ctx context.Context, r *request, origin robots.Origin) (context.Context, *request) {
+// beginOwn returns a request of the gateway to an origin, with the token and the selectors of the waiting request.
+// It takes no connection slot, because that request has one. The caller must release its ticket.
+func (f *robotsFetcher) beginOwn(ctx context.Context, origin robots.Origin) (context.Context, *request) {
+	r := f.waiting
 	own := &request{
 		protocol: protocolHTTP, client: r.client, start: time.Now(), identity: r.identity, failOnPause: r.failOnPause,
 		destination: balancer.DestinationOf(origin.Target, !origin.TLS), isOwn: true,
@@ -86,28 +95,28 @@ func (g *robotsGuard) beginOwn(ctx context.Context, r *request, origin robots.Or
 			own.inside.Target = r.inside.Target // which is an address if the client has resolved the name
 		}
 	}
-	own.site = g.admission.Site(origin.Host, own.destination.Site)
-	ctx, own.ticket = g.admission.NewOwnTicket(ctx, r.client, admission.Request{
+	own.site = f.admission.Site(origin.Host, own.destination.Site)
+	ctx, own.ticket = f.admission.NewOwnTicket(ctx, r.client, admission.Request{
 		Grant: r.grant, Site: own.site, FailOnPause: r.failOnPause,
 	})
 	return ctx, own
 }
 
-// awaitOwnExit returns once there is an exit for the fetch of r's file.
-func (g *robotsGuard) awaitOwnExit(ctx context.Context, r *request) error {
-	ctx, own := g.beginOwn(ctx, r, r.origin())
+func (f *robotsFetcher) AwaitExit(ctx context.Context) error {
+	ctx, own := f.beginOwn(ctx, f.waiting.origin())
 	defer own.ticket.Release()
-	return own.ticket.AwaitExit(ctx, g.selection(own, ""))
+	return own.ticket.AwaitExit(ctx, f.selection(own, ""))
 }
 
 // get requests one URL, with failover. No status leads to another exit or counts towards a ban.
-func (g *robotsGuard) get(
-	ctx context.Context, r *request, origin robots.Origin, location *url.URL, agent string,
+func (f *robotsFetcher) get(
+	ctx context.Context, origin robots.Origin, location *url.URL, agent string,
 ) (*robotsExchange, error) {
-	ctx, own := g.beginOwn(ctx, r, origin)
+	r := f.waiting
+	ctx, own := f.beginOwn(ctx, origin)
 	defer own.ticket.Release()
-	defer g.recorder.flushBytes(own)
-	if g.opts.checkTarget(origin.Target) != nil {
+	defer f.recorder.flushBytes(own)
+	if f.opts.checkTarget(origin.Target) != nil {
 		return nil, &robots.Failure{Reason: "it redirects to a private address", Forbidden: true}
 	}
 	if match := own.site.Rule.DeniedBy; match != "" {
@@ -122,17 +131,17 @@ func (g *robotsGuard) get(
 	page.URL = origin.URL()
 	page.ProtoMajor = 1
 	page.Header.Set("Accept-Encoding", "gzip")
-	x := &robotsExchange{robotsGuard: g, own: own, page: withRequest(ctx, page, own), agent: agent}
+	x := &robotsExchange{dispatcher: f.dispatcher, own: own, page: withRequest(ctx, page, own), agent: agent}
 	x.mayLackTLS = r.protocol.isTunnel() && origin == r.origin() && origin.Port != httpsPort
 
-	selection := g.selection(own, userAgent)
-	err := g.failover(ctx, own, selection, x.send)
+	selection := f.selection(own, userAgent)
+	err := f.failover(ctx, own, selection, x.send)
 	for errors.Is(err, errResend) {
 		if x.resend.Chain != nil {
 			own.ticket.NotSent() // the issuer may belong to the same site, and need its turn
-			g.prober.completeChain(x.page, x.resend.Chain)
+			f.prober.completeChain(x.page, x.resend.Chain)
 		}
-		err = g.failover(ctx, own, selection, x.send)
+		err = f.failover(ctx, own, selection, x.send)
 	}
 	if err == nil {
 		return x, x.err
@@ -145,7 +154,7 @@ func (g *robotsGuard) get(
 
 // robotsExchange makes the attempts of one request for a robots.txt.
 type robotsExchange struct {
-	*robotsGuard
+	*dispatcher
 	own        *request
 	page       *http.Request
 	agent      string
@@ -218,7 +227,7 @@ func (x *robotsExchange) explain(err error) error {
 
 func (x *robotsExchange) read(ctx context.Context, resp *http.Response) error {
 	count := byteCounter(func(n int) { x.recorder.countBytes(x.own, 0, int64(n)) })
-	file, err := x.reader.Read(ctx, io.TeeReader(resp.Body, count), resp.Header.Get("Content-Encoding"), x.agent)
+	file, err := x.robotsReader.Read(ctx, io.TeeReader(resp.Body, count), resp.Header.Get("Content-Encoding"), x.agent)
 	switch {
 	case err == nil:
 		x.file = file

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/robots"
+	"github.com/egressfleet/egressfleet/internal/gateway/robotsguard"
 )
 
 const (
@@ -304,7 +305,7 @@ func TestRobots_DoesNotBlameTheSiteForTheExits(t *testing.T) {
 		l.request(protocolHTTP, site, "pool-dead").assertRefused(t, 502, "connection_refused")
 		l.request(protocolHTTP, site, "pool-refusing").assertRefused(t, 502, "received-status=403")
 		l.request(protocolHTTP, site, "pool-none").assertRefused(t, 503, "no ready proxy")
-		assert.Empty(t, l.robots.cache.Files(site, func(string) bool { return true }))
+		assert.Empty(t, l.robotsCache.Files(site, func(string) bool { return true }))
 
 		assert.Equal(t, 200, l.get("/page", "").status)
 		assert.Len(t, l.fetches(), 1)
@@ -544,7 +545,7 @@ func TestCrawlDelay_HoldsInAnOpenTunnel(t *testing.T) {
 		c := l.endToEnd(false)
 		c.get("/page")
 		for i, event := range []func(){
-			func() { l.editSites(obeyRobots) }, l.robots.cache.Clear, func() { advance(24 * time.Hour) },
+			func() { l.editSites(obeyRobots) }, l.robotsCache.Clear, func() { advance(24 * time.Hour) },
 		} {
 			event()
 			advance(5 * time.Second)
@@ -610,6 +611,6 @@ func TestRobots_ClosesATunnelThatLeavesNoTurnForItsFile(t *testing.T) {
 		pages := l.visitsTo("/page")
 		fetches := l.fetches()
 		require.GreaterOrEqual(t, len(pages), 24)
-		assert.Less(t, pages[len(pages)-1].at.Sub(fetches[len(fetches)-1].at), 24*time.Hour+maxOverdue)
+		assert.Less(t, pages[len(pages)-1].at.Sub(fetches[len(fetches)-1].at), 24*time.Hour+robotsguard.MaxOverdue)
 	})
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/robotsguard"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 	"github.com/egressfleet/egressfleet/internal/http1/h1server"
 )
@@ -19,7 +20,7 @@ func (s *liveSettings) limits() *Limits { return &s.Load().Limits }
 func (g *Gateway) Reconfigure(s Settings) {
 	g.opts.Ledger.SetBudgets(s.Budgets)
 	g.opts.Directory.Configure(s.Identity, s.SiteRoots)
-	g.robots.configure(s)
+	g.robots.Configure(s.robotsSettings())
 	g.admission.Configure(s.admissionSettings())
 	g.balancer.SetLimits(s.Limits.balancerLimits())
 	g.dialer.SetTimeout(s.Limits.AttemptTimeout)
@@ -42,6 +43,19 @@ func (s Settings) admissionSettings() admission.Settings {
 		Sites:      s.Sites,
 		SharedRate: s.SharedRate,
 		TunnelWait: s.Limits.IdleTimeout,
+	}
+}
+
+func (s Settings) robotsSettings() robotsguard.Settings {
+	inUse := false
+	for _, rule := range s.Sites {
+		inUse = inUse || rule.ObeysRobots
+	}
+	return robotsguard.Settings{
+		InUse:          inUse,
+		Agent:          s.Agent,
+		MaxConnections: s.Limits.MaxConnections,
+		MaxWait:        s.Limits.SiteWait,
 	}
 }
 

@@ -34,7 +34,7 @@ func (g *Gateway) describeLimits(site *sitestats.Site, onlyToken string) {
 	}
 	// The cache may still have the file of a host whose rule has since been edited.
 	isObeyed := func(host string) bool { return s.Has(host) && settings.Sites.For(host).ObeysRobots }
-	site.Robots = g.robots.cache.Files(name.Site(), isObeyed)
+	site.Robots = g.robotsCache.Files(name.Site(), isObeyed)
 }
 
 func siteLimitsOf(s *Settings) v1.SiteLimits {

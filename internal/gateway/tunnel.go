@@ -22,7 +22,6 @@ import (
 // tunnelHandler serves CONNECT and SOCKS5.
 type tunnelHandler struct {
 	*dispatcher
-	robots      *robotsGuard
 	interceptor *intercept.Server
 	closing     *closing.Tracker
 }
@@ -121,7 +120,7 @@ func (h *tunnelHandler) dial(
 	if err := h.admit(ctx, r, hostport); err != nil {
 		return nil, nil, err
 	}
-	if err := h.robots.checkTunnel(ctx, r); err != nil {
+	if err := h.checkRobotsTunnel(ctx, r); err != nil {
 		return nil, nil, err
 	}
 	start := time.Now()
