@@ -62,9 +62,11 @@
 //
 // # Terms
 //
-//   - An upstream is a proxy of the fleet or an entry of the list. The balancer calls it a candidate.
-//   - An exit is the address that sites see. Upstreams can share one.
+//   - An exit is a proxy through which the gateway can send a request: one of the fleet, or an entry of the list.
+//     Logs, metrics and package upstream call it an upstream, and the balancer calls it a candidate.
+//   - An exit IP is the address that sites see. Exits can share one, and then share their bans and pauses. Those are
+//     kept by balancer.Candidate.ExitID, which is the exit IP, or the ID of a list entry.
 //   - A site is a group of hosts that share limits: a registrable domain, or the scope of a rule.
-//   - An upstream is ejected for all sites, or avoided for one that it fails to reach. An exit is banned by a site
-//     that refuses it, and rests while a site has asked it to pause.
+//   - An exit is ejected for all sites, or avoided for one that it fails to reach. It is banned by a site that
+//     refuses it, and rests while a site has asked it to pause.
 package gateway
