@@ -7,6 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/timing"
 )
 
 // Providers is the provider checks panel.
@@ -89,7 +90,7 @@ const refusedHelp = "Too many instances look orphaned, so nothing was deleted at
 // NewOrphans builds the orphan collection panel.
 func NewOrphans(now time.Time, c v1.Collection) Orphans {
 	o := Orphans{
-		OrphansAt: momentOf(now, later(c.EndedAt, c.FailedAt)), OrphansNext: momentOf(now, c.NextAt),
+		OrphansAt: momentOf(now, timing.Latest(c.EndedAt, c.FailedAt)), OrphansNext: momentOf(now, c.NextAt),
 		OrphansState: orphansState(now, c), Collected: c.Providers, Unowned: c.Unowned,
 	}
 	if c.Paused {
@@ -133,11 +134,4 @@ func firstState(now time.Time, c v1.Collection) Badge {
 	default:
 		return Badge{"no successful run yet", Bad}
 	}
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }

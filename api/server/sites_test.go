@@ -28,7 +28,7 @@ type countingGateway struct {
 	reports, unpaused []string
 }
 
-func (g *countingGateway) Statistics(q sitestats.Query) sitestats.Report { return g.Report(q) }
+func (g *countingGateway) Statistics(q sitestats.Query) v1.Statistics { return g.Report(q) }
 
 func (g *countingGateway) CountReport(grant *access.Grant, domain, exit string, kind v1.ReportKind) {
 	g.reports = append(g.reports, grant.Name+" "+domain+" "+exit+" "+string(kind))
@@ -91,8 +91,7 @@ func statisticsAs(t *testing.T, h http.Handler, token, query string) (s v1.Stati
 
 // withTraffic sets up a golden case. The statistics are taken on a fake clock.
 func withTraffic(s *fixture, t *testing.T) {
-	var g recordedGateway
-	synctest.Test(t, func(*testing.T) { g.report = sampleGateway().Report(sitestats.Query{Limit: 1}) })
+	g := recordedGateway{t: t}
 	s.providers.Items[0].Prices = pricesFrom("an API", 9)
 	s.server = server.New(s.fleet, server.Options{
 		Clock: s.clock, Statistics: &g, Providers: func() (v1.ProviderList, bool) { return *s.providers, true },
@@ -101,10 +100,13 @@ func withTraffic(s *fixture, t *testing.T) {
 
 type recordedGateway struct {
 	countingGateway
-	report sitestats.Report
+	t *testing.T
 }
 
-func (g *recordedGateway) Statistics(sitestats.Query) sitestats.Report { return g.report }
+func (g *recordedGateway) Statistics(q sitestats.Query) (report v1.Statistics) {
+	synctest.Test(g.t, func(*testing.T) { report = sampleGateway().Report(sitestats.Query{Limit: 1, Price: q.Price}) })
+	return report
+}
 
 func TestSites_SelectsAndOrders(t *testing.T) {
 	t.Parallel()

@@ -29,7 +29,7 @@ func eachBackoff(t *testing.T, test func(t *testing.T, l *lab, p protocol, backo
 	}
 }
 
-func (l *lab) siteView() sitestats.Site {
+func (l *lab) siteView() v1.SiteTraffic {
 	return l.Statistics(sitestats.Query{Site: site, Limit: 1}).Sites[0]
 }
 

@@ -92,7 +92,7 @@ func TestRequests_FailAsInTheStatistics(t *testing.T) {
 		require.Equal(t, []v1.Attempt{a.attempt("the site answered 401")}, failed[0].Attempts)
 		require.Empty(t, failed[0].Error)
 		require.Len(t, l.latest(requestlog.Query{Site: "img." + site}), 2, "the rule makes a site of its own")
-		require.Equal(t, map[int]int64{401: 1, 404: 2}, l.Statistics(everything).Exits[0].Statuses)
+		require.Equal(t, map[string]int64{"401": 1, "404": 2}, l.Statistics(everything).Exits[0].Statuses)
 	})
 }
 
@@ -131,6 +131,6 @@ func TestRequests_ListThoseInsideAnInterceptedTunnel(t *testing.T) {
 		require.Len(t, requests, 2)
 		require.True(t, requests[0].Tunnel)
 		require.Len(t, requests[1].Attempts, 1)
-		require.Equal(t, map[int]int64{200: 1}, l.Statistics(everything).Total.Statuses)
+		require.Equal(t, map[string]int64{"200": 1}, l.Statistics(everything).Total.Statuses)
 	})
 }

@@ -495,7 +495,7 @@ func TestRobots_CountsTheFilesBytesForTheSite(t *testing.T) {
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.start(l.exits("a")...)
 		l.get("/private", "")
-		assert.EqualValues(t, len(privateRules), l.siteView().Received)
+		assert.EqualValues(t, len(privateRules), l.siteView().ReceivedBytes)
 	})
 }
 

@@ -16,7 +16,7 @@ import (
 )
 
 // Statistics returns the traffic that this gateway has carried. q.Site may be any host of a site.
-func (g *Gateway) Statistics(q sitestats.Query) sitestats.Report {
+func (g *Gateway) Statistics(q sitestats.Query) v1.Statistics {
 	selected, isSelected := g.admission.ParseSite(q.Site)
 	if isSelected {
 		q.Site = selected.Name
@@ -35,7 +35,11 @@ func (g *Gateway) Statistics(q sitestats.Query) sitestats.Report {
 	}
 
 	if isSelected && len(report.Sites) == 0 {
-		report.Sites = []sitestats.Site{{Summary: sitestats.Summary{Name: q.Site}, PausedUntil: q.Paused[q.Site]}}
+		report.Sites = []v1.SiteTraffic{{
+			Traffic:     sitestats.NoTraffic(q.Site),
+			Exits:       []v1.Traffic{},
+			PausedUntil: q.Paused[q.Site].UTC(),
+		}}
 		report.SiteCount = 1
 	}
 	if isSelected {

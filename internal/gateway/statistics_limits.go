@@ -7,11 +7,10 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/hostname"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
-	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 )
 
 // describeLimits adds what a site's rule and its robots.txt say now. onlyToken is as sitestats.Query.Token.
-func (g *Gateway) describeLimits(site *sitestats.Site, onlyToken string) {
+func (g *Gateway) describeLimits(site *v1.SiteTraffic, onlyToken string) {
 	s, ok := g.admission.ParseSite(site.Name)
 	if !ok {
 		return

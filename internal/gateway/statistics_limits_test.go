@@ -22,7 +22,7 @@ func TestStatistics_CountARefusalApartFromRequests(t *testing.T) {
 		require.Equal(t, v1.SiteLimits{DeniedSites: 1}, report.Limits)
 		require.Equal(t, site, report.Sites[0].Name)
 		require.True(t, report.Sites[0].Denied)
-		for _, summary := range []sitestats.Summary{report.Total, report.Tokens[0], report.Sites[0].Summary} {
+		for _, summary := range []v1.Traffic{report.Total, report.Tokens[0], report.Sites[0].Traffic} {
 			require.Equal(t, map[v1.Rule]int64{v1.RuleDeny: 1}, summary.Refusals)
 			require.Empty(t, outcomesOf(summary))
 		}
@@ -44,7 +44,7 @@ func TestStatistics_DescribeRobotsFilesWhileTheyAreObeyed(t *testing.T) {
 		got := report.Sites[0]
 		require.Equal(t, "provider-local", got.ExitSelector)
 		require.True(t, got.RateLimitShared)
-		require.Equal(t, outcomeCounts{sitestats.NotSent: 1}, outcomesOf(got.Summary), "package status relies on it")
+		require.Equal(t, outcomeCounts{"notSent": 1}, outcomesOf(got.Traffic), "package status relies on it")
 		require.Len(t, got.Robots, 1)
 		require.True(t, got.Robots[0].DisallowsAll)
 		require.Contains(t, got.Robots[0].Error, "500")

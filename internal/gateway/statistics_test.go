@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"maps"
 	"net/http"
 	"testing"
 	"time"
@@ -14,14 +15,17 @@ import (
 
 var everything = sitestats.Query{Limit: 100}
 
-type outcomeCounts = map[sitestats.Outcome]int64
+type outcomeCounts = map[string]int64
 
-func outcomesOf(s sitestats.Summary) outcomeCounts {
-	counts := outcomeCounts{}
-	for outcome, n := range s.Outcomes {
-		if n > 0 {
-			counts[sitestats.Outcome(outcome)] = n
-		}
+// outcomesOf returns the failures by cause, and the other requests as "ok".
+func outcomesOf(traffic v1.Traffic) outcomeCounts {
+	counts := maps.Clone(traffic.Failures)
+	succeeded := traffic.Requests
+	for _, n := range traffic.Failures {
+		succeeded -= n
+	}
+	if succeeded != 0 {
+		counts["ok"] = succeeded
 	}
 	return counts
 }
@@ -31,17 +35,17 @@ func TestStatistics_ClassifyEachAttempt(t *testing.T) {
 		upstream behaviour
 		want     outcomeCounts
 	}{
-		"served":        {working, outcomeCounts{sitestats.OK: 1}},
-		"not found":     {respondsStatus(404), outcomeCounts{sitestats.OK: 1}},
-		"forbidden":     {respondsStatus(403), outcomeCounts{sitestats.Denied: 1}},
-		"unauthorized":  {respondsStatus(401), outcomeCounts{sitestats.Denied: 1}},
-		"legal reasons": {respondsStatus(451), outcomeCounts{sitestats.Denied: 1}},
-		"a banStatus":   {respondsStatus(418), outcomeCounts{sitestats.Denied: 1}},
-		"rate limit":    {respondsStatus(429), outcomeCounts{sitestats.RateLimited: 1}},
-		"server error":  {respondsStatus(500), outcomeCounts{sitestats.SiteError: 1}},
-		"site is down":  {squidError(503, "ERR_CONNECT_FAIL"), outcomeCounts{sitestats.SiteError: 1}},
-		"exit is down":  {nil, outcomeCounts{sitestats.ExitError: 1}},
-		"login refused": {requiresLogin(login{"a", "b"}), outcomeCounts{sitestats.ExitError: 1}},
+		"served":        {working, outcomeCounts{"ok": 1}},
+		"not found":     {respondsStatus(404), outcomeCounts{"ok": 1}},
+		"forbidden":     {respondsStatus(403), outcomeCounts{"denied": 1}},
+		"unauthorized":  {respondsStatus(401), outcomeCounts{"denied": 1}},
+		"legal reasons": {respondsStatus(451), outcomeCounts{"denied": 1}},
+		"a banStatus":   {respondsStatus(418), outcomeCounts{"denied": 1}},
+		"rate limit":    {respondsStatus(429), outcomeCounts{"rateLimited": 1}},
+		"server error":  {respondsStatus(500), outcomeCounts{"siteError": 1}},
+		"site is down":  {squidError(503, "ERR_CONNECT_FAIL"), outcomeCounts{"siteError": 1}},
+		"exit is down":  {nil, outcomeCounts{"exitError": 1}},
+		"login refused": {requiresLogin(login{"a", "b"}), outcomeCounts{"exitError": 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T, l *lab) {
@@ -50,7 +54,7 @@ func TestStatistics_ClassifyEachAttempt(t *testing.T) {
 				l.request(protocolHTTP, "www."+site, "")
 				report := l.Statistics(everything)
 				require.Equal(t, site, report.Sites[0].Name)
-				require.Equal(t, c.want, outcomesOf(report.Sites[0].Summary))
+				require.Equal(t, c.want, outcomesOf(report.Sites[0].Traffic))
 				require.Equal(t, c.want, outcomesOf(report.Sites[0].Exits[0]))
 			})
 		})
@@ -64,7 +68,7 @@ func TestStatistics_CountSiteThatOutlastsItsClient(t *testing.T) {
 		reason   string
 	}{
 		"timed out": {
-			20 * time.Second, outcomeCounts{sitestats.SiteError: 1}, "the client gave up after 20s without a response",
+			20 * time.Second, outcomeCounts{"siteError": 1}, "the client gave up after 20s without a response",
 		},
 		"changed its mind": {time.Second, outcomeCounts{}, "the request was cancelled"},
 	} {
@@ -90,8 +94,8 @@ func TestStatistics_ShowTheExitThatFailoverHid(t *testing.T) {
 		require.Equal(t, http.StatusOK, l.request(p, site, "").status)
 		exits := l.Statistics(everything).Sites[0].Exits
 		require.Equal(t, "default/dead", exits[0].Proxy)
-		require.Equal(t, outcomeCounts{sitestats.ExitError: 1}, outcomesOf(exits[0]))
-		require.Equal(t, outcomeCounts{sitestats.OK: 1}, outcomesOf(exits[1]))
+		require.Equal(t, outcomeCounts{"exitError": 1}, outcomesOf(exits[0]))
+		require.Equal(t, outcomeCounts{"ok": 1}, outcomesOf(exits[1]))
 	})
 }
 
@@ -102,7 +106,7 @@ func TestStatistics_CountRequestsThatGotNoExit(t *testing.T) {
 		l.request(p, site, "session-a:secret-ann")
 		l.request(p, "stranger.invalid", "session-a:wrong")
 		report := l.Statistics(everything)
-		require.Equal(t, outcomeCounts{sitestats.NotSent: 1}, outcomesOf(report.Total))
+		require.Equal(t, outcomeCounts{"notSent": 1}, outcomesOf(report.Total))
 		require.Equal(t, "ann", report.Tokens[0].Name)
 		require.Empty(t, report.Exits)
 	})
@@ -116,12 +120,12 @@ func TestStatistics_CountTheBytesOfAnOpenTunnelOnce(t *testing.T) {
 		advance(maintenanceInterval)
 		const greeting, ping = int64(len("a\n")), int64(len("ping\n"))
 		total := l.Statistics(everything).Total
-		require.Equal(t, []int64{ping, greeting + ping}, []int64{total.Sent, total.Received})
+		require.Equal(t, []int64{ping, greeting + ping}, []int64{total.SentBytes, total.ReceivedBytes})
 
 		require.True(t, c.echoes())
 		require.NoError(t, c.Close())
 		advance(time.Minute)
-		require.Equal(t, map[string]int64{"local": greeting + 4*ping}, l.Statistics(everything).Total.ProviderBytes)
+		require.Equal(t, map[string]int64{"local": greeting + 4*ping}, l.Statistics(everything).ProviderBytes)
 	})
 }
 
@@ -132,7 +136,7 @@ func TestStatistics_TimeTheSiteAndNotTheQueue(t *testing.T) {
 		l.request(protocolHTTP, site, "")
 		l.request(protocolConnect, site, "")
 		total := l.Statistics(everything).Total
-		require.Equal(t, []time.Duration{time.Second, time.Second}, []time.Duration{total.Median, total.P95})
+		require.Equal(t, []float64{1, 1}, []float64{total.MedianSeconds, total.P95Seconds})
 	})
 }
 
@@ -150,6 +154,6 @@ func TestStatistics_IncludeReports(t *testing.T) {
 		}
 		exit := l.Statistics(sitestats.Query{Token: "ann", Site: "img." + site, Limit: 1}).Sites[0].Exits[0]
 		require.Equal(t, "default/a", exit.Proxy)
-		require.Equal(t, outcomeCounts{sitestats.OK: 1, sitestats.Denied: 1, sitestats.RateLimited: 1}, outcomesOf(exit))
+		require.Equal(t, outcomeCounts{"ok": 1, "denied": 1, "rateLimited": 1}, outcomesOf(exit))
 	})
 }

@@ -23,7 +23,7 @@ import (
 
 // Gateway is the part of *gateway.Gateway that keeps statistics, the latest requests and pauses.
 type Gateway interface {
-	Statistics(q sitestats.Query) sitestats.Report
+	Statistics(q sitestats.Query) v1.Statistics
 	CountReport(grant *access.Grant, domain, exit string, kind v1.ReportKind)
 	Requests(q requestlog.Query) (v1.GatewayRequestList, error)
 	Unpause(host string) v1.Unpaused
@@ -42,8 +42,14 @@ func (h *Handler) localStatistics(ctx context.Context, p openapi.ListSitesParams
 	q.Grant = access.Of(ctx)
 	q.Token = onlyTokenOf(q.Grant)
 	prices := h.Prices(ctx)
-	s := statisticsOf(h.Gateway.Statistics(q), prices)
+	q.Price = prices.Traffic
+	s := h.Gateway.Statistics(q)
 	s.Token = q.Token
+	for i, budget := range s.Budgets {
+		if budget.Provider != "" {
+			s.Budgets[i].Cost, _ = prices.Traffic(map[string]int64{budget.Provider: budget.UsedBytes})
+		}
+	}
 	return s, nil
 }
 

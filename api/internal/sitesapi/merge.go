@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 )
 
@@ -23,7 +23,7 @@ func mergeStatistics(parts []v1.Statistics, order sitestats.Order, limit int) v1
 	var budgets []v1.Budget
 	var unreachable []v1.Gateway
 	for _, part := range parts {
-		merged.Since = earliest(merged.Since, part.Since)
+		merged.Since = timing.Earliest(merged.Since, part.Since)
 		merged.SiteCount = max(merged.SiteCount, part.SiteCount)
 		merged.ForgottenRequests += part.ForgottenRequests
 		addByKey(merged.ProviderBytes, part.ProviderBytes)
@@ -57,7 +57,7 @@ func mergeStatistics(parts []v1.Statistics, order sitestats.Order, limit int) v1
 	}
 	// The sites beyond the gateways' limits have no names here, so with those the count is a lower bound.
 	merged.SiteCount = max(merged.SiteCount, len(merged.Sites))
-	slices.SortFunc(merged.Sites, func(a, b v1.SiteTraffic) int { return compareSites(a, b, order) })
+	slices.SortFunc(merged.Sites, order.CompareSites)
 	merged.Sites = merged.Sites[:min(len(merged.Sites), limit)]
 	return merged
 }
@@ -71,7 +71,7 @@ func mergeSite(parts []v1.SiteTraffic, order sitestats.Order, limit int) v1.Site
 		totals = append(totals, part.Traffic)
 		exits = append(exits, part.Exits...)
 		states = append(states, part.ExitStates...)
-		merged.PausedUntil = latest(merged.PausedUntil, part.PausedUntil)
+		merged.PausedUntil = timing.Latest(merged.PausedUntil, part.PausedUntil)
 		merged.Rate += part.Rate
 		merged.Denied = merged.Denied || part.Denied
 		merged.Signed = merged.Signed || part.Signed
@@ -140,7 +140,7 @@ func mergeRows(rows []v1.Traffic, order sitestats.Order, limit int) []v1.Traffic
 	for _, same := range groupBy(rows, func(t v1.Traffic) string { return t.Name }) {
 		merged = append(merged, sumTraffic(same))
 	}
-	slices.SortFunc(merged, func(a, b v1.Traffic) int { return compareRows(a, b, order) })
+	slices.SortFunc(merged, order.Compare)
 	return merged[:min(len(merged), limit)]
 }
 
@@ -149,10 +149,7 @@ func mergeRows(rows []v1.Traffic, order sitestats.Order, limit int) []v1.Traffic
 // Percentiles cannot be added, so the latencies are the mean of the gateways' own, weighted by their requests.
 // That is close when a load balancer gives each gateway a like share of the same traffic.
 func sumTraffic(parts []v1.Traffic) v1.Traffic {
-	sum := v1.Traffic{
-		Failures: map[string]int64{}, Statuses: map[string]int64{}, Cost: map[string]float64{},
-		RecentRequests: make([]int64, sitestats.Steps), RecentFailures: make([]int64, sitestats.Steps),
-	}
+	sum := sitestats.NoTraffic("")
 	var latencyWeight float64
 	causeFailures := int64(-1)
 	for _, part := range parts {
@@ -168,7 +165,7 @@ func sumTraffic(parts []v1.Traffic) v1.Traffic {
 		addRefusals(&sum, part)
 		addSteps(sum.RecentRequests, part.RecentRequests)
 		addSteps(sum.RecentFailures, part.RecentFailures)
-		sum.FailingSince = earliest(sum.FailingSince, part.FailingSince)
+		sum.FailingSince = timing.Earliest(sum.FailingSince, part.FailingSince)
 
 		failures := sumOf(part.RecentFailures)
 		if part.Cause != "" && failures > causeFailures {
@@ -221,46 +218,10 @@ func mergeUnpaused(parts []v1.Unpaused) v1.Unpaused {
 	var merged v1.Unpaused
 	for _, part := range parts {
 		merged.Site = part.Site
-		merged.PausedUntil = latest(merged.PausedUntil, part.PausedUntil)
+		merged.PausedUntil = timing.Latest(merged.PausedUntil, part.PausedUntil)
 		merged.Exits = max(merged.Exits, part.Exits)
 	}
 	return merged
-}
-
-// compareSites is compareRows, but the order by failures has the paused sites first.
-func compareSites(a, b v1.SiteTraffic, order sitestats.Order) int {
-	aPaused := !a.PausedUntil.IsZero()
-	bPaused := !b.PausedUntil.IsZero()
-	switch {
-	case order != sitestats.ByFailures || aPaused == bPaused:
-		return compareRows(a.Traffic, b.Traffic, order)
-	case aPaused:
-		return -1
-	default:
-		return 1
-	}
-}
-
-// compareRows repeats the order of package sitestats, for rows that have been added up.
-func compareRows(a, b v1.Traffic, order sitestats.Order) int {
-	return cmp.Or(slices.Compare(rank(b, order), rank(a, order)), strings.Compare(a.Name, b.Name))
-}
-
-// rank returns the sort keys of a row, most significant first.
-func rank(t v1.Traffic, order sitestats.Order) []float64 {
-	requests := float64(t.Requests)
-	bytes := float64(t.SentBytes + t.ReceivedBytes)
-	switch order {
-	case sitestats.ByRequests:
-		return []float64{requests, bytes}
-	case sitestats.ByBytes:
-		return []float64{bytes, requests}
-	default:
-		failed := float64(sumOf(t.RecentFailures))
-		recent := float64(sumOf(t.RecentRequests))
-		refused := sitestats.RefusalRank(len(t.LastRefusals) > 0, recent)
-		return []float64{sitestats.FailureRank(failed, recent), failed, refused, recent, requests}
-	}
 }
 
 // groupBy keeps the order in which the keys first appear.
@@ -297,22 +258,4 @@ func sumOf(steps []int64) (sum int64) {
 		sum += n
 	}
 	return sum
-}
-
-// earliest ignores a zero time.
-func earliest(a, b time.Time) time.Time {
-	if a.IsZero() {
-		return b
-	}
-	if b.IsZero() || a.Before(b) {
-		return a
-	}
-	return b
-}
-
-func latest(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/timing"
 )
 
 // maxRobotsFiles is the length of SiteTraffic.Robots.
@@ -24,7 +25,7 @@ func addRefusals(sum *v1.Traffic, part v1.Traffic) {
 		sum.Refusals[rule] += n
 	}
 	for rule, at := range part.LastRefusals {
-		sum.LastRefusals[rule] = latest(sum.LastRefusals[rule], at)
+		sum.LastRefusals[rule] = timing.Latest(sum.LastRefusals[rule], at)
 	}
 }
 

@@ -80,7 +80,7 @@ func TestMergeSite_AddsRefusalsButNotSharedLimits(t *testing.T) {
 func TestStatisticsOf_PricesOnlyTheBudgetOfAProvider(t *testing.T) {
 	t.Parallel()
 	prices := price.ByProvider{"aws": {Currency: "USD", Other: v1.InstancePrice{TrafficPerTB: new(90.0)}}}
-	budgets := statisticsOf(sitestats.Report{Budgets: []v1.Budget{
+	budgets := statisticsOf(v1.Statistics{Budgets: []v1.Budget{
 		{Provider: "aws", UsedBytes: 500e9}, {Provider: v1.ListProvider, UsedBytes: 1e9}, {Token: "aws", UsedBytes: 1e9},
 	}}, prices).Budgets
 	require.InDelta(t, 45, budgets[0].Cost["USD"], 0.001)
@@ -107,5 +107,5 @@ func TestMergeSigning_KeepsTheWorseErrorAndTheLatestTraffic(t *testing.T) {
 func TestStatisticsOf_PassesOnWhatIsWrongWithSignatures(t *testing.T) {
 	t.Parallel()
 	signing := v1.Signing{DirectoryError: "has expired", Unverifiable: true}
-	require.Equal(t, signing, statisticsOf(sitestats.Report{Signing: signing}, nil).Signing)
+	require.Equal(t, signing, statisticsOf(v1.Statistics{Signing: signing}, nil).Signing)
 }

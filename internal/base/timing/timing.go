@@ -1,4 +1,4 @@
-// Package timing runs periodic work, and remembers when something last happened.
+// Package timing runs periodic work, compares times, and remembers when something last happened.
 package timing
 
 import (
@@ -19,6 +19,25 @@ func Every(ctx context.Context, interval time.Duration, f func()) {
 			f()
 		}
 	}
+}
+
+// Latest returns the later of two times.
+func Latest(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// Earliest returns the earlier of two times. It ignores a zero time, which stands for none.
+func Earliest(a, b time.Time) time.Time {
+	if a.IsZero() {
+		return b
+	}
+	if b.IsZero() || a.Before(b) {
+		return a
+	}
+	return b
 }
 
 // Stamp is a time that is safe for concurrent use. The zero value is long ago.

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/timing"
 )
 
 // Bounds of a Claim and a Calendar.
@@ -70,7 +72,7 @@ type entries []entry
 
 func (all entries) expiresAt() (last time.Time) {
 	for _, e := range all {
-		last = later(last, e.freeAt)
+		last = timing.Latest(last, e.freeAt)
 	}
 	return last
 }
@@ -137,7 +139,7 @@ func (all entries) with(added entry, length time.Duration) entries {
 		isAlike := e.gateway == added.gateway && e.kind == added.kind
 		opensWithin := !added.opens.Before(e.opens) && !added.opens.After(e.freeAt)
 		if isAlike && opensWithin {
-			all[i].freeAt = later(e.freeAt, added.freeAt)
+			all[i].freeAt = timing.Latest(e.freeAt, added.freeAt)
 			return all
 		}
 	}

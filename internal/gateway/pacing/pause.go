@@ -3,6 +3,8 @@ package pacing
 import (
 	"strings"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/timing"
 )
 
 const (
@@ -37,11 +39,13 @@ func (p pause) spacing(now time.Time) time.Duration { return p.slowdown.at(now.S
 
 // overAt is when the pause no longer affects any request.
 func (p pause) overAt() time.Time {
-	return later(p.until.Add(p.slowdown.length()), p.recoveredAt())
+	return timing.Latest(p.until.Add(p.slowdown.length()), p.recoveredAt())
 }
 
 // expiresAt is when the pause can no longer affect the next one either.
-func (p pause) expiresAt() time.Time { return later(p.overAt(), p.until.Add(max(p.length, minMemory))) }
+func (p pause) expiresAt() time.Time {
+	return timing.Latest(p.overAt(), p.until.Add(max(p.length, minMemory)))
+}
 
 // wait returns the time until the pause and its slowdown allow a turn.
 func (p pause) wait(kind Kind, now time.Time) time.Duration {

@@ -1,6 +1,10 @@
 package pacing
 
-import "time"
+import (
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/timing"
+)
 
 // Kind is what a turn is for.
 type Kind uint8
@@ -33,15 +37,15 @@ type schedule struct {
 	bookings    uint32 // identifies the latest one
 }
 
-func (s schedule) expiresAt() time.Time { return later(s.nextStart, s.nextRequest) }
+func (s schedule) expiresAt() time.Time { return timing.Latest(s.nextStart, s.nextRequest) }
 
 func (s schedule) wait(kind Kind, now time.Time) time.Duration {
 	due := now
 	if kind != FirstInTunnel {
-		due = later(due, s.nextStart)
+		due = timing.Latest(due, s.nextStart)
 	}
 	if kind != NewTunnel {
-		due = later(due, s.nextRequest)
+		due = timing.Latest(due, s.nextRequest)
 	}
 	return due.Sub(now)
 }
@@ -67,11 +71,4 @@ func (s *schedule) setNext(kind Kind, next time.Time) {
 	if kind != NewTunnel {
 		s.nextRequest = next
 	}
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }

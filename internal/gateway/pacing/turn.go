@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"strings"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/timing"
 )
 
 // Turn is the permission to send one request or keep one tunnel. A nil Turn, for a site that nothing
@@ -147,7 +149,7 @@ func (t *Turn) timeoutError() *TimeoutError {
 		if s.host == t.delay.scope {
 			atHost += time.Duration(len(s.waiting))
 			for _, other := range s.waiting {
-				lastTimeout = later(lastTimeout, other.timesOutAt)
+				lastTimeout = timing.Latest(lastTimeout, other.timesOutAt)
 			}
 		}
 	}

@@ -1,6 +1,10 @@
 package pacing
 
-import "time"
+import (
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/timing"
+)
 
 const (
 	// MaxBurst is the most time that one window takes from its first start to its last.
@@ -61,7 +65,7 @@ type window struct {
 	askAt  time.Time // set if nothing was free
 }
 
-func (w window) expiresAt() time.Time { return later(w.Closes, w.askAt) }
+func (w window) expiresAt() time.Time { return timing.Latest(w.Closes, w.askAt) }
 
 // ForgetWindows makes waiting turns reserve again. Call it when the Calendars that gave their windows may no longer be
 // those that other gateways use.
@@ -120,7 +124,7 @@ func (q *queue) needsWindow(t *Turn, wait time.Duration, now time.Time) bool {
 	if w.asking || wait > reserveAhead || now.Before(w.askAt) {
 		return false
 	}
-	fits := w.includes(later(now.Add(wait), w.Opens))
+	fits := w.includes(timing.Latest(now.Add(wait), w.Opens))
 	endsSoon := w.includes(now) && !now.Before(w.RenewAt)
 	return !fits || (endsSoon && wait > 0)
 }
@@ -128,7 +132,7 @@ func (q *queue) needsWindow(t *Turn, wait time.Duration, now time.Time) bool {
 // waitForWindow returns the time until t may start, or needs a window. This gateway's own limits allow it after wait.
 func (q *queue) waitForWindow(t *Turn, wait time.Duration, now time.Time) time.Duration {
 	w := q.pacer.windows.get(t.windowKey(q.site))
-	start := later(now.Add(wait), w.Opens)
+	start := timing.Latest(now.Add(wait), w.Opens)
 	switch {
 	case w.includes(start):
 		return start.Sub(now)
@@ -148,7 +152,7 @@ func (q *queue) reserveWindow(t *Turn, wait time.Duration, now time.Time) {
 	for _, s := range q.line {
 		if s.waiting[0].windowKey(q.site) == key {
 			turns += len(s.waiting)
-			lastTimeout = later(lastTimeout, s.waiting[len(s.waiting)-1].timesOutAt)
+			lastTimeout = timing.Latest(lastTimeout, s.waiting[len(s.waiting)-1].timesOutAt)
 		}
 	}
 	claim := p.claim(t, wait, turns, lastTimeout.Sub(now))

@@ -3,28 +3,18 @@ package sitestats
 import (
 	"slices"
 	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
 const (
-	// historyLength is how far back a History reaches.
+	// historyLength is how far back a history reaches.
 	historyLength = 24 * time.Hour
 	// totalStep is the step of a token's history, which then takes 4.5 KiB. The total is the sum of those.
 	totalStep = 5 * time.Minute
 	// detailStep is the step of a site's or a proxy's history. There are thousands of those, of 0.8 KiB each.
 	detailStep = 30 * time.Minute
 )
-
-// History is the traffic of the last 24 hours.
-type History struct {
-	Step   time.Duration
-	Points []HistoryPoint // those with traffic, oldest first
-}
-
-// HistoryPoint is the traffic of one step.
-type HistoryPoint struct {
-	At                      time.Time // when the step began
-	Requests, Failed, Bytes int64
-}
 
 // series is the history of one row. Its steps are numbered from the Unix epoch, so that the series of several
 // processes can be added up.
@@ -97,9 +87,9 @@ func (s *series) takeBackOK() {
 }
 
 // historyOf adds up the series of rows, which all have the given step.
-func historyOf(rows []*row, step time.Duration, now time.Time) History {
+func historyOf(rows []*row, step time.Duration, now time.Time) v1.TrafficHistory {
 	sum := newSeries(step)
-	points := make([]HistoryPoint, sum.maxBuckets())
+	points := make([]v1.TrafficPoint, sum.maxBuckets())
 	first := now.Unix()/sum.stepSeconds - sum.maxBuckets() + 1
 	for _, r := range rows {
 		for i, b := range r.history.buckets {
@@ -108,14 +98,14 @@ func historyOf(rows []*row, step time.Duration, now time.Time) History {
 				continue
 			}
 			points[index].Requests += int64(b.requests)
-			points[index].Failed += int64(b.failed)
+			points[index].Failures += int64(b.failed)
 			points[index].Bytes += b.bytes
 		}
 	}
-	history := History{Step: step}
+	history := v1.TrafficHistory{StepSeconds: int(sum.stepSeconds), Points: []v1.TrafficPoint{}}
 	for i, p := range points {
-		if p != (HistoryPoint{}) {
-			p.At = time.Unix((first+int64(i))*sum.stepSeconds, 0)
+		if p != (v1.TrafficPoint{}) {
+			p.At = time.Unix((first+int64(i))*sum.stepSeconds, 0).UTC()
 			history.Points = append(history.Points, p)
 		}
 	}

@@ -8,19 +8,25 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-func sumOf(h History) (sum HistoryPoint) {
+func sumOf(h v1.TrafficHistory) (sum v1.TrafficPoint) {
 	for _, p := range h.Points {
 		sum.Requests += p.Requests
-		sum.Failed += p.Failed
+		sum.Failures += p.Failures
 		sum.Bytes += p.Bytes
 	}
 	return sum
 }
 
-func asPoint(s Summary) HistoryPoint {
-	return HistoryPoint{Requests: s.Requests, Failed: s.Requests - s.Outcomes[OK], Bytes: s.Sent + s.Received}
+func asPoint(s v1.Traffic) v1.TrafficPoint {
+	point := v1.TrafficPoint{Requests: s.Requests, Bytes: s.SentBytes + s.ReceivedBytes}
+	for _, n := range s.Failures {
+		point.Failures += n
+	}
+	return point
 }
 
 func TestHistory_AddsUpToTheTrafficOfADay(t *testing.T) {
@@ -42,12 +48,12 @@ func TestHistory_AddsUpToTheTrafficOfADay(t *testing.T) {
 				report := table.Report(q)
 				require.Equal(t, asPoint(report.Total), sumOf(report.History), q)
 				for _, p := range report.History.Points {
-					require.WithinDuration(t, p.At.Truncate(report.History.Step), p.At, 0)
-					require.LessOrEqual(t, p.Failed, p.Requests)
+					require.WithinDuration(t, p.At.Truncate(time.Duration(report.History.StepSeconds)*time.Second), p.At, 0)
+					require.LessOrEqual(t, p.Failures, p.Requests)
 				}
 			}
 			report := table.Report(Query{Site: "a", Limit: 1})
-			require.Equal(t, asPoint(report.Sites[0].Summary), sumOf(report.History))
+			require.Equal(t, asPoint(report.Sites[0].Traffic), sumOf(report.History))
 		}
 
 		saved := table.Save()

@@ -43,7 +43,7 @@ func (r *row) hasRecentRefusal(now time.Duration) bool {
 	return slices.ContainsFunc(r.refusals, func(c refusalCount) bool { return c.isRecent(now) })
 }
 
-// sumRefusals returns Summary.Refusals and Summary.LastRefusals.
+// sumRefusals returns the Refusals and LastRefusals of a v1.Traffic.
 func (r *reporter) sumRefusals(rows []*row) (counts map[v1.Rule]int64, last map[v1.Rule]time.Time) {
 	var sum row
 	for _, row := range rows {
@@ -63,13 +63,4 @@ func (r *reporter) sumRefusals(rows []*row) (counts map[v1.Rule]int64, last map[
 		}
 	}
 	return counts, last
-}
-
-// RefusalRank is 1 for a row whose recent requests were all refused, and otherwise 0. Without a request to its name,
-// a site that is wholly refused would come last, and a list of the first sites would never say why it is not crawled.
-func RefusalRank(hasRecentRefusal bool, recentRequests float64) float64 {
-	if hasRecentRefusal && recentRequests == 0 {
-		return 1
-	}
-	return 0
 }

@@ -27,7 +27,7 @@ func TestAddRefusal_IsNeitherARequestNorAFailure(t *testing.T) {
 		require.Equal(t, map[v1.Rule]time.Time{v1.RuleRobots: time.Now().UTC()}, site.LastRefusals)
 		require.Zero(t, site.Requests)
 		require.Zero(t, site.FailingSince)
-		require.Zero(t, report.Forgotten)
+		require.Zero(t, report.ForgottenRequests)
 		require.Empty(t, report.History.Points)
 
 		own := table.Report(Query{Token: "bob", Limit: 9})
@@ -64,6 +64,6 @@ func TestRestore_ReadsRowsFromBeforeRefusals(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(`{"tokens": [{"token": "ann", "counts": [0, 5, 1, 0, 0, 0, 2]}]}`), &saved))
 	total := restored(t, saved).Report(Query{}).Total
 	require.EqualValues(t, 8, total.Requests)
-	require.EqualValues(t, 2, total.Outcomes[NotSent])
+	require.EqualValues(t, 2, total.Failures["notSent"])
 	require.Empty(t, total.Refusals)
 }

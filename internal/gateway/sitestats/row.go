@@ -8,7 +8,7 @@ import (
 const (
 	// Step is the time that one Point covers.
 	Step = 30 * time.Second
-	// Steps is the number of Points in a Summary. Together they are the recent traffic.
+	// Steps is the number of Points in a row. Together they are the recent traffic.
 	Steps = 20
 	// latencySamples is how many of a row's latest latencies are kept.
 	latencySamples = 64

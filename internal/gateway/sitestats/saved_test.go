@@ -38,9 +38,9 @@ func TestRestore_GivesTheSameReport(t *testing.T) {
 			}
 			saved := table.Save()
 			<-time.After(time.Duration(seed) * 2 * Step) // the gateway is down
-			want, err := json.Marshal(table.Report(Query{Limit: 9}))
+			want, err := json.Marshal(table.Report(Query{Limit: 9, Price: priceByProvider}))
 			require.NoError(t, err)
-			got, err := json.Marshal(restored(t, saved).Report(Query{Limit: 9}))
+			got, err := json.Marshal(restored(t, saved).Report(Query{Limit: 9, Price: priceByProvider}))
 			require.NoError(t, err)
 			require.JSONEq(t, string(want), string(got))
 		})

@@ -9,20 +9,38 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-func names(summaries []Summary) (names []string) {
+func names(summaries []v1.Traffic) (names []string) {
 	for _, s := range summaries {
 		names = append(names, s.Name)
 	}
 	return names
 }
 
-func siteNames(r Report) (names []string) {
+func siteNames(r v1.Statistics) (names []string) {
 	for _, s := range r.Sites {
 		names = append(names, s.Name)
 	}
 	return names
+}
+
+func recentOf(traffic v1.Traffic) (points [Steps]Point) {
+	for i := range points {
+		points[i] = Point{Requests: uint32(traffic.RecentRequests[i]), Failed: uint32(traffic.RecentFailures[i])}
+	}
+	return points
+}
+
+// priceByProvider bills each byte as 1 in a currency that is named for its provider.
+func priceByProvider(providerBytes map[string]int64) (cost map[string]float64, unpriced int64) {
+	cost = map[string]float64{}
+	for provider, n := range providerBytes {
+		cost[provider] = float64(n)
+	}
+	return cost, 0
 }
 
 func (t *Table) repeat(n int, s Sample) {
@@ -62,13 +80,14 @@ func TestReport_ShowsATokenOnlyItsOwnTraffic(t *testing.T) {
 				shared.Add(Sample{Token: "bob", Site: site, Exit: exit, Outcome: Denied, Latency: time.Hour, Received: 7})
 			}
 		}
-		require.Equal(t, alone.Report(Query{Limit: 9}), shared.Report(Query{Token: "ann", Limit: 9}))
+		want := alone.Report(Query{Limit: 9, Price: priceByProvider})
+		require.Equal(t, want, shared.Report(Query{Token: "ann", Limit: 9, Price: priceByProvider}))
 
 		all := shared.Report(Query{Limit: 9})
 		require.Equal(t, []string{"bob", "ann"}, names(all.Tokens))
-		shop := shared.Report(Query{Site: "shop", Limit: 9}).Sites[0]
+		shop := shared.Report(Query{Site: "shop", Limit: 9, Price: priceByProvider}).Sites[0]
 		require.Equal(t, []string{"list/1", "192.0.2.1"}, names(shop.Exits))
-		require.Equal(t, map[string]int64{"aws": 12, "": 7}, shop.ProviderBytes)
+		require.Equal(t, map[string]float64{"aws": 12, "": 7}, shop.Cost)
 	})
 }
 
@@ -98,17 +117,17 @@ func TestReport_NamesTheCauseOfTheLatestFailures(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		table := New()
-		causeAfter := func(d time.Duration, n int, o Outcome) Outcome {
+		causeAfter := func(d time.Duration, n int, o Outcome) string {
 			<-time.After(d)
 			table.repeat(n, Sample{Outcome: o})
 			return table.Report(Query{}).Total.Cause
 		}
-		require.Equal(t, RateLimited, causeAfter(0, 1000, RateLimited))
-		require.Equal(t, RateLimited, causeAfter(0, 1, Denied))
-		require.Equal(t, Denied, causeAfter(0, causeSamples/2, Denied))
-		require.Equal(t, Denied, causeAfter(recovery, 1, OK), "it is still in the chart")
-		require.Equal(t, SiteError, causeAfter(0, 1, SiteError))
-		require.Equal(t, NoOutcome, causeAfter(Steps*Step, 1, OK))
+		require.Equal(t, "rateLimited", causeAfter(0, 1000, RateLimited))
+		require.Equal(t, "rateLimited", causeAfter(0, 1, Denied))
+		require.Equal(t, "denied", causeAfter(0, causeSamples/2, Denied))
+		require.Equal(t, "denied", causeAfter(recovery, 1, OK), "it is still in the chart")
+		require.Equal(t, "siteError", causeAfter(0, 1, SiteError))
+		require.Empty(t, causeAfter(Steps*Step, 1, OK))
 	})
 }
 
@@ -120,8 +139,9 @@ func TestAdd_ReportTurnsASuccessIntoAFailure(t *testing.T) {
 		<-time.After(Step)
 		table.repeat(3, Sample{Outcome: Denied, Reported: true})
 		total := table.Report(Query{}).Total
-		require.Equal(t, [outcomes]int64{Denied: 3}, total.Outcomes)
-		require.Equal(t, [Steps]Point{Steps - 1: {3, 3}}, total.Recent)
+		require.Equal(t, map[string]int64{"denied": 3}, total.Failures)
+		require.EqualValues(t, 3, total.Requests)
+		require.Equal(t, [Steps]Point{Steps - 1: {3, 3}}, recentOf(total))
 	})
 }
 
@@ -132,12 +152,12 @@ func TestReport_ChartsRecentRequests(t *testing.T) {
 		table.repeat(7, Sample{Outcome: OK})
 		<-time.After((Steps - 1) * Step)
 		table.repeat(2, Sample{Outcome: ExitError})
-		require.Equal(t, [Steps]Point{0: {7, 0}, Steps - 1: {2, 2}}, table.Report(Query{}).Total.Recent)
+		require.Equal(t, [Steps]Point{0: {7, 0}, Steps - 1: {2, 2}}, recentOf(table.Report(Query{}).Total))
 		<-time.After(2 * Step)
-		require.Equal(t, [Steps]Point{Steps - 3: {2, 2}}, table.Report(Query{}).Total.Recent)
+		require.Equal(t, [Steps]Point{Steps - 3: {2, 2}}, recentOf(table.Report(Query{}).Total))
 		<-time.After(24 * time.Hour)
 		total := table.Report(Query{}).Total
-		require.Zero(t, total.Recent)
+		require.Zero(t, recentOf(total))
 		require.EqualValues(t, 9, total.Requests)
 	})
 }
@@ -151,8 +171,8 @@ func TestReport_HasTheLatencyOfTheLatestResponses(t *testing.T) {
 	}
 	table.repeat(1000, Sample{Outcome: ExitError})
 	total := table.Report(Query{}).Total
-	require.Equal(t, 32*time.Millisecond, total.Median)
-	require.Equal(t, 61*time.Millisecond, total.P95)
+	require.InDelta(t, 0.032, total.MedianSeconds, 0)
+	require.InDelta(t, 0.061, total.P95Seconds, 0)
 }
 
 func TestReport_RanksPausedSitesAndThenTheShareOfFailures(t *testing.T) {
@@ -168,7 +188,7 @@ func TestReport_RanksPausedSitesAndThenTheShareOfFailures(t *testing.T) {
 	require.Equal(t, []string{"paused", "silent", "shut", "rare", "busy"}, siteNames(table.Report(q)))
 	q.Token = "ann"
 	require.Equal(t, []string{"paused", "shut", "rare", "busy"}, siteNames(table.Report(q)))
-	require.Equal(t, until, table.Report(q).Sites[0].PausedUntil)
+	require.Equal(t, until.UTC(), table.Report(q).Sites[0].PausedUntil)
 }
 
 func TestReport_HasTheRateOfTheLastMinute(t *testing.T) {
@@ -176,13 +196,13 @@ func TestReport_HasTheRateOfTheLastMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := New()
 		for range 100 {
-			table.repeat(3, Sample{Outcome: OK})
-			table.Add(Sample{Outcome: NotSent})
+			table.repeat(3, Sample{Site: "shop", Outcome: OK})
+			table.Add(Sample{Site: "shop", Outcome: NotSent})
 			<-time.After(time.Second)
 		}
-		require.InDelta(t, 3, table.Report(Query{}).Total.Rate, 0.01)
+		require.InDelta(t, 3, table.Report(Query{Limit: 1}).Sites[0].Rate, 0.01)
 		<-time.After(3 * Step)
-		require.Zero(t, table.Report(Query{}).Total.Rate)
+		require.Zero(t, table.Report(Query{Limit: 1}).Sites[0].Rate)
 	})
 }
 
@@ -194,8 +214,8 @@ func TestReport_BoundsTheStatusesOfARow(t *testing.T) {
 	}
 	statuses := table.Report(Query{}).Total.Statuses
 	require.Len(t, statuses, maxStatuses+1)
-	require.EqualValues(t, 2, statuses[200])
-	require.EqualValues(t, 2*(800-maxStatuses), statuses[OtherStatus])
+	require.EqualValues(t, 2, statuses["200"])
+	require.EqualValues(t, 2*(800-maxStatuses), statuses["other"])
 	require.Equal(t, statuses, restored(t, table.Save()).Report(Query{}).Total.Statuses)
 }
 
@@ -208,12 +228,13 @@ func TestReport_FollowsAProxyOverItsExits(t *testing.T) {
 	table.Add(Sample{Token: "bob", Site: "news", Exit: Exit{ID: "shared"}, Outcome: Denied, Reported: true})
 
 	report := table.Report(Query{Proxy: "default/a", Limit: 9, Paused: map[string]time.Time{"other": time.Now()}})
-	require.Equal(t, [outcomes]int64{OK: 2, Denied: 1}, report.Total.Outcomes)
+	require.Equal(t, map[string]int64{"denied": 1}, report.Total.Failures)
+	require.EqualValues(t, 3, report.Total.Requests)
 	require.Equal(t, []string{"news", "shop"}, siteNames(report))
 	require.Equal(t, []string{"shared", "first"}, names(report.Exits))
 	require.Equal(t, []string{"bob", "ann"}, names(report.Tokens))
-	require.Equal(t, HistoryPoint{Requests: 3, Failed: 1}, sumOf(report.History))
-	require.Zero(t, report.Forgotten)
+	require.Equal(t, v1.TrafficPoint{Requests: 3, Failures: 1}, sumOf(report.History))
+	require.Zero(t, report.ForgottenRequests)
 	require.EqualValues(t, 1, table.Report(Query{Proxy: "default/a", Token: "ann"}).Total.Requests)
 }
 
@@ -241,12 +262,12 @@ func TestTable_StaysSmallAndExactAtAMillionSites(t *testing.T) {
 	grown := heapBytes() - before
 	require.Less(t, grown, int64(20<<20))
 	report := table.Report(Query{Limit: 1})
-	require.EqualValues(t, sites, report.Total.Received)
-	require.EqualValues(t, sites/1000, report.Sites[0].Outcomes[Denied])
-	require.EqualValues(t, sites-(maxSites-1), report.Forgotten)
+	require.EqualValues(t, sites, report.Total.ReceivedBytes)
+	require.EqualValues(t, sites/1000, report.Sites[0].Failures["denied"])
+	require.EqualValues(t, sites-(maxSites-1), report.ForgottenRequests)
 }
 
 func TestFailureRank_PutsALoneFailureBetweenFailingAndWorkingSites(t *testing.T) {
 	t.Parallel()
-	require.IsDecreasing(t, []float64{FailureRank(5, 5), FailureRank(600, 1000), FailureRank(1, 1), FailureRank(10, 1000)})
+	require.IsDecreasing(t, []float64{failureRank(5, 5), failureRank(600, 1000), failureRank(1, 1), failureRank(10, 1000)})
 }

@@ -1,5 +1,7 @@
 package sitestats
 
+import "strconv"
+
 // OtherStatus stands for the statuses that a row has no room for.
 const OtherStatus = 0
 
@@ -12,6 +14,14 @@ type statusCounts []statusCount
 type statusCount struct {
 	status int
 	n      int64
+}
+
+// name returns the key in v1.Traffic.Statuses.
+func (c statusCount) name() string {
+	if c.status == OtherStatus {
+		return "other"
+	}
+	return strconv.Itoa(c.status)
 }
 
 func (c *statusCounts) add(status int, n int64) {

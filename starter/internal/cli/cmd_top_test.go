@@ -25,7 +25,7 @@ import (
 // countingGateway reports a table as if it had started three hours before noon.
 type countingGateway struct{ *sitestats.Table }
 
-func (g countingGateway) Statistics(q sitestats.Query) sitestats.Report {
+func (g countingGateway) Statistics(q sitestats.Query) v1.Statistics {
 	r := g.Report(q)
 	r.Since = noon.Add(-3 * time.Hour)
 	for i := range r.Sites {

@@ -46,8 +46,8 @@ func serve(t *testing.T, f *fakeFleet, keys server.Keys) string {
 			return v1.ProviderList{
 				Configuration: v1.ProviderConfiguration{State: v1.ConfigurationLoaded},
 				Items: []v1.Provider{
-					{Name: "gcp-eu", Type: "gcp", Prices: prices("USD", 7, 110)},
-					{Name: "kvm-rack1", Type: "kvm", Prices: prices("", 0, 0)},
+					{Name: "gcp-eu", Type: "gcp", Prices: crawlPrices["gcp-eu"]},
+					{Name: "kvm-rack1", Type: "kvm", Prices: crawlPrices["kvm-rack1"]},
 					{Name: "pods", Type: "kubernetes"},
 				},
 			}, true

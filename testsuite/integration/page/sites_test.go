@@ -18,6 +18,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
+	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/testsuite/harness/browser"
 )
 
@@ -30,18 +31,20 @@ func prices(currency string, instance, perTB float64) *v1.ProviderPrices {
 	}
 }
 
+var crawlPrices = price.ByProvider{"gcp-eu": prices("USD", 7, 110), "kvm-rack1": prices("", 0, 0)}
+
 const pausedSite = "news.example"
 
 // recordedGateway serves a simulated crawl, during which pausedSite has asked for a pause.
 type recordedGateway struct {
 	// reports were taken at the end of the crawl, by the selected site or proxy.
-	reports     map[string]sitestats.Report
+	reports     map[string]v1.Statistics
 	requests    *requestlog.Log
 	pausedUntil time.Time
 	unpaused    atomic.Bool
 }
 
-func (g *recordedGateway) Statistics(q sitestats.Query) sitestats.Report {
+func (g *recordedGateway) Statistics(q sitestats.Query) v1.Statistics {
 	report := g.reports[q.Site+q.Proxy]
 	report.Sites = slices.Clone(report.Sites)
 	for i := range report.Sites {
@@ -93,7 +96,7 @@ func fakeStatistics(t *testing.T) *recordedGateway {
 	t.Helper()
 	now := time.Now()
 	g := &recordedGateway{
-		reports: map[string]sitestats.Report{}, requests: requestlog.New(), pausedUntil: now.Add(10 * time.Minute),
+		reports: map[string]v1.Statistics{}, requests: requestlog.New(), pausedUntil: now.Add(10 * time.Minute),
 	}
 	synctest.Test(t, func(*testing.T) {
 		<-time.After(time.Until(now.Add(-crawlSteps * sitestats.Step))) // moves the fake clock to the present
@@ -106,10 +109,10 @@ func fakeStatistics(t *testing.T) *recordedGateway {
 		}
 		paused := map[string]time.Time{pausedSite: g.pausedUntil}
 		for _, site := range []string{"", "shop.example", pausedSite, longSite} {
-			g.reports[site] = table.Report(sitestats.Query{Site: site, Limit: 50, Paused: paused})
+			g.reports[site] = table.Report(sitestats.Query{Site: site, Limit: 50, Paused: paused, Price: crawlPrices.Traffic})
 		}
 		for _, exit := range crawlExits[:4] {
-			g.reports[exit.Proxy] = table.Report(sitestats.Query{Proxy: exit.Proxy, Limit: 50})
+			g.reports[exit.Proxy] = table.Report(sitestats.Query{Proxy: exit.Proxy, Limit: 50, Price: crawlPrices.Traffic})
 		}
 	})
 	for i, exit := range crawlExits {

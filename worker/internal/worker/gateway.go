@@ -135,7 +135,7 @@ type gatewayStatistics struct {
 	saveState func()
 }
 
-func (s gatewayStatistics) Statistics(q sitestats.Query) sitestats.Report {
+func (s gatewayStatistics) Statistics(q sitestats.Query) v1.Statistics {
 	return s.gateway.Load().Statistics(q)
 }
 
