@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
-	"unicode"
+
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 const (
@@ -47,19 +48,14 @@ func Quoted(label, text string) string {
 // Clean returns text as one printable line of limited length. It drops the workflow's
 // note about the next attempt, which Explanation.Next covers.
 func Clean(text string) string {
-	text = strings.Join(strings.Fields(text), " ")
+	text = plaintext.PrintableLine(text)
 	for _, suffix := range []string{
 		"; next attempt at ", "; retrying until ", "; fix the spec or the provider configuration",
 		"; no more calls until ", "; looking again until ", // before workflow version 10
 	} {
 		text, _, _ = strings.Cut(text, suffix)
 	}
-	runes := []rune(strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return unicode.ReplacementChar
-		}
-		return r
-	}, text))
+	runes := []rune(text)
 	if len(runes) > maxQuotedRunes {
 		return string(runes[:maxQuotedRunes]) + "…"
 	}

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"net"
 	"strconv"
-	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // Address returns the ip:port of p's instance, or "" if it has no IP yet.
@@ -101,5 +101,5 @@ func Stall(p v1.Pool) string {
 		return ""
 	}
 	c, _ := p.Status.Condition(v1.ConditionStalled)
-	return strings.Join(strings.Fields(c.Reason+": "+c.Message), " ")
+	return plaintext.CollapseSpace(c.Reason + ": " + c.Message)
 }

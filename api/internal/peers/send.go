@@ -144,6 +144,5 @@ func (r response) refusal() error {
 
 // printable turns text that a peer may have chosen into an error of one short line.
 func printable(text string) error {
-	line := strings.Join(strings.Fields(problem.Truncate(text, maxErrorRunes)), " ")
-	return errors.New(plaintext.Escape(line))
+	return errors.New(plaintext.OneLine(problem.Truncate(text, maxErrorRunes)))
 }
