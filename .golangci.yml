@@ -188,7 +188,7 @@ linters:
         # Test code stays out of the binaries.
         product:
           list-mode: lax
-          files: ["$all", "!${base-path}/testsuite/**", "!${base-path}/tools/**", "!$test"]
+          files: ["$all", "!${base-path}/testsuite/**", "!${base-path}/tools/**", "!**/foldertest/*", "!$test"]
           deny:
             - pkg: github.com/egressfleet/egressfleet/testsuite
             - pkg: github.com/egressfleet/egressfleet/tools

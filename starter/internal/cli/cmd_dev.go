@@ -2,12 +2,15 @@ package cli
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/egressfleet/egressfleet/starter/internal/env"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/dev"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
 const devHelp = `Start a Temporal dev server and a worker with the gateway, apply two sample proxies and, on
@@ -29,7 +32,7 @@ func (a *app) devCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "dev", Short: "Run a fleet with sample proxies on this machine", Long: devHelp, Args: onlySubcommands,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			settings, err := standalone.RunSettings(providers, proxies, strings.Fields(beside))
+			settings, err := dev.RunSettings(providers, proxies, strings.Fields(beside))
 			if err != nil {
 				return usageError{err}
 			}
@@ -37,7 +40,7 @@ func (a *app) devCommand() *cobra.Command {
 			if err != nil {
 				return usageError{err}
 			}
-			return standalone.Run(cmd.Context(), settings, keys, a.Out)
+			return dev.Run(cmd.Context(), settings, keys, a.Out)
 		},
 	}
 	flags := cmd.Flags()
@@ -55,11 +58,15 @@ func (a *app) devCleanCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "clean", Short: "Delete the dev fleet's instances and state", Long: devCleanHelp, Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			settings, err := standalone.CleanSettings(file, forget...)
+			dir, err := statedir.DevPath(os.Getenv)
+			if err == nil && file != "" {
+				file, err = filepath.Abs(file)
+			}
 			if err != nil {
 				return usageError{err}
 			}
-			return forgetUsage(cmd, standalone.Clean(cmd.Context(), settings, a.Out))
+			opts := cleanup.CleanOptions{Dir: dir, Providers: file, Forget: forget}
+			return forgetUsage(cmd, cleanup.Clean(cmd.Context(), opts, a.Out))
 		},
 	}
 	cmd.Flags().StringVar(&file, "providers", "", "providers file to use if the recorded ones do not find the instances")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,7 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 )
 
 const identityCreateHelp = `Write a new Ed25519 key as PKCS #8 PEM into FILE, by default identity.key, and print the
@@ -81,14 +82,14 @@ func identityText(w folder.WrittenKey, keyID string) string {
 	if w.IgnoreFile != "" {
 		fmt.Fprintf(&b, "Added %s to %s.\n", filepath.Base(w.Key), w.IgnoreFile)
 	}
-	settings := "the worker's settings"
+	where := "the worker's settings"
 	key := w.Key
 	if w.Folder != "" { // a relative path lets the folder move
-		settings = filepath.Join(w.Folder, folder.SettingsFile)
+		where = filepath.Join(w.Folder, folder.SettingsFile)
 		key, _ = filepath.Rel(w.Folder, key) // both are absolute
 	}
 	fmt.Fprintf(&b, "\nAdd this under \"gateway:\" in %s, with a site of your own as the directory:\n"+
-		"  identity:\n    directory: https://bot.example\n    keys:\n      - %s\n", settings, yamlPath(key))
+		"  identity:\n    directory: https://bot.example\n    keys:\n      - %s\n", where, yamlPath(key))
 	b.WriteString("If there is a key already, add this one after it, and move it first once it is published.\n" +
 		"\nThen publish what \"egressfleet identity directory\" prints, and give sites sign: true in gateway.sites.\n")
 	return b.String()
@@ -158,13 +159,13 @@ func (o directoryOptions) identity(dir string) (id *botauth.Identity, err error)
 	if err := folder.Enter(dir); err != nil {
 		return nil, fmt.Errorf("%w; without one, give --key and --directory", err)
 	}
-	settings, err := standalone.LoadFolder()
+	cfg, err := settings.LoadFolder(os.Environ())
 	if err != nil {
 		return nil, err
 	}
-	id.Origin = cmp.Or(id.Origin, settings.Gateway.Identity.Directory)
+	id.Origin = cmp.Or(id.Origin, cfg.Gateway.Identity.Directory)
 	if len(id.Keys) == 0 {
-		configured, err := settings.Gateway.Identity.Open()
+		configured, err := cfg.Gateway.Identity.Open()
 		if err != nil {
 			return nil, err
 		}

@@ -17,7 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/policy/labelselector"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/tokens"
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
@@ -142,7 +142,7 @@ func (o *tokenOptions) checkRestrictions(cmd *cobra.Command) error {
 
 // folderTokensFile returns the file that the fleet of the working directory uses, or else the usual name.
 func folderTokensFile() string {
-	cfg, _ := standalone.LoadFolder() // a mistake in another setting must not keep a token from being revoked
+	cfg, _ := settings.LoadFolder(os.Environ()) // a mistake in another setting must not keep a token from being revoked
 	return cmp.Or(cfg.API.TokensFile, defaultTokensFile)
 }
 

@@ -7,7 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/up"
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
@@ -48,7 +49,7 @@ func (a *app) upCommand() *cobra.Command {
 			if err := folder.Enter(folderArg(args)); err != nil {
 				return usagef("%s: %w", cmd.CommandPath(), err)
 			}
-			return standalone.Up(cmd.Context(), a.Out)
+			return up.Run(cmd.Context(), a.Out)
 		},
 	}
 }
@@ -61,14 +62,14 @@ func (a *app) restartCommand() *cobra.Command {
 			if err := folder.Enter(folderArg(args)); err != nil {
 				return usagef("%s: %w", cmd.CommandPath(), err)
 			}
-			return standalone.Restart(cmd.Context(), a.Out)
+			return up.Restart(cmd.Context(), a.Out)
 		},
 	}
 }
 
 func (a *app) downCommand() *cobra.Command {
 	var yes bool
-	var opts standalone.DownOptions
+	var opts cleanup.DownOptions
 	cmd := &cobra.Command{
 		Use: "down [DIR]", Short: "Delete all instances of a fleet folder", Long: downHelp,
 		Args: usage(cobra.MaximumNArgs(1)),
@@ -85,7 +86,7 @@ func (a *app) downCommand() *cobra.Command {
 			if len(args) > 0 {
 				opts.Dir = args[0]
 			}
-			return forgetUsage(cmd, standalone.Down(cmd.Context(), opts, a.Out))
+			return forgetUsage(cmd, cleanup.Down(cmd.Context(), opts, a.Out))
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
@@ -95,7 +96,7 @@ func (a *app) downCommand() *cobra.Command {
 
 // forgetUsage turns an unknown name in --forget into a usage error.
 func forgetUsage(cmd *cobra.Command, err error) error {
-	if errors.Is(err, standalone.ErrUnknownProvider) {
+	if errors.Is(err, cleanup.ErrUnknownProvider) {
 		return usagef("%s: %w", cmd.CommandPath(), err)
 	}
 	return err

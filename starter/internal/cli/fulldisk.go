@@ -6,7 +6,6 @@ import (
 
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone"
 )
 
 // checkDisk returns an error if t selects a fleet that "up" or "dev" runs from the working
@@ -20,7 +19,7 @@ func checkDisk(t Temporal) error {
 	case os.Getenv("TEMPORAL_ADDRESS") != "":
 		return nil
 	default:
-		return standalone.CheckRunningDisk()
+		return disk.CheckRunningDev()
 	}
 }
 
@@ -34,7 +33,7 @@ func (a *app) mindingDisk(request func() error) error {
 	check := func() error {
 		full := a.CheckDisk(a.temporal)
 		if full != nil && !warned {
-			a.warn("%v; %s", full, standalone.FullDiskAdvice)
+			a.warn("%v; %s", full, disk.FullAdvice)
 			warned = true
 		}
 		return full

@@ -13,7 +13,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 	"github.com/egressfleet/egressfleet/testsuite/harness/guest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
@@ -35,7 +35,7 @@ func TestCheck_PassesANewFolderAndCreatesNothing(t *testing.T) {
 }
 
 func (f *fixture) occupyAPIPort() {
-	cfg, err := standalone.LoadFolder()
+	cfg, err := settings.LoadFolder(os.Environ())
 	require.NoError(f, err)
 	l, err := new(net.ListenConfig).Listen(f.Context(), "tcp", cfg.API.Address())
 	require.NoError(f, err)

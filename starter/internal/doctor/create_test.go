@@ -24,7 +24,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/doctor"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/trial"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
 )
@@ -105,7 +106,7 @@ func (f *fixture) change(c changed) {
 func TestCreate_PassesBesideAFleetAndLeavesItAlone(t *testing.T) {
 	onEachBackend(t, func(t *testing.T, providerType string) {
 		f := newFixture(t, providerType)
-		cfg, err := standalone.LoadFolder()
+		cfg, err := settings.LoadFolder(os.Environ())
 		require.NoError(t, err)
 		entries, err := registry.LoadFile("providers.yaml")
 		require.NoError(t, err)
@@ -239,7 +240,7 @@ func TestCreate_RemovesTheFirewallWhenGCERejectsTheInsert(t *testing.T) {
 
 func TestCreate_NeedsOnlyTheFleetsRoleOnKubernetes(t *testing.T) {
 	f := newFixture(t, "local")
-	cfg, err := standalone.LoadFolder()
+	cfg, err := settings.LoadFolder(os.Environ())
 	require.NoError(t, err)
 	cluster := kubeapi.New(t, kubeapi.Rules(t, filepath.Join(packageDir, "../../../deploy/kubernetes/rbac.yaml"),
 		cfg.Installation))
@@ -420,7 +421,7 @@ func TestCreate_ExcludesASecondDoctorAndDown(t *testing.T) {
 		require.Regexp(t, `earlier test: another "egressfleet doctor" is testing`,
 			f.findings(second, providers.FindingWarning))
 		require.ErrorIs(t, second.Create(t.Context(), t.Context()), trial.ErrRunning)
-		require.ErrorIs(t, standalone.Down(t.Context(), standalone.DownOptions{}, io.Discard), trial.ErrRunning)
+		require.ErrorIs(t, cleanup.Down(t.Context(), cleanup.DownOptions{}, io.Discard), trial.ErrRunning)
 	}
 	f.requireSteps(f.create(t.Context()))
 	f.requireNothingLeft()

@@ -12,13 +12,12 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/activities/probe"
-	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/policy/healthrule"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 )
 
 // Options configures a Doctor. The zero value is valid.
@@ -43,7 +42,7 @@ type Doctor struct {
 	report   Report
 	redactor redactor
 
-	config   config.Config
+	config   settings.Folder
 	secrets  secrets.Store
 	target   probe.Target // health.target
 	backends []*backend
@@ -128,7 +127,7 @@ func failed(subject, message, fix string) providers.Finding {
 
 func (d *Doctor) checkSettings() {
 	var err error
-	if d.config, err = standalone.LoadFolder(); err != nil {
+	if d.config, err = settings.LoadFolder(os.Environ()); err != nil {
 		d.add("", failed("settings", err.Error(),
 			"correct "+folder.SettingsFile+"; the providers, tokens, secrets and ports cannot be checked until then"))
 		return

@@ -18,7 +18,6 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone"
 	"github.com/egressfleet/egressfleet/starter/internal/tokens"
 )
 
@@ -112,7 +111,7 @@ func (d *Doctor) checkMachine(ctx context.Context) {
 	}
 	if running, isFolder, err := folder.Current(); isFolder && err == nil {
 		d.add("", diagnosis.Pass("ports", fmt.Sprintf("this fleet is running (process %d)", running.PID)))
-	} else if err := standalone.CheckPorts(ctx, d.config); err != nil {
+	} else if err := d.config.CheckPorts(ctx); err != nil {
 		d.add("", failed("ports", err.Error(), "stop the other program, or choose other ports in "+folder.SettingsFile))
 	} else {
 		d.add("", diagnosis.Pass("ports", "all are free"))

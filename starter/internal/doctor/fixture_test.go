@@ -24,7 +24,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/cli"
 	"github.com/egressfleet/egressfleet/starter/internal/doctor"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ec2fake"
@@ -143,7 +143,7 @@ func (f *fixture) startBackend(providerType string) {
 		original := f.read("providers.yaml")
 		f.Cleanup(func() { // stops any proxy that is left
 			f.write("providers.yaml", original)
-			_ = standalone.Down(context.Background(), standalone.DownOptions{}, io.Discard)
+			_ = cleanup.Down(context.Background(), cleanup.DownOptions{}, io.Discard)
 		})
 		return
 	}

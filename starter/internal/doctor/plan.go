@@ -12,7 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers/hetzner"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 )
 
 // use is a Proxy of the Pool file, or one entry of a Pool's spread.
@@ -35,7 +35,7 @@ type use struct {
 }
 
 func (d *Doctor) checkPoolFile() {
-	entries, err := standalone.LoadPoolFile()
+	entries, err := settings.LoadPoolFile()
 	switch {
 	case err != nil:
 		d.add("", failed("pool", err.Error(), "correct "+folder.PoolFile+"; its secrets, quota and cost cannot be "+

@@ -1,0 +1,167 @@
+// Package apply applies a manifest when a fleet starts, and remembers what it has applied.
+package apply
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"strings"
+	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/starter/internal/manifest"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+)
+
+// Record maps the name of each object that a run has applied to a digest of its document.
+// It tells an object that the user has deleted from one that was never created.
+type Record map[string]string
+
+// LoadRecord returns an empty record if nothing has been applied.
+func LoadRecord(state *statedir.Dir) (Record, error) {
+	record := Record{}
+	text, err := limitfile.Read(state.Path(statedir.AppliedFile), statedir.MaxFileBytes)
+	if err == nil {
+		err = json.Unmarshal(text, &record)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s: %w", state.Path(statedir.AppliedFile), err)
+	}
+	return record, nil
+}
+
+// Update records e, and reports whether it differs from the last record.
+func (a Record) Update(e manifest.Entry) (changed bool, _ error) {
+	e.Source = "" // moving a document does not change it
+	text, err := json.Marshal(e)
+	sum := sha256.Sum256(text)
+	last := a[e.Name()]
+	a[e.Name()] = hex.EncodeToString(sum[:])
+	return last != a[e.Name()], err
+}
+
+// EditPolicy decides the fate of an object that was changed through the CLI or the API while its
+// document stayed the same.
+type EditPolicy bool
+
+// The values of EditPolicy.
+const (
+	KeepEdits EditPolicy = false
+	UndoEdits EditPolicy = true
+)
+
+// Timeout bounds the attempts to apply one document.
+const Timeout = time.Minute
+
+// Options configures Manifest.
+type Options struct {
+	State *statedir.Dir
+	Edits EditPolicy
+	Logf  func(format string, args ...any)
+}
+
+// Manifest applies new and changed documents. An object that the user has deleted stays deleted until its document
+// changes. A document that fails does not hold up the others, and is tried again at the next start.
+//
+// It returns the documents whose objects exist, also with an error.
+func Manifest(
+	ctx context.Context, client *fleet.Client, entries []manifest.Entry, opts Options,
+) (applied []manifest.Entry, _ error) {
+	record, err := LoadRecord(opts.State)
+	if err != nil {
+		return nil, err
+	}
+	var errs []error
+	for _, e := range entries {
+		next := maps.Clone(record)
+		wanted, err := next.apply(ctx, client, e, opts.Edits)
+		switch {
+		case err != nil:
+			errs = append(errs, fmt.Errorf("%s: %w", e.Name(), err))
+			continue
+		case wanted:
+			applied = append(applied, e)
+		default:
+			opts.Logf("  %s was deleted, and is not created again", e.Name())
+		}
+		record = next
+	}
+	errs = append(errs, statedir.WriteJSON(opts.State.Path(statedir.AppliedFile), record))
+	return applied, errors.Join(errs...)
+}
+
+// apply records e and applies it if needed. wanted is false if the user has deleted its object.
+func (a Record) apply(
+	ctx context.Context, client *fleet.Client, e manifest.Entry, policy EditPolicy,
+) (wanted bool, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	changed, err := a.Update(e)
+	if err != nil {
+		return false, err
+	}
+	if !changed {
+		found, err := exists(ctx, client, e)
+		if err != nil || !found || policy == KeepEdits {
+			return found, err
+		}
+	}
+	return true, applyEntry(ctx, client, e)
+}
+
+// exists reports whether an object exists and is not being deleted.
+func exists(ctx context.Context, client *fleet.Client, e manifest.Entry) (found bool, _ error) {
+	m := e.Metadata()
+	err := wait.Poll(ctx, func(ctx context.Context) (err error) {
+		if e.Pool != nil {
+			var p v1.Pool
+			p, err = client.GetPool(ctx, m.Namespace, m.Name)
+			found = err == nil && p.Status.Phase != v1.PoolDeleting
+		} else {
+			var p v1.Proxy
+			p, err = client.Get(ctx, m.Namespace, m.Name)
+			found = err == nil && p.Status.Phase != v1.PhaseDeleting
+		}
+		if errors.Is(err, fleet.ErrNotFound) {
+			return nil
+		}
+		return err
+	})
+	return found, err
+}
+
+func applyEntry(ctx context.Context, client *fleet.Client, e manifest.Entry) error {
+	if e.Pool != nil {
+		return applyObject(ctx, client.ApplyPool, *e.Pool)
+	}
+	return applyObject(ctx, client.Apply, *e.Proxy)
+}
+
+// applyObject retries while no worker is available or an earlier object of the same name is
+// being deleted.
+func applyObject[T v1.Proxy | v1.Pool](
+	ctx context.Context, apply func(context.Context, T, fleet.Request) (T, bool, error), p T,
+) error {
+	var final error
+	err := wait.Poll(ctx, func(ctx context.Context) error {
+		_, _, err := apply(ctx, p, fleet.Request{ID: rand.Text()})
+		conflict, _ := errors.AsType[*fleet.ConflictError](err)
+		isAboutSpec := conflict != nil && strings.HasPrefix(conflict.Field, "spec.") // no wait resolves that
+		mayPass := errors.Is(err, fleet.ErrConflict) && !isAboutSpec
+		if errors.Is(err, fleet.ErrUnavailable) || mayPass {
+			return err
+		}
+		final = err
+		return nil
+	})
+	return errors.Join(err, final)
+}

@@ -1,0 +1,90 @@
+package cleanup
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/recorder"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+)
+
+func TestStateDir_RejectsForeignDirectory(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	empty, err := statedir.OpenDev(dir)
+	require.NoError(t, err, "an empty directory is accepted")
+	empty.Close()
+	require.NoError(t, os.Remove(filepath.Join(dir, statedir.DevLockFile)))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "thesis.txt"), nil, 0o600))
+	for name, refused := range map[string]func() error{
+		"clean": func() error { return Clean(t.Context(), CleanOptions{Dir: dir}, io.Discard) },
+		"root":  func() error { return Clean(t.Context(), CleanOptions{Dir: "/"}, io.Discard) },
+	} {
+		require.ErrorContains(t, refused(), "is not empty and was not created by", name)
+	}
+	require.FileExists(t, filepath.Join(dir, "thesis.txt"))
+	require.NoFileExists(t, filepath.Join(dir, statedir.DevLockFile))
+}
+
+// clean runs "dev clean" on a directory.
+func clean(t *testing.T, dir string) (string, error) {
+	t.Helper()
+	t.Setenv("EGRESSFLEET_DEV_DIR", dir)
+	var out strings.Builder
+	err := Clean(t.Context(), CleanOptions{Dir: dir}, &out)
+	return out.String(), err
+}
+
+func TestClean_DeletesInstancesAndState(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "dev")
+	state, err := statedir.OpenDev(dir)
+	require.NoError(t, err)
+	local := build(t, statedir.DevInstallation, recorder.OwnProvider(state))
+	id, err := local.Create(t.Context(), providers.CreateRequest{
+		Name: providers.NameFromUID("u"), UID: "u", Attempt: 1, Installation: statedir.DevInstallation,
+		Owner: "default/a", Port: 3128,
+	})
+	require.NoError(t, err)
+	require.NoError(t, os.MkdirAll(state.Path(statedir.LogDir), 0o700))
+	require.NoError(t, os.WriteFile(state.Path(statedir.LogDir, "worker.log"), nil, 0o600))
+	require.NoError(t, os.WriteFile(state.Path(statedir.DatabaseFile), nil, 0o600))
+
+	_, err = clean(t, dir)
+	require.ErrorContains(t, err, "is in use by another")
+	found, err := local.Get(t.Context(), id)
+	require.NoError(t, err)
+	require.Equal(t, providers.StateRunning, found.State)
+
+	state.Close()
+	out, err := clean(t, dir)
+	require.NoError(t, err)
+	require.Equal(t, "removed 1 instances and the state in "+dir+"\n", out)
+	require.NoDirExists(t, dir)
+
+	out, err = clean(t, dir)
+	require.NoError(t, err)
+	require.Equal(t, "nothing to clean: there is no "+dir+"\n", out)
+}
+
+func TestClean_KeepsUnrelatedFiles(t *testing.T) {
+	dir, outside := t.TempDir(), t.TempDir()
+	state, err := statedir.OpenDev(dir)
+	require.NoError(t, err)
+	state.Close()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "thesis.txt"), nil, 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(outside, "thesis.txt"), nil, 0o600))
+	require.NoError(t, os.Symlink(outside, filepath.Join(dir, statedir.LogDir)))
+
+	out, err := clean(t, dir)
+	require.NoError(t, err)
+	require.Contains(t, out, "the directory was kept")
+	require.FileExists(t, filepath.Join(dir, "thesis.txt"))
+	require.FileExists(t, filepath.Join(outside, "thesis.txt"))
+	require.NoFileExists(t, filepath.Join(dir, statedir.LogDir))
+}

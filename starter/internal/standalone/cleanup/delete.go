@@ -1,0 +1,286 @@
+package cleanup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/codec"
+	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/all"
+	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/starter/internal/logfile"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+	"github.com/egressfleet/egressfleet/starter/internal/teardown"
+	"github.com/egressfleet/egressfleet/starter/internal/trial"
+)
+
+// cleaner deletes the instances of one state directory.
+type cleaner struct {
+	state        *statedir.Dir
+	installation string
+	// shared is true for a dev directory. Others have the same installation, so only the database
+	// tells which instances are this directory's.
+	shared bool
+	// sweepsTrials also deletes the test instances of "doctor --create" that only their marks show.
+	sweepsTrials bool
+	keys         codec.Options // of the database
+	forget       []string
+	command      []string // repeats this run, without --forget
+	// blocked holds the failures that belong to no provider, and that --forget cannot override.
+	blocked []error
+
+	database    proxyDatabase
+	databaseErr error
+	proxies     []v1.Proxy // in the database
+	forgotten   []string   // the unverified providers that --forget has dropped
+
+	mu      sync.Mutex // guards the rest while backends are swept
+	out     io.Writer
+	record  *statedir.Record
+	saveErr error
+	deleted map[[2]string]bool // location and ID
+	printed map[string]bool
+}
+
+func newCleaner(state *statedir.Dir, record *statedir.Record, out io.Writer) *cleaner {
+	return &cleaner{
+		state: state, record: record, out: out, database: noDatabase{},
+		deleted: map[[2]string]bool{}, printed: map[string]bool{},
+	}
+}
+
+// run deletes what it can reach. It returns nil if the caller may remove the record: every
+// backend is verified to be empty, or was named in --forget.
+func (c *cleaner) run(ctx context.Context) error {
+	c.waitForWorker(ctx)
+	// The own provider of a dev directory needs no database, and so no Temporal.
+	if len(c.record.Files) > 0 || c.record.Partial {
+		openCtx, cancel := context.WithTimeout(ctx, databaseTimeout)
+		defer cancel()
+		database, stop, err := openDatabase(openCtx, c.state, c.keys)
+		defer stop()
+		if err == nil {
+			err = c.readDatabase(openCtx, database)
+		}
+		c.databaseErr = err
+	}
+	return c.deleteAll(ctx)
+}
+
+// waitForWorker waits for the worker of a run that was killed. It finishes its creates before it
+// exits, so an instance could appear after the listing that verifies a backend.
+func (c *cleaner) waitForWorker(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, supervisor.WorkerStopTimeout)
+	defer cancel()
+	log := c.state.Path(statedir.LogDir, statedir.WorkerLog)
+	for logfile.HasWriter(log) {
+		c.logf("waiting for the worker of the last run to exit …")
+		if teardown.Pause(ctx, wait.Interval) != nil {
+			c.blocked = append(c.blocked, fmt.Errorf("the worker of the last run can still create instances; "+
+				"stop the process that writes %s", log))
+			return
+		}
+	}
+}
+
+// readDatabase notes the instances that the proxies had when the worker stopped.
+func (c *cleaner) readDatabase(ctx context.Context, database proxyDatabase) (err error) {
+	if c.proxies, err = database.List(ctx, ""); err != nil {
+		return err
+	}
+	c.database = database
+	for _, p := range c.proxies {
+		if m := p.Metadata; p.Status.ProviderID != "" && !c.record.Found[m.UID] {
+			c.record.AddLeft(statedir.KnownInstance{
+				Provider: p.Spec.Provider, ID: p.Status.ProviderID, UID: m.UID, Owner: m.Namespace + "/" + m.Name,
+				Deleting: p.Status.Phase == v1.PhaseDeleting || p.Status.Phase == v1.PhaseReplacing,
+			})
+		}
+	}
+	return nil
+}
+
+func (c *cleaner) deleteAll(ctx context.Context) error {
+	c.saveErr = c.state.SaveRecord(c.record)
+	targets := c.targets()
+	byWorkDir := map[string][]*target{}
+	for _, t := range targets {
+		byWorkDir[t.WorkDir] = append(byWorkDir[t.WorkDir], t)
+	}
+	for workDir, group := range byWorkDir {
+		c.sweepIn(ctx, workDir, group)
+	}
+	if ctx.Err() != nil {
+		return fmt.Errorf("%w; instances may be left, and the records were kept; run this again:\n  %s",
+			ctx.Err(), c.commandLine(c.forget))
+	}
+	return c.conclude(targets)
+}
+
+// sweepIn sweeps targets side by side, so that one that hangs does not hold up the others. They
+// must have the same workDir, because providers resolve paths against the process's directory.
+func (c *cleaner) sweepIn(ctx context.Context, workDir string, targets []*target) {
+	if workDir != "" {
+		previous, err := os.Getwd()
+		if err = errors.Join(err, os.Chdir(workDir)); err != nil {
+			for _, t := range targets {
+				t.err = fmt.Errorf("%w; recreate the directory, or pass --providers FILE", err)
+			}
+			return
+		}
+		defer func() { _ = os.Chdir(previous) }()
+	}
+	var sweeps sync.WaitGroup
+	for _, t := range targets {
+		sweeps.Go(func() {
+			t.err = c.sweepEntry(ctx, t, t.Entries[0], teardown.MaxAttempts)
+			// An earlier version may have the credentials that work, or a firewall of its own to remove.
+			for _, e := range t.Entries[1:] {
+				if c.sweepEntry(ctx, t, e, 1) == nil {
+					t.err = nil
+				}
+			}
+		})
+	}
+	sweeps.Wait()
+}
+
+func (c *cleaner) sweepEntry(ctx context.Context, t *target, e registry.Entry, attempts int) error {
+	if err := c.sweepInstallation(ctx, t, e, c.installation, attempts); err != nil {
+		return err
+	}
+	if tests := trial.Installation(e, c.installation); c.sweepsTrials && tests != c.installation {
+		return c.sweepInstallation(ctx, t, e, tests, attempts)
+	}
+	return nil
+}
+
+func (c *cleaner) sweepInstallation(
+	ctx context.Context, t *target, e registry.Entry, installation string, attempts int,
+) error {
+	set, err := registry.Build(ctx, registry.Options{
+		Installation: installation, Entries: []registry.Entry{e}, Factories: all.Factories(),
+	})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = set.Close() }()
+	p, _ := set.Lookup(e.Name)
+	onlyTests := installation != c.installation
+	partial := false // the last listing omitted a location
+	found := false
+	s := teardown.Sweep{
+		Provider: p, Attempts: attempts, Final: errNoDatabase,
+		Claim: func(
+			ctx context.Context, listed []providers.Instance, missing teardown.Gaps,
+		) (_ []providers.Instance, err error) {
+			partial = len(missing.Unread) > 0
+			if c.shared && !t.own {
+				listed, err = c.owned(ctx, listed)
+			}
+			if onlyTests {
+				listed = slices.DeleteFunc(listed, func(i providers.Instance) bool { return !trial.IsTest(i) })
+			}
+			found = found || len(listed) > 0
+			if slices.ContainsFunc(listed, func(i providers.Instance) bool { return i.Deleting }) {
+				c.logf("provider %q: waiting up to %s for the deletes to finish …", t.Name, teardown.Timeout)
+			}
+			c.noteListing(t, listed, missing.Err() == nil && err == nil)
+			return listed, err
+		},
+		Retrying: func(err error, delay time.Duration) {
+			c.logf("provider %q: retrying in %s: %v", t.Name, delay.Round(time.Second), err)
+		},
+	}
+	if err = s.Run(ctx); err != nil && partial {
+		return fmt.Errorf("%w\nif the account was never allowed to use that location, it has no instances there; "+
+			"remove it from the providers file, and use --forget %s", err, t.Name)
+	}
+	mayHaveFirewall := found || !onlyTests
+	if err == nil && !c.shared && mayHaveFirewall {
+		c.pruneShared(ctx, t.Name, p)
+	}
+	return err
+}
+
+// pruneShared deletes a firewall or key that no deleted instance took with it, as after a refused
+// create. Those cost nothing, so one that stays is reported but does not keep the database.
+func (c *cleaner) pruneShared(ctx context.Context, name string, p providers.Provider) {
+	sharer, ok := providers.As[diagnosis.Sharer](p)
+	if !ok {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, teardown.CallTimeout)
+	defer cancel()
+	if left, err := sharer.PruneShared(ctx); err != nil {
+		c.logf("provider %q: its firewall may remain, which is not billed: %v", name, err)
+	} else if len(left) > 0 {
+		c.logf("provider %q: not deleted yet, and not billed: %s", name, strings.Join(left, ", "))
+	}
+}
+
+// owned returns the instances that belong to this directory, and an error for those whose owner
+// cannot be read.
+func (c *cleaner) owned(ctx context.Context, listed []providers.Instance) (own []providers.Instance, unknown error) {
+	for _, i := range listed {
+		ours := slices.ContainsFunc(c.proxies, func(p v1.Proxy) bool { return p.Metadata.UID == i.UID })
+		if _, _, named := v1.NamesOf(i.Owner); !ours && named && i.UID != "" { // List lags, and omits closed workflows
+			state, err := c.database.Owner(ctx, i.Owner, i.UID)
+			if err != nil {
+				unknown = errors.Join(unknown, fmt.Errorf("%s: %w", i.ID, err))
+				continue
+			}
+			ours = state.Ended || state.UID == i.UID
+		}
+		if ours {
+			own = append(own, i)
+		} else {
+			c.logf("left %s (%s): it belongs to no proxy of this directory", i.ID, i.Owner)
+		}
+	}
+	return own, unknown
+}
+
+// noteListing saves what a listing shows. That must precede the deletes: after a kill, the next
+// run could otherwise not tell a deleted instance from one on a backend that it does not know.
+func (c *cleaner) noteListing(t *target, own []providers.Instance, complete bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	present := map[string]bool{}
+	for _, i := range own {
+		present[i.ID], t.listed[i.ID], c.record.Found[i.UID] = true, true, true
+		c.record.AddLeft(statedir.KnownInstance{Provider: t.Name, ID: i.ID, UID: i.UID, Owner: i.Owner})
+	}
+	if complete {
+		c.record.Left = slices.DeleteFunc(c.record.Left, func(i statedir.KnownInstance) bool {
+			return t.listed[i.ID] && !present[i.ID]
+		})
+		for id := range t.listed {
+			if !present[id] {
+				c.deleted[[2]string{t.Location, id}] = true
+			}
+		}
+	}
+	c.saveErr = c.state.SaveRecord(c.record)
+}
+
+// logf prints a line once.
+func (c *cleaner) logf(format string, args ...any) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if line := fmt.Sprintf(format+"\n", args...); !c.printed[line] {
+		c.printed[line] = true
+		_, _ = io.WriteString(c.out, line)
+	}
+}

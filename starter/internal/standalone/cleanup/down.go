@@ -1,0 +1,159 @@
+package cleanup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/starter/internal/disk"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/inventory"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+)
+
+// stopTimeout exceeds the time that "egressfleet up" takes to stop its children and list what is left.
+const stopTimeout = 3 * time.Minute
+
+// DownOptions holds the command line of "egressfleet down".
+type DownOptions struct {
+	Dir    string   // as typed, for the commands that errors suggest; may be empty
+	Forget []string // providers that may stay unverified
+}
+
+// Down stops the fleet of the folder in the working directory, deletes its instances on every
+// backend that it has used, and then its database. Marks identify the instances, so Down works
+// without the database. It also deletes what a killed "doctor --create" has left.
+func Down(ctx context.Context, opts DownOptions, out io.Writer) (err error) {
+	defer child.CatchSIGPIPE()()
+	defer func() { err = disk.Explain(folder.StateDir, err) }()
+	fleet := DownOptions{Dir: opts.Dir}
+	if fleet.Forget, err = forgetForFleet(opts); err != nil { // a typo must not stop the fleet
+		return err
+	}
+	state, err := stopFleet(ctx, out)
+	if err != nil {
+		return err
+	}
+	defer state.Close()
+	trialsErr := deleteTrials(ctx, opts.Forget, out)
+	err = deleteFleet(ctx, state, fleet, trialsErr == nil, out)
+	if trialsErr == nil {
+		return err
+	}
+	return errors.Join(err, trialsErr)
+}
+
+// deleteFleet deletes the fleet's instances, and then its database. trialsDone is false if a recorded test instance may
+// be left.
+func deleteFleet(ctx context.Context, state *statedir.Dir, opts DownOptions, trialsDone bool, out io.Writer) error {
+	c, err := folderCleaner(state, opts, out)
+	if err != nil {
+		return err
+	}
+	c.sweepsTrials = trialsDone
+	c.logf("deleting the instances of %s …", c.installation)
+	if err := c.run(ctx); err != nil {
+		return err
+	}
+	// The record goes last, because a database without it counts as a lost record.
+	if err := state.RemoveDatabase(); err != nil {
+		return err
+	}
+	for _, name := range []string{statedir.ReplacedDir, statedir.RecordFile} {
+		if err := os.RemoveAll(state.Path(name)); err != nil {
+			return err
+		}
+	}
+	deleted := explain.Plural(len(c.deleted), "instance")
+	text := fmt.Sprintf("deleted %s and the database; \"egressfleet up\" starts afresh\n", deleted)
+	if verified := c.verified(); trialsDone && len(verified) > 0 {
+		text += inventory.NoneLeft(verified) + "\n"
+	}
+	_, err = io.WriteString(out, text)
+	return err
+}
+
+// stopFleet returns the locked state, after stopping the "egressfleet up" that holds it. It keeps looking for one,
+// because that may be starting, or about to write again the files of a state directory that was removed.
+func stopFleet(ctx context.Context, out io.Writer) (*statedir.Dir, error) {
+	ctx, cancel := wait.WithTimeout(ctx, stopTimeout)
+	defer cancel()
+	stopped := false
+	announced := false
+	for {
+		state, err := statedir.OpenFolderAlone()
+		if !errors.Is(err, statedir.ErrFolderInUse) && !errors.Is(err, statedir.ErrLocked) {
+			return state, err
+		}
+		running, isFolder, currentErr := folder.Current()
+		isRunning := isFolder && currentErr == nil
+		switch {
+		case stopped:
+		case isRunning:
+			stopped = true
+			_, _ = fmt.Fprintf(out, "stopping \"egressfleet up\" (process %d) …\n", running.PID)
+			if err := terminate(running.PID); err != nil {
+				return nil, fmt.Errorf("process %d: %w; stop it yourself", running.PID, err)
+			}
+		case !announced:
+			announced = true
+			_, _ = fmt.Fprintf(out, "waiting, because %v …\n", statedir.ErrFolderInUse)
+		}
+		if sleep.For(ctx, wait.Interval) != nil {
+			return nil, fmt.Errorf("%w; nothing was deleted; stop that process and try again (%w)", err, context.Cause(ctx))
+		}
+	}
+}
+
+func terminate(pid int) error {
+	if pid <= 0 { // these address groups of processes
+		return nil
+	}
+	if err := syscall.Kill(pid, syscall.SIGTERM); !errors.Is(err, syscall.ESRCH) {
+		return err
+	}
+	return nil
+}
+
+// folderCleaner prefers the recorded installation to the configured one. If there is a record,
+// files that have become invalid do not block the deletion.
+func folderCleaner(state *statedir.Dir, opts DownOptions, out io.Writer) (*cleaner, error) {
+	record, err := state.LoadRecord()
+	if err != nil {
+		return nil, err
+	}
+	recorded := record.Installation != ""
+	f, err := settings.LoadFolder(os.Environ())
+	if err != nil && !recorded {
+		return nil, err
+	}
+	if err == nil {
+		err = errors.Join(record.Add(f.ProvidersFile, ""))
+	}
+	record.Installation = cmp.Or(record.Installation, f.Installation)
+	c := newCleaner(state, record, out)
+	c.installation = record.Installation
+	c.forget = opts.Forget
+	c.keys = f.CodecOptions()
+	c.command = []string{os.Args[0], "down"}
+	if opts.Dir != "" {
+		c.command = append(c.command, opts.Dir)
+	}
+	if err != nil {
+		c.logf("using the recorded providers, because the folder's files cannot be loaded: %v", err)
+	}
+	if err != nil && !recorded { // without a record, only the providers file names the backends
+		record.Files = append(record.Files, statedir.ProvidersCopy{Path: f.ProvidersFile})
+	}
+	return c, nil
+}

@@ -1,0 +1,65 @@
+package cleanup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+	"github.com/egressfleet/egressfleet/starter/internal/trial"
+)
+
+// deleteTrials deletes for Down what "doctor --create" has left. Its error wraps no cause, which
+// could change the exit code.
+func deleteTrials(ctx context.Context, forget []string, out io.Writer) error {
+	if !trial.AnyRecorded() {
+		return nil
+	}
+	ts, err := trial.Open()
+	if errors.Is(err, trial.ErrRunning) {
+		return fmt.Errorf("%w; press Ctrl-C there, and it deletes the instance", err)
+	}
+	if err != nil {
+		return err
+	}
+	defer ts.Close()
+	f, _ := settings.LoadFolder(os.Environ()) // the record stands in for invalid files
+	var errs []error
+	for _, t := range ts.All() {
+		_, _ = fmt.Fprintf(out, "looking for %s …\n", t)
+		done, err := ts.Recover(ctx, t, f.ProvidersFile)
+		if err != nil && ctx.Err() == nil && slices.Contains(forget, t.Entry.Name) {
+			done, err = "forgetting "+t.String()+"; delete it yourself", ts.Forget(t)
+		}
+		if err != nil {
+			errs = append(errs, errors.New(err.Error()+"\nFix the cause and run down again, or delete the instance "+
+				"yourself and add --forget "+t.Entry.Name))
+			continue
+		}
+		_, _ = fmt.Fprintln(out, done)
+	}
+	return errors.Join(errs...)
+}
+
+// forgetForFleet verifies the names in --forget, and returns them without those that only a trial has.
+func forgetForFleet(opts DownOptions) (names []string, _ error) {
+	state := statedir.At(folder.StateDir)
+	trials, _ := trial.Load(state) // deleteTrials reports the error
+	for _, name := range opts.Forget {
+		c, err := folderCleaner(state, DownOptions{Forget: []string{name}}, io.Discard)
+		if err == nil {
+			err = c.checkForget()
+		}
+		if err == nil {
+			names = append(names, name)
+		} else if !slices.ContainsFunc(trials, func(t *trial.Trial) bool { return t.Entry.Name == name }) {
+			return nil, err
+		}
+	}
+	return names, nil
+}

@@ -1,0 +1,118 @@
+// Package settings reads the files of the fleet folder in the working directory, and the ports of a fleet on this
+// machine. It changes nothing.
+package settings
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"net/netip"
+	"os"
+
+	"github.com/egressfleet/egressfleet/internal/codec"
+	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/starter/internal/env"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/manifest"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
+)
+
+// uiPortOffset follows the Temporal CLI's own default.
+const uiPortOffset = 1000
+
+// Folder is the configuration of the fleet folder in the working directory.
+type Folder struct {
+	config.Config
+	Text    []byte   // of the settings file
+	Environ []string // of the worker
+}
+
+// LoadFolder reads the settings as the worker will. Variables can set ports, but cannot point the
+// worker at another installation or Temporal server. With an error, the result has the settings that are valid.
+func LoadFolder(environ []string) (Folder, error) {
+	environ = append(child.Env(environ, "CODEC_", "SECRET_", "GATEWAY_",
+		"API_PORT=", "METRICS_PORT=", "ECHO_PORT=", "TEMPORAL_PORT="), config.EnvPrefix+"ROLES=api,gateway,worker")
+	sources := config.Sources{File: folder.SettingsFile, Environ: environ}
+	text, err := sources.ReadFile()
+	if err != nil {
+		return Folder{Environ: environ}, err
+	}
+	version, err := sources.Parse(text)
+	return Folder{Config: version.Config, Text: text, Environ: environ}, err
+}
+
+// Ports returns the ports of the fleet's processes.
+func (f Folder) Ports(getenv func(string) string) (Ports, error) {
+	var errs []error
+	port := func(key, variable, name string, number int) Port {
+		if number == 0 {
+			errs = append(errs, fmt.Errorf("%s: 0 is not allowed; use a fixed port from 1 to 65535", key))
+		}
+		if getenv(variable) == "" {
+			variable = key + " in " + folder.SettingsFile
+		}
+		return Port{variable, name, number}
+	}
+	s := Ports{
+		API:      port("api.port", config.EnvAPIPort, "the API", f.API.Port),
+		Metrics:  port("metrics.port", config.EnvMetricsPort, "metrics", f.Metrics.Port),
+		Temporal: port("temporal.port", config.EnvTemporalPort, "Temporal", f.Temporal.Port),
+		Echo:     port("echo.port", config.EnvEchoPort, "the echo server", f.Echo.Port),
+		UI:       Port{config.EnvUIPort, "the Web UI", defaultUIPort},
+		Gateway: Gateway{
+			Port:     port("gateway.port", config.EnvGatewayPort, "the gateway", f.Gateway.Port),
+			Explicit: true, Host: dialHost(f.Gateway.Host), Certificate: f.Gateway.TLS.Certificate,
+		},
+	}
+	if f.Temporal.Port+uiPortOffset <= math.MaxUint16 {
+		s.UI.Number = f.Temporal.Port + uiPortOffset
+	}
+	var err error
+	if s.UI.Number, err = env.Port(getenv, s.UI.Setting, s.UI.Number); err != nil || len(errs) > 0 {
+		return s, errors.Join(append(errs, err)...)
+	}
+	return s, s.checkDistinct()
+}
+
+// CheckPorts reports the ports that "egressfleet up" could not listen on.
+func (f Folder) CheckPorts(ctx context.Context) error {
+	ports, err := f.Ports(os.Getenv)
+	if err != nil {
+		return err
+	}
+	return ports.CheckFree(ctx)
+}
+
+// CodecOptions says where the keys that encrypt payloads are.
+func (f Folder) CodecOptions() codec.Options {
+	return codec.Options{Dir: f.Codec.Keys, Current: f.Codec.Current}
+}
+
+// dialHost returns an address of this machine on which a listener on host can be reached.
+func dialHost(host string) string {
+	if ip, err := netip.ParseAddr(host); err == nil && ip.IsUnspecified() {
+		return env.Loopback
+	}
+	return cmp.Or(host, env.Loopback)
+}
+
+// LocalURL returns the URL at which this machine reaches a listener.
+func LocalURL(l config.Listen, tls config.TLS) string {
+	l.Host = dialHost(l.Host)
+	if tls.Certificate != "" {
+		return "https://" + l.Address()
+	}
+	return "http://" + l.Address()
+}
+
+// LoadPoolFile returns the objects in the Pool file, which is optional.
+func LoadPoolFile() ([]manifest.Entry, error) {
+	entries, err := manifest.ReadFile(folder.PoolFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return entries, err
+}

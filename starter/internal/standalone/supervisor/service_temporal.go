@@ -1,0 +1,173 @@
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"go.temporal.io/api/common/v1"
+	"go.temporal.io/api/serviceerror"
+	"go.temporal.io/api/workflowservice/v1"
+
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/starter/internal/companion"
+	"github.com/egressfleet/egressfleet/starter/internal/logfile"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/temporal"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+)
+
+// errDatabaseLost keeps Temporal from starting on an empty database during a run. The gateway would believe that the
+// fleet is empty, whereas without Temporal it goes on using the proxies that it knows.
+var errDatabaseLost = errors.New("its database is gone; the gateway goes on with the proxies that it knows; " +
+	"stop this run, and then restore a backup or start again and follow the advice")
+
+// stuckText is SQLite's error, which a server that is stuck keeps logging. A busy one logs it now and then.
+// The cause is an old driver, which a Temporal CLI on PATH may have; see tools/temporal/go.mod.
+const stuckText = "interrupted (9)"
+
+// ErrTemporalDown means that Replace has stopped Temporal, and could start neither the new server nor the old one.
+var ErrTemporalDown = errors.New("Temporal is down, and \"up\" keeps trying to start it") //nolint:staticcheck // a name
+
+// temporalService is the Temporal server of a run, as a keeper.Service.
+type temporalService struct {
+	server       temporal.Server // with which current was started
+	current      *child.Process
+	program      os.FileInfo // as it was then
+	logSize      int64       // at the previous check
+	hasResponded bool
+	// unrecorded is the server of a new program, until it has proved to work.
+	unrecorded *companion.Server
+}
+
+// startFirst returns when the run's first server responds.
+func (s *temporalService) startFirst(ctx context.Context) error {
+	s.program, _ = os.Stat(s.server.Program)
+	if err := s.noteVersion(ctx); err != nil {
+		return err
+	}
+	process, err := s.server.Start(ctx)
+	s.current = process
+	s.hasResponded = err == nil
+	return err
+}
+
+// noteVersion keeps the program's version for recordVersion. It fails if the program is too old for the database.
+func (s *temporalService) noteVersion(ctx context.Context) error {
+	server, err := companion.ServerFor(ctx, s.server.Program, s.server.State.Path(statedir.DatabaseFile))
+	if err == nil {
+		s.unrecorded = &server
+	}
+	return err
+}
+
+// recordVersion keeps older servers from the database from now on.
+func (s *temporalService) recordVersion() error {
+	if s.unrecorded == nil {
+		return nil
+	}
+	err := s.unrecorded.Record()
+	if err == nil {
+		s.unrecorded = nil
+	}
+	return err
+}
+
+func (s *temporalService) Start(ctx context.Context) error {
+	if !s.server.State.Has(statedir.DatabaseFile) {
+		return errDatabaseLost
+	}
+	path := s.server.Program
+	program, _ := os.Stat(path)
+	if s.isOtherProgram(path) {
+		if err := s.noteVersion(ctx); err != nil {
+			return err
+		}
+	}
+	next, err := s.server.StartAgain(ctx)
+	if err != nil {
+		return err
+	}
+	s.current = next
+	s.program = program
+	return nil
+}
+
+func (s *temporalService) Exited() <-chan struct{} { return s.current.Done() }
+
+func (s *temporalService) ExitReason() string { return s.current.ExitReason() }
+
+func (s *temporalService) Kill() { s.current.Kill() }
+
+// Check reads both of the server's stores, because its health check answers without the database.
+func (s *temporalService) Check(ctx context.Context) error {
+	from := s.logSize
+	s.logSize = logfile.Size(s.current.Log)
+	if logfile.Contains(s.current.Log, from, stuckText) {
+		return fmt.Errorf("it keeps logging %q", stuckText)
+	}
+	c, err := s.server.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	_, err = c.WorkflowService().DescribeWorkflowExecution(ctx, &workflowservice.DescribeWorkflowExecutionRequest{
+		Namespace: temporal.Namespace, Execution: &common.WorkflowExecution{WorkflowId: "egressfleet-up-check"},
+	})
+	if err != nil && !fleeterr.HasType[*serviceerror.NotFound](err) {
+		return err
+	}
+	_, err = c.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{PageSize: 1})
+	if err == nil {
+		_ = s.recordVersion() // a full disk does not make the server stuck; the next check tries again
+	}
+	return err
+}
+
+// differsFrom reports whether next has another port or another program.
+func (s *temporalService) differsFrom(next temporal.Server) bool {
+	return s.isOtherProgram(next.Program) ||
+		next.Port != s.server.Port
+}
+
+func (s *temporalService) isOtherProgram(path string) bool {
+	program, err := os.Stat(path)
+	return err != nil || !os.SameFile(program, s.program) || !program.ModTime().Equal(s.program.ModTime())
+}
+
+// replace stops the server, because only one can use the database, and starts that of next. If that fails, it goes back
+// to the previous settings.
+func (s *temporalService) replace(ctx context.Context, next temporal.Server) error {
+	if !next.State.Has(statedir.DatabaseFile) {
+		return errors.New("the database is gone, so the running Temporal cannot be replaced")
+	}
+	if s.isOtherProgram(next.Program) {
+		if err := next.TryOut(ctx); err != nil {
+			return err
+		}
+	}
+	previous := s.server
+	err := s.restartWith(ctx, next)
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	if backErr := s.restartWith(ctx, previous); backErr != nil {
+		return fmt.Errorf("%w: %w", ErrTemporalDown, err)
+	}
+	return err
+}
+
+func (s *temporalService) restartWith(ctx context.Context, next temporal.Server) error {
+	s.current.Stop(context.WithoutCancel(ctx), temporal.StopTimeout)
+	s.server = next
+	if err := s.Start(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := wait.WithTimeout(ctx, child.StartTimeout)
+	defer cancel()
+	ctx, stop := s.current.Watch(ctx)
+	defer stop()
+	return wait.Poll(ctx, s.Check)
+}

@@ -1,0 +1,167 @@
+// Package temporal runs Temporal's dev server on the database of a state directory, and connects to it.
+package temporal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/codec"
+	"github.com/egressfleet/egressfleet/starter/internal/env"
+	"github.com/egressfleet/egressfleet/starter/internal/sockets"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+	"github.com/egressfleet/egressfleet/starter/internal/webui"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
+)
+
+const (
+	// Namespace is the one that the dev server always creates.
+	Namespace = "default"
+	// StopTimeout is how long a server has to exit after SIGTERM.
+	StopTimeout = 20 * time.Second
+)
+
+// Server describes a dev server, which may or may not be running.
+type Server struct {
+	Program string // the Temporal CLI
+	State   *statedir.Dir
+	Port    int
+	Durable bool           // a machine crash must not lose commits
+	Keys    *codec.Ring    // that clients encrypt payloads with; may be empty
+	WebUI   *webui.Backend // nil for a server without its Web UI
+}
+
+// Address returns the host and port on which the server listens.
+func (s Server) Address() string { return net.JoinHostPort(env.Loopback, strconv.Itoa(s.Port)) }
+
+// Start starts the first server of a run, and waits until it responds. If the process is not nil, the caller must stop
+// it, even after an error.
+func (s Server) Start(ctx context.Context) (*child.Process, error) {
+	if err := os.MkdirAll(s.State.Path(statedir.LogDir), statedir.DirMode); err != nil {
+		return nil, err
+	}
+	isNew := !s.State.Has(statedir.DatabaseFile)
+	if isNew {
+		if err := s.State.ForgetDatabase(); err != nil {
+			return nil, err
+		}
+	}
+	program, err := s.program(ctx)
+	if err != nil {
+		return nil, err
+	}
+	process, err := child.Start(program)
+	if err != nil {
+		return nil, err
+	}
+	ctx, stop := process.Watch(ctx)
+	defer stop()
+	err = s.Await(ctx)
+	exit, _ := errors.AsType[*child.ExitError](err)
+	crashed := exit != nil && exit.Log == process.Log
+	if crashed && isNew {
+		// Temporal creates its tables only if the file is missing, so it could never open this unfinished one.
+		err = errors.Join(err, s.State.RemoveDatabase())
+	}
+	return process, err
+}
+
+// StartAgain starts a later server of a run, and does not wait for it.
+func (s Server) StartAgain(ctx context.Context) (*child.Process, error) {
+	program, err := s.program(ctx)
+	if err != nil {
+		return nil, err
+	}
+	program.ContinuesLog = true
+	return child.Start(program)
+}
+
+func (s Server) program(ctx context.Context) (child.Program, error) {
+	ui := []string{"--headless"}
+	if s.WebUI != nil {
+		address, err := s.WebUI.Choose(ctx)
+		if err != nil {
+			return child.Program{}, err
+		}
+		ui = []string{"--ui-ip", address.Addr().String(), "--ui-port", strconv.Itoa(int(address.Port()))}
+	}
+	var files []*os.File
+	if lock := s.State.FolderLock(); lock != nil { // so that no restore replaces the database of a server that lives on
+		files = append(files, lock)
+	}
+	return child.Program{
+		Name:  "the Temporal dev server",
+		Path:  s.Program,
+		Args:  append(s.args(s.State.Path(statedir.DatabaseFile)), ui...),
+		Env:   serverEnv(os.Environ()),
+		Log:   s.State.Path(statedir.LogDir, statedir.ServerLog),
+		Files: files,
+	}, nil
+}
+
+// args returns the dev server's arguments. Ports that are not set here are random. WAL
+// without an fsync per commit makes SQLite three times as fast, but a machine crash may lose the
+// last commits.
+//
+// The first dynamic config value turns on the cache of search attributes. Without it the server reads the
+// database several times for each row that it lists, and a list takes seconds while many proxies change.
+// The cache delays the use of a new attribute, which is harmless because ours are registered at the start.
+func (s Server) args(database string) []string {
+	synchronous := "NORMAL"
+	if s.Durable {
+		synchronous = "FULL"
+	}
+	args := []string{
+		"server", "start-dev", "--ip", env.Loopback,
+		"--port", strconv.Itoa(s.Port),
+		"--db-filename", database,
+		"--sqlite-pragma", "journal_mode=WAL", "--sqlite-pragma", "synchronous=" + synchronous,
+		"--dynamic-config-value", "system.forceSearchAttributesCacheRefreshOnRead=false",
+		// By default the server reports to Temporal's makers, to ask them for a newer version.
+		"--dynamic-config-value", "frontend.enableServerVersionCheck=false",
+		// Nothing uses the HTTP API, whose port a web page could find and reach through DNS rebinding.
+		"--dynamic-config-value", "frontend.httpAllowedHosts=[]",
+	}
+	for _, key := range proxy.SearchAttributes() {
+		args = append(args, "--search-attribute", fmt.Sprintf("%s=%s", key.GetName(), key.GetValueType()))
+	}
+	return args
+}
+
+// serverEnv also drops the OTEL_* variables. They are meant for the worker, and Temporal does not
+// start with an exporter that it lacks.
+func serverEnv(environ []string) []string {
+	return slices.DeleteFunc(child.Env(environ), func(line string) bool { return strings.HasPrefix(line, "OTEL_") })
+}
+
+// TryOut starts the program on an empty database. An installation has usually overwritten the running program, so
+// once that has been stopped, there is no way back.
+func (s Server) TryOut(ctx context.Context) error {
+	dir, err := os.MkdirTemp(s.State.Root(), "trial-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	ctx, cancel := wait.WithTimeout(ctx, child.StartTimeout)
+	defer cancel()
+	port, err := sockets.FreePort(ctx)
+	if err != nil {
+		return err
+	}
+	process, err := Server{Program: s.Program, State: statedir.At(dir), Port: port, Keys: s.Keys}.Start(ctx)
+	if process != nil {
+		process.Kill()
+	}
+	if exit, ok := errors.AsType[*child.ExitError](err); ok {
+		return fmt.Errorf("%s does not start (%s):\n%s", s.Program, exit.Status, exit.Tail)
+	}
+	return err
+}

@@ -1,0 +1,56 @@
+package temporal
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/codec"
+	"github.com/egressfleet/egressfleet/starter/internal/sockets"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+	harness "github.com/egressfleet/egressfleet/testsuite/harness/program"
+)
+
+func TestServerArgs_SetDatabaseAndSearchAttributes(t *testing.T) {
+	t.Parallel()
+	s := Server{Port: 3}
+	require.Equal(t, []string{
+		"server", "start-dev", "--ip", "127.0.0.1", "--port", "3", "--db-filename", "/x/temporal.db",
+		"--sqlite-pragma", "journal_mode=WAL", "--sqlite-pragma", "synchronous=NORMAL",
+		"--dynamic-config-value", "system.forceSearchAttributesCacheRefreshOnRead=false",
+		"--dynamic-config-value", "frontend.enableServerVersionCheck=false",
+		"--dynamic-config-value", "frontend.httpAllowedHosts=[]",
+		"--search-attribute", "ProxyPhase=Keyword", "--search-attribute", "ProxyProvider=Keyword",
+		"--search-attribute", "ProxyRegion=Keyword", "--search-attribute", "ProxyReason=Keyword",
+		"--search-attribute", "ProxyHealthy=Bool", "--search-attribute", "ProxyChanged=Datetime",
+	}, s.args("/x/temporal.db"))
+}
+
+func TestStartServer_RemovesOnlyADatabaseThatItLeftUnfinished(t *testing.T) {
+	for _, existed := range []bool{false, true} {
+		state := statedir.At(t.TempDir())
+		if existed {
+			require.NoError(t, os.WriteFile(state.Path(statedir.DatabaseFile), []byte("proxies"), statedir.FileMode))
+		}
+		port, err := sockets.FreePort(t.Context())
+		require.NoError(t, err)
+		s := Server{Program: filepath.Join(t.TempDir(), "temporal"), State: state, Port: port, Keys: new(codec.Ring)}
+		script := "#!/bin/sh\ntouch '" + state.Path(statedir.DatabaseFile) + "'\nexit 1\n"
+		require.NoError(t, harness.WriteExecutable(s.Program, script))
+		_, err = s.Start(t.Context())
+		require.ErrorContains(t, err, "exited unexpectedly")
+		require.Equal(t, existed, state.Has(statedir.DatabaseFile))
+	}
+}
+
+func TestServerArgs_SyncEachCommitOfADurableServer(t *testing.T) {
+	t.Parallel()
+	require.Contains(t, Server{Durable: true}.args("db"), "synchronous=FULL")
+}
+
+func TestServerEnv_DropsTheWorkersExporters(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, []string{"PATH=/bin"}, serverEnv([]string{"PATH=/bin", "OTEL_TRACES_EXPORTER=console"}))
+}

@@ -1,0 +1,174 @@
+package up
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+
+	"github.com/egressfleet/egressfleet/starter/internal/control"
+	"github.com/egressfleet/egressfleet/starter/internal/inventory"
+	"github.com/egressfleet/egressfleet/starter/internal/manifest"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/recorder"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+)
+
+// Fleet is one run of a folder.
+type Fleet struct {
+	out       io.Writer
+	command   string // the CLI's name in hints
+	state     *statedir.Dir
+	record    *recorder.Folder
+	found     findings
+	processes *supervisor.Supervisor
+	control   net.Listener // nil if the file system has no sockets
+	poolFile  poolFileWatch
+
+	// A restart changes these. Restarts do not overlap each other, the start or the end of the run.
+	current   atomic.Pointer[snapshot]
+	recorders map[string]func() // their stop functions, by providers file
+
+	publishing sync.Mutex
+	withdraw   func()
+
+	reconnected chan struct{} // receives when a client of Temporal needs other options
+
+	tasks     sync.WaitGroup // run from Start to Stop
+	stopTasks func()
+}
+
+// findings is what Open has found, before any process ran.
+type findings struct {
+	hasFleet bool             // something has been applied to the database
+	entries  []manifest.Entry // of the Pool file
+	existing inventory.Listing
+}
+
+// Open locks the folder, reports what would keep its fleet from starting, and opens its ports. Unless it fails, the
+// caller must call Stop and then Close. The run's progress and warnings go to out.
+func Open(ctx context.Context, out io.Writer) (*Fleet, error) {
+	state, err := statedir.OpenFolder()
+	if err != nil {
+		return nil, err
+	}
+	f := newFleet(state, out)
+	err = f.prepare(ctx)
+	if err == nil {
+		err = f.listen(ctx)
+	}
+	if err != nil {
+		f.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+func newFleet(state *statedir.Dir, out io.Writer) *Fleet {
+	return &Fleet{
+		out:         out,
+		command:     os.Args[0],
+		state:       state,
+		record:      recorder.NewFolder(state),
+		recorders:   map[string]func(){},
+		withdraw:    func() {},
+		reconnected: make(chan struct{}, 1),
+		stopTasks:   func() {},
+	}
+}
+
+// prepare reads the folder's files, and lists and records its backends.
+func (f *Fleet) prepare(ctx context.Context) error {
+	cfg, err := settings.LoadFolder(os.Environ())
+	if err != nil {
+		return err
+	}
+	ports, err := readPorts(cfg)
+	if err != nil {
+		return err
+	}
+	hasFleet := f.state.HasFleet()
+	entries, poolErr := settings.LoadPoolFile()
+	if poolErr != nil && hasFleet { // a mistake in the file must not keep the existing proxies out of use
+		f.warnNotApplied(poolErr)
+		poolErr = nil
+	}
+	first, err := firstSnapshot(ctx, f.state, cfg, ports)
+	if err := errors.Join(poolErr, err); err != nil {
+		return err
+	}
+	existing, err := f.listExisting(ctx, cfg, hasFleet)
+	if err != nil {
+		return err
+	}
+	f.current.Store(first)
+	f.found = findings{hasFleet: hasFleet, entries: entries, existing: existing}
+	return f.record.Update(cfg)
+}
+
+// listen opens the fleet's ports, and tells other commands how to reach it.
+func (f *Fleet) listen(ctx context.Context) (err error) {
+	first := f.current.Load()
+	f.processes, err = supervisor.Open(ctx, first.supervisorConfig(), f.logf)
+	if err != nil {
+		return err
+	}
+	f.control, err = control.Listen(ctx)
+	if err != nil {
+		f.logf("warning: \"%s restart\" will not work: %v", f.command, err)
+	}
+	f.followProviders(first.folder)
+	if err := f.publish(); err != nil {
+		f.Stop(ctx)
+		return err
+	}
+	return nil
+}
+
+// publish tells other commands how to reach the fleet with its current settings.
+func (f *Fleet) publish() error {
+	f.publishing.Lock()
+	defer f.publishing.Unlock()
+	f.withdraw()
+	withdraw, err := f.current.Load().running().Publish()
+	if err == nil {
+		f.withdraw = withdraw
+	}
+	return err
+}
+
+// followProviders records each version of cfg's providers file until the end of the run.
+func (f *Fleet) followProviders(cfg settings.Folder) {
+	path := cfg.ProvidersFile
+	if f.recorders[path] == nil {
+		f.recorders[path] = recorder.Follow(path, func() error { return f.record.Update(cfg) }, f.logf)
+	}
+}
+
+// Stop stops every process, and kills those that are left when killCtx is done. It must not overlap Start.
+func (f *Fleet) Stop(killCtx context.Context) {
+	f.stopTasks()
+	f.tasks.Wait()
+	if f.control != nil {
+		_ = f.control.Close()
+	}
+	f.processes.Stop(killCtx)
+	for _, stop := range f.recorders {
+		stop()
+	}
+}
+
+// Close unlocks the folder.
+func (f *Fleet) Close() {
+	f.withdraw()
+	f.state.Close()
+}
+
+func (f *Fleet) logf(format string, args ...any) {
+	_, _ = fmt.Fprintf(f.out, format+"\n", args...)
+}

@@ -1,0 +1,70 @@
+package up
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/status"
+	"github.com/egressfleet/egressfleet/starter/internal/audit"
+	"github.com/egressfleet/egressfleet/starter/internal/disk"
+	"github.com/egressfleet/egressfleet/starter/internal/keeper"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+)
+
+// problems returns those that only "egressfleet up" can know, for the status.
+func (f *Fleet) problems(ctx context.Context, auditor *audit.Auditor) []v1.FleetProblem {
+	now := time.Now()
+	workerLog := f.state.Path(statedir.LogDir, statedir.WorkerLog)
+	temporalLog := f.state.Path(statedir.LogDir, statedir.ServerLog)
+	return slices.Concat(
+		f.storageProblems(),
+		processProblems(f.processes.WorkerHistory(), "The worker", workerLog, status.WorkerDown("", ""), now),
+		processProblems(f.processes.TemporalHistory(), "Temporal", temporalLog, status.TemporalDown("", time.Time{}, ""), now),
+		auditor.Problems(),
+		f.poolFile.problems(ctx, f.current.Load().temporal),
+	)
+}
+
+func (f *Fleet) storageProblems() (problems []v1.FleetProblem) {
+	if full := disk.Check(f.state.Root()); full != nil {
+		problems = append(problems, v1.FleetProblem{
+			Severity: v1.SeverityCritical, Kind: v1.ProblemStorage,
+			Summary: "The disk is full, so the fleet cannot save changes or repair proxies", Cause: full.Error(),
+			Next: "Free some space, but do not delete the " + statedir.DatabaseFile + " files. No restart is needed.",
+		})
+	}
+	if !f.state.Has(statedir.DatabaseFile) {
+		problems = append(problems, v1.FleetProblem{
+			Severity: v1.SeverityCritical, Kind: v1.ProblemStorage, Summary: "The database is gone",
+			Cause: f.state.Path(statedir.DatabaseFile) + " was removed. The fleet goes on, but the next start will not have it.",
+			Next: `Stop "egressfleet up". Then run "egressfleet restore FILE" with a backup, ` +
+				"or start again and follow the advice.",
+		})
+	}
+	return problems
+}
+
+// processProblems describes a process that is down, by completing the problem down, or one that has been restarted.
+func processProblems(h keeper.History, name, log string, down v1.FleetProblem, now time.Time) []v1.FleetProblem {
+	switch {
+	case !h.DownSince.IsZero():
+		down.Since = h.DownSince
+		down.Cause = "It " + explain.Clean(h.Latest) + "."
+		down.Next = fmt.Sprintf(`"egressfleet up" keeps restarting it. If this lasts, fix what the cause or %s names.`, log)
+		return []v1.FleetProblem{down}
+	case len(h.Failures) > 0:
+		latest := h.Failures[len(h.Failures)-1]
+		return []v1.FleetProblem{{
+			Severity: v1.SeverityWarning, Kind: v1.ProblemProcessRestarted,
+			Summary: fmt.Sprintf("%s was restarted %s in the last hour", name, explain.Plural(len(h.Failures), "time")),
+			Cause:   fmt.Sprintf("It %s, %s ago.", explain.Clean(h.Latest), explain.Duration(now.Sub(latest))),
+			Next:    "It runs again, and this notice ends after an hour. If it repeats, read " + log + ".",
+		}}
+	default:
+		return nil
+	}
+}

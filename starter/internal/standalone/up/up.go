@@ -1,0 +1,116 @@
+package up
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/starter/internal/disk"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/apply"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
+)
+
+// Run runs the fleet until ctx is done or the start fails, and then reports the instances that remain. Cancellation
+// after the start is not an error.
+func Run(ctx context.Context, out io.Writer) error {
+	return disk.WithSpace(folder.StateDir, func() error { return run(ctx, out) })
+}
+
+func run(ctx context.Context, out io.Writer) error {
+	defer child.CatchSIGPIPE()()
+	f, err := Open(ctx, out)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	defer disk.Watch(ctx, f.state.Root(), f.logf)()
+	pools, err := f.Start(ctx)
+	if err == nil {
+		_, _ = io.WriteString(out, f.banner())
+		f.report(ctx, pools)
+	}
+	killCtx, stop := supervisor.UntilNextSignal(ctx)
+	defer stop()
+	f.Stop(killCtx)
+	f.reportInstances(ctx)
+	return err
+}
+
+// report prints the progress of pools and the problems of firewalls, until ctx is done.
+func (f *Fleet) report(ctx context.Context, pools []v1.Pool) {
+	ready := false
+	for {
+		server := f.current.Load().temporal
+		_ = server.WithFleet(ctx, func(client *fleet.Client) error { // if Temporal is down, its keeper says so
+			connected, disconnect := context.WithCancel(ctx)
+			var watches sync.WaitGroup
+			watches.Go(func() { f.watchFirewalls(connected, client) })
+			watches.Go(func() {
+				if !ready && f.followPools(connected, client, pools) {
+					ready = true
+					f.logf("%s", apply.ReadyLine)
+				}
+			})
+			select {
+			case <-ctx.Done():
+			case <-f.reconnected:
+			}
+			disconnect()
+			watches.Wait()
+			return nil
+		})
+		if err := sleep.For(ctx, wait.Interval); err != nil {
+			return
+		}
+	}
+}
+
+// followPools prints the Pools' progress until they are ready, and returns false if ctx ends
+// first. It has no timeout, because a stalled Pool recovers once its cause is fixed.
+func (f *Fleet) followPools(ctx context.Context, client *fleet.Client, pools []v1.Pool) bool {
+	for _, want := range pools {
+		lastLine := ""
+		if wait.Poll(ctx, func(ctx context.Context) error {
+			p, err := client.GetPool(ctx, want.Metadata.Namespace, want.Metadata.Name)
+			if errors.Is(err, fleet.ErrNotFound) {
+				return nil
+			}
+			if err != nil {
+				return err
+			}
+			if line := apply.PoolStatusLine(p); line != lastLine {
+				if proxies, err := client.List(ctx, p.Metadata.Namespace); err == nil && overstatesReady(p, proxies) {
+					return errors.New("the status counts members that are not listed as ready")
+				}
+				f.logf("%s", line)
+				lastLine = line
+			}
+			if !p.Settled() {
+				return errors.New(lastLine)
+			}
+			return nil
+		}) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// overstatesReady reports whether p counts more ready members than the gateway can find. Until its first round, a Pool
+// has the status of the previous run, or of a backup.
+func overstatesReady(p v1.Pool, proxies []v1.Proxy) bool {
+	ready := 0
+	for _, member := range proxies {
+		if _, usable := v1.EndpointOf(member); usable && member.Metadata.Pool == p.Metadata.Name {
+			ready++
+		}
+	}
+	return p.Status.ReadyReplicas > ready
+}
