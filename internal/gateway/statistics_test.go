@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"encoding/json"
 	"maps"
 	"net/http"
 	"testing"
@@ -137,6 +138,17 @@ func TestStatistics_TimeTheSiteAndNotTheQueue(t *testing.T) {
 		l.request(protocolConnect, site, "")
 		total := l.Statistics(everything).Total
 		require.Equal(t, []float64{1, 1}, []float64{total.MedianSeconds, total.P95Seconds})
+	})
+}
+
+func TestStatistics_HaveNoNullWithoutTraffic(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		l.start()
+		for _, q := range []sitestats.Query{everything, {Site: site, Limit: 1}} {
+			encoded, err := json.Marshal(l.Statistics(q))
+			require.NoError(t, err)
+			require.NotContains(t, string(encoded), "null")
+		}
 	})
 }
 

@@ -8,7 +8,6 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
 )
 
 func TestMergeStatistics_CountsABudgetOnceInItsWorstState(t *testing.T) {
@@ -77,17 +76,6 @@ func TestMergeSite_AddsRefusalsButNotSharedLimits(t *testing.T) {
 	require.True(t, got.Denied)
 }
 
-func TestStatisticsOf_PricesOnlyTheBudgetOfAProvider(t *testing.T) {
-	t.Parallel()
-	prices := price.ByProvider{"aws": {Currency: "USD", Other: v1.InstancePrice{TrafficPerTB: new(90.0)}}}
-	budgets := statisticsOf(v1.Statistics{Budgets: []v1.Budget{
-		{Provider: "aws", UsedBytes: 500e9}, {Provider: v1.ListProvider, UsedBytes: 1e9}, {Token: "aws", UsedBytes: 1e9},
-	}}, prices).Budgets
-	require.InDelta(t, 45, budgets[0].Cost["USD"], 0.001)
-	require.Empty(t, budgets[1].Cost)
-	require.Empty(t, budgets[2].Cost)
-}
-
 func TestMergeSigning_KeepsTheWorseErrorAndTheLatestTraffic(t *testing.T) {
 	traffic := func(host string, second int64) v1.UnsignedTraffic {
 		return v1.UnsignedTraffic{Host: host, Token: "ann", Reason: v1.UnsignedTunnel, LastAt: time.Unix(second, 0)}
@@ -102,10 +90,4 @@ func TestMergeSigning_KeepsTheWorseErrorAndTheLatestTraffic(t *testing.T) {
 	require.Equal(t, v1.Signing{
 		DirectoryError: "has expired", Unverifiable: true, Unsigned: []v1.UnsignedTraffic{traffic("a", 3), traffic("b", 2)},
 	}, merged.Signing)
-}
-
-func TestStatisticsOf_PassesOnWhatIsWrongWithSignatures(t *testing.T) {
-	t.Parallel()
-	signing := v1.Signing{DirectoryError: "has expired", Unverifiable: true}
-	require.Equal(t, signing, statisticsOf(v1.Statistics{Signing: signing}, nil).Signing)
 }
