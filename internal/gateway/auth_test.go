@@ -9,6 +9,7 @@ import (
 )
 
 func TestAuth_NeedsGatewayScope(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useTokens("crawler: scopes: [gateway]", "admin: scopes: [admin]", "writer: scopes: [write]")
 		l.start(l.upstream("a", working))
@@ -23,6 +24,7 @@ func TestAuth_NeedsGatewayScope(t *testing.T) {
 }
 
 func TestAuth_WithoutTokensServesLoopbackOnly(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.start(l.upstream("a", working))
 		assert.Equal(t, "a", l.request(p, site, "x:anything").exit)
@@ -32,6 +34,7 @@ func TestAuth_WithoutTokensServesLoopbackOnly(t *testing.T) {
 }
 
 func TestAuth_AppliesRestrictionsAndSources(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useTokens("shop: scopes: [gateway], namespaces: [shop]", "gold: scopes: [gateway], labels: tier=gold")
 		l.opts.Sources = []Source{
@@ -53,6 +56,7 @@ func TestAuth_AppliesRestrictionsAndSources(t *testing.T) {
 }
 
 func TestAuth_RevocationClosesTunnels(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		rewrite := l.useTokens("removed: scopes: [gateway]", "narrowed: scopes: [gateway]", "edited: scopes: [gateway]")
 		l.start(l.upstream("a", working))

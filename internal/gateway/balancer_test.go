@@ -11,6 +11,7 @@ import (
 )
 
 func TestSelection_IsEvenOverExitIPs(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		fleet := l.upstreams(working, "a1", "a2", "b", "c", "held", "unhealthy", "draining")
 		fleet[1].Status.EgressIP = fleet[0].Status.EgressIP
@@ -21,6 +22,7 @@ func TestSelection_IsEvenOverExitIPs(t *testing.T) {
 }
 
 func TestSelection_RotatesForEachHost(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		fleet := l.upstreams(working, "a", "b")
 		l.start(fleet...)
@@ -34,6 +36,7 @@ func TestSelection_RotatesForEachHost(t *testing.T) {
 }
 
 func TestSelection_FollowsUserName(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		fleet := l.upstreams(working, "a", "b", "c", "d")
 		fleet[1].Metadata.Namespace, fleet[2].Spec.Provider, fleet[3].Spec.Placement.Region = "shop", "gcp", "us-east1"
@@ -53,6 +56,7 @@ func TestSelection_FollowsUserName(t *testing.T) {
 }
 
 func TestSelection_SkipsBannedExitsForThatSite(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		fleet := l.upstreams(working, "a", "b", "c")
 		l.start(fleet...)

@@ -36,6 +36,7 @@ func (l *lab) banned(upstreams []*testUpstream) (names []string) {
 }
 
 func TestBanStatus_BansARefusedExit(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: "*", banStatus: [403]}]`)
 		upstreams := l.upstreams(bansExits("a"), "a", "b", "c", "d")
@@ -57,6 +58,7 @@ func TestBanStatus_BansARefusedExit(t *testing.T) {
 }
 
 func TestBanStatus_PageForbiddenForEveryExitBansNone(t *testing.T) {
+	t.Parallel()
 	for _, retry := range []bool{false, true} {
 		for name, c := range map[string]struct {
 			site   behaviour
@@ -85,6 +87,7 @@ func TestBanStatus_PageForbiddenForEveryExitBansNone(t *testing.T) {
 }
 
 func TestRetryBanned_LosesNoPage(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: "*", banStatus: [403], retryBanned: true, concurrency: 1}]`)
 		upstreams := l.upstreams(bansExits("a"), "a", "b", "c", "d")
@@ -100,6 +103,7 @@ func TestRetryBanned_LosesNoPage(t *testing.T) {
 }
 
 func TestRetryBanned_PassesOnARefusalThatCannotBeRepeated(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: "*", banStatus: [403], retryBanned: true}]`)
 		a, b := l.upstream("a", bansExits("a")), l.upstream("b", working)
@@ -144,6 +148,7 @@ func (l *lab) crawlPage(path string, n int) {
 }
 
 func TestBans_RandomRefusalsBanOnlyTheBannedExit(t *testing.T) {
+	t.Parallel()
 	for _, share := range []float64{0.3, 0.6} {
 		withAndWithoutRetry(t, func(t *testing.T, l *lab) {
 			random := rand.New(rand.NewPCG(1, 0))
@@ -158,6 +163,7 @@ func TestBans_RandomRefusalsBanOnlyTheBannedExit(t *testing.T) {
 }
 
 func TestBans_OwnRequestsSpareExitsIfEverySecondIsRefused(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: "*", banStatus: [403]}]`)
 		var ownRequests atomic.Int32
@@ -175,6 +181,7 @@ func TestBans_OwnRequestsSpareExitsIfEverySecondIsRefused(t *testing.T) {
 }
 
 func TestBans_FindEachBannedExitWithinTenRequests(t *testing.T) {
+	t.Parallel()
 	withAndWithoutRetry(t, func(t *testing.T, l *lab) {
 		exits := l.upstreams(refusesIf(func(exit string, _ *http.Request) bool { return exit != "d" }), "a", "b", "c", "d")
 		l.start(exits...)
@@ -187,6 +194,7 @@ func TestBans_FindEachBannedExitWithinTenRequests(t *testing.T) {
 }
 
 func TestBans_OwnRequestsOmitTheQueryEvenIfThePageNeedsIt(t *testing.T) {
+	t.Parallel()
 	withAndWithoutRetry(t, func(t *testing.T, l *lab) {
 		exits := l.upstreams(refusesIf(func(exit string, req *http.Request) bool {
 			assert.Equal(t, req.Header.Get("X-Client") != "", req.URL.RawQuery != "")
@@ -200,6 +208,7 @@ func TestBans_OwnRequestsOmitTheQueryEvenIfThePageNeedsIt(t *testing.T) {
 }
 
 func TestBans_SpareAnExitThatIsServedInBetween(t *testing.T) {
+	t.Parallel()
 	withAndWithoutRetry(t, func(t *testing.T, l *lab) {
 		exits := l.upstreams(working, "a", "b")
 		exits[0].set(refusesIf(func(string, *http.Request) bool { return len(exits[0].received())%lossesToBan != 0 }))
@@ -211,6 +220,7 @@ func TestBans_SpareAnExitThatIsServedInBetween(t *testing.T) {
 
 // Each case changes something while the peer takes its time over the last comparison.
 func TestBans_NeedEvidenceThatStillHolds(t *testing.T) {
+	t.Parallel()
 	for name, meanwhile := range map[string]func(l *lab, peer *testUpstream){
 		"control":             func(*lab, *testUpstream) {},
 		"the exit is served":  func(l *lab, _ *testUpstream) { require.Equal(l.t, "a", l.get("/open", "").exit) },
@@ -236,6 +246,7 @@ func TestBans_NeedEvidenceThatStillHolds(t *testing.T) {
 }
 
 func TestBans_SiteThatRefusesEveryExitGetsNoOwnRequests(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: "*", banStatus: [403]}]`)
 		exits := l.upstreams(bansExits("a", "b"), "a", "b")
@@ -246,6 +257,7 @@ func TestBans_SiteThatRefusesEveryExitGetsNoOwnRequests(t *testing.T) {
 }
 
 func TestRetryBanned_ClosesTheRefusalFirstAndKeepsItsPage(t *testing.T) {
+	t.Parallel()
 	for length, want := range map[int]string{6: "denied", 100: ""} {
 		simulate(t, func(t *testing.T, l *lab) {
 			l.useSites(`[{match: "*", banStatus: [403], retryBanned: true}]`)

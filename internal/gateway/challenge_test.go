@@ -12,6 +12,7 @@ import (
 )
 
 func TestAlwaysChallenge_AsksHTTPClientsForAnyLogin(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.opts.AlwaysChallenge = true
 		l.start(l.upstream("a", working))
@@ -29,6 +30,7 @@ func TestAlwaysChallenge_AsksHTTPClientsForAnyLogin(t *testing.T) {
 }
 
 func TestAlwaysChallenge_SourceAnswersWithEmptyPassword(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useTokens("one: scopes: [gateway]")
 		l.opts.AlwaysChallenge, l.opts.Sources = true, []Source{{netip.MustParsePrefix("127.0.0.0/8"), "one"}}
@@ -40,6 +42,7 @@ func TestAlwaysChallenge_SourceAnswersWithEmptyPassword(t *testing.T) {
 }
 
 func TestChallenge_IsCountedApartFromFailedLogins(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useTokens("one: scopes: [gateway]")
 		l.start()

@@ -86,6 +86,7 @@ func withTunnel(t *testing.T, test func(*testing.T, *lab, *testUpstream, *client
 }
 
 func TestClosing_BusyTunnelLosesNoRequest(t *testing.T) {
+	t.Parallel()
 	for reason, c := range map[string]struct {
 		cause func(*lab, *testUpstream)
 		after time.Duration
@@ -115,6 +116,7 @@ func TestClosing_BusyTunnelLosesNoRequest(t *testing.T) {
 }
 
 func TestClosing_SlowSiteLosesNoRequestToDrain(t *testing.T) {
+	t.Parallel()
 	for _, latency := range []string{"700ms", "2s", "3s", "4s", "6s"} {
 		for drain := 30 * time.Second; drain < 36*time.Second; drain += 700 * time.Millisecond {
 			withTunnel(t, func(t *testing.T, l *lab, u *testUpstream, c *client) {
@@ -126,6 +128,7 @@ func TestClosing_SlowSiteLosesNoRequestToDrain(t *testing.T) {
 }
 
 func TestClosing_ResponseThatFitsInDrainFinishes(t *testing.T) {
+	t.Parallel()
 	for name, script := range map[string]string{
 		"slow answer":       "14s page.",
 		"long pause":        "first-part 14s page.",
@@ -145,6 +148,7 @@ func TestClosing_ResponseThatFitsInDrainFinishes(t *testing.T) {
 }
 
 func TestClosing_FollowsChangesOfDrain(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		change func(*lab, *testUpstream)
 		after  time.Duration
@@ -171,6 +175,7 @@ func TestClosing_FollowsChangesOfDrain(t *testing.T) {
 }
 
 func TestClosing_IgnoresOtherInstancesAndSites(t *testing.T) {
+	t.Parallel()
 	withTunnel(t, func(t *testing.T, l *lab, u *testUpstream, c *client) {
 		l.ban(u, "other.invalid")
 		u.Status.InstanceCreatedAt = time.Now()
@@ -180,6 +185,7 @@ func TestClosing_IgnoresOtherInstancesAndSites(t *testing.T) {
 }
 
 func TestClosing_CountsCutTunnels(t *testing.T) {
+	t.Parallel()
 	withTunnel(t, func(t *testing.T, l *lab, u *testUpstream, c *client) {
 		other := l.openTunnel("")
 		c.send("never ends")
@@ -199,6 +205,7 @@ func TestClosing_CountsCutTunnels(t *testing.T) {
 }
 
 func TestClosing_RequestSentWithConnectIsInFlight(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.upstream("a", scriptedSite))
 		c := l.client()
@@ -209,6 +216,7 @@ func TestClosing_RequestSentWithConnectIsInFlight(t *testing.T) {
 }
 
 func TestClosing_DoesNotHurryAfterDrainThatMayNotHaveEnded(t *testing.T) {
+	t.Parallel()
 	withTunnel(t, func(t *testing.T, l *lab, u *testUpstream, c *client) {
 		l.drain(u, 5*time.Second)
 		state, _ := l.Current()

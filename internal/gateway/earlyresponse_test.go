@@ -13,6 +13,7 @@ import (
 )
 
 func TestEarlyResponse_LetsTheUploadFinish(t *testing.T) {
+	t.Parallel()
 	for _, status := range []int{http.StatusOK, http.StatusNoContent, http.StatusSeeOther} {
 		for _, sent := range []string{"order", "or"} {
 			simulateSockets(t, func(t *testing.T, l *tlsLab) {

@@ -17,6 +17,7 @@ import (
 )
 
 func TestEjection_LastsUntilUpstreamResponds(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a := l.upstream("a", silent)
 		l.start(a, l.upstream("b", working))
@@ -30,6 +31,7 @@ func TestEjection_LastsUntilUpstreamResponds(t *testing.T) {
 }
 
 func TestEjection_KeepsTryingAndProbesOnce(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		probed := make(chan string, 10)
 		l.opts.Probe = func(_ context.Context, namespace, name string) error {
@@ -50,6 +52,7 @@ func TestEjection_KeepsTryingAndProbesOnce(t *testing.T) {
 }
 
 func TestEjection_ForWrongLoginIsNotEndedByPing(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a := l.upstream("a", respondsStatus(407))
 		l.start(a, l.upstream("b", working))
@@ -67,6 +70,7 @@ func TestEjection_ForWrongLoginIsNotEndedByPing(t *testing.T) {
 }
 
 func TestEjection_KeepsFlappingUpstreamOut(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a := l.upstream("a", nil)
 		l.start(a, l.upstream("b", working))
@@ -89,6 +93,7 @@ func TestEjection_KeepsFlappingUpstreamOut(t *testing.T) {
 }
 
 func TestEjection_ForThreeSitesSparesStickyIDs(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		blocking := []string{"x.invalid", "y.invalid", "z.invalid"}
 		a := l.upstream("a", failsFor(respondsStatus(503), blocking...))
@@ -106,6 +111,7 @@ func TestEjection_ForThreeSitesSparesStickyIDs(t *testing.T) {
 }
 
 func TestEjection_FollowsClientThatTimesOutFirst(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct {
 		upstream behaviour
 		ejected  []string
@@ -125,6 +131,7 @@ func TestEjection_FollowsClientThatTimesOutFirst(t *testing.T) {
 }
 
 func TestOutage_LeavesStickyIDsAndRotationAsTheyWere(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct {
 		down     func(*lab, *testUpstream)
 		requests int
@@ -160,6 +167,7 @@ func TestOutage_LeavesStickyIDsAndRotationAsTheyWere(t *testing.T) {
 }
 
 func TestOutage_MovesNoIDIfExitsFailAndReturnOneByOne(t *testing.T) {
+	t.Parallel()
 	for name, set := range map[string]func(l *lab, u *testUpstream, up bool){
 		"refused": (*lab).setReachable,
 		"silent":  func(_ *lab, u *testUpstream, up bool) { u.set(map[bool]behaviour{true: working, false: silent}[up]) },
@@ -199,6 +207,7 @@ func TestOutage_MovesNoIDIfExitsFailAndReturnOneByOne(t *testing.T) {
 }
 
 func TestOutage_ReturnsNoIDToExitThatFailedLongBefore(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", working), l.upstream("b", working)
 		l.startWithCartOn(a, b)
@@ -230,6 +239,7 @@ func (l *lab) outageAfterCartMoved(origin *testUpstream) (standIn, other *testUp
 }
 
 func TestOutage_KeepsIDOnStandInWhileItsExitIsDown(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		origin := l.upstream("origin", working)
 		standIn, other := l.outageAfterCartMoved(origin)
@@ -249,6 +259,7 @@ func TestOutage_KeepsIDOnStandInWhileItsExitIsDown(t *testing.T) {
 }
 
 func TestOutage_ReturnsIDToExitThatRecoversWithTheOthers(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		origin := l.upstream("origin", working)
 		standIn, other := l.outageAfterCartMoved(origin)
@@ -263,6 +274,7 @@ func TestOutage_ReturnsIDToExitThatRecoversWithTheOthers(t *testing.T) {
 }
 
 func TestOutage_ReleasesIDsOfExitThatStaysDown(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", working), l.upstream("b", nil)
 		l.startWithCartOn(a, b)
@@ -282,6 +294,7 @@ func TestOutage_ReleasesIDsOfExitThatStaysDown(t *testing.T) {
 }
 
 func TestEjection_ForSitesNeedsTimeToMoveStickyIDs(t *testing.T) {
+	t.Parallel()
 	for down, want := range map[time.Duration]string{sitesConfirmation / 2: "a", 3 * sitesConfirmation: "b"} {
 		simulate(t, func(t *testing.T, l *lab) {
 			a := l.upstream("a", working)
@@ -301,6 +314,7 @@ func TestEjection_ForSitesNeedsTimeToMoveStickyIDs(t *testing.T) {
 }
 
 func TestOutage_EndsForEveryExitAtTheFirstSuccess(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		fleet := l.upstreams(nil, strings.Split("abcde", "")...)
 		l.start(fleet...)
@@ -317,6 +331,7 @@ func TestOutage_EndsForEveryExitAtTheFirstSuccess(t *testing.T) {
 }
 
 func TestOutage_OfOneProviderKeepsItsStickyIDs(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		fleet, other := l.upstreams(working, "a", "b", "c"), l.upstream("z", working)
 		other.Spec.Provider = "other"
@@ -345,6 +360,7 @@ func TestOutage_OfOneProviderKeepsItsStickyIDs(t *testing.T) {
 }
 
 func TestOutage_CostsAnIDOneTimeoutIfItsExitStaysSilent(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", working), l.upstream("b", silent)
 		l.startWithCartOn(a, b)
@@ -360,6 +376,7 @@ func TestOutage_CostsAnIDOneTimeoutIfItsExitStaysSilent(t *testing.T) {
 }
 
 func TestOutage_MovesNoIDWhoseRequestOutlastsIt(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", working), l.upstream("b", working)
 		l.startWithCartOn(a, b)
@@ -376,6 +393,7 @@ func TestOutage_MovesNoIDWhoseRequestOutlastsIt(t *testing.T) {
 }
 
 func TestPings_AreBoundedAndReachEveryEntry(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		vendor := l.upstream("vendor", working)
 		l.useList(logins(vendor, 3*maxChecks)...)

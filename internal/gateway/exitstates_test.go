@@ -24,6 +24,7 @@ func (l *lab) reasons() map[string]string {
 }
 
 func TestExitStates_AgreeWithTheSelection(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useSites(`[{match: "*", backoff: exit}]`)
 		all := l.upstreams(working, "notRunning", "unverified", "unhealthy", "held", "draining", "banned", "resting")
@@ -67,6 +68,7 @@ func TestExitStates_AgreeWithTheSelection(t *testing.T) {
 }
 
 func TestExitStates_OmitWhatATokenMayNotUse(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useTokens("ann: scopes: [gateway], namespaces: [crawl]")
 		all := l.upstreams(working, "own", "own-held", "other", "other-held")
@@ -86,6 +88,7 @@ func TestExitStates_OmitWhatATokenMayNotUse(t *testing.T) {
 }
 
 func TestExitStates_NameAViewThatIsTooOld(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.upstream("a", working))
 		l.fleet.Store(&fleetview.State{Snapshot: l.fleet.Load().Snapshot, Stale: true, Age: 2 * time.Hour})

@@ -16,6 +16,7 @@ const (
 )
 
 func TestFailOnPause_RefusesAtOnce(t *testing.T) {
+	t.Parallel()
 	for _, backoff := range []string{"site", "exit"} {
 		simulate(t, func(t *testing.T, l *lab) {
 			l.useSites(`[{match: "*", backoff: ` + backoff + `}]`)
@@ -36,6 +37,7 @@ func TestFailOnPause_RefusesAtOnce(t *testing.T) {
 }
 
 func TestFailOnPause_EndsAWaitForTheRate(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: "*", rate: 0.1}]`)
 		l.start(l.upstream("a", working))
@@ -46,6 +48,7 @@ func TestFailOnPause_EndsAWaitForTheRate(t *testing.T) {
 }
 
 func TestFailOnPause_ClosesOnlyAUsedTunnel(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.upstream("a", working))
 		tunnel := l.client()
@@ -58,6 +61,7 @@ func TestFailOnPause_ClosesOnlyAUsedTunnel(t *testing.T) {
 }
 
 func TestFailOnPause_WaitsOutTheLastSecondInATunnel(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.upstream("a", working))
 		tunnel := l.client()
@@ -70,6 +74,7 @@ func TestFailOnPause_WaitsOutTheLastSecondInATunnel(t *testing.T) {
 }
 
 func TestFailOnPause_IgnoresThePauseOfAnotherExit(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: "*", rate: 0.1, backoff: exit}]`)
 		l.start(l.upstream("a", working))

@@ -18,6 +18,7 @@ import (
 )
 
 func TestFailover_EjectsUnreachableUpstream(t *testing.T) {
+	t.Parallel()
 	for name, faulty := range map[string]behaviour{"refuses": nil, "silent": silent} {
 		t.Run(name, func(t *testing.T) {
 			eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
@@ -37,6 +38,7 @@ func TestFailover_EjectsUnreachableUpstream(t *testing.T) {
 }
 
 func TestFailover_EjectsUpstreamThatFailsEverySite(t *testing.T) {
+	t.Parallel()
 	for name, faulty := range map[string]behaviour{
 		"hangs up": hangsUp, "not HTTP": responds("SSH-2.0-OpenSSH\r\n"), "no route": squidError(503, "ERR_CONNECT_FAIL"),
 		"wrong login":           respondsStatus(http.StatusProxyAuthRequired),
@@ -61,6 +63,7 @@ func TestFailover_EjectsUpstreamThatFailsEverySite(t *testing.T) {
 }
 
 func TestFailover_DoesNotCountPromptEjections(t *testing.T) {
+	t.Parallel()
 	for dead, want := range map[int]string{maxTries - 1: "z", maxTries: ""} {
 		eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 			l.start(append(l.upstreams(nil, strings.Split("abcdefghij", "")[:dead]...), l.upstream("z", working))...)
@@ -70,6 +73,7 @@ func TestFailover_DoesNotCountPromptEjections(t *testing.T) {
 }
 
 func TestFailover_TriesListEntryAgain(t *testing.T) {
+	t.Parallel()
 	for status, want := range map[int]int{503: maxAttempts, 502: maxAttempts, 403: 1, 429: 1, 407: 1} {
 		eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 			vendor := l.upstream("vendor", squidError(status, "ERR_CONNECT_FAIL"))
@@ -82,6 +86,7 @@ func TestFailover_TriesListEntryAgain(t *testing.T) {
 }
 
 func TestFailover_ObeysSiteRate(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.opts.Limits.SiteRate = 1
 		l.start(l.upstream("a", nil), l.upstream("b", hangsUp), l.upstream("c", hangsUp), l.upstream("d", working))
@@ -92,6 +97,7 @@ func TestFailover_ObeysSiteRate(t *testing.T) {
 }
 
 func TestFailover_TriesFleetProxyOnce(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a := l.upstream("a", respondsStatus(503))
 		l.start(a)
@@ -101,6 +107,7 @@ func TestFailover_TriesFleetProxyOnce(t *testing.T) {
 }
 
 func TestFailover_LeavesAProviderThatIsDown(t *testing.T) {
+	t.Parallel()
 	for name, dead := range map[string]behaviour{"refuses": nil, "silent": silent} {
 		for _, user := range []string{"", "session-1", "session-2"} {
 			t.Run(name+"/"+user, func(t *testing.T) {
@@ -116,6 +123,7 @@ func TestFailover_LeavesAProviderThatIsDown(t *testing.T) {
 }
 
 func TestFailover_ReportsLastFailure(t *testing.T) {
+	t.Parallel()
 	for kind, test := range map[string]struct {
 		faulty behaviour
 		status int
@@ -141,6 +149,7 @@ func TestFailover_ReportsLastFailure(t *testing.T) {
 }
 
 func TestFailover_TargetFaultsDoNotEject(t *testing.T) {
+	t.Parallel()
 	for name, b := range map[string]behaviour{
 		"denied": respondsStatus(403), "down": respondsStatus(503), "hangs up": hangsUp, "hangs": hangs,
 	} {
@@ -159,6 +168,7 @@ func TestFailover_TargetFaultsDoNotEject(t *testing.T) {
 }
 
 func TestFailover_WaitsForSlowSite(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.upstreams(httpProxy(func(u *testUpstream, c net.Conn, req *http.Request) {
 			<-time.After(2 * time.Minute)
@@ -199,6 +209,7 @@ func TestFailover_RepeatsOnlyWhatIsSafe(t *testing.T) {
 }
 
 func TestFailover_RepeatsNoPOSTAfterErrorPage(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", squidError(503, "ERR_CONNECT_FAIL")), l.upstream("b", working)
 		l.start(a, b)
@@ -209,6 +220,7 @@ func TestFailover_RepeatsNoPOSTAfterErrorPage(t *testing.T) {
 }
 
 func TestFailover_SendsNoPOSTToFrozenUpstream(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		frozen := func(*testUpstream, net.Conn) { <-t.Context().Done() }
 		l.start(l.upstream("a", frozen), l.upstream("b", working))
@@ -220,6 +232,7 @@ func TestFailover_SendsNoPOSTToFrozenUpstream(t *testing.T) {
 }
 
 func TestFailover_BrokenUpstreamLosesOnlyFirstPOST(t *testing.T) {
+	t.Parallel()
 	for _, broken := range []behaviour{hangsUp, respondsStatus(407)} {
 		simulate(t, func(t *testing.T, l *lab) {
 			l.start(l.upstream("a", broken), l.upstream("b", working))
@@ -233,6 +246,7 @@ func TestFailover_BrokenUpstreamLosesOnlyFirstPOST(t *testing.T) {
 }
 
 func TestFailover_StopsTestingLoginAfterSuccess(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a := l.upstream("a", hangsUp)
 		l.start(a)
@@ -249,6 +263,7 @@ func TestFailover_StopsTestingLoginAfterSuccess(t *testing.T) {
 }
 
 func TestFailover_DepartedClientDoesNotEject(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", silent), l.upstream("b", working)
 		l.start(a, b)
@@ -264,6 +279,7 @@ func TestFailover_DepartedClientDoesNotEject(t *testing.T) {
 }
 
 func TestUpstreamLogin_SurvivesEditOfSecret(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		var secret atomic.Value
 		l.opts.ReadLogin = func(v1.SecretRef) (string, string, error) {

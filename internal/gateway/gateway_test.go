@@ -22,6 +22,7 @@ func (l *lab) hasStopped() bool {
 }
 
 func TestRun_LetsTunnelsFinish(t *testing.T) {
+	t.Parallel()
 	for name, end := range map[string]func(*client){
 		"client closes": func(c *client) { _ = c.Close() },
 		"grace ends":    func(*client) { advance(time.Second) },
@@ -61,6 +62,7 @@ func TestRun_ServesTLS(t *testing.T) {
 }
 
 func TestAccessLog_OmitsSecrets(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useTokens("crawler: scopes: [gateway]")
 		l.opts.AccessLog = true

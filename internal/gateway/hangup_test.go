@@ -34,6 +34,7 @@ func (l *lab) counted(p protocol, r proxyerr.Result) int {
 }
 
 func TestHangUp_CancelsWaitingTunnel(t *testing.T) {
+	t.Parallel()
 	for name, start := range map[string]func(*lab){
 		"pool":     func(l *lab) { l.pools.set(poolIn(v1.PoolIdle, "shop")); l.start() },
 		"upstream": func(l *lab) { l.start(l.upstream("a", silent)) },
@@ -63,6 +64,7 @@ func TestHangUp_CancelsWaitingTunnel(t *testing.T) {
 }
 
 func TestHangUp_KeepsDataSentWhileWaiting(t *testing.T) {
+	t.Parallel()
 	for _, size := range []int{1, 2 * maxEarlyBytes} {
 		simulate(t, func(t *testing.T, l *lab) {
 			received := make(chan string, 1)

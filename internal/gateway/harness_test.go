@@ -74,6 +74,9 @@ func newLab(t *testing.T) *lab {
 }
 
 // simulate runs test in a lab with an in-memory network and a simulated clock.
+//
+// Simulated labs share nothing, so their tests call t.Parallel. Tests on loopback do not: some count the process's
+// goroutines and descriptors, and others rely on a closed port staying free.
 func simulate(t *testing.T, test func(*testing.T, *lab)) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { advance(time.Minute) }) // lets abandoned pings time out

@@ -52,6 +52,7 @@ func (l *tlsLab) http2Crawler(token string) crawler {
 }
 
 func TestStreams_WaitWithinEachLimit(t *testing.T) {
+	t.Parallel()
 	for _, limits := range []struct{ token, gateway, want int }{{4, 1000, 4}, {0, 4, 4}, {0, 100, 26}} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			l.limitTokens(limits.token)
@@ -69,6 +70,7 @@ func TestStreams_WaitWithinEachLimit(t *testing.T) {
 }
 
 func TestStreams_EveryConnectionMakesProgress(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.limitTokens(2)
 		l.logArrivals()
@@ -81,6 +83,7 @@ func TestStreams_EveryConnectionMakesProgress(t *testing.T) {
 }
 
 func TestStreams_FreePlaceGoesToTheTokenWithFewest(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.limitTokens(0)
 		l.opts.Limits.MaxConnections = 4
@@ -96,6 +99,7 @@ func TestStreams_FreePlaceGoesToTheTokenWithFewest(t *testing.T) {
 }
 
 func TestStreams_QueueIsBoundedAndRevoked(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		rewrite := l.limitTokens(0)
 		l.opts.Limits.MaxConnections = 2
@@ -116,6 +120,7 @@ func TestStreams_QueueIsBoundedAndRevoked(t *testing.T) {
 }
 
 func TestIdleConnections_DoNotFillAnExit(t *testing.T) {
+	t.Parallel()
 	for _, listed := range []bool{false, true} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			l.siteHTTP2 = listed
@@ -141,6 +146,7 @@ func TestIdleConnections_DoNotFillAnExit(t *testing.T) {
 }
 
 func TestIdleConnections_AreReusedWithinMaxConnections(t *testing.T) {
+	t.Parallel()
 	for limit, wantOpen := range map[int]int32{2: 2, 10: 4} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			l.opts.Limits.MaxConnections = limit
@@ -163,6 +169,7 @@ func TestIdleConnections_AreReusedWithinMaxConnections(t *testing.T) {
 }
 
 func TestBuffers_OnlySomeUnreadResponsesGetALargeWindow(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		const streams, large = 20, 2
 		l.opts.Limits.MaxConnections = 32 * large
@@ -202,6 +209,7 @@ func TestBuffers_OnlySomeUnreadResponsesGetALargeWindow(t *testing.T) {
 }
 
 func TestBuffers_UnreadResponseCountsToItsEnd(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.clientHTTP2 = true
 		l.start(l.exits("a")...)
@@ -214,6 +222,7 @@ func TestBuffers_UnreadResponseCountsToItsEnd(t *testing.T) {
 }
 
 func TestBuffers_ClosedHTTP2ConnectionsAreBounded(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.opts.Limits.MaxConnections = 3
 		l.siteHTTP2 = true
@@ -247,6 +256,7 @@ func TestDescriptors_ReservedOnesServeNoSocket(t *testing.T) {
 }
 
 func TestStreams_WaitingUploadsDoNotStallTheRunningOne(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.limitTokens(1)
 		l.logArrivals()
@@ -263,6 +273,7 @@ func TestStreams_WaitingUploadsDoNotStallTheRunningOne(t *testing.T) {
 }
 
 func TestBuffers_SiteThatDemandsHTTP2WaitsForMemory(t *testing.T) {
+	t.Parallel()
 	for _, clientHTTP2 := range []bool{false, true} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			l.opts.Limits.MaxConnections = 3

@@ -46,6 +46,7 @@ func TestIntercept_RotatesEachRequestOfOneTunnel(t *testing.T) {
 }
 
 func TestIntercept_StickyIDKeepsItsExit(t *testing.T) {
+	t.Parallel()
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
 		l.start(l.exits("a", "b", "c")...)
 		require.Len(t, l.crawler("http://session-ann,tls-intercept:x@").countExits(6), 1)
@@ -60,6 +61,7 @@ func TestIntercept_OtherTunnelsStayEndToEnd(t *testing.T) {
 }
 
 func TestIntercept_IsRefusedWithoutACA(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.start(l.upstream("a", working))
 		l.request(p, site, "tls-intercept:x").assertRefused(t, http.StatusBadRequest, "gateway.intercept.certificate")
@@ -68,6 +70,7 @@ func TestIntercept_IsRefusedWithoutACA(t *testing.T) {
 }
 
 func TestIntercept_MisspeltWordIsRefused(t *testing.T) {
+	t.Parallel()
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
 		l.start(l.member("shop", "a"))
 		for name, status := range map[string]int{
@@ -82,6 +85,7 @@ func TestIntercept_MisspeltWordIsRefused(t *testing.T) {
 }
 
 func TestIntercept_ConstrainedCARefusesOtherSites(t *testing.T) {
+	t.Parallel()
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
 		l.opts.CA, l.clientRoots = l.newCA(site)
 		l.start(l.exits("a")...)
@@ -96,6 +100,7 @@ func TestIntercept_ConstrainedCARefusesOtherSites(t *testing.T) {
 }
 
 func TestIntercept_RequestCannotLeaveItsTunnelsSite(t *testing.T) {
+	t.Parallel()
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
 		a := l.exits("a")[0]
 		l.start(a)
@@ -122,6 +127,7 @@ func TestIntercept_RequestCannotLeaveItsTunnelsSite(t *testing.T) {
 }
 
 func TestIntercept_TunnelToAnAddressServesTheNamedSite(t *testing.T) {
+	t.Parallel()
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
 		a := l.exits("a")[0]
 		l.start(a)
@@ -133,6 +139,7 @@ func TestIntercept_TunnelToAnAddressServesTheNamedSite(t *testing.T) {
 }
 
 func TestIntercept_ServesHTTPWithoutTLS(t *testing.T) {
+	t.Parallel()
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
 		exits := l.exits("a", "b")
 		l.start(exits...)
@@ -145,6 +152,7 @@ func TestIntercept_ServesHTTPWithoutTLS(t *testing.T) {
 }
 
 func TestIntercept_RefusesOtherProtocols(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		sent   string
 		status int
@@ -191,6 +199,7 @@ func TestIntercept_LogsNoContent(t *testing.T) {
 }
 
 func TestIntercept_AppliesSiteRules(t *testing.T) {
+	t.Parallel()
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
 		l.useSites(`[{match: "*", rate: 2, backoff: site}]`)
 		start, arrivals := time.Now(), make(chan time.Duration, 4)
@@ -212,6 +221,7 @@ func TestIntercept_AppliesSiteRules(t *testing.T) {
 }
 
 func TestIntercept_BansARefusedExit(t *testing.T) {
+	t.Parallel()
 	for retry, wantRefused := range map[bool]int{true: 0, false: refusalsToInvestigate} {
 		simulateTLS(t, func(t *testing.T, l *tlsLab) {
 			l.useSites(fmt.Sprintf(`[{match: "*", banStatus: [403], retryBanned: %t}]`, retry))
@@ -384,6 +394,7 @@ func TestIntercept_CutResponseIsAnError(t *testing.T) {
 }
 
 func TestIntercept_SilentSiteGets504(t *testing.T) {
+	t.Parallel()
 	for _, http2 := range []bool{false, true} {
 		simulateTLS(t, func(t *testing.T, l *tlsLab) {
 			l.clientHTTP2 = http2
@@ -395,6 +406,7 @@ func TestIntercept_SilentSiteGets504(t *testing.T) {
 }
 
 func TestIntercept_RevocationEndsTheTunnel(t *testing.T) {
+	t.Parallel()
 	for _, http2 := range []bool{false, true} {
 		simulateTLS(t, func(t *testing.T, l *tlsLab) {
 			l.clientHTTP2 = http2
@@ -411,6 +423,7 @@ func TestIntercept_RevocationEndsTheTunnel(t *testing.T) {
 }
 
 func TestIntercept_ConnectionHoldsASlotUntilItIsIdle(t *testing.T) {
+	t.Parallel()
 	for _, http2 := range []bool{false, true} {
 		simulateTLS(t, func(t *testing.T, l *tlsLab) {
 			l.clientHTTP2 = http2
@@ -432,6 +445,7 @@ func TestIntercept_ConnectionHoldsASlotUntilItIsIdle(t *testing.T) {
 }
 
 func TestIntercept_ConnectionHoldsASlotBeforeItsFirstRequest(t *testing.T) {
+	t.Parallel()
 	simulateTLS(t, func(_ *testing.T, l *tlsLab) {
 		l.limitTokens(1)
 		l.start(l.exits("a")...)
@@ -442,6 +456,7 @@ func TestIntercept_ConnectionHoldsASlotBeforeItsFirstRequest(t *testing.T) {
 }
 
 func TestIntercept_ShutdownServesOneMoreRequest(t *testing.T) {
+	t.Parallel()
 	for _, http2 := range []bool{false, true} {
 		simulateTLS(t, func(t *testing.T, l *tlsLab) {
 			l.clientHTTP2 = http2
@@ -459,6 +474,7 @@ func TestIntercept_ShutdownServesOneMoreRequest(t *testing.T) {
 }
 
 func TestIntercept_BusySiteMayIgnorePingsDuringAPost(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.scriptHTTP2(func(f *http2.Framer, stream uint32) {
 			<-time.After(time.Minute)

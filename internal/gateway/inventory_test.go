@@ -17,6 +17,7 @@ import (
 )
 
 func TestFleet_NeverFallsBackToDirect(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.start() // the lab fails the test on a direct connection
 		l.request(p, site, "").assertRefused(t, http.StatusServiceUnavailable, "no ready proxy")
@@ -25,6 +26,7 @@ func TestFleet_NeverFallsBackToDirect(t *testing.T) {
 }
 
 func TestFleet_ServesStaleViewUntilMaxStale(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.upstream("a", working))
 		snapshot := l.fleet.Load().Snapshot
@@ -40,6 +42,7 @@ func TestFleet_ServesStaleViewUntilMaxStale(t *testing.T) {
 }
 
 func TestFleet_MustLoadBeforeReadyDespiteList(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useList(l.upstream("a", working).addr)
 		l.start()
@@ -50,6 +53,7 @@ func TestFleet_MustLoadBeforeReadyDespiteList(t *testing.T) {
 }
 
 func TestList_BansEntriesThatDifferByPasswordSeparately(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a := l.upstream("a", working)
 		l.useList(a.addr+":ann:plum", a.addr+":ann:pear", a.addr+":ann:lime", a.addr+":ann:plum")
@@ -66,6 +70,7 @@ func TestList_BansEntriesThatDifferByPasswordSeparately(t *testing.T) {
 }
 
 func TestList_ExclusionIgnoresCapitalsAndNeedsItsColumn(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useList("proxy,Tier", l.upstream("a", working).addr+",tin", l.upstream("b", working).addr+",Gold")
 		l.useTokens("plain: scopes: [gateway], labels: tier!=gold", "renamed: scopes: [gateway], labels: class!=gold")
@@ -78,6 +83,7 @@ func TestList_ExclusionIgnoresCapitalsAndNeedsItsColumn(t *testing.T) {
 }
 
 func TestList_EditsKeepStateAndTunnels(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a, dead := l.upstream("a", working), l.upstream("dead", nil)
 		l.opts.View = nil
@@ -98,6 +104,7 @@ func TestList_EditsKeepStateAndTunnels(t *testing.T) {
 }
 
 func TestList_UsesSOCKSUpstreams(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		list := l.upstreams(socksProxy(login{"ann", "plum"}), "a", "b", "c")
 		l.useList("socks5://ann:plum@"+list[0].addr, "socks5h://ann:plum@"+list[1].addr, "socks5://ann:x@"+list[2].addr)

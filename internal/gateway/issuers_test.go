@@ -39,6 +39,7 @@ func (l *tlsLab) omitIntermediate(url string) *issuerSite {
 }
 
 func TestIssuers_IsFetchedOnceWithinTheLimitsOfItsSite(t *testing.T) {
+	t.Parallel()
 	for _, concurrency := range []int{1, 20} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			l.useSites(fmt.Sprintf(`[{match: "*", concurrency: %d}]`, concurrency))
@@ -51,6 +52,7 @@ func TestIssuers_IsFetchedOnceWithinTheLimitsOfItsSite(t *testing.T) {
 }
 
 func TestIssuers_SharesNothingWithTheClient(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.omitIntermediate("http://ca.invalid/middle.der?a")
 		a := l.exits("a")[0]
@@ -64,6 +66,7 @@ func TestIssuers_SharesNothingWithTheClient(t *testing.T) {
 }
 
 func TestIssuers_ComesThroughAnotherExitIfOneFails(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.omitIntermediate("http://ca.invalid/").intervene = func(exit string, _ net.Conn, _ *http.Request) bool {
 			return exit == "a"
@@ -74,6 +77,7 @@ func TestIssuers_ComesThroughAnotherExitIfOneFails(t *testing.T) {
 }
 
 func TestIssuers_PassesTheDestinationFilter(t *testing.T) {
+	t.Parallel()
 	const private = "http://localhost/middle.der"
 	for url, redirects := range map[string]int{private: 0, "http://ca.invalid/": 1} {
 		for _, allowed := range []bool{false, true} {
@@ -102,6 +106,7 @@ func TestIssuers_PassesTheDestinationFilter(t *testing.T) {
 }
 
 func TestIssuers_ThatHangsCostsNoExit(t *testing.T) {
+	t.Parallel()
 	for _, start := range []string{"", "HTTP/1.1 200 OK\r\n\r\n"} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			issuer := l.omitIntermediate("http://ca.invalid/")
@@ -127,6 +132,7 @@ func TestIssuers_ThatHangsCostsNoExit(t *testing.T) {
 
 // The requests that wait behind the hanging fetch must each get the whole time for their own.
 func TestIssuers_ThatHangsThroughOneExitLosesNoRequestWhileTemporalIsDown(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.omitIntermediate("http://ca.invalid/").intervene = func(exit string, c net.Conn, _ *http.Request) bool {
 			if exit == "a" {

@@ -74,6 +74,7 @@ func eachReasonToLeave(t *testing.T, http2 bool, test func(t *testing.T, l *tlsL
 }
 
 func TestLeaving_SequentialClientLosesNothing(t *testing.T) {
+	t.Parallel()
 	for name, size := range map[string]func(int) int{
 		"large":          func(int) int { return 100_000 },
 		"empty":          func(int) int { return 0 },
@@ -96,6 +97,7 @@ func TestLeaving_SequentialClientLosesNothing(t *testing.T) {
 }
 
 func TestLeaving_BusyHTTP2TunnelIsCutAtItsDeadline(t *testing.T) {
+	t.Parallel()
 	eachReasonToLeave(t, true, func(t *testing.T, l *tlsLab, c crawler, reason string) {
 		sites := l.logArrivals()
 		start := time.Now()
@@ -119,6 +121,7 @@ func TestLeaving_BusyHTTP2TunnelIsCutAtItsDeadline(t *testing.T) {
 }
 
 func TestLeaving_BusyConnectionThroughAListEntryTakesNoRequestPastItsAge(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.opts.Limits.MaxTunnelAge = 5 * time.Second
 		l.siteHTTP2 = true
@@ -139,6 +142,7 @@ func TestLeaving_BusyConnectionThroughAListEntryTakesNoRequestPastItsAge(t *test
 }
 
 func TestLeaving_DownloadFinishes(t *testing.T) {
+	t.Parallel()
 	for _, http2 := range []bool{false, true} {
 		eachReasonToLeave(t, http2, func(t *testing.T, _ *tlsLab, c crawler, _ string) {
 			got := c.get("/100000?60") // more than the client's window
@@ -151,6 +155,7 @@ func TestLeaving_DownloadFinishes(t *testing.T) {
 }
 
 func TestLeaving_FrozenExitIsLeftOnlyForAnother(t *testing.T) {
+	t.Parallel()
 	withTunnel(t, func(t *testing.T, l *lab, a *testUpstream, c *client) {
 		c.send("never answered")
 		l.setReachable(a, false)
@@ -164,6 +169,7 @@ func TestLeaving_FrozenExitIsLeftOnlyForAnother(t *testing.T) {
 }
 
 func TestConcurrency_IdleHTTP2TunnelYieldsAndABusyOneDoesNot(t *testing.T) {
+	t.Parallel()
 	for paths, want := range map[string]int{"/": 200, "/ / /": 200, "/ /50s": 429} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			l.useSites(`[{match: "*", concurrency: 1}]`)
@@ -183,6 +189,7 @@ func TestConcurrency_IdleHTTP2TunnelYieldsAndABusyOneDoesNot(t *testing.T) {
 }
 
 func TestLeaving_OnlyAgeSparesAnEndlessHTTP2Transfer(t *testing.T) {
+	t.Parallel()
 	eachReasonToLeave(t, true, func(t *testing.T, _ *tlsLab, c crawler, reason string) {
 		n, err := io.Copy(io.Discard, c.open(c.newRequest(http.MethodGet, "/8192?330", nil)).Body)
 		assert.Greater(t, n, int64(300*8192))
@@ -191,6 +198,7 @@ func TestLeaving_OnlyAgeSparesAnEndlessHTTP2Transfer(t *testing.T) {
 }
 
 func TestLeaving_OverAgeHTTP2DownloadGetsFiveMinutesAfterBanOrEjection(t *testing.T) {
+	t.Parallel()
 	for _, reason := range []string{"ban", "ejection"} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			l.siteHTTP2 = true
@@ -213,6 +221,7 @@ func TestLeaving_OverAgeHTTP2DownloadGetsFiveMinutesAfterBanOrEjection(t *testin
 }
 
 func TestLeaving_BriefEjectionsSpareSlowResponseInOverAgeTunnel(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.logArrivals()
 		l.opts.Limits.MaxTunnelAge = time.Second

@@ -34,6 +34,7 @@ var malformed = map[string]string{
 }
 
 func TestLimits_RefusesMalformedClientsAtOnce(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.upstream("a", working))
 		for request, want := range malformed {
@@ -49,6 +50,7 @@ func TestLimits_RefusesMalformedClientsAtOnce(t *testing.T) {
 }
 
 func TestLimits_DropsSlowClients(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start()
 		l.client()
@@ -69,6 +71,7 @@ func TestLimits_DropsSlowClients(t *testing.T) {
 }
 
 func TestLimits_Connections(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useTokens("one: scopes: [gateway]", "two: scopes: [gateway]")
 		l.opts.Limits.MaxConnections, l.opts.Limits.MaxConnectionsPerToken = 2, 1
@@ -91,6 +94,7 @@ func TestLimits_Connections(t *testing.T) {
 }
 
 func TestLimits_SiteRate(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.opts.Limits.SiteRate = 0.25
 		l.opts.Limits.SiteWait = 10 * time.Second
@@ -113,6 +117,7 @@ func TestLimits_SiteRate(t *testing.T) {
 }
 
 func TestDestinations_PrivateNeedsFlag(t *testing.T) {
+	t.Parallel()
 	for _, allow := range []bool{false, true} {
 		eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 			l.opts.AllowPrivateTargets = allow

@@ -11,6 +11,7 @@ import (
 const healthTarget = "health.invalid:443"
 
 func TestListProbes_EjectDeadEntriesWithoutTraffic(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.opts.HealthTarget = healthTarget
 		good, noLogin := l.upstream("good", working), l.upstream("no login", respondsStatus(407))
@@ -31,6 +32,7 @@ func TestListProbes_EjectDeadEntriesWithoutTraffic(t *testing.T) {
 }
 
 func TestListProbes_EjectNothingWhileTargetIsDown(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.opts.HealthTarget = healthTarget
 		vendor := l.upstream("vendor", respondsStatus(503))
@@ -43,6 +45,7 @@ func TestListProbes_EjectNothingWhileTargetIsDown(t *testing.T) {
 }
 
 func TestListProbes_AreBounded(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.opts.HealthTarget = healthTarget
 		vendor := l.upstream("vendor", working)
@@ -59,6 +62,7 @@ func TestListProbes_AreBounded(t *testing.T) {
 }
 
 func TestListProbes_NeedHealthTarget(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		vendor := l.upstream("vendor", working)
 		l.useList(vendor.addr)

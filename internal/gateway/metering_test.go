@@ -177,6 +177,7 @@ func TestMetering_AgreesWithTheExitsSocket(t *testing.T) {
 }
 
 func TestMetering_CountsFailedAttemptsAndTheGatewaysOwnChecks(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		var atExits atomic.Int64
 		anybody := usage.Subject{Token: "anybody"}
@@ -198,6 +199,7 @@ func TestMetering_CountsFailedAttemptsAndTheGatewaysOwnChecks(t *testing.T) {
 }
 
 func TestMetering_CountsATunnelThatIsOlderThanItsBudget(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.upstream("a", working))
 		c := l.openTunnel("")

@@ -30,6 +30,7 @@ type crawlModel struct {
 	fleet    []*testUpstream
 	crawlers map[string]crawler
 	clients  sync.WaitGroup
+	curves   []tls.CurveID // of the clients and the sites; nil for the default
 
 	rewriteTokens   func(...string)
 	temporalReturns *time.Timer // refreshes the view of the fleet
@@ -37,8 +38,10 @@ type crawlModel struct {
 
 // TestModel_AllFeaturesTogether checks the first four invariants of the package after each random step.
 func TestModel_AllFeaturesTogether(t *testing.T) {
+	t.Parallel()
 	for seed := range *modelSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
 			simulateSockets(t, func(t *testing.T, l *tlsLab) {
 				m := newCrawlModel(l, seed)
 				for range crawlSteps {
@@ -68,6 +71,12 @@ func newCrawlModel(l *tlsLab, seed uint64) *crawlModel {
 	m.sites = &crawledSites{rand: rand.New(rand.NewPCG(seed, 2)), bans: map[string]bool{}, unlucky: map[string]int{}}
 	l.handler = m.sites.ServeHTTP
 	l.siteHTTP2 = seed%3 == 0
+	if seed%5 != 0 {
+		// Handshakes take most of the model's time, and the default, post-quantum key exchange is their slowest part.
+		// Some seeds keep it, because the gateway sees its larger messages in a tunnel.
+		m.curves = []tls.CurveID{tls.X25519}
+	}
+	l.siteTLS.CurvePreferences = m.curves
 	l.useSites(fmt.Sprintf(crawlRules, seed%2 == 0))
 	m.rewriteTokens = l.useTokens(crawlTokens("one: scopes: [gateway]")...)
 	l.opts.Limits.MaxConnectionsPerToken = crawlTokenLimit
@@ -208,6 +217,7 @@ func (m *crawlModel) crawlerFor(j job) crawler {
 	if !ok {
 		m.clientHTTP2 = j.way == "http2"
 		c = m.crawler(proxy)
+		c.Transport.(*http.Transport).TLSClientConfig.CurvePreferences = m.curves
 		if !intercepts {
 			c.Transport.(*http.Transport).TLSClientConfig.RootCAs = m.opts.SiteRoots
 			c.Transport.(*http.Transport).IdleConnTimeout = 10 * time.Second

@@ -45,6 +45,7 @@ type model struct {
 
 // TestModel checks selection, stickiness and ejection. Run more seeds with -args -seeds N.
 func TestModel(t *testing.T) {
+	t.Parallel()
 	for seed := range *modelSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			simulate(t, func(t *testing.T, l *lab) {

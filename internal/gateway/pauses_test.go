@@ -34,6 +34,7 @@ func (l *lab) siteView() v1.SiteTraffic {
 }
 
 func TestPause_ThatOutlastsTheWaitIsAnsweredAfterTenSeconds(t *testing.T) {
+	t.Parallel()
 	eachBackoff(t, func(t *testing.T, l *lab, p protocol, _ string) {
 		l.start(l.upstream("a", refusesFirst("429 \r\nRetry-After: 45")))
 		l.get("/", "")
@@ -49,6 +50,7 @@ func TestPause_ThatOutlastsTheWaitIsAnsweredAfterTenSeconds(t *testing.T) {
 }
 
 func TestPause_ThatOutlastsTheWaitIsAnsweredInAnInterceptedTunnel(t *testing.T) {
+	t.Parallel()
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
 		l.start(l.exits("a")...)
 		l.pauseSite(10 * time.Minute)
@@ -57,6 +59,7 @@ func TestPause_ThatOutlastsTheWaitIsAnsweredInAnInterceptedTunnel(t *testing.T) 
 }
 
 func TestPause_EndsALongWaitForTheRateAtOnce(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: "*", rate: 0.05}]`)
 		l.start(l.upstream("a", working))
@@ -67,6 +70,7 @@ func TestPause_EndsALongWaitForTheRateAtOnce(t *testing.T) {
 }
 
 func TestPause_IsListedWithoutTraffic(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: "*", rate: 5}]`)
 		l.start(l.upstream("a", working))
@@ -85,6 +89,7 @@ func TestPause_IsListedWithoutTraffic(t *testing.T) {
 }
 
 func TestPause_OfExitsIsThatOfTheSiteOnceAllRest(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: "*", backoff: exit}]`)
 		l.start(l.upstream("a", refusesFirst(longRefusal)), l.upstream("b", refusesFirst(longRefusal)))
@@ -97,6 +102,7 @@ func TestPause_OfExitsIsThatOfTheSiteOnceAllRest(t *testing.T) {
 }
 
 func TestUnpause_ReleasesWaitingRequestsOneAfterAnother(t *testing.T) {
+	t.Parallel()
 	eachBackoff(t, func(t *testing.T, l *lab, p protocol, backoff string) {
 		l.start(l.upstream("a", refusesFirst(longRefusal)))
 		l.get("/", "")
@@ -131,6 +137,7 @@ func TestUnpause_ReleasesWaitingRequestsOneAfterAnother(t *testing.T) {
 }
 
 func TestUnpause_ResetsTheBackoffAndLetsANewRefusalPause(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: "*"}]`)
 		l.start(l.upstream("a", respondsStatus(429)))
@@ -148,6 +155,7 @@ func TestUnpause_ResetsTheBackoffAndLetsANewRefusalPause(t *testing.T) {
 }
 
 func TestUnpause_ReleasesARequestInAnOpenTunnel(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.upstream("a", working))
 		tunnel := l.openTunnel("")
@@ -194,6 +202,7 @@ func (l *lab) startSharing(list *banList) *lab {
 }
 
 func TestUnpause_ReachesOtherGatewaysAndLaterOnes(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		list := new(banList)
 		l.startSharing(list)
@@ -213,6 +222,7 @@ func TestUnpause_ReachesOtherGatewaysAndLaterOnes(t *testing.T) {
 }
 
 func TestUnpause_SurvivesARestartAndAnEditOfTheRules(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		dir := t.TempDir()
 		l.start()

@@ -48,6 +48,7 @@ func (l *lab) startWithPeer() (peer *lab) {
 }
 
 func TestPeers_KeepOneRateInEachProtocol(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		peer := l.startWithPeer()
 		here := l.send(p, "")
@@ -59,6 +60,7 @@ func TestPeers_KeepOneRateInEachProtocol(t *testing.T) {
 }
 
 func TestPeers_AreNotClients(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.opts.AccessLog = true
 		l.startWithPeer()
@@ -79,6 +81,7 @@ func TestPeers_AreNotClients(t *testing.T) {
 }
 
 func TestPeers_StayInTouchWhileClientsFillThePort(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		peer := l.startWithPeer()
 		for range 200 { // more than the limit, and than those that may wait for a refusal
@@ -91,6 +94,7 @@ func TestPeers_StayInTouchWhileClientsFillThePort(t *testing.T) {
 }
 
 func TestPeers_DrainingGatewayStaysInTouch(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		peer := l.startWithPeer()
 		tunnel := l.openTunnel("")

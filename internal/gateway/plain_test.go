@@ -49,6 +49,7 @@ func TestPlain_Upgrades(t *testing.T) {
 }
 
 func TestPlain_SendsTheFilteredHost(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a := l.upstream("a", working)
 		l.start(a)
@@ -58,6 +59,7 @@ func TestPlain_SendsTheFilteredHost(t *testing.T) {
 }
 
 func TestPlain_FailsOverOnErrorPages(t *testing.T) {
+	t.Parallel()
 	for name, page := range map[string]behaviour{
 		"Squid without a route": squidError(503, "ERR_CONNECT_FAIL"), "Squid denies": squidError(403, "ERR_ACCESS_DENIED"),
 		"Squid redirects": squidError(302, "ERR_ACCESS_DENIED"),
@@ -81,6 +83,7 @@ func TestPlain_FailsOverOnErrorPages(t *testing.T) {
 }
 
 func TestPlain_DoesNotRepeatWhatEveryProxyRejects(t *testing.T) {
+	t.Parallel()
 	for status, code := range map[int]string{413: "ERR_TOO_BIG", 504: "ERR_ONLY_IF_CACHED_MISS"} {
 		simulate(t, func(t *testing.T, l *lab) {
 			a, b := l.upstream("a", squidError(status, code)), l.upstream("b", working)
@@ -92,6 +95,7 @@ func TestPlain_DoesNotRepeatWhatEveryProxyRejects(t *testing.T) {
 }
 
 func TestPlain_ConnectsToListEntryForEachRequest(t *testing.T) {
+	t.Parallel()
 	// Each connection is a new exit, and stays open for more requests.
 	var connections atomic.Int32
 	perConnection := func(c net.Conn) {
@@ -125,6 +129,7 @@ func TestPlain_ConnectsToListEntryForEachRequest(t *testing.T) {
 }
 
 func TestPlain_HonoursMaxForwards(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a := l.upstream("a", working)
 		l.start(a)
@@ -145,6 +150,7 @@ func TestPlain_HonoursMaxForwards(t *testing.T) {
 }
 
 func TestPlain_NeverQuotesUpstreamLogin(t *testing.T) {
+	t.Parallel()
 	secret := login{"ann", "p>>>??????m"}
 	encoded := strings.TrimRight(strings.TrimPrefix(secret.basic(), "Basic "), "=")
 	require.Regexp(t, `\+.*/`, encoded)

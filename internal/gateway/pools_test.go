@@ -22,6 +22,7 @@ func answered(t *testing.T, done <-chan response) response {
 }
 
 func TestPool_KeySelectsMembers(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.member("shop", "s1"), l.member("shop", "s2"), l.member("news", "n1"), l.upstream("single", working))
 		assert.Equal(t, map[string]int{"s1": 2, "s2": 2}, l.countExits(4, "pool-shop"))
@@ -30,6 +31,7 @@ func TestPool_KeySelectsMembers(t *testing.T) {
 }
 
 func TestPool_RequestsWakeItOnceAndWait(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.pools.set(poolIn(v1.PoolIdle, "news"), poolIn(v1.PoolIdle, "shop"))
 		single := l.upstream("single", working)
@@ -52,6 +54,7 @@ func TestPool_RequestsWakeItOnceAndWait(t *testing.T) {
 }
 
 func TestPool_WaitEndsWith503(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.opts.Limits.WakeTimeout = 7 * time.Second
 		l.pools.set(poolIn(v1.PoolProgressing, "shop"))
@@ -73,6 +76,7 @@ func TestPool_WaitEndsWith503(t *testing.T) {
 }
 
 func TestPool_FailsAtOnceUnlessStarting(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start()
 		empty := poolIn(v1.PoolIdle, "shop")
@@ -90,6 +94,7 @@ func TestPool_FailsAtOnceUnlessStarting(t *testing.T) {
 }
 
 func TestPool_RefusedRequestsWakeNothing(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useTokens("crawler: scopes: [gateway]", "reader: scopes: [read]")
 		l.pools.set(poolIn(v1.PoolIdle, "shop"))
@@ -103,6 +108,7 @@ func TestPool_RefusedRequestsWakeNothing(t *testing.T) {
 }
 
 func TestPool_JustAppliedIsWaitedFor(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.start()
 		done := l.send(p, "pool-shop")
@@ -114,6 +120,7 @@ func TestPool_JustAppliedIsWaitedFor(t *testing.T) {
 }
 
 func TestPool_HiddenLooksLikeUnknown(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useTokens("labels: scopes: [gateway], labels: team=news", "namespaces: scopes: [gateway], namespaces: [other]")
 		l.pools.set(poolIn(v1.PoolReady, "awake"), poolIn(v1.PoolIdle, "shop"))
@@ -137,6 +144,7 @@ func TestPool_HiddenLooksLikeUnknown(t *testing.T) {
 }
 
 func TestPool_RequestWithoutKeyWakesOnlyAsLastResort(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		remote := poolIn(v1.PoolIdle, "remote")
 		remote.Spec.Template.Spec.Provider = "gcp"
@@ -155,6 +163,7 @@ func TestPool_RequestWithoutKeyWakesOnlyAsLastResort(t *testing.T) {
 }
 
 func TestPool_WakesWhenOnlyEjectedUpstreamsRemain(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.pools.set(poolIn(v1.PoolIdle, "shop"))
 		l.start(l.upstream("dead", nil))
@@ -166,6 +175,7 @@ func TestPool_WakesWhenOnlyEjectedUpstreamsRemain(t *testing.T) {
 }
 
 func TestPool_OpenTunnelCountsAsUse(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.pools.set(poolIn(v1.PoolReady, "shop"))
 		l.start(l.member("shop", "s1"))
@@ -179,6 +189,7 @@ func TestPool_OpenTunnelCountsAsUse(t *testing.T) {
 }
 
 func TestPool_ReplacementWithSameExitStaysBanned(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		old, other, replacement := l.member("shop", "old"), l.member("shop", "other"), l.member("shop", "new")
 		replacement.Status.EgressIP = old.Status.EgressIP
@@ -196,6 +207,7 @@ func TestPool_ReplacementWithSameExitStaysBanned(t *testing.T) {
 }
 
 func TestPool_ServesOtherSitesWhenOneBansEveryMember(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		members := []*testUpstream{l.member("shop", "a"), l.member("shop", "b"), l.member("shop", "c")}
 		l.pools.set(poolIn(v1.PoolReady, "shop"))

@@ -23,6 +23,7 @@ func (u *testUpstream) attempt(failure string) v1.Attempt {
 }
 
 func TestRequests_ListEachExitTriedAndTheWait(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useTokens("ann: scopes: [gateway]")
 		dead, b := l.upstream("dead", nil), l.upstream("b", working)
@@ -39,6 +40,7 @@ func TestRequests_ListEachExitTriedAndTheWait(t *testing.T) {
 }
 
 func TestRequests_ListRefusalsWithoutSecrets(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useTokens("ann: scopes: [gateway]")
 		l.useList("http://secret-user:secret-password@" + l.upstream("a", requiresLogin(login{"a", "b"})).addr)
@@ -69,6 +71,7 @@ func TestRequests_ListRefusalsWithoutSecrets(t *testing.T) {
 }
 
 func TestRequests_OmitTheChallengeBeforeALogin(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useTokens("ann: scopes: [gateway]")
 		l.start()
@@ -78,6 +81,7 @@ func TestRequests_OmitTheChallengeBeforeALogin(t *testing.T) {
 }
 
 func TestRequests_FailAsInTheStatistics(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: api.` + site + `, rate: 100}]`)
 		a := l.upstream("a", respondsStatus(404))
@@ -97,6 +101,7 @@ func TestRequests_FailAsInTheStatistics(t *testing.T) {
 }
 
 func TestRequests_ListARetryAfterARefusal(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: "*", banStatus: [403], retryBanned: true}]`)
 		a, b := l.upstream("a", respondsStatus(403)), l.upstream("b", working)
@@ -109,6 +114,7 @@ func TestRequests_ListARetryAfterARefusal(t *testing.T) {
 }
 
 func TestRequests_ListAClientThatLeft(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.upstream("a", working))
 		l.pauseSite(time.Minute)

@@ -103,6 +103,7 @@ func numbered(size int) string {
 }
 
 func TestResend_RepeatsAnUnprocessedPostInItsTurn(t *testing.T) {
+	t.Parallel()
 	for name, refusal := range refusals {
 		for _, size := range []int{0, 5, 1 << 20} {
 			t.Run(fmt.Sprint(name, " ", size), func(t *testing.T) {
@@ -126,6 +127,7 @@ func TestResend_RepeatsAnUnprocessedPostInItsTurn(t *testing.T) {
 }
 
 func TestResend_SiteThatKeepsRefusingGetsNoFlood(t *testing.T) {
+	t.Parallel()
 	for name, refusal := range refusals {
 		for _, method := range []string{http.MethodGet, http.MethodPost} {
 			for exits, want := range map[string]int{"a": 3, "a b c d e f": 5} {
@@ -143,6 +145,7 @@ func TestResend_SiteThatKeepsRefusingGetsNoFlood(t *testing.T) {
 }
 
 func TestResend_NeverRepeatsAPostThatMayHaveBeenProcessed(t *testing.T) {
+	t.Parallel()
 	acceptsAndGoesAway := func(code http2.ErrCode) reaction {
 		return func(f *http2.Framer, stream uint32) { _ = f.WriteGoAway(stream, code, nil) }
 	}
@@ -162,6 +165,7 @@ func TestResend_NeverRepeatsAPostThatMayHaveBeenProcessed(t *testing.T) {
 }
 
 func TestResend_KeepsABoundedBody(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.opts.Limits.MaxConnections = 64 // a large buffer for the response, and one for the body
 		refusal := resets(http2.ErrCodeRefusedStream)
@@ -176,6 +180,7 @@ func TestResend_KeepsABoundedBody(t *testing.T) {
 }
 
 func TestResend_SurvivesTheLossOfItsExit(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		var exits []*testUpstream
 		got := l.scriptHTTP2(func(f *http2.Framer, stream uint32) {

@@ -143,6 +143,7 @@ func (l *robotsLab) relayed(hostport string) (*client, response) {
 }
 
 func TestRobots_RefusesDisallowedPathsBeforeTheyReachTheSite(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.useSites(`[{match: "*", robots: obey, banStatus: [403]}, {match: partner.invalid, robots: ignore}]`)
 		l.opts.Agent = "ShopBot"
@@ -171,6 +172,7 @@ func TestRobots_RefusesDisallowedPathsBeforeTheyReachTheSite(t *testing.T) {
 }
 
 func TestRobots_RefusesTunnelsOnlyForATotalDisallow(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.opts.CA = nil
 		l.start(l.exits("a")...)
@@ -189,6 +191,7 @@ func TestRobots_RefusesTunnelsOnlyForATotalDisallow(t *testing.T) {
 }
 
 func TestRobots_UsesPlainHTTPForAnUnusualPortWithoutTLS(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.serveRules(closedRules)
 		l.start(l.upstream("a", httpProxy(func(u *testUpstream, c net.Conn, req *http.Request) {
@@ -209,6 +212,7 @@ func TestRobots_UsesPlainHTTPForAnUnusualPortWithoutTLS(t *testing.T) {
 }
 
 func TestRobots_AlwaysAllowsTheFileItself(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.serveStatus(500)
 		l.start(l.exits("a")...)
@@ -218,6 +222,7 @@ func TestRobots_AlwaysAllowsTheFileItself(t *testing.T) {
 }
 
 func TestRobots_FetchesOnceThoughTheFirstClientLeaves(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.useSites(`[{match: "*", robots: obey, rate: 1, concurrency: 1}]`)
 		l.start(l.exits("a")...)
@@ -239,6 +244,7 @@ func TestRobots_FetchesOnceThoughTheFirstClientLeaves(t *testing.T) {
 }
 
 func TestRobots_AllowsEverythingAfterA4xxWithoutTryingAnotherExit(t *testing.T) {
+	t.Parallel()
 	for _, status := range []int{401, 403, 404} {
 		simulateRobots(t, func(t *testing.T, l *robotsLab) {
 			l.useSites(`[{match: "*", robots: obey, banStatus: [403], retryBanned: true}]`)
@@ -253,6 +259,7 @@ func TestRobots_AllowsEverythingAfterA4xxWithoutTryingAnotherExit(t *testing.T) 
 }
 
 func TestRobots_HoldsRequestsBackUntilAFailingFileIsTriedAgain(t *testing.T) {
+	t.Parallel()
 	for _, status := range []int{500, 429} {
 		simulateRobots(t, func(t *testing.T, l *robotsLab) {
 			l.serveStatus(status)
@@ -273,6 +280,7 @@ func TestRobots_HoldsRequestsBackUntilAFailingFileIsTriedAgain(t *testing.T) {
 }
 
 func TestRobots_KeepsAnOldCopyWhileTheSiteFails(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.start(l.exits("a")...)
 		l.get("/page", "")
@@ -296,6 +304,7 @@ func TestRobots_KeepsAnOldCopyWhileTheSiteFails(t *testing.T) {
 }
 
 func TestRobots_DoesNotBlameTheSiteForTheExits(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		dead := l.upstream("dead", nil)
 		dead.Metadata.Pool = "dead"
@@ -313,6 +322,7 @@ func TestRobots_DoesNotBlameTheSiteForTheExits(t *testing.T) {
 }
 
 func TestRobots_OneClientsExitsDoNotFailAnothers(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		cutOff := l.upstream("cut-off", hangs)
 		cutOff.Metadata.Pool = "bad"
@@ -333,6 +343,7 @@ func TestRobots_OneClientsExitsDoNotFailAnothers(t *testing.T) {
 }
 
 func TestRobots_WaitsForAPauseWithoutCachingIt(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.start(l.exits("a")...)
 		l.pauseSite(time.Minute)
@@ -344,6 +355,7 @@ func TestRobots_WaitsForAPauseWithoutCachingIt(t *testing.T) {
 }
 
 func TestRobots_FollowsFiveRedirects(t *testing.T) {
+	t.Parallel()
 	for redirects, want := range map[int]int{5: 403, 6: 200} {
 		simulateRobots(t, func(t *testing.T, l *robotsLab) {
 			l.serveFile(func(w http.ResponseWriter, req *http.Request) {
@@ -361,6 +373,7 @@ func TestRobots_FollowsFiveRedirects(t *testing.T) {
 }
 
 func TestRobots_RedirectFollowsTheRulesOfItsTarget(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.useSites(`[{match: "*", robots: obey}, {match: cdn.invalid, exits: pool-fixed, rate: 0.5}]`)
 		l.redirectTo("https://cdn.invalid/robots.txt")
@@ -375,6 +388,7 @@ func TestRobots_RedirectFollowsTheRulesOfItsTarget(t *testing.T) {
 }
 
 func TestRobots_RedirectOfAnInterceptedSiteConnectsToItsTarget(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.serveFile(func(w http.ResponseWriter, req *http.Request) {
 			if req.Host == site {
@@ -396,6 +410,7 @@ func TestRobots_RedirectOfAnInterceptedSiteConnectsToItsTarget(t *testing.T) {
 }
 
 func TestRobots_DoesNotFollowAForbiddenRedirect(t *testing.T) {
+	t.Parallel()
 	for location, want := range map[string]string{
 		"http://127.0.0.1/robots.txt":      "it redirects to a private address",
 		"http://denied.invalid/robots.txt": "the rule for denied.invalid denies",
@@ -413,6 +428,7 @@ func TestRobots_DoesNotFollowAForbiddenRedirect(t *testing.T) {
 }
 
 func TestRobots_BoundsTheBody(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		file   http.HandlerFunc
 		status int
@@ -450,6 +466,7 @@ func TestRobots_BoundsTheBody(t *testing.T) {
 }
 
 func TestRobots_VerifiesTheSite(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.certificate = func(_, _ string) (*tls.Certificate, error) { return l.publicCA.Certificate("other.invalid") }
 		l.start(l.exits("a")...)
@@ -459,6 +476,7 @@ func TestRobots_VerifiesTheSite(t *testing.T) {
 }
 
 func TestRobots_ReachesDemandingSites(t *testing.T) {
+	t.Parallel()
 	for name, prepare := range map[string]func(*robotsLab){
 		"no intermediate": func(l *robotsLab) { l.omitIntermediate("http://ca." + site + "/middle.der") },
 		"only HTTP/2":     func(l *robotsLab) { l.requireHTTP2() },
@@ -478,6 +496,7 @@ func TestRobots_ReachesDemandingSites(t *testing.T) {
 }
 
 func TestRobots_AppliesAnEditOfTheAgentAtOnce(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.serveRules(closedRules + "User-agent: ShopBot\nAllow: /\n")
 		l.start(l.exits("a")...)
@@ -492,6 +511,7 @@ func TestRobots_AppliesAnEditOfTheAgentAtOnce(t *testing.T) {
 }
 
 func TestRobots_CountsTheFilesBytesForTheSite(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.start(l.exits("a")...)
 		l.get("/private", "")
@@ -500,6 +520,7 @@ func TestRobots_CountsTheFilesBytesForTheSite(t *testing.T) {
 }
 
 func TestCrawlDelay_SpacesAllClients(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.serveRules(delayRules)
 		l.start(l.exits("a", "b")...)
@@ -517,6 +538,7 @@ func TestCrawlDelay_SpacesAllClients(t *testing.T) {
 }
 
 func TestCrawlDelay_IsNamedInThe429(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.serveRules("User-agent: *\nCrawl-delay: 100\n")
 		l.start(l.exits("a")...)
@@ -537,6 +559,7 @@ func TestCrawlDelay_IsNamedInThe429(t *testing.T) {
 }
 
 func TestCrawlDelay_HoldsInAnOpenTunnel(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.opts.Limits.IdleTimeout = 48 * time.Hour
 		l.useSites(`[]`)
@@ -560,6 +583,7 @@ func TestCrawlDelay_HoldsInAnOpenTunnel(t *testing.T) {
 }
 
 func TestRobots_ClosesATunnelThatWouldNowBeRefused(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		serve func(*robotsLab)
 		open  int
@@ -583,6 +607,7 @@ func TestRobots_ClosesATunnelThatWouldNowBeRefused(t *testing.T) {
 }
 
 func TestRobots_LeavesTheTunnelOfAnIgnoredSiteAlone(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.useSites(`[{match: "*", robots: obey}, {match: shop.invalid, robots: ignore}]`)
 		l.serveRules(closedRules)
@@ -595,6 +620,7 @@ func TestRobots_LeavesTheTunnelOfAnIgnoredSiteAlone(t *testing.T) {
 }
 
 func TestRobots_ClosesATunnelThatLeavesNoTurnForItsFile(t *testing.T) {
+	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.opts.Limits.IdleTimeout = 48 * time.Hour
 		l.serveRules("User-agent: *\nCrawl-delay: 3500\n")

@@ -58,6 +58,7 @@ func awsPool(phase v1.PoolPhase, name string) v1.Pool {
 }
 
 func TestSpentToken_IsRefusedUntilItsBudgetIsRaised(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useTokens("one: scopes: [gateway]", "two: scopes: [gateway]")
 		l.pools.set(poolIn(v1.PoolIdle, "shop"))
@@ -75,6 +76,7 @@ func TestSpentToken_IsRefusedUntilItsBudgetIsRaised(t *testing.T) {
 }
 
 func TestSpentProvider_LeavesTheSelection(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		aws := l.awsExit("aws")
 		l.start(aws)
@@ -94,6 +96,7 @@ func TestSpentProvider_LeavesTheSelection(t *testing.T) {
 }
 
 func TestSpentProvider_WakesOnlyPoolsWithAnotherProvider(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		mixed, running := poolIn(v1.PoolIdle, "mixed"), poolIn(v1.PoolReady, "running")
 		mixed.Spec.Spread = []v1.SpreadEntry{{Provider: "aws"}, {Provider: "local"}}
@@ -118,6 +121,7 @@ func TestSpentProvider_WakesOnlyPoolsWithAnotherProvider(t *testing.T) {
 }
 
 func TestSpentProvider_RequestWaitsForTheMembersOfAReadyPool(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.pools.set(poolIn(v1.PoolReady, "shop"))
 		l.start(l.awsExit("aws"))
@@ -131,6 +135,7 @@ func TestSpentProvider_RequestWaitsForTheMembersOfAReadyPool(t *testing.T) {
 
 // A crawler drops a URL for good after a 403, and the saved copy of the fleet may lack an exit that can serve it.
 func TestSpentProvider_RequestWaitsForTheFleetToLoad(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		aws := l.awsExit("aws")
 		l.start(aws)
@@ -146,6 +151,7 @@ func TestSpentProvider_RequestWaitsForTheFleetToLoad(t *testing.T) {
 }
 
 func TestSpentList_GetsNoProbesOrPings(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.opts.HealthTarget = healthTarget
 		vendor, down := l.upstream("vendor", working), l.upstream("down", nil)
@@ -182,6 +188,7 @@ func eachSubject(t *testing.T, test func(*testing.T, *lab, budget.Budget)) {
 }
 
 func TestSpentBudget_CutsTransfersWithinASecond(t *testing.T) {
+	t.Parallel()
 	eachSubject(t, func(t *testing.T, l *lab, b budget.Budget) {
 		streaming := l.member("streaming", "streaming")
 		streaming.set(streams)
@@ -228,6 +235,7 @@ func TestSpentBudget_EndsAnEndlessDownloadOnSockets(t *testing.T) {
 }
 
 func TestSpentBudget_RefusesWaitingRequests(t *testing.T) {
+	t.Parallel()
 	eachSubject(t, func(t *testing.T, l *lab, b budget.Budget) {
 		l.useSites(`[{match: shop.invalid, rate: 0.05}]`)
 		l.pools.set(poolIn(v1.PoolProgressing, "slow"))
@@ -244,6 +252,7 @@ func TestSpentBudget_RefusesWaitingRequests(t *testing.T) {
 }
 
 func TestSpentProvider_LetsAClientRepeatWhatAnotherExitCanServe(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		aws := l.awsExit("aws")
 		aws.set(hangs)
@@ -258,6 +267,7 @@ func TestSpentProvider_LetsAClientRepeatWhatAnotherExitCanServe(t *testing.T) {
 }
 
 func TestUnknownUsage_RefusesOnlyAfterTheWait(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		ledger := budget.NewLedger(budget.Options{
 			Writer: "own", InTemporal: true, Logger: l.opts.Logger, Metrics: prometheus.NewRegistry(),

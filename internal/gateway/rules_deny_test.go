@@ -48,6 +48,7 @@ func (l *lab) startDownload(header string) io.Reader {
 }
 
 func TestDeny_RefusesEverySpellingOfTheSite(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useSites(`[{match: shop.invalid, deny: true}, {match: bücher.invalid, deny: true},
 			{match: open.shop.invalid, deny: false}, {match: 198.41.0.4, deny: true}]`)
@@ -70,6 +71,7 @@ func TestDeny_RefusesEverySpellingOfTheSite(t *testing.T) {
 }
 
 func TestDeny_ForEverySiteIsAnAllowList(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useSites(`[{match: "*", deny: true}, {match: shop.invalid, deny: false}]`)
 		l.start(l.upstream("a", working))
@@ -80,6 +82,7 @@ func TestDeny_ForEverySiteIsAnAllowList(t *testing.T) {
 }
 
 func TestDeny_AppliesToBothHostsOfAnInterceptedTunnel(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		const get = "GET / HTTP/1.1\r\nHost: " + site + "\r\n\r\n"
 		l.useSites(`[{match: shop.invalid, deny: true}, {match: 198.41.0.5, deny: true}]`)
@@ -104,6 +107,7 @@ func TestDeny_AppliesToBothHostsOfAnInterceptedTunnel(t *testing.T) {
 }
 
 func TestDeny_ClosesOnlyTheSitesOpenTunnels(t *testing.T) {
+	t.Parallel()
 	for _, p := range []protocol{protocolConnect, protocolSOCKS} {
 		simulate(t, func(t *testing.T, l *lab) {
 			l.start(l.upstream("a", working))
@@ -121,6 +125,7 @@ func TestDeny_ClosesOnlyTheSitesOpenTunnels(t *testing.T) {
 }
 
 func TestDeny_ClosesIdleInterceptedTunnels(t *testing.T) {
+	t.Parallel()
 	for _, http2 := range []bool{false, true} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			l.clientHTTP2 = http2
@@ -139,6 +144,7 @@ func TestDeny_ClosesIdleInterceptedTunnels(t *testing.T) {
 }
 
 func TestDeny_RefusesAnInterceptedRequestUnderWay(t *testing.T) {
+	t.Parallel()
 	for _, http2 := range []bool{false, true} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			l.clientHTTP2 = http2
@@ -157,6 +163,7 @@ func TestDeny_RefusesAnInterceptedRequestUnderWay(t *testing.T) {
 }
 
 func TestDeny_CutsADownloadAndAnUpgradedConnection(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		const upgrade = "Connection: Upgrade\r\nUpgrade: websocket\r\n\r\n"
 		switches := httpProxy(func(_ *testUpstream, c net.Conn, _ *http.Request) {
@@ -179,6 +186,7 @@ func TestDeny_CutsADownloadAndAnUpgradedConnection(t *testing.T) {
 }
 
 func TestDeny_RefusesWaitingRequestsUnsent(t *testing.T) {
+	t.Parallel()
 	for name, wait := range map[string]func(*lab) (user string){
 		"turn": func(l *lab) string {
 			l.editSites(`[{match: shop.invalid, rate: 0.1}]`)
@@ -214,6 +222,7 @@ func TestDeny_RefusesWaitingRequestsUnsent(t *testing.T) {
 
 // The site is slow, so each cut request looks like one that its client has given up on.
 func TestDeny_DoesNotBlameTheExit(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		slow, good := l.member("slow", "slow"), l.member("good", "good")
 		slow.set(hangs)
@@ -233,6 +242,7 @@ func TestDeny_DoesNotBlameTheExit(t *testing.T) {
 
 // Each cut tunnel has carried a request and no answer, like one to a site that blocks the exit.
 func TestDeny_DoesNotBlameTheExitOfAnEmptyTunnel(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		slow := l.member("slow", "slow")
 		slow.set(httpProxy(func(u *testUpstream, c net.Conn, _ *http.Request) {
@@ -267,6 +277,7 @@ func (c slowWriter) Write(p []byte) (int, error) {
 }
 
 func TestRules_StopBanComparisons(t *testing.T) {
+	t.Parallel()
 	const bans = `{match: "*", banStatus: [403]}`
 	for name, stop := range map[string]func(*lab){
 		"deny":     func(l *lab) { l.editSites(`[` + bans + `, {match: shop.invalid, deny: true}]`) },
@@ -299,6 +310,7 @@ func TestRules_StopBanComparisons(t *testing.T) {
 }
 
 func TestRules_ApplyToTheIssuersSite(t *testing.T) {
+	t.Parallel()
 	for _, field := range []string{"deny: true", "exits: pool-other"} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			l.useSites(`[{match: ca.invalid, ` + field + `}]`)
@@ -311,6 +323,7 @@ func TestRules_ApplyToTheIssuersSite(t *testing.T) {
 }
 
 func TestTokenSites_LimitTheTokenToThem(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useTokens("one: scopes: [gateway], sites: [Shop.Invalid., 198.41.0.4]", "two: scopes: [gateway]")
 		a := l.upstream("a", working)
@@ -327,6 +340,7 @@ func TestTokenSites_LimitTheTokenToThem(t *testing.T) {
 }
 
 func TestTokenSites_EditAppliesToOpenTunnelsAndWaitingRequests(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		rewrite := l.useTokens("one: scopes: [gateway]")
 		l.pools.set(poolIn(v1.PoolProgressing, "slow"))

@@ -21,6 +21,7 @@ func (l *lab) twoPools() []*testUpstream {
 }
 
 func TestExits_NarrowTheSelection(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useSites(fixedExits)
 		all := l.twoPools()
@@ -35,6 +36,7 @@ func TestExits_NarrowTheSelection(t *testing.T) {
 }
 
 func TestExits_RefuseAUserNameOrTokenThatAllowsNone(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useSites(`[{match: shop.invalid, exits: pool-fixed}, {match: team.invalid, exits: namespace-team}]`)
 		l.useTokens("all: scopes: [gateway]", "one: scopes: [gateway], labels: team=other, namespaces: [default]")
@@ -55,6 +57,7 @@ func TestExits_RefuseAUserNameOrTokenThatAllowsNone(t *testing.T) {
 }
 
 func TestExits_NeverFallBack(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useSites(fixedExits)
 		l.useTokens("one: scopes: [gateway], labels: team")
@@ -76,6 +79,7 @@ func TestExits_NeverFallBack(t *testing.T) {
 }
 
 func TestExits_WakeOnlyTheirPool(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useSites(fixedExits)
 		l.pools.set(poolIn(v1.PoolIdle, "fixed"), poolIn(v1.PoolIdle, "other"))
@@ -89,6 +93,7 @@ func TestExits_WakeOnlyTheirPool(t *testing.T) {
 }
 
 func TestExits_WaitForTheirPoolIfItIsJustApplied(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useSites(fixedExits)
 		l.start()
@@ -101,6 +106,7 @@ func TestExits_WaitForTheirPoolIfItIsJustApplied(t *testing.T) {
 }
 
 func TestExits_LimitRetriesAfterABan(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: shop.invalid, exits: pool-fixed, banStatus: [403], retryBanned: true}]`)
 		a, other := l.member("fixed", "a"), l.member("other", "other")
@@ -115,6 +121,7 @@ func TestExits_LimitRetriesAfterABan(t *testing.T) {
 }
 
 func TestExits_LeaveAStickyIDsOtherSitesAlone(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		const pools = 12 // more than an id has pins
 		var rules []string
@@ -136,6 +143,7 @@ func TestExits_LeaveAStickyIDsOtherSitesAlone(t *testing.T) {
 }
 
 func TestExits_EditMovesOnlyWhatItMust(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		all := l.twoPools()
 		l.start(all[0])
@@ -154,6 +162,7 @@ func TestExits_EditMovesOnlyWhatItMust(t *testing.T) {
 }
 
 func TestExits_EditAppliesToWaitingRequests(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useSites(`[{match: shop.invalid, rate: 0.1}]`)
 		l.start(l.twoPools()...)

@@ -31,6 +31,7 @@ func (l *lab) startWithCartOn(pinned, other *testUpstream) {
 }
 
 func TestSessions_MoveOnlyWithTheirProxy(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		fleet := l.upstreams(working, strings.Split("abcdefghij", "")...)
 		l.start(fleet...)
@@ -52,6 +53,7 @@ func TestSessions_MoveOnlyWithTheirProxy(t *testing.T) {
 }
 
 func TestSessions_AreBoundedAndExpire(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.opts.Limits.MaxSessions, l.opts.Limits.SessionTimeout = 10, time.Minute
 		l.start(l.upstreams(working, "a", "b", "c")...)
@@ -65,6 +67,7 @@ func TestSessions_AreBoundedAndExpire(t *testing.T) {
 }
 
 func TestSessions_MoveOnUpstreamFaultOnly(t *testing.T) {
+	t.Parallel()
 	for want, failure := range map[string]behaviour{"a": respondsStatus(503), "b": silent} {
 		simulate(t, func(t *testing.T, l *lab) {
 			a := l.upstream("a", working)
@@ -80,6 +83,7 @@ func TestSessions_MoveOnUpstreamFaultOnly(t *testing.T) {
 }
 
 func TestSessions_BelongToTheirToken(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useTokens("one: scopes: [gateway]", "two: scopes: [gateway]")
 		a := l.upstream("a", working)
@@ -93,6 +97,7 @@ func TestSessions_BelongToTheirToken(t *testing.T) {
 }
 
 func TestSessions_ForwardedReportBansOneExit(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		unused := struct{ feedback.Fleet }{}
 		l.opts.Bans = feedback.New(unused, feedback.Options{Logger: l.opts.Logger, Clock: fleetview.SystemClock{}})
@@ -108,6 +113,7 @@ func TestSessions_ForwardedReportBansOneExit(t *testing.T) {
 }
 
 func TestSessions_StayWhenEveryAttemptFails(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", working), l.upstream("b", silent)
 		l.startWithCartOn(a, b)
@@ -121,6 +127,7 @@ func TestSessions_StayWhenEveryAttemptFails(t *testing.T) {
 }
 
 func TestSessions_LeaveAnExitThatTheirTokenLoses(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		rewrite := l.useTokens("one: scopes: [gateway]")
 		gold, tin := l.upstream("gold", working), l.upstream("tin", working)

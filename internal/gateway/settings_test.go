@@ -25,6 +25,7 @@ func (l *lab) reconfigure() {
 }
 
 func TestReconfigure_SlowsAnOpenTunnel(t *testing.T) {
+	t.Parallel()
 	withTunnel(t, func(t *testing.T, l *lab, _ *testUpstream, c *client) {
 		require.True(t, c.fetch("page."))
 		l.editSites(`[{match: shop.invalid, rate: 0.5}]`)
@@ -37,6 +38,7 @@ func TestReconfigure_SlowsAnOpenTunnel(t *testing.T) {
 }
 
 func TestReconfigure_GivesOpenTunnelsAPlaceInANewConcurrency(t *testing.T) {
+	t.Parallel()
 	withTunnel(t, func(t *testing.T, l *lab, _ *testUpstream, c *client) {
 		l.editSites(`[{match: shop.invalid, concurrency: 1}]`)
 		require.Less(t, c.crawl("100ms page."), 5*time.Second)
@@ -45,6 +47,7 @@ func TestReconfigure_GivesOpenTunnelsAPlaceInANewConcurrency(t *testing.T) {
 }
 
 func TestReconfigure_ReleasesWaitingRequests(t *testing.T) {
+	t.Parallel()
 	for _, rules := range []string{`[{match: "*", concurrency: 2}]`, `[]`} {
 		simulate(t, func(t *testing.T, l *lab) {
 			l.useSites(`[{match: "*", concurrency: 1}]`)
@@ -60,6 +63,7 @@ func TestReconfigure_ReleasesWaitingRequests(t *testing.T) {
 }
 
 func TestReconfigure_KeepsPausesAndLearnedRates(t *testing.T) {
+	t.Parallel()
 	const (
 		host    = "api." + site
 		anySite = `[{match: "*"}]`
@@ -88,6 +92,7 @@ func TestReconfigure_KeepsPausesAndLearnedRates(t *testing.T) {
 }
 
 func TestReconfigure_PausesNoHostThatHadItsOwnRule(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: api.shop.invalid, rate: 9}]`)
 		l.start(l.upstream("a", working))
@@ -99,6 +104,7 @@ func TestReconfigure_PausesNoHostThatHadItsOwnRule(t *testing.T) {
 }
 
 func TestReconfigure_AppliesLimits(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		edit  func(*Limits)
 		check func(*testing.T, *lab, *client)
@@ -152,6 +158,7 @@ func TestReconfigure_AppliesLimits(t *testing.T) {
 }
 
 func TestReconfigure_AddsReplacesAndRemovesTheCA(t *testing.T) {
+	t.Parallel()
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
 		siteRoots := l.opts.SiteRoots
 		l.opts.CA, l.opts.SiteRoots = nil, nil
@@ -176,6 +183,7 @@ func TestReconfigure_AddsReplacesAndRemovesTheCA(t *testing.T) {
 }
 
 func TestReconfigure_EndsAPauseIfBackoffIsTurnedOff(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.upstream("a", working))
 		l.pauseSite(10 * time.Minute)

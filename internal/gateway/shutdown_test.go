@@ -10,6 +10,7 @@ import (
 )
 
 func TestRun_LetsPausedDownloadFinish(t *testing.T) {
+	t.Parallel()
 	withTunnel(t, func(t *testing.T, l *lab, _ *testUpstream, c *client) {
 		for range 5 {
 			c.fetch("page.")
@@ -22,6 +23,7 @@ func TestRun_LetsPausedDownloadFinish(t *testing.T) {
 }
 
 func TestRun_ServesOneMoreRequestOnKeepAliveConnection(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.upstream("a", working))
 		busy, idle := l.client(), l.client()
@@ -37,6 +39,7 @@ func TestRun_ServesOneMoreRequestOnKeepAliveConnection(t *testing.T) {
 }
 
 func TestRun_ServesQueuedHTTP2StreamsUntilGraceEnds(t *testing.T) {
+	t.Parallel()
 	for path, served := range map[string]int{"/1s": 10, "/8s": 4} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			l.limitTokens(2)
@@ -60,6 +63,7 @@ func TestRun_ServesQueuedHTTP2StreamsUntilGraceEnds(t *testing.T) {
 }
 
 func TestRun_DoesNotWaitForIdleTunnels(t *testing.T) {
+	t.Parallel()
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
 		l.start(l.upstream("a", scriptedSite))
 		used := l.openTunnel("")
@@ -74,6 +78,7 @@ func TestRun_DoesNotWaitForIdleTunnels(t *testing.T) {
 }
 
 func TestHandOver_ClosesNothingThatCouldLoseARequest(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		tunnels := l.upstream("a", scriptedSite)
 		l.start(tunnels)
@@ -95,6 +100,7 @@ func TestHandOver_ClosesNothingThatCouldLoseARequest(t *testing.T) {
 }
 
 func TestHandOver_EndsWithAStopOrAfterAnHour(t *testing.T) {
+	t.Parallel()
 	for _, stop := range []bool{true, false} {
 		withTunnel(t, func(t *testing.T, l *lab, _ *testUpstream, c *client) {
 			c.send(strings.Repeat("more 1s ", 4000) + "\n")

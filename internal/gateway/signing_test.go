@@ -125,6 +125,7 @@ func TestSigning_SignsEachRequestAnew(t *testing.T) {
 }
 
 func TestSigning_CoversTheRequestAsTheSiteReceivesIt(t *testing.T) {
+	t.Parallel()
 	simulateSigning(t, func(t *testing.T, l *signingLab) {
 		l.start(l.exits("a")...)
 		c := l.crawler(intercepted)
@@ -144,6 +145,7 @@ func TestSigning_CoversTheRequestAsTheSiteReceivesIt(t *testing.T) {
 }
 
 func TestSigning_SignsAfterTheWaitWithTheSettingsOfThatMoment(t *testing.T) {
+	t.Parallel()
 	simulateSigning(t, func(t *testing.T, l *signingLab) {
 		l.useSites(`[{match: "*", rate: 0.01}]`)
 		l.opts.Limits.SiteWait = 5 * time.Minute
@@ -166,6 +168,7 @@ func TestSigning_SignsAfterTheWaitWithTheSettingsOfThatMoment(t *testing.T) {
 }
 
 func TestSigning_LeavesAClientsSignatureAlone(t *testing.T) {
+	t.Parallel()
 	simulateSigning(t, func(t *testing.T, l *signingLab) {
 		l.start(l.exits("a")...)
 		c := l.crawler(intercepted)
@@ -182,6 +185,7 @@ func TestSigning_LeavesAClientsSignatureAlone(t *testing.T) {
 }
 
 func TestSigning_NeedsTheScopeAndReportsUnsignedTraffic(t *testing.T) {
+	t.Parallel()
 	simulateSigning(t, func(t *testing.T, l *signingLab) {
 		l.useTokens("ann: scopes: [sign]", "bob: scopes: [gateway, write]", "root: scopes: [admin]")
 		exits := l.exits("a")
@@ -242,6 +246,7 @@ func eachSignature(t *testing.T, test func(t *testing.T, l *signingLab, get func
 }
 
 func TestSigning_ARefusalIsNeitherRepeatedNorHeldAgainstTheExit(t *testing.T) {
+	t.Parallel()
 	for refusal, status := range map[string]int{"403": http.StatusForbidden, "hanging up": http.StatusBadGateway} {
 		t.Run(refusal, func(t *testing.T) {
 			eachSignature(t, func(t *testing.T, l *signingLab, get func(string) response) {
@@ -274,6 +279,7 @@ func TestSigning_ARefusalIsNeitherRepeatedNorHeldAgainstTheExit(t *testing.T) {
 }
 
 func TestSigning_ARateLimitPausesEveryExit(t *testing.T) {
+	t.Parallel()
 	eachSignature(t, func(t *testing.T, l *signingLab, get func(string) response) {
 		l.respond = func(w http.ResponseWriter, req *http.Request) {
 			if req.URL.Path == "/first" {
@@ -289,6 +295,7 @@ func TestSigning_ARateLimitPausesEveryExit(t *testing.T) {
 }
 
 func TestSigning_FailsOverFromAnExitThatIsGone(t *testing.T) {
+	t.Parallel()
 	simulateSigning(t, func(t *testing.T, l *signingLab) {
 		exits := l.exits("a", "b")
 		l.start(exits...)
@@ -313,6 +320,7 @@ func TestSigning_FailsOverFromAnExitThatIsGone(t *testing.T) {
 }
 
 func TestSigning_SignsTheFetchOfRobotsForEveryToken(t *testing.T) {
+	t.Parallel()
 	simulateSigning(t, func(t *testing.T, l *signingLab) {
 		l.useSites(`[{match: "*", sign: true, robots: obey}]`)
 		l.useTokens("bob: scopes: [gateway]")
@@ -326,6 +334,7 @@ func TestSigning_SignsTheFetchOfRobotsForEveryToken(t *testing.T) {
 }
 
 func TestSigning_ARateLimitOnRobotsPausesEveryExit(t *testing.T) {
+	t.Parallel()
 	simulateSigning(t, func(t *testing.T, l *signingLab) {
 		l.useSites(`[{match: "*", sign: true, robots: obey, backoff: exit}]`)
 		l.respond = func(w http.ResponseWriter, _ *http.Request) {
@@ -341,6 +350,7 @@ func TestSigning_ARateLimitOnRobotsPausesEveryExit(t *testing.T) {
 }
 
 func TestSigning_ShowsInTheStatistics(t *testing.T) {
+	t.Parallel()
 	simulateSigning(t, func(t *testing.T, l *signingLab) {
 		l.opts.AccessLog = true
 		l.start(l.exits("a")...)
@@ -355,6 +365,7 @@ func TestSigning_ShowsInTheStatistics(t *testing.T) {
 }
 
 func TestSigning_FailsOverFromAnExitThatDiesUnderTheFirstRequest(t *testing.T) {
+	t.Parallel()
 	simulateSigning(t, func(t *testing.T, l *signingLab) {
 		exits := l.exits("a", "b")
 		l.respond = func(w http.ResponseWriter, _ *http.Request) {
@@ -370,6 +381,7 @@ func TestSigning_FailsOverFromAnExitThatDiesUnderTheFirstRequest(t *testing.T) {
 }
 
 func TestSigning_EndsForAWaitingRequestWhoseTokenLosesTheScope(t *testing.T) {
+	t.Parallel()
 	simulateSigning(t, func(t *testing.T, l *signingLab) {
 		l.useSites(`[{match: "*", sign: true, rate: 0.1}]`)
 		rewrite := l.useTokens("ann: scopes: [sign]")
@@ -387,6 +399,7 @@ func TestSigning_EndsForAWaitingRequestWhoseTokenLosesTheScope(t *testing.T) {
 }
 
 func TestSigning_ARedirectOfRobotsNeedsTheScope(t *testing.T) {
+	t.Parallel()
 	simulateSigning(t, func(t *testing.T, l *signingLab) {
 		l.useSites(`[{match: "*", sign: true, robots: obey}]`)
 		l.useTokens("bob: scopes: [gateway]")
@@ -402,6 +415,7 @@ func TestSigning_ARedirectOfRobotsNeedsTheScope(t *testing.T) {
 }
 
 func TestSigning_APostOnASpareTunnelIsSignedWhenItIsSent(t *testing.T) {
+	t.Parallel()
 	simulateSigning(t, func(t *testing.T, l *signingLab) {
 		l.useSites(`[{match: "*", sign: true, robots: obey, rate: 0.05}]`)
 		l.start(l.exits("a")...)

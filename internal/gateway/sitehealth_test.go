@@ -30,6 +30,7 @@ func (l *lab) exitsFor(p protocol, host string, n int) map[string]int {
 func (l *lab) failovers() int { return int(testutil.ToFloat64(l.metrics.failovers)) }
 
 func TestSiteHealth_AvoidsExitForThatSiteOnly(t *testing.T) {
+	t.Parallel()
 	failures := map[string]behaviour{"hangs up": hangsUp}
 	for _, status := range []int{302, 401, 402, 403, 404, 405, 407, 429, 500, 502, 503, 504} {
 		failures[fmt.Sprint(status)] = squidError(status, "ERR_ACCESS_DENIED")
@@ -55,6 +56,7 @@ func TestSiteHealth_AvoidsExitForThatSiteOnly(t *testing.T) {
 }
 
 func TestSiteHealth_ReadmitsByCheckWithBackoff(t *testing.T) {
+	t.Parallel()
 	for p, want := range map[protocol]string{
 		protocolConnect: "CONNECT " + site + ":443", protocolHTTP: "HEAD http://" + site + "/robots.txt",
 	} {
@@ -82,6 +84,7 @@ func TestSiteHealth_ReadmitsByCheckWithBackoff(t *testing.T) {
 }
 
 func TestSiteHealth_ChecksNoFasterThanTheCrawl(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a, blocked := l.upstream("a", working), l.upstreams(respondsStatus(503), "b", "c", "d", "e")
 		l.start(append(blocked, a)...)
@@ -102,6 +105,7 @@ func TestSiteHealth_ChecksNoFasterThanTheCrawl(t *testing.T) {
 }
 
 func TestSiteHealth_SuccessResetsFailures(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a := l.upstream("a", working)
 		l.start(a, l.upstream("b", working))
@@ -118,6 +122,7 @@ func TestSiteHealth_SuccessResetsFailures(t *testing.T) {
 }
 
 func TestSiteHealth_OldTunnelDoesNotReadmit(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a := l.upstream("a", working)
 		l.start(a, l.upstream("b", working))
@@ -133,6 +138,7 @@ func TestSiteHealth_OldTunnelDoesNotReadmit(t *testing.T) {
 }
 
 func TestSiteHealth_OutageOfSiteBlamesNoExit(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		fleet := l.upstreams(squidError(502, "ERR_ZERO_SIZE_OBJECT"), "a", "b", "c")
 		l.start(fleet...)
@@ -148,6 +154,7 @@ func TestSiteHealth_OutageOfSiteBlamesNoExit(t *testing.T) {
 }
 
 func TestSiteHealth_LearnsByHostAndBySite(t *testing.T) {
+	t.Parallel()
 	t.Run("many hosts", func(t *testing.T) {
 		simulate(t, func(t *testing.T, l *lab) {
 			l.start(l.upstream("a", respondsStatus(503)), l.upstream("b", working))
@@ -171,6 +178,7 @@ func TestSiteHealth_LearnsByHostAndBySite(t *testing.T) {
 }
 
 func TestSiteHealth_LosesNothingOnceOneExitHasWorked(t *testing.T) {
+	t.Parallel()
 	for name, host := range map[string]func(int) string{
 		"one site":   func(int) string { return site },
 		"many sites": func(i int) string { return fmt.Sprintf("site%d.invalid", i) },
@@ -188,6 +196,7 @@ func TestSiteHealth_LosesNothingOnceOneExitHasWorked(t *testing.T) {
 }
 
 func TestSiteHealth_LastAttemptPrefersAnExitThatReachedTheSite(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a := l.upstream("a", working)
 		l.start(append(l.upstreams(failsFor(respondsStatus(503), site), "b", "c", "d", "e"), a)...)
@@ -199,6 +208,7 @@ func TestSiteHealth_LastAttemptPrefersAnExitThatReachedTheSite(t *testing.T) {
 }
 
 func TestSiteHealth_UsesAvoidedExitAsLastResort(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", respondsStatus(503)), l.upstream("b", working)
 		l.start(a, b)
@@ -210,6 +220,7 @@ func TestSiteHealth_UsesAvoidedExitAsLastResort(t *testing.T) {
 }
 
 func TestSiteHealth_LearnsFromRequestsThatCannotBeRepeated(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.upstream("a", squidError(502, "ERR_ZERO_SIZE_OBJECT")), l.upstream("b", working))
 		exits := map[string]int{}
@@ -221,6 +232,7 @@ func TestSiteHealth_LearnsFromRequestsThatCannotBeRepeated(t *testing.T) {
 }
 
 func TestSiteHealth_LearnsFromClientsThatTimeOut(t *testing.T) {
+	t.Parallel()
 	for timeout, want := range map[time.Duration]int{5 * time.Second: failureThreshold, time.Second: 10} {
 		simulate(t, func(t *testing.T, l *lab) {
 			l.start(l.upstream("a", hangs), l.upstream("b", working))
@@ -241,6 +253,7 @@ func TestSiteHealth_LearnsFromClientsThatTimeOut(t *testing.T) {
 }
 
 func TestSiteHealth_LearnsFromTunnelsThatCarryNothing(t *testing.T) {
+	t.Parallel()
 	tunnel := func(answer string) behaviour {
 		return httpProxy(func(_ *testUpstream, c net.Conn, _ *http.Request) {
 			_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")

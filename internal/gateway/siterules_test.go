@@ -53,6 +53,7 @@ func (l *lab) get(path, header string) response {
 }
 
 func TestBackoff_PausesTheSiteForAsLongAsItAsks(t *testing.T) {
+	t.Parallel()
 	const anySite, date = `[{match: "*"}]`, "\r\nDate: Mon, 01 Jan 1990 00:00:00 GMT"
 	for name, c := range map[string]struct {
 		rules, refusal string
@@ -88,6 +89,7 @@ func TestBackoff_PausesTheSiteForAsLongAsItAsks(t *testing.T) {
 }
 
 func TestBackoff_TellsWhatRemainsAfterABoundedWait(t *testing.T) {
+	t.Parallel()
 	for _, backoff := range []string{"site", "exit"} {
 		simulate(t, func(t *testing.T, l *lab) {
 			l.useSites(`[{match: "*", backoff: ` + backoff + `}]`)
@@ -108,6 +110,7 @@ func TestBackoff_TellsWhatRemainsAfterABoundedWait(t *testing.T) {
 }
 
 func TestBackoff_ExitRestsAloneAndKeepsItsStickyIDs(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: "*", backoff: exit}]`)
 		upstreams := l.upstreams(working, "a", "b")
@@ -130,6 +133,7 @@ func TestBackoff_ExitRestsAloneAndKeepsItsStickyIDs(t *testing.T) {
 
 // The site serves five requests in any second, and refuses the next for two.
 func TestBackoff_ThreeCrawlersSendNothingDuringARetryAfter(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		var mu sync.Mutex
 		var served []time.Time
@@ -167,6 +171,7 @@ func TestBackoff_ThreeCrawlersSendNothingDuringARetryAfter(t *testing.T) {
 }
 
 func TestRateLimit_ReportHoldsOpenTunnels(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.upstream("a", working))
 		open := l.openTunnel("")
@@ -185,6 +190,7 @@ func TestRateLimit_ReportHoldsOpenTunnels(t *testing.T) {
 }
 
 func TestRateLimit_LogsAPauseOnce(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.upstream("a", working))
 		for range 3 { // as from requests that were in flight
@@ -197,6 +203,7 @@ func TestRateLimit_LogsAPauseOnce(t *testing.T) {
 }
 
 func TestConcurrency_ClosesAnIdleTunnelForAnotherClient(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: shop.invalid, concurrency: 2}]`)
 		l.start(l.upstream("a", working))
@@ -214,6 +221,7 @@ func TestConcurrency_ClosesAnIdleTunnelForAnotherClient(t *testing.T) {
 }
 
 func TestRate_ReplacesSiteRate(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useSites(`[{match: shop.invalid, rate: 2}]`)
 		l.opts.Limits.SiteRate = 0.2
@@ -227,6 +235,7 @@ func TestRate_ReplacesSiteRate(t *testing.T) {
 }
 
 func TestRate_WaitingRequestFollowsAnEditOfItsToken(t *testing.T) {
+	t.Parallel()
 	for namespace, wantExit := range map[string]string{"default": "a", "other": ""} {
 		eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 			l.useSites(`[{match: "*", rate: 0.08}]`) // the second turn comes between two reviews

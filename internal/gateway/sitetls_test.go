@@ -63,6 +63,7 @@ func TestSiteTLS_BadCertificateThroughOneExitLosesNothing(t *testing.T) {
 }
 
 func TestSiteTLS_FailsOverBeforeTheRequestIsSent(t *testing.T) {
+	t.Parallel()
 	opensTunnel := func(then behaviour) behaviour {
 		return httpProxy(func(u *testUpstream, c net.Conn, _ *http.Request) {
 			_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
@@ -121,6 +122,7 @@ func TestSiteTLS_NeverRepeatsAPostThatWasSent(t *testing.T) {
 }
 
 func TestSiteTLS_SilentHTTP2ConnectionIsGivenUp(t *testing.T) {
+	t.Parallel()
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
 		l.clientHTTP2 = true
 		l.rawSite = func(c *tls.Conn) { silent(nil, c) }
@@ -168,6 +170,7 @@ func TestSiteTLS_SharesNoConnectionOrSessionBetweenTokens(t *testing.T) {
 }
 
 func TestSiteTLS_MaxTunnelAgeRenewsConnectionsThroughAListEntry(t *testing.T) {
+	t.Parallel()
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
 		l.opts.Limits.MaxTunnelAge = 10 * time.Second
 		vendor := l.exits("a")[0]
@@ -184,6 +187,7 @@ func TestSiteTLS_MaxTunnelAgeRenewsConnectionsThroughAListEntry(t *testing.T) {
 }
 
 func TestSiteTLS_FrozenExitLosesNoRequestOnAReusedConnection(t *testing.T) {
+	t.Parallel()
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
 		var frozen atomic.Bool
 		l.handler = func(w http.ResponseWriter, req *http.Request) {
@@ -203,6 +207,7 @@ func TestSiteTLS_FrozenExitLosesNoRequestOnAReusedConnection(t *testing.T) {
 }
 
 func TestSiteTLS_PassesOnPagesThatLookLikeAProxys(t *testing.T) {
+	t.Parallel()
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
 		l.handler = func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("X-Squid-Error", "ERR_ACCESS_DENIED 0")
@@ -217,6 +222,7 @@ func TestSiteTLS_PassesOnPagesThatLookLikeAProxys(t *testing.T) {
 }
 
 func TestSiteTLS_VerifiesTheSiteOfATunnelToAnAddress(t *testing.T) {
+	t.Parallel()
 	const address = "203.0.113.9"
 	for _, asked := range []string{address, site} {
 		for _, presented := range []string{address, site, "other.invalid"} {
@@ -235,6 +241,7 @@ func TestSiteTLS_VerifiesTheSiteOfATunnelToAnAddress(t *testing.T) {
 }
 
 func TestSiteTLS_OffersOlderCipherSuitesLast(t *testing.T) {
+	t.Parallel()
 	key, err := rsa.GenerateKey(nil, 2048)
 	require.NoError(t, err)
 	older := []uint16{
@@ -260,6 +267,7 @@ func TestSiteTLS_OffersOlderCipherSuitesLast(t *testing.T) {
 }
 
 func TestSiteTLS_SessionDoesNotOutliveItsCertificate(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.omitIntermediate("http://ca.invalid/")
 		l.start(l.exits("a")...)

@@ -39,6 +39,7 @@ func (l *lab) assertAtLimit(userinfo string) {
 }
 
 func TestSlots_LongestIdleConnectionMakesRoom(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.limitTokens(2)
 		l.start(l.upstream("a", working))
@@ -56,6 +57,7 @@ func TestSlots_LongestIdleConnectionMakesRoom(t *testing.T) {
 }
 
 func TestSlots_BusyConnectionMakesRoomWithItsResponse(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.limitTokens(1)
 		l.start(l.upstream("a", working))
@@ -71,6 +73,7 @@ func TestSlots_BusyConnectionMakesRoomWithItsResponse(t *testing.T) {
 }
 
 func TestSlots_KeepsConnectionWhoseNextRequestHasBegun(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.limitTokens(1)
 		l.start(l.upstream("a", working))
@@ -85,6 +88,7 @@ func TestSlots_KeepsConnectionWhoseNextRequestHasBegun(t *testing.T) {
 }
 
 func TestSlots_FollowConnectionThatChangesToken(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.limitTokens(1)
 		l.start(l.upstream("a", working))
@@ -97,6 +101,7 @@ func TestSlots_FollowConnectionThatChangesToken(t *testing.T) {
 }
 
 func TestSlots_CountUpgradedConnections(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		const upgrade = "Connection: Upgrade\r\nUpgrade: echo\r\n\r\n"
 		l.opts.Limits.MaxConnectionsPerToken = 1
@@ -113,6 +118,7 @@ func TestSlots_CountUpgradedConnections(t *testing.T) {
 }
 
 func TestSlots_AdmitClientWhoseCloseArrivesLate(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.limitTokens(1)
 		l.start(l.upstream("a", working))
@@ -124,6 +130,7 @@ func TestSlots_AdmitClientWhoseCloseArrivesLate(t *testing.T) {
 }
 
 func TestRevocation_ClosesIdleConnections(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		rewrite := l.limitTokens(0)
 		l.start(l.upstream("a", working))
@@ -137,6 +144,7 @@ func TestRevocation_ClosesIdleConnections(t *testing.T) {
 }
 
 func TestRevocation_OfScopeOrLastTokenClosesEverything(t *testing.T) {
+	t.Parallel()
 	for name, remaining := range map[string][]string{"scope": {"one: scopes: [read]"}, "last token": nil} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T, l *lab) {

@@ -88,6 +88,7 @@ func (l *lab) requireNoFailure() {
 }
 
 func TestSpares_FollowDemand(t *testing.T) {
+	t.Parallel()
 	for _, scheme := range []string{"http", "socks5", "https"} {
 		t.Run(scheme, func(t *testing.T) {
 			simulateFar(t, func(t *testing.T, l *farLab) {
@@ -129,6 +130,7 @@ func TestSpares_FollowDemand(t *testing.T) {
 }
 
 func TestSpares_AreNotKeptForExitsThatAreRarelyUsed(t *testing.T) {
+	t.Parallel()
 	simulateFar(t, func(t *testing.T, l *farLab) {
 		l.start(l.upstreams(working, "a", "b", "c", "d")...)
 		for range 12 {
@@ -140,6 +142,7 @@ func TestSpares_AreNotKeptForExitsThatAreRarelyUsed(t *testing.T) {
 }
 
 func TestSpares_ServeEveryLoginOfAVendorOnce(t *testing.T) {
+	t.Parallel()
 	simulateFar(t, func(t *testing.T, l *farLab) {
 		u := l.upstream("a", working)
 		l.useList(logins(u, 50)...)
@@ -176,6 +179,7 @@ func closesIdle(then behaviour, farewell string) behaviour {
 }
 
 func TestSpares_ADeadOneCostsNoAttemptAndNoTime(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		scheme string
 		proxy  behaviour
@@ -201,6 +205,7 @@ func TestSpares_ADeadOneCostsNoAttemptAndNoTime(t *testing.T) {
 }
 
 func TestSpares_AnAnswerIsNotAskedForAgain(t *testing.T) {
+	t.Parallel()
 	simulateFar(t, func(t *testing.T, l *farLab) {
 		u := l.upstream("a", failsFor(respondsStatus(http.StatusServiceUnavailable), otherSite))
 		l.start(u)
@@ -211,6 +216,7 @@ func TestSpares_AnAnswerIsNotAskedForAgain(t *testing.T) {
 }
 
 func TestSpares_FailOverFromAnExitThatIsGone(t *testing.T) {
+	t.Parallel()
 	simulateFar(t, func(t *testing.T, l *farLab) {
 		exits := l.upstreams(closesIdle(working, ""), "a", "b")
 		l.start(exits...)
@@ -225,6 +231,7 @@ func TestSpares_FailOverFromAnExitThatIsGone(t *testing.T) {
 }
 
 func TestSpares_CloseAtOnce(t *testing.T) {
+	t.Parallel()
 	for name, change := range map[string]func(*farLab){
 		"when their exit drains": func(l *farLab) { l.setFleet() },
 		"when they are turned off": func(l *farLab) {
@@ -248,6 +255,7 @@ func TestSpares_CloseAtOnce(t *testing.T) {
 }
 
 func TestSpares_CountTowardsTheLimits(t *testing.T) {
+	t.Parallel()
 	for _, limits := range []struct{ token, gateway int }{{6, 1000}, {0, 6}} {
 		simulateFar(t, func(t *testing.T, l *farLab) {
 			l.limitTokens(limits.token)
@@ -268,6 +276,7 @@ func TestSpares_CountTowardsTheLimits(t *testing.T) {
 }
 
 func TestSpares_BelongToOneToken(t *testing.T) {
+	t.Parallel()
 	simulateFar(t, func(t *testing.T, l *farLab) {
 		l.limitTokens(0)
 		l.start(l.upstream("a", working))
@@ -277,6 +286,7 @@ func TestSpares_BelongToOneToken(t *testing.T) {
 }
 
 func TestSpares_LetAPostSkipTheTunnelButNeverSendItTwice(t *testing.T) {
+	t.Parallel()
 	for _, http2 := range []bool{false, true} {
 		simulateFar(t, func(t *testing.T, l *farLab) {
 			l.clientHTTP2, l.siteHTTP2 = http2, http2
@@ -320,6 +330,7 @@ func TestSpares_LetAPostSkipTheTunnelButNeverSendItTwice(t *testing.T) {
 }
 
 func TestSpares_AreNoTunnelsForRequestsThatShareAConnection(t *testing.T) {
+	t.Parallel()
 	simulateFar(t, func(t *testing.T, l *farLab) {
 		l.handler = func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Connection", "close") }
 		l.start(l.exits("a")...)
@@ -331,6 +342,7 @@ func TestSpares_AreNoTunnelsForRequestsThatShareAConnection(t *testing.T) {
 }
 
 func TestSpares_ASlowSiteDoesNotMakeOneDead(t *testing.T) {
+	t.Parallel()
 	simulateFar(t, func(t *testing.T, l *farLab) {
 		u := l.upstream("a", failsFor(hangs, otherSite))
 		l.start(u)
@@ -342,6 +354,7 @@ func TestSpares_ASlowSiteDoesNotMakeOneDead(t *testing.T) {
 }
 
 func TestSpares_GiveWayToPlainRequests(t *testing.T) {
+	t.Parallel()
 	simulateFar(t, func(t *testing.T, l *farLab) {
 		l.opts.Limits.MaxConnections = 3
 		l.start(l.upstream("a", failsFor(hangs, otherSite)))
@@ -355,6 +368,7 @@ func TestSpares_GiveWayToPlainRequests(t *testing.T) {
 }
 
 func TestSpares_GiveWayToClientsThatHaveSentNothingYet(t *testing.T) {
+	t.Parallel()
 	simulateFar(t, func(t *testing.T, l *farLab) {
 		l.limitTokens(6)
 		l.start(l.upstream("a", working))
@@ -380,6 +394,7 @@ func (l *farLab) warmTunnel() crawler {
 }
 
 func TestSpares_ATunnelServesOnlyItsOwnSite(t *testing.T) {
+	t.Parallel()
 	simulateFar(t, func(t *testing.T, l *farLab) {
 		u := l.exits("a")[0]
 		l.start(u)
@@ -393,6 +408,7 @@ func TestSpares_ATunnelServesOnlyItsOwnSite(t *testing.T) {
 }
 
 func TestSpares_ATunnelThroughAListEntryIsKept(t *testing.T) {
+	t.Parallel()
 	simulateFar(t, func(t *testing.T, l *farLab) {
 		l.useList("http://" + l.exits("a")[0].addr)
 		l.start()
@@ -403,6 +419,7 @@ func TestSpares_ATunnelThroughAListEntryIsKept(t *testing.T) {
 }
 
 func TestSpares_OneIsClosedIfItsClientLeavesWhileItOpens(t *testing.T) {
+	t.Parallel()
 	simulateFar(t, func(t *testing.T, l *farLab) {
 		u := l.exits("a")[0]
 		l.start(u)
@@ -418,6 +435,7 @@ func TestSpares_OneIsClosedIfItsClientLeavesWhileItOpens(t *testing.T) {
 }
 
 func TestSpares_GiveWayToAnotherTokenAtOnce(t *testing.T) {
+	t.Parallel()
 	simulateFar(t, func(t *testing.T, l *farLab) {
 		l.limitTokens(0)
 		l.opts.Limits.MaxConnections = 4
@@ -433,6 +451,7 @@ func TestSpares_GiveWayToAnotherTokenAtOnce(t *testing.T) {
 }
 
 func TestSpares_ASitesAlertDoesNotMakeOneDead(t *testing.T) {
+	t.Parallel()
 	simulateFar(t, func(t *testing.T, l *farLab) {
 		l.certificate = func(string, string) (*tls.Certificate, error) { return nil, io.EOF }
 		l.start(l.exits("a")...)
@@ -447,6 +466,7 @@ func TestSpares_ASitesAlertDoesNotMakeOneDead(t *testing.T) {
 }
 
 func TestSpares_CloseWithTheirTokenOrListEntry(t *testing.T) {
+	t.Parallel()
 	simulateFar(t, func(t *testing.T, l *farLab) {
 		rewrite := l.limitTokens(0)
 		u := l.upstream("a", working)
@@ -465,6 +485,7 @@ func TestSpares_CloseWithTheirTokenOrListEntry(t *testing.T) {
 }
 
 func TestSpares_AreNoTunnelsToASiteWithAConcurrency(t *testing.T) {
+	t.Parallel()
 	simulateFar(t, func(t *testing.T, l *farLab) {
 		l.useSites(`[{match: shop.invalid, concurrency: 1}]`)
 		l.start(l.exits("a")...)
@@ -496,6 +517,7 @@ func hasPlaces(n int, refusal string) behaviour {
 }
 
 func TestSpares_GiveWayAtAProxyThatIsFull(t *testing.T) {
+	t.Parallel()
 	for _, refusal := range []string{"wait", "", "HTTP/1.1 429 Full\r\n\r\n", "HTTP/1.1 503 Full\r\n\r\n"} {
 		for _, p := range []protocol{protocolConnect, protocolHTTP} {
 			if p == protocolHTTP && refusal != "wait" {

@@ -58,6 +58,7 @@ func (l *lab) stickyExits(n int) (exits []string) {
 }
 
 func TestState_SurvivesARestart(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		dir := t.TempDir()
 		exits := l.upstreams(working, "a", "b", "c", "d")
@@ -84,6 +85,7 @@ func TestState_SurvivesARestart(t *testing.T) {
 }
 
 func TestState_ReachesTheSuccessorUntilTheLastClientLeaves(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		dir := t.TempDir()
 		exits := l.upstreams(working, "a", "b", "c", "d")
@@ -113,6 +115,7 @@ func TestState_ReachesTheSuccessorUntilTheLastClientLeaves(t *testing.T) {
 }
 
 func TestState_KeepsThePinOfAnExitThatIsNotKnownYet(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		dir := t.TempDir()
 		exits := l.upstreams(working, "a", "b", "c", "d")
@@ -139,6 +142,7 @@ func TestState_KeepsThePinOfAnExitThatIsNotKnownYet(t *testing.T) {
 }
 
 func TestState_HoldsNoSecret(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		dir := t.TempDir()
 		l.useTokens("shop: scopes: [gateway]")
@@ -161,6 +165,7 @@ func TestState_HoldsNoSecret(t *testing.T) {
 
 // The files hold four sticky ids, a ban and a pause, as of the start of simulated time. Later releases must read them.
 func TestState_OpensFormat1(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		dir := t.TempDir()
 		require.NoError(t, os.CopyFS(dir, os.DirFS("testdata/state1")))
@@ -179,6 +184,7 @@ func TestState_OpensFormat1(t *testing.T) {
 }
 
 func TestGateway_WaitsUntilItKnowsAnExit(t *testing.T) {
+	t.Parallel()
 	restored := &fleetview.State{Snapshot: &fleetview.Snapshot{Restored: true}, Stale: true}
 	for name, state := range map[string]*fleetview.State{"no view": nil, "restored view": restored} {
 		t.Run(name, func(t *testing.T) {
@@ -199,6 +205,7 @@ func TestGateway_WaitsUntilItKnowsAnExit(t *testing.T) {
 }
 
 func TestSessions_MoveToTheYoungerHalfOfAPool(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		var members []*testUpstream
 		for i, name := range []string{"e", "d", "c", "b", "a"} { // oldest first
@@ -226,6 +233,7 @@ func TestSessions_MoveToTheYoungerHalfOfAPool(t *testing.T) {
 }
 
 func TestState_KeepsThePinsOfListEntries(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		dir := t.TempDir()
 		var entries []string
@@ -247,6 +255,7 @@ func TestState_KeepsThePinsOfListEntries(t *testing.T) {
 }
 
 func TestState_LateFileMovesNoIDThatTheSuccessorHasPinned(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		dir := t.TempDir()
 		exits := l.upstreams(working, "a", "b", "c", "d")
@@ -267,6 +276,7 @@ func TestState_LateFileMovesNoIDThatTheSuccessorHasPinned(t *testing.T) {
 
 // A client reports a ban by its sticky id, and may do so just after a restart.
 func TestState_KeepsTheLastExitOfAStickyID(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		dir := t.TempDir()
 		exit := l.upstream("a", working)
@@ -286,6 +296,7 @@ func TestState_KeepsTheLastExitOfAStickyID(t *testing.T) {
 }
 
 func TestState_SetsAsideSessionsWithAnIndexOutOfRange(t *testing.T) {
+	t.Parallel()
 	for _, indexes := range []string{
 		`"exit":1,"pins":[{"selector":0,"upstream":0}]`,
 		`"exit":0,"pins":[{"selector":1,"upstream":0}]`,
@@ -309,6 +320,7 @@ func TestState_SetsAsideSessionsWithAnIndexOutOfRange(t *testing.T) {
 }
 
 func TestState_StatisticsSurviveAKill(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		dir := t.TempDir()
 		exits := l.upstreams(working, "a")

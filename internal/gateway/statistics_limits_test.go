@@ -13,6 +13,7 @@ import (
 )
 
 func TestStatistics_CountARefusalApartFromRequests(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useSites(`[{match: ` + site + `, deny: true}, {match: a.` + site + `, rate: 1}]`)
 		l.start(l.upstream("a", working))
@@ -32,6 +33,7 @@ func TestStatistics_CountARefusalApartFromRequests(t *testing.T) {
 }
 
 func TestStatistics_DescribeRobotsFilesWhileTheyAreObeyed(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.opts.Agent = "ShopBot"
 		l.opts.SharedRate = true
@@ -60,6 +62,7 @@ func TestStatistics_DescribeRobotsFilesWhileTheyAreObeyed(t *testing.T) {
 }
 
 func TestStatistics_ShowATokenOnlyTheBudgetsThatConcernIt(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useTokens("ann: scopes: [gateway]", "bob: scopes: [gateway]", "eve: scopes: [gateway], namespaces: [other]")
 		l.start(l.awsExit("a"))

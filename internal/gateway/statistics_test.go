@@ -32,6 +32,7 @@ func outcomesOf(traffic v1.Traffic) outcomeCounts {
 }
 
 func TestStatistics_ClassifyEachAttempt(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		upstream behaviour
 		want     outcomeCounts
@@ -63,6 +64,7 @@ func TestStatistics_ClassifyEachAttempt(t *testing.T) {
 }
 
 func TestStatistics_CountSiteThatOutlastsItsClient(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		patience time.Duration
 		want     outcomeCounts
@@ -90,6 +92,7 @@ func TestStatistics_CountSiteThatOutlastsItsClient(t *testing.T) {
 }
 
 func TestStatistics_ShowTheExitThatFailoverHid(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.start(l.upstream("dead", nil), l.upstream("b", working))
 		require.Equal(t, http.StatusOK, l.request(p, site, "").status)
@@ -101,6 +104,7 @@ func TestStatistics_ShowTheExitThatFailoverHid(t *testing.T) {
 }
 
 func TestStatistics_CountRequestsThatGotNoExit(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useTokens("ann: scopes: [gateway]")
 		l.start()
@@ -114,6 +118,7 @@ func TestStatistics_CountRequestsThatGotNoExit(t *testing.T) {
 }
 
 func TestStatistics_CountTheBytesOfAnOpenTunnelOnce(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.upstream("a", working))
 		c := l.openTunnel("")
@@ -131,6 +136,7 @@ func TestStatistics_CountTheBytesOfAnOpenTunnelOnce(t *testing.T) {
 }
 
 func TestStatistics_TimeTheSiteAndNotTheQueue(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: "*", rate: 0.1}]`)
 		l.start(l.upstream("a", siteThat(func(string, *http.Request) string { <-time.After(time.Second); return "" })))
@@ -142,6 +148,7 @@ func TestStatistics_TimeTheSiteAndNotTheQueue(t *testing.T) {
 }
 
 func TestStatistics_HaveNoNullWithoutTraffic(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start()
 		for _, q := range []sitestats.Query{everything, {Site: site, Limit: 1}} {
@@ -153,6 +160,7 @@ func TestStatistics_HaveNoNullWithoutTraffic(t *testing.T) {
 }
 
 func TestStatistics_IncludeReports(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useTokens("ann: scopes: [gateway]")
 		a := l.upstream("a", working)

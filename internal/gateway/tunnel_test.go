@@ -43,6 +43,7 @@ func TestTunnel_DeliversResponseAfterHalfClose(t *testing.T) {
 }
 
 func TestTunnel_ClosesWhenIdle(t *testing.T) {
+	t.Parallel()
 	for _, p := range []protocol{protocolConnect, protocolSOCKS} {
 		simulate(t, func(t *testing.T, l *lab) {
 			l.start(l.upstream("a", working))

@@ -52,6 +52,7 @@ func (l *lab) httpsSite(version uint16) (_ *http.Client, arrivals <-chan time.Ti
 }
 
 func TestRate_SpacesTheRequestsInATunnel(t *testing.T) {
+	t.Parallel()
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 		t.Run(tls.VersionName(version), func(t *testing.T) {
 			simulate(t, func(t *testing.T, l *lab) {
@@ -73,6 +74,7 @@ func TestRate_SpacesTheRequestsInATunnel(t *testing.T) {
 }
 
 func TestRateLimit_OpenTunnelsResumeOneByOne(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		backoff string
 		used    bool // the tunnels have had their first requests
@@ -108,6 +110,7 @@ func TestRateLimit_OpenTunnelsResumeOneByOne(t *testing.T) {
 }
 
 func TestRate_RequestInATunnelOutwaitsSiteWaitAndItsAge(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: shop.invalid, rate: 0.01}]`)
 		l.opts.Limits.MaxTunnelAge = time.Second
@@ -120,6 +123,7 @@ func TestRate_RequestInATunnelOutwaitsSiteWaitAndItsAge(t *testing.T) {
 }
 
 func TestRate_RequestInATunnelIsCutRatherThanSentDuringAPause(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: shop.invalid, rate: 0.001}]`)
 		l.start(l.upstream("a", working))
@@ -139,6 +143,7 @@ func TestRate_RequestInATunnelIsCutRatherThanSentDuringAPause(t *testing.T) {
 }
 
 func TestRate_DrainLosesNoRequestThatWaitsInATunnel(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: shop.invalid, rate: 0.1}]`)
 		l.opts.Limits.SiteWait = time.Hour
@@ -166,6 +171,7 @@ func TestRate_DrainLosesNoRequestThatWaitsInATunnel(t *testing.T) {
 }
 
 func TestRate_ClientLearnsAtOnceIfItsTunnelFailsWhileARequestWaits(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: shop.invalid, rate: 0.01}]`)
 		const keepAlive = 5 * time.Second

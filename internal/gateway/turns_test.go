@@ -22,6 +22,7 @@ func (l *lab) pauseSite(d time.Duration) {
 const orderRequest = "POST http://" + site + "/ HTTP/1.1\r\nHost: " + site + "\r\nContent-Length: 5\r\n\r\norder"
 
 func TestTurns_AreNotHeldWhileAPoolStarts(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.useSites(`[{match: "*", concurrency: 1, rate: 0.5}]`)
 		l.pools.set(poolIn(v1.PoolProgressing, "slow"))
@@ -38,6 +39,7 @@ func TestTurns_AreNotHeldWhileAPoolStarts(t *testing.T) {
 }
 
 func TestTurns_AreGivenBackWhileAnExitRests(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: "*", rate: 0.2, backoff: exit}]`)
 		a := l.upstream("a", working)
@@ -53,6 +55,7 @@ func TestTurns_AreGivenBackWhileAnExitRests(t *testing.T) {
 }
 
 func TestTurns_TunnelsOpenedInAdvanceKeepToTheRate(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: "*", rate: 1}]`)
 		l.start(l.upstream("a", working))
@@ -66,6 +69,7 @@ func TestTurns_TunnelsOpenedInAdvanceKeepToTheRate(t *testing.T) {
 }
 
 func TestTurns_RequestOfAClientThatHasLeftIsNotSent(t *testing.T) {
+	t.Parallel()
 	for name, delay := range map[string]func(*lab){
 		"pause": func(l *lab) { advance(time.Minute); l.pauseSite(700 * time.Millisecond) },
 		"rate":  func(*lab) {},
@@ -93,6 +97,7 @@ func TestTurns_RequestOfAClientThatHasLeftIsNotSent(t *testing.T) {
 }
 
 func TestTurns_ClientThatLeavesDuringTheDialSendsNothing(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		a := l.upstream("a", func(u *testUpstream, c net.Conn) {
 			<-time.After(time.Second)
@@ -109,6 +114,7 @@ func TestTurns_ClientThatLeavesDuringTheDialSendsNothing(t *testing.T) {
 }
 
 func TestTurns_CloseBehindAnUploadLeavesItIncomplete(t *testing.T) {
+	t.Parallel()
 	for _, leaves := range []bool{false, true} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			complete := make(chan bool, 1)
@@ -150,6 +156,7 @@ func TestTurns_WaitEndsWhenATCPClientLeaves(t *testing.T) {
 }
 
 func TestSiteRate_CoversHostsWithRulesOfTheirOwn(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: api.shop.invalid, concurrency: 4}]`)
 		l.opts.Limits.SiteRate = 1
@@ -161,6 +168,7 @@ func TestSiteRate_CoversHostsWithRulesOfTheirOwn(t *testing.T) {
 }
 
 func TestChecks_AreNotSentThroughARestingExit(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useSites(`[{match: "*", rate: 1, backoff: exit}]`)
 		a := l.upstream("a", respondsStatus(503))
@@ -182,6 +190,7 @@ func TestChecks_AreNotSentThroughARestingExit(t *testing.T) {
 }
 
 func TestTurns_TunnelDropsTheEndOfAnUploadWhoseCloseShowsLate(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		quiet := l.upstream("b", httpProxy(func(_ *testUpstream, c net.Conn, _ *http.Request) {
 			_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\nb\n")

@@ -13,6 +13,7 @@ import (
 )
 
 func TestUserName_ColonGetsHint(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.useTokens("one: scopes: [gateway]")
 		l.start(l.upstream("a", working))
@@ -23,6 +24,7 @@ func TestUserName_ColonGetsHint(t *testing.T) {
 }
 
 func TestUserName_VendorSyntaxIsRefusedUnlessItIsAName(t *testing.T) {
+	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 		l.pools.set(poolIn(v1.PoolIdle, "asleep"))
 		l.start(l.member("shop", "a"), l.member("eu-region-1", "b"))
@@ -40,6 +42,7 @@ func TestUserName_VendorSyntaxIsRefusedUnlessItIsAName(t *testing.T) {
 }
 
 func TestUserName_RegionIgnoresCase(t *testing.T) {
+	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		fleet := l.upstreams(working, "a", "b", "c")
 		for i, region := range []string{"de", "DE", "fr"} {
@@ -55,6 +58,7 @@ func TestUserName_RegionIgnoresCase(t *testing.T) {
 }
 
 func TestSOCKS_ServesAccountNameWhereNoLoginIsNeeded(t *testing.T) {
+	t.Parallel()
 	for _, sources := range []bool{false, true} {
 		simulate(t, func(t *testing.T, l *lab) {
 			if sources {

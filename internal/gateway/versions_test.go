@@ -19,6 +19,7 @@ import (
 )
 
 func TestVersions_FallsBackToHTTP1(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		method string
 		demand reaction
@@ -54,6 +55,7 @@ func TestVersions_FallsBackToHTTP1(t *testing.T) {
 }
 
 func TestVersions_FallsBackToHTTP2WithoutItsEarlyHints(t *testing.T) {
+	t.Parallel()
 	// A server that lists only HTTP/2 selects no protocol for other clients.
 	selectsNothing := func(l *tlsLab) {
 		l.siteTLS.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
@@ -116,6 +118,7 @@ func TestVersions_StatusThatNoVersionAvoidsReachesTheClient(t *testing.T) {
 }
 
 func TestVersions_HTTP2PathCannotForgeARequestLine(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.clientHTTP2 = true
 		l.start(l.exits("a")...)
@@ -126,6 +129,7 @@ func TestVersions_HTTP2PathCannotForgeARequestLine(t *testing.T) {
 }
 
 func TestVersions_HTTP2ResponseWithoutABodyMayHaveALength(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.requireHTTP2()
 		l.scriptHTTP2(serves("304", hpack.HeaderField{Name: "content-length", Value: "99"}))
@@ -138,6 +142,7 @@ func TestVersions_HTTP2ResponseWithoutABodyMayHaveALength(t *testing.T) {
 }
 
 func TestVersions_ReturnsToHTTP2IfTheSiteRefusesHTTP1(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.requireHTTP2()
 		l.scriptHTTP2(resets(http2.ErrCodeProtocol), serves("200"))
@@ -148,6 +153,7 @@ func TestVersions_ReturnsToHTTP2IfTheSiteRefusesHTTP1(t *testing.T) {
 }
 
 func TestVersions_SiteThatFailsInBothGetsNoFlood(t *testing.T) {
+	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.requireHTTP2()
 		l.scriptHTTP2(resets(http2.ErrCodeProtocol))
