@@ -185,6 +185,13 @@ linters:
           deny:
             - pkg: github.com/egressfleet/egressfleet/starter
             - pkg: github.com/egressfleet/egressfleet/worker
+        # Providers are passed in, so only main packages choose them.
+        factories:
+          list-mode: lax
+          files: ["$all", "!${base-path}/starter/main.go", "!${base-path}/starter/egressfleet/*", "!${base-path}/worker/main.go", "!${base-path}/worker/egressfleet-worker/*", "!${base-path}/tools/contract/*", "!${base-path}/tools/profiles/*", "!$test"]
+          deny:
+            - pkg: github.com/egressfleet/egressfleet/providers/all$
+              desc: take the factories as a parameter
         # Test code stays out of the binaries.
         product:
           list-mode: lax

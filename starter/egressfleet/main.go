@@ -5,7 +5,8 @@ package main
 import (
 	"os"
 
-	"github.com/egressfleet/egressfleet/starter/internal/cli"
+	"github.com/egressfleet/egressfleet/providers/all"
+	"github.com/egressfleet/egressfleet/starter/climain"
 )
 
-func main() { os.Exit(cli.Main()) }
+func main() { os.Exit(climain.Main(all.Factories())) }

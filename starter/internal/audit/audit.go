@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 )
 
@@ -39,6 +40,7 @@ type Database interface {
 
 // Options describes the run that an Auditor accompanies.
 type Options struct {
+	Types        providertype.Table
 	Installation string
 	// List lists every backend of the folder. quotes is as in inventory.Query.
 	List func(ctx context.Context, quotes bool) inventory.Listing

@@ -22,7 +22,7 @@ func (a *Auditor) recordTrials(ctx context.Context, l inventory.Listing) {
 	if len(tests) == 0 {
 		return
 	}
-	trials, err := trial.Open()
+	trials, err := trial.Open(a.Types)
 	if errors.Is(err, trial.ErrRunning) {
 		return
 	}
@@ -41,7 +41,7 @@ func saveUnrecorded(trials *trial.Trials, tests []inventory.Resource, installati
 		if slices.ContainsFunc(trials.All(), func(t *trial.Trial) bool { return t.UID == r.UID }) {
 			continue
 		}
-		if err := trials.Save(trial.ForUID(r.UID, r.Provider, installation)); err != nil {
+		if err := trials.Save(trials.ForUID(r.UID, r.Provider, installation)); err != nil {
 			return err
 		}
 	}
@@ -72,7 +72,7 @@ func (a *Auditor) deleteTrials(ctx context.Context, providersFile string, isRetr
 	if !trial.AnyRecorded() {
 		return nil
 	}
-	trials, err := trial.Open()
+	trials, err := trial.Open(a.Types)
 	if errors.Is(err, trial.ErrRunning) { // that doctor deletes its own
 		return nil
 	}

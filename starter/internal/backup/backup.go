@@ -20,6 +20,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/sqlitefile"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
@@ -39,7 +40,7 @@ type Summary struct {
 
 // Write backs up the folder in the working directory to path. The fleet may be running. It replaces an earlier backup
 // only once the new one is complete, and never replaces another file.
-func Write(ctx context.Context, path string) (Summary, error) {
+func Write(ctx context.Context, path string, types providertype.Table) (Summary, error) {
 	if err := checkReplaceable(path); err != nil {
 		return Summary{}, err
 	}
@@ -49,7 +50,7 @@ func Write(ctx context.Context, path string) (Summary, error) {
 	}
 	defer os.RemoveAll(scratch)
 	unfinished := filepath.Join(scratch, "backup")
-	summary, err := writeArchive(ctx, unfinished, scratch)
+	summary, err := writeArchive(ctx, unfinished, scratch, types)
 	if err != nil {
 		return Summary{}, err
 	}
@@ -81,7 +82,7 @@ func checkReplaceable(path string) error {
 // scratchPrefix starts the name of a directory in which a backup or a restore is prepared.
 const scratchPrefix = ".egressfleet-scratch-"
 
-func writeArchive(ctx context.Context, path, scratch string) (Summary, error) {
+func writeArchive(ctx context.Context, path, scratch string, types providertype.Table) (Summary, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, statedir.FileMode) //nolint:gosec // in scratch
 	if err != nil {
 		return Summary{}, err
@@ -92,7 +93,7 @@ func writeArchive(ctx context.Context, path, scratch string) (Summary, error) {
 	zipped.ModTime = time.Now()
 	a := archive{tar: tar.NewWriter(zipped)}
 	// The state goes first, so that the providers file is at least as new as the database.
-	if err := a.addState(ctx, scratch); err != nil {
+	if err := a.addState(ctx, scratch, types); err != nil {
 		return Summary{}, err
 	}
 	if err := a.addUserFiles(ctx); err != nil {
@@ -109,7 +110,7 @@ type archive struct {
 
 // addState keeps the order in which "up" writes. The record of applied documents must not be newer than the database,
 // or a Pool that it lacks would count as deleted by the user. The other records must not be older.
-func (a *archive) addState(ctx context.Context, scratch string) error {
+func (a *archive) addState(ctx context.Context, scratch string, types providertype.Table) error {
 	state := statedir.At(folder.StateDir)
 	addRecord := func(name string) error {
 		if !state.Has(name) {
@@ -137,7 +138,7 @@ func (a *archive) addState(ctx context.Context, scratch string) error {
 			return err
 		}
 	}
-	if _, err := state.LoadRecord(); err != nil { // Restore would refuse the backup
+	if _, err := state.LoadRecord(types); err != nil { // Restore would refuse the backup
 		return err
 	}
 	return addRecord(statedir.RecordFile)

@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"context"
 	"database/sql"
 	"io/fs"
 	"os"
@@ -13,8 +14,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/local"
+	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/backup"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
@@ -47,7 +52,7 @@ func newFixture(t *testing.T) *fixture {
 
 func (f *fixture) record(installation string) {
 	state := statedir.At(folder.StateDir)
-	r, err := state.LoadRecord()
+	r, err := state.LoadRecord(localOnly())
 	require.NoError(f.t, err)
 	r.Installation = installation
 	_, err = r.Add("providers.yaml", "")
@@ -106,13 +111,13 @@ func (f *fixture) files() map[string]string {
 }
 
 func (f *fixture) backUp() backup.Summary {
-	summary, err := backup.Write(f.t.Context(), f.file)
+	summary, err := backup.Write(f.t.Context(), f.file, localOnly())
 	require.NoError(f.t, err)
 	return summary
 }
 
 func (f *fixture) restore() backup.Result {
-	result, err := backup.Restore(f.t.Context(), f.file)
+	result, err := backup.Restore(f.t.Context(), f.file, localOnly())
 	require.NoError(f.t, err)
 	return result
 }
@@ -162,7 +167,7 @@ func TestRestore_ReplacesOnlyTheDatabase(t *testing.T) {
 	f.write("tokens.yaml", "tokens: []")
 	require.NoError(t, os.Remove("pool.yaml"))
 	providers := f.read("providers.yaml")
-	record, err := statedir.At(folder.StateDir).LoadRecord()
+	record, err := statedir.At(folder.StateDir).LoadRecord(localOnly())
 	require.NoError(t, err)
 	f.write("providers.yaml", providers+"  - {name: since-removed, type: local, local: {dir: x}}\n")
 	f.record(record.Installation)
@@ -241,7 +246,7 @@ func TestRestore_ChangesNothingOnBadInput(t *testing.T) {
 		"another fleet":    {other.read(other.file), "restore it in an empty directory"},
 	} {
 		f.write(f.file, tc.content)
-		_, err := backup.Restore(t.Context(), f.file)
+		_, err := backup.Restore(t.Context(), f.file, localOnly())
 		require.ErrorContains(t, err, tc.want, name)
 		require.Equal(t, before, f.files(), name)
 	}
@@ -252,7 +257,7 @@ func TestRestore_RefusesFolderOfAnotherFleetThatNeverRan(t *testing.T) {
 	f.backUp()
 	newFixture(t).crash()
 	require.NoError(t, os.RemoveAll("state"))
-	_, err := backup.Restore(t.Context(), f.file)
+	_, err := backup.Restore(t.Context(), f.file, localOnly())
 	require.ErrorContains(t, err, "restore it in an empty directory")
 }
 
@@ -261,7 +266,7 @@ func TestRestore_RefusesDirectoryWithUnrelatedFiles(t *testing.T) {
 	f.backUp()
 	t.Chdir(filepath.Dir(f.file))
 	f.write("notes.txt", "")
-	_, err := backup.Restore(t.Context(), f.file)
+	_, err := backup.Restore(t.Context(), f.file, localOnly())
 	require.ErrorContains(t, err, `neither a fleet folder nor empty (it has "notes.txt")`)
 	require.NoDirExists(t, "state")
 
@@ -275,7 +280,7 @@ func TestWrite_KeepsEarlierBackupAfterTheDatabaseIsLost(t *testing.T) {
 		f.backUp()
 		before := f.read(f.file)
 		require.NoError(t, os.Remove(lost))
-		_, err := backup.Write(t.Context(), f.file)
+		_, err := backup.Write(t.Context(), f.file, localOnly())
 		require.ErrorContains(t, err, "database is missing or new", lost)
 		require.Equal(t, before, f.read(f.file))
 	}
@@ -287,7 +292,7 @@ func TestRestore_RepairsWhatWriteRefusesToBackUp(t *testing.T) {
 		f.backUp()
 		require.NoError(t, f.db.Close())
 		f.write(damaged, "")
-		_, err := backup.Write(t.Context(), f.file)
+		_, err := backup.Write(t.Context(), f.file, localOnly())
 		require.ErrorContains(t, err, want)
 
 		const abandoned = "state/.egressfleet-scratch-1"
@@ -305,13 +310,13 @@ func TestRestore_RefusesRunningFleet(t *testing.T) {
 	require.NoError(t, err)
 	defer state.Close()
 	f.backUp()
-	_, err = backup.Restore(t.Context(), f.file)
+	_, err = backup.Restore(t.Context(), f.file, localOnly())
 	require.ErrorContains(t, err, "stop that first")
 }
 
 func TestWrite_ReplacesOnlyABackupAndOnlyOnSuccess(t *testing.T) {
 	f := newFixture(t)
-	_, err := backup.Write(t.Context(), "pool.yaml")
+	_, err := backup.Write(t.Context(), "pool.yaml", localOnly())
 	require.ErrorContains(t, err, "pool.yaml exists and is not a backup")
 
 	f.file = "in-the-folder.tar.gz"
@@ -321,7 +326,7 @@ func TestWrite_ReplacesOnlyABackupAndOnlyOnSuccess(t *testing.T) {
 	require.NoError(t, f.db.Close())
 	f.write(database, "no database")
 	before := f.files()
-	_, err = backup.Write(t.Context(), f.file)
+	_, err = backup.Write(t.Context(), f.file, localOnly())
 	require.ErrorContains(t, err, "cannot copy "+database)
 	require.Equal(t, before, f.files())
 }
@@ -335,7 +340,15 @@ func TestRestore_RefusesDatabaseWhoseIndexIsDamaged(t *testing.T) {
 	f.write(f.file, archiveOf(t, "egressfleet backup 1", tar.Header{Name: database}, f.read(database)))
 
 	t.Chdir(t.TempDir())
-	_, err := backup.Restore(t.Context(), f.file)
+	_, err := backup.Restore(t.Context(), f.file, localOnly())
 	require.ErrorContains(t, err, "database is damaged (row 1 missing from index i)")
 	require.NoFileExists(t, database)
+}
+
+// localOnly links no cloud's SDK.
+func localOnly() providertype.Table {
+	construct := func(ctx context.Context, env registry.Env, cfg local.Config) (providers.Provider, error) {
+		return local.New(ctx, env.Name, env.Installation, cfg)
+	}
+	return providertype.Table{Factories: []registry.Factory{registry.NewFactory(local.Type, construct)}}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/sqlitefile"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
@@ -32,7 +33,7 @@ type Result struct {
 // works, or a providers file that lacks a provider with instances.
 //
 // It changes nothing unless the whole backup is intact and belongs to this fleet.
-func Restore(ctx context.Context, path string) (Result, error) {
+func Restore(ctx context.Context, path string, types providertype.Table) (Result, error) {
 	f, err := os.Open(path) //nolint:gosec // the user names the file
 	if err != nil {
 		return Result{}, err
@@ -61,7 +62,7 @@ func Restore(ctx context.Context, path string) (Result, error) {
 
 	r := restore{state: state, unpacked: unpacked, saved: statedir.At(filepath.Join(unpacked, folder.StateDir))}
 	if r.Made, err = extract(ctx, f, unpacked); err == nil {
-		err = r.check(ctx)
+		err = r.check(ctx, types)
 	}
 	if err != nil {
 		return Result{}, fmt.Errorf("nothing was restored from %s: %w", path, err)
@@ -113,20 +114,22 @@ type restore struct {
 }
 
 // check verifies the unpacked backup, and sets r.record.
-func (r *restore) check(ctx context.Context) error {
+func (r *restore) check(ctx context.Context, types providertype.Table) error {
 	r.HasDatabase = r.saved.Has(statedir.DatabaseFile)
 	if r.HasDatabase {
 		if err := sqlitefile.Check(ctx, r.saved.Path(statedir.DatabaseFile)); err != nil {
 			return fmt.Errorf("its database is damaged (%w); use another backup", err)
 		}
 	}
-	saved, err := r.saved.LoadRecord()
+	saved, err := r.saved.LoadRecord(types)
 	if err != nil {
 		return err
 	}
-	if r.record, err = r.state.LoadRecord(); err != nil {
+	if r.record, err = r.state.LoadRecord(types); err != nil {
 		// The backup's record replaces the damaged one, but may lack later backends.
-		r.record = &statedir.Record{Version: saved.Version, Partial: true}
+		r.record = statedir.NewRecord(types)
+		r.record.Version = saved.Version
+		r.record.Partial = true
 	}
 	theirs := cmp.Or(saved.Installation, installationIn(r.unpacked))
 	for _, ours := range []string{r.record.Installation, installationIn(".")} {

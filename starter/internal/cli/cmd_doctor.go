@@ -27,7 +27,11 @@ the instance after Ctrl-C; after a kill, the next doctor or down does. The resul
 
 func (a *app) doctorCommand() *cobra.Command {
 	var create, yes bool
-	opts := doctor.Options{Progress: func(text string) { a.setProgress("%s", text) }, OnStep: a.printStep}
+	opts := doctor.Options{
+		Factories: a.Factories,
+		Progress:  func(text string) { a.setProgress("%s", text) },
+		OnStep:    a.printStep,
+	}
 	cmd := &cobra.Command{
 		Use: "doctor [DIR]", Short: "Check a fleet folder and its providers", Long: doctorHelp,
 		Example: "  egressfleet doctor\n  egressfleet doctor --create", Args: usage(cobra.MaximumNArgs(1)),

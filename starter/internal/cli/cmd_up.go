@@ -49,7 +49,7 @@ func (a *app) upCommand() *cobra.Command {
 			if err := folder.Enter(folderArg(args)); err != nil {
 				return usagef("%s: %w", cmd.CommandPath(), err)
 			}
-			return up.Run(cmd.Context(), a.Out)
+			return up.Run(cmd.Context(), a.providerTypes(), a.Out)
 		},
 	}
 }
@@ -69,7 +69,7 @@ func (a *app) restartCommand() *cobra.Command {
 
 func (a *app) downCommand() *cobra.Command {
 	var yes bool
-	var opts cleanup.DownOptions
+	opts := cleanup.DownOptions{Types: a.providerTypes()}
 	cmd := &cobra.Command{
 		Use: "down [DIR]", Short: "Delete all instances of a fleet folder", Long: downHelp,
 		Args: usage(cobra.MaximumNArgs(1)),

@@ -8,11 +8,12 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
 // Main runs the command in os.Args and returns the exit code.
-func Main() int {
+func Main(factories []registry.Factory) int {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
 		signals = append(signals, syscall.SIGHUP)
@@ -24,7 +25,8 @@ func Main() int {
 		OutScreen: func() terminal.Screen { return terminal.Of(os.Stdout, os.Getenv) },
 		ErrScreen: func() terminal.Screen { return terminal.Of(os.Stderr, os.Getenv) },
 	}, Deps{
-		Connect: connect, CheckDisk: checkDisk, Now: time.Now, Every: newTicker, After: time.After, CalledAs: os.Args[0],
+		Factories: factories,
+		Connect:   connect, CheckDisk: checkDisk, Now: time.Now, Every: newTicker, After: time.After, CalledAs: os.Args[0],
 		Interactive: func() bool { return terminal.Is(os.Stdin) && terminal.Is(os.Stderr) },
 	})
 	return ExitCode(os.Stderr, cmd.ExecuteContext(ctx))

@@ -63,6 +63,10 @@ func (s searchPath) worker() (string, error) {
 			return path, nil
 		}
 	}
+	if info, ok := debug.ReadBuildInfo(); ok && dependsOnModule(info) { // our worker would lack this CLI's providers
+		return "", fmt.Errorf("%s; build it with this program's providers from %s/worker/workermain, and put it there",
+			s.missing(workerName), module)
+	}
 	return "", fmt.Errorf("%s; run \"make install\" in a checkout, or \"go install %s/worker/%s@%s\"",
 		s.missing(workerName), module, workerName, moduleVersion())
 }
@@ -100,6 +104,11 @@ func programs(dirs []string, names ...string) (found []string) {
 func builtFromModule(path string) bool {
 	info, err := buildinfo.ReadFile(path)
 	return err == nil && info.Main.Path == module
+}
+
+// dependsOnModule is true for a program that a user has built with providers of their own.
+func dependsOnModule(info *debug.BuildInfo) bool {
+	return slices.ContainsFunc(info.Deps, func(m *debug.Module) bool { return m.Path == module })
 }
 
 // moduleVersion returns the version with which `go install` gives a worker that matches this CLI.

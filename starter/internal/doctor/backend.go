@@ -14,12 +14,13 @@ import (
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/kvm"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
 )
 
 // ErrUnknownProvider means that Options.Providers names a provider that the Pool file does not use.
@@ -94,7 +95,7 @@ func (d *Doctor) checkProvidersFile(ctx context.Context) {
 		if bytes.Contains(e.Block, []byte(folder.Placeholder)) {
 			continue
 		}
-		if b.provider, b.close, err = build(ctx, e, d.config.Installation); err != nil {
+		if b.provider, b.close, err = d.types.Build(ctx, e, d.config.Installation); err != nil {
 			d.add(e.Name, failed("settings", d.redactor.redact(err.Error()), "correct "+path))
 			continue
 		}
@@ -105,18 +106,15 @@ func (d *Doctor) checkProvidersFile(ctx context.Context) {
 	}
 }
 
-// build constructs a provider as the worker would, without contacting its backend.
-func build(ctx context.Context, e registry.Entry, installation string) (_ providers.Provider, release func(), _ error) {
-	factories := slices.DeleteFunc(all.Factories(), func(f registry.Factory) bool { return f.Type() == local.Type })
-	set, err := registry.Build(ctx, registry.Options{
-		Installation: installation, Entries: []registry.Entry{e},
-		Factories: append(factories, registry.NewFactory(local.Type, newLocal)),
-	})
-	if err != nil {
-		return nil, func() {}, err
+// typesOf returns a table that builds providers as the worker would.
+func typesOf(factories []registry.Factory) providertype.Table {
+	factories = slices.Clone(factories)
+	for i, f := range factories {
+		if f.Type() == local.Type {
+			factories[i] = registry.NewFactory(local.Type, newLocal)
+		}
 	}
-	p, _ := set.Lookup(e.Name)
-	return p, func() { _ = set.Close() }, nil
+	return builtin.Table(factories)
 }
 
 // newLocal runs the proxies with the worker. The default is the current program, and the CLI is no proxy.

@@ -18,7 +18,7 @@ import (
 
 // openTrials returns the folder's trials, reporting to d.
 func (d *Doctor) openTrials() (*trial.Trials, error) {
-	trials, err := trial.Open()
+	trials, err := trial.Open(d.types)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +48,7 @@ func (d *Doctor) recoverTrials(ctx context.Context) {
 	defer trials.Close()
 	for _, t := range trials.All() {
 		// The providers file may no longer name this provider's credentials.
-		if p, release, err := build(ctx, t.Entry, t.Installation); err == nil {
+		if p, release, err := d.types.Build(ctx, t.Entry, t.Installation); err == nil {
 			d.readCredentials(&backend{entry: t.Entry, provider: p})
 			release()
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm"
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
 	"github.com/egressfleet/egressfleet/providers/local"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
 )
 
 // checkTimeout bounds each question to a backend.
@@ -165,8 +166,11 @@ const (
 	reasonRateLimited   = "RateLimited"
 )
 
-// providerGuide returns the quoted command that prints the guide to a type of provider.
+// providerGuide returns the quoted command that prints the guide to a type of provider, if there is one.
 func providerGuide(providerType string) string {
+	if _, ok := builtin.Types()[providerType]; !ok {
+		return "the documentation of " + providerType
+	}
 	return `"egressfleet help providers ` + providerType + `"`
 }
 

@@ -16,12 +16,16 @@ import (
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 )
 
-// Options configures a Doctor. The zero value is valid.
+// Options configures a Doctor.
 type Options struct {
+	// Factories has one factory for each type of provider.
+	Factories []registry.Factory
 	// Providers limits the backends that are contacted. Empty means all.
 	Providers []string
 	// Progress receives what the Doctor is waiting for.
@@ -39,6 +43,7 @@ type Options struct {
 // Doctor examines one folder. Call Check, and then optionally Offer and Create.
 type Doctor struct {
 	opts     Options
+	types    providertype.Table
 	report   Report
 	redactor redactor
 
@@ -60,7 +65,7 @@ func New(opts Options) *Doctor {
 		opts.OnStep = func(string, Step) {}
 	}
 	opts.interval = cmp.Or(opts.interval, defaultInterval)
-	return &Doctor{opts: opts, report: newReport()}
+	return &Doctor{opts: opts, types: typesOf(opts.Factories), report: newReport()}
 }
 
 // Close releases the providers.

@@ -20,10 +20,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/starter/internal/cli"
 	"github.com/egressfleet/egressfleet/starter/internal/doctor"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
@@ -38,7 +41,7 @@ import (
 func TestMain(m *testing.M) {
 	switch {
 	case filepath.Base(os.Args[0]) == "egressfleet":
-		os.Exit(cli.Main())
+		os.Exit(cli.Main(all.Factories()))
 	case len(os.Args) > 1 && os.Args[1] == local.Command:
 		os.Exit(local.Main(os.Args[2:]))
 	}
@@ -143,7 +146,7 @@ func (f *fixture) startBackend(providerType string) {
 		original := f.read("providers.yaml")
 		f.Cleanup(func() { // stops any proxy that is left
 			f.write("providers.yaml", original)
-			_ = cleanup.Down(context.Background(), cleanup.DownOptions{}, io.Discard)
+			_ = cleanup.Down(context.Background(), cleanup.DownOptions{Types: allTypes()}, io.Discard)
 		})
 		return
 	}
@@ -200,6 +203,7 @@ func (f *fixture) files() map[string]string {
 
 func (f *fixture) check() *doctor.Doctor {
 	f.Helper()
+	f.options.Factories = all.Factories()
 	d := doctor.New(f.options.ForTest(f.roots, f.patience, f.decorate))
 	f.Cleanup(d.Close)
 	require.NoError(f, d.Check(f.Context()))
@@ -291,3 +295,5 @@ func (h hooked) ListByTag(ctx context.Context) (all []providers.Instance, err er
 	err = h.hook(providers.OpList, func() error { all, err = h.Provider.ListByTag(ctx); return err })
 	return all, err
 }
+
+func allTypes() providertype.Table { return builtin.Table(all.Factories()) }

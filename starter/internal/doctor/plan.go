@@ -8,10 +8,9 @@ import (
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/providers/digitalocean"
-	"github.com/egressfleet/egressfleet/providers/hetzner"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 )
 
@@ -95,7 +94,7 @@ func shares(entries []v1.SpreadEntry, replicas int) []int {
 // Pool's surge counts in full, because all of it may land there.
 func planFor(u *use, providerType string, all []*use) providers.Plan {
 	plan := providers.Plan{Placement: providers.Placement(u.spec.Placement), Port: u.spec.Port}
-	quotaIsRegional := providerType != hetzner.Type && providerType != digitalocean.Type
+	quotaIsRegional := !builtin.Types()[providerType].AccountQuota
 	counted := map[string]int{}
 	for _, other := range all {
 		here, there := u.spec.Placement.Region, other.spec.Placement.Region

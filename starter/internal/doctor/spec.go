@@ -14,23 +14,9 @@ import (
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/providers/aws"
-	"github.com/egressfleet/egressfleet/providers/digitalocean"
-	"github.com/egressfleet/egressfleet/providers/gcp"
-	"github.com/egressfleet/egressfleet/providers/hetzner"
-	"github.com/egressfleet/egressfleet/providers/kvm"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
-
-func isCloud(providerType string) bool {
-	return slices.Contains([]string{aws.Type, digitalocean.Type, gcp.Type, hetzner.Type}, providerType)
-}
-
-// runsCloudInit is false for the types that configure the proxy themselves.
-func runsCloudInit(providerType string) bool {
-	return isCloud(providerType) || providerType == kvm.Type
-}
 
 // checkSpecs reads the secrets of every spec, and checks them against each other and the provider.
 func (d *Doctor) checkSpecs() {
@@ -42,7 +28,7 @@ func (d *Doctor) checkSpecs() {
 		}
 		if b := d.backend(u.spec.Provider); b != nil {
 			findings = append(findings, d.checkAgainstProvider(u, b.entry.Type)...)
-			if readable && runsCloudInit(b.entry.Type) {
+			if readable && d.types.BuiltIn[b.entry.Type].CloudInit {
 				findings = append(findings, d.checkCloudInit(u, b)...)
 			}
 		} else if d.providersLoaded {
@@ -129,14 +115,16 @@ func (d *Doctor) readCertificate(u *use) []providers.Finding {
 }
 
 func (d *Doctor) checkAgainstProvider(u *use, providerType string) (findings []providers.Finding) {
+	typ, isBuiltIn := d.types.BuiltIn[providerType]
 	hasLogin := v1.Proxy{Spec: u.spec}.LoginRef() != nil
 	switch {
-	case !runsCloudInit(providerType) && u.spec.TLS != nil:
+	case !isBuiltIn: // only a test instance can show what it supports
+	case !typ.CloudInit && u.spec.TLS != nil:
 		findings = append(findings, failed("encryption", "a "+providerType+" provider does not serve TLS", "remove spec.tls"))
-	case isCloud(providerType) && !hasLogin:
+	case typ.Cloud && !hasLogin:
 		findings = append(findings, warning("login", "there is none, so only the firewall protects the proxies",
 			"set spec.authRef, and the same login in the cloud-init"))
-	case isCloud(providerType) && u.spec.TLS == nil:
+	case typ.Cloud && u.spec.TLS == nil:
 		findings = append(findings, warning("encryption",
 			"the login and the names of sites cross the internet in clear text",
 			`set spec.tls as "egressfleet help tls" describes`))

@@ -42,8 +42,8 @@ type tester struct {
 }
 
 // newTrial leaves out the owner mark if the trial has the fleet's installation, so that orphan GC keeps its instance.
-func newTrial(b *backend, installation string) (t *trial.Trial, owner string) {
-	t = trial.New(b.entry, installation)
+func newTrial(trials *trial.Trials, b *backend, installation string) (t *trial.Trial, owner string) {
+	t = trials.New(b.entry, installation)
 	if t.SharesInstallation {
 		return t, ""
 	}
@@ -52,7 +52,7 @@ func newTrial(b *backend, installation string) (t *trial.Trial, owner string) {
 
 func (t *tester) run(ctx, cleanup context.Context) {
 	var owner string
-	t.trial, owner = newTrial(t.backend, t.config.Installation)
+	t.trial, owner = newTrial(t.trials, t.backend, t.config.Installation)
 	spec := t.use.spec
 	request := providers.CreateRequest{
 		Name: providers.NameFromUID(t.trial.UID), UID: t.trial.UID, Installation: t.trial.Installation, Owner: owner,
@@ -67,7 +67,7 @@ func (t *tester) run(ctx, cleanup context.Context) {
 	}{
 		{"prepare", func(ctx context.Context) providers.Finding {
 			var err error
-			if t.provider, release, err = build(ctx, t.backend.entry, t.trial.Installation); err != nil {
+			if t.provider, release, err = t.types.Build(ctx, t.backend.entry, t.trial.Installation); err != nil {
 				return t.failure(err)
 			}
 			if t.opts.decorate != nil {

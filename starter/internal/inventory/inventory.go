@@ -13,8 +13,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/starter/internal/teardown"
 	"github.com/egressfleet/egressfleet/starter/internal/trial"
@@ -46,6 +46,7 @@ type Backend struct {
 
 // Query describes a listing.
 type Query struct {
+	Types        providertype.Table
 	Installation string
 	Backends     []statedir.Backend // newest first
 	// Quotes also asks the backends for their prices. Otherwise only those of the providers file are used.
@@ -108,7 +109,7 @@ func (q Query) listBackend(ctx context.Context, b statedir.Backend) (answer, err
 
 func (q Query) listEntry(ctx context.Context, e registry.Entry) (answer, error) {
 	own, err := q.listInstallation(ctx, e, q.Installation)
-	installation := trial.Installation(e, q.Installation)
+	installation := trial.Installation(q.Types, e, q.Installation)
 	if installation == q.Installation || err != nil {
 		return own, err
 	}
@@ -118,14 +119,11 @@ func (q Query) listEntry(ctx context.Context, e registry.Entry) (answer, error) 
 }
 
 func (q Query) listInstallation(ctx context.Context, e registry.Entry, installation string) (answer, error) {
-	set, err := registry.Build(ctx, registry.Options{
-		Installation: installation, Entries: []registry.Entry{e}, Factories: all.Factories(),
-	})
+	p, release, err := q.Types.Build(ctx, e, installation)
 	if err != nil {
 		return answer{}, err
 	}
-	defer func() { _ = set.Close() }()
-	p, _ := set.Lookup(e.Name)
+	defer release()
 	listed, err := teardown.List(ctx, p)
 	prices := price.Stated(p)
 	if q.Quotes && len(listed.Instances) > 0 {

@@ -23,6 +23,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
@@ -36,12 +37,13 @@ const installation = "crawl"
 func query(t *testing.T, versions ...string) inventory.Query {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "providers.yaml")
-	var record statedir.Record
+	types := builtin.Table(all.Factories())
+	record := statedir.NewRecord(types)
 	for _, entries := range versions {
 		require.NoError(t, os.WriteFile(path, []byte("providers:\n"+entries), 0o600))
 		require.NoError(t, errors.Join(record.Add(path, "")))
 	}
-	return inventory.Query{Installation: installation, Backends: record.Backends()}
+	return inventory.Query{Types: types, Installation: installation, Backends: record.Backends()}
 }
 
 // cloud returns a project with a server for each "installation/UID".

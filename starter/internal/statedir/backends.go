@@ -20,7 +20,7 @@ type Backend struct {
 func (r *Record) Backends() (backends []Backend) {
 	for i, f := range slices.Backward(r.Files) {
 		for _, e := range f.Entries {
-			location := Location(e, f.WorkDir)
+			location := r.types.Location(e, f.WorkDir)
 			n := slices.IndexFunc(backends, func(b Backend) bool {
 				return b.Name == e.Name && b.Location == location && b.WorkDir == f.WorkDir
 			})
@@ -48,11 +48,11 @@ func (r *Record) Backends() (backends []Backend) {
 // Merge adds the providers files of other that r lacks, as its oldest.
 func (r *Record) Merge(other *Record) {
 	lacking := slices.DeleteFunc(slices.Clone(other.Files), func(f ProvidersCopy) bool {
-		return slices.ContainsFunc(r.Files, f.sameAs)
+		return slices.ContainsFunc(r.Files, func(own ProvidersCopy) bool { return r.same(own, f) })
 	})
 	r.Files = append(lacking, r.Files...)
 }
 
-func (f ProvidersCopy) sameAs(other ProvidersCopy) bool {
-	return reflect.DeepEqual(f.withoutSecrets(), other.withoutSecrets())
+func (r *Record) same(a, b ProvidersCopy) bool {
+	return reflect.DeepEqual(r.withoutSecrets(a), r.withoutSecrets(b))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/document"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 )
 
 // MaxFileBytes limits each file that the CLI writes into a state directory and reads back.
@@ -42,7 +43,13 @@ type Record struct {
 	Left []KnownInstance `json:"left,omitempty"`
 
 	// read is the newest file as Add has read it. Unlike the copy, its entries have their prices.
-	read []registry.Entry
+	read  []registry.Entry
+	types providertype.Table
+}
+
+// NewRecord returns an empty record.
+func NewRecord(types providertype.Table) *Record {
+	return &Record{Found: map[string]bool{}, types: types}
 }
 
 // KnownInstance is an instance from a listing or from the database.
@@ -62,8 +69,8 @@ type ProvidersCopy struct {
 }
 
 // LoadRecord also adds the current content of each file, which the worker may have reloaded.
-func (d *Dir) LoadRecord() (*Record, error) {
-	r := &Record{Found: map[string]bool{}}
+func (d *Dir) LoadRecord(types providertype.Table) (*Record, error) {
+	r := NewRecord(types)
 	text, err := limitfile.Read(d.Path(RecordFile), MaxFileBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = r.infer(d)
@@ -89,7 +96,7 @@ func (r *Record) migrate() {
 	}
 	r.Version = recordVersion
 	for i, f := range r.Files {
-		r.Files[i].Entries = slices.DeleteFunc(f.Entries, func(e registry.Entry) bool { return checkEntry(e) != nil })
+		r.Files[i].Entries = slices.DeleteFunc(f.Entries, func(e registry.Entry) bool { return r.checkEntry(e) != nil })
 		if r.Installation != "" {
 			r.Files[i].WorkDir = ""
 		}
@@ -136,7 +143,7 @@ func (r *Record) Add(path, workDir string) (rejected, _ error) {
 		if stored.Block, err = json.Marshal(e.Block); err != nil { // as after a round trip through JSON
 			return nil, err
 		}
-		if err := checkEntry(stored); err != nil {
+		if err := r.checkEntry(stored); err != nil {
 			rejected = errors.Join(rejected, fmt.Errorf("%s: provider %q: %w", path, e.Name, err))
 			continue
 		}
@@ -144,7 +151,7 @@ func (r *Record) Add(path, workDir string) (rejected, _ error) {
 	}
 	r.Files = slices.DeleteFunc(r.Files, func(f ProvidersCopy) bool {
 		nowKnown := f.Path == path && f.Entries == nil && rejected == nil
-		return nowKnown || f.sameAs(next)
+		return nowKnown || r.same(f, next)
 	})
 	r.Files = append(r.Files, next)
 	r.read = entries
@@ -152,9 +159,9 @@ func (r *Record) Add(path, workDir string) (rejected, _ error) {
 }
 
 // checkEntry rejects an entry with which no worker can create an instance.
-func checkEntry(e registry.Entry) error {
-	_, err := decodeEntry(e)
-	if err == nil && strings.Contains(Location(e, ""), folder.Placeholder) {
+func (r *Record) checkEntry(e registry.Entry) error {
+	err := r.types.Check(e)
+	if err == nil && strings.Contains(r.types.Location(e, ""), folder.Placeholder) {
 		return fmt.Errorf("replace %s", folder.Placeholder)
 	}
 	return document.Each(err, func(err error) error {
@@ -177,10 +184,10 @@ func (r *Record) AddFlag(path string) (rejected, _ error) {
 	return r.Add(path, workDir)
 }
 
-func (f ProvidersCopy) withoutSecrets() ProvidersCopy {
+func (r *Record) withoutSecrets(f ProvidersCopy) ProvidersCopy {
 	f.Entries = slices.Clone(f.Entries)
 	for i, e := range f.Entries {
-		f.Entries[i] = WithoutSecrets(e)
+		f.Entries[i] = r.types.WithoutSecrets(e)
 	}
 	return f
 }
@@ -190,7 +197,7 @@ func (d *Dir) SaveRecord(r *Record) error {
 	stored := *r
 	stored.Files = nil
 	for _, f := range r.Files {
-		stored.Files = append(stored.Files, f.withoutSecrets())
+		stored.Files = append(stored.Files, r.withoutSecrets(f))
 	}
 	return WriteJSON(d.Path(RecordFile), stored)
 }

@@ -12,9 +12,8 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
-	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/teardown"
 )
 
@@ -134,21 +133,19 @@ func (t *Trial) remains(ctx context.Context, p providers.Provider) (left []strin
 func (ts *Trials) Recover(ctx context.Context, t *Trial, providersFile string) (done string, err error) {
 	ctx = providers.WithLogger(ctx, slog.New(slog.DiscardHandler)) // Verify reports what providers only log
 	found := false
-	for _, e := range t.entries(providersFile) {
-		var set *registry.Set
-		set, err = registry.Build(ctx, registry.Options{
-			Installation: t.Installation, Entries: []registry.Entry{e}, Factories: all.Factories(),
-		})
+	for _, e := range t.entries(ts.types, providersFile) {
+		var p providers.Provider
+		var release func()
+		p, release, err = ts.types.Build(ctx, e, t.Installation)
 		if err != nil {
 			continue
 		}
-		p, _ := set.Lookup(e.Name)
 		var foundNow bool
 		if foundNow, err = ts.Delete(ctx, t, p); err == nil {
 			err = ts.Verify(ctx, t, p)
 		}
 		found = found || foundNow
-		_ = set.Close()
+		release()
 		if err == nil {
 			break
 		}
@@ -162,12 +159,12 @@ func (ts *Trials) Recover(ctx context.Context, t *Trial, providersFile string) (
 	return fmt.Sprintf(`nothing is left of %s of an unfinished "doctor --create"`, t), nil
 }
 
-func (t *Trial) entries(providersFile string) []registry.Entry {
+func (t *Trial) entries(types providertype.Table, providersFile string) []registry.Entry {
 	entries := []registry.Entry{t.Entry}
 	current, _ := registry.LoadFile(providersFile) // the record stands in for an invalid file
 	for _, e := range current {
 		changed := compact(e.Block) != compact(t.Entry.Block)
-		if e.Name == t.Entry.Name && changed && statedir.Location(e, "") == statedir.Location(t.Entry, "") {
+		if e.Name == t.Entry.Name && changed && types.Location(e, "") == types.Location(t.Entry, "") {
 			entries = append(entries, e)
 		}
 	}

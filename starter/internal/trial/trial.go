@@ -17,9 +17,9 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/providers/kubernetes"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/starter/internal/teardown"
 )
@@ -48,8 +48,8 @@ type Trial struct {
 const uidPrefix = "doctor-"
 
 // New returns a trial on the provider e of a fleet's installation.
-func New(e registry.Entry, installation string) *Trial {
-	return ForUID(uidPrefix+strings.ToLower(rand.Text()), e, installation)
+func (ts *Trials) New(e registry.Entry, installation string) *Trial {
+	return ts.ForUID(uidPrefix+strings.ToLower(rand.Text()), e, installation)
 }
 
 // ForUID returns the trial that has uid.
@@ -57,14 +57,14 @@ func New(e registry.Entry, installation string) *Trial {
 // A trial has an installation of its own. The fleet's orphan GC and "adopt" then never see its instance, and it gets
 // its own firewall and key, whose deletion cannot harm the fleet. On Kubernetes the Role allows only the fleet's
 // installation.
-func ForUID(uid string, e registry.Entry, installation string) *Trial {
-	own := Installation(e, installation)
+func (ts *Trials) ForUID(uid string, e registry.Entry, installation string) *Trial {
+	own := Installation(ts.types, e, installation)
 	return &Trial{UID: uid, Entry: e, Installation: own, SharesInstallation: own == installation}
 }
 
 // Installation returns the installation mark of a fleet's trials on the provider e.
-func Installation(e registry.Entry, fleet string) string {
-	if e.Type == kubernetes.Type {
+func Installation(types providertype.Table, e registry.Entry, fleet string) string {
+	if types.BuiltIn[e.Type].OneInstallation {
 		return fleet
 	}
 	const suffix, maxLabel = "-doctor", 63
@@ -94,6 +94,7 @@ type Trials struct {
 	// Progress receives what a slow call is waiting for.
 	Progress func(text string)
 
+	types providertype.Table
 	state *statedir.Dir
 	all   []*Trial
 }
@@ -105,7 +106,7 @@ var ErrRunning = errors.New(`another "egressfleet doctor" is testing or deleting
 func AnyRecorded() bool { return statedir.At(folder.StateDir).Has(trialsFile) }
 
 // Open locks and reads the trials.
-func Open() (*Trials, error) {
+func Open(types providertype.Table) (*Trials, error) {
 	if err := os.MkdirAll(folder.StateDir, statedir.DirMode); err != nil {
 		return nil, err
 	}
@@ -118,7 +119,10 @@ func Open() (*Trials, error) {
 	if err != nil {
 		return nil, err
 	}
-	ts := &Trials{Patience: time.Minute, Interval: teardown.FirstPollInterval, Progress: func(string) {}, state: state}
+	ts := &Trials{
+		Patience: time.Minute, Interval: teardown.FirstPollInterval, Progress: func(string) {},
+		types: types, state: state,
+	}
 	if ts.all, err = Load(state); err != nil {
 		state.Close()
 		return nil, err
@@ -155,7 +159,7 @@ func (ts *Trials) All() []*Trial { return slices.Clone(ts.all) }
 // Save records a new or changed trial durably.
 func (ts *Trials) Save(t *Trial) error {
 	if !slices.Contains(ts.all, t) {
-		t.Entry = statedir.WithoutSecrets(t.Entry)
+		t.Entry = ts.types.WithoutSecrets(t.Entry)
 		ts.all = append(ts.all, t)
 	}
 	if err := statedir.WriteJSON(ts.state.Path(trialsFile), ts.all); err != nil {

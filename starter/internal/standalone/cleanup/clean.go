@@ -11,13 +11,15 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/recorder"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
-// CleanOptions holds the command line of "egressfleet dev clean".
+// CleanOptions configures "egressfleet dev clean".
 type CleanOptions struct {
+	Types     providertype.Table
 	Dir       string   // the dev directory; absolute
 	Providers string   // a file that stands in for the recorded ones; absolute, or empty
 	Forget    []string // providers that may stay unverified
@@ -63,11 +65,11 @@ func Clean(ctx context.Context, opts CleanOptions, out io.Writer) error {
 
 // devCleaner covers the directory's own provider and every other backend that it was used with.
 func devCleaner(opts CleanOptions, state *statedir.Dir, out io.Writer) (*cleaner, error) {
-	record, err := state.LoadRecord()
+	record, err := state.LoadRecord(opts.Types)
 	if err != nil {
 		return nil, err
 	}
-	c := newCleaner(state, record, out)
+	c := newCleaner(state, record, opts.Types, out)
 	c.installation = statedir.DevInstallation
 	c.shared = true
 	c.forget = opts.Forget
@@ -76,7 +78,7 @@ func devCleaner(opts CleanOptions, state *statedir.Dir, out io.Writer) (*cleaner
 	if os.Getenv(config.EnvDevDir) != "" {
 		c.command = slices.Insert(c.command, 0, "env", config.EnvDevDir+"="+opts.Dir)
 	}
-	if _, err := record.AddFlag(recorder.EditedProviders(state)); err != nil {
+	if _, err := record.AddFlag(recorder.EditedProviders(state, opts.Types)); err != nil {
 		return nil, err
 	}
 	if opts.Providers == "" {

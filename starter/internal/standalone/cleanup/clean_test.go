@@ -23,8 +23,8 @@ func TestStateDir_RejectsForeignDirectory(t *testing.T) {
 	require.NoError(t, os.Remove(filepath.Join(dir, statedir.DevLockFile)))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "thesis.txt"), nil, 0o600))
 	for name, refused := range map[string]func() error{
-		"clean": func() error { return Clean(t.Context(), CleanOptions{Dir: dir}, io.Discard) },
-		"root":  func() error { return Clean(t.Context(), CleanOptions{Dir: "/"}, io.Discard) },
+		"clean": func() error { return Clean(t.Context(), CleanOptions{Types: allTypes(), Dir: dir}, io.Discard) },
+		"root":  func() error { return Clean(t.Context(), CleanOptions{Types: allTypes(), Dir: "/"}, io.Discard) },
 	} {
 		require.ErrorContains(t, refused(), "is not empty and was not created by", name)
 	}
@@ -37,7 +37,7 @@ func clean(t *testing.T, dir string) (string, error) {
 	t.Helper()
 	t.Setenv("EGRESSFLEET_DEV_DIR", dir)
 	var out strings.Builder
-	err := Clean(t.Context(), CleanOptions{Dir: dir}, &out)
+	err := Clean(t.Context(), CleanOptions{Types: allTypes(), Dir: dir}, &out)
 	return out.String(), err
 }
 

@@ -15,9 +15,9 @@ import (
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/logfile"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
@@ -27,6 +27,7 @@ import (
 
 // cleaner deletes the instances of one state directory.
 type cleaner struct {
+	types        providertype.Table
 	state        *statedir.Dir
 	installation string
 	// shared is true for a dev directory. Others have the same installation, so only the database
@@ -49,13 +50,13 @@ type cleaner struct {
 	out     io.Writer
 	record  *statedir.Record
 	saveErr error
-	deleted map[[2]string]bool // location and ID
+	deleted map[[2]string]bool // by ID and UID, because several versions of an entry may list one instance
 	printed map[string]bool
 }
 
-func newCleaner(state *statedir.Dir, record *statedir.Record, out io.Writer) *cleaner {
+func newCleaner(state *statedir.Dir, record *statedir.Record, types providertype.Table, out io.Writer) *cleaner {
 	return &cleaner{
-		state: state, record: record, out: out, database: noDatabase{},
+		state: state, record: record, types: types, out: out, database: noDatabase{},
 		deleted: map[[2]string]bool{}, printed: map[string]bool{},
 	}
 }
@@ -160,7 +161,7 @@ func (c *cleaner) sweepEntry(ctx context.Context, t *target, e registry.Entry, a
 	if err := c.sweepInstallation(ctx, t, e, c.installation, attempts); err != nil {
 		return err
 	}
-	if tests := trial.Installation(e, c.installation); c.sweepsTrials && tests != c.installation {
+	if tests := trial.Installation(c.types, e, c.installation); c.sweepsTrials && tests != c.installation {
 		return c.sweepInstallation(ctx, t, e, tests, attempts)
 	}
 	return nil
@@ -169,14 +170,11 @@ func (c *cleaner) sweepEntry(ctx context.Context, t *target, e registry.Entry, a
 func (c *cleaner) sweepInstallation(
 	ctx context.Context, t *target, e registry.Entry, installation string, attempts int,
 ) error {
-	set, err := registry.Build(ctx, registry.Options{
-		Installation: installation, Entries: []registry.Entry{e}, Factories: all.Factories(),
-	})
+	p, release, err := c.types.Build(ctx, e, installation)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = set.Close() }()
-	p, _ := set.Lookup(e.Name)
+	defer release()
 	onlyTests := installation != c.installation
 	partial := false // the last listing omitted a location
 	found := false
@@ -259,16 +257,19 @@ func (c *cleaner) noteListing(t *target, own []providers.Instance, complete bool
 	defer c.mu.Unlock()
 	present := map[string]bool{}
 	for _, i := range own {
-		present[i.ID], t.listed[i.ID], c.record.Found[i.UID] = true, true, true
+		present[i.ID] = true
+		t.listed[i.ID] = i.UID
+		c.record.Found[i.UID] = true
 		c.record.AddLeft(statedir.KnownInstance{Provider: t.Name, ID: i.ID, UID: i.UID, Owner: i.Owner})
 	}
 	if complete {
 		c.record.Left = slices.DeleteFunc(c.record.Left, func(i statedir.KnownInstance) bool {
-			return t.listed[i.ID] && !present[i.ID]
+			_, wasListed := t.listed[i.ID]
+			return wasListed && !present[i.ID]
 		})
-		for id := range t.listed {
+		for id, uid := range t.listed {
 			if !present[id] {
-				c.deleted[[2]string{t.Location, id}] = true
+				c.deleted[[2]string{id, uid}] = true
 			}
 		}
 	}

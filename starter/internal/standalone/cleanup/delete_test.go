@@ -47,7 +47,7 @@ func (f *devFixture) run(file, dir string) providers.Provider {
 	require.NoError(f.t, err)
 	text := "providers: [{name: mine, type: local, local: {dir: " + dir + "}}]"
 	require.NoError(f.t, os.WriteFile(path, []byte(text), 0o600))
-	require.NoError(f.t, recorder.UpdateDev(f.state, path))
+	require.NoError(f.t, recorder.UpdateDev(f.state, allTypes(), path))
 	require.NoError(f.t, os.WriteFile(f.state.Path(statedir.WorkerFile), []byte("providersFile: "+path), 0o600))
 	entries, err := registry.LoadFile(path)
 	require.NoError(f.t, err)
@@ -72,7 +72,7 @@ func (f *devFixture) create(p providers.Provider, uid string) string {
 
 // clean does what "dev clean --providers flag" does, with f as the database.
 func (f *devFixture) clean(flag string, forget ...string) error {
-	c, err := devCleaner(CleanOptions{Providers: flag, Forget: forget}, f.state, io.Discard)
+	c, err := devCleaner(CleanOptions{Types: allTypes(), Providers: flag, Forget: forget}, f.state, io.Discard)
 	require.NoError(f.t, err)
 	require.NoError(f.t, c.checkForget())
 	require.NoError(f.t, c.readDatabase(f.t.Context(), f))
@@ -147,7 +147,7 @@ func TestDevClean_NamesTheFixForADeniedRegion(t *testing.T) {
 	require.NoError(t, err)
 	withDenied := strings.Replace(allowed, "regions: [", "regions: [us-east-1, ", 1)
 	require.NoError(t, os.WriteFile(path, []byte(withDenied), 0o600))
-	c, err := devCleaner(CleanOptions{Providers: path}, f.state, io.Discard)
+	c, err := devCleaner(CleanOptions{Types: allTypes(), Providers: path}, f.state, io.Discard)
 	require.NoError(t, err)
 	target := c.targets()[0]
 	err = c.sweepEntry(t.Context(), target, target.Entries[0], 1)
@@ -181,14 +181,14 @@ func TestDevClean_FindsProviderAddedToGeneratedFile(t *testing.T) {
 	generated := []byte("providers:\n- {name: local, type: local, local: " +
 		string(recorder.OwnProvider(f.state).Block) + "}\n")
 	require.NoError(t, os.WriteFile(f.state.Path(statedir.ProvidersFile), generated, 0o600))
-	require.Empty(t, recorder.EditedProviders(f.state))
+	require.Empty(t, recorder.EditedProviders(f.state, allTypes()))
 	foldertest.Edit(t, f.state.Path(statedir.ProvidersFile), "providers:\n",
 		"providers:\n- {name: more, type: local, local: {dir: more}}\n")
 	entries, err := registry.LoadFile(f.state.Path(statedir.ProvidersFile))
 	require.NoError(t, err)
 	p := build(t, statedir.DevInstallation, entries[0])
 	f.create(p, "closed")
-	require.NoError(t, recorder.UpdateDev(f.state, recorder.EditedProviders(f.state)))
+	require.NoError(t, recorder.UpdateDev(f.state, allTypes(), recorder.EditedProviders(f.state, allTypes())))
 	require.NoError(t, os.WriteFile(f.state.Path(statedir.ProvidersFile), generated, 0o600))
 	require.NoError(t, f.clean(""))
 	require.Empty(t, f.uids(p))

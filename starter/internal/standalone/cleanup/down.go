@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
@@ -24,8 +25,9 @@ import (
 // stopTimeout exceeds the time that "egressfleet up" takes to stop its children and list what is left.
 const stopTimeout = 3 * time.Minute
 
-// DownOptions holds the command line of "egressfleet down".
+// DownOptions configures "egressfleet down".
 type DownOptions struct {
+	Types  providertype.Table
 	Dir    string   // as typed, for the commands that errors suggest; may be empty
 	Forget []string // providers that may stay unverified
 }
@@ -36,7 +38,7 @@ type DownOptions struct {
 func Down(ctx context.Context, opts DownOptions, out io.Writer) (err error) {
 	defer child.CatchSIGPIPE()()
 	defer func() { err = disk.Explain(folder.StateDir, err) }()
-	fleet := DownOptions{Dir: opts.Dir}
+	fleet := opts
 	if fleet.Forget, err = forgetForFleet(opts); err != nil { // a typo must not stop the fleet
 		return err
 	}
@@ -45,7 +47,7 @@ func Down(ctx context.Context, opts DownOptions, out io.Writer) (err error) {
 		return err
 	}
 	defer state.Close()
-	trialsErr := deleteTrials(ctx, opts.Forget, out)
+	trialsErr := deleteTrials(ctx, opts, out)
 	err = deleteFleet(ctx, state, fleet, trialsErr == nil, out)
 	if trialsErr == nil {
 		return err
@@ -128,7 +130,7 @@ func terminate(pid int) error {
 // folderCleaner prefers the recorded installation to the configured one. If there is a record,
 // files that have become invalid do not block the deletion.
 func folderCleaner(state *statedir.Dir, opts DownOptions, out io.Writer) (*cleaner, error) {
-	record, err := state.LoadRecord()
+	record, err := state.LoadRecord(opts.Types)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +143,7 @@ func folderCleaner(state *statedir.Dir, opts DownOptions, out io.Writer) (*clean
 		err = errors.Join(record.Add(f.ProvidersFile, ""))
 	}
 	record.Installation = cmp.Or(record.Installation, f.Installation)
-	c := newCleaner(state, record, out)
+	c := newCleaner(state, record, opts.Types, out)
 	c.installation = record.Installation
 	c.forget = opts.Forget
 	c.keys = f.CodecOptions()

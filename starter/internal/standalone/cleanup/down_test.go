@@ -49,7 +49,7 @@ func (f *downFixture) up(entries ...string) {
 	f.write(entries...)
 	cfg, err := settings.LoadFolder(nil)
 	require.NoError(f.t, err)
-	require.NoError(f.t, recorder.NewFolder(f.state).Update(cfg))
+	require.NoError(f.t, recorder.NewFolder(f.state, allTypes()).Update(cfg))
 }
 
 // cloud returns a project with one server of the folder, whose name and UID are name.
@@ -67,7 +67,7 @@ func expire(cloud *hcloudfake.Server) (renew func()) {
 
 func (f *downFixture) down(forget ...string) (string, error) {
 	var out strings.Builder
-	err := Down(f.t.Context(), DownOptions{Dir: "my fleet", Forget: forget}, &out)
+	err := Down(f.t.Context(), DownOptions{Types: allTypes(), Dir: "my fleet", Forget: forget}, &out)
 	return out.String(), err
 }
 
@@ -213,7 +213,7 @@ func TestDown_ResumesAfterInterrupt(t *testing.T) {
 		atDelete, _ = os.ReadFile(f.state.Path(statedir.RecordFile))
 		interrupt()
 	})
-	require.ErrorIs(t, Down(ctx, DownOptions{Forget: []string{"a", "b"}}, io.Discard), context.Canceled)
+	require.ErrorIs(t, Down(ctx, DownOptions{Types: allTypes(), Forget: []string{"a", "b"}}, io.Discard), context.Canceled)
 	require.Contains(t, string(atDelete), `"found":{"b":true}`, "a kill at this point must lose nothing")
 	release()
 	restore()
@@ -230,7 +230,7 @@ func TestDown_KeepsRecordsWhileWorkerOfKilledRunLives(t *testing.T) {
 	require.NoError(t, err)
 	defer worker.Kill()
 	synctest.Test(t, func(t *testing.T) {
-		require.ErrorContains(t, Down(t.Context(), DownOptions{}, io.Discard), "can still create instances")
+		require.ErrorContains(t, Down(t.Context(), DownOptions{Types: allTypes()}, io.Discard), "can still create instances")
 	})
 	worker.Kill()
 	f.downSucceeds()
@@ -251,7 +251,7 @@ func TestDown_WaitsForWorkerWhoseStateWasRemoved(t *testing.T) {
 	require.NoError(t, os.RemoveAll(folder.StateDir))
 
 	synctest.Test(t, func(t *testing.T) {
-		require.ErrorIs(t, Down(t.Context(), DownOptions{}, io.Discard), statedir.ErrFolderInUse)
+		require.ErrorIs(t, Down(t.Context(), DownOptions{Types: allTypes()}, io.Discard), statedir.ErrFolderInUse)
 	})
 	require.NotEmpty(t, cloud.Resources())
 	worker.Kill()
@@ -286,10 +286,10 @@ func TestDown_DoesNotCallProviderEmptyWhileDoctorIsTesting(t *testing.T) {
 	f.up(f.cloud("a").Provider("cloud"))
 	entries, err := registry.LoadFile("providers.yaml")
 	require.NoError(t, err)
-	trials, err := trial.Open()
+	trials, err := trial.Open(allTypes())
 	require.NoError(t, err)
 	defer trials.Close()
-	require.NoError(t, trials.Save(trial.New(entries[0], f.installation)))
+	require.NoError(t, trials.Save(trials.New(entries[0], f.installation)))
 
 	out, err := f.down()
 	require.ErrorIs(t, err, trial.ErrRunning)
@@ -317,7 +317,7 @@ func TestDown_DoubtsListingThatLacksKnownInstances(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newDownFixture(t)
 			f.up(f.cloud("a").Provider("cloud"))
-			cleaner, err := folderCleaner(f.state, DownOptions{}, io.Discard)
+			cleaner, err := folderCleaner(f.state, DownOptions{Types: allTypes()}, io.Discard)
 			require.NoError(t, err)
 			require.NoError(t, cleaner.readDatabase(t.Context(), &devFixture{proxies: c.proxies}))
 			if err = cleaner.deleteAll(t.Context()); !c.blocks {
@@ -355,18 +355,18 @@ func TestFolder_KeepsTrackOfRecordedInstallation(t *testing.T) {
 	defer state.Close()
 	f, err := settings.LoadFolder(nil)
 	require.NoError(t, err)
-	require.NoError(t, recorder.NewFolder(state).Update(f))
+	require.NoError(t, recorder.NewFolder(state, allTypes()).Update(f))
 
 	foldertest.Edit(t, folder.SettingsFile, installation, "renamed")
 	f, err = settings.LoadFolder(nil)
 	require.NoError(t, err)
-	err = recorder.NewFolder(state).Update(f)
+	err = recorder.NewFolder(state, allTypes()).Update(f)
 	require.ErrorContains(t, err, `"renamed" would lose track of the instances of "`+installation)
 
 	foldertest.Edit(t, "providers.yaml", "providers:", "broken: [")
-	c, err := folderCleaner(state, DownOptions{}, io.Discard)
+	c, err := folderCleaner(state, DownOptions{Types: allTypes()}, io.Discard)
 	require.NoError(t, err)
 	require.Equal(t, installation, c.installation)
 	require.Len(t, c.record.Files[0].Entries, 1)
-	require.ErrorContains(t, Clean(t.Context(), CleanOptions{Dir: state.Root()}, io.Discard), "was not created by")
+	require.ErrorContains(t, Clean(t.Context(), CleanOptions{Types: allTypes(), Dir: state.Root()}, io.Discard), "was not created by")
 }

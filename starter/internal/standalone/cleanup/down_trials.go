@@ -16,11 +16,11 @@ import (
 
 // deleteTrials deletes for Down what "doctor --create" has left. Its error wraps no cause, which
 // could change the exit code.
-func deleteTrials(ctx context.Context, forget []string, out io.Writer) error {
+func deleteTrials(ctx context.Context, opts DownOptions, out io.Writer) error {
 	if !trial.AnyRecorded() {
 		return nil
 	}
-	ts, err := trial.Open()
+	ts, err := trial.Open(opts.Types)
 	if errors.Is(err, trial.ErrRunning) {
 		return fmt.Errorf("%w; press Ctrl-C there, and it deletes the instance", err)
 	}
@@ -33,7 +33,7 @@ func deleteTrials(ctx context.Context, forget []string, out io.Writer) error {
 	for _, t := range ts.All() {
 		_, _ = fmt.Fprintf(out, "looking for %s …\n", t)
 		done, err := ts.Recover(ctx, t, f.ProvidersFile)
-		if err != nil && ctx.Err() == nil && slices.Contains(forget, t.Entry.Name) {
+		if err != nil && ctx.Err() == nil && slices.Contains(opts.Forget, t.Entry.Name) {
 			done, err = "forgetting "+t.String()+"; delete it yourself", ts.Forget(t)
 		}
 		if err != nil {
@@ -51,7 +51,7 @@ func forgetForFleet(opts DownOptions) (names []string, _ error) {
 	state := statedir.At(folder.StateDir)
 	trials, _ := trial.Load(state) // deleteTrials reports the error
 	for _, name := range opts.Forget {
-		c, err := folderCleaner(state, DownOptions{Forget: []string{name}}, io.Discard)
+		c, err := folderCleaner(state, DownOptions{Types: opts.Types, Forget: []string{name}}, io.Discard)
 		if err == nil {
 			err = c.checkForget()
 		}

@@ -4,7 +4,10 @@ import (
 	"os"
 	"testing"
 
+	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/local"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 )
 
@@ -20,3 +23,5 @@ func TestMain(m *testing.M) {
 func idleWorker(log string) child.Program {
 	return child.Program{Name: "the worker", Path: "sleep", Args: []string{"600"}, Log: log}
 }
+
+func allTypes() providertype.Table { return builtin.Table(all.Factories()) }

@@ -85,7 +85,8 @@ func (c *cleaner) mayBeElsewhere(i statedir.KnownInstance, targets []*target) bo
 	recorded, fixed := false, true
 	for _, t := range targets {
 		if t.Name == i.Provider {
-			recorded, fixed = true, fixed && statedir.HasFixedLocation(t.Entries[0].Type)
+			recorded = true
+			fixed = fixed && c.types.BuiltIn[t.Entries[0].Type].FixedLocation
 		}
 	}
 	if !recorded || c.needsDatabase() {

@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/docs/samples"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/recorder"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
@@ -126,11 +127,11 @@ func (s Settings) exitMessage() string {
 }
 
 // removeStaleState removes the database left by an ephemeral run that was killed.
-func (b backend) removeStaleState(state *statedir.Dir) error {
+func (b backend) removeStaleState(state *statedir.Dir, types providertype.Table) error {
 	if !b.ephemeral() {
 		return nil
 	}
-	record, err := state.LoadRecord()
+	record, err := state.LoadRecord(types)
 	if err != nil {
 		return err
 	}
@@ -142,9 +143,9 @@ func (b backend) removeStaleState(state *statedir.Dir) error {
 }
 
 // record notes the backend of a run before the run can create anything on it.
-func (b backend) record(state *statedir.Dir) error {
+func (b backend) record(state *statedir.Dir, types providertype.Table) error {
 	if b.ephemeral() {
-		return recorder.UpdateDev(state)
+		return recorder.UpdateDev(state, types)
 	}
-	return recorder.UpdateDev(state, recorder.EditedProviders(state), b.providers)
+	return recorder.UpdateDev(state, types, recorder.EditedProviders(state, types), b.providers)
 }

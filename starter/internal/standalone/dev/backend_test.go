@@ -87,15 +87,15 @@ func TestRemoveStaleState_OnlyForEphemeralBackend(t *testing.T) {
 	state := statedir.At(t.TempDir())
 	ephemeral := backend{beside: []string{"gcefaked"}}
 	require.NoError(t, os.WriteFile(state.Path(statedir.DatabaseFile), nil, 0o600))
-	require.NoError(t, backend{}.removeStaleState(state))
+	require.NoError(t, backend{}.removeStaleState(state, allTypes()))
 	require.FileExists(t, state.Path(statedir.DatabaseFile), "a persistent backend keeps its database")
 	require.NoError(t, os.WriteFile(state.Path(statedir.ProvidersFile), nil, 0o600))
-	err := ephemeral.removeStaleState(state)
+	err := ephemeral.removeStaleState(state, allTypes())
 	require.ErrorContains(t, err, config.EnvDevDir)
 	require.ErrorContains(t, err, state.Root())
 	require.FileExists(t, state.Path(statedir.DatabaseFile))
 	require.NoError(t, os.Remove(state.Path(statedir.ProvidersFile)))
-	require.NoError(t, ephemeral.removeStaleState(state))
+	require.NoError(t, ephemeral.removeStaleState(state, allTypes()))
 	require.NoFileExists(t, state.Path(statedir.DatabaseFile))
 }
 
@@ -116,18 +116,18 @@ func TestDev_BesideKeepsStateOfOwnProviders(t *testing.T) {
 	t.Parallel()
 	state := statedir.At(t.TempDir())
 	s := Settings{backend: backend{providers: "../../../../docs/samples/providers.yaml"}}
-	require.NoError(t, s.record(state))
+	require.NoError(t, s.record(state, allTypes()))
 	ephemeral := backend{beside: []string{"gcefaked"}}
-	require.ErrorContains(t, ephemeral.removeStaleState(state), "use another directory")
+	require.ErrorContains(t, ephemeral.removeStaleState(state, allTypes()), "use another directory")
 }
 
 func TestRecord_NotesTheGeneratedFileOnlyOnceItIsEdited(t *testing.T) {
 	t.Parallel()
 	state := statedir.At(t.TempDir())
-	s := Settings{}
+	var s Settings
 	recorded := func() []statedir.Backend {
-		require.NoError(t, s.record(state))
-		record, err := state.LoadRecord()
+		require.NoError(t, s.record(state, allTypes()))
+		record, err := state.LoadRecord(allTypes())
 		require.NoError(t, err)
 		return record.Backends()
 	}

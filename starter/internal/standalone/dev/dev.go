@@ -36,10 +36,10 @@ func runSamples(ctx context.Context, s Settings, keys *codec.Ring, out io.Writer
 	if err := errors.Join(s.CheckFree(ctx), s.findPrograms(ctx, state), s.checkSamples(ctx), s.check()); err != nil {
 		return err
 	}
-	if err := s.removeStaleState(state); err != nil {
+	if err := s.removeStaleState(state, s.types); err != nil {
 		return err
 	}
-	record := func() error { return s.record(state) }
+	record := func() error { return s.record(state, s.types) }
 	if err := record(); err != nil {
 		return err
 	}

@@ -8,6 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/providers/all"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
@@ -27,3 +30,5 @@ func TestRun_RejectsForeignDirectory(t *testing.T) {
 	require.FileExists(t, filepath.Join(dir, "thesis.txt"))
 	require.NoFileExists(t, filepath.Join(dir, statedir.DevLockFile))
 }
+
+func allTypes() providertype.Table { return builtin.Table(all.Factories()) }

@@ -63,9 +63,9 @@ func TestFullDisk_IsNamed(t *testing.T) {
 		require.ErrorContains(t, err, full("state"))
 		require.ErrorContains(t, err, "the worker exited")
 
-		require.ErrorContains(t, up.Run(t.Context(), io.Discard), full("state"))
+		require.ErrorContains(t, up.Run(t.Context(), allTypes(), io.Discard), full("state"))
 		require.NoDirExists(t, "state")
-		require.ErrorContains(t, cleanup.Down(t.Context(), cleanup.DownOptions{}, io.Discard), full("state"))
+		require.ErrorContains(t, cleanup.Down(t.Context(), cleanup.DownOptions{Types: allTypes()}, io.Discard), full("state"))
 		require.ErrorContains(t, Run(t.Context(), Settings{dir: "new"}, nil, io.Discard), full("new"))
 
 		require.NoError(t, disk.CheckRunningDev(), "no fleet is running")

@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
@@ -17,11 +18,13 @@ type Settings struct {
 	dir      string // absolute
 	command  string // the CLI's name in hints
 	programs programs
+	types    providertype.Table
 }
 
 // RunSettings returns the settings for Run from the environment and the flags of "egressfleet dev".
-func RunSettings(providers, proxies string, beside []string) (Settings, error) {
+func RunSettings(types providertype.Table, providers, proxies string, beside []string) (Settings, error) {
 	s, err := settingsFromEnv(os.Getenv)
+	s.types = types
 	if err == nil {
 		err = readGatewayEnv(&s.Gateway, os.Environ())
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
@@ -12,8 +13,8 @@ const devProvider = "local"
 
 // UpdateDev notes the providers files of a dev directory's run, before the run can create anything with them. It
 // ignores an empty path.
-func UpdateDev(state *statedir.Dir, paths ...string) error {
-	r, err := state.LoadRecord()
+func UpdateDev(state *statedir.Dir, types providertype.Table, paths ...string) error {
+	r, err := state.LoadRecord(types)
 	if err != nil {
 		return err
 	}
@@ -36,10 +37,10 @@ func OwnProvider(state *statedir.Dir) registry.Entry {
 
 // EditedProviders returns the path of a dev directory's generated providers file if it holds more
 // than OwnProvider, and otherwise "". The worker reloads that file like any other.
-func EditedProviders(state *statedir.Dir) string {
+func EditedProviders(state *statedir.Dir, types providertype.Table) string {
 	entries, _ := registry.LoadFile(state.Path(statedir.ProvidersFile)) // the worker ignores an invalid file too
 	for _, e := range entries {
-		if statedir.Location(e, "") != statedir.Location(OwnProvider(state), "") {
+		if types.Location(e, "") != types.Location(OwnProvider(state), "") {
 			return state.Path(statedir.ProvidersFile)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
@@ -16,14 +17,15 @@ import (
 // forgets no backend if the state directory is removed. It is safe for concurrent use.
 type Folder struct {
 	state *statedir.Dir
+	types providertype.Table
 
 	mu   sync.Mutex
 	last statedir.Record
 }
 
 // NewFolder returns the recorder for one run of the folder in the working directory.
-func NewFolder(state *statedir.Dir) *Folder {
-	return &Folder{state: state}
+func NewFolder(state *statedir.Dir, types providertype.Table) *Folder {
+	return &Folder{state: state, types: types, last: *statedir.NewRecord(types)}
 }
 
 // Preview returns the record that Update would store. rejected describes the entries that it leaves out.
@@ -47,7 +49,7 @@ func (k *Folder) Update(f settings.Folder) error {
 }
 
 func (k *Folder) next(f settings.Folder) (_ *statedir.Record, rejected, _ error) {
-	r, err := k.state.LoadRecord()
+	r, err := k.state.LoadRecord(k.types)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -69,7 +71,7 @@ func (k *Folder) Rewrite() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	r := k.last
-	if stored, err := k.state.LoadRecord(); err == nil {
+	if stored, err := k.state.LoadRecord(k.types); err == nil {
 		r.Merge(stored)
 	}
 	k.last = r

@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/control"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/recorder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
@@ -21,6 +22,7 @@ import (
 
 // Fleet is one run of a folder.
 type Fleet struct {
+	types     providertype.Table
 	out       io.Writer
 	command   string // the CLI's name in hints
 	state     *statedir.Dir
@@ -52,12 +54,12 @@ type findings struct {
 
 // Open locks the folder, reports what would keep its fleet from starting, and opens its ports. Unless it fails, the
 // caller must call Stop and then Close. The run's progress and warnings go to out.
-func Open(ctx context.Context, out io.Writer) (*Fleet, error) {
+func Open(ctx context.Context, types providertype.Table, out io.Writer) (*Fleet, error) {
 	state, err := statedir.OpenFolder()
 	if err != nil {
 		return nil, err
 	}
-	f := newFleet(state, out)
+	f := newFleet(state, types, out)
 	err = f.prepare(ctx)
 	if err == nil {
 		err = f.listen(ctx)
@@ -69,12 +71,13 @@ func Open(ctx context.Context, out io.Writer) (*Fleet, error) {
 	return f, nil
 }
 
-func newFleet(state *statedir.Dir, out io.Writer) *Fleet {
+func newFleet(state *statedir.Dir, types providertype.Table, out io.Writer) *Fleet {
 	return &Fleet{
+		types:       types,
 		out:         out,
 		command:     os.Args[0],
 		state:       state,
-		record:      recorder.NewFolder(state),
+		record:      recorder.NewFolder(state, types),
 		recorders:   map[string]func(){},
 		withdraw:    func() {},
 		reconnected: make(chan struct{}, 1),

@@ -37,7 +37,7 @@ func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, hasFleet 
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	f.logf("checking the providers …")
-	existing := inventory.Query{Installation: cfg.Installation, Backends: record.Backends()}.List(ctx)
+	existing := inventory.Query{Types: f.types, Installation: cfg.Installation, Backends: record.Backends()}.List(ctx)
 	if err := cmp.Or(rejected, existing.CurrentErr()); err != nil && !hasFleet {
 		return existing, fmt.Errorf("%w\nnothing was started; check %s and the credentials", err, cfg.ProvidersFile)
 	}
@@ -49,7 +49,8 @@ func (f *Fleet) list(ctx context.Context, quotes bool) inventory.Listing {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	installation := f.current.Load().folder.Installation
-	return inventory.Query{Installation: installation, Backends: f.record.Backends(), Quotes: quotes}.List(ctx)
+	query := inventory.Query{Types: f.types, Installation: installation, Backends: f.record.Backends(), Quotes: quotes}
+	return query.List(ctx)
 }
 
 // auditedFleet is an audit.Database.
@@ -61,6 +62,7 @@ type auditedFleet struct {
 // newAuditor returns the auditor of the run, which follows restarts.
 func (f *Fleet) newAuditor() *audit.Auditor {
 	return audit.New(audit.Options{
+		Types:        f.types,
 		Installation: f.current.Load().folder.Installation,
 		List:         f.list,
 		Connect: func(ctx context.Context, use func(audit.Database) error) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/apply"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
@@ -19,13 +20,13 @@ import (
 
 // Run runs the fleet until ctx is done or the start fails, and then reports the instances that remain. Cancellation
 // after the start is not an error.
-func Run(ctx context.Context, out io.Writer) error {
-	return disk.WithSpace(folder.StateDir, func() error { return run(ctx, out) })
+func Run(ctx context.Context, types providertype.Table, out io.Writer) error {
+	return disk.WithSpace(folder.StateDir, func() error { return run(ctx, types, out) })
 }
 
-func run(ctx context.Context, out io.Writer) error {
+func run(ctx context.Context, types providertype.Table, out io.Writer) error {
 	defer child.CatchSIGPIPE()()
-	f, err := Open(ctx, out)
+	f, err := Open(ctx, types, out)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
-package statedir
+package builtin
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -9,11 +10,11 @@ import (
 	"github.com/egressfleet/egressfleet/providers/registry"
 )
 
-func TestDecodeEntry_KnowsEveryType(t *testing.T) {
+func TestTable_KnowsEveryType(t *testing.T) {
 	t.Parallel()
 	for _, factory := range all.Factories() {
 		for _, block := range []string{"{}", "null"} {
-			require.NoError(t, checkEntry(registry.Entry{Type: factory.Type(), Block: []byte(block)}), factory.Type())
+			require.NoError(t, Table(nil).Check(registry.Entry{Type: factory.Type(), Block: []byte(block)}), factory.Type())
 		}
 	}
 }
@@ -39,8 +40,24 @@ func TestLocation_ChangesOnlyWithWhatIsListed(t *testing.T) {
 		{"local", "{dir: a}", "{dir: /fleet/a}", true},
 		{"local", "{dir: a}", "{dir: b}", false},
 	} {
-		a := Location(registry.Entry{Type: c.typ, Block: []byte(c.a)}, "/fleet")
-		b := Location(registry.Entry{Type: c.typ, Block: []byte(c.b)}, "/fleet")
+		a := Table(nil).Location(registry.Entry{Type: c.typ, Block: []byte(c.a)}, "/fleet")
+		b := Table(nil).Location(registry.Entry{Type: c.typ, Block: []byte(c.b)}, "/fleet")
 		require.Equal(t, c.same, a == b, "%s and %s", a, b)
+	}
+}
+
+func TestLocation_Text(t *testing.T) {
+	t.Parallel()
+	for want, block := range map[string]string{
+		"aws regions=a,b profile=p credentialsFile=/fleet/c": "{regions: [b, a], profile: p, credentialsFile: c}",
+		"digitalocean credentialsFile=/c endpoint=http://h":  "{credentialsFile: /c, endpoint: 'http://u:p@h'}",
+		"gcp project=p endpoint=http://h":                    "{project: p, endpoint: 'http://h?key=k'}",
+		"hetzner credentialsFile=/fleet/c":                   "{credentialsFile: c}",
+		"kubernetes kubeconfig=/k context=c namespaces=a":    "{kubeconfig: /k, context: c, namespace: a}",
+		"kvm hosts=a+p,b":         "{hosts: [{address: b}, {address: a, pool: p}]}",
+		"local dir=/fleet/d/mine": "{dir: d}",
+	} {
+		typ, _, _ := strings.Cut(want, " ")
+		require.Equal(t, want, Table(nil).Location(registry.Entry{Name: "mine", Type: typ, Block: []byte(block)}, "/fleet"))
 	}
 }
