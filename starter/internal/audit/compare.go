@@ -3,6 +3,7 @@ package audit
 import (
 	"context"
 
+	"github.com/egressfleet/egressfleet/activities/ownership"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
@@ -69,18 +70,22 @@ func compare(ctx context.Context, db Database, l inventory.Listing) (findings []
 
 // causeFromOwner classifies r by the latest workflow with its owner's name. hasTwin is true if another instance has the
 // same UID.
+//
+// It follows orphan collection, but gives that no time of installation. An instance without a workflow is then never an
+// orphan, however new it is: a restored database lacks exactly the newest instances, and must take them back.
 func causeFromOwner(r inventory.Resource, owner fleet.OwnerState, hasTwin bool) cause {
+	decision := ownership.Snapshot{}.Classify(ownership.ResourceOf(r.Instance), ownership.State(owner))
 	usesAnother := hasTwin && owner.InstanceID != "" && owner.InstanceID != r.ID
 	switch {
-	case owner.Ended:
+	case decision.Orphan:
 		return abandoned
-	case !owner.Running:
-		return unrecorded
-	case owner.UID == "": // just started or taken back; no worker has published its UID yet
+	case decision.Reason == ownership.ReasonRunning && usesAnother:
+		return abandoned
+	case decision.Reason == ownership.ReasonRunning:
 		return inUse
-	case owner.UID != r.UID, usesAnother:
-		return abandoned
+	case decision.Reason == ownership.ReasonNotPublished: // just started or taken back
+		return inUse
 	default:
-		return inUse
+		return unrecorded
 	}
 }
