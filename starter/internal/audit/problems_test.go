@@ -26,6 +26,7 @@ func TestAuditor_ProblemsLastAsLongAsTheInstances(t *testing.T) {
 		require.Len(t, problems, 1)
 		require.Contains(t, problems[0].Cause, "One is x on cloud")
 		require.Contains(t, problems[0].Next, `"egressfleet adopt --orphans --yes"`)
+		require.Contains(t, problems[0].Next, `stop "egressfleet up" now. Otherwise take them back with "egressfleet`)
 
 		w.resources = nil
 		w.after(time.Minute)

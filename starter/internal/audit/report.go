@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
 )
@@ -37,9 +38,9 @@ func (a *Auditor) report(l inventory.Listing, findings []finding) {
 func (a *Auditor) describe(findings []finding) string {
 	var groups []string
 	for c, resources := range byCause(findings) {
-		why, fix := a.explain(c)
+		why, fix := a.explain(c, a.Command, "press Ctrl-C")
 		groups = append(groups, fmt.Sprintf("warning: %s. They are running%s:\n%s\n  %s",
-			why, inventory.Billing(resources), table(resources), strings.ReplaceAll(fix, "egressfleet", a.Command)))
+			why, inventory.Billing(resources), table(resources), fix))
 	}
 	return strings.Join(groups, "\n")
 }
@@ -54,8 +55,8 @@ func (a *Auditor) Problems() []v1.FleetProblem {
 
 func (a *Auditor) problemsOf(findings []finding) (problems []v1.FleetProblem) {
 	for c, resources := range byCause(findings) {
-		why, fix := a.explain(c)
-		fix = strings.Replace(strings.Join(strings.Fields(fix), " "), "press Ctrl-C now", `stop "egressfleet up" now`, 1)
+		why, fix := a.explain(c, "egressfleet", `stop "egressfleet up"`)
+		fix = plaintext.CollapseSpace(fix)
 		first := resources[0]
 		p := status.Unowned(len(resources), fmt.Sprintf("%s%s. They are running%s. One is %s on %s.",
 			strings.ToUpper(why[:1]), why[1:], inventory.Billing(resources), first.ID, first.Provider.Name), fix)
@@ -82,7 +83,8 @@ func byCause(findings []finding) iter.Seq2[cause, []inventory.Resource] {
 	}
 }
 
-func (a *Auditor) explain(c cause) (why, fix string) {
+// explain describes a cause and its fix. command is the CLI, and stop says how the reader can end "egressfleet up".
+func (a *Auditor) explain(c cause, command, stop string) (why, fix string) {
 	if a.Restored && (c == unrecorded || c == abandoned) {
 		return "these instances cannot be taken back", "They are deleted as soon as every provider answers."
 	}
@@ -90,22 +92,26 @@ func (a *Auditor) explain(c cause) (why, fix string) {
 	case unrecorded:
 		why = "the database does not know these instances"
 		if a.NewDatabase {
-			return why, `If another copy of this folder runs them, press Ctrl-C now. If the state was lost, take them back with
-  "egressfleet adopt --yes" and then "egressfleet apply -f pool.yaml", or delete them with "egressfleet down".`
+			return why, fmt.Sprintf(
+				`If another copy of this folder runs them, %[2]s now. If the state was lost, take them back with
+  "%[1]s adopt --yes" and then "%[1]s apply -f pool.yaml", or delete them with "%[1]s down".`, command, stop)
 		}
-		return why, `If another copy of this folder runs them, press Ctrl-C now. Otherwise take them back with
-  "egressfleet adopt --orphans --yes", or delete those older than ten minutes with
-  "egressfleet gc run --force --include-unproven".`
+		return why, fmt.Sprintf(
+			`If another copy of this folder runs them, %[2]s now. Otherwise take them back with
+  "%[1]s adopt --orphans --yes", or delete those older than ten minutes with
+  "%[1]s gc run --force --include-unproven".`, command, stop)
 	case abandoned:
 		return "no proxy uses these instances any more",
-			`Orphan collection deletes them when they are ten minutes old. If they are too many for it, run
-  "egressfleet gc run --force".`
+			fmt.Sprintf(`Orphan collection deletes them when they are ten minutes old. If they are too many for it, run
+  "%[1]s gc run --force".`, command)
 	case unmarked:
 		return "these instances have lost the marks that name their proxy",
-			`Orphan collection keeps them. Delete them at the provider, or with the whole fleet by "egressfleet down".`
+			fmt.Sprintf(`Orphan collection keeps them. Delete them at the provider, or with the whole fleet by "%[1]s down".`,
+				command)
 	default:
 		return "the providers file no longer leads to these instances",
-			`Put their provider back to manage them, or delete them with the whole fleet by "egressfleet down".`
+			fmt.Sprintf(`Put their provider back to manage them, or delete them with the whole fleet by "%[1]s down".`,
+				command)
 	}
 }
 
