@@ -4,10 +4,10 @@ package terminal
 
 import (
 	"os"
-	"strings"
-	"unicode"
 
 	"golang.org/x/term"
+
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // Screen describes an output device. The zero value is a file or pipe: unlimited size and no
@@ -39,14 +39,7 @@ func Is(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }
 
 // Clean collapses whitespace and replaces unprintable characters, so that untrusted text cannot
 // inject escape sequences.
-func Clean(text string) string {
-	return strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return unicode.ReplacementChar
-		}
-		return r
-	}, strings.Join(strings.Fields(text), " "))
-}
+func Clean(text string) string { return plaintext.PrintableLine(text) }
 
 // Escape sequences that move the cursor and erase text.
 const (

@@ -1,10 +1,6 @@
 package cli
 
-import (
-	"strings"
-
-	"github.com/spf13/cobra"
-)
+import "github.com/spf13/cobra"
 
 // folderArg returns the optional DIR argument.
 func folderArg(args []string) string {
@@ -12,14 +8,6 @@ func folderArg(args []string) string {
 		return "."
 	}
 	return args[0]
-}
-
-// shellWord quotes text for a POSIX shell, if needed.
-func shellWord(text string) string {
-	if !strings.ContainsAny(text, " \t\"#$&'()*;<>?[\\`{|~!") {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
 func reasonFlag(cmd *cobra.Command, reason *string) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
@@ -88,7 +89,7 @@ func caText(w folder.WrittenCA, limited bool) string {
 	fmt.Fprintf(&b, "\nAdd this under \"gateway:\" in %s, which a running gateway reloads:\n"+
 		"  intercept:\n    certificate: %s\n    key: %s\n", settings, yamlPath(certificate), yamlPath(key))
 	fmt.Fprintf(&b, "\nA client opts in with the proxy user name tls-intercept, or pool-NAME,tls-intercept.\n"+
-		"Trust the CA in that client only, never system-wide, as with: curl --cacert %s\n", shellWord(w.Certificate))
+		"Trust the CA in that client only, never system-wide, as with: curl --cacert %s\n", shellquote.Word(w.Certificate))
 	return b.String()
 }
 

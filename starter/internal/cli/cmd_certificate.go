@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
@@ -89,7 +90,7 @@ func certificateText(dir string, created []folder.NewCertificate) string {
 	}
 	b.WriteString("\nThen replace the proxies, and keep the old files until that has finished:\n")
 	if dir != "." {
-		b.WriteString("  cd " + shellWord(dir) + "\n")
+		b.WriteString("  cd " + shellquote.Word(dir) + "\n")
 	}
 	return b.String() + "  egressfleet apply -f " + folder.PoolFile + " --wait\n"
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/egressfleet/egressfleet/activities/probe"
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
@@ -79,7 +80,7 @@ func initText(dir, providerType string, r folder.Result) string {
 	}
 	b.WriteString("\nCheck it, then start it:\n")
 	if dir != "." {
-		b.WriteString("  cd " + shellWord(dir) + "\n")
+		b.WriteString("  cd " + shellquote.Word(dir) + "\n")
 	}
 	return b.String() + "  egressfleet doctor\n  egressfleet up\n"
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
@@ -86,7 +87,7 @@ func pauseFact(v view, site v1.SiteTraffic) string {
 }
 
 func unpauseHint(site v1.SiteTraffic) string {
-	return "To lift the pause: egressfleet unpause " + shellWord(site.Name)
+	return "To lift the pause: egressfleet unpause " + shellquote.Word(site.Name)
 }
 
 func (o topOptions) emptyText(v view, s v1.Statistics) string {

@@ -249,5 +249,5 @@ func age(now, since time.Time) string {
 	}
 }
 
-// oneLine collapses whitespace and escapes control characters, so that text fits in a table row.
-func oneLine(text string) string { return plaintext.Escape(strings.Join(strings.Fields(text), " ")) }
+// oneLine is short for plaintext.OneLine, which nearly every table needs.
+func oneLine(text string) string { return plaintext.OneLine(text) }

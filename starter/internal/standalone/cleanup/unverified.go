@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
@@ -177,18 +177,11 @@ func indent(text string) string {
 	return "  " + strings.ReplaceAll(strings.TrimRight(text, " \n"), "\n", "\n  ")
 }
 
-var plainWord = regexp.MustCompile(`^[\w./=-]+$`)
-
 // commandLine returns the command that repeats this run, quoted for a shell.
 func (c *cleaner) commandLine(forget []string) string {
 	words := slices.Clone(c.command)
 	for _, name := range forget {
 		words = append(words, "--forget", name)
 	}
-	for n, word := range words {
-		if !plainWord.MatchString(word) {
-			words[n] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
-	}
-	return strings.Join(words, " ")
+	return shellquote.Join(words...)
 }

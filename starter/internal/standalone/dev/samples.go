@@ -18,6 +18,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/certpin"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/fleet"
@@ -128,7 +129,7 @@ func statusLine(p v1.Proxy) string {
 	}
 	if c, ok := p.Status.Condition(v1.ConditionProvisioned); ok && c.Status != v1.ConditionTrue &&
 		c.Reason != v1.ReasonProvisioning && c.Message != "" {
-		line += ": " + strings.Join(strings.Fields(c.Message), " ")
+		line += ": " + plaintext.CollapseSpace(c.Message)
 	}
 	return line
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/config"
 )
 
@@ -47,7 +48,7 @@ func (g *Gateway) CurlFlags() string {
 	if g.Certificate == "" {
 		return ""
 	}
-	return " --proxy-cacert '" + strings.ReplaceAll(g.Certificate, "'", `'\''`) + "'"
+	return " --proxy-cacert " + shellquote.Always(g.Certificate)
 }
 
 // NoProxyFlags returns the flags that stop curl from bypassing the proxy when NO_PROXY is set.
