@@ -30,8 +30,9 @@ const (
 	ProvidersFile = "providers.yaml"
 	RecordFile    = "backends.json"
 	AppliedFile   = "applied.json"
-	RestoredFile  = "restored" // exists from a restore until "up" has taken back the newer instances
-	ReplacedDir   = "replaced" // the database that the last restore replaced
+	RestoredFile  = "restored"       // exists from a restore until "up" has taken back the newer instances
+	ReplacedDir   = "replaced"       // the database that the last restore replaced
+	GraceFile     = "shutdown-grace" // exists while a worker may need longer than usual to stop
 	TempSuffix    = atomicfile.TempSuffix
 	LogDir        = "log"
 	InstancesDir  = "instances"
@@ -194,7 +195,8 @@ func (d *Dir) Remove() (left bool, _ error) {
 		return true, err
 	}
 	rest := []string{
-		WorkerFile, ProvidersFile, LogDir, InstancesDir, GatewayDir, RecordFile + TempSuffix, RecordFile, DevLockFile,
+		WorkerFile, ProvidersFile, LogDir, InstancesDir, GatewayDir, GraceFile + TempSuffix, GraceFile,
+		RecordFile + TempSuffix, RecordFile, DevLockFile,
 	}
 	if err := d.removeAll(rest); err != nil {
 		return true, err

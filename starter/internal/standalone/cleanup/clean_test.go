@@ -6,10 +6,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/recorder"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
@@ -87,4 +90,19 @@ func TestClean_KeepsUnrelatedFiles(t *testing.T) {
 	require.FileExists(t, filepath.Join(dir, "thesis.txt"))
 	require.FileExists(t, filepath.Join(outside, "thesis.txt"))
 	require.NoFileExists(t, filepath.Join(dir, statedir.LogDir))
+}
+
+func TestClean_WaitsOutTheShutdownGraceOfAKilledRun(t *testing.T) {
+	state, err := statedir.OpenDev(t.TempDir())
+	require.NoError(t, err)
+	state.Close()
+	require.NoError(t, os.WriteFile(state.Path(statedir.GraceFile), []byte("10m"), 0o600))
+	require.NoError(t, os.Mkdir(state.Path(statedir.LogDir), 0o700))
+	workerLog, err := logfile.Create(state.Path(statedir.LogDir, statedir.WorkerLog))
+	require.NoError(t, err)
+	synctest.Test(t, func(t *testing.T) {
+		time.AfterFunc(10*time.Minute, func() { _ = workerLog.Close() })
+		require.NoError(t, Clean(t.Context(), CleanOptions{Dir: state.Root()}, io.Discard))
+	})
+	require.NoDirExists(t, state.Root())
 }

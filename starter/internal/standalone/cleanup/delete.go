@@ -82,7 +82,7 @@ func (c *cleaner) run(ctx context.Context) error {
 // waitForWorker waits for the worker of a run that was killed. It finishes its creates before it
 // exits, so an instance could appear after the listing that verifies a backend.
 func (c *cleaner) waitForWorker(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, supervisor.WorkerStopTimeout)
+	ctx, cancel := context.WithTimeout(ctx, supervisor.WorkerStopTimeout(c.state, 0))
 	defer cancel()
 	log := c.state.Path(statedir.LogDir, statedir.WorkerLog)
 	for logfile.HasWriter(log) {

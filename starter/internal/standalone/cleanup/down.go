@@ -18,12 +18,14 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
-// stopTimeout exceeds the time that "egressfleet up" takes to stop its children and list what is left.
-const stopTimeout = 3 * time.Minute
+// afterWorkerTimeout exceeds the time that "egressfleet up" takes, once its worker has exited, to stop Temporal and
+// list what is left.
+const afterWorkerTimeout = 110 * time.Second
 
 // DownOptions configures "egressfleet down".
 type DownOptions struct {
@@ -71,7 +73,7 @@ func deleteFleet(ctx context.Context, state *statedir.Dir, opts DownOptions, tri
 	if err := state.RemoveDatabase(); err != nil {
 		return err
 	}
-	for _, name := range []string{statedir.ReplacedDir, statedir.RecordFile} {
+	for _, name := range []string{statedir.ReplacedDir, statedir.GraceFile, statedir.RecordFile} {
 		if err := os.RemoveAll(state.Path(name)); err != nil {
 			return err
 		}
@@ -88,7 +90,9 @@ func deleteFleet(ctx context.Context, state *statedir.Dir, opts DownOptions, tri
 // stopFleet returns the locked state, after stopping the "egressfleet up" that holds it. It keeps looking for one,
 // because that may be starting, or about to write again the files of a state directory that was removed.
 func stopFleet(ctx context.Context, out io.Writer) (*statedir.Dir, error) {
-	ctx, cancel := wait.WithTimeout(ctx, stopTimeout)
+	cfg, _ := settings.LoadFolder(os.Environ()) // an invalid file must not block the deletion
+	workerTimeout := supervisor.WorkerStopTimeout(statedir.At(folder.StateDir), cfg.Gateway.ShutdownGrace)
+	ctx, cancel := wait.WithTimeout(ctx, workerTimeout+afterWorkerTimeout)
 	defer cancel()
 	stopped := false
 	announced := false

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -369,4 +370,26 @@ func TestFolder_KeepsTrackOfRecordedInstallation(t *testing.T) {
 	require.Equal(t, installation, c.installation)
 	require.Len(t, c.record.Files[0].Entries, 1)
 	require.ErrorContains(t, Clean(t.Context(), CleanOptions{Types: allTypes(), Dir: state.Root()}, io.Discard), "was not created by")
+}
+
+func TestDown_WaitsOutALongShutdownGrace(t *testing.T) {
+	for name, setGrace := range map[string]func(*downFixture){
+		"of the run": func(f *downFixture) {
+			require.NoError(f.t, os.WriteFile(f.state.Path(statedir.GraceFile), []byte("10m"), 0o600))
+		},
+		"of the settings": func(f *downFixture) {
+			foldertest.Edit(f.t, folder.SettingsFile, "  port: 8888", "  shutdownGrace: 10m")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newDownFixture(t)
+			f.up()
+			setGrace(f)
+			running := foldertest.Lock(t)
+			synctest.Test(t, func(t *testing.T) {
+				time.AfterFunc(10*time.Minute, running.Close)
+				require.NoError(t, Down(t.Context(), DownOptions{Types: allTypes()}, io.Discard))
+			})
+		})
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -30,6 +31,7 @@ type workerService struct {
 	sockets  sockets.Set
 	current  *workerProcess
 	replaced []*workerProcess // finishing their connections
+	grace    longestGrace
 }
 
 // startFirst returns when the run's first worker is ready.
@@ -145,7 +147,8 @@ func (s *workerService) stop(killCtx context.Context) {
 	}
 	var stops sync.WaitGroup
 	for _, w := range workers {
-		stops.Go(func() { w.Stop(killCtx, WorkerStopTimeout) })
+		stops.Go(func() { w.Stop(killCtx, s.grace.stopTimeout()) })
 	}
 	stops.Wait()
+	_ = os.Remove(s.state.Path(statedir.GraceFile))
 }

@@ -20,6 +20,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// editedVariable holds settings that the worker claims to have reloaded.
+const editedVariable = "TEST_EDITED_SETTINGS"
+
 // runSupervisedWorker reports its instructions in a notice, and stays after a hand-over, as one with clients does.
 func runSupervisedWorker() int {
 	s, err := supervision.Inherit()
@@ -29,6 +32,9 @@ func runSupervisedWorker() int {
 	}
 	notice := fmt.Sprintf("settings=%s standby=%t awaitList=%t", s.Start.Settings, s.Start.Standby, s.Start.AwaitList)
 	s.Send(supervision.Message{Kind: supervision.Notice, Text: notice})
+	if edited := os.Getenv(editedVariable); edited != "" {
+		s.Send(supervision.Message{Kind: supervision.Edited, Settings: []byte(edited)})
+	}
 	for _, kind := range []supervision.Kind{supervision.Listed, supervision.Prepared, supervision.Ready} {
 		s.Send(supervision.Message{Kind: kind})
 	}

@@ -23,9 +23,6 @@ const (
 	logCheckInterval = 2 * time.Second
 )
 
-// WorkerStopTimeout exceeds the minute that a worker allows running activities to finish.
-const WorkerStopTimeout = 70 * time.Second
-
 // Supervisor holds the processes and ports of one run.
 type Supervisor struct {
 	state *statedir.Dir

@@ -49,6 +49,8 @@ func (s *workerService) spawn(opts workerOptions) (*workerProcess, error) {
 	worker := opts.config.Worker
 	opts.start.Settings = worker.Settings
 	opts.start.ProblemsSocket = worker.ProblemsSocket
+	noteSettings := func(text []byte) { s.grace.note(s.state, worker, text) }
+	noteSettings(worker.Settings)
 	files := []*os.File{workerEnd}
 	for addr, socket := range opts.sockets {
 		opts.start.Sockets = append(opts.start.Sockets, addr.Address())
@@ -84,12 +86,12 @@ func (s *workerService) spawn(opts workerOptions) (*workerProcess, error) {
 	w.waitingFor.Store(new("its own startup"))
 	go func() {
 		link.SendStart(opts.start)
-		w.listen(func(notice string) { s.logf("%s", notice) })
+		w.listen(func(notice string) { s.logf("%s", notice) }, noteSettings)
 	}()
 	return w, nil
 }
 
-func (w *workerProcess) listen(show func(notice string)) {
+func (w *workerProcess) listen(show func(notice string), noteSettings func(text []byte)) {
 	defer close(w.heardAll)
 	defer w.link.Close()
 	prepared := sync.OnceFunc(func() { close(w.prepared) })
@@ -109,6 +111,7 @@ func (w *workerProcess) listen(show func(notice string)) {
 			w.listed.Store(true)
 		case supervision.Edited:
 			w.edited.Store(new(m.Settings))
+			noteSettings(m.Settings)
 		case supervision.Notice:
 			show(m.Text)
 		case supervision.Failed:
