@@ -20,7 +20,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 )
 
 const (
@@ -109,7 +109,7 @@ func (s *crawlSite) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Length", fmt.Sprint(len(body)))
 	_, _ = fmt.Fprint(w, body[:len(body)-1])
 	_ = http.NewResponseController(w).Flush()
-	_ = pause.For(r.Context(), latency)
+	_ = sleep.For(r.Context(), latency)
 	_, _ = fmt.Fprint(w, body[len(body)-1:])
 }
 

@@ -18,8 +18,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 const (
@@ -59,7 +59,7 @@ func startTraffic(t *testing.T, gateway string) *steadyTraffic {
 	s := &steadyTraffic{t: t, cancel: cancel}
 	for _, site := range slices.Repeat([]*httptest.Server{startSite(t, false), startSite(t, true)}, trafficClients) {
 		s.clients.Go(func() {
-			for pause.For(ctx, trafficInterval) == nil {
+			for sleep.For(ctx, trafficInterval) == nil {
 				r := sentRequest{start: time.Now()}
 				r.err = r.send(t.Context(), via, site)
 				r.end = time.Now()

@@ -24,7 +24,7 @@ import (
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
 
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 )
 
 var soakDuration = flag.Duration("soak", 20*time.Minute, "how long the soak runs; rounded up to whole rounds")
@@ -242,7 +242,7 @@ func (f *soakFleet) padLogs() {
 
 func (f *soakFleet) waitUntil(deadline time.Time) {
 	f.T.Helper()
-	require.NoError(f.T, pause.For(f.T.Context(), time.Until(deadline)))
+	require.NoError(f.T, sleep.For(f.T.Context(), time.Until(deadline)))
 }
 
 // runTraffic crawls for soakTraffic, through reloads and faults.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 )
 
 // steadyVisits is the number of soakVisits in each round.
@@ -121,7 +121,7 @@ func (c *soakCrawler) crawl(ctx context.Context, count int, kinds ...soakVisit) 
 	start := time.Now()
 	for i := range count {
 		due := start.Add(soakTraffic * time.Duration(i) / time.Duration(count))
-		if err := pause.For(ctx, time.Until(due)); err != nil {
+		if err := sleep.For(ctx, time.Until(due)); err != nil {
 			return
 		}
 		visits.Go(func() { c.visit(ctx, turns[i%len(turns)], c.newName()) })

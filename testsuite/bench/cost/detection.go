@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/workflows/drift"
 	"github.com/egressfleet/egressfleet/workflows/health"
 )
@@ -101,7 +101,7 @@ func (fx *fixture) injectAll(ctx context.Context, f fault, n int) (seconds []flo
 	for i := range n {
 		group.Go(func() error {
 			// Spreading the faults over one interval gives each a different phase relative to the sweep.
-			if err := pause.For(ctx, f.interval*time.Duration(i)/time.Duration(n)); err != nil {
+			if err := sleep.For(ctx, f.interval*time.Duration(i)/time.Duration(n)); err != nil {
 				return err
 			}
 			elapsed, err := fx.injectAndWait(ctx, f, livefleet.Name(f.from+i))

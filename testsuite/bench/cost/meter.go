@@ -19,9 +19,9 @@ import (
 	"go.temporal.io/sdk/client"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ownhttp"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 const (
@@ -88,7 +88,7 @@ func (m *meter) readStable(ctx context.Context) (reading, error) {
 	const interval = time.Second
 	before, err := m.read(ctx)
 	for err == nil {
-		if err = pause.For(ctx, interval); err != nil {
+		if err = sleep.For(ctx, interval); err != nil {
 			break
 		}
 		var now reading

@@ -10,8 +10,8 @@ import (
 	"go.temporal.io/sdk/client"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 // workload is a number of requests spread over concurrent clients.
@@ -43,7 +43,7 @@ func await(ctx context.Context, temporal client.Client, query string, want int) 
 		if err == nil && int(n.GetCount()) == want {
 			return nil
 		}
-		if pause.For(ctx, interval) != nil {
+		if sleep.For(ctx, interval) != nil {
 			return fmt.Errorf("%s: Visibility counts %d, want %d: %w", query, n.GetCount(), want,
 				errors.Join(err, ctx.Err()))
 		}

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 )
 
 // serveDelayed relays l's connections to target as if that were roundTrip away, until l is closed.
@@ -64,7 +64,7 @@ func copyDelayed(ctx context.Context, to io.Writer, from io.Reader, notBefore ti
 	}()
 	// Errors do not end this loop, because the reader would then block on a full channel.
 	for p := range inFlight {
-		_ = pause.For(ctx, time.Until(p.arrival))
+		_ = sleep.For(ctx, time.Until(p.arrival))
 		if len(p.data) > 0 {
 			_, _ = to.Write(p.data)
 		}

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 // roundTrip is the delay between a subject and its exits. Clients and sites add none.
@@ -172,7 +172,7 @@ func (f *farSide) crawl(ctx context.Context, r round, c crawl) ([][]float64, err
 		for page := range times {
 			due := start.Add(time.Duration(page/c.pages) * c.interval)
 			group.Go(func() (err error) {
-				if err := pause.For(ctx, time.Until(due)); err != nil {
+				if err := sleep.For(ctx, time.Until(due)); err != nil {
 					return err
 				}
 				times[page], err = f.fetchPage(ctx, b.proxyFor(page))

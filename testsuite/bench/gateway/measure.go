@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
 
@@ -145,7 +145,7 @@ func idleFootprint(dial dialer, tunnels int) measurement[footprint] {
 		if err != nil {
 			return footprint{}, err
 		}
-		if err := pause.For(ctx, scaled(b.round, idleDuration)); err != nil {
+		if err := sleep.For(ctx, scaled(b.round, idleDuration)); err != nil {
 			return footprint{}, err
 		}
 		after, err := b.footprint()

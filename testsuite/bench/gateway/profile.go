@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
 
@@ -45,7 +45,7 @@ func withProfile(ctx context.Context, worker *program.Program, name string) (sto
 			return err
 		}
 		for worker.Alive() == nil {
-			if err := pause.For(ctx, 50*time.Millisecond); err != nil {
+			if err := sleep.For(ctx, 50*time.Millisecond); err != nil {
 				return err
 			}
 		}

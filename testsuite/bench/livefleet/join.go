@@ -9,9 +9,9 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/worker"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 // Endpoint identifies an existing Temporal server and namespace.
@@ -55,7 +55,7 @@ func (f *Fleet) prepare(ctx context.Context, namespace string) error {
 		if _, unknown := errors.AsType[*serviceerror.NamespaceNotFound](err); !unknown {
 			return err
 		}
-		if pause.For(ctx, retryInterval) != nil {
+		if sleep.For(ctx, retryInterval) != nil {
 			return err
 		}
 	}

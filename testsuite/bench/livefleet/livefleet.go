@@ -27,12 +27,12 @@ import (
 	"github.com/egressfleet/egressfleet/activities/members"
 	"github.com/egressfleet/egressfleet/activities/providercheck"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/temporalserver"
 	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 	"github.com/egressfleet/egressfleet/workflows"
@@ -173,7 +173,7 @@ func (f *Fleet) Put(ctx context.Context, from, to int, spec v1.ProxySpec) error 
 		for {
 			_, _, err := f.Apply(ctx, p, fleet.Request{ID: "put-" + strconv.Itoa(n) + "-" + spec.Placement.Region})
 			busy := errors.Is(err, fleet.ErrUnavailable) || errors.Is(err, fleet.ErrNoWorker)
-			if !busy || pause.For(ctx, pollInterval) != nil {
+			if !busy || sleep.For(ctx, pollInterval) != nil {
 				return err
 			}
 		}
@@ -189,7 +189,7 @@ func (f *Fleet) Await(ctx context.Context, want int, phase v1.Phase) error {
 		if err == nil && all == want && inPhase == want {
 			return nil
 		}
-		if pause.For(ctx, pollInterval) != nil {
+		if sleep.For(ctx, pollInterval) != nil {
 			return fmt.Errorf("%d proxies exist and %d are %s, want %d: %w",
 				all, inPhase, phase, want, errors.Join(err, ctx.Err()))
 		}

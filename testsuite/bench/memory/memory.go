@@ -8,12 +8,12 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/proxyfarm"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -206,7 +206,7 @@ func (fx *fixture) measureIdle(ctx context.Context, w *workerproc.Worker) (cores
 	if err != nil {
 		return 0, 0, err
 	}
-	if err := pause.For(ctx, fx.idle); err != nil {
+	if err := sleep.For(ctx, fx.idle); err != nil {
 		return 0, 0, err
 	}
 	after, err := w.Usage()

@@ -10,10 +10,10 @@ import (
 	"go.temporal.io/api/workflowservice/v1"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	poolflow "github.com/egressfleet/egressfleet/workflows/pool"
 )
 
@@ -136,7 +136,7 @@ func await(ctx context.Context, check func(context.Context) error) error {
 		if err == nil || time.Now().After(deadline) {
 			return err
 		}
-		if pause.For(ctx, pollInterval) != nil {
+		if sleep.For(ctx, pollInterval) != nil {
 			return errors.Join(err, ctx.Err())
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/bench/proxyfarm"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 // tunnelInterval is the pause between the tunnels through one gateway. A Pool drains a quarter of its
@@ -32,7 +32,7 @@ func (fx *fixture) withClients(ctx context.Context, do func(context.Context) err
 				return err
 			}
 			n++
-			_ = pause.For(ctx, tunnelInterval)
+			_ = sleep.For(ctx, tunnelInterval)
 			return tunnel(ctx, p, poolName(n%rotatingPools))
 		}
 	})

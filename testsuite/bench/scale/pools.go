@@ -8,10 +8,10 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -93,7 +93,7 @@ func await(ctx context.Context, check func() error) error {
 		if err == nil {
 			return nil
 		}
-		if pause.For(ctx, pollInterval) != nil {
+		if sleep.For(ctx, pollInterval) != nil {
 			return errors.Join(err, ctx.Err())
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 const (
@@ -81,7 +81,7 @@ func (fx *fixture) measureRest(ctx context.Context, out runner.Samples) error {
 	if fx.Short {
 		duration = shortRestFor
 	}
-	return fx.measureLoad(ctx, atRest, out, func() error { return pause.For(ctx, duration) })
+	return fx.measureLoad(ctx, atRest, out, func() error { return sleep.For(ctx, duration) })
 }
 
 // measureRotation measures it while every gateway and API has clients, and so polls at its fastest.

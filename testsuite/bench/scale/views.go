@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 )
 
 // freshAge is the refresh interval of a view without clients, in seconds.
@@ -52,7 +52,7 @@ func (fx *fixture) oldestViewDuring(ctx context.Context, do func(context.Context
 	var mu sync.Mutex
 	err := fx.repeatDuring(ctx, do, func(p process) func(context.Context) error {
 		return func(ctx context.Context) error {
-			_ = pause.For(ctx, pollInterval)
+			_ = sleep.For(ctx, pollInterval)
 			age, err := p.viewAge(ctx)
 			mu.Lock()
 			defer mu.Unlock()

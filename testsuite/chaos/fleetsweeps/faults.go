@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -154,7 +154,7 @@ func (s *suite) until(seen func() bool) func(context.Context) error {
 		start := time.Now()
 		defer func() { s.delay += time.Since(start) }()
 		for !s.check(seen) && time.Since(start) < stepTimeout {
-			if err := pause.For(ctx, recorderPollInterval); err != nil {
+			if err := sleep.For(ctx, recorderPollInterval); err != nil {
 				return err
 			}
 		}

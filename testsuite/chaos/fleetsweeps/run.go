@@ -14,9 +14,9 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 const (
@@ -99,7 +99,7 @@ func (s *suite) runPlan(ctx context.Context) error {
 	plan := s.steps()
 	slices.SortStableFunc(plan, func(a, b step) int { return cmp.Compare(a.at, b.at) })
 	for _, next := range plan {
-		if err := pause.For(ctx, time.Until(start.Add(next.at+s.delay))); err != nil {
+		if err := sleep.For(ctx, time.Until(start.Add(next.at+s.delay))); err != nil {
 			return err
 		}
 		if err := next.do(ctx); err != nil {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
 
@@ -82,7 +82,7 @@ func (e *Env) Freeze(ctx context.Context, p v1.Proxy) error {
 		return err
 	}
 	e.Record(Frozen, p)
-	return errors.Join(process.Signal(syscall.SIGSTOP), pause.For(ctx, requestTimeout+5*time.Second), process.Kill())
+	return errors.Join(process.Signal(syscall.SIGSTOP), sleep.For(ctx, requestTimeout+5*time.Second), process.Kill())
 }
 
 func (e *Env) instanceDir() string { return filepath.Join(e.Dir, "instances") }

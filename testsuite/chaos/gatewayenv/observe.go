@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
 
@@ -35,7 +35,7 @@ func (e *Env) recordBaseline(ctx context.Context) error {
 	baseline := &e.observed.baseline
 	for range samples {
 		r, err := e.resources(ctx)
-		if err := errors.Join(err, pause.For(ctx, scenario.PollInterval/samples)); err != nil {
+		if err := errors.Join(err, sleep.For(ctx, scenario.PollInterval/samples)); err != nil {
 			return err
 		}
 		*baseline = resources{max(baseline.descriptors, r.descriptors), max(baseline.goroutines, r.goroutines)}

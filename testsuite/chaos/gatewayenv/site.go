@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 )
 
 const (
@@ -123,7 +123,7 @@ func respond(ctx context.Context, w http.ResponseWriter, p plan, body *bytes.Rea
 		_, _ = io.CopyN(w, body, body.Size()/2)
 		_ = http.NewResponseController(w).Flush()
 	}
-	if delay > 0 && pause.For(ctx, delay) != nil {
+	if delay > 0 && sleep.For(ctx, delay) != nil {
 		panic(http.ErrAbortHandler)
 	}
 	_, _ = body.WriteTo(w)

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/gatewayenv"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 const (
@@ -127,7 +127,7 @@ func (s *suite) stopTemporal(ctx context.Context) error {
 	}
 	s.Logf("killing Temporal for %s", s.outage)
 	before := s.Sent()
-	if err := errors.Join(s.Server.Stop(os.Kill), s.Kill(p), pause.For(ctx, s.outage)); err != nil {
+	if err := errors.Join(s.Server.Stop(os.Kill), s.Kill(p), sleep.For(ctx, s.outage)); err != nil {
 		return err
 	}
 	if err := s.WaitFor(ctx, "gateway ready with a stale view", func() error {

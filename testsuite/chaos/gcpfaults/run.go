@@ -10,10 +10,10 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 const (
@@ -92,7 +92,7 @@ func (s *suite) runPhases(ctx context.Context) error {
 	if err := scenario.ForEach(ctx, proxies, settleTimeout, s.removeProxy); err != nil {
 		return err
 	}
-	if err := pause.For(ctx, faultPhase/4); err != nil {
+	if err := sleep.For(ctx, faultPhase/4); err != nil {
 		return err
 	}
 	s.cloud.Heal()
@@ -106,13 +106,13 @@ func (s *suite) disruptZones(ctx context.Context, deadline time.Time) error {
 	if err := scenario.ForEach(ctx, replaced, settleTimeout, s.replaceProxy); err != nil {
 		return err
 	}
-	if err := pause.For(ctx, stockoutDuration); err != nil {
+	if err := sleep.For(ctx, stockoutDuration); err != nil {
 		return err
 	}
 	restore()
 	defer s.cloud.Zone(region + "-b").Stockout(gcefake.SoldOutAtOnce)()
 	s.preempt()
-	return pause.For(ctx, max(stockoutDuration, time.Until(deadline)))
+	return sleep.For(ctx, max(stockoutDuration, time.Until(deadline)))
 }
 
 func (s *suite) createProxy(ctx context.Context, n int) error {

@@ -10,9 +10,9 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -38,7 +38,7 @@ type proxyClient struct {
 // run executes ops until faultCtx is done. An operation in flight continues until ctx is done.
 func (c *proxyClient) run(ctx, faultCtx context.Context, ops []operation) {
 	for _, op := range ops {
-		if pause.For(faultCtx, op.After) != nil {
+		if sleep.For(faultCtx, op.After) != nil {
 			return
 		}
 		if op.Kind == kindCreate && !c.waitDeleted(faultCtx) {
@@ -69,7 +69,7 @@ func (c *proxyClient) sendUntilAccepted(ctx context.Context, op operation) bool 
 			return true
 		}
 		c.expectation.Pending = string(op.Kind) + ": " + err.Error()
-		if pause.For(ctx, retryInterval) != nil {
+		if sleep.For(ctx, retryInterval) != nil {
 			return false
 		}
 	}
@@ -141,7 +141,7 @@ func (c *proxyClient) waitDeleted(faultCtx context.Context) bool {
 		if _, err := c.fleet.Get(faultCtx, scenario.Namespace, c.expectation.Name); errors.Is(err, fleet.ErrNotFound) {
 			return true
 		}
-		if pause.For(faultCtx, retryInterval) != nil {
+		if sleep.For(faultCtx, retryInterval) != nil {
 			return false
 		}
 	}

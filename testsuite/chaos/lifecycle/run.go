@@ -17,10 +17,10 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/remote"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 const (
@@ -88,11 +88,14 @@ func Run(ctx context.Context, env *scenario.Env) (_ scenario.Report, err error) 
 	background.Go(func() { sim.run(ctx, faultsDone) })
 
 	if err := s.runFaultPhase(ctx); err != nil {
-		return scenario.Report{}, err
+		return scenario.Report{}, errors.Join(err, context.Cause(ctx))
 	}
 	close(faultsDone)
 	s.Logf("fault phase ended; injected: %s", s.backend)
 	res, err := s.finalResult(ctx)
+	if err != nil {
+		err = errors.Join(err, context.Cause(ctx))
+	}
 	return s.report(res), err
 }
 
@@ -111,7 +114,7 @@ func (s *suite) runFaultPhase(ctx context.Context) error {
 	start := time.Now()
 	err := s.restartServer(ctx)
 	for err == nil && !s.faultPhaseDone(time.Since(start)) {
-		err = pause.For(ctx, scenario.PollInterval)
+		err = sleep.For(ctx, scenario.PollInterval)
 	}
 	if err != nil {
 		cancelRequests()
@@ -144,14 +147,14 @@ func (s *suite) restartServer(ctx context.Context) error {
 		sig = syscall.SIGKILL
 	}
 	delay := earliestOutage + time.Duration(random.Int64N(int64(latestOutage-earliestOutage)))
-	if err := pause.For(ctx, delay); err != nil {
+	if err := sleep.For(ctx, delay); err != nil {
 		return err
 	}
 	s.Logf("stopping Temporal for %s (%s)", outage, sig)
 	if err := s.Server.Stop(sig); err != nil {
 		return err
 	}
-	if err := pause.For(ctx, outage); err != nil {
+	if err := sleep.For(ctx, outage); err != nil {
 		return err
 	}
 	return s.Server.Start(ctx)

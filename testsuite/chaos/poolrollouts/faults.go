@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 const (
@@ -26,7 +26,7 @@ func (s *suite) inject(ctx context.Context, faults []fault, due func(fault) bool
 			if time.Since(start) > settleTimeout {
 				return nil
 			}
-			if err := pause.For(ctx, triggerInterval); err != nil {
+			if err := sleep.For(ctx, triggerInterval); err != nil {
 				return err
 			}
 		}
@@ -47,7 +47,7 @@ func (s *suite) restartTemporal(ctx context.Context) error {
 	if err := s.Server.Stop(os.Kill); err != nil {
 		return err
 	}
-	if err := pause.For(ctx, outage); err != nil {
+	if err := sleep.For(ctx, outage); err != nil {
 		return err
 	}
 	return s.Server.Start(ctx)

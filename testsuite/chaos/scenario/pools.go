@@ -13,10 +13,10 @@ import (
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/members"
 	"github.com/egressfleet/egressfleet/activities/probe"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/echo"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 // serveProbeTarget serves an echo server on loopback until ctx is done.
@@ -58,7 +58,7 @@ func poolActivities(instances *instance.Activities, client *fleet.Client, target
 // renewPools makes every Pool continue as new, as the real worker does when it starts.
 func renewPools(ctx context.Context, client *fleet.Client) {
 	for fleet.MembersOf(client).RenewPools(ctx) != nil {
-		if pause.For(ctx, redialInterval) != nil {
+		if sleep.For(ctx, redialInterval) != nil {
 			return
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 const concurrency = 20
@@ -37,7 +37,7 @@ func ForEach(ctx context.Context, count int, timeout time.Duration, request func
 				if !errors.Is(err, fleet.ErrUnavailable) || time.Since(start) > timeout {
 					return err
 				}
-				if err := pause.For(ctx, PollInterval); err != nil {
+				if err := sleep.For(ctx, PollInterval); err != nil {
 					return err
 				}
 			}

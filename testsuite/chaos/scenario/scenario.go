@@ -16,9 +16,9 @@ import (
 
 	"go.temporal.io/sdk/client"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 // Names that every scenario uses for its proxies.
@@ -123,7 +123,7 @@ func (e *Env) Settle(ctx context.Context, goal string, timeout time.Duration, do
 			e.Logf("not reached within %s: %s", timeout, goal)
 			return false, nil
 		}
-		if err := pause.For(ctx, PollInterval); err != nil {
+		if err := sleep.For(ctx, PollInterval); err != nil {
 			return false, err
 		}
 	}

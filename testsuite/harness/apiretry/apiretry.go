@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 )
 
 const idempotencyKey = "Idempotency-Key"
@@ -69,7 +69,7 @@ func retryAfter(res *http.Response) (time.Duration, bool) {
 
 // rewindAfter waits for delay and returns a copy of req with an unread body.
 func rewindAfter(req *http.Request, delay time.Duration) (next *http.Request, err error) {
-	if err := pause.For(req.Context(), delay); err != nil {
+	if err := sleep.For(req.Context(), delay); err != nil {
 		return nil, err
 	}
 	next = req.Clone(req.Context())

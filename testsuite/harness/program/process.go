@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 const (
@@ -128,7 +128,7 @@ func (p *Process) WaitUntil(ctx context.Context, timeout time.Duration, ready fu
 		if exitErr := p.Alive(); exitErr != nil {
 			return exitErr
 		}
-		if cause := pause.For(ctx, pollInterval); cause != nil {
+		if cause := sleep.For(ctx, pollInterval); cause != nil {
 			return fmt.Errorf("%s is not ready: %w: %w; %s", p.name, cause, err, p.LogTail())
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 )
 
 // visibilityLimit is Temporal's default, in calls a second. It is also the burst. The development
@@ -48,7 +48,7 @@ func VerifyVisibilityLimit(ctx context.Context, address, namespace string) error
 	if err != nil {
 		return err
 	}
-	return pause.For(ctx, time.Second) // refills the burst
+	return sleep.For(ctx, time.Second) // refills the burst
 }
 
 // checkLimit requires that some calls are refused, and that the others stay within the limit.

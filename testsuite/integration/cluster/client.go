@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 )
 
 const (
@@ -166,7 +166,7 @@ func (c *proxyClient) sendUntilAccepted(ctx context.Context, op, method, body st
 			return fmt.Errorf("%s of %s was not accepted within %s: %w", op, c.expectation.Name,
 				time.Since(start).Round(time.Second), err)
 		}
-		if err := pause.For(ctx, retryInterval); err != nil {
+		if err := sleep.For(ctx, retryInterval); err != nil {
 			return err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
 
@@ -53,7 +53,7 @@ func (s *suite) killProcesses(ctx context.Context) error {
 	group.Go(func() error {
 		defer close(done)
 		for _, step := range s.killSteps() {
-			if err := pause.For(ctx, killInterval); err != nil {
+			if err := sleep.For(ctx, killInterval); err != nil {
 				return err
 			}
 			if err := s.killAndRestart(ctx, step); err != nil {
@@ -93,7 +93,7 @@ func (s *suite) killAndRestart(ctx context.Context, step killStep) error {
 		return err
 	}
 	s.Kills++
-	if err := pause.For(ctx, step.downtime); err != nil {
+	if err := sleep.For(ctx, step.downtime); err != nil {
 		return err
 	}
 	served := s.acceptedSoFar() - before

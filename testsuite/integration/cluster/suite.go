@@ -19,10 +19,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
 
@@ -162,7 +162,7 @@ func (s *suite) settle(ctx context.Context, phase string) error {
 		if time.Since(start) > settleTimeout {
 			return fmt.Errorf("%s: %w", phase, err)
 		}
-		if err := pause.For(ctx, pollInterval); err != nil {
+		if err := sleep.For(ctx, pollInterval); err != nil {
 			return err
 		}
 	}
@@ -222,7 +222,7 @@ func (s *suite) waitFor(
 		if time.Since(start) > timeout || errors.Is(err, program.ErrExited) {
 			return fmt.Errorf("waiting until %s: gave up after %s: %w", condition, time.Since(start).Round(time.Second), err)
 		}
-		if err := pause.For(ctx, pollInterval/5); err != nil {
+		if err := sleep.For(ctx, pollInterval/5); err != nil {
 			return err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
@@ -78,7 +78,7 @@ func formatUsage(before, now map[string]resources) string {
 // measureIdle logs the usage of an idle fleet.
 func (s *suite) measureIdle(ctx context.Context) error {
 	before := s.resourcesByKind()
-	if err := pause.For(ctx, idleDuration); err != nil {
+	if err := sleep.For(ctx, idleDuration); err != nil {
 		return err
 	}
 	size, err := s.database.size(ctx)

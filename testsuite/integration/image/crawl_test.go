@@ -18,8 +18,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubelab"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 const (
@@ -88,7 +88,7 @@ func startCrawl(t *testing.T, s *site, gateway *url.URL, api string) *crawl {
 
 func (c *client) run(ctx context.Context) {
 	defer c.transport.CloseIdleConnections()
-	for pause.For(ctx, thinkTime) == nil {
+	for sleep.For(ctx, thinkTime) == nil {
 		page := fmt.Sprintf("%s-%d", c.name, c.sent.Load())
 		if err := c.fetch(context.WithoutCancel(ctx), page); err != nil {
 			c.lost = append(c.lost, fmt.Errorf("%s: %s: %w", time.Now().Format(time.StampMilli), page, err))

@@ -14,9 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubelab"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 // pageTime is how long a page takes, so that requests are in flight whenever a Pod stops.
@@ -58,7 +58,7 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.visits[page]++
 		s.exits[exit] = true
 		s.mu.Unlock()
-		_ = pause.For(r.Context(), pageTime)
+		_ = sleep.For(r.Context(), pageTime)
 	}
 	_, _ = fmt.Fprintf(w, `{"ip": %q}`+"\n", exit)
 }

@@ -16,9 +16,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 )
 
@@ -229,7 +229,7 @@ func (s *suite) waitFor(ctx context.Context, label string, cond func(context.Con
 		if time.Since(start) > settleTimeout {
 			return fmt.Errorf("waiting until %s: timed out after %s", label, settleTimeout)
 		}
-		if err := pause.For(ctx, pollInterval); err != nil {
+		if err := sleep.For(ctx, pollInterval); err != nil {
 			return err
 		}
 	}

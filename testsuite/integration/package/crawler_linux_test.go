@@ -14,8 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 // crawler requests a site on the machine through the machine's gateway. It opens a connection for each request and
@@ -72,7 +72,7 @@ func (c *crawler) during(change func()) {
 				failures = append(failures, err)
 			}
 			requests.Add(1)
-			_ = pause.For(ctx, fleettest.Tick/5) // the loop's condition checks ctx
+			_ = sleep.For(ctx, fleettest.Tick/5) // the loop's condition checks ctx
 		}
 	}()
 	awaitMoreRequests := func() {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 // The fleet client gives an update or a query a few seconds, which a busy machine can exceed. The
@@ -20,7 +20,7 @@ import (
 func retry[T any](ctx context.Context, call func() (T, error)) (T, error) {
 	for deadline := time.Now().Add(waitFor); ; {
 		result, err := call()
-		if !errors.Is(err, fleet.ErrUnavailable) || time.Now().After(deadline) || pause.For(ctx, tick) != nil {
+		if !errors.Is(err, fleet.ErrUnavailable) || time.Now().After(deadline) || sleep.For(ctx, tick) != nil {
 			return result, err
 		}
 	}
