@@ -10,6 +10,8 @@ import (
 
 	"github.com/getkin/kin-openapi/openapi3"
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/testcache"
 )
 
 const openAPIBaseline = "testdata/openapi.yaml"
@@ -19,6 +21,7 @@ const openAPIBaseline = "testdata/openapi.yaml"
 // no existing setup can see, with the reason.
 func oasdiff(t *testing.T, document string) (string, error) {
 	t.Helper()
+	testcache.Disable()
 	out, err := exec.CommandContext(t.Context(), "../../bin/oasdiff", "breaking", openAPIBaseline, document,
 		"--fail-on", "WARN", "--severity-levels", "oasdiff-levels.txt", "--warn-ignore", "oasdiff-accepted.txt",
 	).CombinedOutput()

@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 		var err error
 		if bin, err = os.MkdirTemp("", "egressfleet-e2e-"); err == nil {
 			defer func() { _ = os.RemoveAll(bin) }()
-			err = build(bin)
+			err = fleettest.Install(context.Background(), bin, "./testsuite/gcefake/gcefaked")
 		}
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -31,20 +31,6 @@ func TestMain(m *testing.M) {
 		}
 		return m.Run()
 	}())
-}
-
-// build compiles the binaries into dir and links the Temporal CLI next to them, where the
-// CLI looks first.
-func build(dir string) error {
-	cli, err := devserver.CLI()
-	if err != nil {
-		return err
-	}
-	if err := os.Symlink(cli, filepath.Join(dir, "temporal")); err != nil {
-		return err
-	}
-	return fleettest.Build(context.Background(), dir,
-		fleettest.CLIPackage, fleettest.WorkerPackage, "./testsuite/gcefake/gcefaked")
 }
 
 // fixture is one installation with a local provider.

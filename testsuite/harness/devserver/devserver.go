@@ -17,6 +17,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testcache"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -82,7 +83,10 @@ func CLI() (string, error) {
 }
 
 // Root returns the module's root directory.
+//
+// Every suite finds its programs and their sources from here, so Root also keeps the calling test out of Go's cache.
 func Root() (string, error) {
+	testcache.Disable()
 	dir, err := os.Getwd()
 	for err == nil {
 		if _, statErr := os.Stat(filepath.Join(dir, "go.mod")); statErr == nil {

@@ -12,11 +12,7 @@
 package fleettest
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -57,31 +53,3 @@ func Port(t testing.TB) int {
 
 // LocalURL returns the HTTP base URL of a loopback port.
 func LocalURL(port int) string { return fmt.Sprintf("http://127.0.0.1:%d", port) }
-
-// The main packages of the two programs.
-const (
-	CLIPackage    = "./starter/egressfleet"
-	WorkerPackage = "./worker/egressfleet-worker"
-)
-
-// formerNames maps a main package to the name of its program in release 0.1.0.
-var formerNames = map[string]string{CLIPackage: "starter", WorkerPackage: "worker"}
-
-// Build compiles main packages into the existing directory dir, for suites that do not rely on
-// `make build`. Like that target, it links the programs' former names to them.
-func Build(ctx context.Context, dir string, packages ...string) (err error) {
-	args := append([]string{"build", "-ldflags=-s -w", "-o", dir}, packages...)
-	cmd := exec.CommandContext(ctx, "go", args...) //nolint:gosec // arguments come from the test
-	if cmd.Dir, err = devserver.Root(); err != nil {
-		return err
-	}
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("building %v: %w\n%s", packages, err, out)
-	}
-	for _, pkg := range packages {
-		if former, ok := formerNames[pkg]; ok {
-			err = errors.Join(err, os.Symlink(filepath.Base(pkg), filepath.Join(dir, former)))
-		}
-	}
-	return err
-}

@@ -1,0 +1,75 @@
+package fleettest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+)
+
+// The main packages of the two programs.
+const (
+	CLIPackage    = "./starter/egressfleet"
+	WorkerPackage = "./worker/egressfleet-worker"
+)
+
+// formerNames maps a main package to the name of its program in release 0.1.0.
+var formerNames = map[string]string{CLIPackage: "starter", WorkerPackage: "worker"}
+
+// Install builds the CLI, the worker and any further main packages into the existing directory dir. It links the
+// Temporal CLI next to them, where the CLI looks first.
+func Install(ctx context.Context, dir string, packages ...string) error {
+	temporal, err := devserver.CLI()
+	if err != nil {
+		return err
+	}
+	if err := os.Symlink(temporal, filepath.Join(dir, "temporal")); err != nil {
+		return err
+	}
+	return Build(ctx, dir, append([]string{CLIPackage, WorkerPackage}, packages...)...)
+}
+
+// Build compiles main packages into the existing directory dir. Like `make build`, it links the programs' former
+// names to them.
+//
+// Linking takes seconds, so Build starts from copies of the programs in bin/. The go command keeps a copy whose build
+// ID matches the sources and the flags, and replaces any other. Running bin/ itself would test an outdated program
+// under a bare `go test`, and a build during the test would change it.
+func Build(ctx context.Context, dir string, packages ...string) error {
+	root, err := devserver.Root()
+	if err != nil {
+		return err
+	}
+	for _, pkg := range packages {
+		built := filepath.Join(root, "bin", filepath.Base(pkg))
+		if _, err := os.Stat(built); err != nil {
+			continue
+		}
+		// A file that this process wrote might not be runnable at once; see program.WriteExecutable.
+		if err := runIn(ctx, root, "cp", built, dir); err != nil {
+			return err
+		}
+	}
+	if err := runIn(ctx, root, append([]string{"go", "build", "-o", dir}, packages...)...); err != nil {
+		return err
+	}
+	for _, pkg := range packages {
+		if former, ok := formerNames[pkg]; ok {
+			err = errors.Join(err, os.Symlink(filepath.Base(pkg), filepath.Join(dir, former)))
+		}
+	}
+	return err
+}
+
+func runIn(ctx context.Context, dir string, argv ...string) error {
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // arguments come from the test
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w\n%s", cmd, err, out)
+	}
+	return nil
+}
