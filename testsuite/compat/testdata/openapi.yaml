@@ -1068,6 +1068,28 @@ paths:
         '500': { $ref: '#/components/responses/Internal' }
         '503': { $ref: '#/components/responses/Unavailable' }
 
+  /v1/status:
+    get:
+      operationId: getStatus
+      x-scope: read
+      tags: [statistics]
+      summary: Tell whether the fleet is working
+      description: |
+        Returns a summary and the problems, worst first, each with its cause and the next step. It answers 200 also
+        while Temporal is down, which is then a problem. A restricted token gets only the problems of its own Pools,
+        proxies and traffic, and those of their providers. The gateway's port also serves this route, for itself alone.
+      responses:
+        '200':
+          description: The status.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/FleetStatus' }
+        '400': { $ref: '#/components/responses/Unreadable' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '429': { $ref: '#/components/responses/TooMany' }
+        '500': { $ref: '#/components/responses/Internal' }
+
   /v1/sites:
     get:
       operationId: listSites
@@ -1083,9 +1105,13 @@ paths:
           in: query
           description: Any host of a site. It limits `sites` to that site, and does not affect the other fields.
           schema: { type: string }
+        - name: proxy
+          in: query
+          description: A proxy as namespace/name. Every figure then covers only the traffic through it.
+          schema: { type: string }
         - name: order
           in: query
-          description: What comes first in each list; the most recent failures, the most requests or the most bytes.
+          description: What comes first in each list; pauses and the highest share of recent failures, the most requests or the most bytes.
           schema: { type: string, enum: [failures, requests, bytes], default: failures, x-go-type: string }
         - name: limit
           in: query
@@ -1101,10 +1127,85 @@ paths:
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
         '404':
-          description: This process has no gateway (`no-gateway`); ask a gateway's port.
+          description: This process has no gateway and knows of none (`no-gateway`); ask a gateway's port.
           content:
             application/problem+json:
               schema: { $ref: '#/components/schemas/Problem' }
+        '422': { $ref: '#/components/responses/Invalid' }
+        '429': { $ref: '#/components/responses/TooMany' }
+        '500': { $ref: '#/components/responses/Internal' }
+
+  /v1/sites/unpause:
+    post:
+      operationId: unpauseSite
+      x-scope: write
+      tags: [statistics]
+      summary: Lift the pause of a site
+      description: |
+        Ends the pause that a site has asked for with 429 or `Retry-After`, on every gateway. Its next refusal pauses
+        it again. A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
+        token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
+        learn of it only through Temporal.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/SiteSelector' }
+            example: { site: www.example.com }
+      responses:
+        '200':
+          description: What was lifted.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Unpaused' }
+        '400': { $ref: '#/components/responses/Unreadable' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/NoGateway' }
+        '408': { $ref: '#/components/responses/TooSlow' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/WrongType' }
+        '422': { $ref: '#/components/responses/Invalid' }
+        '429': { $ref: '#/components/responses/TooMany' }
+        '500': { $ref: '#/components/responses/Internal' }
+
+  /v1/requests:
+    get:
+      operationId: listRequests
+      x-scope: read
+      tags: [statistics]
+      summary: List the latest requests
+      description: |
+        Returns what became of the latest thousand requests of the gateways' clients, without their paths, queries
+        and headers. The gateway's port also serves this route, for itself alone. The scope `gateway` suffices.
+        A token that is restricted or lacks the scope `read` gets only its own requests.
+      parameters:
+        - name: site
+          in: query
+          description: Any host of a site. Only the requests to that site are listed.
+          schema: { type: string }
+        - name: failed
+          in: query
+          description: Only the requests that failed.
+          schema: { type: boolean }
+        - name: after
+          in: query
+          description: The `cursor` of an earlier response. Only newer requests are listed.
+          schema: { type: string }
+        - name: limit
+          in: query
+          description: How many of the latest requests to list; with `after`, of each gateway. The default, also for 0, is 1000.
+          schema: { type: integer, minimum: 0, maximum: 1000 }
+      responses:
+        '200':
+          description: The requests, oldest first.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/GatewayRequestList' }
+        '400': { $ref: '#/components/responses/Unreadable' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/NoGateway' }
         '422': { $ref: '#/components/responses/Invalid' }
         '429': { $ref: '#/components/responses/TooMany' }
         '500': { $ref: '#/components/responses/Internal' }
@@ -1457,6 +1558,11 @@ components:
             value: europe-west1-b
     NotFound:
       description: The proxy or Pool does not exist (`not-found`).
+      content:
+        application/problem+json:
+          schema: { $ref: '#/components/schemas/Problem' }
+    NoGateway:
+      description: This process has no gateway and knows of none (`no-gateway`); ask a gateway's port.
       content:
         application/problem+json:
           schema: { $ref: '#/components/schemas/Problem' }
@@ -1925,7 +2031,7 @@ components:
             Of a proxy: `Provisioned`, `Healthy`, `Held`, `Deleting`, `OpenProxy`, `Adopted`, `ReplacementPending`,
             `ReplacementStopped`, or `Retiring` on a member that waits for its Pool to replace it. Of a Pool:
             `Available`, `Progressing`, `Stalled`, `SpreadDegraded`, `MembersStranded`, `MaxAgeExceeded`, `CertificateExpiring`,
-            `ExitsReused`, `ExitsBanned`, `Idle` or `Deleting`. More may be added.
+            `MembersUnverified`, `ExitsReused`, `ExitsBanned`, `Idle` or `Deleting`. More may be added.
           example: Provisioned
         status: { $ref: '#/components/schemas/ConditionStatus' }
         reason:
@@ -2226,7 +2332,7 @@ components:
         nextRotationAt:
           type: string
           format: date-time
-          description: When the next member is replaced for its age.
+          description: When the next member is due for replacement because of its age. It may then have to wait for room.
         spread:
           type: array
           description: One item for each spread entry, or one for the template if there is no spread.
@@ -2341,7 +2447,7 @@ components:
           description: The site's host name, without scheme or port. A ban includes subdomains.
         kind:
           type: string
-          enum: [banned, captcha, timeout, slow, rateLimited, denied]
+          enum: [banned, captcha, timeout, slow, rateLimited, denied, siteError]
         retryAfter:
           type: number
           minimum: 0
@@ -2350,7 +2456,7 @@ components:
           type: integer
           minimum: 0
           maximum: 10000
-          description: With `denied`, the number of refusals. The default is 1.
+          description: With `denied` or `siteError`, the number of requests. The default is 1.
         egressIP:
           type: string
           description: |
@@ -2393,12 +2499,74 @@ components:
       x-go-type: v1.Reported
       x-go-type-import: *v1
 
+    FleetStatus:
+      type: object
+      description: Whether the fleet is working, as far as the token may see it. Fields may be added.
+      required: [at, pools, proxies, readyProxies, stale, problems]
+      properties:
+        at: { type: string, format: date-time }
+        proxyURL: { type: string, description: "The gateway's URL, without a login." }
+        pools:
+          type: array
+          items: { $ref: '#/components/schemas/PoolSummary' }
+        proxies: { type: integer, description: 'Those that are not being deleted, including members.' }
+        readyProxies: { type: integer }
+        stale: { type: boolean, description: The Pools and proxies are out of date or unknown. A problem says why. }
+        traffic: { $ref: '#/components/schemas/Traffic' }
+        gateways:
+          type: array
+          items: { $ref: '#/components/schemas/Gateway' }
+        monthlyCost: { type: string, description: 'An estimate for the instances, in words.' }
+        budgets:
+          type: array
+          items: { $ref: '#/components/schemas/Budget' }
+        limits: { $ref: '#/components/schemas/SiteLimits' }
+        problems:
+          type: array
+          description: Worst first. All is well if there is none.
+          items: { $ref: '#/components/schemas/FleetProblem' }
+      x-go-type: v1.FleetStatus
+      x-go-type-import: *v1
+
+    PoolSummary:
+      type: object
+      description: A Pool in the status of the fleet.
+      required: [namespace, name, phase, readyReplicas, desiredReplicas]
+      properties:
+        namespace: { type: string }
+        name: { type: string }
+        phase: { type: string, description: The phase of the Pool. }
+        readyReplicas: { type: integer }
+        desiredReplicas: { type: integer }
+      x-go-type: v1.PoolSummary
+      x-go-type-import: *v1
+
+    FleetProblem:
+      type: object
+      description: Something that is wrong. Programs should read `severity`, `kind` and the subject; the texts may change.
+      required: [severity, kind, summary, cause, next]
+      properties:
+        severity: { type: string, description: '`critical`, or `warning` if the crawl goes on.' }
+        kind: { type: string, description: 'One word, such as `SitePaused`. More may be added.' }
+        summary: { type: string, description: What is wrong. }
+        cause: { type: string }
+        next: { type: string, description: The step that fixes it. }
+        since: { type: string, format: date-time }
+        pool: { type: string, description: 'The Pool that it is about, as namespace/name.' }
+        proxy: { type: string, description: 'The proxy that it is about, as namespace/name.' }
+        provider: { type: string }
+        site: { type: string }
+        token: { type: string, description: The name of the token that it is about. }
+        gateway: { type: string }
+      x-go-type: v1.FleetProblem
+      x-go-type-import: *v1
+
     Statistics:
       type: object
-      description: The traffic that one gateway process has carried. Fields may be added.
+      description: The traffic that the gateways have carried. Fields may be added.
       required: [since, total, sites, exits, tokens, siteCount, forgottenRequests]
       properties:
-        since: { type: string, format: date-time, description: When the gateway started. }
+        since: { type: string, format: date-time, description: When counting began. }
         token: { type: string, description: Set if every figure covers only the traffic of this token. }
         total: { $ref: '#/components/schemas/Traffic' }
         sites:
@@ -2415,7 +2583,147 @@ components:
           type: integer
           format: int64
           description: The requests in the total whose sites have made room for others.
+        providerBytes:
+          type: object
+          description: The bytes of the total by provider. Those of list entries have the empty key.
+          additionalProperties: { type: integer, format: int64 }
+        ejected:
+          type: array
+          description: The exits that a gateway has stopped using for every site because they fail, up to the limit.
+          items: { $ref: '#/components/schemas/ExitState' }
+        history: { $ref: '#/components/schemas/TrafficHistory' }
+        gateways:
+          type: array
+          items: { $ref: '#/components/schemas/Gateway' }
+        budgets:
+          type: array
+          description: |
+            Every budget. If `token` is set, only that token's, and those that stop a provider which it may use.
+          items: { $ref: '#/components/schemas/Budget' }
+        limits: { $ref: '#/components/schemas/SiteLimits' }
+        unreachablePeers:
+          type: array
+          description: The gateways with which another one should share limits, but cannot. Absent if `token` is set.
+          items: { $ref: '#/components/schemas/Gateway' }
+        signing: { $ref: '#/components/schemas/Signing' }
       x-go-type: v1.Statistics
+      x-go-type-import: *v1
+
+    Signing:
+      type: object
+      description: What is wrong with the signatures of Web Bot Auth. Absent if nothing is.
+      properties:
+        directoryError: { type: string, description: 'What is wrong with the published key directory, and the fix.' }
+        unverifiable:
+          type: boolean
+          description: That error keeps sites from verifying requests, or from trusting them.
+        unsigned:
+          type: array
+          description: The recent traffic that went unsigned although its site's rule has `sign`, the latest first.
+          items: { $ref: '#/components/schemas/UnsignedTraffic' }
+      x-go-type: v1.Signing
+      x-go-type-import: *v1
+
+    UnsignedTraffic:
+      type: object
+      description: The requests of one token to one host that were not signed for one reason.
+      required: [host, token, reason, lastAt]
+      properties:
+        host: { type: string }
+        token: { type: string }
+        reason: { type: string, description: '`tunnel`, `plainHTTP` or `token`. More may be added.' }
+        lastAt: { type: string, format: date-time }
+      x-go-type: v1.UnsignedTraffic
+      x-go-type-import: *v1
+
+    Budget:
+      type: object
+      description: An entry of `gateway.budgets` with its usage. It has either `provider` or `token`.
+      required: [per, bytes, usedBytes, resetsAt, state]
+      properties:
+        provider: { type: string, description: '`static` is the list of upstreams.' }
+        token: { type: string, description: The token's name. }
+        per: { type: string, description: '`day` or `month`.' }
+        bytes: { type: integer, format: int64, description: The limit. }
+        usedBytes: { type: integer, format: int64, description: 'In this period, by all gateways.' }
+        resetsAt: { type: string, format: date-time }
+        state:
+          type: string
+          description: '`ok`, `warning` from 80%, `spent`, or `unknown`, which stops traffic as `spent` does.'
+        loading:
+          type: boolean
+          description: The usage is unknown only because the gateway has just started. Requests wait for it.
+        error: { type: string, description: 'What is wrong, such as usage that cannot be saved, and the fix.' }
+        cost:
+          type: object
+          description: The estimated cost of `usedBytes` by currency, if the provider's price is known.
+          additionalProperties: { type: number }
+      x-go-type: v1.Budget
+      x-go-type-import: *v1
+
+    SiteLimits:
+      type: object
+      description: A summary of what `gateway.sites` forbids or shares. Fields may be added.
+      properties:
+        deniedSites: { type: integer, description: 'The rules with `deny`, apart from that for `*`.' }
+        deniesByDefault: { type: boolean, description: 'The rule for `*` has `deny`.' }
+        exitRules: { type: integer, description: 'The rules that have or inherit `exits`.' }
+        robotsAgent:
+          type: string
+          description: The name for which robots.txt is read, or `*`. Absent if no rule obeys robots.txt.
+        sharedRate: { type: boolean, description: 'The setting `gateway.sharedRate`.' }
+        signedAs: { type: string, description: 'The setting `gateway.identity.directory`. Absent if no rule has `sign`.' }
+      x-go-type: v1.SiteLimits
+      x-go-type-import: *v1
+
+    RobotsFile:
+      type: object
+      description: What the gateway knows of the robots.txt of one origin.
+      required: [origin, fetchedAt]
+      properties:
+        origin: { type: string, description: 'Such as `https://shop.example`.' }
+        fetchedAt: { type: string, format: date-time }
+        delaySeconds: { type: number, description: Its Crawl-delay. }
+        disallowsAll: { type: boolean, description: No page may be fetched. }
+        error:
+          type: string
+          description: Why the latest fetch failed. Unless an earlier copy is in use, `disallowsAll` is then set.
+      x-go-type: v1.RobotsFile
+      x-go-type-import: *v1
+
+    Gateway:
+      type: object
+      description: A gateway process that was asked. The response leaves out one that has an `error`.
+      required: [name]
+      properties:
+        name: { type: string, description: 'Its host:port.' }
+        error: { type: string, description: Why it did not answer. }
+      x-go-type: v1.Gateway
+      x-go-type-import: *v1
+
+    TrafficHistory:
+      type: object
+      description: The last 24 hours of the selected site or proxy, or else of the total.
+      required: [stepSeconds, points]
+      properties:
+        stepSeconds: { type: integer }
+        points:
+          type: array
+          description: The steps with traffic, oldest first. The last may still be being counted.
+          items: { $ref: '#/components/schemas/TrafficPoint' }
+      x-go-type: v1.TrafficHistory
+      x-go-type-import: *v1
+
+    TrafficPoint:
+      type: object
+      description: The traffic of one step.
+      required: [at, requests, failures, bytes]
+      properties:
+        at: { type: string, format: date-time, description: When the step began. }
+        requests: { type: integer, format: int64 }
+        failures: { type: integer, format: int64 }
+        bytes: { type: integer, format: int64, description: In both directions. }
+      x-go-type: v1.TrafficPoint
       x-go-type-import: *v1
 
     Traffic:
@@ -2432,6 +2740,10 @@ components:
           type: object
           description: Failed requests by cause, which is `denied`, `rateLimited`, `siteError`, `exitError` or `notSent`.
           additionalProperties: { type: integer, format: int64 }
+        statuses:
+          type: object
+          description: The site's responses by their status, such as `200`. A tunnel hides most of its own.
+          additionalProperties: { type: integer, format: int64 }
         cause: { type: string, description: "The most frequent among the latest failures, if any is recent." }
         recentRequests:
           type: array
@@ -2442,6 +2754,16 @@ components:
           description: The failures in the same steps.
           items: { type: integer, format: int64 }
         failingSince: { type: string, format: date-time, description: When the current run of failures began. }
+        refusals:
+          type: object
+          description: |
+            What a rule did not allow, by `deny`, `sites`, `exits`, `robots` or `budget`. More may be added.
+            A refusal is neither a request nor a failure.
+          additionalProperties: { type: integer, format: int64 }
+        lastRefusals:
+          type: object
+          description: The time of each rule's latest refusal, if that was in the last 10 minutes.
+          additionalProperties: { type: string, format: date-time }
         medianSeconds:
           type: number
           description: The time until the latest responses began or tunnels opened. Absent if there were none.
@@ -2466,7 +2788,115 @@ components:
         exits:
           type: array
           items: { $ref: '#/components/schemas/Traffic' }
+        pausedUntil: { type: string, format: date-time, description: Set while the site is paused at its own request. }
+        rate: { type: number, description: The requests a second that were sent in about the last minute. }
+        rateLimit:
+          type: number
+          description: The requests a second that its rule, or the slowdown after a pause, allows now.
+        rateLimitShared: { type: boolean, description: 'The gateways keep `rateLimit` together.' }
+        denied: { type: boolean, description: "The site's rule has `deny`." }
+        exitSelector: { type: string, description: "The `exits` of the site's rule, such as `pool-fixed`." }
+        signed: { type: boolean, description: "The site's rule has `sign`." }
+        robots:
+          type: array
+          description: Up to 10 of the site's robots.txt files that the gateway obeys, the strictest first.
+          items: { $ref: '#/components/schemas/RobotsFile' }
+        exitStates:
+          type: array
+          description: Every exit that the token may use. It is set only if the parameter `site` is.
+          items: { $ref: '#/components/schemas/ExitState' }
       x-go-type: v1.SiteTraffic
+      x-go-type-import: *v1
+
+    ExitState:
+      type: object
+      description: Whether the gateway uses an exit for a site.
+      required: [name]
+      properties:
+        name: { type: string, description: "An egress IP or a list entry's ID. Empty for a proxy without an address." }
+        proxy: { type: string, description: 'For an exit of the fleet, its proxy as namespace/name.' }
+        reason: { type: string, description: 'One word for why the exit is not used. Absent if it is in use.' }
+        message: { type: string, description: The reason as a short phrase. }
+        until: { type: string, format: date-time, description: 'When the reason ends by itself, if that is known.' }
+      x-go-type: v1.ExitState
+      x-go-type-import: *v1
+
+    SiteSelector:
+      type: object
+      description: Names a site.
+      additionalProperties: false
+      required: [site]
+      properties:
+        site: { type: string, description: Any host of the site. }
+      x-go-type: v1.SiteSelector
+      x-go-type-import: *v1
+
+    Unpaused:
+      type: object
+      description: The result of lifting a pause.
+      required: [site, exits]
+      properties:
+        site: { type: string }
+        pausedUntil:
+          type: string
+          format: date-time
+          description: When the lifted pause would have ended. Absent if the site was not paused.
+        exits: { type: integer, description: The exits whose own pause for the site was lifted. }
+        gateways:
+          type: array
+          items: { $ref: '#/components/schemas/Gateway' }
+      x-go-type: v1.Unpaused
+      x-go-type-import: *v1
+
+    GatewayRequestList:
+      type: object
+      description: The latest requests of the gateways' clients.
+      required: [items, cursor]
+      properties:
+        items:
+          type: array
+          items: { $ref: '#/components/schemas/GatewayRequest' }
+        cursor: { type: string, description: 'Given as `after`, it selects the requests that follow this list.' }
+        missed: { type: boolean, description: Requests that followed `after` may have been dropped. }
+        token: { type: string, description: Set if the list has only the requests of this token. }
+        gateways:
+          type: array
+          items: { $ref: '#/components/schemas/Gateway' }
+      x-go-type: v1.GatewayRequestList
+      x-go-type-import: *v1
+
+    GatewayRequest:
+      type: object
+      description: What became of a client's request or tunnel. Fields may be added.
+      required: [at, failed, attempts, waitSeconds, seconds]
+      properties:
+        at: { type: string, format: date-time, description: When it arrived. }
+        token: { type: string, description: The name of the client's token. }
+        host: { type: string }
+        tunnel: { type: boolean, description: 'CONNECT or SOCKS5, whose status says only whether the tunnel opened.' }
+        status: { type: integer, description: 'What the client got. Absent if it left first.' }
+        failed: { type: boolean }
+        error: { type: string, description: Why the gateway answered in place of the site. }
+        rule: { type: string, description: 'The rule that refused it, as in `refusals`. `failed` is then true.' }
+        attempts:
+          type: array
+          description: The exits that were tried, in order.
+          items: { $ref: '#/components/schemas/Attempt' }
+        waitSeconds: { type: number, description: 'The time spent waiting for a limit, a pause or a Pool.' }
+        seconds: { type: number, description: 'The time until the response began, including the wait.' }
+        gateway: { type: string, description: 'The gateway that took it, if there are several.' }
+      x-go-type: v1.GatewayRequest
+      x-go-type-import: *v1
+
+    Attempt:
+      type: object
+      description: One try through an exit.
+      required: [exit]
+      properties:
+        exit: { type: string, description: "An egress IP or a list entry's ID." }
+        proxy: { type: string, description: 'For an exit of the fleet, its proxy as namespace/name.' }
+        error: { type: string, description: Why it failed. }
+      x-go-type: v1.Attempt
       x-go-type-import: *v1
 
     Ban:
