@@ -31,13 +31,17 @@ type Server struct {
 // noVersionCheck is the dynamic setting that keeps a server from contacting Temporal's makers.
 const noVersionCheck = "frontend.enableServerVersionCheck=false"
 
+// cacheAttributes is the dynamic setting that turns on the cache of search attributes, as `up` does. Without it the
+// server reads its database again for every row that it lists.
+const cacheAttributes = "system.forceSearchAttributesCacheRefreshOnRead=false"
+
 // Start starts a server with the fleet's search attributes registered. args are passed to
 // `temporal server start-dev`. The caller must call Stop.
 func Start(ctx context.Context, args ...string) (*Server, error) {
 	return start(ctx, append(searchAttributeFlags(), args...))
 }
 
-// StartBare is like Start but registers no search attributes.
+// StartBare is like Start but registers no search attributes, and does not cache them.
 func StartBare(ctx context.Context) (*Server, error) { return start(ctx, nil) }
 
 func start(ctx context.Context, args []string) (*Server, error) {
@@ -111,7 +115,8 @@ func (nopLogger) Info(string, ...any)  {}
 func (nopLogger) Warn(string, ...any)  {}
 func (nopLogger) Error(string, ...any) {}
 
-func searchAttributeFlags() (args []string) {
+func searchAttributeFlags() []string {
+	args := []string{"--dynamic-config-value", cacheAttributes}
 	for _, key := range proxy.SearchAttributes() {
 		args = append(args, "--search-attribute", key.GetName()+"="+key.GetValueType().String())
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,7 +19,6 @@ import (
 	adoptionact "github.com/egressfleet/egressfleet/activities/adoption"
 	"github.com/egressfleet/egressfleet/activities/ownership"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/providers"
@@ -36,14 +36,10 @@ const sentinel = "#cloud-config\npassword: hunter2\n"
 func (g *gcFixture) loseDatabase(stop func()) {
 	g.t.Helper()
 	stop()
-	g.namespace = g.newNamespace()
-	g.connect(codec.Options{})
+	g.isolate()
 	g.Client = fleet.New(g.temporal, g.name, fleet.WithTaskQueue(g.queue), fleet.WithDataConverter(g.keys.DataConverter()))
 	g.owners = &faultyOwners{Client: g.Client}
 	g.activities = g.sweepActivities()
-	require.Eventually(g.t, func() bool {
-		return g.EnsureSearchAttributes(g.t.Context(), g.namespace) == nil
-	}, waitFor, tick)
 	require.Eventually(g.t, func() bool { // a new namespace takes time to propagate
 		return g.EnsureInstallation(g.t.Context()) == nil
 	}, waitFor, tick)
@@ -124,8 +120,12 @@ func (g *gcFixture) awaitAllRunning(n int) map[string]string {
 	return identities
 }
 
+// The default is more than two adoptions look up or start at once, and includes each variant of plantUnowned. Hundreds
+// would slow down the other tests on the server, so `make test-adoption` runs those alone.
+var adoptedFleetSize = flag.Int("adopt", 2*ownership.MaxConcurrentLookups+1, "the number of proxies to adopt")
+
 func TestAdopt_RecoversFromLostDatabase(t *testing.T) {
-	const n = 300
+	n := *adoptedFleetSize
 	g := newGCFixture(t)
 	g.mountSecret()
 	before := g.plantUnowned(n)

@@ -76,15 +76,8 @@ func (d keyDir) subset(t *testing.T, ids ...string) keyDir {
 func newEncryptedFixture(t *testing.T, keys keyDir) *fixture {
 	t.Helper()
 	fx := newFixture(t, fastTiming())
-	fx.namespace = fx.newNamespace()
-	require.Eventually(t, func() bool {
-		return fx.EnsureSearchAttributes(t.Context(), fx.namespace) == nil
-	}, waitFor, tick)
+	fx.isolate()
 	fx.useKeys(keys)
-	require.Eventually(t, func() bool {
-		_, err := fx.List(t.Context(), "") // a new namespace takes time to propagate
-		return err == nil
-	}, waitFor, tick)
 	return fx
 }
 

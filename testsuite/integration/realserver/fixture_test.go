@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/history/v1"
@@ -129,6 +130,20 @@ func (fx *fixture) newNamespace() string {
 	})
 	require.NoError(fx.t, err)
 	return namespace
+}
+
+// isolate moves the fixture to a new namespace. Other tests then do not list its workflows, nor it theirs.
+func (fx *fixture) isolate() {
+	fx.t.Helper()
+	fx.namespace = fx.newNamespace()
+	fx.connect(codec.Options{})
+	require.EventuallyWithT(fx.t, func(c *assert.CollectT) {
+		require.NoError(c, fx.EnsureSearchAttributes(fx.t.Context(), fx.namespace))
+		// The attributes take time to propagate too.
+		query := &workflowservice.CountWorkflowExecutionsRequest{Query: proxy.ChangedSince(time.Now())}
+		_, err := fx.temporal.CountWorkflow(fx.t.Context(), query)
+		require.NoError(c, err)
+	}, waitFor, tick)
 }
 
 // connect replaces the clients with ones that use the given codec options.

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -23,6 +24,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/workflows/installation"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -188,6 +190,22 @@ func TestList_FiltersByNamespace(t *testing.T) {
 		list, err := fx.List(t.Context(), namespace)
 		return err == nil && len(list) == 0
 	}, waitFor, tick)
+}
+
+func TestList_ReadsEveryPage(t *testing.T) {
+	const n = visibility.PageSize + 1
+	fx := newFixture(t, fastTiming())
+	fx.isolate()
+	for i := range n { // no worker runs them, which keeps them cheap
+		name := "p" + strconv.Itoa(i)
+		require.NoError(t, fx.Adopt(t.Context(), fleet.Marked{
+			Provider: "fake", ID: name, UID: fakeUID(name), Owner: "default/" + name, SpecMark: proxy.SpecMark(spec, ""),
+		}))
+	}
+	require.Eventually(t, func() bool {
+		all, err := fx.List(t.Context(), "")
+		return err == nil && len(all) == n
+	}, waitFor, 5*tick)
 }
 
 // Inline user data is stored in history, but not in memos, search attributes or responses.

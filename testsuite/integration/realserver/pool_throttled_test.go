@@ -1,15 +1,19 @@
 package realserver
 
 import (
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.temporal.io/api/workflow/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 // startThrottled starts a worker with an empty cache, half of whose Visibility calls are refused.
@@ -26,20 +30,43 @@ func (p *poolFixture) startThrottled(calls *atomic.Int64) (stop func()) {
 	return p.start()
 }
 
+// countWaitingMembers returns the number of running members that have nothing to do but poll.
+func (p *poolFixture) countWaitingMembers() (n int) {
+	for _, member := range p.members() {
+		id := proxy.WorkflowID(member.Metadata.Namespace, member.Metadata.Name)
+		described, err := p.temporal.DescribeWorkflow(p.t.Context(), id, "")
+		if err != nil || member.Status.Phase != v1.PhaseRunning {
+			continue
+		}
+		pending := described.RawResponse.PendingActivities
+		isFirstAttempt := func(a *workflow.PendingActivityInfo) bool { return a.Attempt == 1 }
+		if len(pending) > 0 && !slices.ContainsFunc(pending, isFirstAttempt) {
+			n++
+		}
+	}
+	return n
+}
+
 func TestPool_RotatesAcrossRestartWhileVisibilityIsThrottled(t *testing.T) {
-	p := newPoolFixture(t, 2)
+	fx := newFixture(t, fastTiming())
+	fx.isolate() // or each scan would read the proxies of other tests, and RenewPools would reach their Pools
+	p := poolOn(fx, 2)
 	var calls atomic.Int64
 	stop := p.startThrottled(&calls)
 	p.applyPool()
 	p.awaitComplete()
 	p.portsClosed.Store(true) // holds the rotation at its first new member
 	p.rotate("rotate")
-	require.Eventually(t, func() bool { return len(p.backend.Instances()) == 3 }, waitFor, tick)
+	// A worker that stops drops the tasks that are on their way to it, and Temporal repeats those only after a
+	// timeout. The tasks of a member that is starting follow each other closely, so let it finish.
+	require.Eventually(t, func() bool { return p.countWaitingMembers() == 3 }, waitFor, tick)
 	stop()
 
 	calls.Store(0)
 	p.portsClosed.Store(false)
 	p.startThrottled(&calls)
+	// The real worker does this when it starts, because a Pool's dropped watch times out only after 40 seconds or more.
+	require.NoError(t, fleet.MembersOf(p.Client).RenewPools(t.Context()))
 	require.Equal(t, 2, p.awaitComplete().Status.UpdatedReplicas)
 	require.Positive(t, calls.Load())
 	require.Equal(t, 4, p.creates())
