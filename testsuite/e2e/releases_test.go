@@ -26,6 +26,7 @@ const (
 	firstRelease     = "0.1.0"
 	firstWithPools   = "0.2.0"
 	firstWithFolders = "0.2.0"
+	firstWithState   = "0.4.0" // of the gateway; also budgets, backups and restart
 )
 
 // release is a line of releasesFile.

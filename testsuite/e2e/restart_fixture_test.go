@@ -24,7 +24,8 @@ const (
 // supervisedFleet is a fleet folder whose programs a test can replace, and whose processes it can signal.
 type supervisedFleet struct {
 	folderFixture
-	up *fleettest.Process
+	up       *fleettest.Process
+	programs string // the directory of the real programs
 }
 
 func newSupervisedFleet(t *testing.T) *supervisedFleet {
@@ -35,21 +36,32 @@ func newSupervisedFleet(t *testing.T) *supervisedFleet {
 func newSupervisedFleetOf(t *testing.T, initArgs ...string) *supervisedFleet {
 	t.Helper()
 	f := &supervisedFleet{folderFixture: newFolderFixture(t, initArgs...)}
+	f.installRelease(bin)
+	return f
+}
+
+// installRelease installs the programs of a directory, over any earlier ones.
+func (f *supervisedFleet) installRelease(programs string) {
+	f.T.Helper()
+	if f.programs == "" {
+		dir, err := os.MkdirTemp(bin, "release-") // a hard link needs the same file system
+		require.NoError(f.T, err)
+		f.Bin = dir
+	}
+	f.programs = programs
 	// The CLI looks for the other programs beside its own file, so a symbolic link would not do.
-	dir, err := os.MkdirTemp(bin, "release-") //nolint:usetesting // a hard link needs the same file system
-	require.NoError(t, err)
-	require.NoError(t, os.Link(filepath.Join(bin, "egressfleet"), filepath.Join(dir, "starter")))
-	f.Bin = dir
+	cli := filepath.Join(f.Bin, "starter")
+	require.NoError(f.T, os.RemoveAll(cli))
+	require.NoError(f.T, os.Link(filepath.Join(programs, "egressfleet"), cli))
 	f.install(temporalProgram, "")
 	f.install(workerProgram, "")
-	return f
 }
 
 // install replaces a program with a script that runs first, and then the real program. A server notes its process ID.
 func (f *supervisedFleet) install(program, first string) {
 	f.T.Helper()
 	script := fmt.Sprintf("#!/bin/sh\ncase $1 in server|--config)\n%s\necho $$ >'%s';; esac\nexec '%s' \"$@\"\n",
-		first, f.Path(program+".pid"), filepath.Join(bin, program))
+		first, f.Path(program+".pid"), filepath.Join(f.programs, program))
 	path := filepath.Join(f.Bin, program)
 	require.NoError(f.T, os.WriteFile(path+".new", []byte(script), 0o700))
 	require.NoError(f.T, os.Rename(path+".new", path))
