@@ -11,15 +11,22 @@ PREFIX   ?= /usr/local
 DEST      = $(DESTDIR)$(patsubst ~%,$(HOME)%,$(PREFIX))
 # Packages with concurrent code, for the race detector. The planner has none, and its simulations take minutes under it.
 RACY      = $(filter-out %/internal/planner,$(shell go list ./providers/... ./workflows/... ./activities/... ./internal/... \
-	./testsuite/fake/... ./testsuite/providertest/... ./testsuite/toy/... ./api/server ./api/internal/... ./api/feedback))
+	./testsuite/fake/... ./testsuite/providertest/... ./testsuite/toy/... ./api/server ./api/internal/... ./api/feedback \
+	./worker/internal/lifecycle/...))
+# `make test-system` runs these packages and `make test` runs all others, so a new package cannot be left out.
+SYSTEM   := ./testsuite/e2e/... $(SUITES)/... ./testsuite/harness/... ./testsuite/bench/... ./testsuite/chaos/... ./tools/...
+QUICK     = $(filter-out $(shell go list -e -find $(SYSTEM)),$(shell go list -e -find ./...))
 # The slowest packages mostly wait, so they start first and get an extra job.
 SLOWEST  := $(SUITES)/realserver ./testsuite/e2e
 JOBS      = $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
+PARALLEL  = $(shell expr $(JOBS) + 1)
 STAMP     = $(shell git status >/dev/null 2>&1 && echo true || echo false)
 # All builds use the same flags, so that they share the build cache across targets and clones.
 export CGO_ENABLED ?= 0
 export GOFLAGS     := $(strip $(filter-out -trimpath,$(GOFLAGS)) -trimpath)
 
+# `make lint` includes go vet's checks. go test would repeat some for every package that an edit affects.
+TEST             = go test -vet=off -p $(JOBS) -timeout $(TIMEOUT)
 TEST_TOOLS       = go test -count=1 -tags=tools -timeout $(TIMEOUT)
 TEST_INTEGRATION = go test -count=1 -tags=integration -timeout $(INTEGRATION_TIMEOUT)
 
@@ -83,14 +90,17 @@ uninstall: ## remove the installed files from PREFIX; fleets and their folders s
 
 ##@ Check
 
-test: tool-temporal build ## run the unit, workflow, conformance, replay and end-to-end tests
-	go test -p $(JOBS) -timeout $(TIMEOUT) $(if $(filter ./...,$(PACKAGES)),$(SLOWEST)) $(PACKAGES)
+test: tool-temporal build ## run the unit, workflow, conformance and replay tests, and one fleet on the real programs
+	@$(TEST) $(if $(filter ./...,$(PACKAGES)),./testsuite/smoke $(QUICK),$(PACKAGES))
+
+test-system: tool-temporal build ## run the end-to-end tests, those on a real Temporal, and those of the tools
+	$(TEST) -count=1 -parallel $(PARALLEL) $(SLOWEST) $(SYSTEM)
 
 test-race: tool-temporal ## run the race detector (needs a C compiler)
-	CGO_ENABLED=1 go test -race -timeout $(TIMEOUT) $(RACY)
+	@CGO_ENABLED=1 $(TEST) -race $(RACY)
 
 lint: tool-lint ## run golangci-lint, workflowcheck and actionlint
-	bin/golangci-lint run $(PACKAGES)
+	bin/golangci-lint run $(LINT_FLAGS) $(PACKAGES)
 	bin/workflowcheck -config tools/lint/workflowcheck.yaml ./workflows/...
 	bin/actionlint
 
@@ -106,6 +116,10 @@ COMPAT := ./testsuite/compat ./api/access ./internal/config ./starter/internal/c
 compat: tool-oasdiff ## check compatibility with the last release
 	go test -count=1 -tags=tools -run '^TestCompat_' $(COMPAT)
 	go test -count=1 ./testsuite/replay
+
+# The part of compat that `make test` lacks, because it needs oasdiff.
+compat-openapi: tool-oasdiff
+	$(TEST_TOOLS) ./testsuite/compat
 
 replay-record: tool-temporal ## record histories of new workflow versions
 	go test $(SUITES)/realserver -count=1 -args -record
@@ -123,9 +137,13 @@ govulncheck: tool-vuln ## check dependencies against https://vuln.go.dev
 
 vet: vet-host vet-macos
 
+# The tags only add files, so one pass covers the code without them too.
 vet-host:
-	go vet $(PACKAGES)
 	go vet -tags=integration,tools $(PACKAGES)
+
+# golangci-lint runs go vet's checks, but reports nothing in generated files.
+vet-generated:
+	go vet $(sort $(dir $(addprefix ./,$(shell git grep -l '^// Code generated' -- '*.go'))))
 
 vet-macos:
 	@go build -o bin/vet ./tools/vet
@@ -243,6 +261,9 @@ test-droplets: TIMEOUT := 60m
 test-droplets: tool-temporal build ## create, rotate and delete a Pool of 100 within DigitalOcean's rate limits, on its fake
 	@$(need-linux)
 	$(TEST_TOOLS) -v -run '^TestDroplets_' $(SUITES)/clouds
+
+test-adoption: tool-temporal ## adopt 300 proxies after the loss of Temporal's database
+	$(TEST) -count=1 -run '^TestAdopt_RecoversFromLostDatabase$$' $(SUITES)/realserver -adopt 300
 
 test-outages: TIMEOUT := 45m
 test-outages: tool-temporal ## run Pools through the loss of a provider and of the worker

@@ -1,6 +1,6 @@
 # Shared by .ci/run and .ci/full.
 
-# Reuse compiled packages, but never cached test results. The gate runs go vet in full,
+# Reuse compiled packages, but never cached test results. The gate runs all of go vet's checks,
 # so go test need not analyse every dependency again.
 export GOFLAGS='-count=1 -vet=off'
 

@@ -1,0 +1,47 @@
+// Package smoke runs the product's main job once on the real programs. It is the only system test in `make test`, so
+// keep it short; others belong in testsuite/e2e.
+package smoke
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+)
+
+func TestFleet_CarriesRequestsFromInitToDown(t *testing.T) {
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		exit, _, _ := net.SplitHostPort(r.RemoteAddr)
+		_, _ = io.WriteString(w, exit)
+	}))
+	defer site.Close()
+
+	env := fleettest.New(t)
+	env.Bin = t.TempDir()
+	require.NoError(t, fleettest.Install(t.Context(), env.Bin))
+	env.ConfigureDev()
+	env.InstanceDir = env.Path("state/instances")
+	gatewayPort := fleettest.Port(t)
+	env.Setenv("EGRESSFLEET_GATEWAY_PORT", gatewayPort)
+
+	env.Run("egressfleet", "init", "--provider", "local")
+	freePort := fmt.Sprintf("port: %d", fleettest.Port(t))
+	env.Write("pool.yaml", strings.Replace(env.Read("pool.yaml"), "port: 3128", freePort, 1))
+	up := env.StartFleet("up")
+	require.Len(t, env.Instances(), 2)
+
+	gateway := fmt.Sprintf("http://pool-default:%s@127.0.0.1:%d", strings.TrimSpace(env.Read("token")), gatewayPort)
+	exit := fleettest.Fetch(t, gateway, site.URL, nil)
+	require.Contains(t, env.Run("egressfleet", "get", "-o", "json"), `"`+exit+`"`, "the site sees a proxy's address")
+
+	env.Run("egressfleet", "down")
+	require.NoError(t, up.Wait())
+	require.Empty(t, env.Instances())
+}
