@@ -124,6 +124,7 @@ gateway:
     - {token: admin, bytes: 1GB, per: month, resetDay: %[1]d}
     - {provider: local, bytes: 1GB, per: month, resetDay: %[1]d}
 `, resetDay))
+	f.edit("pool.yaml", "maxBans: 1", "maxBans: 0") // keeps the banned member
 	f.start()
 	f.pinned = f.stickyExits(f.site)
 	f.report(fmt.Sprintf(`{"proxy": %q, "domain": %q, "kind": "banned"}`, f.pinned[0], banningSite))
