@@ -369,7 +369,8 @@ func TestFolder_KeepsTrackOfRecordedInstallation(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, installation, c.installation)
 	require.Len(t, c.record.Files[0].Entries, 1)
-	require.ErrorContains(t, Clean(t.Context(), CleanOptions{Types: allTypes(), Dir: state.Root()}, io.Discard), "was not created by")
+	err = Clean(t.Context(), CleanOptions{Types: allTypes(), Dir: state.Root()}, io.Discard)
+	require.ErrorContains(t, err, "was not created by")
 }
 
 func TestDown_WaitsOutALongShutdownGrace(t *testing.T) {

@@ -20,10 +20,11 @@ func (f *Fleet) problems(ctx context.Context, auditor *audit.Auditor) []v1.Fleet
 	now := time.Now()
 	workerLog := f.state.Path(statedir.LogDir, statedir.WorkerLog)
 	temporalLog := f.state.Path(statedir.LogDir, statedir.ServerLog)
+	temporalDown := status.TemporalDown("", time.Time{}, "")
 	return slices.Concat(
 		f.storageProblems(),
 		processProblems(f.processes.WorkerHistory(), "The worker", workerLog, status.WorkerDown("", ""), now),
-		processProblems(f.processes.TemporalHistory(), "Temporal", temporalLog, status.TemporalDown("", time.Time{}, ""), now),
+		processProblems(f.processes.TemporalHistory(), "Temporal", temporalLog, temporalDown, now),
 		auditor.Problems(),
 		f.poolFile.problems(ctx, f.current.Load().temporal),
 	)
