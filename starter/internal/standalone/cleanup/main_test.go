@@ -16,6 +16,8 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == local.Command {
 		os.Exit(local.Main(os.Args[2:]))
 	}
+	// The runtime crashes if the first call of signal.Notify is in a synctest bubble.
+	child.CatchSIGPIPE()()
 	os.Exit(m.Run())
 }
 
