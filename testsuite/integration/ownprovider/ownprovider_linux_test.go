@@ -81,6 +81,7 @@ func TestOwnProvider_RunsAFleetAndLeavesNoInstance(t *testing.T) {
 
 	e.Run("egressfleet", "init", "crawl", "--provider", "local", "--health-target", site)
 	e.Dir = e.Path("crawl")
+	e.InstanceDir = e.Path("state/instances")
 	require.NotRegexp(t, `(?m)^ *fallbackTarget`, e.Read("egressfleet.yaml"), "no probe may leave this machine")
 	e.Write("pool.yaml", fmt.Sprintf(poolFile, startProxy(t)))
 	useBackend := func(dir string) {
