@@ -17,7 +17,8 @@ RACY      = $(filter-out %/internal/planner,$(shell go list ./providers/... ./wo
 SYSTEM   := ./testsuite/e2e/... $(SUITES)/... ./testsuite/harness/... ./testsuite/bench/... ./testsuite/chaos/... ./tools/...
 QUICK     = $(filter-out $(shell go list -e -find $(SYSTEM)),$(shell go list -e -find ./...))
 # The slowest packages mostly wait, so they start first and get an extra job.
-SLOWEST  := $(SUITES)/realserver ./testsuite/e2e
+QUICK_FIRST  := ./starter/internal/doctor ./testsuite/smoke
+SYSTEM_FIRST := $(SUITES)/realserver ./testsuite/e2e
 JOBS      = $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
 PARALLEL  = $(shell expr $(JOBS) + 1)
 STAMP     = $(shell git status >/dev/null 2>&1 && echo true || echo false)
@@ -91,10 +92,10 @@ uninstall: ## remove the installed files from PREFIX; fleets and their folders s
 ##@ Check
 
 test: tool-temporal build ## run the unit, workflow, conformance and replay tests, and one fleet on the real programs
-	@$(TEST) $(if $(filter ./...,$(PACKAGES)),./testsuite/smoke $(QUICK),$(PACKAGES))
+	@$(TEST) $(if $(filter ./...,$(PACKAGES)),$(QUICK_FIRST) $(QUICK),$(PACKAGES))
 
 test-system: tool-temporal build ## run the end-to-end tests, those on a real Temporal, and those of the tools
-	$(TEST) -count=1 -parallel $(PARALLEL) $(SLOWEST) $(SYSTEM)
+	$(TEST) -count=1 -parallel $(PARALLEL) $(SYSTEM_FIRST) $(SYSTEM)
 
 test-race: tool-temporal ## run the race detector (needs a C compiler)
 	@CGO_ENABLED=1 $(TEST) -race $(RACY)
