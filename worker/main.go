@@ -4,7 +4,8 @@ package main
 import (
 	"os"
 
-	"github.com/egressfleet/egressfleet/worker/internal/worker"
+	"github.com/egressfleet/egressfleet/providers/all"
+	"github.com/egressfleet/egressfleet/worker/workermain"
 )
 
-func main() { os.Exit(worker.Main()) }
+func main() { os.Exit(workermain.Main(all.Factories())) }

@@ -55,6 +55,7 @@ type Gateway struct {
 	dispatcher *dispatcher
 	tunnels    *tunnelHandler
 	plain      *plainHandler
+	routes     http.Handler // set by Run
 
 	stopping atomic.Bool
 	replaced chan struct{} // closed by HandOver
@@ -161,7 +162,10 @@ func (g *Gateway) isInUse(token string, u *upstream.Proxy) bool {
 
 // Run serves l until ctx is done. It then closes l, and gives active requests and tunnels Limits.ShutdownGrace to
 // finish. After HandOver, it also returns once the last client has left.
-func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
+//
+// routes, if not nil, serves the gateway's own paths under /v1/.
+func (g *Gateway) Run(ctx context.Context, l net.Listener, routes http.Handler) error {
+	g.routes = routes
 	// Requests and background work outlive ctx by the grace period.
 	base, abort := context.WithCancel(context.WithoutCancel(ctx))
 	clients := clientconn.NewListener(l, clientconn.Options{

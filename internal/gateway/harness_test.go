@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -41,6 +42,8 @@ const site = "shop.invalid"
 // lab is a gateway with its clients and upstreams.
 type lab struct {
 	*Gateway
+	ownRoutes http.Handler // may be nil
+
 	t         *testing.T
 	opts      Options
 	logs      output.Log
@@ -120,7 +123,7 @@ func (l *lab) start(upstreams ...*testUpstream) {
 	var err error
 	go func() {
 		defer close(l.stopped)
-		err = l.Run(ctx, listener)
+		err = l.Run(ctx, listener, l.ownRoutes)
 	}()
 	l.t.Cleanup(func() {
 		<-l.stopped

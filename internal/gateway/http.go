@@ -11,9 +11,9 @@ func (g *Gateway) serveHTTP(w http.ResponseWriter, req *http.Request) {
 	switch {
 	case req.Method == http.MethodConnect:
 		g.tunnels.serveConnect(w, req)
-	case !req.URL.IsAbs() && g.opts.Handler != nil && strings.HasPrefix(req.URL.Path, "/v1/"):
+	case !req.URL.IsAbs() && g.routes != nil && strings.HasPrefix(req.URL.Path, "/v1/"):
 		closeAfterResponse(w, g.settings.limits().HeaderTimeout)
-		g.opts.Handler.ServeHTTP(w, req)
+		g.routes.ServeHTTP(w, req)
 	default:
 		g.plain.serveProxyRequest(w, req)
 	}

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"log/slog"
-	"net/http"
 	"net/netip"
 	"time"
 
@@ -53,8 +52,6 @@ type Options struct {
 	Probe func(ctx context.Context, namespace, name string) error
 	// HealthTarget, if set, is the host:port to which list entries are probed in the background.
 	HealthTarget string
-	// Handler, if set, serves requests for the gateway's own paths under /v1/.
-	Handler http.Handler
 
 	// Settings are in force until the first call of Reconfigure.
 	Settings

@@ -39,7 +39,7 @@ func (l *lab) startWithPeer() (peer *lab) {
 			List:   peerlist.List{Entries: []string{"127.0.0.1:1", "127.0.0.1:2"}},
 			Ledger: each.opts.Ledger, Logger: each.opts.Logger, OnPeerRequest: UncountConnection, Dial: dial,
 		})
-		each.opts.Handler = each.opts.Peers.Handler(http.NotFoundHandler())
+		each.ownRoutes = each.opts.Peers.Handler(http.NotFoundHandler())
 		each.start(each.upstream("a", working))
 	}
 	close(started)

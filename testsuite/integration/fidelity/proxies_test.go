@@ -50,7 +50,7 @@ func interceptingGatewayTo(t *testing.T, upstream string, issuer *ca.Issuer, sit
 		Settings: gateway.Settings{Limits: gateway.DefaultLimits(), CA: issuer, SiteRoots: siteRoots},
 	})
 	l, done := listen(t), make(chan error, 1)
-	go func() { done <- g.Run(t.Context(), l) }()
+	go func() { done <- g.Run(t.Context(), l, nil) }()
 	t.Cleanup(func() { require.NoError(t, <-done) })
 	return l.Addr().String()
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
+	"github.com/egressfleet/egressfleet/worker/internal/gatewayrole"
+	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 )
 
 // RunFunc is the signature of Run, which tests replace.
@@ -28,7 +30,7 @@ func NewCommand(run RunFunc) *cobra.Command {
 		Version: telemetry.Version(), SilenceUsage: true, SilenceErrors: true,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usageError{fmt.Errorf("unknown command %q for %s; see %s --help", args[0], cmd.Name(), cmd.Name())}
+				return lifecycle.Usage(fmt.Errorf("unknown command %q for %s; see %s --help", args[0], cmd.Name(), cmd.Name()))
 			}
 			return nil
 		},
@@ -52,7 +54,7 @@ func NewCommand(run RunFunc) *cobra.Command {
 	root.Flags().StringVar(&file, "config", "", "configuration file, in YAML")
 	root.Flags().Bool("version", false, "print the version") // cobra's own would also take -v
 	config.AddFlags(root.Flags())
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
+	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return lifecycle.Usage(err) })
 	root.CompletionOptions.DisableDefaultCmd = true
 	root.AddCommand(newVersionCommand(), newConfigCommand(), newCheckCommand(), newReadyCommand())
 	return root
@@ -65,11 +67,11 @@ func loadAndRun(ctx context.Context, run RunFunc, opts Options) (err error) {
 	}
 	if text == nil {
 		if text, err = opts.Sources.ReadFile(); err != nil {
-			return usageError{err}
+			return lifecycle.Usage(err)
 		}
 	}
 	if opts.Version, err = opts.Sources.Parse(text); err != nil {
-		return usageError{err}
+		return lifecycle.Usage(err)
 	}
 	return run(ctx, opts.Version.Config, opts)
 }
@@ -81,10 +83,10 @@ func newCheckCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := config.Load(cmd.Flags(), file)
 			if err != nil {
-				return usageError{err}
+				return lifecycle.Usage(err)
 			}
-			if err := checkBudgetsOf(cmd.Context(), cfg); err != nil {
-				return usageError{err}
+			if err := gatewayrole.CheckBudgets(cfg); err != nil {
+				return lifecycle.Usage(err)
 			}
 			return nil
 		},

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 	"github.com/egressfleet/egressfleet/worker/internal/worker"
@@ -28,7 +29,9 @@ func runAPI(t *testing.T, cfg config.Config) (url string) {
 	cfg.API.Port = fleettest.Port(t)
 	out, done := new(output.Log), make(chan error, 1)
 	go func() {
-		done <- worker.Run(t.Context(), cfg, worker.Options{Log: out, Environment: emptyEnv(), DialTimeout: time.Hour})
+		done <- worker.Run(t.Context(), cfg, worker.Options{
+			Log: out, Factories: all.Factories(), Environment: emptyEnv(), DialTimeout: time.Hour,
+		})
 	}()
 	t.Cleanup(func() { assert.NoError(t, <-done, out) })
 	fleettest.Eventually(t, func() bool { return len(done) > 0 || fleettest.Listening(cfg.API.Address()) })

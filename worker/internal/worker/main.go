@@ -1,5 +1,7 @@
 // Package worker is the egressfleet server. Depending on its roles, it runs workflows and
 // activities, serves the API or the gateway, or checks for open proxies from an outside network.
+//
+// This package has only the command and the order of the start, which Run shows. Each role has a package beside it.
 package worker
 
 import (
@@ -13,8 +15,11 @@ import (
 	"syscall"
 
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
-	"github.com/egressfleet/egressfleet/internal/telemetry/stdlog"
+	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/providers/local"
+	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/worker/internal/heaplimit"
+	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 )
 
 // Exit codes.
@@ -25,23 +30,21 @@ const (
 )
 
 // Main runs the program with the process's arguments and returns its exit code.
-func Main() int {
+func Main(factories []registry.Factory) int {
 	if len(os.Args) > 1 && os.Args[1] == local.Command {
 		return local.Main(os.Args[2:]) // an instance of the local provider, not a worker
 	}
-	stdlog.SetOutput(log.Writer())
-	setMemoryLimit()
+	log.SetOutput(siteDataFilter{log.Writer()})
+	heaplimit.Set()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal kills the process
-	cmd := NewCommand(Run)
+	cmd := NewCommand(func(ctx context.Context, cfg config.Config, opts Options) error {
+		opts.Factories = factories
+		return Run(ctx, cfg, opts)
+	})
 	return ExitCode(os.Stderr, cmd.ExecuteContext(ctx))
 }
-
-// usageError reports an invalid command line or configuration.
-type usageError struct{ error }
-
-func (e usageError) Unwrap() error { return e.error }
 
 // ExitCode prints an error and returns the exit code for it.
 func ExitCode(w io.Writer, err error) int {
@@ -49,7 +52,7 @@ func ExitCode(w io.Writer, err error) int {
 		return exitOK
 	}
 	_, _ = fmt.Fprintf(plaintext.Writer{W: w}, "egressfleet-worker: %v\n", err)
-	if _, usage := errors.AsType[usageError](err); usage {
+	if _, usage := errors.AsType[lifecycle.UsageError](err); usage {
 		return exitUsage
 	}
 	return exitFailure

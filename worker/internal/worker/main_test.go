@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
+	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
@@ -33,7 +34,7 @@ const envRunMain = "TEST_RUN_WORKER_MAIN"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(envRunMain) != "" {
-		os.Exit(worker.Main())
+		os.Exit(worker.Main(all.Factories()))
 	}
 	os.Exit(m.Run())
 }

@@ -28,6 +28,11 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/providers/decorators"
+	"github.com/egressfleet/egressfleet/worker/internal/apirole"
+	"github.com/egressfleet/egressfleet/worker/internal/providerset"
+	"github.com/egressfleet/egressfleet/worker/internal/settingsfile"
+	"github.com/egressfleet/egressfleet/worker/internal/temporalconn"
+	"github.com/egressfleet/egressfleet/worker/internal/temporalrole"
 )
 
 //go:generate go test -count=1 -run ^TestMetricsReference_IsCurrent$ . -args -update
@@ -139,15 +144,15 @@ func kindOf(c prometheus.Collector, name string) string {
 func registered(t *testing.T) *catalogue {
 	t.Helper()
 	c := &catalogue{}
-	newReloadMetrics(c)
+	providerset.NewReloadMetrics(c)
 	decorators.NewMetrics(c)
 	gc.NewSweepMetrics(c)
 	health.NewMetrics(c)
-	countTargetFailures(c)
+	temporalrole.CountTargetFailures(c)
 	providercheck.NewMetrics(c)
 	openproxy.NewMetrics(c)
 	feedbackact.NewMetrics(c)
-	newLifecycleMetrics(c, client.MetricsNopHandler)
+	temporalconn.NewLifecycleMetrics(c, client.MetricsNopHandler)
 	log := slog.New(slog.DiscardHandler)
 	view := fleetview.New(fleet.New(nil, "test"), fleetview.Options{
 		Metrics: feedback.NewMetrics(c), Logger: log, Clock: fleetview.SystemClock{},
@@ -161,8 +166,8 @@ func registered(t *testing.T) *catalogue {
 		View: view, Bans: view.Bans(), List: list, Logger: log, Metrics: c,
 		Settings: gateway.Settings{Limits: gateway.DefaultLimits()},
 	})
-	newSettingsMetrics(c)
-	c.MustRegister(newScheduleMetrics(nil, nil))
+	settingsfile.NewGauges(c)
+	c.MustRegister(apirole.NewScheduleMetrics(nil, nil))
 	c.MustRegister(telemetry.NewBuildInfo())
 	return c
 }

@@ -1,7 +1,6 @@
 package worker_test
 
 import (
-	"context"
 	"encoding/json"
 	"net/http"
 	"os"
@@ -14,6 +13,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 	"github.com/egressfleet/egressfleet/worker/internal/worker"
 )
@@ -35,16 +35,22 @@ func serveProviders(t *testing.T, text string) *apiProcess {
 		cfg.ProvidersFile = s.file
 		s.write(text)
 	}
-	ctx, cancel := context.WithCancel(t.Context())
+	s.addrs = runUntilUp(t, cfg, s.log)
+	return s
+}
+
+// runUntilUp runs cfg until the test ends, and returns when the start is complete.
+func runUntilUp(t *testing.T, cfg config.Config, log *output.Log) worker.Addresses {
+	t.Helper()
 	up, done := make(chan worker.Addresses, 1), make(chan error, 1)
 	go func() {
-		done <- worker.Run(ctx, cfg, worker.Options{
-			Log: s.log, Environment: emptyEnv(), Up: func(a worker.Addresses) { up <- a },
+		defer close(up)
+		done <- worker.Run(t.Context(), cfg, worker.Options{
+			Log: log, Factories: all.Factories(), Environment: emptyEnv(), Up: func(a worker.Addresses) { up <- a },
 		})
 	}()
-	t.Cleanup(func() { cancel(); require.NoError(t, <-done) })
-	s.addrs = <-up
-	return s
+	t.Cleanup(func() { require.NoError(t, <-done) })
+	return <-up
 }
 
 // write replaces the providers file atomically.

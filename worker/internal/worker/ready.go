@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 )
 
 // readyTimeout is shorter than the usual health check timeouts.
@@ -25,7 +26,7 @@ func newReadyCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := config.Load(cmd.Flags(), file)
 			if err != nil {
-				return usageError{err}
+				return lifecycle.Usage(err)
 			}
 			return checkReady(cmd.Context(), cfg.Metrics)
 		},

@@ -1,0 +1,82 @@
+package gatewayrole
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/gateway"
+	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/budget"
+	"github.com/egressfleet/egressfleet/internal/gateway/descriptors"
+	"github.com/egressfleet/egressfleet/internal/gateway/peering"
+	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
+	"github.com/egressfleet/egressfleet/internal/secrets"
+)
+
+// fixedOptions returns the options that only a restart changes. id tells this gateway from every other.
+func fixedOptions(cfg config.Config, deps Deps, id string) (options gateway.Options, err error) {
+	g := cfg.Gateway
+	logins := &secrets.Store{Dir: cfg.SecretsDir, Getenv: os.Getenv}
+	ledger := budget.NewLedger(budget.Options{
+		Writer: id, InTemporal: deps.Fleet != nil, InFile: g.StateDir != "",
+		Logger: deps.Life.FileLog(), Metrics: deps.Metrics,
+	})
+	options = gateway.Options{
+		Bans:                deps.View.Bans,
+		Ledger:              ledger,
+		Directory:           botauth.NewWatch(deps.Log),
+		Tokens:              deps.Tokens,
+		AlwaysChallenge:     g.AlwaysChallenge,
+		ReadLogin:           logins.Login,
+		Descriptors:         descriptors.Limit(descriptorLimit()),
+		AllowPrivateTargets: g.AllowPrivateTargets,
+		AccessLog:           g.AccessLog,
+		Logger:              deps.Log,
+		Metrics:             deps.Metrics,
+	}
+	if len(g.Peers) > 0 {
+		options.Peers = peering.New(peering.Options{
+			List: peerlist.List{Entries: g.Peers}, CertificateFile: g.TLS.Certificate, Ledger: ledger, Logger: deps.Log,
+			OnPeerRequest: gateway.UncountConnection,
+		})
+	}
+	if deps.Fleet != nil {
+		options.View = deps.View.Fleet
+		options.Pools = deps.View.PoolUse
+		options.Probe = deps.Fleet.RequestProbe
+	}
+	if !deps.HealthTarget.IsZero() {
+		options.HealthTarget = deps.HealthTarget.Address()
+	}
+	options.List, err = openList(g, deps.Life.FileLog())
+	if err != nil {
+		return options, err
+	}
+	options.Sources, err = gatewaySources(g.Sources, deps.Tokens)
+	if err != nil {
+		return options, err
+	}
+	options.TLS, err = deps.Problems.ServerTLS(g.TLS, "gateway.tls", deps.Log)
+	return options, err
+}
+
+// gatewaySources checks that each source names a usable token. An unknown name is not quoted,
+// because it may be the token itself.
+func gatewaySources(configured []config.Source, tokens *access.File) ([]gateway.Source, error) {
+	sources := make([]gateway.Source, len(configured))
+	for i, s := range configured {
+		grant := tokens.Named(s.Token)
+		if grant == nil {
+			return nil, fmt.Errorf("gateway.sources: %s names no token in api.tokensFile; use the name of an entry there",
+				s.Prefix)
+		}
+		if !grant.May(access.ScopeGateway) {
+			return nil, fmt.Errorf("gateway.sources: token %q for %s lacks the scope %q; add it in api.tokensFile",
+				s.Token, s.Prefix, access.ScopeGateway)
+		}
+		sources[i] = gateway.Source{Prefix: s.Prefix, Token: s.Token}
+	}
+	return sources, nil
+}

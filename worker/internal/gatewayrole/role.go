@@ -1,0 +1,154 @@
+package gatewayrole
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/egressfleet/egressfleet/activities/probe"
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/server"
+	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/usagesync"
+	"github.com/egressfleet/egressfleet/internal/gateway"
+	"github.com/egressfleet/egressfleet/internal/gateway/peering"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
+	"github.com/egressfleet/egressfleet/internal/gateway/statestore"
+	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
+	"github.com/egressfleet/egressfleet/worker/internal/problems"
+	"github.com/egressfleet/egressfleet/worker/internal/providerset"
+	"github.com/egressfleet/egressfleet/worker/internal/settingsfile"
+	"github.com/egressfleet/egressfleet/worker/internal/sharedview"
+)
+
+// Deps are the dependencies of a Role.
+type Deps struct {
+	Life      *lifecycle.Process
+	Settings  settingsfile.Start
+	View      *sharedview.View
+	Fleet     *fleet.Client    // nil without Temporal
+	Tokens    *access.File     // nil disables authentication
+	Providers *providerset.Set // nil unless another role has built them
+	// HealthTarget, unless it is zero, is where the entries of the list are probed to.
+	HealthTarget probe.Target
+	// Routes has the options that the gateway's own routes share with the API.
+	Routes   server.Options
+	Problems *problems.List
+	Metrics  prometheus.Registerer
+	Log      *slog.Logger
+}
+
+// Role is a running gateway.
+type Role struct {
+	*liveSettings
+	cfg     config.Config
+	deps    Deps
+	id      string
+	address string
+	gateway *gateway.Gateway
+	list    *proxylist.File // may be nil
+	ended   chan struct{}
+	state   atomic.Pointer[statestore.Store] // nil before RestoreState, and without gateway.stateDir
+}
+
+// New starts a gateway.
+func New(ctx context.Context, cfg config.Config, deps Deps) (*Role, error) {
+	id := newGatewayID()
+	options, err := fixedOptions(cfg, deps, id) //nolint:contextcheck // reads local files
+	if err != nil {
+		return nil, lifecycle.Usage(err)
+	}
+	names := budgetNames{cfg: cfg, tokens: deps.Tokens, providers: deps.Providers}
+	settings := &liveSettings{names: names, log: deps.Log}
+	options.Settings, err = settings.first(deps.Settings)
+	if err != nil {
+		return nil, lifecycle.Usage(err)
+	}
+	if dir := cfg.Gateway.StateDir; dir != "" {
+		if err := statestore.Prepare(dir); err != nil {
+			return nil, lifecycle.Usage(fmt.Errorf("gateway.stateDir: %w", err))
+		}
+	}
+	l, err := deps.Life.ListenGateway(ctx, cfg.Gateway.Listen)
+	if err != nil {
+		return nil, err
+	}
+	r := &Role{
+		liveSettings: settings,
+		cfg:          cfg,
+		deps:         deps,
+		id:           id,
+		address:      l.Addr().String(),
+		gateway:      gateway.New(options),
+		list:         options.List,
+		ended:        make(chan struct{}),
+	}
+	deps.Problems.Add(settings)
+	r.serve(ctx, l, options.Peers)
+
+	watch := &budgetNamesWatch{names: names, ledger: options.Ledger, life: deps.Life, fleet: deps.Fleet}
+	deps.Life.Go(ctx, lifecycle.UntilExit, watch.run)
+	if r.list != nil {
+		deps.Problems.Add(problems.Func(r.listProblems))
+		deps.Life.Go(ctx, lifecycle.UntilExit, r.announceList)
+	}
+	if deps.Fleet != nil {
+		// Its last call comes after the gateway has drained, and before the connection to Temporal closes.
+		deps.Life.Go(ctx, lifecycle.UntilExit, func(ctx context.Context) {
+			usagesync.Run(ctx, deps.Fleet, options.Ledger, deps.Log)
+		})
+	}
+	deps.Log.Info("the gateway is listening", slog.String("address", r.address),
+		slog.Int("maxConnections", options.Limits.MaxConnections), slog.Int("maxSessions", options.Limits.MaxSessions))
+	return r, nil
+}
+
+func (r *Role) serve(ctx context.Context, l net.Listener, peers *peering.Group) {
+	routes := server.NewReportHandler(r.deps.View.Bans, r.Routes()) //nolint:contextcheck // uses the request's
+	life := r.deps.Life
+	life.LingerFor(r)
+	life.ServeClients(ctx, "gateway", lifecycle.UntilExit, func(ctx context.Context) error {
+		err := r.gateway.Run(ctx, l, peers.Handler(routes))
+		close(r.ended)
+		if life.IsReplaced() {
+			// A replaced gateway ends before the worker does. Returning now would be reported as a failure.
+			<-ctx.Done()
+		}
+		return err
+	})
+}
+
+// Address returns the bound host:port.
+func (r *Role) Address() string { return r.address }
+
+// Ready reports whether the gateway accepts clients and knows its upstreams.
+func (r *Role) Ready() bool { return r.gateway.Ready() }
+
+// Busy reports whether a request has arrived lately.
+func (r *Role) Busy() bool { return r.gateway.Busy() }
+
+// HandOver implements lifecycle.Lingering.
+func (r *Role) HandOver() <-chan struct{} {
+	r.gateway.HandOver()
+	if state := r.state.Load(); state != nil {
+		state.Release()
+	}
+	return r.ended
+}
+
+// Routes returns Deps.Routes, with what the gateway adds to the API.
+func (r *Role) Routes() server.Options {
+	options := r.deps.Routes
+	options.List = r.list
+	options.Sessions = r.gateway.SessionExit
+	options.Signs = r.gateway.Signs
+	options.Statistics = savingGateway{Gateway: r.gateway, saveState: r.saveState}
+	options.GatewayAddress = gatewayName(r.address)
+	options.GatewayID = r.id
+	return options
+}

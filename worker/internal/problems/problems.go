@@ -1,0 +1,59 @@
+// Package problems collects what is wrong with the parts of a worker, for "egressfleet status".
+package problems
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/status"
+	"github.com/egressfleet/egressfleet/internal/supervision"
+)
+
+// Source is a part that can have problems.
+type Source interface {
+	// Problems returns what is wrong now. It must be safe for concurrent use, and must not wait for the network.
+	Problems() []v1.FleetProblem
+}
+
+// Func makes a Source of a function.
+type Func func() []v1.FleetProblem
+
+// Problems calls f.
+func (f Func) Problems() []v1.FleetProblem { return f() }
+
+// List is the sources of a process. It is safe for concurrent use.
+type List struct {
+	supervisorSocket string
+
+	mu      sync.Mutex
+	sources []Source
+}
+
+// NewList returns an empty List. supervisorSocket is supervision.Start.ProblemsSocket.
+func NewList(supervisorSocket string) *List { return &List{supervisorSocket: supervisorSocket} }
+
+// Add includes the problems of s from now on.
+func (l *List) Add(s Source) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.sources = append(l.sources, s)
+}
+
+// Collect returns what is wrong with this process, and what its supervisor knows.
+func (l *List) Collect(ctx context.Context) (result status.Process) {
+	if l.supervisorSocket != "" {
+		problems, err := supervision.AskProblems(ctx, l.supervisorSocket)
+		// The supervisor learns only at its next check that this worker answers.
+		problems = slices.DeleteFunc(problems, func(p v1.FleetProblem) bool { return p.Kind == v1.ProblemWorkerDown })
+		result = status.Process{Problems: problems, Supervised: err == nil}
+	}
+	l.mu.Lock()
+	sources := l.sources
+	l.mu.Unlock()
+	for _, s := range sources {
+		result.Problems = append(result.Problems, s.Problems()...)
+	}
+	return result
+}

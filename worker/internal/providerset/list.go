@@ -1,0 +1,53 @@
+package providerset
+
+import (
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/provider/price"
+	"github.com/egressfleet/egressfleet/providers"
+)
+
+// List returns the loaded providers for the API.
+func (s *Set) List() v1.ProviderList {
+	status := s.Status()
+	list := v1.ProviderList{
+		Configuration: v1.ProviderConfiguration{
+			State: v1.ConfigurationLoaded, File: status.File, LoadedAt: status.LoadedAt.UTC(),
+			Error: status.Fault, Since: status.Since.UTC(),
+		},
+		Items: []v1.Provider{},
+	}
+	switch {
+	case status.LoadedAt.IsZero():
+		list.Configuration.State = v1.ConfigurationFailed
+	case status.Fault != "":
+		list.Configuration.State = v1.ConfigurationRetained
+	}
+	for _, info := range status.Providers {
+		list.Items = append(list.Items, v1.Provider{
+			Name: info.Name, Type: info.Type, Profile: profileAxes(info.Profile), LoadedAt: info.BuiltAt.UTC(),
+			Prices: s.statedPrices(info.Name),
+		})
+	}
+	return list
+}
+
+// statedPrices returns the prices that need no call to the provider's backend, or nil.
+func (s *Set) statedPrices(name string) *v1.ProviderPrices {
+	provider, release, ok := s.Lookup(name)
+	if !ok {
+		return nil
+	}
+	defer release()
+	return price.Stated(provider).API()
+}
+
+// profileAxes returns the profile's non-empty choices by axis name.
+func profileAxes(p providers.Profile) map[string]string {
+	all := map[string]string{}
+	for _, axis := range p.Axes() {
+		if axis.Choice != "" {
+			all[axis.Name] = axis.Choice
+		}
+	}
+	return all
+}

@@ -1,0 +1,30 @@
+package temporalrole
+
+import (
+	"log/slog"
+
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/worker/internal/firewall"
+)
+
+// Upkeep is the work that follows a change of the providers: updating their firewalls, and unblocking their proxies.
+// It has to see the first load too, so it is built before the providers, and a Role after them.
+type Upkeep struct {
+	firewalls *firewall.Keeper
+	releaser  *releaser
+}
+
+// NewUpkeep returns an Upkeep, which does nothing until a Role runs it.
+func NewUpkeep(targets Targets, log *slog.Logger) *Upkeep {
+	return &Upkeep{firewalls: firewall.NewKeeper(targets.addressLookup(), log), releaser: newReleaser(log)}
+}
+
+// Prepare implements providerset.Observer.
+func (u *Upkeep) Prepare(p providers.Provider) { u.firewalls.Prepare(p) }
+
+// Reloaded implements providerset.Observer.
+func (u *Upkeep) Reloaded(o registry.Outcome) {
+	u.releaser.reloaded(o)
+	u.firewalls.Reloaded(o)
+}
