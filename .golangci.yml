@@ -162,7 +162,7 @@ linters:
         # The API and the gateway use Temporal only through internal/fleet.
         no-temporal:
           list-mode: lax
-          files: ["${base-path}/api/**", "${base-path}/internal/gateway/**", "${base-path}/internal/relay/*", "${base-path}/activities/probe/*", "${base-path}/internal/policy/disruption/*", "${base-path}/internal/explain/*", "${base-path}/internal/status/*", "${base-path}/starter/explain/*", "${base-path}/starter/terminal/*", "!$test"]
+          files: ["${base-path}/api/**", "${base-path}/internal/gateway/**", "${base-path}/internal/traffictext/*", "${base-path}/internal/relay/*", "${base-path}/activities/probe/*", "${base-path}/internal/policy/disruption/*", "${base-path}/internal/explain/*", "${base-path}/internal/status/*", "${base-path}/starter/explain/*", "${base-path}/starter/terminal/*", "!$test"]
           deny:
             - pkg: go.temporal.io
             - pkg: github.com/egressfleet/egressfleet/workflows

@@ -12,7 +12,7 @@ DEST      = $(DESTDIR)$(patsubst ~%,$(HOME)%,$(PREFIX))
 # Packages with concurrent code, for the race detector. The planner has none, and its simulations take minutes under it.
 RACY      = $(filter-out %/internal/planner,$(shell go list ./providers/... ./workflows/... ./activities/... ./internal/... \
 	./testsuite/fake/... ./testsuite/providertest/... ./testsuite/toy/... ./api/server ./api/internal/... ./api/feedback \
-	./worker/internal/lifecycle/...))
+	./api/access ./worker/internal/...))
 # `make test-system` runs these packages and `make test` runs all others, so a new package cannot be left out.
 SYSTEM   := ./testsuite/e2e/... $(SUITES)/... ./testsuite/harness/... ./testsuite/bench/... ./testsuite/chaos/... ./tools/...
 QUICK     = $(filter-out $(shell go list -e -find $(SYSTEM)),$(shell go list -e -find ./...))
@@ -141,10 +141,6 @@ vet: vet-host vet-macos
 # The tags only add files, so one pass covers the code without them too.
 vet-host:
 	go vet -tags=integration,tools $(PACKAGES)
-
-# golangci-lint runs go vet's checks, but reports nothing in generated files.
-vet-generated:
-	go vet $(sort $(dir $(addprefix ./,$(shell git grep -l '^// Code generated' -- '*.go'))))
 
 vet-macos:
 	@go build -o bin/vet ./tools/vet

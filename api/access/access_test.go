@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/testsuite/harness/filetime"
 )
 
 const secret = "t0ken-of-a-crawler"
@@ -43,7 +44,7 @@ func newFixture(t *testing.T, text string) *fixture {
 	return f
 }
 
-func (f *fixture) write(text string) { require.NoError(f.t, os.WriteFile(f.path, []byte(text), 0o600)) }
+func (f *fixture) write(text string) { filetime.Write(f.t, f.path, text, f.now) }
 
 func oneToken(fields string) string {
 	return "tokens:\n- {name: crawler, sha256: " + hashOf(secret) + ", " + fields + "}\n"

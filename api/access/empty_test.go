@@ -17,7 +17,7 @@ func (f *fixture) lookLater() {
 	f.Look()
 }
 
-func TestFile_EmptyListRevokesAtOnce(t *testing.T) {
+func TestFile_EmptyListRevokesEveryToken(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, oneToken("scopes: [read]"))
 	grant := f.Find(secret)
@@ -59,7 +59,8 @@ func TestFile_KeepsTokensOfHalfWrittenFile(t *testing.T) {
 	grant := f.Find(secret)
 	for _, text := range withoutTokens {
 		f.write(text)
-		f.lookLater()
+		f.now = f.now.Add(time.Second - time.Millisecond)
+		f.Look()
 		require.Same(t, grant, f.Find(secret), "%q", text)
 		f.write(oneToken("scopes: [read]"))
 		f.lookLater()

@@ -1,8 +1,8 @@
 package access
 
 import (
-	"bytes"
 	"cmp"
+	"encoding/hex"
 	"fmt"
 	"log/slog"
 	"os"
@@ -11,51 +11,65 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/document"
 )
 
-// reloadInterval is the time between reads of the file, unless an unknown token arrives.
-const reloadInterval = time.Second
-
-// File is a tokens file that is reloaded when it changes. It is safe for concurrent use.
+// File is a tokens file that is reloaded when it changes. An edit applies once the file has not changed for a second,
+// except that a new token works at once. A File is safe for concurrent use.
 type File struct {
-	path string
-	log  *slog.Logger
-	now  func() time.Time
+	path    string
+	log     *slog.Logger
+	settled *reload.Value[*tokenSet]
 
-	tokens atomic.Pointer[tokenSet] // from the last valid content
+	// tokens is those in force: the settled ones, and any that an unfinished edit has added.
+	tokens atomic.Pointer[tokenSet]
 
-	mu        sync.Mutex // serialises reloads
-	checkedAt time.Time
-	text      []byte      // last content read
-	info      os.FileInfo // from just before that read; may be nil
-	lastErr   string      // suppresses repeated log lines
-	readErr   error       // of the last read
-	textErr   error       // why text is invalid
-	wasBlank  bool        // the last reload found no tokens, and left the decision to the next
+	mu     sync.Mutex  // serialises the changes of tokens
+	peeked os.FileInfo // from just before the last read for an unknown token; may be nil
 }
 
 // Open loads a tokens file of up to 4 MiB. An error names the file, the line and the key, but never
 // a value. A file without tokens is valid, and matches no token. Both log and now may be nil.
 func Open(path string, log *slog.Logger, now func() time.Time) (*File, error) {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
-	if now == nil {
-		now = time.Now
-	}
-	f := &File{path: path, log: log, now: now, checkedAt: now()}
-	f.info, _ = os.Stat(path)
-	text, err := limitfile.Read(path, maxFileBytes)
+	return open(path, log, now, nil)
+}
+
+// Reopen is Open for egressfleet's own worker, which starts even with a file that has become unusable.
+func Reopen(path string, log *slog.Logger, memory reload.Memory) (*File, reload.File, error) {
+	f, err := open(path, log, nil, memory)
+	return f, followedFile{f}, err
+}
+
+func open(path string, log *slog.Logger, now func() time.Time, memory reload.Memory) (_ *File, err error) {
+	f := &File{path: path, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
+	f.settled, err = reload.Open(reload.Source[*tokenSet]{
+		Name:  "tokens file",
+		Paths: []string{path},
+		Read: func() (reload.Texts, error) {
+			text, err := limitfile.Read(path, maxFileBytes)
+			if err != nil {
+				return nil, fmt.Errorf(`%w; to have no tokens, write "tokens: []" to the file`, err)
+			}
+			return reload.Texts{text}, nil
+		},
+		Parse: func(texts reload.Texts) (*tokenSet, error) {
+			tokens, err := parse(texts[0])
+			if err != nil {
+				return nil, document.In(path, err)
+			}
+			tokens.text = texts[0]
+			return tokens, nil
+		},
+		Keep:    keepTokens,
+		Recover: recoverTokens,
+		Log:     f.log,
+		Now:     now,
+	}, memory)
 	if err != nil {
 		return nil, fmt.Errorf("api.tokensFile: %w", err)
 	}
-	tokens, err := parse(text)
-	if err != nil {
-		return nil, document.In("api.tokensFile: "+path, err)
-	}
-	f.tokens.Store(tokens)
-	f.text = text
+	f.tokens.Store(f.settled.Current())
 	f.warnNoTokens()
 	f.warnSharedSecrets()
 	return f, nil
@@ -73,21 +87,35 @@ func (f *File) Find(token string) *Grant {
 // Named returns the grant of the token with a name, or nil. It checks no password.
 func (f *File) Named(name string) *Grant { return f.current().named(name).grant }
 
+// Hashes returns the hexadecimal SHA-256 of each token, by the token's name.
+func (f *File) Hashes() map[string]string {
+	tokens := f.current()
+	hashes := make(map[string]string, len(tokens.byName))
+	for name, i := range tokens.byName {
+		hashes[name] = hex.EncodeToString(tokens.entries[i].sum)
+	}
+	return hashes
+}
+
 // Look reloads the file if a reload is due. Call it periodically, so that grants are revoked
 // even when no request arrives.
-func (f *File) Look() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.reload()
-}
+func (f *File) Look() { f.state() }
 
 // Err returns why the file cannot be used as it is now, so that the previous tokens stay in effect. The error names no
 // value of the file.
-func (f *File) Err() error {
+func (f *File) Err() error { return f.state().Err }
+
+// followedFile is a File as a reload.File.
+type followedFile struct{ file *File }
+
+func (f followedFile) State() reload.State { return f.file.state() }
+
+func (f *File) state() reload.State {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.reload()
-	return cmp.Or(f.readErr, f.textErr)
+	state := f.settled.State()
+	f.useSettled()
+	return state
 }
 
 // current does not wait for another caller's reload, which would stall every new connection
@@ -95,19 +123,29 @@ func (f *File) Err() error {
 func (f *File) current() *tokenSet {
 	if f.mu.TryLock() {
 		defer f.mu.Unlock()
-		f.reload()
+		f.useSettled()
 	}
 	return f.tokens.Load()
 }
 
-// latest includes an edit that has only just been made, so that a token works as soon as it has been written. A flood
-// of wrong tokens costs one stat each, and reads nothing.
+// latest adds the tokens of an edit that has only just been made, so that a token works as soon as it has been written.
+// It changes and revokes none, because the file may be half written. A flood of wrong tokens costs one stat each, and
+// reads nothing.
 func (f *File) latest() *tokenSet {
 	info, err := os.Stat(f.path)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err == nil && !sameVersion(info, f.info) {
-		f.read(f.now())
+	if err != nil || sameVersion(info, f.peeked) {
+		return f.tokens.Load()
+	}
+	f.peeked = info
+	texts := f.settled.Peek()
+	if texts == nil {
+		f.useSettled()
+		return f.tokens.Load()
+	}
+	if edited, err := parse(texts[0]); err == nil { // an error is reported once the file has settled
+		f.tokens.Store(f.tokens.Load().withNewOf(edited))
 	}
 	return f.tokens.Load()
 }
@@ -116,66 +154,21 @@ func sameVersion(a, b os.FileInfo) bool {
 	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
-func (f *File) reload() {
-	if now := f.now(); now.Sub(f.checkedAt) >= reloadInterval {
-		f.read(now)
-	}
-}
-
-func (f *File) read(now time.Time) {
-	f.checkedAt = now
-	f.info, _ = os.Stat(f.path)
-	wasBlank := f.wasBlank
-	f.wasBlank = false
-	text, err := limitfile.Read(f.path, maxFileBytes)
-	f.readErr = err
-	if err != nil {
-		f.logFailure(fmt.Errorf(`%w; to revoke every token, write "tokens: []" to the file`, err))
+// useSettled puts the last good version in force, unless an edit is under way. That also revokes what latest has taken
+// from an edit that was then undone, or that turned out invalid. The caller holds f.mu.
+func (f *File) useSettled() {
+	next := f.settled.Current()
+	previous := f.tokens.Load()
+	if next == previous || f.settled.Settling() {
 		return
 	}
-	if bytes.Equal(text, f.text) {
-		f.lastErr = ""
-		return
-	}
-	next, err := parse(text)
-	switch {
-	case err != nil:
-		f.text = text
-		f.textErr = document.In(f.path, err)
-		f.logFailure(err)
-	case next.maybeTruncated && !wasBlank && f.justWritten(now):
-		// A file that is rewritten in place is blank for a moment. Believing that would close every
-		// client's connections, so it has to stay blank until the next reload.
-		f.wasBlank = true
-	default:
-		f.text = text
-		f.textErr = nil
-		f.replace(next)
-	}
-}
-
-// justWritten reports whether the file changed within reloadInterval. Reloads follow requests, so
-// the first one to see an edit may come hours after it.
-func (f *File) justWritten(now time.Time) bool {
-	info, err := os.Stat(f.path)
-	return err != nil || now.Sub(info.ModTime()) < reloadInterval
-}
-
-func (f *File) replace(next *tokenSet) {
-	f.tokens.Load().carryOver(next)
-	f.tokens.Swap(next).revokeChanged(next) // in this order, so that a client that reconnects gets its new grant
-	f.lastErr = ""
+	previous.carryOver(next)
+	// In this order, so that a client that reconnects gets its new grant.
+	f.tokens.Store(next)
+	previous.revokeChanged(next)
 	f.log.Info("reloaded the tokens file", slog.String("file", f.path), slog.Int("tokens", len(next.entries)))
 	f.warnNoTokens()
 	f.warnSharedSecrets()
-}
-
-func (f *File) logFailure(err error) {
-	if err.Error() != f.lastErr {
-		f.lastErr = err.Error()
-		f.log.Error("cannot reload the tokens file; keeping the previous tokens",
-			slog.String("file", f.path), slog.String("error", f.lastErr))
-	}
 }
 
 func (f *File) warnNoTokens() {

@@ -26,6 +26,7 @@ func TestFile_ErrLastsUntilTheFileIsCorrected(t *testing.T) {
 	require.NoError(t, errLater())
 
 	require.NoError(t, os.Remove(f.path))
+	require.NoError(t, errLater(), "an editor may be about to put the file back")
 	require.ErrorIs(t, errLater(), os.ErrNotExist)
 	f.write(valid)
 	require.NoError(t, errLater())

@@ -66,7 +66,7 @@ func parse(text []byte) (*tokenSet, error) {
 	}
 	list := root.Get("tokens")
 	if list.IsEmpty() {
-		return &tokenSet{maybeTruncated: !list.IsList()}, nil
+		return &tokenSet{}, nil
 	}
 	items, err := list.Items()
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/rest"
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/testsuite/harness/filetime"
 )
 
 // editTokens edits the tokens file and triggers a reload.
@@ -25,7 +26,7 @@ func (l *liveServer) editTokens(t *testing.T, path, old, replacement string) {
 	require.NoError(t, err)
 	changed := strings.Replace(string(text), old, replacement, 1)
 	require.NotEqual(t, string(text), changed)
-	require.NoError(t, os.WriteFile(path, []byte(changed), 0o600))
+	filetime.Write(t, path, changed, l.clock.Now())
 	l.clock.advance(time.Second)
 	select {
 	case l.clock.ticker(auth.PollInterval) <- epoch:

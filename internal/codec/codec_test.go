@@ -256,9 +256,14 @@ func TestRing_ReloadsKeys(t *testing.T) {
 	_, err = decode(r, other)
 	require.NoError(t, err, "an unknown key triggers a reload")
 
-	writeKey(t, dir, "c", keyA)
+	require.Equal(t, "a", r.Current(), "it encrypts only once the directory has settled")
+	c.at = c.at.Add(time.Second)
 	require.Equal(t, "b", r.Current())
-	c.at = c.at.Add(10 * time.Second)
+
+	writeKey(t, dir, "c", keyA)
+	c.at = c.at.Add(time.Second)
+	require.Equal(t, "b", r.Current())
+	c.at = c.at.Add(time.Second)
 	require.Equal(t, "c", r.Current(), "keys are reloaded periodically")
 
 	writeKey(t, dir, "d", "broken-"+sentinel)

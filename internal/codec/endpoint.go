@@ -8,6 +8,8 @@ import (
 
 	"github.com/rs/cors"
 	"go.temporal.io/sdk/converter"
+
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 )
 
 const (
@@ -23,7 +25,9 @@ type EndpointOptions struct {
 	TokensFile string
 	// Origins lists the Web UI origins allowed by CORS, such as https://ui.example.
 	Origins []string
-	Logger  *slog.Logger // nil discards
+	// Memory, if it knows TokensFile, lets the endpoint start although that is unusable.
+	Memory reload.Memory
+	Logger *slog.Logger // nil discards
 }
 
 // Endpoint returns the codec server for Temporal's Web UI and CLI: /codec/encode, /codec/decode,
@@ -35,7 +39,8 @@ func (r *Ring) Endpoint(o EndpointOptions) (http.Handler, error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	auth := tokenFile{file: o.TokensFile, log: o.Logger}
-	if _, err := auth.read(); err != nil {
+	_, hasWorked := o.Memory.Find(tokensName, o.TokensFile)
+	if _, err := auth.read(); err != nil && !hasWorked {
 		return nil, err
 	}
 	// Prevent other sites from using the cookie.

@@ -10,7 +10,10 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 )
 
 const (
@@ -28,26 +31,49 @@ const keygenCommand = "(umask 077; openssl rand -base64 32 > FILE)"
 // keys maps key IDs, which are file names, to ciphers.
 type keys map[string]cipher.AEAD
 
-// readKeys loads a key directory. It skips dotfiles, in which Kubernetes stores the versions of
+// readKeys reads a key directory. It skips dotfiles, in which Kubernetes stores the versions of
 // a mounted Secret. Errors never include file contents.
-func readKeys(dir string) (keys, error) {
+func readKeys(dir string) (reload.Texts, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, fmt.Errorf("key directory: %w", err)
+	}
+	var ids []string
+	for _, entry := range entries {
+		if !strings.HasPrefix(entry.Name(), ".") {
+			ids = append(ids, entry.Name())
+		}
+	}
+	return readNamedKeys(dir, ids)
+}
+
+// readNamedKeys returns two texts for each key: its ID, and the content of its file.
+func readNamedKeys(dir string, ids []string) (texts reload.Texts, _ error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return nil, fmt.Errorf("key directory: %w", err)
 	}
 	defer func() { _ = root.Close() }()
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, fmt.Errorf("key directory: %w", err)
+	for _, id := range ids {
+		text, err := readKey(root, id)
+		if err != nil {
+			return nil, fmt.Errorf("key file %s: %w", filepath.Join(dir, id), err)
+		}
+		texts = append(texts, []byte(id), text)
 	}
+	return texts, nil
+}
+
+// parseKeys returns the keys that readNamedKeys has read, and at least one.
+func parseKeys(dir string, texts reload.Texts) (keys, error) {
 	found := keys{}
-	for _, entry := range entries {
-		if strings.HasPrefix(entry.Name(), ".") {
-			continue
+	for pair := range slices.Chunk(texts, 2) {
+		id := string(pair[0])
+		key, err := parseKey(strings.TrimSuffix(string(pair[1]), "\n"))
+		if err != nil {
+			return nil, fmt.Errorf("key file %s: %w", filepath.Join(dir, id), err)
 		}
-		if found[entry.Name()], err = readKey(root, entry.Name()); err != nil {
-			return nil, fmt.Errorf("key file %s: %w", filepath.Join(dir, entry.Name()), err)
-		}
+		found[id] = key
 	}
 	if len(found) == 0 {
 		return nil, fmt.Errorf("key directory %s contains no keys; create one: %s", dir, keygenCommand)
@@ -55,7 +81,7 @@ func readKeys(dir string) (keys, error) {
 	return found, nil
 }
 
-func readKey(root *os.Root, name string) (cipher.AEAD, error) {
+func readKey(root *os.Root, name string) ([]byte, error) {
 	if !keyName.MatchString(name) {
 		return nil, errors.New("the name is not a valid key ID; use 1 to 63 letters, digits, '.', '_' and '-', " +
 			"beginning with a letter or digit")
@@ -75,11 +101,7 @@ func readKey(root *os.Root, name string) (cipher.AEAD, error) {
 		return nil, err
 	}
 	defer func() { _ = file.Close() }()
-	text, err := io.ReadAll(io.LimitReader(file, encodedKeyLen+2))
-	if err != nil {
-		return nil, err
-	}
-	return parseKey(strings.TrimSuffix(string(text), "\n"))
+	return io.ReadAll(io.LimitReader(file, encodedKeyLen+2))
 }
 
 // parseKey accepts only 32 bytes in standard base64. Guessing among encodings could mistake a

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 )
 
 const (
@@ -29,6 +30,20 @@ const (
 type tokenFile struct {
 	file string
 	log  *slog.Logger
+}
+
+const tokensName = "file of codec.tokensFile"
+
+// TokensFile returns the file of EndpointOptions.TokensFile, to report its faults.
+func TokensFile(path string) reload.File { return tokenFile{file: path} }
+
+// State implements reload.File.
+func (t tokenFile) State() reload.State {
+	_, err := t.read()
+	return reload.State{
+		Name: tokensName, Err: err, Loss: "the codec server refuses every request",
+		Record: reload.Record{Paths: []string{t.file}},
+	}
 }
 
 // read returns the token hashes. The file has one hexadecimal SHA-256 per line; blank lines and

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/base/keypair"
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 )
@@ -38,8 +39,39 @@ func (i Identity) Open() (*botauth.Identity, error) {
 	return &botauth.Identity{Origin: i.Directory, Keys: keys}, nil
 }
 
+// KeysSource returns the keys for reload.Open.
+func (i Identity) KeysSource() reload.Source[[]botauth.Key] {
+	return reload.Source[[]botauth.Key]{
+		Name:  "key for signed requests",
+		Paths: i.Keys,
+		Read: func() (reload.Texts, error) {
+			texts, err := readKeyFiles(i.Keys)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", keyIdentityKeys, err)
+			}
+			return texts, nil
+		},
+		Parse: func(texts reload.Texts) ([]botauth.Key, error) {
+			keys, err := parseKeyFiles(i.Keys, texts)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", keyIdentityKeys, err)
+			}
+			return keys, nil
+		},
+		Recover: reload.Without[[]botauth.Key]("requests are not signed"),
+	}
+}
+
 // ReadIdentityKeys reads a key from each file.
-func ReadIdentityKeys(paths []string) (keys []botauth.Key, _ error) {
+func ReadIdentityKeys(paths []string) ([]botauth.Key, error) {
+	texts, err := readKeyFiles(paths)
+	if err != nil {
+		return nil, err
+	}
+	return parseKeyFiles(paths, texts)
+}
+
+func readKeyFiles(paths []string) (texts reload.Texts, _ error) {
 	for n, path := range paths {
 		text, err := keypair.ReadPEM(path)
 		if failure, ok := errors.AsType[*fs.PathError](err); ok {
@@ -52,7 +84,14 @@ func ReadIdentityKeys(paths []string) (keys []botauth.Key, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		key, err := botauth.ParseKey(text)
+		texts = append(texts, text)
+	}
+	return texts, nil
+}
+
+func parseKeyFiles(paths []string, texts reload.Texts) (keys []botauth.Key, _ error) {
+	for n, path := range paths {
+		key, err := botauth.ParseKey(texts[n])
 		if err != nil {
 			return nil, fmt.Errorf("%s %w", path, err)
 		}

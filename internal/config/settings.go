@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/policy/disruption"
+	"github.com/egressfleet/egressfleet/internal/secrets"
 )
 
 // EnvPrefix is the prefix of all egressfleet environment variables.
@@ -31,7 +32,7 @@ const (
 )
 
 // EnvSecretPrefix is the prefix of variables that hold the content of a secretRef.
-const EnvSecretPrefix = EnvPrefix + "SECRET_"
+const EnvSecretPrefix = secrets.VariablePrefix
 
 // setting defines one configuration key. Values from every source are strings until set parses
 // them.

@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/contrib/envconfig"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 )
 
 // Server holds the resolved options for connecting to Temporal.
@@ -18,6 +19,8 @@ type Server struct {
 	Options client.Options // address, namespace, TLS and credentials
 	// From describes the source of the address, for messages.
 	From string
+	// Files are the credentials that are reloaded.
+	Files []reload.File
 }
 
 // Server resolves the connection options. The TEMPORAL_* variables and the profile file override
@@ -38,10 +41,11 @@ func (t Temporal) Server(environment envconfig.EnvLookup, log *slog.Logger) (Ser
 	}
 	options.HostPort = cmp.Or(options.HostPort, t.Address())
 	options.Namespace = cmp.Or(options.Namespace, t.Namespace)
-	if err := t.reloadCredentials(&options, profile, log); err != nil {
+	s := Server{Options: options, From: from}
+	if err := t.reloadCredentials(&s, profile, log); err != nil {
 		return Server{}, err
 	}
-	return Server{Options: options, From: from}, nil
+	return s, nil
 }
 
 const maxProfileBytes = 1 << 20

@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -31,6 +30,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
+	"github.com/egressfleet/egressfleet/testsuite/harness/filetime"
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 )
 
@@ -222,7 +222,7 @@ func (l *lab) useList(lines ...string) (path string) {
 }
 
 func writeLines(t *testing.T, path string, lines ...string) {
-	require.NoError(t, os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
+	filetime.Write(t, path, strings.Join(lines, "\n")+"\n", time.Now())
 }
 
 func (l *lab) ejected() (names []string) {

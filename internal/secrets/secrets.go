@@ -12,9 +12,11 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
-	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/providers"
 )
+
+// VariablePrefix starts the name of each environment variable that holds a secret.
+const VariablePrefix = "EGRESSFLEET_SECRET_"
 
 // maxSecretBytes matches the size limit of a Kubernetes Secret.
 const maxSecretBytes = 1 << 20
@@ -58,7 +60,7 @@ func Variable(ref v1.SecretRef) string {
 	if ref.Namespace != "" {
 		variable += "_in_" + strings.ToUpper(ref.Namespace)
 	}
-	return config.EnvSecretPrefix + underscores.Replace(variable)
+	return VariablePrefix + underscores.Replace(variable)
 }
 
 // secretDir returns a secret's directory below secretsDir. No secret's name contains @,

@@ -65,7 +65,29 @@ func InvalidEdit(what, failure string) v1.FleetProblem {
 		Severity: v1.SeverityWarning, Kind: v1.ProblemInvalidEdit,
 		Summary: "The edited " + what + " cannot be used, so the previous one stays in force",
 		Cause:   explain.Clean(failure),
-		Next:    "Correct the file. It is read again by itself, but a restart would fail until then.",
+		Next:    correctTheFile,
+	}
+}
+
+const correctTheFile = "Correct the file. It is read again by itself."
+
+// Unusable describes a file of which no previous version is in force, or only a part. loss says what that means.
+func Unusable(what, loss, failure string) v1.FleetProblem {
+	return v1.FleetProblem{
+		Severity: v1.SeverityCritical, Kind: v1.ProblemInvalidEdit,
+		Summary: "The " + what + " cannot be loaded, so " + loss,
+		Cause:   explain.Clean(failure),
+		Next:    correctTheFile,
+	}
+}
+
+// SourceWithoutToken describes an entry of gateway.sources whose token has been removed or changed.
+func SourceWithoutToken(prefix, failure string) v1.FleetProblem {
+	return v1.FleetProblem{
+		Severity: v1.SeverityWarning, Kind: v1.ProblemInvalidEdit,
+		Summary: "Clients in " + prefix + " are refused unless they log in",
+		Cause:   explain.Clean(failure),
+		Next:    "Put the token back, or remove the entry from gateway.sources and restart.",
 	}
 }
 

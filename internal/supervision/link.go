@@ -56,14 +56,16 @@ type Start struct {
 	Lock bool `json:"lock,omitempty"`
 	// Settings, if set, replaces the text of the settings file.
 	Settings []byte `json:"settings,omitempty"`
-	// Edited is set for a worker that follows a crash, to the latest text that its predecessor applied. Such a worker
-	// takes the settings that apply while running from the file, or from Edited if the file is invalid. It thus comes
-	// back even then, and applies no edit that awaits a restart.
+	// Edited is set for a worker that follows a crash or a failed start, to the latest text that a worker has applied.
+	// Such a worker takes the settings that apply while running from the file, or from Edited if the file is invalid.
+	// It thus comes back even then, and applies no edit that awaits a restart.
 	Edited []byte `json:"edited,omitempty"`
 	// Standby is set if another worker is serving.
 	Standby bool `json:"standby,omitempty"`
 	// AwaitList delays Prepared until the list of upstreams has loaded, because the other worker has its own.
 	AwaitList bool `json:"awaitList,omitempty"`
+	// MemoryFile, if set, is where the worker keeps its reload.Memory, instead of in gateway.stateDir.
+	MemoryFile string `json:"memoryFile,omitempty"`
 	// ProblemsSocket, if set, is the path for AskProblems.
 	ProblemsSocket string `json:"problemsSocket,omitempty"`
 }

@@ -46,10 +46,22 @@ var fileFormat = document.Format{Limit: maxFileBytes}
 // LoadFile reads a providers file of up to 1 MiB. Errors never quote the values of unknown keys
 // or values inside a block, which may be secret.
 func LoadFile(path string) ([]Entry, error) {
+	text, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return parseFile(path, text)
+}
+
+func readFile(path string) ([]byte, error) {
 	text, err := limitfile.Read(path, maxFileBytes)
 	if err != nil {
 		return nil, fmt.Errorf("providers file: %w", err)
 	}
+	return text, nil
+}
+
+func parseFile(path string, text []byte) ([]Entry, error) {
 	list, err := parse(text)
 	if err != nil {
 		return nil, document.In(path, err)

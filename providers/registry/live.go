@@ -85,10 +85,42 @@ func (l *Live) Names() []string { return l.current.Load().Names() }
 
 // Load reads the file and swaps in its providers. On error, the current ones stay in service.
 func (l *Live) Load(ctx context.Context) error {
+	return l.load(func(prevSet *Set) (*Set, error) { return l.read(ctx, prevSet) })
+}
+
+// Text returns the version of the file that is in service. It may contain secrets, and must not be modified.
+func (l *Live) Text() []byte { return l.current.Load().text }
+
+// Restore puts an earlier result of Text in service, for a process that starts while the file is unusable. It leaves
+// out the providers that can no longer be built, and returns their names. Call Load afterwards, so that the file's
+// error shows in Status, and Follow tries it again.
+func (l *Live) Restore(ctx context.Context, text []byte) (leftOut []string, err error) {
+	opts := l.opts.Options
+	opts.Entries, err = parseFile(l.opts.File, text)
+	if err != nil {
+		return nil, err
+	}
+	err = l.load(func(*Set) (*Set, error) {
+		set := &Set{handles: map[string]*handle{}, text: text}
+		for i, entry := range opts.Entries {
+			h, err := opts.buildEntry(ctx, i, nil)
+			if err != nil {
+				leftOut = append(leftOut, entry.Name)
+				continue
+			}
+			set.handles[entry.Name] = h
+		}
+		return set, nil
+	})
+	return leftOut, err
+}
+
+// load swaps in the result of build, unless that fails.
+func (l *Live) load(build func(prevSet *Set) (*Set, error)) error {
 	l.loading.Lock()
 	defer l.loading.Unlock()
 	prevSet, digest := l.current.Load(), digestOf(l.opts.File)
-	next, err := l.read(ctx, prevSet)
+	next, err := build(prevSet)
 	o := Outcome{Err: err, Names: prevSet.Names()}
 	if err == nil {
 		l.fileDigest = digest
@@ -105,11 +137,20 @@ func (l *Live) Load(ctx context.Context) error {
 
 func (l *Live) read(ctx context.Context, prevSet *Set) (*Set, error) {
 	opts := l.opts.Options
-	var err error
-	if opts.Entries, err = LoadFile(l.opts.File); err != nil {
+	text, err := readFile(l.opts.File)
+	if err != nil {
 		return nil, err
 	}
-	return build(ctx, opts, prevSet)
+	opts.Entries, err = parseFile(l.opts.File, text)
+	if err != nil {
+		return nil, err
+	}
+	set, err := build(ctx, opts, prevSet)
+	if err != nil {
+		return nil, err
+	}
+	set.text = text
+	return set, nil
 }
 
 // recordOutcome stores the result of a load. It returns false for a repeat of the last error.

@@ -28,6 +28,7 @@ type Options struct {
 // Set is an immutable collection of named providers.
 type Set struct {
 	handles map[string]*handle
+	text    []byte // of the providers file, if a Live has read it
 }
 
 // Build constructs a provider for every entry. Constructors do not contact backends, so any

@@ -3,18 +3,15 @@ package registry
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 )
 
-const (
-	// debounceDelay avoids reading a file that is half written or being replaced.
-	debounceDelay = 300 * time.Millisecond
-	// maxDebounceDelay bounds the wait when events keep arriving.
-	maxDebounceDelay = 3 * time.Second
-	// defaultPollInterval covers lost events, such as on network file systems or when inotify
-	// watches run out.
-	defaultPollInterval = 15 * time.Second
-)
+// defaultPollInterval covers lost events, such as on network file systems or when inotify
+// watches run out.
+const defaultPollInterval = 15 * time.Second
 
 // Watcher signals that files may have changed. A spurious signal costs one check, and a missed
 // one delays the reload until the next poll.
@@ -26,8 +23,8 @@ type Watcher interface {
 	Close() error
 }
 
-// Follow reloads whenever the providers file or a credential file changes, until ctx is done. If
-// w is nil, it only polls.
+// Follow reloads whenever the providers file or a credential file has changed and then stayed the same for a second,
+// until ctx is done. If w is nil, it only polls.
 func (l *Live) Follow(ctx context.Context, w Watcher) {
 	r := reloader{live: l, watcher: w}
 	if w != nil {
@@ -36,17 +33,19 @@ func (l *Live) Follow(ctx context.Context, w Watcher) {
 	poll := time.NewTicker(l.opts.Poll)
 	defer poll.Stop()
 	r.watch()
-	r.debounce(time.Now()) // catch changes from before the watch began
+	r.look() // catch changes from before the watch began
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-r.changed:
-			r.debounce(time.Now())
-		case <-r.debounced:
-			r.reloadIfStale(ctx)
+			r.look()
+		case <-r.settled:
+			if changed := r.look(); !changed {
+				r.reloadIfStale(ctx)
+			}
 		case <-poll.C:
-			r.reloadIfStale(ctx)
+			r.look()
 		}
 	}
 }
@@ -56,22 +55,26 @@ type reloader struct {
 	live         *Live
 	watcher      Watcher
 	changed      <-chan struct{}
-	debounced    <-chan time.Time // nil if no reload is pending
-	firstEvent   time.Time        // start of the current burst
+	settled      <-chan time.Time // nil if no reload is pending
+	seen         digests          // at the latest look
 	lastWatchErr string           // suppresses repeated warnings
 }
 
-// debounce restarts the reload timer, up to maxDebounceDelay after the first event.
-func (r *reloader) debounce(now time.Time) {
-	if r.debounced == nil {
-		r.firstEvent = now
+// look starts the wait for the files to settle, or starts it again if they have changed. An event without a change does
+// not prolong the wait.
+func (r *reloader) look() (changed bool) {
+	latest := r.live.files().digests()
+	changed = !maps.Equal(latest, r.seen)
+	r.seen = latest
+	if changed || r.settled == nil {
+		r.settled = time.After(reload.Quiet)
 	}
-	r.debounced = time.After(min(debounceDelay, maxDebounceDelay-now.Sub(r.firstEvent)))
+	return changed
 }
 
 // reloadIfStale updates the watches before it checks the files, so that no change is missed.
 func (r *reloader) reloadIfStale(ctx context.Context) {
-	r.debounced = nil
+	r.settled = nil
 	r.watch()
 	if r.live.stale() {
 		_ = r.live.Load(ctx) // reported through Reloaded

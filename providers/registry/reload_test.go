@@ -82,17 +82,17 @@ func TestFollow_DebouncesEvents(t *testing.T) {
 		}
 		f.write("providers.yaml", twoProviders)
 		w.changed <- struct{}{}
-		advance(300 * time.Millisecond)
+		advance(time.Second)
 		o := f.takeOutcome()
 		require.NoError(f.t, o.Err, "the partial file must not be read")
 		require.Equal(f.t, []string{"b"}, o.Added)
 	})
 }
 
-func TestFollow_BoundsDebounceDelay(t *testing.T) {
+func TestFollow_IsNotDelayedByEventsWithoutAChange(t *testing.T) {
 	withFollow(t, nil, func(f *fixture, w *fakeWatcher) {
 		f.write("providers.yaml", twoProviders)
-		for range 29 {
+		for range 9 {
 			w.changed <- struct{}{}
 			advance(100 * time.Millisecond)
 		}
@@ -185,4 +185,32 @@ func TestFollow_LogsWatcherErrorOnce(t *testing.T) {
 		live.Follow(ctx, &fakeWatcher{watchErr: errors.New("no space left on device")})
 		require.Equal(t, 1, strings.Count(log.String(), "no space left on device"), log.String())
 	})
+}
+
+func TestFollow_PollWaitsUntilTheFileHasStoppedChanging(t *testing.T) {
+	withFollow(t, nil, func(f *fixture, _ *fakeWatcher) {
+		advance(13500 * time.Millisecond)
+		for i := range 10 { // the poll comes after the first of these
+			f.write("providers.yaml", "providers: []"+strings.Repeat(" ", i))
+			advance(time.Second)
+			require.Empty(f.t, f.outcomes)
+		}
+		f.write("providers.yaml", twoProviders)
+		advance(2 * time.Second)
+		require.Equal(f.t, []string{"a"}, f.takeOutcome().Kept)
+	})
+}
+
+func TestRestore_LeavesOutAProviderThatCannotBeBuilt(t *testing.T) {
+	t.Parallel()
+	before, after := newFixture(t), newFixture(t)
+	before.write("token", "token-1")
+	before.configure(`providers: [{name: a, type: vault, vault: {tokenFile: ` + before.path("token") + `}},
+ {name: b, type: vault}]`)
+	before.write("token", "damaged")
+	leftOut, err := after.live.Restore(t.Context(), before.live.Text())
+	require.NoError(t, err)
+	require.Equal(t, []string{"a"}, leftOut)
+	require.Equal(t, []string{"b"}, after.live.Names())
+	require.Equal(t, before.live.Text(), after.live.Text())
 }

@@ -88,7 +88,7 @@ func TestNeverStops_FollowsTheFilesThatTheSettingsName(t *testing.T) {
 
 	for file, report := range map[string]string{
 		"other.yaml":     "warning: cannot reload the tokens file",
-		"providers.yaml": "warning: the providers file cannot be used",
+		"providers.yaml": "warning: cannot reload the providers file",
 	} {
 		valid := f.Read(file)
 		f.expectOutput(report, func() { f.Write(file, "x: [") })

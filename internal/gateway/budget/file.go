@@ -133,8 +133,10 @@ func (f *File) setAside(dir, path string, cause error) (done bool) {
 	if err := os.Rename(path, aside); err != nil {
 		return false
 	}
-	l.opts.Logger.Error(fmt.Sprintf("the gateway knows the usage of its budgets, and goes on without %s: %v; "+
-		"the file is now %s", path, cause, filepath.Base(aside)))
+	text := fmt.Sprintf("the gateway knows the usage of its budgets, and goes on without %s: %v; "+
+		"the file is now %s", path, cause, filepath.Base(aside))
+	l.opts.Logger.Error(text)
+	l.opts.Alert(text)
 	return true
 }
 

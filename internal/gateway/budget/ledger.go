@@ -30,6 +30,8 @@ type Options struct {
 	Logger  *slog.Logger          // optional
 	Metrics prometheus.Registerer // optional
 	Now     func() time.Time      // optional
+	// Alert, if set, gets the text of each error that is logged, to show it to the user.
+	Alert func(text string)
 }
 
 // Ledger holds the budgets and their usage. It is safe for concurrent use.
@@ -54,6 +56,8 @@ type Ledger struct {
 	// Each problem has a cause, and after "; " the fix. It is empty while all is well.
 	readProblem, saveProblem, temporalProblem string
 	unmatched                                 map[usage.Subject]string
+
+	renamed map[usage.Subject]usage.Subject // see SetUnmatched
 }
 
 // NewLedger returns a Ledger without budgets.
@@ -62,6 +66,9 @@ func NewLedger(opts Options) *Ledger {
 	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	if opts.Now == nil {
 		opts.Now = time.Now
+	}
+	if opts.Alert == nil {
+		opts.Alert = func(string) {}
 	}
 	l := &Ledger{opts: opts, counts: newCounts(), known: !opts.InTemporal && !opts.InFile, changed: make(chan struct{})}
 	if opts.Metrics != nil {
@@ -105,10 +112,10 @@ func (l *Ledger) Count(provider, token string, bytes int) {
 	if r == nil {
 		return
 	}
-	if a := r.accounts[usage.Subject{Provider: provider}]; a != nil {
+	if a := r.account(usage.Subject{Provider: provider}); a != nil {
 		a.pending.Add(int64(bytes))
 	}
-	if a := r.accounts[usage.Subject{Token: token}]; a != nil {
+	if a := r.account(usage.Subject{Token: token}); a != nil {
 		a.pending.Add(int64(bytes))
 	}
 }
@@ -214,13 +221,13 @@ func (l *Ledger) SetTemporalError(err error) {
 	l.update(func() { l.temporalProblem = temporalProblem(err) })
 }
 
-// SetUnmatched notes the subjects whose names match nothing, each with its problem, for Report.
-func (l *Ledger) SetUnmatched(problems map[usage.Subject]string) {
-	unmatched := make(map[usage.Subject]string, len(problems))
-	for s, problem := range problems {
-		unmatched[s] = "it limits nothing, and the gateway would refuse to start with it: " + problem
-	}
-	l.update(func() { l.unmatched = unmatched })
+// SetUnmatched notes the subjects whose names match nothing, each with its problem, for Report. renamed has the
+// subjects without a budget that count toward one of those. The caller must not change the maps afterwards.
+func (l *Ledger) SetUnmatched(problems map[usage.Subject]string, renamed map[usage.Subject]usage.Subject) {
+	l.update(func() {
+		l.unmatched = problems
+		l.renamed = renamed
+	})
 }
 
 // Report returns the state of each budget, in the order of the setting.

@@ -271,7 +271,7 @@ func TestMetrics_FollowTheBudgets(t *testing.T) {
 	registry := prometheus.NewPedanticRegistry()
 	l := newTestLedger(Options{Metrics: registry}, daily)
 	l.spend(900)
-	l.SetUnmatched(map[usage.Subject]string{shop: "no such token"})
+	l.SetUnmatched(map[usage.Subject]string{shop: "no such token"}, nil)
 	families, err := registry.Gather()
 	require.NoError(t, err)
 	got := map[string]float64{}

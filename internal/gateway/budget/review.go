@@ -25,6 +25,7 @@ type review struct {
 	at       time.Time
 	known    bool
 	accounts map[usage.Subject]*account
+	renamed  map[usage.Subject]usage.Subject
 }
 
 // account is the state of the budgets of one subject.
@@ -44,7 +45,13 @@ func (r *review) account(s usage.Subject) *account {
 	if r == nil {
 		return nil
 	}
-	return r.accounts[s]
+	if a := r.accounts[s]; a != nil {
+		return a
+	}
+	if former, isRenamed := r.renamed[s]; isRenamed {
+		return r.accounts[former]
+	}
+	return nil
 }
 
 // current returns a review that is no older than reviewInterval, or nil if there is no budget.
@@ -86,15 +93,15 @@ func (l *Ledger) review() []v1.Budget {
 		return nil
 	}
 
-	next := &review{at: now, known: l.known, accounts: map[usage.Subject]*account{}}
+	next := &review{at: now, known: l.known, accounts: map[usage.Subject]*account{}, renamed: l.renamed}
 	reports := make([]v1.Budget, len(l.budgets))
 	for i, b := range l.budgets {
 		reports[i] = l.report(b, now)
 		a := next.accounts[b.Subject]
 		if a == nil {
 			a = &account{pending: new(atomic.Int64), left: math.MaxInt64}
-			if old := previous.account(b.Subject); old != nil {
-				a.pending = old.pending
+			if previous != nil && previous.accounts[b.Subject] != nil {
+				a.pending = previous.accounts[b.Subject].pending
 			}
 			next.accounts[b.Subject] = a
 		}
@@ -185,9 +192,12 @@ func (l *Ledger) logChanges(reports []v1.Budget) {
 		log := l.opts.Logger.With(slog.Int64("usedBytes", report.UsedBytes), slog.Time("resetsAt", report.ResetsAt))
 		switch report.State {
 		case v1.BudgetUnknown:
-			log.Error("the usage of "+b.phrase()+" is unknown, so its traffic is refused", slog.String("error", report.Error))
+			text := "the usage of " + b.phrase() + " is unknown, so its traffic is refused"
+			log.Error(text, slog.String("error", report.Error))
+			l.opts.Alert(text + ": " + report.Error)
 		case v1.BudgetSpent:
 			log.Error(spentText(b, report))
+			l.opts.Alert(spentText(b, report))
 		case v1.BudgetWarning:
 			log.Warn(fmt.Sprintf("%d%% or more of %s is used", warningPercent, b.phrase()))
 		case v1.BudgetOK:

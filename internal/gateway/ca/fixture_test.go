@@ -9,7 +9,6 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/base/keypair"
+	"github.com/egressfleet/egressfleet/testsuite/harness/filetime"
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 )
 
@@ -99,8 +99,8 @@ func tempFiles(t *testing.T) keypair.Files {
 
 func (u *userCA) write(t *testing.T, files keypair.Files) keypair.Files {
 	t.Helper()
-	require.NoError(t, os.WriteFile(files.Certificate, u.chainPEM, 0o600))
-	require.NoError(t, os.WriteFile(files.Key, u.keyPEM, 0o600))
+	filetime.Write(t, files.Certificate, string(u.chainPEM), time.Now())
+	filetime.Write(t, files.Key, string(u.keyPEM), time.Now())
 	return files
 }
 

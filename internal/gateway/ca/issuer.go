@@ -17,6 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/hostname"
 	"github.com/egressfleet/egressfleet/internal/base/keypair"
 	"github.com/egressfleet/egressfleet/internal/base/lru"
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 )
 
 const (
@@ -31,26 +32,56 @@ var ErrNotPermitted = errors.New("outside the name constraints of the gateway's 
 // Issuer signs certificates with a CA that it reloads on change. It is safe for concurrent use.
 // The errors of its methods name no paths, so they may be shown to the gateway's clients.
 type Issuer struct {
-	setting string // names the certificate file
+	files   keypair.Files
 	log     *slog.Logger
-	leafKey crypto.Signer // shared by all leaves, and never stored
-	pair    *keypair.Pair
+	leafKey crypto.Signer             // shared by all leaves, and never stored
+	current *reload.Value[*authority] // holds nil after a start without a CA
 
-	current     atomic.Pointer[authority]
 	nextWarning atomic.Int64 // Unix time
 }
 
 // Open loads a CA. The certificate file holds the signing CA, optionally followed by its issuers.
 // If the files later change to something that Open would reject, the previous CA stays in use.
 func Open(files keypair.Files, log *slog.Logger) (*Issuer, error) {
+	return open(files, log, nil, false)
+}
+
+// OpenAtStart is Open for a gateway that starts. It also accepts what a running gateway would have borne: a CA that is
+// out of date, or files that have worked before and are now unusable. The Issuer then refuses every host until the
+// files are corrected.
+func OpenAtStart(files keypair.Files, log *slog.Logger, memory reload.Memory) (*Issuer, error) {
+	return open(files, log, memory, true)
+}
+
+func open(files keypair.Files, log *slog.Logger, memory reload.Memory, anyDate bool) (*Issuer, error) {
 	leafKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, fmt.Errorf("generate the key for intercepted sites: %w", err)
 	}
-	i := &Issuer{setting: files.CertificateSetting, log: log, leafKey: leafKey}
-	if i.pair, err = keypair.OpenFunc(files, i.load, log); err != nil {
+	i := &Issuer{files: files, log: log, leafKey: leafKey}
+	i.current, err = reload.Open(reload.Source[*authority]{
+		Name:  "CA for tls-intercept",
+		Paths: []string{files.Certificate, files.Key},
+		Read:  files.Read,
+		Parse: func(texts reload.Texts) (*authority, error) {
+			pair, err := files.Parse(texts)
+			if err != nil {
+				return nil, err
+			}
+			a, err := i.load(pair, anyDate)
+			if err != nil {
+				return nil, fmt.Errorf("%s %s: %w", files.CertificateSetting, files.Certificate, err)
+			}
+			return a, nil
+		},
+		Retry:   true, // a CA may not be valid yet
+		Recover: reload.Without[*authority]("tls-intercept is refused"),
+		Log:     log,
+	}, memory)
+	if err != nil {
 		return nil, err
 	}
+	anyDate = false // an edit must not replace the CA with one that is out of date
 	return i, nil
 }
 
@@ -71,11 +102,16 @@ func (i *Issuer) Certificate(host string) (*tls.Certificate, error) {
 	return a.certificate(parsed, now)
 }
 
-// State returns the validity of the CA in use, and why its files cannot be used as they are now, or "".
-func (i *Issuer) State() (notBefore, notAfter time.Time, failure string) {
-	failure = i.pair.Failure()
-	valid := i.current.Load().valid
-	return valid.from, valid.until, failure
+// State implements reload.File.
+func (i *Issuer) State() reload.State { return i.current.State() }
+
+// Validity returns that of the CA in use, or false if there is none.
+func (i *Issuer) Validity() (notBefore, notAfter time.Time, ok bool) {
+	a := i.current.Current()
+	if a == nil {
+		return time.Time{}, time.Time{}, false
+	}
+	return a.valid.from, a.valid.until, true
 }
 
 // wallClock drops the monotonic reading, which stands still while a laptop sleeps and certificates age.
@@ -83,48 +119,53 @@ func wallClock() time.Time { return time.Now().Round(0) }
 
 // authorityFor returns the current CA, if it can vouch for host.
 func (i *Issuer) authorityFor(host string, now time.Time) (*authority, hostname.Host, error) {
-	i.pair.Current() // calls load if the files have changed
-	a := i.current.Load()
+	a := i.current.Current()
+	if a == nil {
+		return nil, hostname.Host{}, errors.New("the gateway cannot load its CA; `egressfleet status` says why")
+	}
 	i.warnOfExpiry(a.valid, now)
 	parsed, err := hostname.Parse(host)
 	switch {
 	case err != nil:
 	case now.After(a.valid.until):
 		err = fmt.Errorf("the gateway's CA expired at %s; replace %s and its key, as with `egressfleet ca create`",
-			timestamp(a.valid.until), i.setting)
+			timestamp(a.valid.until), i.files.CertificateSetting)
 	case now.Before(a.valid.from):
 		err = fmt.Errorf("the gateway's CA is not valid before %s; correct the gateway's clock", timestamp(a.valid.from))
 	case !a.chain.permits(parsed):
 		err = fmt.Errorf("%s is %w; connect without tls-intercept, or set %s to a CA that covers it",
-			parsed.Name, ErrNotPermitted, i.setting)
+			parsed.Name, ErrNotPermitted, i.files.CertificateSetting)
 	}
 	return a, parsed, err
 }
 
-// load validates a CA and makes it current.
-func (i *Issuer) load(pair *tls.Certificate, chainPEM []byte) error {
-	certificates, err := parseCertificates(chainPEM)
+// load validates a CA. With anyDate, it need not be valid now.
+func (i *Issuer) load(pair keypair.Pair, anyDate bool) (*authority, error) {
+	certificates, err := parseCertificates(pair.PEM[0])
 	if err != nil {
-		return err
+		return nil, err
 	}
 	ch, now := chain(certificates), wallClock()
-	if err := ch.validate(now); err != nil {
-		return err
+	validAt := now
+	if anyDate {
+		validAt = ch.validity().until
+	}
+	if err := ch.validate(validAt); err != nil {
+		return nil, err
 	}
 	a := &authority{
-		chain: ch, valid: ch.validity(), key: pair.PrivateKey, leafKey: i.leafKey,
+		chain: ch, valid: ch.validity(), key: pair.Certificate.PrivateKey, leafKey: i.leafKey,
 		leaves: lru.New[string, leaf](maxLeaves),
 	}
 	// Some keys load but cannot sign, such as RSA keys below 1024 bits.
-	if _, err := a.sign(hostname.Host{Name: "test.invalid"}, now); err != nil {
-		return err
+	if _, err := a.sign(hostname.Host{Name: "test.invalid"}, validAt); err != nil {
+		return nil, err
 	}
-	i.current.Store(a)
 	i.log.Info("loaded the CA for tls-intercept", slog.String("subject", ch[0].Subject.String()),
 		slog.String("expires", timestamp(a.valid.until)))
 	i.nextWarning.Store(0)
 	i.warnOfExpiry(a.valid, now)
-	return nil
+	return a, nil
 }
 
 // warnOfExpiry logs at most once per warnInterval.
@@ -135,7 +176,8 @@ func (i *Issuer) warnOfExpiry(valid period, now time.Time) {
 		!i.nextWarning.CompareAndSwap(next, now.Add(warnInterval).Unix()) {
 		return
 	}
-	setting, expires := slog.String("setting", i.setting), slog.String("expires", timestamp(valid.until))
+	setting := slog.String("setting", i.files.CertificateSetting)
+	expires := slog.String("expires", timestamp(valid.until))
 	if now.After(valid.until) {
 		i.log.Error("the CA has expired, so tls-intercept is refused; replace it", setting, expires)
 		return

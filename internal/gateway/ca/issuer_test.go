@@ -103,7 +103,7 @@ func TestCheck_AgreesWithVerifierOnNameConstraints(t *testing.T) {
 		}}),
 	} {
 		f := u.open(t)
-		a := f.current.Load()
+		a := f.current.Current()
 		trusted := &userCA{certificate: a.chain[len(a.chain)-1]}
 		for host := range strings.FieldsSeq(names + addresses) {
 			if slices.Contains(strings.Fields(permitted), host) {
@@ -233,7 +233,7 @@ func TestCertificate_CacheIsBounded(t *testing.T) {
 	for i := range maxLeaves + 1 {
 		f.issue(t, fmt.Sprintf("%d.example", i))
 	}
-	require.Equal(t, maxLeaves, f.current.Load().leaves.Len())
+	require.Equal(t, maxLeaves, f.current.Current().leaves.Len())
 }
 
 // gatedSigner counts signatures, and holds the first until release is closed.
@@ -256,7 +256,7 @@ func TestCertificate_SignsOncePerHostWithoutBlockingOthers(t *testing.T) {
 	u := newUserCA(t, caOptions{})
 	f := u.open(t)
 	signer := &gatedSigner{Signer: u.key, entered: make(chan struct{}), release: make(chan struct{})}
-	f.current.Load().key = signer
+	f.current.Current().key = signer
 	var wg sync.WaitGroup
 	for range 20 {
 		wg.Go(func() {

@@ -6,21 +6,15 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-
-	"github.com/egressfleet/egressfleet/internal/base/keypair"
 )
 
 const certificateBlock = "CERTIFICATE"
 
-// SiteRoots returns the system's roots together with the certificates in a PEM file.
-func SiteRoots(path string) (*x509.CertPool, error) {
-	text, err := keypair.ReadPEM(path)
-	if err != nil {
-		return nil, err
-	}
+// SiteRoots returns the system's roots together with the certificates in the text of a PEM file.
+func SiteRoots(text []byte) (*x509.CertPool, error) {
 	certificates, err := parseCertificates(text)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, err
 	}
 	roots, err := x509.SystemCertPool()
 	if err != nil {

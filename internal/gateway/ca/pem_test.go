@@ -7,13 +7,17 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/base/keypair"
 )
 
 func siteRootsFrom(t *testing.T, text string) (*x509.CertPool, error) {
 	t.Helper()
 	path := tempFiles(t).Certificate
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-	return SiteRoots(path)
+	read, err := keypair.ReadPEM(path)
+	require.NoError(t, err)
+	return SiteRoots(read)
 }
 
 func TestSiteRoots_AddsEveryCertificateToTheSystems(t *testing.T) {

@@ -17,14 +17,17 @@ import (
 // and does so by digest, so that an unchanged file takes no memory.
 type diskSource struct {
 	path     string
+	tried    bool   // load has been called
 	lastRead uint64 // digest at the previous read
 	parsed   uint64 // digest of the last content parsed
 	parseErr error  // of that content
 }
 
 // load parses new content only once two consecutive calls have read it, because the file may be
-// half written. The first load cannot wait.
-func (s *diskSource) load(_ context.Context, p parser, entries int) (*list, error) {
+// half written. The calls are a second apart, so this is the rule of package reload. The first load cannot wait.
+func (s *diskSource) load(_ context.Context, p parser, _ int) (*list, error) {
+	isReload := s.tried
+	s.tried = true
 	previous := s.lastRead
 	s.lastRead = 0
 	file, err := s.open()
@@ -37,7 +40,6 @@ func (s *diskSource) load(_ context.Context, p parser, entries int) (*list, erro
 		return nil, err
 	}
 	s.lastRead = digest.Sum64()
-	isReload := entries > 0
 	switch {
 	case isReload && s.lastRead != previous:
 		return nil, errNotDue

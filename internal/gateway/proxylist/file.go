@@ -27,6 +27,8 @@ type Options struct {
 	Scheme string // for lines without one; the default is http
 	Format string // a layout such as host:port:user:password; the default, auto, detects it for each line
 	Logger *slog.Logger
+	// MayStartEmpty makes Open treat an unusable file as a failed reload.
+	MayStartEmpty bool
 }
 
 // source is where a list comes from.
@@ -75,7 +77,10 @@ func Open(path string, opts Options) (*File, error) {
 		return nil, err
 	}
 	if _, err := f.load(context.Background()); err != nil {
-		return nil, fmt.Errorf("gateway.upstreamsFile: %s: %w", path, err)
+		if !opts.MayStartEmpty {
+			return nil, fmt.Errorf("gateway.upstreamsFile: %s: %w", path, err)
+		}
+		f.recordFailure(err)
 	}
 	return f, nil
 }

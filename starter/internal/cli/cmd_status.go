@@ -7,11 +7,13 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
@@ -20,6 +22,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/starter/internal/control"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 
@@ -96,6 +99,11 @@ func (a *app) fleetStatus(ctx context.Context, o apiOptions) (_ v1.FleetStatus, 
 	defer func() { _ = res.Body.Close() }()
 	var s v1.FleetStatus
 	err = o.decodeResponse(res, &s)
+	if res.StatusCode == http.StatusUnauthorized && !namesAPI {
+		if known := tokensFileProblems(); len(known) > 0 {
+			return status.Of(status.Input{Now: a.Now(), Stale: true, Known: known}), true, nil
+		}
+	}
 	switch {
 	case res.StatusCode == http.StatusNotFound:
 		return s, false, fmt.Errorf("status: %s has no /v1/status; upgrade that worker, or check --api", o.addr)
@@ -107,6 +115,19 @@ func (a *app) fleetStatus(ctx context.Context, o apiOptions) (_ v1.FleetStatus, 
 		s.ProxyURL = reachableURL(s.ProxyURL, res.Request.URL.Hostname())
 		return s, true, err
 	}
+}
+
+// tokensFileProblems reports a fleet folder's unusable tokens file. A worker that has started with one may accept no
+// token, and then cannot say so itself.
+func tokensFileProblems() []v1.FleetProblem {
+	cfg, _ := settings.LoadFolder(os.Environ()) // has no tokens file outside a folder
+	if cfg.API.TokensFile == "" {
+		return nil
+	}
+	if _, err := access.Open(cfg.API.TokensFile, nil, nil); err != nil {
+		return []v1.FleetProblem{status.Unusable("tokens file", "this command's token is refused", err.Error())}
+	}
+	return nil
 }
 
 // reachableURL replaces an unspecified address, such as 0.0.0.0, with the host through which the API was reached.

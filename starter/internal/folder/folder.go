@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 )
 
 // Paths within a folder.
@@ -32,6 +33,10 @@ const (
 	fileMode = 0o600
 )
 
+// MemoryFile has the last good versions of the files. It is in the gateway's state, which "down" deletes and a backup
+// leaves out, and it stays there whatever gateway.stateDir says, because the settings may be what is invalid.
+const MemoryFile = StateDir + "/gateway/" + reload.MemoryFile
+
 // Placeholder stands for a value that only the user knows.
 const Placeholder = "CHANGE-ME"
 
@@ -41,6 +46,9 @@ func Enter(dir string) error {
 		return err
 	}
 	_, err := os.Stat(SettingsFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		_, err = os.Stat(MemoryFile) // a fleet that has lost its settings file must still start, or be deleted
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		here, _ := os.Getwd()
 		return fmt.Errorf("%s has no %s; change to a fleet folder, or create one with \"egressfleet init --provider TYPE\"",

@@ -64,6 +64,7 @@ func TestDelete_RevokesTheLastTokenAtTheNextReload(t *testing.T) {
 		require.NoError(t, err)
 		assert.Zero(t, left)
 		assert.Equal(t, "tokens: []\n", read(t, path))
+		require.NoError(t, os.Chtimes(path, now, now))
 		now = now.Add(time.Second)
 		assert.Nil(t, running.Find("old"))
 		assert.True(t, grant.Removed())

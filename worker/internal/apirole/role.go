@@ -11,6 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/server"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/worker/internal/followed"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 	"github.com/egressfleet/egressfleet/worker/internal/problems"
 	"github.com/egressfleet/egressfleet/worker/internal/temporalconn"
@@ -25,6 +26,7 @@ type Deps struct {
 	Routes server.Options
 	// GatewayAddress is where the gateway of this process listens, if it has one.
 	GatewayAddress string
+	Files          *followed.Files
 	Problems       *problems.List
 	Metrics        prometheus.Registerer
 	Log            *slog.Logger
@@ -68,18 +70,19 @@ func serverOptions(cfg config.Config, deps Deps) (_ server.Options, err error) {
 	options.GatewayCertificateFile = cfg.Gateway.TLS.Certificate
 	if cfg.Codec.TokensFile != "" {
 		options.Codec, err = deps.Keys.Endpoint(codec.EndpointOptions{
-			TokensFile: cfg.Codec.TokensFile, Origins: cfg.Codec.Origins, Logger: deps.Log,
+			TokensFile: cfg.Codec.TokensFile, Origins: cfg.Codec.Origins, Memory: deps.Files.Fallback(), Logger: deps.Log,
 		})
 		if err != nil {
 			return options, err
 		}
+		deps.Files.Add(codec.TokensFile(cfg.Codec.TokensFile))
 	}
 	addWorkflowLinks(&options, cfg.Temporal.UI, deps.Temporal.Namespace())
 	options.GatewayURL, err = gatewayURL(cfg.Gateway, deps.GatewayAddress)
 	if err != nil {
 		return options, err
 	}
-	options.TLS, err = deps.Problems.ServerTLS(cfg.API.TLS, "api.tls", deps.Log)
+	options.TLS, err = deps.Files.ServerTLS(cfg.API.TLS, "api.tls")
 	return options, err
 }
 

@@ -1,31 +1,20 @@
 package gatewayrole
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/internal/base/timing"
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
+	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/providers/registry"
-	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
+	"github.com/egressfleet/egressfleet/worker/internal/followed"
 	"github.com/egressfleet/egressfleet/worker/internal/providerset"
-)
-
-const (
-	// budgetNamesInterval is how soon a budget is reported whose token or provider has been renamed or removed.
-	budgetNamesInterval = 2 * time.Second
-	// providerCheckInterval is how often a gateway without a providers file reads the workers' provider check.
-	providerCheckInterval = 2 * time.Minute
-	providerCheckTimeout  = 5 * time.Second
 )
 
 // budgetNames knows the tokens and the providers that a budget can name.
@@ -38,74 +27,23 @@ type budgetNames struct {
 // check refuses budgets that could not work.
 //
 // It checks the name only of a budget that is not in force yet. One that has lost its token or provider since then is
-// reported by budgetNamesWatch, and must block neither an edit of another setting nor the restart after a crash.
-func (n budgetNames) check(budgets, inForce []budget.Budget) error {
+// reported by budgetWatch, and must block neither an edit of another setting nor the next start.
+func (n budgetNames) check(budgets []budget.Budget, inForce []usage.Subject) error {
 	if len(budgets) == 0 {
 		return nil
 	}
 	errs := []error{n.cfg.CheckBudgetStorage(budgets)}
 	unmatched := n.unmatchedSubjects(budgets, n.ownProviders())
 	for i, b := range budgets {
-		isInForce := slices.ContainsFunc(inForce, func(old budget.Budget) bool { return old.Subject == b.Subject })
+		isInForce := slices.Contains(inForce, b.Subject)
+		if b.Token != "" && n.tokens == nil {
+			isInForce = false // the token's clients would now be served without a login, and without their budget
+		}
 		if problem := unmatched[b.Subject]; problem != "" && !isInForce {
 			errs = append(errs, fmt.Errorf("gateway.budgets: budget %d: %s", i+1, problem))
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// budgetNamesWatch reports the budgets in force whose names match nothing.
-type budgetNamesWatch struct {
-	names  budgetNames
-	ledger *budget.Ledger
-	life   *lifecycle.Process
-	fleet  *fleet.Client // nil without Temporal
-
-	reported map[usage.Subject]string
-
-	checked   providerNames // from the workers' latest provider check
-	checkedAt time.Time
-}
-
-func (w *budgetNamesWatch) run(ctx context.Context) {
-	timing.Every(ctx, budgetNamesInterval, func() { w.review(ctx) })
-}
-
-func (w *budgetNamesWatch) review(ctx context.Context) {
-	budgets := w.ledger.Budgets()
-	var providers providerNames
-	if slices.ContainsFunc(budgets, func(b budget.Budget) bool { return b.Provider != "" }) {
-		providers = w.currentProviders(ctx)
-	}
-	unmatched := w.names.unmatchedSubjects(budgets, providers)
-	if maps.Equal(unmatched, w.reported) {
-		return
-	}
-	w.ledger.SetUnmatched(unmatched)
-	for s, problem := range unmatched {
-		if w.reported[s] == "" {
-			w.life.Notify(ctx, slog.LevelError, fmt.Sprintf("gateway.budgets: the budget of %s limits nothing, "+
-				"and may stop the next start: %s", s.Provider+s.Token, problem))
-		}
-	}
-	w.reported = unmatched
-}
-
-// currentProviders asks Temporal if there is no providers file. The answer can be minutes old, which is good enough for
-// a report, but not for refusing a setting.
-func (w *budgetNamesWatch) currentProviders(ctx context.Context) providerNames {
-	if own := w.names.ownProviders(); own.known || !w.life.IsUp() {
-		return own
-	}
-	if time.Since(w.checkedAt) >= providerCheckInterval {
-		w.checkedAt = time.Now()
-		ctx, cancel := context.WithTimeout(ctx, providerCheckTimeout)
-		defer cancel()
-		if _, checks, err := w.fleet.LastChecks(ctx); err == nil {
-			w.checked = providerNames{names: slices.Sorted(maps.Keys(checks)), known: len(checks) > 0}
-		}
-	}
-	return w.checked
 }
 
 // unmatchedSubjects returns the problem of each subject whose name matches nothing.
@@ -117,7 +55,7 @@ func (n budgetNames) unmatchedSubjects(budgets []budget.Budget, providers provid
 	return names.Unmatched(budgets)
 }
 
-// CheckBudgets returns the error with which a gateway would refuse cfg's budgets if they were new.
+// CheckBudgets returns the error with which a gateway would refuse to start because of cfg's budgets.
 func CheckBudgets(cfg config.Config) (err error) {
 	if !cfg.HasRole(config.RoleGateway) || len(cfg.Gateway.Budgets) == 0 {
 		return nil
@@ -129,7 +67,8 @@ func CheckBudgets(cfg config.Config) (err error) {
 			return err
 		}
 	}
-	return names.check(cfg.Gateway.Budgets, nil)
+	memory, _ := reload.LoadMemory(followed.MemoryFile(cfg, supervision.Start{})) // without it, every budget is new
+	return names.check(cfg.Gateway.Budgets, slices.Collect(maps.Keys(holdersIn(memory))))
 }
 
 // providerNames are the providers of the fleet.
@@ -155,4 +94,11 @@ func (n budgetNames) ownProviders() providerNames {
 		providers.names = append(providers.names, e.Name)
 	}
 	return providers
+}
+
+func subjectsOf(budgets []budget.Budget) (subjects []usage.Subject) {
+	for _, b := range budgets {
+		subjects = append(subjects, b.Subject)
+	}
+	return subjects
 }

@@ -2,10 +2,12 @@ package gatewayrole
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
@@ -13,13 +15,18 @@ import (
 	"github.com/egressfleet/egressfleet/internal/supervision"
 )
 
-const listPollInterval = 100 * time.Millisecond
+const (
+	listName         = "upstream list"
+	listPollInterval = 100 * time.Millisecond
+)
 
 // openList loads the list of proxies outside the fleet, or returns nil if there is none.
-func openList(cfg config.Gateway, log *slog.Logger) (*proxylist.File, error) {
+func openList(cfg config.Gateway, memory reload.Memory, log *slog.Logger) (*proxylist.File, error) {
 	options := proxylist.Options{Scheme: cfg.UpstreamsScheme, Format: cfg.UpstreamsFormat, Logger: log}
 	switch {
 	case cfg.UpstreamsFile != "":
+		// No copy of the list is kept, because it has passwords.
+		_, options.MayStartEmpty = memory.Find(listName, cfg.UpstreamsFile)
 		return proxylist.Open(cfg.UpstreamsFile, options)
 	case cfg.UpstreamsURL != "":
 		return proxylist.OpenURL(string(cfg.UpstreamsURL), cfg.UpstreamsRefresh, options)
@@ -45,10 +52,29 @@ func (r *Role) announceList(ctx context.Context) {
 	}
 }
 
-func (r *Role) listProblems() []v1.FleetProblem {
-	failure := r.list.Failure()
+// followedList is the list as an entry of followed.Files. The gateway itself reloads it.
+type followedList struct {
+	list *proxylist.File
+	path string // empty for a download
+}
+
+// State implements reload.File.
+func (l followedList) State() reload.State {
+	state := reload.State{Name: listName, Record: reload.Record{Paths: []string{l.path}}}
+	if failure := l.list.Failure(); failure != "" {
+		state.Err = errors.New(failure)
+	}
+	if len(l.list.Entries()) == 0 {
+		state.Loss = "none of its proxies is used"
+	}
+	return state
+}
+
+// Problems implements problems.Source.
+func (l followedList) Problems() []v1.FleetProblem {
+	failure := l.list.Failure()
 	if failure == "" {
 		return nil
 	}
-	return []v1.FleetProblem{status.ListFailing(failure, len(r.list.Entries()))}
+	return []v1.FleetProblem{status.ListFailing(failure, len(l.list.Entries()))}
 }

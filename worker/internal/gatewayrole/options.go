@@ -1,10 +1,9 @@
 package gatewayrole
 
 import (
-	"fmt"
+	"log/slog"
 	"os"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway"
 	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
@@ -21,7 +20,8 @@ func fixedOptions(cfg config.Config, deps Deps, id string) (options gateway.Opti
 	logins := &secrets.Store{Dir: cfg.SecretsDir, Getenv: os.Getenv}
 	ledger := budget.NewLedger(budget.Options{
 		Writer: id, InTemporal: deps.Fleet != nil, InFile: g.StateDir != "",
-		Logger: deps.Life.FileLog(), Metrics: deps.Metrics,
+		Logger: deps.Log, Metrics: deps.Metrics,
+		Alert: func(text string) { deps.Life.Show(slog.LevelError, text) },
 	})
 	options = gateway.Options{
 		Bans:                deps.View.Bans,
@@ -50,33 +50,14 @@ func fixedOptions(cfg config.Config, deps Deps, id string) (options gateway.Opti
 	if !deps.HealthTarget.IsZero() {
 		options.HealthTarget = deps.HealthTarget.Address()
 	}
-	options.List, err = openList(g, deps.Life.FileLog())
+	options.List, err = openList(g, deps.Files.Fallback(), deps.Log)
 	if err != nil {
 		return options, err
 	}
-	options.Sources, err = gatewaySources(g.Sources, deps.Tokens)
+	options.Sources, err = openSources(g.Sources, deps)
 	if err != nil {
 		return options, err
 	}
-	options.TLS, err = deps.Problems.ServerTLS(g.TLS, "gateway.tls", deps.Log)
+	options.TLS, err = deps.Files.ServerTLS(g.TLS, "gateway.tls")
 	return options, err
-}
-
-// gatewaySources checks that each source names a usable token. An unknown name is not quoted,
-// because it may be the token itself.
-func gatewaySources(configured []config.Source, tokens *access.File) ([]gateway.Source, error) {
-	sources := make([]gateway.Source, len(configured))
-	for i, s := range configured {
-		grant := tokens.Named(s.Token)
-		if grant == nil {
-			return nil, fmt.Errorf("gateway.sources: %s names no token in api.tokensFile; use the name of an entry there",
-				s.Prefix)
-		}
-		if !grant.May(access.ScopeGateway) {
-			return nil, fmt.Errorf("gateway.sources: token %q for %s lacks the scope %q; add it in api.tokensFile",
-				s.Token, s.Prefix, access.ScopeGateway)
-		}
-		sources[i] = gateway.Source{Prefix: s.Prefix, Token: s.Token}
-	}
-	return sources, nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"sync"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,6 +13,8 @@ import (
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/server"
+	"github.com/egressfleet/egressfleet/internal/base/reload"
+	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/usagesync"
@@ -19,17 +22,17 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/peering"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/gateway/statestore"
+	"github.com/egressfleet/egressfleet/worker/internal/followed"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 	"github.com/egressfleet/egressfleet/worker/internal/problems"
 	"github.com/egressfleet/egressfleet/worker/internal/providerset"
-	"github.com/egressfleet/egressfleet/worker/internal/settingsfile"
 	"github.com/egressfleet/egressfleet/worker/internal/sharedview"
 )
 
 // Deps are the dependencies of a Role.
 type Deps struct {
 	Life      *lifecycle.Process
-	Settings  settingsfile.Start
+	Files     *followed.Files
 	View      *sharedview.View
 	Fleet     *fleet.Client    // nil without Temporal
 	Tokens    *access.File     // nil disables authentication
@@ -45,7 +48,6 @@ type Deps struct {
 
 // Role is a running gateway.
 type Role struct {
-	*liveSettings
 	cfg     config.Config
 	deps    Deps
 	id      string
@@ -54,21 +56,32 @@ type Role struct {
 	list    *proxylist.File // may be nil
 	ended   chan struct{}
 	state   atomic.Pointer[statestore.Store] // nil before RestoreState, and without gateway.stateDir
+	budgets budgetNames
+
+	mu       sync.Mutex
+	settings liveSettings
+	content  fileContent // as the gateway has it
 }
 
-// New starts a gateway.
-func New(ctx context.Context, cfg config.Config, deps Deps) (*Role, error) {
+// New starts a gateway. It takes the settings that apply while running from live, and the others from cfg.
+func New(ctx context.Context, cfg, live config.Config, deps Deps) (*Role, error) {
 	id := newGatewayID()
 	options, err := fixedOptions(cfg, deps, id) //nolint:contextcheck // reads local files
 	if err != nil {
 		return nil, lifecycle.Usage(err)
 	}
 	names := budgetNames{cfg: cfg, tokens: deps.Tokens, providers: deps.Providers}
-	settings := &liveSettings{names: names, log: deps.Log}
-	options.Settings, err = settings.first(deps.Settings)
+	watch := newBudgetWatch(names, options.Ledger, deps)
+	if err := watch.checkAtStart(live.Gateway.Budgets); err != nil {
+		return nil, lifecycle.Usage(err)
+	}
+	live.Roles = cfg.Roles
+	settings, err := liveSettings{}.next(live, opener{log: deps.Log, atStart: true, memory: deps.Files.Fallback()})
 	if err != nil {
 		return nil, lifecycle.Usage(err)
 	}
+	content := settings.content()
+	options.Settings = settings.forGateway(content)
 	if dir := cfg.Gateway.StateDir; dir != "" {
 		if err := statestore.Prepare(dir); err != nil {
 			return nil, lifecycle.Usage(fmt.Errorf("gateway.stateDir: %w", err))
@@ -79,22 +92,29 @@ func New(ctx context.Context, cfg config.Config, deps Deps) (*Role, error) {
 		return nil, err
 	}
 	r := &Role{
-		liveSettings: settings,
-		cfg:          cfg,
-		deps:         deps,
-		id:           id,
-		address:      l.Addr().String(),
-		gateway:      gateway.New(options),
-		list:         options.List,
-		ended:        make(chan struct{}),
+		budgets:  names,
+		settings: settings,
+		content:  content,
+		cfg:      cfg,
+		deps:     deps,
+		id:       id,
+		address:  l.Addr().String(),
+		gateway:  gateway.New(options),
+		list:     options.List,
+		ended:    make(chan struct{}),
 	}
-	deps.Problems.Add(settings)
+	watch.review(ctx) // before the first request, which may be that of a renamed token
+	deps.Problems.Add(r)
+	deps.Files.Add(watch)
+	deps.Files.AddGroup(func() []reload.File { return r.currentSettings().files() })
 	r.serve(ctx, l, options.Peers)
 
-	watch := &budgetNamesWatch{names: names, ledger: options.Ledger, life: deps.Life, fleet: deps.Fleet}
+	deps.Life.Go(ctx, lifecycle.UntilExit, func(ctx context.Context) {
+		timing.Every(ctx, reload.Interval, func() { r.applyFiles(ctx) })
+	})
 	deps.Life.Go(ctx, lifecycle.UntilExit, watch.run)
 	if r.list != nil {
-		deps.Problems.Add(problems.Func(r.listProblems))
+		deps.Files.Add(followedList{list: r.list, path: cfg.Gateway.UpstreamsFile})
 		deps.Life.Go(ctx, lifecycle.UntilExit, r.announceList)
 	}
 	if deps.Fleet != nil {

@@ -1,144 +1,146 @@
 package gatewayrole
 
 import (
-	"bytes"
 	"crypto/x509"
 	"log/slog"
-	"sync"
+	"slices"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway"
-	"github.com/egressfleet/egressfleet/internal/gateway/budget"
+	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
 	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/worker/internal/heaplimit"
-	"github.com/egressfleet/egressfleet/worker/internal/problems"
-	"github.com/egressfleet/egressfleet/worker/internal/settingsfile"
 )
 
-// liveSettings builds the settings that apply while running, and holds the files that they name.
+// liveSettings is one version of the settings that apply while running, with the files that they name.
 type liveSettings struct {
-	names   budgetNames
+	cfg config.Config
+
+	// Each is nil if its setting is not set.
+	issuer    *ca.Issuer
+	siteRoots *reload.Value[*x509.CertPool]
+	keys      *reload.Value[[]botauth.Key]
+}
+
+// opener opens the files of liveSettings.
+type opener struct {
 	log     *slog.Logger
-	initial config.Version
-
-	mu           sync.Mutex
-	budgets      []budget.Budget // in force
-	gatewayFiles gatewayFiles
-	identityKeys identityKeys
+	atStart bool
+	memory  reload.Memory
 }
 
-// gatewayFiles is what has been loaded for gateway.intercept.
-type gatewayFiles struct {
-	names     config.Intercept
-	siteCA    []byte
-	issuer    *ca.Issuer // follows its own files
+// next returns the version that follows s. It opens only the files that s does not name. So the CA keeps the
+// certificates that it has issued, and a key that has gone missing holds up no other edit, such as a deny.
+func (s liveSettings) next(cfg config.Config, o opener) (_ liveSettings, err error) {
+	next := liveSettings{cfg: cfg}
+	was, is := s.cfg.Gateway, cfg.Gateway
+
+	if slices.Equal(is.Identity.Keys, was.Identity.Keys) {
+		next.keys = s.keys
+	} else if len(is.Identity.Keys) > 0 {
+		next.keys, err = openFile(is.Identity.KeysSource(), o)
+	}
+	if err != nil {
+		return s, err
+	}
+
+	if is.Intercept.SiteCA == was.Intercept.SiteCA {
+		next.siteRoots = s.siteRoots
+	} else if is.Intercept.SiteCA != "" {
+		next.siteRoots, err = openFile(is.Intercept.SiteRootsSource(), o)
+	}
+	if err != nil {
+		return s, err
+	}
+
+	switch {
+	case is.Intercept.CA == was.Intercept.CA:
+		next.issuer = s.issuer
+	case !is.Intercept.Enabled():
+	case o.atStart:
+		next.issuer, err = ca.OpenAtStart(is.Intercept.CAFiles(), o.log, o.memory)
+	default:
+		next.issuer, err = ca.Open(is.Intercept.CAFiles(), o.log)
+	}
+	return next, err
+}
+
+func openFile[T any](source reload.Source[T], o opener) (*reload.Value[T], error) {
+	source.Log = o.log
+	return reload.Open(source, o.memory)
+}
+
+func (s liveSettings) files() (files []reload.File) {
+	if s.issuer != nil {
+		files = append(files, s.issuer)
+	}
+	if s.siteRoots != nil {
+		files = append(files, s.siteRoots)
+	}
+	if s.keys != nil {
+		files = append(files, s.keys)
+	}
+	return files
+}
+
+// fileContent is what the gateway has to be given again when its file changes. The CA follows its own files.
+type fileContent struct {
 	siteRoots *x509.CertPool
+	keys      []botauth.Key
 }
 
-// readSiteCA returns nil for a file that cannot be read, which Intercept.Open then reports.
-func readSiteCA(names config.Intercept) []byte {
-	const maxBytes = 4 << 20
-	if names.SiteCA == "" {
+func (s liveSettings) content() (c fileContent) {
+	if s.siteRoots != nil {
+		c.siteRoots = s.siteRoots.Current()
+	}
+	if s.keys != nil {
+		c.keys = s.keys.Current()
+	}
+	return c
+}
+
+// changed returns the settings whose files differ between c and old.
+func (c fileContent) changed(old fileContent) (keys []string) {
+	if !slices.EqualFunc(c.keys, old.keys, func(a, b botauth.Key) bool { return a.ID == b.ID }) {
+		keys = append(keys, "gateway.identity.keys")
+	}
+	if c.siteRoots != old.siteRoots {
+		keys = append(keys, "gateway.intercept.siteCA")
+	}
+	return keys
+}
+
+func (s liveSettings) forGateway(content fileContent) gateway.Settings {
+	g := s.cfg.Gateway
+	settings := gateway.Settings{
+		Sites:            g.Sites,
+		Limits:           gatewayLimits(s.cfg, heaplimit.Current(), descriptorLimit()),
+		Agent:            g.Identity.Agent,
+		Budgets:          g.Budgets,
+		SharedRate:       g.SharedRate,
+		SpareConnections: g.SpareConnections,
+		CA:               s.issuer,
+		SiteRoots:        content.siteRoots,
+	}
+	if g.Sites.Signs() && len(content.keys) > 0 {
+		settings.Identity = &botauth.Identity{Origin: g.Identity.Directory, Keys: content.keys}
+	}
+	return settings
+}
+
+// expiry returns the problem of a CA that expires soon, or has expired.
+func (s liveSettings) expiry(now time.Time) []v1.FleetProblem {
+	if s.issuer == nil {
 		return nil
 	}
-	text, _ := limitfile.Read(names.SiteCA, maxBytes)
-	return text
-}
-
-// gatewaySettings keeps the CA unless that has changed, and with it the certificates that it has issued.
-func (p *liveSettings) gatewaySettings(cfg config.Config) (gateway.Settings, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if err := p.names.check(cfg.Gateway.Budgets, p.budgets); err != nil {
-		return gateway.Settings{}, err
+	notBefore, notAfter, isLoaded := s.issuer.Validity()
+	if !isLoaded || !status.ExpiresSoon(notBefore, notAfter, now) {
+		return nil
 	}
-	keys, err := p.identityKeys.reload(cfg.Gateway.Identity)
-	if err != nil {
-		return gateway.Settings{}, err
-	}
-	names := cfg.Gateway.Intercept
-	siteCA := readSiteCA(names)
-	if names != p.gatewayFiles.names || !bytes.Equal(siteCA, p.gatewayFiles.siteCA) {
-		issuer, siteRoots, err := names.Open(p.log)
-		if err != nil {
-			return gateway.Settings{}, err
-		}
-		p.gatewayFiles = gatewayFiles{names: names, siteCA: siteCA, issuer: issuer, siteRoots: siteRoots}
-	}
-	p.budgets = cfg.Gateway.Budgets
-	cfg.Roles = p.names.cfg.Roles // which share the memory until a restart
-	return gateway.Settings{
-		Sites:      cfg.Gateway.Sites,
-		Limits:     gatewayLimits(cfg, heaplimit.Current(), descriptorLimit()),
-		Agent:      cfg.Gateway.Identity.Agent,
-		Identity:   p.useKeys(keys, cfg.Gateway),
-		Budgets:    cfg.Gateway.Budgets,
-		SharedRate: cfg.Gateway.SharedRate,
-		CA:         p.gatewayFiles.issuer,
-		SiteRoots:  p.gatewayFiles.siteRoots,
-
-		SpareConnections: cfg.Gateway.SpareConnections,
-	}, nil
-}
-
-// first returns the settings with which the gateway starts; see supervision.Start.Edited.
-func (p *liveSettings) first(start settingsfile.Start) (gateway.Settings, error) {
-	p.initial = start.Version
-	if start.Edited == nil {
-		return p.gatewaySettings(p.names.cfg)
-	}
-	applied, _ := start.Sources.Parse(start.Edited) // startWith reports an error
-	p.budgets = applied.Gateway.Budgets
-	if text, err := start.Sources.ReadFile(); err == nil {
-		if settings, err := p.startWith(start.Sources, text); err == nil {
-			return settings, nil
-		}
-	}
-	return p.startWith(start.Sources, start.Edited) // the follower reports what is wrong with the file
-}
-
-func (p *liveSettings) startWith(sources config.Sources, text []byte) (_ gateway.Settings, err error) {
-	if p.initial, err = sources.Parse(text); err != nil {
-		return gateway.Settings{}, err
-	}
-	return p.gatewaySettings(p.initial.Config)
-}
-
-// Initial implements settingsfile.Target.
-func (p *liveSettings) Initial() config.Version { return p.initial }
-
-// ReadFiles implements settingsfile.Target.
-func (p *liveSettings) ReadFiles(cfg config.Gateway) (siteCA, keys string) {
-	return string(readSiteCA(cfg.Intercept)), keysDigest(cfg.Identity)
-}
-
-// LoadedFiles implements settingsfile.Target.
-func (p *liveSettings) LoadedFiles() (siteCA, keys string, keysValid bool) {
-	return string(p.gatewayFiles.siteCA), p.identityKeys.digest, p.identityKeys.failure == ""
-}
-
-// Apply implements settingsfile.Target.
-func (r *Role) Apply(cfg config.Config) error {
-	settings, err := r.gatewaySettings(cfg)
-	if err == nil {
-		r.gateway.Reconfigure(settings)
-	}
-	return err
-}
-
-// Problems implements problems.Source.
-func (p *liveSettings) Problems() (found []v1.FleetProblem) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.identityKeys.failure != "" {
-		found = append(found, status.InvalidEdit("key for signed requests", p.identityKeys.failure))
-	}
-	if p.gatewayFiles.issuer != nil {
-		found = append(found, problems.OfIssuer(p.gatewayFiles.issuer, time.Now())...)
-	}
-	return found
+	return []v1.FleetProblem{status.Expiring("The CA for tls-intercept", notAfter, now,
+		`Make a new one with "egressfleet ca create", let the clients trust it, and then name it in gateway.intercept.`)}
 }

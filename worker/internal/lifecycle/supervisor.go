@@ -73,6 +73,9 @@ type Lingering interface {
 // LingerFor makes a replaced process wait for l.
 func (p *Process) LingerFor(l Lingering) { p.lingering = l }
 
+// IsLeaving reports whether the process has been replaced, or is stopping.
+func (p *Process) IsLeaving() bool { return p.replaced.Load() || p.stopping.Load() }
+
 // IsReplaced reports whether a successor has taken over.
 func (p *Process) IsReplaced() bool { return p.replaced.Load() }
 

@@ -17,12 +17,6 @@ type Source interface {
 	Problems() []v1.FleetProblem
 }
 
-// Func makes a Source of a function.
-type Func func() []v1.FleetProblem
-
-// Problems calls f.
-func (f Func) Problems() []v1.FleetProblem { return f() }
-
 // List is the sources of a process. It is safe for concurrent use.
 type List struct {
 	supervisorSocket string

@@ -3,17 +3,20 @@ package providerset
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/internal/telemetry/tracing"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/decorators"
 	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/worker/internal/followed"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 )
 
@@ -31,6 +34,7 @@ type Observer interface {
 // Deps are the dependencies of a Set.
 type Deps struct {
 	Life      *lifecycle.Process
+	Files     *followed.Files
 	Factories []registry.Factory
 	Observer  Observer
 	Traces    *tracing.Traces // nil if tracing is disabled
@@ -39,9 +43,16 @@ type Deps struct {
 }
 
 // Set is the providers that are in service.
-type Set struct{ *registry.Live }
+type Set struct {
+	*registry.Live
+	file string
 
-// Open builds the providers and follows their file. An invalid file is fatal for the
+	// leftOut is the providers of the last good version that could not be built at restoredAt.
+	leftOut    []string
+	restoredAt time.Time
+}
+
+// Open builds the providers and follows their file. A file that has never worked is fatal for the
 // worker role; the api role calls no provider and only reports the error.
 func Open(ctx context.Context, cfg config.Config, deps Deps) (*Set, error) {
 	callsProviders := cfg.HasRole(config.RoleWorker)
@@ -59,14 +70,15 @@ func Open(ctx context.Context, cfg config.Config, deps Deps) (*Set, error) {
 		},
 		Reloaded: func(o registry.Outcome) {
 			reloads.observe(o)
-			logReload(deps.Life.FileLog(), o)
+			logReload(deps.Log, o)
 			if callsProviders {
 				deps.Observer.Reloaded(o)
 			}
 		},
 	})
 	ctx = providers.WithLogger(ctx, deps.Log)
-	if err := live.Load(ctx); err != nil && callsProviders {
+	s := &Set{Live: live, file: cfg.ProvidersFile}
+	if err := s.load(ctx, deps.Files.Fallback()); err != nil && callsProviders {
 		return nil, lifecycle.Usage(err)
 	}
 	deps.Life.OnStop(lifecycle.UntilExit, live.Close)
@@ -78,7 +90,8 @@ func Open(ctx context.Context, cfg config.Config, deps Deps) (*Set, error) {
 		deps.Life.OnStop(lifecycle.UntilExit, watcher.Close)
 	}
 	deps.Life.Go(ctx, lifecycle.UntilHandOver, func(ctx context.Context) { live.Follow(ctx, watcher) })
-	return &Set{Live: live}, nil
+	deps.Files.Add(s)
+	return s, nil
 }
 
 // TypeOf returns the type of a provider, or "" if there is none of that name.
@@ -91,15 +104,38 @@ func (s *Set) TypeOf(name string) string {
 	return ""
 }
 
-// Problems implements problems.Source.
-func (s *Set) Problems() []v1.FleetProblem {
-	state := s.Status()
-	if state.Fault == "" {
-		return nil
+// State implements reload.File.
+func (s *Set) State() reload.State {
+	loaded := s.Status()
+	state := reload.State{
+		Name: config.ProvidersName, Since: loaded.Since,
+		Record: reload.Record{Paths: []string{s.file}, Kept: reload.Texts{s.Text()}},
 	}
-	problem := status.InvalidEdit("providers file", state.Fault)
-	problem.Since = state.Since
-	return []v1.FleetProblem{problem}
+	if loaded.Fault == "" {
+		return state
+	}
+	state.Err = errors.New(loaded.Fault)
+	if len(s.leftOut) > 0 && loaded.LoadedAt.Equal(s.restoredAt) {
+		state.Loss = "these providers are out of service: " + strings.Join(s.leftOut, ", ")
+	}
+	return state
+}
+
+// load loads the file, or else its last good version. It fails if neither can be used.
+func (s *Set) load(ctx context.Context, memory reload.Memory) error {
+	loadErr := s.Load(ctx)
+	last, _ := memory.Find(config.ProvidersName, s.file)
+	if loadErr == nil || len(last.Kept) != 1 {
+		return loadErr
+	}
+	leftOut, err := s.Restore(ctx, last.Kept[0])
+	if err != nil {
+		return loadErr // about the file that the user can correct
+	}
+	s.leftOut = leftOut
+	s.restoredAt = s.Status().LoadedAt
+	_ = s.Load(ctx) // State reports the error
+	return nil
 }
 
 // logReload logs the outcome of a load. Registry errors contain no secrets.

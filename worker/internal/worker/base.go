@@ -12,6 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/internal/telemetry/tracing"
+	"github.com/egressfleet/egressfleet/worker/internal/followed"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 	"github.com/egressfleet/egressfleet/worker/internal/problems"
 )
@@ -24,6 +25,7 @@ type base struct {
 	metrics        *prometheus.Registry
 	metricsAddress string
 	problems       *problems.List
+	files          *followed.Files
 }
 
 // openBase starts tracing and the server of the metrics and probes. Being first, they stop last.
@@ -48,6 +50,8 @@ func openBase(
 		return telemetry.ServeMetrics(ctx, l, handler, log)
 	})
 	list := problems.NewList(life.Instructions().ProblemsSocket)
+	files := followed.New(life, followed.MemoryFile(cfg, life.Instructions()), log)
+	list.Add(files)
 	return base{
 		life:           life,
 		log:            log,
@@ -55,6 +59,7 @@ func openBase(
 		metrics:        metrics,
 		metricsAddress: l.Addr().String(),
 		problems:       list,
+		files:          files,
 	}, nil
 }
 

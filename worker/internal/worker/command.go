@@ -60,22 +60,6 @@ func NewCommand(run RunFunc) *cobra.Command {
 	return root
 }
 
-func loadAndRun(ctx context.Context, run RunFunc, opts Options) (err error) {
-	var text []byte
-	if opts.Supervisor != nil {
-		text = opts.Supervisor.Start.Settings
-	}
-	if text == nil {
-		if text, err = opts.Sources.ReadFile(); err != nil {
-			return lifecycle.Usage(err)
-		}
-	}
-	if opts.Version, err = opts.Sources.Parse(text); err != nil {
-		return lifecycle.Usage(err)
-	}
-	return run(ctx, opts.Version.Config, opts)
-}
-
 func newCheckCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{

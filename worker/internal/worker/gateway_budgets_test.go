@@ -100,7 +100,7 @@ func TestMain_ReportsABudgetThatHasLostItsToken(t *testing.T) {
 	require.NoError(t, err)
 	renamed := strings.Replace(string(tokens), "name: gateway", "name: renamed", 1)
 	require.NoError(t, os.WriteFile(tokensFile, []byte(renamed), 0o600))
-	waitFor("the budget of gateway limits nothing")
+	waitFor("the budget of gateway limits renamed instead")
 
 	write("gateway", "2GB")
 	waitFor("applied the edited settings: gateway.budgets")

@@ -29,12 +29,17 @@ type temporalWorker interface {
 func newRoles(ctx context.Context, cfg config.Config, opts Options, s shared) (r roles, err error) {
 	r.addresses.Metrics = s.metricsAddress
 	routes := s.routes()
-	settings := settingsfile.Start{Sources: opts.Sources, Version: opts.Version, Edited: s.life.Instructions().Edited}
-	var editTarget settingsfile.Target
+	settings := settingsfile.Start{Sources: opts.Sources, Fixed: opts.Version, Live: opts.Version}
+	live := cfg
+	if opts.Live != nil {
+		settings.Live = *opts.Live
+		live = opts.Live.Config
+	}
+	var applyEdits func(config.Config) error
 	if cfg.HasRole(config.RoleGateway) {
-		r.gateway, err = gatewayrole.New(ctx, cfg, gatewayrole.Deps{
+		r.gateway, err = gatewayrole.New(ctx, cfg, live, gatewayrole.Deps{
 			Life:         s.life,
-			Settings:     settings,
+			Files:        s.files,
 			View:         s.view,
 			Fleet:        s.fleet,
 			Tokens:       s.tokens,
@@ -50,7 +55,7 @@ func newRoles(ctx context.Context, cfg config.Config, opts Options, s shared) (r
 		}
 		r.addresses.Gateway = r.gateway.Address()
 		routes = r.gateway.Routes()
-		editTarget = r.gateway
+		applyEdits = r.gateway.Apply
 	}
 
 	var echoTarget probe.Target
@@ -58,6 +63,7 @@ func newRoles(ctx context.Context, cfg config.Config, opts Options, s shared) (r
 		r.api, err = apirole.New(ctx, cfg, apirole.Deps{
 			Life:           s.life,
 			Temporal:       s.temporal,
+			Files:          s.files,
 			Keys:           s.keys,
 			Routes:         routes,
 			GatewayAddress: r.addresses.Gateway,
@@ -91,9 +97,9 @@ func newRoles(ctx context.Context, cfg config.Config, opts Options, s shared) (r
 	if cfg.HasRole(config.RoleOutside) {
 		r.workers = append(r.workers, temporalrole.NewOutside(cfg, s.life, s.temporal, s.log))
 	}
-	settingsfile.Follow(ctx, settings, settingsfile.Deps{
-		Life: s.life, Target: editTarget, Problems: s.problems, Metrics: s.metrics,
-	})
+	if opts.Sources.File != "" {
+		s.files.Add(settingsfile.New(ctx, settings, settingsfile.Deps{Life: s.life, Apply: applyEdits, Metrics: s.metrics}))
+	}
 	return r, nil
 }
 

@@ -34,6 +34,8 @@ type Options struct {
 	// Sources and Version are where the configuration comes from. If they name a file, its edits are followed.
 	Sources config.Sources
 	Version config.Version
+	// Live, if set, replaces those settings of Version that apply while running.
+	Live *config.Version
 	// Supervisor is nil unless "egressfleet up" or "dev" has started the process.
 	Supervisor *supervision.Supervisor
 }
@@ -145,6 +147,7 @@ func beginServing(ctx context.Context, s shared, r roles) error {
 			return err
 		}
 	}
+	s.files.Start(ctx)
 	s.life.BeginServing()
 	return nil
 }

@@ -9,9 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
-	"github.com/egressfleet/egressfleet/worker/internal/problems"
 	"github.com/egressfleet/egressfleet/worker/internal/providerset"
 	"github.com/egressfleet/egressfleet/worker/internal/sharedview"
 	"github.com/egressfleet/egressfleet/worker/internal/temporalconn"
@@ -49,12 +47,12 @@ func openShared(ctx context.Context, cfg config.Config, opts Options, b base) (s
 	listsProviders := cfg.HasRole(config.RoleAPI) && cfg.ProvidersFile != ""
 	if listsProviders || cfg.HasRole(config.RoleWorker) {
 		set, err = providerset.Open(ctx, cfg, providerset.Deps{
-			Life: b.life, Factories: opts.Factories, Observer: upkeep, Traces: b.traces, Metrics: b.metrics, Log: b.log,
+			Life: b.life, Files: b.files, Factories: opts.Factories, Observer: upkeep,
+			Traces: b.traces, Metrics: b.metrics, Log: b.log,
 		})
 		if err != nil {
 			return shared{}, err
 		}
-		b.problems.Add(set)
 	}
 
 	hasClients := cfg.HasRole(config.RoleAPI) || cfg.HasRole(config.RoleGateway)
@@ -94,24 +92,18 @@ func openShared(ctx context.Context, cfg config.Config, opts Options, b base) (s
 }
 
 func openKeys(cfg config.Codec, b base) (*codec.Ring, error) {
-	keys, err := codec.Open(codec.Options{Dir: cfg.Keys, Current: cfg.Current, Logger: b.log})
-	b.problems.Add(problems.Func(func() []v1.FleetProblem {
-		if failure := keys.Failure(); failure != "" {
-			return []v1.FleetProblem{status.InvalidEdit("directory of encryption keys", failure)}
-		}
-		return nil
-	}))
+	keys, err := codec.Open(codec.Options{Dir: cfg.Keys, Current: cfg.Current, Memory: b.files.Fallback(), Logger: b.log})
+	if err == nil && keys.HasKeys() {
+		b.files.Add(keys)
+	}
 	return keys, err
 }
 
 func openTokens(path string, b base) (*access.File, error) {
-	tokens, err := access.Open(path, b.life.FileLog(), nil)
-	b.problems.Add(problems.Func(func() []v1.FleetProblem {
-		if err := tokens.Err(); err != nil {
-			return []v1.FleetProblem{status.InvalidEdit("tokens file", err.Error())}
-		}
-		return nil
-	}))
+	tokens, file, err := access.Reopen(path, b.log, b.files.Fallback())
+	if err == nil {
+		b.files.Add(file)
+	}
 	return tokens, err
 }
 
@@ -122,6 +114,7 @@ func openTemporal(
 	if err != nil {
 		return nil, err
 	}
+	b.files.Add(address.Files...)
 	var names []string
 	if cfg.HasRole(config.RoleWorker) {
 		names = set.Names()

@@ -63,6 +63,9 @@ func (k *Folder) next(f settings.Folder) (_ *statedir.Record, rejected, _ error)
 	r.Left = nil
 	// No working directory is recorded, because the folder may be moved.
 	rejected, err = r.Add(f.ProvidersFile, "")
+	if err != nil && f.HasLastGoodProviders() && len(r.Files) > 0 {
+		return r, err, nil // the worker uses a version that is recorded already
+	}
 	return r, rejected, err
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
-// recordInterval is well below the 300 ms for which the worker lets a changed file settle, so that
+// recordInterval is well below reload.Quiet, for which the worker lets a changed file settle, so that
 // a provider is recorded before the worker can create an instance on it.
 const recordInterval = 100 * time.Millisecond
 

@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"os"
 
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/starter/internal/env"
@@ -28,20 +29,48 @@ type Folder struct {
 	config.Config
 	Text    []byte   // of the settings file
 	Environ []string // of the worker
+	// Applied, if set, replaces Text for the settings that apply while running.
+	Applied []byte
+	// Memory, if set, has the last good versions of the files, with which a start goes on.
+	Memory reload.Memory
 }
 
 // LoadFolder reads the settings as the worker will. Variables can set ports, but cannot point the
 // worker at another installation or Temporal server. With an error, the result has the settings that are valid.
 func LoadFolder(environ []string) (Folder, error) {
-	environ = append(child.Env(environ, "CODEC_", "SECRET_", "GATEWAY_",
-		"API_PORT=", "METRICS_PORT=", "ECHO_PORT=", "TEMPORAL_PORT="), config.EnvPrefix+"ROLES=api,gateway,worker")
-	sources := config.Sources{File: folder.SettingsFile, Environ: environ}
+	sources := folderSources(environ)
 	text, err := sources.ReadFile()
 	if err != nil {
-		return Folder{Environ: environ}, err
+		return Folder{Environ: sources.Environ}, err
 	}
 	version, err := sources.Parse(text)
-	return Folder{Config: version.Config, Text: text, Environ: environ}, err
+	return Folder{Config: version.Config, Text: text, Environ: sources.Environ}, err
+}
+
+// LastGoodFolder returns the settings with which the fleet last ran, or false if memory has none that are valid, or
+// none that differ from text.
+func LastGoodFolder(environ []string, memory reload.Memory, text []byte) (Folder, bool) {
+	last, hasRun := config.LastGoodOf(memory, folder.SettingsFile)
+	if !hasRun || last.IsSameAs(text) {
+		return Folder{}, false
+	}
+	sources := folderSources(environ)
+	version, err := sources.Parse(last.Started)
+	return Folder{
+		Config: version.Config, Text: last.Started, Environ: sources.Environ, Applied: last.Applied, Memory: memory,
+	}, err == nil
+}
+
+func folderSources(environ []string) config.Sources {
+	environ = append(child.Env(environ, "CODEC_", "SECRET_", "GATEWAY_",
+		"API_PORT=", "METRICS_PORT=", "ECHO_PORT=", "TEMPORAL_PORT="), config.EnvPrefix+"ROLES=api,gateway,worker")
+	return config.Sources{File: folder.SettingsFile, Environ: environ}
+}
+
+// HasLastGoodProviders reports whether the worker can start even if the providers file is unusable.
+func (f Folder) HasLastGoodProviders() bool {
+	_, hasWorked := f.Memory.Find(config.ProvidersName, f.ProvidersFile)
+	return hasWorked
 }
 
 // Ports returns the ports of the fleet's processes.
@@ -88,7 +117,7 @@ func (f Folder) CheckPorts(ctx context.Context) error {
 
 // CodecOptions says where the keys that encrypt payloads are.
 func (f Folder) CodecOptions() codec.Options {
-	return codec.Options{Dir: f.Codec.Keys, Current: f.Codec.Current}
+	return codec.Options{Dir: f.Codec.Keys, Current: f.Codec.Current, Memory: f.Memory}
 }
 
 // dialHost returns an address of this machine on which a listener on host can be reached.

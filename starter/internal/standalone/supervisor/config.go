@@ -21,10 +21,13 @@ type Worker struct {
 	SettingsFile string
 	// Settings, unless it is nil, is used in place of whatever SettingsFile says by the time that a worker starts.
 	Settings []byte
-	Environ  []string
+	// Applied is supervision.Start.Edited for the first worker.
+	Applied []byte
+	Environ []string
 	// Sockets are opened for the worker, which opens any other port itself.
 	Sockets        []sockets.Port
 	ProblemsSocket string // as in supervision.Start
+	MemoryFile     string // as in supervision.Start
 	LivenessURL    string // needed only for Keep
 }
 

@@ -11,8 +11,10 @@ import (
 )
 
 const (
-	// activityGrace is how long a stopping worker lets its activities run. Its gateway drains at the same time.
+	// activityGrace is how long a stopping worker lets its activities run. That begins once its gateway has drained.
 	activityGrace = time.Minute
+	// usualGrace is allowed without a record. It is the default of gateway.shutdownGrace.
+	usualGrace = 30 * time.Second
 	// exitMargin is for what follows, such as saving the gateway's state.
 	exitMargin = 10 * time.Second
 	// maxGrace keeps sums of timeouts from overflowing.
@@ -20,7 +22,7 @@ const (
 )
 
 func stopTimeout(shutdownGrace time.Duration) time.Duration {
-	return max(activityGrace, min(shutdownGrace, maxGrace)) + exitMargin
+	return max(usualGrace, min(shutdownGrace, maxGrace)) + activityGrace + exitMargin
 }
 
 // WorkerStopTimeout returns how long a worker that another process has started on state may take to exit. configured is
@@ -52,7 +54,7 @@ func (g *longestGrace) note(state *statedir.Dir, w Worker, text []byte) {
 
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if grace <= max(g.value, activityGrace) {
+	if grace <= max(g.value, usualGrace) {
 		return
 	}
 	g.value = grace

@@ -14,7 +14,7 @@ import (
 func TestWorkerService_AllowsForTheLongestShutdownGrace(t *testing.T) {
 	t.Parallel()
 	const long = "gateway: {shutdownGrace: 10m}\n"
-	const usualTimeout, longTimeout = 70 * time.Second, 610 * time.Second
+	const usualTimeout, longTimeout = 100 * time.Second, 670 * time.Second
 	for name, c := range map[string]struct {
 		settings       []byte
 		file, variable string
@@ -29,7 +29,7 @@ func TestWorkerService_AllowsForTheLongestShutdownGrace(t *testing.T) {
 		"edited while running": {variable: editedVariable + "=" + long, want: longTimeout},
 		"of a replaced worker": {file: long, restartWith: "gateway: {shutdownGrace: 2m}", want: longTimeout},
 		"of a later release":   {restartWith: "unknown: 1\n" + long, want: longTimeout},
-		"the largest possible": {file: "gateway: {shutdownGrace: 2562047h47m16s}", want: maxGrace + exitMargin},
+		"the largest possible": {file: "gateway: {shutdownGrace: 2562047h47m16s}", want: stopTimeout(maxGrace)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

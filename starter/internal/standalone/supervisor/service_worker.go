@@ -36,7 +36,9 @@ type workerService struct {
 
 // startFirst returns when the run's first worker is ready.
 func (s *workerService) startFirst(ctx context.Context) error {
-	w, err := s.spawn(workerOptions{config: s.config, sockets: s.sockets, startsLog: true})
+	opts := workerOptions{config: s.config, sockets: s.sockets, startsLog: true}
+	opts.start.Edited = s.config.Worker.Applied
+	w, err := s.spawn(opts)
 	if err != nil {
 		return err
 	}

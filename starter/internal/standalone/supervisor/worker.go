@@ -49,6 +49,7 @@ func (s *workerService) spawn(opts workerOptions) (*workerProcess, error) {
 	worker := opts.config.Worker
 	opts.start.Settings = worker.Settings
 	opts.start.ProblemsSocket = worker.ProblemsSocket
+	opts.start.MemoryFile = worker.MemoryFile
 	noteSettings := func(text []byte) { s.grace.note(s.state, worker, text) }
 	noteSettings(worker.Settings)
 	files := []*os.File{workerEnd}

@@ -53,14 +53,14 @@ type findings struct {
 }
 
 // Open locks the folder, reports what would keep its fleet from starting, and opens its ports. Unless it fails, the
-// caller must call Stop and then Close. The run's progress and warnings go to out.
-func Open(ctx context.Context, types providertype.Table, out io.Writer) (*Fleet, error) {
+// caller must call Stop and then Close. The run's progress and warnings go to out. cfg comes from WithSettings.
+func Open(ctx context.Context, cfg settings.Folder, types providertype.Table, out io.Writer) (*Fleet, error) {
 	state, err := statedir.OpenFolder()
 	if err != nil {
 		return nil, err
 	}
 	f := newFleet(state, types, out)
-	err = f.prepare(ctx)
+	err = f.prepare(ctx, cfg)
 	if err == nil {
 		err = f.listen(ctx)
 	}
@@ -85,12 +85,8 @@ func newFleet(state *statedir.Dir, types providertype.Table, out io.Writer) *Fle
 	}
 }
 
-// prepare reads the folder's files, and lists and records its backends.
-func (f *Fleet) prepare(ctx context.Context) error {
-	cfg, err := settings.LoadFolder(os.Environ())
-	if err != nil {
-		return err
-	}
+// prepare reads the folder's other files, and lists and records its backends.
+func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 	ports, err := readPorts(cfg)
 	if err != nil {
 		return err

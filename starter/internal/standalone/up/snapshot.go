@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -36,7 +37,7 @@ type snapshot struct {
 
 // readPorts returns the ports of cfg, unless its providers file still has placeholders.
 func readPorts(cfg settings.Folder) (settings.Ports, error) {
-	if err := folder.CheckEdited(cfg.ProvidersFile); err != nil {
+	if err := folder.CheckEdited(cfg.ProvidersFile); err != nil && !cfg.HasLastGoodProviders() {
 		return settings.Ports{}, err
 	}
 	return cfg.Ports(os.Getenv)
@@ -88,7 +89,8 @@ func checkWith(ctx context.Context, worker string, cfg settings.Folder) error {
 	ctx, cancel := wait.WithTimeout(ctx, child.StartTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, worker, "check", "--config", folder.SettingsFile) //nolint:gosec // the owner's choice
-	cmd.Env = cfg.Environ
+	// From that directory, the check learns which budgets are in force already.
+	cmd.Env = append(slices.Clone(cfg.Environ), config.EnvGatewayStateDir+"="+filepath.Dir(folder.MemoryFile))
 	cmd.WaitDelay = wait.CallTimeout
 	output, err := cmd.CombinedOutput()
 	if err == nil {
@@ -112,6 +114,8 @@ func (s *snapshot) supervisorConfig() supervisor.Config {
 		Program:        s.worker,
 		SettingsFile:   folder.SettingsFile,
 		Settings:       s.folder.Text,
+		Applied:        s.folder.Applied,
+		MemoryFile:     folder.MemoryFile,
 		Environ:        environ,
 		Sockets:        s.workerPorts(),
 		ProblemsSocket: control.ProblemsSocket,

@@ -3,6 +3,7 @@ package up
 import (
 	"context"
 	"errors"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"io"
 	"sync"
 
@@ -21,12 +22,14 @@ import (
 // Run runs the fleet until ctx is done or the start fails, and then reports the instances that remain. Cancellation
 // after the start is not an error.
 func Run(ctx context.Context, types providertype.Table, out io.Writer) error {
-	return disk.WithSpace(folder.StateDir, func() error { return run(ctx, types, out) })
+	defer child.CatchSIGPIPE()()
+	return disk.WithSpace(folder.StateDir, func() error {
+		return WithSettings(ctx, out, func(cfg settings.Folder) error { return run(ctx, cfg, types, out) })
+	})
 }
 
-func run(ctx context.Context, types providertype.Table, out io.Writer) error {
-	defer child.CatchSIGPIPE()()
-	f, err := Open(ctx, types, out)
+func run(ctx context.Context, cfg settings.Folder, types providertype.Table, out io.Writer) error {
+	f, err := Open(ctx, cfg, types, out)
 	if err != nil {
 		return err
 	}

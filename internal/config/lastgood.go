@@ -1,0 +1,30 @@
+package config
+
+import "github.com/egressfleet/egressfleet/internal/base/reload"
+
+// The names in a reload.Memory that "egressfleet up" reads too.
+const (
+	SettingsName  = "settings file"
+	ProvidersName = "providers file"
+)
+
+// LastGood is the settings with which a worker last ran, as two texts of their file.
+type LastGood struct {
+	Started []byte // has the settings that apply only at a start
+	Applied []byte // has those that apply while running
+}
+
+// Texts returns g for a reload.Record.
+func (g LastGood) Texts() reload.Texts { return reload.Texts{g.Started, g.Applied} }
+
+// LastGoodOf returns what memory has of a settings file.
+func LastGoodOf(memory reload.Memory, file string) (LastGood, bool) {
+	record, _ := memory.Find(SettingsName, file)
+	if len(record.Kept) != 2 {
+		return LastGood{}, false
+	}
+	return LastGood{Started: record.Kept[0], Applied: record.Kept[1]}, true
+}
+
+// IsSameAs reports whether starting with g would be no different from starting with text.
+func (g LastGood) IsSameAs(text []byte) bool { return g.Texts().Equal(reload.Texts{text, text}) }

@@ -1,0 +1,42 @@
+package up
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/egressfleet/egressfleet/internal/base/reload"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+)
+
+// WithSettings calls start with the settings of the folder in the working directory. If that fails, and the settings
+// have been edited since the fleet last started, it calls start again with those that the fleet last ran with.
+//
+// Checking the file would not be enough. A valid edit that awaits a restart can name a missing file or a busy port, and
+// only a start shows that. start must have stopped whatever it has started before it returns an error.
+func WithSettings(ctx context.Context, out io.Writer, start func(settings.Folder) error) error {
+	var memory reload.Memory
+	if statedir.At(folder.StateDir).HasFleet() {
+		memory, _ = reload.LoadMemory(folder.MemoryFile) // the worker logs the error
+	}
+	cfg, err := settings.LoadFolder(os.Environ())
+	if err == nil {
+		cfg.Memory = memory
+		err = start(cfg)
+	}
+	isInUse := errors.Is(err, statedir.ErrFolderInUse) || errors.Is(err, statedir.ErrLocked)
+	if err == nil || isInUse || ctx.Err() != nil {
+		return err
+	}
+	last, differs := settings.LastGoodFolder(os.Environ(), memory, cfg.Text)
+	if !differs {
+		return err
+	}
+	_, _ = fmt.Fprintf(out, "warning: the start has failed: %v\n%s has changed; trying its last good version …\n",
+		err, folder.SettingsFile)
+	return start(last)
+}
