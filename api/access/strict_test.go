@@ -131,6 +131,7 @@ func TestFile_RefusesLargeFile(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, writer(""))
 	require.NoError(t, os.Truncate(f.path, 100<<20))
+	require.NoError(t, os.Chtimes(f.path, f.now, f.now))
 	f.now = f.now.Add(time.Second)
 	assert.NotNil(t, f.Find(secret))
 	assert.Contains(t, f.log.String(), "larger than the limit of 4 MiB")

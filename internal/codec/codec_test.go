@@ -15,6 +15,7 @@ import (
 	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/temporal"
 
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/codec"
 )
 
@@ -291,4 +292,17 @@ func TestFailureConverter_HidesMessageButNotType(t *testing.T) {
 	var detail string
 	require.NoError(t, app.Details(&detail))
 	require.Equal(t, sentinel, detail)
+}
+
+func TestOpen_IgnoresAStrayFileButNeverStartsWithoutAKey(t *testing.T) {
+	t.Parallel()
+	dir := keyDir(t, map[string]string{"a": keyA})
+	state := open(t, codec.Options{Dir: dir}).State()
+	require.Equal(t, reload.Texts{[]byte("a")}, state.Record.Kept)
+	options := codec.Options{Dir: dir, Memory: reload.Memory{state.Name: state.Record}}
+	writeKey(t, dir, "a~", keyB)
+	require.Equal(t, "a", open(t, options).Current())
+	writeKey(t, dir, "a", "damaged")
+	_, err := codec.Open(options)
+	require.Error(t, err)
 }

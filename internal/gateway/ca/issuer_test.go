@@ -12,6 +12,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -24,6 +25,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/base/hostname"
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 )
 
 // handshake connects a client that trusts only root to a server that uses f.
@@ -269,4 +271,33 @@ func TestCertificate_SignsOncePerHostWithoutBlockingOthers(t *testing.T) {
 	close(signer.release)
 	wg.Wait()
 	require.EqualValues(t, 2, signer.calls.Load())
+}
+
+func TestOpenAtStart_RefusesHostsUntilTheCAIsUsable(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := changedCA(t, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(day) }).open(t)
+		memory := reload.Memory{f.State().Name: f.State().Record}
+		log := slog.New(slog.DiscardHandler)
+		advance(9 * day)
+		expired, err := OpenAtStart(f.files, log, nil)
+		require.NoError(t, err)
+		require.ErrorContains(t, expired.Check("shop.example"), "expired at")
+
+		require.NoError(t, os.Remove(f.files.Key))
+		_, err = OpenAtStart(f.files, log, nil)
+		require.ErrorIs(t, err, os.ErrNotExist)
+		lost, err := OpenAtStart(f.files, log, memory)
+		require.NoError(t, err)
+		require.ErrorContains(t, lost.Check("shop.example"), "cannot load its CA")
+		_, _, isLoaded := lost.Validity()
+		require.False(t, isLoaded)
+
+		for _, edit := range []*userCA{generated(t), unusableCAs(t)["expired at"]} {
+			edit.write(t, f.files)
+			advance(time.Second)
+			require.NoError(t, expired.Check("shop.example"))
+			require.NoError(t, lost.Check("shop.example"))
+		}
+	})
 }

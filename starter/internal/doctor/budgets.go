@@ -10,7 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/tokens"
 )
 
-// checkBudgets finds the names in gateway.budgets with which "egressfleet up" would not start. Other checks report
+// checkBudgets finds the names in gateway.budgets that match no token and no provider. Other checks report
 // a file that cannot be read.
 func (d *Doctor) checkBudgets() {
 	budgets := d.config.Gateway.Budgets

@@ -114,6 +114,7 @@ func ProblemsOf(s reload.State) []v1.FleetProblem {
 func (f *Files) Start(ctx context.Context) {
 	p := &poller{files: f}
 	p.poll(ctx)
+	f.life.BeforeLeaving(func() { p.leave(ctx) })
 	f.life.Go(ctx, lifecycle.UntilExit, func(ctx context.Context) {
 		timing.Every(ctx, pollInterval, func() { p.poll(ctx) })
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"os"
+	"sync"
 
 	"github.com/egressfleet/egressfleet/internal/base/reload"
 )
@@ -16,13 +17,26 @@ type Announcer interface {
 
 // poller is the state of Files.Start.
 type poller struct {
-	files      *Files
+	files *Files
+
+	mu         sync.Mutex
+	hasLeft    bool
 	failures   map[string]string // as announced last, by the file's name
 	saved      reload.Memory
 	saveFailed bool
 }
 
+// leave saves for the last time, so that no applied edit is lost. From then on, the file may be a successor's.
+func (p *poller) leave(ctx context.Context) {
+	p.poll(ctx)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.hasLeft = true
+}
+
 func (p *poller) poll(ctx context.Context) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	failures := map[string]string{}
 	memory := reload.Memory{}
 	for _, file := range p.files.list() {
@@ -51,11 +65,10 @@ func (p *poller) announce(ctx context.Context, file reload.File, state reload.St
 	}
 }
 
-// save writes memory if it has changed, or if its file has gone. A process that is leaving does not, because the
-// file may be its successor's by now.
+// save writes memory if it has changed, or if its file has gone.
 func (p *poller) save(ctx context.Context, memory reload.Memory) {
 	path := p.files.memoryFile
-	if path == "" || p.files.life.IsLeaving() {
+	if path == "" || p.hasLeft {
 		return
 	}
 	if p.saved == nil {

@@ -37,6 +37,7 @@ type Process struct {
 	log        *slog.Logger
 	supervisor *supervision.Supervisor // may be nil
 
+	leaving   []func()
 	drains    []func() error
 	stops     []func() error
 	handOvers []func() error // those of drains and stops that are UntilHandOver
@@ -67,6 +68,9 @@ func New(log *slog.Logger, supervisor *supervision.Supervisor) *Process {
 func (p *Process) Run(ctx context.Context, start func(context.Context) error) error {
 	untilReplaced, stopFollowing := p.followSupervisor(ctx)
 	err := p.startAndWait(untilReplaced, start)
+	for _, f := range p.leaving {
+		f()
+	}
 	if err == nil && errors.Is(context.Cause(untilReplaced), errReplaced) {
 		err = p.handOver(ctx)
 	}

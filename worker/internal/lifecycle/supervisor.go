@@ -73,8 +73,8 @@ type Lingering interface {
 // LingerFor makes a replaced process wait for l.
 func (p *Process) LingerFor(l Lingering) { p.lingering = l }
 
-// IsLeaving reports whether the process has been replaced, or is stopping.
-func (p *Process) IsLeaving() bool { return p.replaced.Load() || p.stopping.Load() }
+// BeforeLeaving has f called once, before the process hands over or begins to drain.
+func (p *Process) BeforeLeaving(f func()) { p.leaving = append(p.leaving, f) }
 
 // IsReplaced reports whether a successor has taken over.
 func (p *Process) IsReplaced() bool { return p.replaced.Load() }
