@@ -91,8 +91,9 @@ uninstall: ## remove the installed files from PREFIX; fleets and their folders s
 
 ##@ Check
 
+# TEST_RUN_ID keeps the tests that run programs out of the cache; see testsuite/harness/testcache.
 test: tool-temporal build ## run the unit, workflow, conformance and replay tests, and one fleet on the real programs
-	@$(TEST) $(if $(filter ./...,$(PACKAGES)),$(QUICK_FIRST) $(QUICK),$(PACKAGES))
+	@TEST_RUN_ID="$$(date) $$$$" $(TEST) $(if $(filter ./...,$(PACKAGES)),$(QUICK_FIRST) $(QUICK),$(PACKAGES))
 
 test-system: tool-temporal build ## run the end-to-end tests, those on a real Temporal, and those of the tools
 	$(TEST) -count=1 -parallel $(PARALLEL) $(SYSTEM_FIRST) $(SYSTEM)

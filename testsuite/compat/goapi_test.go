@@ -28,7 +28,7 @@ const (
 
 // loadPublic loads the packages whose exported names a release promises to keep.
 var loadPublic = sync.OnceValues(func() ([]*packages.Package, error) {
-	testcache.Disable() // the go command reads the sources
+	testcache.Depend("../..") // the go command reads the sources
 	pkgs, err := packages.Load(&packages.Config{Mode: packages.NeedName | packages.NeedTypes, Dir: "../.."},
 		"./activities/...", "./api/...", "./docs/...", "./providers/...", "./starter/...", "./worker/...", "./workflows/...",
 		"./testsuite/providertest", "./testsuite/fake", "./testsuite/gcefake", "./testsuite/toy")

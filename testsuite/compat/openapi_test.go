@@ -21,7 +21,7 @@ const openAPIBaseline = "testdata/openapi.yaml"
 // no existing setup can see, with the reason.
 func oasdiff(t *testing.T, document string) (string, error) {
 	t.Helper()
-	testcache.Disable()
+	testcache.Depend("../..")
 	out, err := exec.CommandContext(t.Context(), "../../bin/oasdiff", "breaking", openAPIBaseline, document,
 		"--fail-on", "WARN", "--severity-levels", "oasdiff-levels.txt", "--warn-ignore", "oasdiff-accepted.txt",
 	).CombinedOutput()

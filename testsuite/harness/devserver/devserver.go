@@ -88,12 +88,12 @@ func CLI() (string, error) {
 
 // Root returns the module's root directory.
 //
-// Every suite finds its programs and their sources from here, so Root also keeps the calling test out of Go's cache.
+// Every suite finds its programs and their sources from here, so Root also ties the test's cached result to them.
 func Root() (string, error) {
-	testcache.Disable()
 	dir, err := os.Getwd()
 	for err == nil {
 		if _, statErr := os.Stat(filepath.Join(dir, "go.mod")); statErr == nil {
+			testcache.Depend(dir)
 			return dir, nil
 		}
 		parent := filepath.Dir(dir)

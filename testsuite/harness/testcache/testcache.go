@@ -1,48 +1,31 @@
-// Package testcache keeps `go test` from reusing the result of a test that runs other programs.
+// Package testcache keeps `go test` from reusing the result of a test after the programs that it runs have changed.
 //
 // The go command reuses a result while the test binary is the same, and so are the files and variables that its tests
-// have read. It does not see what a child process reads, such as the sources of a program that `go build` compiles.
-// It does not see what TestMain reads before m.Run either. Such a test would pass from the cache after its program
-// was broken.
-//
-// Reading those sources from the test would not be enough. The go command looks at the files only when the test has
-// ended, so it would take an edit that was made during the run for tested.
+// have read; see "go help test". It does not see what a child process reads, such as the sources of a program that
+// `go build` compiles. Such a test would pass from the cache after its program was broken.
 package testcache
 
 import (
-	"flag"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
-	"sync"
 )
 
-// logFlag names the file in which a test binary lists what it has read. The go command passes the flag whenever it
-// could cache the result, and caches nothing if the file is then missing.
-const logFlag = "test.testlogfile"
+// RunVariable gets a new value for each `make test`, so that no test that calls Depend is cached there. The go command
+// looks at the files only when a test has ended, and would take an edit during the run for tested.
+const RunVariable = "TEST_RUN_ID"
 
-var once sync.Once
-
-// Disable keeps the result of this test binary out of the cache. It works in a test and in TestMain, where it parses
-// the flags. It does nothing in other programs.
-func Disable() {
-	once.Do(func() {
-		for _, arg := range os.Args[1:] {
-			if path, ok := strings.CutPrefix(arg, "-"+logFlag+"="); ok {
-				discardLog(path)
-			}
+// Depend ties the result of the running test to every file under root, including the programs in bin. A test must call
+// it itself, because the go command does not see what TestMain reads.
+func Depend(root string) {
+	_ = os.Getenv(RunVariable)
+	// Reading a directory covers the size and the modification time of each of its entries.
+	_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		isHidden := path != root && strings.HasPrefix(filepath.Base(path), ".")
+		if err == nil && isHidden && entry.IsDir() {
+			return filepath.SkipDir
 		}
+		return nil
 	})
-}
-
-func discardLog(path string) {
-	if err := os.Remove(path); err == nil { //nolint:gosec // chosen by the go command
-		return
-	}
-	// m.Run has yet to create the file. It would set the flag again if the flags had not been parsed.
-	if !flag.Parsed() {
-		flag.Parse()
-	}
-	if err := flag.Set(logFlag, ""); err != nil {
-		panic(err)
-	}
 }

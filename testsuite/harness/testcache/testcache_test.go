@@ -3,37 +3,44 @@ package testcache
 import (
 	"os"
 	"os/exec"
-	"slices"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
-// runProbe runs the package testdata/probe with a bare `go test`, and returns the output.
-func runProbe(t *testing.T, probe string) string {
-	t.Helper()
-	isCount := func(flag string) bool { return strings.HasPrefix(flag, "-count=") }
-	flags := slices.DeleteFunc(strings.Fields(os.Getenv("GOFLAGS")), isCount) // the gate turns the cache off
-	cmd := exec.CommandContext(t.Context(), "go", "test", "./testdata/probe")
-	cmd.Env = append(os.Environ(), "PROBE="+probe, "GOFLAGS="+strings.Join(flags, " "))
-	out, err := cmd.CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	return string(out)
-}
+const probeTest = `package testcache
 
-func TestDisable_KeepsTestsThatUseProgramsOutOfTheCache(t *testing.T) {
-	Disable()
-	for probe, wantCached := range map[string]bool{
-		"NoProgram":          true,
-		"TemporalInTestMain": false,
-		"BuildInTest":        false,
-		"FleetInTest":        false,
-	} {
-		t.Run(probe, func(t *testing.T) {
-			runProbe(t, probe)
-			second := runProbe(t, probe)
-			require.Equal(t, wantCached, strings.Contains(second, "(cached)"), second)
-		})
+import "testing"
+
+func TestProbe(*testing.T) { Depend("..") }
+`
+
+func TestDepend_RunsATestAgainAfterAnyFileHasChanged(t *testing.T) {
+	source, err := os.ReadFile("testcache.go")
+	require.NoError(t, err)
+	module := t.TempDir()
+	write := func(name, text string) {
+		path := filepath.Join(module, name)
+		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	}
+	write("go.mod", "module example.com/probe\n\ngo 1.26\n")
+	write("probe/testcache.go", string(source))
+	write("probe/probe_test.go", probeTest)
+	write("program/internal/part.txt", "first")
+	isCached := func(run string) bool {
+		cmd := exec.CommandContext(t.Context(), "go", "test", "./probe")
+		cmd.Dir = module
+		cmd.Env = append(cmd.Environ(), "GOFLAGS=-trimpath -vet=off", RunVariable+"="+run) // without the gate's -count
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		return strings.Contains(string(out), "(cached)")
+	}
+	isCached("")
+	require.True(t, isCached(""), "nothing has changed")
+	write("program/internal/part.txt", "the second")
+	require.False(t, isCached(""))
+	require.False(t, isCached("another run"))
 }

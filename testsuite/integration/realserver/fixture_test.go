@@ -36,6 +36,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testcache"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -110,6 +111,7 @@ func fastTiming() proxy.Timing {
 func newFixture(t *testing.T, timing proxy.Timing) *fixture {
 	t.Helper()
 	t.Parallel()
+	testcache.Depend("../../..") // TestMain has started bin/temporal
 	name := "p" + strings.ToLower(rand.Text())
 	fx := &fixture{
 		t: t, timing: timing, backend: fake.WithFaults(fake.New("fake")), name: name, queue: "queue-" + name,
