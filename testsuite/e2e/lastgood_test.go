@@ -21,7 +21,7 @@ func TestUp_StartsWithTheFaultsThatItRanWith(t *testing.T) {
 	f.start()
 	site := startSite(t, false)
 	// An edit while the fleet runs must be remembered too.
-	f.editSettings("\n  budgets:", "\n  budgets:\n    - {token: old, bytes: 1GB, per: day}", "applied the edited settings")
+	f.editSettings("  port: 8888", "  port: 8888\n  budgets: [{token: old, bytes: 1GB, per: day}]", "applied the edited")
 	f.expectOutput("the budget of old limits nothing", func() { f.starter("token", "delete", "old") })
 	f.starter("restart")
 	f.editSettings("  port: 8888", "  port: 8888\n  maxHeaderBytes: 2048", "applied the edited settings")
