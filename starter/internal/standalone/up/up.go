@@ -3,7 +3,6 @@ package up
 import (
 	"context"
 	"errors"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"io"
 	"sync"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/apply"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 )
