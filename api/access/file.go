@@ -62,7 +62,7 @@ func open(path string, log *slog.Logger, now func() time.Time, memory reload.Mem
 			return tokens, nil
 		},
 		Keep:    keepTokens,
-		Recover: recoverTokens,
+		Recover: f.recoverTokens,
 		Log:     f.log,
 		Now:     now,
 	}, memory)
@@ -135,7 +135,7 @@ func (f *File) latest() *tokenSet {
 	info, err := os.Stat(f.path)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err != nil || sameVersion(info, f.peeked) {
+	if err != nil || reload.IsSameVersion(info, f.peeked) {
 		return f.tokens.Load()
 	}
 	f.peeked = info
@@ -148,10 +148,6 @@ func (f *File) latest() *tokenSet {
 		f.tokens.Store(f.tokens.Load().withNewOf(edited))
 	}
 	return f.tokens.Load()
-}
-
-func sameVersion(a, b os.FileInfo) bool {
-	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
 // useSettled puts the last good version in force, unless an edit is under way. That also revokes what latest has taken

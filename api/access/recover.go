@@ -5,6 +5,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"regexp"
 	"strings"
 
@@ -16,8 +18,9 @@ import (
 // The last good version alone would not do: the edit that has broken the file may also have revoked a token. So a token
 // of that version works only if the file still has its hash, outside a comment. That can be told without parsing it.
 //
-// A file that cannot be read gives no such evidence. If the previous process had already gone on without it, its tokens
-// stay. Otherwise a token may have been revoked while nothing ran, and none works.
+// A file that cannot be read gives no such evidence. If it is missing, and the previous process had already gone on
+// without it, its tokens stay. Otherwise none works: a token may have been revoked while nothing ran, or by the edit
+// that has made the file unreadable, such as one with sudo.
 
 var (
 	hashPattern    = regexp.MustCompile(`[0-9a-fA-F]{64}`)
@@ -33,7 +36,7 @@ func keepTokens(s *tokenSet) reload.Texts {
 	return reload.Texts{s.text, hashes}
 }
 
-func recoverTokens(last reload.Record, current reload.Texts) (_ *tokenSet, loss string, _ error) {
+func (f *File) recoverTokens(last reload.Record, current reload.Texts) (_ *tokenSet, loss string, _ error) {
 	if len(last.Kept) != 2 {
 		return nil, "", errors.New("the record of the tokens is damaged")
 	}
@@ -45,7 +48,7 @@ func recoverTokens(last reload.Record, current reload.Texts) (_ *tokenSet, loss 
 	var isListed map[string]bool
 	if current != nil {
 		isListed = hashesIn(current[0])
-	} else if last.Unreadable {
+	} else if last.Missing && f.isMissing() {
 		isListed = wasInForce
 	}
 
@@ -60,6 +63,11 @@ func recoverTokens(last reload.Record, current reload.Texts) (_ *tokenSet, loss 
 		loss = fmt.Sprintf("%d of its %d previous tokens can be used", len(entries), len(previous.entries))
 	}
 	return newTokenSet(entries, last.Kept[0]), loss, nil
+}
+
+func (f *File) isMissing() bool {
+	_, err := os.Stat(f.path)
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 func hashesIn(text []byte) map[string]bool {

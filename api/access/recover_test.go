@@ -95,3 +95,39 @@ func TestReopen_NeverBringsBackARevokedToken(t *testing.T) {
 		})
 	}
 }
+
+func TestReopen_TrustsNoTokenOfAFileThatCannotBeRead(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "tokens.yaml")
+		filetime.Write(t, path, tokensNamed("a"), time.Now())
+		tokens, file, err := access.Reopen(path, nil, nil)
+		require.NoError(t, err)
+		settle := func() reload.Memory {
+			for range 2 {
+				<-time.After(reload.Quiet)
+				tokens.Look()
+			}
+			require.NotNil(t, tokens.Find("a"), "a running process keeps its tokens")
+			last := file.State()
+			return reload.Memory{last.Name: last.Record}
+		}
+		worksAfterAStart := func(memory reload.Memory) bool {
+			reopened, _, err := access.Reopen(path, nil, memory)
+			require.NoError(t, err)
+			return reopened.Find("a") != nil
+		}
+
+		require.NoError(t, os.Remove(path))
+		wasMissing := settle()
+		require.True(t, worksAfterAStart(wasMissing))
+
+		require.NoError(t, os.Mkdir(path, 0o700)) // which root cannot read either
+		require.False(t, worksAfterAStart(wasMissing))
+		wasUnreadable := settle()
+		require.False(t, worksAfterAStart(wasUnreadable))
+
+		require.NoError(t, os.Remove(path))
+		require.False(t, worksAfterAStart(wasUnreadable))
+	})
+}

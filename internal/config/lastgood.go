@@ -1,6 +1,10 @@
 package config
 
-import "github.com/egressfleet/egressfleet/internal/base/reload"
+import (
+	"strings"
+
+	"github.com/egressfleet/egressfleet/internal/base/reload"
+)
 
 // The names in a reload.Memory that "egressfleet up" reads too.
 const (
@@ -28,3 +32,17 @@ func LastGoodOf(memory reload.Memory, file string) (LastGood, bool) {
 
 // IsSameAs reports whether starting with g would be no different from starting with text.
 func (g LastGood) IsSameAs(text []byte) bool { return g.Texts().Equal(reload.Texts{text, text}) }
+
+// FailedStart is a start that was given up for one with the LastGood settings. "egressfleet up" sends it to its
+// workers, so its fields must keep their meaning.
+type FailedStart struct {
+	Settings []byte `json:"settings"` // the text of the file
+	Reason   string `json:"reason"`
+}
+
+// NewFailedStart keeps only the last line of err. That of a worker's exit begins with the end of its log.
+func NewFailedStart(settings []byte, err error) FailedStart {
+	text := strings.TrimSpace(err.Error())
+	lastLine := text[strings.LastIndex(text, "\n")+1:]
+	return FailedStart{Settings: settings, Reason: strings.TrimSpace(lastLine)}
+}

@@ -15,7 +15,7 @@ func (x poolExplainer) advice(c v1.Condition, help string) string {
 	case v1.ConditionDeleting:
 		return x.deletionAdvice()
 	case v1.ConditionStalled:
-		return Sentences(x.fix(c, help), x.service())
+		return Sentences(x.fix(c, help), x.service(c))
 	case v1.ConditionSpreadDegraded:
 		return Sentences(x.fix(c, help), x.failover())
 	case v1.ConditionMaxAgeExceeded:
@@ -92,11 +92,16 @@ func (x poolExplainer) quotaForReplacement() string {
 }
 
 // service tells what the clients of a stalled Pool get.
-func (x poolExplainer) service() string {
-	if x.Status.ReadyReplicas > 0 {
+func (x poolExplainer) service(stalled v1.Condition) string {
+	lacksLogin := stalled.Reason == v1.ReasonSecretUnreadable && strings.Contains(stalled.Message, "authRef")
+	switch {
+	case x.Status.ReadyReplicas == 0:
+		return onlyIf(x.Status.DesiredReplicas > 0, "No member is ready, so its clients get no proxy.")
+	case lacksLogin:
+		return "A gateway that lacks this login too cannot use the members."
+	default:
 		return "Ready members keep serving."
 	}
-	return onlyIf(x.Status.DesiredReplicas > 0, "No member is ready, so its clients get no proxy.")
 }
 
 // failover tells whether the other entries make up for the failing ones.

@@ -96,6 +96,10 @@ func TestOfPool_PromisesOnlyWhatThePoolCanDo(t *testing.T) {
 			[]change{available, complete, quota, stalledBy(v1.ReasonSecretUnreadable)},
 			"keep serving", "It replaces|rotate|for its age|tries one|entries fill in",
 		},
+		"stalled without the login": {
+			[]change{available, stalledBy(v1.ReasonSecretUnreadable, `spec.template.spec.authRef "proxy", key "login"`)},
+			"cannot use the members", "keep serving",
+		},
 		"a quiet pool": {[]change{available, complete}, "is due for its age in 60 seconds", "has to wait"},
 		"a replacement is under way": {
 			[]change{available, having(v1.ConditionProgressing, v1.ReasonRotating)}, "has to wait", "60 seconds",

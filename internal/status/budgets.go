@@ -121,7 +121,7 @@ func (in Input) failingBudget(budgets []v1.Budget) v1.FleetProblem {
 	p := v1.FleetProblem{
 		Severity: v1.SeverityWarning, Kind: v1.ProblemBudgetFailing,
 		Summary: agree(len(budgets), "The budget of ", "The budgets of ") + names + " may not hold",
-		Cause:   "The gateway reports a fault, and carries the traffic all the same.",
+		Cause:   "The gateway reports a fault, for which it refuses no traffic.",
 		Next:    "The gateway's log says why. Check gateway.stateDir, and that the gateway reaches Temporal.",
 	}
 	if first.State == v1.BudgetUnknown {

@@ -81,6 +81,21 @@ func Unusable(what, loss, failure string) v1.FleetProblem {
 	}
 }
 
+// LastGoodUnsaved describes a failure to save the last good versions of the files. isOutdated is set if earlier
+// versions remain on the disk.
+func LastGoodUnsaved(failure string, isOutdated bool) v1.FleetProblem {
+	outcome := "an invalid file would stop the next start"
+	if isOutdated {
+		outcome = "a start with an invalid file would use an outdated version"
+	}
+	return v1.FleetProblem{
+		Severity: v1.SeverityWarning, Kind: v1.ProblemStorage,
+		Summary: "The last good versions of the files cannot be saved, so " + outcome,
+		Cause:   explain.Clean(failure),
+		Next:    "Free some space, or let the worker write to that directory. It keeps trying.",
+	}
+}
+
 // SourceWithoutToken describes an entry of gateway.sources whose token has been removed or changed.
 func SourceWithoutToken(prefix, failure string) v1.FleetProblem {
 	return v1.FleetProblem{
@@ -98,6 +113,16 @@ func NeedsRestart(keys []string, fix string) v1.FleetProblem {
 		Summary: "Edited settings are waiting for a restart",
 		Cause:   "These apply only at a start: " + strings.Join(keys, ", ") + ".",
 		Next:    fix,
+	}
+}
+
+// StartFailed is NeedsRestart for edits with which a start has failed already.
+func StartFailed(keys []string, failure, fix string) v1.FleetProblem {
+	return v1.FleetProblem{
+		Severity: v1.SeverityWarning, Kind: v1.ProblemInvalidEdit,
+		Summary: "The start has failed with the edited settings, so the previous ones stay in force",
+		Cause:   "These edits are not applied: " + strings.Join(keys, ", ") + "." + explain.Quoted("Error", failure),
+		Next:    "Correct what the error names, or undo the edits. " + fix,
 	}
 }
 

@@ -401,6 +401,12 @@ func TestOf_Traffic(t *testing.T) {
 			func(in *status.Input) { in.Statistics.Exits = []v1.Traffic{failing("static-ab", "exitError", 9, 9)} },
 			nil,
 		},
+		"an exit whose error names its fix": {
+			func(in *status.Input) {
+				in.Statistics.Ejected = []v1.ExitState{{Proxy: "default/shop-0", Message: "no login; give it the secret"}}
+			},
+			[]string{`exit shop-0 .*To fix it, give it the secret\.$`},
+		},
 		"a list entry": {
 			func(in *status.Input) { in.Statistics.Ejected = []v1.ExitState{{Name: "static-ab"}} },
 			[]string{`exit static-ab .*list of upstreams`},

@@ -110,6 +110,9 @@ func (in Input) exitProblems() []v1.FleetProblem {
 		p.Proxy = first.Proxy
 		p.Next = fmt.Sprintf(`If it has hung, run "egressfleet replace %s". If every exit fails, `+
 			"check that the firewall admits the gateway's machine.", argument(v1.Metadata{Namespace: namespace, Name: name}))
+		if _, fix := splitFix(first.Message); fix != "" {
+			p.Next = "To fix it, " + explain.Clean(fix) + "."
+		}
 	}
 	return []v1.FleetProblem{p}
 }

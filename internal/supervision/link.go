@@ -8,6 +8,8 @@ import (
 	"os"
 	"sync"
 	"syscall"
+
+	"github.com/egressfleet/egressfleet/internal/config"
 )
 
 // Variable is set to "1" for a worker that has a supervisor.
@@ -60,6 +62,8 @@ type Start struct {
 	// Such a worker takes the settings that apply while running from the file, or from Edited if the file is invalid.
 	// It thus comes back even then, and applies no edit that awaits a restart.
 	Edited []byte `json:"edited,omitempty"`
+	// Failed is set if Settings are the last good ones.
+	Failed config.FailedStart `json:"failed,omitzero"`
 	// Standby is set if another worker is serving.
 	Standby bool `json:"standby,omitempty"`
 	// AwaitList delays Prepared until the list of upstreams has loaded, because the other worker has its own.

@@ -57,7 +57,12 @@ func TestUp_StartsWithTheFaultsThatItRanWith(t *testing.T) {
 	startWith(func() {
 		f.edit("egressfleet.yaml", "\ntypo: [", "")
 		f.edit("egressfleet.yaml", "tokens.yaml", "tokns.yaml")
-	}, "api.tokensFile.")
+	}, "The start has failed", "tokns.yaml")
+	startWith(func() {
+		f.edit("egressfleet.yaml", "tokns.yaml", "tokens.yaml")
+		f.edit("egressfleet.yaml", "secretsDir: secrets", "secretsDir: secret")
+	}, "The start has failed", "directory;")
+	require.Contains(t, f.starterFails("restart"), `secretsDir: "secret" is not a directory`)
 	startWith(func() {
 		require.NoError(t, os.Remove(f.Path("egressfleet.yaml")))
 		require.NoError(t, os.Remove(f.Path("providers.yaml")))
@@ -75,4 +80,15 @@ func TestStatus_NamesATokensFileThatLeavesNoToken(t *testing.T) {
 	require.Contains(t, f.starterFails("status"), "The tokens file cannot be loaded")
 	f.expectOutput("the tokens file is valid again", func() { f.Write("tokens.yaml", tokens) })
 	require.Contains(t, fetch(t, f.poolURL(f.Read("token")), startSite(t, false)), "hello")
+}
+
+func TestCommands_BearAStrayFileAmongTheEncryptionKeys(t *testing.T) {
+	t.Parallel()
+	f := newSupervisedFleet(t)
+	require.NoError(t, os.Mkdir(f.Path("keys"), 0o700))
+	f.Write("keys/first", strings.Repeat("A", 43)+"=")
+	f.Write("egressfleet.yaml", f.Read("egressfleet.yaml")+"\ncodec: {keys: keys}\n")
+	f.start()
+	f.expectOutput("cannot reload the directory of encryption keys", func() { f.Write("keys/first~", "an editor's copy") })
+	require.Contains(t, f.starter("get", "pools"), "default")
 }

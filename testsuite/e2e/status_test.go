@@ -78,10 +78,12 @@ func TestStatus_FollowsEditsAndDeadProcesses(t *testing.T) {
 	}
 	require.Contains(t, f.getAsAdmin(f.URL+"/v1/status"), "pool.yaml is invalid")
 
-	// The providers file is fatal at a start, so the worker now stays down. Temporal still knows the Pool.
+	// Without its last good version, the providers file keeps the worker down. Temporal still knows the Pool.
+	f.install(workerProgram, "rm -f state/gateway/last-good.json")
 	f.signal(workerProgram, syscall.SIGKILL)
 	s, _ := f.waitProblem(v1.ProblemWorkerDown, "mistyped")
 	require.Len(t, s.Pools, 1)
+	f.install(workerProgram, "")
 	for file, text := range valid {
 		f.Write(file, text)
 	}

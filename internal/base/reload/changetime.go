@@ -38,3 +38,8 @@ func withEntries(paths []string) []string {
 	}
 	return found
 }
+
+// IsSameVersion reports whether two results of os.Stat show the same file without a change. b may be nil.
+func IsSameVersion(a, b os.FileInfo) bool {
+	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
+}

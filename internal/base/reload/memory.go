@@ -27,8 +27,8 @@ const (
 type Record struct {
 	Paths []string `json:"paths,omitempty"`
 	Kept  Texts    `json:"kept,omitempty"` // from Source.Keep
-	// Unreadable says that the process went on while the file was missing, or could not be read.
-	Unreadable bool `json:"unreadable,omitempty"`
+	// Missing says that the process went on while the file did not exist.
+	Missing bool `json:"missing,omitempty"`
 }
 
 // Memory has the Record of each file by its name. A nil Memory knows no file.
@@ -70,12 +70,15 @@ func (m Memory) Find(name string, paths ...string) (Record, bool) {
 // Equal reports whether m and other have the same records.
 func (m Memory) Equal(other Memory) bool {
 	return maps.EqualFunc(m, other, func(a, b Record) bool {
-		return slices.Equal(a.Paths, b.Paths) && a.Kept.Equal(b.Kept) && a.Unreadable == b.Unreadable
+		return slices.Equal(a.Paths, b.Paths) && a.Kept.Equal(b.Kept) && a.Missing == b.Missing
 	})
 }
 
-// Save writes m for its owner alone to read. If that fails, as on a full disk, it removes the file, because an outdated
-// one could bring back a revoked token or a higher limit.
+// ErrOutdated is in the error of a Save that has left the previous file in place.
+var ErrOutdated = errors.New("the outdated copy cannot be removed either")
+
+// Save writes m for its owner alone to read. If that fails, as on a full disk, it discards the file, because an
+// outdated one could bring back a revoked token or a higher limit.
 func (m Memory) Save(path string) error {
 	text, err := json.Marshal(storedMemory{Format: memoryFormat, Files: m})
 	if err != nil {
@@ -84,9 +87,18 @@ func (m Memory) Save(path string) error {
 	dir := filepath.Dir(path)
 	_ = os.Mkdir(dir, 0o700) // any failure that matters shows below
 	err = atomicfile.Write(path, text, 0o600)
-	if err != nil {
-		_ = os.Remove(path)
+	if err != nil && !discard(path) {
+		err = fmt.Errorf("%w, and %w", err, ErrOutdated)
 	}
 	_ = atomicfile.SyncDir(dir)
 	return err
+}
+
+// discard removes a file, or empties it if its directory may not be changed. It reports whether the content is gone.
+func discard(path string) bool {
+	err := os.Remove(path)
+	if err != nil {
+		err = os.Truncate(path, 0)
+	}
+	return err == nil || errors.Is(err, fs.ErrNotExist)
 }

@@ -13,11 +13,11 @@ import (
 func TestMemory_KeepsItsStoredForm(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "state", MemoryFile)
-	memory := Memory{"a": {Paths: []string{"a.yaml"}, Kept: Texts{[]byte("1")}, Unreadable: true}}
+	memory := Memory{"a": {Paths: []string{"a.yaml"}, Kept: Texts{[]byte("1")}, Missing: true}}
 	require.NoError(t, memory.Save(path))
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
-	require.JSONEq(t, `{"format":1,"files":{"a":{"paths":["a.yaml"],"kept":["MQ=="],"unreadable":true}}}`, string(text))
+	require.JSONEq(t, `{"format":1,"files":{"a":{"paths":["a.yaml"],"kept":["MQ=="],"missing":true}}}`, string(text))
 	info, err := os.Stat(path)
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o600), info.Mode())
@@ -37,8 +37,18 @@ func TestMemory_IsForgottenIfItCannotBeUpdated(t *testing.T) {
 	path := filepath.Join(t.TempDir(), MemoryFile)
 	require.NoError(t, Memory{"old": {}}.Save(path))
 	require.NoError(t, os.Mkdir(path+atomicfile.TempSuffix, 0o700))
-	require.Error(t, Memory{"new": {}}.Save(path))
+	err := Memory{"new": {}}.Save(path)
+	require.Error(t, err)
+	require.NotErrorIs(t, err, ErrOutdated)
 	loaded, err := LoadMemory(path)
 	require.NoError(t, err)
 	require.Empty(t, loaded)
+}
+
+func TestMemory_SaysIfTheOutdatedFileRemains(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), MemoryFile)
+	// Even root can neither replace, remove nor truncate a directory that has an entry.
+	require.NoError(t, os.MkdirAll(filepath.Join(path, "entry"), 0o700))
+	require.ErrorIs(t, Memory{"new": {}}.Save(path), ErrOutdated)
 }

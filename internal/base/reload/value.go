@@ -3,6 +3,8 @@ package reload
 import (
 	"bytes"
 	"cmp"
+	"errors"
+	"io/fs"
 	"log/slog"
 	"slices"
 	"sync"
@@ -228,7 +230,7 @@ func (v *Value[T]) accept(value T) {
 func (v *Value[T]) reject(err error) {
 	previous := v.state.Err
 	v.state.Err = err
-	v.state.Record.Unreadable = v.judged.err != nil
+	v.state.Record.Missing = errors.Is(v.judged.err, fs.ErrNotExist)
 	if previous == nil {
 		v.state.Since = v.source.Now()
 	}

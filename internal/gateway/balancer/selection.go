@@ -24,7 +24,7 @@ const tlsPort = 443
 var (
 	ErrFleetUnknown = proxyerr.NoUpstream("the gateway has no current list of proxies; check its connection to Temporal")
 	errListUnknown  = proxyerr.NoUpstream("the gateway has no current list of proxies; " +
-		"check gateway.upstreamsURL and the gateway's log")
+		"check gateway.upstreamsFile or gateway.upstreamsURL, and the gateway's log")
 	ErrNoMatch   = proxyerr.NoUpstream("no ready proxy matches the user name and the token")
 	errAllBanned = proxyerr.NoUpstream("the site has banned every matching exit")
 )

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/starter/internal/backup"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
@@ -101,7 +102,8 @@ func restoreText(r backup.Result) string {
 		text += "the previous one is in " + filepath.Join(folder.StateDir, statedir.ReplacedDir) + "\n"
 	}
 	if len(r.Added) > 0 {
-		text += fmt.Sprintf("added %d missing files\n", len(r.Added))
+		text += "added " + explain.Plural(len(r.Added), "missing file") +
+			"; if you have revoked a token or lowered a limit since the backup, do that again\n"
 	}
 	if len(r.Kept) > 0 {
 		text += "kept these files, which have changed since; \"tar -xzf FILE NAME\" brings back the backup's version:\n" +

@@ -43,7 +43,7 @@ func resolveFleet(t Temporal) (config.Server, *codec.Ring, error) {
 		if err != nil {
 			return config.Server{}, nil, codedError{err, exitUnavailable}
 		}
-		keys, err := codec.Open(codec.Options{Dir: running.CodecKeys, Current: running.CodecCurrent})
+		keys, err := codec.Open(codec.Options{Dir: running.CodecKeys, Current: running.CodecCurrent, Memory: folder.Memory()})
 		options := client.Options{HostPort: running.Temporal, Namespace: t.Namespace}
 		return config.Server{Options: options, From: "of this folder"}, keys, err
 	}

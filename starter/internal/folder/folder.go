@@ -37,6 +37,12 @@ const (
 // leaves out, and it stays there whatever gateway.stateDir says, because the settings may be what is invalid.
 const MemoryFile = StateDir + "/gateway/" + reload.MemoryFile
 
+// Memory returns the content of MemoryFile, or nil if that is missing or unusable. The worker reports the latter.
+func Memory() reload.Memory {
+	memory, _ := reload.LoadMemory(MemoryFile)
+	return memory
+}
+
 // Placeholder stands for a value that only the user knows.
 const Placeholder = "CHANGE-ME"
 

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/reload"
@@ -27,6 +28,7 @@ type Files struct {
 	log        *slog.Logger
 	memoryFile string // "" if nothing is remembered
 	previous   reload.Memory
+	unsaved    atomic.Pointer[v1.FleetProblem] // set while memoryFile cannot be written
 
 	mu     sync.Mutex
 	groups []func() []reload.File
@@ -93,6 +95,9 @@ func (f *Files) Problems() (found []v1.FleetProblem) {
 		} else {
 			found = append(found, ProblemsOf(file.State())...)
 		}
+	}
+	if unsaved := f.unsaved.Load(); unsaved != nil {
+		found = append(found, *unsaved)
 	}
 	return found
 }

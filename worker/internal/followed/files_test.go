@@ -73,11 +73,39 @@ func TestFiles_ShowAFaultOnceAndRememberTheLastGoodVersion(t *testing.T) {
 			require.Contains(t, files.Problems()[0].Summary, "the previous one stays in force")
 			require.FileExists(t, start.MemoryFile)
 			edit(certificateAndKey(t, 2))
+			require.Len(t, files.Problems(), 1)
+			require.Contains(t, files.Problems()[0].Summary, "an invalid file would stop the next start")
+
+			require.NoError(t, os.Remove(start.MemoryFile+atomicfile.TempSuffix))
+			edit(certificateAndKey(t, 3))
 			require.Empty(t, files.Problems())
 		})
 		require.NoError(t, err)
 		require.Contains(t, told, "the certificate of api.tls is valid again")
-		require.Equal(t, 1, strings.Count(told, "cannot save the last good versions"))
+		require.Equal(t, 1, strings.Count(told, "last good versions of the files cannot be saved"))
+	})
+}
+
+func TestFiles_RepairADamagedMemory(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "tls.pem")
+		filetime.Write(t, path, certificateAndKey(t, 1), time.Now())
+		start := supervision.Start{MemoryFile: filepath.Join(t.TempDir(), reload.MemoryFile)}
+		_, err := supervised(t, start, path, func(*followed.Files) {
+			saved, err := reload.LoadMemory(start.MemoryFile)
+			require.NoError(t, err)
+			require.NotEmpty(t, saved)
+			for _, damage := range []string{"{", `{"format":1}`} {
+				require.NoError(t, os.WriteFile(start.MemoryFile, []byte(damage), 0o600))
+				<-time.After(time.Second)
+				synctest.Wait()
+				repaired, err := reload.LoadMemory(start.MemoryFile)
+				require.NoError(t, err)
+				require.Equal(t, saved, repaired)
+			}
+		})
+		require.NoError(t, err)
 	})
 }
 

@@ -2,11 +2,13 @@ package followed
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"sync"
 
 	"github.com/egressfleet/egressfleet/internal/base/reload"
+	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 // Announcer is a file that tells the user of its faults in its own words.
@@ -19,11 +21,13 @@ type Announcer interface {
 type poller struct {
 	files *Files
 
-	mu         sync.Mutex
-	hasLeft    bool
-	failures   map[string]string // as announced last, by the file's name
-	saved      reload.Memory
-	saveFailed bool
+	mu       sync.Mutex
+	hasLeft  bool
+	failures map[string]string // as announced last, by the file's name
+
+	// stored is what the memory's file held when it was as storedInfo describes it.
+	stored     reload.Memory
+	storedInfo os.FileInfo
 }
 
 // leave saves for the last time, so that no applied edit is lost. From then on, the file may be a successor's.
@@ -65,24 +69,38 @@ func (p *poller) announce(ctx context.Context, file reload.File, state reload.St
 	}
 }
 
-// save writes memory if it has changed, or if its file has gone.
+// save writes memory unless its file has it already. Writing the same again would lose it on a full disk.
 func (p *poller) save(ctx context.Context, memory reload.Memory) {
 	path := p.files.memoryFile
 	if path == "" || p.hasLeft {
 		return
 	}
-	if p.saved == nil {
-		p.saved = p.files.previous // writing the same again would lose it on a full disk
+	var err error
+	if !p.isStored(memory) {
+		p.storedInfo = nil // the new file may have the inode, the size and the time of an earlier one
+		err = memory.Save(path)
 	}
-	if _, err := os.Stat(path); err == nil && memory.Equal(p.saved) {
+	if err == nil {
+		p.files.unsaved.Store(nil)
 		return
 	}
-	err := memory.Save(path)
-	if err == nil {
-		p.saved = memory
-	} else if !p.saveFailed {
-		p.files.life.Notify(ctx, slog.LevelWarn, "cannot save the last good versions of the files, "+
-			"so an invalid file would stop the next start; retrying: "+err.Error())
+	problem := status.LastGoodUnsaved(err.Error(), errors.Is(err, reload.ErrOutdated))
+	previous := p.files.unsaved.Swap(&problem)
+	if previous == nil || previous.Summary != problem.Summary {
+		p.files.life.Notify(ctx, slog.LevelWarn, problem.Summary+": "+err.Error())
 	}
-	p.saveFailed = err != nil
+}
+
+// isStored reports whether the memory's file has memory. It notices a file that has been removed or damaged.
+func (p *poller) isStored(memory reload.Memory) bool {
+	path := p.files.memoryFile
+	info, err := os.Stat(path)
+	if err != nil {
+		return false
+	}
+	if !reload.IsSameVersion(info, p.storedInfo) {
+		p.stored, _ = reload.LoadMemory(path) // a damaged file has nothing
+		p.storedInfo = info
+	}
+	return memory.Equal(p.stored)
 }

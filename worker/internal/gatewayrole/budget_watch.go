@@ -135,7 +135,8 @@ func (w *budgetWatch) review(ctx context.Context) {
 		}
 		effects[s] = "limits nothing: " + unmatched[s]
 		if len(covered) > 0 {
-			effects[s] = "limits " + strings.Join(covered, " and ") + " instead: " + unmatched[s]
+			effects[s] = "limits " + strings.Join(covered, " and ") + " instead, because its own name is gone; " +
+				"restore the old name, or put the new one in the budget, which then counts from zero"
 		}
 	}
 	w.report(ctx, effects, renamed)

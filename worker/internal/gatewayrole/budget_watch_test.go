@@ -58,6 +58,7 @@ func TestBudgetWatch_HoldsARenamedSubjectToItsBudgetAfterAStart(t *testing.T) {
 		require.Nil(t, ledger.Refusal(usage.Subject{Provider: "other"}))
 		for _, report := range ledger.Report() {
 			require.Contains(t, report.Error, "it limits "+name+" instead")
+			require.Contains(t, report.Error, "counts from zero")
 		}
 	}
 }

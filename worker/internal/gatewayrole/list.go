@@ -76,5 +76,8 @@ func (l followedList) Problems() []v1.FleetProblem {
 	if failure == "" {
 		return nil
 	}
+	if l.path != "" {
+		failure = l.path + ": " + failure
+	}
 	return []v1.FleetProblem{status.ListFailing(failure, len(l.list.Entries()))}
 }

@@ -26,6 +26,8 @@ type Start struct {
 	// Fixed has the settings that apply only at a start, and Live those that apply while running. They differ after a
 	// crash, and after a start with the last good settings.
 	Fixed, Live config.Version
+	// Failed is set after a start with the last good settings.
+	Failed config.FailedStart
 }
 
 // Deps are the dependencies of a Follower.
@@ -129,14 +131,31 @@ func (f *Follower) Problems() []v1.FleetProblem {
 	applied := f.Current()
 	// A restart would fail while the file is invalid.
 	if waiting := f.awaitRestart(applied); len(waiting) > 0 && len(found) == 0 {
-		fix := "Restart the worker."
-		if f.deps.Life.CanRestart() {
-			fix = `Run "egressfleet restart". It drops no connection.`
-		}
-		found = append(found, status.NeedsRestart(waiting, fix))
+		found = append(found, f.restartProblem(applied, waiting))
 	}
 	if overridden := applied.Overridden(f.start.Fixed); len(overridden) > 0 {
 		found = append(found, status.Overridden(overridden))
 	}
 	return found
+}
+
+// restartProblem describes the keys of applied that are waiting for a restart.
+func (f *Follower) restartProblem(applied config.Version, waiting []string) v1.FleetProblem {
+	fix := "Restart the worker."
+	if f.deps.Life.CanRestart() {
+		fix = `Run "egressfleet restart". It drops no connection, and needs every file to be valid.`
+	}
+	if f.hasFailedToStart(applied) {
+		return status.StartFailed(waiting, f.start.Failed.Reason, fix)
+	}
+	return status.NeedsRestart(waiting, fix)
+}
+
+// hasFailedToStart reports whether v has the same settings as the failed start, among those that apply only at a start.
+func (f *Follower) hasFailedToStart(v config.Version) bool {
+	if f.start.Failed.Settings == nil {
+		return false
+	}
+	failed, err := f.start.Sources.Parse(f.start.Failed.Settings)
+	return err == nil && len(slices.DeleteFunc(v.Changed(failed), config.IsLive)) == 0
 }

@@ -118,7 +118,7 @@ func TestStart_BearsTheFaultOfAFileThatHasWorked(t *testing.T) {
 	const broken = "broken: ["
 	for want, c := range map[string]struct{ file, text string }{
 		"edited settings file cannot be used":  {"worker.yaml", broken},
-		"only at a start: api.tokensFile":      {"worker.yaml", strings.Replace(everyFileSettings, "tokens.y", "tokns.y", 1)},
+		"not applied: api.tokensFile. Error":   {"worker.yaml", strings.Replace(everyFileSettings, "tokens.y", "tokns.y", 1)},
 		"edited tokens file cannot be used":    {"tokens.yaml", adminTokens("owner", "crawler") + broken},
 		"1 of its 2 previous tokens":           {"tokens.yaml", adminTokens("owner") + broken},
 		"Clients in 127.0.0.0/8 are refused":   {"tokens.yaml", adminTokens("owner")},
@@ -145,6 +145,28 @@ func TestStart_BearsTheFaultOfAFileThatHasWorked(t *testing.T) {
 			require.Equal(t, 2, worker.ExitCode(new(output.Log), f.run(func(string) {})), "at a first start")
 		})
 	}
+}
+
+func TestStatus_ShowsWhyAStartFailedUntilThoseSettingsChange(t *testing.T) {
+	t.Parallel()
+	f := newEveryFile(t)
+	require.NoError(t, f.run(func(string) {}))
+	misspelt := strings.Replace(everyFileSettings, "tokens.y", "tokns.y", 1)
+	f.write("worker.yaml", misspelt)
+	require.NoError(t, f.run(func(address string) {
+		require.Contains(t, statusOf(t, address), "tokns.yaml: no such file")
+
+		f.write("worker.yaml", misspelt+"  siteRate: 5\n  sites: [{match: shop.example, deny: true}]\n")
+		require.Eventually(t, func() bool {
+			return strings.Contains(statusOf(t, address), `"deniedSites":1`)
+		}, time.Minute, 50*time.Millisecond)
+		require.Contains(t, statusOf(t, address), "tokns.yaml: no such file")
+
+		f.write("worker.yaml", strings.Replace(everyFileSettings, "tokens.y", "other.y", 1))
+		require.Eventually(t, func() bool {
+			return strings.Contains(statusOf(t, address), "only at a start: api.tokensFile")
+		}, time.Minute, 50*time.Millisecond)
+	}))
 }
 
 func TestStart_RemembersNoPrivateKeyOutsideAFleetFolder(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 // opens the ports.
 func loadAndRun(ctx context.Context, run RunFunc, opts Options) error {
 	if s := opts.Supervisor; s != nil && s.Start.Settings != nil {
+		opts.Failed = s.Start.Failed
 		return runWith(ctx, run, opts, config.LastGood{Started: s.Start.Settings, Applied: s.Start.Edited})
 	}
 	text, err := opts.Sources.ReadFile()
@@ -38,6 +39,7 @@ func loadAndRun(ctx context.Context, run RunFunc, opts Options) error {
 	}
 	log := telemetry.NewLogger(opts.Log, valid.Log.Level, valid.Log.Format == config.FormatJSON)
 	log.Error("cannot start with the edited settings; trying the last good ones", slog.String("error", err.Error()))
+	opts.Failed = config.NewFailedStart(text, err)
 	return runWith(ctx, run, opts, last)
 }
 

@@ -29,7 +29,7 @@ type temporalWorker interface {
 func newRoles(ctx context.Context, cfg config.Config, opts Options, s shared) (r roles, err error) {
 	r.addresses.Metrics = s.metricsAddress
 	routes := s.routes()
-	settings := settingsfile.Start{Sources: opts.Sources, Fixed: opts.Version, Live: opts.Version}
+	settings := settingsfile.Start{Sources: opts.Sources, Fixed: opts.Version, Live: opts.Version, Failed: opts.Failed}
 	live := cfg
 	if opts.Live != nil {
 		settings.Live = *opts.Live

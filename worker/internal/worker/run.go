@@ -36,6 +36,8 @@ type Options struct {
 	Version config.Version
 	// Live, if set, replaces those settings of Version that apply while running.
 	Live *config.Version
+	// Failed is set if Version is the last good one.
+	Failed config.FailedStart
 	// Supervisor is nil unless "egressfleet up" or "dev" has started the process.
 	Supervisor *supervision.Supervisor
 }

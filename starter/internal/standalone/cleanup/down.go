@@ -150,6 +150,7 @@ func folderCleaner(state *statedir.Dir, opts DownOptions, out io.Writer) (*clean
 	c := newCleaner(state, record, opts.Types, out)
 	c.installation = record.Installation
 	c.forget = opts.Forget
+	f.Memory = folder.Memory()
 	c.keys = f.CodecOptions()
 	c.command = []string{os.Args[0], "down"}
 	if opts.Dir != "" {

@@ -31,6 +31,8 @@ type Folder struct {
 	Environ []string // of the worker
 	// Applied, if set, replaces Text for the settings that apply while running.
 	Applied []byte
+	// Failed is set if Text is the last good version.
+	Failed config.FailedStart
 	// Memory, if set, has the last good versions of the files, with which a start goes on.
 	Memory reload.Memory
 }
@@ -71,6 +73,21 @@ func folderSources(environ []string) config.Sources {
 func (f Folder) HasLastGoodProviders() bool {
 	_, hasWorked := f.Memory.Find(config.ProvidersName, f.ProvidersFile)
 	return hasWorked
+}
+
+// CheckSecretsDir refuses an edit of the previous settings that replaces their directory of secrets with one that does
+// not exist. A worker would start without complaint, and could log in to none of its proxies.
+func (f Folder) CheckSecretsDir(previous Folder) error {
+	if f.SecretsDir == "" || isDir(f.SecretsDir) || !isDir(previous.SecretsDir) {
+		return nil
+	}
+	return fmt.Errorf("%s: secretsDir: %q is not a directory; create it, or change the setting back to %q",
+		folder.SettingsFile, f.SecretsDir, previous.SecretsDir)
+}
+
+func isDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
 }
 
 // Ports returns the ports of the fleet's processes.

@@ -3,6 +3,7 @@ package supervisor
 import (
 	"context"
 
+	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/starter/internal/sockets"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/temporal"
@@ -23,6 +24,7 @@ type Worker struct {
 	Settings []byte
 	// Applied is supervision.Start.Edited for the first worker.
 	Applied []byte
+	Failed  config.FailedStart // as in supervision.Start
 	Environ []string
 	// Sockets are opened for the worker, which opens any other port itself.
 	Sockets        []sockets.Port

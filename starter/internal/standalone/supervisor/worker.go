@@ -48,6 +48,7 @@ func (s *workerService) spawn(opts workerOptions) (*workerProcess, error) {
 	defer workerEnd.Close()
 	worker := opts.config.Worker
 	opts.start.Settings = worker.Settings
+	opts.start.Failed = worker.Failed
 	opts.start.ProblemsSocket = worker.ProblemsSocket
 	opts.start.MemoryFile = worker.MemoryFile
 	noteSettings := func(text []byte) { s.grace.note(s.state, worker, text) }

@@ -10,13 +10,16 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/starter/internal/control"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
+	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/recorder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
@@ -91,6 +94,7 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 	if err != nil {
 		return err
 	}
+	f.awaitLastRun(ctx, cfg, ports)
 	hasFleet := f.state.HasFleet()
 	entries, poolErr := settings.LoadPoolFile()
 	if poolErr != nil && hasFleet { // a mistake in the file must not keep the existing proxies out of use
@@ -108,6 +112,27 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 	f.current.Store(first)
 	f.found = findings{hasFleet: hasFleet, entries: entries, existing: existing}
 	return f.record.Update(cfg)
+}
+
+// awaitLastRun waits while a port is busy and a process of a killed run has yet to exit. Such a worker has lost its
+// Temporal, and can take a minute to give up on its tasks. A port that stays busy is reported later.
+func (f *Fleet) awaitLastRun(ctx context.Context, cfg settings.Folder, ports settings.Ports) {
+	isInTheWay := func() bool {
+		hasWorker := logfile.HasWriter(f.state.Path(statedir.LogDir, statedir.WorkerLog))
+		hasTemporal := logfile.HasWriter(f.state.Path(statedir.LogDir, statedir.ServerLog))
+		return (hasWorker || hasTemporal) && ports.CheckFree(ctx) != nil
+	}
+	if !isInTheWay() {
+		return
+	}
+	f.logf("waiting for the processes of the last run to exit …")
+	limited, cancel := context.WithTimeout(ctx, supervisor.WorkerStopTimeout(f.state, cfg.Gateway.ShutdownGrace))
+	defer cancel()
+	for isInTheWay() {
+		if err := sleep.For(limited, wait.Interval); err != nil {
+			return
+		}
+	}
 }
 
 // listen opens the fleet's ports, and tells other commands how to reach it.

@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"github.com/egressfleet/egressfleet/internal/base/reload"
+	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
@@ -21,22 +22,23 @@ import (
 func WithSettings(ctx context.Context, out io.Writer, start func(settings.Folder) error) error {
 	var memory reload.Memory
 	if statedir.At(folder.StateDir).HasFleet() {
-		memory, _ = reload.LoadMemory(folder.MemoryFile) // the worker logs the error
+		memory = folder.Memory()
 	}
 	cfg, err := settings.LoadFolder(os.Environ())
+	last, isEdited := settings.LastGoodFolder(os.Environ(), memory, cfg.Text)
+	if err == nil && isEdited {
+		err = cfg.CheckSecretsDir(last)
+	}
 	if err == nil {
 		cfg.Memory = memory
 		err = start(cfg)
 	}
 	isInUse := errors.Is(err, statedir.ErrFolderInUse) || errors.Is(err, statedir.ErrLocked)
-	if err == nil || isInUse || ctx.Err() != nil {
-		return err
-	}
-	last, differs := settings.LastGoodFolder(os.Environ(), memory, cfg.Text)
-	if !differs {
+	if err == nil || !isEdited || isInUse || ctx.Err() != nil {
 		return err
 	}
 	_, _ = fmt.Fprintf(out, "warning: the start has failed: %v\n%s has changed; trying its last good version …\n",
 		err, folder.SettingsFile)
+	last.Failed = config.NewFailedStart(cfg.Text, err)
 	return start(last)
 }

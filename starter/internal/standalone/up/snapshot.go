@@ -69,6 +69,9 @@ func (s *snapshot) reload(ctx context.Context, request control.Restart) (*snapsh
 	if again, _ := settings.LoadFolder(os.Environ()); !bytes.Equal(again.Text, cfg.Text) {
 		return nil, fmt.Errorf("%s has just changed; try again", folder.SettingsFile)
 	}
+	if err := cfg.CheckSecretsDir(s.folder); err != nil {
+		return nil, err
+	}
 	ports, err := readPorts(cfg)
 	if err != nil {
 		return nil, err
@@ -115,6 +118,7 @@ func (s *snapshot) supervisorConfig() supervisor.Config {
 		SettingsFile:   folder.SettingsFile,
 		Settings:       s.folder.Text,
 		Applied:        s.folder.Applied,
+		Failed:         s.folder.Failed,
 		MemoryFile:     folder.MemoryFile,
 		Environ:        environ,
 		Sockets:        s.workerPorts(),
