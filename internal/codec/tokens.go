@@ -32,7 +32,7 @@ type tokenFile struct {
 	log  *slog.Logger
 }
 
-const tokensName = "file of codec.tokensFile"
+const tokensName = "file of codec.tokensFile" //nolint:gosec // the name of a setting
 
 // TokensFile returns the file of EndpointOptions.TokensFile, to report its faults.
 func TokensFile(path string) reload.File { return tokenFile{file: path} }

@@ -59,6 +59,8 @@ func TestUp_StartsWithTheFaultsThatItRanWith(t *testing.T) {
 		f.edit("egressfleet.yaml", "tokens.yaml", "tokns.yaml")
 	}, "The start has failed", "tokns.yaml")
 	startWith(func() {
+		f.edit("providers.yaml", "\ntypo: [", "")
+		f.edit("tokens.yaml", "\ntypo: [", "")
 		f.edit("egressfleet.yaml", "tokns.yaml", "tokens.yaml")
 		f.edit("egressfleet.yaml", "secretsDir: secrets", "secretsDir: secret")
 	}, "The start has failed", "directory;")

@@ -84,7 +84,7 @@ func (t Table) Check(e registry.Entry) error {
 
 // tryBuild is the only way to have a Factory decode a block.
 //
-//nolint:contextcheck // a constructor contacts nothing, and the result must not change when the caller is interrupted
+// It takes no context: a constructor contacts nothing, and the result must not change when the caller is interrupted.
 func (t Table) tryBuild(e registry.Entry) error {
 	ctx := providers.WithLogger(context.Background(), slog.New(slog.DiscardHandler))
 	_, release, err := t.Build(ctx, e, "check")

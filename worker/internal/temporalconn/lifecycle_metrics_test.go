@@ -26,7 +26,8 @@ func TestLifecycleMetrics_LabelledOnlyByProvider(t *testing.T) {
 	found, err := reg.Gather()
 	require.NoError(t, err)
 	require.Len(t, found, 2, "SDK timers must not be registered")
-	text, err := testutil.CollectAndFormat(all.(lifecycleMetrics).histograms[proxy.TimeToGone], expfmt.TypeTextPlain, proxy.TimeToGone)
+	histogram := all.(lifecycleMetrics).histograms[proxy.TimeToGone]
+	text, err := testutil.CollectAndFormat(histogram, expfmt.TypeTextPlain, proxy.TimeToGone)
 	require.NoError(t, err)
 	for _, want := range []string{
 		`egressfleet_proxy_time_to_gone_seconds_bucket{provider="gcp",le="60"} 0`,

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -59,6 +60,7 @@ codec: {keys: DIR/keys, tokensFile: DIR/codec-tokens}
 api: {tokensFile: DIR/tokens.yaml, tls: {certificate: DIR/tls.pem, key: DIR/tls.pem}}
 gateway:
   upstreamsFile: DIR/list
+  wakeTimeout: 1s
   sources: 127.0.0.0/8=crawler
   budgets: [{token: crawler, bytes: 1GB, per: day}]
   identity: {keys: DIR/signing.pem}
@@ -116,6 +118,9 @@ func statusOf(t *testing.T, address string) string {
 func TestStart_BearsTheFaultOfAFileThatHasWorked(t *testing.T) {
 	t.Parallel()
 	const broken = "broken: ["
+	// Each stop waits seconds to give the fake Temporal its usage. t.Parallel would run only one case for each core.
+	var cases sync.WaitGroup
+	defer cases.Wait()
 	for want, c := range map[string]struct{ file, text string }{
 		"edited settings file cannot be used":  {"worker.yaml", broken},
 		"not applied: api.tokensFile. Error":   {"worker.yaml", strings.Replace(everyFileSettings, "tokens.y", "tokns.y", 1)},
@@ -130,8 +135,7 @@ func TestStart_BearsTheFaultOfAFileThatHasWorked(t *testing.T) {
 		"encryption keys cannot be used":       {"keys/a~", broken},
 		"codec server refuses every request":   {"codec-tokens", broken},
 	} {
-		t.Run(want, func(t *testing.T) {
-			t.Parallel()
+		test := func(t *testing.T) {
 			f := newEveryFile(t)
 			require.NoError(t, f.run(func(string) {}))
 			f.write(c.file, c.text)
@@ -143,7 +147,8 @@ func TestStart_BearsTheFaultOfAFileThatHasWorked(t *testing.T) {
 
 			require.NoError(t, os.RemoveAll(f.path("state")))
 			require.Equal(t, 2, worker.ExitCode(new(output.Log), f.run(func(string) {})), "at a first start")
-		})
+		}
+		cases.Go(func() { t.Run(want, test) })
 	}
 }
 
