@@ -89,6 +89,8 @@ func runFaults(f *faultyFleet, pair []folderFault) {
 		f.backup = filepath.Join(t.TempDir(), "backup.tar.gz")
 		f.starter("backup", f.backup)
 		f.rotate()
+		// An idle gateway reads the fleet every five seconds. With a drain of one, it can have missed the whole rotation.
+		f.requireService()
 	}
 	traffic := startTraffic(t, f.poolURL(f.Read("token")))
 	f.requireRequestSucceeds()
