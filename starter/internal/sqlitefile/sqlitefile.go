@@ -36,6 +36,9 @@ func Copy(ctx context.Context, path, to string) error {
 	return errors.Join(err, db.Close())
 }
 
+// ErrNoTables is the error of Check for a database that is intact, but empty.
+var ErrNoTables = errors.New("it has no tables")
+
 // Check reads the whole database at path, and returns the first damage that it finds.
 func Check(ctx context.Context, path string) error {
 	db, err := open(path, "ro")
@@ -55,7 +58,7 @@ func Check(ctx context.Context, path string) error {
 		return err
 	}
 	if tables == 0 { // SQLite takes an empty file for a new database
-		return errors.New("it has no tables")
+		return ErrNoTables
 	}
 	return nil
 }

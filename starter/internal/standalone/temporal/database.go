@@ -2,12 +2,28 @@ package temporal
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 
 	"github.com/egressfleet/egressfleet/starter/internal/sqlitefile"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
+
+// lacksDatabase reports whether the server must start afresh.
+//
+// A server whose state directory is removed goes on with its open connections. If it opens another, SQLite creates an
+// empty file, on which no server can start. That file holds nothing, so it counts as none. But once something has been
+// applied to a database, its being empty is damage, of which the user must learn.
+func (s Server) lacksDatabase(ctx context.Context) bool {
+	if !s.State.Has(statedir.DatabaseFile) {
+		return true
+	}
+	if s.State.HasFleet() {
+		return false
+	}
+	return errors.Is(sqlitefile.Check(ctx, s.State.Path(statedir.DatabaseFile)), sqlitefile.ErrNoTables)
+}
 
 // ExplainDamage returns a *DamageError if the server has failed to start because of its database, and otherwise err.
 func (s Server) ExplainDamage(ctx context.Context, err error) error {

@@ -48,7 +48,7 @@ func (s Server) Start(ctx context.Context) (*child.Process, error) {
 	if err := os.MkdirAll(s.State.Path(statedir.LogDir), statedir.DirMode); err != nil {
 		return nil, err
 	}
-	isNew := !s.State.Has(statedir.DatabaseFile)
+	isNew := s.lacksDatabase(ctx)
 	if isNew {
 		if err := s.State.ForgetDatabase(); err != nil {
 			return nil, err

@@ -3,6 +3,7 @@ package temporal
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -42,6 +43,24 @@ func TestStartServer_RemovesOnlyADatabaseThatItLeftUnfinished(t *testing.T) {
 		_, err = s.Start(t.Context())
 		require.ErrorContains(t, err, "exited unexpectedly")
 		require.Equal(t, existed, state.Has(statedir.DatabaseFile))
+	}
+}
+
+func TestStartServer_TakesAnEmptyDatabaseForNoneUnlessItHadAFleet(t *testing.T) {
+	for _, hadFleet := range []bool{false, true} {
+		state := statedir.At(t.TempDir())
+		require.NoError(t, os.WriteFile(state.Path(statedir.DatabaseFile), nil, statedir.FileMode))
+		if hadFleet {
+			require.NoError(t, os.WriteFile(state.Path(statedir.AppliedFile), []byte("{}"), statedir.FileMode))
+		}
+		port, err := sockets.FreePort(t.Context())
+		require.NoError(t, err)
+		s := Server{Program: filepath.Join(t.TempDir(), "temporal"), State: state, Port: port, Keys: new(codec.Ring)}
+		script := "#!/bin/sh\ntest -e '" + state.Path(statedir.DatabaseFile) + "' && echo found a database\nexit 1\n"
+		require.NoError(t, harness.WriteExecutable(s.Program, script))
+		_, err = s.Start(t.Context())
+		require.ErrorContains(t, err, "exited unexpectedly")
+		require.Equal(t, hadFleet, strings.Contains(err.Error(), "found a database"))
 	}
 }
 
