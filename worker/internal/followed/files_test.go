@@ -109,6 +109,25 @@ func TestFiles_RepairADamagedMemory(t *testing.T) {
 	})
 }
 
+func TestFiles_LeaveTheMemoryToASuccessor(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		memoryFile := filepath.Join(t.TempDir(), reload.MemoryFile)
+		life := lifecycle.New(discard, nil)
+		ctx, stop := context.WithCancel(t.Context())
+		require.NoError(t, life.Run(ctx, func(ctx context.Context) error {
+			followed.New(life, memoryFile, discard).Start(ctx)
+			life.BeforeLeaving(func() {
+				require.NoError(t, os.Remove(memoryFile))
+				<-time.After(time.Minute) // as while the open connections finish
+			})
+			stop()
+			return nil
+		}))
+		require.NoFileExists(t, memoryFile)
+	})
+}
+
 func TestServerTLS_ReportsACertificateThatExpires(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -83,5 +83,6 @@ func TestMain_FollowsTheFileOfAKey(t *testing.T) {
 	fleettest.Eventually(t, func() bool { return strings.Contains(log.String(), applied) }, log)
 	require.NoError(t, os.WriteFile(nextFile, newKey(), 0o600))
 	fleettest.Eventually(t, func() bool { return strings.Count(log.String(), applied) == 2 }, log)
+	require.Equal(t, 2, strings.Count(log.String(), "applied the edited settings"), "nothing else has changed")
 	require.NotContains(t, log.String(), "MC4CAQAw")
 }
