@@ -48,23 +48,23 @@ func newEveryFile(t *testing.T) everyFile {
 	f.write("tls.pem", string(certificate)+string(key))
 	f.write("sites.pem", string(certificate))
 	f.write("signing.pem", string(signing))
-	f.write("providers.yaml", "providers: [{name: a, type: local, local: {dir: DIR/instances}}]")
+	f.write("providers.yaml", "providers: [{name: a, type: local, local: {dir: $DIR/instances}}]")
 	f.write("tokens.yaml", adminTokens("owner", "crawler"))
 	f.write("worker.yaml", everyFileSettings)
 	return f
 }
 
 const everyFileSettings = `installation: test
-providersFile: DIR/providers.yaml
-codec: {keys: DIR/keys, tokensFile: DIR/codec-tokens}
-api: {tokensFile: DIR/tokens.yaml, tls: {certificate: DIR/tls.pem, key: DIR/tls.pem}}
+providersFile: $DIR/providers.yaml
+codec: {keys: $DIR/keys, tokensFile: $DIR/codec-tokens}
+api: {tokensFile: $DIR/tokens.yaml, tls: {certificate: $DIR/tls.pem, key: $DIR/tls.pem}}
 gateway:
-  upstreamsFile: DIR/list
+  upstreamsFile: $DIR/list
   wakeTimeout: 1s
   sources: 127.0.0.0/8=crawler
   budgets: [{token: crawler, bytes: 1GB, per: day}]
-  identity: {keys: DIR/signing.pem}
-  intercept: {certificate: DIR/ca.pem, key: DIR/ca.pem, siteCA: DIR/sites.pem}
+  identity: {keys: $DIR/signing.pem}
+  intercept: {certificate: $DIR/ca.pem, key: $DIR/ca.pem, siteCA: $DIR/sites.pem}
 `
 
 func adminTokens(names ...string) string {
@@ -77,9 +77,9 @@ func adminTokens(names ...string) string {
 
 func (f everyFile) path(name string) string { return filepath.Join(f.dir, name) }
 
-// write makes an edit that has long settled.
+// write makes an edit that has long settled. Without its $, the placeholder could occur in the base64 of a key.
 func (f everyFile) write(name, text string) {
-	filetime.Write(f.t, f.path(name), strings.ReplaceAll(text, "DIR", f.dir), time.Now().Add(-time.Hour))
+	filetime.Write(f.t, f.path(name), strings.ReplaceAll(text, "$DIR", f.dir), time.Now().Add(-time.Hour))
 }
 
 // run starts the worker, calls use with the address of its gateway, and stops it.
