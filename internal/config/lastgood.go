@@ -40,7 +40,7 @@ type FailedStart struct {
 	Reason   string `json:"reason"`
 }
 
-// NewFailedStart keeps only the last line of err. That of a worker's exit begins with the end of its log.
+// NewFailedStart keeps only the last line of err. If a worker has exited, err quotes its log, which ends in the cause.
 func NewFailedStart(settings []byte, err error) FailedStart {
 	text := strings.TrimSpace(err.Error())
 	lastLine := text[strings.LastIndex(text, "\n")+1:]
