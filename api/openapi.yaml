@@ -2606,7 +2606,46 @@ components:
           description: The gateways with which another one should share limits, but cannot. Absent if `token` is set.
           items: { $ref: '#/components/schemas/Gateway' }
         signing: { $ref: '#/components/schemas/Signing' }
+        rejections:
+          type: array
+          description: |
+            The recent requests that a gateway turned away without counting them for a site, the most frequent first.
+          items: { $ref: '#/components/schemas/Rejection' }
+        unenforced:
+          type: array
+          description: The recent traffic that passed where a limit of its site could not be enforced, the latest first.
+          items: { $ref: '#/components/schemas/UnenforcedTraffic' }
+        listEntries:
+          type: array
+          description: The first entries of the list of upstreams that the token may use, beginning with the unused ones.
+          items: { $ref: '#/components/schemas/ExitState' }
+        listEntryCount: { type: integer, description: 'The number of those entries, including those beyond the limit.' }
       x-go-type: v1.Statistics
+      x-go-type-import: *v1
+
+    Rejection:
+      type: object
+      description: The requests of one client that a gateway turned away for one reason in the last 10 minutes.
+      required: [client, error, count, lastAt]
+      properties:
+        client: { type: string, description: Its IP address. }
+        token: { type: string, description: "The token's name. Absent unless the login was accepted." }
+        error: { type: string, description: 'What was wrong, such as the password, and the fix.' }
+        count: { type: integer, format: int64 }
+        lastAt: { type: string, format: date-time }
+      x-go-type: v1.Rejection
+      x-go-type-import: *v1
+
+    UnenforcedTraffic:
+      type: object
+      description: The tunnels of one token to one host in which one limit could not be enforced.
+      required: [host, token, limit, lastAt]
+      properties:
+        host: { type: string }
+        token: { type: string }
+        limit: { type: string, description: '`rate`, `crawlDelay`, `concurrency` or `robotsPaths`. More may be added.' }
+        lastAt: { type: string, format: date-time }
+      x-go-type: v1.UnenforcedTraffic
       x-go-type-import: *v1
 
     Signing:
@@ -2735,10 +2774,12 @@ components:
       properties: &traffic
         name: { type: string, description: "A site, an egress IP, a list entry's ID or a token's name." }
         proxy: { type: string, description: 'For an exit of the fleet, its proxy as namespace/name.' }
+        address: { type: string, description: "A list entry's host:port. Absent if `token` is set." }
         requests: { type: integer, format: int64 }
         failures:
           type: object
-          description: Failed requests by cause, which is `denied`, `rateLimited`, `siteError`, `exitError` or `notSent`.
+          description: |
+            Failed requests by cause: `denied`, `rateLimited`, `siteError`, `exitError`, `notSent` or `canceled`.
           additionalProperties: { type: integer, format: int64 }
         statuses:
           type: object
@@ -2753,6 +2794,20 @@ components:
           type: array
           description: The failures in the same steps.
           items: { type: integer, format: int64 }
+        recentBytes:
+          type: array
+          description: The bytes of both directions in the same steps. Only a total or a site has it.
+          items: { type: integer, format: int64 }
+        recentHidden:
+          type: integer
+          format: int64
+          description: How many of `recentRequests` were in a tunnel, where the gateway cannot see whether they failed.
+        uncountedAt:
+          type: string
+          format: date-time
+          description: |
+            When a tunnel that may carry HTTP/2 was last in use. Its requests cannot be counted, so there may have been
+            more than `requests`.
         failingSince: { type: string, format: date-time, description: When the current run of failures began. }
         refusals:
           type: object
@@ -2801,6 +2856,10 @@ components:
           type: array
           description: Up to 10 of the site's robots.txt files that the gateway obeys, the strictest first.
           items: { $ref: '#/components/schemas/RobotsFile' }
+        unenforced:
+          type: array
+          description: The site's limits that could not be enforced on some recent traffic, as in `UnenforcedTraffic`.
+          items: { type: string }
         exitStates:
           type: array
           description: Every exit that the token may use. It is set only if the parameter `site` is.
@@ -2815,6 +2874,7 @@ components:
       properties:
         name: { type: string, description: "An egress IP or a list entry's ID. Empty for a proxy without an address." }
         proxy: { type: string, description: 'For an exit of the fleet, its proxy as namespace/name.' }
+        address: { type: string, description: "A list entry's host:port. Absent if `token` is set." }
         reason: { type: string, description: 'One word for why the exit is not used. Absent if it is in use.' }
         message: { type: string, description: The reason as a short phrase. }
         until: { type: string, format: date-time, description: 'When the reason ends by itself, if that is known.' }

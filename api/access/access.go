@@ -88,6 +88,10 @@ func (g *Grant) Sees(namespace string, proxyLabels map[string]string) bool {
 // Restricted reports whether the grant is limited by namespace or labels.
 func (g *Grant) Restricted() bool { return len(g.namespaces) > 0 || g.Labelled() }
 
+// SeesEverything reports whether the grant has no namespaces, labels or sites. Only then may it see what belongs to
+// the whole installation, such as other tokens' traffic.
+func (g *Grant) SeesEverything() bool { return !g.Restricted() && len(g.sites) == 0 }
+
 // Labelled reports whether the grant has a label selector.
 func (g *Grant) Labelled() bool { return !g.selector.Empty() }
 

@@ -23,6 +23,13 @@ func (g *Grant) AllowsSite(host string) bool {
 	return false
 }
 
+// SeesSite reports whether the token may learn of a domain's pauses and bans, which hold for its subdomains too. It may
+// if it is allowed the domain or any of those.
+func (g *Grant) SeesSite(domain string) bool {
+	isSubdomain := func(site string) bool { return strings.HasSuffix(site, "."+domain) }
+	return g.AllowsSite(domain) || slices.ContainsFunc(g.sites, isSubdomain)
+}
+
 // parseSites returns the sites in their standard spelling, sorted.
 func parseSites(v document.Value) ([]string, error) {
 	items, err := v.Items()

@@ -13,21 +13,17 @@ import (
 const (
 	// The size of a bar in the viewBox of the template "chart", including the gap that follows it.
 	barWidth, barHeight = 10, 50
-	// minBars keeps a single step from filling the chart.
-	minBars = 12
+	// minBars keeps a single step from looking like a solid block.
+	minBars = 3
 	// maxBars keeps the bars apart on a phone.
 	maxBars = 72
 )
-
-// chartSpans are the times that a chart may cover. It takes the shortest that holds all of the history,
-// because a crawl of ten minutes would be a sliver on an axis of 24 hours.
-var chartSpans = []time.Duration{time.Hour, 3 * time.Hour, 6 * time.Hour, 12 * time.Hour, day}
 
 // chart is a total with the bars of its history.
 type chart struct {
 	Title, Total string
 	Failed       string // the total's failures, if there are any
-	From         string // the start of the axis, such as "3 h ago"
+	From, To     string // the ends of the axis, such as "3 h ago" and "15 min later"
 	Peak         string // the highest bar, such as "120 in 5 min"
 	Width        int    // of the viewBox
 	// Bars and FailedBars are SVG paths on one scale.
@@ -36,7 +32,7 @@ type chart struct {
 
 // chartsOf returns the charts of requests and bytes.
 func chartsOf(now time.Time, total v1.Traffic, history v1.TrafficHistory) []chart {
-	requests := chart{Title: "Requests", Total: thousands(int(total.Requests))}
+	requests := chart{Title: "Requests", Total: requestCount(total)}
 	bytes := chart{Title: "Bytes", Total: traffictext.Bytes(float64(total.SentBytes + total.ReceivedBytes))}
 	var failures int64
 	for _, n := range total.Failures {
@@ -49,57 +45,99 @@ func chartsOf(now time.Time, total v1.Traffic, history v1.TrafficHistory) []char
 		return []chart{requests, bytes}
 	}
 
-	b := barsOf(now, history)
-	perBar := " in " + formatDuration(b.length)
-	requests.From = formatDuration(b.span) + " ago"
-	if b.span == day {
-		requests.From = "24 h ago"
+	b, isRecent := recentBars(total, history)
+	if !isRecent {
+		b = barsOf(now, history)
 	}
-	requests.Width = len(b.requests) * barWidth
-	peak := slices.Max(b.requests)
+	b.trim()
+	perBar := " in " + formatDuration(b.length)
+	requests.From = formatDuration(time.Duration(b.age+len(b.points))*b.length) + " ago"
+	requests.To = "now"
+	if b.age > 0 {
+		requests.To = formatDuration(time.Duration(len(b.points))*b.length) + " later"
+	}
+	requests.Width = len(b.points) * barWidth
+	counts := b.column(func(p v1.TrafficPoint) int64 { return p.Requests })
+	peak := slices.Max(counts)
 	requests.Peak = thousands(int(peak)) + perBar
-	requests.Bars = barsPath(b.requests, peak, barWidth, barHeight)
-	requests.FailedBars = barsPath(b.failures, peak, barWidth, barHeight)
+	requests.Bars = barsPath(counts, peak, barWidth, barHeight)
+	counts = b.column(func(p v1.TrafficPoint) int64 { return p.Failures })
+	requests.FailedBars = barsPath(counts, peak, barWidth, barHeight)
 
 	bytes.From = requests.From
+	bytes.To = requests.To
 	bytes.Width = requests.Width
-	peak = slices.Max(b.bytes)
+	counts = b.column(func(p v1.TrafficPoint) int64 { return p.Bytes })
+	peak = slices.Max(counts)
 	bytes.Peak = traffictext.Bytes(float64(peak)) + perBar
-	bytes.Bars = barsPath(b.bytes, peak, barWidth, barHeight)
+	bytes.Bars = barsPath(counts, peak, barWidth, barHeight)
 	return []chart{requests, bytes}
 }
 
-// bars is a history without gaps, oldest first. The last bar contains the present.
+// bars is a history without gaps, oldest first.
 type bars struct {
-	span, length              time.Duration // of all bars, and of each
-	requests, failures, bytes []int64
+	length time.Duration     // of each
+	age    int               // of the last one, in bars; 0 if it contains the present
+	points []v1.TrafficPoint // without their times
 }
 
-// barsOf needs a history with a step and at least one point.
+func (b *bars) column(field func(v1.TrafficPoint) int64) []int64 {
+	counts := make([]int64, len(b.points))
+	for i, p := range b.points {
+		counts[i] = field(p)
+	}
+	return counts
+}
+
+// trim drops the empty bars at both ends, so that the traffic fills the chart. A crawl of ten minutes would be a
+// sliver on an axis that ends now, some hours later.
+func (b *bars) trim() {
+	for len(b.points) > minBars && b.points[0] == (v1.TrafficPoint{}) {
+		b.points = b.points[1:]
+	}
+	for len(b.points) > minBars && b.points[len(b.points)-1] == (v1.TrafficPoint{}) {
+		b.points = b.points[:len(b.points)-1]
+		b.age++
+	}
+}
+
+// recentBars returns the short steps of the last 10 minutes, if they hold all of the history.
+func recentBars(t v1.Traffic, history v1.TrafficHistory) (b bars, holdAll bool) {
+	steps := len(t.RecentRequests)
+	if steps == 0 || len(t.RecentFailures) != steps || len(t.RecentBytes) != steps {
+		return b, false
+	}
+	var older v1.TrafficPoint
+	for _, p := range history.Points {
+		older.Requests += p.Requests
+		older.Bytes += p.Bytes
+	}
+	b.length = traffictext.RecentTime / time.Duration(steps)
+	for i := range steps {
+		p := v1.TrafficPoint{Requests: t.RecentRequests[i], Failures: t.RecentFailures[i], Bytes: t.RecentBytes[i]}
+		b.points = append(b.points, p)
+		older.Requests -= p.Requests
+		older.Bytes -= p.Bytes
+	}
+	return b, older.Requests <= 0 && older.Bytes <= 0
+}
+
+// barsOf needs a history with a step and at least one point. Its last bar contains the present.
 func barsOf(now time.Time, history v1.TrafficHistory) bars {
 	step := time.Duration(history.StepSeconds) * time.Second
-	b := bars{span: day}
-	for _, span := range chartSpans {
-		if span >= minBars*step && now.Sub(history.Points[0].At) < span {
-			b.span = span
-			break
-		}
-	}
-	steps := max(1, int(b.span/step))
-	stepsPerBar := (steps + maxBars - 1) / maxBars
-	b.length = time.Duration(stepsPerBar) * step
-	count := int(b.span/b.length) + 1 // the present bar has only begun
-	b.requests = make([]int64, count)
-	b.failures = make([]int64, count)
-	b.bytes = make([]int64, count)
+	span := min(history.Points[len(history.Points)-1].At.Sub(history.Points[0].At), day)
+	stepsPerBar := max(1, (int(span/step)+maxBars-1)/maxBars)
+	b := bars{length: time.Duration(stepsPerBar) * step}
+	count := int(day/b.length) + 1 // the present bar has only begun
+	b.points = make([]v1.TrafficPoint, count)
 	present := now.Truncate(b.length)
 	for _, p := range history.Points {
 		// Another gateway's clock may be ahead or behind, so a point beyond the axis goes to its end.
 		age := int(present.Sub(p.At.Truncate(b.length)) / b.length)
-		i := count - 1 - min(max(age, 0), count-1)
-		b.requests[i] += p.Requests
-		b.failures[i] += p.Failures
-		b.bytes[i] += p.Bytes
+		bar := &b.points[count-1-min(max(age, 0), count-1)]
+		bar.Requests += p.Requests
+		bar.Failures += p.Failures
+		bar.Bytes += p.Bytes
 	}
 	return b
 }

@@ -76,6 +76,9 @@ type Fleet struct {
 	Costs     costTable
 	Limits    limitsPanel
 	NoProxies string
+	List      listPanel
+	// OnlyList is true if every exit is a list entry, so that there are no proxies of the fleet to filter and count.
+	OnlyList bool
 }
 
 // Control is a drop-down in the filter form.
@@ -120,6 +123,8 @@ func NewFleet(in FleetInput) Fleet {
 	f.Gateway = gatewayOf(in.Gateway, in.Viewer)
 	f.Pools = poolsOf(in)
 	f.Count = countText(in.Found, len(in.All), f.Filtered)
+	f.List = listPanelOf(in.Now, in.Traffic)
+	f.OnlyList = len(f.List.Rows) > 0 && len(in.All) == 0 && in.NoProxies == "" && !f.Filtered
 	f.Cost = fleetCost(in.Prices, in.All, in.Orphans.Unowned)
 	if in.NoProxies == "" {
 		f.Costs = costTable{f.Cost, costRows(in.Prices, in.All, in.Orphans.Unowned, in.Traffic.ProviderBytes), hasStatistics}

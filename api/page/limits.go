@@ -9,9 +9,10 @@ import (
 
 // limitsPanel shows the budgets and sums up the site rules. It is not shown if all of it is empty.
 type limitsPanel struct {
-	Summary  string
-	Refusals string
-	Budgets  []budgetCard
+	Summary    string
+	Refusals   string
+	Rejections string
+	Budgets    []budgetCard
 }
 
 type budgetCard struct {
@@ -21,7 +22,11 @@ type budgetCard struct {
 }
 
 func limitsPanelOf(now time.Time, s v1.Statistics) limitsPanel {
-	panel := limitsPanel{Summary: traffictext.Limits(s.Limits), Refusals: traffictext.Refusals(s.Total)}
+	panel := limitsPanel{
+		Summary:    traffictext.Limits(s.Limits, len(s.Unenforced) > 0),
+		Refusals:   traffictext.Refusals(s.Total),
+		Rejections: traffictext.Rejections(s.Rejections),
+	}
 	for _, b := range traffictext.FullestFirst(s.Budgets) {
 		panel.Budgets = append(panel.Budgets, budgetCardOf(now, b))
 	}
@@ -57,6 +62,7 @@ type siteRules struct {
 	Denied       bool
 	ExitSelector string
 	Robots       []robotsRow
+	Unenforced   []textPart
 }
 
 type robotsRow struct {
@@ -70,15 +76,18 @@ func siteRulesOf(now time.Time, site v1.SiteTraffic) siteRules {
 		return siteRules{Denied: true}
 	}
 	rules := siteRules{ExitSelector: site.ExitSelector}
+	if warning := traffictext.Unenforced(site); warning != "" {
+		rules.Unenforced = textParts(warning + " " + traffictext.InterceptAdvice)
+	}
 	for _, f := range site.Robots {
 		row := robotsRow{
-			Origin: f.Origin, State: traffictext.RobotsState(f), Error: f.Error, Tone: Good,
+			Origin: f.Origin, State: traffictext.RobotsState(f, site), Error: f.Error, Tone: Good,
 			Fetched: momentOf(now, f.FetchedAt),
 		}
 		switch {
 		case f.DisallowsAll:
 			row.Tone = Bad
-		case f.Error != "":
+		case f.Error != "", traffictext.RobotsLapses(site):
 			row.Tone = Warn
 		}
 		rules.Robots = append(rules.Robots, row)

@@ -15,6 +15,13 @@ type exitState struct {
 	Left    Moment
 }
 
+func exitStateOf(now time.Time, s v1.ExitState) exitState {
+	if s.Reason == "" {
+		return exitState{Badge: Badge{"in use", Good}}
+	}
+	return exitState{Badge{s.Reason, Warn}, s.Message, timeLeft(now, s.Until)}
+}
+
 // siteExits lists every exit of a site: first those that are not used for it, then those in use, and
 // last those that carried its traffic and are gone. Each group keeps the order of the statistics.
 func siteExits(now time.Time, site v1.SiteTraffic) trafficTable {
@@ -41,12 +48,12 @@ func siteExits(now time.Time, site v1.SiteTraffic) trafficTable {
 		}
 		current[s.Name] = true
 		traffic.Proxy = s.Proxy
+		traffic.Address = s.Address
 		row := trafficRowOf(now, traffic)
+		row.State = exitStateOf(now, s)
 		if s.Reason == "" {
-			row.State = exitState{Badge: Badge{"in use", Good}}
 			used = append(used, row)
 		} else {
-			row.State = exitState{Badge{s.Reason, Warn}, s.Message, timeLeft(now, s.Until)}
 			unused = append(unused, row)
 		}
 	}

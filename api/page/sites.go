@@ -186,9 +186,10 @@ func (in SitesInput) siteRow(site v1.SiteTraffic, back string) trafficRow {
 	if in.proxy { // the rate and the pause belong to the whole site
 		return row
 	}
-	row.Through, row.MoreExits = failingExits(site, in.Limit)
-	row.Rate = traffictext.Rate(site)
+	row.Through, row.MoreExits = failingExits(in.Now, site, in.Limit)
+	row.Rate = traffictext.Rate(site, in.Now)
 	row.Rules = traffictext.SiteRules(site)
+	row.IsUnenforced = len(site.Unenforced) > 0 && !site.Denied
 	row.Paused = timeLeft(in.Now, site.PausedUntil)
 	if row.Paused.At != "" {
 		row.Unpause = unpauseFormOf(in.Viewer, site.Name, back)

@@ -1,6 +1,7 @@
 package page
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -23,8 +24,10 @@ const (
 // trafficRow is the traffic of a site, an exit or a token.
 type trafficRow struct {
 	Name, Proxy, ProxyPath string
+	Address                string // of a list entry
 	Requests               string
 	Failed                 Badge // the recent share; empty without recent requests
+	IsRefused              bool  // a rule has recently refused a request
 	Cause                  string
 	Since                  Moment
 	Latency, P95           string
@@ -37,21 +40,22 @@ type trafficRow struct {
 	Steps, FailedSteps string
 
 	// The rest is set for sites.
-	Details   string // the URL of its page
-	Through   []failingExit
-	MoreExits string
-	Rate      string
-	Rules     []string
-	Paused    Moment // the time left
-	Unpause   unpauseForm
+	Details      string // the URL of its page
+	Through      []failingExit
+	MoreExits    string
+	Rate         string
+	Rules        []string
+	IsUnenforced bool   // the first of Rules says so
+	Paused       Moment // the time left
+	Unpause      unpauseForm
 }
 
 type failingExit struct{ Name, Share string }
 
 func trafficRowOf(now time.Time, t v1.Traffic) trafficRow {
 	row := trafficRow{
-		Name: t.Name, Proxy: t.Proxy, Requests: thousands(int(t.Requests)),
-		Failed: Badge{Text: traffictext.FailureShare(t), Tone: failureTone(t)},
+		Name: t.Name, Proxy: t.Proxy, Address: t.Address, Requests: requestCount(t), IsRefused: len(t.LastRefusals) > 0,
+		Failed: Badge{Text: traffictext.FailureShare(t, now), Tone: failureTone(now, t)},
 		Cause:  traffictext.Cause(t.Cause), Since: momentOf(now, t.FailingSince),
 		Latency: traffictext.Latency(t.MedianSeconds), P95: traffictext.Latency(t.P95Seconds),
 		Bytes: traffictext.Bytes(float64(t.SentBytes + t.ReceivedBytes)), Cost: traffictext.Cost(t),
@@ -69,8 +73,18 @@ func trafficRowOf(now time.Time, t v1.Traffic) trafficRow {
 	return row
 }
 
-func failureTone(t v1.Traffic) Tone {
+// requestCount marks a count that may lack the requests in some tunnels.
+func requestCount(t v1.Traffic) string {
+	if t.UncountedAt.IsZero() {
+		return thousands(int(t.Requests))
+	}
+	return "≥" + thousands(int(t.Requests))
+}
+
+func failureTone(now time.Time, t v1.Traffic) Tone {
 	switch requests, failures := traffictext.Recent(t); {
+	case failures == 0 && traffictext.HidesFailures(t, now):
+		return Off
 	case failures == 0:
 		return Good
 	case failures*100 < requests*badPercent:
@@ -81,10 +95,10 @@ func failureTone(t v1.Traffic) Tone {
 }
 
 // failingExits names the exits through which a site fails most, and counts the others.
-func failingExits(site v1.SiteTraffic, limit int) (named []failingExit, more string) {
+func failingExits(now time.Time, site v1.SiteTraffic, limit int) (named []failingExit, more string) {
 	failing := traffictext.FailingExits(site.Exits)
 	for _, exit := range failing[:min(len(failing), namedExits)] {
-		named = append(named, failingExit{exit.Name, traffictext.FailureShare(exit)})
+		named = append(named, failingExit{cmp.Or(exit.Address, exit.Name), traffictext.FailureShare(exit, now)})
 	}
 	_, failures := traffictext.Recent(site.Traffic)
 	others, mayBeCut := len(failing)-len(named), failures > 0 && len(site.Exits) == limit

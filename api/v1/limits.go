@@ -14,6 +14,25 @@ const (
 	RuleBudget Rule = "budget" // a budget is spent, or its usage is unknown
 )
 
+// Limit is a promise to a site that the gateway cannot keep in some tunnels. More may be added.
+type Limit string
+
+// The limits. The paths of robots.txt are hidden in every tunnel, and the others in one that may carry HTTP/2.
+const (
+	LimitRate        Limit = "rate"
+	LimitCrawlDelay  Limit = "crawlDelay"
+	LimitConcurrency Limit = "concurrency"
+	LimitRobotsPaths Limit = "robotsPaths"
+)
+
+// UnenforcedTraffic is the tunnels of one token to one host in which one limit could not be enforced.
+type UnenforcedTraffic struct {
+	Host   string    `json:"host"`
+	Token  string    `json:"token"`
+	Limit  Limit     `json:"limit"`
+	LastAt time.Time `json:"lastAt"`
+}
+
 // SiteLimits sums up what gateway.sites forbids or shares.
 type SiteLimits struct {
 	DeniedSites     int  `json:"deniedSites,omitempty"`     // the rules with deny, apart from that for "*"

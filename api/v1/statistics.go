@@ -30,6 +30,26 @@ type Statistics struct {
 	// UnreachablePeers are the gateways with which another one should share limits, but cannot.
 	UnreachablePeers []Gateway `json:"unreachablePeers,omitempty"`
 	Signing          Signing   `json:"signing,omitzero"`
+	// Rejections are the recent requests that a gateway turned away without counting them for a site, the most
+	// frequent first.
+	Rejections []Rejection `json:"rejections,omitempty"`
+	// Unenforced is the recent traffic that passed where a limit of its site could not be enforced, the latest first.
+	Unenforced []UnenforcedTraffic `json:"unenforced,omitempty"`
+	// ListEntries are the first entries of the list of upstreams that the token may use, beginning with those that are
+	// not in use. ListEntryCount includes those beyond the limit.
+	ListEntries    []ExitState `json:"listEntries,omitempty"`
+	ListEntryCount int         `json:"listEntryCount,omitempty"`
+}
+
+// Rejection is the requests of one client that a gateway turned away for one reason in the last 10 minutes, such as a
+// wrong password.
+type Rejection struct {
+	Client string `json:"client"`          // its IP address
+	Token  string `json:"token,omitempty"` // its name; empty unless the login was accepted
+	// Error says what was wrong, and after "; " what to do about it.
+	Error  string    `json:"error"`
+	Count  int64     `json:"count"`
+	LastAt time.Time `json:"lastAt"`
 }
 
 // Gateway is one gateway process of an installation.
@@ -76,12 +96,16 @@ type SiteTraffic struct {
 	Signed       bool   `json:"signed,omitempty"` // the site's rule has sign
 	// Robots has up to 10 of the site's robots.txt files that the gateway obeys, the strictest first.
 	Robots []RobotsFile `json:"robots,omitempty"`
+	// Unenforced has the site's limits that could not be enforced on some of its recent traffic.
+	Unenforced []Limit `json:"unenforced,omitempty"`
 }
 
 // ExitState says whether the gateway uses an exit for a site.
 type ExitState struct {
 	Name  string `json:"name"`            // as in Traffic; empty for a proxy that has no address yet
 	Proxy string `json:"proxy,omitempty"` // namespace/name, for an exit of the fleet
+	// Address is a list entry's host:port. It is absent if Statistics.Token is set.
+	Address string `json:"address,omitempty"`
 	// Reason is one word such as "banned" or "ejected", and empty if the exit is in use.
 	Reason string `json:"reason,omitempty"`
 	// Message explains Reason in a short phrase, without the time.
@@ -111,9 +135,11 @@ type Unpaused struct {
 type Traffic struct {
 	Name  string `json:"name,omitempty"`  // a site, an egress IP, a list entry's ID or a token's name
 	Proxy string `json:"proxy,omitempty"` // namespace/name, for an exit of the fleet
+	// Address is a list entry's host:port. It is absent if Statistics.Token is set.
+	Address string `json:"address,omitempty"`
 
 	Requests int64 `json:"requests"`
-	// Failures counts requests by cause: denied, rateLimited, siteError, exitError or notSent.
+	// Failures counts requests by cause: denied, rateLimited, siteError, exitError, notSent or canceled.
 	Failures map[string]int64 `json:"failures"`
 	// Statuses counts the site's responses by their status, such as "200". A tunnel hides most of its own.
 	Statuses map[string]int64 `json:"statuses,omitempty"`
@@ -122,6 +148,13 @@ type Traffic struct {
 	// RecentRequests and RecentFailures cover the last 10 minutes in steps of 30 seconds, oldest first.
 	RecentRequests []int64 `json:"recentRequests"`
 	RecentFailures []int64 `json:"recentFailures"`
+	// RecentBytes has the bytes of both directions in the same steps. Only a total or a site has it.
+	RecentBytes []int64 `json:"recentBytes,omitempty"`
+	// RecentHidden is how many of RecentRequests were in a tunnel, where the gateway cannot see whether they failed.
+	RecentHidden int64 `json:"recentHidden,omitempty"`
+	// UncountedAt is when a tunnel that may carry HTTP/2 was last in use. Its requests cannot be counted, so if this is
+	// set, there may have been more than Requests.
+	UncountedAt time.Time `json:"uncountedAt,omitzero"`
 	// FailingSince is when the current run of failures began, if there is one.
 	FailingSince time.Time `json:"failingSince,omitzero"`
 

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"net/http"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/timing"
@@ -76,13 +77,14 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 		Tunnel:          r.protocol.isTunnel() && !r.name.Intercept,
 		FailOnPause:     r.failOnPause,
 		OnReview: func() {
-			d.recorder.flushBytes(r)
+			d.flush(r)
 			d.reviewRobots(r)
 		},
 	})
 	if err != nil {
 		return err
 	}
+	r.isAdmitted = true
 	return r.checkSelector()
 }
 
@@ -117,6 +119,7 @@ func (d *dispatcher) failover(
 	}
 	for {
 		r.attempts++
+		r.isCounted = false
 		start := time.Now()
 		failure := d.dialer.Attempt(ctx, exit.Proxy, &r.committed, send)
 		if failure == nil {
@@ -170,5 +173,32 @@ func (r *request) addWait(since time.Time) { r.waited += time.Since(since) }
 // finish releases all that r holds, and records it.
 func (d *dispatcher) finish(ctx context.Context, r *request) {
 	r.ticket.Release()
+	d.flush(r)
 	d.recorder.finish(ctx, r)
+}
+
+// flush records the traffic that r has carried since the last call. Calls for a request must not overlap.
+func (d *dispatcher) flush(r *request) {
+	hasSent := r.sent.Load() > r.flushed.sent
+	if hasSent && r.closer.Load() != nil {
+		d.noteUnenforced(r)
+	}
+	d.recorder.flushBytes(r)
+}
+
+// reject records a client that was turned away before its request could be read.
+func (d *dispatcher) reject(ctx context.Context, p protocol, c *clientconn.Conn, e *proxyerr.Error) {
+	ctx, r := d.begin(ctx, p, c)
+	d.recorder.countResult(r, e)
+	d.finish(ctx, r)
+}
+
+// malformedRequest returns the error for a request that the HTTP server has refused.
+func malformedRequest(status int, problem error) *proxyerr.Error {
+	e := proxyerr.BadRequest(problem.Error())
+	e.Status = status
+	if status == http.StatusRequestHeaderFieldsTooLarge {
+		return e.WithHint("send fewer cookies, or raise gateway.maxHeaderBytes")
+	}
+	return e
 }

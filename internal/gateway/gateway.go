@@ -20,6 +20,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/closing"
 	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
 	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 	"github.com/egressfleet/egressfleet/internal/gateway/robotsguard"
@@ -128,6 +129,9 @@ func New(opts Options) *Gateway {
 	g.interceptor = intercept.NewServer(h1server.Options{
 		Handler: http.HandlerFunc(g.plain.serveIntercepted),
 		Logger:  opts.Logger,
+		OnMalformed: func(ctx context.Context, status int, problem error) {
+			g.dispatcher.reject(ctx, protocolIntercepted, intercept.FromContext(ctx).Client, malformedRequest(status, problem))
+		},
 	})
 	g.tunnels = &tunnelHandler{dispatcher: g.dispatcher, interceptor: g.interceptor, closing: g.closing}
 	g.server = h1server.New(h1server.Options{
@@ -135,6 +139,9 @@ func New(opts Options) *Gateway {
 		Logger:      opts.Logger,
 		ConnContext: clientconn.NewContext,
 		OnIdle:      clientconn.TrackIdle,
+		OnMalformed: func(ctx context.Context, status int, problem error) {
+			g.dispatcher.reject(ctx, protocolHTTP, clientconn.FromContext(ctx), malformedRequest(status, problem))
+		},
 	})
 	g.Reconfigure(opts.Settings)
 	return g
@@ -174,6 +181,7 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener, routes http.Handler) 
 		Descriptors: g.opts.Descriptors,
 		Gauge:       g.metrics.connections,
 		ServeSOCKS:  func(c *clientconn.Conn) { g.tunnels.serveSOCKS(base, c) },
+		Rejected:    func(c *clientconn.Conn, e *proxyerr.Error) { g.dispatcher.reject(base, protocolHTTP, c, e) },
 		Closed:      g.admission.ConnClosed,
 	})
 

@@ -38,6 +38,7 @@ func newPlainHandler(d *dispatcher, watch *banwatch.Watch, stopping *atomic.Bool
 		Transport:      h,
 		ModifyResponse: h.addProxyStatus,
 		ErrorHandler:   h.fail,
+		ResponseCut:    func(req *http.Request) { d.recorder.countBroken(requestOf(req)) },
 		Count: func(req *http.Request, sent, received int64) {
 			d.recorder.countBytes(requestOf(req), sent, received)
 		},
@@ -58,6 +59,7 @@ func (h *plainHandler) serveProxyRequest(w http.ResponseWriter, req *http.Reques
 	}
 	var err error
 	r.identity, err = h.auth.fromHeader(r.client.Addr, req.Header.Get("Proxy-Authorization"))
+	h.recorder.noteLogin(r, req, err)
 	if err != nil {
 		h.refuse(w, req, err)
 		return
@@ -86,6 +88,7 @@ func (h *plainHandler) serveIntercepted(w http.ResponseWriter, req *http.Request
 		return
 	}
 	h.forward(w, req, hostport)
+	h.recorder.unenforced.Kept(r.grant.Name, r.destination.Host)
 }
 
 // withRequest returns a copy of req that leads to r, and whose URL may be changed.

@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"strconv"
@@ -19,6 +20,7 @@ import (
 // tally is what is recorded of one request.
 type tally struct {
 	attempts       int
+	isCounted      bool                // the latest attempt is in the statistics
 	failures       []v1.Attempt        // the attempts that failed, also by the site's status
 	servedBy       *balancer.Candidate // nil unless the latest attempt succeeded
 	waited         time.Duration
@@ -30,17 +32,31 @@ type tally struct {
 	flushed        struct{ sent, received int64 } // the part that is in the statistics
 }
 
+// How many tokens and hosts a log of lapses keeps for each reason.
+const (
+	maxUnsigned   = 100
+	maxUnenforced = 4_000 // as many as the statistics have sites, so that no row lacks its warning
+)
+
 // recorder enters requests in the metrics, the statistics, the list of the latest requests and the access log.
 type recorder struct {
 	metrics   *metrics
 	stats     *sitestats.Table
 	requests  *requestlog.Log
-	unsigned  *sitestats.UnsignedLog
 	accessLog *slog.Logger // nil if it is off
+
+	rejections *sitestats.RejectionLog
+	unsigned   *sitestats.LapseLog[v1.UnsignedReason]
+	unenforced *sitestats.LapseLog[v1.Limit]
 }
 
 func newRecorder(opts Options, m *metrics, stats *sitestats.Table, requests *requestlog.Log) *recorder {
-	rec := &recorder{metrics: m, stats: stats, requests: requests, unsigned: sitestats.NewUnsignedLog()}
+	rec := &recorder{
+		metrics: m, stats: stats, requests: requests,
+		rejections: sitestats.NewRejectionLog(),
+		unsigned:   sitestats.NewLapseLog[v1.UnsignedReason](maxUnsigned),
+		unenforced: sitestats.NewLapseLog[v1.Limit](maxUnenforced),
+	}
 	if opts.AccessLog {
 		rec.accessLog = opts.Logger
 	}
@@ -55,6 +71,7 @@ func (rec *recorder) countResult(r *request, e *proxyerr.Error) {
 	r.result = proxyerr.ResultOK
 	r.status = cmp.Or(r.status, http.StatusOK) // a tunnel has no response of the site
 	if e != nil {
+		e = r.explainCancel(e)
 		r.result = e.Result
 		r.errorKind = e.Kind
 		r.rule = e.Rule
@@ -67,13 +84,53 @@ func (rec *recorder) countResult(r *request, e *proxyerr.Error) {
 		rec.listRequest(r, e)
 	}
 	rec.metrics.requests.WithLabelValues(string(r.protocol), string(r.result)).Inc()
-	if r.rule != "" {
+	if e != nil {
+		rec.countFailure(r, e)
+	}
+}
+
+// countFailure gives a request that the gateway has answered itself its one place in the statistics: among the
+// refusals of a rule, among the failures of its site, or else among the rejections.
+func (rec *recorder) countFailure(r *request, e *proxyerr.Error) {
+	isCanceled := e.Result == proxyerr.ResultCanceled
+	hadNoTurnOrExit := e.Result == proxyerr.ResultLimited || e.Result == proxyerr.ResultNoUpstream
+	switch {
+	case e.Result == proxyerr.ResultChallenged: // see noteLogin
+	case r.rule != "":
 		rec.countRefusal(r)
+	case r.site != nil && hadNoTurnOrExit:
+		rec.addSample(r, nil, &sitestats.Sample{Outcome: sitestats.NotSent})
+	case r.isCounted:
+	case isCanceled && r.attempts > 0:
+		rec.countAttempt(r, sitestats.Canceled, 0)
+	case isCanceled && r.wasQueued():
+		rec.addSample(r, nil, &sitestats.Sample{Outcome: sitestats.NotSent})
+	case isCanceled: // a tunnel that was opened in advance, and never used
+	default:
+		rec.rejections.Add(r.client.Addr, r.tokenName(), rejectionReason(e))
+	}
+}
+
+// rejectionReason returns what is wrong, and then the fix. A 407 tells its client only the fix.
+func rejectionReason(e *proxyerr.Error) string {
+	switch e.Result {
+	case proxyerr.ResultChallenged:
+		return "the client sends no login; " + e.Details
+	case proxyerr.ResultUnauthorized:
+		return "the client's password is missing, is no token, or is a token without the gateway scope; " + e.Details
+	default:
+		return e.Details
+	}
+}
+
+// noteLogin keeps track of the clients that are asked for a login and never send one. err is that of the login.
+func (rec *recorder) noteLogin(r *request, req *http.Request, err error) {
+	if req.Header.Get("Proxy-Authorization") != "" {
+		rec.rejections.SentLogin(r.client.Addr, req.UserAgent())
 		return
 	}
-	notSent := r.result == proxyerr.ResultLimited || r.result == proxyerr.ResultNoUpstream
-	if notSent && r.site != nil {
-		rec.addSample(r, nil, &sitestats.Sample{Outcome: sitestats.NotSent})
+	if e, ok := errors.AsType[*proxyerr.Error](err); ok && e.Result == proxyerr.ResultChallenged {
+		rec.rejections.Challenged(r.client.Addr, req.UserAgent(), rejectionReason(e))
 	}
 }
 
@@ -90,11 +147,8 @@ func (rec *recorder) countRefusal(r *request) {
 // listRequest enters r among the latest requests. e is nil unless the gateway answered in place of the site.
 func (rec *recorder) listRequest(r *request, e *proxyerr.Error) {
 	entry := requestlog.Entry{
-		At: r.start, Host: r.host(), Tunnel: r.protocol.isTunnel(), Status: r.status, Failures: r.failures,
-		Wait: r.waited, Duration: time.Since(r.start), Rule: r.rule,
-	}
-	if r.grant != nil {
-		entry.Token = r.grant.Name
+		At: r.start, Token: r.tokenName(), Host: r.host(), Tunnel: r.protocol.isTunnel(), Status: r.status,
+		Failures: r.failures, Wait: r.waited, Duration: time.Since(r.start), Rule: r.rule,
 	}
 	if r.servedBy != nil {
 		entry.Served = attemptThrough(r.servedBy, "")
@@ -126,6 +180,7 @@ func (rec *recorder) countResponse(r *request, resp *http.Response, latency time
 	if outcome != sitestats.OK {
 		r.noteFailure("the site answered " + strconv.Itoa(resp.StatusCode))
 	}
+	r.isCounted = true
 	rec.addSample(r, r.ticket.Exit(), &sitestats.Sample{Outcome: outcome, Status: resp.StatusCode, Latency: latency})
 }
 
@@ -138,7 +193,29 @@ func (rec *recorder) countAbandoned(r *request, waited time.Duration) {
 
 // countAttempt counts r's latest attempt. latency is 0 if it is not known.
 func (rec *recorder) countAttempt(r *request, outcome sitestats.Outcome, latency time.Duration) {
+	r.isCounted = true
 	rec.addSample(r, r.ticket.Exit(), &sitestats.Sample{Outcome: outcome, Latency: latency})
+}
+
+// countLaterRequest counts a further request in an open tunnel.
+func (rec *recorder) countLaterRequest(r *request) {
+	rec.addSample(r, r.ticket.Exit(), &sitestats.Sample{Outcome: sitestats.OK})
+}
+
+// countDropped counts a request that an open tunnel has not passed on. The first was counted when the tunnel opened.
+func (rec *recorder) countDropped(r *request, isFirst bool) {
+	if cut := r.ticket.Refusal(); cut != nil && cut.Rule != "" { // finish counts that
+		return
+	}
+	rec.addSample(r, r.ticket.Exit(), &sitestats.Sample{Outcome: sitestats.NotSent, Reported: isFirst})
+}
+
+// countBroken turns a request that has been counted as a success into a failure: its response was cut off, or its
+// tunnel carried none.
+func (rec *recorder) countBroken(r *request) {
+	if r.servedBy != nil { // or else the status was a failure already
+		rec.addSample(r, r.servedBy, &sitestats.Sample{Outcome: sitestats.SiteError, Reported: true})
+	}
 }
 
 func (rec *recorder) countBytes(r *request, sent, received int64) {
@@ -156,7 +233,7 @@ func (rec *recorder) flushBytes(r *request) {
 	if exit == nil || sent+received == 0 {
 		return
 	}
-	rec.addSample(r, exit, &sitestats.Sample{Sent: sent, Received: received})
+	rec.addSample(r, exit, &sitestats.Sample{Sent: sent, Received: received, Uncounted: r.mayCarryHTTP2()})
 	r.flushed.sent += sent
 	r.flushed.received += received
 }
@@ -164,6 +241,7 @@ func (rec *recorder) flushBytes(r *request) {
 // addSample adds s to the statistics as r's traffic through exit, which may be nil.
 func (rec *recorder) addSample(r *request, exit *balancer.Candidate, s *sitestats.Sample) {
 	s.Token = r.grant.Name
+	s.Hidden = r.protocol.isTunnel()
 	s.Site = r.site.Current().Name
 	if exit != nil {
 		s.Exit.ID = exit.ExitID
@@ -176,7 +254,6 @@ func (rec *recorder) addSample(r *request, exit *balancer.Candidate, s *sitestat
 }
 
 func (rec *recorder) finish(ctx context.Context, r *request) {
-	rec.flushBytes(r)
 	rec.countResult(r, proxyerr.ErrCanceled)
 	if cut := r.ticket.Refusal(); cut != nil && cut.Rule != "" && r.result == proxyerr.ResultOK {
 		r.rule = cut.Rule // a transfer or a tunnel that a rule has ended

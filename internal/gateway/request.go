@@ -16,6 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 	"github.com/egressfleet/egressfleet/internal/gateway/username"
+	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
 type protocol string
@@ -46,6 +47,7 @@ type request struct {
 	identity
 	destination balancer.Destination
 	site        *admission.Site
+	isAdmitted  bool
 	failOnPause bool
 	isOwn       bool // it is the gateway's fetch of a robots.txt, whose response no client sees
 
@@ -53,6 +55,8 @@ type request struct {
 	signed bool
 	// committed is set once an upstream may have received a request that cannot be repeated.
 	committed atomic.Bool
+	// closer is set once a relayed tunnel is open.
+	closer atomic.Pointer[relay.Closer]
 
 	tally
 }
@@ -76,6 +80,37 @@ func (r *request) host() string {
 		return ""
 	}
 	return to.Host
+}
+
+// tokenName returns "" if r's login has not been accepted.
+func (r *request) tokenName() string {
+	if r.grant == nil {
+		return ""
+	}
+	return r.grant.Name
+}
+
+// mayCarryHTTP2 reports whether r is a relayed tunnel whose requests cannot be told apart.
+func (r *request) mayCarryHTTP2() bool {
+	closer := r.closer.Load()
+	return closer != nil && closer.MayCarryHTTP2()
+}
+
+// wasQueued reports whether r, which has ended without an attempt, was waiting for a slot, a turn or an exit.
+// An intercepted tunnel that has been admitted waits only for its client.
+func (r *request) wasQueued() bool {
+	return r.site != nil && r.attempts == 0 && (!r.opensIntercepted() || !r.isAdmitted)
+}
+
+// explainCancel says how long a cancelled request had waited in the gateway, since that is the likely reason.
+func (r *request) explainCancel(e *proxyerr.Error) *proxyerr.Error {
+	if e.Result != proxyerr.ResultCanceled || !r.wasQueued() {
+		return e
+	}
+	explained := *e
+	explained.Details = "the request was cancelled after waiting " + r.waited.Round(100*time.Millisecond).String() +
+		" to be sent"
+	return &explained
 }
 
 // overTLS reports whether the gateway itself speaks TLS to r's site.

@@ -48,7 +48,7 @@ func (d *dispatcher) signAttempt(r *request, out *http.Request, original http.He
 		}, rule.SignatureAgent)
 		r.signed = true
 		if !r.isOwn {
-			d.recorder.unsigned.Signed(r.grant.Name, host)
+			d.recorder.unsigned.Kept(r.grant.Name, host)
 		}
 	}
 }
@@ -113,9 +113,12 @@ func (g *Gateway) signingReport(onlyToken string) (report v1.Signing) {
 		report.Unverifiable = fault.Severe
 	}
 	rules := g.settings.Load().Sites
-	report.Unsigned = g.dispatcher.recorder.unsigned.List(func(t v1.UnsignedTraffic) bool {
-		isVisible := onlyToken == "" || t.Token == onlyToken
-		return isVisible && rules.For(t.Host).Sign
-	})
+	for _, lapse := range g.dispatcher.recorder.unsigned.List(onlyToken) {
+		if rules.For(lapse.Host).Sign {
+			report.Unsigned = append(report.Unsigned, v1.UnsignedTraffic{
+				Host: lapse.Host, Token: lapse.Token, Reason: lapse.Reason, LastAt: lapse.LastAt,
+			})
+		}
+	}
 	return report
 }

@@ -17,17 +17,20 @@ import (
 
 // Statistics returns the traffic that this gateway has carried. q.Site may be any host of a site.
 func (g *Gateway) Statistics(q sitestats.Query) v1.Statistics {
+	grant := cmp.Or(q.Grant, access.Everything())
 	selected, isSelected := g.admission.ParseSite(q.Site)
 	if isSelected {
 		q.Site = selected.Name
 	}
-	grant := cmp.Or(q.Grant, access.Everything())
 	q.Paused = g.pausedSites(grant)
 	report := g.stats.Report(q)
 	report.Ejected = g.balancer.Ejected(grant, q.Limit)
 	report.Budgets = g.opts.Ledger.Report()
 	report.Limits = siteLimitsOf(g.settings.Load())
 	report.Signing = g.signingReport(q.Token)
+	report.Rejections = g.dispatcher.recorder.rejections.List(q.Token)
+	report.Rejections = report.Rejections[:min(len(report.Rejections), q.Limit)]
+	report.ListEntries, report.ListEntryCount = g.balancer.ListEntries(grant, q.Limit)
 	if q.Token == "" {
 		report.UnreachablePeers = g.opts.Peers.Unreachable()
 	} else {
@@ -42,21 +45,64 @@ func (g *Gateway) Statistics(q sitestats.Query) v1.Statistics {
 		}}
 		report.SiteCount = 1
 	}
-	if isSelected {
+	if isSelected && grant.SeesSite(selected.Name) {
 		report.Sites[0].ExitStates = g.balancer.ExitStates(balancer.StateQuery{
 			Grant: grant, Site: selected.Name, Has: selected.Has, Rest: selected.Rest,
 		})
 	}
-	for i := range report.Sites {
-		g.describeLimits(&report.Sites[i], q.Token)
+	for i, site := range report.Sites {
+		if grant.SeesSite(site.Name) {
+			g.describeLimits(&report.Sites[i], q.Token)
+		}
+	}
+	g.addUnenforced(&report, q.Token, q.Limit)
+	if q.Token == "" {
+		g.addAddresses(&report)
 	}
 	return report
+}
+
+// addAddresses gives each list entry in a report its address. With the address, a client that can reach the entry may
+// get around the gateway, so it is only for a token that sees everything.
+func (g *Gateway) addAddresses(report *v1.Statistics) {
+	if report.ListEntryCount == 0 {
+		return
+	}
+	fields := map[string][]*string{} // by exit
+	addRows := func(rows []v1.Traffic) {
+		for i, row := range rows {
+			fields[row.Name] = append(fields[row.Name], &rows[i].Address)
+		}
+	}
+	addStates := func(states []v1.ExitState) {
+		for i, state := range states {
+			fields[state.Name] = append(fields[state.Name], &states[i].Address)
+		}
+	}
+	addRows(report.Exits)
+	addStates(report.Ejected)
+	addStates(report.ListEntries)
+	for _, site := range report.Sites {
+		addRows(site.Exits)
+		addStates(site.ExitStates)
+	}
+	for _, m := range g.balancer.Candidates() {
+		if m.Resource != nil {
+			continue
+		}
+		for _, field := range fields[m.ExitID] {
+			*field = m.Addr
+		}
+	}
 }
 
 // pausedSites returns until when the requests of a token are held back, by site.
 func (g *Gateway) pausedSites(grant *access.Grant) map[string]time.Time {
 	paused := map[string]time.Time{}
 	for site, byExit := range g.admission.Pauses() {
+		if !grant.SeesSite(site) {
+			continue
+		}
 		until := byExit[""]
 		if rested := g.firstRested(grant, site, byExit); rested.After(until) {
 			until = rested
@@ -115,6 +161,7 @@ func (g *Gateway) CountReport(grant *access.Grant, domain, exit string, kind v1.
 	if outcome := outcomeOfReport(kind); ok && outcome != sitestats.NoOutcome {
 		g.stats.Add(sitestats.Sample{
 			Token: grant.Name, Site: s.Name, Exit: sitestats.Exit{ID: exit}, Outcome: outcome, Reported: true,
+			Hidden: true,
 		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/closing"
@@ -39,6 +40,7 @@ func (h *tunnelHandler) serveConnect(w http.ResponseWriter, req *http.Request) {
 	r.failOnPause = asksToFailOnPause(req)
 	header := req.Header.Get("Proxy-Authorization")
 	r.identity, err = h.auth.fromHeader(c.Addr, header)
+	h.recorder.noteLogin(r, req, err)
 	switch {
 	case err != nil:
 		h.refuse(ctx, r, c, err)
@@ -175,19 +177,33 @@ func (h *tunnelHandler) startRelay(r *request, out io.Writer, server net.Conn, e
 	}
 	closer, start := tunnel.Prepare(c.Conn, server, c.Pending)
 	c.Pending = nil
-	gate := r.ticket.NewGate(ctx, func() { h.recorder.countAttempt(r, sitestats.OK, 0) })
-	closer.SetGate(gate)
+	r.closer.Store(closer)
+	gate := r.ticket.NewGate(ctx, func() { h.recorder.countLaterRequest(r) })
+	closer.SetGate(countingGate{Gate: gate, recorder: h.recorder, request: r})
 	untrack := h.closing.Track(closing.Tunnel{Closer: closer, Ticket: r.ticket, Gate: gate})
 	start(func() {
 		r.ticket.OnCancel(cancel) // nothing is left to abort
 		untrack()
 		if r.ticket.Refusal() == nil { // a tunnel that a rule has cut says nothing about its exit
-			r.ticket.Selection().TunnelEnded(r.ticket.Exit(), r.sent.Load(), r.received.Load())
+			sent, received := r.sent.Load(), r.received.Load()
+			r.ticket.Selection().TunnelEnded(r.ticket.Exit(), sent, received)
+			if sent > 0 && received == 0 {
+				h.recorder.countBroken(r)
+			}
 		}
 		h.finish(ctx, r)
 		c.Forget()
 	})
 }
+
+// countingGate is the relay.Gate of a tunnel.
+type countingGate struct {
+	*admission.Gate
+	recorder *recorder
+	request  *request
+}
+
+func (g countingGate) Dropped(isFirst bool) { g.recorder.countDropped(g.request, isFirst) }
 
 // refuse ends r, and writes the reply to out.
 func (h *tunnelHandler) refuse(ctx context.Context, r *request, out io.Writer, err error) {

@@ -123,6 +123,9 @@ func (x *exchange) copyBody(res *http.Response) error {
 			return nil
 		}
 		if readErr != nil {
+			if x.ResponseCut != nil && x.r.Context().Err() == nil {
+				x.ResponseCut(x.r)
+			}
 			return readErr
 		}
 	}

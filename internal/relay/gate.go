@@ -14,10 +14,19 @@ type Gate interface {
 	AwaitTurn(kind DataKind) bool
 	// ClientLeft reports whether the client has closed its connection behind the data that is still unread.
 	ClientLeft() bool
+	// Dropped is called if the tunnel ends in place of passing on a request, or the handshake before one.
+	Dropped(isFirst bool)
 }
 
 // SetGate must be called before the tunnel starts.
 func (c *Closer) SetGate(g Gate) { c.gate = g }
+
+// MayCarryHTTP2 reports whether the client has begun a request after offering HTTP/2. The Gate then hears of no other.
+func (c *Closer) MayCarryHTTP2() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.requests.sawRequest && (c.requests.http2 || c.requests.plainHTTP2)
+}
 
 // awaitDelay blocks the client's stream. The data is not in the history yet, so a Goal can close the
 // tunnel meanwhile, and the site then never sees the request. It polls, because a channel for the end of
@@ -39,14 +48,30 @@ func (c *Closer) awaitDelay() (delayed bool) {
 func (c *Closer) admitFromClient(data []byte, n int) bool {
 	delayed := c.awaitDelay()
 	kind, open := c.recordFromClient(data, n)
-	if !open || c.gate == nil {
+	if c.gate == nil {
 		return open
 	}
-	admitted := c.passGate(kind, delayed)
-	if !admitted {
+	if open {
+		if admitted := c.passGate(kind, delayed); admitted {
+			return true
+		}
 		c.pair.close()
 	}
-	return admitted
+	c.reportDropped(kind, n)
+	return false
+}
+
+// reportDropped tells the gate of the first data that is dropped, unless that only says goodbye.
+func (c *Closer) reportDropped(kind DataKind, n int) {
+	c.mu.Lock()
+	isAlert := c.requests.tls && n <= maxAlertSize
+	isFirst := kind == FirstRequest || !c.requests.sawRequest
+	c.mu.Unlock()
+	if c.hasDropped || isAlert || kind == controlFrames {
+		return
+	}
+	c.hasDropped = true
+	c.gate.Dropped(isFirst)
 }
 
 // passGate drops a request that has waited if its client has left. A close is queued behind the client's data, and

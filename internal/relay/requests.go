@@ -40,6 +40,7 @@ type requestFinder struct {
 	sent       int  // application data since the start of the latest request, or of the tunnel
 	sawStart   bool // the client's first message has been examined
 	tls, http2 bool
+	plainHTTP2 bool // the client has begun HTTP/2 without TLS
 	sawRequest bool
 	replied    bool // the site has replied since the latest request
 	pinged     bool // the client awaits the answer to a ping
@@ -137,6 +138,7 @@ func (f *requestFinder) readStart(data []byte) {
 		f.hello = nil
 		f.sawStart = true
 		f.http2 = f.tls && mayOfferHTTP2(hello)
+		f.plainHTTP2 = bytes.HasPrefix(data, []byte("PRI * HTTP/2"))
 	case f.hello == nil:
 		f.hello = bytes.Clone(data)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // This file words what site rules, robots.txt and peers do to a crawl. A refusal by deny, by a token's sites or by a
-// path in robots.txt is what the operator or the site has asked for, and is no problem.
+// path in robots.txt is what the operator or the site has asked for, and is no problem while the crawl goes on.
 
 // recovery is how long after the last refusal a success shows that the refusals have ended.
 const recovery = time.Minute
@@ -28,11 +28,13 @@ const (
 // and its user must still find the reason some minutes later.
 func (in Input) isStillRefused(t v1.Traffic, rule v1.Rule) bool {
 	last, isRecent := t.LastRefusals[rule]
-	if !isRecent {
-		return false
-	}
+	return isRecent && !in.hasRecovered(t, last)
+}
+
+// hasRecovered reports whether a request has succeeded a minute or more after the last trouble.
+func (in Input) hasRecovered(t v1.Traffic, last time.Time) bool {
 	sinceRecovery := in.Now.Sub(last) - recovery
-	return sinceRecovery <= 0 || !succeededWithin(t, sinceRecovery)
+	return sinceRecovery > 0 && succeededWithin(t, sinceRecovery)
 }
 
 // succeededWithin reports whether a request has succeeded in the latest steps, which cover about d.
@@ -164,6 +166,17 @@ func (in Input) waitsForDelay(s v1.SiteTraffic) bool {
 	return status == 0 || status == statusTooManyRequests // and not, say, 503 for the lack of an exit
 }
 
+// waitedInQueue reports whether a site's requests are not sent because its rate holds them back.
+func (in Input) waitedInQueue(s v1.SiteTraffic) bool {
+	for _, r := range in.latestRequests(s.Name) {
+		if r.Error != "" {
+			gotNoTurn := r.Status == 0 || r.Status == statusTooManyRequests
+			return gotNoTurn && r.WaitSeconds > 0 && s.RateLimit > 0
+		}
+	}
+	return false
+}
+
 // lacksRuleExits reports whether a site's requests are not sent because its rule's exits match no ready proxy.
 func (in Input) lacksRuleExits(s v1.SiteTraffic) bool {
 	return s.ExitSelector != "" && in.latestOwnStatus(s.Name) == statusUnavailable
@@ -199,6 +212,37 @@ func (in Input) fewerExitsNote(s v1.SiteTraffic) (note string) {
 		note += " A budget has stopped the exits of " + listOf(stopped, explain.Clean) + "."
 	}
 	return note
+}
+
+// unenforcedProblems returns one problem for all hosts, because one change of the crawler fixes them all.
+func (in Input) unenforcedProblems() []v1.FleetProblem {
+	if in.Statistics == nil || len(in.Statistics.Unenforced) == 0 {
+		return nil
+	}
+	var hosts, tokens []string
+	var limits []v1.Limit
+	for _, t := range in.Statistics.Unenforced {
+		hosts = append(hosts, t.Host)
+		tokens = append(tokens, t.Token)
+		limits = append(limits, t.Limit)
+	}
+	hosts = distinct(hosts)
+	limits = distinct(limits)
+	names := listOf(hosts, explain.Clean)
+	if len(in.Statistics.Unenforced) >= traffictext.DefaultLimit {
+		names += " or more"
+	}
+	p := v1.FleetProblem{
+		Severity: v1.SeverityWarning, Kind: v1.ProblemLimitUnenforced,
+		Summary: "The gateway cannot enforce " + explain.Clean(traffictext.LimitNames(limits)) + " in tunnels to " + names,
+		Cause: clientsWith(distinct(tokens)) + " open tunnels that it does not intercept. " +
+			traffictext.WhyUnenforced(limits),
+		Next: traffictext.InterceptAdvice,
+	}
+	if len(hosts) == 1 {
+		p.Site = hosts[0]
+	}
+	return []v1.FleetProblem{p}
 }
 
 func (in Input) peerProblems() []v1.FleetProblem {

@@ -3,7 +3,6 @@ package status
 import (
 	"slices"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/explain"
 )
@@ -36,7 +35,7 @@ func (in Input) signingProblems() (problems []v1.FleetProblem) {
 	return problems
 }
 
-func distinct(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+func distinct[T ~string](names []T) []T { return slices.Compact(slices.Sorted(slices.Values(names))) }
 
 func directoryProblem(origin string, s v1.Signing) v1.FleetProblem {
 	summary := "The published keys of signed requests need attention"
@@ -59,11 +58,8 @@ func unsignedProblem(reason v1.UnsignedReason, hosts, tokens []string) v1.FleetP
 	if len(hosts) == 1 {
 		p.Site = hosts[0]
 	}
-	who := agree(len(tokens), "the token ", "the tokens ") + listOf(tokens, explain.Clean)
-	clients := "Clients with " + who
-	if slices.Equal(tokens, []string{access.Everything().Name}) { // there is no tokens file
-		clients = "Clients"
-	}
+	who := tokenNames(tokens)
+	clients := clientsWith(tokens)
 	switch reason {
 	case v1.UnsignedTunnel:
 		p.Summary += " in tunnels"

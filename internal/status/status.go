@@ -100,10 +100,14 @@ func (in Input) monthlyCost() string {
 }
 
 func (in Input) problems() []v1.FleetProblem {
+	ofSites := slices.Concat(in.siteProblems(), in.ruleProblems())
+	if len(ofSites) == 0 {
+		ofSites = in.crawlProblems()
+	}
 	all := slices.Concat(
 		in.Known, in.providerProblems(), in.unownedProblems(), in.fleetProblems(),
-		in.gatewayProblems(), in.exitProblems(), in.siteProblems(), in.banProblems(),
-		in.budgetProblems(), in.ruleProblems(), in.peerProblems(), in.signingProblems(),
+		in.gatewayProblems(), in.exitProblems(), ofSites, in.banProblems(), in.clientProblems(),
+		in.budgetProblems(), in.unenforcedProblems(), in.peerProblems(), in.signingProblems(),
 	)
 	for i := range all {
 		all[i].Since = all[i].Since.UTC()
@@ -133,9 +137,10 @@ func kindRank(kind string) int {
 		v1.ProblemTemporalDown, v1.ProblemGatewayDown, v1.ProblemBudgetSpent, v1.ProblemBudgetFailing,
 		v1.ProblemInvalidEdit, v1.ProblemListFailing, v1.ProblemFirewallClosed, v1.ProblemProviderFailing,
 		v1.ProblemPoolFailing, v1.ProblemProxyFailing, v1.ProblemNoExits, v1.ProblemExitFailing, v1.ProblemExitsExcluded,
+		v1.ProblemRequestsRejected, v1.ProblemLimitUnenforced,
 		v1.ProblemSitePaused, v1.ProblemRobotsUnreachable, v1.ProblemRobotsDisallowsAll, v1.ProblemCrawlDelay,
 		v1.ProblemKeyDirectory, v1.ProblemUnsignedTraffic,
-		v1.ProblemExitsBanned, v1.ProblemSiteFailing, v1.ProblemPeerUnreachable, v1.ProblemBudgetLow,
+		v1.ProblemExitsBanned, v1.ProblemSiteFailing, v1.ProblemCrawlFailing, v1.ProblemPeerUnreachable, v1.ProblemBudgetLow,
 		v1.ProblemCertificateExpiring, v1.ProblemUnownedInstances,
 		v1.ProblemScheduleStopped, v1.ProblemUnappliedEdit, v1.ProblemProcessRestarted,
 	}, kind)

@@ -18,7 +18,7 @@ import (
 const (
 	// A site is failing once its current run of failures has minFailures, and they are at least one in
 	// warningShare of the requests in that time. Every crawl has some failures, and they must not hide the real problems.
-	minFailures   = 3
+	minFailures   = sitestats.MinFailures
 	warningShare  = 10
 	criticalShare = 2
 )
@@ -103,8 +103,10 @@ func (in Input) exitProblems() []v1.FleetProblem {
 		Summary: "The gateway cannot use " + agree(len(ejected), "exit ", "exits ") + names,
 		Cause: "It has ejected " + exitName(first) + ", and checks it again by itself." +
 			explain.Quoted("Error", first.Message),
-		Next: "Correct the entry in the list of upstreams, or remove it. " +
-			`Its address is in the gateway's log, in the line "ejected an upstream".`,
+		Next: "Correct the entry in the list of upstreams, or remove it.",
+	}
+	if first.Address == "" {
+		p.Next += ` Its address is in the gateway's log, in the line "ejected an upstream".`
 	}
 	if namespace, name, isProxy := strings.Cut(first.Proxy, "/"); isProxy {
 		p.Proxy = first.Proxy
@@ -118,6 +120,9 @@ func (in Input) exitProblems() []v1.FleetProblem {
 }
 
 func exitName(s v1.ExitState) string {
+	if s.Address != "" {
+		return explain.Clean(s.Name + " (" + s.Address + ")")
+	}
 	return explain.Clean(cmp.Or(strings.TrimPrefix(s.Proxy, "default/"), s.Name))
 }
 
@@ -135,16 +140,21 @@ func (in Input) latestRequests(site string) (requests []v1.GatewayRequest) {
 // latestError returns why the latest request to a site or one of its attempts failed, or "".
 func (in Input) latestError(site string) string {
 	for _, r := range in.latestRequests(site) {
-		for _, a := range slices.Backward(r.Attempts) {
-			if a.Error != "" {
-				return a.Error
-			}
-		}
-		if r.Error != "" {
-			return r.Error
+		if failure := errorOf(r); failure != "" {
+			return failure
 		}
 	}
 	return ""
+}
+
+// errorOf returns why the latest of a request's attempts failed, or else the request itself, or "".
+func errorOf(r v1.GatewayRequest) string {
+	for _, a := range slices.Backward(r.Attempts) {
+		if a.Error != "" {
+			return a.Error
+		}
+	}
+	return r.Error
 }
 
 func (in Input) siteProblems() []v1.FleetProblem {
@@ -159,6 +169,8 @@ func (in Input) siteProblems() []v1.FleetProblem {
 			paused = append(paused, in.pausedSite(s))
 		case s.Cause == "exitError" && !r.isCritical():
 			// The other exits have taken its requests.
+		case s.Cause == "canceled" && !r.isCritical():
+			// A browser cancels some requests on purpose.
 		case r.isFailing() && in.waitsForDelay(s):
 			delayed = append(delayed, delayedSite(s, r))
 		case lacksRobots(s):
@@ -216,16 +228,25 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 			in.fewerExitsNote(s)
 		p.Next = "After a pause, give the site a lower rate in gateway.sites. For a limit, send fewer at once. " +
 			fmt.Sprintf(`Otherwise "egressfleet top %s" shows why each exit is not used.`, name)
+		if in.waitedInQueue(s) {
+			p.Cause = "The crawler sends more than the site's limits allow, so they timed out in the gateway's queue." + latest
+			p.Next = "Send fewer requests at once, or give the crawler a longer timeout, and raise gateway.siteWait to " +
+				"match. If the site allows more, raise its limits in gateway.sites."
+		}
 		if in.lacksRuleExits(s) {
 			p.Next = "Check the spelling of exits in the site's rule, and that what it names has a ready proxy. " +
 				fmt.Sprintf(`"egressfleet top %s" shows why each exit is not used.`, name)
 		}
+	case "canceled":
+		p.Cause = "The crawler gave up before the site had responded."
+		p.Next = "Give the crawler a longer timeout. " +
+			fmt.Sprintf(`"egressfleet requests --failed --site %s" shows how long each request waited.`, name)
 	default:
 		p.Cause = "The site fails, or the exits cannot reach it." + cmp.Or(latest, responses)
 		p.Next = "Check its name and port, and try it without the proxy. If it is overloaded, slow down or try later. " +
 			fmt.Sprintf(`"egressfleet requests --failed --site %s" lists the failures.`, name)
 		if latest == "" { // a client's report counts in the statistics, but marks no request as failed
-			p.Next += " Failures inside an HTTPS tunnel are listed only in the crawler's log."
+			p.Next += " Failures inside an HTTPS tunnel or a response's body are listed only in the crawler's log."
 		}
 		if s.Signed {
 			p.Cause += " Some sites refuse a signed request by hanging up."

@@ -25,6 +25,21 @@ func Refusals(t v1.Traffic) string {
 	return strings.Join(terms, " ")
 }
 
+// Rejections counts the requests that were turned away, and names the first reason, as in
+// "7 requests (5 from 192.0.2.1: the request line is malformed)". It returns "" if there are none.
+func Rejections(rejections []v1.Rejection) string {
+	if len(rejections) == 0 {
+		return ""
+	}
+	var total int64
+	for _, r := range rejections {
+		total += r.Count
+	}
+	first := rejections[0]
+	reason, _, _ := strings.Cut(first.Error, "; ")
+	return fmt.Sprintf("%s (%d from %s: %s)", explain.Plural(int(total), "request"), first.Count, first.Client, reason)
+}
+
 // CrawlDelay returns the longest Crawl-delay of a site's hosts in seconds, or 0.
 func CrawlDelay(s v1.SiteTraffic) (seconds float64) {
 	for _, f := range s.Robots {
@@ -40,6 +55,9 @@ func Delay(seconds float64) string { return strconv.FormatFloat(seconds, 'f', -1
 func SiteRules(s v1.SiteTraffic) (terms []string) {
 	if s.Denied {
 		return []string{"denied"}
+	}
+	if len(s.Unenforced) > 0 {
+		terms = append(terms, "not enforced")
 	}
 	if delay := CrawlDelay(s); delay > 0 {
 		terms = append(terms, "delay "+Delay(delay))
@@ -62,9 +80,12 @@ func SiteRules(s v1.SiteTraffic) (terms []string) {
 	return terms
 }
 
-// RobotsState says what follows from a robots.txt. It leaves out the file's Error.
-func RobotsState(f v1.RobotsFile) string {
+// RobotsState says what follows from a robots.txt of a site. It leaves out the file's Error.
+func RobotsState(f v1.RobotsFile, s v1.SiteTraffic) string {
 	state := "obeyed"
+	if RobotsLapses(s) {
+		state = "not enforced in tunnels"
+	}
 	switch {
 	case f.Error != "" && f.DisallowsAll:
 		return "cannot be fetched, so every page is refused"
@@ -80,7 +101,8 @@ func RobotsState(f v1.RobotsFile) string {
 }
 
 // Limits returns a text such as "2 sites denied; robots.txt obeyed as ShopBot", or "" if there are none.
-func Limits(l v1.SiteLimits) string {
+// hasLapses says that some limit is not enforced.
+func Limits(l v1.SiteLimits, hasLapses bool) string {
 	var terms []string
 	if l.DeniesByDefault {
 		terms = append(terms, "sites denied by default")
@@ -103,6 +125,9 @@ func Limits(l v1.SiteLimits) string {
 	}
 	if l.SharedRate {
 		terms = append(terms, "rates shared by the gateways")
+	}
+	if hasLapses {
+		terms = append(terms, "not all enforced in tunnels")
 	}
 	return strings.Join(terms, "; ")
 }

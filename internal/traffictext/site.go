@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
@@ -27,8 +28,10 @@ func Statuses(t v1.Traffic, limit int) string {
 }
 
 // Rate returns a site's requests a second and its limit, as in "0.9/s of 1/s", or "" if it has neither.
-func Rate(s v1.SiteTraffic) string {
+func Rate(s v1.SiteTraffic, now time.Time) string {
 	switch {
+	case now.Sub(s.UncountedAt) < time.Minute: // over which the rate is averaged
+		return NotVisible
 	case s.RateLimit > 0:
 		return perSecond(s.Rate) + " of " + perSecond(s.RateLimit)
 	case s.Rate > 0:

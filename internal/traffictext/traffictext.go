@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/explain"
 )
 
 // The bounds of each list of /v1/sites.
@@ -34,16 +36,69 @@ func sum(counts []int64) (total int64) {
 	return total
 }
 
-// FailureShare returns the share of recent requests that failed, or "" if there were no requests.
-// It never rounds to 0% or 100%.
-func FailureShare(t v1.Traffic) string {
-	switch requests, failures := Recent(t); {
+// NotVisible stands for a figure that the gateway cannot know.
+const NotVisible = "not visible"
+
+// RecentTime is what the recent figures of a v1.Traffic cover.
+const RecentTime = 10 * time.Minute
+
+// HidesFailures reports whether some of t's recent traffic was in tunnels, where it may have failed unseen.
+func HidesFailures(t v1.Traffic, now time.Time) bool {
+	return t.RecentHidden > 0 || now.Sub(t.UncountedAt) < RecentTime
+}
+
+// FailureShare returns the share of recent requests that failed, or "" if there were no requests. It never rounds to
+// 0% or 100%. If failures may be hidden, the share is a lower bound such as "≥3%", or NotVisible in place of 0%.
+func FailureShare(t v1.Traffic, now time.Time) string {
+	requests, failures := Recent(t)
+	mayBeMore := HidesFailures(t, now) && (failures < requests || requests == 0)
+	isBelowOnePercent := failures > 0 && failures*100 < requests
+	switch {
+	case mayBeMore && failures == 0:
+		return NotVisible
 	case requests == 0:
 		return ""
-	case failures > 0 && failures*100 < requests:
+	case mayBeMore && isBelowOnePercent:
+		return ">0%"
+	case isBelowOnePercent:
 		return "<1%"
+	case mayBeMore:
+		return "≥" + strconv.FormatInt(failures*100/requests, 10) + "%"
 	default:
 		return strconv.FormatInt(failures*100/requests, 10) + "%"
+	}
+}
+
+// Failed is FailureShare as a phrase, such as "3% failed".
+func Failed(t v1.Traffic, now time.Time) string {
+	switch share := FailureShare(t, now); share {
+	case "":
+		return ""
+	case NotVisible:
+		return "failures " + NotVisible + " in tunnels"
+	default:
+		return share + " failed"
+	}
+}
+
+// AtLeast returns "at least " if t may have had more requests than were counted, and otherwise "".
+func AtLeast(t v1.Traffic) string {
+	if t.UncountedAt.IsZero() {
+		return ""
+	}
+	return "at least "
+}
+
+// RecentRequests returns a text such as "12 requests" or "at least 1 request", or "" if there were none.
+func RecentRequests(t v1.Traffic, now time.Time) string {
+	requests, _ := Recent(t)
+	switch {
+	case now.Sub(t.UncountedAt) < RecentTime:
+		return "at least " + explain.Plural(int(max(requests, 1)), "request")
+	case requests == 0:
+		return ""
+	default:
+		return explain.Plural(int(requests), "request")
 	}
 }
 

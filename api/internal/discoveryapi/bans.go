@@ -66,7 +66,7 @@ func (h *Handler) Lift(ctx context.Context, s v1.BanSelector) (lifted v1.LiftedB
 	return lifted, nil
 }
 
-// VisibleBans returns the selected bans of the exits that the token may see. Only an unrestricted
+// VisibleBans returns the selected bans of the exits and the sites that the token may see. Only an unrestricted
 // token sees the ban of an address that no proxy has any more.
 func (h *Handler) VisibleBans(ctx context.Context, s v1.BanSelector) (v1.BanList, error) {
 	if !h.Bans.Known() {
@@ -84,6 +84,7 @@ func (h *Handler) VisibleBans(ctx context.Context, s v1.BanSelector) (v1.BanList
 		return !grant.Sees(p.Metadata.Namespace, p.Metadata.Labels)
 	})
 	list.Items, list.Stale = banlist.Select(list.Items, proxies, s), list.Stale || state.Stale
+	list.Items = slices.DeleteFunc(list.Items, func(b v1.Ban) bool { return !grant.SeesSite(b.Domain) })
 	if grant.Restricted() && len(list.Items) > 0 {
 		entries := h.visibleEntries(grant)
 		list.Items = slices.DeleteFunc(list.Items, func(b v1.Ban) bool { return len(b.Proxies) == 0 && !entries[b.Exit] })

@@ -110,7 +110,7 @@ func checkUnpause(ctx context.Context, s v1.SiteSelector) (host string, err erro
 
 // onlyTokenOf returns the name of a token that may see only its own traffic, or else "".
 func onlyTokenOf(grant *access.Grant) string {
-	if grant.Restricted() || !grant.May(access.ScopeRead) {
+	if !grant.SeesEverything() || !grant.May(access.ScopeRead) {
 		return grant.Name
 	}
 	return ""

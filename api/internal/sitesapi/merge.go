@@ -19,7 +19,9 @@ func mergeStatistics(parts []v1.Statistics, order sitestats.Order, limit int) v1
 	var totals, exits, tokens []v1.Traffic
 	var sites []v1.SiteTraffic
 	var histories []v1.TrafficHistory
-	var ejected []v1.ExitState
+	var ejected, entries []v1.ExitState
+	var rejections []v1.Rejection
+	var unenforced []v1.UnenforcedTraffic
 	var budgets []v1.Budget
 	var unreachable []v1.Gateway
 	for _, part := range parts {
@@ -33,6 +35,10 @@ func mergeStatistics(parts []v1.Statistics, order sitestats.Order, limit int) v1
 		sites = append(sites, part.Sites...)
 		histories = append(histories, part.History)
 		ejected = append(ejected, part.Ejected...)
+		entries = append(entries, part.ListEntries...)
+		merged.ListEntryCount = max(merged.ListEntryCount, part.ListEntryCount)
+		rejections = append(rejections, part.Rejections...)
+		unenforced = append(unenforced, part.Unenforced...)
 		budgets = append(budgets, part.Budgets...)
 		unreachable = append(unreachable, part.UnreachablePeers...)
 		merged.Limits = mergeSiteLimits(merged.Limits, part.Limits)
@@ -49,7 +55,10 @@ func mergeStatistics(parts []v1.Statistics, order sitestats.Order, limit int) v1
 	for _, same := range groupBy(ejected, exitKey) {
 		merged.Ejected = append(merged.Ejected, same[0])
 	}
-	merged.Ejected = merged.Ejected[:min(len(merged.Ejected), limit)]
+	merged.Ejected = first(merged.Ejected, limit)
+	merged.ListEntries = first(mergeExitStates(entries), limit)
+	merged.Rejections = first(sitestats.MergeRejections(rejections), limit)
+	merged.Unenforced = first(mergeUnenforced(unenforced), limit)
 
 	merged.Sites = []v1.SiteTraffic{}
 	for _, same := range groupBy(sites, func(s v1.SiteTraffic) string { return s.Name }) {
@@ -58,7 +67,7 @@ func mergeStatistics(parts []v1.Statistics, order sitestats.Order, limit int) v1
 	// The sites beyond the gateways' limits have no names here, so with those the count is a lower bound.
 	merged.SiteCount = max(merged.SiteCount, len(merged.Sites))
 	slices.SortFunc(merged.Sites, order.CompareSites)
-	merged.Sites = merged.Sites[:min(len(merged.Sites), limit)]
+	merged.Sites = first(merged.Sites, limit)
 	return merged
 }
 
@@ -77,11 +86,20 @@ func mergeSite(parts []v1.SiteTraffic, order sitestats.Order, limit int) v1.Site
 		merged.Signed = merged.Signed || part.Signed
 		merged.ExitSelector = cmp.Or(merged.ExitSelector, part.ExitSelector)
 		files = append(files, part.Robots...)
+		merged.Unenforced = append(merged.Unenforced, part.Unenforced...)
 	}
+	slices.Sort(merged.Unenforced)
+	merged.Unenforced = slices.Compact(merged.Unenforced)
 	merged.RateLimit, merged.RateLimitShared = mergeRateLimits(parts)
 	merged.Robots = mergeRobotsFiles(files)
 	merged.Traffic = sumTraffic(totals)
 	merged.Exits = mergeRows(exits, order, limit)
+	merged.ExitStates = mergeExitStates(states)
+	return merged
+}
+
+// mergeExitStates returns each exit once, beginning with those that are not in use.
+func mergeExitStates(states []v1.ExitState) []v1.ExitState {
 	var used, unused []v1.ExitState
 	for _, same := range groupBy(states, exitKey) {
 		state := mergeExitState(same)
@@ -91,8 +109,7 @@ func mergeSite(parts []v1.SiteTraffic, order sitestats.Order, limit int) v1.Site
 			unused = append(unused, state)
 		}
 	}
-	merged.ExitStates = slices.Concat(unused, used)
-	return merged
+	return slices.Concat(unused, used)
 }
 
 // exitKey prefers the proxy, because an exit without an address has no name, and the gateways may learn an address at
@@ -110,6 +127,7 @@ func mergeExitState(states []v1.ExitState) v1.ExitState {
 	agreeing := 0
 	for _, state := range states {
 		merged.Name = cmp.Or(merged.Name, state.Name)
+		merged.Address = cmp.Or(merged.Address, state.Address)
 		if state.Reason == merged.Reason {
 			agreeing++
 		}
@@ -141,7 +159,7 @@ func mergeRows(rows []v1.Traffic, order sitestats.Order, limit int) []v1.Traffic
 		merged = append(merged, sumTraffic(same))
 	}
 	slices.SortFunc(merged, order.Compare)
-	return merged[:min(len(merged), limit)]
+	return first(merged, limit)
 }
 
 // sumTraffic adds up one row of several gateways.
@@ -155,7 +173,10 @@ func sumTraffic(parts []v1.Traffic) v1.Traffic {
 	for _, part := range parts {
 		sum.Name = part.Name
 		sum.Proxy = cmp.Or(sum.Proxy, part.Proxy)
+		sum.Address = cmp.Or(sum.Address, part.Address)
 		sum.Requests += part.Requests
+		sum.RecentHidden += part.RecentHidden
+		sum.UncountedAt = timing.Latest(sum.UncountedAt, part.UncountedAt)
 		sum.SentBytes += part.SentBytes
 		sum.ReceivedBytes += part.ReceivedBytes
 		sum.UnpricedBytes += part.UnpricedBytes
@@ -165,6 +186,11 @@ func sumTraffic(parts []v1.Traffic) v1.Traffic {
 		addRefusals(&sum, part)
 		addSteps(sum.RecentRequests, part.RecentRequests)
 		addSteps(sum.RecentFailures, part.RecentFailures)
+		if sum.RecentBytes == nil {
+			sum.RecentBytes = slices.Clone(part.RecentBytes)
+		} else {
+			addSteps(sum.RecentBytes, part.RecentBytes)
+		}
 		sum.FailingSince = timing.Earliest(sum.FailingSince, part.FailingSince)
 
 		failures := sumOf(part.RecentFailures)
@@ -239,6 +265,8 @@ func groupBy[T any](items []T, key func(T) string) [][]T {
 	}
 	return groups
 }
+
+func first[T any](items []T, limit int) []T { return items[:min(len(items), limit)] }
 
 func addByKey[N int64 | float64](sum, part map[string]N) {
 	for key, n := range part {

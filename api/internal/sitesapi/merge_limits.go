@@ -74,6 +74,16 @@ func mergeSigning(a, b v1.Signing) v1.Signing {
 	return merged
 }
 
+// mergeUnenforced keeps the latest of each host, token and limit.
+func mergeUnenforced(all []v1.UnenforcedTraffic) (merged []v1.UnenforcedTraffic) {
+	slices.SortStableFunc(all, func(a, b v1.UnenforcedTraffic) int { return b.LastAt.Compare(a.LastAt) })
+	key := func(t v1.UnenforcedTraffic) string { return t.Host + " " + t.Token + " " + string(t.Limit) }
+	for _, same := range groupBy(all, key) {
+		merged = append(merged, same[0])
+	}
+	return merged
+}
+
 // mergeBudgets returns each budget once, in the worst state that a gateway has it in. Each gateway's usage includes
 // what it has heard from the others, so the largest is the most complete, and a sum would count bytes twice.
 func mergeBudgets(budgets []v1.Budget) (merged []v1.Budget) {

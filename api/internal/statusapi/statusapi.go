@@ -71,10 +71,10 @@ func (h *Handler) status(ctx context.Context) v1.FleetStatus {
 	var sources sync.WaitGroup
 	sources.Go(func() { h.addProviders(ctx, &in) })
 	sources.Go(func() { h.addTraffic(ctx, &in) })
-	if !grant.Restricted() {
+	if grant.SeesEverything() {
 		sources.Go(func() { ofPeers = h.peerProblems(ctx) })
 	}
-	if h.Process != nil && !grant.Restricted() {
+	if h.Process != nil && grant.SeesEverything() {
 		sources.Go(func() { process = h.Process(ctx) })
 	}
 	if h.Collection != nil && !grant.Restricted() {

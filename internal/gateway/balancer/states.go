@@ -100,6 +100,35 @@ func (b *Balancer) Ejected(grant *access.Grant, limit int) (states []v1.ExitStat
 	return states
 }
 
+// ListEntries returns the first of the list's entries that a token may use, beginning with those that are not in use,
+// and how many there are.
+func (b *Balancer) ListEntries(grant *access.Grant, limit int) (states []v1.ExitState, count int) {
+	spent := b.budgetRefusal(v1.ListProvider)
+	var unused, used []v1.ExitState
+	for _, m := range b.Candidates() {
+		if m.Resource != nil || !m.VisibleTo(grant) {
+			continue
+		}
+		count++
+		var state v1.ExitState
+		if spent != nil {
+			state = v1.ExitState{Reason: "budget", Message: spent.Phrase()}
+		} else if e := m.ejection.Load(); e != nil {
+			state = e.state()
+		}
+		state.Name = m.ExitID
+		list := &used
+		if state.Reason != "" {
+			list = &unused
+		}
+		if len(*list) < limit {
+			*list = append(*list, state)
+		}
+	}
+	states = slices.Concat(unused, used)
+	return states[:min(len(states), limit)], count
+}
+
 func (e *ejection) state() v1.ExitState { return v1.ExitState{Reason: "ejected", Message: e.reason} }
 
 // knownProxies returns the fleet of t, or the one that was too old to be in t.

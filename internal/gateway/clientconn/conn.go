@@ -24,10 +24,12 @@ type Conn struct {
 
 // socket returns the connection beneath any TLS.
 func (c *Conn) socket() net.Conn {
-	if secure, ok := c.Conn.(*tls.Conn); ok {
-		return secure.NetConn()
+	secure, isTLS := c.Conn.(*tls.Conn)
+	if !isTLS {
+		return c.Conn
 	}
-	return c.Conn
+	socket, _ := secure.NetConn().(*tlsSocket)
+	return socket.Conn
 }
 
 // Close closes c and stops counting it.

@@ -11,7 +11,14 @@ import (
 	"github.com/egressfleet/egressfleet/internal/http1"
 )
 
-const errUnknownProtocol http1.SyntaxError = "the protocol is neither HTTP nor SOCKS5"
+const socks4Version = 4
+
+const (
+	errUnknownProtocol http1.SyntaxError = "the protocol is neither HTTP nor SOCKS5"
+	errSOCKS4          http1.SyntaxError = "the client speaks SOCKS4; begin its proxy URL with http:// or socks5h://"
+	errUnexpectedTLS   http1.SyntaxError = "the client speaks TLS, but the gateway's port does not; " +
+		"begin the proxy URL with http://, also for https:// sites, or set gateway.tls"
+)
 
 // httpConn is a Conn as the HTTP server sees it. Its first read detects the protocol. A SOCKS5
 // connection is handed over, and appears closed to the HTTP server.
@@ -29,7 +36,11 @@ func (c *httpConn) Read(p []byte) (int, error) {
 	if n > 0 {
 		c.SetIdle(false)
 	}
-	if c.detected || n == 0 {
+	if c.detected {
+		return n, err
+	}
+	if n == 0 {
+		c.checkHandshake(err)
 		return n, err
 	}
 	c.detected = true
@@ -39,8 +50,12 @@ func (c *httpConn) Read(p []byte) (int, error) {
 		c.Pending = slices.Clone(p[:n])
 		go c.listener.opts.ServeSOCKS(c.Conn)
 		return 0, io.EOF
+	case p[0] == socks4Version:
+		return 0, errSOCKS4
+	case p[0] == recordTypeHandshake && c.listener.opts.TLS == nil:
+		return 0, errUnexpectedTLS
 	case p[0] <= ' ' || p[0] > '~':
-		// The HTTP server would wait for the end of the line from a SOCKS4 or TLS client.
+		// The HTTP server would wait for the end of the line.
 		return 0, errUnknownProtocol
 	default:
 		return n, err

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/descriptors"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
@@ -46,6 +47,8 @@ type Options struct {
 	Gauge       prometheus.Gauge
 	// ServeSOCKS takes over a connection that turns out to speak SOCKS5.
 	ServeSOCKS func(*Conn)
+	// Rejected is called for a connection that is turned away before its request is read.
+	Rejected func(*Conn, *proxyerr.Error)
 	// Closed is called at least once for each connection that has ended.
 	Closed func(*Conn)
 }
@@ -71,21 +74,23 @@ func (l *Listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if raw := relay.RawConn(socket); raw != nil && l.opts.Descriptors.Check(raw) != nil {
-			_ = socket.Close()
-			continue
-		}
 		c := &Conn{PrefixedConn: relay.PrefixedConn{Conn: socket}, listener: l}
 		if addr, ok := socket.RemoteAddr().(*net.TCPAddr); ok {
 			c.Addr = addr.AddrPort().Addr().Unmap().WithZone("")
 		}
 		if l.opts.TLS != nil {
-			c.Conn = tls.Server(socket, l.opts.TLS) // the first read does the handshake, within the header timeout
+			// The first read does the handshake, within the header timeout.
+			c.Conn = tls.Server(&tlsSocket{Conn: socket}, l.opts.TLS)
 		}
-		if l.add(c) {
-			return &httpConn{Conn: c}, nil
+		raw := relay.RawConn(socket)
+		leavesDescriptors := raw == nil || l.opts.Descriptors.Check(raw) == nil
+		if leavesDescriptors {
+			if added := l.add(c); added {
+				return &httpConn{Conn: c}, nil
+			}
 		}
 		_ = socket.Close()
+		l.opts.Rejected(c, proxyerr.ErrOverloaded)
 	}
 }
 

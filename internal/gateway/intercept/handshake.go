@@ -10,11 +10,25 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/username"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
-// errClientHandshake only reaches the access log. The usual cause is a client that does not trust the CA.
-var errClientHandshake = &proxyerr.Error{Result: proxyerr.ResultBadRequest, Kind: "tls_protocol_error"}
+const trustHelp = "; let it trust the CA of gateway.intercept.certificate, or remove " + username.InterceptWord +
+	" from the user name"
+
+// These cannot be sent to the client. The usual cause of both is that it does not trust the CA.
+var (
+	errClientHandshake = &proxyerr.Error{
+		Result: proxyerr.ResultBadRequest, Kind: "tls_protocol_error",
+		Details: "the client did not complete the TLS handshake of an intercepted tunnel" + trustHelp,
+	}
+	// errLeftAfterHandshake is for clients such as Node, which check the certificate only after the handshake.
+	errLeftAfterHandshake = &proxyerr.Error{
+		Result: proxyerr.ResultBadRequest, Kind: "tls_protocol_error",
+		Details: "the client closed an intercepted tunnel after the TLS handshake, without a request" + trustHelp,
+	}
+)
 
 // negotiate completes the client's TLS handshake, if it starts one, and waits for its first request. With
 // a failure it returns the connection on which to explain it, or nil if there is none.
@@ -39,7 +53,11 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 		return secure, nil // net/http serves HTTP/2 only on a bare *tls.Conn
 	}
 	inner := &tunnelConn{PrefixedConn: relay.PrefixedConn{Conn: secure}, tunnel: t}
-	return inner, inner.expectRequest(s.limits.Load().MaxHeaderBytes)
+	failure := inner.expectRequest(s.limits.Load().MaxHeaderBytes)
+	if failure != nil && errors.Is(failure, proxyerr.ErrCanceled) && ctx.Err() == nil {
+		return nil, errLeftAfterHandshake
+	}
+	return inner, failure
 }
 
 func (s *Server) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {

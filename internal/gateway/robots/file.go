@@ -2,6 +2,7 @@ package robots
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -49,6 +50,11 @@ func (f *File) Delay() time.Duration {
 
 // TotalRefusal names the line that disallows every page, or returns "" if some may be fetched.
 func (f *File) TotalRefusal() string { return f.totalRefusal }
+
+// HasDisallow reports whether any rule disallows a path.
+func (f *File) HasDisallow() bool {
+	return slices.ContainsFunc(f.rules, func(r rule) bool { return !r.allows })
+}
 
 // Refusal names the line that disallows a request, or returns "" if it is allowed. The result is printable ASCII.
 //

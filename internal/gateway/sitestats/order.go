@@ -14,59 +14,86 @@ type Order int
 
 // The orders.
 const (
-	ByFailures Order = iota // paused sites, then the highest share of recent failures, their number, and refusalRank
+	ByFailures Order = iota // paused sites, then the highest share of recent failures, then busy rows before idle ones
 	ByRequests
 	ByBytes
 )
 
-// Compare sorts the rows of reports that have been added up, as a Table sorts its own.
+// Compare sorts the exits or tokens of reports that have been added up, as a Table sorts its own.
 func (o Order) Compare(a, b v1.Traffic) int {
-	return o.CompareSites(v1.SiteTraffic{Traffic: a}, v1.SiteTraffic{Traffic: b})
+	return o.compare(sortKeyOfTraffic(a), sortKeyOfTraffic(b))
 }
 
-// CompareSites is Compare for sites, which can be paused.
+// CompareSites is Compare for sites.
 func (o Order) CompareSites(a, b v1.SiteTraffic) int {
-	return o.compare(sortKeyOfTraffic(a), sortKeyOfTraffic(b))
+	return o.compare(sortKeyOfSite(a), sortKeyOfSite(b))
 }
 
 // sortKey has the figures that decide the place of a site, an exit or a token. It is much cheaper than a v1.Traffic,
 // which a Table therefore makes only for the rows within a query's limit.
 type sortKey struct {
-	name                           string
-	requests, bytes                float64
-	recentRequests, recentFailures float64
-	isPaused, hasRecentRefusal     bool
+	name                                        string
+	requests, bytes                             float64
+	recentRequests, recentFailures, recentBytes float64
+	isSite, isPaused                            bool
+	hasRecentRefusal                            bool
+	hasUnwantedRefusal                          bool // that is recent
+}
+
+func (k *sortKey) addRecentRefusal(rule v1.Rule) {
+	k.hasRecentRefusal = true
+	if rule != v1.RuleDeny && rule != v1.RuleSites { // which the operator has asked for
+		k.hasUnwantedRefusal = true
+	}
 }
 
 func sortKeyOfRows(name string, rows []*row, isPaused bool, now time.Duration) sortKey {
 	k := sortKey{name: name, isPaused: isPaused}
 	for _, row := range rows {
+		k.isSite = row.site == name
 		k.requests += float64(row.requests())
 		k.bytes += float64(row.sent + row.received)
-		k.hasRecentRefusal = k.hasRecentRefusal || row.hasRecentRefusal(now)
+		for _, c := range row.refusals {
+			if c.isRecent(now) {
+				k.addRecentRefusal(c.rule)
+			}
+		}
 		for _, p := range row.points {
 			k.recentRequests += float64(p.Requests)
 			k.recentFailures += float64(p.Failed)
+			k.recentBytes += float64(p.Bytes)
 		}
 	}
 	return k
 }
 
-func sortKeyOfTraffic(t v1.SiteTraffic) sortKey {
+func sortKeyOfSite(s v1.SiteTraffic) sortKey {
+	k := sortKeyOfTraffic(s.Traffic)
+	k.isSite = true
+	k.isPaused = !s.PausedUntil.IsZero()
+	return k
+}
+
+func sortKeyOfTraffic(t v1.Traffic) sortKey {
 	k := sortKey{
-		name:             t.Name,
-		requests:         float64(t.Requests),
-		bytes:            float64(t.SentBytes + t.ReceivedBytes),
-		isPaused:         !t.PausedUntil.IsZero(),
-		hasRecentRefusal: len(t.LastRefusals) > 0,
+		name:           t.Name,
+		requests:       float64(t.Requests),
+		bytes:          float64(t.SentBytes + t.ReceivedBytes),
+		recentRequests: sum(t.RecentRequests),
+		recentFailures: sum(t.RecentFailures),
+		recentBytes:    sum(t.RecentBytes),
 	}
-	for _, n := range t.RecentRequests {
-		k.recentRequests += float64(n)
-	}
-	for _, n := range t.RecentFailures {
-		k.recentFailures += float64(n)
+	for rule := range t.LastRefusals {
+		k.addRecentRefusal(rule)
 	}
 	return k
+}
+
+func sum(steps []int64) (total float64) {
+	for _, n := range steps {
+		total += float64(n)
+	}
+	return total
 }
 
 func (o Order) compare(a, b sortKey) int {
@@ -76,7 +103,7 @@ func (o Order) compare(a, b sortKey) int {
 }
 
 // rank has its most significant figure first. The highest rank comes first in a report.
-type rank [6]float64
+type rank [9]float64
 
 func (o Order) rank(k sortKey) rank {
 	switch o {
@@ -84,30 +111,35 @@ func (o Order) rank(k sortKey) rank {
 		return rank{k.requests, k.bytes}
 	case ByBytes:
 		return rank{k.bytes, k.requests}
-	default:
-		var paused float64
-		if k.isPaused {
-			paused = 1
-		}
-		return rank{
-			paused,
-			failureRank(k.recentFailures, k.recentRequests),
-			k.recentFailures,
-			refusalRank(k.hasRecentRefusal, k.recentRequests),
-			k.recentRequests,
-			k.requests,
-		}
+	}
+
+	// A broad crawl meets many dead hosts once each. They must not push the sites that it crawls off a short list.
+	failures := k.recentFailures
+	if k.isSite && failures < MinFailures {
+		failures = 0
+	}
+	// Without a request to its name, a site that is wholly refused would come last, and a list of the first sites
+	// would never say why it is not crawled.
+	isShutOut := k.hasUnwantedRefusal && k.recentRequests == 0
+	return rank{
+		oneIf(k.isPaused),
+		failureRank(failures, k.recentRequests),
+		failures,
+		oneIf(isShutOut),
+		k.recentRequests,
+		k.recentFailures,
+		oneIf(k.recentBytes > 0), // a long tunnel or download
+		oneIf(k.hasRecentRefusal),
+		k.requests,
 	}
 }
 
-// failureRank is the share of requests that failed, as if two more had succeeded. A broad crawl meets many dead hosts
-// once each, and they would otherwise all outrank a site at which most of a thousand requests fail.
+// failureRank is the share of requests that failed, as if two more had succeeded. A row at which all of a few requests
+// fail would otherwise outrank one at which most of a thousand do.
 func failureRank(failed, requests float64) float64 { return failed / (requests + 2) }
 
-// refusalRank is 1 for a row whose recent requests were all refused, and otherwise 0. Without a request to its name,
-// a site that is wholly refused would come last, and a list of the first sites would never say why it is not crawled.
-func refusalRank(hasRecentRefusal bool, recentRequests float64) float64 {
-	if hasRecentRefusal && recentRequests == 0 {
+func oneIf(condition bool) float64 {
+	if condition {
 		return 1
 	}
 	return 0

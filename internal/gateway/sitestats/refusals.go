@@ -39,10 +39,6 @@ func (r *row) addRefusals(more refusalCount) {
 	r.refusals[i].last = max(r.refusals[i].last, more.last)
 }
 
-func (r *row) hasRecentRefusal(now time.Duration) bool {
-	return slices.ContainsFunc(r.refusals, func(c refusalCount) bool { return c.isRecent(now) })
-}
-
 // sumRefusals returns the Refusals and LastRefusals of a v1.Traffic.
 func (r *reporter) sumRefusals(rows []*row) (counts map[v1.Rule]int64, last map[v1.Rule]time.Time) {
 	var sum row

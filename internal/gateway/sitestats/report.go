@@ -62,6 +62,7 @@ func (t *Table) reportWithoutCosts(q Query) (*v1.Statistics, bytesByRow) {
 		ProviderBytes: sumProviderBytes(tokens),
 	}
 	r.summarize(&report.Total, "", tokens)
+	report.Total.RecentBytes = recentBytes(tokens)
 	report.ForgottenRequests = report.Total.Requests
 	for _, row := range sites {
 		report.ForgottenRequests -= row.requests()
@@ -157,6 +158,7 @@ func (r *reporter) topSites(bySite, exitsBySite map[string][]*row) []v1.SiteTraf
 	for i, name := range names {
 		site := &sites[i]
 		r.summarize(&site.Traffic, name, bySite[name])
+		site.RecentBytes = recentBytes(bySite[name])
 		site.Exits = r.top(groupBy(exitsBySite[name], exitOf))
 		site.PausedUntil = r.Paused[name].UTC()
 		for _, row := range bySite[name] {

@@ -10,6 +10,8 @@ const (
 	Step = 30 * time.Second
 	// Steps is the number of Points in a row. Together they are the recent traffic.
 	Steps = 20
+	// MinFailures is the fewest failures that are more than bad luck. Every crawl has some.
+	MinFailures = 3
 	// latencySamples is how many of a row's latest latencies are kept.
 	latencySamples = 64
 	// causeSamples is how many of a run's latest failures are kept.
@@ -20,8 +22,11 @@ const (
 	rateSteps = 2
 )
 
-// Point is the attempts of one Step.
-type Point struct{ Requests, Failed uint32 }
+// Point is the traffic of one Step. A request is at most one of Failed and Hidden.
+type Point struct {
+	Requests, Failed, Hidden uint32
+	Bytes                    int64
+}
 
 // row is the traffic of one key. Times count from the origin of the Table, so a change of the clock does
 // not affect them.
@@ -39,6 +44,8 @@ type row struct {
 	notSent  [rateSteps + 1]uint32 // a ring, of the requests in the latest points that got no exit
 	lastStep int
 
+	uncountedAt int64 // in Unix seconds, since it can be much older than the Table; 0 for never
+
 	latencies [latencySamples]float32 // a ring, in seconds
 	responses int
 
@@ -54,6 +61,10 @@ type providerBytes struct {
 }
 
 func (r *row) add(s *Sample, now time.Duration, unix int64) {
+	r.advance(now)
+	if s.Uncounted {
+		r.uncountedAt = unix
+	}
 	if s.Status != 0 {
 		r.statuses.add(s.Status, 1)
 	}
@@ -64,30 +75,40 @@ func (r *row) add(s *Sample, now time.Duration, unix int64) {
 		r.addLatency(float32(s.Latency.Seconds()))
 	}
 	if s.Outcome != NoOutcome {
-		r.advance(now)
 		if s.Reported {
-			r.takeBackOK()
+			r.takeBackOK(s.Hidden)
 		}
 		r.addOutcome(s.Outcome, now)
+	}
+	if s.Outcome == OK && s.Hidden {
+		r.points[r.lastStep%Steps].Hidden++
 	}
 	r.history.add(s, unix)
 }
 
-// takeBackOK removes the latest request that was counted as OK, if one is recent.
-func (r *row) takeBackOK() {
+// takeBackOK removes the latest request that was counted as OK, if one is recent. If its step has both hidden and
+// visible ones, preferHidden decides.
+func (r *row) takeBackOK(preferHidden bool) {
 	for step := r.lastStep; step >= max(r.lastStep-Steps+1, 0); step-- {
-		if point := &r.points[step%Steps]; point.Requests > point.Failed {
-			point.Requests--
-			r.counts[OK]--
-			r.history.takeBackOK()
-			return
+		point := &r.points[step%Steps]
+		succeeded := point.Requests - point.Failed
+		if succeeded == 0 {
+			continue
 		}
+		if point.Hidden == succeeded || (preferHidden && point.Hidden > 0) {
+			point.Hidden--
+		}
+		point.Requests--
+		r.counts[OK]--
+		r.history.takeBackOK()
+		return
 	}
 }
 
 func (r *row) addBytes(s *Sample) {
 	r.sent += s.Sent
 	r.received += s.Received
+	r.points[r.lastStep%Steps].Bytes += s.Sent + s.Received
 	r.addProviderBytes(s.Exit.Provider, s.Sent+s.Received)
 }
 

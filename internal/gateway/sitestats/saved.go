@@ -35,6 +35,7 @@ type savedRow struct {
 	Statuses      map[int]int64    `json:"statuses,omitempty"`
 	History       []savedBucket    `json:"history,omitempty"`
 	Refusals      []savedRefusals  `json:"refusals,omitempty"`
+	UncountedAt   int64            `json:"uncountedAt,omitempty"` // in Unix seconds
 
 	Causes       []Outcome `json:"causes,omitempty"` // oldest first
 	FailingSince time.Time `json:"failingSince,omitzero"`
@@ -52,6 +53,8 @@ type savedPoint struct {
 	Requests uint32 `json:"requests"`
 	Failed   uint32 `json:"failed,omitempty"`
 	NotSent  uint32 `json:"notSent,omitempty"`
+	Hidden   uint32 `json:"hidden,omitempty"`
+	Bytes    int64  `json:"bytes,omitempty"`
 }
 
 // Revision returns a number that changes whenever t has something new to save.
@@ -135,7 +138,7 @@ func (r *row) save(origin time.Time) savedRow {
 		Token: r.token, Site: r.site, Exit: r.exit, Proxy: r.proxy,
 		Counts: r.counts, Sent: r.sent, Received: r.received, ProviderBytes: map[string]int64{},
 		Latencies: unroll(r.latencies[:], r.responses), Causes: unroll(r.causes[:], r.runLength),
-		Statuses: map[int]int64{}, History: r.history.save(),
+		Statuses: map[int]int64{}, History: r.history.save(), UncountedAt: r.uncountedAt,
 	}
 	r.statuses.addTo(saved.Statuses)
 	for _, c := range r.refusals {
@@ -145,9 +148,9 @@ func (r *row) save(origin time.Time) savedRow {
 		saved.ProviderBytes[p.provider] = p.bytes
 	}
 	for step := max(r.lastStep-Steps+1, 0); step <= r.lastStep; step++ {
-		if p := r.points[step%Steps]; p.Requests > 0 {
+		if p := r.points[step%Steps]; p != (Point{}) {
 			middle := origin.Add(time.Duration(step)*Step + Step/2)
-			point := savedPoint{At: middle.Unix(), Requests: p.Requests, Failed: p.Failed}
+			point := savedPoint{At: middle.Unix(), Requests: p.Requests, Failed: p.Failed, Hidden: p.Hidden, Bytes: p.Bytes}
 			if step >= r.lastStep-rateSteps {
 				point.NotSent = *r.notSentIn(step)
 			}
@@ -185,6 +188,7 @@ func (r *row) restore(saved savedRow, origin time.Time) {
 	for _, c := range saved.Refusals {
 		r.addRefusals(refusalCount{rule: c.Rule, n: c.Count, last: min(c.Last.Sub(origin), now)})
 	}
+	r.uncountedAt = max(r.uncountedAt, saved.UncountedAt)
 	r.sent += saved.Sent
 	r.received += saved.Received
 	for provider, n := range saved.ProviderBytes {
@@ -198,6 +202,8 @@ func (r *row) restore(saved savedRow, origin time.Time) {
 		if step > r.lastStep-Steps {
 			r.points[step%Steps].Requests += p.Requests
 			r.points[step%Steps].Failed += p.Failed
+			r.points[step%Steps].Hidden += p.Hidden
+			r.points[step%Steps].Bytes += p.Bytes
 		}
 		if step >= r.lastStep-rateSteps {
 			*r.notSentIn(step) += p.NotSent

@@ -30,6 +30,7 @@ const (
 	SiteError                  // the site failed, or the exit could not reach it
 	ExitError                  // the exit failed
 	NotSent                    // the gateway had no exit or no turn for the request
+	Canceled                   // the request was sent, but ended before the site had had time to respond
 	outcomes
 )
 
@@ -45,8 +46,12 @@ type Sample struct {
 	Token, Site string
 	Exit        Exit
 	Outcome     Outcome
-	// Reported marks a failure that the client saw in a request which has been counted as OK.
-	Reported       bool
+	// Reported marks a failure of a request that has been counted as OK.
+	Reported bool
+	// Hidden marks a request in a tunnel. It counts as OK only because the gateway cannot see its response.
+	Hidden bool
+	// Uncounted marks bytes that may hold any number of requests.
+	Uncounted      bool
 	Status         int           // of the site's response; 0 if the gateway saw none
 	Latency        time.Duration // until the response began or the tunnel opened; 0 if neither happened
 	Sent, Received int64
@@ -112,14 +117,18 @@ func (t *Table) Add(s Sample) {
 	rowOf(t.siteExits, key{s.Token, s.Site, s.Exit.ID, proxy}).add(&s, now, unix)
 }
 
-// EndFailures ends a site's current run of failures, because their cause has been removed.
+// EndFailures ends the current run of failures of a site and of its tokens, because their cause has been removed.
 func (t *Table) EndFailures(site string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.revision++
 	for _, r := range t.sites.Values() {
-		if r.site == site {
-			r.failing = false
+		if r.site != site {
+			continue
+		}
+		r.failing = false
+		if token, found := t.tokens.Peek(key{token: r.token}); found {
+			token.failing = false
 		}
 	}
 }

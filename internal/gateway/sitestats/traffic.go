@@ -15,6 +15,7 @@ var causeNames = [outcomes]string{
 	SiteError:   "siteError",
 	ExitError:   "exitError",
 	NotSent:     "notSent",
+	Canceled:    "canceled",
 }
 
 // NoTraffic returns a row without requests. The API sends its lists and maps as empty ones, not as null.
@@ -67,20 +68,45 @@ func (r *row) addCountsTo(t *v1.Traffic) {
 		p := r.points[(r.lastStep+1+i)%Steps]
 		t.RecentRequests[i] += int64(p.Requests)
 		t.RecentFailures[i] += int64(p.Failed)
+		t.RecentHidden += int64(p.Hidden)
+	}
+	if r.uncountedAt > 0 {
+		t.UncountedAt = timing.Latest(t.UncountedAt, time.Unix(r.uncountedAt, 0).UTC())
 	}
 }
 
+// recentBytes returns the RecentBytes of a v1.Traffic.
+func recentBytes(rows []*row) []int64 {
+	steps := make([]int64, Steps)
+	for _, r := range rows {
+		for i := range steps {
+			steps[i] += r.points[(r.lastStep+1+i)%Steps].Bytes
+		}
+	}
+	return steps
+}
+
 // mostFrequentCause looks at the latest failures. It returns NoOutcome if none is recent.
+//
+// A browser cancels requests on purpose. That must not hide a real cause, so it yields to MinFailures others.
 func mostFrequentCause(rows []*row) Outcome {
 	var counts [outcomes]int
 	most := NoOutcome
+	others := 0
 	for _, row := range rows {
 		for _, cause := range unroll(row.causes[:], row.runLength) {
 			counts[cause]++
+			if cause == Canceled {
+				continue
+			}
+			others++
 			if counts[cause] > counts[most] {
 				most = cause
 			}
 		}
+	}
+	if others < MinFailures && counts[Canceled] > counts[most] {
+		return Canceled
 	}
 	return most
 }

@@ -84,7 +84,7 @@ func (c *conn) serveRequest(ctx context.Context) bool {
 	c.limitReads(limits.HeaderTimeout)
 	req, err := http1.ReadRequest(c.rw.Reader, limits.MaxHeaderBytes+headSlack)
 	if err != nil {
-		c.refuse(err)
+		c.refuse(ctx, err)
 		return false
 	}
 	if running := c.setIdle(false); !running {
@@ -138,7 +138,7 @@ func (c *conn) limitReads(timeout time.Duration) {
 }
 
 // refuse tells the client what is wrong with its request, unless the connection itself has failed.
-func (c *conn) refuse(err error) {
+func (c *conn) refuse(ctx context.Context, err error) {
 	problem, isSyntax := errors.AsType[http1.SyntaxError](err)
 	if !isSyntax {
 		return
@@ -153,6 +153,9 @@ func (c *conn) refuse(err error) {
 		code = http.StatusNotImplemented
 	default:
 		code = http.StatusBadRequest
+	}
+	if onMalformed := c.server.opts.OnMalformed; onMalformed != nil {
+		onMalformed(ctx, code, problem)
 	}
 	text := standardStatus(code) + ": " + problem.Error() + "\n"
 	h := http.Header{"Content-Type": {"text/plain; charset=utf-8"}, "Connection": {"close"}}

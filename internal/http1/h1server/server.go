@@ -42,6 +42,8 @@ type Options struct {
 	// OnIdle, if set, is called with true after a response, and with false once the next head has been read.
 	// A read deadline that is set between the two applies until that head begins.
 	OnIdle func(conn net.Conn, idle bool)
+	// OnMalformed, if set, is called for a request that the server refuses itself, with the context of its connection.
+	OnMalformed func(ctx context.Context, status int, problem error)
 }
 
 // Server serves connections until they close or are hijacked.

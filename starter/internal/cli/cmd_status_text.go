@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
@@ -68,7 +67,7 @@ func statusSummary(v view, s v1.FleetStatus) string {
 		b.WriteString(statusLine(v, "Proxies", fmt.Sprintf("%d of %d ready%s", s.ReadyProxies, s.Proxies, asOf)))
 	}
 	if s.Traffic != nil {
-		b.WriteString(statusLine(v, "Traffic", trafficSummary(*s.Traffic, s.Gateways)))
+		b.WriteString(statusLine(v, "Traffic", trafficSummary(v, *s.Traffic, s.Gateways)))
 	}
 	if cost := costSummary(s); cost != "" {
 		b.WriteString(statusLine(v, "Cost", cost))
@@ -78,7 +77,8 @@ func statusSummary(v view, s v1.FleetStatus) string {
 		b.WriteString(statusLine(v, head, line))
 		head = ""
 	}
-	if limits := traffictext.Limits(s.Limits); limits != "" {
+	hasLapses := slices.ContainsFunc(s.Problems, func(p v1.FleetProblem) bool { return p.Kind == v1.ProblemLimitUnenforced })
+	if limits := traffictext.Limits(s.Limits, hasLapses); limits != "" {
 		b.WriteString(statusLine(v, "Limits", limits))
 	}
 	if s.Traffic != nil && len(s.Traffic.Refusals) > 0 {
@@ -105,11 +105,10 @@ func poolSummaries(pools []v1.PoolSummary, all bool) (lines []string) {
 	return lines
 }
 
-func trafficSummary(t v1.Traffic, gateways []v1.Gateway) string {
+func trafficSummary(v view, t v1.Traffic, gateways []v1.Gateway) string {
 	text := "none in the last 10 minutes"
-	if requests, _ := traffictext.Recent(t); requests > 0 {
-		text = fmt.Sprintf("%s in the last 10 minutes, %s failed",
-			explain.Plural(int(requests), "request"), traffictext.FailureShare(t))
+	if requests := traffictext.RecentRequests(t, v.now); requests != "" {
+		text = requests + " in the last 10 minutes, " + traffictext.Failed(t, v.now)
 	}
 	if bytes := t.SentBytes + t.ReceivedBytes; bytes > 0 {
 		text += "; " + traffictext.Bytes(float64(bytes)) + " in all"

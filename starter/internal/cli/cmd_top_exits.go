@@ -62,7 +62,7 @@ const (
 func newSiteExit(v view, traffic v1.Traffic, state v1.ExitState) siteExit {
 	// A narrow screen has no PROXY column, and a proxy without an address needs some name.
 	traffic.Name = cmp.Or(state.Name, state.Proxy)
-	traffic.Proxy = state.Proxy
+	traffic.Proxy = cmp.Or(state.Proxy, state.Address)
 	return siteExit{traffic: traffic, state: stateText(v, state), unused: state.Reason != ""}
 }
 

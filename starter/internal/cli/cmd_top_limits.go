@@ -41,7 +41,27 @@ func limitNotes(v view, s v1.Statistics) (text string) {
 	if refusals := traffictext.Refusals(s.Total); refusals != "" {
 		text = fitSentence(v, "Refused: "+refusals)
 	}
-	return text + budgetNotes(v, s.Budgets)
+	return text + rejectionNotes(v, s.Rejections) + unenforcedNotes(v, s.Sites) + budgetNotes(v, s.Budgets)
+}
+
+func rejectionNotes(v view, rejections []v1.Rejection) string {
+	if len(rejections) == 0 {
+		return ""
+	}
+	return fitSentence(v, "Turned away in the last 10m: "+traffictext.Rejections(rejections))
+}
+
+func unenforcedNotes(v view, sites []v1.SiteTraffic) string {
+	var all v1.SiteTraffic
+	for _, site := range sites {
+		all.Unenforced = append(all.Unenforced, site.Unenforced...)
+	}
+	if len(all.Unenforced) == 0 {
+		return ""
+	}
+	slices.Sort(all.Unenforced)
+	all.Unenforced = slices.Compact(all.Unenforced)
+	return fitSentence(v, traffictext.Unenforced(all)+" "+traffictext.InterceptAdvice)
 }
 
 // siteRuleNotes spells out the column RULES for one site.
@@ -54,13 +74,13 @@ func siteRuleNotes(v view, site v1.SiteTraffic) string {
 		b.WriteString(fitSentence(v, "Its rule in gateway.sites allows only the exits "+site.ExitSelector+"."))
 	}
 	for _, f := range site.Robots {
-		line := f.Origin + "/robots.txt: " + traffictext.RobotsState(f)
+		line := f.Origin + "/robots.txt: " + traffictext.RobotsState(f, site)
 		if f.Error != "" {
 			line += " (" + f.Error + ")"
 		}
 		b.WriteString(fitSentence(v, line))
 	}
-	return b.String()
+	return b.String() + unenforcedNotes(v, []v1.SiteTraffic{site})
 }
 
 // limitCells returns the cells of REFUSED and RULES, as far as they are needed.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -113,15 +114,16 @@ func totalLines(v view, s v1.Statistics) string {
 	if s.Token != "" {
 		whose = "Token " + oneLine(s.Token)
 	}
-	text := fmt.Sprintf("%s in %s: requests %d, bytes %s", whose, age(v.now, s.Since), t.Requests, bothWays(t))
+	text := fmt.Sprintf("%s in %s: requests %s%d, bytes %s",
+		whose, age(v.now, s.Since), traffictext.AtLeast(t), t.Requests, bothWays(t))
 	if cost := traffictext.Cost(t); cost != "" {
 		text += ", cost " + oneLine(cost)
 	}
-	share := traffictext.FailureShare(t)
-	if share == "" {
+	failed := traffictext.Failed(t, v.now)
+	if failed == "" {
 		return fitSentence(v, text)
 	}
-	failed := share + " failed in the last 10m"
+	failed += " in the last 10m"
 	if both := text + "; " + failed; v.Cut(both) == both {
 		return both + "\n"
 	}
@@ -190,7 +192,7 @@ func (o topOptions) rows(v view, s v1.Statistics) (rows [][]string) {
 		}
 	case o.by == byExit:
 		for _, exit := range s.Exits {
-			rows = append(rows, trafficRow(v, exit, exit.Proxy))
+			rows = append(rows, trafficRow(v, exit, cmp.Or(exit.Proxy, exit.Address)))
 		}
 	default:
 		for _, token := range s.Tokens {
@@ -222,7 +224,7 @@ func (o topOptions) siteRow(v view, site v1.SiteTraffic) []string {
 	if _, failures := traffictext.Recent(site.Traffic); failures > 0 && len(site.Exits) == o.limit {
 		through += "…" // the limit may have cut off more
 	}
-	rate := traffictext.Rate(site)
+	rate := traffictext.Rate(site, v.now)
 	if !site.PausedUntil.IsZero() {
 		rate = "paused " + age(site.PausedUntil, v.now)
 	}
@@ -243,8 +245,8 @@ func trafficHeader(v view, name string, extra ...string) []string {
 // trafficRow returns cells that the table still has to make safe for a terminal.
 func trafficRow(v view, t v1.Traffic, extra ...string) []string {
 	row := slices.Concat([]string{
-		t.Name, strconv.FormatInt(t.Requests, 10), traffictext.FailureShare(t), traffictext.Cause(t.Cause),
-		age(v.now, t.FailingSince),
+		t.Name, strconv.FormatInt(t.Requests, 10), traffictext.FailureShare(t, v.now),
+		traffictext.Cause(t.Cause), age(v.now, t.FailingSince),
 	}, extra, []string{traffictext.Latency(t.MedianSeconds), bothWays(t), traffictext.Cost(t)})
 	if !v.wide {
 		return append(row, traffictext.Statuses(t, shownStatuses))
