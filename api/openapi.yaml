@@ -2798,10 +2798,10 @@ components:
           type: array
           description: The bytes of both directions in the same steps. Only a total or a site has it.
           items: { type: integer, format: int64 }
-        recentHidden:
-          type: integer
-          format: int64
-          description: How many of `recentRequests` were in a tunnel, where the gateway cannot see whether they failed.
+        hiddenAt:
+          type: string
+          format: date-time
+          description: When a tunnel was last in use. The gateway cannot see whether the requests in one fail.
         uncountedAt:
           type: string
           format: date-time

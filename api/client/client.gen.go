@@ -522,6 +522,9 @@ type ProxyStatus = v1.ProxyStatus
 // Reason A note for the timeline, at most 1024 bytes.
 type Reason = string
 
+// Rejection The requests of one client that a gateway turned away for one reason in the last 10 minutes.
+type Rejection = v1.Rejection
+
 // Replicas A number of members.
 //
 // Example: 20
@@ -584,6 +587,9 @@ type TrafficHistory = v1.TrafficHistory
 
 // TrafficPoint The traffic of one step.
 type TrafficPoint = v1.TrafficPoint
+
+// UnenforcedTraffic The tunnels of one token to one host in which one limit could not be enforced.
+type UnenforcedTraffic = v1.UnenforcedTraffic
 
 // Unpaused The result of lifting a pause.
 type Unpaused = v1.Unpaused

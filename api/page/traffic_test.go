@@ -127,10 +127,10 @@ func TestCharts_CoverTheHistory(t *testing.T) {
 		from, peak string
 		bars       string
 	}{
-		{10 * time.Minute, "1 h ago", "40 in 5 min", "M100 50v-13h8v13zM120 50v-50h8v50z"},
-		{2 * time.Hour, "3 h ago", "40 in 5 min", "M120 50v-13h8v13zM360 50v-50h8v50z"},
-		{23 * time.Hour, "24 h ago", "40 in 20 min", "M30 50v-13h8v13zM720 50v-50h8v50z"},
-		{30 * time.Hour, "24 h ago", "40 in 20 min", "M0 50v-13h8v13zM720 50v-50h8v50z"},
+		{10 * time.Minute, "15 min ago", "40 in 5 min", "M0 50v-13h8v13zM20 50v-50h8v50z"},
+		{2 * time.Hour, "2 h ago", "40 in 5 min", "M0 50v-13h8v13zM240 50v-50h8v50z"},
+		{23 * time.Hour, "23 h ago", "40 in 20 min", "M0 50v-13h8v13zM690 50v-50h8v50z"},
+		{30 * time.Hour, "1 d ago", "40 in 20 min", "M0 50v-13h8v13zM720 50v-50h8v50z"},
 	} {
 		s := pausedSite()
 		s.History = v1.TrafficHistory{StepSeconds: int(step.Seconds()), Points: []v1.TrafficPoint{
@@ -142,6 +142,64 @@ func TestCharts_CoverTheHistory(t *testing.T) {
 		require.Equal(t, []string{c.from, c.peak, c.bars}, []string{chart.From, chart.Peak, chart.Bars}, c.age)
 	}
 	require.Contains(t, textOf(t, overview(page.FleetInput{Traffic: pausedSite()})), "No traffic in the last 24 hours")
+}
+
+func TestCharts_AreFilledByAShortCrawl(t *testing.T) {
+	t.Parallel()
+	recent := func(counts ...int64) []int64 { return append(make([]int64, 20-len(counts)), counts...) }
+	s := v1.Statistics{Since: now}
+	s.Total = v1.Traffic{
+		RecentRequests: recent(10, 20, 10, 0, 0), RecentFailures: recent(), RecentBytes: recent(1, 1, 2, 0, 0),
+	}
+	s.History = v1.TrafficHistory{StepSeconds: 1800, Points: []v1.TrafficPoint{{At: now, Requests: 40, Bytes: 4}}}
+	charts := overview(page.FleetInput{Traffic: s}).Charts
+	require.Equal(t, []string{"2 min ago", "1 min later", "20 in 30 s"}, []string{charts[0].From, charts[0].To, charts[0].Peak})
+	require.Equal(t, "M0 50v-25h8v25zM10 50v-50h8v50zM20 50v-25h8v25z", charts[0].Bars)
+	require.Equal(t, "M0 50v-25h8v25zM10 50v-25h8v25zM20 50v-50h8v50z", charts[1].Bars)
+	require.Equal(t, 30, charts[0].Width)
+
+	s.History.Points[0].Requests++ // which is older than the recent steps
+	require.Equal(t, "41 in 30 min", overview(page.FleetInput{Traffic: s}).Charts[0].Peak)
+}
+
+func TestSite_SaysWhatTunnelsHide(t *testing.T) {
+	t.Parallel()
+	s := v1.Statistics{Since: now, SiteCount: 1, Sites: []v1.SiteTraffic{{
+		Traffic: v1.Traffic{Name: "shop.test", Requests: 1, RecentRequests: []int64{1}, HiddenAt: now, UncountedAt: now},
+		Rate:    0.02, RateLimit: 0.5,
+		Robots:     []v1.RobotsFile{{Origin: "https://shop.test", DelaySeconds: 2}},
+		Unenforced: []v1.Limit{v1.LimitCrawlDelay, v1.LimitRobotsPaths},
+	}}}
+	text := textOf(t, sitePage(page.Viewer{}, s))
+	for _, want := range []string{
+		"Not enforced in tunnels: the Crawl-delay and the paths of robots.txt", "HTTP/2", "tls-intercept", "Requests ≥1",
+		"Failed in 10 minutes not visible", "Responses not visible", "Current rate not visible",
+	} {
+		require.Contains(t, text, want)
+	}
+	require.NotRegexp(t, "obeyed|0%", text)
+	require.Regexp(t, "shop.test not visible .*not enforced delay 2s", textOf(t, overview(page.FleetInput{Traffic: s})))
+}
+
+func TestFleet_ShowsTheEntriesOfAList(t *testing.T) {
+	t.Parallel()
+	s := v1.Statistics{
+		Since: now, ListEntryCount: 1200,
+		ListEntries: []v1.ExitState{
+			{Name: "static-1", Address: "<i>proxy.test:8080", Reason: "ejected", Message: "refused"},
+			{Name: "static-2", Address: "192.0.2.2:3128"},
+		},
+		Exits: []v1.Traffic{{Name: "static-2", Requests: 7, RecentRequests: []int64{7}}},
+	}
+	fleet := overview(page.FleetInput{Traffic: s})
+	text := textOf(t, fleet)
+	require.Regexp(t, `2 of 1.200 entries .* <i>proxy.test:8080 static-1 ejected refused – .* `+
+		`192.0.2.2:3128 static-2 in use 0% 7 `, text)
+	require.NotRegexp(t, `No proxies yet|\b0 proxies`, text)
+	require.NotContains(t, htmlOf(t, fleet), "<i>")
+
+	withFleet := overview(page.FleetInput{Traffic: s, All: []v1.Proxy{proxy("a", func(*v1.Proxy) {})}, Found: 1})
+	require.Regexp(t, "Proxy list .* Proxies of the fleet 1 proxy", textOf(t, withFleet))
 }
 
 func TestCosts_HaveARowPerProvider(t *testing.T) {

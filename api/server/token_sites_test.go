@@ -9,25 +9,53 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/server"
+	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
 )
 
-func TestTokenSites_LimitReportsAndUnpause(t *testing.T) {
-	t.Parallel()
+// shopToken returns a tokens file whose one token, shop, may do everything, but only for some sites.
+func shopToken(t *testing.T, sites string) *access.File {
+	t.Helper()
 	path := filepath.Join(t.TempDir(), "tokens.yaml")
-	text := fmt.Sprintf("tokens: [{name: shop, sha256: %x, scopes: [admin], sites: [shop.test]}]",
-		sha256.Sum256([]byte(secretOf("shop"))))
+	text := fmt.Sprintf("tokens: [{name: shop, sha256: %x, scopes: [admin], sites: [%s]}]",
+		sha256.Sum256([]byte(secretOf("shop"))), sites)
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	keys, err := access.Open(path, nil, nil)
 	require.NoError(t, err)
+	return keys
+}
+
+func TestTokenSites_LimitWhatItSees(t *testing.T) {
+	t.Parallel()
+	s, until := bannedFixture(t, "shop.test"), epoch.Add(time.Hour).Unix()
+	s.fleet.bans.Bans["news.test"] = map[string]int64{"203.0.113.7": until}
+	g := sampleGateway()
+	g.requests.Add(&requestlog.Entry{Token: "other", Host: "news.test"})
+	s.server = server.New(s.fleet, server.Options{Clock: s.clock, Keys: shopToken(t, "www.shop.test"), Statistics: g})
+	s.server.Refresh(t.Context())
+	h := s.server.Handler()
+
+	for _, target := range []string{"/", "/sites", "/requests", "/v1/sites", "/v1/requests", "/v1/bans", "/v1/status"} {
+		resp := getAs(t, h, "shop", target)
+		require.Equal(t, http.StatusOK, resp.Code, target)
+		require.NotRegexp(t, `(news|busy|large|denied)\.test`, resp.Body.String(), target)
+	}
+	require.Contains(t, getAs(t, h, "shop", "/v1/bans").Body.String(), "shop.test", "that ban holds for www too")
+	require.Equal(t, http.StatusOK, getAs(t, h, "shop", "/v1/discovery?for=www.shop.test").Code)
+	require.Equal(t, http.StatusForbidden, getAs(t, h, "shop", "/v1/discovery?for=news.test").Code)
+}
+
+func TestTokenSites_LimitReportsAndUnpause(t *testing.T) {
+	t.Parallel()
 	g := sampleGateway()
 	_, opts := gatewayOptions(t)
 	opts.Statistics = g
-	opts.Keys = keys
+	opts.Keys = shopToken(t, "shop.test")
 	h := server.NewReportHandler(opts.View.Bans(), opts)
 
 	for target, body := range map[string]string{

@@ -150,8 +150,8 @@ type Traffic struct {
 	RecentFailures []int64 `json:"recentFailures"`
 	// RecentBytes has the bytes of both directions in the same steps. Only a total or a site has it.
 	RecentBytes []int64 `json:"recentBytes,omitempty"`
-	// RecentHidden is how many of RecentRequests were in a tunnel, where the gateway cannot see whether they failed.
-	RecentHidden int64 `json:"recentHidden,omitempty"`
+	// HiddenAt is when a tunnel was last in use. The gateway cannot see whether the requests in one fail.
+	HiddenAt time.Time `json:"hiddenAt,omitzero"`
 	// UncountedAt is when a tunnel that may carry HTTP/2 was last in use. Its requests cannot be counted, so if this is
 	// set, there may have been more than Requests.
 	UncountedAt time.Time `json:"uncountedAt,omitzero"`

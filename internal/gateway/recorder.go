@@ -241,7 +241,7 @@ func (rec *recorder) flushBytes(r *request) {
 // addSample adds s to the statistics as r's traffic through exit, which may be nil.
 func (rec *recorder) addSample(r *request, exit *balancer.Candidate, s *sitestats.Sample) {
 	s.Token = r.grant.Name
-	s.Hidden = r.protocol.isTunnel()
+	s.Hidden = r.protocol.isTunnel() && s.Outcome <= sitestats.OK
 	s.Site = r.site.Current().Name
 	if exit != nil {
 		s.Exit.ID = exit.ExitID

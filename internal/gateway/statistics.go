@@ -161,7 +161,6 @@ func (g *Gateway) CountReport(grant *access.Grant, domain, exit string, kind v1.
 	if outcome := outcomeOfReport(kind); ok && outcome != sitestats.NoOutcome {
 		g.stats.Add(sitestats.Sample{
 			Token: grant.Name, Site: s.Name, Exit: sitestats.Exit{ID: exit}, Outcome: outcome, Reported: true,
-			Hidden: true,
 		})
 	}
 }

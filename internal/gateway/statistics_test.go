@@ -73,7 +73,7 @@ func TestStatistics_CountSiteThatOutlastsItsClient(t *testing.T) {
 		"timed out": {
 			20 * time.Second, outcomeCounts{"siteError": 1}, "the client gave up after 20s without a response",
 		},
-		"changed its mind": {time.Second, outcomeCounts{}, "the request was cancelled"},
+		"changed its mind": {time.Second, outcomeCounts{"canceled": 1}, "the request was cancelled"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T, l *lab) {

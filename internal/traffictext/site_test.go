@@ -2,6 +2,7 @@ package traffictext
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -27,7 +28,9 @@ func TestRate_NeverRoundsToZero(t *testing.T) {
 		"1235/s":         {Rate: 1234.6},
 		"0.9/s of 1/s":   {Rate: 0.9, RateLimit: 1},
 		"0/s of 0.001/s": {RateLimit: 0.001},
+		"not visible":    {Traffic: v1.Traffic{UncountedAt: now.Add(-59 * time.Second)}, Rate: 1, RateLimit: 2},
+		"3/s":            {Traffic: v1.Traffic{UncountedAt: now.Add(-time.Minute)}, Rate: 3},
 	} {
-		require.Equal(t, want, Rate(site))
+		require.Equal(t, want, Rate(site, now))
 	}
 }

@@ -44,7 +44,7 @@ const RecentTime = 10 * time.Minute
 
 // HidesFailures reports whether some of t's recent traffic was in tunnels, where it may have failed unseen.
 func HidesFailures(t v1.Traffic, now time.Time) bool {
-	return t.RecentHidden > 0 || now.Sub(t.UncountedAt) < RecentTime
+	return now.Sub(t.HiddenAt) < RecentTime
 }
 
 // FailureShare returns the share of recent requests that failed, or "" if there were no requests. It never rounds to

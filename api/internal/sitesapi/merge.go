@@ -175,7 +175,7 @@ func sumTraffic(parts []v1.Traffic) v1.Traffic {
 		sum.Proxy = cmp.Or(sum.Proxy, part.Proxy)
 		sum.Address = cmp.Or(sum.Address, part.Address)
 		sum.Requests += part.Requests
-		sum.RecentHidden += part.RecentHidden
+		sum.HiddenAt = timing.Latest(sum.HiddenAt, part.HiddenAt)
 		sum.UncountedAt = timing.Latest(sum.UncountedAt, part.UncountedAt)
 		sum.SentBytes += part.SentBytes
 		sum.ReceivedBytes += part.ReceivedBytes

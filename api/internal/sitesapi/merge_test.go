@@ -150,3 +150,31 @@ func TestMergeUnpaused_KeepsLatestPause(t *testing.T) {
 	})
 	require.Equal(t, v1.Unpaused{Site: "a", PausedUntil: minute(2), Exits: 3}, got)
 }
+
+func TestMergeStatistics_KeepsWhatAnyGatewayCouldNotSee(t *testing.T) {
+	t.Parallel()
+	part := func(at time.Time, limit v1.Limit, entry v1.ExitState) v1.Statistics {
+		traffic := v1.Traffic{Name: "a.test", HiddenAt: at, UncountedAt: at, RecentBytes: steps(5)}
+		return v1.Statistics{
+			Total:       traffic,
+			Sites:       []v1.SiteTraffic{{Traffic: traffic, Unenforced: []v1.Limit{v1.LimitRate, limit}}},
+			Unenforced:  []v1.UnenforcedTraffic{{Host: "a.test", Limit: v1.LimitRate, LastAt: at}},
+			Rejections:  []v1.Rejection{{Client: "192.0.2.1", Error: "wrong", Count: 2, LastAt: at}},
+			ListEntries: []v1.ExitState{entry}, ListEntryCount: 1,
+		}
+	}
+	got := mergeStatistics([]v1.Statistics{
+		part(minute(1), v1.LimitRobotsPaths, v1.ExitState{Name: "static-1", Address: "192.0.2.7:80"}),
+		part(minute(2), v1.LimitCrawlDelay, v1.ExitState{Name: "static-1", Reason: "ejected"}),
+	}, sitestats.ByFailures, 10)
+	require.Equal(t, minute(2), got.Total.HiddenAt)
+	require.Equal(t, minute(2), got.Total.UncountedAt)
+	require.Equal(t, steps(10), got.Total.RecentBytes)
+	require.Equal(t, []v1.Limit{v1.LimitCrawlDelay, v1.LimitRate, v1.LimitRobotsPaths}, got.Sites[0].Unenforced)
+	require.Equal(t, []v1.UnenforcedTraffic{{Host: "a.test", Limit: v1.LimitRate, LastAt: minute(2)}}, got.Unenforced)
+	require.Equal(t, []v1.Rejection{{Client: "192.0.2.1", Error: "wrong", Count: 4, LastAt: minute(2)}}, got.Rejections)
+	require.Equal(t, []v1.ExitState{{
+		Name: "static-1", Address: "192.0.2.7:80", Reason: "ejected", Message: "ejected (on 1 of 2 gateways)",
+	}}, got.ListEntries)
+	require.Equal(t, 1, got.ListEntryCount)
+}

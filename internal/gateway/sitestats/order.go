@@ -35,7 +35,7 @@ type sortKey struct {
 	name                                        string
 	requests, bytes                             float64
 	recentRequests, recentFailures, recentBytes float64
-	isSite, isPaused                            bool
+	isPaused                                    bool
 	hasRecentRefusal                            bool
 	hasUnwantedRefusal                          bool // that is recent
 }
@@ -50,7 +50,6 @@ func (k *sortKey) addRecentRefusal(rule v1.Rule) {
 func sortKeyOfRows(name string, rows []*row, isPaused bool, now time.Duration) sortKey {
 	k := sortKey{name: name, isPaused: isPaused}
 	for _, row := range rows {
-		k.isSite = row.site == name
 		k.requests += float64(row.requests())
 		k.bytes += float64(row.sent + row.received)
 		for _, c := range row.refusals {
@@ -58,10 +57,10 @@ func sortKeyOfRows(name string, rows []*row, isPaused bool, now time.Duration) s
 				k.addRecentRefusal(c.rule)
 			}
 		}
-		for _, p := range row.points {
+		for step, p := range row.points {
 			k.recentRequests += float64(p.Requests)
 			k.recentFailures += float64(p.Failed)
-			k.recentBytes += float64(p.Bytes)
+			k.recentBytes += float64(row.bytesIn(step))
 		}
 	}
 	return k
@@ -69,7 +68,6 @@ func sortKeyOfRows(name string, rows []*row, isPaused bool, now time.Duration) s
 
 func sortKeyOfSite(s v1.SiteTraffic) sortKey {
 	k := sortKeyOfTraffic(s.Traffic)
-	k.isSite = true
 	k.isPaused = !s.PausedUntil.IsZero()
 	return k
 }
@@ -103,7 +101,7 @@ func (o Order) compare(a, b sortKey) int {
 }
 
 // rank has its most significant figure first. The highest rank comes first in a report.
-type rank [9]float64
+type rank [8]float64
 
 func (o Order) rank(k sortKey) rank {
 	switch o {
@@ -113,29 +111,23 @@ func (o Order) rank(k sortKey) rank {
 		return rank{k.bytes, k.requests}
 	}
 
-	// A broad crawl meets many dead hosts once each. They must not push the sites that it crawls off a short list.
-	failures := k.recentFailures
-	if k.isSite && failures < MinFailures {
-		failures = 0
-	}
 	// Without a request to its name, a site that is wholly refused would come last, and a list of the first sites
 	// would never say why it is not crawled.
 	isShutOut := k.hasUnwantedRefusal && k.recentRequests == 0
 	return rank{
 		oneIf(k.isPaused),
-		failureRank(failures, k.recentRequests),
-		failures,
+		failureRank(k.recentFailures, k.recentRequests),
+		k.recentFailures,
 		oneIf(isShutOut),
 		k.recentRequests,
-		k.recentFailures,
 		oneIf(k.recentBytes > 0), // a long tunnel or download
 		oneIf(k.hasRecentRefusal),
 		k.requests,
 	}
 }
 
-// failureRank is the share of requests that failed, as if two more had succeeded. A row at which all of a few requests
-// fail would otherwise outrank one at which most of a thousand do.
+// failureRank is the share of requests that failed, as if two more had succeeded. A broad crawl meets many dead hosts
+// once each, and they would otherwise all outrank a site at which most of a thousand requests fail.
 func failureRank(failed, requests float64) float64 { return failed / (requests + 2) }
 
 func oneIf(condition bool) float64 {

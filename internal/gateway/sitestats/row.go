@@ -22,11 +22,8 @@ const (
 	rateSteps = 2
 )
 
-// Point is the traffic of one Step. A request is at most one of Failed and Hidden.
-type Point struct {
-	Requests, Failed, Hidden uint32
-	Bytes                    int64
-}
+// Point is the attempts of one Step.
+type Point struct{ Requests, Failed uint32 }
 
 // row is the traffic of one key. Times count from the origin of the Table, so a change of the clock does
 // not affect them.
@@ -40,19 +37,20 @@ type row struct {
 	refusals       []refusalCount
 	history        series
 
-	points   [Steps]Point          // a ring, indexed by the number of the step
-	notSent  [rateSteps + 1]uint32 // a ring, of the requests in the latest points that got no exit
+	points   [Steps]Point  // a ring, indexed by the number of the step
+	bytes    *[Steps]int64 // likewise; nil for the rows of exits, which are many and have no chart
 	lastStep int
+	notSent  [rateSteps + 1]uint32 // a ring, of the requests in the latest points that got no exit
+	// These are in Unix seconds, since they can be much older than the Table. 0 is never.
+	hiddenAt, uncountedAt uint32
 
-	uncountedAt int64 // in Unix seconds, since it can be much older than the Table; 0 for never
+	failing                   bool
+	causes                    [causeSamples]Outcome // a ring, of the latest run of failures
+	runLength                 int
+	failingSince, lastFailure time.Duration
 
 	latencies [latencySamples]float32 // a ring, in seconds
 	responses int
-
-	causes                    [causeSamples]Outcome // a ring, of the latest run of failures
-	runLength                 int
-	failing                   bool
-	failingSince, lastFailure time.Duration
 }
 
 type providerBytes struct {
@@ -62,8 +60,11 @@ type providerBytes struct {
 
 func (r *row) add(s *Sample, now time.Duration, unix int64) {
 	r.advance(now)
+	if s.Hidden {
+		r.hiddenAt = uint32(unix) //nolint:gosec // it fits until 2106
+	}
 	if s.Uncounted {
-		r.uncountedAt = unix
+		r.uncountedAt = uint32(unix) //nolint:gosec // likewise
 	}
 	if s.Status != 0 {
 		r.statuses.add(s.Status, 1)
@@ -76,40 +77,47 @@ func (r *row) add(s *Sample, now time.Duration, unix int64) {
 	}
 	if s.Outcome != NoOutcome {
 		if s.Reported {
-			r.takeBackOK(s.Hidden)
+			r.takeBackOK()
 		}
 		r.addOutcome(s.Outcome, now)
-	}
-	if s.Outcome == OK && s.Hidden {
-		r.points[r.lastStep%Steps].Hidden++
 	}
 	r.history.add(s, unix)
 }
 
-// takeBackOK removes the latest request that was counted as OK, if one is recent. If its step has both hidden and
-// visible ones, preferHidden decides.
-func (r *row) takeBackOK(preferHidden bool) {
+// takeBackOK removes the latest request that was counted as OK, if one is recent.
+func (r *row) takeBackOK() {
 	for step := r.lastStep; step >= max(r.lastStep-Steps+1, 0); step-- {
-		point := &r.points[step%Steps]
-		succeeded := point.Requests - point.Failed
-		if succeeded == 0 {
-			continue
+		if point := &r.points[step%Steps]; point.Requests > point.Failed {
+			point.Requests--
+			r.counts[OK]--
+			r.history.takeBackOK()
+			return
 		}
-		if point.Hidden == succeeded || (preferHidden && point.Hidden > 0) {
-			point.Hidden--
-		}
-		point.Requests--
-		r.counts[OK]--
-		r.history.takeBackOK()
-		return
 	}
 }
 
 func (r *row) addBytes(s *Sample) {
 	r.sent += s.Sent
 	r.received += s.Received
-	r.points[r.lastStep%Steps].Bytes += s.Sent + s.Received
 	r.addProviderBytes(s.Exit.Provider, s.Sent+s.Received)
+	r.addRecentBytes(r.lastStep, s.Sent+s.Received)
+}
+
+func (r *row) addRecentBytes(step int, n int64) {
+	if r.exit != "" || n == 0 {
+		return
+	}
+	if r.bytes == nil {
+		r.bytes = new([Steps]int64)
+	}
+	r.bytes[step%Steps] += n
+}
+
+func (r *row) bytesIn(step int) int64 {
+	if r.bytes == nil {
+		return 0
+	}
+	return r.bytes[step%Steps]
 }
 
 func (r *row) addProviderBytes(provider string, n int64) {
@@ -158,6 +166,9 @@ func (r *row) advance(now time.Duration) {
 	for i := max(r.lastStep+1, step-Steps+1); i <= step; i++ {
 		r.points[i%Steps] = Point{}
 		*r.notSentIn(i) = 0
+		if r.bytes != nil {
+			r.bytes[i%Steps] = 0
+		}
 	}
 	r.lastStep = step
 	if step-int(r.lastFailure/Step) >= Steps {

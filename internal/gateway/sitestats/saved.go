@@ -35,7 +35,8 @@ type savedRow struct {
 	Statuses      map[int]int64    `json:"statuses,omitempty"`
 	History       []savedBucket    `json:"history,omitempty"`
 	Refusals      []savedRefusals  `json:"refusals,omitempty"`
-	UncountedAt   int64            `json:"uncountedAt,omitempty"` // in Unix seconds
+	HiddenAt      uint32           `json:"hiddenAt,omitempty"`    // in Unix seconds
+	UncountedAt   uint32           `json:"uncountedAt,omitempty"` // likewise
 
 	Causes       []Outcome `json:"causes,omitempty"` // oldest first
 	FailingSince time.Time `json:"failingSince,omitzero"`
@@ -53,7 +54,6 @@ type savedPoint struct {
 	Requests uint32 `json:"requests"`
 	Failed   uint32 `json:"failed,omitempty"`
 	NotSent  uint32 `json:"notSent,omitempty"`
-	Hidden   uint32 `json:"hidden,omitempty"`
 	Bytes    int64  `json:"bytes,omitempty"`
 }
 
@@ -138,7 +138,7 @@ func (r *row) save(origin time.Time) savedRow {
 		Token: r.token, Site: r.site, Exit: r.exit, Proxy: r.proxy,
 		Counts: r.counts, Sent: r.sent, Received: r.received, ProviderBytes: map[string]int64{},
 		Latencies: unroll(r.latencies[:], r.responses), Causes: unroll(r.causes[:], r.runLength),
-		Statuses: map[int]int64{}, History: r.history.save(), UncountedAt: r.uncountedAt,
+		Statuses: map[int]int64{}, History: r.history.save(), HiddenAt: r.hiddenAt, UncountedAt: r.uncountedAt,
 	}
 	r.statuses.addTo(saved.Statuses)
 	for _, c := range r.refusals {
@@ -148,9 +148,9 @@ func (r *row) save(origin time.Time) savedRow {
 		saved.ProviderBytes[p.provider] = p.bytes
 	}
 	for step := max(r.lastStep-Steps+1, 0); step <= r.lastStep; step++ {
-		if p := r.points[step%Steps]; p != (Point{}) {
+		if p := r.points[step%Steps]; p.Requests > 0 || r.bytesIn(step) > 0 {
 			middle := origin.Add(time.Duration(step)*Step + Step/2)
-			point := savedPoint{At: middle.Unix(), Requests: p.Requests, Failed: p.Failed, Hidden: p.Hidden, Bytes: p.Bytes}
+			point := savedPoint{At: middle.Unix(), Requests: p.Requests, Failed: p.Failed, Bytes: r.bytesIn(step)}
 			if step >= r.lastStep-rateSteps {
 				point.NotSent = *r.notSentIn(step)
 			}
@@ -188,6 +188,7 @@ func (r *row) restore(saved savedRow, origin time.Time) {
 	for _, c := range saved.Refusals {
 		r.addRefusals(refusalCount{rule: c.Rule, n: c.Count, last: min(c.Last.Sub(origin), now)})
 	}
+	r.hiddenAt = max(r.hiddenAt, saved.HiddenAt)
 	r.uncountedAt = max(r.uncountedAt, saved.UncountedAt)
 	r.sent += saved.Sent
 	r.received += saved.Received
@@ -202,8 +203,7 @@ func (r *row) restore(saved savedRow, origin time.Time) {
 		if step > r.lastStep-Steps {
 			r.points[step%Steps].Requests += p.Requests
 			r.points[step%Steps].Failed += p.Failed
-			r.points[step%Steps].Hidden += p.Hidden
-			r.points[step%Steps].Bytes += p.Bytes
+			r.addRecentBytes(step, p.Bytes)
 		}
 		if step >= r.lastStep-rateSteps {
 			*r.notSentIn(step) += p.NotSent

@@ -48,7 +48,7 @@ type Sample struct {
 	Outcome     Outcome
 	// Reported marks a failure of a request that has been counted as OK.
 	Reported bool
-	// Hidden marks a request in a tunnel. It counts as OK only because the gateway cannot see its response.
+	// Hidden marks the traffic of a tunnel, whose requests count as OK only because their responses cannot be seen.
 	Hidden bool
 	// Uncounted marks bytes that may hold any number of requests.
 	Uncounted      bool

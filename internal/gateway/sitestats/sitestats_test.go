@@ -2,6 +2,7 @@ package sitestats
 
 import (
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -270,4 +271,56 @@ func TestTable_StaysSmallAndExactAtAMillionSites(t *testing.T) {
 func TestFailureRank_PutsALoneFailureBetweenFailingAndWorkingSites(t *testing.T) {
 	t.Parallel()
 	require.IsDecreasing(t, []float64{failureRank(5, 5), failureRank(600, 1000), failureRank(1, 1), failureRank(10, 1000)})
+}
+
+func TestRestore_KeepsWhatTunnelsHideAndTheRecentBytes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		table := New()
+		table.Add(Sample{Outcome: OK, Hidden: true})
+		opened := time.Now().UTC()
+		<-time.After(Step)
+		table.Add(Sample{Sent: 5, Received: 2, Uncounted: true})
+		restored := New()
+		restored.Restore(table.Save())
+		total := restored.Report(Query{}).Total
+		require.Equal(t, opened, total.HiddenAt)
+		require.Equal(t, time.Now().UTC(), total.UncountedAt)
+		require.EqualValues(t, 7, total.RecentBytes[Steps-1])
+		<-time.After(Steps * Step)
+		require.Zero(t, sum(restored.Report(Query{}).Total.RecentBytes))
+	})
+}
+
+func TestReport_ListsBusySitesBeforeIdleOnes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		table := New()
+		table.repeat(900, Sample{Site: "a-finished", Outcome: OK})
+		table.Add(Sample{Site: "downloading", Outcome: OK})
+		<-time.After(time.Hour)
+		table.Add(Sample{Site: "downloading", Received: 1})
+		table.AddRefusal("", "denied", v1.RuleDeny)
+		table.AddRefusal("", "shut-out", v1.RuleExits)
+		table.repeat(MinFailures, Sample{Site: "failing", Outcome: SiteError})
+		table.repeat(20, Sample{Site: "busy", Outcome: OK})
+
+		sites := table.Report(Query{Limit: 10}).Sites
+		var names []string
+		for _, site := range sites {
+			names = append(names, site.Name)
+		}
+		require.Equal(t, []string{"failing", "shut-out", "busy", "downloading", "denied", "a-finished"}, names)
+		require.True(t, slices.IsSortedFunc(sites, ByFailures.CompareSites))
+	})
+}
+
+func TestReport_PrefersRealCauseToCancellations(t *testing.T) {
+	t.Parallel()
+	table := New()
+	table.repeat(10, Sample{Outcome: Canceled})
+	table.repeat(MinFailures-1, Sample{Outcome: Denied})
+	require.Equal(t, "canceled", table.Report(Query{}).Total.Cause)
+	table.Add(Sample{Outcome: Denied})
+	require.Equal(t, "denied", table.Report(Query{}).Total.Cause)
 }

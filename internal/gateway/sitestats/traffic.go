@@ -68,10 +68,12 @@ func (r *row) addCountsTo(t *v1.Traffic) {
 		p := r.points[(r.lastStep+1+i)%Steps]
 		t.RecentRequests[i] += int64(p.Requests)
 		t.RecentFailures[i] += int64(p.Failed)
-		t.RecentHidden += int64(p.Hidden)
+	}
+	if r.hiddenAt > 0 {
+		t.HiddenAt = timing.Latest(t.HiddenAt, time.Unix(int64(r.hiddenAt), 0).UTC())
 	}
 	if r.uncountedAt > 0 {
-		t.UncountedAt = timing.Latest(t.UncountedAt, time.Unix(r.uncountedAt, 0).UTC())
+		t.UncountedAt = timing.Latest(t.UncountedAt, time.Unix(int64(r.uncountedAt), 0).UTC())
 	}
 }
 
@@ -80,7 +82,7 @@ func recentBytes(rows []*row) []int64 {
 	steps := make([]int64, Steps)
 	for _, r := range rows {
 		for i := range steps {
-			steps[i] += r.points[(r.lastStep+1+i)%Steps].Bytes
+			steps[i] += r.bytesIn(r.lastStep + 1 + i)
 		}
 	}
 	return steps
