@@ -196,6 +196,17 @@ func TestStatus_NamesTokenThatGetsOnlyRefusals(t *testing.T) {
 	}
 }
 
+func TestStatus_NamesCrawlOfOnlyDisallowedPaths(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.start(l.exits("a")...)
+		for range 3 {
+			l.get("/private", "")
+		}
+		l.requireProblem("Every recent request was refused .* robots.txt disallows their paths")
+	})
+}
+
 func TestStatistics_CountRequestsThatLeaveTheQueue(t *testing.T) {
 	t.Parallel()
 	for _, request := range []string{

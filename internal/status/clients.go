@@ -35,13 +35,6 @@ func withToken(token string) string {
 	return " with the token " + explain.Clean(token)
 }
 
-func (in Input) clientProblems() []v1.FleetProblem {
-	if in.Statistics == nil {
-		return nil
-	}
-	return slices.Concat(in.rejectionProblems(), in.refusedTokenProblems())
-}
-
 func (in Input) trafficOf(token string) v1.Traffic {
 	i := slices.IndexFunc(in.Statistics.Tokens, func(t v1.Traffic) bool { return t.Name == token })
 	if i < 0 {
@@ -55,6 +48,9 @@ func (in Input) trafficOf(token string) v1.Traffic {
 // The rule is that of a site's failures. So a stray connection is no problem, and nor is a broad crawl that now and
 // then follows a link to a private address.
 func (in Input) rejectionProblems() (problems []v1.FleetProblem) {
+	if in.Statistics == nil {
+		return nil
+	}
 	var reasons []string
 	byReason := map[string][]v1.Rejection{}
 	for _, rejection := range in.Statistics.Rejections {
@@ -108,6 +104,9 @@ func rejectedClients(rejections []v1.Rejection) v1.FleetProblem {
 
 // refusedTokenProblems describes the tokens that get nothing but refusals, as when a typo leaves out their only site.
 func (in Input) refusedTokenProblems() (problems []v1.FleetProblem) {
+	if in.Statistics == nil {
+		return nil
+	}
 	for _, t := range in.Statistics.Tokens {
 		if requests, _ := traffictext.Recent(t); requests > 0 || len(problems) == maxAlike {
 			continue
@@ -125,6 +124,9 @@ func (in Input) refusedTokenProblems() (problems []v1.FleetProblem) {
 		case keepsBeingRefused(v1.RuleDeny):
 			p.Cause = "A rule in gateway.sites denies their hosts."
 			p.Next = "Correct the crawl, or give the hosts that it may request a rule with deny: false." + list
+		case keepsBeingRefused(v1.RuleRobots):
+			p.Cause = "The site's robots.txt disallows their paths."
+			p.Next = "Leave those pages out of the crawl. The body of each refusal names the line of robots.txt." + list
 		default:
 			continue
 		}

@@ -102,11 +102,11 @@ func (in Input) monthlyCost() string {
 func (in Input) problems() []v1.FleetProblem {
 	ofSites := slices.Concat(in.siteProblems(), in.ruleProblems())
 	if len(ofSites) == 0 {
-		ofSites = in.crawlProblems()
+		ofSites = slices.Concat(in.crawlProblems(), in.refusedTokenProblems())
 	}
 	all := slices.Concat(
 		in.Known, in.providerProblems(), in.unownedProblems(), in.fleetProblems(),
-		in.gatewayProblems(), in.exitProblems(), ofSites, in.banProblems(), in.clientProblems(),
+		in.gatewayProblems(), in.exitProblems(), ofSites, in.banProblems(), in.rejectionProblems(),
 		in.budgetProblems(), in.unenforcedProblems(), in.peerProblems(), in.signingProblems(),
 	)
 	for i := range all {

@@ -113,12 +113,16 @@ func Limits(l v1.SiteLimits, hasLapses bool) string {
 	if l.ExitRules > 0 {
 		terms = append(terms, explain.Plural(l.ExitRules, "rule")+" with exits")
 	}
+	robots := "robots.txt obeyed"
+	if hasLapses {
+		robots = "robots.txt read"
+	}
 	switch l.RobotsAgent {
 	case "":
 	case "*":
-		terms = append(terms, "robots.txt obeyed")
+		terms = append(terms, robots)
 	default:
-		terms = append(terms, "robots.txt obeyed as "+l.RobotsAgent)
+		terms = append(terms, robots+" as "+l.RobotsAgent)
 	}
 	if l.SignedAs != "" {
 		terms = append(terms, "requests signed as "+l.SignedAs)
@@ -127,7 +131,7 @@ func Limits(l v1.SiteLimits, hasLapses bool) string {
 		terms = append(terms, "rates shared by the gateways")
 	}
 	if hasLapses {
-		terms = append(terms, "not all enforced in tunnels")
+		terms = append(terms, "some limits not enforced in tunnels")
 	}
 	return strings.Join(terms, "; ")
 }
