@@ -2,18 +2,14 @@ package robots
 
 import (
 	"bytes"
-	"compress/gzip"
 	"context"
 	"errors"
 	"io"
-	"strings"
 )
 
 const (
 	// maxFileBytes is how much of a file is read. RFC 9309, section 2.5, asks for at least 500 KiB.
 	maxFileBytes = 512 << 10
-	// maxGzipBytes ends a compressed stream that goes on without yielding any text.
-	maxGzipBytes = 2 * maxFileBytes
 
 	// A request's share of the gateway's memory has room for smallFileBytes. Thousands of requests can each be
 	// fetching a file, so only maxLargeFiles of them may read further at a time.
@@ -23,7 +19,7 @@ const (
 
 // The errors of Reader.Read, besides those of the body.
 var (
-	ErrEncoding = errors.New("the file has an unknown or invalid Content-Encoding")
+	ErrEncoding = errors.New("the file has an unsupported or invalid Content-Encoding")
 	ErrBusy     = errors.New("too many large files are being read")
 )
 
@@ -63,21 +59,6 @@ func (r *Reader) Read(ctx context.Context, body io.Reader, encoding, agent strin
 		content.Truncate(bytes.LastIndexAny(content.Bytes(), "\r\n") + 1)
 	}
 	return Parse(content.String(), agent), nil
-}
-
-func decode(body io.Reader, encoding string) (io.Reader, error) {
-	switch strings.ToLower(encoding) {
-	case "", "identity":
-		return body, nil
-	case "gzip", "x-gzip":
-		text, err := gzip.NewReader(io.LimitReader(body, maxGzipBytes))
-		if errors.Is(err, io.EOF) { // an empty body
-			return strings.NewReader(""), nil
-		}
-		return text, err
-	default:
-		return nil, ErrEncoding
-	}
 }
 
 // watchedReader tells a failure of the connection from one of decoding, which gzip reports alike.

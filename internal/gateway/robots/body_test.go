@@ -3,6 +3,7 @@ package robots
 import (
 	"bytes"
 	"compress/gzip"
+	"compress/zlib"
 	"context"
 	"io"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/text/encoding/unicode"
 )
 
 // endless repeats a text for ever.
@@ -48,18 +50,63 @@ func TestReader_ReadsWholeLinesUpToItsLimit(t *testing.T) {
 	}
 }
 
+func deflate(t *testing.T, text string) string {
+	var out bytes.Buffer
+	w := zlib.NewWriter(&out)
+	_, err := io.WriteString(w, text)
+	require.NoError(t, err)
+	require.NoError(t, w.Close())
+	return out.String()
+}
+
+func utf16Of(t *testing.T, text string, order unicode.Endianness, mark unicode.BOMPolicy) string {
+	encoded, err := unicode.UTF16(order, mark).NewEncoder().String(text)
+	require.NoError(t, err)
+	return encoded
+}
+
+func TestReader_ReadsWhatOtherClientsRead(t *testing.T) {
+	const rule = "Disallow: /private\r\n"
+	const text = anyone + rule
+	const japanese = anyone + "Disallow: /ツ\n"
+	inZlib := deflate(t, text)
+	for name, c := range map[string]struct{ encoding, body, refused string }{
+		"a charset":           {"UTF-8", text, "/private"},
+		"none":                {"none", text, "/private"},
+		"a list":              {"gzip, identity", compress(t, text), "/private"},
+		"two codings":         {"deflate,gzip", compress(t, inZlib), "/private"},
+		"zlib":                {"deflate", inZlib, "/private"},
+		"bare deflate":        {"deflate", inZlib[2 : len(inZlib)-4], "/private"},
+		"a byte after gzip":   {"gzip", compress(t, text) + "\n", "/private"},
+		"text after gzip":     {"gzip", compress(t, text) + "<!-- served from a cache -->", "/private"},
+		"two members":         {"gzip", compress(t, anyone) + compress(t, rule), "/private"},
+		"UTF-16LE":            {"", utf16Of(t, japanese, unicode.LittleEndian, unicode.UseBOM), "/ツ"},
+		"UTF-16BE in gzip":    {"gzip", compress(t, utf16Of(t, japanese, unicode.BigEndian, unicode.UseBOM)), "/ツ"},
+		"UTF-16 with no mark": {"", utf16Of(t, text, unicode.LittleEndian, unicode.IgnoreBOM), "/private"},
+		"Latin-1 with a mark": {"", byteOrderMark + anyone + "Disallow: /\xE9", "/%E9"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			body := iotest.OneByteReader(strings.NewReader(c.body))
+			file, err := NewReader().Read(t.Context(), body, c.encoding, "")
+			require.NoError(t, err)
+			assert.NotEmpty(t, file.Refusal(c.refused))
+			assert.Empty(t, file.Refusal("/public"))
+		})
+	}
+}
+
 func TestReader_EndsEndlessBodies(t *testing.T) {
 	for _, c := range []struct{ encoding, text string }{
 		{"", "# more\n"}, {"gzip", compress(t, strings.Repeat("\n", 1<<20))}, {"gzip", compress(t, "")},
 	} {
 		body := &endless{text: c.text}
 		_, _ = NewReader().Read(t.Context(), body, c.encoding, "")
-		assert.LessOrEqual(t, body.read, maxGzipBytes)
+		assert.LessOrEqual(t, body.read, maxCompressedBytes)
 	}
 }
 
 func TestReader_TellsABadEncodingFromABrokenConnection(t *testing.T) {
-	for _, encoding := range []string{"gzip", "br"} {
+	for _, encoding := range []string{"gzip", "deflate", "br", "zstd"} {
 		_, err := NewReader().Read(t.Context(), strings.NewReader(anyone), encoding, "")
 		require.ErrorIs(t, err, ErrEncoding)
 	}

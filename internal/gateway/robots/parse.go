@@ -8,11 +8,15 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 )
 
 const (
-	byteOrderMark = "\xEF\xBB\xBF"
-	blanks        = " \t"
+	byteOrderMark  = "\xEF\xBB\xBF"
+	zeroWidthSpace = "\u200B"
+	// latin1NoBreakSpace is not valid UTF-8 by itself, but ends some characters, such as "à".
+	latin1NoBreakSpace = "\xA0"
 )
 
 var leadingNumber = regexp.MustCompile(`^\+?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?`)
@@ -62,6 +66,7 @@ func Parse(text, agent string) *File {
 	for i := 0; i < len(byteOrderMark) && strings.HasPrefix(text, byteOrderMark[i:i+1]); i++ {
 		text = text[1:] // some files have only a part of the mark
 	}
+	text = strings.ReplaceAll(text, "\x00", "") // UTF-16 without a byte order mark has one beside each ASCII character
 	text = strings.ReplaceAll(text, "\r\n", "\n")
 	text = strings.ReplaceAll(text, "\r", "\n")
 
@@ -70,14 +75,15 @@ func Parse(text, agent string) *File {
 	for line := range strings.SplitSeq(text, "\n") {
 		number++
 		key, value := splitLine(line)
-		switch key { // the misspellings are those that Google accepts, so sites do not notice them
-		case "user-agent", "useragent", "user agent":
+		// Google accepts these misspellings, and anything after them, so sites do not notice their mistake.
+		switch {
+		case hasAnyPrefix(key, "user-agent", "useragent", "user agent"):
 			p.addAgent(value)
-		case "allow":
+		case hasAnyPrefix(key, "allow"):
 			p.addRule(parsedRule{pattern: value, line: number, allows: true})
-		case "disallow", "dissallow", "dissalow", "disalow", "diasllow", "disallaw":
+		case hasAnyPrefix(key, "disallow", "dissallow", "dissalow", "disalow", "diasllow", "disallaw"):
 			p.addRule(parsedRule{pattern: value, line: number})
-		case "crawl-delay":
+		case hasAnyPrefix(key, "crawl-delay"):
 			p.addDelay(value, number)
 		}
 	}
@@ -99,7 +105,35 @@ func splitLine(line string) (key, value string) {
 		key = words[0]
 		value = words[1]
 	}
-	return strings.ToLower(strings.Trim(key, blanks)), strings.Trim(value, blanks)
+	return strings.ToLower(trimBlanks(key)), trimBlanks(value)
+}
+
+// trimBlanks removes from both ends of text what its author cannot see in an editor.
+func trimBlanks(text string) string {
+	for text != "" {
+		_, size := utf8.DecodeRuneInString(text)
+		if !isBlank(text[:size]) {
+			break
+		}
+		text = text[size:]
+	}
+	for text != "" {
+		_, size := utf8.DecodeLastRuneInString(text)
+		if !isBlank(text[len(text)-size:]) {
+			break
+		}
+		text = text[:len(text)-size]
+	}
+	return text
+}
+
+func isBlank(character string) bool {
+	r, _ := utf8.DecodeRuneInString(character)
+	return unicode.IsSpace(r) || character == zeroWidthSpace || character == latin1NoBreakSpace
+}
+
+func hasAnyPrefix(text string, prefixes ...string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
 }
 
 func (p *parser) groups() [2]*group { return [2]*group{&p.own, &p.anyone} }

@@ -10,9 +10,12 @@ const Path = "/robots.txt"
 
 const (
 	upperHex = "0123456789ABCDEF"
-	// delimiters may mean something else to a site than their escapes do, so the two stay different. "*" and "$" are
-	// left out, because a rule can name them only by their escapes (RFC 9309, section 2.2.3).
-	delimiters = ":/?[]@!&'()+,;="
+	// delimiters mean something else to a site than their escapes do, so the two stay different.
+	delimiters = "/?&=+;"
+	// punctuation equals its escapes, as letters and digits do. Clients differ on which of it they escape: curl sends
+	// "[" as it is, and Python's requests as %5B. "*" and "$" are left out, because a rule can name them only by their
+	// escapes (RFC 9309, section 2.2.3).
+	punctuation = "-._~:[]@!'(),"
 )
 
 // normalize gives all spellings of a part of a URL the same one (RFC 9309, section 2.2.2).
@@ -25,7 +28,7 @@ func normalize(text string) string {
 			i += 2
 		}
 		isDelimiter := !wasEscaped && strings.IndexByte(delimiters, c) >= 0
-		if isUnreserved(c) || isDelimiter {
+		if equalsItsEscape(c) || isDelimiter {
 			out.WriteByte(c)
 		} else {
 			out.Write([]byte{'%', upperHex[c>>4], upperHex[c&0xF]})
@@ -48,8 +51,8 @@ func unescape(text string) (c byte, wasEscaped bool) {
 
 func isLetter(c byte) bool { return ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') }
 
-func isUnreserved(c byte) bool {
-	return isLetter(c) || ('0' <= c && c <= '9') || strings.IndexByte("-._~", c) >= 0
+func equalsItsEscape(c byte) bool {
+	return isLetter(c) || ('0' <= c && c <= '9') || strings.IndexByte(punctuation, c) >= 0
 }
 
 // normalizeTarget returns the path and query of a request as rules see them.
