@@ -20,9 +20,16 @@ const (
 	keyIdentityKeys      = "gateway.identity.keys"
 )
 
+const (
+	exampleUserAgent = "ShopBot/1.0 (+https://bot.example)"
+	// maxUserAgentBytes is well below the length at which servers refuse a header.
+	maxUserAgentBytes = 1024
+)
+
 // Identity says who the crawler is. Each field is optional.
 type Identity struct {
 	Agent     string   // the product token of robots.txt
+	UserAgent string   // of the gateway's own requests
 	Directory string   // the origin at which the keys are published
 	Keys      []string // files
 }
@@ -134,6 +141,11 @@ func identitySettings() []setting {
 			func(c *Config, v string) error { return setAgent(&c.Gateway.Identity.Agent, v) },
 		},
 		{
+			"gateway.identity.userAgent", "gateway-identity-user-agent", "", "User-Agent of the gateway's own requests, " +
+				"such as " + exampleUserAgent + "; unset sends the agent's name",
+			func(c *Config, v string) error { return setUserAgent(&c.Gateway.Identity.UserAgent, v) },
+		},
+		{
 			keyIdentityDirectory, "gateway-identity-directory", "", "HTTPS origin that publishes the keys of signed " +
 				"requests, such as https://bot.example",
 			func(c *Config, v string) error { return setDirectory(&c.Gateway.Identity.Directory, v) },
@@ -152,6 +164,20 @@ func setAgent(agent *string, value string) error {
 			value, cmp.Or(token, "ShopBot"))
 	}
 	*agent = value
+	return nil
+}
+
+func setUserAgent(userAgent *string, value string) error {
+	value = strings.TrimSpace(value)
+	for _, c := range value {
+		if c < ' ' || c > '~' {
+			return fmt.Errorf("has the character %+q; use one line of printable ASCII, such as %q", c, exampleUserAgent)
+		}
+	}
+	if len(value) > maxUserAgentBytes {
+		return fmt.Errorf("has %d characters; use at most %d", len(value), maxUserAgentBytes)
+	}
+	*userAgent = value
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -35,6 +36,24 @@ func TestSiteCA_WorksWithoutInterception(t *testing.T) {
 	require.NoError(t, err)
 	assert.Nil(t, issuer)
 	assert.NotNil(t, roots)
+}
+
+func TestUserAgent_IsOneLineOfASCII(t *testing.T) {
+	parse := func(value string) (Version, error) {
+		text := "installation: a\nroles: gateway\ngateway:\n  identity:\n    userAgent: " + value
+		return Sources{File: "settings.yaml"}.Parse([]byte(text))
+	}
+	v, err := parse(">\n      ShopBot/1.0\n      (+https://bot.example)\n")
+	require.NoError(t, err)
+	assert.Equal(t, "ShopBot/1.0 (+https://bot.example)", v.Gateway.Identity.UserAgent)
+	for value, want := range map[string]string{
+		`"Bot\r\nCookie: a"`:      `gateway.identity.userAgent: has the character '\r'; use one line`,
+		`"Bot\u00a0One"`:          `gateway.identity.userAgent: has the character '\u00a0'`,
+		strings.Repeat("a", 2000): "gateway.identity.userAgent: has 2000 characters; use at most 1024",
+	} {
+		_, err := parse(value)
+		require.ErrorContains(t, err, want)
+	}
 }
 
 func TestSign_NeedsADirectoryAndAKey(t *testing.T) {

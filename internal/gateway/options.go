@@ -72,6 +72,8 @@ type Settings struct {
 	Limits Limits
 	// Agent is the product token that selects a group of robots.txt. If it is empty, the group for * applies.
 	Agent string
+	// UserAgent, if set, is the User-Agent of the gateway's own requests.
+	UserAgent string
 	// Identity signs the requests to sites whose rule has sign. It is nil if none has.
 	Identity *botauth.Identity
 	Budgets  []budget.Budget

@@ -120,6 +120,7 @@ func (s liveSettings) forGateway(content fileContent) gateway.Settings {
 		Sites:            g.Sites,
 		Limits:           gatewayLimits(s.cfg, heaplimit.Current(), descriptorLimit()),
 		Agent:            g.Identity.Agent,
+		UserAgent:        g.Identity.UserAgent,
 		Budgets:          g.Budgets,
 		SharedRate:       g.SharedRate,
 		SpareConnections: g.SpareConnections,
