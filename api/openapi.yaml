@@ -2687,7 +2687,14 @@ components:
         disallowsAll: { type: boolean, description: No page may be fetched. }
         error:
           type: string
-          description: Why the latest fetch failed. Unless an earlier copy is in use, `disallowsAll` is then set.
+          description: >-
+            Why the latest fetch failed. Unless an earlier copy is in use, `disallowsAll` or `rulesUnknown` is then set.
+        refusedStatus: { type: integer, description: 'The status, such as 403, with which the site refused the latest fetch.' }
+        rulesUnknown:
+          type: boolean
+          description: >-
+            The site has refused the file, and there is no earlier copy. No path is checked, and only the exits that
+            were refused carry requests to the origin.
       x-go-type: v1.RobotsFile
       x-go-type-import: *v1
 

@@ -70,6 +70,11 @@ type RobotsFile struct {
 	// DisallowsAll is set if no page may be fetched.
 	DisallowsAll bool `json:"disallowsAll,omitempty"`
 	// Error says why the latest fetch failed, and after "; " what to do if waiting will not help. Unless an earlier
-	// copy is in use, DisallowsAll is then set.
+	// copy is in use, DisallowsAll or RulesUnknown is then set.
 	Error string `json:"error,omitempty"`
+	// RefusedStatus is the status, such as 403, with which the site refused the latest fetch.
+	RefusedStatus int `json:"refusedStatus,omitempty"`
+	// RulesUnknown is set if the site has refused the file, and there is no earlier copy. No path is checked then, and
+	// only the exits that were refused carry requests to the origin.
+	RulesUnknown bool `json:"rulesUnknown,omitempty"`
 }

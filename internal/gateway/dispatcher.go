@@ -104,6 +104,7 @@ func (d *dispatcher) selection(r *request, userAgent string) *balancer.Selection
 		Destination: r.destination,
 		UserAgent:   userAgent,
 		Rest:        r.site.Rest,
+		Only:        r.robotsPass.Only,
 	})
 }
 

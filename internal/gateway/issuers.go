@@ -23,18 +23,22 @@ func (p *prober) completeChain(req *http.Request, chain *sitecert.IncompleteChai
 	})
 }
 
-// fetchIssuer requests u for the client of req. The destination filter and the site rules of u's host apply.
+// fetchIssuer requests u for the client of req. The destination filter, the token's sites and the site rules of u's
+// host apply. That host's robots.txt does not, because checking a certificate is no crawl.
 func (p *prober) fetchIssuer(ctx context.Context, req *http.Request, u *url.URL) (content []byte, location string) {
 	to, err := target.Parse(u.Host, httpPort)
 	if err != nil || p.opts.checkTarget(to) != nil {
 		return nil, ""
 	}
 	r := requestOf(req)
+	if !r.grant.AllowsSite(to.Host) {
+		return nil, ""
+	}
 	_, _, _ = p.fetch(ctx, ownRequest{
 		site:  p.admission.Site(to.Host, to.Site()),
 		exit:  r.ticket.Exit(),
 		route: upstream.Route{Token: r.grant.Name, Target: to},
-		page:  ownPage(http.MethodGet, to, u.RequestURI(), req.UserAgent()),
+		page:  ownPage(http.MethodGet, to, u.RequestURI(), p.settings.Load().ownUserAgent(req.UserAgent())),
 		read: func(resp *http.Response) {
 			if resp.StatusCode == http.StatusOK {
 				content, _ = io.ReadAll(io.LimitReader(resp.Body, sitecert.MaxFileSize))

@@ -76,6 +76,35 @@ func TestIssuers_ComesThroughAnotherExitIfOneFails(t *testing.T) {
 	})
 }
 
+func TestIssuers_CarriesTheUserAgentAndAvoidsABannedExit(t *testing.T) {
+	t.Parallel()
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.opts.UserAgent = contactUserAgent
+		issuer := l.omitIntermediate("http://ca.invalid/middle.der?a b")
+		issuer.intervene = func(exit string, _ net.Conn, req *http.Request) bool {
+			assert.Equal(t, "b", exit)
+			assert.Equal(t, contactUserAgent, req.UserAgent())
+			return false
+		}
+		exits := l.exits("a", "b")
+		l.start(exits...)
+		l.ban(exits[0], "ca.invalid")
+		assert.Equal(t, http.StatusOK, l.crawler(intercepted).get("/").status)
+	})
+}
+
+func TestIssuers_MustBeAmongTheTokensSites(t *testing.T) {
+	t.Parallel()
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.useTokens("one: scopes: [gateway], sites: [shop.invalid]")
+		issuer := l.omitIntermediate("http://ca.invalid/middle.der")
+		l.start(l.exits("a")...)
+		got := l.crawler("http://tls-intercept:secret-one@").get("/")
+		got.assertRefused(t, http.StatusBadGateway, "lacks an intermediate")
+		assert.Zero(t, issuer.fetches.Load())
+	})
+}
+
 func TestIssuers_PassesTheDestinationFilter(t *testing.T) {
 	t.Parallel()
 	const private = "http://localhost/middle.der"

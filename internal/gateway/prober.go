@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/banwatch"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
@@ -38,14 +40,13 @@ func (p *prober) OpenTunnel(ctx context.Context, u *upstream.Proxy, hostport str
 // every crawler may fetch. A tunnel would not do, because many proxies allow none to port 80.
 func (p *prober) CheckSite(ctx context.Context, c balancer.SiteCheck) (sent bool, failure *proxyerr.Error) {
 	d := c.Destination
-	site := p.admission.Site(d.Host, d.Site)
+	own := ownRequest{site: p.admission.Site(d.Host, d.Site), exit: c.Candidate, route: upstream.Route{Target: d.Target}}
 	if !d.Plain {
-		return p.inTurn(ctx, site, c.Candidate, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) error {
+		return p.inTurn(ctx, own, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) error {
 			return p.CheckTunnel(ctx, u, l, d.Target, c.WantData)
 		})
 	}
-	own := ownRequest{site: site, exit: c.Candidate, route: upstream.Route{Target: d.Target}}
-	own.page = ownPage(http.MethodHead, d.Target, "/robots.txt", c.UserAgent)
+	own.page = ownPage(http.MethodHead, d.Target, robots.Path, p.settings.Load().ownUserAgent(c.UserAgent))
 	_, sent, failure = p.fetch(ctx, own)
 	return sent, failure
 }
@@ -73,16 +74,34 @@ type ownRequest struct {
 
 // ownPage returns a request for HTTP without TLS.
 func ownPage(method string, to target.Target, pathAndQuery, userAgent string) *http.Request {
-	page := &http.Request{
+	return &http.Request{
 		Method:     method,
 		URL:        &url.URL{Scheme: upstream.SchemeHTTP, Host: strings.TrimSuffix(to.String(), ":80")},
-		RequestURI: pathAndQuery,
-		Header:     http.Header{},
+		RequestURI: escapeURL(pathAndQuery),
+		ProtoMajor: 1,
+		ProtoMinor: 1,
+		Header:     http.Header{"User-Agent": {userAgent}},
 	}
-	if userAgent != "" {
-		page.Header.Set("User-Agent", userAgent)
+}
+
+// escapeURL escapes what a site may have left in a URL, but a request cannot have: spaces, bytes that are not printable
+// ASCII, and a "%" that starts no escape. net/url keeps those in a query, and refuses some of them in a path.
+func escapeURL(text string) string {
+	var out strings.Builder
+	for i := range len(text) {
+		c := text[i]
+		isValid := c > ' ' && c <= '~'
+		if c == '%' {
+			_, err := url.PathUnescape(text[i:min(i+len("%00"), len(text))])
+			isValid = err == nil
+		}
+		if isValid {
+			out.WriteByte(c)
+		} else {
+			fmt.Fprintf(&out, "%%%02X", c)
+		}
 	}
-	return page
+	return out.String()
 }
 
 func (p *prober) fetch(ctx context.Context, own ownRequest) (status int, sent bool, failure *proxyerr.Error) {
@@ -102,27 +121,32 @@ func (p *prober) fetch(ctx context.Context, own ownRequest) (status int, sent bo
 		}
 		return nil
 	}
-	sent, failure = p.inTurn(ctx, own.site, own.exit, send)
+	sent, failure = p.inTurn(ctx, own, send)
 	return status, sent, failure
 }
 
-// inTurn makes one attempt through exit, if the site's limits allow it.
+// inTurn makes one attempt through own's exit, if the site's limits allow it.
 func (p *prober) inTurn(
-	ctx context.Context, site *admission.Site, exit *balancer.Candidate, send upstream.SendFunc,
+	ctx context.Context, own ownRequest, send upstream.SendFunc,
 ) (sent bool, failure *proxyerr.Error) {
-	if !site.Allows(exit) {
+	if !p.allows(own) {
 		return false, nil
 	}
-	turn, granted := site.AwaitOwnTurn(ctx, exit.ExitID)
+	turn, granted := own.site.AwaitOwnTurn(ctx, own.exit.ExitID)
 	if !granted {
 		return false, nil
 	}
-	if !site.Allows(exit) { // that can change during the wait
+	if !p.allows(own) { // that can change during the wait
 		turn.Cancel()
 		return false, nil
 	}
 	defer turn.Release()
 	ctx, cancel := context.WithTimeout(ctx, 2*p.settings.limits().AttemptTimeout) // to connect, and to get an answer
 	defer cancel()
-	return true, p.Attempt(ctx, exit.Proxy, nil, send)
+	return true, p.Attempt(ctx, own.exit.Proxy, nil, send)
+}
+
+func (p *prober) allows(own ownRequest) bool {
+	isBanned := p.opts.Bans.For(own.route.Target.Host)
+	return own.site.Allows(own.exit) && !isBanned(own.exit.ExitID)
 }

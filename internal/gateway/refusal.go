@@ -48,12 +48,12 @@ func (h *plainHandler) afterRefusal(req *http.Request, body *requestBody, first 
 }
 
 // comparisonFetcher returns the function that requests the pages of ban comparisons for r. Their bytes count for r's
-// token, so they stop when its budget is spent.
+// token, so they stop when its budget is spent. Their URLs differ from r's, so robots.txt may disallow them.
 func (h *plainHandler) comparisonFetcher(r *request, req *http.Request) banwatch.FetchFunc {
 	grant := r.grant
 	fetch := h.prober.fetcher(r.site, r.siteRoute(req), grant)
 	return func(ctx context.Context, page *http.Request, exit *balancer.Candidate) (status int, ok bool) {
-		if h.admission.IsSpent(grant) {
+		if h.admission.IsSpent(grant) || !h.robotsAllowOwnPage(r, page, exit) {
 			return 0, false
 		}
 		return fetch(ctx, page, exit)

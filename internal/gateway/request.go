@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/robotsguard"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 	"github.com/egressfleet/egressfleet/internal/gateway/username"
@@ -48,6 +49,9 @@ type request struct {
 	site        *admission.Site
 	failOnPause bool
 	isOwn       bool // it is the gateway's fetch of a robots.txt, whose response no client sees
+
+	// robotsPass is set before the first attempt, if the site's rule obeys robots.txt.
+	robotsPass robotsguard.Pass
 
 	// signed is set once an attempt has had a signature of Web Bot Auth; see signing.go.
 	signed bool

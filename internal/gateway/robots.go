@@ -5,25 +5,36 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 	"github.com/egressfleet/egressfleet/internal/gateway/robotsguard"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
 // checkRobotsPage returns the refusal for an admitted request that the gateway can read, or nil.
-func (d *dispatcher) checkRobotsPage(r *request, req *http.Request) error {
+func (d *dispatcher) checkRobotsPage(r *request, req *http.Request) (err error) {
 	if !r.site.Rule.ObeysRobots {
 		return nil
 	}
-	return d.robots.CheckPage(req.Context(), d.robotsRequest(r), relay.PathAndQuery(req))
+	r.robotsPass, err = d.robots.CheckPage(req.Context(), d.robotsRequest(r), relay.PathAndQuery(req))
+	return err
 }
 
 // checkRobotsTunnel returns the refusal for an admitted tunnel that is relayed, or nil.
-func (d *dispatcher) checkRobotsTunnel(ctx context.Context, r *request) error {
+func (d *dispatcher) checkRobotsTunnel(ctx context.Context, r *request) (err error) {
 	if !r.site.Rule.ObeysRobots {
 		return nil
 	}
-	return d.robots.CheckTunnel(ctx, d.robotsRequest(r))
+	r.robotsPass, err = d.robots.CheckTunnel(ctx, d.robotsRequest(r))
+	return err
+}
+
+// robotsAllowOwnPage reports whether the gateway itself may request a page of r's origin through an exit.
+func (d *dispatcher) robotsAllowOwnPage(r *request, page *http.Request, exit *balancer.Candidate) bool {
+	if !r.site.Current().Rule.ObeysRobots {
+		return true
+	}
+	return d.robots.AllowsOwnPage(d.robotsRequest(r), relay.PathAndQuery(page), exit.ExitID)
 }
 
 // reviewRobots closes r if it is an open tunnel that would now be refused. It is called each second for every request,
@@ -36,7 +47,7 @@ func (d *dispatcher) reviewRobots(r *request) {
 	if !isRelayed || !r.site.Current().Rule.ObeysRobots {
 		return
 	}
-	if allowed := d.robots.ReviewTunnel(d.robotsRequest(r)); !allowed {
+	if allowed := d.robots.ReviewTunnel(d.robotsRequest(r), r.ticket.Exit().ExitID); !allowed {
 		r.ticket.Cancel()
 	}
 }
@@ -45,6 +56,7 @@ func (d *dispatcher) robotsRequest(r *request) robotsguard.Request {
 	return robotsguard.Request{
 		Origin:      r.origin(),
 		Requester:   robots.Requester(fmt.Sprintf("%q %v %t", r.grant.Name, r.name.Selector, r.failOnPause)),
+		Session:     r.name.Session,
 		Fetcher:     &robotsFetcher{dispatcher: d, waiting: r},
 		FailOnPause: r.failOnPause,
 		AddWait:     r.addWait,

@@ -8,18 +8,21 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/robots"
+	"github.com/egressfleet/egressfleet/internal/gateway/robotsguard"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
-// maxRobotsRedirects is what RFC 9309, section 2.3.1.2, asks for. After more, the site counts as having no file.
+// maxRobotsRedirects is what RFC 9309, section 2.3.1.2, asks for. One more counts as a refusal.
 const maxRobotsRedirects = 5
 
 const httpsPort = 443
@@ -41,39 +44,152 @@ type robotsFetcher struct {
 	waiting *request
 }
 
+// robotsRefusal is an answer that has no file, and does not say that there is none.
+type robotsRefusal struct {
+	status int
+	reason string
+	exitID string
+	signed bool
+}
+
+func (r *robotsRefusal) Error() string { return r.reason }
+
 // Fetch gets the robots.txt of the waiting request's origin through the exits of its client.
-func (f *robotsFetcher) Fetch(ctx context.Context, agent string) (*robots.File, error) {
-	r := f.waiting
-	origin := r.origin()
-	location := origin.URL()
-	location.Path = robots.Path
-	for range 1 + maxRobotsRedirects {
-		x, err := f.get(ctx, origin, location, agent)
-		if errors.Is(err, errLacksTLS) {
-			origin.TLS = false
-			location.Scheme = upstream.SchemeHTTP
-			x, err = f.get(ctx, origin, location, agent)
+func (f *robotsFetcher) Fetch(ctx context.Context, plan robotsguard.Plan) (*robots.File, error) {
+	var failure robots.Failure
+	for {
+		file, err := f.follow(ctx, plan)
+		refusal, isRefused := errors.AsType[*robotsRefusal](err)
+		if !isRefused {
+			if err != nil && failure.RefusedStatus != 0 { // the earlier exits have been refused all the same
+				return nil, &failure
+			}
+			return file, err
 		}
-		if refusal := admission.RefusalIn(err); refusal != nil && origin.Host != r.destination.Host {
-			return nil, refusal.WithHint("the robots.txt of " + r.destination.Host + " redirects to " + origin.Host)
+		failure.Reason = refusal.reason
+		failure.RefusedStatus = refusal.status
+		failure.RefusedExits = append(failure.RefusedExits, refusal.exitID)
+		plan.Refused = plan.Refused.With(refusal.exitID)
+
+		// The refusal of a signed request is not repeated through another exit; see signing.go.
+		isLast := refusal.signed || len(failure.RefusedExits) >= plan.MaxExits
+		if isLast || !f.hasWorkingExit(notIn(plan.Refused)) {
+			return nil, &failure
+		}
+	}
+}
+
+func notIn(exits robots.Exits) func(exitID string) bool {
+	return func(exitID string) bool { return !exits.Has(exitID) }
+}
+
+// CanUse implements robotsguard.Fetcher. A sticky id can use only its own exit.
+func (f *robotsFetcher) CanUse(exits robots.Exits) bool {
+	if f.waiting.name.Session != "" {
+		if exit, _ := f.clientSelection().Next(); exit != nil {
+			return exits.Has(exit.ExitID)
+		}
+	}
+	return f.hasWorkingExit(exits.Has)
+}
+
+func (f *robotsFetcher) hasWorkingExit(among func(exitID string) bool) bool {
+	selection := f.clientSelection()
+	selection.Only = among
+	working, _ := selection.Available()
+	return working
+}
+
+// clientSelection returns a selection among all exits of the waiting request, whatever robots.txt says.
+func (f *robotsFetcher) clientSelection() *balancer.Selection {
+	r := f.waiting
+	return f.selection(&request{identity: r.identity, destination: r.destination, site: r.site}, "")
+}
+
+// robotsHop is one request in the redirects that lead to a file.
+type robotsHop struct {
+	origin   robots.Origin
+	location *url.URL
+	session  string
+	prefer   func(exitID string) bool
+}
+
+// follow requests the file and follows its redirects, through one exit if it can. Its error may be a *robotsRefusal.
+func (f *robotsFetcher) follow(ctx context.Context, plan robotsguard.Plan) (*robots.File, error) {
+	origin := f.waiting.origin()
+	hop := robotsHop{origin: origin, location: origin.URL(), session: plan.Session, prefer: notIn(plan.Refused)}
+	hop.location.Path = robots.Path
+	refusal := new(robotsRefusal)
+	for redirects := 0; ; redirects++ {
+		x, err := f.get(ctx, hop, plan)
+		if errors.Is(err, errLacksTLS) {
+			hop.origin.TLS = false
+			hop.location.Scheme = upstream.SchemeHTTP
+			x, err = f.get(ctx, hop, plan)
+		}
+		if err != nil && redirects > 0 {
+			return nil, f.failureAfterRedirect(hop.origin, err)
 		}
 		if err != nil {
 			return nil, err
 		}
-		if x.redirect == "" {
+		if x.file != nil {
 			return x.file, nil
 		}
-		location, err = location.Parse(x.redirect)
-		if err != nil {
-			break
+
+		exitID := x.own.servedBy.ExitID
+		if hop.origin.Host == origin.Host { // the rule of another host may allow none of this site's exits
+			refusal.exitID = exitID
+		}
+		refusal.status = x.status
+		refusal.signed = refusal.signed || x.own.signed
+		refusal.reason = fmt.Sprintf("the site answered %d", x.status)
+		if x.redirect == "" {
+			return nil, refusal
+		}
+		if redirects == maxRobotsRedirects {
+			refusal.reason += fmt.Sprintf(" after %d redirects", redirects)
+			return nil, refusal
 		}
 		var valid bool
-		origin, valid = robots.OriginOf(location)
+		hop, valid = hop.redirectedTo(x.redirect, exitID)
 		if !valid {
-			break
+			refusal.reason += " with a Location that is no HTTP URL"
+			return nil, refusal
 		}
 	}
-	return new(robots.File), nil
+}
+
+// redirectedTo returns the hop that follows h, which has gone through an exit.
+func (h robotsHop) redirectedTo(reference, exitID string) (next robotsHop, valid bool) {
+	location, err := h.location.Parse(escapeURL(reference))
+	if err != nil {
+		return next, false
+	}
+	next = robotsHop{location: location, prefer: func(id string) bool { return id == exitID }}
+	next.origin, valid = robots.OriginOf(location)
+	return next, valid
+}
+
+// failureAfterRedirect returns the error of a request to which the site has redirected, as a *robots.Failure.
+//
+// The gateway's own errors are otherwise not cached. But this one comes after a request that the site has answered,
+// and each of the client's requests would cause another.
+func (f *robotsFetcher) failureAfterRedirect(to robots.Origin, err error) *robots.Failure {
+	if failure, ok := errors.AsType[*robots.Failure](err); ok {
+		return failure
+	}
+	cause := proxyerr.From(err)
+	if host := f.waiting.destination.Host; to.Host != host {
+		cause = cause.WithHint("the robots.txt of " + host + " redirects to " + to.Host)
+	}
+	// Other tokens see the reason, so it does not quote the cause.
+	failure := &robots.Failure{Reason: "the gateway could not follow its redirect", PerRequester: true, Cause: cause}
+	if cause.Rule == v1.RuleSites || cause.Rule == v1.RuleExits {
+		failure.Reason = "it redirects to a site that the client's token or user name does not allow"
+		failure.Forbidden = true
+	}
+	return failure
 }
 
 // errLacksTLS means that a tunnel's port, which is neither 80 nor 443, has turned out to carry plain HTTP.
@@ -108,12 +224,12 @@ func (f *robotsFetcher) AwaitExit(ctx context.Context) error {
 	return own.ticket.AwaitExit(ctx, f.selection(own, ""))
 }
 
-// get requests one URL, with failover. No status leads to another exit or counts towards a ban.
-func (f *robotsFetcher) get(
-	ctx context.Context, origin robots.Origin, location *url.URL, agent string,
-) (*robotsExchange, error) {
+// get requests one URL, with failover. No status counts towards a ban.
+func (f *robotsFetcher) get(ctx context.Context, hop robotsHop, plan robotsguard.Plan) (*robotsExchange, error) {
 	r := f.waiting
+	origin := hop.origin
 	ctx, own := f.beginOwn(ctx, origin)
+	own.name.Session = hop.session
 	defer own.ticket.Release()
 	defer f.recorder.flushBytes(own)
 	if f.opts.checkTarget(origin.Target) != nil {
@@ -123,18 +239,15 @@ func (f *robotsFetcher) get(
 		return nil, &robots.Failure{Reason: "it redirects to a site that the rule for " + match + " denies", Forbidden: true}
 	}
 
-	userAgent := proxyerr.ProxyName
-	if agent != "" {
-		userAgent = agent + " (" + proxyerr.ProxyName + ")"
-	}
-	page := ownPage(http.MethodGet, origin.Target, location.RequestURI(), userAgent)
+	page := ownPage(http.MethodGet, origin.Target, hop.location.RequestURI(), plan.UserAgent)
 	page.URL = origin.URL()
-	page.ProtoMajor = 1
+	page.Header.Set("Accept", "*/*") // some firewalls refuse a request without it
 	page.Header.Set("Accept-Encoding", "gzip")
-	x := &robotsExchange{dispatcher: f.dispatcher, own: own, page: withRequest(ctx, page, own), agent: agent}
+	x := &robotsExchange{dispatcher: f.dispatcher, own: own, page: withRequest(ctx, page, own), agent: plan.Agent}
 	x.mayLackTLS = r.protocol.isTunnel() && origin == r.origin() && origin.Port != httpsPort
 
-	selection := f.selection(own, userAgent)
+	selection := f.selection(own, plan.UserAgent)
+	selection.Prefer = hop.prefer
 	err := f.failover(ctx, own, selection, x.send)
 	for errors.Is(err, errResend) {
 		if x.resend.Chain != nil {
@@ -147,7 +260,7 @@ func (f *robotsFetcher) get(
 		return x, x.err
 	}
 	if failure := proxyerr.From(err); failure.Fault == proxyerr.FaultTarget && !failure.IsRefusal() {
-		return nil, &robots.Failure{Reason: failure.Details, Unanswered: true}
+		return nil, &robots.Failure{Reason: failure.Details, PerRequester: true}
 	}
 	return nil, err
 }
@@ -164,7 +277,8 @@ type robotsExchange struct {
 	resend   *upstream.ResendError // the latest
 	demanded upstream.Version
 
-	// One of these is set once the site has answered.
+	// These describe the site's answer. If only status is set, it is a refusal.
+	status   int
 	file     *robots.File
 	redirect string
 	err      error
@@ -197,14 +311,17 @@ func (x *robotsExchange) send(ctx context.Context, u *upstream.Proxy, l basicaut
 	x.own.site.Observe(x.own.pausableExit(), sent, resp)
 	x.own.ticket.Answered()
 
-	switch status := resp.StatusCode; {
+	status := resp.StatusCode
+	x.status = status
+	saysNoFile := status == http.StatusNotFound || status == http.StatusGone
+	switch {
 	case status == http.StatusTooManyRequests, status >= http.StatusInternalServerError, status < http.StatusOK:
 		x.err = &robots.Failure{Reason: fmt.Sprintf("the site answered %d", status)}
 	case status < http.StatusMultipleChoices:
 		return x.read(ctx, resp)
-	case status < http.StatusBadRequest && resp.Header.Get("Location") != "":
+	case status < http.StatusBadRequest:
 		x.redirect = resp.Header.Get("Location")
-	default:
+	case saysNoFile && !x.own.site.Rule.IsBan(status):
 		x.file = new(robots.File)
 	}
 	return nil
@@ -227,7 +344,8 @@ func (x *robotsExchange) explain(err error) error {
 
 func (x *robotsExchange) read(ctx context.Context, resp *http.Response) error {
 	count := byteCounter(func(n int) { x.recorder.countBytes(x.own, 0, int64(n)) })
-	file, err := x.robotsReader.Read(ctx, io.TeeReader(resp.Body, count), resp.Header.Get("Content-Encoding"), x.agent)
+	encoding := strings.Join(resp.Header.Values("Content-Encoding"), ",")
+	file, err := x.robotsReader.Read(ctx, io.TeeReader(resp.Body, count), encoding, x.agent)
 	switch {
 	case err == nil:
 		x.file = file
@@ -236,7 +354,7 @@ func (x *robotsExchange) read(ctx context.Context, resp *http.Response) error {
 	case errors.Is(err, robots.ErrEncoding):
 		x.err = &robots.Failure{Reason: err.Error()}
 	case errors.Is(context.Cause(ctx), context.DeadlineExceeded):
-		x.err = &robots.Failure{Reason: "the file did not arrive in time", Unanswered: true}
+		x.err = &robots.Failure{Reason: "the file did not arrive in time", PerRequester: true}
 	default:
 		return errRobotsCut
 	}

@@ -34,14 +34,16 @@ type robotsLab struct {
 	*tlsLab
 	// file serves every path that ends with "robots.txt".
 	file atomic.Pointer[http.HandlerFunc]
+	// refuses, if set, gives 403 to a request.
+	refuses atomic.Pointer[func(visit) bool]
 
 	visitsMu sync.Mutex
 	visits   []visit
 }
 
 type visit struct {
-	url, exit, userAgent string
-	at                   time.Time
+	url, exit, userAgent, proto string
+	at                          time.Time
 }
 
 func simulateRobots(t *testing.T, test func(*testing.T, *robotsLab)) {
@@ -86,9 +88,14 @@ func (w *connWriter) Write(p []byte) (int, error) {
 }
 
 func (l *robotsLab) serve(w http.ResponseWriter, req *http.Request, url, exit string) {
+	v := visit{url: url, exit: exit, userAgent: req.UserAgent(), proto: req.Proto, at: time.Now()}
 	l.visitsMu.Lock()
-	l.visits = append(l.visits, visit{url: url, exit: exit, userAgent: req.UserAgent(), at: time.Now()})
+	l.visits = append(l.visits, v)
 	l.visitsMu.Unlock()
+	if refuses := l.refuses.Load(); refuses != nil && (*refuses)(v) {
+		w.WriteHeader(http.StatusForbidden)
+		return
+	}
 	if strings.HasSuffix(req.URL.Path, "robots.txt") {
 		(*l.file.Load())(w, req)
 		return
@@ -97,6 +104,8 @@ func (l *robotsLab) serve(w http.ResponseWriter, req *http.Request, url, exit st
 }
 
 func (l *robotsLab) serveFile(handler http.HandlerFunc) { l.file.Store(&handler) }
+
+func (l *robotsLab) refuse(which func(visit) bool) { l.refuses.Store(&which) }
 
 func (l *robotsLab) serveRules(text string) {
 	l.serveFile(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, text) })
@@ -243,15 +252,18 @@ func TestRobots_FetchesOnceThoughTheFirstClientLeaves(t *testing.T) {
 	})
 }
 
-func TestRobots_AllowsEverythingAfterA4xxWithoutTryingAnotherExit(t *testing.T) {
+func TestRobots_AllowsEverythingForADayIfThereIsNoFile(t *testing.T) {
 	t.Parallel()
-	for _, status := range []int{401, 403, 404} {
+	for _, status := range []int{404, 410} {
 		simulateRobots(t, func(t *testing.T, l *robotsLab) {
 			l.useSites(`[{match: "*", robots: obey, banStatus: [403], retryBanned: true}]`)
 			l.serveStatus(status)
 			exits := l.exits("a", "b")
 			l.start(exits...)
 			assert.Equal(t, 200, l.get("/private", "").status)
+			advance(2 * time.Hour)
+			assert.Equal(t, 200, l.get("/private", "").status)
+			assert.Equal(t, []string{"a", "b"}, exitsOf(l.visitsTo("/private")))
 			assert.Empty(t, l.banned(exits))
 			assert.Len(t, l.fetches(), 1)
 		})
@@ -368,6 +380,7 @@ func TestRobots_FollowsFiveRedirects(t *testing.T) {
 			l.start(l.exits("a")...)
 			assert.Equal(t, want, l.get("/private", "").status)
 			assert.Len(t, l.fetches(), 6)
+			assert.Equal(t, redirects > 5, l.robotsFile().RulesUnknown)
 		})
 	}
 }
@@ -421,7 +434,9 @@ func TestRobots_DoesNotFollowAForbiddenRedirect(t *testing.T) {
 			l.useTokens("one: scopes: [gateway], sites: [shop.invalid]")
 			l.redirectTo(location)
 			l.start(l.exits("a")...)
-			l.request(protocolHTTP, site, "any:secret-one").assertRefused(t, 403, want)
+			for range 5 {
+				l.request(protocolHTTP, site, "any:secret-one").assertRefused(t, 403, want)
+			}
 			assert.Len(t, l.visitsTo(""), 1)
 		})
 	}
@@ -450,7 +465,7 @@ func TestRobots_BoundsTheBody(t *testing.T) {
 			w.Header().Set("Content-Length", "1000")
 			_, _ = io.WriteString(w, "User-agent: *\n")
 		}, 503, "was cut off"},
-		"unknown encoding": {func(w http.ResponseWriter, _ *http.Request) {
+		"unsupported encoding": {func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Encoding", "br")
 		}, 503, "Content-Encoding"},
 	} {

@@ -1,10 +1,12 @@
 package gateway
 
 import (
+	"cmp"
 	"sync/atomic"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/robotsguard"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 	"github.com/egressfleet/egressfleet/internal/http1/h1server"
@@ -54,9 +56,20 @@ func (s Settings) robotsSettings() robotsguard.Settings {
 	return robotsguard.Settings{
 		InUse:          inUse,
 		Agent:          s.Agent,
+		UserAgent:      s.ownUserAgent(""),
 		MaxConnections: s.Limits.MaxConnections,
 		MaxWait:        s.Limits.SiteWait,
 	}
+}
+
+// ownUserAgent returns the User-Agent for a request of the gateway itself. ofClient is that of the client's request
+// which has caused it, if the gateway has seen one.
+func (s Settings) ownUserAgent(ofClient string) string {
+	byDefault := proxyerr.ProxyName
+	if s.Agent != "" {
+		byDefault = s.Agent + " (" + proxyerr.ProxyName + ")"
+	}
+	return cmp.Or(s.UserAgent, ofClient, byDefault)
 }
 
 func (l Limits) balancerLimits() balancer.Limits {

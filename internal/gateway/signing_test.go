@@ -333,6 +333,19 @@ func TestSigning_SignsTheFetchOfRobotsForEveryToken(t *testing.T) {
 	})
 }
 
+func TestSigning_ARefusalOfRobotsIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	simulateSigning(t, func(t *testing.T, l *signingLab) {
+		l.useSites(`[{match: "*", sign: true, robots: obey}]`)
+		l.respond = func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }
+		exits := l.exits("a", "b")
+		l.start(exits...)
+		l.crawler(intercepted).get("/page")
+		assert.NotEmpty(t, exits[0].received())
+		assert.Empty(t, exits[1].received())
+	})
+}
+
 func TestSigning_ARateLimitOnRobotsPausesEveryExit(t *testing.T) {
 	t.Parallel()
 	simulateSigning(t, func(t *testing.T, l *signingLab) {

@@ -47,6 +47,8 @@ func SiteRules(s v1.SiteTraffic) (terms []string) {
 	switch {
 	case slices.ContainsFunc(s.Robots, func(f v1.RobotsFile) bool { return f.DisallowsAll && f.Error == "" }):
 		terms = append(terms, "robots.txt disallows all")
+	case slices.ContainsFunc(s.Robots, func(f v1.RobotsFile) bool { return f.RefusedStatus != 0 }):
+		terms = append(terms, "robots.txt refused")
 	case slices.ContainsFunc(s.Robots, func(f v1.RobotsFile) bool { return f.Error != "" }):
 		terms = append(terms, "robots.txt unreachable")
 	}
@@ -66,6 +68,12 @@ func SiteRules(s v1.SiteTraffic) (terms []string) {
 func RobotsState(f v1.RobotsFile) string {
 	state := "obeyed"
 	switch {
+	case f.RulesUnknown:
+		return "refused, so no path is checked, and only the exits that were refused are used"
+	case f.RefusedStatus != 0 && f.DisallowsAll:
+		return "refused, and the earlier copy disallows every page"
+	case f.RefusedStatus != 0:
+		state = "refused, so an earlier copy is obeyed"
 	case f.Error != "" && f.DisallowsAll:
 		return "cannot be fetched, so every page is refused"
 	case f.DisallowsAll:

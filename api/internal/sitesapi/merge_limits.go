@@ -116,6 +116,7 @@ func mergeRobotsFiles(files []v1.RobotsFile) (merged []v1.RobotsFile) {
 func strictestFirst(a, b v1.RobotsFile) int {
 	return cmp.Or(
 		trueFirst(a.DisallowsAll, b.DisallowsAll),
+		trueFirst(a.RulesUnknown, b.RulesUnknown), // another gateway's copy must not hide that one checks no path
 		cmp.Compare(b.DelaySeconds, a.DelaySeconds),
 		trueFirst(a.Error != "", b.Error != ""),
 		strings.Compare(a.Origin, b.Origin),

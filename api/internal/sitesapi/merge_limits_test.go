@@ -47,6 +47,13 @@ func TestMergeBudgets_StartingGatewayHidesNothing(t *testing.T) {
 	}
 }
 
+func TestMergeRobotsFiles_ShowsTheGatewayThatChecksNoPath(t *testing.T) {
+	t.Parallel()
+	obeyed := v1.RobotsFile{Origin: "https://a", DelaySeconds: 2}
+	refused := v1.RobotsFile{Origin: "https://a", Error: "403", RefusedStatus: 403, RulesUnknown: true}
+	require.Equal(t, []v1.RobotsFile{refused}, mergeRobotsFiles([]v1.RobotsFile{obeyed, refused}))
+}
+
 func TestMergeSite_AddsRefusalsButNotSharedLimits(t *testing.T) {
 	t.Parallel()
 	part := func(lastMinute int, files ...v1.RobotsFile) v1.SiteTraffic {

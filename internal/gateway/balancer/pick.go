@@ -38,11 +38,11 @@ func (b *Balancer) pick(t *table, sel *Selection) (*Candidate, error) {
 	// A retry through another exit leaves the pin alone. A pinned exit that rests is waited for, because
 	// moving the id would only take its load elsewhere.
 	if sel.Session != "" && sel.RefusedBy == nil {
-		if m := b.pickPinned(sel, allowed); m != nil {
+		if m := b.pickPinned(sel, allowed); m != nil && sel.permits(m) {
 			return m, sel.checkRested(m)
 		}
 	}
-	return b.pickRested(sel, allowed)
+	return b.pickRested(sel, func(m *Candidate) bool { return sel.permits(m) && allowed(m) })
 }
 
 // pickRested returns an allowed upstream that is not resting for sel's site.
@@ -97,6 +97,11 @@ func (b *Balancer) pickUntried(sel *Selection, allowed func(*Candidate) bool) *C
 	working := func(m *Candidate) bool { return untried(m) && b.works(sel, m) }
 	if len(sel.tried) >= maxAttempts-1 {
 		if m := b.pickSafest(sel, working); m != nil {
+			return m
+		}
+	}
+	if sel.Prefer != nil {
+		if m := b.choose(sel, func(m *Candidate) bool { return sel.Prefer(m.ExitID) && working(m) }); m != nil {
 			return m
 		}
 	}

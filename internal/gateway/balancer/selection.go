@@ -40,6 +40,11 @@ type Query struct {
 	// Rest returns how long an exit must not be used for the site. Next requires it.
 	Rest func(exitID string) time.Duration
 
+	// Only, if set, reports whether an exit may be used. A sticky id whose exit may not be used keeps its pin.
+	Only func(exitID string) bool
+	// Prefer, if set, reports whether an exit is to be tried before the others.
+	Prefer func(exitID string) bool
+
 	// RefusedBy, if set, got a ban's status for the request, which now needs another exit.
 	RefusedBy *Candidate
 	// Suspected is required with RefusedBy. It reports whether the site may have banned an exit.
@@ -90,7 +95,7 @@ func (sel *Selection) Available() (working bool, err error) {
 	}
 	err = errAllBanned
 	for _, m := range g.candidates {
-		if banned(m.ExitID) || sel.excludes(m) {
+		if banned(m.ExitID) || sel.excludes(m) || !sel.permits(m) {
 			continue
 		}
 		if !m.IsEjected() {
@@ -130,6 +135,8 @@ func (sel *Selection) IsBanned(m *Candidate) bool {
 func (sel *Selection) excludes(m *Candidate) bool {
 	return sel.RefusedBy != nil && m.ExitID == sel.RefusedBy.ExitID
 }
+
+func (sel *Selection) permits(m *Candidate) bool { return sel.Only == nil || sel.Only(m.ExitID) }
 
 // MayRetry reports whether the request has an attempt left.
 func (sel *Selection) MayRetry() bool { return sel.counted < maxAttempts && len(sel.tried) < maxTries }

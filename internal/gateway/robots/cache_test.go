@@ -86,7 +86,7 @@ func TestCache_KeepsTheDelayOfEachOriginWhileItIsInUse(t *testing.T) {
 func TestCache_TriesTheNextRequesterOnlyIfTheSiteHasNotAnswered(t *testing.T) {
 	errNoExit := errors.New("no exit")
 	for first, secondFetches := range map[error]bool{
-		errNoExit: true, &Failure{Unanswered: true}: true, &Failure{Reason: "500"}: false,
+		errNoExit: true, &Failure{PerRequester: true}: true, &Failure{Reason: "500"}: false,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := NewCache()
@@ -103,6 +103,22 @@ func TestCache_TriesTheNextRequesterOnlyIfTheSiteHasNotAnswered(t *testing.T) {
 			assert.Equal(t, secondFetches, mustLoad(t, c, origin, serves("")).File != nil)
 		})
 	}
+}
+
+func TestCache_KeepsTheRefusedExitsThroughAnotherFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCache()
+		origin := secure("shop.example")
+		mustLoad(t, c, origin, fails(&Failure{RefusedStatus: 403, RefusedExits: []string{"a"}}))
+		<-time.After(firstRefusalInterval)
+		assert.False(t, mustLoad(t, c, origin, fails(&Failure{Reason: "500"})).RulesUnknown())
+		<-time.After(RetryInterval)
+		status := mustLoad(t, c, origin, fails(&Failure{RefusedStatus: 403, RefusedExits: []string{"b"}}))
+		assert.True(t, status.RulesUnknown())
+		assert.True(t, status.Refused.Has("a"))
+		assert.True(t, status.Refused.Has("b"))
+		assert.False(t, status.Refused.Has("c"))
+	})
 }
 
 func TestCache_EndsAFetchThatNobodyWaitsFor(t *testing.T) {

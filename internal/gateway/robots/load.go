@@ -11,6 +11,9 @@ type Requester string
 // FetchFunc gets an origin's file for an agent. If the site is at fault, its error is a *Failure.
 type FetchFunc func(ctx context.Context, agent string) (*File, error)
 
+// ErrNotNeeded lets the FetchFunc of Cache.Ask say that an earlier fetch has done its work.
+var ErrNotNeeded = errors.New("the fetch is no longer needed")
+
 type loadKey struct {
 	origin Origin
 	agent  string
@@ -29,8 +32,15 @@ type load struct {
 	cancel  context.CancelFunc
 }
 
-type fetch struct {
+// fetchKey is the same for the requests that can share a fetch.
+type fetchKey struct {
 	who     Requester
+	isAsk   bool   // see Cache.Ask
+	session string // of an ask
+}
+
+type fetch struct {
+	fetchKey
 	run     FetchFunc
 	waiters int
 
@@ -42,13 +52,27 @@ type fetch struct {
 // Load returns a Status that is not due, and fetches the file if that is needed. Its error is that of ctx, or one of
 // run other than a *Failure. Such an error is not cached.
 func (c *Cache) Load(ctx context.Context, origin Origin, who Requester, run FetchFunc) (Status, error) {
+	return c.await(ctx, origin, fetchKey{who: who}, run)
+}
+
+// Ask is Load for a request that can use none of the exits in Status.Refused. It also fetches a file that is not due,
+// for as long as its rules are unknown. session is the request's sticky id, which has an exit of its own.
+func (c *Cache) Ask(ctx context.Context, origin Origin, who Requester, session string, run FetchFunc) (Status, error) {
+	return c.await(ctx, origin, fetchKey{who: who, isAsk: true, session: session}, run)
+}
+
+func (k fetchKey) isNeeded(status Status) bool {
+	return status.Due || (k.isAsk && status.RulesUnknown())
+}
+
+func (c *Cache) await(ctx context.Context, origin Origin, wanted fetchKey, run FetchFunc) (Status, error) {
 	c.mu.Lock()
-	if status := c.status(origin, who); !status.Due {
+	if status := c.status(origin, wanted.who); !wanted.isNeeded(status) {
 		c.mu.Unlock()
 		return status, nil
 	}
 	key := loadKey{origin, c.agent}
-	l, f := c.join(key, who, run) //nolint:contextcheck // the load outlives the request that starts it
+	l, f := c.join(key, wanted, run) //nolint:contextcheck // the load outlives the request that starts it
 	c.mu.Unlock()
 
 	defer c.leave(key, l, f)
@@ -61,7 +85,7 @@ func (c *Cache) Load(ctx context.Context, origin Origin, who Requester, run Fetc
 }
 
 // join needs the lock.
-func (c *Cache) join(key loadKey, who Requester, run FetchFunc) (*load, *fetch) {
+func (c *Cache) join(key loadKey, wanted fetchKey, run FetchFunc) (*load, *fetch) {
 	l := c.loads[key]
 	if l == nil {
 		ctx, cancel := context.WithCancel(context.Background())
@@ -71,12 +95,12 @@ func (c *Cache) join(key loadKey, who Requester, run FetchFunc) (*load, *fetch) 
 	}
 	l.waiters++
 	for _, f := range l.queue {
-		if f.who == who {
+		if f.fetchKey == wanted {
 			f.waiters++
 			return l, f
 		}
 	}
-	f := &fetch{who: who, run: run, waiters: 1, done: make(chan struct{})}
+	f := &fetch{fetchKey: wanted, run: run, waiters: 1, done: make(chan struct{})}
 	l.queue = append(l.queue, f)
 	return l, f
 }
@@ -107,13 +131,14 @@ func (c *Cache) work(ctx context.Context, key loadKey, l *load) {
 	for len(l.queue) > 0 {
 		f := l.queue[0]
 		f.status = c.status(key.origin, f.who)
-		if f.status.Due && f.waiters > 0 {
+		if f.isNeeded(f.status) && f.waiters > 0 {
 			c.mu.Unlock()
 			file, err := f.run(ctx, key.agent)
 			c.mu.Lock()
 
 			failure, isSitesFault := errors.AsType[*Failure](err)
 			switch {
+			case errors.Is(err, ErrNotNeeded):
 			case err == nil:
 				f.status = c.store(key, f.who, file, nil)
 			case isSitesFault && ctx.Err() == nil:

@@ -47,8 +47,16 @@ func (e *entry) describe() v1.RobotsFile {
 		described.DelaySeconds = e.file.delaySeconds
 		described.DisallowsAll = e.file.totalRefusal != ""
 	}
+	if e.file == nil && e.failure.isRefusal() {
+		described.RulesUnknown = true
+		described.DisallowsAll = false
+	}
 	if e.failure != nil {
 		described.Error = e.failure.Reason
+		if e.failure.isRefusal() {
+			described.RefusedStatus = e.failure.RefusedStatus
+			described.Error += "; if the site wants a contact URL in User-Agent, set gateway.identity.userAgent"
+		}
 		if e.failure.Forbidden {
 			described.Error += "; allow that target, or give the site robots: ignore if its owner permits that"
 		}
@@ -59,6 +67,8 @@ func (e *entry) describe() v1.RobotsFile {
 func severity(f v1.RobotsFile) int {
 	switch {
 	case f.DisallowsAll:
+		return 4
+	case f.RulesUnknown:
 		return 3
 	case f.DelaySeconds > 0:
 		return 2

@@ -1,5 +1,12 @@
 // Package robotsguard refuses the requests and tunnels that a site's robots.txt disallows. It decides when a file is
 // fetched and who waits for it. Package robots parses and keeps the files, and the caller's Fetcher gets them.
+//
+// # A site that refuses its file
+//
+// A 403 for robots.txt can mean that there is no file, as it does at an object store. It can also mean that the site
+// blocks one exit, and then the other exits would be served the pages that the file disallows. So a refusal counts only
+// for the exit that got it. Until some exit is given the file, the site's requests go only through exits that were
+// refused (Pass). If a request can use none of those, the file is first fetched through an exit that it can use.
 package robotsguard
 
 import (
@@ -23,6 +30,9 @@ const (
 	maxCacheBytes           = 32 << 20
 )
 
+// exitsPerFetch is how many exits are asked for a file of which there is no copy, before the crawl goes on without it.
+const exitsPerFetch = 3
+
 const advice = "set robots: ignore for the site in gateway.sites if its owner permits that"
 
 // Fetcher gets a robots.txt through the exits of one client. Its methods may be called from another goroutine, and
@@ -30,14 +40,35 @@ const advice = "set robots: ignore for the site in gateway.sites if its owner pe
 type Fetcher interface {
 	// AwaitExit returns once there is an exit for Fetch.
 	AwaitExit(ctx context.Context) error
-	// Fetch is a robots.FetchFunc.
-	Fetch(ctx context.Context, agent string) (*robots.File, error)
+	// Fetch gets the file. Its results are those of a robots.FetchFunc.
+	Fetch(ctx context.Context, plan Plan) (*robots.File, error)
+	// CanUse reports whether the client's request can go through one of some exits.
+	CanUse(exits robots.Exits) bool
+}
+
+// Plan says how to fetch a file.
+type Plan struct {
+	Agent     string // Settings.Agent
+	UserAgent string // Settings.UserAgent
+	// Refused has the exits that have been refused the file. Others are preferred.
+	Refused robots.Exits
+	// MaxExits is how many exits may be refused before the fetch ends.
+	MaxExits int
+	// Session, if set, is the sticky id whose exit is to be used.
+	Session string
+}
+
+// Pass lets a request go to its site.
+type Pass struct {
+	// Only is nil unless the site's rules are unknown. It then reports whether the request may use an exit.
+	Only func(exitID string) bool
 }
 
 // Request is an admitted request or tunnel, for a site whose rule obeys robots.txt.
 type Request struct {
 	Origin    robots.Origin
 	Requester robots.Requester
+	Session   string // the sticky id, if any
 	Fetcher   Fetcher
 	// FailOnPause is set if the client would rather be refused than wait for a failed fetch to be repeated.
 	FailOnPause bool
@@ -49,6 +80,7 @@ type Request struct {
 type Settings struct {
 	InUse          bool          // some rule obeys robots.txt
 	Agent          string        // the product token that selects a group; empty for *
+	UserAgent      string        // of the fetches
 	MaxConnections int           // the gateway's limit, which decides the size of the cache
 	MaxWait        time.Duration // for a failed fetch to be repeated
 }
@@ -71,7 +103,9 @@ func New(cache *robots.Cache, s Settings) *Guard {
 
 // Configure applies new settings. Calls must not overlap.
 func (g *Guard) Configure(s Settings) {
-	g.settings.Store(&s)
+	if old := g.settings.Swap(&s); old != nil && old.UserAgent != s.UserAgent {
+		g.cache.RetryRefused()
+	}
 	connections := min(s.MaxConnections, maxCacheBytes/cacheBytesPerConnection)
 	g.cache.Configure(s.Agent, connections*cacheBytesPerConnection)
 	if !s.InUse {
@@ -82,31 +116,47 @@ func (g *Guard) Configure(s Settings) {
 // InUse reports whether some rule obeys robots.txt.
 func (g *Guard) InUse() bool { return g.settings.Load().InUse }
 
-// CheckPage returns the refusal for a request that the gateway can read, or nil.
-func (g *Guard) CheckPage(ctx context.Context, r Request, pathAndQuery string) error {
+// CheckPage decides on a request that the gateway can read. Its error is the refusal for the client.
+func (g *Guard) CheckPage(ctx context.Context, r Request, pathAndQuery string) (Pass, error) {
 	if robots.IsFile(pathAndQuery) {
-		return nil
+		return Pass{}, nil
 	}
-	file, err := g.awaitFile(ctx, r)
+	status, err := g.awaitFile(ctx, r)
 	if err != nil {
-		return err
+		return Pass{}, err
 	}
-	if line := file.Refusal(pathAndQuery); line != "" {
-		return g.disallowed(r, "this URL", line)
+	if status.RulesUnknown() {
+		return Pass{Only: status.Refused.Has}, nil
 	}
-	return nil
+	if line := status.File.Refusal(pathAndQuery); line != "" {
+		return Pass{}, g.disallowed(r, "this URL", line)
+	}
+	return Pass{}, nil
 }
 
-// CheckTunnel returns the refusal for an admitted tunnel that is relayed, or nil.
-func (g *Guard) CheckTunnel(ctx context.Context, r Request) error {
-	file, err := g.awaitFile(ctx, r)
+// CheckTunnel is CheckPage for an admitted tunnel that is relayed.
+func (g *Guard) CheckTunnel(ctx context.Context, r Request) (Pass, error) {
+	status, err := g.awaitFile(ctx, r)
 	if err != nil {
-		return err
+		return Pass{}, err
 	}
-	if line := file.TotalRefusal(); line != "" {
-		return g.disallowed(r, "every page", line)
+	if status.RulesUnknown() {
+		return Pass{Only: status.Refused.Has}, nil
 	}
-	return nil
+	if line := status.File.TotalRefusal(); line != "" {
+		return Pass{}, g.disallowed(r, "every page", line)
+	}
+	return Pass{}, nil
+}
+
+// AllowsOwnPage reports whether the gateway itself may request a page of r's origin through an exit. It fetches
+// nothing, and allows nothing at an origin of which it knows nothing.
+func (g *Guard) AllowsOwnPage(r Request, pathAndQuery, exitID string) bool {
+	status := g.cache.Lookup(r.Origin, r.Requester)
+	if status.RulesUnknown() {
+		return status.Refused.Has(exitID)
+	}
+	return status.File != nil && status.File.Refusal(pathAndQuery) == ""
 }
 
 func (g *Guard) disallowed(r Request, what, line string) error {
@@ -115,33 +165,47 @@ func (g *Guard) disallowed(r Request, what, line string) error {
 		r.Origin, robots.Path, what, agent, line, advice))
 }
 
-// awaitFile returns the file that applies to r, or the error for r's client.
-//
-// After a failure, a request waits for the next try rather than failing at once. Many crawlers ignore Retry-After, and
-// would otherwise use up the retries of their whole queue in the seconds that follow one 500.
-func (g *Guard) awaitFile(ctx context.Context, r Request) (*robots.File, error) {
+// awaitFile returns a Status that has a File or unknown rules, or else the error for r's client.
+func (g *Guard) awaitFile(ctx context.Context, r Request) (robots.Status, error) {
 	status := g.cache.Lookup(r.Origin, r.Requester)
 	if status.File != nil && !status.Due {
-		return status.File, nil
+		return status, nil
 	}
 	defer r.AddWait(time.Now())
+	var err error
+	if status.Due || !status.RulesUnknown() {
+		status, err = g.loadWhenDue(ctx, r, status)
+		if err != nil {
+			return status, err
+		}
+	}
+	if status.RulesUnknown() && !r.Fetcher.CanUse(status.Refused) {
+		status, err = g.ask(ctx, r)
+		if err != nil {
+			return status, err
+		}
+	}
+	if status.File == nil && !status.RulesUnknown() {
+		return status, unreachable(r, status)
+	}
+	return status, nil
+}
+
+// loadWhenDue is load, but first waits out a failure.
+//
+// A request waits for the next try rather than failing at once. Many crawlers ignore Retry-After, and would otherwise
+// use up the retries of their whole queue in the seconds that follow one 500.
+func (g *Guard) loadWhenDue(ctx context.Context, r Request, status robots.Status) (robots.Status, error) {
 	if !status.Due {
 		wait := time.Until(status.NextFetch)
 		if status.Failure.Forbidden || r.FailOnPause || wait > g.settings.Load().MaxWait {
-			return nil, unreachable(r, status)
+			return status, unreachable(r, status)
 		}
 		if err := sleep.For(ctx, wait); err != nil {
-			return nil, err
+			return status, err
 		}
 	}
-	status, err := g.load(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	if status.File == nil {
-		return nil, unreachable(r, status)
-	}
-	return status.File, nil
+	return g.load(ctx, r)
 }
 
 // load fetches r's file, or waits for the fetch that is under way.
@@ -150,14 +214,48 @@ func (g *Guard) load(ctx context.Context, r Request) (robots.Status, error) {
 	if err := r.Fetcher.AwaitExit(ctx); err != nil {
 		return robots.Status{}, err
 	}
-	return g.cache.Load(ctx, r.Origin, r.Requester, r.Fetcher.Fetch)
+	return g.cache.Load(ctx, r.Origin, r.Requester, func(ctx context.Context, agent string) (*robots.File, error) {
+		return r.Fetcher.Fetch(ctx, g.plan(r, agent))
+	})
+}
+
+// ask is load for a request that can use none of the exits that have been refused the file.
+func (g *Guard) ask(ctx context.Context, r Request) (robots.Status, error) {
+	if err := r.Fetcher.AwaitExit(ctx); err != nil {
+		return robots.Status{}, err
+	}
+	fetch := func(ctx context.Context, agent string) (*robots.File, error) {
+		status := g.cache.Lookup(r.Origin, r.Requester)
+		if status.RulesUnknown() && r.Fetcher.CanUse(status.Refused) { // many sticky ids share an exit
+			return nil, robots.ErrNotNeeded
+		}
+		plan := g.plan(r, agent)
+		if r.Session != "" {
+			plan.Session = r.Session
+			plan.MaxExits = 1
+		}
+		return r.Fetcher.Fetch(ctx, plan)
+	}
+	return g.cache.Ask(ctx, r.Origin, r.Requester, r.Session, fetch)
+}
+
+func (g *Guard) plan(r Request, agent string) Plan {
+	status := g.cache.Lookup(r.Origin, r.Requester)
+	plan := Plan{Agent: agent, UserAgent: g.settings.Load().UserAgent, Refused: status.Refused, MaxExits: exitsPerFetch}
+	if status.File != nil {
+		plan.MaxExits = 1
+	}
+	return plan
 }
 
 // unreachable returns the error for a request whose site has not given its file.
 //
 // RFC 9309, section 2.3.1.4, disallows everything then. But that may be over in seconds, and crawlers drop a URL for
 // good after a 403. So this is a 503, which names no rule.
-func unreachable(r Request, status robots.Status) *proxyerr.Error {
+func unreachable(r Request, status robots.Status) error {
+	if status.Failure.Cause != nil {
+		return status.Failure.Cause
+	}
 	problem := fmt.Sprintf("%s%s cannot be fetched, so no page is allowed: %s",
 		r.Origin, robots.Path, status.Failure.Reason)
 	if status.Failure.Forbidden {

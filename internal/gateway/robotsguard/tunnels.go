@@ -16,9 +16,9 @@ const maxPendingRenewals = 256
 // gateway.siteWait, a busy tunnel takes every turn itself, and would follow the old file for ever.
 const MaxOverdue = 10 * time.Minute
 
-// ReviewTunnel reports whether an open tunnel may stay open. Calling it each second keeps the tunnel's file in the
-// cache, where the pacer finds the delay. It does not block.
-func (g *Guard) ReviewTunnel(r Request) (allowed bool) {
+// ReviewTunnel reports whether an open tunnel through an exit may stay open. Calling it each second keeps the tunnel's
+// file in the cache, where the pacer finds the delay. It does not block.
+func (g *Guard) ReviewTunnel(r Request, exitID string) (allowed bool) {
 	status := g.cache.Lookup(r.Origin, r.Requester)
 	if status.File != nil && time.Since(status.NextFetch) > MaxOverdue {
 		return false
@@ -26,6 +26,9 @@ func (g *Guard) ReviewTunnel(r Request) (allowed bool) {
 	if status.Due {
 		g.requestRenewal(r)
 		return true
+	}
+	if status.RulesUnknown() {
+		return status.Refused.Has(exitID)
 	}
 	return status.File != nil && status.File.TotalRefusal() == ""
 }
