@@ -3,6 +3,7 @@ package gateway
 import (
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -319,6 +320,27 @@ func TestRobotsRefusal_GivesWayToTheFileThatAStickyIDsExitIsServed(t *testing.T)
 		l.setFleet(exits...)
 		l.request(protocolHTTP, site, "session-1").assertRefused(t, 403, "rule=robots")
 		l.get("/page", "").assertRefused(t, 403, "rule=robots")
+	})
+}
+
+func TestRobotsRefusal_PassesOverAPinnedExitThatCannotAsk(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(`[{match: shop.invalid, robots: obey}]`)
+		l.serveStatus(403)
+		pinned := l.upstream("pinned", httpProxy(func(u *testUpstream, c net.Conn, req *http.Request) {
+			if req.URL.Path == robots.Path { // a response that is cut off counts against no exit
+				_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n")
+				_ = c.Close()
+				return
+			}
+			l.plainSite(u, c, req)
+		}))
+		l.start(pinned)
+		l.request(protocolHTTP, "other.invalid", "session-1")
+		l.setFleet(pinned, l.exits("a")[0])
+		assert.Equal(t, "a", l.request(protocolHTTP, site, "session-1").exit)
+		assert.Equal(t, "pinned", l.request(protocolHTTP, "other.invalid", "session-1").exit)
 	})
 }
 
