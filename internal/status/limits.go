@@ -104,6 +104,9 @@ func lacksRobots(s v1.SiteTraffic) bool {
 func (in Input) unreachableRobots(s v1.SiteTraffic) (_ v1.FleetProblem, found bool) {
 	i := slices.IndexFunc(s.Robots, isMissing)
 	if i < 0 {
+		i = slices.IndexFunc(s.Robots, func(f v1.RobotsFile) bool { return f.RulesUnknown })
+	}
+	if i < 0 {
 		i = slices.IndexFunc(s.Robots, func(f v1.RobotsFile) bool { return f.Error != "" })
 	}
 	requests, _ := traffictext.Recent(s.Traffic)
@@ -131,6 +134,13 @@ func (in Input) unreachableRobots(s v1.SiteTraffic) (_ v1.FleetProblem, found bo
 	p.Cause += explain.Quoted("Error", failure)
 	if fix != "" {
 		p.Next = "To fix it, " + explain.Clean(fix) + "."
+	}
+	if file.RulesUnknown {
+		p.Summary = "The robots.txt of " + origin + " is refused, so no path is checked"
+		p.Cause = "The gateway crawls the site only through the exits that were refused, and keeps asking for the file." +
+			explain.Quoted("Error", failure)
+		p.Next = "Try " + origin + "/robots.txt without the proxy. If you get a file, put a version and a contact URL " +
+			"into gateway.identity.userAgent. If the site has none, as many object stores do not, give it robots: ignore."
 	}
 	return p, true
 }

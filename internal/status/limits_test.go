@@ -170,6 +170,14 @@ func TestOf_SiteRules(t *testing.T) {
 			},
 			[]string{`^warning RobotsUnreachable: .*earlier copy`},
 		},
+		"the file is refused": {
+			func(in *status.Input) {
+				addSite(in, served(v1.Traffic{Name: "a.example"})).Robots = append(
+					file(v1.RobotsFile{Error: "timeout"}),
+					file(v1.RobotsFile{Error: "the site answered 403; set it", RefusedStatus: 403, RulesUnknown: true})...)
+			},
+			[]string{`^warning RobotsUnreachable: .*no path is checked \| The gateway crawls .*403.*identity.userAgent`},
+		},
 		"exits leaves no exit": {
 			func(in *status.Input) {
 				addSite(in, refused("a.example", v1.RuleExits, 5*time.Minute)).ExitSelector = "pool-fixed"

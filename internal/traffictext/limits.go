@@ -94,13 +94,13 @@ func RobotsState(f v1.RobotsFile, s v1.SiteTraffic) string {
 	case f.RefusedStatus != 0 && f.DisallowsAll:
 		return "refused, and the earlier copy disallows every page"
 	case f.RefusedStatus != 0:
-		state = "refused, so an earlier copy is obeyed"
+		state = "refused, so an earlier copy is " + state
 	case f.Error != "" && f.DisallowsAll:
 		return "cannot be fetched, so every page is refused"
 	case f.DisallowsAll:
 		return "disallows every page"
 	case f.Error != "":
-		state = "cannot be fetched, so an earlier copy is obeyed"
+		state = "cannot be fetched, so an earlier copy is " + state
 	}
 	if f.DelaySeconds > 0 {
 		state += ", with a Crawl-delay of " + Delay(f.DelaySeconds)
