@@ -41,8 +41,8 @@ const (
 	FaultTarget                // the upstream works, but did not reach the target
 )
 
-// Error is a failure as the client sees it. It never holds a login, an upstream's address or
-// text that an upstream sent.
+// Error is a failure as the client sees it. It never holds a login or an upstream's address. Of the text
+// that an upstream sent, it holds only the cleaned reason of a vendor's error page.
 type Error struct {
 	Status   int
 	Result   Result

@@ -16,6 +16,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/descriptors"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
 )
 
@@ -143,6 +144,9 @@ func connect(conn io.ReadWriter, l basicauth.Login, hostport string) (early []by
 		case err != nil:
 			return nil, err
 		case resp.StatusCode >= http.StatusMultipleChoices:
+			if e := vendorPage(resp, l, proxyerr.FaultUpstream); e != nil {
+				return nil, e
+			}
 			return nil, refusalError(resp.StatusCode)
 		case resp.StatusCode >= http.StatusOK:
 			early, _ = reader.Peek(reader.Buffered())

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
@@ -17,7 +18,10 @@ const localProxyError = proxyerr.ProxyName + "-local; error="
 //
 // A site can send the same headers, so none of these failures ejects an upstream by itself, or makes
 // it safe to repeat a POST.
-func errorPage(resp *http.Response) *proxyerr.Error {
+func errorPage(resp *http.Response, l basicauth.Login) *proxyerr.Error {
+	if e := vendorPage(resp, l, proxyerr.FaultUnclear); e != nil {
+		return e
+	}
 	status := resp.StatusCode
 	switch {
 	case status == http.StatusProxyAuthRequired, status == http.StatusUnauthorized && fromProxy(resp):
@@ -37,9 +41,14 @@ func errorPage(resp *http.Response) *proxyerr.Error {
 		return e
 	default:
 		e := refusalError(status)
-		e.Details = fmt.Sprintf("the upstream proxy sent its own error page: %d %s", status, http.StatusText(status))
+		e.Details = ownPageDetails(status)
 		return e
 	}
+}
+
+func ownPageDetails(status int) string {
+	details := fmt.Sprintf("the upstream proxy sent its own error page: %d %s", status, http.StatusText(status))
+	return strings.TrimSpace(details) // a status such as 525 has no text
 }
 
 func fromProxy(resp *http.Response) bool {

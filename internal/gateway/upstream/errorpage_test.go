@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 )
 
 func TestErrorPage_AdvisesOnlyWhenTheTargetWasNotReached(t *testing.T) {
@@ -17,6 +19,6 @@ func TestErrorPage_AdvisesOnlyWhenTheTargetWasNotReached(t *testing.T) {
 		http.StatusInternalServerError: "the upstream proxy sent its own error page: 500 Internal Server Error",
 	} {
 		resp := &http.Response{StatusCode: status, Header: http.Header{"Server": {"tinyproxy/1.11.1"}}}
-		require.Equal(t, want, errorPage(resp).Details)
+		require.Equal(t, want, errorPage(resp, basicauth.Login{}).Details)
 	}
 }

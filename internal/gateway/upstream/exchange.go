@@ -60,7 +60,7 @@ func (t *Transport) Send(ctx context.Context, req *http.Request, to Route) (*htt
 		return resp, nil
 	}
 	if to.endsAtProxy() || resp.StatusCode == http.StatusProxyAuthRequired {
-		if failure := errorPage(resp); failure != nil {
+		if failure := errorPage(resp, to.Login); failure != nil {
 			_ = resp.Body.Close()
 			t.giveWayAfter(to.Proxy, failure)
 			return nil, failure
