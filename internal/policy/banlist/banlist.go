@@ -1,4 +1,5 @@
-// Package banlist matches bans, which are stored by exit, with the proxies that have those exits.
+// Package banlist reads and writes the keys of the feedback workflow's list, and matches bans, which are stored by
+// exit, with the proxies that have those exits.
 package banlist
 
 import (
@@ -10,10 +11,6 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
-
-// IsExit reports whether a key in the feedback workflow's list is a banned exit. The others have an "@",
-// and are messages to the gateways: reports about sessions, and rate limits.
-func IsExit(key string) bool { return !strings.Contains(key, "@") }
 
 // Active returns the unexpired bans of the feedback workflow's list.
 func Active(stored map[string]map[string]int64, now time.Time) (bans []v1.Ban) {
