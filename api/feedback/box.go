@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/sitenews"
 )
 
 // Fleet is the part of the fleet client that a Box uses. SendFeedback must be idempotent. Bans
@@ -64,6 +65,7 @@ type Box struct {
 
 	onRateLimit atomic.Pointer[func(RateLimit)]
 	onUnpause   atomic.Pointer[func(site string, at time.Time)]
+	news        atomic.Pointer[sitenews.Log] // nil without peers
 
 	revision    atomic.Int64
 	loaded      atomic.Bool
@@ -76,8 +78,8 @@ type Box struct {
 	sendFailing bool
 }
 
-// New returns a Box. It makes no calls until Run or Load. With a nil Fleet the bans stay in
-// this process, and Run only expires them.
+// New returns a Box. It makes no calls until Run or Load. With a nil Fleet the bans reach no
+// workflow, and Run only expires them.
 func New(f Fleet, o Options) *Box {
 	if o.Policy == (fleet.FeedbackPolicy{}) {
 		o.Policy = DefaultPolicy()
@@ -100,6 +102,7 @@ func (b *Box) Take(r fleet.FeedbackReport) (until time.Time) {
 		r.At = b.bans.nextTime(k, r.At)
 		until = r.At.Add(b.policy.BanFor).UTC().Truncate(time.Second)
 		b.bans.addReported(r.Namespace, k, until.Unix(), r.At.UnixNano())
+		b.note(sitenews.Ban, r.Domain, r.EgressIP, r.At, until.Sub(r.At))
 	}
 	if r.Name != "" || r.Kind.Bans() {
 		b.enqueue(r)
@@ -193,6 +196,7 @@ func (b *Box) merge(stored, lifted map[string]map[string]int64) {
 	now := b.clock.Now()
 	b.applyUnpauses(stored)
 	b.applyRateLimits(stored)
+	b.noteStoredLifts(lifted)
 	exits, sessions := splitSessions(stored)
 	b.bans.mergeExits(exits, lifted, now, b.policy.BanFor)
 	b.sessions.merge(sessions, now.Add(-b.policy.BanFor).UnixNano())

@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/sitenews"
 )
 
 // resendInterval spaces out the repeats of lifts that the workflow has not applied.
@@ -17,7 +18,9 @@ const resendInterval = time.Minute
 // lift is what a process remembers of a lifted ban.
 type lift struct {
 	fleet.FeedbackLift
-	confirmed bool // the workflow has applied it
+	confirmed bool // the workflow has applied it, or a peer sees to that
+	// stamp is the time that the workflow has for it, in Unix nanoseconds. It differs from At if a peer has told of it.
+	stamp int64
 }
 
 // List returns the active bans without their proxies, in no order. They are stale if the latest
@@ -29,15 +32,27 @@ func (b *Box) List() v1.BanList {
 // Restore adds bans from the List of an earlier process. It omits those that this process knows to be lifted, and
 // reports none of them again.
 func (b *Box) Restore(bans []v1.Ban) {
-	b.bans.mu.Lock()
-	defer b.bans.mu.Unlock()
+	// When they were reported is not stored. Peers get them as older than any lift that is still in force.
+	reportedAt := b.clock.Now().Add(-b.policy.BanFor)
+	for _, ban := range b.bans.restore(bans) {
+		fact := sitenews.NewFact(sitenews.Ban, ban.Domain, ban.Exit, reportedAt, ban.Until.Sub(reportedAt))
+		fact.Stamp = ban.Until.UnixNano() // the same each time that the ban is restored
+		b.news.Load().Note(fact)
+	}
+}
+
+func (b *bans) restore(bans []v1.Ban) (restored []v1.Ban) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	for _, ban := range bans {
 		k := banKey{ban.Domain, ban.Exit}
-		if until := ban.Until.Unix(); until > b.bans.lifts[k].Through {
-			b.bans.put("", k, until, 0)
+		if until := ban.Until.Unix(); until > b.lifts[k].Through {
+			b.put("", k, until, 0)
+			restored = append(restored, ban)
 		}
 	}
-	b.bans.shrink()
+	b.shrink()
+	return restored
 }
 
 // Lift ends up to fleet.MaxFeedback of the bans from List, and stops their reports from counting
@@ -60,16 +75,33 @@ func (b *Box) Lift(ctx context.Context, bans []v1.Ban) (v1.LiftedBans, error) {
 		}
 	}
 	if b.fleet == nil {
-		b.bans.lift(lifts)
+		b.applyLifts(lifts)
 		return result, nil
 	}
 	if err := b.sendLifts(ctx, lifts); err != nil {
 		return v1.LiftedBans{}, err
 	}
-	b.bans.lift(lifts)
+	b.applyLifts(lifts)
 	b.Load(ctx)
 	result.Pending = !b.bans.confirmed(lifts)
 	return result, nil
+}
+
+// applyLifts applies lifts that this process has made, and tells its peers.
+func (b *Box) applyLifts(lifts []fleet.FeedbackLift) {
+	b.bans.lift(lifts)
+	for _, l := range lifts {
+		b.note(sitenews.Lift, l.Domain, l.Key, l.At, time.Unix(l.Through, 0).Sub(l.At))
+	}
+}
+
+// noteStoredLifts tells peers of the workflow's lifts, because they may be told of the bans that those have ended.
+func (b *Box) noteStoredLifts(lifted map[string]map[string]int64) {
+	for domain, exits := range lifted {
+		for exit, nanos := range exits {
+			b.note(sitenews.Lift, domain, exit, time.Unix(0, nanos), b.policy.BanFor)
+		}
+	}
 }
 
 func (b *Box) sendLifts(ctx context.Context, lifts []fleet.FeedbackLift) error {
@@ -107,12 +139,11 @@ func (b *bans) nextTime(k banKey, now time.Time) time.Time {
 	return now
 }
 
-// lift applies lifts that this process has made.
 func (b *bans) lift(lifts []fleet.FeedbackLift) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, l := range lifts {
-		b.putLift(lift{FeedbackLift: l})
+		b.putLift(lift{FeedbackLift: l, stamp: l.At.UnixNano()})
 	}
 }
 
@@ -139,11 +170,12 @@ func (b *bans) mergeLifts(stored, lifted map[string]map[string]int64, banFor tim
 	for domain, keys := range lifted {
 		for key, nanos := range keys {
 			at := time.Unix(0, nanos).UTC()
-			b.putLift(lift{fleet.FeedbackLift{Domain: domain, Key: key, At: at, Through: at.Add(banFor).Unix()}, true})
+			l := fleet.FeedbackLift{Domain: domain, Key: key, At: at, Through: at.Add(banFor).Unix()}
+			b.putLift(lift{FeedbackLift: l, confirmed: true, stamp: nanos})
 		}
 	}
 	for k, l := range b.lifts {
-		if lifted[k.domain][k.ip] < l.At.UnixNano() && stored[k.domain][k.ip] <= l.Through {
+		if lifted[k.domain][k.ip] < l.stamp && stored[k.domain][k.ip] <= l.Through {
 			delete(stored[k.domain], k.ip)
 		}
 	}

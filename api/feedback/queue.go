@@ -2,13 +2,13 @@ package feedback
 
 import (
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/fairshare"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/banlist"
 )
 
 // maxQueued bounds the reports that wait while Temporal is unavailable.
@@ -24,18 +24,20 @@ type queue struct {
 
 // key identifies duplicate reports.
 type key struct {
-	namespace, name, uid, ip, domain string
-	kind                             v1.ReportKind
-	madeAt                           int64
+	namespace, name, uid, domain string
+	subject                      banlist.Key
+	kind                         v1.ReportKind
+	madeAt                       int64
 }
 
 func keyOf(r fleet.FeedbackReport) key {
-	// Repeated reports about one session share a slot, and the earliest is sent.
-	ip, _, _ := strings.Cut(r.EgressIP, timeSeparator)
-	if strings.HasPrefix(r.EgressIP, unpausePrefix) { // a later one lifts more
-		ip = r.EgressIP
+	subject := banlist.ParseKey(r.EgressIP)
+	// Repeated reports about one session or one exit's rate limit share a slot, and the earliest is sent. A later
+	// unpause lifts more, so each has its own.
+	if subject.Kind != banlist.Unpause {
+		subject = banlist.Key{Kind: subject.Kind, Name: subject.Name}
 	}
-	return key{r.Namespace, r.Name, r.UID, ip, r.Domain, r.Kind, r.MadeAt.UnixNano()}
+	return key{r.Namespace, r.Name, r.UID, r.Domain, subject, r.Kind, r.MadeAt.UnixNano()}
 }
 
 func newQueue() *queue { return &queue{queued: map[key]time.Time{}, counts: map[string]int{}} }

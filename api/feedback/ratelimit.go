@@ -1,11 +1,11 @@
 package feedback
 
 import (
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/banlist"
+	"github.com/egressfleet/egressfleet/internal/policy/sitenews"
 )
 
 // RateLimit is a site's request for fewer requests, such as a response with status 429.
@@ -16,15 +16,8 @@ type RateLimit struct {
 	RetryAfter time.Duration // 0 if the site gave none
 }
 
-// A rate limit travels in the workflow's ban list under the key limit:EXIT@TIME+MILLISECONDS. The
-// workflow keeps only the latest TIME for what precedes the @, and releases without rate limits take the
-// key for an expired report about a session.
-const (
-	limitPrefix = "limit:"
-	limitTimes  = "%d+%d"
-	// limitOwner is their share of the storage. It is not a valid namespace.
-	limitOwner = ":limits"
-)
+// limitOwner is the share of the workflow's storage that rate limits and unpauses have. It is not a valid namespace.
+const limitOwner = ":limits"
 
 // OnRateLimit has f called with the rate limits that this or any other process takes. It may get one more
 // than once, also after it has ended. f replaces an earlier function, and must not block.
@@ -33,8 +26,9 @@ func (b *Box) OnRateLimit(f func(RateLimit)) { b.onRateLimit.Store(&f) }
 // TakeRateLimit applies l in this process before it returns, and queues it for the others.
 func (b *Box) TakeRateLimit(l RateLimit) {
 	b.applyRateLimit(l)
-	key := limitPrefix + l.Exit + timeSeparator + fmt.Sprintf(limitTimes, l.At.UnixNano(), l.RetryAfter.Milliseconds())
-	b.enqueue(fleet.FeedbackReport{Namespace: limitOwner, Domain: l.Domain, EgressIP: key, At: l.At.UTC()})
+	b.note(sitenews.Pause, l.Domain, l.Exit, l.At, l.RetryAfter)
+	key := banlist.Key{Kind: banlist.Pause, Name: l.Exit, At: l.At, RetryAfter: l.RetryAfter}
+	b.enqueue(fleet.FeedbackReport{Namespace: limitOwner, Domain: l.Domain, EgressIP: key.String(), At: l.At.UTC()})
 }
 
 func (b *Box) applyRateLimit(l RateLimit) {
@@ -46,16 +40,13 @@ func (b *Box) applyRateLimit(l RateLimit) {
 // applyRateLimits applies those in the workflow's list.
 func (b *Box) applyRateLimits(stored map[string]map[string]int64) {
 	for domain, keys := range stored {
-		for key := range keys {
-			rest, isLimit := strings.CutPrefix(key, limitPrefix)
-			if !isLimit {
+		for text := range keys {
+			key := banlist.ParseKey(text)
+			if key.Kind != banlist.Pause {
 				continue
 			}
-			exit, times, _ := strings.Cut(rest, timeSeparator)
-			var at, milliseconds int64
-			if _, err := fmt.Sscanf(times, limitTimes, &at, &milliseconds); err == nil {
-				b.applyRateLimit(RateLimit{domain, exit, time.Unix(0, at), time.Duration(milliseconds) * time.Millisecond})
-			}
+			at := b.note(sitenews.Pause, domain, key.Name, key.At, key.RetryAfter)
+			b.applyRateLimit(RateLimit{Domain: domain, Exit: key.Name, At: at, RetryAfter: key.RetryAfter})
 		}
 	}
 }

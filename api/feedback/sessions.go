@@ -3,16 +3,11 @@ package feedback
 import (
 	"crypto/sha256"
 	"encoding/base64"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/banlist"
 )
-
-// timeSeparator precedes the report's time in a session's ban key. The expiry cannot stand in
-// for it: a session is often pinned and reported within one second.
-const timeSeparator = "@"
 
 // sessionKey keeps sticky ids, which may name accounts, out of workflow history.
 func sessionKey(token, id string) string {
@@ -29,9 +24,9 @@ func (b *Box) ForwardSession(token, id, domain string) bool {
 	now, key := b.clock.Now().UTC(), sessionKey(token, id)
 	owner := "token:" + token // each token has its own share of the storage
 	b.sessions.add(owner, domain, key, now.UnixNano())
-	b.enqueue(fleet.FeedbackReport{
-		Namespace: owner, EgressIP: key + timeSeparator + strconv.FormatInt(now.UnixNano(), 10), Domain: domain, At: now,
-	})
+	// The ban's expiry cannot stand in for the time: a session is often pinned and reported within one second.
+	stored := banlist.Key{Kind: banlist.Session, Name: key, At: now}
+	b.enqueue(fleet.FeedbackReport{Namespace: owner, EgressIP: stored.String(), Domain: domain, At: now})
 	return true
 }
 
@@ -55,16 +50,22 @@ func splitSessions(stored map[string]map[string]int64) (exits, sessions map[stri
 	}
 	exits, sessions = map[string]map[string]int64{}, map[string]map[string]int64{}
 	for domain, keys := range stored {
-		for key, value := range keys {
-			table := exits
-			if session, at, ok := strings.Cut(key, timeSeparator); ok {
-				table, key = sessions, session
-				value, _ = strconv.ParseInt(at, 10, 64) // malformed text gives 0, which has expired
+		for text, value := range keys {
+			key := banlist.ParseKey(text)
+			var table map[string]map[string]int64
+			switch key.Kind {
+			case banlist.Exit:
+				table = exits
+			case banlist.Session:
+				table = sessions
+				value = key.At.UnixNano()
+			default:
+				continue
 			}
 			if table[domain] == nil {
 				table[domain] = map[string]int64{}
 			}
-			table[domain][key] = max(table[domain][key], value)
+			table[domain][key.Name] = max(table[domain][key.Name], value)
 		}
 	}
 	return exits, sessions

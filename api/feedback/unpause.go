@@ -1,16 +1,12 @@
 package feedback
 
 import (
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/banlist"
+	"github.com/egressfleet/egressfleet/internal/policy/sitenews"
 )
-
-// An unpause travels as a rate limit does, under the key unpause:@TIME. It is later than the rate limits that it
-// lifts, so the workflow's list keeps it for longer than those.
-const unpausePrefix = "unpause:" + timeSeparator
 
 // OnUnpause has f called when any process has lifted the rate limits that a site made up to a given time. It may get
 // a call more than once, but gets it before those rate limits if they arrive together. f replaces an earlier function,
@@ -18,26 +14,29 @@ const unpausePrefix = "unpause:" + timeSeparator
 func (b *Box) OnUnpause(f func(site string, at time.Time)) { b.onUnpause.Store(&f) }
 
 // ShareUnpause queues for other processes, and for later ones, that the caller has lifted a site's rate limits.
+// It is later than those, so the workflow's list keeps it for longer.
 func (b *Box) ShareUnpause(site string, at time.Time) {
-	key := unpausePrefix + strconv.FormatInt(at.UnixNano(), 10)
-	b.enqueue(fleet.FeedbackReport{Namespace: limitOwner, Domain: site, EgressIP: key, At: at.UTC()})
+	b.note(sitenews.Unpause, site, "", at, 0)
+	key := banlist.Key{Kind: banlist.Unpause, At: at}
+	b.enqueue(fleet.FeedbackReport{Namespace: limitOwner, Domain: site, EgressIP: key.String(), At: at.UTC()})
+}
+
+func (b *Box) applyUnpause(site string, at time.Time) {
+	if f := b.onUnpause.Load(); f != nil {
+		(*f)(site, at)
+	}
 }
 
 // applyUnpauses applies those in the workflow's list.
 func (b *Box) applyUnpauses(stored map[string]map[string]int64) {
-	f := b.onUnpause.Load()
-	if f == nil {
-		return
-	}
 	for site, keys := range stored {
-		for key := range keys {
-			text, isUnpause := strings.CutPrefix(key, unpausePrefix)
-			if !isUnpause {
+		for text := range keys {
+			key := banlist.ParseKey(text)
+			if key.Kind != banlist.Unpause {
 				continue
 			}
-			if nanos, err := strconv.ParseInt(text, 10, 64); err == nil {
-				(*f)(site, time.Unix(0, nanos))
-			}
+			at := b.note(sitenews.Unpause, site, "", key.At, 0)
+			b.applyUnpause(site, at)
 		}
 	}
 }

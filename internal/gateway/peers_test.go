@@ -38,6 +38,7 @@ func (l *lab) startWithPeer() (peer *lab) {
 		each.opts.Peers = peering.New(peering.Options{
 			List:   peerlist.List{Entries: []string{"127.0.0.1:1", "127.0.0.1:2"}},
 			Ledger: each.opts.Ledger, Logger: each.opts.Logger, OnPeerRequest: UncountConnection, Dial: dial,
+			News: each.opts.Bans.News(),
 		})
 		each.ownRoutes = each.opts.Peers.Handler(http.NotFoundHandler())
 		each.start(each.upstream("a", working))

@@ -32,6 +32,7 @@ func (g *Gateway) StateParts() []statestore.Part {
 		}),
 		statestore.NewPart("pauses", g.savePauses, func(saved admission.SavedPauses) bool {
 			g.admission.RestorePauses(saved)
+			g.shareSavedPauses(saved)
 			return true
 		}),
 		statestore.NewPart("statistics", g.saveStatistics, func(saved sitestats.Saved) bool {

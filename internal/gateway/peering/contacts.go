@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/policy/sitenews"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
 )
 
@@ -19,6 +20,8 @@ type contact struct {
 	seenAt    time.Time
 	leavingAt time.Time           // of its latest call with exchange.Leaving
 	has       map[usage.Key]int64 // the counts that it is known to have
+	heard     sitenews.Position   // how far this gateway has read its log
+	told      sitenews.Position   // how far it is known to have read this gateway's log
 }
 
 func (c *contact) isLeaving() bool { return c != nil && time.Since(c.leavingAt) < inTouchFor }
@@ -59,6 +62,9 @@ func (g *Group) noteCall(caller string, message exchange) {
 		c.leavingAt = c.seenAt
 	}
 	c.noteHas(message.Counts)
+	if message.News != nil {
+		c.told = message.News.Heard
+	}
 }
 
 func (g *Group) leavingContacts() (ids []string) {

@@ -1,10 +1,12 @@
-// Package peering lets the gateways in gateway.peers keep one delay, one rate and one budget together.
+// Package peering lets the gateways in gateway.peers keep one delay, one rate and one budget together, and tell
+// each other of pauses and bans.
 //
 // # Staying in touch
 //
 // Once a second, a gateway resolves gateway.peers, greets each new address and sends it an exchange (links.go). The
-// exchange and its answer carry the counts of budgets that the other side lacks (usage.go). The gateways that accept an
-// exchange are the members of this gateway's view (view.go).
+// exchange and its answer carry the counts of budgets that the other side lacks (usage.go). The answer also has the
+// pauses, unpauses, bans and lifts that the caller has not heard from that gateway (news.go). The gateways that accept
+// an exchange are the members of this gateway's view (view.go).
 //
 // # Taking turns
 //

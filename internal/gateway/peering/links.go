@@ -80,7 +80,7 @@ func (g *Group) keepAddresses(entry string, next map[string]*link) (kept bool) {
 	return kept
 }
 
-// callLink greets an address if it must, and exchanges counts with it.
+// callLink greets an address if it must, and exchanges counts and news with it.
 func (g *Group) callLink(ctx context.Context, l *link, own ownUsage) {
 	g.mu.Lock()
 	before := *l
@@ -130,22 +130,28 @@ func (g *Group) greet(ctx context.Context, l *link) (id string, err error) {
 }
 
 func (g *Group) exchangeWith(ctx context.Context, c *client, id string, own ownUsage) error {
-	message := g.newsFor(id, own)
+	message := g.countsFor(id, own)
 	message.Leaving = g.leaving.Load()
+	message.News = g.newsForCall(id)
+	start := time.Now()
 	answer, err := call[exchange, exchange](ctx, c, exchangePath, g.credentials(id), message)
 	if err != nil {
 		return err
 	}
-	if len(answer.Counts) > maxCounts {
+	if answer.isTooLarge() {
 		return errWrongAnswer
 	}
 	g.takeCounts(answer)
+	if time.Since(start) <= callTimeout { // otherwise this process has stood still, and the ages are wrong
+		g.takeNews(id, answer.News)
+	}
 
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.meet(id)
 	if callee := g.contacts[id]; callee != nil {
 		callee.noteHas(message.Counts)
+		callee.told = max(callee.told, message.News.Through)
 	}
 	for _, other := range answer.Introduces {
 		if isID(other) && other != g.id {
@@ -155,7 +161,7 @@ func (g *Group) exchangeWith(ctx context.Context, c *client, id string, own ownU
 	return nil
 }
 
-// sayGoodbye sends the members the counts that they lack, and closes the connections.
+// sayGoodbye sends the members the counts and the facts that they lack, and closes the connections.
 func (g *Group) sayGoodbye(ctx context.Context) {
 	g.mu.Lock()
 	var links []link
@@ -171,7 +177,9 @@ func (g *Group) sayGoodbye(ctx context.Context) {
 	for _, l := range links {
 		calls.Go(func() {
 			defer l.client.transport.CloseIdleConnections()
-			if l.isMember && len(g.newsFor(l.id, own).Counts) > 0 {
+			lacksCounts := len(g.countsFor(l.id, own).Counts) > 0
+			lacksFacts := len(g.newsForCall(l.id).Facts) > 0
+			if l.isMember && (lacksCounts || lacksFacts) {
 				_ = g.exchangeWith(ctx, l.client, l.id, own) // there is no later chance
 			}
 		})

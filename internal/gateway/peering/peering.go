@@ -16,6 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
+	"github.com/egressfleet/egressfleet/internal/policy/sitenews"
 )
 
 const (
@@ -30,6 +31,7 @@ type Options struct {
 	// CertificateFile, if set, means that the gateways have TLS. It holds the certificate to expect, or its CA.
 	CertificateFile string
 	Ledger          Ledger
+	News            *sitenews.Log // may be nil
 	Logger          *slog.Logger
 	// OnPeerRequest, if set, is called for each request that has proved to come from a peer.
 	OnPeerRequest func(*http.Request)
@@ -84,7 +86,14 @@ func (g *Group) Pacer() *pacing.Pacer {
 	return g.pacer
 }
 
-// Run keeps in touch with the other gateways until ctx is done, and then sends them the last counts.
+// Note passes on a fact that this gateway has read from its disk.
+func (g *Group) Note(f sitenews.Fact) {
+	if g != nil {
+		g.opts.News.Note(f)
+	}
+}
+
+// Run keeps in touch with the other gateways until ctx is done, and then sends them the last counts and facts.
 func (g *Group) Run(ctx context.Context) {
 	if g == nil {
 		return

@@ -3,6 +3,7 @@ package peering
 import (
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/policy/sitenews"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
 )
 
@@ -22,6 +23,7 @@ const (
 const (
 	maxMessageBytes = 4 << 20
 	maxCounts       = 5000 // in one message; the rest follow in the next
+	maxFacts        = 2000 // likewise
 	maxGateways     = 256
 )
 
@@ -37,6 +39,22 @@ type exchange struct {
 	Leaving bool `json:"leaving,omitempty"`
 	// Introduces has, in an answer, the IDs of such callers.
 	Introduces []string `json:"introduces,omitempty"`
+	// News is nil in the messages of release 0.4.0, which ignores it.
+	News *news `json:"news,omitempty"`
+}
+
+func (e exchange) isTooLarge() bool {
+	hasTooManyFacts := e.News != nil && len(e.News.Facts) > maxFacts
+	return hasTooManyFacts || len(e.Counts) > maxCounts
+}
+
+// news carries pauses, unpauses, bans and lifts.
+type news struct {
+	// Heard is, in a call, how far the caller has read the callee's log.
+	Heard sitenews.Position `json:"heard,omitempty"`
+	Facts []sitenews.Told   `json:"facts,omitempty"`
+	// Through is the position in the sender's log after Facts.
+	Through sitenews.Position `json:"through,omitempty"`
 }
 
 type booking struct {

@@ -61,7 +61,7 @@ func (g *Group) serve(w http.ResponseWriter, r *http.Request) {
 
 func (g *Group) serveExchange(w http.ResponseWriter, r *http.Request, caller string) {
 	message, valid := read[exchange](w, r)
-	if !valid || len(message.Counts) > maxCounts {
+	if !valid || message.isTooLarge() {
 		refuseMessage(w)
 		return
 	}
@@ -70,8 +70,9 @@ func (g *Group) serveExchange(w http.ResponseWriter, r *http.Request, caller str
 	if !message.Leaving && !g.view.Load().has(caller) {
 		g.wantRound()
 	}
-	answer := g.newsFor(caller, g.currentUsage())
+	answer := g.countsFor(caller, g.currentUsage())
 	answer.Introduces = g.leavingContacts()
+	answer.News = g.answerNews(message.News)
 	respond(w, answer)
 }
 

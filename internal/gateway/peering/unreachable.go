@@ -31,7 +31,7 @@ func (g *Group) Unreachable() (gateways []v1.Gateway) {
 }
 
 func (g *Group) hasSomethingToShare() bool {
-	return g.reserved.Within(sharedLately) || g.opts.Ledger.HasBudgets()
+	return g.reserved.Within(sharedLately) || g.opts.Ledger.HasBudgets() || !g.opts.News.IsEmpty()
 }
 
 // linksToReport needs the lock.

@@ -24,11 +24,11 @@ func (g *Group) currentUsage() ownUsage {
 	return ownUsage{record: record, complete: complete}
 }
 
-// newsFor returns a message with the counts that a gateway may lack.
+// countsFor returns a message with the counts that a gateway may lack.
 //
 // A gateway has a count for certain once it has answered a call with that count, or has sent it in a call. An answer
 // may be lost, so its counts are repeated until the next call in either direction has carried them.
-func (g *Group) newsFor(id string, own ownUsage) exchange {
+func (g *Group) countsFor(id string, own ownUsage) exchange {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	c := g.contacts[id]
@@ -38,17 +38,17 @@ func (g *Group) newsFor(id string, own ownUsage) exchange {
 	if len(c.has) > len(own.record)+maxCounts {
 		c.forgetExcept(own.record)
 	}
-	var news usage.Record
+	var lacking usage.Record
 	for _, count := range own.record {
 		if count.Bytes <= c.has[count.Key] {
 			continue
 		}
-		if len(news) == maxCounts {
-			return exchange{Counts: news}
+		if len(lacking) == maxCounts {
+			return exchange{Counts: lacking}
 		}
-		news = append(news, count)
+		lacking = append(lacking, count)
 	}
-	return exchange{Counts: news, Complete: own.complete}
+	return exchange{Counts: lacking, Complete: own.complete}
 }
 
 func (g *Group) takeCounts(message exchange) {

@@ -39,7 +39,7 @@ func fixedOptions(cfg config.Config, deps Deps, id string) (options gateway.Opti
 	if len(g.Peers) > 0 {
 		options.Peers = peering.New(peering.Options{
 			List: peerlist.List{Entries: g.Peers}, CertificateFile: g.TLS.Certificate, Ledger: ledger, Logger: deps.Log,
-			OnPeerRequest: gateway.UncountConnection,
+			News: deps.View.Bans.News(), OnPeerRequest: gateway.UncountConnection,
 		})
 	}
 	if deps.Fleet != nil {

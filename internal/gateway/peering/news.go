@@ -1,0 +1,51 @@
+package peering
+
+import "github.com/egressfleet/egressfleet/internal/policy/sitenews"
+
+// newsForCall asks a gateway for the facts that this one has not heard from it.
+//
+// Facts travel in answers, because an age is only as good as the time in transit is short. A caller knows how long an
+// answer took, but a call can wait for minutes in the socket of a frozen process. Only a gateway that can no longer be
+// called puts its facts into its calls.
+func (g *Group) newsForCall(id string) *news {
+	g.mu.Lock()
+	var heard, told sitenews.Position
+	if c := g.contacts[id]; c != nil {
+		heard = c.heard
+		told = c.told
+	}
+	g.mu.Unlock()
+
+	n := &news{Heard: heard, Through: told}
+	if g.leaving.Load() {
+		n.Facts, n.Through = g.opts.News.Tell(told, maxFacts)
+	}
+	return n
+}
+
+// answerNews takes the news of a call, which is nil if the caller's release has none, and returns that of the answer.
+func (g *Group) answerNews(call *news) *news {
+	if call == nil {
+		return nil
+	}
+	g.opts.News.Hear(call.Facts)
+	answer := new(news)
+	answer.Facts, answer.Through = g.opts.News.Tell(call.Heard, maxFacts)
+	return answer
+}
+
+// takeNews applies the news of an answer.
+func (g *Group) takeNews(id string, answer *news) {
+	if answer == nil {
+		return
+	}
+	g.opts.News.Hear(answer.Facts)
+	if len(answer.Facts) == maxFacts {
+		g.wantRound() // for the rest
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if c := g.contacts[id]; c != nil {
+		c.heard = answer.Through
+	}
+}
