@@ -125,10 +125,10 @@ func fetch[T any](ctx context.Context, c *Client, peer peerlist.Peer, m message)
 	if err != nil {
 		return none, err
 	}
-	if r.status != http.StatusOK {
-		return none, r.refusal()
+	if r.Status != http.StatusOK {
+		return none, refusal(r)
 	}
-	if json.Unmarshal(r.body, &value) != nil {
+	if json.Unmarshal(r.Body, &value) != nil {
 		return none, ErrWrongAnswer
 	}
 	return value, nil
@@ -140,12 +140,13 @@ func (c *Client) greet(ctx context.Context, peer peerlist.Peer) (id string, err 
 	if err != nil {
 		return "", err
 	}
-	if r.status == http.StatusNoContent && r.id != "" {
-		return r.id, nil
+	id = r.Header.Get(idHeader)
+	if r.Status == http.StatusNoContent && id != "" {
+		return id, nil
 	}
 	// Release 0.3.0 asks for a token, or without a tokens file finds no such route.
-	if kind, _ := r.problem(); kind == problem.Unauthenticated.Name || kind == problem.NoSuchRoute.Name {
+	if kind, _ := problemOf(r); kind == problem.Unauthenticated.Name || kind == problem.NoSuchRoute.Name {
 		return "", nil
 	}
-	return "", r.refusal()
+	return "", refusal(r)
 }

@@ -62,7 +62,7 @@ func (g *Group) updateLinks(found []peerlist.Peer) []*link {
 	}
 	for address, l := range g.links {
 		if next[address] == nil && l.client != nil {
-			l.client.transport.CloseIdleConnections()
+			l.client.Close()
 		}
 	}
 	g.links = next
@@ -139,7 +139,7 @@ func (g *Group) exchangeWith(ctx context.Context, c *client, id string, own ownU
 		return err
 	}
 	if answer.isTooLarge() {
-		return errWrongAnswer
+		return peerlist.ErrWrongAnswer
 	}
 	g.takeCounts(answer)
 	if time.Since(start) <= callTimeout { // otherwise this process has stood still, and the ages are wrong
@@ -154,7 +154,7 @@ func (g *Group) exchangeWith(ctx context.Context, c *client, id string, own ownU
 		callee.told = max(callee.told, message.News.Through)
 	}
 	for _, other := range answer.Introduces {
-		if isID(other) && other != g.id {
+		if peerlist.IsID(other) && other != g.id {
 			g.meet(other)
 		}
 	}
@@ -176,7 +176,7 @@ func (g *Group) sayGoodbye(ctx context.Context) {
 	var calls sync.WaitGroup
 	for _, l := range links {
 		calls.Go(func() {
-			defer l.client.transport.CloseIdleConnections()
+			defer l.client.Close()
 			lacksCounts := len(g.countsFor(l.id, own).Counts) > 0
 			lacksFacts := len(g.newsForCall(l.id).Facts) > 0
 			if l.isMember && (lacksCounts || lacksFacts) {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
 )
 
 func TestUnreachable_NamesEachReasonOnceItLasts(t *testing.T) {
@@ -33,12 +34,13 @@ func TestUnreachable_NamesEachReasonOnceItLasts(t *testing.T) {
 		require.Empty(t, c.logs.String())
 
 		n.ledger.setBudgets()
+		const refused = "it does not answer (connection refused); check that it runs, or remove it from gateway.peers"
 		require.Equal(t, []v1.Gateway{
-			{Name: address(2), Error: errNoAnswer.Error()},
+			{Name: address(2), Error: refused},
 			{Name: address(3), Error: errNotListed.Error()},
 			{Name: address(4), Error: errNotListed.Error()},
 			{Name: address(5), Error: errTooOld.Error()},
-			{Name: address(6), Error: errWrongAnswer.Error()},
+			{Name: address(6), Error: peerlist.ErrWrongAnswer.Error()},
 		}, n.Unreachable())
 		require.InDelta(t, 3.5, n.Stretch(), 0)
 		advance(time.Minute)
@@ -104,7 +106,7 @@ func TestHandler_ServesOnlyListedGatewaysAndValidMessages(t *testing.T) {
 		counts, err := json.Marshal(exchange{Counts: counted("x", 100)})
 		require.NoError(t, err)
 		const claim = `{"site": "shop", "rateSpacing": 1, "length": 1}`
-		for _, secret := range []string{"", "a-crawlers-token", nodes[1].id, callee.id} {
+		for _, secret := range []string{"", "a-crawlers-token", nodes[1].id, callee.id, peerlist.Secret(nodes[1].secret).ShortID()} {
 			for path, body := range map[string]string{exchangePath: string(counts), reservePath: claim} {
 				w := post(path, secret, callee.id, body)
 				require.Equal(t, http.StatusForbidden, w.Code)
@@ -113,8 +115,8 @@ func TestHandler_ServesOnlyListedGatewaysAndValidMessages(t *testing.T) {
 		}
 
 		secret := nodes[1].secret
-		require.Equal(t, http.StatusGone, post(exchangePath, secret, idOf("its predecessor"), string(counts)).Code)
-		tooLarge := strings.Repeat(" ", maxMessageBytes) + string(counts)
+		require.Equal(t, http.StatusGone, post(exchangePath, secret, peerlist.NewSecret().ID(), string(counts)).Code)
+		tooLarge := strings.Repeat(" ", peerlist.MaxBodyBytes) + string(counts)
 		require.Equal(t, http.StatusBadRequest, post(exchangePath, secret, callee.id, tooLarge).Code)
 		require.Equal(t, http.StatusBadRequest, post(reservePath, secret, callee.id, `{"length": -1}`).Code)
 		require.Equal(t, http.StatusOK, post(reservePath, secret, callee.id, claim).Code)

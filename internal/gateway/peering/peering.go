@@ -1,10 +1,8 @@
 package peering
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
-	"crypto/sha256"
-	"encoding/hex"
 	"log/slog"
 	"net"
 	"net/http"
@@ -27,7 +25,8 @@ const (
 
 // Options configures a Group.
 type Options struct {
-	List peerlist.List // may include this gateway
+	List   peerlist.List   // may include this gateway
+	Secret peerlist.Secret // of this process; a new one if it is empty
 	// CertificateFile, if set, means that the gateways have TLS. It holds the certificate to expect, or its CA.
 	CertificateFile string
 	Ledger          Ledger
@@ -59,23 +58,18 @@ type Group struct {
 
 // New returns a Group. Its turns wait until Run is called.
 func New(opts Options) *Group {
+	secret := cmp.Or(opts.Secret, peerlist.NewSecret())
 	g := &Group{
-		opts: opts, secret: rand.Text(), met: make(chan struct{}), roundWanted: make(chan struct{}, 1),
-		links: map[string]*link{}, contacts: map[string]*contact{},
+		opts:        opts,
+		id:          secret.ID(),
+		secret:      string(secret),
+		met:         make(chan struct{}),
+		roundWanted: make(chan struct{}, 1),
+		links:       map[string]*link{},
+		contacts:    map[string]*contact{},
 	}
-	g.id = idOf(g.secret)
 	g.pacer = pacing.NewShared(g)
 	return g
-}
-
-func idOf(secret string) string {
-	sum := sha256.Sum256([]byte(secret))
-	return hex.EncodeToString(sum[:])
-}
-
-func isID(text string) bool {
-	sum, err := hex.DecodeString(text)
-	return err == nil && len(sum) == sha256.Size
 }
 
 // Pacer returns the Pacer that shares its turns with the other gateways.

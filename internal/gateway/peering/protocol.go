@@ -21,10 +21,9 @@ const (
 )
 
 const (
-	maxMessageBytes = 4 << 20
-	maxCounts       = 5000 // in one message; the rest follow in the next
-	maxFacts        = 2000 // likewise
-	maxGateways     = 256
+	maxCounts   = 5000 // in one message; the rest follow in the next
+	maxFacts    = 2000 // likewise
+	maxGateways = 256
 )
 
 type greeting struct {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
+	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
 )
 
 const notListedText = "only the gateways in this gateway's gateway.peers may call this route"
@@ -38,7 +39,7 @@ func (g *Group) serve(w http.ResponseWriter, r *http.Request) {
 		respond(w, greeting{ID: g.id})
 		return
 	}
-	caller := idOf(r.Header.Get(secretHeader))
+	caller := peerlist.Secret(r.Header.Get(secretHeader)).ID()
 	if !g.knows(caller) {
 		g.wantRound() // it may be a gateway that has just started
 		http.Error(w, notListedText, http.StatusForbidden)
@@ -88,7 +89,7 @@ func (g *Group) serveReserve(w http.ResponseWriter, r *http.Request, caller stri
 }
 
 func read[T any](w http.ResponseWriter, r *http.Request) (message T, valid bool) {
-	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxMessageBytes)).Decode(&message)
+	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, peerlist.MaxBodyBytes)).Decode(&message)
 	return message, err == nil
 }
 

@@ -1,4 +1,7 @@
-// Package peerlist resolves the setting gateway.peers, and connects to the gateways that it names.
+// Package peerlist resolves the setting gateway.peers, and calls the gateways that it names.
+//
+// Package peering calls them with its process's Secret, and the API with the token of its own caller. The two have
+// routes and headers of their own, so that a token never counts as a Secret.
 package peerlist
 
 import (

@@ -13,12 +13,12 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/keypair"
 )
 
-// DialTLS connects to a peer whose certificate is in certificateFile, or is signed by one in that file or by one
+// dialTLS connects to a peer whose certificate is in certificateFile, or is signed by one in that file or by one
 // of the system's roots. The file is read each time, so that a renewal needs no restart.
 //
 // The gateways behind a Service share a certificate for the name that clients use, which is neither a Pod's address
 // nor the name in gateway.peers. So the certificate may be for the name of the one in the file, or for peer.Host.
-func DialTLS(ctx context.Context, peer Peer, certificateFile string) (net.Conn, error) {
+func dialTLS(ctx context.Context, peer Peer, certificateFile string) (net.Conn, error) {
 	certificates, err := readCertificates(certificateFile)
 	if err != nil {
 		return nil, fmt.Errorf("gateway.tls.certificate: %w", err)

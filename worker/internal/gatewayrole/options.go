@@ -14,12 +14,12 @@ import (
 	"github.com/egressfleet/egressfleet/internal/secrets"
 )
 
-// fixedOptions returns the options that only a restart changes. id tells this gateway from every other.
-func fixedOptions(cfg config.Config, deps Deps, id string) (options gateway.Options, err error) {
+// fixedOptions returns the options that only a restart changes. secret is that of this process.
+func fixedOptions(cfg config.Config, deps Deps, secret peerlist.Secret) (options gateway.Options, err error) {
 	g := cfg.Gateway
 	logins := &secrets.Store{Dir: cfg.SecretsDir, Getenv: os.Getenv}
 	ledger := budget.NewLedger(budget.Options{
-		Writer: id, InTemporal: deps.Fleet != nil, InFile: g.StateDir != "",
+		Writer: secret.ShortID(), InTemporal: deps.Fleet != nil, InFile: g.StateDir != "",
 		Logger: deps.Log, Metrics: deps.Metrics,
 		Alert: func(text string) { deps.Life.Show(slog.LevelError, text) },
 	})
@@ -38,8 +38,13 @@ func fixedOptions(cfg config.Config, deps Deps, id string) (options gateway.Opti
 	}
 	if len(g.Peers) > 0 {
 		options.Peers = peering.New(peering.Options{
-			List: peerlist.List{Entries: g.Peers}, CertificateFile: g.TLS.Certificate, Ledger: ledger, Logger: deps.Log,
-			News: deps.View.Bans.News(), OnPeerRequest: gateway.UncountConnection,
+			List:            peerlist.List{Entries: g.Peers},
+			Secret:          secret,
+			CertificateFile: g.TLS.Certificate,
+			Ledger:          ledger,
+			News:            deps.View.Bans.News(),
+			Logger:          deps.Log,
+			OnPeerRequest:   gateway.UncountConnection,
 		})
 	}
 	if deps.Fleet != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet/usagesync"
 	"github.com/egressfleet/egressfleet/internal/gateway"
 	"github.com/egressfleet/egressfleet/internal/gateway/peering"
+	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/gateway/statestore"
 	"github.com/egressfleet/egressfleet/worker/internal/followed"
@@ -65,8 +66,8 @@ type Role struct {
 
 // New starts a gateway. It takes the settings that apply while running from live, and the others from cfg.
 func New(ctx context.Context, cfg, live config.Config, deps Deps) (*Role, error) {
-	id := newGatewayID()
-	options, err := fixedOptions(cfg, deps, id) //nolint:contextcheck // reads local files
+	secret := peerlist.NewSecret()
+	options, err := fixedOptions(cfg, deps, secret) //nolint:contextcheck // reads local files
 	if err != nil {
 		return nil, lifecycle.Usage(err)
 	}
@@ -97,7 +98,7 @@ func New(ctx context.Context, cfg, live config.Config, deps Deps) (*Role, error)
 		content:  content,
 		cfg:      cfg,
 		deps:     deps,
-		id:       id,
+		id:       secret.ShortID(),
 		address:  l.Addr().String(),
 		gateway:  gateway.New(options),
 		list:     options.List,
