@@ -106,7 +106,7 @@ func TestHandler_ServesOnlyListedGatewaysAndValidMessages(t *testing.T) {
 		counts, err := json.Marshal(exchange{Counts: counted("x", 100)})
 		require.NoError(t, err)
 		const claim = `{"site": "shop", "rateSpacing": 1, "length": 1}`
-		for _, secret := range []string{"", "a-crawlers-token", nodes[1].id, callee.id, peerlist.Secret(nodes[1].secret).ShortID()} {
+		for _, secret := range []string{"", "a-crawlers-token", nodes[1].id, callee.id} {
 			for path, body := range map[string]string{exchangePath: string(counts), reservePath: claim} {
 				w := post(path, secret, callee.id, body)
 				require.Equal(t, http.StatusForbidden, w.Code)

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/policy/sitenews"
+	"github.com/egressfleet/egressfleet/internal/policy/usage"
 )
 
 // newsNode is a node that counts the facts that it applies.
@@ -22,15 +23,16 @@ type newsNode struct {
 	applied atomic.Int64
 }
 
-func (c *cluster) startWithNews(host int) *newsNode {
+func (c *cluster) startWithNews(host int, changes ...func(*Options)) *newsNode {
 	n := new(newsNode)
-	n.node = c.start(host, func(o *Options) {
+	withNews := func(o *Options) {
 		o.News = sitenews.NewLog(sitenews.Options{
 			Now:    time.Now,
 			BanFor: time.Hour,
 			Apply:  func(sitenews.Fact) { n.applied.Add(1) },
 		})
-	})
+	}
+	n.node = c.start(host, append(changes, withNews)...)
 	return n
 }
 
@@ -99,6 +101,22 @@ func TestNews_SurvivesALostAnswer(t *testing.T) {
 		a.fault.Store(nil)
 		advance(2 * time.Second)
 		require.EqualValues(t, 1, b.applied.Load())
+	})
+}
+
+// stallingLedger stands for a process that is frozen just after an answer has arrived.
+type stallingLedger struct{ fakeLedger }
+
+func (*stallingLedger) Complete(usage.Record) { <-time.After(10 * time.Second) }
+
+func TestNews_IsIgnoredOnceItsAgesAreOutOfDate(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, c *cluster) {
+		c.list(1, 2)
+		c.servePeer(2, `{"complete": true, "news": {"facts": [{"kind": "pause", "domain": "shop.example"}]}}`)
+		frozen := c.startWithNews(1, func(o *Options) { o.Ledger = new(stallingLedger) })
+		advance(time.Minute)
+		require.Zero(t, frozen.applied.Load())
 	})
 }
 

@@ -112,7 +112,8 @@ func (e Event) isValid() bool {
 	}
 }
 
+// isExit accepts text that is safe to log, and that cannot be taken for another kind of key in the ban list.
 func isExit(text string) bool {
-	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.:-"
-	return len(text) <= maxExitBytes && strings.Trim(text, allowed) == ""
+	isForbidden := func(r rune) bool { return r <= ' ' || r > '~' || r == '@' }
+	return len(text) <= maxExitBytes && !strings.ContainsFunc(text, isForbidden)
 }
