@@ -69,7 +69,7 @@ func TestLog_AppliesEndsFirst(t *testing.T) {
 func TestLog_SkipsNonsense(t *testing.T) {
 	valid := Told{Event: Event{Kind: Ban, Domain: site, Exit: "static-0a", Length: time.Hour}}
 	var told []Told
-	for _, damage := range []func(*Told){
+	for i, damage := range []func(*Told){
 		func(t *Told) { t.Kind = "of a later release" },
 		func(t *Told) { t.Domain = "" },
 		func(t *Told) { t.Domain = "com" },
@@ -84,6 +84,7 @@ func TestLog_SkipsNonsense(t *testing.T) {
 		func(t *Told) { t.Age = math.MaxInt64 },
 	} {
 		damaged := valid
+		damaged.Stamp = int64(i + 1)
 		damage(&damaged)
 		told = append(told, damaged)
 	}
