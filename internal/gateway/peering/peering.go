@@ -1,10 +1,8 @@
 package peering
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
-	"crypto/sha256"
-	"encoding/hex"
 	"log/slog"
 	"net"
 	"net/http"
@@ -16,6 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
+	"github.com/egressfleet/egressfleet/internal/policy/sitenews"
 )
 
 const (
@@ -26,10 +25,12 @@ const (
 
 // Options configures a Group.
 type Options struct {
-	List peerlist.List // may include this gateway
+	List   peerlist.List   // may include this gateway
+	Secret peerlist.Secret // of this process; a new one if it is empty
 	// CertificateFile, if set, means that the gateways have TLS. It holds the certificate to expect, or its CA.
 	CertificateFile string
 	Ledger          Ledger
+	News            *sitenews.Log // may be nil
 	Logger          *slog.Logger
 	// OnPeerRequest, if set, is called for each request that has proved to come from a peer.
 	OnPeerRequest func(*http.Request)
@@ -57,23 +58,18 @@ type Group struct {
 
 // New returns a Group. Its turns wait until Run is called.
 func New(opts Options) *Group {
+	secret := cmp.Or(opts.Secret, peerlist.NewSecret())
 	g := &Group{
-		opts: opts, secret: rand.Text(), met: make(chan struct{}), roundWanted: make(chan struct{}, 1),
-		links: map[string]*link{}, contacts: map[string]*contact{},
+		opts:        opts,
+		id:          secret.ID(),
+		secret:      string(secret),
+		met:         make(chan struct{}),
+		roundWanted: make(chan struct{}, 1),
+		links:       map[string]*link{},
+		contacts:    map[string]*contact{},
 	}
-	g.id = idOf(g.secret)
 	g.pacer = pacing.NewShared(g)
 	return g
-}
-
-func idOf(secret string) string {
-	sum := sha256.Sum256([]byte(secret))
-	return hex.EncodeToString(sum[:])
-}
-
-func isID(text string) bool {
-	sum, err := hex.DecodeString(text)
-	return err == nil && len(sum) == sha256.Size
 }
 
 // Pacer returns the Pacer that shares its turns with the other gateways.
@@ -84,7 +80,14 @@ func (g *Group) Pacer() *pacing.Pacer {
 	return g.pacer
 }
 
-// Run keeps in touch with the other gateways until ctx is done, and then sends them the last counts.
+// Note passes on a fact that this gateway has read from its disk.
+func (g *Group) Note(f sitenews.Fact) {
+	if g != nil {
+		g.opts.News.Note(f)
+	}
+}
+
+// Run keeps in touch with the other gateways until ctx is done, and then sends them the last counts and facts.
 func (g *Group) Run(ctx context.Context) {
 	if g == nil {
 		return

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
+	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
 )
 
 const notListedText = "only the gateways in this gateway's gateway.peers may call this route"
@@ -38,7 +39,7 @@ func (g *Group) serve(w http.ResponseWriter, r *http.Request) {
 		respond(w, greeting{ID: g.id})
 		return
 	}
-	caller := idOf(r.Header.Get(secretHeader))
+	caller := peerlist.Secret(r.Header.Get(secretHeader)).ID()
 	if !g.knows(caller) {
 		g.wantRound() // it may be a gateway that has just started
 		http.Error(w, notListedText, http.StatusForbidden)
@@ -61,7 +62,7 @@ func (g *Group) serve(w http.ResponseWriter, r *http.Request) {
 
 func (g *Group) serveExchange(w http.ResponseWriter, r *http.Request, caller string) {
 	message, valid := read[exchange](w, r)
-	if !valid || len(message.Counts) > maxCounts {
+	if !valid || message.isTooLarge() {
 		refuseMessage(w)
 		return
 	}
@@ -70,8 +71,9 @@ func (g *Group) serveExchange(w http.ResponseWriter, r *http.Request, caller str
 	if !message.Leaving && !g.view.Load().has(caller) {
 		g.wantRound()
 	}
-	answer := g.newsFor(caller, g.currentUsage())
+	answer := g.countsFor(caller, g.currentUsage())
 	answer.Introduces = g.leavingContacts()
+	answer.News = g.answerNews(message.News)
 	respond(w, answer)
 }
 
@@ -87,7 +89,7 @@ func (g *Group) serveReserve(w http.ResponseWriter, r *http.Request, caller stri
 }
 
 func read[T any](w http.ResponseWriter, r *http.Request) (message T, valid bool) {
-	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxMessageBytes)).Decode(&message)
+	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, peerlist.MaxBodyBytes)).Decode(&message)
 	return message, err == nil
 }
 
