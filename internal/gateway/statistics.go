@@ -190,9 +190,11 @@ func deniesAccess(status int) bool {
 	}
 }
 
-// outcomeOfFailure leaves an unclear fault with the site, unless it has had the exit ejected.
+// outcomeOfFailure leaves an unclear fault with the site, unless it has had the exit ejected, or the exit has sent an
+// error page that does not blame the site.
 func outcomeOfFailure(failure *proxyerr.Error, ejected bool) sitestats.Outcome {
-	if ejected || failure.Fault == proxyerr.FaultUpstream || failure.IsRefusal() {
+	isOwnPage := failure.Fault == proxyerr.FaultUnclear && failure.Received != 0
+	if ejected || failure.Fault == proxyerr.FaultUpstream || failure.IsRefusal() || isOwnPage {
 		return sitestats.ExitError
 	}
 	return sitestats.SiteError

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
 func vendorError(statusAndHeaders string) behaviour {
@@ -31,6 +33,7 @@ func TestVendorPage_FailsOverWithoutAPauseOrABan(t *testing.T) {
 			}
 			require.Empty(t, l.admission.Pauses())
 			require.Empty(t, l.opts.Bans.List().Items)
+			require.Equal(t, []string{"exitError"}, traffictext.Causes(l.Statistics(everything).Total), page)
 		})
 	}
 }

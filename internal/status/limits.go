@@ -264,8 +264,8 @@ func (in Input) peerProblems() []v1.FleetProblem {
 	return []v1.FleetProblem{{
 		Severity: v1.SeverityWarning, Kind: v1.ProblemPeerUnreachable, Gateway: peers[0].Name,
 		Summary: "Limits cannot be shared with " + agree(len(peers), "gateway ", "gateways ") + names,
-		Cause: "Gateways that are cut off from each other may together exceed a Crawl-delay, a shared rate or a budget." +
-			explain.Quoted("Details", peers[0].Error),
+		Cause: "Gateways that are cut off from each other may together exceed a Crawl-delay, a shared rate or a budget, " +
+			"and may miss a site's pause or ban." + explain.Quoted("Details", peers[0].Error),
 		Next: "Check that each gateway runs this release, lists the others in gateway.peers, and reaches their ports. " +
 			"If one is gone for good, remove it from that setting.",
 	}}
