@@ -11,7 +11,7 @@ import (
 func TestExitStates_NameTheBanOfAParentDomain(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
-		l.useSites(`[{match: www.` + site + `, concurrency: 1}]`) // which makes the host a site of its own
+		l.useSites(`[{match: www.` + site + `, backoff: none}]`) // which makes the host a site of its own
 		a := l.upstream("a", working)
 		l.start(a)
 		l.ban(a, site)

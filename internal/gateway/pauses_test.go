@@ -235,7 +235,7 @@ func TestUnpause_SurvivesARestartAndAnEditOfTheRules(t *testing.T) {
 		stop()
 
 		next := l.successor()
-		next.useSites(`[{match: api.` + site + `, rate: 5}]`)
+		next.useSites(`[{match: "*", rate: 2}, {match: api.` + site + `, rate: 5}]`)
 		next.start()
 		next.keepState(dir)
 		next.opts.Bans.TakeRateLimit(refusal) // as Temporal repeats it

@@ -83,7 +83,7 @@ func TestRequests_OmitTheChallengeBeforeALogin(t *testing.T) {
 func TestRequests_FailAsInTheStatistics(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
-		l.useSites(`[{match: api.` + site + `, rate: 100}]`)
+		l.useSites(`[{match: "*", rate: 50}, {match: api.` + site + `, rate: 100}]`)
 		a := l.upstream("a", respondsStatus(404))
 		l.start(a)
 		l.request(protocolHTTP, "api."+site, "")

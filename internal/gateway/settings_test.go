@@ -67,7 +67,7 @@ func TestReconfigure_KeepsPausesAndLearnedRates(t *testing.T) {
 	const (
 		host    = "api." + site
 		anySite = `[{match: "*"}]`
-		ownRule = `[{match: "*"}, {match: api.shop.invalid, concurrency: 9}]`
+		ownRule = `[{match: "*", concurrency: 8}, {match: api.shop.invalid, concurrency: 9}]`
 	)
 	for name, c := range map[string]struct{ before, after string }{
 		"same site":         {anySite, `[{match: "*", banStatus: [403]}]`},
@@ -91,13 +91,13 @@ func TestReconfigure_KeepsPausesAndLearnedRates(t *testing.T) {
 	}
 }
 
-func TestReconfigure_PausesNoHostThatHadItsOwnRule(t *testing.T) {
+func TestReconfigure_PausesNoHostThatWasASiteOfItsOwn(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
-		l.useSites(`[{match: api.shop.invalid, rate: 9}]`)
+		l.useSites(`[{match: "*", rate: 2}, {match: api.shop.invalid, rate: 9}]`)
 		l.start(l.upstream("a", working))
 		l.opts.Bans.TakeRateLimit(feedback.RateLimit{Domain: site, At: time.Now(), RetryAfter: time.Minute})
-		l.editSites(`[{match: api.shop.invalid, rate: 5}]`)
+		l.editSites(`[{match: "*", rate: 2}, {match: api.shop.invalid, rate: 5}]`)
 		_, took := l.timed(protocolHTTP, "api."+site, "")
 		require.Zero(t, took)
 	})

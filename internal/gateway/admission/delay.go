@@ -9,7 +9,8 @@ import (
 
 // blameDelay rewords the error of turnTimedOut if Crawl-delay is the slower limit, which raising a rate would not help.
 func blameDelay(e *proxyerr.Error, limits pacing.Limits) *proxyerr.Error {
-	isRateSlower := limits.Rate > 0 && 1/limits.Rate > limits.Delay.Seconds()
+	rate := limits.Rate().Max
+	isRateSlower := rate > 0 && 1/rate > limits.Delay.Seconds()
 	if e.Paused || limits.Delay == 0 || isRateSlower {
 		return e
 	}

@@ -142,8 +142,7 @@ func (g *Gate) ClientLeft() bool { return g.ticket.ClientLeft() }
 //
 // A tunnel that was opened before its site had a concurrency has no place in it, and must get one by reconnecting.
 func (g *Gate) ShouldYield() bool {
-	site := g.ticket.request.Site.Current()
-	lacksPlace := site.Rule.Concurrency > 0 && !g.ticket.turn.CountsFor(site.Name)
+	lacksPlace := !g.ticket.turn.CountsFor(g.ticket.request.Site.request(pacing.Client{}, pacing.NewTunnel))
 	return lacksPlace || g.ticket.turn.Wanted() || g.paused() > g.ticket.controller.limits().SiteWait
 }
 

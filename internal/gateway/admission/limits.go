@@ -71,16 +71,16 @@ func (c *Controller) SavePauses() SavedPauses { return c.savePauses(c.limits()) 
 func (c *Controller) RestorePauses(saved SavedPauses) { c.carryPauses(saved, c.limits()) }
 
 func (c *Controller) savePauses(l *limitsInForce) SavedPauses {
-	return SavedPauses{Scopes: l.Sites.Scopes(), Pauses: c.pacer.SavePauses(), Unpauses: c.pacer.SaveUnpauses()}
+	return SavedPauses{Scopes: c.ruleSites(l), Pauses: c.pacer.SavePauses(), Unpauses: c.pacer.SaveUnpauses()}
 }
 
 // carryPauses gives each pause to the sites that its hosts belong to under l.
 //
-// A pause is kept under the name of its site, and rules decide that name. A new rule for api.shop.example splits that
-// host from shop.example, and removing the rule joins them again. Either edit is most likely made just when the
+// A pause is kept under the name of its site, and rules decide that name. A higher rate for api.shop.example splits
+// that host from shop.example, and removing the rule joins them again. Either edit is most likely made just when the
 // site has asked for a pause, and must not end it. Only a rule that turns pauses off does.
 func (c *Controller) carryPauses(saved SavedPauses, l *limitsInForce) {
-	newScopes := slices.DeleteFunc(l.Sites.Scopes(), func(scope string) bool {
+	newScopes := slices.DeleteFunc(c.ruleSites(l), func(scope string) bool {
 		return slices.Contains(saved.Scopes, scope)
 	})
 	withNewScopes := func(site string) []string {

@@ -107,7 +107,7 @@ func (c *Controller) Pauses() map[string]map[string]time.Time {
 
 // RateLimit returns the requests a second that the site's rule and its slowdown allow now, or 0 if there is no limit.
 func (s *Site) RateLimit() float64 {
-	limit := s.request(pacing.Client{}, pacing.PlainRequest).Limits.Rate
+	limit := s.request(pacing.Client{}, pacing.PlainRequest).Limits.Rate().Max
 	spacing := s.controller.pacer.Spacing(s.Name, "")
 	if spacing == 0 {
 		return limit
@@ -142,7 +142,7 @@ func (s *Site) paused(exitID string) time.Duration {
 	s = s.Current()
 	pacer := s.controller.pacer
 	left := pacer.Paused(s.Name, "")
-	if s.Rule.Backoff == siterule.BackoffExit { // a report that names no exit still pauses the whole site
+	if s.pace.restsExits { // a report that names no exit still pauses the whole site
 		left = max(left, pacer.Paused(s.Name, exitID))
 	}
 	return left

@@ -1,7 +1,6 @@
 package admission
 
 import (
-	"cmp"
 	"context"
 	"net"
 	"strings"
@@ -15,11 +14,12 @@ import (
 // Site is a host's rule, and its place among the hosts that share limits and pauses. Its fields do not change, but its
 // methods follow an edit of the rules.
 type Site struct {
-	Name string // of the hosts that share limits and pauses
+	Name string // of the hosts that share pauses and statistics
 	Rule *siterule.Rule
 
 	controller *Controller
 	limits     *limitsInForce // from which Name and Rule come
+	pace       pace
 	host       string
 	domain     string // registrable
 }
@@ -28,8 +28,8 @@ type Site struct {
 func (c *Controller) Site(host, domain string) *Site { return c.site(host, domain, c.limits()) }
 
 func (c *Controller) site(host, domain string, l *limitsInForce) *Site {
-	rule := l.Sites.For(host)
-	return &Site{Name: cmp.Or(rule.Scope, domain), Rule: rule, controller: c, limits: l, host: host, domain: domain}
+	p := l.paceOf(host, domain)
+	return &Site{Name: p.site, Rule: l.Sites.For(host), pace: p, controller: c, limits: l, host: host, domain: domain}
 }
 
 // Current returns s under the rules that are in force. A tunnel can outlive many edits.
@@ -62,27 +62,23 @@ func (s *Site) Has(host string) bool {
 	return ok && other.Name == s.Name
 }
 
-// request returns what to ask the pacer for. SiteRate counts by registrable domain, even if a rule gives some of
-// its hosts a concurrency or pauses of their own.
+// request returns what to ask the pacer for.
 func (s *Site) request(client pacing.Client, kind pacing.Kind) pacing.Request {
 	s = s.Current()
-	limits := pacing.Limits{Rate: s.Rule.Rate, Concurrency: s.Rule.Concurrency}
-	if limits.Rate == 0 {
-		limits.Rate = s.limits.SiteRate
-		limits.RateScope = s.domain
-	}
-	limits.SharedRate = s.limits.SharedRate
+	limits := pacing.Limits{Rates: s.pace.rates, Concurrencies: s.pace.concurrencies, SharedRate: s.limits.SharedRate}
 	if s.Rule.ObeysRobots {
 		limits.Delay = s.controller.opts.CrawlDelay(s.host)
 		limits.DelayScope = s.host
 	}
-	return pacing.Request{Site: s.Name, Limits: limits, Client: client, Kind: kind, Outdated: s.limits.replaced}
+	return pacing.Request{
+		Site: s.Name, Domain: s.pace.domain, Limits: limits, Client: client, Kind: kind, Outdated: s.limits.replaced,
+	}
 }
 
 // Rest returns how long an exit must not be used for the site.
 func (s *Site) Rest(exitID string) time.Duration {
 	s = s.Current()
-	if s.Rule.Backoff != siterule.BackoffExit {
+	if !s.pace.restsExits {
 		return 0
 	}
 	return s.controller.pacer.Rest(s.Name, exitID)
@@ -91,7 +87,7 @@ func (s *Site) Rest(exitID string) time.Duration {
 // claim is Rest for a request that goes through the exit if the result is 0.
 func (s *Site) claim(exitID string, kind pacing.Kind) time.Duration {
 	s = s.Current()
-	if s.Rule.Backoff != siterule.BackoffExit {
+	if !s.pace.restsExits {
 		return 0
 	}
 	return s.controller.pacer.Claim(s.Name, exitID, kind)

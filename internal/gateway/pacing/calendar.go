@@ -23,9 +23,10 @@ type Claim struct {
 	// thus has the rate and the delays of a site, and can find a time that suits both.
 	Site        string        `json:"site"`
 	RateSpacing time.Duration `json:"rateSpacing,omitempty"`
-	Host        string        `json:"host,omitempty"`
-	Delay       time.Duration `json:"delay,omitempty"`
-	Kind        Kind          `json:"kind,omitempty"`
+	// Host and Delay are a host's delay, or the rate of a subdomain; see Pacer.claim.
+	Host  string        `json:"host,omitempty"`
+	Delay time.Duration `json:"delay,omitempty"`
+	Kind  Kind          `json:"kind,omitempty"`
 
 	After  time.Duration `json:"after,omitempty"` // the earliest opening
 	Length time.Duration `json:"length"`

@@ -12,7 +12,7 @@ import (
 )
 
 func forHost(host string, delay time.Duration, rate float64) Request {
-	return Request{Site: "shop", Limits: Limits{Rate: rate, Delay: delay, DelayScope: host}}
+	return Request{Site: "shop", Limits: Limits{Rates: rateOf(rate), Delay: delay, DelayScope: host}}
 }
 
 // startTimes queues the requests in their order, and returns the second in which each starts.

@@ -1,36 +1,77 @@
 package pacing
 
-import "time"
+import (
+	"cmp"
+	"strings"
+	"time"
+)
 
-// limit is a turn's rate or its delay. The zero value limits nothing.
+// Limit is a rate in starts per second, or a concurrency. The requests with the same Scope and Level share it.
+type Limit[T float64 | int] struct {
+	Scope string // a domain; empty is the request's site
+	// Level tells apart the limits of one Scope. The strictest has 0.
+	Level int
+	Max   T // positive
+}
+
+// key clones the scope, because the tables must not retain a request's head.
+func (l Limit[T]) key(site string) limitKey {
+	return limitKey{scope: strings.Clone(cmp.Or(l.Scope, site)), level: l.Level}
+}
+
+// limitKey is the name under which a limit is counted.
+type limitKey struct {
+	scope string
+	level int
+}
+
+// place is a turn's part in a concurrency.
+type place struct {
+	limitKey
+	max int // 0 is unlimited
+}
+
+// limit is one of a turn's rates, or its delay. The zero value limits nothing.
 type limit struct {
-	scope   string // the key of its schedule
+	limitKey
 	spacing time.Duration
 	booking uint32 // 0 if there is none
 	shared  bool   // with other gateways
 }
 
-func (l *limit) wait(schedules *table[string, schedule], kind Kind, now time.Time) time.Duration {
+func (l *limit) wait(schedules *table[limitKey, schedule], kind Kind, now time.Time) time.Duration {
 	if l.spacing == 0 {
 		return 0
 	}
-	return schedules.get(l.scope).wait(kind, now)
+	return schedules.get(l.limitKey).wait(kind, now)
 }
 
-func (l *limit) book(schedules *table[string, schedule], kind Kind, now time.Time, spacing time.Duration) {
+func (l *limit) book(schedules *table[limitKey, schedule], kind Kind, now time.Time, spacing time.Duration) {
 	if spacing == 0 {
 		return
 	}
-	s := schedules.get(l.scope)
+	s := schedules.get(l.limitKey)
 	l.booking = s.book(kind, now, spacing)
-	schedules.set(l.scope, s)
+	schedules.set(l.limitKey, s)
 }
 
-func (l *limit) cancel(schedules *table[string, schedule], kind Kind) {
+func (l *limit) cancel(schedules *table[limitKey, schedule], kind Kind) {
 	if l.booking == 0 {
 		return
 	}
-	s := schedules.get(l.scope)
+	s := schedules.get(l.limitKey)
 	s.cancel(kind, l.booking)
-	schedules.set(l.scope, s)
+	schedules.set(l.limitKey, s)
+}
+
+// obstacle is what a turn waits for. The turns behind it in line wait too if they meet the same obstacle, and the
+// others may pass. The zero value stops no other turn.
+type obstacle struct {
+	site  string   // whose pause or slowdown it is
+	rate  limitKey // zero if it is no rate
+	place limitKey // a concurrency in which the turn is about to need room
+}
+
+func (t *Turn) meets(o obstacle) bool {
+	return t.site == o.site || t.hasRate(o.rate) || t.hasPlace(o.place)
 }

@@ -1,17 +1,19 @@
 // Package pacing decides when a request to a site may start: within the site's rate and concurrency,
 // not while it has asked for a pause, and fairly among clients.
 //
-// One queue for each site checks all of these at the moment that it grants a turn. With a queue for each
+// One queue for each domain checks all of these at the moment that it grants a turn. With a queue for each
 // limit, requests that had passed one would pile up at the next, and leave it together.
 //
-// A rate is counted by site and a delay by host, each in a schedule of its own. A turn that waits for its host's delay
-// stands aside, so that it does not hold up the site's other hosts.
+// The turns of one queue can have different limits. A subdomain may add a rate or a concurrency to those of its parent,
+// or be a site with pauses of its own, and a delay is counted by host. A waiting turn holds up only those that need
+// what it waits for (obstacle), so a slow subdomain or host does not slow the rest of the domain.
 //
 // A limit that several gateways share adds one condition: the turn must start within a window, which this gateway
 // has reserved for itself (window.go) in the Calendar of one of them.
 package pacing
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -21,13 +23,13 @@ import (
 	"time"
 )
 
-// Limits are those of one site. Zero is unlimited.
+// Limits are those of one request. Zero is unlimited.
 type Limits struct {
-	Rate float64 // starts per second
-	// RateScope, if set, replaces the site as the name under which Rate is counted.
-	RateScope   string
-	Concurrency int // that of the latest request applies to the whole site
-	// SharedRate makes Rate a limit for all gateways together.
+	// The request counts toward all of Rates and Concurrencies. Each list starts with the most general limit. Each
+	// further one is stricter, and the requests that have it also have those before it.
+	Rates         []Limit[float64]
+	Concurrencies []Limit[int]
+	// SharedRate makes Rates limits for all gateways together.
 	SharedRate bool
 
 	// Delay is the least time between two starts under the name DelayScope, for all gateways together.
@@ -35,11 +37,12 @@ type Limits struct {
 	DelayScope string
 }
 
-func (l Limits) spacing() time.Duration {
-	if l.Rate == 0 {
-		return 0
+// Rate returns the strictest of Rates, or the zero value.
+func (l Limits) Rate() Limit[float64] {
+	if len(l.Rates) == 0 {
+		return Limit[float64]{}
 	}
-	return time.Duration(float64(time.Second) / l.Rate)
+	return l.Rates[len(l.Rates)-1]
 }
 
 // Client is a party that gets an equal share of a site.
@@ -61,7 +64,9 @@ func (*TimeoutError) Error() string { return "the request's turn did not come in
 
 // Request describes the turn that a client needs.
 type Request struct {
-	Site   string
+	Site string // the name of its pauses
+	// Domain, if set, is Site or a parent domain of it. Sites that share a limit must have the same one.
+	Domain string
 	Limits Limits
 	Client Client
 	Kind   Kind
@@ -73,10 +78,12 @@ type Request struct {
 	Outdated <-chan struct{}
 }
 
+func (r *Request) domain() string { return cmp.Or(r.Domain, r.Site) }
+
 // isLimited reports whether a rate, a delay or the concurrency applies.
 func (r *Request) isLimited() bool {
-	needsRoom := r.Limits.Concurrency > 0 && !r.Kind.inTunnel()
-	return r.Limits.Rate > 0 || r.Limits.Delay > 0 || needsRoom
+	needsRoom := len(r.Limits.Concurrencies) > 0 && !r.Kind.inTunnel()
+	return len(r.Limits.Rates) > 0 || r.Limits.Delay > 0 || needsRoom
 }
 
 // Pacer is safe for concurrent use.
@@ -86,9 +93,9 @@ type Pacer struct {
 	peers       Peers // nil for a gateway on its own
 
 	mu       sync.Mutex
-	queues   map[string]*queue // of the sites with a turn that is held or awaited
-	rates    table[string, schedule]
-	delays   table[string, schedule]
+	queues   map[string]*queue // of the domains with a turn that is held or awaited
+	rates    table[limitKey, schedule]
+	delays   table[limitKey, schedule]
 	windows  table[windowKey, window]
 	pauses   table[pauseKey, pause]
 	unpaused table[string, unpausedAt] // by site
@@ -149,18 +156,18 @@ func (p *Pacer) TryInTunnel(r Request) (started bool) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if q := p.queues[r.Site]; q != nil && len(q.line) > 0 {
+	if q := p.queues[r.domain()]; q != nil && len(q.line) > 0 {
 		return false
 	}
 	t := p.newTurn(r)
 	now := time.Now()
-	if p.wait(r.Site, t, now) > 0 {
+	if wait, _ := p.wait(t, now); wait > 0 {
 		return false
 	}
-	if t.isShared() && !p.windows.get(t.windowKey(r.Site)).includes(now) {
+	if t.isShared() && !p.windows.get(t.windowKey()).includes(now) {
 		return false
 	}
-	p.book(r.Site, t, now)
+	p.book(t, now)
 	return true
 }
 
@@ -168,32 +175,33 @@ func (p *Pacer) TryInTunnel(r Request) (started bool) {
 func (p *Pacer) Borrow(r Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	site := strings.Clone(r.Site)
 	t := p.newTurn(r)
 	now := time.Now()
 	if t.isShared() {
 		// The window stays unused, so the other gateways make up for the start too.
-		go p.peers.Reserve(p.claim(t, p.wait(site, t, now), 1, MaxPause))
+		wait, _ := p.wait(t, now)
+		go p.peers.Reserve(p.claim(t, wait, 1, MaxPause))
 	}
-	p.book(site, t, now)
+	p.book(t, now)
 }
 
 func (p *Pacer) enqueue(r Request, deadline time.Time) (_ *Turn, granted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	q := p.queues[r.Site]
+	q := p.queues[r.domain()]
 	if q == nil {
 		pauseIsOver := time.Now().After(p.pauses.get(pauseKey{site: r.Site}).overAt())
 		if pauseIsOver && !r.isLimited() {
 			return nil, true
 		}
-		q = &queue{pacer: p, site: strings.Clone(r.Site), clients: map[party]*share{}}
-		p.queues[q.site] = q
 	}
-	q.concurrency = r.Limits.Concurrency
 	t := p.newTurn(r)
 	t.timesOutAt = deadline
-	q.add(t, party{Client: r.Client, host: t.delay.scope, inTunnel: r.Kind.inTunnel(), first: r.Kind == FirstInTunnel})
+	if q == nil {
+		q = newQueue(p, t.domain)
+		p.queues[t.domain] = q
+	}
+	q.add(t, r.Client)
 	q.dispatch()
 	if !t.held {
 		t.granted = make(chan struct{})
@@ -203,34 +211,58 @@ func (p *Pacer) enqueue(r Request, deadline time.Time) (_ *Turn, granted bool) {
 	return t, t.held
 }
 
-// wait returns the time until the site's pause and rate and the host's delay allow t. Like the methods below, it
-// needs the lock.
-func (p *Pacer) wait(site string, t *Turn, now time.Time) time.Duration {
-	return max(
-		p.pauses.get(pauseKey{site: site}).wait(t.kind, now),
-		t.rate.wait(&p.rates, t.kind, now),
-		t.delay.wait(&p.delays, t.kind, now),
-	)
+// queuesOf returns the queues that can have turns of a site: its own, and those of its parent domains. Like the
+// methods below, it needs the lock.
+func (p *Pacer) queuesOf(site string) (queues []*queue) {
+	for domain := site; domain != ""; _, domain, _ = strings.Cut(domain, ".") {
+		if q := p.queues[domain]; q != nil {
+			queues = append(queues, q)
+		}
+	}
+	return queues
 }
 
-// book enters t in the schedules of its rate, its delay and the site's slowdown.
-func (p *Pacer) book(site string, t *Turn, now time.Time) {
-	t.rate.book(&p.rates, t.kind, now, p.spacing(t.rate))
+// wait returns the time until the site's pause, the rates and the host's delay allow t, and which of them takes the
+// longest.
+func (p *Pacer) wait(t *Turn, now time.Time) (longest time.Duration, cause obstacle) {
+	if wait := p.pauses.get(pauseKey{site: t.site}).wait(t.kind, now); wait > 0 {
+		longest = wait
+		cause = obstacle{site: t.site}
+	}
+	for _, rate := range t.rates {
+		if wait := rate.wait(&p.rates, t.kind, now); wait > longest {
+			longest = wait
+			cause = obstacle{rate: rate.limitKey}
+		}
+	}
+	if wait := t.delay.wait(&p.delays, t.kind, now); wait > longest {
+		return wait, obstacle{}
+	}
+	return longest, cause
+}
+
+// book enters t in the schedules of its rates, its delay and the site's slowdown.
+func (p *Pacer) book(t *Turn, now time.Time) {
+	for i := range t.rates {
+		t.rates[i].book(&p.rates, t.kind, now, p.spacing(t.rates[i]))
+	}
 	t.delay.book(&p.delays, t.kind, now, p.spacing(t.delay))
-	last := p.pauses.get(pauseKey{site: site})
+	last := p.pauses.get(pauseKey{site: t.site})
 	if spacing := last.spacing(now); spacing > 0 {
 		t.slowdownBooking = last.schedule.book(t.kind, now, spacing)
-		p.pauses.set(pauseKey{site: site}, last)
+		p.pauses.set(pauseKey{site: t.site}, last)
 	}
 }
 
-func (p *Pacer) cancelBookings(site string, t *Turn) {
-	t.rate.cancel(&p.rates, t.kind)
+func (p *Pacer) cancelBookings(t *Turn) {
+	for _, rate := range t.rates {
+		rate.cancel(&p.rates, t.kind)
+	}
 	t.delay.cancel(&p.delays, t.kind)
 	if t.slowdownBooking > 0 {
-		last := p.pauses.get(pauseKey{site: site})
+		last := p.pauses.get(pauseKey{site: t.site})
 		last.schedule.cancel(t.kind, t.slowdownBooking)
-		p.pauses.set(pauseKey{site: site}, last)
+		p.pauses.set(pauseKey{site: t.site}, last)
 	}
 }
 

@@ -68,7 +68,10 @@ func TestAcquire_SharesTheLimitsFairly(t *testing.T) {
 	for name, c := range map[string]struct {
 		limits Limits
 		hold   time.Duration
-	}{"rate": {Limits{Rate: 6}, time.Millisecond}, "concurrency": {Limits{Concurrency: 6}, time.Second}} {
+	}{
+		"rate":        {Limits{Rates: rateOf(6)}, time.Millisecond},
+		"concurrency": {Limits{Concurrencies: []Limit[int]{{Max: 6}}}, time.Second},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			turns := crawl(t, c.limits, c.hold, map[string]int{"greedy": 100, "usual": 8, "modest": 3})
 			for token, n := range turns {
@@ -82,7 +85,7 @@ func TestAcquire_SharesTheLimitsFairly(t *testing.T) {
 func TestAcquire_RemembersTheRateOfAnIdleSite(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		require.Equal(t, 6, crawl(t, Limits{Rate: 0.1}, 0, map[string]int{"a": 1})["a"])
+		require.Equal(t, 6, crawl(t, Limits{Rates: rateOf(0.1)}, 0, map[string]int{"a": 1})["a"])
 	})
 }
 
@@ -111,13 +114,22 @@ func TestPacer_KeepsAPauseThroughACrawlOfManySites(t *testing.T) {
 	p := New()
 	p.Pause("shop", "", time.Now(), MaxPause)
 	for i := range maxRemembered * 3 / 2 {
-		turn, err := p.Acquire(t.Context(), Request{Site: strconv.Itoa(i), Limits: Limits{Rate: 0.001}}, inAnHour())
+		r := Request{Site: strconv.Itoa(i), Limits: Limits{Rates: rateOf(0.001)}}
+		turn, err := p.Acquire(t.Context(), r, inAnHour())
 		require.NoError(t, err)
 		turn.Release()
 	}
 	require.Positive(t, p.Paused("shop", ""))
 	require.Empty(t, p.queues)
 	require.LessOrEqual(t, len(p.rates.values), maxRemembered*5/4)
+}
+
+// rateOf returns a site's only rate, or none for 0.
+func rateOf(perSecond float64) []Limit[float64] {
+	if perSecond == 0 {
+		return nil
+	}
+	return []Limit[float64]{{Max: perSecond}}
 }
 
 func inAnHour() time.Time { return time.Now().Add(time.Hour) }
@@ -133,7 +145,7 @@ func TestPacer_KeepsRateAndPauseWhileManyOtherSitesHaveTheirs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New()
 		acquire := func(site string) error {
-			turn, err := p.Acquire(t.Context(), Request{Site: site, Limits: Limits{Rate: 0.01}}, time.Now())
+			turn, err := p.Acquire(t.Context(), Request{Site: site, Limits: Limits{Rates: rateOf(0.01)}}, time.Now())
 			turn.Release()
 			return err
 		}

@@ -106,8 +106,11 @@ func (p *Pacer) Pause(site, exit string, at time.Time, retryAfter time.Duration)
 func (p *Pacer) setPause(key pauseKey, next pause) {
 	p.pauses.set(key, next)
 	p.noteOverAt(next)
-	if q := p.queues[key.site]; q != nil && key.exit == "" {
-		q.notePause(time.Until(next.until))
+	if key.exit != "" {
+		return
+	}
+	for _, q := range p.queuesOf(key.site) {
+		q.notePause(key.site, time.Until(next.until))
 	}
 }
 

@@ -9,28 +9,40 @@ import (
 // never is the wait for something that calls dispatch when it happens.
 const never time.Duration = math.MaxInt64
 
-// queue holds the turns of one site. The Pacer's lock guards it.
+// queue holds the turns of one domain. The Pacer's lock guards it.
 type queue struct {
-	pacer       *Pacer
-	site        string
-	concurrency int
-	timer       *time.Timer // calls dispatch when a pause, the rate or a delay next allows a start
+	pacer  *Pacer
+	domain string
+	timer  *time.Timer // calls dispatch when a pause, a rate or a delay next allows a start
 
 	clients map[party]*share
-	line    []*share // the clients with a waiting turn, in the order of their next one
-	held    int
-	pending int // held turns that the site has not answered
+	line    []*share         // the clients with a waiting turn, in the order of their next one
+	held    map[limitKey]int // the turns that take room in each concurrency
+	pending map[string]int   // by site: held turns that it has not answered
 
 	mayStandAside bool // a turn with a delay or a shared rate has been added
 }
 
-// party is a client's requests of one kind. Those inside its open tunnels need no room in the
-// concurrency, so they must not wait behind those that do.
+func newQueue(p *Pacer, domain string) *queue {
+	return &queue{
+		pacer:   p,
+		domain:  domain,
+		clients: map[party]*share{},
+		held:    map[limitKey]int{},
+		pending: map[string]int{},
+	}
+}
+
+// party is a client's requests of one kind, under the same limits. They go in the order of their arrival, so requests
+// that can wait for different things need different parties. For example, those inside open tunnels need no room in the
+// concurrency, and must not wait behind those that do.
 type party struct {
 	Client
-	host     string // set if it has a delay, for which the client's other hosts must not wait
-	inTunnel bool
-	first    bool // in their tunnels, which have already stood in line
+	site        string
+	rate, place limitKey // the strictest of each, which determines the others
+	host        string   // set if it has a delay
+	inTunnel    bool
+	first       bool // in their tunnels, which have already stood in line
 }
 
 // share is one party's part of a queue.
@@ -39,9 +51,21 @@ type share struct {
 	waiting []*Turn
 	held    int
 	aside   bool // it keeps its place in line, but lets others pass; see standAside
+	stopped bool // by the obstacle of its own turn or of an earlier one; valid only within nextDue
 }
 
-func (q *queue) add(t *Turn, owner party) {
+func (s *share) mayGo() bool { return !s.aside && !s.stopped }
+
+func (q *queue) add(t *Turn, client Client) {
+	owner := party{
+		Client:   client,
+		site:     t.site,
+		rate:     t.strictestRate().limitKey,
+		place:    t.places[len(t.places)-1].limitKey,
+		host:     t.delay.scope,
+		inTunnel: t.kind.inTunnel(),
+		first:    t.kind == FirstInTunnel,
+	}
 	s := q.clients[owner]
 	if s == nil {
 		s = &share{party: owner}
@@ -64,7 +88,7 @@ func (q *queue) remove(t *Turn) {
 	t.answer()
 	if t.held {
 		t.held = false
-		q.hold(s, -1)
+		q.hold(t, -1)
 	} else {
 		s.waiting = slices.DeleteFunc(s.waiting, func(other *Turn) bool { return other == t })
 		if len(s.waiting) == 0 {
@@ -78,7 +102,7 @@ func (q *queue) remove(t *Turn) {
 		q.dispatch()
 		return
 	}
-	delete(q.pacer.queues, q.site)
+	delete(q.pacer.queues, q.domain)
 	if q.timer != nil {
 		q.timer.Stop()
 	}
@@ -88,31 +112,58 @@ func (q *queue) remove(t *Turn) {
 func (q *queue) dispatch() {
 	for len(q.line) > 0 {
 		now := time.Now()
-		firstReturn := q.standAside(now)
-		i := q.next()
+		i, retryAfter := q.nextDue(now)
 		if i < 0 {
-			q.dispatchAfter(firstReturn)
-			return
-		}
-		t := q.line[i].waiting[0]
-		wait := q.pacer.wait(q.site, t, now)
-		if q.pending > 0 {
-			recoveredAt := q.pacer.pauses.get(pauseKey{site: q.site}).recoveredAt()
-			wait = max(wait, recoveredAt.Sub(now))
-		}
-		if t.isShared() {
-			if q.needsWindow(t, wait, now) {
-				q.reserveWindow(t, wait, now)
-				continue // it may now stand aside
-			}
-			wait = q.waitForWindow(t, wait, now)
-		}
-		if wait > 0 {
-			q.dispatchAfter(min(wait, firstReturn))
+			q.dispatchAfter(retryAfter)
 			return
 		}
 		q.grant(i, now)
 	}
+}
+
+// nextDue returns the position in line of the party that may start now. If there is none, it returns -1 and the time
+// after which to look again.
+func (q *queue) nextDue(now time.Time) (position int, retryAfter time.Duration) {
+	for _, s := range q.line {
+		s.stopped = false
+	}
+	retryAfter = q.standAside(now)
+	for i := q.next(); i >= 0; i = q.next() {
+		t := q.line[i].waiting[0]
+		wait, cause := q.wait(t, now)
+		if t.isShared() {
+			if q.needsWindow(t, wait, now) {
+				q.reserveWindow(t, wait, now)
+				retryAfter = min(retryAfter, q.standAside(now)) // t may now stand aside
+				continue
+			}
+			wait, cause = q.waitForWindow(t, wait, cause, now)
+		}
+		if wait <= 0 {
+			return i, 0
+		}
+		retryAfter = min(retryAfter, wait)
+		q.line[i].stopped = true
+		for _, s := range q.line {
+			if s.waiting[0].meets(cause) {
+				s.stopped = true
+			}
+		}
+	}
+	return -1, retryAfter
+}
+
+// wait adds to Pacer.wait that a site gets one request at a time while it recovers from a pause.
+func (q *queue) wait(t *Turn, now time.Time) (time.Duration, obstacle) {
+	wait, cause := q.pacer.wait(t, now)
+	if q.pending[t.site] == 0 {
+		return wait, cause
+	}
+	recovery := q.pacer.pauses.get(pauseKey{site: t.site}).recoveredAt().Sub(now)
+	if recovery > wait {
+		return recovery, obstacle{site: t.site}
+	}
+	return wait, cause
 }
 
 // standAside marks the parties that wait for something which does not concern the whole site: the delay of their
@@ -136,15 +187,23 @@ func (q *queue) standAside(now time.Time) (firstReturn time.Duration) {
 	return firstReturn
 }
 
-func (q *queue) notePause(left time.Duration) {
+func (q *queue) notePause(site string, left time.Duration) {
 	for _, s := range q.line {
+		if s.site != site {
+			continue
+		}
 		for _, t := range s.waiting {
 			t.notePause(left)
 		}
 	}
 }
 
-func (q *queue) full() bool { return q.concurrency > 0 && q.held >= q.concurrency }
+func (q *queue) isFull(p place) bool { return p.max > 0 && q.held[p.limitKey] >= p.max }
+
+// hasRoom reports whether the concurrencies allow a party's next turn.
+func (q *queue) hasRoom(s *share) bool {
+	return s.inTunnel || !slices.ContainsFunc(s.waiting[0].places, q.isFull)
+}
 
 func (q *queue) dispatchAfter(wait time.Duration) {
 	if wait == never {
@@ -164,35 +223,52 @@ func (q *queue) dispatchAfter(wait time.Duration) {
 // next returns the position in line of the party whose turn it is, or -1 if none can go.
 // Taking turns shares a rate. To share the concurrency too, the client that holds the least goes first.
 func (q *queue) next() int {
-	if i := slices.IndexFunc(q.line, func(s *share) bool { return s.first && !s.aside }); i >= 0 {
+	if i := slices.IndexFunc(q.line, func(s *share) bool { return s.first && s.mayGo() }); i >= 0 {
 		return i
 	}
-	i := slices.IndexFunc(q.line, func(s *share) bool { return !s.aside && (s.inTunnel || !q.full()) })
-	if i < 0 || q.line[i].inTunnel || q.concurrency == 0 {
-		return i
+	next := slices.IndexFunc(q.line, func(s *share) bool { return s.mayGo() && q.hasRoom(s) })
+	if next < 0 || q.line[next].inTunnel {
+		return next
 	}
-	return q.leastHolding()
-}
-
-// leastHolding returns the position of the party that holds the least among those that need room in the
-// concurrency, or -1.
-func (q *queue) leastHolding() int {
-	first := -1
+	contested := q.line[next].waiting[0].places[0]
+	if contested.max == 0 {
+		return next
+	}
 	for i, s := range q.line {
-		if s.inTunnel || s.aside {
+		if s.held >= q.line[next].held || s.inTunnel || !s.mayGo() {
 			continue
 		}
-		if first < 0 || s.held < q.line[first].held {
-			first = i
+		if s.waiting[0].hasPlace(contested.limitKey) && q.hasRoom(s) {
+			next = i
 		}
 	}
-	return first
+	return next
 }
 
-func (q *queue) hold(s *share, turns int) {
-	s.held += turns
-	if !s.inTunnel {
-		q.held += turns
+// isKeptOutBy reports whether a party lacks room in a concurrency, and would have it if a held turn ended.
+func (q *queue) isKeptOutBy(s *share, held *Turn, now time.Time) bool {
+	if s.aside || q.hasRoom(s) {
+		return false
+	}
+	t := s.waiting[0]
+	for _, p := range t.places {
+		if q.isFull(p) && !held.hasPlace(p.limitKey) {
+			return false
+		}
+	}
+	// A party that waits for its subdomain's own rate or pause could not use the room.
+	wait, cause := q.pacer.wait(t, now)
+	return wait <= 0 || held.meets(cause)
+}
+
+// hold changes the counts by 1 for a turn that starts, or by -1 for one that ends.
+func (q *queue) hold(t *Turn, change int) {
+	t.share.held += change
+	if t.share.inTunnel {
+		return
+	}
+	for _, p := range t.places {
+		q.held[p.limitKey] += change
 	}
 }
 
@@ -205,10 +281,10 @@ func (q *queue) grant(i int, now time.Time) {
 		q.line = append(q.line, s)
 	}
 	t.held = true
-	q.hold(s, 1)
+	q.hold(t, 1)
 	t.pending = true
-	q.pending++
-	q.pacer.book(q.site, t, now)
+	q.pending[t.site]++
+	q.pacer.book(t, now)
 	if t.granted != nil {
 		close(t.granted)
 	}

@@ -90,7 +90,8 @@ func TestSlowdown_HasALimit(t *testing.T) {
 func TestAwaitInTunnel_NeedsNoRoomInTheConcurrency(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p, limits, deadline := New(), Limits{Rate: 1, Concurrency: 1}, time.Now().Add(time.Minute)
+		p, deadline := New(), time.Now().Add(time.Minute)
+		limits := Limits{Rates: rateOf(1), Concurrencies: []Limit[int]{{Max: 1}}}
 		tunnel, err := p.Acquire(t.Context(), Request{Site: "shop", Limits: limits}, deadline)
 		require.NoError(t, err)
 		var wg sync.WaitGroup

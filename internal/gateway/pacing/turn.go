@@ -2,6 +2,7 @@ package pacing
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,7 +22,10 @@ type Turn struct {
 
 	timesOutAt time.Time
 
-	rate, delay     limit
+	site, domain    string
+	rates           []limit // as in Limits
+	places          []place // as in Limits, but never empty
+	delay           limit
 	slowdownBooking uint32 // 0 if there is none
 	kind            Kind
 	held, pending   bool
@@ -29,22 +33,53 @@ type Turn struct {
 
 // newTurn clones the scopes, because the tables must not retain a request's head.
 func (p *Pacer) newTurn(r Request) *Turn {
-	t := &Turn{kind: r.Kind, maxPause: r.MaxPause}
+	t := &Turn{kind: r.Kind, maxPause: r.MaxPause, site: strings.Clone(r.Site), domain: strings.Clone(r.domain())}
 	hasPeers := p.peers != nil
-	if spacing := r.Limits.spacing(); spacing > 0 {
-		t.rate = limit{spacing: spacing, shared: hasPeers && r.Limits.SharedRate}
+	for _, rate := range r.Limits.Rates {
+		t.rates = append(t.rates, limit{
+			limitKey: rate.key(r.Site),
+			spacing:  time.Duration(float64(time.Second) / rate.Max),
+			shared:   hasPeers && r.Limits.SharedRate,
+		})
+	}
+	for _, concurrency := range r.Limits.Concurrencies {
+		t.places = append(t.places, place{limitKey: concurrency.key(r.Site), max: concurrency.Max})
+	}
+	if len(t.places) == 0 { // the turn counts all the same, in case an edit gives the site a concurrency
+		t.places = []place{{limitKey: limitKey{scope: t.site}}}
 	}
 	if r.Limits.Delay > 0 {
 		host := strings.Clone(cmp.Or(r.Limits.DelayScope, r.Site))
-		t.delay = limit{scope: host, spacing: r.Limits.Delay, shared: hasPeers}
-	}
-	if t.rate.spacing > 0 || t.isShared() { // Claim.Site needs it too
-		t.rate.scope = strings.Clone(cmp.Or(r.Limits.RateScope, r.Site))
+		t.delay = limit{limitKey: limitKey{scope: host}, spacing: r.Limits.Delay, shared: hasPeers}
 	}
 	return t
 }
 
-func (t *Turn) isShared() bool { return t.rate.shared || t.delay.shared }
+// strictestRate returns the zero value if t has no rate.
+func (t *Turn) strictestRate() limit {
+	if len(t.rates) == 0 {
+		return limit{}
+	}
+	return t.rates[len(t.rates)-1]
+}
+
+// widestRate returns the rate that t shares with the most hosts, or the zero value.
+func (t *Turn) widestRate() limitKey {
+	if len(t.rates) == 0 {
+		return limitKey{}
+	}
+	return t.rates[0].limitKey
+}
+
+func (t *Turn) hasRate(key limitKey) bool {
+	return slices.ContainsFunc(t.rates, func(rate limit) bool { return rate.limitKey == key })
+}
+
+func (t *Turn) hasPlace(key limitKey) bool {
+	return slices.ContainsFunc(t.places, func(p place) bool { return p.limitKey == key })
+}
+
+func (t *Turn) isShared() bool { return t.strictestRate().shared || t.delay.shared }
 
 // notePause tells a waiting turn what remains of its site's pause.
 func (t *Turn) notePause(left time.Duration) {
@@ -65,7 +100,7 @@ func (t *Turn) failIfPausedAt(deadline time.Time) {
 	q.pacer.mu.Lock()
 	defer q.pacer.mu.Unlock()
 	t.deadline = deadline
-	t.notePause(time.Until(q.pacer.pauses.get(pauseKey{site: q.site}).until))
+	t.notePause(time.Until(q.pacer.pauses.get(pauseKey{site: t.site}).until))
 }
 
 // Waited reports whether the turn was not granted at once.
@@ -90,7 +125,7 @@ func (t *Turn) Cancel() {
 	q := t.queue
 	q.pacer.mu.Lock()
 	defer q.pacer.mu.Unlock()
-	q.pacer.cancelBookings(q.site, t)
+	q.pacer.cancelBookings(t)
 	q.remove(t)
 }
 
@@ -109,14 +144,21 @@ func (t *Turn) Answer() {
 func (t *Turn) answer() {
 	if t.pending {
 		t.pending = false
-		t.queue.pending--
+		t.queue.pending[t.site]--
 	}
 }
 
-// CountsFor reports whether t takes room in the concurrency of a site.
-func (t *Turn) CountsFor(site string) bool { return t != nil && t.queue.site == site }
+// CountsFor reports whether t takes room in each concurrency of r.
+func (t *Turn) CountsFor(r Request) bool {
+	for _, concurrency := range r.Limits.Concurrencies {
+		if t == nil || t.domain != r.domain() || !t.hasPlace(concurrency.key(r.Site)) {
+			return false
+		}
+	}
+	return true
+}
 
-// Wanted reports whether a client that holds no more than t's is waiting for the site's concurrency.
+// Wanted reports whether a client that holds no more than t's is waiting for its room in a concurrency.
 // A tunnel can be kept for as long as its client likes, so it should then be closed.
 func (t *Turn) Wanted() bool {
 	if t == nil {
@@ -125,8 +167,10 @@ func (t *Turn) Wanted() bool {
 	q := t.queue
 	q.pacer.mu.Lock()
 	defer q.pacer.mu.Unlock()
-	i := q.leastHolding()
-	return t.held && q.full() && i >= 0 && q.line[i].held <= t.share.held
+	now := time.Now()
+	return t.held && slices.ContainsFunc(q.line, func(s *share) bool {
+		return s.held <= t.share.held && q.isKeptOutBy(s, t, now)
+	})
 }
 
 func (t *Turn) timeoutError() *TimeoutError {
@@ -134,18 +178,21 @@ func (t *Turn) timeoutError() *TimeoutError {
 	q.pacer.mu.Lock()
 	defer q.pacer.mu.Unlock()
 	now := time.Now()
-	last := q.pacer.pauses.get(pauseKey{site: q.site})
+	last := q.pacer.pauses.get(pauseKey{site: t.site})
 	if left := last.until.Sub(now); left > 0 {
 		return &TimeoutError{Paused: true, RetryAfter: left}
 	}
-	wait := q.pacer.wait(q.site, t, now)
+	wait, _ := q.pacer.wait(t, now)
 	if t.isShared() {
-		wait = max(wait, q.pacer.windows.get(t.windowKey(q.site)).Opens.Sub(now))
+		wait = max(wait, q.pacer.windows.get(t.windowKey()).Opens.Sub(now))
 	}
-	var atSite, atHost time.Duration // numbers of turns in line, among which t still is
+	forRate := q.othersAt(obstacle{site: t.site}) * last.spacing(now)
+	for _, rate := range t.rates {
+		forRate = max(forRate, q.othersAt(obstacle{rate: rate.limitKey})*q.pacer.spacing(rate))
+	}
+	var atHost time.Duration // the number of turns in line, among which t still is
 	lastTimeout := now
 	for _, s := range q.line {
-		atSite += time.Duration(len(s.waiting))
 		if s.host == t.delay.scope {
 			atHost += time.Duration(len(s.waiting))
 			for _, other := range s.waiting {
@@ -153,7 +200,6 @@ func (t *Turn) timeoutError() *TimeoutError {
 			}
 		}
 	}
-	forRate := max(atSite-1, 0) * max(q.pacer.spacing(t.rate), last.spacing(now))
 	forDelay := max(atHost-1, 0) * q.pacer.spacing(t.delay)
 	// Under a long delay, most of the others time out too. A client that waited for them all would leave the site idle.
 	forDelay = min(forDelay, lastTimeout.Sub(now))
@@ -162,4 +208,15 @@ func (t *Turn) timeoutError() *TimeoutError {
 		retryAfter = max(retryAfter, time.Second) // a turn may time out just as it is due, and 0 would mean unknown
 	}
 	return &TimeoutError{RetryAfter: retryAfter}
+}
+
+// othersAt returns the number of waiting turns that meet an obstacle, less the one that asks.
+func (q *queue) othersAt(o obstacle) time.Duration {
+	turns := 0
+	for _, s := range q.line {
+		if s.waiting[0].meets(o) {
+			turns += len(s.waiting)
+		}
+	}
+	return time.Duration(max(turns-1, 0))
 }

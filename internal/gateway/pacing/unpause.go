@@ -59,7 +59,7 @@ func (p *Pacer) Unpause(site string, at time.Time) (lifted Lifted) {
 			lifted.Exits++
 		}
 	}
-	if q := p.queues[site]; q != nil {
+	for _, q := range p.queuesOf(site) {
 		q.dispatch()
 	}
 	close(*p.nextUnpause.Swap(new(make(chan struct{}))))

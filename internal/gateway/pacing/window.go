@@ -1,6 +1,7 @@
 package pacing
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/timing"
@@ -46,12 +47,13 @@ func (w Window) includes(at time.Time) bool { return !at.Before(w.Opens) && !at.
 
 // windowKey identifies the turns that can use the same window.
 type windowKey struct {
-	site, rateScope, delayScope string
-	kind                        Kind
+	domain      string
+	rate, delay limitKey // the strictest rate determines the others
+	kind        Kind
 }
 
-func (t *Turn) windowKey(site string) windowKey {
-	key := windowKey{site: site, rateScope: t.rate.scope, delayScope: t.delay.scope, kind: t.kind}
+func (t *Turn) windowKey() windowKey {
+	key := windowKey{domain: t.domain, rate: t.strictestRate().limitKey, delay: t.delay.limitKey, kind: t.kind}
 	if t.kind == LaterInTunnel {
 		key.kind = PlainRequest // which a schedule treats alike
 	}
@@ -80,17 +82,38 @@ func (p *Pacer) ForgetWindows() {
 	}
 }
 
+// splitRates returns the strictest rate of t's most general scope, or the zero value, and the rates of subdomains.
+func (t *Turn) splitRates() (general limit, ofSubdomains []limit) {
+	for i, rate := range t.rates {
+		if rate.scope != t.rates[0].scope {
+			return general, t.rates[i:]
+		}
+		general = rate
+	}
+	return general, nil
+}
+
 // claim returns the request for a window that fits a number of turns like t, of which the first is due after wait.
+//
+// A Claim has room for two limits, and gateways of every release must understand it. The most general rate takes the
+// first. The rates of subdomains and the host's delay share the second, with the longest of their spacings and the most
+// general of their names. Any two turns that have one of those limits in common then claim the same name. The price is
+// that the other hosts of that subdomain wait as long at other gateways.
 func (p *Pacer) claim(t *Turn, wait time.Duration, turns int, within time.Duration) Claim {
-	c := Claim{Site: t.rate.scope, Kind: t.kind, After: wait, Within: within}
-	if t.rate.shared {
-		c.RateSpacing = p.spacing(t.rate)
+	general, ofSubdomains := t.splitRates()
+	c := Claim{Site: cmp.Or(general.scope, t.domain), Kind: t.kind, After: wait, Within: within}
+	if general.shared {
+		c.RateSpacing = p.spacing(general)
 	}
 	if t.delay.shared {
 		c.Host = t.delay.scope
 		c.Delay = p.spacing(t.delay)
 	}
-	spacing := max(p.spacing(t.rate), c.Delay)
+	if general.shared && len(ofSubdomains) > 0 {
+		c.Host = ofSubdomains[0].scope
+		c.Delay = max(c.Delay, p.spacing(t.strictestRate()))
+	}
+	spacing := max(p.spacing(t.strictestRate()), c.Delay)
 	furtherStarts := min(time.Duration(turns-1), MaxBurst/spacing)
 	slack := min(max(spacing/20, minSlack), maxSlack)
 	c.Length = furtherStarts*spacing + slack
@@ -102,8 +125,9 @@ func (p *Pacer) claim(t *Turn, wait time.Duration, turns int, within time.Durati
 // They may not take the place in the rate or the concurrency that t is about to need. Its window would lapse, and
 // so would each that it reserved after that.
 func (q *queue) asideForWindow(t *Turn, now time.Time) time.Duration {
-	w := q.pacer.windows.get(t.windowKey(q.site))
-	competes := t.rate.spacing > 0 || q.concurrency > 0
+	w := q.pacer.windows.get(t.windowKey())
+	general, _ := t.splitRates()
+	competes := general.spacing > 0 || t.places[0].max > 0
 	switch {
 	case w.includes(now):
 		return 0
@@ -114,13 +138,13 @@ func (q *queue) asideForWindow(t *Turn, now time.Time) time.Duration {
 	case w.Closes.IsZero():
 		return w.askAt.Sub(now)
 	default:
-		return w.Opens.Sub(now) - t.rate.spacing
+		return w.Opens.Sub(now) - general.spacing
 	}
 }
 
 // needsWindow reports whether to reserve a window now for t, which this gateway's own limits allow after wait.
 func (q *queue) needsWindow(t *Turn, wait time.Duration, now time.Time) bool {
-	w := q.pacer.windows.get(t.windowKey(q.site))
+	w := q.pacer.windows.get(t.windowKey())
 	if w.asking || wait > reserveAhead || now.Before(w.askAt) {
 		return false
 	}
@@ -129,28 +153,40 @@ func (q *queue) needsWindow(t *Turn, wait time.Duration, now time.Time) bool {
 	return !fits || (endsSoon && wait > 0)
 }
 
-// waitForWindow returns the time until t may start, or needs a window. This gateway's own limits allow it after wait.
-func (q *queue) waitForWindow(t *Turn, wait time.Duration, now time.Time) time.Duration {
-	w := q.pacer.windows.get(t.windowKey(q.site))
+// waitForWindow returns the time until t may start, or needs a window. This gateway's own limits allow it after wait,
+// because of cause.
+//
+// Shortly before its window, t stops every turn under its widest rate, even while it waits for a subdomain's. One
+// that passed would take the start that the window is for.
+func (q *queue) waitForWindow(t *Turn, wait time.Duration, cause obstacle, now time.Time) (time.Duration, obstacle) {
+	w := q.pacer.windows.get(t.windowKey())
 	start := timing.Latest(now.Add(wait), w.Opens)
 	switch {
 	case w.includes(start):
-		return start.Sub(now)
+		general, _ := t.splitRates()
+		if start.Sub(now) <= q.pacer.spacing(general) {
+			cause.rate = t.widestRate()
+		}
+		return start.Sub(now), cause
 	case w.asking:
-		return never
+		cause = obstacle{rate: t.widestRate()}
+		if t.places[0].max > 0 {
+			cause.place = t.places[0].limitKey
+		}
+		return never, cause
 	default:
-		return max(wait-reserveAhead, w.askAt.Sub(now))
+		return max(wait-reserveAhead, w.askAt.Sub(now)), cause
 	}
 }
 
 // reserveWindow asks for a window for t and the turns like it, and calls dispatch with the answer.
 func (q *queue) reserveWindow(t *Turn, wait time.Duration, now time.Time) {
 	p := q.pacer
-	key := t.windowKey(q.site)
+	key := t.windowKey()
 	turns := 0
 	lastTimeout := now
 	for _, s := range q.line {
-		if s.waiting[0].windowKey(q.site) == key {
+		if s.waiting[0].windowKey() == key {
 			turns += len(s.waiting)
 			lastTimeout = timing.Latest(lastTimeout, s.waiting[len(s.waiting)-1].timesOutAt)
 		}
@@ -168,7 +204,7 @@ func (q *queue) reserveWindow(t *Turn, wait time.Duration, now time.Time) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.windows.set(key, next)
-		if waiting := p.queues[key.site]; waiting != nil {
+		if waiting := p.queues[key.domain]; waiting != nil {
 			waiting.dispatch()
 		}
 	}()

@@ -222,7 +222,7 @@ func withDelay(site string, delay time.Duration) pacing.Request {
 }
 
 func withRate(site string, rate float64) pacing.Request {
-	return pacing.Request{Site: site, Limits: pacing.Limits{Rate: rate, SharedRate: true}}
+	return pacing.Request{Site: site, Limits: pacing.Limits{Rates: []pacing.Limit[float64]{{Max: rate}}, SharedRate: true}}
 }
 
 // crawl runs workers that make each series of requests again and again, with a siteWait of 30 seconds. Only those that

@@ -122,7 +122,7 @@ func TestDelay_DoesNotHoldUpOrStarveBesideAnotherHost(t *testing.T) {
 	for _, sharedRate := range []bool{true, false} {
 		simulate(t, func(t *testing.T, c *cluster) {
 			www := withDelay("shop", 5*time.Second)
-			www.Limits.Rate = 2
+			www.Limits.Rates = []pacing.Limit[float64]{{Max: 2}}
 			www.Limits.SharedRate = sharedRate
 			cdn := www
 			cdn.Limits.Delay = 0

@@ -27,8 +27,8 @@ const (
 
 // Rule is the treatment of some hosts, with what it inherits from less specific rules.
 type Rule struct {
-	// Scope is the domain whose hosts share Rate, Concurrency and pauses. If it is empty, each
-	// registrable domain has its own.
+	// Scope is the match of the most specific rule that sets rate, concurrency or backoff. It is empty if that is Any, or
+	// if there is none.
 	Scope       string
 	Rate        float64 // per second; 0 is unlimited
 	Concurrency int     // 0 is unlimited
@@ -80,6 +80,24 @@ func (rs Rules) For(host string) *Rule {
 		}
 	}
 	return &noRule
+}
+
+// PacesOf returns the rule for Any and those with a Scope of their own that match a host, the most general first.
+func (rs Rules) PacesOf(host string) (paces []*Rule) {
+	if len(rs) == 0 {
+		return nil
+	}
+	for name := host; name != ""; name = parent(name) {
+		r := rs[name]
+		if r == nil {
+			continue
+		}
+		if r.Scope == name || name == Any {
+			paces = append(paces, r)
+		}
+	}
+	slices.Reverse(paces)
+	return paces
 }
 
 // Scopes returns the scopes of the rules, sorted.
