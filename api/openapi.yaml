@@ -2676,6 +2676,17 @@ components:
       x-go-type: v1.SiteLimits
       x-go-type-import: *v1
 
+    SubdomainRate:
+      type: object
+      description: The rate in the rule of a subdomain whose requests also count toward the limits of its site.
+      required: [domain, rateLimit]
+      properties:
+        domain: { type: string }
+        rateLimit: { type: number, description: Requests a second. }
+        rateLimitShared: { type: boolean, description: 'The gateways keep `rateLimit` together.' }
+      x-go-type: v1.SubdomainRate
+      x-go-type-import: *v1
+
     RobotsFile:
       type: object
       description: What the gateway knows of the robots.txt of one origin.
@@ -2792,7 +2803,19 @@ components:
         rate: { type: number, description: The requests a second that were sent in about the last minute. }
         rateLimit:
           type: number
-          description: The requests a second that its rule, or the slowdown after a pause, allows now.
+          description: The requests a second that the strictest of the site's limits allows now.
+        rateLimitSource:
+          type: string
+          description: >-
+            Which limit that is: `rule`, `siteRate`, `crawlDelay` for the delays of the hosts in use, added up, or
+            `slowdown` after a pause.
+        rateLimitParent:
+          type: string
+          description: Set if `rateLimit` is that of a parent domain, whose other hosts count toward it too.
+        subdomainRates:
+          type: array
+          description: The subdomains that keep a lower rate within the site's, sorted by domain.
+          items: { $ref: '#/components/schemas/SubdomainRate' }
         rateLimitShared: { type: boolean, description: 'The gateways keep `rateLimit` together.' }
         denied: { type: boolean, description: "The site's rule has `deny`." }
         exitSelector: { type: string, description: "The `exits` of the site's rule, such as `pool-fixed`." }

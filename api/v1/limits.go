@@ -62,6 +62,25 @@ const (
 	BudgetUnknown BudgetState = "unknown" // its usage cannot be read, so its traffic is refused
 )
 
+// RateSource is the kind of limit that decides a site's rate.
+type RateSource string
+
+// The sources of a rate.
+const (
+	RateSourceRule       RateSource = "rule"       // a rate in gateway.sites
+	RateSourceSiteRate   RateSource = "siteRate"   // gateway.siteRate
+	RateSourceCrawlDelay RateSource = "crawlDelay" // the Crawl-delays of the hosts in use, added up
+	RateSourceSlowdown   RateSource = "slowdown"   // the search for the site's limit after a pause
+)
+
+// SubdomainRate is the rate in the rule of a subdomain whose requests also count toward the limits of its site.
+type SubdomainRate struct {
+	Domain    string  `json:"domain"`
+	RateLimit float64 `json:"rateLimit"` // requests a second; SiteTraffic.RateLimit may be lower for a while
+	// RateLimitShared is as in SiteTraffic.
+	RateLimitShared bool `json:"rateLimitShared,omitempty"`
+}
+
 // RobotsFile is what the gateway knows of the robots.txt of one origin.
 type RobotsFile struct {
 	Origin       string    `json:"origin"` // such as "https://shop.example"

@@ -62,8 +62,14 @@ type SiteTraffic struct {
 	PausedUntil time.Time `json:"pausedUntil,omitzero"`
 	// Rate is the requests a second that were sent to the site in about the last minute.
 	Rate float64 `json:"rate,omitempty"`
-	// RateLimit is the requests a second that its rule, or the slowdown after a pause, allows now. 0 is no limit.
+	// RateLimit is the requests a second that the strictest of the site's limits allows now. 0 is no limit.
 	RateLimit float64 `json:"rateLimit,omitempty"`
+	// RateLimitSource says which limit that is.
+	RateLimitSource RateSource `json:"rateLimitSource,omitempty"`
+	// RateLimitParent is set if RateLimit is that of a parent domain, whose other hosts count toward it too.
+	RateLimitParent string `json:"rateLimitParent,omitempty"`
+	// SubdomainRates has the subdomains that keep a lower rate within the site's, sorted by domain.
+	SubdomainRates []SubdomainRate `json:"subdomainRates,omitempty"`
 	// RateLimitShared is set if the gateways keep RateLimit together, instead of each keeping a part of it.
 	RateLimitShared bool `json:"rateLimitShared,omitempty"`
 	// ExitStates has every exit that the token may use. It is set only if the query selects this site.

@@ -57,7 +57,7 @@ type Config struct {
 	// loss while no drift sweep runs.
 	SteadyPoll time.Duration
 	Intervals  Intervals
-	// Warnings describes ignored EGRESSFLEET_* variables, for the caller to log.
+	// Warnings describes ignored EGRESSFLEET_* variables and doubtful settings, for the caller to log.
 	Warnings []string
 }
 

@@ -3,9 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
-	"math"
 	"net/netip"
-	"strconv"
 	"strings"
 	"time"
 
@@ -84,6 +82,14 @@ func (g Gateway) validate(tokensFile string) error {
 		errs = append(errs, fmt.Errorf("gateway.sources: %s names a token and needs api.tokensFile", g.Sources[0].Prefix))
 	}
 	return errors.Join(errs...)
+}
+
+// warnings describes the settings that are valid, but probably not what was meant.
+func (g Gateway) warnings() (warnings []string) {
+	for _, warning := range g.Sites.Warnings() {
+		warnings = append(warnings, keySites+": "+warning)
+	}
+	return warnings
 }
 
 func gatewaySettings() []setting {
@@ -172,7 +178,7 @@ func gatewayLimitSettings() []setting {
 		},
 		{
 			"gateway.siteRate", "gateway-site-rate", "0", "requests per second to a site whose rule has no rate, " +
-				"such as 0.5; 0 is unlimited",
+				"such as 0.5, or a rate such as 10/min or 600/h; 0 is unlimited",
 			func(c *Config, v string) error { return setRate(&c.Gateway.SiteRate, v) },
 		},
 		{
@@ -250,9 +256,9 @@ func setOptionalInterval(dst *time.Duration, text string) error {
 }
 
 func setRate(dst *float64, text string) error {
-	rate, err := strconv.ParseFloat(text, 64)
-	if err != nil || rate < 0 || math.IsNaN(rate) || math.IsInf(rate, 0) {
-		return fmt.Errorf("%q is not a number of at least 0, such as 0.5", text)
+	rate, ok := siterule.ParseRate(text)
+	if !ok || rate < 0 {
+		return fmt.Errorf("%q is not a number of at least 0; %s", text, siterule.RateForms)
 	}
 	*dst = rate
 	return nil

@@ -55,6 +55,7 @@ func TestLoad_RejectsInvalidGatewaySettings(t *testing.T) {
 		"SOURCES=::/0=a,::/0=b":   "::/0 is listed twice",
 		"ACCESS_LOG=maybe":        `gateway.accessLog: "maybe" is neither true nor false`,
 		"SITE_RATE=-1":            `gateway.siteRate: "-1" is not a number of at least 0`,
+		"SITE_RATE=5s":            `per second as a bare number, such as 0.5, or with a unit`,
 		"SITE_RATE=NaN":           `gateway.siteRate: "NaN"`,
 		"MAX_HEADER_BYTES=64":     `gateway.maxHeaderBytes: "64" is not a whole number within 1024 to 1048576`,
 		"MAX_CONNECTIONS=0":       `gateway.maxConnections: "0" is neither auto nor`,
@@ -65,6 +66,26 @@ func TestLoad_RejectsInvalidGatewaySettings(t *testing.T) {
 		_, err := load(t, "{installation: dev, roles: [gateway]}", environ, nil)
 		require.ErrorContains(t, err, want)
 		require.NotContains(t, err.Error(), "s3nt1nel", "the name may be a pasted token")
+	}
+}
+
+func TestLoad_ReadsRatesWithUnitsAndWarnsOfMatchesFromEverySource(t *testing.T) {
+	t.Parallel()
+	const base, rules = "installation: dev\nroles: [gateway]\n", "[{match: all, rate: 900/h}]"
+	for name, c := range map[string]struct {
+		file           string
+		environ, flags []string
+	}{
+		"file":     {file: "gateway: {siteRate: 30/min, sites: " + rules + "}"},
+		"variable": {environ: []string{"EGRESSFLEET_GATEWAY_SITE_RATE=30/min", "EGRESSFLEET_GATEWAY_SITES=" + rules}},
+		"flag":     {flags: []string{"--gateway-site-rate=30/min", "--gateway-sites=" + rules}},
+	} {
+		got, err := load(t, base+c.file, c.environ, c.flags)
+		require.NoError(t, err, name)
+		require.InDelta(t, 0.5, got.Gateway.SiteRate, 0, name)
+		require.InDelta(t, 0.25, got.Gateway.Sites.For("all").Rate, 0, name)
+		require.Len(t, got.Warnings, 1, name)
+		require.Contains(t, got.Warnings[0], "gateway.sites: match: all covers only", name)
 	}
 }
 

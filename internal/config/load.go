@@ -63,7 +63,7 @@ func (s Sources) Parse(text []byte) (Version, error) {
 	v.from = l.from
 	var err error
 	v.Config, err = l.config()
-	v.Warnings = warnings
+	v.Warnings = slices.Concat(warnings, v.Gateway.warnings())
 	return v, cmp.Or(fileErr, err)
 }
 

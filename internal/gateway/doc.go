@@ -66,7 +66,7 @@
 //     Logs, metrics and package upstream call it an upstream, and the balancer calls it a candidate.
 //   - An exit IP is the address that sites see. Exits can share one, and then share their bans and pauses. Those are
 //     kept by balancer.Candidate.ExitID, which is the exit IP, or the ID of a list entry.
-//   - A site is a group of hosts that share limits: a registrable domain, or the scope of a rule.
+//   - A site is a group of hosts that share pauses: a registrable domain, or a subdomain whose rule allows more.
 //   - An exit is ejected for all sites, or avoided for one that it fails to reach. It is banned by a site that
 //     refuses it, and rests while a site has asked it to pause.
 package gateway

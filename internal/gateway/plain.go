@@ -168,7 +168,7 @@ func (h *plainHandler) addProxyStatus(resp *http.Response) error {
 	}
 	// A site that forged our entry could get another exit reported as banned.
 	isOurs := func(entry string) bool { return strings.Contains(entry, proxyerr.ProxyName) }
-	status := proxyStatus(exit)
+	status := r.proxyStatus(exit)
 	if r.signed {
 		status += "; signed"
 	}

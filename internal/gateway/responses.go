@@ -2,30 +2,40 @@ package gateway
 
 import (
 	"io"
+	"strconv"
+	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
 )
 
-// proxyStatus names the exit that served a request.
-func proxyStatus(m *balancer.Candidate) string {
+// proxyStatus names the exit that served a request. It adds the rule's pauseStatus, because inside a tunnel only the
+// client sees those statuses, and must know to report them.
+func (r *request) proxyStatus(m *balancer.Candidate) string {
 	status := proxyerr.ProxyName + "; next-hop=" + proxyerr.Quote(m.Name)
 	if m.Resource != nil && m.Resource.Status.EgressIP != "" {
 		status += "; exit-ip=" + proxyerr.Quote(m.Resource.Status.EgressIP)
+	}
+	var pauseStatus []string
+	for _, code := range r.site.Rule.PauseStatus {
+		pauseStatus = append(pauseStatus, strconv.Itoa(code))
+	}
+	if len(pauseStatus) > 0 {
+		status += "; pause-status=" + proxyerr.Quote(strings.Join(pauseStatus, " "))
 	}
 	return status
 }
 
 // replyConnect answers a CONNECT request with the exit m, or with e if it is not nil. An intercepted
 // tunnel has no exit.
-func replyConnect(w io.Writer, m *balancer.Candidate, e *proxyerr.Error) error {
+func (r *request) replyConnect(w io.Writer, m *balancer.Candidate, e *proxyerr.Error) error {
 	if e != nil {
 		return e.Send(w)
 	}
 	status := proxyerr.ProxyName
 	if m != nil {
-		status = proxyStatus(m)
+		status = r.proxyStatus(m)
 	}
 	_, err := io.WriteString(w, "HTTP/1.1 200 Connection established\r\nProxy-Status: "+status+"\r\n\r\n")
 	return err
@@ -50,11 +60,11 @@ func replySOCKS(w io.Writer, e *proxyerr.Error) error {
 }
 
 // reply answers a tunnel request with its exit, or with e if that is not nil.
-func (p protocol) reply(w io.Writer, exit *balancer.Candidate, e *proxyerr.Error) error {
-	if p == protocolSOCKS {
+func (r *request) reply(w io.Writer, exit *balancer.Candidate, e *proxyerr.Error) error {
+	if r.protocol == protocolSOCKS {
 		return replySOCKS(w, e)
 	}
-	return replyConnect(w, exit, e)
+	return r.replyConnect(w, exit, e)
 }
 
 // firstReplyByte returns the byte with which every reply to a tunnel request starts.

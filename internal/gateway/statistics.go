@@ -120,9 +120,9 @@ func (g *Gateway) CountReport(grant *access.Grant, domain, exit string, kind v1.
 }
 
 func outcomeOfResponse(rule *siterule.Rule, resp *http.Response) sitestats.Outcome {
-	_, limited := admission.RateLimitOf(resp, time.Now())
+	_, limited := admission.RateLimitOf(rule, resp, time.Now())
 	switch status := resp.StatusCode; {
-	case rule.IsBan(status), deniesAccess(status):
+	case rule.IsBan(status), deniesAccess(status) && !limited:
 		return sitestats.Denied
 	case limited:
 		return sitestats.RateLimited

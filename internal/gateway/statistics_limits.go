@@ -2,6 +2,9 @@ package gateway
 
 import (
 	"cmp"
+	"maps"
+	"net/url"
+	"slices"
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -9,7 +12,10 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
 
-// describeLimits adds what a site's rule and its robots.txt say now. onlyToken is as sitestats.Query.Token.
+// maxRobotsFiles is the length at which SiteTraffic.Robots is cut.
+const maxRobotsFiles = 10
+
+// describeLimits adds the limits that bind a site now. onlyToken is as sitestats.Query.Token.
 func (g *Gateway) describeLimits(site *v1.SiteTraffic, onlyToken string) {
 	s, ok := g.admission.ParseSite(site.Name)
 	if !ok {
@@ -17,7 +23,7 @@ func (g *Gateway) describeLimits(site *v1.SiteTraffic, onlyToken string) {
 	}
 	settings := g.settings.Load()
 	hasRate := s.Rule.Rate > 0 || settings.Limits.SiteRate > 0
-	site.RateLimit = s.RateLimit()
+	site.RateLimit, site.RateLimitSource, site.RateLimitParent = s.RateLimit()
 	site.RateLimitShared = settings.SharedRate && hasRate
 	site.Denied = s.Rule.DeniedBy != ""
 	site.ExitSelector = s.Rule.ExitsText
@@ -27,6 +33,7 @@ func (g *Gateway) describeLimits(site *v1.SiteTraffic, onlyToken string) {
 	if onlyToken != "" && !hasAsked { // a file would tell the token what others crawl
 		return
 	}
+	site.SubdomainRates = s.SubdomainRates()
 	name, err := hostname.Parse(s.Name)
 	if err != nil {
 		return
@@ -34,6 +41,38 @@ func (g *Gateway) describeLimits(site *v1.SiteTraffic, onlyToken string) {
 	// The cache may still have the file of a host whose rule has since been edited.
 	isObeyed := func(host string) bool { return s.Has(host) && settings.Sites.For(host).ObeysRobots }
 	site.Robots = g.robotsCache.Files(name.Site(), isObeyed)
+
+	delayed := rateUnderDelays(site.Robots)
+	isSlower := site.RateLimit == 0 || delayed < site.RateLimit
+	if delayed > 0 && isSlower && s.ObeysRobotsEverywhere() {
+		site.RateLimit = delayed
+		site.RateLimitSource = v1.RateSourceCrawlDelay
+		site.RateLimitParent = ""
+		site.RateLimitShared = true // gateways always keep a delay together
+	}
+}
+
+// rateUnderDelays returns the requests a second that the Crawl-delays of a site's hosts allow together. It returns 0 if
+// a host has no delay, or may be missing from files.
+func rateUnderDelays(files []v1.RobotsFile) (rate float64) {
+	if len(files) >= maxRobotsFiles {
+		return 0
+	}
+	delays := map[string]float64{} // a host keeps the longest of its origins
+	for _, file := range files {
+		origin, err := url.Parse(file.Origin)
+		if err != nil {
+			return 0
+		}
+		delays[origin.Hostname()] = max(delays[origin.Hostname()], file.DelaySeconds)
+	}
+	for _, delay := range slices.Sorted(maps.Values(delays)) { // so that the sum is always rounded alike
+		if delay == 0 {
+			return 0
+		}
+		rate += 1 / delay
+	}
+	return rate
 }
 
 func siteLimitsOf(s *Settings) v1.SiteLimits {

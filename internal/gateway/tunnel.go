@@ -90,7 +90,7 @@ func (h *tunnelHandler) openIntercepted(ctx context.Context, r *request, hostpor
 		return
 	}
 	tunnel := &intercept.Tunnel{Client: r.client, Login: l, Target: r.destination.Target, FailOnPause: r.failOnPause}
-	accept := func() error { return r.protocol.reply(r.client, nil, nil) }
+	accept := func() error { return r.reply(r.client, nil, nil) }
 	h.interceptor.Open(ctx, tunnel, accept, func(failure *proxyerr.Error) {
 		if failure != nil {
 			failure = r.explain(failure)
@@ -159,7 +159,7 @@ func (h *tunnelHandler) startRelay(r *request, out io.Writer, server net.Conn, e
 	})
 	releaseDialContext()
 
-	err := r.protocol.reply(out, r.ticket.Exit(), nil)
+	err := r.reply(out, r.ticket.Exit(), nil)
 	if err == nil && len(early) > 0 {
 		_, err = c.Write(early)
 		h.recorder.countBytes(r, 0, int64(len(early)))
@@ -195,6 +195,6 @@ func (h *tunnelHandler) refuse(ctx context.Context, r *request, out io.Writer, e
 	h.recorder.countResult(r, e)
 	h.finish(ctx, r)
 	_ = r.client.SetWriteDeadline(time.Now().Add(h.settings.limits().HeaderTimeout))
-	_ = r.protocol.reply(out, nil, e)
+	_ = r.reply(out, nil, e)
 	r.client.CloseGracefully()
 }

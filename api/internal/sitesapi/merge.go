@@ -79,6 +79,8 @@ func mergeSite(parts []v1.SiteTraffic, order sitestats.Order, limit int) v1.Site
 		files = append(files, part.Robots...)
 	}
 	merged.RateLimit, merged.RateLimitShared = mergeRateLimits(parts)
+	merged.RateLimitSource, merged.RateLimitParent = mergeRateSources(parts)
+	merged.SubdomainRates = mergeSubdomainRates(parts)
 	merged.Robots = mergeRobotsFiles(files)
 	merged.Traffic = sumTraffic(totals)
 	merged.Exits = mergeRows(exits, order, limit)

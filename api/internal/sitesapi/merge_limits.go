@@ -2,6 +2,7 @@ package sitesapi
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -44,6 +45,28 @@ func mergeRateLimits(parts []v1.SiteTraffic) (limit float64, isShared bool) {
 		}
 	}
 	return shared + separate, separate == 0
+}
+
+// mergeRateSources returns the source of the strictest gateway's limit, or none if any gateway has no limit.
+func mergeRateSources(parts []v1.SiteTraffic) (source v1.RateSource, parent string) {
+	strictest := slices.MinFunc(parts, func(a, b v1.SiteTraffic) int { return cmp.Compare(a.RateLimit, b.RateLimit) })
+	return strictest.RateLimitSource, strictest.RateLimitParent
+}
+
+// mergeSubdomainRates is mergeRateLimits for each subdomain.
+func mergeSubdomainRates(parts []v1.SiteTraffic) (merged []v1.SubdomainRate) {
+	byDomain := map[string][]v1.SiteTraffic{}
+	for _, part := range parts {
+		for _, rate := range part.SubdomainRates {
+			limit := v1.SiteTraffic{RateLimit: rate.RateLimit, RateLimitShared: rate.RateLimitShared}
+			byDomain[rate.Domain] = append(byDomain[rate.Domain], limit)
+		}
+	}
+	for _, domain := range slices.Sorted(maps.Keys(byDomain)) {
+		limit, isShared := mergeRateLimits(byDomain[domain])
+		merged = append(merged, v1.SubdomainRate{Domain: domain, RateLimit: limit, RateLimitShared: isShared})
+	}
+	return merged
 }
 
 // mergeSiteLimits keeps a limit that any gateway has. They differ only while an edit spreads.

@@ -76,6 +76,20 @@ func TestMergeSite_AddsRefusalsButNotSharedLimits(t *testing.T) {
 	require.True(t, got.Denied)
 }
 
+func TestMergeSite_NamesTheStrictestSourceAndAddsSubdomainRates(t *testing.T) {
+	t.Parallel()
+	rates := []v1.SubdomainRate{{Domain: "a.shop", RateLimit: 1}, {Domain: "b.shop", RateLimit: 1, RateLimitShared: true}}
+	parts := []v1.SiteTraffic{
+		{RateLimit: 4, RateLimitSource: v1.RateSourceRule, RateLimitParent: "shop", SubdomainRates: rates},
+		{RateLimit: 2, RateLimitSource: v1.RateSourceSlowdown, SubdomainRates: rates},
+	}
+	got := mergeSite(parts, sitestats.ByFailures, 9)
+	require.Equal(t, v1.RateSourceSlowdown, got.RateLimitSource)
+	require.Empty(t, got.RateLimitParent)
+	require.Equal(t, []v1.SubdomainRate{{Domain: "a.shop", RateLimit: 2}, rates[1]}, got.SubdomainRates)
+	require.Empty(t, mergeSite(append(parts, v1.SiteTraffic{}), sitestats.ByFailures, 9).RateLimitSource)
+}
+
 func TestMergeSigning_KeepsTheWorseErrorAndTheLatestTraffic(t *testing.T) {
 	traffic := func(host string, second int64) v1.UnsignedTraffic {
 		return v1.UnsignedTraffic{Host: host, Token: "ann", Reason: v1.UnsignedTunnel, LastAt: time.Unix(second, 0)}

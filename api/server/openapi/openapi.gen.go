@@ -570,6 +570,9 @@ type SpreadStatus = v1.SpreadStatus
 // Statistics The traffic that the gateways have carried. Fields may be added.
 type Statistics = v1.Statistics
 
+// SubdomainRate The rate in the rule of a subdomain whose requests also count toward the limits of its site.
+type SubdomainRate = v1.SubdomainRate
+
 // Timeline A proxy's recent events, oldest first.
 type Timeline struct {
 	Items []Event `json:"items"`

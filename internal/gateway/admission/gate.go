@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -141,9 +142,12 @@ func (g *Gate) ClientLeft() bool { return g.ticket.ClientLeft() }
 // in the site's concurrency, or a pause is too long to wait out in it. A new tunnel is told how long that is.
 //
 // A tunnel that was opened before its site had a concurrency has no place in it, and must get one by reconnecting.
+// Likewise, its client learns of an edited pauseStatus only from the response to another CONNECT.
 func (g *Gate) ShouldYield() bool {
-	lacksPlace := !g.ticket.turn.CountsFor(g.ticket.request.Site.request(pacing.Client{}, pacing.NewTunnel))
-	return lacksPlace || g.ticket.turn.Wanted() || g.paused() > g.ticket.controller.limits().SiteWait
+	site := g.ticket.request.Site
+	lacksPlace := !g.ticket.turn.CountsFor(site.request(pacing.Client{}, pacing.NewTunnel))
+	hasOldStatuses := !slices.Equal(site.Rule.PauseStatus, site.Current().Rule.PauseStatus)
+	return lacksPlace || hasOldStatuses || g.ticket.turn.Wanted() || g.paused() > g.ticket.controller.limits().SiteWait
 }
 
 // SetCutTime tells when the tunnel will be cut. The zero time is never.

@@ -30,7 +30,7 @@ func (s *Site) Observe(exitID string, sent time.Time, resp *http.Response) {
 		return
 	}
 	now := time.Now()
-	retryAfter, limited := RateLimitOf(resp, now)
+	retryAfter, limited := RateLimitOf(s.Rule, resp, now)
 	if !limited {
 		s.controller.pacer.Succeed(s.Name, s.pausedExit(exitID), sent)
 		return
@@ -105,20 +105,6 @@ func (c *Controller) Pauses() map[string]map[string]time.Time {
 	return pauses
 }
 
-// RateLimit returns the requests a second that the site's rule and its slowdown allow now, or 0 if there is no limit.
-func (s *Site) RateLimit() float64 {
-	limit := s.request(pacing.Client{}, pacing.PlainRequest).Limits.Rate().Max
-	spacing := s.controller.pacer.Spacing(s.Name, "")
-	if spacing == 0 {
-		return limit
-	}
-	slowed := 1 / spacing.Seconds()
-	if limit == 0 {
-		return slowed
-	}
-	return min(limit, slowed)
-}
-
 // pause returns the length of the pause, or 0 if limit changes nothing.
 func (s *Site) pause(limit feedback.RateLimit) time.Duration {
 	c := s.controller
@@ -149,11 +135,11 @@ func (s *Site) paused(exitID string) time.Duration {
 }
 
 // RateLimitOf reports whether a response asks for fewer requests, and for how long if it says.
-func RateLimitOf(resp *http.Response, now time.Time) (retryAfter time.Duration, limited bool) {
-	switch resp.StatusCode {
-	case http.StatusTooManyRequests:
+func RateLimitOf(rule *siterule.Rule, resp *http.Response, now time.Time) (retryAfter time.Duration, limited bool) {
+	switch {
+	case rule.IsRateLimit(resp.StatusCode):
 		return retryafter.Delay(resp.Header, now), true
-	case http.StatusServiceUnavailable:
+	case resp.StatusCode == http.StatusServiceUnavailable:
 		retryAfter = retryafter.Delay(resp.Header, now)
 		return retryAfter, retryAfter > 0
 	default:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -13,25 +14,27 @@ import (
 	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
 
-// The range of a rate. The lowest is a request in about 17 minutes.
-const minRate, maxRate = 0.001, 1e6
+// maxPauseStatuses keeps a Proxy-Status, which lists them, within the length that a report may have.
+const maxPauseStatuses = 20
 
 // entry is a rule as it is written. A nil field is inherited.
 type entry struct {
-	Match       string   `json:"match"`
-	Rate        *float64 `json:"rate"`
-	Concurrency *int     `json:"concurrency"`
-	Backoff     Backoff  `document:"lower"   json:"backoff"`
-	BanStatus   *[]int   `json:"banStatus"`
-	RetryBanned *bool    `json:"retryBanned"`
-	Deny        *bool    `json:"deny"`
-	Exits       string   `json:"exits"`
-	Robots      string   `document:"lower"   json:"robots"`
+	Match       string         `json:"match"`
+	Rate        document.Value `json:"rate"`
+	Concurrency *int           `json:"concurrency"`
+	Backoff     Backoff        `document:"lower"   json:"backoff"`
+	BanStatus   *[]int         `json:"banStatus"`
+	PauseStatus *[]int         `json:"pauseStatus"`
+	RetryBanned *bool          `json:"retryBanned"`
+	Deny        *bool          `json:"deny"`
+	Exits       string         `json:"exits"`
+	Robots      string         `document:"lower"   json:"robots"`
 
 	Sign           *bool        `json:"sign"`
 	SignatureAgent botauth.Form `document:"lower" json:"signatureAgent"`
 
 	source   document.Value
+	rate     *float64               // of Rate
 	selector proxyselector.Selector // of Exits
 }
 
@@ -53,9 +56,9 @@ func Read(list document.Value) (Rules, error) {
 	// A rule's parents have shorter matches, so they are complete when it inherits from them.
 	for _, match := range slices.SortedFunc(maps.Keys(entries), byGenerality) {
 		e := entries[match]
-		if rules[match] = e.inherit(*rules.For(match)); e.RetryBanned != nil && *e.RetryBanned {
-			errs = append(errs, e.checkRetry(rules[match]))
-		}
+		rule := e.inherit(*rules.For(match))
+		rules[match] = rule
+		errs = append(errs, e.checkRetry(rule), e.checkOverlap(rule))
 	}
 	return rules, errors.Join(errs...)
 }
@@ -72,10 +75,12 @@ func readEntry(item document.Value) (e entry, err error) {
 	}
 	e.source = item
 	e.Match, err = normalizeMatch(item.Get("match"), e.Match)
-	var exitsErr error
+	var rateErr, exitsErr error
+	e.rate, rateErr = e.readRate()
 	e.selector, exitsErr = e.readExits()
 	return e, errors.Join(
-		err, e.checkLimits(), e.checkResponses(), e.checkDeny(), exitsErr, e.checkRobots(), e.checkSigning(),
+		err, rateErr, e.checkConcurrency(), e.checkResponses(), e.checkPauseStatus(), e.checkDeny(), exitsErr,
+		e.checkRobots(), e.checkSigning(),
 	)
 }
 
@@ -96,14 +101,11 @@ func normalizeMatch(v document.Value, match string) (string, error) {
 	return host.Name, nil
 }
 
-func (e entry) checkLimits() (err error) {
-	if r := e.Rate; r != nil && *r != 0 && !(*r >= minRate && *r <= maxRate) { // NaN fails both comparisons
-		err = e.source.Get("rate").Invalid("is out of range; use 0.001 to 1000000 requests a second, or 0 for no limit")
-	}
+func (e entry) checkConcurrency() error {
 	if e.Concurrency != nil && *e.Concurrency < 0 {
-		err = errors.Join(err, e.source.Get("concurrency").Invalid("is negative; use at least 1, or 0 for no limit"))
+		return e.source.Get("concurrency").Invalid("is negative; use at least 1, or 0 for no limit")
 	}
-	return err
+	return nil
 }
 
 func (e entry) checkResponses() (err error) {
@@ -111,7 +113,7 @@ func (e entry) checkResponses() (err error) {
 		err = e.source.Get("backoff").Invalid("is unknown; use site, exit or none")
 	}
 	// A 429 asks for fewer requests. Treating it as a ban would move the same load to the next exit.
-	invalid := func(status int) bool { return status < 300 || status > 599 || status == 407 || status == 429 }
+	invalid := func(status int) bool { return !canRefuse(status) || status == http.StatusTooManyRequests }
 	if e.BanStatus != nil && slices.ContainsFunc(*e.BanStatus, invalid) {
 		err = errors.Join(err, e.source.Get("banStatus").Errorf(
 			"has a status that cannot mean a ban; use 300 to 599, except 407 and 429 (for which there is backoff: exit)"))
@@ -119,8 +121,51 @@ func (e entry) checkResponses() (err error) {
 	return err
 }
 
+// canRefuse reports whether a site can refuse a request with a status. A 407 comes from a proxy.
+func canRefuse(status int) bool {
+	return status >= 300 && status <= 599 && status != http.StatusProxyAuthRequired
+}
+
+func (e entry) checkPauseStatus() error {
+	v := e.source.Get("pauseStatus")
+	switch {
+	case e.PauseStatus == nil:
+		return nil
+	case slices.ContainsFunc(*e.PauseStatus, func(status int) bool { return !canRefuse(status) }):
+		return v.Errorf("has a status that cannot ask for a pause; use 300 to 599, except 407")
+	case len(*e.PauseStatus) > maxPauseStatuses:
+		return v.Errorf("has more than %d statuses; list only those with which the site limits its rate", maxPauseStatuses)
+	default:
+		return nil
+	}
+}
+
+// checkOverlap refuses a status that would both slow the site and move its load to another exit. r is e with what it
+// inherits.
+func (e entry) checkOverlap(r *Rule) error {
+	i := slices.IndexFunc(r.PauseStatus, r.IsBan)
+	if i < 0 {
+		return nil
+	}
+	const inherited = "has %d, which is also in the %s that this rule inherits; " +
+		"give the rule a %[2]s without it, such as %[2]s: []"
+	status := r.PauseStatus[i]
+	switch {
+	case e.PauseStatus != nil && e.BanStatus != nil:
+		return e.source.Get("pauseStatus").Errorf("has %d, which is also in banStatus; "+
+			"keep it here if it asks for fewer requests, or there if it refuses one address", status)
+	case e.PauseStatus != nil:
+		return e.source.Get("pauseStatus").Errorf(inherited, status, "banStatus")
+	case e.BanStatus != nil:
+		return e.source.Get("banStatus").Errorf(inherited, status, "pauseStatus")
+	default:
+		return nil // the rule from which it inherits both has the error
+	}
+}
+
 func (e entry) checkRetry(r *Rule) error {
-	if len(r.BanStatus) > 0 {
+	asksForRetry := e.RetryBanned != nil && *e.RetryBanned
+	if !asksForRetry || len(r.BanStatus) > 0 {
 		return nil
 	}
 	return e.source.Get("retryBanned").Errorf("has no effect without banStatus; add one, such as [403]")
@@ -128,12 +173,13 @@ func (e entry) checkRetry(r *Rule) error {
 
 // inherit returns the parent's rule with e's fields.
 func (e entry) inherit(r Rule) *Rule {
-	if setsPace := e.Rate != nil || e.Concurrency != nil || e.Backoff != ""; setsPace && e.Match != Any {
+	if setsPace := e.rate != nil || e.Concurrency != nil || e.Backoff != ""; setsPace && e.Match != Any {
 		r.Scope = e.Match
 	}
 	r.Backoff = cmp.Or(e.Backoff, r.Backoff, BackoffSite)
-	r.Rate, r.Concurrency = *cmp.Or(e.Rate, &r.Rate), *cmp.Or(e.Concurrency, &r.Concurrency)
+	r.Rate, r.Concurrency = *cmp.Or(e.rate, &r.Rate), *cmp.Or(e.Concurrency, &r.Concurrency)
 	r.BanStatus, r.RetryBanned = *cmp.Or(e.BanStatus, &r.BanStatus), *cmp.Or(e.RetryBanned, &r.RetryBanned)
+	r.PauseStatus = *cmp.Or(e.PauseStatus, &r.PauseStatus)
 	e.restrict(&r)
 	e.setSigning(&r)
 	return &r

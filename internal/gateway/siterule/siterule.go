@@ -34,6 +34,7 @@ type Rule struct {
 	Concurrency int     // 0 is unlimited
 	Backoff     Backoff // empty if no rule matches
 	BanStatus   []int
+	PauseStatus []int // treated like 429
 	RetryBanned bool
 
 	// DeniedBy is the match of the rule that denies the hosts, or empty.
@@ -58,9 +59,14 @@ func (r *Rule) DescribeExits() string {
 // IsBan reports whether a response with that status may mean that the site has banned the exit.
 func (r *Rule) IsBan(status int) bool { return slices.Contains(r.BanStatus, status) }
 
+// IsRateLimit reports whether a response with that status asks for fewer requests, whatever its headers.
+func (r *Rule) IsRateLimit(status int) bool {
+	return status == http.StatusTooManyRequests || slices.Contains(r.PauseStatus, status)
+}
+
 // Serves reports whether a response with that status shows that the site lets the exit in.
 func (r *Rule) Serves(status int) bool {
-	return !r.IsBan(status) && status != http.StatusTooManyRequests && status < http.StatusInternalServerError
+	return !r.IsBan(status) && !r.IsRateLimit(status) && status < http.StatusInternalServerError
 }
 
 // Rules holds rules by their match. The zero value has none.
@@ -109,6 +115,18 @@ func (rs Rules) Scopes() (scopes []string) {
 	}
 	slices.Sort(scopes)
 	return slices.Compact(scopes)
+}
+
+// Below returns the matches that are subdomains of a domain, sorted.
+func (rs Rules) Below(domain string) (matches []string) {
+	suffix := "." + domain
+	for match := range rs {
+		if strings.HasSuffix(match, suffix) {
+			matches = append(matches, match)
+		}
+	}
+	slices.Sort(matches)
+	return matches
 }
 
 // Denied returns the matches of the rules that say deny: true, sorted. Any may be among them.

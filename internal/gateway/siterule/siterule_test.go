@@ -1,6 +1,8 @@
 package siterule_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -63,6 +65,10 @@ func TestParse_NamesTheFieldAndTheFix(t *testing.T) {
 		`[{match: a.example}, {match: A.example}]`:    `\[1\].match.*merge the two`,
 		`[{match: a.example, rate: -1}]`:              `rate.*0 for no limit`,
 		`[{match: a.example, rate: 1e-9}]`:            `rate.*0.001`,
+		`[{match: a.example, rate: 1/h}]`:             `rate.*3.6/h`,
+		`[{match: a.example, rate: -1/s}]`:            `rate.*0 for no limit`,
+		`[{match: a.example, pauseStatus: [200]}]`:    `pauseStatus.*300 to 599`,
+		`[{match: a.example, pauseStatus: [407]}]`:    `pauseStatus.*except 407`,
 		`[{match: a.example, concurrency: -1}]`:       `concurrency.*at least 1`,
 		`[{match: a.example, backoff: true}]`:         `backoff.*site, exit or none`,
 		`[{match: a.example, banStatus: [429]}]`:      `banStatus.*backoff: exit`,
@@ -74,5 +80,87 @@ func TestParse_NamesTheFieldAndTheFix(t *testing.T) {
 		_, err := siterule.Parse(text)
 		require.Error(t, err, text)
 		require.Regexp(t, want, err.Error())
+	}
+}
+
+func TestParse_ReadsARateWithAUnit(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]float64{
+		"2": 2, `"0.5"`: 0.5, "2/s": 2, "30/min": 0.5, "1800/h": 0.5, "1.5 / Min": 0.025, "0/h": 0, "3.6/h": 0.001, "": 7,
+	} {
+		rules, err := siterule.Parse(`[{match: "*", rate: 7}, {match: a.example, rate: ` + text + ` }]`)
+		require.NoError(t, err, text)
+		require.InDelta(t, want, rules.For("a.example").Rate, 0, text)
+	}
+	invalid := []string{"5s", "10/m", "1/5s", "10 per minute", "/s", "2/", "1/s/s", `"0,5"`, `""`, "NaN", "[2]"}
+	for _, text := range invalid {
+		_, err := siterule.Parse(`[{match: a.example, rate: ` + text + `}]`)
+		require.Error(t, err, text)
+		require.Regexp(t, `\[0\].rate: .*per second as a bare number.*2/s, 10/min or 600/h`, err.Error())
+	}
+}
+
+func TestFor_InheritsPauseStatus(t *testing.T) {
+	t.Parallel()
+	rules, err := siterule.Parse(`
+- {match: "*", banStatus: [403], pauseStatus: [429, 503]}
+- {match: shop.example, rate: 2}
+- {match: api.shop.example, banStatus: [], pauseStatus: [403]}
+- {match: img.shop.example, pauseStatus: []}`)
+	require.NoError(t, err)
+	for host, want := range map[string][]int{
+		"www.shop.example": {429, 503}, "api.shop.example": {403, 429}, "img.shop.example": {429},
+	} {
+		var limiting []int
+		for _, status := range []int{403, 429, 503} {
+			if rules.For(host).IsRateLimit(status) {
+				limiting = append(limiting, status)
+			}
+		}
+		require.Equal(t, want, limiting, host)
+	}
+}
+
+func TestParse_RefusesAStatusThatBothBansAndPauses(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ parent, child, want string }{
+		{"rate: 1", "banStatus: [503], pauseStatus: [503]", `\[1\].pauseStatus: has 503, which is also in banStatus; keep`},
+		{"banStatus: [403]", "pauseStatus: [403]", `\[1\].pauseStatus: has 403, .* inherits; .* such as banStatus: \[\]$`},
+		{"pauseStatus: [503]", "banStatus: [503]", `\[1\].banStatus: has 503, .* inherits; .* such as pauseStatus: \[\]$`},
+		{"banStatus: [503], pauseStatus: [503]", "rate: 1", `^[^\n]*\[0\].pauseStatus: [^\n]*$`},
+		{"rate: 1", "pauseStatus: [" + strings.Repeat("503, ", 21) + "]", `more than 20`},
+	} {
+		_, err := siterule.Parse(fmt.Sprintf(`[{match: "*", %s}, {match: a.example, %s}]`, c.parent, c.child))
+		require.Error(t, err, c)
+		require.Regexp(t, c.want, err.Error())
+	}
+}
+
+func TestWarnings_NameAMatchThatCoversLessThanItSeems(t *testing.T) {
+	t.Parallel()
+	for matches, want := range map[string]string{
+		"WWW.shop.example":                "match: www.shop.example covers neither shop.example nor its other subdomains",
+		"www2.shop.example other.example": "write shop.example to cover them",
+		"All":                             `match: all covers only a host with that very name`,
+		"default":                         `write "*" for every site`,
+		"myshop":                          "a whole domain",
+		"0.0.0.0":                         `write "*" for every site`,
+
+		"www.shop.example shop.example":              "",
+		"api.shop.example www.example wwwx.a.test":   "",
+		"* localhost internal 192.0.2.1 2001:db8::1": "",
+	} {
+		var list []string
+		for match := range strings.FieldsSeq(matches) {
+			list = append(list, fmt.Sprintf("{match: %q}", match))
+		}
+		rules, err := siterule.Parse("[" + strings.Join(list, ", ") + "]")
+		require.NoError(t, err)
+		if want == "" {
+			require.Empty(t, rules.Warnings(), matches)
+			continue
+		}
+		require.Len(t, rules.Warnings(), 1, matches)
+		require.Contains(t, rules.Warnings()[0], want)
 	}
 }

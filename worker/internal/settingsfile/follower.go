@@ -97,6 +97,11 @@ func (f *Follower) report(ctx context.Context, next config.Version) {
 	if len(live) > 0 && f.deps.Apply != nil {
 		life.Notify(ctx, slog.LevelInfo, "applied the edited settings: "+strings.Join(live, ", "))
 	}
+	for _, warning := range next.Warnings {
+		if !slices.Contains(f.applied.Warnings, warning) {
+			life.Notify(ctx, slog.LevelWarn, warning)
+		}
+	}
 	if ignored := next.Overridden(f.applied); len(ignored) > 0 {
 		life.Notify(ctx, slog.LevelWarn, "these edits have no effect: "+strings.Join(ignored, ", "))
 	}

@@ -3,6 +3,7 @@ package settingsfile
 import (
 	"log/slog"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/testsuite/harness/filetime"
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 )
 
@@ -46,6 +48,19 @@ func TestSettingsFollower_IgnoresAHalfWrittenFile(t *testing.T) {
 		require.Equal(t, first, string(f.applied.Text))
 		write(second, reload.Quiet)
 		require.Equal(t, second, string(f.applied.Text))
+	})
+}
+
+func TestSettingsFollower_WarnsOnceOfADoubtfulEdit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, write := newFollower(t, "gateway: {}\n")
+		var log output.Log
+		f.deps.Life = lifecycle.New(slog.New(slog.NewTextHandler(&log, nil)), nil)
+		for _, rate := range []string{"1", "2"} {
+			write("gateway: {sites: [{match: all, rate: "+rate+"}]}\n", reload.Quiet)
+			require.Equal(t, 1, strings.Count(log.String(), `level=WARN msg="gateway.sites: match: all`))
+		}
 	})
 }
 

@@ -72,6 +72,9 @@ func newCheckCommand() *cobra.Command {
 			if err := gatewayrole.CheckBudgets(cfg); err != nil {
 				return lifecycle.Usage(err)
 			}
+			for _, warning := range cfg.Warnings {
+				cmd.PrintErrln("warning:", warning)
+			}
 			return nil
 		},
 	}

@@ -52,10 +52,10 @@ type Addresses struct{ API, Gateway, Metrics, Echo string }
 // Ports, files and providers come first, so that local errors surface before the wait for Temporal.
 func Run(ctx context.Context, cfg config.Config, opts Options) error {
 	log := telemetry.NewLogger(opts.Log, cfg.Log.Level, cfg.Log.Format == config.FormatJSON)
-	for _, warning := range cfg.Warnings {
-		log.Warn(warning)
-	}
 	life := lifecycle.New(log, opts.Supervisor)
+	for _, warning := range cfg.Warnings {
+		life.Notify(ctx, slog.LevelWarn, warning)
+	}
 	return life.Run(ctx, func(ctx context.Context) error {
 		b, err := openBase(ctx, cfg, opts, life, log)
 		if err != nil {
