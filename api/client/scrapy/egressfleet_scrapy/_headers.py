@@ -62,6 +62,12 @@ def rule_of(status: str) -> str | None:
     return rules[0] if rules and is_gateway_error(status) else None
 
 
+def pause_statuses(status: str) -> set[int]:
+    """Returns the pauseStatus of the site's rule, which the gateway adds to a Proxy-Status that names an exit."""
+    match = re.search(r'; pause-status="([0-9 ]+)"', status)
+    return {int(code) for code in match[1].split()} if match else set()
+
+
 def details_of(status: str) -> str:
     """Returns the gateway's explanation of its error."""
     quoted = status.partition('; details="')[2].removesuffix('"')

@@ -27,6 +27,7 @@ from ._headers import (
     is_gateway_error,
     is_gateway_starting,
     is_signed,
+    pause_statuses,
     proxy_status,
     rule_of,
 )
@@ -44,7 +45,7 @@ from ._requests import (
     unset_proxy,
 )
 from ._robots import Robots
-from ._settings import allows_retry, bind_address, check_order, check_reactor
+from ._settings import allows_retry, bind_address, check_order, check_reactor, is_retried_by_scrapy
 from ._slots import Slots, slot_of
 from ._tunnels import Tunnels, tunnel_capacity
 from ._verdicts import Judge, Verdict
@@ -274,6 +275,9 @@ class GatewayMiddleware:
             if retry := self._retry(request):
                 return retry
             request.meta.pop(REFUSALS, None)  # the spider may copy meta to another page
+        if attempt.verdict is Verdict.RATE_LIMITED and response.status in pause_statuses(attempt.status):
+            if retry := self._retry_like_429(request, response):
+                return retry
         return _as_failure(request, response)  # RetryMiddleware repeats rate limits and the gateway's errors
 
     def _check_cached(self, request: Request, response: Response, attempt: _Attempt) -> Request | Response:
@@ -299,6 +303,14 @@ class GatewayMiddleware:
             return None
         # By default a retry comes after all other requests, and the banned exit would stay in use until then.
         return get_retry_request(request, spider=self._crawler.spider, reason="refused", priority_adjust=1)
+
+    def _retry_like_429(self, request: Request, response: Response) -> Request | None:
+        """Repeats a rate limit whose status RetryMiddleware does not know, such as 403."""
+        settings = self._crawler.settings
+        is_overlooked = is_retried_by_scrapy(settings, 429) and not is_retried_by_scrapy(settings, response.status)
+        if not is_overlooked or not allows_retry(settings, request):
+            return None
+        return get_retry_request(request, spider=self._crawler.spider, reason="rate limited")
 
 
 def _refusal(request: Request, status: str) -> Response:

@@ -78,5 +78,9 @@ def bind_address(settings: Settings, request: Request) -> tuple[str, int] | None
     return address[0], address[1]
 
 
+def is_retried_by_scrapy(settings: Settings, status: int) -> bool:
+    return status in {int(code) for code in settings.getlist("RETRY_HTTP_CODES")}
+
+
 def allows_retry(settings: Settings, request: Request) -> bool:
     return bool(settings.getbool("RETRY_ENABLED")) and not request.meta.get("dont_retry")

@@ -9,7 +9,7 @@ from scrapy.crawler import Crawler
 from scrapy.downloadermiddlewares.httpcompression import HttpCompressionMiddleware
 from scrapy.http import Response
 
-from ._headers import is_gateway_error, retry_after
+from ._headers import is_gateway_error, pause_statuses, retry_after
 from ._hooks import spider_argument
 from ._settings import ban_status
 
@@ -32,7 +32,7 @@ class Judge:
         if is_gateway_error(proxy_status):
             return Verdict.GATEWAY_ERROR
         asks_for_pause = response.status == 503 and retry_after(response.headers) > 0
-        if response.status == 429 or asks_for_pause:
+        if response.status in (429, *pause_statuses(proxy_status)) or asks_for_pause:
             return Verdict.RATE_LIMITED
         if response.status in self._ban_status:
             return Verdict.REFUSED

@@ -2,7 +2,7 @@
 
 import asyncio
 import unittest
-from unittest.mock import Mock, patch
+from unittest.mock import AsyncMock, Mock, patch
 
 from scrapy import Request
 from scrapy.http import Headers, Response
@@ -10,6 +10,7 @@ from scrapy.settings import Settings
 
 from egressfleet_scrapy._bans import ROUNDS_TO_BAN
 from egressfleet_scrapy._feedback import Feedback
+from egressfleet_scrapy._gateway import Gateway
 from egressfleet_scrapy._middleware import GatewayMiddleware, _Attempt
 from egressfleet_scrapy._pauses import Pauses
 from egressfleet_scrapy._verdicts import Verdict
@@ -42,6 +43,46 @@ def is_repeated_after_refusal(signature_input: str) -> bool:
     with patch("egressfleet_scrapy._middleware.get_retry_request") as retry:
         asyncio.run(middleware.process_response(request, response))
     return retry.called
+
+
+def handle(status: int, parameters: str, **settings: object) -> tuple[list[str], bool]:
+    """Passes on a response from a tunnel. Returns the kinds of its reports, and whether the middleware repeats it."""
+    settings["EGRESSFLEET_GATEWAY"] = "http://127.0.0.1:1"
+    crawler = Mock(settings=Settings(settings), spider=None)
+    with patch("egressfleet_scrapy._middleware.check_order"):
+        middleware = GatewayMiddleware(crawler)
+    request = Request("https://shop.test/")
+    forged = {"Proxy-Status": f'egressfleet; next-hop="a"; pause-status="{status}"'}
+    response = Response(request.url, status=status, headers=forged)
+    tunnel = Mock(connect_headers=Headers({"Proxy-Status": f'egressfleet; next-hop="a"{parameters}'}))
+    middleware._attempts[request] = _Attempt(skips_cache=False, tunnel=tunnel)
+    report = AsyncMock(return_value=True)
+    report_at_once = patch("egressfleet_scrapy._feedback.deferred_from_coro", side_effect=asyncio.run)
+    no_statistics = patch("egressfleet_scrapy._feedback.FailureReporter.add")
+    with patch.object(Gateway, "report", report), report_at_once, no_statistics:
+        middleware._response_downloaded(request, response)
+    middleware._attempts[request].reports.clear()  # they have ended
+    with patch("egressfleet_scrapy._middleware.get_retry_request") as retry:
+        asyncio.run(middleware.process_response(request, response))
+    return [call.args[0] for call in report.call_args_list], retry.called
+
+
+class PauseStatusTest(unittest.TestCase):
+    def test_reports_a_status_of_the_rule_as_a_rate_limit(self) -> None:
+        self.assertEqual(handle(503, '; pause-status="503 509"'), (["rateLimited"], False))  # Scrapy repeats a 503
+
+    def test_ignores_other_statuses_and_the_header_of_the_site(self) -> None:
+        self.assertEqual(handle(503, ""), ([], False))
+        self.assertEqual(handle(500, '; pause-status="503"'), ([], False))
+
+    def test_prefers_the_rule_to_the_ban_status(self) -> None:
+        self.assertEqual(handle(403, '; pause-status="403"'), (["rateLimited"], True))
+
+    def test_repeats_the_request_only_if_scrapy_would_after_a_429(self) -> None:
+        parameters = '; pause-status="503 509"'
+        self.assertEqual(handle(509, parameters), (["rateLimited"], True))
+        self.assertEqual(handle(509, parameters, RETRY_HTTP_CODES=[500]), (["rateLimited"], False))
+        self.assertEqual(handle(509, parameters, RETRY_ENABLED=False), (["rateLimited"], False))
 
 
 class FeedbackTest(unittest.TestCase):
