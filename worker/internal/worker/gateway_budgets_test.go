@@ -106,6 +106,18 @@ func TestMain_ReportsABudgetThatHasLostItsToken(t *testing.T) {
 	waitFor("applied the edited settings: gateway.budgets")
 }
 
+func TestCheck_PrintsWarningsAndSucceeds(t *testing.T) {
+	t.Parallel()
+	var stderr strings.Builder
+	cmd := worker.NewCommand(nil)
+	cmd.SetErr(&stderr)
+	cmd.SetArgs([]string{
+		"check", "--role=gateway", "--gateway-upstreams-file", upstreamsFile(t), "--gateway-sites=[{match: any}]",
+	})
+	require.NoError(t, cmd.ExecuteContext(t.Context()))
+	require.Contains(t, stderr.String(), "warning: gateway.sites: match: any covers only")
+}
+
 func TestCheck_RefusesABudgetThatWouldStopTheStart(t *testing.T) {
 	t.Parallel()
 	check := func(subject string, args ...string) error {

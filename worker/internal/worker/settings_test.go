@@ -86,15 +86,3 @@ func TestMain_FollowsTheFileOfAKey(t *testing.T) {
 	require.Equal(t, 2, strings.Count(log.String(), "applied the edited settings"), "nothing else has changed")
 	require.NotContains(t, log.String(), "MC4CAQAw")
 }
-
-func TestCheck_PrintsWarningsAndSucceeds(t *testing.T) {
-	t.Parallel()
-	var stderr strings.Builder
-	cmd := worker.NewCommand(nil)
-	cmd.SetErr(&stderr)
-	cmd.SetArgs([]string{
-		"check", "--role=gateway", "--gateway-upstreams-file", upstreamsFile(t), "--gateway-sites=[{match: any}]",
-	})
-	require.NoError(t, cmd.ExecuteContext(t.Context()))
-	require.Contains(t, stderr.String(), "warning: gateway.sites: match: any covers only")
-}
