@@ -61,6 +61,7 @@ func budgetCardOf(now time.Time, b v1.Budget) budgetCard {
 type siteRules struct {
 	Denied       bool
 	ExitSelector string
+	Rate         string
 	Robots       []robotsRow
 	Unenforced   []textPart
 }
@@ -75,7 +76,7 @@ func siteRulesOf(now time.Time, site v1.SiteTraffic) siteRules {
 	if site.Denied {
 		return siteRules{Denied: true}
 	}
-	rules := siteRules{ExitSelector: site.ExitSelector}
+	rules := siteRules{ExitSelector: site.ExitSelector, Rate: traffictext.RateNote(site)}
 	if warning := traffictext.Unenforced(site); warning != "" {
 		rules.Unenforced = textParts(warning + " " + traffictext.InterceptAdvice)
 	}

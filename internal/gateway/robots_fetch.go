@@ -313,9 +313,10 @@ func (x *robotsExchange) send(ctx context.Context, u *upstream.Proxy, l basicaut
 
 	status := resp.StatusCode
 	x.status = status
+	asksForPause := x.own.site.Current().Rule.IsRateLimit(status)
 	saysNoFile := status == http.StatusNotFound || status == http.StatusGone
 	switch {
-	case status == http.StatusTooManyRequests, status >= http.StatusInternalServerError, status < http.StatusOK:
+	case asksForPause, status >= http.StatusInternalServerError, status < http.StatusOK:
 		x.err = &robots.Failure{Reason: fmt.Sprintf("the site answered %d", status)}
 	case status < http.StatusMultipleChoices:
 		return x.read(ctx, resp)

@@ -52,7 +52,7 @@ func (g *Gateway) Statistics(q sitestats.Query) v1.Statistics {
 	}
 	for i, site := range report.Sites {
 		if grant.SeesSite(site.Name) {
-			g.describeLimits(&report.Sites[i], q.Token)
+			g.describeLimits(&report.Sites[i], grant, q.Token)
 		}
 	}
 	g.addUnenforced(&report, q.Token, q.Limit)
@@ -166,9 +166,9 @@ func (g *Gateway) CountReport(grant *access.Grant, domain, exit string, kind v1.
 }
 
 func outcomeOfResponse(rule *siterule.Rule, resp *http.Response) sitestats.Outcome {
-	_, limited := admission.RateLimitOf(resp, time.Now())
+	_, limited := admission.RateLimitOf(rule, resp, time.Now())
 	switch status := resp.StatusCode; {
-	case rule.IsBan(status), deniesAccess(status):
+	case rule.IsBan(status), deniesAccess(status) && !limited:
 		return sitestats.Denied
 	case limited:
 		return sitestats.RateLimited

@@ -30,7 +30,8 @@ func (d *dispatcher) noteUnenforced(r *request) {
 func (d *dispatcher) hasLimit(site *admission.Site, host string, limit v1.Limit) bool {
 	switch limit {
 	case v1.LimitRate:
-		return site.RateLimit() > 0
+		rate, _, _ := site.RateLimit()
+		return rate > 0
 	case v1.LimitCrawlDelay:
 		return site.Rule.ObeysRobots && d.robots.HasDelay(host)
 	case v1.LimitConcurrency:

@@ -181,7 +181,8 @@ func (in Input) waitedInQueue(s v1.SiteTraffic) bool {
 	for _, r := range in.latestRequests(s.Name) {
 		if r.Error != "" {
 			gotNoTurn := r.Status == 0 || r.Status == statusTooManyRequests
-			return gotNoTurn && r.WaitSeconds > 0 && s.RateLimit > 0
+			hasRate := s.RateLimit > 0 || len(s.SubdomainRates) > 0
+			return gotNoTurn && r.WaitSeconds > 0 && hasRate
 		}
 	}
 	return false

@@ -41,6 +41,27 @@ func Rate(s v1.SiteTraffic, now time.Time) string {
 	}
 }
 
+// RateNote says where a site's rate limit comes from, and which subdomains have a lower one. It may be "".
+func RateNote(s v1.SiteTraffic) string {
+	var sentences []string
+	source := map[v1.RateSource]string{
+		v1.RateSourceRule:       "a rule in gateway.sites",
+		v1.RateSourceSiteRate:   "gateway.siteRate",
+		v1.RateSourceCrawlDelay: "the Crawl-delay of robots.txt",
+		v1.RateSourceSlowdown:   "the slowdown after a pause",
+	}[s.RateLimitSource]
+	if source != "" {
+		if s.RateLimitParent != "" {
+			source += ", and is shared with " + s.RateLimitParent
+		}
+		sentences = append(sentences, "The limit of "+perSecond(s.RateLimit)+" comes from "+source+".")
+	}
+	for _, rate := range s.SubdomainRates {
+		sentences = append(sentences, rate.Domain+" is limited to "+perSecond(rate.RateLimit)+".")
+	}
+	return strings.Join(sentences, " ")
+}
+
 // perSecond keeps two significant digits below 10.
 func perSecond(rate float64) string {
 	if rate >= 10 {

@@ -91,6 +91,8 @@ func mergeSite(parts []v1.SiteTraffic, order sitestats.Order, limit int) v1.Site
 	slices.Sort(merged.Unenforced)
 	merged.Unenforced = slices.Compact(merged.Unenforced)
 	merged.RateLimit, merged.RateLimitShared = mergeRateLimits(parts)
+	merged.RateLimitSource, merged.RateLimitParent = mergeRateSources(parts)
+	merged.SubdomainRates = mergeSubdomainRates(parts)
 	merged.Robots = mergeRobotsFiles(files)
 	merged.Traffic = sumTraffic(totals)
 	merged.Exits = mergeRows(exits, order, limit)

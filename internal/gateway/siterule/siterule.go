@@ -27,13 +27,14 @@ const (
 
 // Rule is the treatment of some hosts, with what it inherits from less specific rules.
 type Rule struct {
-	// Scope is the domain whose hosts share Rate, Concurrency and pauses. If it is empty, each
-	// registrable domain has its own.
+	// Scope is the match of the most specific rule that sets rate, concurrency or backoff. It is empty if that is Any, or
+	// if there is none.
 	Scope       string
 	Rate        float64 // per second; 0 is unlimited
 	Concurrency int     // 0 is unlimited
 	Backoff     Backoff // empty if no rule matches
 	BanStatus   []int
+	PauseStatus []int // treated like 429
 	RetryBanned bool
 
 	// DeniedBy is the match of the rule that denies the hosts, or empty.
@@ -58,9 +59,14 @@ func (r *Rule) DescribeExits() string {
 // IsBan reports whether a response with that status may mean that the site has banned the exit.
 func (r *Rule) IsBan(status int) bool { return slices.Contains(r.BanStatus, status) }
 
+// IsRateLimit reports whether a response with that status asks for fewer requests, whatever its headers.
+func (r *Rule) IsRateLimit(status int) bool {
+	return status == http.StatusTooManyRequests || slices.Contains(r.PauseStatus, status)
+}
+
 // Serves reports whether a response with that status shows that the site lets the exit in.
 func (r *Rule) Serves(status int) bool {
-	return !r.IsBan(status) && status != http.StatusTooManyRequests && status < http.StatusInternalServerError
+	return !r.IsBan(status) && !r.IsRateLimit(status) && status < http.StatusInternalServerError
 }
 
 // Rules holds rules by their match. The zero value has none.
@@ -82,6 +88,24 @@ func (rs Rules) For(host string) *Rule {
 	return &noRule
 }
 
+// PacesOf returns the rule for Any and those with a Scope of their own that match a host, the most general first.
+func (rs Rules) PacesOf(host string) (paces []*Rule) {
+	if len(rs) == 0 {
+		return nil
+	}
+	for name := host; name != ""; name = parent(name) {
+		r := rs[name]
+		if r == nil {
+			continue
+		}
+		if r.Scope == name || name == Any {
+			paces = append(paces, r)
+		}
+	}
+	slices.Reverse(paces)
+	return paces
+}
+
 // Scopes returns the scopes of the rules, sorted.
 func (rs Rules) Scopes() (scopes []string) {
 	for _, r := range rs {
@@ -91,6 +115,18 @@ func (rs Rules) Scopes() (scopes []string) {
 	}
 	slices.Sort(scopes)
 	return slices.Compact(scopes)
+}
+
+// Below returns the matches that are subdomains of a domain, sorted.
+func (rs Rules) Below(domain string) (matches []string) {
+	suffix := "." + domain
+	for match := range rs {
+		if strings.HasSuffix(match, suffix) {
+			matches = append(matches, match)
+		}
+	}
+	slices.Sort(matches)
+	return matches
 }
 
 // Denied returns the matches of the rules that say deny: true, sorted. Any may be among them.

@@ -70,6 +70,9 @@ func siteRuleNotes(v view, site v1.SiteTraffic) string {
 		return fitSentence(v, site.Name+" is denied in gateway.sites, so every request is refused.")
 	}
 	var b strings.Builder
+	if note := traffictext.RateNote(site); note != "" {
+		b.WriteString(fitSentence(v, note))
+	}
 	if site.ExitSelector != "" {
 		b.WriteString(fitSentence(v, "Its rule in gateway.sites allows only the exits "+site.ExitSelector+"."))
 	}
