@@ -153,7 +153,8 @@ func TestCharts_AreFilledByAShortCrawl(t *testing.T) {
 	}
 	s.History = v1.TrafficHistory{StepSeconds: 1800, Points: []v1.TrafficPoint{{At: now, Requests: 40, Bytes: 4}}}
 	charts := overview(page.FleetInput{Traffic: s}).Charts
-	require.Equal(t, []string{"2 min ago", "1 min later", "20 in 30 s"}, []string{charts[0].From, charts[0].To, charts[0].Peak})
+	require.Equal(t, []string{"2 min ago", "1 min later", "20 in 30 s"},
+		[]string{charts[0].From, charts[0].To, charts[0].Peak})
 	require.Equal(t, "M0 50v-25h8v25zM10 50v-50h8v50zM20 50v-25h8v25z", charts[0].Bars)
 	require.Equal(t, "M0 50v-25h8v25zM10 50v-25h8v25zM20 50v-50h8v50z", charts[1].Bars)
 	require.Equal(t, 30, charts[0].Width)

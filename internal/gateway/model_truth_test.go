@@ -67,7 +67,7 @@ func TestModel_StatusAgreesWithTheLogs(t *testing.T) {
 	limits := []string{"rate", "delay", "paths", "concurrency"}
 	for i, way := range truthWays {
 		for j, fault := range truthFaults {
-			seed := uint64(i*len(truthFaults) + j) //nolint:gosec // it is small and positive
+			seed := uint64(i*len(truthFaults) + j)
 			random := rand.New(rand.NewPCG(seed, 1))
 			chosen := limits
 			if fault != "none" {
@@ -146,7 +146,8 @@ func (m *truthModel) carry(u *testUpstream, c net.Conn, secure behaviour, plainA
 
 func (m *truthModel) servePage(w http.ResponseWriter, req *http.Request) {
 	if req.URL.Path == "/robots.txt" {
-		_, _ = io.WriteString(w, map[string]string{"delay": "User-agent: *\nCrawl-delay: 1\n", "paths": privateRules}[m.limit])
+		files := map[string]string{"delay": "User-agent: *\nCrawl-delay: 1\n", "paths": privateRules}
+		_, _ = io.WriteString(w, files[m.limit])
 		return
 	}
 	page := servedPage{path: req.URL.Path, start: time.Now()}

@@ -81,7 +81,8 @@ func TestRejections_NameClientThatDistrustsTheGateway(t *testing.T) {
 		l.opts.TLS = certificates.New(t, time.Hour).Server()
 		l.start(l.upstream("a", working))
 		for range 3 {
-			require.Error(t, tls.Client(l.client().Conn, &tls.Config{ServerName: "localhost", RootCAs: l.clientRoots}).Handshake())
+			config := &tls.Config{ServerName: "localhost", RootCAs: l.clientRoots}
+			require.Error(t, tls.Client(l.client().Conn, config).Handshake())
 			l.client() // which stays silent
 		}
 		advance(l.opts.Limits.HeaderTimeout + time.Second)
@@ -167,7 +168,7 @@ func TestRejections_EndWithASuccessAndAreRareInABroadCrawl(t *testing.T) {
 
 func TestRejections_CountConnectionsOverTheLimit(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T, l *lab) {
+	simulate(t, func(_ *testing.T, l *lab) {
 		l.opts.Limits.MaxConnections = 1
 		l.start(l.upstream("a", working))
 		for range 1 + maxRefusals + 3 {
@@ -198,7 +199,7 @@ func TestStatus_NamesTokenThatGetsOnlyRefusals(t *testing.T) {
 
 func TestStatus_NamesCrawlOfOnlyDisallowedPaths(t *testing.T) {
 	t.Parallel()
-	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+	simulateRobots(t, func(_ *testing.T, l *robotsLab) {
 		l.start(l.exits("a")...)
 		for range 3 {
 			l.get("/private", "")
@@ -334,8 +335,9 @@ func TestStatistics_ShowListEntriesAndTheirAddressesToWhoSeesEverything(t *testi
 
 		report := l.Statistics(sitestats.Query{Site: site, Limit: 9})
 		require.Equal(t, 2, report.ListEntryCount)
-		require.Equal(t, []string{dead.addr, "ejected"}, []string{report.ListEntries[0].Address, report.ListEntries[0].Reason})
-		require.Equal(t, []string{good.addr, ""}, []string{report.ListEntries[1].Address, report.ListEntries[1].Reason})
+		first, second := report.ListEntries[0], report.ListEntries[1]
+		require.Equal(t, []string{dead.addr, "ejected"}, []string{first.Address, first.Reason})
+		require.Equal(t, []string{good.addr, ""}, []string{second.Address, second.Reason})
 		for _, part := range []string{
 			fmt.Sprint(report.Exits), fmt.Sprint(report.Ejected), fmt.Sprint(report.Sites[0].Exits),
 			fmt.Sprint(report.Sites[0].ExitStates),

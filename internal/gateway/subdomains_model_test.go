@@ -197,7 +197,7 @@ func TestSubdomains_AStricterRuleNeverRaisesTheTraffic(t *testing.T) {
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			simulate(t, func(t *testing.T, l *lab) {
-				random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // the seed must repeat the rules
+				random := rand.New(rand.NewPCG(seed, 0))
 				matches := slices.Concat([]string{"*"}, family)
 				added := matches[random.IntN(len(matches))]
 				loose := randomRules(random, added)

@@ -85,10 +85,11 @@ func rejectedClients(rejections []v1.Rejection) v1.FleetProblem {
 		tokens = append(tokens, r.Token)
 	}
 	tokens = distinct(tokens)
+	from := listOf(distinct(clients), explain.Clean)
 	failure, fix, hasFix := strings.Cut(rejections[0].Error, "; ")
 	p := v1.FleetProblem{
 		Severity: criticalIf(tokens[len(tokens)-1] != ""), Kind: v1.ProblemRequestsRejected,
-		Summary: fmt.Sprintf("The gateway has turned away %d requests from %s", count, listOf(distinct(clients), explain.Clean)),
+		Summary: fmt.Sprintf("The gateway has turned away %d requests from %s", count, from),
 		Cause:   strings.TrimSpace(explain.Quoted("Error", failure)),
 		Next:    `Correct the client. "egressfleet requests --failed" lists its requests.`,
 	}

@@ -16,7 +16,7 @@ func TestRobotsState_SaysWhatFollowsFromARefusal(t *testing.T) {
 	} {
 		file.RefusedStatus = 403
 		file.Error = "the site answered 403"
-		assert.Contains(t, RobotsState(file), want)
+		assert.Contains(t, RobotsState(file, v1.SiteTraffic{}), want)
 		assert.Contains(t, SiteRules(v1.SiteTraffic{Robots: []v1.RobotsFile{file}}), "robots.txt refused")
 	}
 }

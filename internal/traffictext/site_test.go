@@ -40,7 +40,8 @@ func TestRateNote_NamesTheLimitsInForce(t *testing.T) {
 	require.Empty(t, RateNote(v1.SiteTraffic{RateLimit: 2}), "from a release without the source")
 	require.Equal(t, "The limit of 0.5/s comes from the Crawl-delay of robots.txt.",
 		RateNote(v1.SiteTraffic{RateLimit: 0.5, RateLimitSource: v1.RateSourceCrawlDelay}))
-	require.Equal(t, "The limit of 2/s comes from gateway.siteRate, and is shared with a.test. x.b.a.test is limited to 1/s.",
+	require.Equal(t,
+		"The limit of 2/s comes from gateway.siteRate, and is shared with a.test. x.b.a.test is limited to 1/s.",
 		RateNote(v1.SiteTraffic{
 			RateLimit: 2, RateLimitSource: v1.RateSourceSiteRate, RateLimitParent: "a.test",
 			SubdomainRates: []v1.SubdomainRate{{Domain: "x.b.a.test", RateLimit: 1}},

@@ -81,7 +81,8 @@ func TestClaim_FitsEveryLimitInTwoNames(t *testing.T) {
 		"a delay alone":  {nil, 3 * s, Claim{Site: "shop", Host: "host", Delay: 3 * s}},
 		"subdomain only": {rates{api}, 0, Claim{Site: "api.shop", RateSpacing: 2 * s}},
 		"below *": {
-			rates{{Scope: "shop", Level: 1, Max: 5}, shop}, 3 * s,
+			rates{{Scope: "shop", Level: 1, Max: 5}, shop},
+			3 * s,
 			Claim{Site: "shop", RateSpacing: s, Host: "host", Delay: 3 * s},
 		},
 		"three rules":    {rates{shop, api, v2}, s, Claim{Site: "shop", RateSpacing: s, Host: "api.shop", Delay: 4 * s}},

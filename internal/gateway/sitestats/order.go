@@ -109,8 +109,12 @@ func (o Order) rank(k sortKey) rank {
 		return rank{k.requests, k.bytes}
 	case ByBytes:
 		return rank{k.bytes, k.requests}
+	default:
+		return k.rankByFailures()
 	}
+}
 
+func (k *sortKey) rankByFailures() rank {
 	// Without a request to its name, a site that is wholly refused would come last, and a list of the first sites
 	// would never say why it is not crawled.
 	isShutOut := k.hasUnwantedRefusal && k.recentRequests == 0

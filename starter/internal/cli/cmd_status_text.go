@@ -77,7 +77,9 @@ func statusSummary(v view, s v1.FleetStatus) string {
 		b.WriteString(statusLine(v, head, line))
 		head = ""
 	}
-	hasLapses := slices.ContainsFunc(s.Problems, func(p v1.FleetProblem) bool { return p.Kind == v1.ProblemLimitUnenforced })
+	hasLapses := slices.ContainsFunc(s.Problems, func(p v1.FleetProblem) bool {
+		return p.Kind == v1.ProblemLimitUnenforced
+	})
 	if limits := traffictext.Limits(s.Limits, hasLapses); limits != "" {
 		b.WriteString(statusLine(v, "Limits", limits))
 	}
