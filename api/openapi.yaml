@@ -2830,8 +2830,8 @@ components:
         refusals:
           type: object
           description: |
-            What a rule did not allow, by `deny`, `sites`, `exits`, `robots` or `budget`. More may be added.
-            A refusal is neither a request nor a failure.
+            What a rule did not allow, by `deny`, `sites`, `exits`, `robots` or `budget`, and by `pause` if the
+            client has asked not to wait for one. More may be added. A refusal is neither a request nor a failure.
           additionalProperties: { type: integer, format: int64 }
         lastRefusals:
           type: object

@@ -14,6 +14,9 @@ const (
 	RuleBudget Rule = "budget" // a budget is spent, or its usage is unknown
 )
 
+// RulePause counts the requests to a paused site whose client has asked not to wait. It is only in the statistics.
+const RulePause Rule = "pause"
+
 // Limit is a promise to a site that the gateway cannot keep in some tunnels. More may be added.
 type Limit string
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitecert"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
@@ -74,10 +75,11 @@ func (h *plainHandler) exchange(req *http.Request, body *requestBody, s *balance
 // sender makes the attempts of a plain request.
 type sender struct {
 	*plainHandler
-	req      *http.Request
-	body     *requestBody
-	resends  int
-	demanded upstream.Version
+	req        *http.Request
+	body       *requestBody
+	resends    int
+	demanded   upstream.Version
+	afterStale bool
 
 	// These describe the latest attempt.
 	sent       time.Time
@@ -99,6 +101,10 @@ func (x *sender) send(ctx context.Context, u *upstream.Proxy, l basicauth.Login)
 	route.Proxy = u
 	route.Login = l
 	route.DemandedVersion = x.demanded
+	// A new turn may bring another exit, which a signed request must not get; see signing.go.
+	mayBeSigned := r.site.Rule.Sign || botauth.HasSignature(x.req.Header)
+	route.IsPaced = r.ticket.HasTurn() && x.body.replayable && !mayBeSigned
+	route.AfterStale = x.afterStale
 	route.BeforeSend = x.beforeSend
 	out := *x.req
 	out.Body = x.body.open()
@@ -128,6 +134,7 @@ func (x *sender) explain(err error) error {
 	requestOf(x.req).committed.Store(false)
 	x.demanded = cmp.Or(resend.Version, x.demanded)
 	x.incomplete = resend.Chain
+	x.afterStale = resend.IsStale
 	if x.resends == maxResends {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
@@ -303,6 +304,26 @@ func TestUnenforced_FollowsTheRulesAndEndsWithInterception(t *testing.T) {
 	})
 }
 
+func TestUnenforced_RateEndsWithHTTP1(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(`[{match: "*", rate: 5}]`)
+		l.start(l.exits("a")...)
+		crawl := func(http2 bool) {
+			l.clientHTTP2 = http2
+			c := l.crawler("http://")
+			c.Transport.(*http.Transport).TLSClientConfig.RootCAs = l.opts.SiteRoots
+			c.get("/")
+			c.CloseIdleConnections()
+			advance(time.Minute + time.Second)
+		}
+		crawl(true)
+		l.requireProblem("cannot enforce the rate .* use HTTP/1.1")
+		crawl(false)
+		assert.Empty(t, l.problems())
+	})
+}
+
 func TestUnenforced_SparesTunnelsThatArePaced(t *testing.T) {
 	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
@@ -367,5 +388,73 @@ func TestStatistics_HideOtherSitesFromATokenWithSites(t *testing.T) {
 			assert.Equal(t, sees, len(row.ExitStates) > 0, token)
 			assert.Equal(t, sees, row.RateLimit > 0, token)
 		}
+	})
+}
+
+func TestStatistics_CountBodyThatStallsUntilItsClientLeaves(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		header   string
+		patience time.Duration
+		want     string
+	}{
+		{"Content-Length: 99", 12 * time.Second, "siteError"},
+		{"Content-Length: 99", time.Second, "ok"},
+		{"Content-Type: text/event-stream", 12 * time.Second, "ok"},
+	} {
+		simulateSockets(t, func(t *testing.T, l *tlsLab) {
+			l.start(l.upstream("a", httpProxy(func(u *testUpstream, conn net.Conn, _ *http.Request) {
+				_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\n"+c.header+"\r\n\r\nabc")
+				silent(u, conn)
+			})))
+			client := l.client()
+			client.send("GET http://" + site + "/ HTTP/1.1\r\nHost: " + site + "\r\n\r\n")
+			advance(c.patience)
+			require.NoError(t, client.Close())
+			advance(5 * time.Second)
+			require.Equal(t, outcomeCounts{c.want: 1}, outcomesOf(l.Statistics(everything).Total), "%+v", c)
+		})
+	}
+}
+
+func TestStatistics_CountOneRateLimitOnce(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.useSites(`[{match: "*"}]`)
+		l.start(l.upstream("a", refusesFirst("429 Slow\r\nRetry-After: 20")))
+		report := func() { l.CountReport(access.Everything(), site, "", v1.ReportRateLimited) }
+		l.get("/", "")
+		report()
+		l.get("/", "Proxy-Connection: fail-on-pause\r\n")
+		total := l.Statistics(everything).Total
+		require.Equal(t, outcomeCounts{"rateLimited": 1}, outcomesOf(total))
+		require.Equal(t, map[v1.Rule]int64{v1.RulePause: 1}, total.Refusals)
+
+		l.exit("")
+		report() // of the tunnel
+		require.Equal(t, outcomeCounts{"rateLimited": 2}, outcomesOf(l.Statistics(everything).Total))
+	})
+}
+
+func TestStatus_BlamesNoClientForTheFetchOfRobots(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.start(l.upstream("a", nil))
+		for range 3 {
+			l.get("/", "")
+		}
+		require.Empty(t, l.Statistics(everything).Rejections)
+		require.EqualValues(t, 3, l.Statistics(everything).Total.Failures["notSent"])
+	})
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.start(l.upstream("a", hangs))
+		for range 3 {
+			c := l.client()
+			c.send("GET http://" + site + "/ HTTP/1.1\r\nHost: " + site + "\r\n\r\n")
+			advance(3 * time.Second)
+			require.NoError(t, c.Close())
+			advance(time.Second)
+		}
+		l.requireProblem("robots.txt does not arrive in time")
 	})
 }

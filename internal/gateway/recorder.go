@@ -94,11 +94,15 @@ func (rec *recorder) countResult(r *request, e *proxyerr.Error) {
 func (rec *recorder) countFailure(r *request, e *proxyerr.Error) {
 	isCanceled := e.Result == proxyerr.ResultCanceled
 	hadNoTurnOrExit := e.Result == proxyerr.ResultLimited || e.Result == proxyerr.ResultNoUpstream
+	// Without an attempt, such an error is that of the gateway's fetch of robots.txt.
+	isExitsError := e.Result == proxyerr.ResultUpstreamError || e.Result == proxyerr.ResultTargetError
 	switch {
 	case e.Result == proxyerr.ResultChallenged: // see noteLogin
 	case r.rule != "":
 		rec.countRefusal(r)
-	case r.site != nil && hadNoTurnOrExit:
+	case e.Paused && r.failOnPause: // the client has asked for this answer, and will send the request again
+		rec.stats.AddRefusal(r.grant.Name, r.site.Current().Name, v1.RulePause)
+	case r.site != nil && hadNoTurnOrExit, isExitsError && r.wasQueued():
 		rec.addSample(r, nil, &sitestats.Sample{Outcome: sitestats.NotSent})
 	case r.isCounted:
 	case isCanceled && r.attempts > 0:

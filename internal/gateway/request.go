@@ -54,6 +54,8 @@ type request struct {
 
 	// robotsPass is set before the first attempt, if the site's rule obeys robots.txt.
 	robotsPass robotsguard.Pass
+	// lacksRobots is set if the request has not got that far.
+	lacksRobots bool
 
 	// signed is set once an attempt has had a signature of Web Bot Auth; see signing.go.
 	signed bool
@@ -112,8 +114,12 @@ func (r *request) explainCancel(e *proxyerr.Error) *proxyerr.Error {
 		return e
 	}
 	explained := *e
-	explained.Details = "the request was cancelled after waiting " + r.waited.Round(100*time.Millisecond).String() +
-		" to be sent"
+	explained.Details = "the request was cancelled after waiting " + r.waited.Round(100*time.Millisecond).String()
+	if r.lacksRobots {
+		explained.Details += " for the site's robots.txt"
+	} else {
+		explained.Details += " to be sent"
+	}
 	return &explained
 }
 

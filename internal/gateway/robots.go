@@ -17,6 +17,7 @@ func (d *dispatcher) checkRobotsPage(r *request, req *http.Request) (err error) 
 		return nil
 	}
 	r.robotsPass, err = d.robots.CheckPage(req.Context(), d.robotsRequest(r), relay.PathAndQuery(req))
+	r.lacksRobots = err != nil
 	return err
 }
 
@@ -26,6 +27,7 @@ func (d *dispatcher) checkRobotsTunnel(ctx context.Context, r *request) (err err
 		return nil
 	}
 	r.robotsPass, err = d.robots.CheckTunnel(ctx, d.robotsRequest(r))
+	r.lacksRobots = err != nil
 	return err
 }
 

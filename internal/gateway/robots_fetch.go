@@ -133,7 +133,10 @@ func (f *robotsFetcher) follow(ctx context.Context, plan robotsguard.Plan) (*rob
 		if err != nil {
 			return nil, err
 		}
-		if x.file != nil {
+		// Many sites answer every unknown path with a web page, which then means that there is no file. But a page that
+		// the site has sent this exit away to, or that stands where rules stood before, is more likely a challenge.
+		isChallenge := x.file != nil && x.file.IsPage() && (plan.HasRules || hop.location.Path != robots.Path)
+		if x.file != nil && !isChallenge {
 			return x.file, nil
 		}
 
@@ -144,6 +147,9 @@ func (f *robotsFetcher) follow(ctx context.Context, plan robotsguard.Plan) (*rob
 		refusal.status = x.status
 		refusal.signed = refusal.signed || x.own.signed
 		refusal.reason = fmt.Sprintf("the site answered %d", x.status)
+		if isChallenge {
+			refusal.reason += " with a web page"
+		}
 		if x.redirect == "" {
 			return nil, refusal
 		}
@@ -318,6 +324,7 @@ func (x *robotsExchange) send(ctx context.Context, u *upstream.Proxy, l basicaut
 	switch {
 	case asksForPause, status >= http.StatusInternalServerError, status < http.StatusOK:
 		x.err = &robots.Failure{Reason: fmt.Sprintf("the site answered %d", status)}
+	case status == http.StatusAccepted: // the challenge of some firewalls, which says that the answer is still to come
 	case status < http.StatusMultipleChoices:
 		return x.read(ctx, resp)
 	case status < http.StatusBadRequest:

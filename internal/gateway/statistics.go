@@ -47,7 +47,7 @@ func (g *Gateway) Statistics(q sitestats.Query) v1.Statistics {
 	}
 	if isSelected && grant.SeesSite(selected.Name) {
 		report.Sites[0].ExitStates = g.balancer.ExitStates(balancer.StateQuery{
-			Grant: grant, Site: selected.Name, Has: selected.Has, Rest: selected.Rest,
+			Grant: grant, Site: selected.Name, Has: selected.Has, Rest: selected.Rest, Only: g.robotsExits(selected),
 		})
 	}
 	for i, site := range report.Sites {
@@ -158,11 +158,17 @@ func (g *Gateway) Unpause(host string) v1.Unpaused {
 // exit is an egress IP or a list entry's ID, or empty if it is unknown.
 func (g *Gateway) CountReport(grant *access.Grant, domain, exit string, kind v1.ReportKind) {
 	s, ok := g.admission.ParseSite(domain)
-	if outcome := outcomeOfReport(kind); ok && outcome != sitestats.NoOutcome {
-		g.stats.Add(sitestats.Sample{
-			Token: grant.Name, Site: s.Name, Exit: sitestats.Exit{ID: exit}, Outcome: outcome, Reported: true,
-		})
+	outcome := outcomeOfReport(kind)
+	if !ok || outcome == sitestats.NoOutcome {
+		return
 	}
+	// A client reports each rate limit, for the sake of the pause, even where the gateway has seen it too.
+	if outcome == sitestats.RateLimited && g.stats.HasSeenFailure(grant.Name, s.Name) {
+		return
+	}
+	g.stats.Add(sitestats.Sample{
+		Token: grant.Name, Site: s.Name, Exit: sitestats.Exit{ID: exit}, Outcome: outcome, Reported: true,
+	})
 }
 
 func outcomeOfResponse(rule *siterule.Rule, resp *http.Response) sitestats.Outcome {

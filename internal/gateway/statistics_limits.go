@@ -9,6 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/hostname"
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
 
@@ -54,6 +55,15 @@ func (g *Gateway) describeLimits(site *v1.SiteTraffic, grant *access.Grant, only
 		site.RateLimitParent = ""
 		site.RateLimitShared = true // gateways always keep a delay together
 	}
+}
+
+// robotsExits returns balancer.Query.Only for a site.
+func (g *Gateway) robotsExits(s *admission.Site) func(exitID string) bool {
+	name, err := hostname.Parse(s.Name)
+	if err != nil || !s.ObeysRobotsEverywhere() {
+		return nil
+	}
+	return g.robotsCache.UsableExits(name.Site(), s.Has)
 }
 
 // rateUnderDelays returns the requests a second that the Crawl-delays of a site's hosts allow together. It returns 0 if

@@ -18,6 +18,7 @@ func (d *dispatcher) noteUnenforced(r *request) {
 		d.recorder.unenforced.Add(r.grant.Name, host, v1.LimitRobotsPaths)
 	}
 	if !r.mayCarryHTTP2() {
+		d.recorder.unenforced.Kept(r.grant.Name, host, v1.LimitRobotsPaths)
 		return
 	}
 	for _, limit := range []v1.Limit{v1.LimitRate, v1.LimitCrawlDelay, v1.LimitConcurrency} {

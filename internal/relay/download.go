@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,6 +22,8 @@ const (
 	maxFrameData = 8 << 10
 	// gatherTime is how long the start of a response waits for the rest, so that a short one leaves in one write.
 	gatherTime = time.Millisecond
+	// minStall is the silence in a body after which a client that leaves has probably timed out.
+	minStall = 2 * time.Second
 )
 
 // download passes on a final response. If that is cut off, it panics with http.ErrAbortHandler, so that the client
@@ -113,6 +116,7 @@ func (x *exchange) copyBody(res *http.Response) error {
 
 	var copied int64
 	for {
+		start := time.Now()
 		n, readErr := res.Body.Read(*buffer)
 		copied += int64(n)
 		isLast := readErr != nil || (copied == res.ContentLength && x.upload.complete.Load())
@@ -123,11 +127,20 @@ func (x *exchange) copyBody(res *http.Response) error {
 			return nil
 		}
 		if readErr != nil {
-			if x.ResponseCut != nil && x.r.Context().Err() == nil {
-				x.ResponseCut(x.r)
-			}
+			x.reportCut(res, time.Since(start))
 			return readErr
 		}
+	}
+}
+
+// reportCut handles a body that has failed after a silence. A client may stop reading whenever it likes, and that is
+// the only way in which an event stream ends.
+func (x *exchange) reportCut(res *http.Response, silence time.Duration) {
+	clientWaits := x.r.Context().Err() == nil
+	isEventStream := strings.HasPrefix(res.Header.Get("Content-Type"), "text/event-stream")
+	hasStalled := silence >= minStall && !isEventStream
+	if x.ResponseCut != nil && (clientWaits || hasStalled) {
+		x.ResponseCut(x.r)
 	}
 }
 

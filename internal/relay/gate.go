@@ -65,9 +65,10 @@ func (c *Closer) admitFromClient(data []byte, n int) bool {
 func (c *Closer) reportDropped(kind DataKind, n int) {
 	c.mu.Lock()
 	isAlert := c.requests.tls && n <= maxAlertSize
+	mayBeGoAway := c.requests.plainHTTP2
 	isFirst := kind == FirstRequest || !c.requests.sawRequest
 	c.mu.Unlock()
-	if c.hasDropped || isAlert || kind == controlFrames {
+	if c.hasDropped || isAlert || mayBeGoAway || kind == controlFrames {
 		return
 	}
 	c.hasDropped = true

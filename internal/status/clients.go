@@ -149,7 +149,7 @@ func (in Input) crawlProblems() (problems []v1.FleetProblem) {
 		}
 		problems = append(problems, v1.FleetProblem{
 			Severity: v1.SeverityCritical, Kind: v1.ProblemCrawlFailing, Token: t.Name, Since: t.FailingSince,
-			Summary: fmt.Sprintf("%s requests%s failed, at several sites", r, withToken(t.Name)),
+			Summary: fmt.Sprintf("%s requests%s failed", r, withToken(t.Name)),
 			Cause: "The most frequent cause is: " + explain.Clean(traffictext.Cause(t.Cause)) + "." +
 				explain.Quoted("Latest error", in.latestErrorOfToken(t.Name)),
 			Next: `Check the crawler's URLs and its proxy user name. "egressfleet requests --failed" lists the failures, ` +

@@ -3,6 +3,7 @@ package status
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -188,6 +189,12 @@ func (in Input) waitedInQueue(s v1.SiteTraffic) bool {
 	return false
 }
 
+// waitedForRobots reports whether the latest request to a site was cancelled while the gateway fetched its robots.txt.
+func (in Input) waitedForRobots(s v1.SiteTraffic) bool {
+	requests := in.latestRequests(s.Name)
+	return len(requests) > 0 && requests[0].Status == 0 && strings.HasSuffix(requests[0].Error, "robots.txt")
+}
+
 // lacksRuleExits reports whether a site's requests are not sent because its rule's exits match no ready proxy.
 func (in Input) lacksRuleExits(s v1.SiteTraffic) bool {
 	return s.ExitSelector != "" && in.latestOwnStatus(s.Name) == statusUnavailable
@@ -249,6 +256,9 @@ func (in Input) unenforcedProblems() []v1.FleetProblem {
 		Cause: clientsWith(distinct(tokens)) + " open tunnels that it does not intercept. " +
 			traffictext.WhyUnenforced(limits),
 		Next: traffictext.InterceptAdvice,
+	}
+	if !slices.Contains(limits, v1.LimitRobotsPaths) {
+		p.Next += " Or make the crawler use HTTP/1.1."
 	}
 	if len(hosts) == 1 {
 		p.Site = hosts[0]

@@ -253,6 +253,10 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 			p.Next = fmt.Sprintf(`"egressfleet requests --failed --site %s" lists the failures. `, name) + signedRefusalFix
 		}
 	}
+	if in.waitedForRobots(s) {
+		p.Cause = "The site's robots.txt does not arrive in time, and the gateway sends no request without it." + latest
+		p.Next = "Try the site's /robots.txt without the proxy. If it is only slow, give the crawler a longer timeout."
+	}
 	return p
 }
 

@@ -243,7 +243,7 @@ func TestGateways_WrongPortGetsNoToken(t *testing.T) {
 			Error: "status 400: this is the port of an API; list the gateway's port in gateway.peers",
 		},
 		v1.Gateway{
-			Name: secure.gateway, Error: "it closed the connection; if it has TLS, set gateway.tls.certificate for the API too",
+			Name: secure.gateway, Error: "it has TLS; set gateway.tls.certificate for the API too",
 		},
 		v1.Gateway{
 			Name:  stranger.Listener.Addr().String(),

@@ -136,6 +136,9 @@ func (t *Ticket) awaitTurn(ctx context.Context, kind pacing.Kind, wait patience)
 	return turn, nil
 }
 
+// HasTurn reports whether the attempt has needed a turn at its site.
+func (t *Ticket) HasTurn() bool { return t.turn != nil }
+
 // Answered records that the site has responded to the attempt. Call Site.Observe first, or the next turn would
 // start before the pause that the response asks for.
 func (t *Ticket) Answered() { t.turn.Answer() }

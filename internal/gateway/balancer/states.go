@@ -24,8 +24,9 @@ type StateQuery struct {
 	Site  string
 	// Has reports whether a host belongs to the site.
 	Has func(host string) bool
-	// Rest is as in Query.
+	// Rest and Only are as in Query.
 	Rest func(exitID string) time.Duration
+	Only func(exitID string) bool
 }
 
 // concerns reports whether what holds for a domain and its subdomains holds for some host of the site.
@@ -174,6 +175,9 @@ func (s *siteStates) stateOf(m *Candidate) v1.ExitState {
 	}
 	if e := m.ejection.Load(); e != nil {
 		return e.state()
+	}
+	if s.Only != nil && !s.Only(m.ExitID) {
+		return v1.ExitState{Reason: "robots", Message: "the site refuses its robots.txt, and this exit has not asked for it"}
 	}
 	for _, p := range s.avoided[m.Proxy] {
 		if s.Has(p.name) || (p.whole && s.concerns(p.name)) {

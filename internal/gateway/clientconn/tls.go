@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"syscall"
 	"time"
 
@@ -16,8 +17,11 @@ import (
 const recordTypeHandshake = 22
 
 var (
-	errLacksTLS = proxyerr.BadRequest("the gateway's port requires TLS, and the client does not speak it; " +
-		"begin the proxy URL with https://, or if the client cannot, give it a gateway without gateway.tls")
+	errLacksTLS = &proxyerr.Error{
+		Status: http.StatusBadRequest, Result: proxyerr.ResultBadRequest, Kind: "tls_protocol_error",
+		Details: "the gateway's port requires TLS, and the client does not speak it; " +
+			"begin the proxy URL with https://, or if the client cannot, give it a gateway without gateway.tls",
+	}
 	errHandshake = proxyerr.BadRequest("the TLS handshake with the gateway's port failed; " +
 		"let the client trust gateway.tls.certificate, and use one of its names in the proxy URL")
 )

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"strings"
 	"syscall"
 	"time"
 
@@ -117,6 +118,9 @@ func (c *Client) Do(req *http.Request) (Response, error) {
 	}
 	if len(body) > MaxBodyBytes {
 		return Response{}, ErrTooLarge
+	}
+	if strings.Contains(resp.Header.Get("Proxy-Status"), "error=tls_protocol_error") {
+		return Response{}, fmt.Errorf("it has TLS; set gateway.tls.certificate for %s too", c.opts.Caller)
 	}
 	return Response{Status: resp.StatusCode, Header: resp.Header, Body: body}, nil
 }

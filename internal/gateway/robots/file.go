@@ -28,6 +28,7 @@ type File struct {
 
 	delaySeconds float64
 	totalRefusal string
+	isPage       bool
 }
 
 type rule struct {
@@ -55,6 +56,9 @@ func (f *File) TotalRefusal() string { return f.totalRefusal }
 func (f *File) HasDisallow() bool {
 	return slices.ContainsFunc(f.rules, func(r rule) bool { return !r.allows })
 }
+
+// IsPage reports whether the text was a web page rather than a robots.txt. Such a File allows everything.
+func (f *File) IsPage() bool { return f.isPage }
 
 // Refusal names the line that disallows a request, or returns "" if it is allowed. The result is printable ASCII.
 //

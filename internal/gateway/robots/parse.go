@@ -72,12 +72,14 @@ func Parse(text, agent string) *File {
 
 	p := parser{agent: agent}
 	var number int32
+	namesAgent := false
 	for line := range strings.SplitSeq(text, "\n") {
 		number++
 		key, value := splitLine(line)
 		// Google accepts these misspellings, and anything after them, so sites do not notice their mistake.
 		switch {
 		case hasAnyPrefix(key, "user-agent", "useragent", "user agent"):
+			namesAgent = true
 			p.addAgent(value)
 		case hasAnyPrefix(key, "allow"):
 			p.addRule(parsedRule{pattern: value, line: number, allows: true})
@@ -86,6 +88,9 @@ func Parse(text, agent string) *File {
 		case hasAnyPrefix(key, "crawl-delay"):
 			p.addDelay(value, number)
 		}
+	}
+	if !namesAgent && strings.HasPrefix(trimBlanks(text), "<") {
+		return &File{isPage: true}
 	}
 	if p.own.exists {
 		return p.own.compile()

@@ -29,6 +29,19 @@ func (c *Cache) Files(domain string, has func(host string) bool) []v1.RobotsFile
 	return slices.Clone(files[:min(len(files), maxReportedFiles)])
 }
 
+// UsableExits returns which exits may carry requests to some host that belongs to a registrable domain and passes has.
+// It returns nil, for all exits, unless every such host has refused its file.
+func (c *Cache) UsableExits(domain string, has func(host string) bool) func(exitID string) bool {
+	entries := slices.DeleteFunc(c.entriesInUse(domain), func(e *entry) bool { return !has(e.origin.Host) })
+	isKnown := func(e *entry) bool { return e.file != nil || !e.failure.isRefusal() }
+	if len(entries) == 0 || slices.ContainsFunc(entries, isKnown) {
+		return nil
+	}
+	return func(exitID string) bool {
+		return slices.ContainsFunc(entries, func(e *entry) bool { return e.refused.Has(exitID) })
+	}
+}
+
 func (c *Cache) entriesInUse(domain string) (entries []*entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

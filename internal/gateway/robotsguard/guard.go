@@ -54,6 +54,8 @@ type Plan struct {
 	Refused robots.Exits
 	// MaxExits is how many exits may be refused before the fetch ends.
 	MaxExits int
+	// HasRules is set if there is a copy that restricts the crawl.
+	HasRules bool
 	// Session, if set, is the sticky id whose exit is to be used.
 	Session string
 }
@@ -244,6 +246,7 @@ func (g *Guard) plan(r Request, agent string) Plan {
 	plan := Plan{Agent: agent, UserAgent: g.settings.Load().UserAgent, Refused: status.Refused, MaxExits: exitsPerFetch}
 	if status.File != nil {
 		plan.MaxExits = 1
+		plan.HasRules = status.File.HasDisallow() || status.File.Delay() > 0
 	}
 	return plan
 }

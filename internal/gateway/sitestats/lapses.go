@@ -44,12 +44,15 @@ func (l *LapseLog[Reason]) Add(token, host string, reason Reason) {
 	l.byReason[reason].Add(tokenAndHost{token, host}, time.Now())
 }
 
-// Kept notes a request without a lapse.
-func (l *LapseLog[Reason]) Kept(token, host string) {
+// Kept notes a request without a lapse, unless for one of the reasons in except.
+func (l *LapseLog[Reason]) Kept(token, host string, except ...Reason) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	k := tokenAndHost{token, host}
-	for _, entries := range l.byReason {
+	for reason, entries := range l.byReason {
+		if slices.Contains(except, reason) {
+			continue
+		}
 		if last, found := entries.Peek(k); found && time.Since(last) >= recovery {
 			entries.Remove(k)
 		}

@@ -117,6 +117,19 @@ func (t *Table) Add(s Sample) {
 	rowOf(t.siteExits, key{s.Token, s.Site, s.Exit.ID, proxy}).add(&s, now, unix)
 }
 
+// HasSeenFailure reports whether the gateway itself has just counted a failed response of a site to a token, which has
+// had no tunnel to it recently. A client's report of a status is then about that response.
+func (t *Table) HasSeenFailure(token, site string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r, found := t.sites.Peek(key{token: token, site: site})
+	if !found || len(r.statuses) == 0 {
+		return false
+	}
+	hasHadTunnel := time.Since(time.Unix(int64(r.hiddenAt), 0)) < Steps*Step
+	return !hasHadTunnel && r.failing && time.Since(t.origin)-r.lastFailure < Step
+}
+
 // EndFailures ends the current run of failures of a site and of its tokens, because their cause has been removed.
 func (t *Table) EndFailures(site string) {
 	t.mu.Lock()

@@ -21,6 +21,8 @@ type ResendError struct {
 	Version Version
 	// Chain, if set, must be completed first.
 	Chain *sitecert.IncompleteChain
+	// IsStale is the Route.AfterStale of the next attempt.
+	IsStale bool
 }
 
 func (e *ResendError) Error() string { return e.Failure.Error() }
@@ -44,7 +46,7 @@ type exchange struct {
 
 // Send makes one attempt of req, and returns the site's response. The caller must close its body.
 func (t *Transport) Send(ctx context.Context, req *http.Request, to Route) (*http.Response, error) {
-	x := &exchange{Transport: t, req: to.withProxyFields(req), to: &to, reuse: to.mayShare(req)}
+	x := &exchange{Transport: t, req: to.withProxyFields(req), to: &to, reuse: to.mayShare(req) && !to.AfterStale}
 	x.offered, x.demanded = t.demands.choose(req, &to)
 	resp, err := x.run(ctx)
 	if errors.Is(err, errStaleConn) {
@@ -101,13 +103,21 @@ func (x *exchange) run(ctx context.Context) (*http.Response, error) {
 	if isReused && !x.isRerun && relay.RejectsConnection(resp) {
 		x.pool.retire(c)
 		_ = resp.Body.Close()
-		return nil, x.prepareRerun(c)
+		return nil, x.repeat(c, errRefusedBySite)
 	}
 	if err := x.checkVersion(c, resp); err != nil {
 		_ = resp.Body.Close()
 		return nil, err
 	}
 	return resp, nil
+}
+
+// repeat is prepareRerun for a request that the site may have received. Under a limit, its repeat needs a turn.
+func (x *exchange) repeat(c *conn, failure *proxyerr.Error) error {
+	if x.to.IsPaced {
+		return &ResendError{Failure: failure, IsStale: true}
+	}
+	return x.prepareRerun(c)
 }
 
 // prepareRerun returns errStaleConn. An HTTP/1 request then opens a new connection, because if one idle connection
@@ -133,7 +143,10 @@ func (x *exchange) explain(c *conn, err error) error {
 	case unanswered.wrongVersion && other != 0:
 		return &ResendError{Failure: failure, Version: other}
 	case unanswered.connectionEnded && c.requests.Load() > 1 && !x.isRerun:
-		return x.prepareRerun(c)
+		if unanswered.unprocessed {
+			return x.prepareRerun(c)
+		}
+		return x.repeat(c, failure)
 	case unanswered.refused:
 		return &ResendError{Failure: errRefusedBySite}
 	default:

@@ -22,6 +22,10 @@ type Route struct {
 	ClientVersion Version
 	// DemandedVersion is 0, or comes from the ResendError of an earlier attempt.
 	DemandedVersion Version
+	// IsPaced is set if each request that reaches the site needs a turn.
+	IsPaced bool
+	// AfterStale is set if a connection from the pool has just failed the request, which must now open a new one.
+	AfterStale bool
 	// NoSpareTunnel is set for a site that must get no connection before its request.
 	NoSpareTunnel bool
 	// BeforeSend, if set, is called each time that a connection is ready. It may replace the Header of the request.
