@@ -177,7 +177,7 @@ func TestStatusNames_InvalidEdit(t *testing.T) {
 	f := startCloudFleet(t)
 	f.edit("egressfleet.yaml", "banStatus: [403]}", "banStatus: [403], rate: fast}")
 	f.waitFirstProblem(v1.ProblemInvalidEdit,
-		`egressfleet.yaml: line \d+: gateway.sites\[0\].rate: is not a number.*\| Correct the file`)
+		`egressfleet.yaml: line \d+: gateway.sites\[0\].rate: is not a rate.*\| Correct the file`)
 	f.edit("egressfleet.yaml", "rate: fast", "rate: 5")
 	f.waitProblems()
 }

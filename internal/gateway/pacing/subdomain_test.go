@@ -53,6 +53,24 @@ func TestAcquire_KeepsTheParentsRateFreeForASubdomainsWindow(t *testing.T) {
 	})
 }
 
+func TestAcquire_WaitsForTheWindowOfADelayWithoutARate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := Request{Site: "shop", Limits: Limits{Delay: time.Second}}
+		require.Equal(t, []time.Duration{500 * time.Millisecond}, turnsInARow(t, NewShared(busySubdomain{}), r))
+
+		r = Request{Site: "shop", Limits: Limits{Delay: time.Second, Concurrencies: []Limit[int]{{Max: 1}}}}
+		require.Equal(t, []time.Duration{500 * time.Millisecond}, turnsInARow(t, NewShared(busySubdomain{}), r))
+	})
+}
+
+func TestTryInTunnel_NeedsAWindowUnderASharedLimit(t *testing.T) {
+	t.Parallel()
+	r := Request{Site: "shop", Limits: Limits{Rates: rateOf(1), SharedRate: true}, Kind: LaterInTunnel}
+	require.True(t, New().TryInTunnel(r))
+	require.False(t, NewShared(busySubdomain{}).TryInTunnel(r))
+}
+
 // A new tunnel is due sooner than a plain request, so a series of them could pass one for ever.
 func TestAcquire_LetsNoTunnelPassARequestUnderTheSameRate(t *testing.T) {
 	t.Parallel()

@@ -52,6 +52,16 @@ func TestLog_KeepsTheFirstTimeOfAFactOnItsOwnClock(t *testing.T) {
 	require.Equal(t, want, peer.Note(NewFact(Pause, site, "", pause.At, time.Minute)), "Temporal's copy")
 }
 
+// Temporal keeps no length of a lift, and a peer may have shortened that of a ban.
+func TestLog_KnowsABanOrALiftWhateverItsLength(t *testing.T) {
+	for _, kind := range []Kind{Ban, Lift} {
+		p := newProcess(0)
+		p.Note(NewFact(kind, site, "203.0.113.7", p.now, time.Minute))
+		p.Note(NewFact(kind, site, "203.0.113.7", p.now, time.Hour))
+		require.Len(t, p.all(), 1, kind)
+	}
+}
+
 func TestLog_AppliesEndsFirst(t *testing.T) {
 	origin := newProcess(0)
 	for _, kind := range []Kind{Pause, Ban, Unpause, Lift} {
