@@ -22,7 +22,9 @@ var (
 		"the upstream proxy refused the connection")
 	errTLS = proxyerr.AttemptError(proxyerr.FaultUpstream, "tls_protocol_error",
 		"TLS to the upstream proxy failed; if it does not use TLS, list it as http:// or remove spec.tls")
-	errTLSTimeout  = proxyerr.AttemptTimeout(proxyerr.FaultUpstream, "connection_timeout", errTLS.Details)
+	errTLSTimeout = proxyerr.AttemptTimeout(proxyerr.FaultUpstream, "connection_timeout",
+		"the upstream proxy did not answer the TLS handshake: it has hung, or if it does not use TLS, "+
+			"list it as http:// or remove spec.tls")
 	errCertificate = proxyerr.AttemptError(proxyerr.FaultUpstream, "tls_certificate_error",
 		"the upstream proxy's certificate is invalid")
 	ErrNoLogin = proxyerr.AttemptError(proxyerr.FaultUpstream, "proxy_configuration_error",

@@ -62,6 +62,14 @@ func TestLog_KnowsABanOrALiftWhateverItsLength(t *testing.T) {
 	}
 }
 
+func TestLog_NilIgnoresWhatItHears(t *testing.T) {
+	origin := newProcess(0)
+	origin.Note(NewFact(Pause, site, "", origin.now, time.Minute))
+	var none *Log
+	none.Hear(origin.all())
+	require.True(t, none.IsEmpty())
+}
+
 func TestLog_AppliesEndsFirst(t *testing.T) {
 	origin := newProcess(0)
 	for _, kind := range []Kind{Pause, Ban, Unpause, Lift} {
