@@ -57,7 +57,7 @@ func (f *File) HasDisallow() bool {
 	return slices.ContainsFunc(f.rules, func(r rule) bool { return !r.allows })
 }
 
-// IsPage reports whether the text was a web page rather than a robots.txt. Such a File allows everything.
+// IsPage reports whether the text was some other page, without any line of a robots.txt. Such a File allows everything.
 func (f *File) IsPage() bool { return f.isPage }
 
 // Refusal names the line that disallows a request, or returns "" if it is allowed. The result is printable ASCII.

@@ -72,14 +72,13 @@ func Parse(text, agent string) *File {
 
 	p := parser{agent: agent}
 	var number int32
-	namesAgent := false
+	var hasOwnLine, hasOtherText bool
 	for line := range strings.SplitSeq(text, "\n") {
 		number++
 		key, value := splitLine(line)
 		// Google accepts these misspellings, and anything after them, so sites do not notice their mistake.
 		switch {
 		case hasAnyPrefix(key, "user-agent", "useragent", "user agent"):
-			namesAgent = true
 			p.addAgent(value)
 		case hasAnyPrefix(key, "allow"):
 			p.addRule(parsedRule{pattern: value, line: number, allows: true})
@@ -87,9 +86,14 @@ func Parse(text, agent string) *File {
 			p.addRule(parsedRule{pattern: value, line: number})
 		case hasAnyPrefix(key, "crawl-delay"):
 			p.addDelay(value, number)
+		case !hasAnyPrefix(key, "sitemap"):
+			content, _, _ := strings.Cut(line, "#")
+			hasOtherText = hasOtherText || trimBlanks(content) != ""
+			continue
 		}
+		hasOwnLine = true
 	}
-	if !namesAgent && strings.HasPrefix(trimBlanks(text), "<") {
+	if hasOtherText && !hasOwnLine {
 		return &File{isPage: true}
 	}
 	if p.own.exists {
