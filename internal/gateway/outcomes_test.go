@@ -304,6 +304,37 @@ func TestUnenforced_FollowsTheRulesAndEndsWithInterception(t *testing.T) {
 	})
 }
 
+func TestUnenforced_SurvivesARestart(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		dir := t.TempDir()
+		l.siteHTTP2 = true
+		l.clientHTTP2 = true
+		l.useSites(`[{match: "*", rate: 5, robots: obey}]`)
+		exits := l.exits("a")
+		l.start(exits...)
+		_, stop := l.keepState(dir)
+		relayed := l.crawler("http://")
+		relayed.Transport.(*http.Transport).TLSClientConfig.RootCAs = l.opts.SiteRoots
+		relayed.get("/")
+		relayed.CloseIdleConnections()
+		l.dispatcher.recorder.unsigned.Add("crawler", site, v1.UnsignedTunnel)
+		advance(time.Minute)
+		before := l.Statistics(everything).Unenforced
+		require.Len(t, before, 2)
+		stop()
+
+		next := l.successor()
+		next.start(exits...)
+		next.keepState(dir)
+		require.Equal(t, before, next.Statistics(everything).Unenforced)
+		require.Len(t, next.dispatcher.recorder.unsigned.List(""), 1)
+		next.requireProblem("^warning LimitUnenforced: ")
+		advance(9 * time.Minute)
+		require.Empty(t, next.problems(), "the restart does not prolong the warning")
+	})
+}
+
 func TestUnenforced_RateEndsWithHTTP1(t *testing.T) {
 	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {

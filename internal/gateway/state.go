@@ -42,6 +42,11 @@ func (g *Gateway) StateParts() []statestore.Part {
 			g.stats.Restore(saved)
 			return true
 		}).WithRevision(g.stats.Revision),
+		statestore.NewPart("lapses", g.saveLapses, func(saved savedLapses) bool {
+			g.dispatcher.recorder.unenforced.Restore(saved.Unenforced)
+			g.dispatcher.recorder.unsigned.Restore(saved.Unsigned)
+			return true
+		}),
 		g.opts.Ledger.StatePart(),
 	}
 }
@@ -68,4 +73,17 @@ func (g *Gateway) saveStatistics(stage statestore.Stage) sitestats.Saved {
 		return g.stats.Save()
 	}
 	return g.stats.Take()
+}
+
+// savedLapses is kept with the statistics, or a restart would show the same traffic without its warnings.
+type savedLapses struct {
+	Unenforced []sitestats.Lapse[v1.Limit]          `json:"unenforced,omitempty"`
+	Unsigned   []sitestats.Lapse[v1.UnsignedReason] `json:"unsigned,omitempty"`
+}
+
+func (g *Gateway) saveLapses(statestore.Stage) savedLapses {
+	return savedLapses{
+		Unenforced: g.dispatcher.recorder.unenforced.List(""),
+		Unsigned:   g.dispatcher.recorder.unsigned.List(""),
+	}
 }
