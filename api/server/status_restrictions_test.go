@@ -8,6 +8,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/feedback"
 	"github.com/egressfleet/egressfleet/api/server"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/status"
 )
 
@@ -52,4 +53,15 @@ func TestStatus_ShowsAPoolByTheLabelsOfItsMembers(t *testing.T) {
 	got, _ := statusAs(t, h, "gold-only")
 	require.Len(t, got.Pools, 1)
 	require.Equal(t, "visible", got.Pools[0].Name)
+}
+
+func TestStatus_HidesInstancesWithoutAProxyFromATokenWithSites(t *testing.T) {
+	t.Parallel()
+	s := troubledFleet(t)
+	require.Contains(t, getAs(t, s.server.Handler(), "viewer", "/v1/status").Body.String(), v1.ProblemUnownedInstances)
+
+	h := server.New(s.fleet, server.Options{Clock: s.clock, Keys: shopToken(t, "shop.test")}).Handler()
+	answer := getAs(t, h, "shop", "/v1/status").Body.String()
+	require.Contains(t, answer, v1.ProblemProviderFailing)
+	require.NotContains(t, answer, v1.ProblemUnownedInstances)
 }

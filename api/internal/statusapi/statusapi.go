@@ -77,7 +77,7 @@ func (h *Handler) status(ctx context.Context) v1.FleetStatus {
 	if h.Process != nil && grant.SeesEverything() {
 		sources.Go(func() { process = h.Process(ctx) })
 	}
-	if h.Collection != nil && !grant.Restricted() {
+	if h.Collection != nil && grant.SeesEverything() {
 		sources.Go(func() {
 			last, _ := h.Collection.Get(ctx) // a stale view says that Temporal is down
 			in.Unowned = last.Unowned
@@ -137,7 +137,7 @@ func (h *Handler) addFleet(grant *access.Grant, process status.Process, in *stat
 		in.Known = append(in.Known, status.WorkerStarting())
 	default:
 		failure := ""
-		if err := h.View.Failure(); err != nil && !grant.Restricted() {
+		if err := h.View.Failure(); err != nil && grant.SeesEverything() {
 			failure = err.Error()
 		}
 		var since time.Time
