@@ -23,8 +23,8 @@ func (g *Grant) AllowsSite(host string) bool {
 	return false
 }
 
-// SeesSite reports whether the token may learn of a domain's pauses and bans, which hold for its subdomains too. It may
-// if it is allowed the domain or any of those.
+// SeesSite reports whether the token may see a domain's pauses and bans. These hold for the subdomains too, so it is
+// enough that the token may request the domain or one of its subdomains.
 func (g *Grant) SeesSite(domain string) bool {
 	isSubdomain := func(site string) bool { return strings.HasSuffix(site, "."+domain) }
 	return g.AllowsSite(domain) || slices.ContainsFunc(g.sites, isSubdomain)

@@ -18,8 +18,8 @@ const resendInterval = time.Minute
 // lift is what a process remembers of a lifted ban.
 type lift struct {
 	fleet.FeedbackLift
-	confirmed bool // the workflow has applied it, or a peer sees to that
-	// stamp is the time that the workflow has for it, in Unix nanoseconds. It differs from At if a peer has told of it.
+	confirmed bool // the workflow has applied it, or the peer that made it will resend it
+	// stamp is the lift's time in the workflow, in Unix nanoseconds. For a peer's lift, it is by that peer's clock.
 	stamp int64
 }
 
@@ -32,7 +32,7 @@ func (b *Box) List() v1.BanList {
 // Restore adds bans from the List of an earlier process. It omits those that this process knows to be lifted, and
 // reports none of them again.
 func (b *Box) Restore(bans []v1.Ban) {
-	// When they were reported is not stored. Peers get them as older than any lift that is still in force.
+	// The time of a ban's report is not stored. Assume the earliest, so that any lift that a peer knows of wins.
 	reportedAt := b.clock.Now().Add(-b.policy.BanFor)
 	for _, ban := range b.bans.restore(bans) {
 		fact := sitenews.NewFact(sitenews.Ban, ban.Domain, ban.Exit, reportedAt, ban.Until.Sub(reportedAt))
@@ -95,7 +95,7 @@ func (b *Box) applyLifts(lifts []fleet.FeedbackLift) {
 	}
 }
 
-// noteStoredLifts tells peers of the workflow's lifts, because they may be told of the bans that those have ended.
+// noteStoredLifts passes the workflow's lifts on to peers. Otherwise a peer without Temporal would keep the bans.
 func (b *Box) noteStoredLifts(lifted map[string]map[string]int64) {
 	for domain, exits := range lifted {
 		for exit, nanos := range exits {

@@ -13,8 +13,8 @@ import (
 // and must not block.
 func (b *Box) OnUnpause(f func(site string, at time.Time)) { b.onUnpause.Store(&f) }
 
-// ShareUnpause queues for other processes, and for later ones, that the caller has lifted a site's rate limits.
-// It is later than those, so the workflow's list keeps it for longer.
+// ShareUnpause tells other processes, and those that start later, that the caller has ended a site's pauses.
+// The unpause is newer than those pauses, so it stays in the workflow's list until they have expired.
 func (b *Box) ShareUnpause(site string, at time.Time) {
 	b.note(sitenews.Unpause, site, "", at, 0)
 	key := banlist.Key{Kind: banlist.Unpause, At: at}

@@ -20,7 +20,7 @@ type listRow struct {
 	Traffic     *trafficRow // nil if it is not among the exits of the statistics
 }
 
-// HasAddresses reports whether the viewer may see them.
+// HasAddresses reports whether the viewer may see the entries' addresses.
 func (p listPanel) HasAddresses() bool {
 	return slices.ContainsFunc(p.Rows, func(row listRow) bool { return row.Address != "" })
 }

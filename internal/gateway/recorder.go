@@ -35,7 +35,7 @@ type tally struct {
 // How many tokens and hosts a log of lapses keeps for each reason.
 const (
 	maxUnsigned   = 100
-	maxUnenforced = 4_000 // as many as the statistics have sites, so that no row lacks its warning
+	maxUnenforced = 4_000 // the number of sites in the statistics, so that each of them can have its warning
 )
 
 // recorder enters requests in the metrics, the statistics, the list of the latest requests and the access log.

@@ -54,7 +54,7 @@ type request struct {
 
 	// robotsPass is set before the first attempt, if the site's rule obeys robots.txt.
 	robotsPass robotsguard.Pass
-	// lacksRobots is set if the request has not got that far.
+	// lacksRobots is set if the check against robots.txt has failed, as when the client leaves during the fetch.
 	lacksRobots bool
 
 	// signed is set once an attempt has had a signature of Web Bot Auth; see signing.go.

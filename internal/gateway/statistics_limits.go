@@ -10,11 +10,9 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/hostname"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
+	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
-
-// maxRobotsFiles is the length at which SiteTraffic.Robots is cut.
-const maxRobotsFiles = 10
 
 // describeLimits adds the limits that bind a site now. onlyToken is as sitestats.Query.Token.
 func (g *Gateway) describeLimits(site *v1.SiteTraffic, grant *access.Grant, onlyToken string) {
@@ -69,7 +67,7 @@ func (g *Gateway) robotsExits(s *admission.Site) func(exitID string) bool {
 // rateUnderDelays returns the requests a second that the Crawl-delays of a site's hosts allow together. It returns 0 if
 // a host has no delay, or may be missing from files.
 func rateUnderDelays(files []v1.RobotsFile) (rate float64) {
-	if len(files) >= maxRobotsFiles {
+	if len(files) >= robots.MaxReportedFiles {
 		return 0
 	}
 	delays := map[string]float64{} // a host keeps the longest of its origins

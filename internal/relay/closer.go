@@ -66,7 +66,7 @@ type Closer struct {
 
 	gate          Gate // may be nil
 	requestWaited bool // the gate has delayed the current request; only the client's stream uses it
-	hasDropped    bool // the gate has been told so; likewise
+	hasDropped    bool // Gate.Dropped has been called; only the client's stream uses it
 
 	out      sync.Mutex // taken before mu, and held during writes to the client
 	lastByte [1]byte    // guarded by out

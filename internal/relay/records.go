@@ -94,3 +94,6 @@ func isClientControlSize(content int) bool {
 		return false
 	}
 }
+
+// StartsTLS reports whether a client's first byte is that of a TLS handshake (RFC 8446, section 5.1).
+func StartsTLS(first byte) bool { return first == recordHandshake }

@@ -131,7 +131,7 @@ func (f *requestFinder) readStart(data []byte) {
 		f.hello = append(f.hello, data...)
 		data = f.hello
 	}
-	f.tls = len(data) > 0 && data[0] == recordHandshake
+	f.tls = len(data) > 0 && StartsTLS(data[0])
 	hello, whole := firstRecord(data)
 	switch {
 	case !f.tls || whole:

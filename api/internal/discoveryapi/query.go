@@ -46,7 +46,7 @@ func (h *Handler) parseQuery(ctx context.Context, key queryKey, formats ...disco
 		}
 		if grant := access.Of(ctx); !grant.SeesSite(key.site) {
 			return q, problem.Forbidden.New(key.site + " is not among the sites of the token " + grant.Name +
-				"; add it to the token's sites, or leave out the parameter for")
+				"; add it to the token's sites, or omit the \"for\" parameter")
 		}
 		if !h.Bans.Known() {
 			return q, problem.DiscoveryUnknown.New("the ban list has not loaded yet")

@@ -87,24 +87,26 @@ func mergeSigning(a, b v1.Signing) v1.Signing {
 	if a.DirectoryError == "" || b.Unverifiable {
 		merged = b
 	}
-	unsigned := slices.Concat(a.Unsigned, b.Unsigned)
-	slices.SortStableFunc(unsigned, func(a, b v1.UnsignedTraffic) int { return b.LastAt.Compare(a.LastAt) })
+	lastAt := func(t v1.UnsignedTraffic) time.Time { return t.LastAt }
 	key := func(t v1.UnsignedTraffic) string { return t.Host + " " + t.Token + " " + string(t.Reason) }
-	merged.Unsigned = nil
-	for _, same := range groupBy(unsigned, key) {
-		merged.Unsigned = append(merged.Unsigned, same[0])
-	}
+	merged.Unsigned = latestOfEach(slices.Concat(a.Unsigned, b.Unsigned), key, lastAt)
 	return merged
 }
 
 // mergeUnenforced keeps the latest of each host, token and limit.
-func mergeUnenforced(all []v1.UnenforcedTraffic) (merged []v1.UnenforcedTraffic) {
-	slices.SortStableFunc(all, func(a, b v1.UnenforcedTraffic) int { return b.LastAt.Compare(a.LastAt) })
+func mergeUnenforced(all []v1.UnenforcedTraffic) []v1.UnenforcedTraffic {
+	lastAt := func(t v1.UnenforcedTraffic) time.Time { return t.LastAt }
 	key := func(t v1.UnenforcedTraffic) string { return t.Host + " " + t.Token + " " + string(t.Limit) }
+	return latestOfEach(all, key, lastAt)
+}
+
+// latestOfEach returns the latest item with each key, the latest first. It reorders all.
+func latestOfEach[T any](all []T, key func(T) string, lastAt func(T) time.Time) (latest []T) {
+	slices.SortStableFunc(all, func(a, b T) int { return lastAt(b).Compare(lastAt(a)) })
 	for _, same := range groupBy(all, key) {
-		merged = append(merged, same[0])
+		latest = append(latest, same[0])
 	}
-	return merged
+	return latest
 }
 
 // mergeBudgets returns each budget once, in the worst state that a gateway has it in. Each gateway's usage includes

@@ -13,9 +13,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
-// recordTypeHandshake is the first byte that a TLS client sends (RFC 8446, section 5.1).
-const recordTypeHandshake = 22
-
 var (
 	errLacksTLS = &proxyerr.Error{
 		Status: http.StatusBadRequest, Result: proxyerr.ResultBadRequest, Kind: "tls_protocol_error",
@@ -39,7 +36,7 @@ func (s *tlsSocket) Read(p []byte) (int, error) {
 		return n, err
 	}
 	s.hasBegun = true
-	if p[0] != recordTypeHandshake {
+	if !relay.StartsTLS(p[0]) {
 		return 0, errLacksTLS
 	}
 	return n, err

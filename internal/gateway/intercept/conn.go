@@ -13,12 +13,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
-const (
-	// recordTypeHandshake is the first byte that a TLS client sends (RFC 8446, section 5.1).
-	recordTypeHandshake = 22
-	// firstReadSize holds a typical request head or ClientHello.
-	firstReadSize = 2 << 10
-)
+// firstReadSize holds a typical request head or ClientHello.
+const firstReadSize = 2 << 10
 
 const notHTTPHelp = "; for other protocols, remove " + username.InterceptWord + " from the user name"
 

@@ -37,7 +37,7 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 	if err := outer.readMore(); err != nil {
 		return outer, readError(err)
 	}
-	if outer.Pending[0] != recordTypeHandshake {
+	if !relay.StartsTLS(outer.Pending[0]) {
 		return outer, outer.expectRequest(s.limits.Load().MaxHeaderBytes)
 	}
 	secure := tls.Server(outer, s.config)

@@ -4,9 +4,9 @@ import "github.com/egressfleet/egressfleet/internal/policy/sitenews"
 
 // newsForCall asks a gateway for the facts that this one has not heard from it.
 //
-// Facts travel in answers, because an age is only as good as the time in transit is short. A caller knows how long an
-// answer took, but a call can wait for minutes in the socket of a frozen process. Only a gateway that can no longer be
-// called puts its facts into its calls.
+// A fact carries its age, which is wrong by the time that it spends in transit. So facts travel in answers: a caller
+// knows how long an answer took, but a call can wait for minutes in the socket of a frozen process. Only a gateway that
+// can no longer be called puts its facts into its calls.
 func (g *Group) newsForCall(id string) *news {
 	g.mu.Lock()
 	var heard, told sitenews.Position

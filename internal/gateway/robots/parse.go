@@ -72,7 +72,7 @@ func Parse(text, agent string) *File {
 
 	p := parser{agent: agent}
 	var number int32
-	var hasOwnLine, hasOtherText bool
+	var hasDirective, hasOtherText bool
 	for line := range strings.SplitSeq(text, "\n") {
 		number++
 		key, value := splitLine(line)
@@ -91,9 +91,9 @@ func Parse(text, agent string) *File {
 			hasOtherText = hasOtherText || trimBlanks(content) != ""
 			continue
 		}
-		hasOwnLine = true
+		hasDirective = true
 	}
-	if hasOtherText && !hasOwnLine {
+	if hasOtherText && !hasDirective {
 		return &File{isPage: true}
 	}
 	if p.own.exists {

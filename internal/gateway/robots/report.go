@@ -8,7 +8,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-const maxReportedFiles = 10
+// MaxReportedFiles is the greatest length of v1.SiteTraffic.Robots.
+const MaxReportedFiles = 10
 
 // Files describes the files of the hosts that belong to a registrable domain and pass has. It returns at most 10,
 // first those that stop or slow the crawl the most. Its cost does not grow with the number of other domains.
@@ -26,14 +27,14 @@ func (c *Cache) Files(domain string, has func(host string) bool) []v1.RobotsFile
 			cmp.Compare(a.Origin, b.Origin),
 		)
 	})
-	return slices.Clone(files[:min(len(files), maxReportedFiles)])
+	return slices.Clone(files[:min(len(files), MaxReportedFiles)])
 }
 
-// UsableExits returns which exits may carry requests to some host that belongs to a registrable domain and passes has.
-// It returns nil, for all exits, unless every such host has refused its file.
+// UsableExits returns a filter for the exits that may crawl the hosts of a registrable domain that pass has.
+// If every such host has refused its file, those are the exits that were refused. Otherwise it returns nil.
 func (c *Cache) UsableExits(domain string, has func(host string) bool) func(exitID string) bool {
 	entries := slices.DeleteFunc(c.entriesInUse(domain), func(e *entry) bool { return !has(e.origin.Host) })
-	isKnown := func(e *entry) bool { return e.file != nil || !e.failure.isRefusal() }
+	isKnown := func(e *entry) bool { return !e.rulesUnknown() }
 	if len(entries) == 0 || slices.ContainsFunc(entries, isKnown) {
 		return nil
 	}
@@ -54,13 +55,15 @@ func (c *Cache) entriesInUse(domain string) (entries []*entry) {
 	return entries
 }
 
+func (e *entry) rulesUnknown() bool { return Status{File: e.file, Failure: e.failure}.RulesUnknown() }
+
 func (e *entry) describe() v1.RobotsFile {
 	described := v1.RobotsFile{Origin: e.origin.String(), FetchedAt: e.fetchedAt, DisallowsAll: true}
 	if e.file != nil {
 		described.DelaySeconds = e.file.delaySeconds
 		described.DisallowsAll = e.file.totalRefusal != ""
 	}
-	if e.file == nil && e.failure.isRefusal() {
+	if e.rulesUnknown() {
 		described.RulesUnknown = true
 		described.DisallowsAll = false
 	}

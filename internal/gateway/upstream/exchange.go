@@ -21,7 +21,7 @@ type ResendError struct {
 	Version Version
 	// Chain, if set, must be completed first.
 	Chain *sitecert.IncompleteChain
-	// IsStale is the Route.AfterStale of the next attempt.
+	// IsStale is set if a connection from the pool has failed the request. See Route.AfterStale.
 	IsStale bool
 }
 

@@ -12,8 +12,8 @@ type Kind int
 
 // The kinds of keys, with their stored forms. TIME is in Unix nanoseconds.
 //
-// All but Exit are messages to the gateways. The workflow keeps only the latest TIME for what precedes the @. A release
-// that does not know a kind takes its key for a report about a session that nobody has.
+// All but Exit are messages to the gateways. Of the keys with the same text before the @, the workflow keeps the one
+// with the latest TIME. An older release parses a newer kind as a Session, and ignores it, since no sticky id matches.
 const (
 	Malformed Kind = iota
 	Exit           // EXIT, which is banned
