@@ -56,6 +56,23 @@ func Everything() *Grant {
 	return &Grant{Name: "anybody", scope: ScopeAdmin, selector: labels.Everything(), allSharedSecrets: true}
 }
 
+// ForRun is for egressfleet's own worker. It returns what the command of "egressfleet run" may do: use the gateway
+// within the restrictions of token, and nothing else. token may be nil.
+func ForRun(token *Grant) *Grant {
+	if token == nil { // no token can have this name, and so none shares its statistics or its budget
+		return &Grant{Name: "(run)", gateway: true, selector: labels.Everything()}
+	}
+	return &Grant{
+		Name:       token.Name,
+		gateway:    token.May(ScopeGateway),
+		sign:       token.May(ScopeSign),
+		namespaces: token.namespaces,
+		sites:      token.sites,
+		selector:   token.selector,
+		limiter:    token.limiter,
+	}
+}
+
 // May reports whether the grant includes scope s.
 func (g *Grant) May(s Scope) bool {
 	if s == ScopeGateway {

@@ -158,6 +158,9 @@ func identitySettings() []setting {
 	}
 }
 
+// CheckAgent refuses a name that robots.txt cannot address.
+func CheckAgent(value string) error { return setAgent(new(string), value) }
+
 func setAgent(agent *string, value string) error {
 	if token := robots.ProductToken(value); token != value {
 		return fmt.Errorf(`%q is not a product token; use only letters, "_" and "-", without a version, such as %q`,

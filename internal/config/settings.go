@@ -31,6 +31,14 @@ const (
 	EnvCodecCurrent = EnvPrefix + "CODEC_CURRENT"
 )
 
+// The variables that "egressfleet run" gives its command.
+const (
+	EnvRun          = EnvPrefix + "RUN"     // "intercept" or "tunnel"
+	EnvRunGateway   = EnvPrefix + "GATEWAY" // the proxy URL
+	EnvRunCA        = EnvPrefix + "CA"      // the path of the CA's certificate
+	EnvRunCAKeyHash = EnvPrefix + "CA_SPKI" // the hash of its key, as Chromium takes it
+)
+
 // EnvSecretPrefix is the prefix of variables that hold the content of a secretRef.
 const EnvSecretPrefix = secrets.VariablePrefix
 
@@ -284,4 +292,6 @@ func codecSettings() []setting {
 }
 
 // otherVariables returns the variables that only the CLI reads.
-func otherVariables() []string { return []string{EnvAPIToken, EnvDevDir, EnvUIPort} }
+func otherVariables() []string {
+	return []string{EnvAPIToken, EnvDevDir, EnvUIPort, EnvRun, EnvRunGateway, EnvRunCA, EnvRunCAKeyHash}
+}

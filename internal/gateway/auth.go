@@ -8,6 +8,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/username"
@@ -26,6 +27,15 @@ var (
 type identity struct {
 	grant *access.Grant
 	name  username.Name
+	// staysOnExit is set if the requests of the client's connection keep to one exit.
+	staysOnExit bool
+}
+
+func (id *identity) checkNamespace() error {
+	if namespace := id.name.Selector.Namespace; namespace != "" && !id.grant.Enters(namespace) {
+		return proxyerr.Forbidden("http_request_denied", "the token may not use the namespace in the user name")
+	}
+	return nil
 }
 
 // authenticator turns logins into identities. If only the user name is wrong, it returns the grant with the error.
@@ -33,14 +43,15 @@ type authenticator struct {
 	opts     *Options
 	settings *liveSettings
 	balancer *balancer.Balancer
+	runGrant *access.Grant // of the runs that name no token
 }
 
 // fromHeader is fromLogin for a Proxy-Authorization header. Browsers and git send it only after a 407, so asking
 // for it is routine and not a failed login.
-func (a *authenticator) fromHeader(client netip.Addr, header string) (identity, error) {
+func (a *authenticator) fromHeader(client *clientconn.Conn, header string) (identity, error) {
 	id, err := a.fromLogin(client, basicauth.Parse(header))
 	switch {
-	case header != "":
+	case header != "", client.Run != nil:
 		return id, err
 	case errors.Is(err, errLoginRequired):
 		return id, challenge(errLoginRequired.Details)
@@ -61,34 +72,36 @@ func challenge(details string) *proxyerr.Error {
 }
 
 // fromSOCKS is fromLogin for SOCKS5, where Java sends the name of the system account when it is given no login.
-func (a *authenticator) fromSOCKS(client netip.Addr, l basicauth.Login) (identity, error) {
+func (a *authenticator) fromSOCKS(client *clientconn.Conn, l basicauth.Login) (identity, error) {
 	if l.Password == "" && username.IsAccountName(l.User) {
 		l.User = ""
 	}
 	return a.fromLogin(client, l)
 }
 
-func (a *authenticator) fromLogin(client netip.Addr, l basicauth.Login) (id identity, err error) {
-	id.grant, err = a.grantFor(client, l.Password)
+func (a *authenticator) fromLogin(client *clientconn.Conn, l basicauth.Login) (id identity, err error) {
+	if client.Run != nil {
+		return a.ofRun(client.Run, l.User)
+	}
+	id.grant, err = a.grantFor(client.Addr, l.Password)
 	if errors.Is(err, errLoginRequired) {
 		return id, errLoginRequired.WithHint(username.ColonHint(l.User))
 	}
 	if err != nil {
 		return id, err
 	}
-	id.name, err = a.parseName(l.User, id.grant)
+	id.name, err = a.parseName(l.User, id.grant, a.settings.Load().CA != nil)
 	if err != nil {
 		return id, proxyerr.BadRequest(err.Error())
 	}
 	return id, nil
 }
 
-func (a *authenticator) parseName(text string, grant *access.Grant) (username.Name, error) {
+func (a *authenticator) parseName(text string, grant *access.Grant, hasCA bool) (username.Name, error) {
 	name, err := username.Parse(text)
 	if err != nil {
 		return name, err
 	}
-	hasCA := a.settings.Load().CA != nil
 	if !hasCA && name.Intercept {
 		return name, intercept.ErrNoCA
 	}

@@ -41,6 +41,9 @@ type dispatcher struct {
 
 // begin returns a request and its context. The caller must call finish.
 func (d *dispatcher) begin(ctx context.Context, p protocol, c *clientconn.Conn) (context.Context, *request) {
+	if c.Run != nil {
+		c.Run.UnderWay.Add(1)
+	}
 	ctx, ticket := d.admission.NewTicket(ctx, c)
 	return ctx, &request{protocol: p, client: c, start: time.Now(), ticket: ticket}
 }
@@ -65,8 +68,8 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 	if err := d.opts.checkTarget(to); err != nil {
 		return err
 	}
-	if namespace := r.name.Selector.Namespace; namespace != "" && !r.grant.Enters(namespace) {
-		return proxyerr.Forbidden("http_request_denied", "the token may not use the namespace in the user name")
+	if err := r.checkNamespace(); err != nil {
+		return err
 	}
 	r.site = d.admission.Site(to.Host, r.destination.Site)
 	defer r.addWait(time.Now())
@@ -99,12 +102,18 @@ func (o *Options) checkTarget(to target.Target) error {
 
 // selection starts the choice of r's exits. userAgent is that of a plain request.
 func (d *dispatcher) selection(r *request, userAgent string) *balancer.Selection {
+	var stay *balancer.Stay
+	if r.staysOnExit && r.isAdmitted { // the gateway's own requests are never admitted
+		stay = r.ticket.Stay()
+	}
 	return d.balancer.Begin(balancer.Query{
 		Grant:       r.grant,
 		Selector:    r.name.Selector,
 		Session:     r.name.Session,
 		Destination: r.destination,
 		UserAgent:   userAgent,
+		Stay:        stay,
+		MaxStay:     d.settings.limits().MaxTunnelAge,
 		Rest:        r.site.Rest,
 		Only:        r.robotsPass.Only,
 	})
@@ -176,6 +185,9 @@ func (d *dispatcher) finish(ctx context.Context, r *request) {
 	r.ticket.Release()
 	d.flush(r)
 	d.recorder.finish(ctx, r)
+	if r.client.Run != nil {
+		r.client.Run.UnderWay.Add(-1)
+	}
 }
 
 // flush records the traffic that r has carried since the last call. Calls for a request must not overlap.

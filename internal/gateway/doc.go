@@ -24,6 +24,11 @@
 // A tunnel with tls-intercept goes to package intercept after step 3. Each request inside it then takes
 // steps 2 to 6 as plain HTTP does.
 //
+// # Runs
+//
+// "egressfleet run" lends the gateway a port of its own (run.go). On that port, package runport stands in for the login
+// of step 2, has the CA, and counts the run's traffic. The requests of one connection stay on one exit (balancer.Stay).
+//
 // # Edits and restarts
 //
 // Reconfigure passes new settings to each part (settings.go). StateParts is what package statestore keeps (state.go),

@@ -58,6 +58,9 @@ type Gateway struct {
 	plain      *plainHandler
 	routes     http.Handler // set by Run
 
+	clients  atomic.Pointer[clientconn.Listener] // set by Run
+	newRuns  chan acceptedRun
+	leaving  chan struct{} // closed when Run stops accepting
 	stopping atomic.Bool
 	replaced chan struct{} // closed by HandOver
 }
@@ -70,6 +73,7 @@ func New(opts Options) *Gateway {
 	g := &Gateway{
 		opts: opts, settings: new(liveSettings), metrics: newMetrics(opts), stats: sitestats.New(),
 		requests: requestlog.New(), replaced: make(chan struct{}),
+		newRuns: make(chan acceptedRun), leaving: make(chan struct{}),
 	}
 	readLogin := loginReader(opts)
 	g.robotsCache = robots.NewCache()
@@ -114,7 +118,7 @@ func New(opts Options) *Gateway {
 	g.dispatcher = &dispatcher{
 		opts:      &g.opts,
 		settings:  g.settings,
-		auth:      &authenticator{opts: &g.opts, settings: g.settings, balancer: g.balancer},
+		auth:      &authenticator{opts: &g.opts, settings: g.settings, balancer: g.balancer, runGrant: access.ForRun(nil)},
 		admission: g.admission,
 		balancer:  g.balancer,
 		dialer:    g.dialer,
@@ -163,7 +167,8 @@ func (g *Gateway) Busy() bool { return g.dispatcher.lastRequest.Within(busyWindo
 
 // isInUse is an upstream.InUseFunc.
 func (g *Gateway) isInUse(token string, u *upstream.Proxy) bool {
-	hasToken := g.opts.Tokens == nil || g.opts.Tokens.Named(token) != nil
+	needsNoToken := g.opts.Tokens == nil || token == g.dispatcher.auth.runGrant.Name
+	hasToken := needsNoToken || g.opts.Tokens.Named(token) != nil
 	return hasToken && g.balancer.IsInUse(u)
 }
 
@@ -184,6 +189,7 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener, routes http.Handler) 
 		Rejected:    func(c *clientconn.Conn, e *proxyerr.Error) { g.dispatcher.reject(base, protocolHTTP, c, e) },
 		Closed:      g.admission.ConnClosed,
 	})
+	g.clients.Store(clients)
 
 	var background sync.WaitGroup
 	background.Go(func() { g.interceptor.Run(base) })
@@ -205,6 +211,8 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener, routes http.Handler) 
 		defer close(accepting)
 		serveErr = g.server.Serve(base, clients)
 	}()
+	var acceptingRuns sync.WaitGroup
+	acceptingRuns.Go(func() { g.acceptRuns(base, clients) })
 
 	var err error
 	select {
@@ -215,8 +223,10 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener, routes http.Handler) 
 	}
 	g.stopping.Store(true)
 	g.opts.Peers.Leave()
+	close(g.leaving)
 	_ = clients.Close()
 	<-accepting // a connection that has just been accepted must count as a client
+	acceptingRuns.Wait()
 	if g.isReplaced() {
 		g.outlastClients(ctx, clients)
 	}

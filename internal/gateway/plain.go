@@ -58,7 +58,7 @@ func (h *plainHandler) serveProxyRequest(w http.ResponseWriter, req *http.Reques
 		return
 	}
 	var err error
-	r.identity, err = h.auth.fromHeader(r.client.Addr, req.Header.Get("Proxy-Authorization"))
+	r.identity, err = h.auth.fromHeader(r.client, req.Header.Get("Proxy-Authorization"))
 	h.recorder.noteLogin(r, req, err)
 	if err != nil {
 		h.refuse(w, req, err)
@@ -77,7 +77,7 @@ func (h *plainHandler) serveIntercepted(w http.ResponseWriter, req *http.Request
 	r.failOnPause = tunnel.FailOnPause
 	req = withRequest(ctx, req, r)
 	var err error
-	r.identity, err = h.auth.fromLogin(r.client.Addr, tunnel.Login)
+	r.identity, err = h.auth.fromLogin(r.client, tunnel.Login)
 	if err != nil {
 		h.refuse(w, req, errLoginExpired) // a 407 has no meaning inside a tunnel
 		return

@@ -101,7 +101,7 @@ func (rec *recorder) countFailure(r *request, e *proxyerr.Error) {
 	case r.rule != "":
 		rec.countRefusal(r)
 	case e.Paused && r.failOnPause: // the client has asked for this answer, and will send the request again
-		rec.stats.AddRefusal(r.grant.Name, r.site.Current().Name, v1.RulePause)
+		rec.addRefusal(r, r.site.Current().Name, v1.RulePause)
 	case r.site != nil && hadNoTurnOrExit, isExitsError && r.wasQueued():
 		rec.addSample(r, nil, &sitestats.Sample{Outcome: sitestats.NotSent})
 	case r.isCounted:
@@ -112,6 +112,7 @@ func (rec *recorder) countFailure(r *request, e *proxyerr.Error) {
 	case isCanceled: // a tunnel that was opened in advance, and never used
 	default:
 		rec.rejections.Add(r.client.Addr, r.tokenName(), rejectionReason(e))
+		r.client.Run.CountRejection(rejectionReason(e))
 	}
 }
 
@@ -145,7 +146,18 @@ func (rec *recorder) countRefusal(r *request) {
 	if r.site != nil {
 		site = r.site.Current().Name
 	}
-	rec.stats.AddRefusal(r.grant.Name, site, r.rule)
+	rec.addRefusal(r, site, r.rule)
+}
+
+func (rec *recorder) addRefusal(r *request, site string, rule v1.Rule) {
+	rec.stats.AddRefusal(r.grant.Name, site, rule)
+	r.client.Run.CountRefusal(site, rule)
+}
+
+// noteUnenforced records that r's traffic has passed a limit unchecked.
+func (rec *recorder) noteUnenforced(r *request, limit v1.Limit) {
+	rec.unenforced.Add(r.grant.Name, r.destination.Host, limit)
+	r.client.Run.NoteUnenforced(r.site.Current().Name, limit)
 }
 
 // listRequest enters r among the latest requests. e is nil unless the gateway answered in place of the site.
@@ -255,6 +267,7 @@ func (rec *recorder) addSample(r *request, exit *balancer.Candidate, s *sitestat
 		s.Exit.Provider = exit.Resource.Spec.Provider
 	}
 	rec.stats.Add(*s)
+	r.client.Run.Count(s)
 }
 
 func (rec *recorder) finish(ctx context.Context, r *request) {

@@ -67,6 +67,7 @@ func (d *dispatcher) maySign(r *request, out *http.Request) bool {
 func (d *dispatcher) noteUnsigned(r *request, reason v1.UnsignedReason) {
 	if !r.isOwn {
 		d.recorder.unsigned.Add(r.grant.Name, r.destination.Host, reason)
+		r.client.Run.NoteUnsigned(r.site.Current().Name, reason)
 	}
 }
 

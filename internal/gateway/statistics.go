@@ -11,6 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 )
@@ -157,6 +158,11 @@ func (g *Gateway) Unpause(host string) v1.Unpaused {
 // CountReport adds a client's report to the statistics, which otherwise see no status inside a tunnel.
 // exit is an egress IP or a list entry's ID, or empty if it is unknown.
 func (g *Gateway) CountReport(grant *access.Grant, domain, exit string, kind v1.ReportKind) {
+	g.CountReportOfRun(nil, grant, domain, exit, kind)
+}
+
+// CountReportOfRun is CountReport for a report that also counts for a run, unless run is nil.
+func (g *Gateway) CountReportOfRun(run *runport.Port, grant *access.Grant, domain, exit string, kind v1.ReportKind) {
 	s, ok := g.admission.ParseSite(domain)
 	outcome := outcomeOfReport(kind)
 	if !ok || outcome == sitestats.NoOutcome {
@@ -166,9 +172,11 @@ func (g *Gateway) CountReport(grant *access.Grant, domain, exit string, kind v1.
 	if outcome == sitestats.RateLimited && g.stats.HasSeenFailure(grant.Name, s.Name) {
 		return
 	}
-	g.stats.Add(sitestats.Sample{
+	sample := sitestats.Sample{
 		Token: grant.Name, Site: s.Name, Exit: sitestats.Exit{ID: exit}, Outcome: outcome, Reported: true,
-	})
+	}
+	g.stats.Add(sample)
+	run.Count(&sample)
 }
 
 func outcomeOfResponse(rule *siterule.Rule, resp *http.Response) sitestats.Outcome {

@@ -39,7 +39,7 @@ func (h *tunnelHandler) serveConnect(w http.ResponseWriter, req *http.Request) {
 	r.requested = req.RequestURI
 	r.failOnPause = asksToFailOnPause(req)
 	header := req.Header.Get("Proxy-Authorization")
-	r.identity, err = h.auth.fromHeader(c.Addr, header)
+	r.identity, err = h.auth.fromHeader(c, header)
 	h.recorder.noteLogin(r, req, err)
 	switch {
 	case err != nil:
@@ -58,7 +58,7 @@ func (h *tunnelHandler) serveSOCKS(ctx context.Context, c *clientconn.Conn) {
 	var authErr error
 	authenticate := func(user, password string) bool {
 		l = basicauth.Login{User: user, Password: password}
-		r.identity, authErr = h.auth.fromSOCKS(c.Addr, l)
+		r.identity, authErr = h.auth.fromSOCKS(c, l)
 		return authErr == nil
 	}
 	needsNoLogin := authenticate("", "")
@@ -85,7 +85,7 @@ func (h *tunnelHandler) serveSOCKS(ctx context.Context, c *clientconn.Conn) {
 func (h *tunnelHandler) openIntercepted(ctx context.Context, r *request, hostport string, l basicauth.Login) {
 	err := h.admit(ctx, r, hostport)
 	if err == nil {
-		err = h.interceptor.Check(r.destination.Target)
+		err = h.interceptor.Check(r.client, r.destination.Target)
 	}
 	if err != nil {
 		h.refuse(ctx, r, r.client, err)

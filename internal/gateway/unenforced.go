@@ -15,7 +15,7 @@ func (d *dispatcher) noteUnenforced(r *request) {
 	site := r.site.Current()
 	host := r.destination.Host
 	if site.Rule.ObeysRobots && d.robots.DisallowsPaths(r.origin()) {
-		d.recorder.unenforced.Add(r.grant.Name, host, v1.LimitRobotsPaths)
+		d.recorder.noteUnenforced(r, v1.LimitRobotsPaths)
 	}
 	if !r.mayCarryHTTP2() {
 		d.recorder.unenforced.Kept(r.grant.Name, host, v1.LimitRobotsPaths)
@@ -23,7 +23,7 @@ func (d *dispatcher) noteUnenforced(r *request) {
 	}
 	for _, limit := range []v1.Limit{v1.LimitRate, v1.LimitCrawlDelay, v1.LimitConcurrency} {
 		if d.hasLimit(site, host, limit) {
-			d.recorder.unenforced.Add(r.grant.Name, host, limit)
+			d.recorder.noteUnenforced(r, limit)
 		}
 	}
 }

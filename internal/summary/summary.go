@@ -103,3 +103,18 @@ func Stall(p v1.Pool) string {
 	c, _ := p.Status.Condition(v1.ConditionStalled)
 	return plaintext.CollapseSpace(c.Reason + ": " + c.Message)
 }
+
+// PoolLine describes how far a Pool has got.
+func PoolLine(p v1.Pool) string {
+	m := p.Metadata
+	line := fmt.Sprintf("pool %s/%s: %s, %s", m.Namespace, m.Name, p.Status.Phase, PoolProgress(p))
+	if stall := Stall(p); stall != "" {
+		line += " (" + stall + ")"
+	}
+	for _, kind := range []string{v1.ConditionMembersUnverified, v1.ConditionCertificateExpiring} {
+		if c, ok := p.Status.Condition(kind); ok {
+			line += "; warning: " + c.Message
+		}
+	}
+	return line
+}

@@ -72,6 +72,8 @@ type Start struct {
 	MemoryFile string `json:"memoryFile,omitempty"`
 	// ProblemsSocket, if set, is the path for AskProblems.
 	ProblemsSocket string `json:"problemsSocket,omitempty"`
+	// RunsSocket, if set, is the path at which the gateway listens for package runlink.
+	RunsSocket string `json:"runsSocket,omitempty"`
 }
 
 // Link is one end of the connection. Send and Close are safe for concurrent use.

@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
@@ -121,6 +122,17 @@ func (c *Controller) CancelAll() {
 	defer c.mu.Unlock()
 	for t := range c.tickets {
 		t.Cancel()
+	}
+}
+
+// CancelRun ends every request of a run.
+func (c *Controller) CancelRun(run *runport.Port) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for t := range c.tickets {
+		if t.conn.Run == run {
+			t.Cancel()
+		}
 	}
 }
 

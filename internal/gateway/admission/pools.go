@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -118,6 +119,32 @@ func (c *Controller) wakePools(selection *balancer.Selection, unavailable error)
 		expected = expected || p.isExpected(unavailable)
 	}
 	return expected && !errors.Is(unavailable, balancer.ErrFleetUnknown)
+}
+
+// Outlook says whether a selection that has no exit will get one.
+type Outlook struct {
+	Pools    []*v1.Pool // that can serve it
+	Expected bool       // one of them is about to
+	// Spent is the refusal of a budget, if that rules out the token or every exit.
+	Spent *proxyerr.Error
+}
+
+// Prepare wakes the Pools that can serve a selection, unless a budget is spent. It waits only for the budgets' usage.
+func (c *Controller) Prepare(ctx context.Context, selection *balancer.Selection) Outlook {
+	c.opts.Ledger.AwaitKnown(ctx)
+	if refusal := c.budgetRefusal(usage.Subject{Token: selection.Grant.Name}); refusal != nil {
+		return Outlook{Spent: refusal}
+	}
+	_, unavailable := selection.Available()
+	pools, spent := c.usablePools(selection)
+	if len(pools) == 0 && unavailable != nil {
+		return Outlook{Spent: cmp.Or(RefusalIn(unavailable), spent)}
+	}
+	outlook := Outlook{Expected: c.wakePools(selection, unavailable)}
+	for _, p := range pools {
+		outlook.Pools = append(outlook.Pools, p.Pool)
+	}
+	return outlook
 }
 
 // usablePool is a Pool that can have a member which a selection may use.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
@@ -38,6 +39,7 @@ type slot struct {
 	running []*Ticket     // the connection's requests under way
 	// intercepted is set if the connection is an intercepted tunnel, which has no ticket while it is idle.
 	intercepted *hosts
+	stay        balancer.Stay
 }
 
 // take makes s the slot of t.
@@ -67,6 +69,9 @@ func (c *Controller) ConnClosed(conn *clientconn.Conn) {
 		delete(c.slots, conn)
 	}
 }
+
+// Stay returns the Stay of the admitted request's connection.
+func (t *Ticket) Stay() *balancer.Stay { return &t.slot.stay }
 
 // SlotWanted reports whether another connection is waiting for a slot of the admitted request's token.
 func (t *Ticket) SlotWanted() bool {

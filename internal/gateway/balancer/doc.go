@@ -3,8 +3,8 @@
 //
 // The inventory merges the fleet and the list into a table of candidates (inventory.go). A group is the
 // part of that table which one user name and token may use (group.go). A Selection takes candidates from its
-// group, in rotation or by sticky id (pick.go, sessions.go), and is told how each attempt went. The exits of a site's
-// rule and the spent budgets of providers make the group smaller (restrictions.go).
+// group, in rotation, by sticky id or by connection (pick.go, sessions.go, stay.go), and is told how each attempt went.
+// The exits of a site's rule and the spent budgets of providers make the group smaller (restrictions.go).
 //
 // A failure that is plainly the upstream's own ejects it for every site (ejection.go). Any other failure counts
 // only once another upstream has reached the same host (blame.go), and leads to avoiding the upstream for that

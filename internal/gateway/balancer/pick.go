@@ -42,7 +42,11 @@ func (b *Balancer) pick(t *table, sel *Selection) (*Candidate, error) {
 			return m, sel.checkRested(m)
 		}
 	}
-	return b.pickRested(sel, func(m *Candidate) bool { return sel.permits(m) && allowed(m) })
+	permitted := func(m *Candidate) bool { return sel.permits(m) && allowed(m) }
+	if sel.Stay != nil && sel.Session == "" && sel.RefusedBy == nil {
+		return b.pickStaying(sel, permitted)
+	}
+	return b.pickRested(sel, permitted)
 }
 
 // pickRested returns an allowed upstream that is not resting for sel's site.

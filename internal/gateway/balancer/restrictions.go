@@ -65,6 +65,15 @@ func (sel *Selection) Knows(s proxyselector.Selector, grant *access.Grant) bool 
 	})
 }
 
+// HasStartingProxy reports whether a proxy of the fleet that sel could use is on its way to becoming an upstream.
+func (sel *Selection) HasStartingProxy() bool {
+	return slices.ContainsFunc(sel.balancer.inventory.current().fleet, func(p *v1.Proxy) bool {
+		e, _ := v1.EndpointOf(*p)
+		isSelected := sel.Selector.Matches(attributesOf(e)) && sel.Grant.Sees(e.Namespace, e.Labels)
+		return isSelected && p.Status.Phase != v1.PhaseBlocked && p.Status.Phase != v1.PhaseDeleting
+	})
+}
+
 func (b *Balancer) hasBudgets() bool { return b.opts.Ledger != nil && b.opts.Ledger.HasBudgets() }
 
 // budgetRefusal returns why a provider may carry no more traffic, or nil.

@@ -37,6 +37,11 @@ type Query struct {
 	Destination Destination
 	UserAgent   string // of a plain request
 
+	// Stay, if set, is that of the client's connection. A sticky id comes first.
+	Stay *Stay
+	// MaxStay, unless it is 0, is how long the Stay keeps one exit.
+	MaxStay time.Duration
+
 	// Rest returns how long an exit must not be used for the site. Next requires it.
 	Rest func(exitID string) time.Duration
 

@@ -36,6 +36,7 @@ type Issuer struct {
 	log     *slog.Logger
 	leafKey crypto.Signer             // shared by all leaves, and never stored
 	current *reload.Value[*authority] // holds nil after a start without a CA
+	fixed   *authority                // in place of current, for a CA without files
 
 	nextWarning atomic.Int64 // Unix time
 }
@@ -53,12 +54,33 @@ func OpenAtStart(files keypair.Files, log *slog.Logger, memory reload.Memory) (*
 	return open(files, log, memory, true)
 }
 
-func open(files keypair.Files, log *slog.Logger, memory reload.Memory, anyDate bool) (*Issuer, error) {
+// FromPEM returns an Issuer for a CA that is in no file. It has no State.
+func FromPEM(certificate, key []byte) (*Issuer, error) {
+	i, err := newIssuer(keypair.Files{}, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil, err
+	}
+	pair, err := i.files.Parse(reload.Texts{certificate, key})
+	if err != nil {
+		return nil, err
+	}
+	i.fixed, err = i.load(pair, false)
+	return i, err
+}
+
+func newIssuer(files keypair.Files, log *slog.Logger) (*Issuer, error) {
 	leafKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, fmt.Errorf("generate the key for intercepted sites: %w", err)
 	}
-	i := &Issuer{files: files, log: log, leafKey: leafKey}
+	return &Issuer{files: files, log: log, leafKey: leafKey}, nil
+}
+
+func open(files keypair.Files, log *slog.Logger, memory reload.Memory, anyDate bool) (*Issuer, error) {
+	i, err := newIssuer(files, log)
+	if err != nil {
+		return nil, err
+	}
 	i.current, err = reload.Open(reload.Source[*authority]{
 		Name:  "CA for tls-intercept",
 		Paths: []string{files.Certificate, files.Key},
@@ -107,11 +129,18 @@ func (i *Issuer) State() reload.State { return i.current.State() }
 
 // Validity returns that of the CA in use, or false if there is none.
 func (i *Issuer) Validity() (notBefore, notAfter time.Time, ok bool) {
-	a := i.current.Current()
+	a := i.inUse()
 	if a == nil {
 		return time.Time{}, time.Time{}, false
 	}
 	return a.valid.from, a.valid.until, true
+}
+
+func (i *Issuer) inUse() *authority {
+	if i.fixed != nil {
+		return i.fixed
+	}
+	return i.current.Current()
 }
 
 // wallClock drops the monotonic reading, which stands still while a laptop sleeps and certificates age.
@@ -119,7 +148,7 @@ func wallClock() time.Time { return time.Now().Round(0) }
 
 // authorityFor returns the current CA, if it can vouch for host.
 func (i *Issuer) authorityFor(host string, now time.Time) (*authority, hostname.Host, error) {
-	a := i.current.Current()
+	a := i.inUse()
 	if a == nil {
 		return nil, hostname.Host{}, errors.New("the gateway cannot load its CA; `egressfleet status` says why")
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
@@ -16,6 +17,7 @@ type Conn struct {
 	relay.PrefixedConn
 	listener  *Listener
 	Addr      netip.Addr
+	Run       *runport.Port // nil unless the client has connected to the port of a run
 	OverLimit bool
 	idle      idleState
 	closed    atomic.Bool

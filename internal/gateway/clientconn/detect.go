@@ -53,7 +53,7 @@ func (c *httpConn) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	case p[0] == socks4Version:
 		return 0, errSOCKS4
-	case relay.StartsTLS(p[0]) && c.listener.opts.TLS == nil:
+	case relay.StartsTLS(p[0]) && (c.listener.opts.TLS == nil || c.Run != nil):
 		return 0, errUnexpectedTLS
 	case p[0] <= ' ' || p[0] > '~':
 		// The HTTP server would wait for the end of the line.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/gateway/descriptors"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
@@ -68,17 +69,33 @@ func NewListener(l net.Listener, opts Options) *Listener {
 func (l *Listener) Close() error { return l.closeOnce() }
 
 // Accept returns the next connection that may be served, or at least told of the limit.
-func (l *Listener) Accept() (net.Conn, error) {
+func (l *Listener) Accept() (net.Conn, error) { return l.accept(l.Listener, nil) }
+
+// OfRun returns a listener for the port of a run, whose connections l tracks and limits with its own. Closing either
+// listener leaves the other open.
+func (l *Listener) OfRun(socket net.Listener, run *runport.Port) net.Listener {
+	return &runListener{Listener: socket, clients: l, run: run}
+}
+
+type runListener struct {
+	net.Listener
+	clients *Listener
+	run     *runport.Port
+}
+
+func (l *runListener) Accept() (net.Conn, error) { return l.clients.accept(l.Listener, l.run) }
+
+func (l *Listener) accept(from net.Listener, run *runport.Port) (net.Conn, error) {
 	for {
-		socket, err := l.Listener.Accept()
+		socket, err := from.Accept()
 		if err != nil {
 			return nil, err
 		}
-		c := &Conn{PrefixedConn: relay.PrefixedConn{Conn: socket}, listener: l}
+		c := &Conn{PrefixedConn: relay.PrefixedConn{Conn: socket}, listener: l, Run: run}
 		if addr, ok := socket.RemoteAddr().(*net.TCPAddr); ok {
 			c.Addr = addr.AddrPort().Addr().Unmap().WithZone("")
 		}
-		if l.opts.TLS != nil {
+		if l.opts.TLS != nil && run == nil {
 			// The first read does the handshake, within the header timeout.
 			c.Conn = tls.Server(&tlsSocket{Conn: socket}, l.opts.TLS)
 		}
@@ -148,5 +165,14 @@ func (l *Listener) Wait(ctx context.Context) {
 func (l *Listener) CloseAll() {
 	for _, c := range l.open() {
 		relay.Reset(c.Conn)
+	}
+}
+
+// CloseRun resets the open connections of a run.
+func (l *Listener) CloseRun(run *runport.Port) {
+	for _, c := range l.open() {
+		if c.Run == run {
+			relay.Reset(c.Conn)
+		}
 	}
 }

@@ -9,21 +9,18 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
-	"github.com/egressfleet/egressfleet/internal/gateway/username"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
 // firstReadSize holds a typical request head or ClientHello.
 const firstReadSize = 2 << 10
 
-const notHTTPHelp = "; for other protocols, remove " + username.InterceptWord + " from the user name"
-
 var (
-	errNotHTTP = proxyerr.BadRequest("the tunnel does not carry HTTP" + notHTTPHelp)
+	errNotHTTP = proxyerr.BadRequest("the tunnel does not carry HTTP")
 	// errNoRequest has the status that HTTP clients expect on a connection that they opened in advance.
 	errNoRequest = &proxyerr.Error{
 		Status: http.StatusRequestTimeout, Result: proxyerr.ResultCanceled, Kind: "http_request_error",
-		Details: "the tunnel carried no HTTP request within gateway.headerTimeout" + notHTTPHelp,
+		Details: "the tunnel carried no HTTP request within gateway.headerTimeout",
 	}
 )
 
@@ -57,13 +54,13 @@ func (c *tunnelConn) expectRequest(limit int) *proxyerr.Error {
 	for len(c.Pending) <= limit {
 		line, _, complete := bytes.Cut(c.Pending, []byte("\n"))
 		if !mayBeRequestLine(line, complete) {
-			return errNotHTTP
+			return errNotHTTP.WithHint(c.tunnel.otherProtocolsAdvice())
 		}
 		if complete {
 			break
 		}
 		if err := c.readMore(); err != nil {
-			return readError(err)
+			return c.tunnel.readError(err)
 		}
 	}
 	c.isHTTP1 = true
@@ -80,9 +77,9 @@ func mayBeRequestLine(line []byte, complete bool) bool {
 	return !complete || bytes.HasPrefix(line[bytes.LastIndexByte(line, ' ')+1:], []byte("HTTP/1."))
 }
 
-func readError(err error) *proxyerr.Error {
+func (t *Tunnel) readError(err error) *proxyerr.Error {
 	if proxyerr.IsTimeout(err) {
-		return errNoRequest
+		return errNoRequest.WithHint(t.otherProtocolsAdvice())
 	}
 	return proxyerr.ErrCanceled
 }

@@ -10,23 +10,19 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
-	"github.com/egressfleet/egressfleet/internal/gateway/username"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
-
-const trustHelp = "; let it trust the CA of gateway.intercept.certificate, or remove " + username.InterceptWord +
-	" from the user name"
 
 // These cannot be sent to the client. The usual cause of both is that it does not trust the CA.
 var (
 	errClientHandshake = &proxyerr.Error{
 		Result: proxyerr.ResultBadRequest, Kind: "tls_protocol_error",
-		Details: "the client did not complete the TLS handshake of an intercepted tunnel" + trustHelp,
+		Details: "the client did not complete the TLS handshake of an intercepted tunnel",
 	}
 	// errLeftAfterHandshake is for clients such as Node, which check the certificate only after the handshake.
 	errLeftAfterHandshake = &proxyerr.Error{
 		Result: proxyerr.ResultBadRequest, Kind: "tls_protocol_error",
-		Details: "the client closed an intercepted tunnel after the TLS handshake, without a request" + trustHelp,
+		Details: "the client closed an intercepted tunnel after the TLS handshake, without a request",
 	}
 )
 
@@ -35,7 +31,7 @@ var (
 func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.Error) {
 	outer := &tunnelConn{PrefixedConn: relay.PrefixedConn{Conn: t.Client}, tunnel: t}
 	if err := outer.readMore(); err != nil {
-		return outer, readError(err)
+		return outer, t.readError(err)
 	}
 	if !relay.StartsTLS(outer.Pending[0]) {
 		return outer, outer.expectRequest(s.limits.Load().MaxHeaderBytes)
@@ -45,7 +41,7 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 		if refusal, ok := errors.AsType[*proxyerr.Error](err); ok {
 			return nil, refusal
 		}
-		return nil, errClientHandshake
+		return nil, errClientHandshake.WithHint(t.trustAdvice())
 	}
 	state := secure.ConnectionState()
 	t.TLSName = t.siteName(state.ServerName)
@@ -55,17 +51,18 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 	inner := &tunnelConn{PrefixedConn: relay.PrefixedConn{Conn: secure}, tunnel: t}
 	failure := inner.expectRequest(s.limits.Load().MaxHeaderBytes)
 	if failure != nil && errors.Is(failure, proxyerr.ErrCanceled) && ctx.Err() == nil {
-		return nil, errLeftAfterHandshake
+		return nil, errLeftAfterHandshake.WithHint(t.trustAdvice())
 	}
 	return inner, failure
 }
 
 func (s *Server) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	issuer := s.issuer.Load()
+	tunnel := tunnelOf(hello.Conn)
+	issuer := s.issuerFor(tunnel.Client)
 	if issuer == nil { // it was removed after the tunnel had opened
 		return nil, ErrNoCA
 	}
-	certificate, err := issuer.Certificate(tunnelOf(hello.Conn).siteName(hello.ServerName))
+	certificate, err := issuer.Certificate(tunnel.siteName(hello.ServerName))
 	if err != nil {
 		return nil, issuerError(err)
 	}

@@ -81,9 +81,17 @@ func (s *Server) Shutdown(ctx context.Context) {
 	servers.Wait()
 }
 
-// Check refuses a tunnel for whose target the CA cannot sign.
-func (s *Server) Check(t target.Target) error {
-	issuer := s.issuer.Load()
+// issuerFor returns the CA that a client trusts, or nil.
+func (s *Server) issuerFor(c *clientconn.Conn) *ca.Issuer {
+	if c.Run != nil {
+		return c.Run.Issuer
+	}
+	return s.issuer.Load()
+}
+
+// Check refuses a client's tunnel for whose target the CA cannot sign.
+func (s *Server) Check(c *clientconn.Conn, t target.Target) error {
+	issuer := s.issuerFor(c)
 	if issuer == nil {
 		return ErrNoCA
 	}

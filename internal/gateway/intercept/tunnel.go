@@ -40,6 +40,23 @@ func (t *Tunnel) siteName(claimed string) string {
 	return t.Target.Host
 }
 
+// howToOptOut tells t's client how to get a tunnel that is not intercepted.
+func (t *Tunnel) howToOptOut() string {
+	if t.Client.Run != nil {
+		return `use "egressfleet run --no-intercept"`
+	}
+	return "remove " + username.InterceptWord + " from the user name"
+}
+
+func (t *Tunnel) otherProtocolsAdvice() string { return "for other protocols, " + t.howToOptOut() }
+
+func (t *Tunnel) trustAdvice() string {
+	if t.Client.Run != nil {
+		return "let it trust the CA in $EGRESSFLEET_CA, or " + t.howToOptOut()
+	}
+	return "let it trust the CA of gateway.intercept.certificate, or " + t.howToOptOut()
+}
+
 var errMisdirected = &proxyerr.Error{
 	Status: http.StatusMisdirectedRequest, Result: proxyerr.ResultBadRequest, Kind: "http_request_error",
 	Details: "the request is for another host than its tunnel; open a tunnel to that host",
@@ -66,8 +83,7 @@ func tunnelOf(conn net.Conn) *Tunnel {
 // the tunnel's site.
 func (t *Tunnel) Resolve(req *http.Request) (hostport string, err error) {
 	if req.Method == http.MethodConnect {
-		return "", proxyerr.BadRequest("an intercepted tunnel cannot carry CONNECT; remove " +
-			username.InterceptWord + " from the user name")
+		return "", proxyerr.BadRequest("an intercepted tunnel cannot carry CONNECT; " + t.howToOptOut())
 	}
 	if !http1.ValidRequestLine(req.Method, req.RequestURI) { // net/http does not check that in HTTP/2
 		return "", proxyerr.BadRequest("the method or the path has a space or another invalid character")

@@ -18,6 +18,9 @@ var causeNames = [outcomes]string{
 	Canceled:    "canceled",
 }
 
+// Cause returns o's key in v1.Traffic.Failures, or "" if o is no failure.
+func (o Outcome) Cause() string { return causeNames[o] }
+
 // NoTraffic returns a row without requests. The API sends its lists and maps as empty ones, not as null.
 func NoTraffic(name string) v1.Traffic {
 	return v1.Traffic{

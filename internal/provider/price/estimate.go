@@ -65,6 +65,14 @@ func (e *Estimate) add(provider string, t Table, machineType string, n int) {
 	}
 }
 
+// Monthly returns the least and the most that the known parts of an instance cost in a month. The two differ if it may
+// have got a fallback machine type.
+func (t Table) Monthly(machineType string) (low, high float64, complete bool) {
+	prices := t.For(machineType)
+	each, _ := spanOf(prices)
+	return each.low, each.high, !slices.ContainsFunc(prices, func(p providers.Price) bool { return missingPart(p) != "" })
+}
+
 // spanOf returns the known cost of an instance that has one of the prices.
 func spanOf(prices []providers.Price) (_ span, known bool) {
 	var amounts []float64

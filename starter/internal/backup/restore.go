@@ -187,6 +187,9 @@ func (r *restore) addMissingFiles() error {
 // replaceDatabase moves the new database in last. If the process is killed before that, the folder has none, which "up"
 // handles safely, and never a database with the write-ahead log of another.
 func (r *restore) replaceDatabase() error {
+	if err := r.state.ForgetRuns(); err != nil {
+		return err
+	}
 	// The database of an unfinished restore is only a copy of a backup, and must not displace the folder's own.
 	r.Replaced = r.state.Has(statedir.DatabaseFile) && !r.state.Has(statedir.RestoredFile)
 	if r.Replaced {

@@ -9,31 +9,54 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/internal/base/shellquote"
+	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
 
 const initHelp = `Write a fleet folder into DIR, or into the working directory: settings, a providers file, a pool,
 a token, a random proxy login and, for VMs, cloud-init that installs Squid. The files are yours
-to edit, and init never overwrites one. "egressfleet up" runs the folder.
+to edit, and init never overwrites one. "egressfleet run" or "up" starts the fleet.
+
+With --agent, the folder has polite rules for every site: it obeys robots.txt under that name, sends
+one request a second, and pauses after a 429 or a 503. With --list in place of --provider, it has no
+Pool, and uses only the proxies of that file.
 
 Every proxy fetches the health target once a minute. The default is ` + folder.DefaultHealthTarget + `,
 which also reports the egress IP, and ` + folder.DefaultFallbackTarget + ` stands in while that is down. With
---health-target there is no fallback. Local proxies have a built-in target.`
+--health-target there is no fallback. Local proxies have a built-in target, and a list needs none.`
 
 func (a *app) initCommand() *cobra.Command {
 	var o folder.Options
+	var listFile string
 	types := strings.Join(folder.Types(), ", ")
 	cmd := &cobra.Command{
 		Use: "init [DIR] --provider TYPE", Short: "Write the files of a new fleet", Long: initHelp,
-		Example: "  egressfleet init crawl --provider gcp", Args: usage(cobra.MaximumNArgs(1)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if o.Provider == "" {
-				return usagef("%s: --provider is required; use one of %s", cmd.CommandPath(), types)
-			}
+		Example: "  egressfleet init crawl --provider hetzner --agent ShopBot\n" +
+			"  egressfleet init crawl --list proxies.txt --agent ShopBot",
+		Args: usage(cobra.MaximumNArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			o.Provider = strings.ToLower(o.Provider)
-			if !slices.Contains(folder.Types(), o.Provider) {
+			hasList := cmd.Flags().Changed("list")
+			switch {
+			case hasList && o.Provider != "":
+				return usagef("%s: --list writes a folder without a Pool; remove it or --provider", cmd.CommandPath())
+			case hasList:
+				o.List, err = a.readList(listFile)
+				if err != nil {
+					return usagef("%s: --list: %w", cmd.CommandPath(), err)
+				}
+			case o.Provider == "":
+				return usagef("%s: --provider is required; use one of %s, or give --list", cmd.CommandPath(), types)
+			case !slices.Contains(folder.Types(), o.Provider):
 				return usagef("%s: --provider: %q is unknown; use one of %s", cmd.CommandPath(), o.Provider, types)
+			}
+			if cmd.Flags().Changed("agent") && o.Agent == "" {
+				return usagef("%s: --agent is empty; give your crawler's name, such as ShopBot", cmd.CommandPath())
+			}
+			if err := config.CheckAgent(o.Agent); err != nil {
+				return usagef("%s: --agent: %w", cmd.CommandPath(), err)
 			}
 			if _, err := probe.ParseTarget(o.HealthTarget); err != nil {
 				return usagef("%s: --health-target: %w", cmd.CommandPath(), err)
@@ -43,24 +66,36 @@ func (a *app) initCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("init: %w", err)
 			}
-			return a.print(initText(dir, o.Provider, result))
+			return a.print(initText(dir, o, result))
 		},
 	}
 	cmd.Flags().StringVar(&o.Provider, "provider", "", "type of provider: "+types)
+	cmd.Flags().StringVar(&listFile, "list", "", "file with a list of proxies, to use in place of a provider")
+	cmd.Flags().StringVar(&o.Agent, "agent", "", "your crawler's name in robots.txt; also writes polite rules")
 	cmd.Flags().StringVar(&o.HealthTarget, "health-target", "", "host or host:port of a TLS server for health probes")
 	_ = cmd.RegisterFlagCompletionFunc("provider", // fails only for an undefined flag
 		cobra.FixedCompletions(folder.Types(), cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
-func initText(dir, providerType string, r folder.Result) string {
+// readList returns the text of a list that the gateway can use, and warns of the lines that it will skip.
+func (a *app) readList(path string) ([]byte, error) {
+	list, err := proxylist.Check(path)
+	for _, problem := range list.Problems {
+		a.warn("warning: %s: %s", path, problem)
+	}
+	return list.Text, err
+}
+
+func initText(dir string, o folder.Options, r folder.Result) string {
+	providerType := o.Provider
 	var b strings.Builder
 	fmt.Fprintf(&b, "Created the fleet %s:\n", r.Installation)
 	for _, f := range r.Files {
 		fmt.Fprintf(&b, "  %-26s%s\n", f.Path, f.Purpose)
 	}
 	switch {
-	case r.HealthTarget == "":
+	case r.HealthTarget == "", o.List != nil:
 	case providerType == local.Type:
 		fmt.Fprintf(&b, "\nLocal proxies are probed through a built-in target. health.target in %s is %s,\n"+
 			"which applies only to other providers that you add.\n", folder.SettingsFile, r.HealthTarget)
@@ -71,7 +106,14 @@ func initText(dir, providerType string, r folder.Result) string {
 	if r.FallbackTarget != "" {
 		fmt.Fprintf(&b, "While that is down, they fetch health.fallbackTarget, %s.\n", r.FallbackTarget)
 	}
-	b.WriteString("\n" + initCost(dir, providerType))
+	if o.Agent != "" {
+		fmt.Fprintf(&b, "\nThe gateway obeys robots.txt as %s, and sends each site one request a second; gateway.sites\n"+
+			"in %s changes that. Put %[1]s and a way to reach you into your crawler's User-Agent.\n",
+			o.Agent, folder.SettingsFile)
+	}
+	if o.List == nil {
+		b.WriteString("\n" + initCost(dir, providerType))
+	}
 	if len(r.ToIgnore) > 0 {
 		b.WriteString("\nAdd these to your .gitignore: " + strings.Join(r.ToIgnore, " ") + "\n")
 	}
@@ -82,5 +124,9 @@ func initText(dir, providerType string, r folder.Result) string {
 	if dir != "." {
 		b.WriteString("  cd " + shellquote.Word(dir) + "\n")
 	}
-	return b.String() + "  egressfleet doctor\n  egressfleet up\n"
+	b.WriteString("  egressfleet doctor\n")
+	if o.Agent == "" && o.List == nil {
+		return b.String() + "  egressfleet up\n"
+	}
+	return b.String() + "  egressfleet run -- YOUR-CRAWLER\n"
 }

@@ -90,12 +90,15 @@ type app struct {
 	progress  progress
 	// rawOut is Out without escaping, for colours and cursor movements.
 	rawOut io.Writer
+	// rawErr is Err without escaping, for a child to inherit.
+	rawErr io.Writer
 }
 
 // NewCommand returns the root command.
 func NewCommand(streams Streams, deps Deps) *cobra.Command {
 	a := &app{Streams: streams, Deps: deps, progress: progress{out: streams.Err, screen: streams.ErrScreen}}
 	a.rawOut = streams.Out
+	a.rawErr = streams.Err
 	a.Out = plaintext.Writer{W: streams.Out}
 	a.Err = plaintext.Writer{W: streams.Err}
 	root := &cobra.Command{
@@ -117,7 +120,7 @@ func NewCommand(streams Streams, deps Deps) *cobra.Command {
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
 	addGroups(root, a.commandGroups())
-	root.AddCommand(a.exitCodesTopic())
+	root.AddCommand(a.exitCodesTopic(), a.hostRunsCommand())
 	addHelpTopics(root)
 	if err := a.registerCompletions(root); err != nil { // a flag is undefined or registered twice
 		root.RunE = func(*cobra.Command, []string) error { return err }

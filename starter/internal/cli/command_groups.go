@@ -24,7 +24,7 @@ func (a *app) commandGroups() []commandGroup {
 			a.scaleCommand(),
 		}},
 		{"folder", "Run a fleet on this machine:", []*cobra.Command{
-			a.initCommand(), a.doctorCommand(), a.upCommand(), a.restartCommand(), a.backupCommand(),
+			a.initCommand(), a.doctorCommand(), a.runCommand(), a.upCommand(), a.restartCommand(), a.backupCommand(),
 			a.restoreCommand(), a.downCommand(),
 		}},
 		{"sites", "When a site refuses requests:", []*cobra.Command{

@@ -30,6 +30,9 @@ const DefaultFallbackTarget = "ipv4.icanhazip.com:443"
 
 const certificateFile = "secrets/proxy/certificate"
 
+// ListFile is the folder's copy of Options.List. It is among the secrets, because it holds passwords.
+const ListFile = "secrets/proxies.txt"
+
 // templates holds common.tmpl and, for each provider type, provider-TYPE.tmpl. The latter defines
 // "providers" and "spec". A spec that refers to cloud-init gets the sample cloud-init, changed to
 // serve TLS, and spec.tls.
@@ -39,7 +42,9 @@ var templates embed.FS
 
 // Options configures Init.
 type Options struct {
-	Provider     string // one of Types
+	Provider     string // one of Types; empty with List
+	List         []byte // a list of proxies, for a folder without a Pool
+	Agent        string // the crawler's name; if set, the folder gets polite rules
 	HealthTarget string // host:port; empty selects the default for the provider
 }
 
@@ -77,11 +82,12 @@ func Init(dir string, o Options) (Result, error) {
 	}
 	r := Result{Installation: installationName(dir), HealthTarget: o.HealthTarget}
 	// Someone who names a target may not want any traffic to third parties, so they get no fallback.
-	if o.Provider != "local" && o.HealthTarget == "" {
+	// The entries of a list need none, and a vendor would bill each probe.
+	if o.Provider != "local" && o.List == nil && o.HealthTarget == "" {
 		r.HealthTarget = DefaultHealthTarget
 		r.FallbackTarget = DefaultFallbackTarget
 	}
-	if r.Files, err = render(o.Provider, r); err != nil {
+	if r.Files, err = render(o, r); err != nil {
 		return Result{}, err
 	}
 	if _, err := os.Lstat(filepath.Join(dir, ignoreFile)); err == nil { // a repository's own stays
@@ -111,8 +117,14 @@ func installationName(dir string) string {
 }
 
 // render returns the files of a folder with a new password, token and key. The first is ignoreFile.
-func render(provider string, r Result) ([]File, error) {
-	t, err := template.ParseFS(templates, "templates/common.tmpl", "templates/provider-"+provider+".tmpl")
+func render(o Options, r Result) ([]File, error) {
+	provider := o.Provider
+	own := "templates/provider-" + provider + ".tmpl"
+	if o.List != nil {
+		provider = "static" // as budgets name a list
+		own = "templates/list.tmpl"
+	}
+	t, err := template.ParseFS(templates, "templates/common.tmpl", own)
 	if err != nil {
 		return nil, err
 	}
@@ -120,11 +132,13 @@ func render(provider string, r Result) ([]File, error) {
 	values := struct {
 		Result
 		Provider, TokenHash string
+		Agent, ListFile     string
 		Scope               access.Scope
 		Replicas            int
 		HasCloudInit        bool
 		BillsEveryByte      bool
 	}{Result: r, Provider: provider, TokenHash: tokens.Hash(token), Scope: access.ScopeAdmin, Replicas: 2}
+	values.Agent = o.Agent
 	// The other clouds include terabytes with each server.
 	values.BillsEveryByte = provider == "aws" || provider == "gcp"
 	if provider == "local" && runtime.GOOS != "linux" { // members would share one address and port
@@ -136,15 +150,24 @@ func render(provider string, r Result) ([]File, error) {
 		errs = append(errs, t.ExecuteTemplate(&b, name, values))
 		return b.String()
 	}
-	values.HasCloudInit = strings.Contains(execute("spec"), "cloudInit:")
 	login := "crawler:" + strings.ToLower(rand.Text())
 	files := []File{
 		{ignoreFile, "keeps the secrets and the state out of git", execute("ignore")},
 		{providersFile, "where proxies run", execute("providers")},
-		{PoolFile, "how many proxies, and how often they rotate", execute("pool")},
+	}
+	tokenFiles := []File{
 		{tokensFile, "hashes of the tokens for the API and the gateway", execute("tokens")},
 		{TokenFile, "the first token, which may do everything", token + "\n"},
-		{loginFile, "the proxies' login, which the gateway uses", login + "\n"},
+	}
+	if o.List != nil {
+		values.ListFile = ListFile
+		files = append(files, tokenFiles...)
+		files = append(files, File{ListFile, "a copy of your list, whose edits apply within seconds", string(o.List)})
+	} else {
+		values.HasCloudInit = strings.Contains(execute("spec"), "cloudInit:")
+		files = append(files, File{PoolFile, "how many proxies, and how often they rotate", execute("pool")})
+		files = append(files, tokenFiles...)
+		files = append(files, File{loginFile, "the proxies' login, which the gateway uses", login + "\n"})
 	}
 	if values.HasCloudInit {
 		secrets, err := squidSecrets(login)

@@ -15,6 +15,10 @@ import (
 // tells a fleet folder from a directory that merely has a settings file of the same name.
 const runningFile = StateDir + "/running.json"
 
+// RunsSocket is where the worker listens for "egressfleet run". It is relative, because the path of a socket may have
+// only about 100 bytes.
+const RunsSocket = StateDir + "/runs.sock"
+
 // Running tells other commands how to reach the "egressfleet up" of a folder. Default ports would
 // not do, because another folder's fleet may be using them.
 type Running struct {
@@ -24,6 +28,7 @@ type Running struct {
 	API          string `json:"api"`               // URL
 	CodecKeys    string `json:"codecKeys,omitempty"`
 	CodecCurrent string `json:"codecCurrent,omitempty"`
+	TakesRuns    bool   `json:"takesRuns,omitempty"` // its workers listen at RunsSocket; false up to release 0.4.0
 }
 
 // ErrNotRunning means that the working directory is a fleet folder whose fleet is stopped.

@@ -86,6 +86,15 @@ func (q Query) List(ctx context.Context) Listing {
 	return l
 }
 
+// OfFolder lists every backend that a folder has recorded, with the backends' own prices.
+func OfFolder(ctx context.Context, state *statedir.Dir, types providertype.Table) (Listing, error) {
+	record, err := state.LoadRecord(types)
+	if err != nil {
+		return Listing{}, err
+	}
+	return Query{Types: types, Installation: record.Installation, Backends: record.Backends(), Quotes: true}.List(ctx), nil
+}
+
 // answer is what one backend has listed.
 type answer struct {
 	resources []Resource

@@ -6,6 +6,8 @@
 //   - dev starts the demo fleet.
 //   - cleanup deletes either, for "egressfleet down" and "egressfleet dev clean".
 //
+// Package run builds "egressfleet run" from up and cleanup.
+//
 // Their parts:
 //
 //   - settings reads a folder's files, and checks ports.

@@ -18,6 +18,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
+	"github.com/egressfleet/egressfleet/internal/gateway/statestore"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 )
 
@@ -33,6 +34,8 @@ const (
 	RestoredFile  = "restored"       // exists from a restore until "up" has taken back the newer instances
 	ReplacedDir   = "replaced"       // the database that the last restore replaced
 	GraceFile     = "shutdown-grace" // exists while a worker may need longer than usual to stop
+	BeforeRunFile = "before-run"     // exists while the fleet is one that "egressfleet run" has started
+	RunsDir       = "runs"           // the files that the commands of "egressfleet run" are given
 	TempSuffix    = atomicfile.TempSuffix
 	LogDir        = "log"
 	InstancesDir  = "instances"
@@ -40,6 +43,7 @@ const (
 
 	// In LogDir.
 	BackendLog = "backend.log"
+	FleetLog   = "fleet.log" // what "up" would print, for a fleet that "egressfleet run" has started
 	ServerLog  = "temporal.log"
 	WorkerLog  = "worker.log"
 )
@@ -211,7 +215,8 @@ func (d *Dir) Remove() (left bool, _ error) {
 // RemoveDatabase deletes Temporal's database and the files that describe it, including the gateway's copy
 // of the fleet. The server must be stopped.
 //
-// It keeps the usage of budgets. A fleet that goes up and down each day still gets one bill for the month.
+// It keeps the usage of budgets, and the pauses and bans of sites. A fleet that goes up and down each day still gets one
+// bill for the month, and is still the same crawler to a site.
 func (d *Dir) RemoveDatabase() error {
 	entries, err := os.ReadDir(d.Path(GatewayDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -219,7 +224,7 @@ func (d *Dir) RemoveDatabase() error {
 	}
 	var gatewayFiles []string
 	for _, e := range entries {
-		if !budget.IsStateFile(e.Name()) {
+		if !outlastsDatabase(e.Name()) {
 			gatewayFiles = append(gatewayFiles, filepath.Join(GatewayDir, e.Name()))
 		}
 	}
@@ -227,6 +232,11 @@ func (d *Dir) RemoveDatabase() error {
 		gatewayFiles = []string{GatewayDir}
 	}
 	return d.removeAll(slices.Concat(gatewayFiles, []string{AppliedFile + TempSuffix}, DatabaseFiles()))
+}
+
+func outlastsDatabase(gatewayFile string) bool {
+	part, _, _ := strings.Cut(gatewayFile, ".")
+	return budget.IsStateFile(gatewayFile) || part == statestore.Pauses || part == statestore.Bans
 }
 
 // ForgetDatabase deletes what is left of a database that has been lost, so that it is not taken to describe a new one.

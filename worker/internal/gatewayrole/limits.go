@@ -29,10 +29,10 @@ const (
 // gatewayLimits returns the configured limits. The defaults make a full gateway refuse new
 // clients, instead of running out of memory or descriptors and losing every tunnel. heap is in
 // bytes; 0 means unlimited.
-func gatewayLimits(cfg config.Config, heap int64, descriptors int) gateway.Limits {
+func gatewayLimits(cfg config.Config, hasInterceptingRun bool, heap int64, descriptors int) gateway.Limits {
 	l, g := gateway.DefaultLimits(), cfg.Gateway
 	heapEach, descriptorsEach := int64(heapPerConnection), descriptorsPerConnection
-	if g.Intercept.Enabled() {
+	if g.Intercept.Enabled() || hasInterceptingRun {
 		heapEach, descriptorsEach = heapPerIntercepted, descriptorsPerIntercepted
 	}
 	connections, sessions := min(l.MaxConnections, (descriptors-reservedDescriptors)/descriptorsEach), l.MaxSessions

@@ -17,7 +17,7 @@ func TestGatewayLimits_DefaultSettingsMatchPackage(t *testing.T) {
 	t.Parallel()
 	cfg, err := config.Sources{Environ: []string{"EGRESSFLEET_ROLES=gateway", "EGRESSFLEET_INSTALLATION=test"}}.Load()
 	require.NoError(t, err)
-	require.Equal(t, gateway.DefaultLimits(), gatewayLimits(cfg, 0, manyDescriptors))
+	require.Equal(t, gateway.DefaultLimits(), gatewayLimits(cfg, false, 0, manyDescriptors))
 }
 
 func TestGatewayLimits_ScaleWithResources(t *testing.T) {
@@ -33,7 +33,7 @@ func TestGatewayLimits_ScaleWithResources(t *testing.T) {
 		"few descriptors": {config.RoleGateway, 0, 1024, 416, 100000},
 		"minimum":         {config.RoleGateway, 0, 64, 16, 100000},
 	} {
-		got := gatewayLimits(config.Config{Roles: []config.Role{row.role}}, row.heap*mebibyte, row.descriptors)
+		got := gatewayLimits(config.Config{Roles: []config.Role{row.role}}, false, row.heap*mebibyte, row.descriptors)
 		require.Equal(t, []int{row.connections, row.sessions}, []int{got.MaxConnections, got.MaxSessions}, name)
 	}
 }
@@ -42,8 +42,9 @@ func TestGatewayLimits_AllowMorePerConnectionWithCA(t *testing.T) {
 	t.Parallel()
 	var cfg config.Config
 	cfg.Gateway.Intercept.CA = config.TLS{Certificate: "ca.crt", Key: "ca.key"}
-	require.Equal(t, 256, gatewayLimits(cfg, 64*mebibyte, manyDescriptors).MaxConnections)
-	require.Equal(t, 277, gatewayLimits(cfg, 0, 1024).MaxConnections)
+	require.Equal(t, 256, gatewayLimits(cfg, false, 64*mebibyte, manyDescriptors).MaxConnections)
+	require.Equal(t, 277, gatewayLimits(cfg, false, 0, 1024).MaxConnections)
+	require.Equal(t, 277, gatewayLimits(config.Config{}, true, 0, 1024).MaxConnections, "a run brings its own CA")
 }
 
 func TestGatewayLimits_SettingsOverrideDefaults(t *testing.T) {
@@ -57,5 +58,5 @@ func TestGatewayLimits_SettingsOverrideDefaults(t *testing.T) {
 		MaxConnections: 50000, MaxSessions: 2, MaxConnectionsPerToken: 3, MaxHeaderBytes: 4,
 		AttemptTimeout: 12, MaxTunnelAge: 13, SiteWait: 14,
 		SiteRate: 5, HeaderTimeout: 6, IdleTimeout: 7, SessionTimeout: 8, MaxStale: 9, ShutdownGrace: 10, WakeTimeout: 11,
-	}}, mebibyte, 1024))
+	}}, false, mebibyte, 1024))
 }

@@ -19,6 +19,8 @@ import (
 // liveSettings is one version of the settings that apply while running, with the files that they name.
 type liveSettings struct {
 	cfg config.Config
+	// hasInterceptingRun is set once a run has brought a CA of its own.
+	hasInterceptingRun bool
 
 	// Each is nil if its setting is not set.
 	issuer    *ca.Issuer
@@ -36,7 +38,7 @@ type opener struct {
 // next returns the version that follows s. It opens only the files that s does not name. So the CA keeps the
 // certificates that it has issued, and a key that has gone missing holds up no other edit, such as a deny.
 func (s liveSettings) next(cfg config.Config, o opener) (_ liveSettings, err error) {
-	next := liveSettings{cfg: cfg}
+	next := liveSettings{cfg: cfg, hasInterceptingRun: s.hasInterceptingRun}
 	was, is := s.cfg.Gateway, cfg.Gateway
 
 	if slices.Equal(is.Identity.Keys, was.Identity.Keys) {
@@ -118,7 +120,7 @@ func (s liveSettings) forGateway(content fileContent) gateway.Settings {
 	g := s.cfg.Gateway
 	settings := gateway.Settings{
 		Sites:            g.Sites,
-		Limits:           gatewayLimits(s.cfg, heaplimit.Current(), descriptorLimit()),
+		Limits:           gatewayLimits(s.cfg, s.hasInterceptingRun, heaplimit.Current(), descriptorLimit()),
 		Agent:            g.Identity.Agent,
 		UserAgent:        g.Identity.UserAgent,
 		Budgets:          g.Budgets,

@@ -148,6 +148,7 @@ func beginServing(ctx context.Context, s shared, r roles) error {
 		if err := r.gateway.RestoreState(ctx); err != nil {
 			return err
 		}
+		r.gateway.ListenForRuns(ctx)
 	}
 	s.files.Start(ctx)
 	s.life.BeginServing()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import logging
+import os
 from base64 import b64encode
 from io import BytesIO
 from time import monotonic
@@ -20,6 +21,7 @@ from ._headers import is_gateway_starting
 from ._reactor import reactor
 
 SETTING = "EGRESSFLEET_GATEWAY"
+RUN_VARIABLE = "EGRESSFLEET_RUN"  # set by "egressfleet run", to "intercept" or "tunnel"
 REPORT_TIMEOUT = 5  # seconds
 RECONNECT_INTERVAL = 1  # seconds
 
@@ -28,6 +30,9 @@ logger = logging.getLogger("egressfleet_scrapy")
 
 class Gateway:
     def __init__(self, url: object) -> None:
+        run = os.environ.get(RUN_VARIABLE)
+        if run:
+            url = _url_of_run(url)
         if not url:
             raise _invalid("is not set")
         try:
@@ -45,7 +50,8 @@ class Gateway:
         self.address = (parts.hostname, port)
         self._user = unquote(parts.username or "")
         self._token = unquote(parts.password or "")
-        self.intercepts = "tls-intercept" in map(str.strip, self._user.split(","))
+        self.intercepts = run == "intercept" or "tls-intercept" in map(str.strip, self._user.split(","))
+        self.tunnels_stay = bool(run) or not self.intercepts  # on one exit
         self._warned: set[str] = set()
         self._down_since: float | None = None
         self._reconnect_at = 0.0
@@ -133,8 +139,21 @@ class Gateway:
             logger.warning("%s", message)
 
 
+def _url_of_run(setting: object) -> str:
+    """Returns the proxy URL of "egressfleet run", with the user name of the project's own setting if it has one."""
+    url = os.environ.get(SETTING, "")
+    try:
+        user = urlsplit(str(setting or "").strip()).username
+    except ValueError:
+        raise _invalid("has an invalid host or port") from None  # the cause may quote the token
+    if setting and setting != url:
+        logger.info('Using the gateway of "egressfleet run" in place of the address and the token in %s', SETTING)
+    return url.replace("://", f"://{user}@", 1) if user else url
+
+
 def _invalid(problem: str) -> ValueError:
     # Not NotConfigured, after which Scrapy would crawl without a proxy. The value may hold a token.
     return ValueError(
-        f"{SETTING} {problem}; set it to the gateway's proxy URL, such as http://pool-shop:TOKEN@127.0.0.1:8888"
+        f"{SETTING} {problem}; set it to the gateway's proxy URL, such as http://pool-shop:TOKEN@127.0.0.1:8888, "
+        'or start the crawl with "egressfleet run"'
     )

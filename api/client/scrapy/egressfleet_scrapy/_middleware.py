@@ -165,8 +165,8 @@ class GatewayMiddleware:
         fail_on_pause = self._gateway.intercepts or is_repeated_by_twisted(request)
         source = bind_address(self._crawler.settings, request)
         route = Route(host_of(request), url.port or 443, login, source, fail_on_pause)
-        # An intercepted tunnel has no exit of its own, so a new one would not avoid any.
-        attempt.tunnel = self._tunnels.lend(route, avoid=() if self._gateway.intercepts else refusals)
+        # Under "egressfleet run" an intercepted tunnel stays on one exit, so a retry needs a new one there too.
+        attempt.tunnel = self._tunnels.lend(route, avoid=refusals if self._gateway.tunnels_stay else ())
         set_proxy(request, self._tunnels.relay_url(), attempt.tunnel.key)
 
     def _response_downloaded(self, request: Request, response: Response) -> None:

@@ -59,6 +59,9 @@ const (
 	UndoEdits EditPolicy = true
 )
 
+// ReadyLine is printed last when the fleet is ready. Scripts wait for it.
+const ReadyLine = "egressfleet is ready"
+
 // Timeout bounds the attempts to apply one document.
 const Timeout = time.Minute
 

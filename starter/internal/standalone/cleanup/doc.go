@@ -1,6 +1,7 @@
-// Package cleanup deletes a fleet on this machine: Down that of a folder, and Clean that of a dev directory.
+// Package cleanup deletes a fleet on this machine: Down that of a folder, and Clean that of a dev directory. AfterRuns
+// is Down for what "egressfleet run" has added to a folder.
 //
-// Both lock the state directory and wait for any worker to exit, because a worker would create the instances again.
+// All lock the state directory and wait for any worker to exit, because a worker would create the instances again.
 // They then sweep every backend that package recorder has noted (delete.go). Temporal runs meanwhile, without a
 // worker, so that the listings can be checked against the instances that its database knows (database.go).
 //

@@ -44,7 +44,7 @@ func Down(ctx context.Context, opts DownOptions, out io.Writer) (err error) {
 	if fleet.Forget, err = forgetForFleet(opts); err != nil { // a typo must not stop the fleet
 		return err
 	}
-	state, err := stopFleet(ctx, out)
+	state, err := stopFleet(ctx, out, announceStop(out))
 	if err != nil {
 		return err
 	}
@@ -69,14 +69,8 @@ func deleteFleet(ctx context.Context, state *statedir.Dir, opts DownOptions, tri
 	if err := c.run(ctx); err != nil {
 		return err
 	}
-	// The record goes last, because a database without it counts as a lost record.
-	if err := state.RemoveDatabase(); err != nil {
+	if err := removeFleetState(state); err != nil {
 		return err
-	}
-	for _, name := range []string{statedir.ReplacedDir, statedir.GraceFile, statedir.RecordFile} {
-		if err := os.RemoveAll(state.Path(name)); err != nil {
-			return err
-		}
 	}
 	deleted := explain.Plural(len(c.deleted), "instance")
 	text := fmt.Sprintf("deleted %s and the database; \"egressfleet up\" starts afresh\n", deleted)
@@ -87,9 +81,36 @@ func deleteFleet(ctx context.Context, state *statedir.Dir, opts DownOptions, tri
 	return err
 }
 
+// removeFleetState removes the database and the records of a fleet that has no instance left.
+func removeFleetState(state *statedir.Dir) error {
+	// The record follows the database, because a database without it counts as a lost record.
+	if err := state.RemoveDatabase(); err != nil {
+		return err
+	}
+	for _, name := range []string{statedir.ReplacedDir, statedir.GraceFile, statedir.RecordFile} {
+		if err := os.RemoveAll(state.Path(name)); err != nil {
+			return err
+		}
+	}
+	return state.ForgetRuns()
+}
+
+// announceStop returns the beforeStop of stopFleet for Down.
+func announceStop(out io.Writer) func(folder.Running) error {
+	return func(running folder.Running) error {
+		name := `"egressfleet up"`
+		if _, startedByRun := statedir.At(folder.StateDir).BeforeRun(); startedByRun {
+			name = `the fleet of "egressfleet run"`
+		}
+		_, _ = fmt.Fprintf(out, "stopping %s (process %d) …\n", name, running.PID)
+		return nil
+	}
+}
+
 // stopFleet returns the locked state, after stopping the "egressfleet up" that holds it. It keeps looking for one,
-// because that may be starting, or about to write again the files of a state directory that was removed.
-func stopFleet(ctx context.Context, out io.Writer) (*statedir.Dir, error) {
+// because that may be starting, or about to write again the files of a state directory that was removed. If beforeStop
+// returns an error, the fleet goes on.
+func stopFleet(ctx context.Context, out io.Writer, beforeStop func(folder.Running) error) (*statedir.Dir, error) {
 	cfg, _ := settings.LoadFolder(os.Environ()) // an invalid file must not block the deletion
 	workerTimeout := supervisor.WorkerStopTimeout(statedir.At(folder.StateDir), cfg.Gateway.ShutdownGrace)
 	ctx, cancel := wait.WithTimeout(ctx, workerTimeout+afterWorkerTimeout)
@@ -107,7 +128,9 @@ func stopFleet(ctx context.Context, out io.Writer) (*statedir.Dir, error) {
 		case stopped:
 		case isRunning:
 			stopped = true
-			_, _ = fmt.Fprintf(out, "stopping \"egressfleet up\" (process %d) …\n", running.PID)
+			if err := beforeStop(running); err != nil {
+				return nil, err
+			}
 			if err := terminate(running.PID); err != nil {
 				return nil, fmt.Errorf("process %d: %w; stop it yourself", running.PID, err)
 			}

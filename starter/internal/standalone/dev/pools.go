@@ -7,7 +7,6 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/summary"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone/apply"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 )
 
@@ -20,7 +19,7 @@ func (r *runner) waitPool(ctx context.Context, m v1.Metadata) error {
 		if err := r.api().getJSON(ctx, "/v1/namespaces/"+m.Namespace+"/pools/"+m.Name, &p); err != nil {
 			return err
 		}
-		line := apply.PoolStatusLine(p)
+		line := summary.PoolLine(p)
 		if line != lastLine {
 			r.logf("  %s", line)
 			lastLine = line
@@ -58,7 +57,7 @@ func (r *runner) checkMembers(ctx context.Context, p v1.Pool) error {
 		serving++
 	}
 	if serving < p.Status.ReadyReplicas {
-		return fmt.Errorf("%s, but discovery lists only %d", apply.PoolStatusLine(p), serving)
+		return fmt.Errorf("%s, but discovery lists only %d", summary.PoolLine(p), serving)
 	}
 	return nil
 }

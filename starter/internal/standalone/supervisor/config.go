@@ -29,6 +29,7 @@ type Worker struct {
 	// Sockets are opened for the worker, which opens any other port itself.
 	Sockets        []sockets.Port
 	ProblemsSocket string // as in supervision.Start
+	RunsSocket     string // as in supervision.Start
 	MemoryFile     string // as in supervision.Start
 	LivenessURL    string // needed only for Keep
 }

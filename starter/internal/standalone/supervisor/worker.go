@@ -50,6 +50,7 @@ func (s *workerService) spawn(opts workerOptions) (*workerProcess, error) {
 	opts.start.Settings = worker.Settings
 	opts.start.Failed = worker.Failed
 	opts.start.ProblemsSocket = worker.ProblemsSocket
+	opts.start.RunsSocket = worker.RunsSocket
 	opts.start.MemoryFile = worker.MemoryFile
 	noteSettings := func(text []byte) { s.grace.note(s.state, worker, text) }
 	noteSettings(worker.Settings)

@@ -8,6 +8,8 @@
 //  3. Fleet.Stop stops the processes, and leaves the instances running.
 //  4. Fleet.Close unlocks the folder. Package cleanup can then delete the instances.
 //
+// ForRuns makes the same calls for the fleet that "egressfleet run" starts (forruns.go).
+//
 // The processes belong to package supervisor. The settings are a snapshot, which "egressfleet restart" replaces as a
 // whole (restart.go).
 package up

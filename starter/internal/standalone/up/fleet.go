@@ -34,6 +34,7 @@ type Fleet struct {
 	processes *supervisor.Supervisor
 	control   net.Listener // nil if the file system has no sockets
 	poolFile  poolFileWatch
+	beforeRun statedir.BeforeRun // empty unless "egressfleet run" has started the fleet
 
 	// A restart changes these. Restarts do not overlap each other, the start or the end of the run.
 	current   atomic.Pointer[snapshot]
@@ -58,12 +59,22 @@ type findings struct {
 // Open locks the folder, reports what would keep its fleet from starting, and opens its ports. Unless it fails, the
 // caller must call Stop and then Close. The run's progress and warnings go to out. cfg comes from WithSettings.
 func Open(ctx context.Context, cfg settings.Folder, types providertype.Table, out io.Writer) (*Fleet, error) {
+	return open(ctx, cfg, types, out, (*Fleet).takeOverFromRuns)
+}
+
+// open calls noteOwner once the backends have been listed, and before any other command can find the fleet.
+func open(
+	ctx context.Context, cfg settings.Folder, types providertype.Table, out io.Writer, noteOwner func(*Fleet) error,
+) (*Fleet, error) {
 	state, err := statedir.OpenFolder()
 	if err != nil {
 		return nil, err
 	}
 	f := newFleet(state, types, out)
 	err = f.prepare(ctx, cfg)
+	if err == nil {
+		err = noteOwner(f)
+	}
 	if err == nil {
 		err = f.listen(ctx)
 	}

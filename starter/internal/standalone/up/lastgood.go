@@ -33,12 +33,16 @@ func WithSettings(ctx context.Context, out io.Writer, start func(settings.Folder
 		cfg.Memory = memory
 		err = start(cfg)
 	}
-	isInUse := errors.Is(err, statedir.ErrFolderInUse) || errors.Is(err, statedir.ErrLocked)
-	if err == nil || !isEdited || isInUse || ctx.Err() != nil {
+	if err == nil || !isEdited || IsInUse(err) || ctx.Err() != nil {
 		return err
 	}
 	_, _ = fmt.Fprintf(out, "warning: the start has failed: %v\n%s has changed; trying its last good version …\n",
 		err, folder.SettingsFile)
 	last.Failed = config.NewFailedStart(cfg.Text, err)
 	return start(last)
+}
+
+// IsInUse reports whether a start has failed because another command has the folder.
+func IsInUse(err error) bool {
+	return errors.Is(err, statedir.ErrFolderInUse) || errors.Is(err, statedir.ErrLocked)
 }

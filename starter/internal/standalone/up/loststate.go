@@ -50,5 +50,10 @@ func (f *Fleet) repairState(isRetry bool) error {
 	if err := f.record.Rewrite(); err != nil {
 		return err
 	}
+	if f.beforeRun != "" {
+		if err := f.state.SaveBeforeRun(f.beforeRun); err != nil {
+			return err
+		}
+	}
 	return f.publish()
 }

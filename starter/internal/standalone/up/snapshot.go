@@ -123,6 +123,7 @@ func (s *snapshot) supervisorConfig() supervisor.Config {
 		Environ:        environ,
 		Sockets:        s.workerPorts(),
 		ProblemsSocket: control.ProblemsSocket,
+		RunsSocket:     folder.RunsSocket,
 		LivenessURL:    settings.LocalURL(s.folder.Metrics, config.TLS{}) + "/healthz",
 	}
 	return supervisor.Config{Temporal: s.temporal, Worker: worker, Ports: s.ports}
@@ -145,5 +146,6 @@ func (s *snapshot) running() folder.Running {
 	return folder.Running{
 		PID: os.Getpid(), Temporal: s.temporal.Address(), API: settings.LocalURL(s.folder.API.Listen, s.folder.API.TLS),
 		CodecKeys: s.folder.Codec.Keys, CodecCurrent: s.folder.Codec.Current, Version: telemetry.Version(),
+		TakesRuns: true,
 	}
 }

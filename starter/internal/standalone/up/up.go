@@ -9,6 +9,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/summary"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
@@ -17,15 +18,21 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
 // Run runs the fleet until ctx is done or the start fails, and then reports the instances that remain. Cancellation
 // after the start is not an error.
 func Run(ctx context.Context, types providertype.Table, out io.Writer) error {
 	defer child.CatchSIGPIPE()()
-	return disk.WithSpace(folder.StateDir, func() error {
+	err := disk.WithSpace(folder.StateDir, func() error {
 		return WithSettings(ctx, out, func(cfg settings.Folder) error { return run(ctx, cfg, types, out) })
 	})
+	if _, startedByRun := statedir.At(folder.StateDir).BeforeRun(); startedByRun && IsInUse(err) {
+		return errors.New(`"egressfleet run" has started this folder's fleet, and stops it after its last command; ` +
+			`wait for that, or end it with "egressfleet down"`)
+	}
+	return err
 }
 
 func run(ctx context.Context, cfg settings.Folder, types providertype.Table, out io.Writer) error {
@@ -38,7 +45,7 @@ func run(ctx context.Context, cfg settings.Folder, types providertype.Table, out
 	pools, err := f.Start(ctx)
 	if err == nil {
 		_, _ = io.WriteString(out, f.banner())
-		f.report(ctx, pools)
+		f.report(ctx, f.readyAnnouncer(pools))
 	}
 	killCtx, stop := supervisor.UntilNextSignal(ctx)
 	defer stop()
@@ -47,21 +54,26 @@ func run(ctx context.Context, cfg settings.Folder, types providertype.Table, out
 	return err
 }
 
-// report prints the progress of pools and the problems of firewalls, until ctx is done.
-func (f *Fleet) report(ctx context.Context, pools []v1.Pool) {
+// readyAnnouncer returns a watch for report that prints the progress of pools, and then that the fleet is ready.
+func (f *Fleet) readyAnnouncer(pools []v1.Pool) func(context.Context, *fleet.Client) {
 	ready := false
+	return func(ctx context.Context, client *fleet.Client) {
+		if !ready && f.followPools(ctx, client, pools) {
+			ready = true
+			f.logf("%s", apply.ReadyLine)
+		}
+	}
+}
+
+// report prints the problems of firewalls until ctx is done. Beside that, it calls watch with each client of Temporal.
+func (f *Fleet) report(ctx context.Context, watch func(context.Context, *fleet.Client)) {
 	for {
 		server := f.current.Load().temporal
 		_ = server.WithFleet(ctx, func(client *fleet.Client) error { // if Temporal is down, its keeper says so
 			connected, disconnect := context.WithCancel(ctx)
 			var watches sync.WaitGroup
 			watches.Go(func() { f.watchFirewalls(connected, client) })
-			watches.Go(func() {
-				if !ready && f.followPools(connected, client, pools) {
-					ready = true
-					f.logf("%s", apply.ReadyLine)
-				}
-			})
+			watches.Go(func() { watch(connected, client) })
 			select {
 			case <-ctx.Done():
 			case <-f.reconnected:
@@ -89,7 +101,7 @@ func (f *Fleet) followPools(ctx context.Context, client *fleet.Client, pools []v
 			if err != nil {
 				return err
 			}
-			if line := apply.PoolStatusLine(p); line != lastLine {
+			if line := summary.PoolLine(p); line != lastLine {
 				if proxies, err := client.List(ctx, p.Metadata.Namespace); err == nil && overstatesReady(p, proxies) {
 					return errors.New("the status counts members that are not listed as ready")
 				}

@@ -1,0 +1,120 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
+	"github.com/egressfleet/egressfleet/internal/summary"
+)
+
+const (
+	exitPollInterval = 100 * time.Millisecond
+	// pingRetryDelay follows an exit that does not answer.
+	pingRetryDelay = time.Second
+	// hopelessAfter is how long the gateway believes that a run's exit may come although it sees none on its way. Its view
+	// lags behind a Pool that has just been applied, and behind the status of one that had stalled before a stop.
+	hopelessAfter = 20 * time.Second
+)
+
+// exitSearch is one look for a run's exit.
+type exitSearch struct {
+	found   bool
+	warning string // if found
+
+	waitingFor string
+	isExpected bool // one is on its way
+	retryAfter time.Duration
+}
+
+// AwaitExit returns once one of a run's exits has answered. It wakes the run's Pools, and calls progress whenever what
+// it waits for changes. It fails if the run's token or user name is wrong, or if no exit is on its way.
+//
+// If a budget is spent, no wait would help. The run may then start, and gets the refusals of that rule.
+func (g *Gateway) AwaitExit(ctx context.Context, port *runport.Port, progress func(string)) (warning string, _ error) {
+	lastExpected := time.Now()
+	told := ""
+	for {
+		id, err := g.dispatcher.auth.ofRun(port, "")
+		if err == nil {
+			err = id.checkNamespace()
+		}
+		if err != nil {
+			return "", errors.New(proxyerr.From(err).Details)
+		}
+		search := g.searchExit(ctx, id)
+		if search.found {
+			return search.warning, nil
+		}
+		if search.isExpected {
+			lastExpected = time.Now()
+		}
+		if time.Since(lastExpected) >= hopelessAfter {
+			return "", errors.New("no exit is ready or starting: " + search.waitingFor)
+		}
+		if search.waitingFor != told {
+			told = search.waitingFor
+			progress(told)
+		}
+		if err := sleep.For(ctx, max(search.retryAfter, exitPollInterval)); err != nil {
+			return "", err
+		}
+	}
+}
+
+func (g *Gateway) searchExit(ctx context.Context, id identity) exitSearch {
+	selection := g.balancer.Begin(balancer.Query{
+		Grant:    id.grant,
+		Selector: id.name.Selector,
+		Rest:     func(string) time.Duration { return 0 },
+	})
+	outlook := g.admission.Prepare(ctx, selection)
+	if outlook.Spent != nil {
+		return exitSearch{found: true, warning: outlook.Spent.Details}
+	}
+	exit, err := selection.Next()
+	if err == nil {
+		return g.tryExit(ctx, selection, exit)
+	}
+	if loading := selection.Loading(); loading != nil {
+		return exitSearch{waitingFor: "waiting for the gateway's list of proxies …", isExpected: true}
+	}
+
+	search := exitSearch{isExpected: outlook.Expected || selection.HasStartingProxy()}
+	var lines []string
+	for _, p := range outlook.Pools {
+		lines = append(lines, summary.PoolLine(*p))
+	}
+	switch {
+	case len(lines) > 0:
+		search.waitingFor = strings.Join(lines, "\n")
+	case search.isExpected:
+		search.waitingFor = "waiting for a proxy to start …"
+	default:
+		search.waitingFor = "no Pool, proxy or list entry matches the run's user name and token"
+	}
+	return search
+}
+
+// tryExit does not trust the fleet's status. After a stop, that still calls an exit ready which has since been deleted,
+// or whose firewall admits only the address that this machine had before.
+func (g *Gateway) tryExit(ctx context.Context, selection *balancer.Selection, exit *balancer.Candidate) exitSearch {
+	err := g.dialer.Ping(ctx, exit.Proxy)
+	if err == nil {
+		return exitSearch{found: true}
+	}
+	failure := proxyerr.From(err)
+	if ctx.Err() == nil {
+		selection.Failed(exit, failure, false) // which asks for a health check, and so starts the repair
+	}
+	return exitSearch{
+		waitingFor: "waiting for an exit that answers: " + failure.Phrase(),
+		isExpected: true,
+		retryAfter: pingRetryDelay,
+	}
+}

@@ -1,0 +1,94 @@
+// Package runport is what the gateway knows of the port of an "egressfleet run": whose access its clients get, who may
+// connect, and what they have sent. Package runlink says how the port reaches the gateway.
+package runport
+
+import (
+	"net/http"
+	"sync"
+	"sync/atomic"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/ca"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
+	"github.com/egressfleet/egressfleet/internal/runlink"
+)
+
+// Port is the port of one run. It is safe for concurrent use, and its exported fields do not change once it is served.
+type Port struct {
+	Token  string     // the name of the token whose limits apply; empty for none
+	User   string     // the user name of the clients that send none
+	Issuer *ca.Issuer // nil unless the run's tunnels are intercepted
+	// Reports serves the one route of the API that the run's clients have. It takes any bearer token.
+	Reports http.Handler
+
+	// UnderWay is the number of requests that are not completely counted yet.
+	UnderWay atomic.Int64
+
+	mu      sync.Mutex
+	traffic runlink.Traffic
+}
+
+// Take returns the traffic since the previous call.
+func (p *Port) Take() runlink.Traffic {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	taken := p.traffic
+	p.traffic = runlink.Traffic{}
+	return taken
+}
+
+// Count adds a sample of the gateway's statistics. Like the methods below, it does nothing if p is nil.
+func (p *Port) Count(s *sitestats.Sample) {
+	p.update(s.Site, func(site *runlink.Site) {
+		if s.Outcome != sitestats.NoOutcome && !s.Reported {
+			site.Requests++
+		}
+		if cause := s.Outcome.Cause(); cause != "" {
+			site.Failures[cause]++
+		}
+		if s.Status != 0 {
+			site.Statuses[s.Status]++
+		}
+		site.Hidden = site.Hidden || s.Hidden
+		site.Uncounted = site.Uncounted || s.Uncounted
+		site.SentBytes += s.Sent
+		site.ReceivedBytes += s.Received
+		if bytes := s.Sent + s.Received; bytes > 0 {
+			p.traffic.AddProviderBytes(s.Exit.Provider, bytes)
+		}
+	})
+}
+
+// CountRefusal counts a request that a rule did not allow.
+func (p *Port) CountRefusal(site string, rule v1.Rule) {
+	p.update(site, func(s *runlink.Site) { s.Refusals[rule]++ })
+}
+
+// NoteUnenforced records that a site's traffic has passed a limit unchecked.
+func (p *Port) NoteUnenforced(site string, limit v1.Limit) {
+	p.update(site, func(s *runlink.Site) { s.NoteUnenforced(limit) })
+}
+
+// NoteUnsigned records that a request has gone without the signature that its site's rule asks for.
+func (p *Port) NoteUnsigned(site string, reason v1.UnsignedReason) {
+	p.update(site, func(s *runlink.Site) { s.NoteUnsigned(reason) })
+}
+
+// CountRejection counts a request or a connection that was turned away without counting for a site.
+func (p *Port) CountRejection(reason string) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.traffic.AddRejections(reason, 1)
+}
+
+func (p *Port) update(site string, change func(*runlink.Site)) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	change(p.traffic.Site(site))
+}

@@ -1,0 +1,19 @@
+// Package runlink is the protocol between "egressfleet run" and the gateway of a fleet folder.
+//
+// A run owns the loopback port that its command uses as a proxy. It lends the listening socket to the worker, whose
+// gateway accepts on it. No request passes through the run's own process, and while no worker accepts, as during a
+// restart, the kernel queues new connections.
+//
+// The worker listens on a Unix socket in the folder's state directory, which only the owner can enter. The two
+// processes exchange lines of JSON:
+//
+//	run → worker   Hello, with the listening socket
+//	worker → run   Waiting, any number of times, and then Ready; or Refused, which ends the link
+//	worker → run   Counted, whenever there has been traffic
+//	worker → run   Released, if it is stopping or being replaced; the run opens a second link, to its successor
+//	run → worker   closes its sending side, or dies; the gateway cuts the run's connections
+//	worker → run   Ended, after the last Counted
+//
+// The two may be of different releases. So each ignores the kinds and fields that it does not know, and none may change
+// its meaning.
+package runlink

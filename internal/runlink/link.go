@@ -1,0 +1,151 @@
+package runlink
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"syscall"
+)
+
+// Hello describes a run.
+type Hello struct {
+	UID   int    `json:"uid"`             // of the only user who may connect to the port
+	Token string `json:"token,omitempty"` // the name of the token whose limits apply
+	User  string `json:"user,omitempty"`  // a proxy user name
+	// The run's CA, in PEM. Both are empty if the run does not intercept.
+	Certificate []byte `json:"certificate,omitempty"`
+	Key         []byte `json:"key,omitempty"`
+	// AwaitExit asks for Waiting and Ready.
+	AwaitExit bool `json:"awaitExit,omitempty"`
+}
+
+// Kind is the meaning of a Message.
+type Kind string
+
+// What a worker sends.
+const (
+	Waiting  Kind = "waiting" // Text says what for, in one or more lines
+	Ready    Kind = "ready"   // Text, if set, is a warning
+	Refused  Kind = "refused" // Text says why
+	Counted  Kind = "counted"
+	Released Kind = "released"
+	Ended    Kind = "ended"
+)
+
+// Message is what a worker sends.
+type Message struct {
+	Kind    Kind     `json:"kind"`
+	Text    string   `json:"text,omitempty"`
+	Traffic *Traffic `json:"traffic,omitempty"` // since the previous Counted
+}
+
+// RunSide is a run's end of a link.
+type RunSide struct {
+	conn    *net.UnixConn
+	decoder *json.Decoder
+}
+
+// Dial lends port to the worker that listens at path.
+func Dial(ctx context.Context, path string, hello Hello, port *net.TCPListener) (*RunSide, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
+	if err != nil {
+		return nil, err
+	}
+	unixConn, _ := conn.(*net.UnixConn)
+	err = sendListener(unixConn, port)
+	if err == nil {
+		err = json.NewEncoder(conn).Encode(hello) //nolint:gosec // the key is for the worker
+	}
+	if err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	return &RunSide{conn: unixConn, decoder: json.NewDecoder(conn)}, nil
+}
+
+// sendListener sends one byte, which carries a copy of l's descriptor.
+func sendListener(conn *net.UnixConn, l *net.TCPListener) error {
+	raw, err := l.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var sendErr error
+	err = raw.Control(func(fd uintptr) {
+		_, _, sendErr = conn.WriteMsgUnix([]byte{'\n'}, syscall.UnixRights(int(fd)), nil)
+	})
+	return errors.Join(err, sendErr)
+}
+
+// Receive returns the next message, or false once the link is closed.
+func (s *RunSide) Receive() (m Message, ok bool) {
+	err := s.decoder.Decode(&m)
+	return m, err == nil
+}
+
+// End tells the worker that the run is over. Its last messages can still be received.
+func (s *RunSide) End() { _ = s.conn.CloseWrite() }
+
+// Close ends the link for both sides.
+func (s *RunSide) Close() { _ = s.conn.Close() }
+
+// WorkerSide is a worker's end of a link. Its methods are safe for concurrent use.
+type WorkerSide struct {
+	Hello Hello
+	Port  net.Listener // the caller must close it
+
+	conn    *net.UnixConn
+	sending sync.Mutex
+}
+
+// Accept reads what Dial has sent.
+func Accept(conn *net.UnixConn) (*WorkerSide, error) {
+	port, err := receiveListener(conn)
+	if err != nil {
+		return nil, err
+	}
+	s := &WorkerSide{Port: port, conn: conn}
+	if err := json.NewDecoder(conn).Decode(&s.Hello); err != nil {
+		_ = port.Close()
+		return nil, errors.New("the run has not described itself") // the decoder's error could quote the key
+	}
+	return s, nil
+}
+
+func receiveListener(conn *net.UnixConn) (net.Listener, error) {
+	const descriptorBytes = 4
+	control := make([]byte, syscall.CmsgSpace(descriptorBytes))
+	_, controlBytes, _, _, err := conn.ReadMsgUnix(make([]byte, 1), control)
+	if err != nil {
+		return nil, err
+	}
+	messages, err := syscall.ParseSocketControlMessage(control[:controlBytes])
+	if err != nil || len(messages) == 0 {
+		return nil, errors.New("the run's port has not arrived")
+	}
+	descriptors, err := syscall.ParseUnixRights(&messages[0])
+	if err != nil || len(descriptors) == 0 {
+		return nil, errors.New("the run's port has not arrived")
+	}
+	file := os.NewFile(uintptr(descriptors[0]), "the run's port")
+	defer file.Close()
+	l, err := net.FileListener(file)
+	if err != nil {
+		return nil, fmt.Errorf("the run's port: %w", err)
+	}
+	return l, nil
+}
+
+// Send ignores errors. They mean that the run has exited, which AwaitEnd reports.
+func (s *WorkerSide) Send(m Message) {
+	s.sending.Lock()
+	defer s.sending.Unlock()
+	_ = json.NewEncoder(s.conn).Encode(m)
+}
+
+// AwaitEnd returns once the run is over, or the connection has been closed.
+func (s *WorkerSide) AwaitEnd() { _, _ = io.Copy(io.Discard, s.conn) }

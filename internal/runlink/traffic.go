@@ -1,0 +1,138 @@
+package runlink
+
+import (
+	"slices"
+	"strings"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
+
+// A broad crawl can visit millions of sites, and a reason can name one. Those beyond these bounds are counted together,
+// under Others.
+const (
+	maxSites   = 10_000
+	maxReasons = 100
+)
+
+// Others is the key of the sites or the reasons that a Traffic has no room for.
+const Others = "(others)"
+
+// Traffic is what a run has sent through the gateway. Unlike the gateway's statistics, it forgets nothing. The zero
+// Traffic is empty.
+type Traffic struct {
+	Sites map[string]*Site `json:"sites,omitempty"`
+	// Rejections counts by reason the requests that were turned away without counting for a site.
+	Rejections map[string]int64 `json:"rejections,omitempty"`
+	// ProviderBytes has the bytes of both directions by provider, and those of list entries under "".
+	ProviderBytes map[string]int64 `json:"providerBytes,omitempty"`
+}
+
+// Site is the traffic to one site. The fields that it shares with v1.Traffic mean the same. It is part of the file of
+// "egressfleet run --summary".
+type Site struct {
+	Requests      int64             `json:"requests"`
+	Failures      map[string]int64  `json:"failures"`
+	Statuses      map[int]int64     `json:"statuses"`
+	Refusals      map[v1.Rule]int64 `json:"refusals"`
+	SentBytes     int64             `json:"sentBytes"`
+	ReceivedBytes int64             `json:"receivedBytes"`
+
+	// Hidden is set if some of the traffic was in tunnels, where it may have failed unseen.
+	Hidden bool `json:"hidden,omitempty"`
+	// Uncounted is set if a tunnel may have carried HTTP/2, and so more than Requests.
+	Uncounted  bool                `json:"uncounted,omitempty"`
+	Unenforced []v1.Limit          `json:"unenforced,omitempty"`
+	Unsigned   []v1.UnsignedReason `json:"unsigned,omitempty"`
+}
+
+// NewSite returns a Site without traffic.
+func NewSite() *Site {
+	return &Site{Failures: map[string]int64{}, Statuses: map[int]int64{}, Refusals: map[v1.Rule]int64{}}
+}
+
+// IsEmpty reports whether nothing has arrived at the run's port.
+func (t *Traffic) IsEmpty() bool { return len(t.Sites) == 0 && len(t.Rejections) == 0 }
+
+// Site returns the entry in which to count the traffic to a site.
+func (t *Traffic) Site(name string) *Site {
+	if t.Sites == nil {
+		t.Sites = map[string]*Site{}
+	}
+	name = keyWithin(t.Sites, name, maxSites)
+	if t.Sites[name] == nil {
+		t.Sites[strings.Clone(name)] = NewSite() // name may be part of a request's buffer
+	}
+	return t.Sites[name]
+}
+
+// AddRejections counts n requests that were turned away.
+func (t *Traffic) AddRejections(reason string, n int64) {
+	if t.Rejections == nil {
+		t.Rejections = map[string]int64{}
+	}
+	t.Rejections[keyWithin(t.Rejections, reason, maxReasons)] += n
+}
+
+// AddProviderBytes counts n bytes through the exits of a provider.
+func (t *Traffic) AddProviderBytes(provider string, n int64) {
+	if t.ProviderBytes == nil {
+		t.ProviderBytes = map[string]int64{}
+	}
+	t.ProviderBytes[provider] += n
+}
+
+// keyWithin returns key, or Others if that would give m more than limit keys.
+func keyWithin[V *Site | int64](m map[string]V, key string, limit int) string {
+	if _, found := m[key]; found || len(m) < limit {
+		return key
+	}
+	return Others
+}
+
+// Add adds more to t.
+func (t *Traffic) Add(more *Traffic) {
+	for name, site := range more.Sites {
+		t.Site(name).Add(site)
+	}
+	for reason, n := range more.Rejections {
+		t.AddRejections(reason, n)
+	}
+	for provider, n := range more.ProviderBytes {
+		t.AddProviderBytes(provider, n)
+	}
+}
+
+// Add adds more to s.
+func (s *Site) Add(more *Site) {
+	s.Requests += more.Requests
+	addCounts(s.Failures, more.Failures)
+	addCounts(s.Statuses, more.Statuses)
+	addCounts(s.Refusals, more.Refusals)
+	s.SentBytes += more.SentBytes
+	s.ReceivedBytes += more.ReceivedBytes
+	s.Hidden = s.Hidden || more.Hidden
+	s.Uncounted = s.Uncounted || more.Uncounted
+	s.Unenforced = union(s.Unenforced, more.Unenforced)
+	s.Unsigned = union(s.Unsigned, more.Unsigned)
+}
+
+// NoteUnenforced records that some of the traffic has passed a limit unchecked.
+func (s *Site) NoteUnenforced(limit v1.Limit) { s.Unenforced = union(s.Unenforced, []v1.Limit{limit}) }
+
+// NoteUnsigned records that a request has gone without the signature that the site's rule asks for.
+func (s *Site) NoteUnsigned(reason v1.UnsignedReason) {
+	s.Unsigned = union(s.Unsigned, []v1.UnsignedReason{reason})
+}
+
+func addCounts[K comparable](sum, more map[K]int64) {
+	for key, n := range more {
+		sum[key] += n
+	}
+}
+
+// union returns the values of both lists, sorted. It may change a.
+func union[T ~string](a, b []T) []T {
+	a = append(a, b...)
+	slices.Sort(a)
+	return slices.Compact(a)
+}

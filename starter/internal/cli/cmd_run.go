@@ -1,0 +1,78 @@
+package cli
+
+import (
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/egressfleet/egressfleet/starter/internal/clientenv"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/run"
+)
+
+const runHelp = `Run a crawler through the fleet of the folder DIR, or of the working directory. The command runs in
+the working directory once an exit is ready, and keeps its terminal. A summary follows on stderr.
+
+run uses a running fleet, and leaves it running. Otherwise it starts the fleet, and afterwards
+deletes its instances, unless it had some before. Overlapping runs share the fleet.
+
+The command gets a proxy URL without a login, and a CA that only it trusts, in the variables of curl,
+wget, git, requests, httpx, Scrapy, Go, Java and Node 22.21 or later. aiohttp needs trust_env=True,
+and Crawlee and Playwright need the URL in $https_proxy as an option. Hosts in --no-proxy, by
+default those of this machine, are reached directly. On Linux, only your user can use the URL.
+
+run exits with the command's code, or 128 plus the number of a signal that has ended it. It exits
+with 126 or 127 if it cannot execute or find the command, and with 125 for any failure of its own,
+such as instances that it could not delete.`
+
+const defaultStartTimeout = 15 * time.Minute
+
+func (a *app) runCommand() *cobra.Command {
+	opts := run.Options{Types: a.providerTypes(), Out: a.Err}
+	// The usual code for a wrong command line could be taken for the command's own.
+	asOwnFailure := func(err error) error {
+		if err == nil {
+			return nil
+		}
+		return codedError{err, run.ExitFailure}
+	}
+	cmd := &cobra.Command{
+		Use: "run [DIR] -- COMMAND [ARG...]", Short: "Run a crawler through the fleet, and leave no instance behind",
+		Long: runHelp, Example: "  egressfleet run -- scrapy crawl shop",
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return asOwnFailure(checkOutput(cmd, a.output)) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			dash := cmd.ArgsLenAtDash()
+			if dash < 0 || dash > 1 || dash == len(args) {
+				return asOwnFailure(usagef(`%s: put the command after "--", as in: %[1]s -- scrapy crawl shop`, cmd.CommandPath()))
+			}
+			if dash == 1 {
+				opts.Dir = args[0]
+			}
+			opts.Command = run.Command{Args: args[dash:], Stdin: a.In, Stdout: a.rawOut, Stderr: a.rawErr}
+			exitCode, err := run.Run(cmd.Context(), opts)
+			if err != nil {
+				return codedError{err, exitCode}
+			}
+			return reportedError{exitCode}
+		},
+	}
+	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		return asOwnFailure(usagef(`%s: %w; the command and its flags go after "--"`, cmd.CommandPath(), err))
+	})
+	flags := cmd.Flags()
+	flags.StringVar(&opts.Token, "token", "", "name of the token whose budget, sites and right to sign apply")
+	flags.StringVar(&opts.User, "user", "", "proxy user name that selects the exits, such as pool-shop,session-1")
+	flags.BoolVar(&opts.NoIntercept, "no-intercept", false, "leave HTTPS in tunnels, which hide it from some limits")
+	flags.StringVar(&opts.NoProxy, "no-proxy", clientenv.DefaultNoProxy, "hosts to reach directly, separated by commas")
+	flags.StringVar(&opts.SummaryFile, "summary", "", "also write the summary to this file, as JSON")
+	flags.DurationVar(&opts.StartTimeout, "start-timeout", defaultStartTimeout, "how long to wait for a ready exit")
+	return cmd
+}
+
+func (a *app) hostRunsCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: run.HostCommand, Short: `Run the fleet that "egressfleet run" has started`, Hidden: true, Args: exactly(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return run.Host(cmd.Context(), a.providerTypes(), a.rawOut, a.Err)
+		},
+	}
+}

@@ -1,0 +1,85 @@
+// Package runsummary says what became of one "egressfleet run": its traffic, its cost and its end.
+package runsummary
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/runlink"
+)
+
+// Summary is the file of "egressfleet run --summary". Scripts read it, so its fields must keep their meaning.
+type Summary struct {
+	StartedAt time.Time `json:"startedAt"`
+	EndedAt   time.Time `json:"endedAt"`
+	// ExitCode is that of "egressfleet run".
+	ExitCode int `json:"exitCode"`
+	// CommandExitCode is nil if the command has not run.
+	CommandExitCode *int `json:"commandExitCode"`
+	// Error is the failure of egressfleet itself, if any.
+	Error string `json:"error,omitempty"`
+
+	Total runlink.Site `json:"total"`
+	// Sites has those with the most failures first, and then those with the most requests.
+	Sites []Site `json:"sites"`
+	// Rejections has the most frequent reason first.
+	Rejections []Rejection `json:"rejections"`
+	// Incomplete is set if a worker has died, and may have taken its last counts with it.
+	Incomplete bool `json:"incomplete,omitempty"`
+
+	Cost     Cost     `json:"cost"`
+	Warnings []string `json:"warnings"`
+}
+
+// Site is the traffic to one site.
+type Site struct {
+	Name string `json:"name"`
+	runlink.Site
+}
+
+// Rejection counts the requests that the gateway has turned away for one reason, without counting them for a site.
+type Rejection struct {
+	Reason string `json:"reason"`
+	Count  int64  `json:"count"`
+}
+
+// SetTraffic fills in the traffic, and the warnings that follow from it and from the fields before it.
+func (s *Summary) SetTraffic(traffic runlink.Traffic) {
+	s.Total = *runlink.NewSite()
+	s.Sites = []Site{}
+	for name, counted := range traffic.Sites {
+		site := Site{Name: name, Site: *counted}
+		// A client can report more failures than the gateway has seen requests in its tunnels.
+		site.Requests = max(site.Requests, sum(site.Failures))
+		s.Sites = append(s.Sites, site)
+		s.Total.Add(&site.Site)
+	}
+	slices.SortFunc(s.Sites, func(a, b Site) int {
+		return cmp.Or(
+			cmp.Compare(sum(b.Failures), sum(a.Failures)),
+			cmp.Compare(b.Requests, a.Requests),
+			cmp.Compare(sum(b.Refusals), sum(a.Refusals)),
+			cmp.Compare(a.Name, b.Name),
+		)
+	})
+	s.Rejections = []Rejection{}
+	for _, reason := range mostFrequentFirst(traffic.Rejections) {
+		s.Rejections = append(s.Rejections, Rejection{Reason: reason, Count: traffic.Rejections[reason]})
+	}
+	s.Warnings = s.warnings()
+}
+
+func sum[K comparable](counts map[K]int64) (total int64) {
+	for _, n := range counts {
+		total += n
+	}
+	return total
+}
+
+func mostFrequentFirst[K cmp.Ordered](counts map[K]int64) []K {
+	return slices.SortedFunc(maps.Keys(counts), func(a, b K) int {
+		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b))
+	})
+}

@@ -1,0 +1,127 @@
+package runsummary
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/runlink"
+	"github.com/egressfleet/egressfleet/internal/traffictext"
+	"github.com/egressfleet/egressfleet/starter/terminal"
+)
+
+const maxShownSites = 10
+
+// Text returns the summary for a person. It is empty if neither the command has run nor an instance has existed.
+func (s *Summary) Text() string {
+	if s.CommandExitCode == nil && s.Cost.Instances == 0 {
+		return ""
+	}
+	var b strings.Builder
+	took := explain.Duration(s.EndedAt.Sub(s.StartedAt))
+	if s.CommandExitCode == nil {
+		fmt.Fprintf(&b, "egressfleet: the run took %s, and its command was not started\n", took)
+	} else {
+		fmt.Fprintf(&b, "egressfleet: the run took %s, and its command exited with %d\n", took, *s.CommandExitCode)
+	}
+	if len(s.Sites) > 0 {
+		b.WriteString(terminal.Screen{}.Table("  ", s.rows()))
+	}
+	fmt.Fprintf(&b, "  Cost: %s\n", s.Cost.text())
+	for _, warning := range s.Warnings {
+		fmt.Fprintf(&b, "egressfleet: warning: %s\n", terminal.Clean(warning))
+	}
+	return b.String()
+}
+
+func (s *Summary) rows() [][]string {
+	rows := [][]string{{"SITE", "REQUESTS", "FAILED", "REFUSED", "BYTES"}}
+	shown := s.Sites[:min(len(s.Sites), maxShownSites)]
+	for _, site := range shown {
+		rows = append(rows, rowOf(terminal.Clean(site.Name), site.Site))
+	}
+	if left := s.Sites[len(shown):]; len(left) > 0 {
+		rest := runlink.NewSite()
+		for _, site := range left {
+			rest.Add(&site.Site)
+		}
+		rows = append(rows, rowOf(fmt.Sprintf("(%d more)", len(left)), *rest))
+	}
+	if len(s.Sites) > 1 {
+		rows = append(rows, rowOf("Total", s.Total))
+	}
+	return rows
+}
+
+func rowOf(name string, site runlink.Site) []string {
+	requests := strconv.FormatInt(site.Requests, 10)
+	if site.Uncounted {
+		requests = "at least " + requests
+	}
+	refusals := traffictext.Refusals(v1.Traffic{Refusals: site.Refusals})
+	bytes := traffictext.Bytes(float64(site.SentBytes + site.ReceivedBytes))
+	return []string{name, requests, failuresOf(site), cmp.Or(refusals, "-"), bytes}
+}
+
+// failuresOf returns a text such as "3 (rate limited×2, site error×1)".
+func failuresOf(site runlink.Site) string {
+	var causes []string
+	for _, cause := range mostFrequentFirst(site.Failures) {
+		causes = append(causes, fmt.Sprintf("%s×%d", traffictext.Cause(cause), site.Failures[cause]))
+	}
+	counted := fmt.Sprintf("%d (%s)", sum(site.Failures), strings.Join(causes, ", "))
+	switch {
+	case len(causes) == 0 && site.Hidden:
+		return traffictext.NotVisible
+	case len(causes) == 0:
+		return "0"
+	case site.Hidden:
+		return "at least " + counted
+	default:
+		return counted
+	}
+}
+
+// text returns a text such as "about 0.02 to 0.04 EUR for 2 instances and the traffic".
+func (c Cost) text() string {
+	var amounts []string
+	for _, currency := range slices.Sorted(maps.Keys(c.Total)) {
+		amount := money(c.Total[currency])
+		if most := money(c.AtMost[currency]); most != amount {
+			amount += " to " + most
+		}
+		amounts = append(amounts, amount+" "+currency)
+	}
+	var unknown []string
+	if c.Unlisted {
+		unknown = append(unknown, "the instances of a provider that did not answer")
+	}
+	if c.UnpricedInstances > 0 {
+		unknown = append(unknown, explain.Plural(c.UnpricedInstances, "instance"))
+	}
+	if c.UnpricedBytes > 0 {
+		unknown = append(unknown, traffictext.Bytes(float64(c.UnpricedBytes))+" of traffic")
+	}
+
+	var parts []string
+	if len(amounts) > 0 {
+		parts = append(parts, fmt.Sprintf("%s, estimated for %s and the traffic",
+			strings.Join(amounts, " + "), explain.Plural(c.Instances, "instance")))
+	}
+	if len(unknown) > 0 {
+		parts = append(parts, "unknown for "+strings.Join(unknown, " and "))
+	}
+	return cmp.Or(strings.Join(parts, "; "), "not billed")
+}
+
+func money(amount float64) string {
+	if amount < 0.01 {
+		return "<0.01"
+	}
+	return strconv.FormatFloat(amount, 'f', 2, 64)
+}

@@ -1,0 +1,71 @@
+package runsummary
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/runlink"
+	"github.com/egressfleet/egressfleet/internal/traffictext"
+)
+
+const (
+	maxWarnedReasons = 3
+	maxNamedSites    = 3
+)
+
+const wentDirect = "no request has arrived, so the command has probably connected directly, past every rate and " +
+	`robots.txt; "egressfleet run --help" lists the clients that need a setting, and the hosts that bypass the proxy`
+
+// warnings never returns nil, which JSON would show as null.
+func (s *Summary) warnings() []string {
+	warnings := []string{}
+	if s.Incomplete {
+		warnings = append(warnings, "the worker has died during the run, so the counts may lack its last requests")
+	}
+	nothingArrived := len(s.Sites) == 0 && len(s.Rejections) == 0
+	if nothingArrived && s.CommandExitCode != nil && !s.Incomplete {
+		warnings = append(warnings, wentDirect)
+	}
+	for _, r := range s.Rejections[:min(len(s.Rejections), maxWarnedReasons)] {
+		warnings = append(warnings, fmt.Sprintf("turned away %s: %s", explain.Plural(int(r.Count), "request"), r.Reason))
+	}
+	if limits := s.Total.Unenforced; len(limits) > 0 {
+		sites := s.sitesWhere(func(site runlink.Site) bool { return len(site.Unenforced) > 0 })
+		warnings = append(warnings, fmt.Sprintf("tunnels have hidden requests to %s from %s; leave out --no-intercept",
+			sites, traffictext.LimitNames(limits)))
+	}
+	for _, reason := range s.Total.Unsigned {
+		sites := s.sitesWhere(func(site runlink.Site) bool { return slices.Contains(site.Unsigned, reason) })
+		warnings = append(warnings, "requests to "+sites+" have gone unsigned"+unsignedAdvice(reason))
+	}
+	return warnings
+}
+
+func unsignedAdvice(reason v1.UnsignedReason) string {
+	switch reason {
+	case v1.UnsignedTunnel:
+		return " in tunnels; leave out --no-intercept"
+	case v1.UnsignedToken:
+		return "; name a token with the scope sign in --token"
+	case v1.UnsignedPlainHTTP:
+		return " over plain HTTP; crawl https:// URLs"
+	default:
+		return ""
+	}
+}
+
+func (s *Summary) sitesWhere(matches func(runlink.Site) bool) string {
+	var names []string
+	for _, site := range s.Sites {
+		if matches(site.Site) {
+			names = append(names, site.Name)
+		}
+	}
+	if len(names) <= maxNamedSites {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamedSites], ", "), len(names)-maxNamedSites)
+}

@@ -1,0 +1,84 @@
+package cleanup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/starter/internal/disk"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/inventory"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+)
+
+const listTimeout = 30 * time.Second
+
+var errTakenOver = errors.New(`"egressfleet up" has taken the fleet over`)
+
+// AfterRuns stops the fleet that "egressfleet run" has started in the working directory, and leaves the folder with what
+// it had before. It does nothing to any other fleet. After an error it can be repeated, and so can Down.
+func AfterRuns(ctx context.Context, opts DownOptions, out io.Writer) (err error) {
+	defer func() { err = disk.Explain(folder.StateDir, err) }()
+	// "up" removes the mark before it can be found running, and "down" before it unlocks the folder. So the mark is read
+	// again after each of those two steps.
+	checkMark := func(folder.Running) error {
+		if _, startedByRun := statedir.At(folder.StateDir).BeforeRun(); !startedByRun {
+			return errTakenOver
+		}
+		return nil
+	}
+	if _, startedByRun := statedir.At(folder.StateDir).BeforeRun(); !startedByRun {
+		return nil
+	}
+	state, err := stopFleet(ctx, out, checkMark)
+	if errors.Is(err, errTakenOver) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer state.Close()
+	before, startedByRun := state.BeforeRun()
+	if !startedByRun {
+		return nil
+	}
+	if before == statedir.HadInstances {
+		reportInstances(ctx, state, opts, out)
+		return state.ForgetRuns()
+	}
+
+	c, err := folderCleaner(state, opts, out)
+	if err != nil {
+		return err
+	}
+	hasProviders := len(c.record.Backends()) > 0 // a folder may have only a list
+	if hasProviders {
+		c.logf("deleting the instances of %s …", c.installation)
+	}
+	if err := c.run(ctx); err != nil {
+		return err
+	}
+	if hasProviders {
+		c.logf("deleted %s; %s", explain.Plural(len(c.deleted), "instance"), inventory.NoneLeft(c.verified()))
+	}
+	if before == statedir.HadDatabase {
+		return state.ForgetRuns()
+	}
+	return removeFleetState(state)
+}
+
+// reportInstances says what a fleet that has stopped again still has.
+func reportInstances(ctx context.Context, state *statedir.Dir, opts DownOptions, out io.Writer) {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	listing, err := inventory.OfFolder(ctx, state, opts.Types)
+	if err != nil {
+		_, _ = fmt.Fprintf(out, "stopped; its instances may still be running and billed: %v\n", err)
+		return
+	}
+	_, _ = io.WriteString(out, "this fleet was there before the run, so it keeps its instances\n"+listing.AfterStop(os.Args[0]))
+}

@@ -1,0 +1,141 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/internal/runlink"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+)
+
+const (
+	redialDelay = 50 * time.Millisecond
+	// endTimeout is how long a worker has to send the run's last counts.
+	endTimeout = 10 * time.Second
+)
+
+var errFleetStopped = errors.New("the fleet has been stopped, or its process has died")
+
+// attachment keeps a run's port with whichever worker serves the folder, and collects the traffic that they count.
+type attachment struct {
+	hello runlink.Hello
+	port  *net.TCPListener
+	// patience is how long the fleet may be stopped. A worker that its supervisor is restarting does not count.
+	patience time.Duration
+	out      io.Writer
+
+	ready     chan struct{} // closed once the run has an exit
+	readyOnce sync.Once
+
+	mu         sync.Mutex
+	waitingFor string
+	traffic    runlink.Traffic
+	incomplete bool
+}
+
+func (a *attachment) isReady() bool {
+	select {
+	case <-a.ready:
+		return true
+	default:
+		return false
+	}
+}
+
+// keep returns nil when ctx is done and the last traffic has arrived. It fails if the gateway refuses the run, or the
+// fleet stays stopped. Either way, it closes the port.
+func (a *attachment) keep(ctx context.Context) error {
+	defer a.port.Close()
+	var links sync.WaitGroup
+	defer links.Wait()
+	ctx, endLinks := context.WithCancel(ctx)
+	defer endLinks()
+	lastRunning := time.Now()
+	for {
+		hello := a.hello
+		hello.AwaitExit = !a.isReady()
+		if link, err := runlink.Dial(ctx, folder.RunsSocket, hello, a.port); err == nil {
+			released := make(chan error, 1)
+			links.Go(func() { a.follow(ctx, link, released) })
+			if err := <-released; err != nil {
+				return err
+			}
+			lastRunning = time.Now()
+		}
+		if _, running := isRunning(); running {
+			lastRunning = time.Now()
+		}
+		if err := sleep.For(ctx, redialDelay); err != nil {
+			return nil
+		}
+		if time.Since(lastRunning) > a.patience {
+			return errFleetStopped
+		}
+	}
+}
+
+// follow reads a link to its end. It sends one value to released, once the worker no longer accepts on the port: the
+// worker's refusal, or nil.
+func (a *attachment) follow(ctx context.Context, link *runlink.RunSide, released chan<- error) {
+	defer link.Close()
+	var once sync.Once
+	release := func(refusal error) { once.Do(func() { released <- refusal }) }
+	defer release(nil)
+	defer context.AfterFunc(ctx, func() {
+		link.End()
+		time.AfterFunc(endTimeout, link.Close)
+	})()
+
+	for m, ok := link.Receive(); ok; m, ok = link.Receive() {
+		switch m.Kind {
+		case runlink.Waiting:
+			a.noteWait(m.Text)
+		case runlink.Ready:
+			if m.Text != "" {
+				_, _ = fmt.Fprintln(a.out, "warning: "+m.Text)
+			}
+			a.readyOnce.Do(func() { close(a.ready) })
+		case runlink.Refused:
+			release(errors.New(m.Text))
+		case runlink.Counted:
+			a.count(m.Traffic)
+		case runlink.Released:
+			release(nil)
+		case runlink.Ended:
+			return
+		default:
+		}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.incomplete = a.incomplete || a.isReady()
+}
+
+func (a *attachment) noteWait(text string) {
+	_, _ = fmt.Fprintln(a.out, text)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.waitingFor = text
+}
+
+// lastWait returns what the gateway was last waiting for, or "".
+func (a *attachment) lastWait() string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.waitingFor
+}
+
+func (a *attachment) count(traffic *runlink.Traffic) {
+	if traffic == nil {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.traffic.Add(traffic)
+}

@@ -1,0 +1,6 @@
+package run
+
+import "syscall"
+
+// endWithParent terminates a command whose run has been killed, and whose proxy is therefore gone.
+func endWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM} }

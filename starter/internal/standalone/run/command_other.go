@@ -1,0 +1,8 @@
+//go:build !linux
+
+package run
+
+import "syscall"
+
+// endWithParent can ask for nothing here, so a command outlives a killed run. Its requests then fail.
+func endWithParent() *syscall.SysProcAttr { return new(syscall.SysProcAttr) }

@@ -1,0 +1,101 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+)
+
+// inUseRetryDelay is the wait for an "up" that is starting or stopping, or for "down".
+const inUseRetryDelay = time.Second
+
+// membership is a run's part in the fleet of its folder.
+type membership struct {
+	state   *statedir.Dir
+	locks   *locks
+	cleanup cleanup.DownOptions
+	out     io.Writer
+
+	// hasJoined is set once the fleet may have been started or used for this run.
+	hasJoined bool
+}
+
+// isRunning reports whether a process is supervising the folder's fleet.
+func isRunning() (folder.Running, bool) {
+	running, isFolder, err := folder.Current()
+	return running, isFolder && err == nil
+}
+
+// join returns once the folder has a running fleet, which no other run deletes before leave. The caller must call leave
+// after an error too.
+func (m *membership) join(ctx context.Context) error {
+	if err := m.locks.lockDoor(ctx, m.announceWait); err != nil {
+		return err
+	}
+	defer m.locks.unlockDoor()
+	isAlone, err := m.locks.takeLease()
+	if err != nil {
+		return err
+	}
+	_, running := isRunning()
+	if _, startedByRun := m.state.BeforeRun(); startedByRun && isAlone && !running {
+		// What is left may be half deleted, and would take longer to repair than to replace.
+		_, _ = fmt.Fprintln(m.out, "cleaning up after an earlier run …")
+		if err := cleanup.AfterRuns(context.WithoutCancel(ctx), m.cleanup, m.out); err != nil {
+			return err
+		}
+	}
+
+	m.hasJoined = true
+	for attempt := 0; ctx.Err() == nil; attempt++ {
+		if fleet, running := isRunning(); running {
+			return checkTakesRuns(fleet)
+		}
+		if err := startHost(ctx, m.state, m.out); !errors.Is(err, errInUse) {
+			return err
+		}
+		if attempt == 0 {
+			_, _ = fmt.Fprintln(m.out, `waiting for the "egressfleet up" or "down" that has this folder …`)
+		}
+		_ = sleep.For(ctx, inUseRetryDelay)
+	}
+	return context.Cause(ctx)
+}
+
+func checkTakesRuns(fleet folder.Running) error {
+	if !fleet.TakesRuns {
+		return errors.New(`the running "egressfleet up" is of release 0.4.0 or earlier; stop it and start it again`)
+	}
+	return nil
+}
+
+func (m *membership) announceWait() {
+	_, _ = fmt.Fprintln(m.out, "waiting for another run, which is starting or stopping the fleet …")
+}
+
+// leave cleans up if this is the last run. ctx must not end.
+func (m *membership) leave(ctx context.Context) error {
+	if !m.hasJoined {
+		return nil
+	}
+	if err := m.locks.lockDoor(ctx, m.announceWait); err != nil {
+		return err
+	}
+	defer m.locks.unlockDoor()
+	if noneLeft := m.locks.dropLease(); !noneLeft {
+		if _, startedByRun := m.state.BeforeRun(); startedByRun {
+			_, _ = fmt.Fprintln(m.out, "another run is still using the fleet, and will stop it")
+		}
+		return nil
+	}
+	_ = os.RemoveAll(m.state.Path(statedir.RunsDir)) // with the files of killed runs
+	return cleanup.AfterRuns(ctx, m.cleanup, m.out)
+}

@@ -1,0 +1,163 @@
+package run
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/logfile"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/up"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+)
+
+// HostCommand is the hidden command of the CLI that calls Host.
+const HostCommand = "host-runs"
+
+// leaseCheckInterval is how soon a host notices that its last run has been killed.
+const leaseCheckInterval = time.Second
+
+var errInUse = errors.New("another command has the folder")
+
+// hostNews is what a host tells the run that has started it, as a line of JSON on its standard output.
+type hostNews struct {
+	Text    string `json:"text,omitempty"` // progress or a warning
+	Started bool   `json:"started,omitempty"`
+	Error   string `json:"error,omitempty"` // the start has failed
+	InUse   bool   `json:"inUse,omitempty"` // with Error
+}
+
+// hostOutput writes text to the host's log, and to its run for as long as that lives.
+type hostOutput struct {
+	log io.Writer
+
+	mu  sync.Mutex
+	run *json.Encoder
+}
+
+func (o *hostOutput) Write(text []byte) (int, error) {
+	_, _ = fmt.Fprintf(o.log, "%s %s", time.Now().Format(time.DateTime), text)
+	o.tell(hostNews{Text: string(text)})
+	return len(text), nil
+}
+
+func (o *hostOutput) tell(news hostNews) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	_ = o.run.Encode(news)
+}
+
+// Host runs the fleet of the folder in the working directory until ctx is done, which is how its last run stops it. If
+// every run is killed instead, it cleans up after them.
+func Host(ctx context.Context, types providertype.Table, toRun, log io.Writer) error {
+	defer child.CatchSIGPIPE()()
+	out := &hostOutput{log: log, run: json.NewEncoder(toRun)}
+	locks, err := openLocks(statedir.At(folder.StateDir))
+	if err != nil {
+		return err
+	}
+	defer locks.close()
+
+	isAbandoned := false
+	err = up.ForRuns(ctx, types, out, func(ctx context.Context) {
+		out.tell(hostNews{Started: true})
+		for !isAbandoned && sleep.For(ctx, leaseCheckInterval) == nil {
+			isAbandoned = locks.lockIfAbandoned()
+		}
+	})
+	if err != nil {
+		out.tell(hostNews{Error: err.Error(), InUse: up.IsInUse(err)})
+		isAbandoned = ctx.Err() == nil && locks.lockIfAbandoned()
+	}
+	if !isAbandoned {
+		return err
+	}
+	_, _ = fmt.Fprintln(out, "every run has been killed; cleaning up …")
+	return errors.Join(err, cleanup.AfterRuns(context.WithoutCancel(ctx), cleanup.DownOptions{Types: types}, out))
+}
+
+// startHost returns once a new host has started the fleet. After an error, the host has exited. Its text goes to out,
+// also after the start.
+func startHost(ctx context.Context, state *statedir.Dir, out io.Writer) error {
+	logPath := state.Path(statedir.LogDir, statedir.FleetLog)
+	host, news, err := spawnHost(logPath)
+	if err != nil {
+		return fmt.Errorf("cannot start the fleet's process: %w", err)
+	}
+	started := make(chan struct{})
+	exited := make(chan hostNews, 1)
+	go func() {
+		var last hostNews
+		for decoder := json.NewDecoder(news); ; {
+			var next hostNews
+			if err := decoder.Decode(&next); err != nil {
+				break
+			}
+			_, _ = io.WriteString(out, next.Text)
+			if next.Started {
+				close(started)
+			}
+			if next.Error != "" {
+				last = next
+			}
+		}
+		_ = host.Wait()
+		exited <- last
+	}()
+
+	select {
+	case <-started:
+		return nil
+	case <-ctx.Done():
+		_ = host.Process.Signal(syscall.SIGTERM)
+		<-exited
+		return context.Cause(ctx)
+	case last := <-exited:
+		if last.InUse {
+			return errInUse
+		}
+		if last.Error != "" {
+			return errors.New(last.Error)
+		}
+		tail := strings.TrimRight(logfile.Tail(logPath, 0), "\n")
+		return fmt.Errorf("the fleet's process has ended (%s); last lines of %s:\n%s", host.ProcessState, logPath, tail)
+	}
+}
+
+// spawnHost gives the host a session of its own, so that no signal for the run's terminal or process group reaches it.
+func spawnHost(logPath string) (_ *exec.Cmd, news io.Reader, _ error) {
+	program, err := os.Executable()
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := os.MkdirAll(filepath.Dir(logPath), statedir.DirMode); err != nil {
+		return nil, nil, err
+	}
+	log, err := logfile.Create(logPath)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer log.Close()
+	host := exec.Command(program, HostCommand) //nolint:gosec // this very program
+	host.Args[0] = os.Args[0]                  // the name in its hints
+	host.Stderr = log
+	host.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	news, err = host.StdoutPipe()
+	if err != nil {
+		return nil, nil, err
+	}
+	return host, news, host.Start()
+}

@@ -1,0 +1,80 @@
+package run
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/base/hostname"
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
+	"github.com/egressfleet/egressfleet/internal/gateway/username"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
+)
+
+// Options are the flags and arguments of "egressfleet run".
+type Options struct {
+	Types   providertype.Table
+	Dir     string // the folder as typed; empty for the working directory
+	Command Command
+	// Out gets the run's progress and its summary.
+	Out io.Writer
+
+	Token        string
+	User         string
+	NoIntercept  bool
+	NoProxy      string
+	SummaryFile  string
+	StartTimeout time.Duration
+}
+
+// check refuses what is wrong with the flags alone, and gives NoProxy the spelling that every client reads.
+func (o *Options) check() error {
+	name, err := username.Parse(o.User)
+	if err == nil {
+		err = name.CheckInterceptWord(o.User)
+	}
+	if err != nil {
+		return fmt.Errorf("--user: %w", err)
+	}
+	if o.User != "" && name == (username.Name{}) { // it is not quoted, because it may be a token
+		return errors.New("--user selects nothing; write pairs such as pool-NAME,session-ID, and name a token with --token")
+	}
+	if name.Intercept && o.NoIntercept {
+		return fmt.Errorf("--user: %s contradicts --no-intercept; remove one of them", username.InterceptWord)
+	}
+	if o.StartTimeout <= 0 {
+		return fmt.Errorf("--start-timeout: %s is not positive; give a duration such as 15m", o.StartTimeout)
+	}
+
+	var hosts []string
+	for item := range strings.FieldsFuncSeq(o.NoProxy, func(r rune) bool { return r == ',' || r == ' ' }) {
+		host, err := hostname.Parse(item)
+		if err != nil || strings.Contains(item, "*") {
+			return fmt.Errorf("--no-proxy: %q is not a host; list domains and addresses without ports or wildcards, "+
+				"as in localhost,store.example", item)
+		}
+		hosts = append(hosts, host.Name)
+	}
+	o.NoProxy = strings.Join(hosts, ",")
+	return nil
+}
+
+// checkToken keeps a mistyped name from costing a start of the fleet. If the folder's files cannot be read, the fleet
+// may still work with their last good versions, and the gateway decides.
+func (o *Options) checkToken() error {
+	if o.Token == "" {
+		return nil
+	}
+	cfg, cfgErr := settings.LoadFolder(os.Environ())
+	tokens, tokensErr := access.Open(cfg.API.TokensFile, nil, nil)
+	if cfgErr != nil || tokensErr != nil {
+		return nil
+	}
+	_, err := runport.FindToken(tokens, o.Token)
+	return err
+}

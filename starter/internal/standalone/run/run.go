@@ -1,0 +1,261 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/timing"
+	"github.com/egressfleet/egressfleet/internal/gateway/ca"
+	"github.com/egressfleet/egressfleet/internal/runlink"
+	"github.com/egressfleet/egressfleet/starter/internal/clientenv"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/inventory"
+	"github.com/egressfleet/egressfleet/starter/internal/runsummary"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+)
+
+const (
+	// How long a run waits for a stopped fleet to return. Only the user, or a service manager, starts "up" again.
+	patienceWithUp   = time.Minute
+	patienceWithHost = 3 * time.Second
+
+	// meterInterval is how often the backends are listed, so that the cost includes the instances that are replaced.
+	meterInterval = 2 * time.Minute
+	meterTimeout  = 10 * time.Second
+)
+
+// runner is one run.
+type runner struct {
+	Options
+	out     io.Writer // Options.Out, with a prefix
+	signals chan os.Signal
+	meter   *runsummary.Meter
+
+	summary runsummary.Summary
+	traffic runlink.Traffic
+}
+
+// Run carries out a run, and returns the exit code for it. An error, if any, is still to be printed. ctx must end with
+// the first signal. It ends only the wait for the fleet: once the command runs, that decides when the run is over.
+func Run(ctx context.Context, opts Options) (exitCode int, err error) {
+	defer child.CatchSIGPIPE()()
+	signals, stop := catchSignals()
+	defer stop()
+	start := time.Now()
+	r := &runner{
+		Options: opts,
+		out:     &prefixedOutput{to: opts.Out},
+		signals: signals,
+		meter:   runsummary.NewMeter(opts.Types, start),
+		summary: runsummary.Summary{StartedAt: start.UTC()},
+	}
+	// Opening the file first reports a wrong path before the crawl, and leaves no earlier summary to be taken for this one.
+	var summaryFile *os.File
+	if opts.SummaryFile != "" {
+		summaryFile, err = os.Create(opts.SummaryFile)
+		if err != nil {
+			return ExitFailure, fmt.Errorf("--summary: %w", err)
+		}
+	}
+
+	err, cleanupErr := r.run(ctx)
+	err = r.finishSummary(ctx, err, cleanupErr)
+	_, _ = io.WriteString(opts.Out, r.summary.Text())
+	if summaryFile == nil {
+		return r.summary.ExitCode, err
+	}
+	encoder := json.NewEncoder(summaryFile)
+	encoder.SetIndent("", "  ")
+	if writeErr := errors.Join(encoder.Encode(r.summary), summaryFile.Close()); writeErr != nil {
+		return ExitFailure, errors.Join(err, fmt.Errorf("--summary: %w", writeErr))
+	}
+	return r.summary.ExitCode, err
+}
+
+// run returns the failures before and during the command, and that of the cleanup.
+func (r *runner) run(ctx context.Context) (err, cleanupErr error) {
+	if err := r.check(); err != nil {
+		return err, nil
+	}
+	cmd, err := r.Command.prepare()
+	if err != nil {
+		return err, nil
+	}
+	if err := folder.Enter(cmp.Or(r.Dir, ".")); err != nil {
+		return err, nil
+	}
+	if err := r.checkToken(); err != nil {
+		return err, nil
+	}
+	stateDir, err := filepath.Abs(folder.StateDir)
+	if err != nil {
+		return err, nil
+	}
+	state := statedir.At(stateDir)
+	locks, err := openLocks(state)
+	if err != nil {
+		return err, nil
+	}
+	defer locks.close()
+
+	timeout := fmt.Errorf("no exit was ready within the --start-timeout of %s", r.StartTimeout)
+	starting, cancel := context.WithTimeoutCause(ctx, r.StartTimeout, timeout)
+	defer cancel()
+	lasting := context.WithoutCancel(ctx)
+	fleet := &membership{state: state, locks: locks, cleanup: cleanup.DownOptions{Types: r.Types, Dir: r.Dir}, out: r.out}
+	err = fleet.join(starting)
+	stopMeter := r.startMeter(lasting, state)
+	if err == nil {
+		err = r.runAttached(starting, cmd, state)
+	}
+	stopMeter()
+	return err, fleet.leave(lasting)
+}
+
+// runAttached runs cmd through the fleet, unless starting ends before there is an exit.
+func (r *runner) runAttached(starting context.Context, cmd *exec.Cmd, state *statedir.Dir) error {
+	if err := os.MkdirAll(state.Path(statedir.RunsDir), statedir.DirMode); err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp(state.Path(statedir.RunsDir), "")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	a, err := r.newAttachment(state)
+	if err != nil {
+		return err
+	}
+
+	attached, detach := context.WithCancel(context.WithoutCancel(starting))
+	detached := make(chan struct{})
+	var keepErr error
+	go func() {
+		defer close(detached)
+		keepErr = a.keep(attached)
+	}()
+	cmd.Env, err = clientenv.New(os.Environ(), clientenv.Options{
+		Proxy: netip.MustParseAddrPort(a.port.Addr().String()), NoProxy: r.NoProxy, CA: a.hello.Certificate, Dir: dir,
+		WorkDir: cmd.Dir,
+	})
+	if err == nil {
+		err = r.executeWhenReady(starting, cmd, a, detached)
+	}
+	detach()
+	<-detached
+	r.traffic = a.traffic
+	r.summary.Incomplete = a.incomplete
+	return errors.Join(err, keepErr)
+}
+
+func (r *runner) newAttachment(state *statedir.Dir) (_ *attachment, err error) {
+	a := &attachment{
+		hello:    runlink.Hello{UID: os.Geteuid(), Token: r.Token, User: r.User},
+		patience: patienceWithUp,
+		out:      r.out,
+		ready:    make(chan struct{}),
+	}
+	if _, startedByRun := state.BeforeRun(); startedByRun {
+		a.patience = patienceWithHost
+	}
+	if !r.NoIntercept { // the key is never stored, so the CA ends with the run
+		a.hello.Certificate, a.hello.Key, err = ca.Generate(nil, time.Now())
+		if err != nil {
+			return nil, err
+		}
+	}
+	a.port, err = net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	return a, err
+}
+
+// executeWhenReady leaves it to the caller to report why a has become detached.
+func (r *runner) executeWhenReady(starting context.Context, cmd *exec.Cmd, a *attachment, detached <-chan struct{}) error {
+	select {
+	case <-detached:
+		return nil
+	case <-a.ready:
+	case <-starting.Done():
+	}
+	if starting.Err() != nil {
+		return fmt.Errorf("%w: %s", context.Cause(starting), cmp.Or(a.lastWait(), "the gateway has not answered"))
+	}
+	exitCode, err := execute(cmd, r.signals, detached)
+	if err == nil {
+		r.summary.CommandExitCode = &exitCode
+	}
+	return err
+}
+
+// startMeter lists the backends now and then. stop lists them for the last time.
+func (r *runner) startMeter(ctx context.Context, state *statedir.Dir) (stop func()) {
+	list := func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, meterTimeout)
+		defer cancel()
+		if listing, err := inventory.OfFolder(ctx, state, r.Types); err == nil {
+			r.meter.Add(listing, time.Now())
+		}
+	}
+	periodic, cancel := context.WithCancel(ctx)
+	var listing sync.WaitGroup
+	listing.Go(func() { timing.Every(periodic, meterInterval, func() { list(periodic) }) })
+	return func() {
+		cancel()
+		listing.Wait()
+		list(ctx)
+	}
+}
+
+// finishSummary takes the results of run, and returns the error to print.
+func (r *runner) finishSummary(ctx context.Context, err, cleanupErr error) error {
+	s := &r.summary
+	end := time.Now()
+	s.EndedAt = end.UTC()
+	s.Cost = r.meter.Cost(end, r.traffic.ProviderBytes)
+	s.SetTraffic(r.traffic)
+
+	notRunnable, isNotRunnable := errors.AsType[commandError](err)
+	switch {
+	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
+		s.ExitCode = exitSignalBase + r.firstSignal()
+		err = errors.New("interrupted before the command was started")
+	case isNotRunnable:
+		s.ExitCode = notRunnable.exitCode()
+	case err != nil:
+		s.ExitCode = ExitFailure
+	default:
+		s.ExitCode = *s.CommandExitCode
+	}
+	if cleanupErr != nil {
+		s.ExitCode = ExitFailure
+	}
+	err = errors.Join(err, cleanupErr)
+	if err != nil {
+		s.Error = err.Error()
+	}
+	return err
+}
+
+// firstSignal returns the number of the signal that has interrupted the start.
+func (r *runner) firstSignal() int {
+	select {
+	case received := <-r.signals:
+		number, _ := received.(syscall.Signal)
+		return int(number)
+	default: // it came before the run began
+		return int(syscall.SIGINT)
+	}
+}

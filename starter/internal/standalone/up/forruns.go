@@ -1,0 +1,91 @@
+package up
+
+import (
+	"context"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
+	"github.com/egressfleet/egressfleet/starter/internal/disk"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/inventory"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+	"github.com/egressfleet/egressfleet/starter/internal/trial"
+	"github.com/egressfleet/egressfleet/workflows/drift"
+)
+
+// ForRuns is Run for a fleet that "egressfleet run" starts. It records what the folder had before, calls serve once the
+// fleet has started, and stops the processes when that returns.
+func ForRuns(ctx context.Context, types providertype.Table, out io.Writer, serve func(context.Context)) error {
+	return disk.WithSpace(folder.StateDir, func() error {
+		return WithSettings(ctx, out, func(cfg settings.Folder) error {
+			f, err := open(ctx, cfg, types, out, (*Fleet).lendToRuns)
+			if err != nil {
+				return err
+			}
+			defer f.Close()
+			// No signal kills the worker early. It would leave creates under way, whose instances the deletion could miss.
+			defer f.Stop(context.WithoutCancel(ctx))
+			defer disk.Watch(ctx, f.state.Root(), f.logf)()
+			if _, err := f.Start(ctx); err != nil {
+				return err
+			}
+			reporting, stopReporting := context.WithCancel(ctx)
+			var reporter sync.WaitGroup
+			reporter.Go(func() { f.report(reporting, f.findLostInstances) })
+			serve(ctx)
+			stopReporting()
+			reporter.Wait()
+			return nil
+		})
+	})
+}
+
+// findLostInstances starts the replacement of the instances that have gone while the fleet was stopped. A run would
+// otherwise wait minutes for the schedule.
+func (f *Fleet) findLostInstances(ctx context.Context, client *fleet.Client) {
+	if !f.found.hasFleet {
+		return
+	}
+	sweep := schedules.DriftSweep()
+	sweep.ID += "/up"                                                 // so that it never conflicts with "drift run"
+	_ = client.RunSweep(ctx, sweep, drift.Input{}, new(drift.Result)) // after a failure, the schedule does it
+}
+
+// lendToRuns keeps an earlier record, whose runs are still using the fleet or have been killed.
+func (f *Fleet) lendToRuns() error {
+	before, startedByRun := f.state.BeforeRun()
+	if !startedByRun {
+		before = f.found.beforeRun()
+	}
+	f.beforeRun = before
+	return f.state.SaveBeforeRun(before)
+}
+
+// beforeRun goes by the backends first, because a folder that has lost its database may still have instances.
+func (found findings) beforeRun() statedir.BeforeRun {
+	existing := found.existing
+	hasInstances := slices.ContainsFunc(existing.Resources, func(r inventory.Resource) bool {
+		return !trial.IsTest(r.Instance)
+	})
+	switch {
+	case hasInstances, existing.Err() != nil, existing.PendingErr() != nil:
+		return statedir.HadInstances
+	case found.hasFleet:
+		return statedir.HadDatabase
+	default:
+		return statedir.HadNothing
+	}
+}
+
+// takeOverFromRuns makes the fleet of a killed "egressfleet run" the user's, so that no later run deletes it.
+func (f *Fleet) takeOverFromRuns() error {
+	if before, startedByRun := f.state.BeforeRun(); startedByRun && before != statedir.HadInstances {
+		f.logf(`taking over the fleet of an unfinished "%s run"; from now on, only "%[1]s down" deletes it`, f.command)
+	}
+	return f.state.ForgetRuns()
+}
