@@ -107,7 +107,8 @@ lint: tool-lint ## run golangci-lint, workflowcheck and actionlint
 	bin/actionlint
 
 PY_LINT     := tools/lint/python.cfg
-PYTHON_DIRS := api/client/scrapy/egressfleet_scrapy api/client/scrapy/tests testsuite/e2e/testdata/crawl docs/samples/practice_site.py
+PYTHON_DIRS := api/client/scrapy/egressfleet_scrapy api/client/scrapy/tests testsuite/e2e/testdata/crawl docs/samples/practice_site.py \
+	testsuite/integration/run/testdata
 lint-python: ## run flake8 and mypy (needs them, and the Python packages in .ci/run)
 	flake8 --config $(PY_LINT) $(PYTHON_DIRS)
 	mypy --config-file $(PY_LINT) $(PYTHON_DIRS)
@@ -229,6 +230,12 @@ test-sites: tool-temporal ## crawl sites that limit and ban, with Scrapy and its
 	@$(need-linux)
 	@$(call need,sites,git curl scrapy conda-scrapy-python)
 	$(TEST_TOOLS) -v -parallel 4 -run '^TestSites_|^TestManual_' ./testsuite/e2e
+
+test-run: TIMEOUT := 30m
+test-run: tool-temporal build ## crawl with real clients under `run`, and end it in every way on a fake cloud (root)
+	@$(need-root)
+	@$(call need,run,nginx squid curl wget java chromium script setpriv scrapy conda-scrapy-python conda-node npm)
+	$(TEST_TOOLS) -v -parallel 5 $(SUITES)/run
 
 test-intercept: tool-temporal ## crawl with eight real clients through a gateway that intercepts TLS
 	@$(need-linux)

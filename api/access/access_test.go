@@ -229,3 +229,12 @@ func TestFind_KnowsATokenAsSoonAsItIsWritten(t *testing.T) {
 	f.write(oneToken("scopes: [read]"))
 	require.NotNil(t, f.Find(secret))
 }
+
+func TestForRun_KeepsOnlyTheGatewayAndTheRestrictions(t *testing.T) {
+	t.Parallel()
+	ofAdmin := access.ForRun(access.Everything())
+	require.True(t, ofAdmin.Only(access.ScopeSign))
+	require.False(t, ofAdmin.May(access.ScopeDiscovery))
+	require.True(t, access.ForRun(nil).Only(access.ScopeGateway))
+	require.False(t, access.ForRun(access.Of(t.Context())).Sees("default", nil))
+}

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -27,8 +28,8 @@ type exitSearch struct {
 	found   bool
 	warning string // if found
 
-	waitingFor string
-	isExpected bool // one is on its way
+	waitingFor string // empty if the gateway knows nothing that matches
+	isExpected bool   // one is on its way
 	retryAfter time.Duration
 }
 
@@ -55,11 +56,12 @@ func (g *Gateway) AwaitExit(ctx context.Context, port *runport.Port, progress fu
 			lastExpected = time.Now()
 		}
 		if time.Since(lastExpected) >= hopelessAfter {
-			return "", errors.New("no exit is ready or starting: " + search.waitingFor)
+			return "", errors.New("no exit is ready or starting: " + cmp.Or(search.waitingFor,
+				"the fleet has no Pool, proxy or list entry that --user and --token allow; check them and pool.yaml"))
 		}
-		if search.waitingFor != told {
-			told = search.waitingFor
-			progress(told)
+		if text := cmp.Or(search.waitingFor, "waiting for an exit …"); text != told {
+			told = text
+			progress(text)
 		}
 		if err := sleep.For(ctx, max(search.retryAfter, exitPollInterval)); err != nil {
 			return "", err
@@ -81,23 +83,13 @@ func (g *Gateway) searchExit(ctx context.Context, id identity) exitSearch {
 	if err == nil {
 		return g.tryExit(ctx, selection, exit)
 	}
-	if loading := selection.Loading(); loading != nil {
-		return exitSearch{waitingFor: "waiting for the gateway's list of proxies …", isExpected: true}
-	}
-
-	search := exitSearch{isExpected: outlook.Expected || selection.HasStartingProxy()}
+	isLoading := selection.Loading() != nil
+	search := exitSearch{isExpected: isLoading || outlook.Expected || selection.HasStartingProxy()}
 	var lines []string
 	for _, p := range outlook.Pools {
 		lines = append(lines, summary.PoolLine(*p))
 	}
-	switch {
-	case len(lines) > 0:
-		search.waitingFor = strings.Join(lines, "\n")
-	case search.isExpected:
-		search.waitingFor = "waiting for a proxy to start …"
-	default:
-		search.waitingFor = "no Pool, proxy or list entry matches the run's user name and token"
-	}
+	search.waitingFor = strings.Join(lines, "\n")
 	return search
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/egressfleet/egressfleet/starter/internal/clientenv"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone/run"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/runner"
 )
 
 const runHelp = `Run a crawler through the fleet of the folder DIR, or of the working directory. The command runs in
@@ -27,13 +27,13 @@ such as instances that it could not delete.`
 const defaultStartTimeout = 15 * time.Minute
 
 func (a *app) runCommand() *cobra.Command {
-	opts := run.Options{Types: a.providerTypes(), Out: a.Err}
+	opts := runner.Options{Types: a.providerTypes(), Out: a.Err}
 	// The usual code for a wrong command line could be taken for the command's own.
 	asOwnFailure := func(err error) error {
 		if err == nil {
 			return nil
 		}
-		return codedError{err, run.ExitFailure}
+		return codedError{err, runner.ExitFailure}
 	}
 	cmd := &cobra.Command{
 		Use: "run [DIR] -- COMMAND [ARG...]", Short: "Run a crawler through the fleet, and leave no instance behind",
@@ -47,8 +47,8 @@ func (a *app) runCommand() *cobra.Command {
 			if dash == 1 {
 				opts.Dir = args[0]
 			}
-			opts.Command = run.Command{Args: args[dash:], Stdin: a.In, Stdout: a.rawOut, Stderr: a.rawErr}
-			exitCode, err := run.Run(cmd.Context(), opts)
+			opts.Command = runner.Command{Args: args[dash:], Stdin: a.In, Stdout: a.rawOut, Stderr: a.rawErr}
+			exitCode, err := runner.Run(cmd.Context(), opts)
 			if err != nil {
 				return codedError{err, exitCode}
 			}
@@ -66,13 +66,4 @@ func (a *app) runCommand() *cobra.Command {
 	flags.StringVar(&opts.SummaryFile, "summary", "", "also write the summary to this file, as JSON")
 	flags.DurationVar(&opts.StartTimeout, "start-timeout", defaultStartTimeout, "how long to wait for a ready exit")
 	return cmd
-}
-
-func (a *app) hostRunsCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: run.HostCommand, Short: `Run the fleet that "egressfleet run" has started`, Hidden: true, Args: exactly(0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return run.Host(cmd.Context(), a.providerTypes(), a.rawOut, a.Err)
-		},
-	}
 }

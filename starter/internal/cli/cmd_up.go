@@ -8,6 +8,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/runner"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/up"
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
@@ -43,15 +44,22 @@ and exits with 1. That includes a provider that you have removed or changed.`
 const forgetHelp = "finish even if this provider stays unverified, and lose track of its instances; repeatable"
 
 func (a *app) upCommand() *cobra.Command {
-	return &cobra.Command{
+	var isHost bool
+	cmd := &cobra.Command{
 		Use: "up [DIR]", Short: "Run a fleet folder on this machine", Long: upHelp, Args: usage(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := folder.Enter(folderArg(args)); err != nil {
 				return usagef("%s: %w", cmd.CommandPath(), err)
 			}
+			if isHost {
+				return runner.Host(cmd.Context(), a.providerTypes(), a.rawOut, a.Err)
+			}
 			return up.Run(cmd.Context(), a.providerTypes(), a.Out)
 		},
 	}
+	cmd.Flags().BoolVar(&isHost, runner.HostFlag, false, `only for "egressfleet run"`)
+	cmd.Flags().Lookup(runner.HostFlag).Hidden = true
+	return cmd
 }
 
 func (a *app) restartCommand() *cobra.Command {

@@ -120,7 +120,7 @@ func NewCommand(streams Streams, deps Deps) *cobra.Command {
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
 	addGroups(root, a.commandGroups())
-	root.AddCommand(a.exitCodesTopic(), a.hostRunsCommand())
+	root.AddCommand(a.exitCodesTopic())
 	addHelpTopics(root)
 	if err := a.registerCompletions(root); err != nil { // a flag is undefined or registered twice
 		root.RunE = func(*cobra.Command, []string) error { return err }

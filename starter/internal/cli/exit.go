@@ -13,7 +13,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone/run"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/runner"
 )
 
 // The exit codes. Scripts rely on them: never renumber one.
@@ -43,7 +43,7 @@ func exitMeanings() []exitMeaning {
 		{exitConflict, "the request conflicts with the current state of the proxy or pool"},
 		{exitUnavailable, "Temporal, a worker or the API is unavailable; retry later"},
 		{exitTimeout, "the request was accepted but did not finish within --timeout"},
-		{run.ExitFailure, "run has failed itself, or has left instances; otherwise run exits as its command does"},
+		{runner.ExitFailure, "run has failed itself, or has left instances; otherwise run exits as its command does"},
 		{exitInterrupted, "interrupted; accepted requests continue"},
 	}
 }

@@ -136,6 +136,9 @@ func findCommonFlags(cmds []*cobra.Command) commonFlags {
 func (c commonFlags) split(cmd *cobra.Command) (sentence string, items []string) {
 	var names []string
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if f.Hidden {
+			return
+		}
 		if item := flagItem(cmd, f); item == c[f.Name] {
 			names = append(names, "`--"+f.Name+"`")
 		} else {

@@ -21,19 +21,21 @@ func TestStateDir_AllowsOneRun(t *testing.T) {
 	second.Close()
 }
 
-func TestRemoveDatabase_KeepsOnlyTheUsageOfBudgets(t *testing.T) {
+func TestRemoveDatabase_KeepsOnlyBudgetsPausesAndBans(t *testing.T) {
 	t.Parallel()
 	d, err := OpenDev(filepath.Join(t.TempDir(), "dev"))
 	require.NoError(t, err)
 	defer d.Close()
 	require.NoError(t, os.Mkdir(d.Path(GatewayDir), DirMode))
-	for _, name := range []string{"fleet.json", "budgets.json", "budgets.1-2.late"} {
+	for _, name := range []string{"fleet.json", "budgets.json", "budgets.1-2.late", "pauses.json", "bans.1-2.late"} {
 		require.NoError(t, os.WriteFile(filepath.Join(d.Path(GatewayDir), name), nil, FileMode))
 	}
 	require.NoError(t, d.RemoveDatabase())
 	require.NoFileExists(t, filepath.Join(d.Path(GatewayDir), "fleet.json"))
 	require.FileExists(t, filepath.Join(d.Path(GatewayDir), "budgets.json"))
 	require.FileExists(t, filepath.Join(d.Path(GatewayDir), "budgets.1-2.late"))
+	require.FileExists(t, filepath.Join(d.Path(GatewayDir), "pauses.json"))
+	require.FileExists(t, filepath.Join(d.Path(GatewayDir), "bans.1-2.late"))
 
 	left, err := d.Remove()
 	require.NoError(t, err)
@@ -58,4 +60,19 @@ func TestStateDir_RestrictsPermissions(t *testing.T) {
 	info, err := os.Stat(dir)
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o700), info.Mode().Perm())
+}
+
+func TestBeforeRun_TakesADamagedRecordForAFleetWithInstances(t *testing.T) {
+	t.Parallel()
+	d := At(t.TempDir())
+	for saved, want := range map[BeforeRun]BeforeRun{HadNothing: HadNothing, HadDatabase: HadDatabase, "": HadInstances} {
+		require.NoError(t, d.SaveBeforeRun(saved))
+		before, startedByRun := d.BeforeRun()
+		require.True(t, startedByRun)
+		require.Equal(t, want, before)
+	}
+	require.NoError(t, d.ForgetRuns())
+	require.NoError(t, d.ForgetRuns())
+	_, startedByRun := d.BeforeRun()
+	require.False(t, startedByRun)
 }

@@ -130,6 +130,20 @@ class GatewayTest(unittest.TestCase):
             with self.subTest(login):
                 self.assertEqual(Gateway(f"http://{login}@127.0.0.1:8888").intercepts, want)
 
+    def test_run_replaces_the_address_and_the_token_of_the_setting(self) -> None:
+        for mode, setting, want_login in [
+            ("intercept", None, None), ("tunnel", "http://127.0.0.1:4000", None),
+            ("intercept", "http://pool-a:s3cret@gateway:8888", b"pool-a:"),
+        ]:
+            variables = {"EGRESSFLEET_RUN": mode, "EGRESSFLEET_GATEWAY": "http://127.0.0.1:4000"}
+            with self.subTest(setting), patch.dict("os.environ", variables):
+                gateway = Gateway(setting)
+                self.assertEqual(gateway.address, ("127.0.0.1", 4000))
+                self.assertEqual(gateway.intercepts, mode == "intercept")
+                self.assertTrue(gateway.tunnels_stay)
+                login = gateway.login(sticky=True)
+                self.assertEqual(login and b64decode(login.removeprefix(b"Basic ")), want_login)
+
     def test_error_names_the_setting_and_not_the_token(self) -> None:
         for url in [
             None, "", 8888, "a:s3cret@gateway:8888", "socks5h://a:s3cret@gateway:8888", "https://a:s3cret@gateway:8888",

@@ -1,4 +1,4 @@
-// Package run is "egressfleet run": it runs one command through the fleet of the folder in the working directory.
+// Package runner is "egressfleet run": it runs one command through the fleet of the folder in the working directory.
 //
 // A run takes these steps (run.go):
 //
@@ -20,4 +20,4 @@
 //   - Runs join and leave one at a time. So none joins a fleet that is being deleted, and of two that end together,
 //     exactly one is the last.
 //   - No signal interrupts the deletion. A second Ctrl-C is usually meant for the command.
-package run
+package runner

@@ -1,4 +1,4 @@
-package run
+package runner
 
 import (
 	"cmp"
@@ -38,8 +38,8 @@ const (
 	meterTimeout  = 10 * time.Second
 )
 
-// runner is one run.
-type runner struct {
+// run is one call of Run.
+type run struct {
 	Options
 	out     io.Writer // Options.Out, with a prefix
 	signals chan os.Signal
@@ -56,7 +56,7 @@ func Run(ctx context.Context, opts Options) (exitCode int, err error) {
 	signals, stop := catchSignals()
 	defer stop()
 	start := time.Now()
-	r := &runner{
+	r := &run{
 		Options: opts,
 		out:     &prefixedOutput{to: opts.Out},
 		signals: signals,
@@ -72,7 +72,7 @@ func Run(ctx context.Context, opts Options) (exitCode int, err error) {
 		}
 	}
 
-	err, cleanupErr := r.run(ctx)
+	err, cleanupErr := r.carryOut(ctx)
 	err = r.finishSummary(ctx, err, cleanupErr)
 	_, _ = io.WriteString(opts.Out, r.summary.Text())
 	if summaryFile == nil {
@@ -86,8 +86,8 @@ func Run(ctx context.Context, opts Options) (exitCode int, err error) {
 	return r.summary.ExitCode, err
 }
 
-// run returns the failures before and during the command, and that of the cleanup.
-func (r *runner) run(ctx context.Context) (err, cleanupErr error) {
+// carryOut returns the failures before and during the command, and that of the cleanup.
+func (r *run) carryOut(ctx context.Context) (err, cleanupErr error) {
 	if err := r.check(); err != nil {
 		return err, nil
 	}
@@ -127,7 +127,7 @@ func (r *runner) run(ctx context.Context) (err, cleanupErr error) {
 }
 
 // runAttached runs cmd through the fleet, unless starting ends before there is an exit.
-func (r *runner) runAttached(starting context.Context, cmd *exec.Cmd, state *statedir.Dir) error {
+func (r *run) runAttached(starting context.Context, cmd *exec.Cmd, state *statedir.Dir) error {
 	if err := os.MkdirAll(state.Path(statedir.RunsDir), statedir.DirMode); err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (r *runner) runAttached(starting context.Context, cmd *exec.Cmd, state *sta
 	return errors.Join(err, keepErr)
 }
 
-func (r *runner) newAttachment(state *statedir.Dir) (_ *attachment, err error) {
+func (r *run) newAttachment(state *statedir.Dir) (_ *attachment, err error) {
 	a := &attachment{
 		hello:    runlink.Hello{UID: os.Geteuid(), Token: r.Token, User: r.User},
 		patience: patienceWithUp,
@@ -183,7 +183,7 @@ func (r *runner) newAttachment(state *statedir.Dir) (_ *attachment, err error) {
 }
 
 // executeWhenReady leaves it to the caller to report why a has become detached.
-func (r *runner) executeWhenReady(starting context.Context, cmd *exec.Cmd, a *attachment, detached <-chan struct{}) error {
+func (r *run) executeWhenReady(starting context.Context, cmd *exec.Cmd, a *attachment, detached <-chan struct{}) error {
 	select {
 	case <-detached:
 		return nil
@@ -201,7 +201,7 @@ func (r *runner) executeWhenReady(starting context.Context, cmd *exec.Cmd, a *at
 }
 
 // startMeter lists the backends now and then. stop lists them for the last time.
-func (r *runner) startMeter(ctx context.Context, state *statedir.Dir) (stop func()) {
+func (r *run) startMeter(ctx context.Context, state *statedir.Dir) (stop func()) {
 	list := func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, meterTimeout)
 		defer cancel()
@@ -219,8 +219,8 @@ func (r *runner) startMeter(ctx context.Context, state *statedir.Dir) (stop func
 	}
 }
 
-// finishSummary takes the results of run, and returns the error to print.
-func (r *runner) finishSummary(ctx context.Context, err, cleanupErr error) error {
+// finishSummary takes the results of carryOut, and returns the error to print.
+func (r *run) finishSummary(ctx context.Context, err, cleanupErr error) error {
 	s := &r.summary
 	end := time.Now()
 	s.EndedAt = end.UTC()
@@ -250,7 +250,7 @@ func (r *runner) finishSummary(ctx context.Context, err, cleanupErr error) error
 }
 
 // firstSignal returns the number of the signal that has interrupted the start.
-func (r *runner) firstSignal() int {
+func (r *run) firstSignal() int {
 	select {
 	case received := <-r.signals:
 		number, _ := received.(syscall.Signal)

@@ -1,4 +1,4 @@
-package run
+package runner
 
 import (
 	"context"
@@ -24,8 +24,8 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
-// HostCommand is the hidden command of the CLI that calls Host.
-const HostCommand = "host-runs"
+// HostFlag is the hidden flag with which "egressfleet up" calls Host.
+const HostFlag = "for-runs"
 
 // leaseCheckInterval is how soon a host notices that its last run has been killed.
 const leaseCheckInterval = time.Second
@@ -151,8 +151,8 @@ func spawnHost(logPath string) (_ *exec.Cmd, news io.Reader, _ error) {
 		return nil, nil, err
 	}
 	defer log.Close()
-	host := exec.Command(program, HostCommand) //nolint:gosec // this very program
-	host.Args[0] = os.Args[0]                  // the name in its hints
+	host := exec.Command(program, "up", "--"+HostFlag) //nolint:gosec // this very program
+	host.Args[0] = os.Args[0]                          // the name in its hints
 	host.Stderr = log
 	host.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	news, err = host.StdoutPipe()

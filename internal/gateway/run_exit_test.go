@@ -1,0 +1,167 @@
+package gateway
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/budget"
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
+)
+
+// exitWait is a call of AwaitExit.
+type exitWait struct {
+	mu       sync.Mutex
+	progress []string
+	done     bool
+	warning  string
+	err      error
+}
+
+func (l *lab) awaitExit(port *runport.Port) *exitWait {
+	w := new(exitWait)
+	go func() {
+		warning, err := l.AwaitExit(l.t.Context(), port, func(text string) {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.progress = append(w.progress, text)
+		})
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.done = true
+		w.warning = warning
+		w.err = err
+	}()
+	return w
+}
+
+// after returns a copy of w, once d has passed.
+func (w *exitWait) after(d time.Duration) *exitWait {
+	advance(d)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return &exitWait{progress: w.progress, done: w.done, warning: w.warning, err: w.err}
+}
+
+func TestAwaitExit_WakesAPoolAndWaitsForItsMember(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.pools.set(poolIn(v1.PoolIdle, "news"), poolIn(v1.PoolIdle, "shop"))
+		other := l.member("news", "n")
+		l.start(other)
+		w := l.awaitExit(&runport.Port{User: "pool-shop"})
+		require.False(t, w.after(time.Second).done)
+		assert.Equal(t, []string{"shop"}, l.pools.reports())
+
+		l.pools.set(poolIn(v1.PoolProgressing, "shop"))
+		require.False(t, w.after(10*time.Minute).done)
+		l.setFleet(other, l.member("shop", "a"))
+		got := w.after(time.Second)
+		require.True(t, got.done)
+		require.NoError(t, got.err)
+		assert.Equal(t, []string{"pool default/shop: Idle, 0 of 0 ready", "pool default/shop: Progressing, 0 of 0 ready"},
+			got.progress)
+	})
+}
+
+func TestAwaitExit_DoesNotTrustTheStatusOfAnExit(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		probed := make(chan string, 100)
+		l.opts.Probe = func(_ context.Context, _, name string) error {
+			probed <- name
+			return nil
+		}
+		gone := l.upstream("a", working)
+		l.setReachable(gone, false)
+		l.start(gone)
+		w := l.awaitExit(new(runport.Port))
+		got := w.after(5 * time.Minute)
+		require.False(t, got.done)
+		assert.Contains(t, got.progress[0], "waiting for an exit that answers")
+		assert.Equal(t, "a", <-probed)
+
+		l.setReachable(gone, true)
+		got = w.after(2 * pingRetryDelay)
+		assert.True(t, got.done)
+		assert.NoError(t, got.err)
+	})
+}
+
+func TestAwaitExit_FailsOnlyIfNothingIsOnItsWay(t *testing.T) {
+	t.Parallel()
+	proxyIn := func(phase v1.Phase) func(*lab) {
+		return func(l *lab) {
+			u := l.upstream("a", working)
+			u.Status = v1.ProxyStatus{Phase: phase}
+			l.setFleet(u)
+		}
+	}
+	for name, row := range map[string]struct {
+		arrange func(*lab)
+		user    string
+		want    string // empty if the wait goes on
+	}{
+		"an empty fleet":   {arrange: func(*lab) {}, want: "has no Pool, proxy or list entry"},
+		"a stalled Pool":   {arrange: func(l *lab) { l.pools.set(poolIn(v1.PoolStalled, "shop")) }, want: "shop: Stalled"},
+		"a blocked proxy":  {arrange: proxyIn(v1.PhaseBlocked), want: "no exit is ready or starting"},
+		"a starting proxy": {arrange: proxyIn(v1.PhaseProvisioning)},
+		"another's proxy":  {arrange: proxyIn(v1.PhaseProvisioning), user: "pool-news", want: "that --user and --token allow"},
+		"an unknown fleet": {arrange: func(l *lab) { l.fleet.Store(nil) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, l *lab) {
+				l.start()
+				row.arrange(l)
+				w := l.awaitExit(&runport.Port{User: row.user})
+				require.False(t, w.after(hopelessAfter-time.Second).done, "the gateway's view may lag")
+				got := w.after(time.Minute)
+				require.Equal(t, row.want != "", got.done)
+				if got.done {
+					assert.ErrorContains(t, got.err, row.want)
+				}
+			})
+		})
+	}
+}
+
+func TestAwaitExit_RefusesAWrongTokenOrUserName(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.useTokens("reader: scopes: [read]", "team: scopes: [gateway], namespaces: [team]")
+		l.start(l.upstream("a", working))
+		for want, port := range map[string]*runport.Port{
+			"--token names no token":    {Token: "secret-team"},
+			"lacks the scope gateway":   {Token: "reader"},
+			"may not use the namespace": {Token: "team", User: "namespace-default"},
+			"unknown key":               {User: "country-de"},
+		} {
+			err := l.awaitExit(port).after(0).err
+			require.ErrorContains(t, err, want)
+			assert.NotContains(t, err.Error(), "secret-")
+		}
+	})
+}
+
+func TestAwaitExit_WarnsOfASpentBudgetAndWakesNothing(t *testing.T) {
+	t.Parallel()
+	for name, spent := range map[string]budget.Budget{"token": tokenBudget("shop"), "provider": providerBudget("aws")} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, l *lab) {
+				l.useTokens("shop: scopes: [gateway]")
+				l.pools.set(awsPool(v1.PoolIdle, "shop"))
+				l.start()
+				l.spend(spent)
+				got := l.awaitExit(&runport.Port{Token: "shop"}).after(time.Second)
+				require.NoError(t, got.err)
+				assert.Contains(t, got.warning, "budget")
+				assert.Empty(t, l.pools.reports())
+			})
+		})
+	}
+}

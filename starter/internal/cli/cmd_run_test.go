@@ -1,0 +1,116 @@
+package cli
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+)
+
+func TestRun_RefusesBeforeItStartsAFleet(t *testing.T) {
+	t.Chdir(t.TempDir())
+	_, _, code := run(t.Context(), nil, "", "init", "--provider", "local")
+	require.Zero(t, code)
+	for args, want := range map[string]struct {
+		code int
+		text string
+	}{
+		"scrapy crawl shop":        {125, `put the command after "--"`},
+		"curl -s":                  {125, `its flags go after "--"`},
+		"--":                       {125, `put the command after "--"`},
+		"a b -- true":              {125, `put the command after "--"`},
+		"secrets -- true":          {125, "has no egressfleet.yaml"},
+		"--user pool_shop -- true": {125, "--user: user name: pair 1 is misspelt"},
+		"--user sentinel -- true":  {125, "--user selects nothing"},
+		"--user tls-intercept --no-intercept -- true": {125, "contradicts --no-intercept"},
+		"--token sentinel -- true":                    {125, "--token names no token"},
+		"--no-proxy * -- true":                        {125, `--no-proxy: "*" is not a host`},
+		"--no-proxy a.example:80 -- true":             {125, "without ports"},
+		"--start-timeout 0s -- true":                  {125, "--start-timeout: 0s is not positive"},
+		"--summary missing/s.json -- true":            {125, "--summary: open missing/s.json"},
+		"-- no-such-crawler":                          {127, `cannot run "no-such-crawler"`},
+		"-- ./pool.yaml":                              {126, "permission denied"},
+	} {
+		t.Run(args, func(t *testing.T) {
+			t.Chdir(".") // run enters its folder
+			out, stderr, code := run(t.Context(), nil, "", strings.Fields("run "+args)...)
+			require.Equal(t, want.code, code, stderr)
+			require.Contains(t, stderr, want.text)
+			require.NotContains(t, stderr, "sentinel")
+			require.Empty(t, out)
+		})
+	}
+	require.False(t, statedir.At(folder.StateDir).Has(statedir.LogDir))
+}
+
+func TestRun_ReplacesAnEarlierSummaryWhenItFails(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("summary.json", []byte(`{"exitCode": 0}`), 0o600))
+	run(t.Context(), nil, "", "run", "--summary", "summary.json", "--", "true")
+	text, err := os.ReadFile("summary.json")
+	require.NoError(t, err)
+	require.Regexp(t, `"exitCode": 125,\s+"commandExitCode": null,\s+"error": ".* has no egressfleet.yaml`, string(text))
+}
+
+func loadSettings(t *testing.T) config.Gateway {
+	t.Helper()
+	cfg, err := config.Sources{File: folder.SettingsFile}.Load()
+	require.NoError(t, err)
+	require.Empty(t, cfg.Warnings)
+	return cfg.Gateway
+}
+
+func TestInit_WritesPoliteRulesForAnAgent(t *testing.T) {
+	for _, provider := range folder.Types() {
+		t.Chdir(t.TempDir())
+		out, stderr, code := run(t.Context(), nil, "", "init", "--provider", provider, "--agent", "No")
+		require.Zero(t, code, stderr)
+		require.Contains(t, out, "egressfleet run --")
+		gateway := loadSettings(t)
+		require.Equal(t, "No", gateway.Identity.Agent)
+		rule := gateway.Sites.For("shop.example")
+		require.True(t, rule.ObeysRobots)
+		require.InDelta(t, 1, rule.Rate, 0)
+		require.Equal(t, []int{503}, rule.PauseStatus)
+	}
+}
+
+func TestInit_WritesNoPoolForAList(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const list = "192.0.2.1:8080:ann:sentinel\nsentinel\n"
+	require.NoError(t, os.WriteFile("proxies.txt", []byte(list), 0o600))
+	out, stderr, code := run(t.Context(), nil, "", "init", "crawl", "--list", "proxies.txt")
+	require.Zero(t, code, stderr)
+	require.Contains(t, stderr, "proxies.txt: line 2 will be skipped")
+	require.NotContains(t, out+stderr, "sentinel")
+
+	t.Chdir("crawl")
+	require.NoFileExists(t, folder.PoolFile)
+	gateway := loadSettings(t)
+	require.False(t, gateway.AllowPrivateTargets)
+	copied, err := os.ReadFile(gateway.UpstreamsFile)
+	require.NoError(t, err)
+	require.Equal(t, list, string(copied))
+}
+
+func TestInit_RefusesAWrongAgentOrList(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("empty.txt", nil, 0o600))
+	for args, want := range map[string]string{
+		"--provider local --agent ShopBot/1.0": `--agent: "ShopBot/1.0" is not a product token`,
+		"--provider local --agent=":            "--agent is empty",
+		"--provider local --list empty.txt":    "remove it or --provider",
+		"--list empty.txt":                     "--list: empty.txt: ",
+		"--list missing.txt":                   "--list: open missing.txt",
+	} {
+		_, stderr, code := run(t.Context(), nil, "", strings.Fields("init crawl "+args)...)
+		require.Equal(t, exitUsage, code, args)
+		require.Contains(t, stderr, want)
+		require.NoDirExists(t, "crawl")
+	}
+}

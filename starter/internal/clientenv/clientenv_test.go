@@ -1,0 +1,99 @@
+package clientenv
+
+import (
+	"crypto/x509"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"software.sslmate.com/src/go-pkcs12"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/ca"
+)
+
+const url = "http://127.0.0.1:4000"
+
+func newEnv(t *testing.T, o Options, environ ...string) map[string]string {
+	t.Helper()
+	o.Proxy = netip.MustParseAddrPort("127.0.0.1:4000")
+	o.Dir = filepath.Join(t.TempDir(), "my fleet")
+	require.NoError(t, os.Mkdir(o.Dir, 0o700))
+	lines, err := New(environ, o)
+	require.NoError(t, err)
+	env := map[string]string{}
+	for _, line := range lines {
+		name, value, _ := strings.Cut(line, "=")
+		env[name] = value
+	}
+	return env
+}
+
+func read(t *testing.T, path string) []byte {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	return text
+}
+
+func newCA(t *testing.T) []byte {
+	t.Helper()
+	certificate, _, err := ca.Generate(nil, time.Now())
+	require.NoError(t, err)
+	return certificate
+}
+
+func TestNew_LeavesNoSettingThatWouldBypassTheProxy(t *testing.T) {
+	t.Parallel()
+	home := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(home, ".wgetrc"), []byte("tries = 3\nuse_proxy = off"), 0o600))
+	env := newEnv(t, Options{NoProxy: "store.example,::1,192.0.2.1"},
+		"HOME="+home, "NO_PROXY=*", "no_proxy=*", "HTTPS_PROXY=http://other", "all_proxy=socks5://other", "KEPT=a=b",
+		"JAVA_TOOL_OPTIONS=-Xmx1g -Dhttp.nonProxyHosts=*", "SSL_CERT_FILE=mine.pem", "EGRESSFLEET_CA=of-an-outer-run")
+
+	for _, name := range []string{"http_proxy", "https_proxy", "all_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"} {
+		require.Equal(t, url, env[name], name)
+	}
+	require.Equal(t, "store.example,::1,192.0.2.1", env["no_proxy"])
+	require.Equal(t, env["no_proxy"], env["NO_PROXY"])
+	require.Equal(t, "-Xmx1g -Dhttp.nonProxyHosts=* -Dhttp.proxyHost=127.0.0.1 -Dhttp.proxyPort=4000 "+
+		"-Dhttps.proxyHost=127.0.0.1 -Dhttps.proxyPort=4000 "+
+		"-Dhttp.nonProxyHosts=store.example|*.store.example|[::1]|192.0.2.1", env["JAVA_TOOL_OPTIONS"])
+	require.True(t, strings.HasPrefix(string(read(t, env["WGETRC"])), "tries = 3\nuse_proxy = off\nuse_proxy = on\n"))
+	require.Equal(t, "a=b", env["KEPT"])
+	require.Equal(t, "tunnel", env["EGRESSFLEET_RUN"])
+	require.Equal(t, "mine.pem", env["SSL_CERT_FILE"], "without interception, trust stays as it was")
+	require.NotContains(t, env, "EGRESSFLEET_CA")
+}
+
+func TestNew_AddsTheCAToTheRootsThatWereTrusted(t *testing.T) {
+	t.Parallel()
+	ofRun := newCA(t)
+	ofUser := newCA(t)
+	workDir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(workDir, "mine.pem"), ofUser, 0o600))
+	env := newEnv(t, Options{CA: ofRun, WorkDir: workDir}, "REQUESTS_CA_BUNDLE=mine.pem", "CURL_CA_BUNDLE=./mine.pem")
+
+	want := append(parseCertificates(ofRun), variables{}.trustedAlready(Options{})...)
+	want = append(want, parseCertificates(ofUser)...)
+	subjects := func(certificates []*x509.Certificate) (names []string) {
+		for _, c := range certificates {
+			names = append(names, c.Subject.String())
+		}
+		return names
+	}
+	for _, name := range bundleVariables() {
+		require.Equal(t, subjects(want), subjects(parseCertificates(read(t, env[name]))), name)
+	}
+	require.Equal(t, ofRun, read(t, env["EGRESSFLEET_CA"]))
+	require.Equal(t, "intercept", env["EGRESSFLEET_RUN"])
+	require.Contains(t, string(read(t, env["WGETRC"])), "ca_certificate = "+env["SSL_CERT_FILE"])
+
+	_, quoted, _ := strings.Cut(env["JAVA_TOOL_OPTIONS"], `"-Djavax.net.ssl.trustStore=`)
+	ofJava, err := pkcs12.DecodeTrustStore(read(t, strings.TrimSuffix(quoted, `"`)), "")
+	require.NoError(t, err)
+	require.Equal(t, subjects(want), subjects(ofJava))
+}

@@ -1,0 +1,44 @@
+package runner
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+)
+
+func TestLocks_CountRunsAndLetOnePassTheDoor(t *testing.T) {
+	t.Parallel()
+	state := statedir.At(t.TempDir())
+	open := func() *locks {
+		l, err := openLocks(state)
+		require.NoError(t, err)
+		t.Cleanup(l.close)
+		return l
+	}
+	first, second, host := open(), open(), open()
+
+	require.NoError(t, first.lockDoor(t.Context(), func() {}))
+	require.False(t, host.lockIfAbandoned(), "a run is joining")
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	require.ErrorIs(t, second.lockDoor(ended, func() {}), context.Canceled)
+	isAlone, err := first.takeLease()
+	require.NoError(t, err)
+	require.True(t, isAlone)
+	first.unlockDoor()
+	require.False(t, host.lockIfAbandoned())
+
+	require.NoError(t, second.lockDoor(ended, func() {}), "the host has kept the door")
+	isAlone, err = second.takeLease()
+	require.NoError(t, err)
+	require.False(t, isAlone)
+	second.unlockDoor()
+	require.False(t, first.dropLease())
+
+	second.close() // as by a kill
+	require.True(t, host.lockIfAbandoned())
+	require.Error(t, first.lockDoor(ended, func() {}), "the host is cleaning up")
+}

@@ -1,0 +1,149 @@
+//go:build tools
+
+package run
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+)
+
+const debianPython = "/usr/bin/python3"
+
+// clients has the commands that fetch the URLs which follow them, and print the bodies.
+var clients = map[string][]string{
+	"curl":              {"curl", "--silent"},
+	"wget":              {"wget", "--quiet", "--output-document=-"},
+	"requests":          {debianPython, "clients/clients.py", "requests"},
+	"httpx":             {debianPython, "clients/clients.py", "httpx"},
+	"aiohttp":           {debianPython, "clients/clients.py", "aiohttp"},
+	"scrapy":            {debianPython, "clients/spider.py", "alone"},
+	"scrapy-middleware": {debianPython, "clients/spider.py", "middleware"},
+	"newest-scrapy":     {"conda-scrapy-python", "clients/spider.py", "middleware"},
+	"colly":             {"clients/colly/colly"},
+	"fetch":             {"conda-node", "clients/clients.js", "fetch"},
+	"crawlee":           {"conda-node", "clients/clients.js", "crawlee"},
+	"playwright":        {"conda-node", "clients/clients.js", "playwright"},
+	"java":              {"java", "clients/Crawl.java"},
+}
+
+// installClients needs the module proxy and the npm registry.
+func installClients(f *folder) {
+	require.NoError(f.T, os.CopyFS(f.Path("clients"), os.DirFS("testdata")))
+	for dir, args := range map[string][]string{
+		"clients":       {"npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"},
+		"clients/colly": {"go", "build", "."},
+	} {
+		cmd := exec.CommandContext(f.T.Context(), args[0], args[1:]...)
+		cmd.Dir = f.Path(dir)
+		out, err := cmd.CombinedOutput()
+		require.NoError(f.T, err, "%s", out)
+	}
+	f.Setenv("PYTHONPATH", fleettest.RepoPath(f.T, "api/client/scrapy"))
+	f.Setenv("PYTHONDONTWRITEBYTECODE", 1)
+	chromium, err := exec.LookPath("chromium")
+	require.NoError(f.T, err)
+	f.Setenv("CHROMIUM", chromium)
+}
+
+var pageBody = regexp.MustCompile(`page \d+`)
+
+// The clients crawl side by side, each in a run of its own and on a host of its own. This test is not parallel, because
+// Colly and httpx give up on a request after seconds.
+func TestClients_GetEveryPagePolitely(t *testing.T) {
+	var hosts []string
+	for name := range clients {
+		hosts = append(hosts, name+".invalid")
+	}
+	s := startSites(t, hosts...)
+	f := s.newFolder()
+	installClients(f)
+	f.Setenv("no_proxy", "*")
+	runs := map[string]*started{}
+	for name, command := range clients {
+		host := name + ".invalid"
+		r := f.start(slices.Concat([]string{"--"}, command, s.urls(host, pages))...)
+		r.WaitUntil(func() bool { return len(s.visits(host)) > 0 }) // so that they do not all start up at once
+		runs[name] = r
+	}
+
+	for name, r := range runs {
+		wantCode := 0
+		if name == "wget" {
+			wantCode = 8 // for the page that robots.txt disallows
+		}
+		summary := r.awaitExit(wantCode)
+		bodies := pageBody.FindAllString(r.Log.String(), -1)
+		slices.Sort(bodies)
+		assert.Len(t, slices.Compact(bodies), pages, name)
+
+		served := 0
+		for _, v := range s.visits(name + ".invalid") {
+			assert.NotEqual(t, http.StatusServiceUnavailable, v.status, "nginx has refused %s", name)
+			assert.NotContains(t, v.path, "/private/", name)
+			if v.path != "/robots.txt" {
+				served++
+			}
+		}
+		assert.Equal(t, served, summary.Total.Requests, name)
+		assert.Equal(t, map[string]int{"robots": 1}, summary.Total.Refusals, name)
+		assert.Empty(t, summary.Total.Failures, name)
+		assert.Empty(t, summary.Warnings, name)
+	}
+}
+
+func TestClients_UseTheLinesOfTheGuide(t *testing.T) {
+	t.Parallel()
+	guide := fleettest.ReadRepoFile(t, "docs/guides/run.md")
+	for name, file := range map[string]string{"aiohttp": "clients.py", "Crawlee": "clients.js", "Playwright": "clients.js"} {
+		row := regexp.MustCompile(`(?m)^\| ` + name + "[^|]*\\|[^`]*`([^`]+)`").FindStringSubmatch(guide)
+		require.NotNil(t, row, name)
+		source, err := os.ReadFile("testdata/" + file)
+		require.NoError(t, err)
+		require.Contains(t, strings.Join(strings.Fields(string(source)), " "), row[1])
+	}
+}
+
+func TestConnection_StaysOnOneExitUnlessAskedOtherwise(t *testing.T) {
+	t.Parallel()
+	s := startSites(t, "stay.invalid", "spread.invalid", "tunnel.invalid")
+	f := s.newFolder()
+	const n = 20
+	curl := func(host string, flags ...string) *started {
+		return f.start(slices.Concat(flags, []string{"--", "curl", "--silent"}, s.urls(host, n)[1:])...)
+	}
+	// connections returns the exit of each connection that has carried a page.
+	connections := func(host string) []string {
+		exits := map[string]string{}
+		for _, v := range s.visits(host) {
+			if v.path != "/robots.txt" {
+				require.Equal(t, "HTTP/2.0", v.protocol)
+				exits[v.connection] = v.exit
+			}
+		}
+		return slices.Sorted(maps.Values(exits))
+	}
+	stay := curl("stay.invalid")
+	spread := curl("spread.invalid", "--user", "tls-intercept")
+	require.Equal(t, n, stay.awaitExit(0).Total.Requests)
+	require.Equal(t, n, spread.awaitExit(0).Total.Requests)
+	require.Len(t, connections("stay.invalid"), 1)
+	require.Equal(t, []string{"127.0.0.2", "127.0.0.3", "127.0.0.4"}, connections("spread.invalid"))
+
+	// This also shows that nginx would refuse a crawl that the gateway did not pace.
+	f.Setenv("CURL_CA_BUNDLE", f.Path("site-root.pem"))
+	summary := curl("tunnel.invalid", "--no-intercept").awaitExit(0)
+	require.Contains(t, fmt.Sprint(s.visits("tunnel.invalid")), "503 /pages/")
+	require.Contains(t, summary.Warnings[0], "from the rate and the paths of robots.txt; leave out --no-intercept")
+}

@@ -1,0 +1,232 @@
+//go:build tools
+
+package run
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
+)
+
+// neverBoots keeps a run waiting for its first exit.
+var neverBoots = hcloudfake.Options{BootTime: time.Hour}
+
+// countsSignals says which signals it gets. It lingers after the first, so that a second would show.
+const countsSignals = `
+import signal, sys, time
+got = []
+for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
+    signal.signal(number, lambda number, _: got.append(signal.Signals(number).name))
+print("listening; terminal:", all(f.isatty() for f in (sys.stdin, sys.stdout, sys.stderr)), flush=True)
+while not got:
+    time.sleep(0.05)
+time.sleep(1)
+print("got", got, flush=True)
+sys.exit(7)
+`
+
+func TestEnding_OfTheCommandLeavesNoVM(t *testing.T) {
+	t.Parallel()
+	for last, wantCode := range map[string]int{"exit 0": 0, "exit 3": 3, "kill -KILL $$": 137} {
+		t.Run(last, func(t *testing.T) {
+			t.Parallel()
+			f := newCloudFolder(t, hcloudfake.Options{})
+			r := f.startShell()
+			f.requireProxied(r)
+			require.NotContains(t, r.ask("env"), strings.TrimSpace(f.Read("token")))
+			_, _ = fmt.Fprintln(r.stdin, last)
+			s := r.awaitExit(wantCode)
+			f.requireNothingLeft()
+			require.Equal(t, 1, s.Total.Requests)
+			require.Empty(t, s.Warnings)
+			require.Equal(t, f.serversCreated(), s.Cost.Instances)
+			require.Greater(t, s.Cost.Total["EUR"], 0.005*float64(s.Cost.Instances), "each server costs a whole hour")
+		})
+	}
+}
+
+func TestEnding_BySignalReachesTheCommandOnceAndLeavesNoVM(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		signal  syscall.Signal
+		toGroup bool
+	}{
+		"SIGINT": {syscall.SIGINT, true}, "SIGTERM": {syscall.SIGTERM, false}, "SIGHUP": {syscall.SIGHUP, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newCloudFolder(t, hcloudfake.Options{})
+			r := f.start("--", "python3", "-c", countsSignals)
+			r.awaitOutput("listening")
+			target := r.pid
+			if row.toGroup {
+				target = -r.pid
+			}
+			require.NoError(t, syscall.Kill(target, row.signal))
+			r.awaitOutput("got ['" + name + "']")
+			r.awaitOutput("deleting the instances")
+			_ = syscall.Kill(target, row.signal) // must not interrupt that
+			s := r.awaitExit(7)
+			f.requireNothingLeft()
+			require.Contains(t, s.Warnings[0], "probably connected directly")
+		})
+	}
+}
+
+func TestEnding_ByCtrlCOnATerminalReachesTheCommandOnce(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, hcloudfake.Options{})
+	f.Write("crawler.py", countsSignals)
+	script := f.Command("egressfleet")
+	script.Path = "/usr/bin/script"
+	script.Args = []string{"script", "--quiet", "--return", "-c", "exec bin/egressfleet run -- python3 crawler.py", "/dev/null"}
+	keyboard, err := script.StdinPipe()
+	require.NoError(t, err)
+	terminal := fleettest.Start(t, script)
+	terminal.WaitUntil(func() bool { return strings.Contains(terminal.Log.String(), "listening; terminal: True") })
+	_, err = io.WriteString(keyboard, "\x03")
+	require.NoError(t, err)
+	require.EqualError(t, terminal.Wait(), "exit status 7")
+	require.Contains(t, terminal.Log.String(), "got ['SIGINT']")
+	f.requireNothingLeft()
+}
+
+func TestEnding_BeforeAnExitIsReadyLeavesNoVM(t *testing.T) {
+	t.Parallel()
+	t.Run("SIGTERM", func(t *testing.T) {
+		t.Parallel()
+		f := newCloudFolder(t, neverBoots)
+		r := f.start("--", "touch", "ran")
+		r.awaitOutput("Progressing, 0 of 2 ready")
+		r.WaitUntil(func() bool { return f.serversCreated() > 0 })
+		require.NoError(t, syscall.Kill(r.pid, syscall.SIGTERM))
+		require.Nil(t, r.awaitExit(143).CommandExitCode)
+		f.requireNothingLeft()
+		require.False(t, f.has("ran"))
+	})
+	t.Run("timeout", func(t *testing.T) {
+		t.Parallel()
+		f := newCloudFolder(t, neverBoots)
+		s := f.start("--start-timeout", "45s", "--", "touch", "ran").awaitExit(125)
+		require.Contains(t, s.Error, "within the --start-timeout of 45s: pool default/default: Progressing")
+		require.Equal(t, 2, s.Cost.Instances)
+		f.requireNothingLeft()
+		require.False(t, f.has("ran"))
+	})
+	t.Run("a selector that matches nothing", func(t *testing.T) {
+		t.Parallel()
+		f := newCloudFolder(t, hcloudfake.Options{})
+		require.Contains(t, f.start("--user", "pool-typo", "--", "true").awaitExit(125).Error, "--user and --token allow")
+		f.requireNothingLeft()
+	})
+	t.Run("a cloud that refuses every server", func(t *testing.T) {
+		t.Parallel()
+		f := newCloudFolder(t, hcloudfake.Options{})
+		f.cloud.SetReadOnly(true)
+		require.Contains(t, f.start("--", "true").awaitExit(125).Error, "no exit is ready or starting: pool default/default")
+		require.Empty(t, f.cloud.Resources())
+		require.False(t, f.has("state/temporal.db"))
+	})
+	t.Run("Ctrl-C while Temporal starts", func(t *testing.T) {
+		t.Parallel()
+		f := newCloudFolder(t, neverBoots)
+		r := f.start("--", "true")
+		r.awaitOutput("starting Temporal")
+		require.NoError(t, syscall.Kill(-r.pid, syscall.SIGINT))
+		r.awaitExit(130)
+		require.Empty(t, f.cloud.Resources())
+		require.False(t, f.has("state/temporal.db"))
+	})
+}
+
+func TestEnding_WithVMsLeftIsAFailureThatTheNextRunRepairs(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, hcloudfake.Options{})
+	r := f.startShell()
+	restore := f.cloud.Reject(http.StatusUnauthorized, "unauthorized", "unable to authenticate")
+	s := r.end(125)
+	require.Equal(t, 0, *s.CommandExitCode)
+	require.Contains(t, r.Log.String(), "instances may still be running and billed")
+	restore()
+	require.NotEmpty(t, f.servers())
+
+	f.start("--", "true").awaitExit(0)
+	f.requireNothingLeft()
+}
+
+func TestKill_OfTheRunIsCleanedUpByItsHost(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, hcloudfake.Options{})
+	r := f.startShell()
+	proxy := strings.TrimPrefix(r.ask("echo $https_proxy"), "http://")
+	r.Kill()
+	fleettest.Eventually(t, func() bool { return !fleettest.Listening(proxy) && !f.has("state/before-run") })
+	f.requireNothingLeft()
+}
+
+// killEverything kills a run and its host, as a power cut would.
+func (f *cloudFolder) killEverything() {
+	f.T.Helper()
+	r := f.startShell()
+	require.NoError(f.T, syscall.Kill(r.pid, syscall.SIGSTOP))
+	require.NoError(f.T, syscall.Kill(f.supervisor(), syscall.SIGKILL))
+	r.Kill()
+	require.NotEmpty(f.T, f.servers())
+}
+
+func TestKill_OfEverythingIsCleanedUpByTheNextCommand(t *testing.T) {
+	t.Parallel()
+	for _, next := range []string{"run -- true", "down"} {
+		t.Run(next, func(t *testing.T) {
+			t.Parallel()
+			f := newCloudFolder(t, hcloudfake.Options{})
+			f.killEverything()
+			f.Run("egressfleet", strings.Fields(next)...)
+			f.requireNothingLeft()
+		})
+	}
+}
+
+func TestKill_OfEverythingLeavesTheFleetToUp(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, hcloudfake.Options{})
+	f.killEverything()
+	up := f.StartFleet("up")
+	require.Contains(t, up.Log.String(), "taking over the fleet")
+	up.Interrupt()
+	servers := f.servers()
+	f.start("--", "true").awaitExit(0)
+	require.Equal(t, servers, f.servers())
+}
+
+func TestKill_OfTheHostEndsTheCommandAndLeavesNoVM(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, hcloudfake.Options{})
+	r := f.start("--", "python3", "-c", countsSignals)
+	r.awaitOutput("listening")
+	require.NoError(t, syscall.Kill(f.supervisor(), syscall.SIGKILL))
+	require.Contains(t, r.awaitExit(125).Error, "the fleet has been stopped")
+	require.Contains(t, r.Log.String(), "got ['SIGTERM']")
+	f.requireNothingLeft()
+}
+
+func TestDown_DuringARunEndsIt(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, hcloudfake.Options{})
+	r := f.startShell()
+	out, err := f.TryRun("egressfleet", "up")
+	require.Error(t, err)
+	require.Contains(t, out, `"egressfleet run" has started this folder's fleet`)
+	f.Run("egressfleet", "down")
+	r.awaitExit(125)
+	f.requireNothingLeft()
+}

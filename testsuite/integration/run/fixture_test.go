@@ -1,0 +1,243 @@
+//go:build tools
+
+package run
+
+import (
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/guest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
+)
+
+// folder is a fleet folder that init wrote. Only variables change its ports.
+type folder struct {
+	*fleettest.Env
+	runs int
+}
+
+func newFolder(t *testing.T) *folder {
+	t.Helper()
+	f := &folder{Env: fleettest.New(t)}
+	f.ConfigureDev()
+	t.Cleanup(func() { // also stops a host that a failed test has left
+		down := f.Command("egressfleet", "down")
+		_ = down.Run()
+	})
+	return f
+}
+
+func (f *folder) edit(file, from, to string) {
+	f.T.Helper()
+	text := f.Read(file)
+	require.Contains(f.T, text, from)
+	f.Write(file, strings.Replace(text, from, to, 1))
+}
+
+func (f *folder) has(file string) bool {
+	_, err := os.Stat(f.Path(file))
+	return err == nil
+}
+
+// summary is the part of the file of --summary that the tests read.
+type summary struct {
+	ExitCode        int
+	CommandExitCode *int
+	Error           string
+	Total           struct {
+		Requests           int
+		Failures, Refusals map[string]int
+	}
+	Incomplete bool
+	Cost       struct {
+		Total     map[string]float64
+		Instances int
+	}
+	Warnings []string
+}
+
+// started is a run in the background, in a session of its own and without a terminal.
+type started struct {
+	*fleettest.Process
+	folder      *folder
+	pid         int
+	summaryFile string
+	stdin       io.WriteCloser
+}
+
+// start takes the arguments that follow "run".
+func (f *folder) start(args ...string) *started {
+	f.T.Helper()
+	f.runs++
+	r := &started{folder: f, summaryFile: fmt.Sprintf("summary-%d.json", f.runs)}
+	cmd := f.Command("egressfleet", append([]string{"run", "--summary", r.summaryFile}, args...)...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	var err error
+	r.stdin, err = cmd.StdinPipe()
+	require.NoError(f.T, err)
+	r.Process = fleettest.Start(f.T, cmd)
+	r.pid = cmd.Process.Pid
+	return r
+}
+
+// startShell starts a run whose command reads its commands from the test, and waits until that runs.
+func (f *folder) startShell(flags ...string) *started {
+	f.T.Helper()
+	r := f.start(slices.Concat(flags, []string{"--no-proxy", "", "--", "bash"})...)
+	r.ask("true")
+	return r
+}
+
+// ask returns the output of a command in the shell of startShell.
+func (r *started) ask(command string) string {
+	r.folder.T.Helper()
+	from := len(r.Log.String())
+	_, err := fmt.Fprintf(r.stdin, "echo '<<<'; %s; echo '>>>'\n", command)
+	require.NoError(r.folder.T, err)
+	r.WaitUntil(func() bool { return strings.Contains(r.Log.String()[from:], ">>>") })
+	_, answer, _ := strings.Cut(r.Log.String()[from:], "<<<")
+	answer, _, _ = strings.Cut(answer, ">>>")
+	return strings.TrimSpace(answer)
+}
+
+func (r *started) awaitOutput(text string) {
+	r.folder.T.Helper()
+	r.WaitUntil(func() bool { return strings.Contains(r.Log.String(), text) })
+}
+
+// end closes the command's input, and requires the run to exit with a code.
+func (r *started) end(wantCode int) summary {
+	r.folder.T.Helper()
+	_ = r.stdin.Close()
+	return r.awaitExit(wantCode)
+}
+
+func (r *started) awaitExit(wantCode int) (s summary) {
+	t := r.folder.T
+	t.Helper()
+	code := 0
+	if exit, ok := errors.AsType[*exec.ExitError](r.Wait()); ok {
+		code = exit.ExitCode()
+	}
+	require.Equal(t, wantCode, code)
+	require.NoError(t, json.Unmarshal([]byte(r.folder.Read(r.summaryFile)), &s))
+	require.Equal(t, wantCode, s.ExitCode)
+	return s
+}
+
+// supervisor returns the process of the folder's "up" or host.
+func (f *folder) supervisor() int {
+	f.T.Helper()
+	var running struct{ PID int }
+	require.NoError(f.T, json.Unmarshal([]byte(f.Read("state/running.json")), &running))
+	return running.PID
+}
+
+// cloudFolder is a folder on a fake of Hetzner, whose guests are proxies.
+type cloudFolder struct {
+	*folder
+	cloud *hcloudfake.Server
+	site  *httptest.Server // also the health target
+
+	mu      sync.Mutex
+	created int      // servers, by the cloud's own count
+	paths   []string // that the site was asked for
+}
+
+func newCloudFolder(t *testing.T, opts hcloudfake.Options) *cloudFolder {
+	t.Helper()
+	f := new(cloudFolder)
+	opts.Observe = func(e hcloudfake.Exchange) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if e.Request.Method == http.MethodPost && e.Request.URL.Path == "/v1/servers" && e.Status == http.StatusCreated {
+			f.created++
+		}
+	}
+	f.cloud = guest.Hetzner(t, opts)
+	f.site = httptest.NewTLSServer(http.HandlerFunc(f.serve))
+	t.Cleanup(f.site.Close)
+	f.folder = newFolder(t)
+	f.Setenv("EGRESSFLEET_GATEWAY_ALLOW_PRIVATE_TARGETS", true) // the site is on loopback
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: f.site.Certificate().Raw})
+	f.Setenv("SSL_CERT_FILE", f.Write("site.pem", string(certificate)))
+	f.Run("egressfleet", "init", "--provider", "hetzner", "--agent", "ShopBot",
+		"--health-target", f.site.Listener.Addr().String())
+	f.edit("providers.yaml", "credentialsFile: CHANGE-ME",
+		"endpoint: "+f.cloud.URL+"\n      credentialsFile: "+f.cloud.TokenFile)
+	return f
+}
+
+// serve answers with the client's address. To this machine's own requests it gives one that is reserved for
+// documentation, as a health target would.
+func (f *cloudFolder) serve(w http.ResponseWriter, r *http.Request) {
+	f.mu.Lock()
+	f.paths = append(f.paths, r.URL.Path)
+	f.mu.Unlock()
+	host, _, _ := net.SplitHostPort(r.RemoteAddr)
+	switch {
+	case r.URL.Path == "/robots.txt":
+		w.WriteHeader(http.StatusNotFound)
+	case r.URL.Path == "/overloaded":
+		w.Header().Set("Retry-After", "600")
+		w.WriteHeader(http.StatusTooManyRequests)
+	case r.URL.Path == "/large":
+		_, _ = w.Write(make([]byte, 1<<20))
+	case host == "127.0.0.1":
+		_, _ = io.WriteString(w, "203.0.113.7")
+	default:
+		_, _ = io.WriteString(w, host)
+	}
+}
+
+func (f *cloudFolder) wasAskedFor(path string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Contains(f.paths, path)
+}
+
+func (f *cloudFolder) serversCreated() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.created
+}
+
+func (f *cloudFolder) servers() []string {
+	names := slices.DeleteFunc(f.cloud.Resources(), func(r string) bool { return !strings.HasPrefix(r, "server ") })
+	slices.Sort(names)
+	return names
+}
+
+// requireProxied requires a request of r's command to reach the site from one of the cloud's servers.
+func (f *cloudFolder) requireProxied(r *started) {
+	f.T.Helper()
+	exit := r.ask("curl -sS " + f.site.URL + "/page")
+	require.Contains(f.T, fmt.Sprint(f.cloud.Running()), exit)
+	require.NotEmpty(f.T, exit)
+}
+
+// requireNothingLeft requires that the cloud has had servers, and has nothing now.
+func (f *cloudFolder) requireNothingLeft() {
+	f.T.Helper()
+	require.Positive(f.T, f.serversCreated())
+	require.Empty(f.T, f.cloud.Resources())
+	require.False(f.T, f.has("state/temporal.db"))
+	require.False(f.T, f.has("state/before-run"))
+	require.False(f.T, fleettest.Listening(fmt.Sprint("127.0.0.1:", f.APIPort)), "the fleet is still running")
+}

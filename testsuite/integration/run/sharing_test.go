@@ -1,0 +1,156 @@
+//go:build tools
+
+package run
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
+)
+
+func TestOverlappingRuns_ShareTheFleetUntilTheLastEnds(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, hcloudfake.Options{})
+	var runs []*started
+	for range 3 {
+		runs = append(runs, f.start("--no-proxy", "", "--", "bash"))
+	}
+	for _, r := range runs {
+		f.requireProxied(r)
+	}
+	for i, r := range runs {
+		if strings.Contains(r.Log.String(), "starting Temporal") { // the first to come goes first
+			runs[0], runs[i] = runs[i], runs[0]
+		}
+	}
+	require.Equal(t, 1, runs[0].end(0).Total.Requests)
+	f.requireProxied(runs[1])
+	_ = runs[2].stdin.Close()
+	require.Equal(t, 2, runs[1].end(0).Total.Requests)
+	require.Equal(t, 1, runs[2].awaitExit(0).Total.Requests)
+	f.requireNothingLeft()
+	require.Equal(t, 2, f.serversCreated())
+}
+
+func TestRunningFleet_IsUsedThroughRestartsAndLeftRunning(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, hcloudfake.Options{})
+	up := f.StartFleet("up")
+	servers := f.servers()
+	r := f.startShell("--token", "admin")
+	f.requireProxied(r)
+
+	status := "curl -so /dev/null -w '%{http_code}' --noproxy '*' "
+	require.Equal(t, "403", r.ask(status+"$https_proxy/v1/bans"), "the run has only the gateway of its token")
+	report := `-H 'Content-Type: application/json' -d '{"kind":"denied","domain":"127.0.0.1","proxy":"` +
+		f.cloud.Running()[0].String() + `"}' $https_proxy/v1/discovery/report`
+	require.Equal(t, "403", r.ask(status+"-H 'Origin: https://shop.invalid' "+report))
+	require.Equal(t, "200", r.ask(status+report))
+	require.Equal(t, "000", r.ask("setpriv --reuid 65534 curl -so /dev/null -w '%{http_code}' -k "+f.site.URL+"/other"))
+	require.False(t, f.wasAskedFor("/other"))
+
+	f.Run("egressfleet", "restart")
+	f.requireProxied(r)
+	up.Interrupt()
+	up = f.StartFleet("up")
+	f.requireProxied(r)
+	proxy := strings.TrimPrefix(r.ask("echo $https_proxy"), "http://")
+	ca := r.ask("echo $EGRESSFLEET_CA")
+	s := r.end(0)
+	require.Equal(t, 3, s.Total.Requests)
+	require.Equal(t, map[string]int{"denied": 1}, s.Total.Failures)
+	require.False(t, s.Incomplete)
+	require.Contains(t, s.Warnings[0], "user 65534 has connected")
+	require.False(t, fleettest.Listening(proxy))
+	require.NoFileExists(t, ca)
+	require.True(t, up.Running())
+	require.Equal(t, servers, f.servers())
+}
+
+func TestKilledWorker_IsReplacedUnderTheCommand(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, hcloudfake.Options{})
+	r := f.startShell()
+	_, after, _ := strings.Cut(f.Read("state/log/worker.log"), " pid=")
+	worker, err := strconv.Atoi(strings.Fields(after)[0])
+	require.NoError(t, err)
+	require.NoError(t, syscall.Kill(worker, syscall.SIGKILL))
+	f.requireProxied(r)
+	require.True(t, r.end(0).Incomplete)
+	f.requireNothingLeft()
+}
+
+func TestRemovedState_DoesNotStrandTheVMs(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, hcloudfake.Options{})
+	r := f.startShell()
+	require.NoError(t, os.Rename(f.Path("state"), f.Path("gone")))
+	r.WaitUntil(func() bool { return f.has("state/before-run") && f.has("state/running.json") })
+	r.end(0)
+	f.requireNothingLeft()
+}
+
+func TestStoppedFleet_KeepsItsVMs(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, hcloudfake.Options{})
+	f.StartFleet("up").Interrupt()
+	servers := f.servers()
+	require.Len(t, servers, 2)
+
+	r := f.startShell()
+	f.requireProxied(r)
+	r.end(0)
+	require.Contains(t, r.Log.String(), "These instances are still running, and billed")
+	require.Equal(t, servers, f.servers())
+	require.False(t, fleettest.Listening(fmt.Sprint("127.0.0.1:", f.APIPort)), "the fleet is still running")
+
+	f.killEverything()
+	f.start("--", "true").awaitExit(0)
+	require.Equal(t, servers, f.servers())
+
+	require.NoError(t, os.RemoveAll(f.Path("state")))
+	f.start("--", "true").awaitExit(0)
+	require.Equal(t, servers, f.servers(), "they are the stopped fleet's even without its database")
+}
+
+func TestStoppedFleetWithoutVMs_KeepsItsDatabaseAndGetsNoVM(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, hcloudfake.Options{})
+	f.edit("pool.yaml", "replicas: 2", "replicas: 0")
+	f.StartFleet("up").Interrupt()
+	f.edit("pool.yaml", "replicas: 0", "replicas: 1")
+	for range 2 { // the second finds a database whose proxies have lost their instances
+		r := f.startShell()
+		f.requireProxied(r)
+		r.end(0)
+		require.Empty(t, f.cloud.Resources())
+		require.True(t, f.has("state/temporal.db"))
+	}
+}
+
+func TestNextRun_InheritsPausesAndBudgets(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, hcloudfake.Options{})
+	f.Run("egressfleet", "token", "create", "shop", "--scope", "gateway")
+	f.edit("egressfleet.yaml", "  siteWait:", "  budgets: [{token: shop, bytes: 500kB, per: month}]\n  siteWait:")
+	curl := func(flags, path string) summary {
+		args := append(strings.Fields(flags), "--no-proxy", "", "--", "sh", "-c", "curl -so /dev/null $0; true", f.site.URL+path)
+		return f.start(args...).awaitExit(0)
+	}
+	curl("--token shop", "/large")
+	require.Equal(t, map[string]int{"budget": 1}, curl("--token shop", "/after-budget").Total.Refusals)
+	require.False(t, f.wasAskedFor("/after-budget"))
+
+	require.Equal(t, map[string]int{"rateLimited": 1}, curl("", "/overloaded").Total.Failures)
+	require.Equal(t, map[string]int{"notSent": 1}, curl("", "/after-pause").Total.Failures)
+	require.False(t, f.wasAskedFor("/after-pause"))
+	f.requireNothingLeft()
+}

@@ -1,0 +1,34 @@
+// Fetches URLs with one client, and prints the bodies. Usage: clients.js CLIENT URL...
+const [client, ...urls] = process.argv.slice(2)
+
+const clients = {
+  async fetch() {
+    await Promise.all(urls.map(async (url) => console.log(await (await fetch(url)).text())))
+  },
+
+  async crawlee() {
+    const { HttpCrawler, ProxyConfiguration } = await import('@crawlee/http')
+    const crawler = new HttpCrawler({
+      proxyConfiguration: new ProxyConfiguration({ proxyUrls: [process.env.https_proxy] }),
+      requestHandler: ({ body }) => console.log(body.toString()),
+    })
+    await crawler.run(urls)
+  },
+
+  async playwright() {
+    const { chromium } = await import('playwright-core')
+    const browser = await chromium.launch({
+      executablePath: process.env.CHROMIUM,
+      proxy: { server: process.env.https_proxy },
+      args: ['--ignore-certificate-errors-spki-list=' + process.env.EGRESSFLEET_CA_SPKI],
+    })
+    const page = await browser.newPage()
+    for (const url of urls) {
+      await page.goto(url)
+      console.log(await page.content())
+    }
+    await browser.close()
+  },
+}
+
+await clients[client]()
