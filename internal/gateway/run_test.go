@@ -220,6 +220,24 @@ func TestRun_TellsAClientThatDistrustsItsCAAboutTheRun(t *testing.T) {
 	})
 }
 
+func TestRun_DoesNotRejectAClientThatOnlyProbes(t *testing.T) {
+	t.Parallel()
+	simulateTLS(t, func(t *testing.T, l *tlsLab) {
+		l.start(l.exits("a")...)
+		end := l.attachIntercepting(new(runport.Port))
+		_ = l.rawTLS(site+":443", site, "http/1.1").Close()
+		midHandshake := l.rawTunnel(site + ":443")
+		_, err := midHandshake.Write([]byte("\x16\x03\x01\x00\x05"))
+		require.NoError(t, err)
+		_ = midHandshake.Close()
+		advance(time.Minute)
+		traffic := end()
+		assert.Empty(t, traffic.Rejections)
+		assert.EqualValues(t, 2, traffic.Sites[site].AbandonedTunnels)
+		assert.Zero(t, traffic.Sites[site].Requests)
+	})
+}
+
 func TestRun_FollowsItsToken(t *testing.T) {
 	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {

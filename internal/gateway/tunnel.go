@@ -94,6 +94,9 @@ func (h *tunnelHandler) openIntercepted(ctx context.Context, r *request, hostpor
 	tunnel := &intercept.Tunnel{Client: r.client, Login: l, Target: r.destination.Target, FailOnPause: r.failOnPause}
 	accept := func() error { return r.reply(r.client, nil, nil) }
 	h.interceptor.Open(ctx, tunnel, accept, func(failure *proxyerr.Error) {
+		if failure == intercept.ErrAbandoned {
+			r.client.Run.CountAbandoned(r.site.Current().Name)
+		}
 		if failure != nil {
 			failure = r.explain(failure)
 		}

@@ -37,6 +37,8 @@ type Site struct {
 	SentBytes     int64             `json:"sentBytes"`
 	ReceivedBytes int64             `json:"receivedBytes"`
 
+	// AbandonedTunnels counts the intercepted tunnels that their client has closed without a request.
+	AbandonedTunnels int64 `json:"abandonedTunnels,omitempty"`
 	// Hidden is set if some of the traffic was in tunnels, where it may have failed unseen.
 	Hidden bool `json:"hidden,omitempty"`
 	// Uncounted is set if a tunnel may have carried HTTP/2, and so more than Requests.
@@ -110,6 +112,7 @@ func (s *Site) Add(more *Site) {
 	addCounts(s.Refusals, more.Refusals)
 	s.SentBytes += more.SentBytes
 	s.ReceivedBytes += more.ReceivedBytes
+	s.AbandonedTunnels += more.AbandonedTunnels
 	s.Hidden = s.Hidden || more.Hidden
 	s.Uncounted = s.Uncounted || more.Uncounted
 	s.Unenforced = union(s.Unenforced, more.Unenforced)

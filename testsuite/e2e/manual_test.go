@@ -76,9 +76,9 @@ func (r *reader) leaveRunning(substr, dir, ready string) *fleettest.Process {
 	return process
 }
 
-var exitAddress = regexp.MustCompile(`(?:exit-ip=|"exit": )"([\d.]+)"`)
+var exitAddress = regexp.MustCompile(`exit-ip="([\d.]+)"`)
 
-// countExits returns the number of different exits that Proxy-Status headers or scraped items name.
+// countExits returns the number of different exits that Proxy-Status headers name.
 func countExits(text string) int {
 	exits := map[string]bool{}
 	for _, match := range exitAddress.FindAllStringSubmatch(text, -1) {
@@ -88,7 +88,7 @@ func countExits(text string) int {
 }
 
 // installForTutorial stands in for the tutorial's first step, which needs a package index. The suite
-// `install` tests `make install`, and TestSites_MiddlewareInstallsWithPip tests pip.
+// `install` tests `make install`.
 func (r *reader) installForTutorial(python string) {
 	r.T.Helper()
 	r.next("make install")
@@ -96,7 +96,6 @@ func (r *reader) installForTutorial(python string) {
 	require.NoError(r.T, os.Symlink(r.Bin, r.Path(".local/bin")))
 	scrapy := r.Write("tutorial/venv/bin/scrapy", fmt.Sprintf("#!/bin/sh\nexec %s -B -m scrapy \"$@\"\n", python))
 	require.NoError(r.T, os.Chmod(scrapy, 0o700))
-	r.Setenv("PYTHONPATH", fleettest.RepoPath(r.T, middlewareDir))
 }
 
 func TestManual_TutorialCrawlsPolitely(t *testing.T) {
@@ -124,29 +123,34 @@ func followTutorial(t *testing.T, python string) {
 
 	r.run("egressfleet init")
 	r.Write(pool, r.ports.Replace(r.Read(pool)))
-	up := r.leaveRunning("egressfleet up", ".", "egressfleet is ready")
-	r.run("--scope gateway")
-	require.Contains(t, r.run("/products/1"), "Product 1")
-
-	gatewaySection := regexp.MustCompile(`(?ms)^gateway:.*^api:`)
-	r.Write(settings, gatewaySection.ReplaceAllLiteralString(r.Read(settings), r.next("gateway:").Code+"api:"))
-	up.WaitUntil(func() bool { return strings.Contains(up.Log.String(), "applied the edited settings") })
-	require.Contains(t, r.run("/private/orders"), "disallows this URL for ShopBot")
+	out := r.run("/products/1")
+	require.Contains(t, out, "Product 1")
+	require.Contains(t, out, "disallows this URL for ShopBot")
+	require.Empty(t, r.Instances())
 
 	r.run("scrapy startproject")
-	for _, substr := range []string{middlewareName, "scrapy.Spider"} {
+	for _, substr := range []string{"USER_AGENT", "scrapy.Spider"} {
 		file := r.next(substr)
 		r.Write(project+file.File, file.Code)
 	}
-	r.run("scrapy crawl")
-	items := r.Read(project + "products.jsonl")
-	require.Equal(t, products, strings.Count(items, `"name": "Product `))
-	require.Equal(t, 2, countExits(items))
-	require.Regexp(t, `/products/30 +ShopBot/`, site.Log.String())
-	require.NotContains(t, site.Log.String(), "/private/")
+	crawl := func() {
+		require.Regexp(t, `127\.0\.0\.1 +31 +0 +robots×1`, r.run("scrapy crawl"))
+		require.Equal(t, products, strings.Count(r.Read(project+"products.jsonl"), `"name": "Product `))
+	}
+	crawl()
+	require.Empty(t, r.Instances())
 
-	require.Contains(t, r.run("egressfleet top"), "of 2/s")
-	require.Contains(t, r.run("egressfleet status"), "All is well")
+	up := r.leaveRunning("egressfleet up", ".", "egressfleet is ready")
+	const lastOfFirstRule = "banStatus: [403]}\n"
+	r.Write(settings, strings.Replace(r.Read(settings), lastOfFirstRule, lastOfFirstRule+r.next("match:").Code, 1))
+	up.WaitUntil(func() bool { return strings.Contains(up.Log.String(), "applied the edited settings") })
+	crawl()
+	require.Regexp(t, `/products/30 +ShopBot/`, site.Log.String())
+	require.NotRegexp(t, `/private/| 429 |\d 127\.0\.0\.1 `, site.Log.String())
+
+	out = r.run("egressfleet top")
+	require.Contains(t, out, "of 3/s")
+	require.Contains(t, out, "All is well")
 	r.run("egressfleet down")
 	require.NoError(t, up.Wait())
 	require.Empty(t, r.Instances())

@@ -41,6 +41,8 @@ func TestFleet_CarriesRequestsFromInitToDown(t *testing.T) {
 	exit := fleettest.Fetch(t, gateway, site.URL, nil)
 	require.Contains(t, env.Run("egressfleet", "get", "-o", "json"), `"`+exit+`"`, "the site sees a proxy's address")
 
+	require.Contains(t, env.Run("egressfleet", "run", "--", "sh", "-c", "echo $https_proxy"), "http://127.0.0.1:")
+
 	env.Run("egressfleet", "down")
 	require.NoError(t, up.Wait())
 	require.Empty(t, env.Instances())

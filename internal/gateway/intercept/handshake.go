@@ -4,7 +4,9 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
+	"syscall"
 
 	"golang.org/x/net/http2"
 
@@ -26,6 +28,17 @@ var (
 	}
 )
 
+// ErrAbandoned means that the client of a run has closed a tunnel during or after the handshake, without a request and
+// without a TLS alert.
+//
+// Node and wget do that if they distrust the CA. But Crawlee does it before each request, to learn the version of HTTP,
+// and a run has told its clients to trust the CA. So it is no rejection, and the run's summary mentions it only for a
+// site that has got no request at all.
+var ErrAbandoned = &proxyerr.Error{
+	Result: proxyerr.ResultCanceled, Kind: "connection_terminated",
+	Details: "the client closed an intercepted tunnel without a request",
+}
+
 // negotiate completes the client's TLS handshake, if it starts one, and waits for its first request. With
 // a failure it returns the connection on which to explain it, or nil if there is none.
 func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.Error) {
@@ -41,6 +54,9 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 		if refusal, ok := errors.AsType[*proxyerr.Error](err); ok {
 			return nil, refusal
 		}
+		if hasHungUp(err) {
+			return nil, t.afterHangUp(errClientHandshake)
+		}
 		return nil, errClientHandshake.WithHint(t.trustAdvice())
 	}
 	state := secure.ConnectionState()
@@ -51,9 +67,21 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 	inner := &tunnelConn{PrefixedConn: relay.PrefixedConn{Conn: secure}, tunnel: t}
 	failure := inner.expectRequest(s.limits.Load().MaxHeaderBytes)
 	if failure != nil && errors.Is(failure, proxyerr.ErrCanceled) && ctx.Err() == nil {
-		return nil, errLeftAfterHandshake.WithHint(t.trustAdvice())
+		return nil, t.afterHangUp(errLeftAfterHandshake)
 	}
 	return inner, failure
+}
+
+func hasHungUp(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+// afterHangUp returns the failure of a tunnel whose client has left without saying why.
+func (t *Tunnel) afterHangUp(failure *proxyerr.Error) *proxyerr.Error {
+	if t.Client.Run != nil {
+		return ErrAbandoned
+	}
+	return failure.WithHint(t.trustAdvice())
 }
 
 func (s *Server) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {

@@ -64,6 +64,11 @@ func (p *Port) CountRefusal(site string, rule v1.Rule) {
 	p.update(site, func(s *runlink.Site) { s.Refusals[rule]++ })
 }
 
+// CountAbandoned counts an intercepted tunnel that its client has closed without a request.
+func (p *Port) CountAbandoned(site string) {
+	p.update(site, func(s *runlink.Site) { s.AbandonedTunnels++ })
+}
+
 // NoteUnenforced records that a site's traffic has passed a limit unchecked.
 func (p *Port) NoteUnenforced(site string, limit v1.Limit) {
 	p.update(site, func(s *runlink.Site) { s.NoteUnenforced(limit) })

@@ -93,6 +93,16 @@ func TestWarnings_SuspectADirectCrawlOnlyIfNothingHasArrived(t *testing.T) {
 	require.Contains(t, crashed.Warnings[0], "may lack")
 }
 
+func TestWarnings_SuspectDistrustOnlyIfEveryTunnelWasAbandoned(t *testing.T) {
+	t.Parallel()
+	var traffic runlink.Traffic
+	traffic.Site("probed.example").Add(&runlink.Site{Requests: 1, AbandonedTunnels: 1})
+	traffic.Site("denied.example").Add(&runlink.Site{Refusals: map[v1.Rule]int64{v1.RuleDeny: 1}, AbandonedTunnels: 1})
+	require.Empty(t, summaryOf(traffic).Warnings)
+	traffic.Site("shop.example").Add(&runlink.Site{AbandonedTunnels: 1})
+	require.Contains(t, summaryOf(traffic).Text(), "closed every tunnel to shop.example without a request")
+}
+
 func TestMeter_ChargesAsTheCloudDoes(t *testing.T) {
 	t.Parallel()
 	// An hour costs 1 EUR, or 2 on the fallback type.
@@ -149,9 +159,12 @@ func TestMeter_ChargesAsTheCloudDoes(t *testing.T) {
 			bytes:    map[string]int64{"cloud": 1e9, "": 2000},
 			want:     "1.50 to 2.50 EUR, estimated for 1 instance and the traffic; unknown for 2 kB of traffic",
 		},
-		"no price":  {listings: []inventory.Listing{listing(nil, unpriced)}, want: "unknown for 1 instance"},
-		"no answer": {listings: []inventory.Listing{listing(down)}, want: "unknown for the instances of a provider that did not answer"},
-		"free":      {listings: []inventory.Listing{listing(nil, free)}, bytes: map[string]int64{"cloud": 5}, want: "not billed"},
+		"no price": {listings: []inventory.Listing{listing(nil, unpriced)}, want: "unknown for 1 instance"},
+		"no answer": {
+			listings: []inventory.Listing{listing(down)},
+			want:     "unknown for the instances of a provider that did not answer",
+		},
+		"free": {listings: []inventory.Listing{listing(nil, free)}, bytes: map[string]int64{"cloud": 5}, want: "not billed"},
 	} {
 		m := NewMeter(types, start)
 		now := start

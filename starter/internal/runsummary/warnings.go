@@ -32,6 +32,10 @@ func (s *Summary) warnings() []string {
 	for _, r := range s.Rejections[:min(len(s.Rejections), maxWarnedReasons)] {
 		warnings = append(warnings, fmt.Sprintf("turned away %s: %s", explain.Plural(int(r.Count), "request"), r.Reason))
 	}
+	if sites := s.sitesWhere(isDistrusted); sites != "" {
+		warnings = append(warnings, "the command has closed every tunnel to "+sites+" without a request; "+
+			"if it does not trust the run's CA, point it at $EGRESSFLEET_CA, or use --no-intercept")
+	}
 	if limits := s.Total.Unenforced; len(limits) > 0 {
 		sites := s.sitesWhere(func(site runlink.Site) bool { return len(site.Unenforced) > 0 })
 		warnings = append(warnings, fmt.Sprintf("tunnels have hidden requests to %s from %s; leave out --no-intercept",
@@ -42,6 +46,10 @@ func (s *Summary) warnings() []string {
 		warnings = append(warnings, "requests to "+sites+" have gone unsigned"+unsignedAdvice(reason))
 	}
 	return warnings
+}
+
+func isDistrusted(site runlink.Site) bool {
+	return site.AbandonedTunnels > 0 && site.Requests == 0 && len(site.Refusals) == 0
 }
 
 func unsignedAdvice(reason v1.UnsignedReason) string {

@@ -21,7 +21,8 @@ const (
 	HadInstances BeforeRun = "instances" // or a backend did not answer, and may have had some
 )
 
-// BeforeRun returns false unless runs have started the fleet. It never guesses that instances may be deleted.
+// BeforeRun returns HadInstances unless the record clearly says otherwise, so it never guesses that instances may be
+// deleted.
 func (d *Dir) BeforeRun() (_ BeforeRun, startedByRun bool) {
 	text, _ := limitfile.Read(d.Path(BeforeRunFile), MaxFileBytes)
 	if before := BeforeRun(text); before == HadNothing || before == HadDatabase {

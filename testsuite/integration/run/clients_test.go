@@ -96,9 +96,12 @@ func TestClients_GetEveryPagePolitely(t *testing.T) {
 				served++
 			}
 		}
-		assert.Equal(t, served, summary.Total.Requests, name)
-		assert.Equal(t, map[string]int{"robots": 1}, summary.Total.Refusals, name)
-		assert.Empty(t, summary.Total.Failures, name)
+		// A browser also calls its maker, which the exits refuse.
+		i := slices.IndexFunc(summary.Sites, func(site traffic) bool { return site.Name == name+".invalid" })
+		require.GreaterOrEqual(t, i, 0, name)
+		assert.Equal(t, served, summary.Sites[i].Requests, name)
+		assert.Positive(t, summary.Sites[i].Refusals["robots"], name)
+		assert.Empty(t, summary.Sites[i].Failures, name)
 		assert.Empty(t, summary.Warnings, name)
 	}
 }

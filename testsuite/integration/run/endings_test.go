@@ -118,7 +118,7 @@ func TestEnding_BeforeAnExitIsReadyLeavesNoVM(t *testing.T) {
 		f := newCloudFolder(t, neverBoots)
 		s := f.start("--start-timeout", "45s", "--", "touch", "ran").awaitExit(125)
 		require.Contains(t, s.Error, "within the --start-timeout of 45s: pool default/default: Progressing")
-		require.Equal(t, 2, s.Cost.Instances)
+		require.Equal(t, f.serversCreated(), s.Cost.Instances)
 		f.requireNothingLeft()
 		require.False(t, f.has("ran"))
 	})

@@ -13,6 +13,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -60,16 +61,20 @@ type summary struct {
 	ExitCode        int
 	CommandExitCode *int
 	Error           string
-	Total           struct {
-		Requests           int
-		Failures, Refusals map[string]int
-	}
-	Incomplete bool
-	Cost       struct {
+	Total           traffic
+	Sites           []traffic
+	Incomplete      bool
+	Cost            struct {
 		Total     map[string]float64
 		Instances int
 	}
 	Warnings []string
+}
+
+type traffic struct {
+	Name               string
+	Requests           int
+	Failures, Refusals map[string]int
 }
 
 // started is a run in the background, in a session of its own and without a terminal.
@@ -113,8 +118,10 @@ func (r *started) ask(command string) string {
 	r.WaitUntil(func() bool { return strings.Contains(r.Log.String()[from:], ">>>") })
 	_, answer, _ := strings.Cut(r.Log.String()[from:], "<<<")
 	answer, _, _ = strings.Cut(answer, ">>>")
-	return strings.TrimSpace(answer)
+	return strings.TrimSpace(ownLine.ReplaceAllString(answer, ""))
 }
+
+var ownLine = regexp.MustCompile(`egressfleet: .*\n`)
 
 func (r *started) awaitOutput(text string) {
 	r.folder.T.Helper()

@@ -117,7 +117,9 @@ func TestStoppedFleet_KeepsItsVMs(t *testing.T) {
 	require.Equal(t, servers, f.servers())
 
 	require.NoError(t, os.RemoveAll(f.Path("state")))
-	f.start("--", "true").awaitExit(0)
+	lost := f.start("--", "true")
+	lost.awaitExit(125)
+	require.Contains(t, lost.Log.String(), "adopt --yes")
 	require.Equal(t, servers, f.servers(), "they are the stopped fleet's even without its database")
 }
 

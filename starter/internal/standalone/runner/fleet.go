@@ -46,7 +46,8 @@ func (m *membership) join(ctx context.Context) error {
 		return err
 	}
 	_, running := isRunning()
-	if _, startedByRun := m.state.BeforeRun(); startedByRun && isAlone && !running {
+	before, _ := m.state.BeforeRun()
+	if before != statedir.HadInstances && isAlone && !running {
 		// What is left may be half deleted, and would take longer to repair than to replace.
 		_, _ = fmt.Fprintln(m.out, "cleaning up after an earlier run …")
 		if err := cleanup.AfterRuns(context.WithoutCancel(ctx), m.cleanup, m.out); err != nil {

@@ -1,0 +1,47 @@
+package e2e
+
+import (
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+)
+
+// The suite "run" has every client and every ending.
+func TestRun_SharesTheFleetAndDeletesItAfterTheLastCommand(t *testing.T) {
+	t.Parallel()
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		exit, _, _ := net.SplitHostPort(r.RemoteAddr)
+		_, _ = io.WriteString(w, exit)
+	}))
+	defer site.Close()
+	f := newFolderFixture(t, "--provider", "local")
+	proxyURL := regexp.MustCompile(`proxy (http://\S+)\n`)
+	start := func() (_ *fleettest.Process, proxy string, stdin io.Closer) {
+		cmd := f.Command("starter", "run", "--", "sh", "-c", "echo proxy $http_proxy; cat; exit 3")
+		stdin, err := cmd.StdinPipe()
+		require.NoError(t, err)
+		run := fleettest.Start(t, cmd)
+		run.WaitUntil(func() bool { return proxyURL.MatchString(run.Log.String()) })
+		return run, proxyURL.FindStringSubmatch(run.Log.String())[1], stdin
+	}
+	first, _, firstInput := start()
+	second, proxy, secondInput := start()
+
+	require.NoError(t, firstInput.Close())
+	require.EqualError(t, first.Wait(), "exit status 3")
+	require.Contains(t, first.Log.String(), "no request has arrived")
+	require.NotEqual(t, "127.0.0.1", fleettest.Fetch(t, proxy, site.URL, nil), "the site sees a proxy's address")
+
+	require.NoError(t, secondInput.Close())
+	require.EqualError(t, second.Wait(), "exit status 3")
+	require.Regexp(t, `127\.0\.0\.1 +1 +0 `, second.Log.String())
+	require.Empty(t, f.Instances())
+	require.NoFileExists(t, f.Path("state/temporal.db"))
+}
