@@ -111,7 +111,7 @@ func TestAwaitExit_FailsOnlyIfNothingIsOnItsWay(t *testing.T) {
 		"a stalled Pool":   {arrange: func(l *lab) { l.pools.set(poolIn(v1.PoolStalled, "shop")) }, want: "shop: Stalled"},
 		"a blocked proxy":  {arrange: proxyIn(v1.PhaseBlocked), want: "no exit is ready or starting"},
 		"a starting proxy": {arrange: proxyIn(v1.PhaseProvisioning)},
-		"another's proxy":  {arrange: proxyIn(v1.PhaseProvisioning), user: "pool-news", want: "that --user and --token allow"},
+		"another's proxy":  {arrange: proxyIn(v1.PhaseProvisioning), user: "pool-news", want: "--user and --token allow"},
 		"an unknown fleet": {arrange: func(l *lab) { l.fleet.Store(nil) }},
 	} {
 		t.Run(name, func(t *testing.T) {

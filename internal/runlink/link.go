@@ -59,7 +59,7 @@ func Dial(ctx context.Context, path string, hello Hello, port *net.TCPListener) 
 	unixConn, _ := conn.(*net.UnixConn)
 	err = sendListener(unixConn, port)
 	if err == nil {
-		err = json.NewEncoder(conn).Encode(hello) //nolint:gosec // the key is for the worker
+		err = json.NewEncoder(conn).Encode(hello)
 	}
 	if err != nil {
 		_ = conn.Close()

@@ -44,6 +44,9 @@ func (a *app) runCommand() *cobra.Command {
 			if dash < 0 || dash > 1 || dash == len(args) {
 				return asOwnFailure(usagef(`%s: put the command after "--", as in: %[1]s -- scrapy crawl shop`, cmd.CommandPath()))
 			}
+			if cmd.Flags().Changed("namespace") {
+				return asOwnFailure(usagef("%s: --namespace selects no exits; use --user namespace-NAME", cmd.CommandPath()))
+			}
 			if dash == 1 {
 				opts.Dir = args[0]
 			}

@@ -28,6 +28,7 @@ func TestRun_RefusesBeforeItStartsAFleet(t *testing.T) {
 		"--user pool_shop -- true": {125, "--user: user name: pair 1 is misspelt"},
 		"--user sentinel -- true":  {125, "--user selects nothing"},
 		"--user tls-intercept --no-intercept -- true": {125, "contradicts --no-intercept"},
+		"-n team -- true":                             {125, "use --user namespace-NAME"},
 		"--token sentinel -- true":                    {125, "--token names no token"},
 		"--no-proxy * -- true":                        {125, `--no-proxy: "*" is not a host`},
 		"--no-proxy a.example:80 -- true":             {125, "without ports"},

@@ -43,7 +43,7 @@ func New(environ []string, o Options) ([]string, error) {
 		env[name] = value
 	}
 	url := "http://" + o.Proxy.String()
-	// curl ignores HTTP_PROXY, and wget every name in upper case. Other clients prefer those, so none may be left as it was.
+	// curl ignores HTTP_PROXY, and wget every name in upper case. Other clients prefer those, so both cases are set.
 	for _, name := range []string{"http_proxy", "https_proxy", "all_proxy"} {
 		env.setInBothCases(name, url)
 	}

@@ -23,7 +23,7 @@ func bundleVariables() []string {
 	return []string{"SSL_CERT_FILE", "CURL_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "GIT_SSL_CAINFO", "NODE_EXTRA_CA_CERTS"}
 }
 
-// systemBundles are where systems keep their roots. Package x509 knows them too, but does not give the certificates out.
+// systemBundles are where systems keep their roots. Package x509 knows them too, but does not list its certificates.
 func systemBundles() []string {
 	return []string{
 		"/etc/ssl/certs/ca-certificates.crt",                // Debian, Ubuntu, Arch, Gentoo

@@ -215,8 +215,8 @@ func (d *Dir) Remove() (left bool, _ error) {
 // RemoveDatabase deletes Temporal's database and the files that describe it, including the gateway's copy
 // of the fleet. The server must be stopped.
 //
-// It keeps the usage of budgets, and the pauses and bans of sites. A fleet that goes up and down each day still gets one
-// bill for the month, and is still the same crawler to a site.
+// It keeps the usage of budgets, and the pauses and bans of sites. A fleet that goes up and down each day still gets
+// one bill for the month, and is still the same crawler to a site.
 func (d *Dir) RemoveDatabase() error {
 	entries, err := os.ReadDir(d.Path(GatewayDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

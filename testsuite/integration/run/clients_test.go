@@ -25,12 +25,12 @@ const debianPython = "/usr/bin/python3"
 var clients = map[string][]string{
 	"curl":              {"curl", "--silent"},
 	"wget":              {"wget", "--quiet", "--output-document=-"},
-	"requests":          {debianPython, "clients/clients.py", "requests"},
-	"httpx":             {debianPython, "clients/clients.py", "httpx"},
-	"aiohttp":           {debianPython, "clients/clients.py", "aiohttp"},
-	"scrapy":            {debianPython, "clients/spider.py", "alone"},
-	"scrapy-middleware": {debianPython, "clients/spider.py", "middleware"},
-	"newest-scrapy":     {"conda-scrapy-python", "clients/spider.py", "middleware"},
+	"requests":          {debianPython, "clients/fetch.py", "requests"},
+	"httpx":             {debianPython, "clients/fetch.py", "httpx"},
+	"aiohttp":           {debianPython, "clients/fetch.py", "aiohttp"},
+	"scrapy":            {debianPython, "clients/pages_spider.py", "alone"},
+	"scrapy-middleware": {debianPython, "clients/pages_spider.py", "middleware"},
+	"newest-scrapy":     {"conda-scrapy-python", "clients/pages_spider.py", "middleware"},
 	"colly":             {"clients/colly/colly"},
 	"fetch":             {"conda-node", "clients/clients.js", "fetch"},
 	"crawlee":           {"conda-node", "clients/clients.js", "crawlee"},
@@ -109,7 +109,8 @@ func TestClients_GetEveryPagePolitely(t *testing.T) {
 func TestClients_UseTheLinesOfTheGuide(t *testing.T) {
 	t.Parallel()
 	guide := fleettest.ReadRepoFile(t, "docs/guides/run.md")
-	for name, file := range map[string]string{"aiohttp": "clients.py", "Crawlee": "clients.js", "Playwright": "clients.js"} {
+	files := map[string]string{"aiohttp": "fetch.py", "Crawlee": "clients.js", "Playwright": "clients.js"}
+	for name, file := range files {
 		row := regexp.MustCompile(`(?m)^\| ` + name + "[^|]*\\|[^`]*`([^`]+)`").FindStringSubmatch(guide)
 		require.NotNil(t, row, name)
 		source, err := os.ReadFile("testdata/" + file)

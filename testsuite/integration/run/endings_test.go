@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -86,9 +88,9 @@ func TestEnding_ByCtrlCOnATerminalReachesTheCommandOnce(t *testing.T) {
 	t.Parallel()
 	f := newCloudFolder(t, hcloudfake.Options{})
 	f.Write("crawler.py", countsSignals)
-	script := f.Command("egressfleet")
-	script.Path = "/usr/bin/script"
-	script.Args = []string{"script", "--quiet", "--return", "-c", "exec bin/egressfleet run -- python3 crawler.py", "/dev/null"}
+	script := exec.Command("script", "-qec", "exec bin/egressfleet run -- python3 crawler.py", "/dev/null")
+	script.Dir = f.Dir
+	script.Env = append(os.Environ(), f.Vars...)
 	keyboard, err := script.StdinPipe()
 	require.NoError(t, err)
 	terminal := fleettest.Start(t, script)

@@ -144,7 +144,8 @@ func TestNextRun_InheritsPausesAndBudgets(t *testing.T) {
 	f.Run("egressfleet", "token", "create", "shop", "--scope", "gateway")
 	f.edit("egressfleet.yaml", "  siteWait:", "  budgets: [{token: shop, bytes: 500kB, per: month}]\n  siteWait:")
 	curl := func(flags, path string) summary {
-		args := append(strings.Fields(flags), "--no-proxy", "", "--", "sh", "-c", "curl -so /dev/null $0; true", f.site.URL+path)
+		command := "curl -so /dev/null " + f.site.URL + path + " || true"
+		args := append(strings.Fields(flags), "--no-proxy", "", "--", "sh", "-c", command)
 		return f.start(args...).awaitExit(0)
 	}
 	curl("--token shop", "/large")

@@ -99,7 +99,8 @@ func startSites(t *testing.T, hosts ...string) *sites {
 		leaf := root.Sign(t, certificates.Request{Name: host})
 		key, err := x509.MarshalPKCS8PrivateKey(leaf.Key)
 		require.NoError(t, err)
-		s.write(host+".pem", string(certificatePEM(leaf))+string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
+		keyPEM := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})
+		s.write(host+".pem", string(certificatePEM(leaf))+string(keyPEM))
 		servers += fmt.Sprintf(nginxServer, dir, address, host)
 	}
 	config := s.write("nginx.conf", fmt.Sprintf(nginxConfig, dir, servers))

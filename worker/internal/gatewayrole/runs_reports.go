@@ -26,7 +26,7 @@ func (r *Role) reportsOfRun(port *runport.Port) http.Handler {
 		// The port has no login, and the command may be a browser, in which any site can send a request here.
 		isFromPage := req.Header.Get("Origin") != ""
 		if req.URL.Path != reportPath || isFromPage {
-			http.Error(w, "the port of a run is only a proxy, and takes a crawler's reports at "+reportPath, http.StatusForbidden)
+			http.Error(w, "the port of a run is only a proxy, and takes reports at "+reportPath, http.StatusForbidden)
 			return
 		}
 		req.Header.Set("Authorization", "Bearer run")

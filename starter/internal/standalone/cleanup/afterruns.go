@@ -19,8 +19,8 @@ const listTimeout = 30 * time.Second
 
 var errTakenOver = errors.New(`"egressfleet up" has taken the fleet over`)
 
-// AfterRuns stops the fleet that "egressfleet run" has started in the working directory, and leaves the folder with what
-// it had before. It does nothing to any other fleet. After an error it can be repeated, and so can Down.
+// AfterRuns stops the fleet that "egressfleet run" has started in the working directory, and leaves the folder with
+// what it had before. It does nothing to any other fleet. After an error it can be repeated, and so can Down.
 func AfterRuns(ctx context.Context, opts DownOptions, out io.Writer) (err error) {
 	defer func() { err = disk.Explain(folder.StateDir, err) }()
 	// "up" removes the mark before it can be found running, and "down" before it unlocks the folder. So the mark is read
@@ -80,5 +80,6 @@ func reportInstances(ctx context.Context, state *statedir.Dir, opts DownOptions,
 		_, _ = fmt.Fprintf(out, "stopped; its instances may still be running and billed: %v\n", err)
 		return
 	}
-	_, _ = io.WriteString(out, "this fleet was there before the run, so it keeps its instances\n"+listing.AfterStop(os.Args[0]))
+	_, _ = fmt.Fprintln(out, "this fleet was there before the run, so it keeps its instances")
+	_, _ = io.WriteString(out, listing.AfterStop(os.Args[0]))
 }

@@ -13,8 +13,8 @@
 //
 // # Invariants
 //
-//   - Only a fleet with a statedir.BeforeRun is stopped, and only instances that it did not have before are deleted. The
-//     host writes that record before its worker starts, so it outlasts any kill that leaves an instance.
+//   - Only a fleet with a statedir.BeforeRun is stopped, and only instances that it did not have before are deleted.
+//     The host writes that record before its worker starts, so it outlasts any kill that leaves an instance.
 //   - Each run holds a lease until it leaves, and the kernel releases it if the run is killed (locks.go). A host that
 //     finds no lease cleans up itself. If the host was killed too, the next run does so before it starts.
 //   - Runs join and leave one at a time. So none joins a fleet that is being deleted, and of two that end together,

@@ -63,7 +63,7 @@ func Run(ctx context.Context, opts Options) (exitCode int, err error) {
 		meter:   runsummary.NewMeter(opts.Types, start),
 		summary: runsummary.Summary{StartedAt: start.UTC()},
 	}
-	// Opening the file first reports a wrong path before the crawl, and leaves no earlier summary to be taken for this one.
+	// Opening the file first reports a wrong path before the crawl, and leaves no earlier summary to mislead.
 	var summaryFile *os.File
 	if opts.SummaryFile != "" {
 		summaryFile, err = os.Create(opts.SummaryFile)

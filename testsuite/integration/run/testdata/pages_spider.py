@@ -1,4 +1,4 @@
-"""Crawls URLs with Scrapy, and prints the bodies. Usage: spider.py alone|middleware URL..."""
+"""Crawls URLs with Scrapy, and prints the bodies. Usage: pages_spider.py alone|middleware URL..."""
 
 import sys
 

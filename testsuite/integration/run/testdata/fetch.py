@@ -1,4 +1,4 @@
-"""Fetches URLs with one client, and prints the bodies. Usage: clients.py CLIENT URL..."""
+"""Fetches URLs with one client, and prints the bodies. Usage: fetch.py CLIENT URL..."""
 
 import asyncio
 import sys
