@@ -73,7 +73,9 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 }
 
 func hasHungUp(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	isClosed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	isReset := errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return isClosed || isReset
 }
 
 // afterHangUp returns the failure of a tunnel whose client has left without saying why.
