@@ -50,6 +50,7 @@ type request struct {
 	site        *admission.Site
 	isAdmitted  bool
 	failOnPause bool
+	namesExit   bool // see asksToNameExit
 	isOwn       bool // it is the gateway's fetch of a robots.txt, whose response no client sees
 
 	// robotsPass is set before the first attempt, if the site's rule obeys robots.txt.
@@ -71,6 +72,13 @@ type request struct {
 // earlier release does not pass the option on to a site.
 func asksToFailOnPause(req *http.Request) bool {
 	return httpguts.HeaderValuesContainsToken(req.Header["Proxy-Connection"], "fail-on-pause")
+}
+
+// asksToNameExit reads another such option. With it, the client of a run learns the exit of an intercepted tunnel when
+// that opens, as it does for a relayed one. Otherwise the exit is chosen only by the first request, so that a tunnel
+// which carries none takes no place in the rotation.
+func asksToNameExit(req *http.Request) bool {
+	return httpguts.HeaderValuesContainsToken(req.Header["Proxy-Connection"], "name-exit")
 }
 
 // host returns the host that r is for, or "" if it names no valid one.

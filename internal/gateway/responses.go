@@ -28,7 +28,7 @@ func (r *request) proxyStatus(m *balancer.Candidate) string {
 }
 
 // replyConnect answers a CONNECT request with the exit m, or with e if it is not nil. An intercepted
-// tunnel has no exit.
+// tunnel usually has no exit.
 func (r *request) replyConnect(w io.Writer, m *balancer.Candidate, e *proxyerr.Error) error {
 	if e != nil {
 		return e.Send(w)

@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
@@ -26,7 +30,7 @@ const (
 // exitSearch is one look for a run's exit.
 type exitSearch struct {
 	found   bool
-	warning string // if found
+	warning string // if found; in lines
 
 	waitingFor string // empty if the gateway knows nothing that matches
 	isExpected bool   // one is on its way
@@ -69,7 +73,7 @@ func (g *Gateway) AwaitExit(ctx context.Context, port *runport.Port, progress fu
 	}
 }
 
-func (g *Gateway) searchExit(ctx context.Context, id identity) exitSearch {
+func (g *Gateway) searchExit(ctx context.Context, id identity) (search exitSearch) {
 	selection := g.balancer.Begin(balancer.Query{
 		Grant:    id.grant,
 		Selector: id.name.Selector,
@@ -81,10 +85,14 @@ func (g *Gateway) searchExit(ctx context.Context, id identity) exitSearch {
 	}
 	exit, err := selection.Next()
 	if err == nil {
-		return g.tryExit(ctx, selection, exit)
+		search = g.tryExit(ctx, selection, exit)
 	}
+	hasUntried, _ := selection.Available()
 	isLoading := selection.Loading() != nil
-	search := exitSearch{isExpected: isLoading || outlook.Expected || selection.HasStartingProxy()}
+	search.isExpected = hasUntried || isLoading || outlook.Expected || selection.HasStartingProxy()
+	if exit != nil {
+		return search
+	}
 	var lines []string
 	for _, p := range outlook.Pools {
 		lines = append(lines, summary.PoolLine(*p))
@@ -98,15 +106,28 @@ func (g *Gateway) searchExit(ctx context.Context, id identity) exitSearch {
 func (g *Gateway) tryExit(ctx context.Context, selection *balancer.Selection, exit *balancer.Candidate) exitSearch {
 	err := g.dialer.Ping(ctx, exit.Proxy)
 	if err == nil {
-		return exitSearch{found: true}
+		return exitSearch{found: true, warning: g.describePauses(selection.Grant)}
 	}
 	failure := proxyerr.From(err)
 	if ctx.Err() == nil {
 		selection.Failed(exit, failure, false) // which asks for a health check, and so starts the repair
 	}
-	return exitSearch{
-		waitingFor: "waiting for an exit that answers: " + failure.Phrase(),
-		isExpected: true,
-		retryAfter: pingRetryDelay,
+	problem := "no exit has answered yet (" + failure.Phrase() + ")"
+	if exit.Listed {
+		problem += "; check the proxies in gateway.upstreamsFile or gateway.upstreamsURL"
 	}
+	return exitSearch{waitingFor: problem, retryAfter: pingRetryDelay}
+}
+
+// describePauses returns a line for each of the longest pauses that a run inherits. Its client would otherwise only see
+// its requests time out.
+func (g *Gateway) describePauses(grant *access.Grant) string {
+	const maxLines = 3
+	paused := g.pausedSites(grant)
+	sites := slices.SortedFunc(maps.Keys(paused), func(a, b string) int { return paused[b].Compare(paused[a]) })
+	var lines []string
+	for _, site := range sites[:min(len(sites), maxLines)] {
+		lines = append(lines, site+" has asked for a pause, which ends in "+explain.Duration(time.Until(paused[site])))
+	}
+	return strings.Join(lines, "\n")
 }

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"net/http"
 	"sync"
 	"testing"
 	"time"
@@ -83,7 +84,7 @@ func TestAwaitExit_DoesNotTrustTheStatusOfAnExit(t *testing.T) {
 		w := l.awaitExit(new(runport.Port))
 		got := w.after(5 * time.Minute)
 		require.False(t, got.done)
-		assert.Contains(t, got.progress[0], "waiting for an exit that answers")
+		assert.Contains(t, got.progress[0], "no exit has answered yet")
 		assert.Equal(t, "a", <-probed)
 
 		l.setReachable(gone, true)
@@ -128,6 +129,48 @@ func TestAwaitExit_FailsOnlyIfNothingIsOnItsWay(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAwaitExit_GivesUpOnAListOnlyAfterTryingEachEntry(t *testing.T) {
+	t.Parallel()
+	for name, hasWorking := range map[string]bool{"all dead": false, "one works": true} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, l *lab) {
+				var entries []*testUpstream
+				var lines []string
+				for range 60 {
+					u := l.upstream("entry", working)
+					l.setReachable(u, false)
+					entries = append(entries, u)
+					lines = append(lines, "http://"+u.addr)
+				}
+				l.useList(lines...)
+				l.start()
+				for _, u := range entries {
+					isLast := u.addr == l.balancer.Candidates()[len(entries)-1].Addr
+					l.setReachable(u, isLast && hasWorking)
+				}
+				got := l.awaitExit(new(runport.Port)).after(2 * time.Minute)
+				require.True(t, got.done)
+				if hasWorking {
+					assert.NoError(t, got.err)
+				} else {
+					assert.ErrorContains(t, got.err, "check the proxies in gateway.upstreamsFile")
+				}
+			})
+		})
+	}
+}
+
+func TestAwaitExit_WarnsOfAnInheritedPause(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.useSites(`[{match: "*"}]`)
+		l.start(l.upstream("a", siteThat(func(string, *http.Request) string { return "429 Slow\r\nRetry-After: 600" })))
+		l.request(protocolHTTP, site, "")
+		warning := l.awaitExit(new(runport.Port)).after(time.Second).warning
+		assert.Equal(t, site+" has asked for a pause, which ends in 10 minutes", warning)
+	})
 }
 
 func TestAwaitExit_RefusesAWrongTokenOrUserName(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -161,6 +162,26 @@ func TestRun_RetriesARefusalElsewhereWithoutMoving(t *testing.T) {
 		c := l.crawler(noLogin)
 		assert.Equal(t, "b", c.get("/picky").exit)
 		assert.Equal(t, "a", c.get("/").exit)
+	})
+}
+
+func TestRun_NamesTheExitOfATunnelOnRequest(t *testing.T) {
+	t.Parallel()
+	simulateTLS(t, func(t *testing.T, l *tlsLab) {
+		l.start(l.exits("a", "b")...)
+		l.attachIntercepting(new(runport.Port))
+		for _, want := range []string{"a", "b", "a"} {
+			c := l.crawler(noLogin)
+			named := ""
+			transport := c.Transport.(*http.Transport)
+			transport.ProxyConnectHeader = http.Header{"Proxy-Connection": {"name-exit"}}
+			transport.OnProxyConnectResponse = func(_ context.Context, _ *url.URL, _ *http.Request, r *http.Response) error {
+				named = r.Header.Get("Proxy-Status")
+				return nil
+			}
+			assert.Equal(t, want, c.get("/").exit)
+			assert.Contains(t, named, `next-hop="default/`+want)
+		}
 	})
 }
 

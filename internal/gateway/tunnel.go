@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/closing"
@@ -38,6 +39,7 @@ func (h *tunnelHandler) serveConnect(w http.ResponseWriter, req *http.Request) {
 	ctx, r := h.begin(context.WithoutCancel(req.Context()), protocolConnect, c)
 	r.requested = req.RequestURI
 	r.failOnPause = asksToFailOnPause(req)
+	r.namesExit = asksToNameExit(req)
 	header := req.Header.Get("Proxy-Authorization")
 	r.identity, err = h.auth.fromHeader(c, header)
 	h.recorder.noteLogin(r, req, err)
@@ -92,7 +94,11 @@ func (h *tunnelHandler) openIntercepted(ctx context.Context, r *request, hostpor
 		return
 	}
 	tunnel := &intercept.Tunnel{Client: r.client, Login: l, Target: r.destination.Target, FailOnPause: r.failOnPause}
-	accept := func() error { return r.reply(r.client, nil, nil) }
+	var exit *balancer.Candidate
+	if r.namesExit && r.staysOnExit {
+		exit, _ = h.selection(r, "").Next() // the first request reports any failure
+	}
+	accept := func() error { return r.reply(r.client, exit, nil) }
 	h.interceptor.Open(ctx, tunnel, accept, func(failure *proxyerr.Error) {
 		if failure == intercept.ErrAbandoned {
 			r.client.Run.CountAbandoned(r.site.Current().Name)

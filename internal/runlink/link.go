@@ -30,7 +30,7 @@ type Kind string
 // What a worker sends.
 const (
 	Waiting  Kind = "waiting" // Text says what for, in one or more lines
-	Ready    Kind = "ready"   // Text, if set, is a warning
+	Ready    Kind = "ready"   // each line of Text is a warning
 	Refused  Kind = "refused" // Text says why
 	Counted  Kind = "counted"
 	Released Kind = "released"

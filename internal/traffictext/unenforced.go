@@ -9,7 +9,8 @@ import (
 
 // InterceptAdvice is the fix for a limit that cannot be enforced in tunnels.
 const InterceptAdvice = "Let the gateway intercept the tunnels: put tls-intercept in the crawler's proxy user name, " +
-	`and let it trust the CA of gateway.intercept. "egressfleet ca create" makes one.`
+	`and let it trust the CA of gateway.intercept. "egressfleet ca create" makes one. ` +
+	`Under "egressfleet run", leave out --no-intercept.`
 
 // RobotsLapses reports whether a site's robots.txt was not enforced on some recent traffic.
 func RobotsLapses(s v1.SiteTraffic) bool {

@@ -15,7 +15,8 @@ func FindToken(tokens *access.File, name string) (*access.Grant, error) {
 		grant = tokens.Named(name)
 	}
 	if grant == nil {
-		return nil, errors.New(`--token names no token; give a name from "egressfleet token list", not the token itself`)
+		return nil, errors.New("--token names no token, or one that has been deleted; " +
+			`give a name from "egressfleet token list", not the token itself`)
 	}
 	if !grant.May(access.ScopeGateway) {
 		return nil, fmt.Errorf("--token: token %s lacks the scope gateway; add it in the tokens file", grant.Name)

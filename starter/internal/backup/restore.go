@@ -43,6 +43,10 @@ func Restore(ctx context.Context, path string, types providertype.Table) (Result
 		return Result{}, err
 	}
 	state, err := statedir.OpenFolderAlone()
+	_, startedByRun := statedir.At(folder.StateDir).BeforeRun()
+	if errors.Is(err, statedir.ErrFolderInUse) && startedByRun {
+		return Result{}, errors.New(`"egressfleet run" is using this folder; wait until it has ended`)
+	}
 	if errors.Is(err, statedir.ErrFolderInUse) {
 		return Result{}, fmt.Errorf("%w; stop that first with Ctrl-C, which leaves the instances running", err)
 	}

@@ -52,9 +52,8 @@ func (a *app) runCommand() *cobra.Command {
 			}
 			opts.Command = runner.Command{Args: args[dash:], Stdin: a.In, Stdout: a.rawOut, Stderr: a.rawErr}
 			exitCode, err := runner.Run(cmd.Context(), opts)
-			if err != nil {
-				return codedError{err, exitCode}
-			}
+			ExitCode(a.rawErr, err) // prints it
+			runner.DieIfInterrupted(exitCode)
 			return reportedError{exitCode}
 		},
 	}

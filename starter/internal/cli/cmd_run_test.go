@@ -28,14 +28,14 @@ func TestRun_RefusesBeforeItStartsAFleet(t *testing.T) {
 		"--user pool_shop -- true": {125, "--user: user name: pair 1 is misspelt"},
 		"--user sentinel -- true":  {125, "--user selects nothing"},
 		"--user tls-intercept --no-intercept -- true": {125, "contradicts --no-intercept"},
-		"-n team -- true":                             {125, "use --user namespace-NAME"},
-		"--token sentinel -- true":                    {125, "--token names no token"},
-		"--no-proxy * -- true":                        {125, `--no-proxy: "*" is not a host`},
-		"--no-proxy a.example:80 -- true":             {125, "without ports"},
-		"--start-timeout 0s -- true":                  {125, "--start-timeout: 0s is not positive"},
-		"--summary missing/s.json -- true":            {125, "--summary: open missing/s.json"},
-		"-- no-such-crawler":                          {127, `cannot run "no-such-crawler"`},
-		"-- ./pool.yaml":                              {126, "permission denied"},
+		"-n team -- true":                  {125, "use --user namespace-NAME"},
+		"--token sentinel -- true":         {125, "--token names no token"},
+		"--no-proxy * -- true":             {125, `--no-proxy: "*" is not a host`},
+		"--no-proxy a.example:80 -- true":  {125, "without ports"},
+		"--start-timeout 0s -- true":       {125, "--start-timeout: 0s is not positive"},
+		"--summary missing/s.json -- true": {125, "--summary: open missing/s.json"},
+		"-- no-such-crawler":               {127, `cannot run "no-such-crawler"`},
+		"-- ./pool.yaml":                   {126, "permission denied"},
 	} {
 		t.Run(args, func(t *testing.T) {
 			t.Chdir(".") // run enters its folder

@@ -22,7 +22,8 @@ func (d *Doctor) checkIdentity(ctx context.Context) {
 	}
 	if gateway.Sites.Signs() && !gateway.Intercept.Enabled() {
 		d.add("", warning("gateway.intercept", "a site has sign, but the gateway can sign only in tunnels that it intercepts",
-			`run "egressfleet ca create", and put tls-intercept in the crawler's proxy user name`))
+			`run "egressfleet ca create", and put tls-intercept in the crawler's proxy user name; `+
+				`"egressfleet run" needs neither`))
 	}
 	if !gateway.Identity.CanSign() {
 		return

@@ -40,6 +40,8 @@ func (d *Doctor) checkPoolFile() {
 		d.add("", failed("pool", err.Error(), "correct "+folder.PoolFile+"; its secrets, quota and cost cannot be "+
 			"checked until then"))
 		return
+	case len(entries) == 0 && d.config.Gateway.HasList():
+		d.add("", diagnosis.Pass("pool", "there is none, so only the proxies of the list are used"))
 	case len(entries) == 0:
 		d.add("", warning("pool", folder.PoolFile+" is missing or empty, so up creates no proxies",
 			`describe a Pool in it; "egressfleet init" writes an example into a new folder`))

@@ -50,11 +50,15 @@ func installClients(f *folder) {
 		out, err := cmd.CombinedOutput()
 		require.NoError(f.T, err, "%s", out)
 	}
-	f.Setenv("PYTHONPATH", fleettest.RepoPath(f.T, "api/client/scrapy"))
-	f.Setenv("PYTHONDONTWRITEBYTECODE", 1)
+	useMiddleware(f)
 	chromium, err := exec.LookPath("chromium")
 	require.NoError(f.T, err)
 	f.Setenv("CHROMIUM", chromium)
+}
+
+func useMiddleware(f *folder) {
+	f.Setenv("PYTHONPATH", fleettest.RepoPath(f.T, "api/client/scrapy"))
+	f.Setenv("PYTHONDONTWRITEBYTECODE", 1)
 }
 
 var pageBody = regexp.MustCompile(`page \d+`)
@@ -150,4 +154,18 @@ func TestConnection_StaysOnOneExitUnlessAskedOtherwise(t *testing.T) {
 	summary := curl("tunnel.invalid", "--no-intercept").awaitExit(0)
 	require.Contains(t, fmt.Sprint(s.visits("tunnel.invalid")), "503 /pages/")
 	require.Contains(t, summary.Warnings[0], "from the rate and the paths of robots.txt; leave out --no-intercept")
+}
+
+func TestMiddleware_RetriesARefusedPageThroughAnotherExit(t *testing.T) {
+	t.Parallel()
+	const host, n = "picky.invalid", 20
+	s := startSites(t, host)
+	s.exits = s.exits[:2]
+	f := s.newFolder()
+	require.NoError(t, os.CopyFS(f.Path("clients"), os.DirFS("testdata")))
+	useMiddleware(f)
+	r := f.start(slices.Concat([]string{"--"}, clients["scrapy-middleware"], s.urls(host, n)[1:])...)
+	r.awaitExit(0)
+	require.Len(t, pageBody.FindAllString(r.Log.String(), -1), n)
+	require.Contains(t, fmt.Sprint(s.visits(host)), "403 /pages/")
 }

@@ -84,22 +84,36 @@ func TestEnding_BySignalReachesTheCommandOnceAndLeavesNoVM(t *testing.T) {
 	}
 }
 
-func TestEnding_ByCtrlCOnATerminalReachesTheCommandOnce(t *testing.T) {
+func TestEnding_ByCtrlCOnATerminalLeavesNoVM(t *testing.T) {
 	t.Parallel()
-	f := newCloudFolder(t, hcloudfake.Options{})
-	f.Write("crawler.py", countsSignals)
-	script := exec.Command("script", "-qec", "exec bin/egressfleet run -- python3 crawler.py", "/dev/null")
-	script.Dir = f.Dir
-	script.Env = append(os.Environ(), f.Vars...)
-	keyboard, err := script.StdinPipe()
-	require.NoError(t, err)
-	terminal := fleettest.Start(t, script)
-	terminal.WaitUntil(func() bool { return strings.Contains(terminal.Log.String(), "listening; terminal: True") })
-	_, err = io.WriteString(keyboard, "\x03")
-	require.NoError(t, err)
-	require.EqualError(t, terminal.Wait(), "exit status 7")
-	require.Contains(t, terminal.Log.String(), "got ['SIGINT']")
-	f.requireNothingLeft()
+	for name, row := range map[string]struct{ line, wantOutput, wantExit string }{
+		"the command gets it once": {"exec bin/egressfleet run -- python3 crawler.py", "got ['SIGINT']", "exit status 7"},
+		"also in a group of its own": {
+			"exec bin/egressfleet run -- timeout 1h python3 crawler.py", "got ['SIGINT'", "exit status 7",
+		},
+		"and it ends the calling script": {
+			`exec bash -c 'bin/egressfleet run -- sh -c "echo terminal: True; exec sleep 1h"; exit 9'`,
+			"exited with 130", "exit status 130",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newCloudFolder(t, hcloudfake.Options{})
+			f.Write("crawler.py", countsSignals)
+			script := exec.Command("script", "-qec", row.line, "/dev/null")
+			script.Dir = f.Dir
+			script.Env = append(os.Environ(), f.Vars...)
+			keyboard, err := script.StdinPipe()
+			require.NoError(t, err)
+			terminal := fleettest.Start(t, script)
+			terminal.WaitUntil(func() bool { return strings.Contains(terminal.Log.String(), "terminal: True") })
+			_, err = io.WriteString(keyboard, "\x03")
+			require.NoError(t, err)
+			require.EqualError(t, terminal.Wait(), row.wantExit)
+			require.Contains(t, terminal.Log.String(), row.wantOutput)
+			f.requireNothingLeft()
+		})
+	}
 }
 
 func TestEnding_BeforeAnExitIsReadyLeavesNoVM(t *testing.T) {
@@ -229,6 +243,6 @@ func TestDown_DuringARunEndsIt(t *testing.T) {
 	require.Error(t, err)
 	require.Contains(t, out, `"egressfleet run" has started this folder's fleet`)
 	f.Run("egressfleet", "down")
-	r.awaitExit(125)
+	require.Positive(t, r.awaitExit(125).Cost.Total["EUR"])
 	f.requireNothingLeft()
 }

@@ -42,6 +42,7 @@ const nginxServer = `
 		ssl_certificate %[1]s/%[3]s.pem;
 		ssl_certificate_key %[1]s/%[3]s.pem;
 		limit_req zone=hosts burst=3 nodelay;
+		if ($host$remote_addr ~ ^picky.*2$) { return 403; }
 	}`
 
 const squidConfig = `

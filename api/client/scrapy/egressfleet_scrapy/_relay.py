@@ -130,6 +130,8 @@ class ScrapySide(_Side):
             lines.append(b"Proxy-Authorization: " + route.login)
         if route.fail_on_pause:
             lines.append(b"Proxy-Connection: " + FAIL_ON_PAUSE)
+        if self._tunnel.avoid:  # an intercepted tunnel of a run would not name its exit otherwise
+            lines.append(b"Proxy-Connection: name-exit")
         upstream.transport.write(b"\r\n".join(lines) + _END_OF_HEAD)
 
     def gateway_answered(self, upstream: _GatewaySide, head: bytes) -> None:

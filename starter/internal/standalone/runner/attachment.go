@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
@@ -97,8 +98,8 @@ func (a *attachment) follow(ctx context.Context, link *runlink.RunSide, released
 		case runlink.Waiting:
 			a.noteWait(m.Text)
 		case runlink.Ready:
-			if m.Text != "" {
-				_, _ = fmt.Fprintln(a.out, "warning: "+m.Text)
+			for warning := range strings.Lines(m.Text) {
+				_, _ = fmt.Fprintln(a.out, "warning: "+strings.TrimSpace(warning))
 			}
 			a.readyOnce.Do(func() { close(a.ready) })
 		case runlink.Refused:

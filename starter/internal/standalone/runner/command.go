@@ -11,8 +11,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
 // The exit codes of a run other than its command's own. They are those of env and of shells.
@@ -71,15 +69,11 @@ func catchSignals() (_ chan os.Signal, stop func()) {
 // The command must get each signal once, because Scrapy takes a second one as an order to stop uncleanly.
 //
 // With a terminal, the command stays in this process group, so that it can read the terminal and Ctrl-Z stops both. The
-// terminal then sends Ctrl-C to both as well, and it is not passed on. Without a terminal, a signal may have been sent
-// to this process or to its group, and nothing tells which. So the command gets a group of its own, and every signal is
-// passed on to that group.
+// terminal then sends Ctrl-C to both as well, and it is not passed on, unless the command has left the group, as timeout
+// does. Without a terminal, a signal may have been sent to this process or to its group, and nothing tells which. So
+// the command gets a group of its own, and every signal is passed on to that group.
 func execute(cmd *exec.Cmd, signals chan os.Signal, abort <-chan struct{}) (exitCode int, _ error) {
-	terminal, err := os.Open("/dev/tty")
-	hasTerminal := err == nil
-	if hasTerminal {
-		defer terminal.Close()
-	}
+	_, hasTerminal := foregroundGroup()
 	cmd.SysProcAttr = endWithParent()
 	cmd.SysProcAttr.Setpgid = !hasTerminal
 	signal.Notify(signals, syscall.SIGQUIT) // which a JVM answers with a thread dump, and survives
@@ -100,8 +94,8 @@ func execute(cmd *exec.Cmd, signals chan os.Signal, abort <-chan struct{}) (exit
 			_ = syscall.Kill(target, syscall.SIGTERM)
 		case received := <-signals:
 			isKey := received == os.Interrupt || received == syscall.SIGQUIT
-			isFromTerminal := isKey && hasTerminal && isInForeground(terminal)
-			if number, ok := received.(syscall.Signal); ok && !isFromTerminal {
+			hasGotIt := isKey && sharesForeground(cmd.Process.Pid)
+			if number, ok := received.(syscall.Signal); ok && !hasGotIt {
 				_ = syscall.Kill(target, number)
 			}
 		}
@@ -123,11 +117,6 @@ func start(cmd *exec.Cmd) (exited <-chan struct{}, _ error) {
 		}
 	}()
 	return done, <-started
-}
-
-func isInForeground(terminal *os.File) bool {
-	group, err := unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCGPGRP)
-	return err == nil && group == syscall.Getpgrp()
 }
 
 func exitCodeOf(state *os.ProcessState) int {

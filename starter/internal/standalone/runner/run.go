@@ -44,6 +44,8 @@ type run struct {
 	out     io.Writer // Options.Out, with a prefix
 	signals chan os.Signal
 	meter   *runsummary.Meter
+	// hasExit is closed once the gateway has an exit for the run.
+	hasExit chan struct{}
 
 	summary runsummary.Summary
 	traffic runlink.Traffic
@@ -61,6 +63,7 @@ func Run(ctx context.Context, opts Options) (exitCode int, err error) {
 		out:     &prefixedOutput{to: opts.Out},
 		signals: signals,
 		meter:   runsummary.NewMeter(opts.Types, start),
+		hasExit: make(chan struct{}),
 		summary: runsummary.Summary{StartedAt: start.UTC()},
 	}
 	// Opening the file first reports a wrong path before the crawl, and leaves no earlier summary to mislead.
@@ -167,7 +170,7 @@ func (r *run) newAttachment(state *statedir.Dir) (_ *attachment, err error) {
 		hello:    runlink.Hello{UID: os.Geteuid(), Token: r.Token, User: r.User},
 		patience: patienceWithUp,
 		out:      r.out,
-		ready:    make(chan struct{}),
+		ready:    r.hasExit,
 	}
 	if _, startedByRun := state.BeforeRun(); startedByRun {
 		a.patience = patienceWithHost
@@ -200,7 +203,8 @@ func (r *run) executeWhenReady(starting context.Context, cmd *exec.Cmd, a *attac
 	return err
 }
 
-// startMeter lists the backends now and then. stop lists them for the last time.
+// startMeter lists the backends once there is an exit, and then now and then. stop lists them for the last time, which
+// alone would find nothing after "egressfleet down".
 func (r *run) startMeter(ctx context.Context, state *statedir.Dir) (stop func()) {
 	list := func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, meterTimeout)
@@ -211,7 +215,14 @@ func (r *run) startMeter(ctx context.Context, state *statedir.Dir) (stop func())
 	}
 	periodic, cancel := context.WithCancel(ctx)
 	var listing sync.WaitGroup
-	listing.Go(func() { timing.Every(periodic, meterInterval, func() { list(periodic) }) })
+	listing.Go(func() {
+		select {
+		case <-r.hasExit:
+			list(periodic)
+			timing.Every(periodic, meterInterval, func() { list(periodic) })
+		case <-periodic.Done():
+		}
+	})
 	return func() {
 		cancel()
 		listing.Wait()

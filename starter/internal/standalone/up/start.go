@@ -35,7 +35,9 @@ func (f *Fleet) Start(ctx context.Context) ([]v1.Pool, error) {
 	var applied []manifest.Entry
 	mayApply := f.found.hasFleet || allKnown
 	if mayApply {
-		f.logf("applying %s …", folder.PoolFile)
+		if len(f.found.entries) > 0 {
+			f.logf("applying %s …", folder.PoolFile)
+		}
 		applied, err = f.applyPoolFile(ctx)
 		if err != nil && ctx.Err() == nil {
 			f.warnNotApplied(err)
