@@ -97,3 +97,15 @@ func TestNew_AddsTheCAToTheRootsThatWereTrusted(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, subjects(want), subjects(ofJava))
 }
+
+func TestNew_RefusesACAThatIsNoCertificate(t *testing.T) {
+	t.Parallel()
+	_, err := New(nil, Options{CA: []byte("not PEM"), Dir: t.TempDir()})
+	require.ErrorContains(t, err, "no certificate")
+}
+
+func TestJavaQuote_QuotesOnlyWhatNeedsIt(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, `-Da=/b`, javaQuote(`-Da=/b`))
+	require.Equal(t, `"-Da=/b c"'"'"d"`, javaQuote(`-Da=/b c"d`))
+}

@@ -58,6 +58,14 @@ egressfleet: warning: turned away 2 requests: the request line `)
 	require.NotContains(t, text, "directly")
 }
 
+func TestText_ShowsWhatAFailedStartHasCost(t *testing.T) {
+	t.Parallel()
+	s := &Summary{StartedAt: start, EndedAt: start.Add(3 * time.Minute)}
+	s.Cost = Cost{Instances: 1, Total: map[string]float64{"EUR": 0.004}, AtMost: map[string]float64{"EUR": 0.004}}
+	require.Equal(t, "egressfleet: the run took 3 minutes, and its command was not started\n"+
+		"  Cost: <0.01 EUR, estimated for 1 instance and the traffic\n", s.Text())
+}
+
 func TestText_AddsUpTheSitesThatItDoesNotShow(t *testing.T) {
 	t.Parallel()
 	var traffic runlink.Traffic

@@ -42,7 +42,8 @@ const nginxServer = `
 		ssl_certificate %[1]s/%[3]s.pem;
 		ssl_certificate_key %[1]s/%[3]s.pem;
 		limit_req zone=hosts burst=3 nodelay;
-		if ($host$remote_addr ~ ^picky.*2$) { return 403; }
+		set $visit $host$remote_addr;
+		if ($visit ~ ^picky.*2$) { return 403; }
 	}`
 
 const squidConfig = `
