@@ -55,6 +55,9 @@ type Instance struct {
 	State    State  `json:"state"`
 	Reason   string `json:"reason,omitempty"`   // the backend's explanation of State
 	Deleting bool   `json:"deleting,omitempty"` // a delete is in progress and need not be repeated
+	// MachineType is the type that the instance has, named as in a Placement. A provider that is billed by type sets it
+	// in Get and in listings, because its default may have changed since the create.
+	MachineType string `json:"machineType,omitempty"`
 
 	UID          string `json:"uid,omitempty"`
 	Installation string `json:"installation,omitempty"`
