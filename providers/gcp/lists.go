@@ -75,7 +75,9 @@ func (e cancelOnClose) Close() error {
 	return e.ReadCloser.Close()
 }
 
-// listOperations filters on targetLink, the only field that contains the instance's name.
+// listOperations filters on targetLink, the only field that contains the instance's name. The link
+// may name the project by ID or by number, so the filter is a regular expression, which must match all of
+// it. Google does not promise that the operator ":" matches a substring.
 func (r *restAPI) listOperations(ctx context.Context, ref instanceRef) (all []*computepb.Operation, _ error) {
 	client, err := compute.NewZoneOperationsRESTClient(ctx, r.listOptions(ctx, nil, func() {})...)
 	if err != nil {
@@ -83,7 +85,7 @@ func (r *restAPI) listOperations(ctx context.Context, ref instanceRef) (all []*c
 	}
 	it := client.List(ctx, &computepb.ListZoneOperationsRequest{
 		Project: r.projectID, Zone: ref.zone,
-		Filter: proto.String(fmt.Sprintf("targetLink : \"/instances/%s\"", ref.name)),
+		Filter: proto.String(fmt.Sprintf("targetLink eq %q", ".*/instances/"+ref.name)),
 	}, noRetry())
 	for {
 		op, err := it.Next()

@@ -29,8 +29,8 @@ type history struct {
 	preempted     bool // preempted since the latest insert
 }
 
-// parseHistory summarises ops, which may be in any order. It skips other targets, because the
-// API's filter matches substrings.
+// parseHistory summarises ops, which may be in any order. It skips other targets, rather than
+// rely on the API's filter.
 func parseHistory(ref instanceRef, ops []*computepb.Operation) (h history) {
 	var preempted *computepb.Operation
 	for _, op := range ops {

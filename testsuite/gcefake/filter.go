@@ -3,15 +3,15 @@ package gcefake
 import (
 	"net/http"
 	"regexp"
-	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// filtered returns the entries that match a list filter. It supports =, !=, : (presence or
-// substring), the legacy regexp operators eq and ne, parentheses, OR, and explicit or implicit
-// AND. Other operators are an error.
+// filtered returns the entries that match a list filter. It supports =, !=, :, the regexp operators
+// eq and ne, parentheses, OR, and explicit or implicit AND. Other operators are an error, and so is a
+// filter that mixes eq or ne with the others. The reference promises only that :* tests for presence, so
+// : with any other value matches no substring.
 // https://cloud.google.com/compute/docs/reference/rest/v1/instances/list
 func filtered(all []entry, filter string) ([]entry, error) {
 	if strings.TrimSpace(filter) == "" {
@@ -34,12 +34,16 @@ type condition func(protoreflect.Message) bool
 
 var tokenPattern = regexp.MustCompile(`\(|\)|"(?:[^"\\]|\\.)*"|!=|=|:|[^\s()=:!"]+`)
 
-type parser struct{ rest []string }
+type parser struct {
+	rest                  []string
+	hasRegexp, hasLiteral bool // the kinds of comparison seen so far
+}
 
 func parseFilter(filter string) (condition, error) {
 	p := &parser{rest: tokenPattern.FindAllString(filter, -1)}
 	cond, ok := p.parseOr()
-	if !ok || len(p.rest) > 0 {
+	mixed := p.hasRegexp && p.hasLiteral
+	if !ok || mixed || len(p.rest) > 0 {
 		return nil, apiError(http.StatusBadRequest, "invalid",
 			"Invalid value for field 'filter': '%s'. Invalid list filter expression.", filter)
 	}
@@ -89,8 +93,15 @@ func (p *parser) parseTerm() (condition, bool) {
 		value += ":" + p.rest[1]
 		p.rest = p.rest[2:]
 	}
+	if isRegexpOperator(op) {
+		p.hasRegexp = true
+	} else {
+		p.hasLiteral = true
+	}
 	return comparison(field, op, value)
 }
+
+func isRegexpOperator(op string) bool { return op == "eq" || op == "ne" }
 
 func comparison(field, op, value string) (condition, bool) {
 	path := strings.Split(field, ".")
@@ -105,9 +116,9 @@ func comparison(field, op, value string) (condition, bool) {
 	case op == ":":
 		return func(m protoreflect.Message) bool {
 			got, ok := get(m)
-			return ok && (value == "*" || strings.Contains(got, value))
+			return ok && (value == "*" || got == value)
 		}, true
-	case slices.Contains([]string{"eq", "ne"}, op):
+	case isRegexpOperator(op):
 		re, err := regexp.Compile("^(?:" + value + ")$")
 		if err != nil {
 			return nil, false

@@ -78,6 +78,7 @@ func TestList_Filters(t *testing.T) {
 		"label differs":  {"labels.zone != " + zoneA, 6},
 		"label present":  {"labels.zone:*", 9},
 		"label absent":   {"labels.team:*", 0},
+		"no substring":   {"name : europe", 0},
 		"implicit AND":   {"(labels.zone = " + zoneA + ") (name = in-" + zoneA + "-1)", 1},
 		"OR":             {"name = in-" + zoneA + "-1 OR name = in-" + zoneB + "-1", 2},
 		"status":         {`status = "RUNNING"`, 9},

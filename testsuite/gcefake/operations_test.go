@@ -106,7 +106,9 @@ func operationID(op *compute.Operation) string { return formatID(op.Proto().GetI
 func TestOperations_RejectInvalidFilters(t *testing.T) {
 	t.Parallel()
 	f := start(t, gcefake.Pace{})
-	for _, filter := range []string{"name", "name >= a", "(name = a", "name = a)", "name eq (", "= a"} {
+	for _, filter := range []string{
+		"name", "name >= a", "(name = a", "name = a)", "name eq (", "= a", "(name eq a) (status = DONE)",
+	} {
 		it := f.ops.List(t.Context(), &computepb.ListZoneOperationsRequest{Project: project, Zone: zoneA, Filter: &filter})
 		_, err := it.Next()
 		require.Equal(t, "invalid", errorReason(t, err), filter)
