@@ -81,8 +81,8 @@ func TestCheck_ReportsProjectAndZones(t *testing.T) {
 		require.Equal(t, target, all[n].Target, "targets must be in configuration order")
 		require.True(t, all[n].Ready, "%+v", all[n])
 	}
-	require.Equal(t, "6 of 8 left", all[1].Details["CPUS"], "an e2-small uses two CPUs")
-	require.InDelta(t, 6, all[1].Left["CPUS"], 0)
+	require.Equal(t, "7 of 8 left", all[1].Details["CPUS"], "an e2-small uses one CPU")
+	require.InDelta(t, 7, all[1].Left["CPUS"], 0)
 	for _, metric := range []string{"INSTANCES", "IN_USE_ADDRESSES"} {
 		require.Contains(t, all[1].Details[metric], " left", metric)
 	}

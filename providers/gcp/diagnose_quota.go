@@ -60,6 +60,15 @@ func cpuQuota(machineType string, spot bool, quotas []*computepb.Quota) string {
 	return listed
 }
 
+// quotaCPUs returns what a machine type uses of a CPU quota, or 0 if machine is nil. A shared-core type
+// shows its guest two CPUs, but a recorded region with four e2-small has a usage of 4.
+func quotaCPUs(machine *computepb.MachineType) int32 {
+	if machine.GetIsSharedCpu() {
+		return 1
+	}
+	return machine.GetGuestCpus()
+}
+
 // instanceNeeds returns what one instance uses of each quota.
 func (s settings) instanceNeeds(cpuMetric string, cpus int32) map[string]float64 {
 	needs := map[string]float64{"INSTANCES": 1, cpuMetric: float64(cpus)}
@@ -96,7 +105,7 @@ func (p *Provider) diagnoseQuota(
 		}
 		metric := cpuQuota(machineType, p.settings.Spot, region.GetQuotas())
 		cpusKnown, ownInRegions = cpusKnown && metric != "", ownInRegions+own[name]
-		needs := p.settings.instanceNeeds(metric, machine.GetGuestCpus())
+		needs := p.settings.instanceNeeds(metric, quotaCPUs(machine))
 		rooms = append(rooms, roomIn(name, region.GetQuotas(), needs, own[name]))
 	}
 	project, err := p.api.getProject(ctx)
@@ -104,7 +113,7 @@ func (p *Provider) diagnoseQuota(
 		return []providers.Finding{unread(subjectQuota, err, "compute.projects.get", "project-info describe")}
 	}
 	global := roomIn("the project", project.GetQuotas(),
-		map[string]float64{"CPUS_ALL_REGIONS": float64(machine.GetGuestCpus())}, ownInRegions)
+		map[string]float64{"CPUS_ALL_REGIONS": float64(quotaCPUs(machine))}, ownInRegions)
 	findings := []providers.Finding{judgeQuota(want, rooms, global)}
 	if !cpusKnown {
 		findings = append(findings, providers.Finding{

@@ -2,6 +2,7 @@ package gcp_test
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -69,7 +70,7 @@ func TestDiagnose_NamesWhatWouldFailACreate(t *testing.T) {
 
 func TestDiagnose_AgreesWithTheQuotaThatCreateMeets(t *testing.T) {
 	t.Parallel()
-	for metric, each := range map[string]float64{"CPUS": 2, "INSTANCES": 1, "IN_USE_ADDRESSES": 1, "SSD_TOTAL_GB": 10} {
+	for metric, each := range map[string]float64{"CPUS": 1, "INSTANCES": 1, "IN_USE_ADDRESSES": 1, "SSD_TOTAL_GB": 10} {
 		t.Run(metric, func(t *testing.T) {
 			t.Parallel()
 			f, place := newFixture(t), providers.Placement{Region: region}
@@ -80,6 +81,28 @@ func TestDiagnose_AgreesWithTheQuotaThatCreateMeets(t *testing.T) {
 			require.Regexp(t, `^quota failed: .*: 3, but there is room for 2: `+metric+` in us-central1.*$`,
 				f.problems(t.Context(), place))
 		})
+	}
+}
+
+func TestDiagnose_CountsASharedCoreAsOneCPU(t *testing.T) {
+	t.Parallel()
+	for _, metric := range []string{"CPUS", "CPUS_ALL_REGIONS"} {
+		f := newFixture(t)
+		f.gateway.override(func(w http.ResponseWriter, r *http.Request) {
+			isRegion := strings.HasSuffix(r.URL.Path, "/regions/"+region)
+			isProject := strings.HasSuffix(r.URL.Path, "/projects/"+project)
+			holdsQuota := map[string]bool{"CPUS": isRegion, "CPUS_ALL_REGIONS": isProject}
+			if holdsQuota[metric] {
+				_, _ = fmt.Fprintf(w, `{"quotas": [{"metric": %q, "limit": 3}]}`, metric)
+				return
+			}
+			f.cloud.ServeHTTP(w, r)
+		})
+		for _, shared := range []string{"e2-micro", "e2-small", "e2-medium"} {
+			require.Empty(t, f.problems(t.Context(), providers.Placement{Zone: zoneA, MachineType: shared}), metric)
+		}
+		require.Contains(t, f.problems(t.Context(), providers.Placement{Zone: zoneA, MachineType: "e2-standard-2"}),
+			"there is room for 1: "+metric+" in")
 	}
 }
 

@@ -35,6 +35,7 @@ func (c *call) machine(name string) *computepb.MachineType {
 	return &computepb.MachineType{
 		Kind: proto.String("compute#machineType"), Name: &name, GuestCpus: proto.Int32(c.resources.machines[name]),
 		Zone: proto.String(c.zone()), SelfLink: proto.String(k.link("machineTypes")), Architecture: &architecture,
+		IsSharedCpu: proto.Bool(isSharedCore(name)),
 	}
 }
 

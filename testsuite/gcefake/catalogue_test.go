@@ -110,7 +110,7 @@ func TestCatalogue_ServesImagesMachineTypesAndLocations(t *testing.T) {
 func TestQuotas_TrackUsageAndFailInserts(t *testing.T) {
 	t.Parallel()
 	f := start(t, gcefake.Pace{})
-	f.SetQuota(project, "us-central1", "CPUS", 3)
+	f.SetQuota(project, "us-central1", "CPUS", 1)
 	f.mustInsert(t, vm)
 	regions := client(t, f, compute.NewRegionsRESTClient)
 	used := func() (cpus, instances, limit float64) {
@@ -127,12 +127,12 @@ func TestQuotas_TrackUsageAndFailInserts(t *testing.T) {
 		return cpus, instances, limit
 	}
 	cpus, instances, limit := used()
-	require.Equal(t, []float64{2, 1, 3}, []float64{cpus, instances, limit})
+	require.Equal(t, []float64{1, 1, 1}, []float64{cpus, instances, limit}, "a shared core counts as one CPU")
 	op := f.mustInsert(t, "proxy-b")
 	done := f.operation(t, op.Name())
 	require.Equal(t, "QUOTA_EXCEEDED", done.GetError().GetErrors()[0].GetCode())
 	require.Contains(t, done.GetError().GetErrors()[0].GetMessage(),
-		"Quota 'CPUS' exceeded.  Limit: 3.0 in region us-central1.")
+		"Quota 'CPUS' exceeded.  Limit: 1.0 in region us-central1.")
 	f.Instance(inZoneA(vm)).PowerOff()
 	cpus, instances, _ = used()
 	require.Equal(t, []float64{0, 1}, []float64{cpus, instances}, "a stopped instance uses no CPUs")

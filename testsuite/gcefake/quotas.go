@@ -82,7 +82,11 @@ func (s *Server) instanceUsage(i *instance, metric string) float64 {
 	case metric == "INSTANCES":
 		return 1
 	case metric == "CPUS" && !stopped:
-		return float64(s.resources.machines[base(i.msg.GetMachineType())])
+		machineType := base(i.msg.GetMachineType())
+		if isSharedCore(machineType) { // a recorded region with four e2-small has a usage of 4
+			return 1
+		}
+		return float64(s.resources.machines[machineType])
 	case metric == "IN_USE_ADDRESSES" && !stopped:
 		n := 0
 		for _, nic := range i.msg.GetNetworkInterfaces() {

@@ -24,6 +24,12 @@ func defaultMachineTypes() map[string]int32 {
 	}
 }
 
+// isSharedCore reports whether a machine type gets only a share of its CPUs' time.
+// https://cloud.google.com/compute/docs/general-purpose-machines#sharedcore
+func isSharedCore(machineType string) bool {
+	return machineType == "e2-micro" || machineType == "e2-small" || machineType == "e2-medium"
+}
+
 func newResources(o Options) resources {
 	r := resources{
 		projects: map[string]bool{}, zones: map[string]bool{}, machines: defaultMachineTypes(),
