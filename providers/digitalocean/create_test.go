@@ -1,6 +1,7 @@
 package digitalocean_test
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -280,4 +281,54 @@ func TestGet_ReportsTheFailureOfADropletThatStaysNew(t *testing.T) {
 	require.True(t, providers.IsCreateFailed(f.getError(id)))
 	f.delete(id) // there is no boot to wait for
 	assert.Empty(t, f.Droplets())
+}
+
+func TestCreate_LeavesAClosedRegion(t *testing.T) {
+	t.Parallel()
+	const closed = "ams2"
+	f := newFixture(t, dofake.Options{})
+	f.configure(func(c *digitalocean.Config) { c.Regions = []string{closed, "fra1"} })
+	for _, name := range []string{"a", "b", "c", "d", "e", "f"} { // the name decides which region is first
+		f.create(request(name))
+		assert.Equal(t, "fra1", f.Spec(name).Region)
+	}
+	req := request("g")
+	req.Placement.Region = closed
+	require.ErrorIs(t, f.createError(req), providers.ErrQuotaExceeded)
+}
+
+func TestCreate_TriesAnotherRegionOnlyIfThatCanHelp(t *testing.T) {
+	t.Parallel()
+	for message, regional := range map[string]bool{
+		"fra1 is unavailable.":                        true,
+		"FRA1 is currently not available":             true,
+		"Droplet creation is disabled in ams3.":       true,
+		"This datacenter is at capacity.":             true,
+		"Region is not available":                     true,
+		"Size is not available in this region.":       true,
+		"This size is unavailable.":                   true,
+		"The image ubuntu-24-04-x64 is unavailable.":  false,
+		"The image web1-base is not available.":       false,
+		"You specified an invalid region for fra1.":   false,
+		"Backups are disabled for this kind of team.": false,
+	} {
+		f := newFixture(t, dofake.Options{})
+		f.configure(func(c *digitalocean.Config) { c.Regions = []string{"fra1", "ams3"} })
+		var posts atomic.Int32
+		f.Faults.Intercept(func(w http.ResponseWriter, r *http.Request) {
+			if !isCreate(r) {
+				f.Faults.Next.ServeHTTP(w, r)
+				return
+			}
+			posts.Add(1)
+			w.WriteHeader(http.StatusUnprocessableEntity)
+			_, _ = fmt.Fprintf(w, `{"id": "unprocessable_entity", "message": %q}`, message)
+		})
+		wantClass, wantPosts := providers.ErrPermanent, 1
+		if regional {
+			wantClass, wantPosts = providers.ErrQuotaExceeded, 2
+		}
+		assert.ErrorIs(t, f.createError(request("a")), wantClass, message)
+		assert.EqualValues(t, wantPosts, posts.Load(), message)
+	}
 }

@@ -20,14 +20,20 @@ import (
 // errNotTheAPI keeps a gateway's empty JSON from proving that a Droplet is gone.
 var errNotTheAPI = errors.New("the response is not from DigitalOcean's API; check the setting endpoint")
 
+// The parts of unavailableRE, which matches a refusal that another region may not repeat.
+const (
+	shortage = `(not available|no longer available|unavailable|disabled|capacity)`
+	// offering also matches a region's slug as a word of its own, as in "fra1 is unavailable."
+	offering = `(region|datacenter|\bsize\b|(^|[^-\w])[a-z]{3}\d+($|[^-\w]))`
+)
+
 // The API has one status and ID for every request that it cannot process, so only the message tells
 // them apart. The reference lists no messages; these follow users' reports.
 var (
 	limitRE       = regexp.MustCompile(`(?i)droplet limit`)
-	unavailableRE = regexp.MustCompile(`(?i)(not available|unavailable|disabled|capacity).*region|` +
-		`region.*(not available|unavailable|disabled|capacity)`)
-	pendingRE = regexp.MustCompile(`(?i)pending event`)
-	keyRE     = regexp.MustCompile(`(?i)key identifier`)
+	unavailableRE = regexp.MustCompile(`(?i)` + shortage + `.*` + offering + `|` + offering + `.*` + shortage)
+	pendingRE     = regexp.MustCompile(`(?i)pending event`)
+	keyRE         = regexp.MustCompile(`(?i)key identifier`)
 )
 
 // classify leaves 404 Transient, since only Get can tell that it is about the Droplet.

@@ -80,7 +80,7 @@ func (s *Server) placementProblem(spec Spec) string {
 	case r.slug == "":
 		return "You specified an invalid region for Droplet creation."
 	case !r.available:
-		return "Region is not available"
+		return r.slug + " is unavailable."
 	case !s.offers(z, r.slug):
 		return "Size is not available in this region."
 	case imageOf(spec.Image).minDisk > z.disk:
