@@ -170,9 +170,7 @@ func (c *creation) observeZones(ctx context.Context) ([]observation, error) {
 				return nil, err
 			}
 		}
-		if when := o.stockoutTime(); !when.IsZero() {
-			c.stockouts.record(zone, when)
-		}
+		c.recordStockout(zone, o.history)
 		observed[zone] = o
 	}
 	var inOrder []observation

@@ -2,6 +2,7 @@ package gcp
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -34,6 +35,9 @@ func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, err
 		return nil, p.fail(ctx, info, id, err)
 	}
 	found, err := p.describeInstance(ctx, ref, i)
+	if _, insertFailed := errors.AsType[*failedOperation](err); insertFailed {
+		info.op = providers.OpCreate
+	}
 	if err != nil {
 		return nil, p.fail(ctx, info, id, err)
 	}
@@ -43,7 +47,7 @@ func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, err
 }
 
 // describeInstance converts i. For a stopped instance it also looks up whether it is being
-// deleted or was preempted.
+// deleted, was preempted or never started. A failed insert is returned as a *failedOperation.
 func (p *Provider) describeInstance(
 	ctx context.Context, ref instanceRef, i *computepb.Instance,
 ) (providers.Instance, error) {
@@ -59,7 +63,34 @@ func (p *Provider) describeInstance(
 	if h.preempted {
 		found.Reason += "; preempted by Google (compute.instances.preempted)"
 	}
+	isOwnInsert := h.insert != nil && h.insert.GetTargetId() == i.GetId()
+	if h.deleting || h.preempted || !isOwnInsert {
+		return found, nil
+	}
+
+	// An instance whose insert is failing, as in a sold-out zone, shows as STOPPING before it vanishes.
+	// If Get called it Stopped, the workflow would replace it without ever learning the cause. It stays
+	// Provisioning until it is gone, so that the next attempt does not find it under the same name.
+	failure := h.insertFailure()
+	p.recordStockout(ref.zone, h)
+	switch {
+	case h.insert.GetStatus() != computepb.Operation_DONE:
+		found.State = providers.StateProvisioning
+		found.Reason = "the instance is " + i.GetStatus() + ", and its insert is " + formatProgress(h.insert)
+	case failure != nil && isStopping(i):
+		found.State = providers.StateProvisioning
+		found.Reason = "the instance is " + i.GetStatus() + ", because its insert failed: " + failure.Error()
+	case failure != nil:
+		return found, failure
+	}
 	return found, nil
+}
+
+// recordStockout makes later creates try the zone last, if h's insert found no capacity there.
+func (p *Provider) recordStockout(zone string, h history) {
+	if when := h.stockoutTime(); !when.IsZero() {
+		p.stockouts.record(zone, when)
+	}
 }
 
 // getMissing completes Get after a 404.
@@ -70,9 +101,7 @@ func (p *Provider) getMissing(ctx context.Context, ref instanceRef) (*providers.
 		return nil, p.fail(ctx, info, ref.id(), err)
 	}
 	op, missingErr := missingError(h, p.cleared.has(h.insert), p.now())
-	if f := h.insertFailure(); f != nil && isStockout(f) {
-		p.stockouts.record(ref.zone, parseTime(h.insert.GetEndTime()))
-	}
+	p.recordStockout(ref.zone, h)
 	info.op = op
 	if classify(missingErr, info) != providers.ErrNotFound {
 		return nil, p.fail(ctx, info, ref.id(), missingErr)

@@ -72,9 +72,9 @@ func (o observation) holder() providers.Holder {
 }
 
 // stockoutTime returns when the latest insert failed with a stockout, or the zero time.
-func (o observation) stockoutTime() time.Time {
-	if failure := o.insertFailure(); failure != nil && isStockout(failure) {
-		return parseTime(o.insert.GetEndTime())
+func (h history) stockoutTime() time.Time {
+	if failure := h.insertFailure(); failure != nil && isStockout(failure) {
+		return parseTime(h.insert.GetEndTime())
 	}
 	return time.Time{}
 }

@@ -67,8 +67,11 @@ func (c *call) accept(msg *computepb.Instance, disks []*disk) *operation {
 		},
 	})
 	c.boot(i)
-	if i.insert.failure != nil { // cancel the boot, so that it stays in PROVISIONING
+	if i.insert.failure != nil {
+		// The instance never boots. Users report that one in a sold-out zone shows as STOPPING before it
+		// vanishes. They do not say for how long, so here it does for the second half of the operation.
 		i.generation++
+		c.scheduleStep(i, (c.pace.Pending+c.pace.Running)/2, func() { i.setStatus(Stopping) })
 	}
 	return i.insert
 }

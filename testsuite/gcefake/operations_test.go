@@ -42,7 +42,7 @@ func TestFailLate_FailsOperationAndRemovesInstance(t *testing.T) {
 			op := f.mustInsert(t, vm)
 			require.Equal(t, gcefake.Provisioning, f.state(t, vm), "the instance must exist until the operation is done")
 			f.clock.Advance(9 * time.Second)
-			require.Equal(t, gcefake.Provisioning, f.state(t, vm))
+			require.Equal(t, gcefake.Stopping, f.state(t, vm))
 			require.Nil(t, f.operation(t, op.Name()).Error)
 			f.clock.Advance(time.Second)
 			done := f.operation(t, op.Name())
