@@ -114,3 +114,22 @@ func TestDelete_KeepsYoungVolumesAndThoseOfOthers(t *testing.T) {
 	require.Len(t, inventory.Leftovers, 1)
 	require.Equal(t, other.UID, inventory.Leftovers[0].UID)
 }
+
+func TestMachineType_OutlastsAChangeOfTheDefault(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	named := newRequest()
+	named.Placement.MachineType = "t3.small"
+	want := map[string]string{f.create(newRequest()): "t3.micro", f.create(named): "t3.small"}
+	f = f.reopen(installation, func(c *aws.Config) { c.MachineType = "t4g.micro" })
+	want[f.create(newRequest())] = "t4g.micro"
+
+	listed := f.list()
+	require.Len(t, listed, len(want))
+	for _, i := range listed {
+		require.Equal(t, want[i.ID], i.MachineType, "listed")
+		found, err := f.Get(t.Context(), i.ID)
+		require.NoError(t, err)
+		require.Equal(t, want[i.ID], found.MachineType)
+	}
+}

@@ -85,6 +85,7 @@ func (i instance) launchError() error {
 func (i instance) export() providers.Instance {
 	out, _ := marks.Instance(i.tags)
 	out.ID, out.CreatedAt, out.Reason = i.String(), i.launched, i.reason
+	out.MachineType = i.machineType
 	switch {
 	case i.state == types.InstanceStateNameRunning && i.ip != "":
 		out.State = providers.StateRunning

@@ -332,3 +332,20 @@ func TestCreate_TriesAnotherRegionOnlyIfThatCanHelp(t *testing.T) {
 		assert.EqualValues(t, wantPosts, posts.Load(), message)
 	}
 }
+
+func TestMachineType_OutlastsAChangeOfTheDefault(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{})
+	named := request("b")
+	named.Placement.MachineType = "s-1vcpu-2gb"
+	want := map[string]string{f.create(request("a")): "s-1vcpu-512mb-10gb", f.create(named): "s-1vcpu-2gb"}
+	f.configure(func(c *digitalocean.Config) { c.MachineType = "s-1vcpu-1gb" })
+	want[f.create(request("c"))] = "s-1vcpu-1gb"
+
+	listed := f.list()
+	require.Len(t, listed, len(want))
+	for _, i := range listed {
+		require.Equal(t, want[i.ID], i.MachineType, "listed")
+		require.Equal(t, want[i.ID], f.get(i.ID).MachineType)
+	}
+}

@@ -163,7 +163,7 @@ func instanceOf(d *godo.Droplet) providers.Instance {
 	m := marksOf(d.Tags)
 	inst := providers.Instance{
 		ID: idOf(d), State: providers.StateStopped, Reason: d.Status, CreatedAt: createdAt(d),
-		UID: m.uid, Installation: m.installation, Owner: m.owner, SpecMark: m.spec,
+		UID: m.uid, Installation: m.installation, Owner: m.owner, SpecMark: m.spec, MachineType: d.SizeSlug,
 	}
 	inst.IP, _ = d.PublicIPv4() // fails only without networks
 	inst.EgressIP = inst.IP

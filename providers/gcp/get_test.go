@@ -82,3 +82,21 @@ func TestGet_ReportsDeleteThatInterruptsAnInsert(t *testing.T) {
 	require.True(t, found.Deleting)
 	require.Equal(t, providers.StateStopped, found.State)
 }
+
+func TestMachineType_OutlastsAChangeOfTheDefault(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	named := request(func(r *providers.CreateRequest) { r.Placement.MachineType = "e2-medium" })
+	want := map[string]string{f.create(request()): "e2-small", f.create(named): "e2-medium"}
+	f.cfg.MachineType = "e2-micro"
+	f.Provider = f.reopen(installation)
+	want[f.create(request())] = "e2-micro"
+
+	listed, err := f.ListByTag(t.Context())
+	require.NoError(t, err)
+	require.Len(t, listed, len(want))
+	for _, i := range listed {
+		require.Equal(t, want[i.ID], i.MachineType, "listed")
+		require.Equal(t, want[i.ID], f.get(i.ID).MachineType)
+	}
+}

@@ -86,7 +86,7 @@ func (p *Provider) toEntry(ref instanceRef, i *computepb.Instance) (e listEntry,
 		owned:    p.inInstallation(holder(i.GetLabels(), marks)), needsRule: p.needsRule(i), port: marks[markPort],
 	}
 	// Thousands of instances may have these in common.
-	for _, text := range []*string{&e.SpecMark, &e.Installation, &e.port} {
+	for _, text := range []*string{&e.SpecMark, &e.Installation, &e.MachineType, &e.port} {
 		*text = unique.Make(*text).Value()
 	}
 	return e, e.owned || e.needsRule

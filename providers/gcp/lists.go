@@ -27,7 +27,7 @@ const pageSize = 100
 // The fields that listings return. A sweep decodes every instance and disk, which is most of the CPU that
 // a worker with a large, idle fleet uses. toEntry and toLeftover see no other fields.
 const (
-	instanceFields = "instances(name,creationTimestamp,labels,metadata/items,status,statusMessage," +
+	instanceFields = "instances(name,creationTimestamp,labels,metadata/items,status,statusMessage,machineType," +
 		"scheduling/provisioningModel,networkInterfaces(networkIP,accessConfigs/natIP))"
 	diskFields = "disks(name,creationTimestamp,labels,description,users)"
 )

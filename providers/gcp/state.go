@@ -2,6 +2,7 @@ package gcp
 
 import (
 	"net/netip"
+	"strings"
 	"time"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
@@ -69,13 +70,19 @@ func validIP(ip string) string {
 // egressOf returns the address that targets see. It is unknown behind a NAT gateway.
 func egressOf(i *computepb.Instance) string { return addressOf(i, addressingExternal) }
 
+// machineTypeOf returns the name at the end of the machine type's URL.
+func machineTypeOf(i *computepb.Instance) string {
+	link := i.GetMachineType()
+	return link[strings.LastIndex(link, "/")+1:]
+}
+
 func toInstance(ref instanceRef, i *computepb.Instance, addressing string) providers.Instance {
 	labels, metadata := i.GetLabels(), metadataMap(i)
 	address := addressOf(i, addressing)
 	state, reason := stateOf(i, address)
 	owner := holder(labels, metadata)
 	out := providers.Instance{
-		ID: ref.id(), State: state, Reason: reason,
+		ID: ref.id(), State: state, Reason: reason, MachineType: machineTypeOf(i),
 		UID: owner.UID, Installation: owner.Installation,
 		Owner: metadata[providers.MarkOwner], SpecMark: metadata[providers.MarkSpec],
 		CreatedAt: parseTime(i.GetCreationTimestamp()),

@@ -206,3 +206,21 @@ func TestNewAccount_HoldsFiveServersAndReplacesThemAtOnce(t *testing.T) {
 		f.create(request(fmt.Sprint("new-", i)))
 	}
 }
+
+func TestMachineType_OutlastsAFallbackAndAChangeOfTheDefault(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, hcloudfake.Options{})
+	f.configure(fallBackOn("cpx12"))
+	want := map[string]string{f.create(request("a")): "cx23"}
+	f.SetStock("cx23", hcloudfake.SoldOut)
+	want[f.create(request("b"))] = "cpx12"
+	f.configure(func(c *hetzner.Config) { c.MachineType = "cx33" })
+	want[f.create(request("c"))] = "cx33"
+
+	listed := f.list()
+	require.Len(t, listed, len(want))
+	for _, i := range listed {
+		require.Equal(t, want[i.ID], i.MachineType, "listed")
+		require.Equal(t, want[i.ID], f.get(i.ID).MachineType)
+	}
+}

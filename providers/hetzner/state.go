@@ -28,6 +28,9 @@ func (p *Provider) young(server *hcloud.Server) bool { return p.now().Sub(server
 func (p *Provider) instance(server *hcloud.Server) providers.Instance {
 	inst, _ := codec.Instance(server.Labels)
 	inst.ID, inst.CreatedAt, inst.Reason = idOf(server), server.Created, string(server.Status)
+	if server.ServerType != nil {
+		inst.MachineType = server.ServerType.Name
+	}
 	if ipv4 := server.PublicNet.IPv4; !ipv4.IsUnspecified() {
 		inst.IP, inst.EgressIP = ipv4.IP.String(), ipv4.IP.String()
 	}
