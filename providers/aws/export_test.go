@@ -40,3 +40,8 @@ func (p *Provider) AwaitBlockedSync(region string, done <-chan struct{}) {
 		}
 	}
 }
+
+// DeleteUnusedGroups does a listing's upkeep in a region without instances. A listing only logs its error.
+func (p *Provider) DeleteUnusedGroups(ctx context.Context, region string) error {
+	return p.maintainGroups(ctx, region, nil)
+}

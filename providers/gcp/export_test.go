@@ -58,3 +58,26 @@ func RequiredPermissions(p providers.Provider) (names []string) {
 	}
 	return names
 }
+
+// ListUnfiltered returns the instances of a listing, whether or not they have the installation's marks.
+func ListUnfiltered(t *testing.T, p providers.Provider) (all []providers.Instance) {
+	t.Helper()
+	keep := func(ref instanceRef, i *computepb.Instance) (listEntry, bool) {
+		entry, _ := p.(*Provider).toEntry(ref, i)
+		return entry, true
+	}
+	listed, err := p.(*Provider).api.listInstances(t.Context(), "", 0, keep)
+	require.NoError(t, err)
+	for _, found := range listed.found {
+		all = append(all, found.item.Instance)
+	}
+	return all
+}
+
+// ClassOfRuleLookup returns the class of the error that reading a firewall rule gives.
+func ClassOfRuleLookup(t *testing.T, p providers.Provider, name string) providers.Class {
+	t.Helper()
+	_, err := p.(*Provider).api.getRule(t.Context(), p.(*Provider).settings.Project, name)
+	require.Error(t, err)
+	return classify(err, callInfo{providers.OpGet, "global/firewalls/" + name})
+}
