@@ -1,6 +1,6 @@
 #cloud-config
 # Installs Squid on port 3128 of Debian or Ubuntu. It requires a login, adds no headers to requests,
-# and does not connect to loopback, private or link-local addresses, such as a metadata service.
+# and does not connect to loopback, private or reserved addresses, such as a metadata service.
 # Keep this file ASCII, which DigitalOcean requires.
 write_files:
   # user:password, as in the secret that spec.authRef names. Without it, Squid does not start.
@@ -35,9 +35,15 @@ write_files:
       acl tunnel method CONNECT
       acl tunnel_ports port 80 443
       acl plain_ports port 80 443 1025-65535
-      # A dst rule tests every address that the name resolves to.
+      # A dst rule tests every address that the name resolves to. Some clouds treat traffic to
+      # reserved addresses as abuse, so those are denied as well as the private ones.
       acl internal dst 0.0.0.0/8 10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 169.254.0.0/16
-      acl internal dst 172.16.0.0/12 192.168.0.0/16 ::/127 fc00::/7 fe80::/10
+      acl internal dst 172.16.0.0/12 192.0.0.0/24 192.0.2.0/24 192.88.99.0/24 192.168.0.0/16
+      acl internal dst 198.18.0.0/15 198.51.100.0/24 203.0.113.0/24 224.0.0.0/4 240.0.0.0/4
+      # Squid stores IPv4 addresses in ::ffff:0:0/96, so a range that covers it would deny all of IPv4.
+      acl internal dst ::/96 ::ffff:0:0:0/96 64:ff9b:1::/48 2001::/23 2001:db8::/32 2002::/16 3fff::/20
+      # The rest of IPv6 outside 2000::/3, which includes fc00::/7, fe80::/10 and multicast.
+      acl internal dst 100::/8 200::/7 400::/6 800::/5 1000::/4 4000::/2 8000::/1
 
       # The first match applies.
       http_access deny !logged_in

@@ -17,9 +17,10 @@ const (
 	baseDir    = "/mnt/kvmlab"
 	systemPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-	// TargetIP is a documentation address that every guest can reach. Tests may listen on it,
-	// including on port 443.
-	TargetIP = "203.0.113.2"
+	// TargetIP is an address in the lab's own network namespace that every guest can reach. Tests may
+	// listen on it, including on port 443. The guests' Squid denies the documentation ranges, so it is
+	// from the range of AS112, which counts as public and exists to absorb stray traffic (RFC 7535).
+	TargetIP = "192.31.196.2"
 	// Network is the libvirt network on each host.
 	Network = "default"
 	// Pool is the storage pool on each host.

@@ -21,7 +21,7 @@ import (
 )
 
 // ownServersGuide names proxyIP as the server and clientIP as the gateway's machine, so its
-// commands run unchanged.
+// commands run with those addresses unchanged.
 const ownServersGuide = "docs/guides/own-servers.md"
 
 // intranetIP is a private address to which the server has a route.
@@ -152,6 +152,8 @@ func (s *ownServer) start(cmd *exec.Cmd, address string) *fleettest.Process {
 func (s *ownServer) setUpServer(script, port string) {
 	s.t.Helper()
 	const done = "the server is set up"
+	// The guide denies the documentation ranges, but here the lower half of this one stands for the internet.
+	script = strings.ReplaceAll(script, "203.0.113.0/24", "203.0.113.128/25")
 	cmd := s.command(s.proxies, "unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
 		"bash", "-euo", "pipefail", "-c", serverPrelude+script+"echo "+done+"; wait")
 	server := s.start(cmd, net.JoinHostPort(proxyIP, port))
