@@ -2003,6 +2003,9 @@ components:
         failedInstances:
           type: integer
           description: Consecutive instances that were replaced for bad health without ever passing a probe.
+        machineType:
+          type: string
+          description: The type that the instance has, if its provider reports one.
         loginDigest:
           type: string
           description: A salted hash of the login that the instance was created with, if any.
@@ -2517,6 +2520,11 @@ components:
           type: array
           items: { $ref: '#/components/schemas/Gateway' }
         monthlyCost: { type: string, description: 'An estimate for the instances, in words.' }
+        costBound:
+          type: string
+          description: |
+            The most that a month can cost under the providers' `maxInstances` and budgets, or why there is no bound,
+            in words. Absent if nothing is billed, and for a restricted token.
         budgets:
           type: array
           items: { $ref: '#/components/schemas/Budget' }
@@ -3245,6 +3253,9 @@ components:
         prices:
           description: Absent if none are known.
           allOf: [{ $ref: '#/components/schemas/ProviderPrices' }]
+        maxInstances:
+          type: integer
+          description: The most instances that the provider may have. Absent if there is no ceiling.
       x-go-type: v1.Provider
       x-go-type-import: *v1
 

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync/atomic"
+	"time"
 )
 
 // autoRange is the entry of sourceRanges that stands for this machine's public IPv4 address.
@@ -33,6 +34,13 @@ type SourceRanges struct {
 	fixed   []netip.Prefix
 	auto    bool
 	learned atomic.Pointer[netip.Addr]
+	watch   atomic.Pointer[rivalWatch]
+}
+
+// rivalWatch notices other machines that manage the same firewalls.
+type rivalWatch interface {
+	Want(ranges []netip.Prefix) (rivals []netip.Prefix)
+	Saw(firewall string, admitted []netip.Prefix, self netip.Prefix, now time.Time)
 }
 
 // ParseSourceRanges reads the setting, whose entries are CIDRs or "auto". It rejects a CIDR with
@@ -79,5 +87,36 @@ func (s *SourceRanges) Current() ([]netip.Prefix, error) {
 	if own := netip.PrefixFrom(*address, address.BitLen()); !slices.Contains(ranges, own) {
 		ranges = append(ranges, own)
 	}
+	if watch := s.watch.Load(); watch != nil {
+		for _, rival := range (*watch).Want(ranges) {
+			if !slices.Contains(ranges, rival) {
+				ranges = append(ranges, rival)
+			}
+		}
+	}
 	return ranges, nil
 }
+
+// Saw reports the CIDRs or addresses that a managed firewall admits. firewall is any name that is unique among the
+// provider's. A provider should call it after each read and each completed write, and before Current. The worker of a
+// fleet folder thus notices a second copy of that folder, and stops fighting it over the firewall.
+func (s *SourceRanges) Saw(firewall string, admitted []string) {
+	watch := s.watch.Load()
+	address := s.learned.Load()
+	if watch == nil || address == nil || !s.auto {
+		return
+	}
+	_, _ = s.Current() // tells the watch which ranges are this process's own
+	var ranges []netip.Prefix
+	for _, text := range admitted {
+		if prefix, err := netip.ParsePrefix(text); err == nil {
+			ranges = append(ranges, prefix)
+		} else if single, err := netip.ParseAddr(text); err == nil {
+			ranges = append(ranges, netip.PrefixFrom(single, single.BitLen()))
+		}
+	}
+	(*watch).Saw(firewall, ranges, netip.PrefixFrom(*address, address.BitLen()), time.Now())
+}
+
+// ReportTo is for egressfleet's own worker, which learns through it what Saw is told.
+func (s *SourceRanges) ReportTo(watch rivalWatch) { s.watch.Store(&watch) }

@@ -20,6 +20,9 @@ type Activities struct {
 	// Names returns the configured providers.
 	Names  func() []string
 	Owners ownership.Reader
+	// HasSecondCopy, if not nil, reports whether another installation of the same name seems to be running. Its
+	// instances look like orphans, so only a forced sweep deletes any.
+	HasSecondCopy func(context.Context) bool
 	// Metrics may be nil.
 	Metrics *SweepMetrics
 }
@@ -97,6 +100,7 @@ func (a *Activities) SweepOrphans(ctx context.Context, in Input) (SweepReport, e
 			duplicates: duplicatesOf(all.Instances, owners.Installation),
 		}}
 		s.decideAll(ctx)
+		s.spareSecondCopy(ctx)
 		endTurn() // deletes may take minutes
 		report := s.collect(ctx, all.Instances)
 		report.Omitted = payload.SummarizeOmitted(all.Omitted)

@@ -34,6 +34,21 @@ type sweeper struct {
 	decisions []ownership.Decision // parallel to resources
 }
 
+// spareSecondCopy keeps every orphan while it may be another copy's instance, which that copy would only create again.
+func (s *sweeper) spareSecondCopy(ctx context.Context) {
+	hasOrphans := slices.ContainsFunc(s.decisions, func(d ownership.Decision) bool { return d.Orphan })
+	if !hasOrphans || s.in.Force || s.HasSecondCopy == nil || !s.HasSecondCopy(ctx) {
+		return
+	}
+	for i, d := range s.decisions {
+		if d.Orphan {
+			s.decisions[i] = ownership.Decision{
+				Reason: d.Reason, Uncertain: true, Detail: d.Detail + ", but another copy of the fleet may be using it",
+			}
+		}
+	}
+}
+
 // collect deletes the orphans, unless this is a dry run or there are too many.
 func (s *sweeper) collect(ctx context.Context, instances []providers.Instance) SweepReport {
 	r := SweepReport{Provider: s.in.Provider}

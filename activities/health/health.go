@@ -192,9 +192,10 @@ func (a *Activities) setLogin(job *probe.Job, p v1.Proxy) (err error) {
 	}
 	store := instance.Secrets(a.Instances)
 	var login providers.Login
-	field, digest := "spec.authRef", p.Status.LoginDigest
+	field := "spec.authRef"
+	known := true
 	if *ref == p.InstanceSpec().AuthRef {
-		login, digest, err = store.InstanceLogin(a.Instances.Installation, *ref)
+		login, known, err = store.LoginOf(a.Instances.Installation, *ref, p.Status.LoginDigest)
 	} else {
 		field = "spec.healthCheck.proxyAuthRef"
 		login.User, login.Password, err = store.Login(*ref)
@@ -203,7 +204,7 @@ func (a *Activities) setLogin(job *probe.Job, p v1.Proxy) (err error) {
 		return fmt.Errorf("%s: %w", field, err)
 	}
 	// Send no login rather than a wrong one, which would evict the right one from Squid's cache.
-	job.LoginUnknown = digest != p.Status.LoginDigest
+	job.LoginUnknown = !known
 	if !job.LoginUnknown {
 		job.Proxy.Credentials, err = probe.ParseCredentials(login.User + ":" + login.Password)
 	}

@@ -33,6 +33,8 @@ type DigestInput struct {
 	// that has been emptied is usually being rewritten, and would build a dead proxy.
 	RefuseBlank bool   `json:"refuseBlank,omitempty"`
 	Known       string `json:"known,omitempty"`
+	// CloudInit is the spec's, with which DigestLogin compares the login.
+	CloudInit v1.CloudInit `json:"cloudInit,omitzero"`
 }
 
 // DigestCloudInit returns a secret's digest, never its content. A missing file is a transient

@@ -26,6 +26,8 @@ type Activities struct {
 	SecretsDir string
 	// Getenv optionally reads the variables named by SecretVariable.
 	Getenv func(string) string
+	// LoginsDir optionally keeps earlier logins, so that the instances that still have one can be probed.
+	LoginsDir string
 	// HasProbeTarget reports whether a provider has a default probe target; nil for none.
 	HasProbeTarget func(provider string) bool
 
@@ -117,7 +119,7 @@ func (a *Activities) CreateInstance(ctx context.Context, in CreateInput) (Create
 		if err != nil {
 			return CreateResult{}, err
 		}
-		login, err := a.login(in)
+		login, err := a.login(in, userData)
 		if err != nil {
 			return CreateResult{}, err
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/provider/userdata"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -18,17 +19,25 @@ type LoginDigest struct {
 }
 
 // DigestLogin returns the digest of a login, never its content. A blank or malformed secret is
-// always an error.
+// always an error, and so is a login that the cloud-init contradicts. The proxy then keeps its instance, instead of
+// replacing it with one that nothing could log in to.
 func (a *Activities) DigestLogin(ctx context.Context, in DigestInput) (LoginDigest, error) {
-	_, digest, err := Secrets(a).InstanceLogin(a.Installation, in.Ref)
+	login, digest, err := Secrets(a).InstanceLogin(a.Installation, in.Ref)
 	if err != nil {
 		return LoginDigest{}, invoke.LimitRetries(ctx, providererr.Encode(secretError(in.Provider, authField, err)))
+	}
+	userData := in.CloudInit.Bytes()
+	if ref := in.CloudInit.SecretRef; ref != nil {
+		userData, _ = Secrets(a).Read(*ref) // DigestCloudInit reports a failure
+	}
+	if err := checkLogin(in.Provider, in.Ref, login, userData); err != nil {
+		return LoginDigest{}, invoke.LimitRetries(ctx, providererr.Encode(err))
 	}
 	return LoginDigest{Ref: in.Ref, Digest: digest}, nil
 }
 
 // login resolves the login for a create.
-func (a *Activities) login(in CreateInput) (providers.Login, error) {
+func (a *Activities) login(in CreateInput, userData []byte) (providers.Login, error) {
 	if in.AuthRef == nil {
 		return providers.Login{}, nil
 	}
@@ -39,5 +48,12 @@ func (a *Activities) login(in CreateInput) (providers.Login, error) {
 	if digest != in.LoginDigest {
 		return providers.Login{}, contentError(in.Provider, authField, *in.AuthRef, errChanged)
 	}
-	return login, nil
+	return login, checkLogin(in.Provider, *in.AuthRef, login, userData)
+}
+
+func checkLogin(provider string, ref v1.SecretRef, login providers.Login, userData []byte) error {
+	if err := userdata.CheckLogin(userData, login); err != nil {
+		return contentError(provider, authField, ref, err)
+	}
+	return nil
 }

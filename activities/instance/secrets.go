@@ -14,10 +14,14 @@ import (
 // bytes or, on Linux, more than 128 KiB.
 func SecretVariable(ref v1.SecretRef) string { return secrets.Variable(ref) }
 
-// Secrets returns the store for a's SecretsDir and Getenv, which must not change afterwards.
+// Secrets returns the store for a's SecretsDir, Getenv and LoginsDir, which must not change afterwards.
 // It is not a method, because exported methods become activities.
 func Secrets(a *Activities) *secrets.Store {
-	a.secretsOnce.Do(func() { a.secrets.Dir, a.secrets.Getenv = a.SecretsDir, a.Getenv })
+	a.secretsOnce.Do(func() {
+		a.secrets.Dir = a.SecretsDir
+		a.secrets.Getenv = a.Getenv
+		a.secrets.HistoryDir = a.LoginsDir
+	})
 	return &a.secrets
 }
 

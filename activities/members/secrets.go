@@ -9,6 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/payload"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/certpin"
+	"github.com/egressfleet/egressfleet/internal/provider/userdata"
 )
 
 // SecretRefs names the secrets that a template's instances are created from.
@@ -31,8 +32,10 @@ type Secrets struct {
 
 func (a *Activities) readSecrets(refs SecretRefs) (s Secrets) {
 	store := instance.Secrets(a.Instances)
+	var content []byte
 	if ref := refs.CloudInit; ref != nil {
-		content, err := store.Read(*ref)
+		var err error
+		content, err = store.Read(*ref)
 		if err == nil && len(bytes.TrimSpace(content)) == 0 { // it is probably being rewritten
 			err = fmt.Errorf("%s/%s is empty; restore its content", ref.Name, ref.Key)
 		}
@@ -42,10 +45,14 @@ func (a *Activities) readSecrets(refs SecretRefs) (s Secrets) {
 		s.CloudInit = v1.Digest(content)
 	}
 	if ref := refs.Login; ref != nil {
-		var err error
-		if _, s.Login, err = store.InstanceLogin(a.Instances.Installation, *ref); err != nil {
+		login, digest, err := store.InstanceLogin(a.Instances.Installation, *ref)
+		if err != nil {
 			return secretError("authRef", err)
 		}
+		if err := userdata.CheckLogin(content, login); err != nil {
+			return secretError("authRef", fmt.Errorf("%s/%s: %w", ref.Name, ref.Key, err))
+		}
+		s.Login = digest
 	}
 	if ref := refs.TLS; ref != nil {
 		certificate, err := store.Certificate(*ref)

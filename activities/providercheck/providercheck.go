@@ -16,6 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/payload"
 	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -35,6 +36,8 @@ type Activities struct {
 	// WorkerTargets returns further targets of a provider that the worker checks itself, such as
 	// whether the firewall admits it. It returns promptly when ctx is done, and may be nil.
 	WorkerTargets func(ctx context.Context, name string) []providers.TargetStatus
+	// Checked, if not nil, is given the results of each check. It must not block.
+	Checked func([]Result)
 	// Metrics may be nil.
 	Metrics *Metrics
 }
@@ -53,6 +56,8 @@ type Result struct {
 	BillingIncrement time.Duration `json:"billingIncrement,omitempty"`
 	// Prices is nil if none are known.
 	Prices *v1.ProviderPrices `json:"prices,omitempty"`
+	// MaxInstances is nil if the provider has no ceiling.
+	MaxInstances *int `json:"maxInstances,omitempty"`
 }
 
 // CheckProviders checks the named providers concurrently, or all if names is empty, and returns
@@ -75,6 +80,9 @@ func (a *Activities) CheckProviders(ctx context.Context, names []string) ([]Resu
 		return nil, fmt.Errorf("the check was interrupted: %w", ctx.Err())
 	}
 	a.Metrics.observe(out, all)
+	if a.Checked != nil {
+		a.Checked(out)
+	}
 	truncatePrices(out)
 	truncateResults(out)
 	return out, nil
@@ -109,6 +117,7 @@ func (a *Activities) check(ctx context.Context, name string) (res Result) {
 	if a.TypeOf != nil {
 		res.Type = a.TypeOf(name)
 	}
+	res.MaxInstances = ceiling.Of(p)
 	release, addPrices := startPricing(ctx, name, p, release)
 	defer addPrices(&res)
 	start := time.Now()

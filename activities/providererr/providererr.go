@@ -11,6 +11,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/payload"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -50,6 +51,9 @@ func ToFault(err error) Fault {
 	if missing, ok := errors.AsType[*providers.NotPreparedError](err); ok {
 		f.Reason = v1.ReasonNotPrepared
 		f.Text = payload.Truncate(missing.What, payload.MaxError)
+	}
+	if _, reached := errors.AsType[*ceiling.ReachedError](err); reached {
+		f.Reason = v1.ReasonMaxInstancesReached
 	}
 	if _, left := errors.AsType[*providers.LeftBehindError](err); left {
 		f.Reason = v1.ReasonLeftBehind

@@ -75,7 +75,8 @@ func costRows(
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		e := prices.Proxies(proxiesOf[name]...)
-		instances := len(proxiesOf[name]) + prices.AddUnowned(e, unownedOf[name])
+		prices.AddUnowned(e, unownedOf[name])
+		instances := e.Instances()
 		if instances == 0 { // traffic has a price even so
 			e.Add(price.FromAPI(prices[name]), "", 0)
 		}

@@ -114,6 +114,7 @@ func (s *Server) registerRoutes(fleet Fleet, opts Options) {
 		}
 	}
 	status := newStatusHandler(opts, proxies.Catalog, discovery, sites)
+	s.status = status
 	status.Collection = &rest.CollectionCache{Load: fleet.LastCollection, Clock: opts.Clock}
 	pages := &web.Handler{
 		Fleet: fleet, REST: proxies, Bans: discovery, Current: discovery.Current, Clock: opts.Clock,
@@ -146,5 +147,6 @@ func newStatusHandler(
 		Clock: opts.Clock, Started: opts.Clock.Now(), Catalog: catalog, Sites: sites,
 		Bans: discovery.VisibleBans, View: discovery.View,
 		Process: opts.Process, GatewayURL: opts.GatewayURL, NeedsProxies: opts.Statistics != nil && opts.List == nil,
+		HasList: opts.List != nil,
 	}
 }

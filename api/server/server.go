@@ -14,6 +14,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/internal/auth"
 	"github.com/egressfleet/egressfleet/api/internal/middleware"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
 )
@@ -22,6 +23,7 @@ import (
 type Server struct {
 	echo     *echo.Echo
 	rest     *restHandler
+	status   *statusHandler
 	view     *fleetview.View
 	ownsView bool              // and poolUse
 	poolUse  *pooluse.Reporter // may be nil
@@ -55,6 +57,9 @@ func New(fleet Fleet, opts Options) *Server {
 	s.registerRoutes(fleet, opts)
 	return s
 }
+
+// Status returns what /v1/status would tell a token that may see everything, without the traffic of other gateways.
+func (s *Server) Status(ctx context.Context) v1.FleetStatus { return s.status.OwnStatus(ctx) }
 
 // Handler returns the routes. Discovery responds 503 until Run has loaded the proxy list.
 func (s *Server) Handler() http.Handler { return middleware.Normalize(s.echo) }

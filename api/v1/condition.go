@@ -56,6 +56,7 @@ const (
 	ReasonCreated               = "Created"
 	ReasonProvisioning          = "Provisioning"
 	ReasonQuotaExceeded         = "QuotaExceeded"
+	ReasonMaxInstancesReached   = "MaxInstancesReached"
 	ReasonPermanentError        = "PermanentError"
 	ReasonTransientError        = "TransientError"
 	ReasonCreateFailed          = "CreateFailed"

@@ -17,6 +17,9 @@ type FleetStatus struct {
 	Gateways []Gateway `json:"gateways,omitempty"`
 	// MonthlyCost is an estimate for the instances in words, such as "35.64 USD a month for 3 instances".
 	MonthlyCost string `json:"monthlyCost,omitempty"`
+	// CostBound is the most that a month can cost under the ceilings and the budgets, or why there is no bound, in words.
+	// It is empty if nothing is billed, or the token may not see every provider.
+	CostBound string `json:"costBound,omitempty"`
 	// Budgets and Limits are as in Statistics.
 	Budgets []Budget   `json:"budgets,omitempty"`
 	Limits  SiteLimits `json:"limits,omitzero"`
@@ -99,4 +102,9 @@ const (
 	ProblemLimitUnenforced     = "LimitUnenforced"  // traffic passes in tunnels that hide it from a site's limit
 	ProblemRequestsRejected    = "RequestsRejected" // the gateway keeps turning a client away
 	ProblemCrawlFailing        = "CrawlFailing"     // most requests of a token fail, but no site stands out
+
+	ProblemProviderRemoved = "ProviderRemoved" // proxies run on a provider that the providers file no longer has
+	ProblemLeftInFleet     = "LeftInFleet"     // a Pool or a proxy still runs after it was removed from pool.yaml
+	ProblemSecondCopy      = "SecondCopy"      // another copy of the fleet folder seems to be running
+	ProblemNotifyFailing   = "NotifyFailing"
 )

@@ -28,6 +28,9 @@ type ProviderCheck struct {
 	Unlisted int `json:"unlisted,omitempty"`
 	// Prices are those that the check found. The API shows them as Provider.Prices.
 	Prices *ProviderPrices `json:"-"`
+	// Type and MaxInstances are as in Provider, for a process that has no providers file.
+	Type         string `json:"-"`
+	MaxInstances *int   `json:"-"`
 }
 
 // ProviderTarget is the check result of one backend resource, such as a host or zone.
@@ -71,6 +74,8 @@ type Provider struct {
 	Check *ProviderCheck `json:"check,omitempty"`
 	// Prices is nil if none are known.
 	Prices *ProviderPrices `json:"prices,omitempty"`
+	// MaxInstances is the most instances that the provider may have, or nil.
+	MaxInstances *int `json:"maxInstances,omitempty"`
 }
 
 // ProviderPrices is what a provider's instances cost, before tax.

@@ -128,6 +128,8 @@ type ProxyStatus struct {
 	Since              time.Time   `json:"since,omitzero"`         // when the phase began
 	NextAttemptAt      time.Time   `json:"nextAttemptAt,omitzero"` // time of the next automatic retry
 	InstanceCreatedAt  time.Time   `json:"instanceCreatedAt,omitzero"`
+	// MachineType is the type that the instance has, if its provider reports one.
+	MachineType string `json:"machineType,omitempty"`
 	// InstanceSpec is set while the instance has another port, placement, authRef or tls than the spec.
 	InstanceSpec *InstanceSpec `json:"instanceSpec,omitempty"`
 	// AwaitingProbe keeps a new instance out of discovery until it passes a probe.

@@ -47,6 +47,7 @@ type Config struct {
 	SecretsDir    string // optional; one directory per secret, one file per key
 	Codec         Codec
 	Log           Log
+	Notify        Notify
 	// Concurrency limits and the size of the workflow cache. Zero derives the value from the
 	// memory limit.
 	MaxConcurrentActivities    int

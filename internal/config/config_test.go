@@ -47,9 +47,13 @@ func TestLoad_Defaults(t *testing.T) {
 			WakeTimeout: 30 * time.Second, MaxStale: time.Hour, ShutdownGrace: 30 * time.Second,
 			AttemptTimeout: 10 * time.Second, UpstreamsRefresh: 5 * time.Minute,
 		},
-		Metrics:    config.Listen{Host: "127.0.0.1", Port: 9464},
-		Echo:       config.Echo{Port: 8443},
-		Log:        config.Log{Format: "text"},
+		Metrics: config.Listen{Host: "127.0.0.1", Port: 9464},
+		Echo:    config.Echo{Port: 8443},
+		Log:     config.Log{Format: "text"},
+		Notify: config.Notify{
+			URL: config.SecretURL{Key: "notify.url"}, Heartbeat: config.SecretURL{Key: "notify.heartbeat"},
+			After: 5 * time.Minute,
+		},
 		SteadyPoll: 6 * time.Hour,
 		Disruption: disruption.Size{Percent: 10},
 		Intervals:  config.Intervals{GC: 10 * time.Minute, Drift: 2 * time.Minute, Check: 2 * time.Minute},
@@ -93,6 +97,7 @@ health: {target: "probe.example:8443", fallbackTarget: other.example}
 temporal:
   {host: temporal.example, port: 3, namespace: crawl, ui: "https://ui.example/temporal/", apiKeyFile: /run/temporal-key}
 log: {level: debug-4, format: json}
+notify: {url: "https://a.example/b", heartbeatFile: /run/ping, after: 10m}
 codec:
   keys: /run/keys
   current: 2026-11
@@ -107,6 +112,10 @@ func TestLoad_ReadsEveryFileKey(t *testing.T) {
 	require.Equal(t, config.Config{
 		Installation: "from-file", Roles: []config.Role{config.RoleWorker}, ProvidersFile: "file.yaml",
 		SecretsDir: "/run/secrets",
+		Notify: config.Notify{
+			URL:       config.SecretURL{Key: "notify.url", Value: "https://a.example/b"},
+			Heartbeat: config.SecretURL{Key: "notify.heartbeat", File: "/run/ping"}, After: 10 * time.Minute,
+		},
 		Temporal: config.Temporal{
 			Host: "temporal.example", Port: 3, Namespace: "crawl", UI: "https://ui.example/temporal",
 			APIKeyFile: "/run/temporal-key",

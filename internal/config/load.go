@@ -168,7 +168,8 @@ func (l *layers) config() (Config, error) {
 	if c.HasRole(RoleGateway) {
 		errs = append(errs, c.Gateway.validate(c.API.TokensFile))
 	}
-	return c, document.Printable(errors.Join(append(errs, c.Codec.validate(), c.Deployment.validate())...))
+	errs = append(errs, c.Codec.validate(), c.Deployment.validate(), c.Notify.validate())
+	return c, document.Printable(errors.Join(errs...))
 }
 
 func missingInstallation(c Config) error {

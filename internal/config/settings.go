@@ -78,7 +78,7 @@ func settings() []setting {
 		apiSettings(), addressSettings(), processSettings(), capacitySettings(), deploymentSettings(), sweepSettings(),
 		codecSettings(), feedbackSettings(), gatewaySettings(), gatewayLimitSettings(),
 		sharingSettings(), identitySettings(), budgetSettings(),
-		gatewayTimeoutSettings(), interceptSettings(), upstreamsSettings(),
+		gatewayTimeoutSettings(), interceptSettings(), upstreamsSettings(), notifySettings(),
 	)
 	slices.SortFunc(all, func(a, b setting) int { return strings.Compare(a.key, b.key) })
 	return all

@@ -2,10 +2,8 @@ package config
 
 import (
 	"errors"
-	"net/url"
 	"strings"
 	"time"
-	"unicode"
 )
 
 // minUpstreamsRefresh protects the account: vendors limit downloads, and every replica makes its own.
@@ -76,10 +74,7 @@ func setUpstreamsFile(dst *string, text string) error {
 func setUpstreamsURL(dst *Secret, text string) error {
 	text = strings.TrimSpace(text)
 	*dst = Secret(text)
-	u, err := url.Parse(text)
-	valid := err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" &&
-		!strings.ContainsFunc(text, unicode.IsSpace)
-	if text != "" && !valid {
+	if text != "" && !isWebURL(text) {
 		return errors.New("is not an http or https URL; use one such as https://vendor.example/list?key=KEY, " +
 			"without quotes or spaces")
 	}

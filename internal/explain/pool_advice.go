@@ -62,8 +62,12 @@ func (x poolExplainer) fix(c v1.Condition, help string) string {
 		if strings.Contains(c.Message, "certificate expired") {
 			return newCertificate
 		}
+		if hasTwoLogins(c) {
+			return "Copy the login into the cloud-init, or undo the edit. " +
+				"In a fleet folder, they are secrets/proxy/login and secrets/proxy/cloud-init."
+		}
 		return help
-	case v1.ReasonQuotaExceeded:
+	case v1.ReasonQuotaExceeded, v1.ReasonMaxInstancesReached:
 		return Sentences(help, onlyIf(c.Type == v1.ConditionStalled, x.quotaForReplacement()))
 	case v1.ReasonWaitingForDeletes:
 		strandedSaysHow := x.reason(v1.ConditionMembersStranded) == v1.ReasonDeletesFailing
@@ -72,6 +76,11 @@ func (x poolExplainer) fix(c v1.Condition, help string) string {
 	default:
 		return help
 	}
+}
+
+// hasTwoLogins recognises the error of userdata.CheckLogin, of which a Pool stores only the text.
+func hasTwoLogins(c v1.Condition) bool {
+	return strings.Contains(c.Message, "the cloud-init sets another login")
 }
 
 // quotaForReplacement gives the ways to replace members without spare quota. They do not help a
@@ -97,7 +106,7 @@ func (x poolExplainer) service(stalled v1.Condition) string {
 	switch {
 	case x.Status.ReadyReplicas == 0:
 		return onlyIf(x.Status.DesiredReplicas > 0, "No member is ready, so its clients get no proxy.")
-	case lacksLogin:
+	case lacksLogin && !hasTwoLogins(stalled):
 		return "A gateway that lacks this login too cannot use the members."
 	default:
 		return "Ready members keep serving."

@@ -35,6 +35,8 @@ func memberFailure(reason string) (reasonText, bool) {
 	return reasonText{why: "New members fail", quoteMessage: true, help: map[string]string{
 		v1.ReasonQuotaExceeded: "If a quota is used up, raise it. If the machine type is sold out, wait. " +
 			"In both cases, another provider or placement in spec.spread also helps.",
+		v1.ReasonMaxInstancesReached: "If the pool is larger than you meant, lower spec.replicas. " +
+			"Otherwise raise maxInstances in the providers file, which needs no restart.",
 		v1.ReasonPermanentError: "Fix spec.template or spec.spread, " +
 			"or the provider's entry and credentials in the providers file.",
 		v1.ReasonTransientError: `If this persists, test the backends with "egressfleet check run".`,

@@ -87,6 +87,10 @@ func provisioned() map[string]reasonText {
 		v1.ReasonNotPrepared: {
 			why: "A prerequisite, such as an image, is still being fetched", quoteMessage: true,
 		},
+		v1.ReasonMaxInstancesReached: {
+			why: "The provider has as many instances as its maxInstances allows", quoteMessage: true,
+			help: "Delete another proxy, or raise maxInstances in the providers file, which needs no restart.",
+		},
 		v1.ReasonCloudInitUnknown: {
 			why:          "No instance can be created, because adoption recovered only the digest of the cloud-init",
 			quoteMessage: true, help: "Apply its spec again, with the cloud-init.", editsSpec: true,

@@ -25,15 +25,25 @@ type Released struct {
 // retries now. Visibility lags, so a proxy that has just become blocked may be missed. It is
 // safe to repeat after a partial failure. Errors: *v1.FieldError, ErrUnavailable.
 func (c *Client) Release(ctx context.Context, provider string) (Released, error) {
-	return c.release(ctx, provider, "")
+	return c.release(ctx, provider, "", configurationChanged(provider))
+}
+
+// ReleaseRecovered is like Release, for a provider whose check passes after it has failed.
+func (c *Client) ReleaseRecovered(ctx context.Context, provider string) (Released, error) {
+	return c.release(ctx, provider, "", fmt.Sprintf("the check of provider %q passes again", provider))
 }
 
 // ReleaseUnconfigured is like Release, but only for proxies blocked with ProviderNotConfigured.
 func (c *Client) ReleaseUnconfigured(ctx context.Context, provider string) (Released, error) {
-	return c.release(ctx, provider, v1.ReasonProviderNotConfigured)
+	return c.release(ctx, provider, v1.ReasonProviderNotConfigured, configurationChanged(provider))
 }
 
-func (c *Client) release(ctx context.Context, provider, reason string) (Released, error) {
+func configurationChanged(provider string) string {
+	return fmt.Sprintf("the configuration of provider %q changed", provider)
+}
+
+// release signals the proxies that are blocked for a reason, or for any if it is empty. why goes into their timelines.
+func (c *Client) release(ctx context.Context, provider, reason, why string) (Released, error) {
 	if err := checkName("provider", provider); err != nil {
 		return Released{}, err
 	}
@@ -44,9 +54,7 @@ func (c *Client) release(ctx context.Context, provider, reason string) (Released
 		}
 		ids = append(ids, info.GetExecution().GetWorkflowId())
 	}
-	hint := proxy.Hint{
-		ProviderChanged: true, Reason: fmt.Sprintf("the configuration of provider %q changed", provider),
-	}
+	hint := proxy.Hint{ProviderChanged: true, Reason: why}
 	var signalled atomic.Int64
 	var group errgroup.Group
 	group.SetLimit(releaseConcurrency)

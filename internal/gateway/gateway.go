@@ -96,7 +96,7 @@ func New(opts Options) *Gateway {
 	g.balancer = balancer.New(balancer.Options{
 		View:         opts.View,
 		List:         opts.List,
-		ReadLogin:    readLogin,
+		ReadLogin:    firstLoginReader(opts, readLogin),
 		Bans:         opts.Bans,
 		ExitRule:     g.admission.ExitRule,
 		Ledger:       opts.Ledger,

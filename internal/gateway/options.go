@@ -47,6 +47,8 @@ type Options struct {
 
 	// ReadLogin reads the secret that holds a fleet proxy's login. It is required with View.
 	ReadLogin func(v1.SecretRef) (user, password string, err error)
+	// EarlierLogin, if not nil, returns what a secret held when it had a proxy's status.loginDigest.
+	EarlierLogin func(ref v1.SecretRef, digest string) (user, password string, known bool)
 	// Probe, if set, requests a health check of a fleet proxy. Calls are sequential,
 	// rate-limited and off the request path.
 	Probe func(ctx context.Context, namespace, name string) error
@@ -127,6 +129,19 @@ func DefaultLimits() Limits {
 		SessionTimeout:   30 * time.Minute,
 		MaxStale:         time.Hour,
 		ShutdownGrace:    30 * time.Second,
+	}
+}
+
+// firstLoginReader returns a function that gives the login with which to try a proxy first. That is the one that its
+// instance was created with, which differs from the secret's if that has been edited since.
+func firstLoginReader(opts Options, readLogin func(v1.SecretRef) *basicauth.Login) balancer.LoginReader {
+	return func(ref v1.SecretRef, digest string) *basicauth.Login {
+		if opts.EarlierLogin != nil && digest != "" {
+			if user, password, known := opts.EarlierLogin(ref, digest); known {
+				return &basicauth.Login{User: user, Password: password}
+			}
+		}
+		return readLogin(ref)
 	}
 }
 

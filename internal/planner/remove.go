@@ -133,7 +133,8 @@ func (r *round) makeRoom() {
 // holdsNeededQuota reports whether a lost member's instance takes the quota that its replacement lacks.
 func (r *round) holdsNeededQuota(m *Member) bool {
 	e := r.placeOf(m)
-	return m.Lost && m.State == Unhealthy && e != nil && e.Reason == v1.ReasonQuotaExceeded
+	lacksRoom := e != nil && (e.Reason == v1.ReasonQuotaExceeded || e.Reason == v1.ReasonMaxInstancesReached)
+	return m.Lost && m.State == Unhealthy && lacksRoom
 }
 
 // removeAhead deletes up to n matching members that are outdated and down, within maxUnavailable.

@@ -52,5 +52,6 @@ func (s *Store) digest(login providers.Login, salt string) string {
 		sum := argon2.IDKey(text, []byte(salt), argonPasses, argonMemoryKiB, argonThreads, digestBytes)
 		s.digests[salt] = hashedLogin{login: login, digest: hex.EncodeToString(sum)}
 	}
+	s.keep(s.digests[salt])
 	return s.digests[salt].digest
 }

@@ -27,6 +27,8 @@ type Store struct {
 	Dir string
 	// Getenv optionally reads the variables named by Variable.
 	Getenv func(string) string
+	// HistoryDir optionally keeps each login that has been read, for the instances that still require it.
+	HistoryDir string
 
 	variableOwners sync.Map // by environment variable, the first reference to use it
 

@@ -92,6 +92,35 @@ func capitalize(text string) string {
 	return strings.ToUpper(text[:1]) + text[1:]
 }
 
+// removedProviderProblems describes the proxies whose provider has been renamed or removed. They would notice that
+// themselves only at their hourly read.
+func (in Input) removedProviderProblems() (problems []v1.FleetProblem) {
+	if !in.HasProvidersFile {
+		return nil
+	}
+	stranded := map[string][]v1.Proxy{}
+	for _, p := range in.Proxies {
+		isListed := slices.ContainsFunc(in.Providers, func(listed v1.Provider) bool { return listed.Name == p.Spec.Provider })
+		if !isListed && p.Status.ProviderID != "" {
+			stranded[p.Spec.Provider] = append(stranded[p.Spec.Provider], *p)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(stranded)) {
+		n := len(stranded[name])
+		problems = append(problems, v1.FleetProblem{
+			Severity: v1.SeverityWarning, Kind: v1.ProblemProviderRemoved, Provider: name,
+			Summary: fmt.Sprintf("Provider %s is no longer in the providers file, but still has %s", name,
+				explain.Plural(n, "instance")),
+			Cause: fmt.Sprintf("Nothing can repair or delete %s, and a cloud goes on billing. %s %s.",
+				agree(n, "it", "them"), agree(n, "Its proxy is", "Their proxies are"),
+				listOf(stranded[name], func(p v1.Proxy) string { return shortName(p.Metadata) })),
+			Next: "Put the entry back under its old name. Remove it only once its proxies have moved to another " +
+				"provider, or have been deleted.",
+		})
+	}
+	return problems
+}
+
 func (in Input) unownedProblems() []v1.FleetProblem {
 	var cost price.Estimate
 	n := in.Prices.AddUnowned(&cost, in.Unowned)

@@ -31,6 +31,13 @@ type Input struct {
 
 	Checks map[string]v1.ProviderCheck // by provider
 	Prices price.ByProvider
+	// Providers is the content of the providers file, or else of the last check. It is nil if neither is known, or the
+	// token may not see all of it. Only the names, types and ceilings are read.
+	Providers []v1.Provider
+	// HasProvidersFile is true if Providers comes from the file, and so is current.
+	HasProvidersFile bool
+	// HasList is true if the gateway has a list of upstreams.
+	HasList bool
 	// Unowned are the instances that the last orphan collection left without a proxy.
 	Unowned []v1.UnownedInstances
 	// Audited is true if Known names the unowned instances. It is then more recent than Unowned.
@@ -48,7 +55,7 @@ type Input struct {
 func Of(in Input) v1.FleetStatus {
 	s := v1.FleetStatus{
 		At: in.Now.UTC(), ProxyURL: in.ProxyURL, Pools: []v1.PoolSummary{}, Stale: in.Stale,
-		MonthlyCost: in.monthlyCost(), Problems: in.problems(),
+		MonthlyCost: in.monthlyCost(), CostBound: in.costBound(), Problems: in.problems(),
 	}
 	for _, g := range in.groups() {
 		if g.pool == nil {
@@ -86,26 +93,13 @@ func isReady(p *v1.Proxy) bool {
 	return ready
 }
 
-func (in Input) monthlyCost() string {
-	if len(in.Proxies) == 0 && len(in.Unowned) == 0 {
-		return ""
-	}
-	proxies := make([]v1.Proxy, len(in.Proxies))
-	for i, p := range in.Proxies {
-		proxies[i] = *p
-	}
-	estimate := in.Prices.Proxies(proxies...)
-	in.Prices.AddUnowned(estimate, in.Unowned)
-	return estimate.Monthly()
-}
-
 func (in Input) problems() []v1.FleetProblem {
 	ofSites := slices.Concat(in.siteProblems(), in.ruleProblems())
 	if len(ofSites) == 0 {
 		ofSites = slices.Concat(in.crawlProblems(), in.refusedTokenProblems())
 	}
 	all := slices.Concat(
-		in.Known, in.providerProblems(), in.unownedProblems(), in.fleetProblems(),
+		in.Known, in.providerProblems(), in.removedProviderProblems(), in.unownedProblems(), in.fleetProblems(),
 		in.gatewayProblems(), in.exitProblems(), ofSites, in.banProblems(), in.rejectionProblems(),
 		in.budgetProblems(), in.unenforcedProblems(), in.peerProblems(), in.signingProblems(),
 	)
@@ -135,14 +129,15 @@ func kindRank(kind string) int {
 	return slices.Index([]string{
 		v1.ProblemFleetStopped, v1.ProblemStorage, v1.ProblemWorkerDown, v1.ProblemWorkerStarting,
 		v1.ProblemTemporalDown, v1.ProblemGatewayDown, v1.ProblemBudgetSpent, v1.ProblemBudgetFailing,
-		v1.ProblemInvalidEdit, v1.ProblemListFailing, v1.ProblemFirewallClosed, v1.ProblemProviderFailing,
+		v1.ProblemSecondCopy, v1.ProblemInvalidEdit, v1.ProblemListFailing, v1.ProblemFirewallClosed,
+		v1.ProblemProviderRemoved, v1.ProblemProviderFailing, v1.ProblemLeftInFleet,
 		v1.ProblemPoolFailing, v1.ProblemProxyFailing, v1.ProblemNoExits, v1.ProblemExitFailing, v1.ProblemExitsExcluded,
 		v1.ProblemRequestsRejected, v1.ProblemLimitUnenforced,
 		v1.ProblemSitePaused, v1.ProblemRobotsUnreachable, v1.ProblemRobotsDisallowsAll, v1.ProblemCrawlDelay,
 		v1.ProblemKeyDirectory, v1.ProblemUnsignedTraffic,
 		v1.ProblemExitsBanned, v1.ProblemSiteFailing, v1.ProblemCrawlFailing, v1.ProblemPeerUnreachable, v1.ProblemBudgetLow,
 		v1.ProblemCertificateExpiring, v1.ProblemUnownedInstances,
-		v1.ProblemScheduleStopped, v1.ProblemUnappliedEdit, v1.ProblemProcessRestarted,
+		v1.ProblemScheduleStopped, v1.ProblemUnappliedEdit, v1.ProblemNotifyFailing, v1.ProblemProcessRestarted,
 	}, kind)
 }
 

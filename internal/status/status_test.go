@@ -383,6 +383,22 @@ func TestOf_Traffic(t *testing.T) {
 			failingExit,
 			[]string{`^warning ExitFailing: The gateway cannot use exit shop-0 .*timed out.*"egressfleet replace shop-0"`},
 		},
+		"every exit": {
+			func(in *status.Input) {
+				in.Statistics.Ejected = []v1.ExitState{{Proxy: "default/shop-0"}, {Name: "static-ab"}}
+				in.Statistics.ListEntryCount = 1
+				in.Proxies = in.Proxies[:1]
+			},
+			[]string{`^critical ExitFailing`},
+		},
+		"every exit but a list entry": {
+			func(in *status.Input) {
+				in.Statistics.Ejected = []v1.ExitState{{Proxy: "default/shop-0"}}
+				in.Statistics.ListEntryCount = 1
+				in.Proxies = in.Proxies[:1]
+			},
+			[]string{`^warning ExitFailing`},
+		},
 		"an exit while a restarted worker has no Temporal": {
 			func(in *status.Input) {
 				failingExit(in)

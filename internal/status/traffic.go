@@ -99,7 +99,7 @@ func (in Input) exitProblems() []v1.FleetProblem {
 		names += " or more"
 	}
 	p := v1.FleetProblem{
-		Severity: v1.SeverityWarning, Kind: v1.ProblemExitFailing,
+		Severity: criticalIf(in.areAllExits(ejected)), Kind: v1.ProblemExitFailing,
 		Summary: "The gateway cannot use " + agree(len(ejected), "exit ", "exits ") + names,
 		Cause: "It has ejected " + exitName(first) + ", and checks it again by itself." +
 			explain.Quoted("Error", first.Message),
@@ -117,6 +117,22 @@ func (in Input) exitProblems() []v1.FleetProblem {
 		}
 	}
 	return []v1.FleetProblem{p}
+}
+
+// areAllExits reports whether the gateway is known to have no exit but these.
+func (in Input) areAllExits(exits []v1.ExitState) bool {
+	others := in.Statistics.ListEntryCount
+	names := map[string]bool{}
+	for _, s := range exits {
+		names[s.Proxy] = true
+		if s.Proxy == "" {
+			others--
+		}
+	}
+	hasOtherProxy := slices.ContainsFunc(in.Proxies, func(p *v1.Proxy) bool {
+		return isReady(p) && !names[p.Metadata.Namespace+"/"+p.Metadata.Name]
+	})
+	return !in.Stale && !hasOtherProxy && others <= 0
 }
 
 func exitName(s v1.ExitState) string {

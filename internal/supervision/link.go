@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"sync"
 	"syscall"
+	"time"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/config"
 )
 
@@ -40,6 +43,7 @@ const (
 	Edited   Kind = "edited" // Settings is the latest text of the settings file that it has applied
 	Notice   Kind = "notice" // Text is for the user
 	Failed   Kind = "failed" // Text is why it is about to exit
+	Status   Kind = "status" // every StatusInterval, if Start has a ProblemsSocket
 )
 
 // Message is any message after Start.
@@ -47,6 +51,17 @@ type Message struct {
 	Kind     Kind   `json:"kind"`
 	Text     string `json:"text,omitempty"`
 	Settings []byte `json:"settings,omitempty"`
+	Report   Report `json:"report,omitzero"` // of Status
+}
+
+// StatusInterval is how often a worker reports the status of the fleet.
+const StatusInterval = 15 * time.Second
+
+// Report is the part of the fleet's status that a supervisor announces.
+type Report struct {
+	Problems []v1.FleetProblem `json:"problems,omitempty"`
+	// Stale is true if the fleet could not be read from Temporal, so that problems may be missing.
+	Stale bool `json:"stale,omitempty"`
 }
 
 // Start is the supervisor's first message.
@@ -74,6 +89,14 @@ type Start struct {
 	ProblemsSocket string `json:"problemsSocket,omitempty"`
 	// RunsSocket, if set, is the path at which the gateway listens for package runlink.
 	RunsSocket string `json:"runsSocket,omitempty"`
+}
+
+// StateDir returns a directory that outlasts the worker, or "". Only the supervisor's workers use it.
+func (s Start) StateDir() string {
+	if s.MemoryFile == "" {
+		return ""
+	}
+	return filepath.Dir(s.MemoryFile)
 }
 
 // Link is one end of the connection. Send and Close are safe for concurrent use.

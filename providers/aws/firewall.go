@@ -88,6 +88,7 @@ func (p *Provider) openGroup(ctx context.Context, region string, group types.Sec
 // syncRules adds rules before it removes any, so that widening a range interrupts no client. It
 // removes rules even if adding fails. The caller holds the lock of regionGroups.
 func (p *Provider) syncRules(ctx context.Context, region string, group types.SecurityGroup, port int) error {
+	p.settings.sourceRanges.Saw(sdk.ToString(group.GroupId), sourcesOf(group.IpPermissions))
 	ranges, err := p.currentRanges()
 	if err != nil {
 		return err
@@ -105,7 +106,20 @@ func (p *Provider) syncRules(ctx context.Context, region string, group types.Sec
 		})
 	}
 	// These codes mean that another worker made the same change.
-	return cmp.Or(ignoreCodes(addErr, "InvalidPermission.Duplicate"), ignoreCodes(removeErr, "InvalidPermission.NotFound"))
+	err = cmp.Or(ignoreCodes(addErr, "InvalidPermission.Duplicate"), ignoreCodes(removeErr, "InvalidPermission.NotFound"))
+	if err == nil {
+		p.settings.sourceRanges.Saw(sdk.ToString(group.GroupId), ranges)
+	}
+	return err
+}
+
+func sourcesOf(rules []types.IpPermission) (sources []string) {
+	for _, rule := range rules {
+		for _, r := range rule.IpRanges {
+			sources = append(sources, sdk.ToString(r.CidrIp))
+		}
+	}
+	return sources
 }
 
 // diffRules returns what to add to and remove from rules so that only ranges can reach only port.

@@ -16,6 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/aws"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ec2fake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/twocopies"
 )
 
 const oldAddress, newAddress = "192.0.2.1", "192.0.2.2"
@@ -169,4 +170,13 @@ func TestSyncFirewall_LeavesAManualFirewallAlone(t *testing.T) {
 	require.Nil(t, f.SourceRanges())
 	require.NoError(t, f.SyncFirewall(t.Context()))
 	require.Empty(t, f.cloud.Calls())
+}
+
+func TestAuto_SettlesWithAnotherCopy(t *testing.T) {
+	t.Parallel()
+	f := newAutoFixture(t)
+	f.createIn(region)
+	twocopies.Settle(t, f.reopen(installation), f.reopen(installation), nil)
+	require.ElementsMatch(t, allow("3128", sourceRange, twocopies.First+"/32", twocopies.Second+"/32"),
+		f.cloud.Instances()[0].Ingress)
 }

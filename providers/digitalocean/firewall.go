@@ -98,11 +98,14 @@ func (p *Provider) syncIfOwn(ctx context.Context, firewalls []godo.Firewall, nam
 	if provider != p.reporter.Name || p.SourceRanges() == nil {
 		return nil
 	}
+	named := slices.DeleteFunc(slices.Clone(firewalls), func(f godo.Firewall) bool { return f.Name != name })
+	for _, f := range named {
+		p.settings.ranges.Saw(f.ID, sourcesOf(f.InboundRules))
+	}
 	want, err := p.firewallRequest(name, port)
 	if err != nil {
 		return err
 	}
-	named := slices.DeleteFunc(slices.Clone(firewalls), func(f godo.Firewall) bool { return f.Name != name })
 	outdated := slices.DeleteFunc(slices.Clone(named), func(f godo.Firewall) bool {
 		return slices.Equal(f.Tags, want.Tags) &&
 			slices.Equal(flatten(f.InboundRules, f.OutboundRules), flatten(want.InboundRules, want.OutboundRules))
@@ -121,7 +124,19 @@ func (p *Provider) syncIfOwn(ctx context.Context, firewalls []godo.Firewall, nam
 	if err != nil {
 		return fmt.Errorf("firewall %s: %w", name, sanitize(err, nil))
 	}
+	for _, f := range outdated {
+		p.settings.ranges.Saw(f.ID, sourcesOf(want.InboundRules))
+	}
 	return nil
+}
+
+func sourcesOf(rules []godo.InboundRule) (sources []string) {
+	for _, rule := range rules {
+		if rule.Sources != nil {
+			sources = append(sources, rule.Sources.Addresses...)
+		}
+	}
+	return sources
 }
 
 // allPorts avoids the documented "0", which users report that the API has refused in requests. An ICMP

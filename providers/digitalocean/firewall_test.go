@@ -12,6 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/digitalocean"
 	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/twocopies"
 )
 
 const stranger = "203.0.113.8"
@@ -136,4 +137,15 @@ func TestFirewall_AllowsAllPortsWithoutSayingZero(t *testing.T) {
 		assert.True(t, f.Reaches(name, protocol, stranger, 1), protocol)
 		assert.True(t, f.Reaches(name, protocol, stranger, 65535), protocol)
 	}
+}
+
+func TestSyncFirewall_SettlesWithAnotherCopy(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{})
+	f.configure(func(c *digitalocean.Config) { c.SourceRanges = []string{"auto"} })
+	f.p.SourceRanges().Learn(netip.MustParseAddr(twocopies.First))
+	f.create(request(name))
+	twocopies.Settle(t, f.open(installation), f.open(installation), f.clock.advance)
+	assert.True(t, f.Admits(name, twocopies.First, port))
+	assert.True(t, f.Admits(name, twocopies.Second, port))
 }

@@ -117,7 +117,7 @@ func (p *Provider) reconcileRule(ctx context.Context, r managedRule, want []int,
 	if err != nil {
 		return false, err
 	}
-	r = p.latest(r)
+	r = p.afterReading(r, current)
 	m, owned := p.ownsRule(current)
 	switch {
 	case !owned && !r.required():

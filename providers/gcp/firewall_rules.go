@@ -50,9 +50,12 @@ func (p *Provider) managedRules() []managedRule {
 	return append(pair(host, name+"-"+own, false), pair(own, name, true)...)
 }
 
-// latest returns r with the current ranges. A caller that has waited must not write an address
-// that auto no longer stands for.
-func (p *Provider) latest(r managedRule) managedRule {
+// afterReading reports what the rule admits, and returns r with the current ranges. A caller that has waited must not
+// write an address that auto no longer stands for.
+func (p *Provider) afterReading(r managedRule, rule *computepb.Firewall) managedRule {
+	if _, owned := p.ownsRule(rule); owned {
+		p.settings.ranges.Saw(r.project+"/"+r.name, rule.GetSourceRanges())
+	}
 	for _, current := range p.managedRules() {
 		if current.project == r.project && current.name == r.name {
 			return current

@@ -41,7 +41,7 @@ func (p *Provider) syncRanges(ctx context.Context, r managedRule) (done bool, _ 
 	if err != nil {
 		return false, err
 	}
-	r = p.latest(r)
+	r = p.afterReading(r, current)
 	if _, owned := p.ownsRule(current); !owned || r.hasRanges(current) {
 		return true, nil
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/gcp"
+	"github.com/egressfleet/egressfleet/testsuite/harness/twocopies"
 )
 
 func autoFirewall(cfg *gcp.Config) {
@@ -100,4 +101,17 @@ func TestCreate_DoesNotWriteAnAddressThatChangedMeanwhile(t *testing.T) {
 	f.create(request())
 	once.Do(func() {})
 	require.Equal(t, []string{"198.51.100.9/32"}, written)
+}
+
+func TestFirewall_SettlesWithAnotherCopy(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, autoFirewall)
+	f.learn(twocopies.First)
+	f.create(request())
+	twocopies.Settle(t, f.reopen(installation), f.reopen(installation), nil)
+	var admitted []string
+	for _, rule := range f.cloud.Firewalls() {
+		admitted = append(admitted, rule.GetSourceRanges()...)
+	}
+	require.ElementsMatch(t, []string{twocopies.First + "/32", twocopies.Second + "/32", "2001:db8::/64"}, admitted)
 }

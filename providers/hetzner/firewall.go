@@ -58,7 +58,7 @@ func (p *Provider) ensureFirewall(ctx context.Context, port int, ranges []netip.
 	case !p.owns(firewall.Labels):
 		return 0, providerkit.Permanentf("it is not this installation's; rename or delete it")
 	}
-	return firewall.ID, p.syncRules(ctx, firewall, rules(port, ranges))
+	return firewall.ID, p.syncRules(ctx, firewall, port)
 }
 
 // rules has no outbound rule, which leaves all outbound traffic allowed.
@@ -77,15 +77,33 @@ func rules(port int, all []netip.Prefix) (rules []hcloud.FirewallRule) {
 	return rules
 }
 
-// syncRules replaces the rules of a managed firewall if they differ from want. The caller has held
-// p.lookup since before it read firewall and the ranges.
-func (p *Provider) syncRules(ctx context.Context, firewall *hcloud.Firewall, want []hcloud.FirewallRule) error {
+// syncRules replaces the rules of a managed firewall unless they admit exactly the current ranges. The caller has held
+// p.lookup since before it read firewall.
+func (p *Provider) syncRules(ctx context.Context, firewall *hcloud.Firewall, port int) error {
+	p.settings.ranges.Saw(firewall.Name, sourcesOf(firewall.Rules))
+	ranges, err := cloudapi.IPv4Ranges(p.settings.ranges)
+	if err != nil {
+		return err
+	}
+	want := rules(port, ranges)
 	if slices.Equal(flatten(firewall.Rules), flatten(want)) {
 		return nil
 	}
 	p.attachments.Clear()
-	_, _, err := p.client.Firewall.SetRules(ctx, firewall, hcloud.FirewallSetRulesOpts{Rules: want})
-	return sanitize(err, nil)
+	if _, _, err := p.client.Firewall.SetRules(ctx, firewall, hcloud.FirewallSetRulesOpts{Rules: want}); err != nil {
+		return sanitize(err, nil)
+	}
+	p.settings.ranges.Saw(firewall.Name, sourcesOf(want))
+	return nil
+}
+
+func sourcesOf(rules []hcloud.FirewallRule) (sources []string) {
+	for _, rule := range rules {
+		for _, r := range rule.SourceIPs {
+			sources = append(sources, r.String())
+		}
+	}
+	return sources
 }
 
 // flatten returns rules in a form that does not depend on their order or grouping.

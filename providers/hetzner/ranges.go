@@ -59,9 +59,5 @@ func (p *Provider) syncIfOwn(ctx context.Context, firewall *hcloud.Firewall, por
 	if firewall.Labels[labelProvider] != p.reporter.Name || p.settings.Firewall != cloudapi.FirewallManaged {
 		return nil
 	}
-	ranges, err := cloudapi.IPv4Ranges(p.settings.ranges)
-	if err != nil {
-		return err
-	}
-	return p.syncRules(ctx, firewall, rules(port, ranges))
+	return p.syncRules(ctx, firewall, port)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/hetzner"
 	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/twocopies"
 )
 
 const office = "198.51.100.0/24"
@@ -163,4 +164,14 @@ func TestSyncFirewall_IsNotUndoneByARequestInFlight(t *testing.T) {
 		require.NoError(t, <-synced, name)
 		assert.Equal(t, atOther, f.admitted(), name)
 	}
+}
+
+func TestAuto_SettlesWithAnotherCopy(t *testing.T) {
+	t.Parallel()
+	f := newAutoFixture(t)
+	f.learn(twocopies.First)
+	f.create(request("a"))
+	twocopies.Settle(t, f.open(installation), f.open(installation), f.clock.advance)
+	require.ElementsMatch(t, []string{office, twocopies.First + "/32", twocopies.Second + "/32"},
+		f.admitted()["hetzner:3128"])
 }

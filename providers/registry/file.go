@@ -25,6 +25,8 @@ type Entry struct {
 
 	// prices is the price block, or nil. It is not stored, since it does not say where instances are.
 	prices *price.Table
+	// maxInstances is nil without a ceiling. It is not stored either.
+	maxInstances *int
 
 	file   string         // empty unless LoadFile read the entry
 	index  int            // in the file
@@ -37,6 +39,8 @@ const (
 	keyName      = "name"
 	keyType      = "type"
 	keyPrice     = "price"
+
+	keyMaxInstances = "maxInstances"
 )
 
 const maxFileBytes = 1 << 20
@@ -111,13 +115,17 @@ func (e *Entry) read() (err error) {
 	if !providerkit.IsDNSLabel(e.Type) {
 		return e.source.Get(keyType).Errorf("%s is not a provider type, such as local", document.Quote(e.Type))
 	}
-	if _, err := e.source.Fields(slices.Compact([]string{keyName, keyType, e.Type, keyPrice})...); err != nil {
+	keys := slices.Compact([]string{keyName, keyType, e.Type, keyPrice, keyMaxInstances})
+	if _, err := e.source.Fields(keys...); err != nil {
 		return err
 	}
 	if e.Name, err = requiredText(e.source, keyName); err != nil {
 		return err
 	}
 	if err := e.readPrices(); err != nil {
+		return err
+	}
+	if err := e.readMaxInstances(); err != nil {
 		return err
 	}
 	block := e.source.Get(e.Type)
@@ -143,6 +151,27 @@ func (e *Entry) readPrices() error {
 		return err
 	}
 	e.prices = &table
+	return nil
+}
+
+// readMaxInstances refuses an empty value, which would lift the ceiling unnoticed.
+func (e *Entry) readMaxInstances() error {
+	const fix = "give the most instances that the provider may have, such as 10, or remove the line"
+	v := e.source.Get(keyMaxInstances)
+	if !v.Exists() {
+		return nil
+	}
+	if v.IsNull() {
+		return v.Errorf("is empty; %s", fix)
+	}
+	var n int
+	if err := v.Decode(&n); err != nil {
+		return err
+	}
+	if n < 0 {
+		return v.Errorf("%d is negative; %s", n, fix)
+	}
+	e.maxInstances = &n
 	return nil
 }
 

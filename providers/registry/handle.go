@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -20,7 +21,8 @@ type handle struct {
 	entry       Entry
 	provider    providers.Provider // inner with its decorators
 	inner       providers.Provider
-	credentials digests // taken before construction
+	credentials digests         // taken before construction
+	ledger      *ceiling.Ledger // nil without maxInstances
 	builtAt     time.Time
 	refs        atomic.Int64
 }
@@ -33,7 +35,8 @@ func (h *handle) upToDate(entry Entry, current digests) bool {
 // same compares entries, ignoring their position in the file.
 func (e Entry) same(other Entry) bool {
 	return e.Name == other.Name && e.Type == other.Type && e.Verbatim == other.Verbatim &&
-		bytes.Equal(e.configuration(), other.configuration()) && reflect.DeepEqual(e.prices, other.prices)
+		bytes.Equal(e.configuration(), other.configuration()) && reflect.DeepEqual(e.prices, other.prices) &&
+		reflect.DeepEqual(e.maxInstances, other.maxInstances)
 }
 
 // configuration returns the block, treating null as empty.

@@ -18,6 +18,9 @@ type LiveOptions struct {
 	Options // Entries come from the file
 	File    string
 	Logger  *slog.Logger // nil discards
+	// StateDir, if set, is where the creates of providers with maxInstances are recorded for the next process. Without
+	// it, such a provider creates nothing in its first minute.
+	StateDir string
 	// Poll is how often Follow checks the files without an event. The default is 15 s.
 	Poll time.Duration
 	// Reloaded, if not nil, is called after each successful load and each new error. It must not
@@ -95,7 +98,7 @@ func (l *Live) Text() []byte { return l.current.Load().text }
 // out the providers that can no longer be built, and returns their names. Call Load afterwards, so that the file's
 // error shows in Status, and Follow tries it again.
 func (l *Live) Restore(ctx context.Context, text []byte) (leftOut []string, err error) {
-	opts := l.opts.Options
+	opts := l.buildOptions()
 	opts.Entries, err = parseFile(l.opts.File, text)
 	if err != nil {
 		return nil, err
@@ -135,8 +138,18 @@ func (l *Live) load(build func(prevSet *Set) (*Set, error)) error {
 	return err
 }
 
-func (l *Live) read(ctx context.Context, prevSet *Set) (*Set, error) {
+// buildOptions returns the options of the next load. A ceiling that comes with a reload has not seen the creates before
+// it, which may be those of the same provider under another name.
+func (l *Live) buildOptions() Options {
 	opts := l.opts.Options
+	opts.ledgerDir = l.opts.StateDir
+	isReload := len(l.Names()) > 0
+	opts.isBlind = isReload || l.opts.StateDir == ""
+	return opts
+}
+
+func (l *Live) read(ctx context.Context, prevSet *Set) (*Set, error) {
+	opts := l.buildOptions()
 	text, err := readFile(l.opts.File)
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
@@ -23,6 +24,10 @@ type Options struct {
 	// Decorate, if not nil, wraps each new provider. The wrapper should implement Unwrap, or
 	// optional interfaces are hidden.
 	Decorate func(name, typ string, p providers.Provider) providers.Provider
+
+	// The arguments of ceiling.NewLedger.
+	ledgerDir string
+	isBlind   bool
 }
 
 // Set is an immutable collection of named providers.
@@ -77,7 +82,19 @@ func (o Options) buildEntry(ctx context.Context, i int, prev *handle) (*handle, 
 	if entry.prices != nil {
 		h.provider = price.Attach(h.provider, *entry.prices)
 	}
+	if entry.maxInstances != nil {
+		h.ledger = o.ledgerFor(entry.Name, prev)
+		h.provider = ceiling.Attach(h.provider, entry.Name, *entry.maxInstances, h.ledger)
+	}
 	return h, nil
+}
+
+// ledgerFor keeps the ledger of the provider that is replaced, whose creates may still be under way.
+func (o Options) ledgerFor(name string, prev *handle) *ceiling.Ledger {
+	if prev != nil && prev.ledger != nil {
+		return prev.ledger
+	}
+	return ceiling.NewLedger(o.ledgerDir, name, o.isBlind)
 }
 
 // Lookup returns the named provider and whether it is configured.

@@ -146,6 +146,7 @@ func (s *State) forgetInstance() {
 	s.Status.ProviderID = ""
 	s.Known = instance.Snapshot{}
 	s.Status.InstanceCreatedAt = time.Time{}
+	s.Status.MachineType = ""
 	s.Status.Healthy = nil
 	s.Undecided = false
 	s.Creating = false

@@ -97,6 +97,7 @@ func (s State) withObservation(o observation) State {
 			s.Ran = true
 		}
 		s.Status.InstanceCreatedAt = o.Instance.CreatedAt
+		s.Status.MachineType = o.Instance.MachineType
 		s.Known = instance.SnapshotOf(o.Instance)
 		s.Removing = s.Removing || o.Instance.Deleting // also a deletion started elsewhere
 	}

@@ -43,11 +43,10 @@ func (e *entity) publish(ctx workflow.Context) {
 	e.state.noteServed()
 	p := e.proxy()
 	workflow.SetCurrentDetails(ctx, details(p))
-	raw, err := json.Marshal(p)
+	digest, err := digestOf(p)
 	if err != nil {
 		return
 	}
-	digest := v1.Digest(raw)
 	changed := digest != e.state.Published
 	if !changed && !e.needsTimestamp() {
 		return
@@ -69,6 +68,17 @@ func (e *entity) publish(ctx workflow.Context) {
 	if err := workflow.UpsertTypedSearchAttributes(ctx, updates...); err != nil {
 		workflow.GetLogger(ctx).Error("publishing the search attributes", "error", err)
 	}
+}
+
+// digestOf returns what decides whether p is published again.
+//
+// It leaves out the machine type, which a worker of 0.4.0 drops. Workers of both releases thus issue the same commands,
+// and can replay each other's histories without a version. The type is first read with the instance's creation time,
+// and is published with that.
+func digestOf(p v1.Proxy) (string, error) {
+	p.Status.MachineType = ""
+	raw, err := json.Marshal(p)
+	return v1.Digest(raw), err
 }
 
 // attributeUpdates returns the search attributes to upsert.

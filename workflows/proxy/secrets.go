@@ -97,7 +97,7 @@ func (e *entity) readLoginDigest(ctx workflow.Context) error {
 		return nil
 	}
 	ctx = e.callContext(ctx, "read the digest of the login", activities.PriorityRead)
-	in := instance.DigestInput{Provider: s.Spec.Provider, Ref: *s.Spec.AuthRef}
+	in := instance.DigestInput{Provider: s.Spec.Provider, Ref: *s.Spec.AuthRef, CloudInit: s.Spec.CloudInit}
 	var digest instance.LoginDigest
 	if err := e.runActivityInto(ctx, instances.DigestLogin, in, &digest); err != nil {
 		return err

@@ -42,18 +42,31 @@ type Handler struct {
 	GatewayURL *url.URL
 	// NeedsProxies is true if the gateway is in this process, and has no list of upstreams.
 	NeedsProxies bool
+	// HasList is true if that gateway has one.
+	HasList bool
 }
 
 // GetStatus refreshes the view first, so that a user who has just made a change sees its effect.
 func (h *Handler) GetStatus(
 	ctx context.Context, _ openapi.GetStatusRequestObject,
 ) (openapi.GetStatusResponseObject, error) {
+	return openapi.GetStatus200JSONResponse(h.currentStatus(ctx)), nil
+}
+
+// OwnStatus is GetStatus for the process itself. It asks no other gateway, for which it has no token.
+func (h *Handler) OwnStatus(ctx context.Context) v1.FleetStatus {
+	alone := *h
+	alone.Sites = &sitesapi.Handler{Gateway: h.Sites.Gateway, Prices: h.Sites.Prices, Name: h.Sites.Name, ID: h.Sites.ID}
+	return alone.currentStatus(access.With(ctx, access.Everything()))
+}
+
+func (h *Handler) currentStatus(ctx context.Context) v1.FleetStatus {
 	if h.View != nil {
 		catchUpCtx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 		defer cancel()
 		_, _ = h.View.ListPools(catchUpCtx) // which refreshes the proxies too; a failure leaves the view stale
 	}
-	return openapi.GetStatus200JSONResponse(h.status(ctx)), nil
+	return h.status(ctx)
 }
 
 // Problems returns those of GetStatus, for the page.
@@ -106,6 +119,16 @@ func (h *Handler) addProviders(ctx context.Context, in *status.Input) {
 	if h.View != nil {
 		in.Prices = h.Catalog.Prices(ctx)
 		in.Checks = h.Catalog.LatestChecks()
+	}
+	if h.View == nil || !access.Of(ctx).SeesEverything() {
+		return
+	}
+	in.HasList = h.HasList
+	list, hasFile := h.Catalog.Providers(ctx)
+	in.HasProvidersFile = hasFile && list.Configuration.State != v1.ConfigurationFailed
+	in.Providers = list.Items
+	if !in.HasProvidersFile {
+		in.Providers = status.ProvidersOf(in.Checks)
 	}
 }
 

@@ -43,7 +43,7 @@ func forGateway(p *v1.Proxy) v1.Proxy {
 			Phase: p.Status.Phase, Since: p.Status.Since, IP: p.Status.IP, EgressIP: p.Status.EgressIP,
 			Healthy: p.Status.Healthy, Held: p.Status.Held, AwaitingProbe: p.Status.AwaitingProbe,
 			InstanceCreatedAt: p.Status.InstanceCreatedAt, InstanceSpec: &instance,
-			Certificate: p.Status.Certificate, DrainUntil: p.Status.DrainUntil,
+			Certificate: p.Status.Certificate, DrainUntil: p.Status.DrainUntil, LoginDigest: p.Status.LoginDigest,
 		},
 	}
 }

@@ -30,7 +30,7 @@ func TestSave_KeepsEndpointsAndNoSecret(t *testing.T) {
 			Placement: v1.Placement{Region: "eu", Zone: "eu-1", Image: "https://s3cret@images.invalid"},
 		},
 		Status: v1.ProxyStatus{
-			Phase: v1.PhaseRunning, IP: "192.0.2.1", EgressIP: "192.0.2.2", Healthy: new(true), LoginDigest: "s3cret",
+			Phase: v1.PhaseRunning, IP: "192.0.2.1", EgressIP: "192.0.2.2", Healthy: new(true), LoginDigest: "cd",
 			Certificate: v1.Certificate{SHA256: "ab"}, Conditions: []v1.Condition{{Message: "s3cret"}},
 		},
 	}
@@ -50,6 +50,7 @@ func TestSave_KeepsEndpointsAndNoSecret(t *testing.T) {
 	require.True(t, ok)
 	require.Equal(t, want.Endpoints(), got.Endpoints())
 	require.Equal(t, ref, got.Proxies[0].LoginRef())
+	require.Equal(t, "cd", got.Proxies[0].Status.LoginDigest, "it selects the login of an instance that predates an edit")
 	require.True(t, got.Stale)
 	require.GreaterOrEqual(t, got.Age, time.Hour, "a restart does not make it younger")
 	require.False(t, next.Loaded())

@@ -192,7 +192,7 @@ func (m *Manager) ScheduleState(ctx context.Context, schedule string) (State, er
 // it. Errors: *ConflictError, ErrUnavailable, or the run's *temporal.ApplicationError.
 func (m *Manager) RunSweep(ctx context.Context, s Schedule, input, result any) error {
 	run, err := m.temporal.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: s.ID + "/by-hand", TaskQueue: m.taskQueue, WorkflowExecutionTimeout: s.Within,
+		ID: s.ID + manualSuffix, TaskQueue: m.taskQueue, WorkflowExecutionTimeout: s.Within,
 		WorkflowIDConflictPolicy: enums.WORKFLOW_ID_CONFLICT_POLICY_FAIL, StaticSummary: s.Summary + " (manual run)",
 		// Otherwise the SDK returns the result of the other run, which may be a dry run.
 		WorkflowExecutionErrorWhenAlreadyStarted: true,

@@ -25,9 +25,14 @@ const (
 )
 
 // LastResult decodes the result of the latest successful scheduled run and returns its close
-// time. Errors: ErrNoRun, ErrUnavailable.
+// time. A manual provider check counts too, so that it shows the effect of a fix. Errors: ErrNoRun,
+// ErrUnavailable.
 func (m *Manager) LastResult(ctx context.Context, schedule string, result any) (time.Time, error) {
-	info, err := m.lastRun(ctx, schedule, statusCompleted)
+	runs := scheduledRuns(schedule)
+	if schedule == providercheck.Schedule {
+		runs = fmt.Sprintf("(%s OR WorkflowId = '%s')", runs, schedule+manualSuffix)
+	}
+	info, err := m.latest(ctx, runs, statusCompleted)
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -50,8 +55,20 @@ func (m *Manager) lastSuccess(ctx context.Context, schedule string) (time.Time, 
 
 // lastRun returns the latest scheduled run with a status, or nil if none is retained.
 func (m *Manager) lastRun(ctx context.Context, schedule, status string) (*workflow.WorkflowExecutionInfo, error) {
+	return m.latest(ctx, scheduledRuns(schedule), status)
+}
+
+// manualSuffix follows the schedule's ID in the ID of a manual run.
+const manualSuffix = "/by-hand"
+
+// scheduledRuns returns a Visibility condition.
+func scheduledRuns(schedule string) string {
+	return fmt.Sprintf("WorkflowId STARTS_WITH '%s-'", schedule)
+}
+
+func (m *Manager) latest(ctx context.Context, runs, status string) (*workflow.WorkflowExecutionInfo, error) {
 	page, err := m.temporal.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{
-		Query: fmt.Sprintf("WorkflowId STARTS_WITH '%s-' AND ExecutionStatus = '%s'", schedule, status), PageSize: 1,
+		Query: fmt.Sprintf("%s AND ExecutionStatus = '%s'", runs, status), PageSize: 1,
 	})
 	if err != nil || len(page.GetExecutions()) == 0 {
 		return nil, fleeterr.Translate(err)
@@ -81,7 +98,10 @@ func (m *Manager) LastChecks(ctx context.Context) (time.Time, map[string]v1.Prov
 func ChecksOf(round providercheck.Result) map[string]v1.ProviderCheck {
 	checks := map[string]v1.ProviderCheck{}
 	for _, h := range round.Providers {
-		check := v1.ProviderCheck{Supported: h.Supported, CheckedAt: round.At, Unlisted: h.Unlisted, Prices: h.Prices}
+		check := v1.ProviderCheck{
+			Supported: h.Supported, CheckedAt: round.At, Unlisted: h.Unlisted, Prices: h.Prices,
+			Type: h.Type, MaxInstances: h.MaxInstances,
+		}
 		for _, t := range h.Targets {
 			check.Targets = append(check.Targets, v1.ProviderTarget{
 				Target: t.Target, Ready: t.Ready, Reason: t.Reason, Message: t.Message, Details: t.Details,

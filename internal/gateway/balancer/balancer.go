@@ -15,7 +15,6 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/lru"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
-	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
@@ -33,10 +32,9 @@ const (
 
 // Options configures a Balancer.
 type Options struct {
-	View View            // nil without Temporal
-	List *proxylist.File // nil without an upstream list
-	// ReadLogin returns the login in a secret, or nil if that is unreadable.
-	ReadLogin func(v1.SecretRef) *basicauth.Login
+	View      View            // nil without Temporal
+	List      *proxylist.File // nil without an upstream list
+	ReadLogin LoginReader
 	Bans      *feedback.Box
 
 	// ExitRule, if set, returns the rule of a host if that has exits, or else nil.

@@ -51,12 +51,15 @@ func (t *table) entry(id string) *Candidate {
 	return t.listed[i]
 }
 
+// LoginReader returns the login of a proxy with that secret and status.loginDigest, or nil if it is unreadable.
+type LoginReader func(ref v1.SecretRef, digest string) *basicauth.Login
+
 // inventory merges the fleet view and the upstream list into a table.
 type inventory struct {
 	view      View
 	maxStale  atomic.Int64 // a time.Duration
 	list      *proxylist.File
-	readLogin func(v1.SecretRef) *basicauth.Login
+	readLogin LoginReader
 
 	mu         sync.Mutex
 	source     *fleetview.Snapshot // table was built from this snapshot
@@ -204,7 +207,11 @@ func (inv *inventory) fleetCandidates() (candidates []*Candidate) {
 	if inv.source == nil {
 		return nil
 	}
-	logins := map[v1.SecretRef]*basicauth.Login{{}: {}} // the zero SecretRef has an empty login
+	type version struct {
+		ref    v1.SecretRef
+		digest string
+	}
+	logins := map[version]*basicauth.Login{}
 	for _, p := range inv.source.Proxies {
 		e, usable := v1.EndpointOf(*p)
 		if !p.Status.Serving() {
@@ -222,10 +229,14 @@ func (inv *inventory) fleetCandidates() (candidates []*Candidate) {
 			key.LoginRef = *ref
 		}
 		u := inv.upstream(key, e.Provider, func() *basicauth.Login {
-			if _, read := logins[key.LoginRef]; !read {
-				logins[key.LoginRef] = inv.readLogin(key.LoginRef)
+			if key.LoginRef == (v1.SecretRef{}) {
+				return new(basicauth.Login)
 			}
-			return logins[key.LoginRef]
+			v := version{key.LoginRef, p.Status.LoginDigest}
+			if _, read := logins[v]; !read {
+				logins[v] = inv.readLogin(v.ref, v.digest)
+			}
+			return logins[v]
 		})
 		candidates = append(candidates, &Candidate{
 			proxyHealth: u, Resource: p, labels: e.Labels, ExitID: cmp.Or(e.EgressIP, e.IP), withheld: !usable,

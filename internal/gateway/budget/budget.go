@@ -49,9 +49,5 @@ func (b Budget) period(now time.Time) (start, end time.Time) {
 
 // phrase names b in a sentence, such as "the budget of 20GB a day for token shop".
 func (b Budget) phrase() string {
-	subject := "provider " + b.Provider
-	if b.Token != "" {
-		subject = "token " + b.Token
-	}
-	return fmt.Sprintf("the budget of %s a %s for %s", formatSize(b.Bytes), b.Per, subject)
+	return fmt.Sprintf("the budget of %s a %s for %s", formatSize(b.Bytes), b.Per, nameOf(b.Subject))
 }

@@ -24,6 +24,15 @@ const (
 // IsStateFile reports whether a file in the state directory holds usage.
 func IsStateFile(name string) bool { return strings.HasPrefix(name, partName+".") }
 
+// StateFiles returns the paths of the files in a state directory that hold usage.
+func StateFiles(dir string) []string {
+	return append(statestore.LateFiles(dir, partName), statestore.MainFile(dir, partName))
+}
+
+// NewMergedFile returns a path in a state directory for a copy of one of those files. The next gateway merges it with
+// the counts that it has.
+func NewMergedFile(dir string) string { return statestore.NewLateFile(dir, partName) }
+
 // saved is stored, so its fields must keep their meaning.
 type saved struct {
 	Counts    usage.Record            `json:"counts"` // never null, so that a file without it is seen as damaged

@@ -117,7 +117,7 @@ func (l *Ledger) report(b Budget, now time.Time) v1.Budget {
 	report := v1.Budget{
 		Provider: b.Provider, Token: b.Token, Per: string(b.Per), Bytes: b.Bytes, ResetsAt: end,
 		UsedBytes: l.counts.usedSince(b.Subject, usage.DayOf(start)),
-		Error:     cmp.Or(l.unmatched[b.Subject], l.saveProblem, l.temporalProblem),
+		Error:     cmp.Or(l.unmatched[b.Subject], l.saveProblem, l.temporalProblem, l.reopening(b, now)),
 	}
 	switch {
 	case !l.known:

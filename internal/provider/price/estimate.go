@@ -88,6 +88,9 @@ func spanOf(prices []providers.Price) (_ span, known bool) {
 	return span{slices.Min(amounts), slices.Max(amounts)}, true
 }
 
+// Instances returns the number of instances in the estimate.
+func (e *Estimate) Instances() int { return e.instances }
+
 // Complete reports whether the price of every instance and address is known.
 func (e *Estimate) Complete() bool { return len(e.missing) == 0 }
 

@@ -1,6 +1,7 @@
 package price
 
 import (
+	"cmp"
 	"encoding/json"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -10,17 +11,20 @@ import (
 // ByProvider holds prices by the name of their provider. Those of a missing provider are unknown.
 type ByProvider map[string]*v1.ProviderPrices
 
-// Proxies estimates the cost of running the proxies for a month. One that still waits for its
-// instance counts too.
+// Proxies estimates the cost of running the proxies for a month. One that is about to get its instance counts too, but
+// not one that the backend or the ceiling has refused.
 func (b ByProvider) Proxies(proxies ...v1.Proxy) *Estimate {
 	type kind struct{ provider, machineType string }
 	var kinds []kind
 	counts := map[kind]int{}
 	for _, p := range proxies {
-		k := kind{p.Spec.Provider, p.InstanceSpec().Placement.MachineType}
-		counts[k]++
-		if counts[k] == 1 {
+		k := kind{p.Spec.Provider, MachineTypeOfProxy(p)}
+		if _, isListed := counts[k]; !isListed {
 			kinds = append(kinds, k)
+			counts[k] = 0 // traffic has a price even so
+		}
+		if !isRefused(p) {
+			counts[k]++
 		}
 	}
 	e := &Estimate{}
@@ -28,6 +32,26 @@ func (b ByProvider) Proxies(proxies ...v1.Proxy) *Estimate {
 		e.add(k.provider, FromAPI(b[k.provider]), k.machineType, counts[k])
 	}
 	return e
+}
+
+// isRefused reports whether the latest attempt to create the instance of p has left none.
+func isRefused(p v1.Proxy) bool {
+	provisioned, _ := p.Status.Condition(v1.ConditionProvisioned)
+	switch provisioned.Reason {
+	case v1.ReasonCreateFailed:
+		return true
+	case v1.ReasonMaxInstancesReached, v1.ReasonQuotaExceeded, v1.ReasonPermanentError, v1.ReasonProviderNotConfigured,
+		v1.ReasonTransientError, v1.ReasonNeverHealthy:
+		return p.Status.ProviderID == ""
+	default:
+		return false
+	}
+}
+
+// MachineTypeOfProxy returns the type that the instance of p has, or else the one that it was asked to have. That is
+// empty for the provider's default.
+func MachineTypeOfProxy(p v1.Proxy) string {
+	return cmp.Or(p.Status.MachineType, p.InstanceSpec().Placement.MachineType)
 }
 
 // Pool estimates the cost of a Pool's current members. The list of members may lag behind the Pool
@@ -55,14 +79,14 @@ func (b ByProvider) AddUnowned(e *Estimate, unowned []v1.UnownedInstances) (adde
 	return added
 }
 
-// MachineTypeOf returns the machine type in an instance's spec mark. It is empty, as for the provider's default, if the
-// mark cannot be read.
+// MachineTypeOf returns the machine type that the backend reports, or else the one in the instance's spec mark. It is
+// empty, as for the provider's default, if the mark cannot be read.
 func MachineTypeOf(i providers.Instance) string {
 	var mark struct {
 		Placement providers.Placement `json:"placement"`
 	}
 	_ = json.Unmarshal([]byte(i.SpecMark), &mark)
-	return mark.Placement.MachineType
+	return cmp.Or(i.MachineType, mark.Placement.MachineType)
 }
 
 // Members holds proxies by the namespace and name of their Pool.

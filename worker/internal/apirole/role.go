@@ -9,8 +9,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/egressfleet/egressfleet/api/server"
+	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/worker/internal/followed"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 	"github.com/egressfleet/egressfleet/worker/internal/problems"
@@ -95,4 +97,20 @@ func (r *Role) Watched() bool { return r.server.Watched() }
 // WatchSchedules begins to read the schedules. The connection to Temporal must be open.
 func (r *Role) WatchSchedules(ctx context.Context) {
 	r.life.Serve(ctx, "schedules", lifecycle.UntilHandOver, r.schedules.run)
+}
+
+// ReportStatus begins to send the fleet's status to "egressfleet up", which announces its problems.
+func (r *Role) ReportStatus(ctx context.Context) {
+	if isFolder := r.life.Instructions().ProblemsSocket != ""; !isFolder {
+		return
+	}
+	r.life.Go(ctx, lifecycle.UntilHandOver, func(ctx context.Context) {
+		timing.Every(ctx, supervision.StatusInterval, func() {
+			s := r.server.Status(ctx)
+			if ctx.Err() == nil {
+				report := supervision.Report{Problems: s.Problems, Stale: s.Stale}
+				r.life.Tell(supervision.Message{Kind: supervision.Status, Report: report})
+			}
+		})
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/internal/provider/rivals"
 	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
@@ -39,6 +40,7 @@ type Keeper struct {
 	log     *slog.Logger
 	wake    chan struct{}
 	started chan struct{} // closed after the first round
+	rivals  *rivals.Watch // nil unless WatchForRivals was called
 
 	mu       sync.Mutex
 	known    knowledge
@@ -60,7 +62,14 @@ func NewKeeper(lookup func(context.Context) (netip.Addr, error), log *slog.Logge
 // Prepare gives the address to a provider that is not in service yet, so that a reload of the
 // providers file fails no Create.
 func (k *Keeper) Prepare(p providers.Provider) {
-	if ranges, address := sourceranges.Of(p), k.knowledge().address; ranges != nil && address.IsValid() {
+	ranges := sourceranges.Of(p)
+	if ranges == nil {
+		return
+	}
+	if k.rivals != nil {
+		ranges.ReportTo(k.rivals)
+	}
+	if address := k.knowledge().address; address.IsValid() {
 		ranges.Learn(address)
 	}
 }

@@ -1,9 +1,11 @@
 package gatewayrole
 
 import (
+	"cmp"
 	"log/slog"
 	"os"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway"
 	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
@@ -17,7 +19,8 @@ import (
 // fixedOptions returns the options that only a restart changes. secret is that of this process.
 func fixedOptions(cfg config.Config, deps Deps, secret peerlist.Secret) (options gateway.Options, err error) {
 	g := cfg.Gateway
-	logins := &secrets.Store{Dir: cfg.SecretsDir, Getenv: os.Getenv}
+	stateDir := cmp.Or(deps.Life.Instructions().StateDir(), g.StateDir)
+	logins := &secrets.Store{Dir: cfg.SecretsDir, Getenv: os.Getenv, HistoryDir: secrets.HistoryIn(stateDir)}
 	ledger := budget.NewLedger(budget.Options{
 		Writer: secret.ShortID(), InTemporal: deps.Fleet != nil, InFile: g.StateDir != "",
 		Logger: deps.Log, Metrics: deps.Metrics,
@@ -35,6 +38,12 @@ func fixedOptions(cfg config.Config, deps Deps, secret peerlist.Secret) (options
 		AccessLog:           g.AccessLog,
 		Logger:              deps.Log,
 		Metrics:             deps.Metrics,
+	}
+	if stateDir != "" {
+		options.EarlierLogin = func(ref v1.SecretRef, digest string) (user, password string, known bool) {
+			login, known, _ := logins.LoginOf(cfg.Installation, ref, digest) // ReadLogin reports the error
+			return login.User, login.Password, known
+		}
 	}
 	if len(g.Peers) > 0 {
 		options.Peers = peering.New(peering.Options{

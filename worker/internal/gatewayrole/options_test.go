@@ -16,7 +16,8 @@ import (
 func TestFixedOptions_ProbeTheListOnlyWithAHealthTarget(t *testing.T) {
 	t.Parallel()
 	log := slog.New(slog.DiscardHandler)
-	deps := Deps{Files: followed.New(lifecycle.New(log, nil), "", log), View: &sharedview.View{}, Log: log}
+	life := lifecycle.New(log, nil)
+	deps := Deps{Life: life, Files: followed.New(life, "", log), View: &sharedview.View{}, Log: log}
 	options, err := fixedOptions(config.Config{}, deps, "id")
 	require.NoError(t, err)
 	require.Empty(t, options.HealthTarget)

@@ -2,6 +2,7 @@ package providerset
 
 import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
 )
@@ -23,22 +24,17 @@ func (s *Set) List() v1.ProviderList {
 		list.Configuration.State = v1.ConfigurationRetained
 	}
 	for _, info := range status.Providers {
-		list.Items = append(list.Items, v1.Provider{
+		item := v1.Provider{
 			Name: info.Name, Type: info.Type, Profile: profileAxes(info.Profile), LoadedAt: info.BuiltAt.UTC(),
-			Prices: s.statedPrices(info.Name),
-		})
+		}
+		if provider, release, ok := s.Lookup(info.Name); ok {
+			item.Prices = price.Stated(provider).API() // which needs no call to the backend
+			item.MaxInstances = ceiling.Of(provider)
+			release()
+		}
+		list.Items = append(list.Items, item)
 	}
 	return list
-}
-
-// statedPrices returns the prices that need no call to the provider's backend, or nil.
-func (s *Set) statedPrices(name string) *v1.ProviderPrices {
-	provider, release, ok := s.Lookup(name)
-	if !ok {
-		return nil
-	}
-	defer release()
-	return price.Stated(provider).API()
 }
 
 // profileAxes returns the profile's non-empty choices by axis name.

@@ -60,7 +60,7 @@ func Open(ctx context.Context, cfg config.Config, deps Deps) (*Set, error) {
 	calls := decorators.NewMetrics(deps.Metrics)
 	tracer := deps.Traces.Work().Tracer(tracerName)
 	live := registry.NewLive(registry.LiveOptions{
-		File: cfg.ProvidersFile, Logger: deps.Log,
+		File: cfg.ProvidersFile, Logger: deps.Log, StateDir: deps.Life.Instructions().StateDir(),
 		Options: registry.Options{
 			Installation: cfg.Installation, Factories: deps.Factories,
 			Decorate: func(name, _ string, inner providers.Provider) providers.Provider {

@@ -3,12 +3,15 @@ package temporalrole
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/egressfleet/egressfleet/activities/providercheck"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/providers/registry"
+	checkworkflow "github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 
 const (
@@ -22,6 +25,8 @@ const (
 	maxAttempts    = 15
 	// attemptTimeout bounds one attempt of retry.
 	attemptTimeout = time.Minute
+	// recallTimeout is short, because the worker's start waits for it.
+	recallTimeout = 2 * time.Second
 )
 
 // releaseFunc is a method of releaseClient.
@@ -30,49 +35,95 @@ type releaseFunc func(ctx context.Context, provider string) (fleet.Released, err
 type releaseClient interface {
 	Release(ctx context.Context, provider string) (fleet.Released, error)
 	ReleaseUnconfigured(ctx context.Context, provider string) (fleet.Released, error)
+	ReleaseRecovered(ctx context.Context, provider string) (fleet.Released, error)
 }
 
-// releaser unblocks proxies when their provider's configuration changes.
+// releaser unblocks proxies when their provider's configuration changes, or its check passes again.
 type releaser struct {
 	log  *slog.Logger
 	work sync.WaitGroup
 
 	mu      sync.Mutex
-	start   func(registry.Outcome) // nil until open is called
-	pending []registry.Outcome     // loads that happened before open
+	start   func(releaseRequest) // nil until open is called
+	pending []releaseRequest     // from before open
+	failing map[string][]string  // by provider, the targets that have failed its latest check
 }
 
-func newReleaser(log *slog.Logger) *releaser { return &releaser{log: log} }
+// releaseRequest asks to unblock the proxies of a provider.
+type releaseRequest struct {
+	provider string
+	method   func(releaseClient, context.Context, string) (fleet.Released, error)
+}
+
+func newReleaser(log *slog.Logger) *releaser {
+	return &releaser{log: log, failing: map[string][]string{}}
+}
 
 // reloaded releases the proxies of the changed providers in the background. It may be called
 // before open.
 func (r *releaser) reloaded(o registry.Outcome) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.start == nil {
-		r.pending = append(r.pending, o)
-		return
+	// The first load cannot detect changes, so it releases only proxies that were blocked by
+	// an unconfigured provider.
+	method := releaseClient.Release
+	if o.First {
+		method = releaseClient.ReleaseUnconfigured
 	}
-	r.start(o)
+	for _, name := range o.Touched() {
+		r.request(releaseRequest{name, method})
+	}
 }
 
-// open starts processing loads until ctx is done.
+// checked releases the proxies of each provider on which a target has stopped failing, as when a suspended account is
+// restored. Nothing in the files changes then, so they would otherwise wait for their hourly retry.
+func (r *releaser) checked(results []providercheck.Result) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, result := range results {
+		before := r.failing[result.Provider]
+		r.failing[result.Provider] = targetsOf(result, false)
+		hasRecovered := slices.ContainsFunc(before, func(target string) bool {
+			return slices.Contains(targetsOf(result, true), target)
+		})
+		// A check that hangs fails under the provider's own name, which no passing check has as a target.
+		allPass := len(before) > 0 && len(r.failing[result.Provider]) == 0
+		if hasRecovered || allPass {
+			r.request(releaseRequest{result.Provider, releaseClient.ReleaseRecovered})
+		}
+	}
+}
+
+func targetsOf(result providercheck.Result, ready bool) (names []string) {
+	for _, target := range result.Targets {
+		if target.Ready == ready {
+			names = append(names, target.Target)
+		}
+	}
+	return names
+}
+
+// request needs r.mu.
+func (r *releaser) request(next releaseRequest) {
+	if r.start == nil {
+		r.pending = append(r.pending, next)
+		return
+	}
+	r.start(next)
+}
+
+// open starts the releases until ctx is done.
 func (r *releaser) open(ctx context.Context, f releaseClient) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.start = func(o registry.Outcome) {
-		// The first load cannot detect changes, so it releases only proxies that were blocked by
-		// an unconfigured provider.
-		release := f.Release
-		if o.First {
-			release = f.ReleaseUnconfigured
+	r.start = func(next releaseRequest) {
+		send := func(ctx context.Context, provider string) (fleet.Released, error) {
+			return next.method(f, ctx, provider)
 		}
-		for _, name := range o.Touched() {
-			r.work.Go(func() { r.releaseTwice(ctx, name, release) })
-		}
+		r.work.Go(func() { r.releaseTwice(ctx, next.provider, send) })
 	}
-	for _, o := range r.pending {
-		r.start(o)
+	for _, next := range r.pending {
+		r.start(next)
 	}
 	r.pending = nil
 }
@@ -119,4 +170,15 @@ func (r *Role) releaseBlocked(ctx context.Context) {
 	r.Upkeep.releaser.open(ctx, r.fleet)
 	<-ctx.Done()
 	r.Upkeep.releaser.work.Wait()
+}
+
+// recallLastCheck lets the releaser notice a provider that has recovered while no worker ran. Without that check,
+// the proxies retry within an hour.
+func (r *Role) recallLastCheck(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, recallTimeout)
+	defer cancel()
+	var last checkworkflow.Result
+	if _, err := r.fleet.LastResult(ctx, checkworkflow.Schedule, &last); err == nil {
+		r.Upkeep.releaser.checked(last.Providers)
+	}
 }

@@ -14,7 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/activities/providercheck"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
 )
 
@@ -43,6 +45,10 @@ func (w *fakeReleaseClient) Release(_ context.Context, provider string) (fleet.R
 
 func (w *fakeReleaseClient) ReleaseUnconfigured(_ context.Context, provider string) (fleet.Released, error) {
 	return w.record("unconfigured", provider)
+}
+
+func (w *fakeReleaseClient) ReleaseRecovered(_ context.Context, provider string) (fleet.Released, error) {
+	return w.record("recovered", provider)
 }
 
 // runReleaser runs a scenario on a fake clock until the releaser is idle, and returns the calls
@@ -131,4 +137,33 @@ func TestReleaser_StopsOnCancel(t *testing.T) {
 		require.Len(t, w.calls, 3)
 		require.Zero(t, time.Since(w.start))
 	})
+}
+
+func TestReleaser_ReleasesAProviderWhoseCheckPassesAgain(t *testing.T) {
+	t.Parallel()
+	// Each check is a list of targets, of which those with "!" fail.
+	for checks, wantReleases := range map[string]int{
+		"a, a":              0,
+		"!a, !a":            0,
+		"a, !a":             0,
+		"!a, a, a":          1,
+		"!a !b, a !b, a !b": 1,
+		"!cloud, a b":       1, // a check that hung
+		"!a b, !cloud":      0,
+		"!a, a, !a, a":      2,
+	} {
+		calls, _ := runReleaser(t, 0, func(r *releaser, open func()) {
+			open()
+			for check := range strings.SplitSeq(checks, ", ") {
+				result := providercheck.Result{Provider: "cloud"}
+				for target := range strings.FieldsSeq(check) {
+					name, fails := strings.CutPrefix(target, "!")
+					result.Targets = append(result.Targets, providers.TargetStatus{Target: name, Ready: !fails})
+				}
+				r.checked([]providercheck.Result{result})
+			}
+		})
+		want := slices.Repeat([]string{"recovered cloud at 0", "recovered cloud at 30"}, wantReleases)
+		require.ElementsMatch(t, want, calls, checks)
+	}
 }

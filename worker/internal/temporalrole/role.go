@@ -16,8 +16,10 @@ import (
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
+	"github.com/egressfleet/egressfleet/worker/internal/problems"
 	"github.com/egressfleet/egressfleet/worker/internal/providerset"
 	"github.com/egressfleet/egressfleet/worker/internal/temporalconn"
 	"github.com/egressfleet/egressfleet/workflows"
@@ -40,6 +42,7 @@ type Deps struct {
 	Upkeep    *Upkeep // the observer of Providers
 	Targets   Targets
 	Echo      probe.Target // zero unless this process runs the echo server
+	Problems  *problems.List
 	Metrics   prometheus.Registerer
 	Log       *slog.Logger
 }
@@ -83,9 +86,11 @@ func (r *Role) Start(ctx context.Context) error {
 	worker.SetStickyWorkflowCacheSize(r.capacity.Workflows)
 	instances := &instance.Activities{
 		Lookup: r.Providers.Lookup, Installation: r.cfg.Installation, SecretsDir: r.cfg.SecretsDir,
-		Getenv: os.Getenv, HasProbeTarget: func(provider string) bool { return !r.probeTarget(provider).IsZero() },
+		LoginsDir: secrets.HistoryIn(r.Life.Instructions().StateDir()),
+		Getenv:    os.Getenv, HasProbeTarget: func(provider string) bool { return !r.probeTarget(provider).IsZero() },
 	}
 	sweeps := r.sweepActivities(instances) // only once, because it registers their metrics
+	r.recallLastCheck(ctx)
 	err := r.Temporal.Retry(ctx, func(ctx context.Context) error {
 		w := worker.New(r.Temporal.Client, proxy.TaskQueue, r.workerOptions(ctx))
 		workflows.Register(w, proxy.DefaultTiming().WithSteadyPoll(r.cfg.SteadyPoll))
@@ -100,6 +105,7 @@ func (r *Role) Start(ctx context.Context) error {
 		return err
 	}
 	r.Life.Go(ctx, lifecycle.UntilHandOver, r.releaseBlocked)
+	r.Life.Go(ctx, lifecycle.UntilHandOver, r.fillRoom)
 	r.Life.Go(ctx, lifecycle.UntilExit, r.renewPools)
 	return nil
 }

@@ -2,6 +2,7 @@ package temporalrole
 
 import (
 	"cmp"
+	"context"
 	"time"
 
 	"github.com/egressfleet/egressfleet/activities/adoption"
@@ -12,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/members"
 	"github.com/egressfleet/egressfleet/activities/openproxy"
 	"github.com/egressfleet/egressfleet/activities/providercheck"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
@@ -36,6 +38,7 @@ func (r *Role) sweepActivities(instances *instance.Activities) []any {
 	return []any{
 		&gc.Activities{
 			Instances: instances, Names: r.Providers.Names, Owners: fleetadapter.Ownership{Client: r.fleet}, Metrics: metrics,
+			HasSecondCopy: func(ctx context.Context) bool { return r.Problems.Collect(ctx).Has(v1.ProblemSecondCopy) },
 		},
 		&adoption.Activities{Instances: instances, Fleet: fleetadapter.Adoption{Client: r.fleet}},
 		r.healthActivities(instances),
@@ -48,7 +51,8 @@ func (r *Role) sweepActivities(instances *instance.Activities) []any {
 		},
 		&providercheck.Activities{
 			Lookup: r.Providers.Lookup, Names: r.Providers.Names, TypeOf: r.Providers.TypeOf,
-			WorkerTargets: r.firewallCheck().Targets, Metrics: providercheck.NewMetrics(r.Metrics),
+			WorkerTargets: r.firewallCheck().Targets, Checked: r.Upkeep.releaser.checked,
+			Metrics: providercheck.NewMetrics(r.Metrics),
 		},
 		&drift.Activities{
 			Instances: instances, Names: r.Providers.Names, Fleet: fleetadapter.Drift{Client: r.fleet}, Metrics: metrics,

@@ -6,6 +6,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/worker/internal/firewall"
+	"github.com/egressfleet/egressfleet/worker/internal/problems"
 )
 
 // Upkeep is the work that follows a change of the providers: updating their firewalls, and unblocking their proxies.
@@ -18,6 +19,13 @@ type Upkeep struct {
 // NewUpkeep returns an Upkeep, which does nothing until a Role runs it.
 func NewUpkeep(targets Targets, log *slog.Logger) *Upkeep {
 	return &Upkeep{firewalls: firewall.NewKeeper(targets.addressLookup(), log), releaser: newReleaser(log)}
+}
+
+// WatchForSecondCopy returns the source of the problem that another copy of a fleet folder is writing to the firewalls.
+// It must precede the first load of the providers.
+func (u *Upkeep) WatchForSecondCopy() problems.Source {
+	u.firewalls.WatchForRivals()
+	return u.firewalls
 }
 
 // Prepare implements providerset.Observer.

@@ -90,6 +90,7 @@ func newRoles(ctx context.Context, cfg config.Config, opts Options, s shared) (r
 			Upkeep:    s.upkeep,
 			Targets:   s.targets,
 			Echo:      echoTarget,
+			Problems:  s.problems,
 			Metrics:   s.metrics,
 			Log:       s.log,
 		}))

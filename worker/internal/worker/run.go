@@ -125,6 +125,7 @@ func start(ctx context.Context, s shared, r roles) error {
 	}
 	if r.api != nil {
 		r.api.WatchSchedules(ctx)
+		r.api.ReportStatus(ctx)
 	}
 	return nil
 }

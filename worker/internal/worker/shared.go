@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"log/slog"
 
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/server"
@@ -43,6 +44,12 @@ func openShared(ctx context.Context, cfg config.Config, opts Options, b base) (s
 	}
 
 	upkeep := temporalrole.NewUpkeep(targets, b.log)
+	if isFolder := b.life.Instructions().ProblemsSocket != ""; isFolder {
+		b.problems.Add(upkeep.WatchForSecondCopy())
+	} else if cfg.Notify.URL.IsSet() || cfg.Notify.Heartbeat.IsSet() {
+		b.life.Notify(ctx, slog.LevelWarn, `notify has no effect, because only "egressfleet up" and "run" send; `+
+			"use the Prometheus alerts instead")
+	}
 	var set *providerset.Set
 	listsProviders := cfg.HasRole(config.RoleAPI) && cfg.ProvidersFile != ""
 	if listsProviders || cfg.HasRole(config.RoleWorker) {

@@ -1,0 +1,30 @@
+package price
+
+import (
+	"cmp"
+	"time"
+)
+
+const day = 24 * time.Hour
+
+// Billing says how a cloud charges for an instance's time. The zero Billing charges each second of an average month.
+type Billing struct {
+	Step  time.Duration // each started one is charged in full
+	Month time.Duration // the time that costs the monthly price
+}
+
+// Months returns the share of the monthly price that an instance costs which exists for so long.
+func (b Billing) Months(lifetime time.Duration) float64 {
+	const averageMonth = 730 * time.Hour
+	step := cmp.Or(b.Step, time.Second)
+	charged := (lifetime + step - 1).Truncate(step)
+	return float64(charged) / float64(cmp.Or(b.Month, averageMonth))
+}
+
+// BillingOf returns the billing of a type of provider.
+func BillingOf(providerType string) Billing {
+	return map[string]Billing{
+		"digitalocean": {Month: 28 * day},
+		"hetzner":      {Step: time.Hour, Month: 26 * day},
+	}[providerType]
+}

@@ -1,0 +1,159 @@
+package price
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
+
+const longestMonthDays = 31
+
+// Limits is what keeps the bill of one provider within bounds.
+type Limits struct {
+	Provider     string
+	Type         string
+	Prices       Table
+	MaxInstances *int // nil without a ceiling
+	// MachineTypes are those that Pools and proxies name, or that instances have. The defaults always count.
+	MachineTypes []string
+	// Instances is how many exist. A ceiling deletes none, so it bounds nothing below that.
+	Instances int
+}
+
+// Bound describes the most that a month can cost, or why nothing bounds it. It is empty if nothing is billed. isBounded
+// is true if no provider lacks a limit.
+//
+// Every instance is taken to have the dearest machine type in use, for 31 days. A cloud caps the hours of one instance
+// at its monthly price, but not those of its successors. Traffic that comes with an instance is not deducted.
+func Bound(all []Limits, budgets []v1.Budget) (text string, isBounded bool) {
+	var b bound
+	for _, l := range all {
+		b.add(l, budgets)
+	}
+	return b.String(), len(b.noCeiling) == 0 && len(b.noBudget) == 0
+}
+
+// bound is the sum of the providers so far.
+type bound struct {
+	isBilled   bool
+	sums       map[string]float64 // by currency
+	lacksPrice bool
+	// Each of these lists providers.
+	noCeiling, noBudget, billsByTheHour []string
+}
+
+func (b *bound) add(l Limits, budgets []v1.Budget) {
+	var each Estimate
+	each.Add(l.Prices, "", 1)
+	if each.Free() {
+		return
+	}
+	b.isBilled = true
+	if l.Provider != v1.ListProvider {
+		b.addInstances(l)
+	}
+	perTB, isPriced := l.Prices.highestTrafficPrice()
+	bytes, hasBudget := monthlyBytes(l.Provider, budgets)
+	hasNoExits := l.MaxInstances != nil && max(*l.MaxInstances, l.Instances) == 0
+	switch {
+	case hasNoExits, isPriced && perTB == 0:
+	case !hasBudget:
+		b.noBudget = append(b.noBudget, l.Provider)
+	default:
+		b.addAmount(l.Prices.Currency, bytes*perTB/BytesPerTB, isPriced)
+	}
+}
+
+func (b *bound) addInstances(l Limits) {
+	dearest := 0.0
+	isPriced := true
+	for _, machineType := range append([]string{""}, l.MachineTypes...) {
+		_, high, complete := l.Prices.Monthly(machineType)
+		dearest = max(dearest, high)
+		isPriced = isPriced && complete
+	}
+	if isPriced && dearest == 0 {
+		return
+	}
+	if l.MaxInstances == nil {
+		b.noCeiling = append(b.noCeiling, l.Provider)
+		return
+	}
+	instances := max(*l.MaxInstances, l.Instances)
+	billing := BillingOf(l.Type)
+	b.addAmount(l.Prices.Currency, float64(instances)*dearest*billing.Months(longestMonthDays*day), isPriced)
+	if billing.Step > 0 {
+		b.billsByTheHour = append(b.billsByTheHour, l.Provider)
+	}
+}
+
+func (b *bound) addAmount(currency string, amount float64, isComplete bool) {
+	b.lacksPrice = b.lacksPrice || !isComplete
+	if amount == 0 {
+		return
+	}
+	if b.sums == nil {
+		b.sums = map[string]float64{}
+	}
+	b.sums[currency] += amount
+}
+
+// monthlyBytes returns what the tightest budget of a provider lets through in a month.
+func monthlyBytes(provider string, budgets []v1.Budget) (bytes float64, found bool) {
+	for _, b := range budgets {
+		allowed := float64(b.Bytes)
+		if b.Per == "day" {
+			allowed *= longestMonthDays
+		}
+		if b.Provider == provider && (!found || allowed < bytes) {
+			bytes = allowed
+			found = true
+		}
+	}
+	return bytes, found
+}
+
+func (b *bound) String() string {
+	if !b.isBilled {
+		return ""
+	}
+	noBudget := "no budget names " + strings.Join(b.noBudget, " or ")
+	if len(b.noCeiling) > 0 {
+		text := "no bound, because there is no maxInstances for " + strings.Join(b.noCeiling, " or ")
+		if len(b.noBudget) > 0 {
+			text += ", and " + noBudget
+		}
+		return text
+	}
+	if len(b.noBudget) > 0 && len(b.sums) == 0 && !b.lacksPrice {
+		return "no bound, because " + noBudget
+	}
+	text := b.total()
+	if len(b.billsByTheHour) > 0 {
+		text += fmt.Sprintf(", plus an hour for each replacement on %s", strings.Join(b.billsByTheHour, " or "))
+	}
+	if len(b.noBudget) > 0 {
+		text += "; traffic has no bound, because " + noBudget
+	}
+	return text
+}
+
+func (b *bound) total() string {
+	var terms []string
+	for _, currency := range slices.Sorted(maps.Keys(b.sums)) {
+		terms = append(terms, money(b.sums[currency])+" "+currency)
+	}
+	if b.lacksPrice && len(terms) == 0 {
+		return "an unknown amount, because prices are missing"
+	}
+	if b.lacksPrice {
+		terms = append(terms, unknown)
+	}
+	if len(terms) == 0 {
+		return "nothing"
+	}
+	return "at most " + strings.Join(terms, " + ") + " a month"
+}

@@ -1,0 +1,73 @@
+package status_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/provider/price"
+	"github.com/egressfleet/egressfleet/internal/status"
+)
+
+// billedFleet has one small instance on the provider "cloud", whose ceiling is 2.
+func billedFleet() status.Input {
+	sized := func(instance float64) v1.InstancePrice {
+		return v1.InstancePrice{Instance: &instance, Address: new(0.0), TrafficPerTB: new(100.0)}
+	}
+	return status.Input{
+		Providers: []v1.Provider{{Name: "cloud", MaxInstances: new(2)}}, HasProvidersFile: true,
+		Prices: price.ByProvider{"cloud": {
+			Currency: "USD", DefaultMachineTypes: []string{"small"},
+			MachineTypes: map[string]v1.InstancePrice{"small": sized(7.3), "large": sized(73)},
+		}},
+		Proxies: []*v1.Proxy{{
+			Metadata: v1.Metadata{Namespace: "default", Name: "a"}, Spec: v1.ProxySpec{Provider: "cloud"},
+			Status: v1.ProxyStatus{ProviderID: "1"},
+		}},
+		Statistics: &v1.Statistics{Budgets: []v1.Budget{{Provider: "cloud", Per: "month", Bytes: 10e9}}},
+	}
+}
+
+func TestOf_BoundsTheCostByWhatRunsAndWhatIsAskedFor(t *testing.T) {
+	t.Parallel()
+	largePool := v1.Pool{Spec: v1.PoolSpec{
+		Spread: []v1.SpreadEntry{{Provider: "cloud", Placement: v1.Placement{MachineType: "large"}}},
+	}}
+	const small, large = "at most 15.88 USD a month", "at most 149.80 USD a month"
+	for _, row := range []struct {
+		want   string
+		change func(*status.Input)
+	}{
+		{small, func(*status.Input) {}},
+		{large, func(in *status.Input) { in.Proxies[0].Status.MachineType = "large" }},
+		{large, func(in *status.Input) { in.Pools = []v1.Pool{largePool} }},
+		{"at most 30.76 USD a month", func(in *status.Input) {
+			in.Unowned = []v1.UnownedInstances{{Provider: "cloud", Count: 3}, {Provider: "other", Count: 9}}
+		}},
+		{small + "; traffic has no bound, because no budget names static", func(in *status.Input) { in.HasList = true }},
+		{small, func(in *status.Input) {
+			in.Providers = status.ProvidersOf(map[string]v1.ProviderCheck{"cloud": {MaxInstances: new(2)}})
+		}},
+		{"", func(in *status.Input) { in.Providers = nil }},
+		{"", func(in *status.Input) { in.Stale = true }},
+		{"", func(in *status.Input) { in.Statistics.Gateways = []v1.Gateway{{Error: "down"}} }},
+	} {
+		in := billedFleet()
+		row.change(&in)
+		require.Equal(t, row.want, status.Of(in).CostBound)
+	}
+}
+
+func TestOf_NamesAProviderThatWasRenamedWhileItHasInstances(t *testing.T) {
+	t.Parallel()
+	in := billedFleet()
+	require.Empty(t, status.Of(in).Problems)
+	in.Providers[0].Name = "renamed"
+	problems := status.Of(in).Problems
+	require.Len(t, problems, 1)
+	require.Equal(t, "Provider cloud is no longer in the providers file, but still has 1 instance", problems[0].Summary)
+
+	in.HasProvidersFile = false
+	require.Empty(t, status.Of(in).Problems, "the last check may be older than the provider")
+}

@@ -1,0 +1,78 @@
+package temporalrole
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/timing"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
+	"github.com/egressfleet/egressfleet/providers"
+)
+
+const (
+	roomInterval = 15 * time.Second
+	// longestWait exceeds the time after which a proxy that maxInstances has refused asks again by itself.
+	longestWait = 10 * time.Minute
+)
+
+// roomClient is the part of the fleet client that wakes the proxies that wait for room.
+type roomClient interface {
+	Shared(ctx context.Context, provider string) ([]*v1.Proxy, error)
+	Retry(ctx context.Context, namespace, name, reason string, r fleet.Request) (v1.Proxy, error)
+}
+
+// fillRoom retries the proxies that maxInstances has refused, once it is raised or an instance is gone. They would
+// otherwise wait five minutes, as for a quota. A provider that has refused none costs no call.
+func (r *Role) fillRoom(ctx context.Context) {
+	timing.Every(ctx, roomInterval, func() {
+		for _, name := range r.Providers.Names() {
+			p, release, _ := r.Providers.Lookup(name)
+			err := retryRefused(providers.WithLogger(ctx, r.Log), r.fleet, name, p)
+			release()
+			if err != nil && ctx.Err() == nil {
+				r.Log.Warn("cannot retry the proxies that wait for room under maxInstances",
+					slog.String("provider", name), slog.String("error", err.Error()))
+			}
+		}
+	})
+}
+
+// retryRefused retries as many proxies as there is room for, the oldest first.
+func retryRefused(ctx context.Context, client roomClient, provider string, p providers.Provider) error {
+	limit, hasCeiling := providers.As[*ceiling.Limit](p)
+	if !hasCeiling || !limit.HasRefused(time.Now().Add(-longestWait)) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	proxies, err := client.Shared(ctx, provider)
+	waiting := slices.DeleteFunc(proxies, func(p *v1.Proxy) bool { return !waitsForRoom(p) })
+	if len(waiting) == 0 {
+		return err
+	}
+	room, err := limit.Room(ctx)
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(waiting, func(a, b *v1.Proxy) int { return a.Metadata.CreatedAt.Compare(b.Metadata.CreatedAt) })
+	for _, next := range waiting[:min(room, len(waiting))] {
+		m := next.Metadata
+		_, err := client.Retry(ctx, m.Namespace, m.Name, "maxInstances has room", fleet.Request{ID: rand.Text()})
+		if err != nil && !errors.Is(err, fleet.ErrNotFound) {
+			return err
+		}
+	}
+	return nil
+}
+
+func waitsForRoom(p *v1.Proxy) bool {
+	provisioned, _ := p.Status.Condition(v1.ConditionProvisioned)
+	isBackingOff := !p.Status.NextAttemptAt.IsZero()
+	return provisioned.Reason == v1.ReasonMaxInstancesReached && isBackingOff && p.Status.Phase != v1.PhaseDeleting
+}

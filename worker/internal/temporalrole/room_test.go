@@ -1,0 +1,70 @@
+package temporalrole
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
+	"github.com/egressfleet/egressfleet/providers"
+)
+
+type waitingFleet struct {
+	proxies []*v1.Proxy
+	listed  int
+	retried []string
+}
+
+func (f *waitingFleet) Shared(context.Context, string) ([]*v1.Proxy, error) {
+	f.listed++
+	return slices.Clone(f.proxies), nil
+}
+
+func (f *waitingFleet) Retry(_ context.Context, _, name, _ string, _ fleet.Request) (v1.Proxy, error) {
+	f.retried = append(f.retried, name)
+	return v1.Proxy{}, fleet.ErrNotFound // as for one that has just been deleted
+}
+
+func (f *waitingFleet) add(name, reason string, age time.Duration) {
+	f.proxies = append(f.proxies, &v1.Proxy{
+		Metadata: v1.Metadata{Name: name, CreatedAt: time.Now().Add(-age)},
+		Status: v1.ProxyStatus{
+			NextAttemptAt: time.Now().Add(time.Minute),
+			Conditions:    []v1.Condition{{Type: v1.ConditionProvisioned, Reason: reason}},
+		},
+	})
+}
+
+// emptyBackend is never asked to create.
+type emptyBackend struct{ providers.Provider }
+
+func (emptyBackend) ListByTag(context.Context) ([]providers.Instance, error) { return nil, nil }
+
+func TestRetryRefused_WakesTheOldestProxiesThatFit(t *testing.T) {
+	t.Parallel()
+	f := new(waitingFleet)
+	f.add("newest", v1.ReasonMaxInstancesReached, time.Minute)
+	f.add("out of quota", v1.ReasonQuotaExceeded, 9*time.Minute)
+	f.add("oldest", v1.ReasonMaxInstancesReached, 3*time.Minute)
+	f.add("older", v1.ReasonMaxInstancesReached, 2*time.Minute)
+	ledger := ceiling.NewLedger("", "cloud", false)
+	full := ceiling.Attach(emptyBackend{}, "cloud", 0, ledger)
+
+	require.NoError(t, retryRefused(t.Context(), f, "cloud", emptyBackend{}))
+	require.NoError(t, retryRefused(t.Context(), f, "cloud", full))
+	require.Zero(t, f.listed, "nothing was refused, so Temporal is not asked")
+
+	_, err := full.Create(t.Context(), providers.CreateRequest{UID: "a"})
+	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
+	require.NoError(t, retryRefused(t.Context(), f, "cloud", full))
+	require.Empty(t, f.retried)
+
+	raised := ceiling.Attach(emptyBackend{}, "cloud", 2, ledger)
+	require.NoError(t, retryRefused(t.Context(), f, "cloud", raised))
+	require.Equal(t, []string{"oldest", "older"}, f.retried)
+}
