@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/egressfleet/egressfleet/activities/ownership"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/explain"
@@ -23,6 +24,8 @@ const (
 	maxRetryDelay   = time.Minute
 	// adoptionPoll is how often the database is asked whether instances that it lacked have been adopted.
 	adoptionPoll = 2 * time.Second
+	// maxInterval lets an instance of another copy be noticed before it is old enough for orphan collection.
+	maxInterval = ownership.MinAge / 2
 	// compareTimeout bounds the calls to Temporal of one comparison.
 	compareTimeout = 2 * time.Minute
 )
@@ -57,6 +60,12 @@ type Options struct {
 	// been brought in line with it.
 	Restored   bool
 	EndRestore func() error
+	// SecondCopy is true if the previous run has left instances of another copy of the folder. RecordSecondCopy is
+	// called with each change.
+	SecondCopy       bool
+	RecordSecondCopy func(bool) error
+	// Changed receives when the providers file has changed. It may be nil.
+	Changed <-chan struct{}
 }
 
 // Auditor makes the comparisons of one run. Its methods must not overlap, apart from Problems.
@@ -67,8 +76,9 @@ type Auditor struct {
 	adoptable []string           // the UIDs of the last findings that the database has no record of
 	failing   map[[2]string]bool // by the name and location of a backend
 	warned    string             // the problem that warn printed last
-	hasWorker bool               // Run has started
-	settled   bool               // the last comparison needs no retry
+	seen      sightings
+	hasWorker bool // Run has started
+	settled   bool // the last comparison needs no retry
 	problems  atomic.Pointer[[]v1.FleetProblem]
 }
 
@@ -80,10 +90,10 @@ func New(opts Options) *Auditor {
 // Start makes the first comparison, which must precede the worker. It reports whether the database is sure to know
 // every instance that could be adopted.
 func (a *Auditor) Start(ctx context.Context, l inventory.Listing) (known bool) {
-	findings, err := a.audit(ctx, l)
+	_, err := a.audit(ctx, l)
 	a.settled = err == nil && l.CurrentErr() == nil && !a.Restored
-	adoptable := slices.ContainsFunc(findings, func(f finding) bool { return f.cause == unrecorded })
-	return err == nil && !adoptable
+	hasAdoptable := len(a.adoptable) > 0
+	return err == nil && !hasAdoptable
 }
 
 // Run repeats the comparison until ctx is done. It needs a worker.
@@ -91,7 +101,7 @@ func (a *Auditor) Run(ctx context.Context) {
 	a.hasWorker = true
 	retryDelay := firstRetryDelay
 	for {
-		delay := a.Interval()
+		delay := min(a.Interval(), maxInterval)
 		switch {
 		case !a.settled:
 			delay = min(delay, retryDelay)
@@ -122,6 +132,13 @@ func (a *Auditor) Run(ctx context.Context) {
 func (a *Auditor) wait(ctx context.Context, delay time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, delay)
 	defer cancel()
+	go func() {
+		select {
+		case <-a.Changed: // which may have stranded instances
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
 	if len(a.adoptable) == 0 {
 		<-ctx.Done()
 		return
@@ -162,12 +179,14 @@ func (a *Auditor) audit(ctx context.Context, l inventory.Listing) (findings []fi
 	if len(findings) > 0 {
 		findings = confirm(findings, a.List(ctx, true))
 	}
-	a.report(l, findings)
 	for _, f := range findings {
 		if f.cause == unrecorded {
 			a.adoptable = append(a.adoptable, f.UID)
 		}
 	}
+	a.noteSecondCopy(l, findings)
+	a.seen.add(l)
+	a.report(l, findings)
 	return findings, nil
 }
 

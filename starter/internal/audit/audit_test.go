@@ -146,7 +146,7 @@ func TestAuditor_TakesBackOnceWhenProviderReturns(t *testing.T) {
 		require.Empty(t, w.closed, "a worker may be creating its instance")
 
 		w.instance("shop-b") // as from another copy of the folder
-		require.Regexp(t, `(?s)^warning: the database does not know.*shop-b`, w.after(interval))
+		require.Regexp(t, `(?s)^warning: .* as if from another copy.*shop-b`, w.after(interval))
 		require.Equal(t, []string{"shop-a"}, w.adopted)
 
 		w.listErr = errors.New("503")

@@ -14,11 +14,12 @@ import (
 type cause int
 
 const (
-	inUse      cause = iota
-	unrecorded       // the database has no record of its UID
-	abandoned        // its proxy was deleted, or has another instance
-	unmarked         // it names no owner
-	unmanaged        // the providers file no longer leads to it
+	inUse        cause = iota
+	unrecorded         // the database has no record of its UID
+	abandoned          // its proxy was deleted, or has another instance
+	unmarked           // it names no owner
+	unmanaged          // the providers file no longer leads to it
+	ofSecondCopy       // it is unrecorded or abandoned, and another copy of the folder is creating instances
 )
 
 // finding is a resource that no proxy uses.

@@ -16,8 +16,14 @@
 // Each provider's instances are taken back once per run. Two copies of a folder would otherwise take each other's
 // members for as long as they run.
 //
+// # A second copy
+//
+// An instance that appears during the run, and that this database has not created, shows that another copy of the
+// folder is running (secondcopy.go). From then on nothing is taken back, and the worker's orphan collection deletes
+// nothing.
+//
 // # Naming
 //
-// Comparisons go on at the interval of orphan collection, so that what it refuses to delete stays in view. The test
-// instance of a killed "doctor --create" is deleted, whether its record or only its marks show it.
+// Comparisons go on at least every five minutes, so that what orphan collection refuses to delete stays in view. The
+// test instance of a killed "doctor --create" is deleted, whether its record or only its marks show it.
 package audit

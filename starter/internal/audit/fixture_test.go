@@ -107,6 +107,9 @@ func (w *world) start(t *testing.T, opts audit.Options) (known bool) {
 		w.restoreEnded = true
 		return nil
 	}
+	if opts.RecordSecondCopy == nil {
+		opts.RecordSecondCopy = func(bool) error { return nil }
+	}
 	a := audit.New(opts)
 	known = a.Start(t.Context(), w.list(t.Context(), false))
 	go a.Run(t.Context())

@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
+	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
 )
@@ -61,6 +62,10 @@ func (a *Auditor) problemsOf(findings []finding) (problems []v1.FleetProblem) {
 		p := status.Unowned(len(resources), fmt.Sprintf("%s%s. They are running%s. One is %s on %s.",
 			strings.ToUpper(why[:1]), why[1:], inventory.Billing(resources), first.ID, first.Provider.Name), fix)
 		p.Provider = first.Provider.Name
+		if c == ofSecondCopy {
+			p.Kind = v1.ProblemSecondCopy
+			p.Summary = "Another copy of this folder seems to have created " + explain.Plural(len(resources), "instance")
+		}
 		problems = append(problems, p)
 	}
 	return problems
@@ -69,7 +74,7 @@ func (a *Auditor) problemsOf(findings []finding) (problems []v1.FleetProblem) {
 // byCause yields each cause that occurs, with its resources.
 func byCause(findings []finding) iter.Seq2[cause, []inventory.Resource] {
 	return func(yield func(cause, []inventory.Resource) bool) {
-		for _, c := range []cause{unrecorded, abandoned, unmarked, unmanaged} {
+		for _, c := range []cause{ofSecondCopy, unrecorded, abandoned, unmarked, unmanaged} {
 			var resources []inventory.Resource
 			for _, f := range findings {
 				if f.cause == c {
@@ -100,6 +105,11 @@ func (a *Auditor) explain(c cause, command, stop string) (why, fix string) {
 			`If another copy of this folder runs them, %[2]s now. Otherwise take them back with
   "%[1]s adopt --orphans --yes", or delete those older than ten minutes with
   "%[1]s gc run --force --include-unproven".`, command, stop)
+	case ofSecondCopy:
+		return "these instances are not this fleet's, and some have appeared while it ran, as if from another copy",
+			fmt.Sprintf(`Orphan collection keeps them. Stop the other copy with Ctrl-C, and never start it again; its
+  "%[1]s down" would delete this fleet's VMs too. Then delete those older than ten minutes with
+  "%[1]s gc run --force --include-unproven".`, command)
 	case abandoned:
 		return "no proxy uses these instances any more",
 			fmt.Sprintf(`Orphan collection deletes them when they are ten minutes old. If they are too many for it, run

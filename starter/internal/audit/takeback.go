@@ -76,7 +76,7 @@ func (a *Auditor) reportTaken(ctx context.Context, db Database, taken []inventor
 
 // adopt starts the workflow of f, if it may be taken back.
 func (a *Auditor) adopt(ctx context.Context, db Database, f finding) (_ v1.Proxy, adopted bool, _ error) {
-	if f.cause != unrecorded || f.Leftover || a.takenBack[f.Provider.Name] {
+	if f.cause != unrecorded || f.Leftover || a.takenBack[f.Provider.Name] || a.SecondCopy {
 		return v1.Proxy{}, false, nil
 	}
 	marks := fleet.Marked{

@@ -12,6 +12,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
+	"github.com/egressfleet/egressfleet/starter/internal/plancost"
 )
 
 const applyHelp = `Create or update proxies and pools from YAML or JSON documents, including the output of "get".
@@ -22,8 +23,10 @@ hidden ones. It validates all files first, and applies nothing if a document is 
 defined twice. Diffs show user data only as a digest.
 
 Apply warns about a provider that is not configured, fields that the provider ignores, and a VM
-without cloudInit. It takes the providers from the last provider check. If that lacks one, it
-runs a check and waits at most a second for it. Warnings do not change the exit code.
+without cloudInit. It prints a change of cost, and warns if maxInstances leaves no room to rotate.
+It takes the providers from the last provider check. If that lacks one, it runs a check and waits at
+most a second for it. In a fleet folder, prices and ceilings come from the providers file. Warnings
+do not change the exit code.
 
 --wait waits until every proxy is running and every pool is ready. It exits with 1 as soon
 as a proxy is Blocked or a pool is Stalled. Unless --timeout is given, it adds the time that a
@@ -60,12 +63,20 @@ func (a *app) applyCommand() *cobra.Command {
 				return err
 			}
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
-				a.warnAboutProviders(ctx, f, entries)
+				known := a.lookUpProviders(ctx, f, entries)
+				a.warnAboutProviders(known, entries)
 				a.warnAboutSlowRotation(entries)
-				if o.dryRun {
-					return a.dryRun(ctx, f, entries)
+				printCosts := func(changes []plancost.Change) {
+					a.printCostChanges(ctx, f, changes, func() configuredProviders { return known })
 				}
-				return a.apply(ctx, f, entries, o.waitOptions)
+				if !o.dryRun {
+					return a.apply(ctx, f, entries, o.waitOptions, printCosts)
+				}
+				if err := a.dryRun(ctx, f, entries); err != nil {
+					return err
+				}
+				printCosts(plannedChanges(ctx, f, entries))
+				return nil
 			})
 		},
 	}
@@ -76,22 +87,27 @@ func (a *app) applyCommand() *cobra.Command {
 }
 
 // apply continues after an error, so that one bad document does not block the others.
-func (a *app) apply(ctx context.Context, f Fleet, entries []manifest.Entry, o waitOptions) error {
+func (a *app) apply(
+	ctx context.Context, f Fleet, entries []manifest.Entry, o waitOptions, printCosts func([]plancost.Change),
+) error {
 	var applied []manifest.Entry
+	var changes []plancost.Change
 	var errs []error
 	for i, e := range entries {
 		a.setProgress("applying %s, %d of %d", e.Name(), i+1, len(entries))
-		before := currentMetadata(ctx, f, e)
+		before := currentOrZero(ctx, f, e)
 		got, created, err := applyOne(ctx, f, e)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("apply %s: %w", e.Name(), err))
 			continue
 		}
 		applied = append(applied, got)
+		changes = append(changes, plancost.Change{Before: before, After: got})
 		if a.isTableOutput() {
-			errs = append(errs, a.print(e.Name()+" "+applyOutcome(before, got.Metadata(), created)+"\n"))
+			errs = append(errs, a.print(e.Name()+" "+applyOutcome(metadataOf(before), got.Metadata(), created)+"\n"))
 		}
 	}
+	printCosts(changes)
 	return errors.Join(append(errs, a.waitAndPrint(ctx, f, applied, o))...)
 }
 
@@ -108,13 +124,20 @@ func applyOne(ctx context.Context, f Fleet, e manifest.Entry) (manifest.Entry, b
 	return manifest.Entry{Proxy: &p}, created, err
 }
 
-// currentMetadata returns the zero value if the object cannot be read.
-func currentMetadata(ctx context.Context, f Fleet, e manifest.Entry) v1.Metadata {
+// currentOrZero returns the zero value if the object cannot be read.
+func currentOrZero(ctx context.Context, f Fleet, e manifest.Entry) manifest.Entry {
 	current, err := getCurrent(ctx, f, e)
 	if err != nil {
+		return manifest.Entry{}
+	}
+	return current
+}
+
+func metadataOf(e manifest.Entry) v1.Metadata {
+	if e == (manifest.Entry{}) {
 		return v1.Metadata{}
 	}
-	return current.Metadata()
+	return e.Metadata()
 }
 
 // applyOutcome describes the effect of an apply. It compares labels too, because runs before

@@ -27,8 +27,7 @@ type configuredProviders struct {
 
 // warnAboutProviders warns of unknown providers, of fields that a provider ignores, of a missing cloud-init
 // or TLS, and of costly rotation. Each warning appears once, however many entries share it.
-func (a *app) warnAboutProviders(ctx context.Context, f Fleet, entries []manifest.Entry) {
-	known := a.lookUpProviders(ctx, f, entries)
+func (a *app) warnAboutProviders(known configuredProviders, entries []manifest.Entry) {
 	if known.byName == nil {
 		return
 	}

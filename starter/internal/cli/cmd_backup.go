@@ -19,13 +19,18 @@ import (
 const backupHelp = `Write the fleet folder, with a consistent copy of its database, to FILE as a .tar.gz archive. The
 fleet may be running. FILE holds the folder's credentials, so only your user can read it.
 
-The backup has every file in the folder except other backups, the logs, the gateway's state and
-local instances. It lacks the files outside the folder that the settings name. An earlier backup at
-FILE is replaced only once the new one is complete, and never while the database is missing or new.`
+The backup has every file in the folder except other backups, the logs, local instances, and the
+gateway's state other than the usage of budgets. It lacks the files outside the folder that the
+settings name. If the folder is a home directory, as for the packaged service, it also lacks the
+hidden files there, such as .aws. A FILE inside the folder is added to its .gitignore.
+
+An earlier backup at FILE is replaced only once the new one is complete. One with a database is never
+replaced while the folder's own is missing or new.`
 
 const restoreHelp = `Put the database of a backup into a fleet folder that is not running, or into an empty directory,
 and add the files that are missing there. Files that exist are kept, and so is the replaced
 database, in state/replaced. Nothing changes unless the backup is intact and of this installation.
+Run as root, it writes as the folder's owner.
 
 The next "egressfleet up" ends with one set of instances. It takes back those that are newer than
 the backup, deletes any that it cannot take back, and applies what has changed in pool.yaml.`
@@ -51,6 +56,12 @@ func (a *app) backupCommand() *cobra.Command {
 			}
 			for _, link := range summary.Outside {
 				a.warn("%s is a link that leaves the folder; back up its target yourself", link)
+			}
+			if len(summary.OfHome) > 0 {
+				a.warn("left out, because the folder is a home directory: %s", strings.Join(summary.OfHome, ", "))
+			}
+			if summary.IgnoreFile != "" {
+				a.warn("added %s to %s", args[0], summary.IgnoreFile)
 			}
 			content := fmt.Sprintf("the database and %d files", summary.Files)
 			if !summary.HasDatabase {
@@ -104,6 +115,13 @@ func restoreText(r backup.Result) string {
 	if len(r.Added) > 0 {
 		text += "added " + explain.Plural(len(r.Added), "missing file") +
 			"; if you have revoked a token or lowered a limit since the backup, do that again\n"
+	}
+	if r.LacksProviders {
+		text += "if you have added a provider since, add it to " + folder.ProvidersFile +
+			" again; otherwise its instances stay unseen, and billed\n"
+	}
+	if r.LacksUsage {
+		text += "the budgets do not count the traffic since the backup; lower them by that much until they reset\n"
 	}
 	if len(r.Kept) > 0 {
 		text += "kept these files, which have changed since; \"tar -xzf FILE NAME\" brings back the backup's version:\n" +

@@ -33,8 +33,12 @@ func (a *app) checkRunCommand() *cobra.Command {
 		Use: "run", Short: "Check the providers now", Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
+				check := schedules.ProviderCheck()
+				if len(in.Providers) > 0 {
+					check.ID += "/some" // so that it is not taken for the latest check of all
+				}
 				var r providercheck.Result
-				if err := f.RunSweep(ctx, schedules.ProviderCheck(), in, &r); err != nil {
+				if err := f.RunSweep(ctx, check, in, &r); err != nil {
 					return fmt.Errorf("check: %w", err)
 				}
 				return a.printResult(r, checkTable(a.view(), r))

@@ -18,7 +18,8 @@ import (
 
 const doctorHelp = `Check a fleet folder, whether or not its fleet is running: the files and secrets, this machine, and
 what each backend tells of credentials, permissions, region, machine type, image and quota. Each
-problem comes with its fix, and doctor exits with 1 if a check failed. It creates nothing.
+problem comes with its fix, and doctor exits with 1 if a check failed. It creates nothing. It also
+shows the most that a month can cost under maxInstances and the budgets.
 
 With --create, doctor shows the price and asks. On each provider of pool.yaml it then creates one
 instance, sends a request through it, deletes it and verifies that nothing remains. It also deletes
@@ -52,6 +53,7 @@ func (a *app) doctorCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&create, "create", false, "also create, use and delete one instance on each provider")
+	cmd.Flags().BoolVar(&opts.Notify, "notify", false, "also send a test to notify.url and notify.heartbeat")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
 	cmd.Flags().StringArrayVar(&opts.Providers, "provider", nil, "contact only this provider of pool.yaml; repeatable")
 	return cmd

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,7 +22,8 @@ to edit, and init never overwrites one. "egressfleet run" or "up" starts the fle
 
 With --agent, the folder has polite rules for every site: it obeys robots.txt under that name, sends
 one request a second, and pauses after a 429 or a 503. With --list in place of --provider, it has no
-Pool, and uses only the proxies of that file.
+Pool, and uses only the proxies of that file. --max-instances bounds the bill, whatever a later edit
+of the Pool asks for.
 
 Every proxy fetches the health target once a minute. The default is ` + folder.DefaultHealthTarget + `,
 which also reports the egress IP, and ` + folder.DefaultFallbackTarget + ` stands in while that is down. With
@@ -33,7 +35,7 @@ func (a *app) initCommand() *cobra.Command {
 	types := strings.Join(folder.Types(), ", ")
 	cmd := &cobra.Command{
 		Use: "init [DIR] --provider TYPE", Short: "Write the files of a new fleet", Long: initHelp,
-		Example: "  egressfleet init crawl --provider hetzner --agent ShopBot\n" +
+		Example: "  egressfleet init crawl --provider hetzner --agent ShopBot --max-instances 5\n" +
 			"  egressfleet init crawl --list proxies.txt --agent ShopBot",
 		Args: usage(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -51,6 +53,9 @@ func (a *app) initCommand() *cobra.Command {
 				return usagef("%s: --provider is required; use one of %s, or give --list", cmd.CommandPath(), types)
 			case !slices.Contains(folder.Types(), o.Provider):
 				return usagef("%s: --provider: %q is unknown; use one of %s", cmd.CommandPath(), o.Provider, types)
+			}
+			if err := checkMaxInstances(cmd, o); err != nil {
+				return usagef("%s: --max-instances: %w", cmd.CommandPath(), err)
 			}
 			if cmd.Flags().Changed("agent") && o.Agent == "" {
 				return usagef("%s: --agent is empty; give your crawler's name, such as ShopBot", cmd.CommandPath())
@@ -72,10 +77,25 @@ func (a *app) initCommand() *cobra.Command {
 	cmd.Flags().StringVar(&o.Provider, "provider", "", "type of provider: "+types)
 	cmd.Flags().StringVar(&listFile, "list", "", "file with a list of proxies, to use in place of a provider")
 	cmd.Flags().StringVar(&o.Agent, "agent", "", "your crawler's name in robots.txt; also writes polite rules")
+	cmd.Flags().IntVar(&o.MaxInstances, "max-instances", 0, "most instances that the provider may ever have at once")
 	cmd.Flags().StringVar(&o.HealthTarget, "health-target", "", "host or host:port of a TLS server for health probes")
 	_ = cmd.RegisterFlagCompletionFunc("provider", // fails only for an undefined flag
 		cobra.FixedCompletions(folder.Types(), cobra.ShellCompDirectiveNoFileComp))
 	return cmd
+}
+
+func checkMaxInstances(cmd *cobra.Command, o folder.Options) error {
+	switch {
+	case !cmd.Flags().Changed("max-instances"):
+		return nil
+	case o.List != nil:
+		return errors.New("a list has no instances; remove the flag, and limit its traffic with gateway.budgets")
+	case o.MaxInstances < folder.MinMaxInstances:
+		return fmt.Errorf("%d leaves no room for a proxy and its replacement; use at least %d",
+			o.MaxInstances, folder.MinMaxInstances)
+	default:
+		return nil
+	}
 }
 
 // readList returns the text of a list that the gateway can use, and warns of the lines that it will skip.

@@ -13,8 +13,6 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
 
-const initProvidersFile = "providers.yaml"
-
 // initCost describes what the Pool of a new folder will cost.
 func initCost(dir, providerType string) string {
 	switch providerType {
@@ -30,7 +28,7 @@ func initCost(dir, providerType string) string {
 	case err != nil:
 		return fmt.Sprintf("Cost: unknown: %v\n", err)
 	case e.Source() == "":
-		return "Cost: unknown. For an estimate, add a price block to " + initProvidersFile + ".\n"
+		return "Cost: unknown. For an estimate, add a price block to " + folder.ProvidersFile + ".\n"
 	default:
 		return fmt.Sprintf("Cost: %s.\n  Traffic: %s. Every byte that you download through a proxy counts.\n"+
 			"  Prices are before tax, from %s.\n", e.Monthly(), e.Traffic(), e.Source())
@@ -40,7 +38,7 @@ func initCost(dir, providerType string) string {
 // estimateFolder reads the files instead of building the provider, whose settings still have
 // placeholders.
 func estimateFolder(dir, providerType string) (*price.Estimate, error) {
-	providers, err := readDocument(filepath.Join(dir, initProvidersFile))
+	providers, err := readDocument(filepath.Join(dir, folder.ProvidersFile))
 	if err != nil {
 		return nil, err
 	}

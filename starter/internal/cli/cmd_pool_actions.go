@@ -11,6 +11,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
+	"github.com/egressfleet/egressfleet/starter/internal/plancost"
 )
 
 const scaleHelp = `Set the number of members of a pool. Surplus members drain before they are deleted. The next
@@ -25,6 +26,7 @@ type poolAction struct {
 	confirmation string // printed after the Pool's name on success
 	invalid      error  // about a flag; its field names match the flags
 	send         func(ctx context.Context, f Fleet, name string, r fleet.Request) (v1.Pool, error)
+	changesCost  bool
 }
 
 func (a *app) scaleCommand() *cobra.Command {
@@ -41,8 +43,8 @@ func (a *app) scaleCommand() *cobra.Command {
 				scale.Replicas = &replicas
 			}
 			return a.runPoolAction(cmd, args, o, poolAction{
-				fmt.Sprintf("is being scaled to %d", replicas), scale.Validate(),
-				func(ctx context.Context, f Fleet, name string, r fleet.Request) (v1.Pool, error) {
+				confirmation: fmt.Sprintf("is being scaled to %d", replicas), invalid: scale.Validate(), changesCost: true,
+				send: func(ctx context.Context, f Fleet, name string, r fleet.Request) (v1.Pool, error) {
 					return f.ScalePool(ctx, a.namespace, name, scale, r)
 				},
 			})
@@ -63,8 +65,8 @@ func (a *app) rotateCommand() *cobra.Command {
 		Example:     "  egressfleet rotate shop --wait",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.runPoolAction(cmd, args, o, poolAction{
-				"is being rotated", why.Validate(),
-				func(ctx context.Context, f Fleet, name string, r fleet.Request) (v1.Pool, error) {
+				confirmation: "is being rotated", invalid: why.Validate(),
+				send: func(ctx context.Context, f Fleet, name string, r fleet.Request) (v1.Pool, error) {
 					return f.RotatePool(ctx, a.namespace, name, why.Reason, r)
 				},
 			})
@@ -89,6 +91,11 @@ func (a *app) runPoolAction(cmd *cobra.Command, args []string, o waitOptions, ac
 			cmd.CommandPath(), suggest(a.namespace, "get pools"))
 	}
 	return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
+		var before manifest.Entry
+		if act.changesCost {
+			wanted := v1.Pool{Metadata: v1.Metadata{Namespace: a.namespace, Name: name}}
+			before = currentOrZero(ctx, f, manifest.Entry{Pool: &wanted})
+		}
 		callCtx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
 		p, err := act.send(callCtx, f, name, fleet.Request{ID: rand.Text()})
@@ -98,6 +105,10 @@ func (a *app) runPoolAction(cmd *cobra.Command, args []string, o waitOptions, ac
 		e := manifest.Entry{Pool: &p}
 		if a.isTableOutput() {
 			err = a.print(e.Name() + " " + act.confirmation + "\n")
+		}
+		if act.changesCost {
+			checked := func() configuredProviders { return a.lookUpProviders(ctx, f, []manifest.Entry{e}) }
+			a.printCostChanges(ctx, f, []plancost.Change{{Before: before, After: e}}, checked)
 		}
 		return errors.Join(err, a.waitAndPrint(ctx, f, []manifest.Entry{e}, o))
 	})

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
@@ -81,6 +82,22 @@ func TestInit_WritesPoliteRulesForAnAgent(t *testing.T) {
 	}
 }
 
+func TestInit_WritesACeilingThatLeavesRoomToRotate(t *testing.T) {
+	for _, provider := range folder.Types() {
+		t.Chdir(t.TempDir())
+		_, stderr, code := run(t.Context(), nil, "", "init", "--provider", provider, "--max-instances", "2")
+		require.Zero(t, code, stderr)
+		_, err := registry.LoadFile(folder.ProvidersFile)
+		require.NoError(t, err)
+		lines := map[string]string{folder.ProvidersFile: "    maxInstances: 2 ", folder.PoolFile: "  replicas: 1"}
+		for file, line := range lines {
+			text, err := os.ReadFile(file)
+			require.NoError(t, err)
+			require.Contains(t, string(text), "\n"+line, provider)
+		}
+	}
+}
+
 func TestInit_WritesNoPoolForAList(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const list = "192.0.2.1:8080:ann:sentinel\nsentinel\n"
@@ -102,11 +119,14 @@ func TestInit_WritesNoPoolForAList(t *testing.T) {
 func TestInit_RefusesAWrongAgentOrList(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("empty.txt", nil, 0o600))
+	require.NoError(t, os.WriteFile("one.txt", []byte("192.0.2.1:8080"), 0o600))
 	for args, want := range map[string]string{
 		"--provider local --agent ShopBot/1.0": `--agent: "ShopBot/1.0" is not a product token`,
 		"--provider local --agent=":            "--agent is empty",
 		"--provider local --list empty.txt":    "remove it or --provider",
 		"--list empty.txt":                     "--list: empty.txt: ",
+		"--provider local --max-instances 1":   "--max-instances: 1 leaves no room",
+		"--list one.txt --max-instances 5":     "--max-instances: a list has no instances",
 		"--list missing.txt":                   "--list: open missing.txt",
 	} {
 		_, stderr, code := run(t.Context(), nil, "", strings.Fields("init crawl "+args)...)

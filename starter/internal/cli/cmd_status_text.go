@@ -72,6 +72,9 @@ func statusSummary(v view, s v1.FleetStatus) string {
 	if cost := costSummary(s); cost != "" {
 		b.WriteString(statusLine(v, "Cost", cost))
 	}
+	if s.CostBound != "" {
+		b.WriteString(statusLine(v, "Worst case", s.CostBound))
+	}
 	head = "Budgets"
 	for _, line := range budgetLines(v, s.Budgets) {
 		b.WriteString(statusLine(v, head, line))

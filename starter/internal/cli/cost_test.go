@@ -86,6 +86,24 @@ func TestGetPools_WideWarnsOfUnownedInstances(t *testing.T) {
 	require.Contains(t, errOut, "without a proxy; cost: 69.90 USD a month for 6 instances")
 }
 
+func TestScaleAndApply_PrintTheChangeOfCostBesideTheirOutput(t *testing.T) {
+	t.Parallel()
+	out, errOut, code := runLine(t, pricedFleet(listPrices()), "scale shop --replicas 500")
+	require.Zero(t, code, errOut)
+	require.NotContains(t, out, "cost")
+	require.Contains(t, errOut, "cost of pool default/shop: 5825.00 USD a month for 500 instances")
+
+	const proxy = "{metadata: {name: new}, spec: {provider: gcp, port: 3128}}"
+	for _, args := range [][]string{{"apply", "-f", "-"}, {"apply", "-f", "-", "--dry-run"}} {
+		f := pricedFleet(listPrices())
+		check, _ := f.Sweeps.(*fakeSweeps).result.(providercheck.Result)
+		check.Providers[0].MaxInstances = new(0)
+		_, errOut, _ = run(t.Context(), f, proxy, args...)
+		require.Contains(t, errOut, "cost of default/new: 11.65 USD a month for 1 instance", args)
+		require.Contains(t, errOut, `warning: provider "gcp" has maxInstances: 0`, args)
+	}
+}
+
 // hungCheck never returns the last check.
 type hungCheck struct{ Sweeps }
 
@@ -124,7 +142,7 @@ func TestInit_StatesCostAndNextSteps(t *testing.T) {
 		out, errOut, code := run(t.Context(), nil, "", "init", dir, "--provider", provider, "--health-target", "127.0.0.1:1")
 		require.Zero(t, code, errOut)
 		require.Regexp(t, `  egressfleet doctor\n  egressfleet up\n$`, out)
-		written, err := readDocument(filepath.Join(dir, initProvidersFile))
+		written, err := readDocument(filepath.Join(dir, folder.ProvidersFile))
 		require.NoError(t, err)
 		entries, err := written.Get("providers").Items()
 		require.NoError(t, err)
@@ -149,7 +167,7 @@ func TestInitCost_PricesTheFoldersPool(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		folder.PoolFile: "spec: {replicas: 3}",
-		initProvidersFile: "providers: [{name: a, type: aws, aws: {sourceRanges: [CHANGE-ME], machineType: t3.micro}, " +
+		folder.ProvidersFile: "providers: [{name: a, type: aws, aws: {sourceRanges: [CHANGE-ME], machineType: t3.micro}, " +
 			"price: {currency: USD, asOf: 2026-12-01, machineTypes: {t3.micro: 8.23}, address: 3.65, trafficPerTB: 90}}]",
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))

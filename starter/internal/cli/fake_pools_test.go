@@ -72,7 +72,9 @@ func (f *fakeFleet) changePool(namespace, name, call string, phase v1.PoolPhase)
 }
 
 func (f *fakeFleet) ScalePool(_ context.Context, namespace, name string, s v1.Scale, _ fleet.Request) (v1.Pool, error) {
-	return f.changePool(namespace, name, fmt.Sprint("scale to ", *s.Replicas), v1.PoolProgressing)
+	p, err := f.changePool(namespace, name, fmt.Sprint("scale to ", *s.Replicas), v1.PoolProgressing)
+	p.Spec.Replicas = s.Replicas
+	return p, err
 }
 
 func (f *fakeFleet) RotatePool(_ context.Context, namespace, name, reason string, _ fleet.Request) (v1.Pool, error) {

@@ -203,7 +203,9 @@ func TestSweeps_RunAndPlan(t *testing.T) {
 			`run drift-sweep {"providers":["gcp"],"plan":true}`, wantDriftTable,
 		},
 		"drift run": {"drift run", driftResult(), `run drift-sweep {}`, wantDriftTable},
-		"check run": {"check run --provider kvm", checkResult(), `run provider-check {"providers":["kvm"]}`, wantCheckTable},
+		"check run": {
+			"check run --provider kvm", checkResult(), `run provider-check/some {"providers":["kvm"]}`, wantCheckTable,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -18,6 +18,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 )
@@ -28,6 +29,8 @@ type Options struct {
 	Factories []registry.Factory
 	// Providers limits the backends that are contacted. Empty means all.
 	Providers []string
+	// Notify posts a test to the URLs of the setting notify.
+	Notify bool
 	// Progress receives what the Doctor is waiting for.
 	Progress func(text string)
 	// OnStep receives each step of Create when it ends.
@@ -51,6 +54,7 @@ type Doctor struct {
 	secrets  secrets.Store
 	target   probe.Target // health.target
 	backends []*backend
+	objects  []manifest.Entry // of the Pool file
 	uses     []*use
 	// Each is false if its file is invalid.
 	settingsLoaded, poolLoaded, providersLoaded bool
@@ -97,12 +101,15 @@ func (d *Doctor) Check(ctx context.Context) error {
 			return err
 		}
 		d.checkSpecs()
+		d.checkNotify(ctx)
 	}
 	d.checkMachine(ctx)
 	d.recoverTrials(ctx)
 	d.opts.Progress("asking the providers")
 	d.checkBackends(ctx)
 	d.estimateCost()
+	d.checkCeilings()
+	d.checkBound(ctx)
 	return ctx.Err()
 }
 

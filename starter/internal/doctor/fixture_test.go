@@ -86,7 +86,9 @@ func newFixture(t *testing.T, providerType string) *fixture {
 	t.Cleanup(target.Close)
 	f.roots.AddCert(target.Certificate())
 	t.Chdir(t.TempDir())
-	_, err := folder.Init(".", folder.Options{Provider: providerType, HealthTarget: target.Listener.Addr().String()})
+	_, err := folder.Init(".", folder.Options{
+		Provider: providerType, HealthTarget: target.Listener.Addr().String(), MaxInstances: 5,
+	})
 	require.NoError(t, err)
 	f.installPrograms()
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
@@ -150,6 +152,7 @@ func (f *fixture) startBackend(providerType string) {
 		})
 		return
 	}
+	text = regexp.MustCompile(`( +)type: \w+\n`).ReplaceAllString(text, "$0${1}maxInstances: 5\n")
 	f.write("providers.yaml", strings.Replace(text, "127.0.0.0/8", publicAddress+"/32", 1))
 }
 

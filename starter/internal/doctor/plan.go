@@ -1,8 +1,6 @@
 package doctor
 
 import (
-	"cmp"
-
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
@@ -10,6 +8,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
+	"github.com/egressfleet/egressfleet/starter/internal/plancost"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 )
@@ -49,6 +48,7 @@ func (d *Doctor) checkPoolFile() {
 		d.add("", diagnosis.Pass("pool", folder.PoolFile+" is valid"))
 	}
 	d.poolLoaded = true
+	d.objects = entries
 	for _, e := range entries {
 		d.uses = append(d.uses, usesOf(e)...)
 	}
@@ -61,35 +61,13 @@ func usesOf(e manifest.Entry) (uses []*use) {
 	pool := e.Pool.Spec
 	surge, _ := pool.Rollout.Limits(pool.Size())
 	entries := pool.Entries()
-	for i, share := range shares(entries, pool.Size()) {
+	for i, share := range plancost.Shares(entries, pool.Size()) {
 		uses = append(uses, &use{
 			object: e.Name(), spec: pool.Template.MemberSpec(entries[i]), labels: pool.Template.Labels,
 			share: share, standby: entries[i].Standby, replicas: pool.Size(), surge: surge,
 		})
 	}
 	return uses
-}
-
-// shares divides the replicas as the planner does, by the Sainte-Laguë method. A standby entry gets
-// as many as it may ever have to take.
-func shares(entries []v1.SpreadEntry, replicas int) []int {
-	n := make([]int, len(entries))
-	for range replicas {
-		best := -1
-		for i, e := range entries {
-			switch {
-			case n[i] >= cmp.Or(e.Max, replicas):
-			case e.Standby:
-				n[i]++
-			case best < 0 || (2*n[i]+1)*entries[best].Weight < (2*n[best]+1)*e.Weight:
-				best = i
-			}
-		}
-		if best >= 0 {
-			n[best]++
-		}
-	}
-	return n
 }
 
 // planFor returns what u asks of a backend, counting every use that draws on the same quota. Each

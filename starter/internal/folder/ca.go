@@ -3,13 +3,8 @@ package folder
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
-
-	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 )
 
 // The files of the gateway's CA.
@@ -58,48 +53,4 @@ func WriteCA(dir string, certificatePEM, keyPEM []byte) (WrittenCA, error) {
 		return w, errors.Join(err, os.Remove(w.Key))
 	}
 	return w, nil
-}
-
-// realPath resolves links, so that a path's parents are those that git sees.
-func realPath(path string) (string, error) {
-	path, err := filepath.Abs(path)
-	if err != nil {
-		return "", err
-	}
-	return filepath.EvalSymlinks(path)
-}
-
-// enclosing returns the nearest fleet folder at or above an absolute directory, or "".
-func enclosing(dir string) string {
-	for ; ; dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, SettingsFile)); err == nil {
-			return dir
-		}
-		if dir == filepath.Dir(dir) {
-			return ""
-		}
-	}
-}
-
-// ignore adds a pattern to dir's ignore file and returns its path, or "" if the pattern was there.
-func ignore(dir, pattern string) (changed string, err error) {
-	const maxBytes = 1 << 20
-	path := filepath.Join(dir, ignoreFile)
-	text, err := limitfile.Read(path, maxBytes)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", err
-	}
-	lines := strings.Split(strings.ReplaceAll(string(text), "\r\n", "\n"), "\n")
-	if slices.Contains(lines, pattern) {
-		return "", nil
-	}
-	if lines[len(lines)-1] != "" { // the last line has no end
-		pattern = "\n" + pattern
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, fileMode) //nolint:gosec // the user names the folder
-	if err != nil {
-		return "", err
-	}
-	_, err = f.WriteString(pattern + "\n")
-	return path, errors.Join(err, f.Close())
 }

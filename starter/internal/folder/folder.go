@@ -15,16 +15,16 @@ import (
 
 // Paths within a folder.
 const (
-	SettingsFile = "egressfleet.yaml" // the worker's settings
-	PoolFile     = "pool.yaml"
-	TokenFile    = "token"
-	StateDir     = "state"
+	SettingsFile  = "egressfleet.yaml" // the worker's settings
+	PoolFile      = "pool.yaml"
+	TokenFile     = "token"
+	StateDir      = "state"
+	ProvidersFile = "providers.yaml" // as init writes it; the settings may name another
+	IgnoreFile    = ".gitignore"
 
-	providersFile = "providers.yaml"
 	tokensFile    = "tokens.yaml"
 	loginFile     = "secrets/proxy/login"
 	cloudInitFile = "secrets/proxy/cloud-init"
-	ignoreFile    = ".gitignore"
 )
 
 // The folder holds credentials, so only its owner can read it.

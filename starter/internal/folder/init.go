@@ -40,12 +40,16 @@ const ListFile = "secrets/proxies.txt"
 //go:embed templates
 var templates embed.FS
 
+// MinMaxInstances is room for one proxy and its replacement.
+const MinMaxInstances = 2
+
 // Options configures Init.
 type Options struct {
 	Provider     string // one of Types; empty with List
 	List         []byte // a list of proxies, for a folder without a Pool
 	Agent        string // the crawler's name; if set, the folder gets polite rules
 	HealthTarget string // host:port; empty selects the default for the provider
+	MaxInstances int    // 0 for no ceiling; otherwise at least MinMaxInstances
 }
 
 // Result describes a new folder.
@@ -90,7 +94,7 @@ func Init(dir string, o Options) (Result, error) {
 	if r.Files, err = render(o, r); err != nil {
 		return Result{}, err
 	}
-	if _, err := os.Lstat(filepath.Join(dir, ignoreFile)); err == nil { // a repository's own stays
+	if _, err := os.Lstat(filepath.Join(dir, IgnoreFile)); err == nil { // a repository's own stays
 		r.ToIgnore, r.Files = strings.Fields(r.Files[0].text), r.Files[1:]
 	}
 	if err := checkAbsent(dir, r.Files); err != nil {
@@ -116,7 +120,7 @@ func installationName(dir string) string {
 	return cmp.Or(base, "fleet") + "-" + strings.ToLower(rand.Text()[:suffix])
 }
 
-// render returns the files of a folder with a new password, token and key. The first is ignoreFile.
+// render returns the files of a folder with a new password, token and key. The first is IgnoreFile.
 func render(o Options, r Result) ([]File, error) {
 	provider := o.Provider
 	own := "templates/provider-" + provider + ".tmpl"
@@ -135,6 +139,7 @@ func render(o Options, r Result) ([]File, error) {
 		Agent, ListFile     string
 		Scope               access.Scope
 		Replicas            int
+		MaxInstances        int
 		HasCloudInit        bool
 		BillsEveryByte      bool
 	}{Result: r, Provider: provider, TokenHash: tokens.Hash(token), Scope: access.ScopeAdmin, Replicas: 2}
@@ -144,6 +149,10 @@ func render(o Options, r Result) ([]File, error) {
 	if provider == "local" && runtime.GOOS != "linux" { // members would share one address and port
 		values.Replicas = 1
 	}
+	if o.MaxInstances > 0 {
+		values.MaxInstances = o.MaxInstances
+		values.Replicas = min(values.Replicas, o.MaxInstances-1) // leaves room to rotate
+	}
 	var errs []error
 	execute := func(name string) string {
 		var b strings.Builder
@@ -152,8 +161,8 @@ func render(o Options, r Result) ([]File, error) {
 	}
 	login := "crawler:" + strings.ToLower(rand.Text())
 	files := []File{
-		{ignoreFile, "keeps the secrets and the state out of git", execute("ignore")},
-		{providersFile, "where proxies run", execute("providers")},
+		{IgnoreFile, "keeps the secrets and the state out of git", execute("ignore")},
+		{ProvidersFile, "where proxies run", execute("providers")},
 	}
 	tokenFiles := []File{
 		{tokensFile, "hashes of the tokens for the API and the gateway", execute("tokens")},

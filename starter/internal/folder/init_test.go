@@ -156,7 +156,7 @@ func TestInit_KeepsSecretsPrivateAndUnique(t *testing.T) {
 
 func TestInit_NeverOverwrites(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{SettingsFile, PoolFile, providersFile, tokensFile, TokenFile, StateDir} {
+	for _, name := range []string{SettingsFile, PoolFile, ProvidersFile, tokensFile, TokenFile, StateDir} {
 		dir := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte("mine"), 0o600))
 		_, err := Init(dir, Options{Provider: "local"})
@@ -168,10 +168,10 @@ func TestInit_NeverOverwrites(t *testing.T) {
 	}
 
 	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, ignoreFile), []byte("mine"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, IgnoreFile), []byte("mine"), 0o600))
 	result, err := Init(dir, Options{Provider: "local"})
 	require.NoError(t, err)
-	require.Equal(t, "mine", read(t, dir, ignoreFile))
+	require.Equal(t, "mine", read(t, dir, IgnoreFile))
 	require.Contains(t, result.ToIgnore, "/secrets/")
 }
 

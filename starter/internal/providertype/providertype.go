@@ -6,7 +6,6 @@
 package providertype
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -14,7 +13,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"time"
 
 	"github.com/egressfleet/egressfleet/internal/document"
 	"github.com/egressfleet/egressfleet/providers"
@@ -32,24 +30,8 @@ type Type struct {
 	AccountQuota bool
 	// OneInstallation is true if its permissions allow only the fleet's own installation.
 	OneInstallation bool
-	// Billing turns a monthly price into that of a short time.
-	Billing Billing
 	// Inspect decodes an entry, whose relative paths start at workDir. It reads neither files nor the environment.
 	Inspect func(e registry.Entry, workDir string) (Settings, error)
-}
-
-// Billing says how a cloud charges for an instance's time. The zero Billing charges each second of an average month.
-type Billing struct {
-	Step  time.Duration // each started one is charged in full
-	Month time.Duration // the time that costs the monthly price
-}
-
-// Months returns the share of the monthly price that an instance costs which exists for so long.
-func (b Billing) Months(lifetime time.Duration) float64 {
-	const averageMonth = 730 * time.Hour
-	step := cmp.Or(b.Step, time.Second)
-	charged := (lifetime + step - 1).Truncate(step)
-	return float64(charged) / float64(cmp.Or(b.Month, averageMonth))
 }
 
 // Settings has the results of Table.Location and Table.WithoutSecrets.

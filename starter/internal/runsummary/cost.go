@@ -6,7 +6,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
-	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 )
 
 // Cost is an estimate before tax and before any included traffic. Amounts are by currency.
@@ -26,7 +25,6 @@ type Cost struct {
 
 // Meter follows the instances of a fleet through the listings of a run.
 type Meter struct {
-	types providertype.Table
 	start time.Time
 
 	instances map[[2]string]*meteredInstance // by provider and ID
@@ -40,9 +38,8 @@ type meteredInstance struct {
 }
 
 // NewMeter returns a Meter for a run that began at start.
-func NewMeter(types providertype.Table, start time.Time) *Meter {
+func NewMeter(start time.Time) *Meter {
 	return &Meter{
-		types:     types,
 		start:     start,
 		instances: map[[2]string]*meteredInstance{},
 		prices:    price.ByProvider{},
@@ -103,7 +100,7 @@ func (m *Meter) Cost(end time.Time, providerBytes map[string]int64) Cost {
 // the run is charged for each started step. An older one was running anyway, and counts only for the run's time.
 func (m *Meter) monthsOf(i *meteredInstance, end time.Time) float64 {
 	const clockSkew = 5 * time.Second // between this machine and the backend, whose times may also lack fractions
-	billing := m.types.BuiltIn[i.Provider.Type].Billing
+	billing := price.BillingOf(i.Provider.Type)
 	if i.CreatedAt.Before(m.start.Add(-clockSkew)) {
 		billing.Step = 0
 	}

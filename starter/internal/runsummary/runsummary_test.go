@@ -15,7 +15,6 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
-	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
@@ -113,18 +112,15 @@ func TestWarnings_SuspectDistrustOnlyIfEveryTunnelWasAbandoned(t *testing.T) {
 
 func TestMeter_ChargesAsTheCloudDoes(t *testing.T) {
 	t.Parallel()
-	// An hour costs 1 EUR, or 2 on the fallback type.
+	// An hour costs 1 EUR, or 2 on the fallback type, because a month of this cloud has 624.
 	prices := price.Table{Currency: "EUR", Defaults: []string{"small", "large"}, Types: []providers.Price{
-		{MachineType: "small", Instance: new(90.0), Address: new(10.0), TrafficPerTB: new(500.0)},
-		{MachineType: "large", Instance: new(190.0), Address: new(10.0), TrafficPerTB: new(500.0)},
-	}}
-	types := providertype.Table{BuiltIn: map[string]providertype.Type{
-		"hourly": {Billing: providertype.Billing{Step: time.Hour, Month: 100 * time.Hour}},
+		{MachineType: "small", Instance: new(614.0), Address: new(10.0), TrafficPerTB: new(500.0)},
+		{MachineType: "large", Instance: new(1238.0), Address: new(10.0), TrafficPerTB: new(500.0)},
 	}}
 	vm := func(id string, created time.Duration) inventory.Resource {
 		return inventory.Resource{
 			Instance: providers.Instance{ID: id, CreatedAt: start.Add(created)},
-			Provider: registry.Entry{Name: "cloud", Type: "hourly"}, Prices: prices,
+			Provider: registry.Entry{Name: "cloud", Type: "hetzner"}, Prices: prices,
 		}
 	}
 	listing := func(err error, resources ...inventory.Resource) inventory.Listing {
@@ -174,7 +170,7 @@ func TestMeter_ChargesAsTheCloudDoes(t *testing.T) {
 		},
 		"free": {listings: []inventory.Listing{listing(nil, free)}, bytes: map[string]int64{"cloud": 5}, want: "not billed"},
 	} {
-		m := NewMeter(types, start)
+		m := NewMeter(start)
 		now := start
 		for _, l := range row.listings {
 			now = now.Add(30 * time.Minute)

@@ -24,22 +24,23 @@ import (
 
 // The contents of a state directory. Other files in it are never touched.
 const (
-	DevLockFile   = "egressfleet-dev.lock" // also marks the directory as a dev directory
-	folderLock    = "up.lock"              // in place of DevLockFile, so that "dev clean" refuses a folder's state
-	DatabaseFile  = "temporal.db"
-	WorkerFile    = "worker.yaml"
-	ProvidersFile = "providers.yaml"
-	RecordFile    = "backends.json"
-	AppliedFile   = "applied.json"
-	RestoredFile  = "restored"       // exists from a restore until "up" has taken back the newer instances
-	ReplacedDir   = "replaced"       // the database that the last restore replaced
-	GraceFile     = "shutdown-grace" // exists while a worker may need longer than usual to stop
-	BeforeRunFile = "before-run"     // exists while the fleet is one that "egressfleet run" has started
-	RunsDir       = "runs"           // the files that the commands of "egressfleet run" are given
-	TempSuffix    = atomicfile.TempSuffix
-	LogDir        = "log"
-	InstancesDir  = "instances"
-	GatewayDir    = "gateway"
+	DevLockFile    = "egressfleet-dev.lock" // also marks the directory as a dev directory
+	folderLock     = "up.lock"              // in place of DevLockFile, so that "dev clean" refuses a folder's state
+	DatabaseFile   = "temporal.db"
+	WorkerFile     = "worker.yaml"
+	ProvidersFile  = "providers.yaml"
+	RecordFile     = "backends.json"
+	AppliedFile    = "applied.json"
+	RestoredFile   = "restored"       // exists from a restore until "up" has taken back the newer instances
+	ReplacedDir    = "replaced"       // the database that the last restore replaced
+	GraceFile      = "shutdown-grace" // exists while a worker may need longer than usual to stop
+	BeforeRunFile  = "before-run"     // exists while the fleet is one that "egressfleet run" has started
+	SecondCopyFile = "second-copy"    // exists while the backends have instances that another copy of the folder has made
+	RunsDir        = "runs"           // the files that the commands of "egressfleet run" are given
+	TempSuffix     = atomicfile.TempSuffix
+	LogDir         = "log"
+	InstancesDir   = "instances"
+	GatewayDir     = "gateway"
 
 	// In LogDir.
 	BackendLog = "backend.log"
@@ -245,7 +246,7 @@ func (d *Dir) ForgetDatabase() error { return d.removeAll(DatabaseFiles()) }
 // DatabaseFiles returns the names of the database and of the files that are valid only with it.
 func DatabaseFiles() []string {
 	return []string{
-		AppliedFile, RestoredFile,
+		AppliedFile, RestoredFile, SecondCopyFile,
 		DatabaseFile, DatabaseFile + "-wal", DatabaseFile + "-shm", DatabaseFile + companion.VersionSuffix,
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/egressfleet/egressfleet/providers/aws"
 	"github.com/egressfleet/egressfleet/providers/digitalocean"
@@ -27,17 +26,14 @@ func Table(factories []registry.Factory) providertype.Table {
 
 // Types returns the built-in types by name.
 func Types() map[string]providertype.Type {
-	const day = 24 * time.Hour
 	return map[string]providertype.Type{
 		aws.Type: {Inspect: decoding(inspectAWS), Cloud: true, CloudInit: true},
 		digitalocean.Type: {
 			Inspect: decoding(inspectDigitalOcean), Cloud: true, CloudInit: true, AccountQuota: true,
-			Billing: providertype.Billing{Month: 28 * day},
 		},
 		gcp.Type: {Inspect: decoding(inspectGCP), Cloud: true, CloudInit: true, FixedLocation: true},
 		hetzner.Type: {
 			Inspect: decoding(inspectHetzner), Cloud: true, CloudInit: true, AccountQuota: true,
-			Billing: providertype.Billing{Step: time.Hour, Month: 26 * day},
 		},
 		kubernetes.Type: {Inspect: decoding(inspectKubernetes), OneInstallation: true},
 		kvm.Type:        {Inspect: decoding(inspectKVM), CloudInit: true, FixedLocation: true},

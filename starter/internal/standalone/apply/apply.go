@@ -49,6 +49,17 @@ func (a Record) Update(e manifest.Entry) (changed bool, _ error) {
 	return last != a[e.Name()], err
 }
 
+// Remember stores the name of an object that was applied during a run, so that its removal from the file is noticed
+// after a restart too. The name gets no digest, so the next start applies the document, as it does with any new one.
+func Remember(state *statedir.Dir, name string) error {
+	record, err := LoadRecord(state)
+	if _, isKnown := record[name]; isKnown || err != nil {
+		return err
+	}
+	record[name] = ""
+	return statedir.WriteJSON(state.Path(statedir.AppliedFile), record)
+}
+
 // EditPolicy decides the fate of an object that was changed through the CLI or the API while its
 // document stayed the same.
 type EditPolicy bool
@@ -70,6 +81,9 @@ type Options struct {
 	State *statedir.Dir
 	Edits EditPolicy
 	Logf  func(format string, args ...any)
+	// Applied, if not nil, is called with each document that has been applied, and its object as it was. That is zero
+	// if there was none.
+	Applied func(before, after manifest.Entry)
 }
 
 // Manifest applies new and changed documents. An object that the user has deleted stays deleted until its document
@@ -86,7 +100,7 @@ func Manifest(
 	var errs []error
 	for _, e := range entries {
 		next := maps.Clone(record)
-		wanted, err := next.apply(ctx, client, e, opts.Edits)
+		wanted, err := next.apply(ctx, client, e, opts)
 		switch {
 		case err != nil:
 			errs = append(errs, fmt.Errorf("%s: %w", e.Name(), err))
@@ -104,7 +118,7 @@ func Manifest(
 
 // apply records e and applies it if needed. wanted is false if the user has deleted its object.
 func (a Record) apply(
-	ctx context.Context, client *fleet.Client, e manifest.Entry, policy EditPolicy,
+	ctx context.Context, client *fleet.Client, e manifest.Entry, opts Options,
 ) (wanted bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
@@ -112,26 +126,36 @@ func (a Record) apply(
 	if err != nil {
 		return false, err
 	}
-	if !changed {
-		found, err := exists(ctx, client, e)
-		if err != nil || !found || policy == KeepEdits {
-			return found, err
-		}
+	before, found, err := Current(ctx, client, e)
+	if err != nil {
+		return false, err
 	}
-	return true, applyEntry(ctx, client, e)
+	if !changed && (!found || opts.Edits == KeepEdits) {
+		return found, nil
+	}
+	if err := applyEntry(ctx, client, e); err != nil {
+		return true, err
+	}
+	if opts.Applied != nil {
+		opts.Applied(before, e)
+	}
+	return true, nil
 }
 
-// exists reports whether an object exists and is not being deleted.
-func exists(ctx context.Context, client *fleet.Client, e manifest.Entry) (found bool, _ error) {
+// Current returns the object with the kind and the name of e, unless there is none or it is being deleted. It retries
+// until ctx is done.
+func Current(ctx context.Context, client *fleet.Client, e manifest.Entry) (object manifest.Entry, found bool, _ error) {
 	m := e.Metadata()
 	err := wait.Poll(ctx, func(ctx context.Context) (err error) {
 		if e.Pool != nil {
 			var p v1.Pool
 			p, err = client.GetPool(ctx, m.Namespace, m.Name)
+			object.Pool = &p
 			found = err == nil && p.Status.Phase != v1.PoolDeleting
 		} else {
 			var p v1.Proxy
 			p, err = client.Get(ctx, m.Namespace, m.Name)
+			object.Proxy = &p
 			found = err == nil && p.Status.Phase != v1.PhaseDeleting
 		}
 		if errors.Is(err, fleet.ErrNotFound) {
@@ -139,7 +163,10 @@ func exists(ctx context.Context, client *fleet.Client, e manifest.Entry) (found 
 		}
 		return err
 	})
-	return found, err
+	if !found {
+		return manifest.Entry{}, false, err
+	}
+	return object, true, nil
 }
 
 func applyEntry(ctx context.Context, client *fleet.Client, e manifest.Entry) error {

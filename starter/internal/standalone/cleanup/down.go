@@ -77,6 +77,9 @@ func deleteFleet(ctx context.Context, state *statedir.Dir, opts DownOptions, tri
 	if verified := c.verified(); trialsDone && len(verified) > 0 {
 		text += inventory.NoneLeft(verified) + "\n"
 	}
+	if cfg, _ := settings.LoadFolder(os.Environ()); cfg.Notify.Heartbeat.IsSet() {
+		text += "notify.heartbeat gets no more pings; pause its check, or it will alert you\n"
+	}
 	_, err = io.WriteString(out, text)
 	return err
 }

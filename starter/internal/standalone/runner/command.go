@@ -69,9 +69,9 @@ func catchSignals() (_ chan os.Signal, stop func()) {
 // The command must get each signal once, because Scrapy takes a second one as an order to stop uncleanly.
 //
 // With a terminal, the command stays in this process group, so that it can read the terminal and Ctrl-Z stops both. The
-// terminal then sends Ctrl-C to both as well, and it is not passed on, unless the command has left the group, as timeout
-// does. Without a terminal, a signal may have been sent to this process or to its group, and nothing tells which. So
-// the command gets a group of its own, and every signal is passed on to that group.
+// terminal then sends Ctrl-C to both as well, and it is not passed on, unless the command has left the group, as
+// timeout does. Without a terminal, a signal may have been sent to this process or to its group, and nothing tells
+// which. So the command gets a group of its own, and every signal is passed on to that group.
 func execute(cmd *exec.Cmd, signals chan os.Signal, abort <-chan struct{}) (exitCode int, _ error) {
 	_, hasTerminal := foregroundGroup()
 	cmd.SysProcAttr = endWithParent()

@@ -86,7 +86,13 @@ func Host(ctx context.Context, types providertype.Table, toRun, log io.Writer) e
 		return err
 	}
 	_, _ = fmt.Fprintln(out, "every run has been killed; cleaning up …")
-	return errors.Join(err, cleanup.AfterRuns(context.WithoutCancel(ctx), cleanup.DownOptions{Types: types}, out))
+	cleanupErr := cleanup.AfterRuns(context.WithoutCancel(ctx), cleanup.DownOptions{Types: types}, out)
+	text := `FAILED: "egressfleet run" was killed; its fleet has stopped`
+	if cleanupErr != nil {
+		text += ", but could not be cleaned up: " + cleanupErr.Error()
+	}
+	notifyOwner(ctx, text, out)
+	return errors.Join(err, cleanupErr)
 }
 
 // startHost returns once a new host has started the fleet. After an error, the host has exited. Its text goes to out,

@@ -47,6 +47,8 @@ type run struct {
 	// hasExit is closed once the gateway has an exit for the run.
 	hasExit chan struct{}
 
+	hasEntered bool // the working directory is the folder
+
 	summary runsummary.Summary
 	traffic runlink.Traffic
 }
@@ -62,7 +64,7 @@ func Run(ctx context.Context, opts Options) (exitCode int, err error) {
 		Options: opts,
 		out:     &prefixedOutput{to: opts.Out},
 		signals: signals,
-		meter:   runsummary.NewMeter(opts.Types, start),
+		meter:   runsummary.NewMeter(start),
 		hasExit: make(chan struct{}),
 		summary: runsummary.Summary{StartedAt: start.UTC()},
 	}
@@ -78,6 +80,7 @@ func Run(ctx context.Context, opts Options) (exitCode int, err error) {
 	err, cleanupErr := r.carryOut(ctx)
 	err = r.finishSummary(ctx, err, cleanupErr)
 	_, _ = io.WriteString(opts.Out, r.summary.Text())
+	r.notifyIfFailed(ctx)
 	if summaryFile == nil {
 		return r.summary.ExitCode, err
 	}
@@ -94,11 +97,11 @@ func (r *run) carryOut(ctx context.Context) (err, cleanupErr error) {
 	if err := r.check(); err != nil {
 		return err, nil
 	}
-	cmd, err := r.Command.prepare()
-	if err != nil {
-		return err, nil
-	}
-	if err := folder.Enter(cmp.Or(r.Dir, ".")); err != nil {
+	// The command is looked up from where the user is. If it is missing, the folder says whom to tell.
+	cmd, commandErr := r.Command.prepare()
+	err = folder.Enter(cmp.Or(r.Dir, "."))
+	r.hasEntered = err == nil
+	if err := cmp.Or(commandErr, err); err != nil {
 		return err, nil
 	}
 	if err := r.checkToken(); err != nil {

@@ -64,7 +64,7 @@ func LastGoodFolder(environ []string, memory reload.Memory, text []byte) (Folder
 }
 
 func folderSources(environ []string) config.Sources {
-	environ = append(child.Env(environ, "CODEC_", "SECRET_", "GATEWAY_",
+	environ = append(child.Env(environ, "CODEC_", "SECRET_", "GATEWAY_", "NOTIFY_",
 		"API_PORT=", "METRICS_PORT=", "ECHO_PORT=", "TEMPORAL_PORT="), config.EnvPrefix+"ROLES=api,gateway,worker")
 	return config.Sources{File: folder.SettingsFile, Environ: environ}
 }

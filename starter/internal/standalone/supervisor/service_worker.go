@@ -24,8 +24,9 @@ const slowRestart = 5 * time.Second
 
 // workerService is the worker of a run, as a keeper.Service.
 type workerService struct {
-	state *statedir.Dir
-	logf  func(format string, args ...any)
+	state   *statedir.Dir
+	logf    func(format string, args ...any)
+	reports chan supervision.Report
 
 	config   Config // with which current was started
 	sockets  sockets.Set

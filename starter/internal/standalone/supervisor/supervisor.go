@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/timing"
+	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/starter/internal/keeper"
 	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 	"github.com/egressfleet/egressfleet/starter/internal/sockets"
@@ -54,6 +55,7 @@ func Open(ctx context.Context, cfg Config, logf func(format string, args ...any)
 		worker:     workerService{state: state, logf: logf, config: cfg, sockets: set},
 		closeWebUI: closeWebUI,
 	}
+	s.worker.reports = make(chan supervision.Report, 1)
 	s.temporalKeeper = keeper.New("Temporal", &s.temporal, logf)
 	s.workerKeeper = keeper.New("the worker", &s.worker, logf)
 	return s, nil
@@ -101,6 +103,9 @@ func (s *Supervisor) TemporalHistory() keeper.History { return s.temporalKeeper.
 
 // WorkerHistory returns the failures of the worker that Keep has seen.
 func (s *Supervisor) WorkerHistory() keeper.History { return s.workerKeeper.History() }
+
+// Reports receives the fleet's status from whichever worker is serving.
+func (s *Supervisor) Reports() <-chan supervision.Report { return s.worker.reports }
 
 func (s *Supervisor) rotateLogs(ctx context.Context) {
 	failing := map[string]bool{}

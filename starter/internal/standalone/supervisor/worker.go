@@ -89,12 +89,12 @@ func (s *workerService) spawn(opts workerOptions) (*workerProcess, error) {
 	w.waitingFor.Store(new("its own startup"))
 	go func() {
 		link.SendStart(opts.start)
-		w.listen(func(notice string) { s.logf("%s", notice) }, noteSettings)
+		w.listen(func(notice string) { s.logf("%s", notice) }, noteSettings, s.reports)
 	}()
 	return w, nil
 }
 
-func (w *workerProcess) listen(show func(notice string), noteSettings func(text []byte)) {
+func (w *workerProcess) listen(show func(notice string), noteSettings func([]byte), reports chan<- supervision.Report) {
 	defer close(w.heardAll)
 	defer w.link.Close()
 	prepared := sync.OnceFunc(func() { close(w.prepared) })
@@ -117,6 +117,11 @@ func (w *workerProcess) listen(show func(notice string), noteSettings func(text 
 			noteSettings(m.Settings)
 		case supervision.Notice:
 			show(m.Text)
+		case supervision.Status:
+			select {
+			case reports <- m.Report:
+			default: // nothing reads them
+			}
 		case supervision.Failed:
 			w.failure = m.Text
 		default:

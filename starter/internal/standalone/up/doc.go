@@ -10,6 +10,8 @@
 //
 // ForRuns makes the same calls for the fleet that "egressfleet run" starts (forruns.go).
 //
+// While the fleet runs, the problems of its status are printed, and sent to the owner (announce.go).
+//
 // The processes belong to package supervisor. The settings are a snapshot, which "egressfleet restart" replaces as a
 // whole (restart.go).
 package up

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
+	"github.com/egressfleet/egressfleet/starter/internal/notify"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/recorder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
@@ -43,7 +45,9 @@ type Fleet struct {
 	publishing sync.Mutex
 	withdraw   func()
 
-	reconnected chan struct{} // receives when a client of Temporal needs other options
+	reconnected      chan struct{} // receives when a client of Temporal needs other options
+	providersChanged chan struct{}
+	notifier         *notify.Notifier
 
 	tasks     sync.WaitGroup // run from Start to Stop
 	stopTasks func()
@@ -96,6 +100,9 @@ func newFleet(state *statedir.Dir, types providertype.Table, out io.Writer) *Fle
 		withdraw:    func() {},
 		reconnected: make(chan struct{}, 1),
 		stopTasks:   func() {},
+
+		providersChanged: make(chan struct{}, 1),
+		notifier:         notify.New(),
 	}
 }
 
@@ -181,8 +188,26 @@ func (f *Fleet) publish() error {
 func (f *Fleet) followProviders(cfg settings.Folder) {
 	path := cfg.ProvidersFile
 	if f.recorders[path] == nil {
-		f.recorders[path] = recorder.Follow(path, func() error { return f.record.Update(cfg) }, f.logf)
+		f.recorders[path] = recorder.Follow(path, func() error { return f.recordProviders(cfg) }, f.logf)
 	}
+}
+
+// recordProviders also has the instances compared with the database if a backend has been added, renamed or removed.
+func (f *Fleet) recordProviders(cfg settings.Folder) error {
+	before := f.record.Backends()
+	if err := f.record.Update(cfg); err != nil {
+		return err
+	}
+	isSame := func(a, b statedir.Backend) bool {
+		return a.Name == b.Name && a.Location == b.Location && a.Current == b.Current
+	}
+	if !slices.EqualFunc(before, f.record.Backends(), isSame) {
+		select {
+		case f.providersChanged <- struct{}{}:
+		default:
+		}
+	}
+	return nil
 }
 
 // Stop stops every process, and kills those that are left when killCtx is done. It must not overlap Start.

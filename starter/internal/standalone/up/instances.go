@@ -76,7 +76,19 @@ func (f *Fleet) newAuditor() *audit.Auditor {
 		NewDatabase: !f.found.hasFleet,
 		Restored:    f.state.Has(statedir.RestoredFile),
 		EndRestore:  func() error { return os.RemoveAll(f.state.Path(statedir.RestoredFile)) },
+
+		SecondCopy:       f.state.Has(statedir.SecondCopyFile),
+		RecordSecondCopy: f.recordSecondCopy,
+		Changed:          f.providersChanged,
 	})
+}
+
+func (f *Fleet) recordSecondCopy(exists bool) error {
+	path := f.state.Path(statedir.SecondCopyFile)
+	if !exists {
+		return os.RemoveAll(path)
+	}
+	return os.WriteFile(path, nil, statedir.FileMode)
 }
 
 // reportInstances runs after the worker has stopped, so the list is final. Ctrl-C cuts it short.

@@ -34,7 +34,10 @@ const (
 // unapplied from when the document changes until its object is first seen to match it.
 type poolFileWatch struct {
 	mu      sync.Mutex
+	state   *statedir.Dir
 	applied apply.Record // nil until begin
+	// deleted has the names in applied that neither the file nor the fleet has any more.
+	deleted map[string]bool
 }
 
 // begin must follow the start's own attempt to apply the file. If the start has withheld it, because that could create
@@ -42,6 +45,8 @@ type poolFileWatch struct {
 func (w *poolFileWatch) begin(state *statedir.Dir, entries []manifest.Entry, withheld bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.state = state
+	w.deleted = map[string]bool{}
 	if !withheld {
 		w.applied, _ = apply.LoadRecord(state) // applying has reported the error
 		return
@@ -110,6 +115,9 @@ func (w *poolFileWatch) markApplied(e manifest.Entry) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	_, _ = w.applied.Update(e)
+	if w.state.Has(statedir.AppliedFile) { // which says that the database has a fleet
+		_ = apply.Remember(w.state, e.Name()) // after a failure, only this run knows
+	}
 }
 
 // matchesObject reports whether applying e would change nothing. A redacted cloud-init keeps its digest.

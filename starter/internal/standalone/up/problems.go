@@ -27,6 +27,8 @@ func (f *Fleet) problems(ctx context.Context, auditor *audit.Auditor) []v1.Fleet
 		processProblems(f.processes.TemporalHistory(), "Temporal", temporalLog, temporalDown, now),
 		auditor.Problems(),
 		f.poolFile.problems(ctx, f.current.Load().temporal),
+		f.poolFile.leftInFleet(ctx, f.current.Load().temporal),
+		f.notifier.Problems(),
 	)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/control"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
+	"github.com/egressfleet/egressfleet/starter/internal/plancost"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/apply"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
@@ -30,6 +31,8 @@ func (f *Fleet) Start(ctx context.Context) ([]v1.Pool, error) {
 	f.tasks.Go(func() { f.processes.Keep(ctx) })
 	f.tasks.Go(func() { f.watchState(ctx) })
 	f.tasks.Go(func() { auditor.Run(ctx) })
+	f.tasks.Go(func() { f.announce(ctx, auditor) })
+	f.tasks.Go(func() { f.notifier.Run(ctx) })
 	f.tasks.Go(func() { auditor.DeleteTrials(ctx, func() string { return f.current.Load().folder.ProvidersFile }) })
 
 	var applied []manifest.Entry
@@ -90,9 +93,19 @@ func (f *Fleet) applyPoolFile(ctx context.Context) (applied []manifest.Entry, _ 
 	if err := server.Await(dialCtx); err != nil {
 		return nil, err
 	}
-	opts := apply.Options{State: f.state, Edits: apply.KeepEdits, Logf: f.logf}
+	var changes []plancost.Change
+	opts := apply.Options{
+		State: f.state, Edits: apply.KeepEdits, Logf: f.logf,
+		Applied: func(before, after manifest.Entry) {
+			changes = append(changes, plancost.Change{Before: before, After: after})
+		},
+	}
 	err := server.WithFleet(dialCtx, func(client *fleet.Client) (err error) {
 		applied, err = apply.Manifest(ctx, client, f.found.entries, opts)
+		known, _ := plancost.OfFolder(ctx, f.types, f.current.Load().folder, changes) // the worker reports a fault
+		for _, line := range known.Describe(ctx, client, changes) {
+			f.logf("%s", line)
+		}
 		return err
 	})
 	return applied, err

@@ -1,0 +1,67 @@
+package audit
+
+import (
+	"slices"
+
+	"github.com/egressfleet/egressfleet/starter/internal/inventory"
+)
+
+// sightings is what the listings of one run have shown.
+type sightings struct {
+	covered   map[string]bool    // the providers that have been listed completely
+	createdAt map[string][]int64 // by UID, the creation time of each instance that it has had
+}
+
+func (s *sightings) add(l inventory.Listing) {
+	if s.covered == nil {
+		s.covered = map[string]bool{}
+		s.createdAt = map[string][]int64{}
+	}
+	for _, b := range l.Backends {
+		s.covered[b.Name] = s.covered[b.Name] || l.Covers(b.Name)
+	}
+	for _, r := range l.Resources {
+		if !r.Leftover && !s.has(r) {
+			s.createdAt[r.UID] = append(s.createdAt[r.UID], r.CreatedAt.Unix())
+		}
+	}
+}
+
+func (s *sightings) has(r inventory.Resource) bool {
+	return slices.Contains(s.createdAt[r.UID], r.CreatedAt.Unix())
+}
+
+// madeByAnother reports whether f has been created during this run, and not by this database. A copy of the folder
+// shows itself in two ways. The members that it adds have UIDs that this database has never had. And when this fleet
+// deletes a member that both have inherited, the copy creates its instance again.
+func (s *sightings) madeByAnother(f finding) bool {
+	if f.Leftover || !s.covered[f.Provider.Name] || s.has(f.Resource) {
+		return false
+	}
+	isRecreated := f.cause == abandoned && len(s.createdAt[f.UID]) > 0
+	return f.cause == unrecorded || isRecreated
+}
+
+// noteSecondCopy attributes the findings to another copy once one of them proves that there is one. That lasts, also
+// across a restart, until they are all gone, because nothing else shows that the copy has stopped.
+func (a *Auditor) noteSecondCopy(l inventory.Listing, findings []finding) {
+	mayBeItsOwn := func(f finding) bool { return f.cause == unrecorded || f.cause == abandoned }
+	hasCopy := a.SecondCopy || slices.ContainsFunc(findings, a.seen.madeByAnother)
+	if l.CurrentErr() == nil && !slices.ContainsFunc(findings, mayBeItsOwn) {
+		hasCopy = false
+	}
+	if hasCopy != a.SecondCopy {
+		a.SecondCopy = hasCopy
+		if hasCopy {
+			a.named = nil // the same instances need other advice
+		}
+		if err := a.RecordSecondCopy(hasCopy); err != nil {
+			a.Logf("warning: cannot record whether another copy of this folder runs: %v", err)
+		}
+	}
+	for i, f := range findings {
+		if hasCopy && mayBeItsOwn(f) {
+			findings[i].cause = ofSecondCopy
+		}
+	}
+}

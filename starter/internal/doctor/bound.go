@@ -1,0 +1,106 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
+	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
+	"github.com/egressfleet/egressfleet/internal/provider/price"
+	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/plancost"
+)
+
+// checkCeilings advises a maxInstances for each cloud that the Pool file uses, and checks those that are set.
+func (d *Doctor) checkCeilings() {
+	const subject = "ceiling"
+	needs := plancost.NeedsOf(d.objects)
+	for _, name := range d.usedProviders() {
+		b := d.backend(name)
+		if b == nil || b.provider == nil || !d.selected(name) {
+			continue
+		}
+		need := needs[name]
+		maxInstances := ceiling.Of(b.provider)
+		if maxInstances == nil {
+			if d.types.BuiltIn[b.entry.Type].Cloud {
+				d.add(name, warning(subject, "there is none, so a slip in replicas can create any number of VMs",
+					fmt.Sprintf(`add "maxInstances: %d" or more beside its name and type in %s`,
+						max(need.Steady+need.Surge, d.largestShare(name)), d.config.ProvidersFile)))
+			}
+			continue
+		}
+		if problem, fix := need.Check(name, *maxInstances); problem != "" {
+			d.add(name, warning(subject, problem, fix))
+		} else {
+			d.add(name, diagnosis.Pass(subject, fmt.Sprintf("maxInstances is %d, which leaves room to rotate", *maxInstances)))
+		}
+	}
+}
+
+// largestShare returns what a standby entry may need.
+func (d *Doctor) largestShare(provider string) (n int) {
+	for _, u := range d.uses {
+		if u.spec.Provider == provider {
+			n = max(n, u.share)
+		}
+	}
+	return n
+}
+
+// checkBound shows the most that a month can cost. It needs every provider, because any can be used by mistake.
+func (d *Doctor) checkBound(ctx context.Context) {
+	isUnbuilt := func(b *backend) bool { return b.provider == nil }
+	if !d.poolLoaded || !d.providersLoaded || len(d.opts.Providers) > 0 || slices.ContainsFunc(d.backends, isUnbuilt) {
+		return
+	}
+	var all []price.Limits
+	for _, b := range d.backends {
+		l := price.Limits{Provider: b.entry.Name, Type: b.entry.Type, MaxInstances: ceiling.Of(b.provider), Prices: b.prices}
+		if !slices.Contains(d.usedProviders(), b.entry.Name) { // it has not been asked
+			l.Prices = price.Stated(b.provider)
+		}
+		for _, u := range d.uses {
+			if u.spec.Provider == b.entry.Name {
+				l.MachineTypes = append(l.MachineTypes, u.spec.Placement.MachineType)
+			}
+		}
+		b.addInstances(ctx, &l)
+		all = append(all, l)
+	}
+	if d.config.Gateway.HasList() {
+		all = append(all, price.Limits{Provider: v1.ListProvider})
+	}
+	var budgets []v1.Budget
+	for _, b := range d.config.Gateway.Budgets {
+		budgets = append(budgets, v1.Budget{Provider: b.Provider, Per: string(b.Per), Bytes: b.Bytes})
+	}
+
+	const subject = "worst case"
+	switch text, isBounded := price.Bound(all, budgets); {
+	case text == "":
+	case isBounded:
+		d.add("", diagnosis.Pass(subject, text))
+	default:
+		d.add("", unknown(subject, text, fmt.Sprintf("give each provider that bills a maxInstances in %s, "+
+			"and an entry of gateway.budgets in %s", d.config.ProvidersFile, folder.SettingsFile)))
+	}
+}
+
+// addInstances adds those that exist, which may exceed a lowered ceiling, or have a machine type that the files no
+// longer name. A backend that cannot list them has a failed finding of its own.
+func (b *backend) addInstances(ctx context.Context, l *price.Limits) {
+	if !b.usable || l.MaxInstances == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(upkeep.Skip(ctx), checkTimeout)
+	defer cancel()
+	instances, _ := b.provider.ListByTag(ctx)
+	l.Instances = len(instances)
+	for _, instance := range instances {
+		l.MachineTypes = append(l.MachineTypes, instance.MachineType)
+	}
+}

@@ -1,0 +1,59 @@
+package doctor_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+)
+
+func TestCheck_AdvisesACeilingAndShowsTheWorstCase(t *testing.T) {
+	f := newFixture(t, "hetzner")
+	text := func(result providers.FindingResult) string { return strings.Join(f.findings(f.check(), result), "") }
+	require.Regexp(t, `worst case: at most \S+ EUR a month, plus an hour .*; traffic has no bound`,
+		text(providers.FindingUnknown))
+	f.edit(folder.SettingsFile, "\ngateway:\n", "\ngateway:\n  budgets: [{provider: hetzner, bytes: 1TB, per: month}]\n")
+	require.Contains(t, text(providers.FindingOK), "worst case: at most ")
+
+	f.edit("providers.yaml", "maxInstances: 5", "maxInstances: 2")
+	f.requireFindings(providers.FindingWarning, "leaves no room to rotate.*raise maxInstances to 3")
+	f.edit("providers.yaml", "maxInstances: 2", "")
+	f.requireFindings(providers.FindingWarning, `ceiling: there is none.*add "maxInstances: 3"`)
+	require.Contains(t, text(providers.FindingUnknown), "no bound, because there is no maxInstances for hetzner")
+
+	f.options.Providers = []string{"hetzner"}
+	require.NotContains(t, text(providers.FindingUnknown), "worst case", "another provider may bill too")
+}
+
+func TestCheck_PostsToNotifyOnlyOnRequest(t *testing.T) {
+	f := newFixture(t, "local")
+	f.options.Notify = true
+	f.requireFindings(providers.FindingFailed, "there is no URL to test")
+
+	requests := make(chan string, 9)
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		requests <- r.URL.Path
+		if r.URL.Path == "/typo" {
+			w.WriteHeader(http.StatusNotFound)
+		}
+	}))
+	defer service.Close()
+	t.Setenv("EGRESSFLEET_NOTIFY_URL", service.URL+"/right")
+	t.Setenv("EGRESSFLEET_NOTIFY_HEARTBEAT_FILE", "ping")
+	f.options.Notify = false
+	f.requireFindings(providers.FindingFailed, "notify.heartbeatFile: .*no such file")
+	f.write("ping", service.URL+"/typo")
+	require.NoError(t, os.Chmod("ping", 0o644))
+	f.requireFindings(providers.FindingWarning, "ping is open to other users")
+	require.Empty(t, requests)
+
+	f.options.Notify = true
+	f.requireFindings(providers.FindingFailed, `^failed +notify.heartbeat: it answers 404 Not Found\n`)
+	require.Equal(t, "/right", <-requests)
+}

@@ -1,0 +1,58 @@
+package notify
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
+
+func TestTracker_AnnouncesWhatLastsOnceAndItsEnd(t *testing.T) {
+	t.Parallel()
+	pool := func(severity v1.Severity, proxy, summary string) v1.FleetProblem {
+		return v1.FleetProblem{
+			Severity: severity, Kind: v1.ProblemPoolFailing, Pool: "default/shop", Proxy: proxy, Summary: summary,
+		}
+	}
+	named := map[rune]v1.FleetProblem{
+		'a': pool(v1.SeverityWarning, "", "has 1 of 9 ready"),
+		'b': pool(v1.SeverityWarning, "", "has 2 of 9 ready"),
+		'C': pool(v1.SeverityCritical, "", "has 0 of 9 ready"),
+		's': pool(v1.SeverityWarning, "", "is stalled"),
+		'm': pool(v1.SeverityWarning, "default/shop-m", "shop-m fails"),
+		'n': pool(v1.SeverityWarning, "default/shop-n", "shop-n fails"),
+		'x': {Kind: v1.ProblemSitePaused, Site: "x", Summary: "x is paused"},
+		'y': {Kind: v1.ProblemSitePaused, Site: "y", Summary: "y is paused"},
+	}
+	// Each word is the problems of one minute. "-" has none, and "?" is an incomplete list.
+	for minutes, want := range map[string]string{
+		"a a - - -":         "",
+		"a b a b a - -":     "2 +has 1 of 9 ready; 6 -has 1 of 9 ready",
+		"a a - a a":         "3 +has 1 of 9 ready",
+		"a s C - -":         "2 +has 0 of 9 ready; 4 -has 0 of 9 ready",
+		"a a a C C C a a a": "2 +has 1 of 9 ready; 5 +has 0 of 9 ready",
+		"a a a s a s a":     "2 +has 1 of 9 ready",
+		"m m m n n n":       "2 +shop-m fails",
+		"x x x ? ? ? x":     "2 +x is paused",
+		"x xy xy y y":       "2 +x is paused; 3 +y is paused; 4 -x is paused",
+		"x x x - - x x x":   "2 +x is paused; 4 -x is paused; 7 +x is paused",
+	} {
+		var tracker Tracker
+		var got []string
+		for minute, word := range strings.Fields(minutes) {
+			var problems []v1.FleetProblem
+			for _, name := range strings.Trim(word, "-?") {
+				problems = append(problems, named[name])
+			}
+			now := time.Unix(60*int64(minute), 0)
+			for _, e := range tracker.Update(problems, word != "?", now, Delays{Begin: 2 * time.Minute, End: time.Minute}) {
+				got = append(got, fmt.Sprint(minute, map[bool]string{false: " +", true: " -"}[e.Ended], e.Summary))
+			}
+		}
+		require.Equal(t, want, strings.Join(got, "; "), minutes)
+	}
+}
