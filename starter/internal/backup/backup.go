@@ -1,8 +1,9 @@
 // Package backup writes a fleet folder to one file, and restores it.
 //
 // A backup is a tar archive, compressed with gzip, whose gzip comment names the format. It has every file of the folder
-// outside the state directory, and of that directory the database and the records that describe it. The rest of the
-// state belongs to one machine or one run: locks, logs, the gateway's state and local instances.
+// outside the state directory, and of that directory the database, the records that describe it, the usage of
+// budgets and the proxies' earlier logins. The rest of the state belongs to one machine or one run: locks, logs, the
+// gateway's other state and local instances.
 package backup
 
 import (
@@ -18,6 +19,8 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
+	"github.com/egressfleet/egressfleet/internal/gateway/budget"
+	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
@@ -36,6 +39,10 @@ type Summary struct {
 	HasDatabase bool
 	// Outside lists the symbolic links that lead out of the folder. The backup has the links, but not their targets.
 	Outside []string
+	// OfHome lists the hidden files and directories that were left out because the folder is a home directory.
+	OfHome []string
+	// IgnoreFile is set if the backup was added to that file.
+	IgnoreFile string
 }
 
 // Write backs up the folder in the working directory to path. The fleet may be running. It replaces an earlier backup
@@ -49,6 +56,10 @@ func Write(ctx context.Context, path string, types providertype.Table) (Summary,
 		return Summary{}, fmt.Errorf("cannot write %s: %w", path, errors.Unwrap(err))
 	}
 	defer os.RemoveAll(scratch)
+	ignoreFile, err := folder.KeepOutOfGit(path)
+	if err != nil {
+		return Summary{}, fmt.Errorf("cannot keep %s out of git: %w; write it outside the folder", path, err)
+	}
 	unfinished := filepath.Join(scratch, "backup")
 	summary, err := writeArchive(ctx, unfinished, scratch, types)
 	if err != nil {
@@ -58,6 +69,7 @@ func Write(ctx context.Context, path string, types providertype.Table) (Summary,
 		return Summary{}, err
 	}
 	_ = atomicfile.SyncDir(filepath.Dir(path)) // backups often go to a network share, which may not support it
+	summary.IgnoreFile = ignoreFile
 	return summary, nil
 }
 
@@ -71,7 +83,7 @@ func checkReplaceable(path string) error {
 		return nil
 	case !isBackup(path):
 		return fmt.Errorf("%s exists and is not a backup; choose another name", path)
-	case !statedir.At(folder.StateDir).HasFleet():
+	case !statedir.At(folder.StateDir).HasFleet() && mayHaveDatabase(path):
 		return fmt.Errorf("%s was kept, because the folder's database is missing or new; "+
 			"restore that backup if the database was lost, or choose another name", path)
 	default:
@@ -91,7 +103,7 @@ func writeArchive(ctx context.Context, path, scratch string, types providertype.
 	zipped := gzip.NewWriter(f)
 	zipped.Comment = format
 	zipped.ModTime = time.Now()
-	a := archive{tar: tar.NewWriter(zipped)}
+	a := archive{tar: tar.NewWriter(zipped), gatewayDir: gatewayDir(), isHome: isHome()}
 	// The state goes first, so that the providers file is at least as new as the database.
 	if err := a.addState(ctx, scratch, types); err != nil {
 		return Summary{}, err
@@ -104,7 +116,9 @@ func writeArchive(ctx context.Context, path, scratch string, types providertype.
 
 // archive is a backup that is being written.
 type archive struct {
-	tar *tar.Writer
+	tar        *tar.Writer
+	gatewayDir string
+	isHome     bool
 	Summary
 }
 
@@ -141,10 +155,43 @@ func (a *archive) addState(ctx context.Context, scratch string, types providerty
 	if _, err := state.LoadRecord(types); err != nil { // Restore would refuse the backup
 		return err
 	}
-	return addRecord(statedir.RecordFile)
+	if err := addRecord(statedir.RecordFile); err != nil {
+		return err
+	}
+	if err := a.addUsage(); err != nil {
+		return err
+	}
+	return a.addLogins()
+}
+
+// addLogins adds the logins that instances may still require, although their secret has been edited.
+func (a *archive) addLogins() error {
+	from := secrets.HistoryIn(a.gatewayDir)
+	to := secrets.HistoryIn(filepath.Join(folder.StateDir, statedir.GatewayDir))
+	names, err := filesIn(from)
+	for _, name := range names {
+		if err := a.addFile(filepath.Join(to, name), filepath.Join(from, name)); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// addUsage adds the counts of budgets. The database has them too, but a folder has none between its runs.
+func (a *archive) addUsage() error {
+	for _, path := range budget.StateFiles(a.gatewayDir) {
+		name := filepath.Join(folder.StateDir, statedir.GatewayDir, filepath.Base(path))
+		if err := a.addFile(name, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
 }
 
 // addUserFiles leaves out other backups, which would make each backup larger than the last.
+//
+// The folder of the packaged service is also its user's home. The hidden files there are not the fleet's: they are a
+// cloud's credentials, SSH keys and the shell's history.
 func (a *archive) addUserFiles(ctx context.Context) error {
 	return filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {
 		switch {
@@ -154,11 +201,11 @@ func (a *archive) addUserFiles(ctx context.Context) error {
 			return nil
 		case err != nil:
 			return err
-		case path == folder.StateDir, isScratch(entry.Name()):
-			if entry.IsDir() {
-				return filepath.SkipDir
-			}
-			return nil
+		case path == folder.StateDir, isScratch(entry.Name()), entry.IsDir() && isSameFile(path, a.gatewayDir):
+			return skip(entry)
+		case a.isHome && isHidden(path) && path != folder.IgnoreFile:
+			a.OfHome = append(a.OfHome, path)
+			return skip(entry)
 		case entry.IsDir():
 			return a.tar.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: path + "/", Mode: statedir.DirMode})
 		case entry.Type() == fs.ModeSymlink:
@@ -171,6 +218,13 @@ func (a *archive) addUserFiles(ctx context.Context) error {
 			return nil
 		}
 	})
+}
+
+func skip(entry fs.DirEntry) error {
+	if entry.IsDir() {
+		return filepath.SkipDir
+	}
+	return nil
 }
 
 func (a *archive) addLink(path string) error {

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"archive/tar"
 	"bytes"
 	"compress/gzip"
 	"crypto/sha256"
@@ -9,6 +10,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
 // isBackup reports whether the file at path starts like a backup of any format.
@@ -23,6 +27,42 @@ func isBackup(path string) bool {
 	defer f.Close()
 	zipped, err := gzip.NewReader(f)
 	return err == nil && strings.HasPrefix(zipped.Comment, formatPrefix)
+}
+
+// mayHaveDatabase is false only if the whole backup at path can be read, and has no database.
+func mayHaveDatabase(path string) bool {
+	f, err := os.Open(path) //nolint:gosec // the user's own file
+	if err != nil {
+		return true
+	}
+	defer f.Close()
+	zipped, err := gzip.NewReader(f)
+	if err != nil {
+		return true
+	}
+	for entries := tar.NewReader(zipped); ; {
+		header, err := entries.Next()
+		if err != nil {
+			return !errors.Is(err, io.EOF)
+		}
+		if header.Name == filepath.Join(folder.StateDir, statedir.DatabaseFile) {
+			return true
+		}
+	}
+}
+
+// filesIn returns the names of the regular files in dir, which may be missing. Hidden ones are still being written.
+func filesIn(dir string) (names []string, _ error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		if e.Type().IsRegular() && !isHidden(e.Name()) {
+			names = append(names, e.Name())
+		}
+	}
+	return names, err
 }
 
 func isScratch(name string) bool { return strings.HasPrefix(name, scratchPrefix) }

@@ -8,14 +8,18 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/gateway/budget"
+	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/sqlitefile"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
@@ -26,19 +30,27 @@ type Result struct {
 	Replaced    bool     // the folder's own database is now in statedir.ReplacedDir
 	Added       []string // the files that the folder lacked
 	Kept        []string // the files of the folder that differ from the backup's
+	// LacksUsage is true if there are budgets, and the folder had no counts of its own. Later traffic is then forgotten.
+	LacksUsage bool
+	// LacksProviders is true if the providers file is the backup's, and the folder had no record of later ones.
+	LacksProviders bool
 }
 
 // Restore puts the database of the backup at path into the working directory, and adds the files that are missing
 // there. It keeps every file that exists: an older one could bring back a revoked token, a credential that no longer
 // works, or a providers file that lacks a provider with instances.
 //
-// It changes nothing unless the whole backup is intact and belongs to this fleet.
+// It changes nothing unless the whole backup is intact and belongs to this fleet. Once it has opened the backup, a
+// process of root becomes one of the folder's owner for good.
 func Restore(ctx context.Context, path string, types providertype.Table) (Result, error) {
 	f, err := os.Open(path) //nolint:gosec // the user names the file
 	if err != nil {
 		return Result{}, err
 	}
 	defer f.Close()
+	if err := becomeOwner(); err != nil {
+		return Result{}, err
+	}
 	if err := checkDestination(); err != nil {
 		return Result{}, err
 	}
@@ -74,6 +86,10 @@ func Restore(ctx context.Context, path string, types providertype.Table) (Result
 	if err := errors.Join(r.addMissingFiles(), ctx.Err()); err != nil {
 		return Result{}, err
 	}
+	if err := errors.Join(r.mergeUsage(), r.addLogins()); err != nil {
+		return Result{}, err
+	}
+	r.LacksProviders = !state.Has(statedir.RecordFile) && slices.Contains(r.Added, folder.ProvidersFile)
 	if r.record.Installation != "" {
 		if err := state.SaveRecord(r.record); err != nil {
 			return Result{}, err
@@ -85,7 +101,8 @@ func Restore(ctx context.Context, path string, types providertype.Table) (Result
 	return r.Result, err
 }
 
-// checkDestination keeps the folder's credentials from being mixed with unrelated files, as in a home directory.
+// checkDestination keeps the folder's credentials from being mixed with unrelated files, as in a person's home
+// directory. Hidden files do not count, because the home of the packaged service has them, and is its folder.
 func checkDestination() error {
 	entries, err := os.ReadDir(".")
 	if err != nil {
@@ -96,7 +113,7 @@ func checkDestination() error {
 		switch name := entry.Name(); {
 		case name == folder.SettingsFile, name == folder.StateDir:
 			return nil
-		case name != "lost+found" && !isBackup(name):
+		case name != "lost+found" && !isHidden(name) && !isBackup(name):
 			unrelated = name
 		}
 	}
@@ -186,6 +203,46 @@ func (r *restore) addMissingFiles() error {
 		}
 		return err
 	})
+}
+
+// mergeUsage leaves the backup's counts of budgets for the next gateway, which adds those that it lacks.
+func (r *restore) mergeUsage() error {
+	cfg, _ := settings.LoadFolder(os.Environ())
+	dir := gatewayDir()
+	r.LacksUsage = len(cfg.Gateway.Budgets) > 0 && !slices.ContainsFunc(budget.StateFiles(dir), exists)
+	for _, path := range budget.StateFiles(r.saved.Path(statedir.GatewayDir)) {
+		if !exists(path) {
+			continue
+		}
+		if err := os.MkdirAll(dir, statedir.DirMode); err != nil {
+			return err
+		}
+		if err := copyEntry(path, budget.NewMergedFile(dir)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addLogins may overwrite a file, because its name is a digest of its content.
+func (r *restore) addLogins() error {
+	from := secrets.HistoryIn(r.saved.Path(statedir.GatewayDir))
+	to := secrets.HistoryIn(gatewayDir())
+	names, err := filesIn(from)
+	for _, name := range names {
+		if err := os.MkdirAll(to, statedir.DirMode); err != nil {
+			return err
+		}
+		if err := copyEntry(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }
 
 // replaceDatabase moves the new database in last. If the process is killed before that, the folder has none, which "up"
