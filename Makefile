@@ -203,8 +203,14 @@ test-status: tool-temporal ## require that `status` names each of nine faults, a
 	@$(need-linux)
 	$(TEST_TOOLS) -v -parallel 5 -run '^TestStatusNames_' ./testsuite/e2e
 
+test-unattended: TIMEOUT := 30m
+test-unattended: tool-temporal ## make an owner's slips on a fake cloud, and require that real ntfy tells of them (root)
+	@$(need-root)
+	@$(call need,unattended,ntfy)
+	$(TEST_TOOLS) -v -parallel 8 -run '^TestUnattended_' ./testsuite/e2e
+
 chaos-folder: TIMEOUT := 90m
-chaos-folder: tool-temporal ## inject every pair of seven faults into a fleet folder under `up`
+chaos-folder: tool-temporal ## inject every pair of eight faults into a fleet folder under `up`
 	@$(need-linux)
 	$(TEST_TOOLS) -v -parallel 6 -run '^TestTwoFaults_' ./testsuite/e2e
 

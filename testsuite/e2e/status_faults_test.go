@@ -28,7 +28,7 @@ import (
 func startCloudFleet(t *testing.T) *cloudFleet {
 	t.Helper()
 	f := newCloudFleet(t)
-	f.Setenv("EGRESSFLEET_CHECK_INTERVAL", "10s")
+	f.edit("egressfleet.yaml", "\napi:", "\ncheck: {interval: 10s}\napi:")
 	f.edit("pool.yaml", "healthCheck: {replaceAfter: 10s}", "healthCheck: {replaceAfter: 30m}")
 	f.start()
 	f.waitProblems()

@@ -29,13 +29,15 @@ const (
 	noticeTimeout = 4 * time.Minute
 	// recoveryTimeout allows for the five minutes between the attempts of a failed delete.
 	recoveryTimeout = 10 * time.Minute
+	// chaosCeiling is just enough for the Pool and its surge.
+	chaosCeiling = 2 * cloudReplicas
 )
 
 // folderFault is one kind of fault. inject picks its variant with f.random, and returns what ends it, if anything does.
 type folderFault struct {
 	name   string
 	inject func(f *faultyFleet) (end func())
-	// first is true if the fault needs a backend that works.
+	// first is true if the fault needs a backend or a fleet that works.
 	first bool
 }
 
@@ -48,6 +50,7 @@ func folderFaults() []folderFault {
 		{name: "restore", inject: (*faultyFleet).restoreBackup},
 		{name: "state", inject: (*faultyFleet).loseState},
 		{name: "doctor", inject: (*faultyFleet).abandonDoctor, first: true},
+		{name: "edit", inject: (*faultyFleet).makeSlip, first: true},
 	}
 }
 
@@ -63,7 +66,7 @@ func TestTwoFaults_LeaveNoVMUnaccountedForAndNoFalseStatus(t *testing.T) {
 				t.Parallel()
 				random := rand.New(rand.NewPCG(seed, uint64(i*len(faults)+j)))
 				pair := []folderFault{a, b}
-				if swap := random.IntN(2) == 0; b.first || swap {
+				if swap := random.IntN(2) == 0; !a.first && (b.first || swap) {
 					slices.Reverse(pair)
 				}
 				runFaults(&faultyFleet{cloudFleet: newCloudFleet(t), random: random}, pair)
@@ -84,6 +87,8 @@ type faultyFleet struct {
 
 func runFaults(f *faultyFleet, pair []folderFault) {
 	t := f.T
+	f.limitAndPrice(chaosCeiling)
+	inbox := f.notifyInbox()
 	f.start()
 	if slices.ContainsFunc(pair, func(fault folderFault) bool { return fault.name == "restore" }) {
 		f.backup = filepath.Join(t.TempDir(), "backup.tar.gz")
@@ -110,6 +115,7 @@ func runFaults(f *faultyFleet, pair []folderFault) {
 		if f.targetDown.Load() {
 			f.requireUnverifiedMembers()
 		}
+		f.requireAnnounced(inbox)
 	}
 
 	t.Log("ending the faults")
@@ -122,9 +128,35 @@ func runFaults(f *faultyFleet, pair []folderFault) {
 	f.waitOneSet(recoveryTimeout)
 	f.requireHonestStatus()
 	f.requireRequestSucceeds()
+	f.requireCostOfVMs()
 	sent, failures := traffic.stop()
 	t.Logf("%d of %d requests failed", len(failures), sent)
 	f.requireDownLeavesNothing()
+	require.LessOrEqual(t, peak(f.primary), chaosCeiling)
+	require.LessOrEqual(t, peak(f.standby), chaosCeiling)
+}
+
+// makeSlip edits both files as an owner might: the VMs that are created from now on are dearer, and the Pool asks for
+// far more of them. Only the Pool is corrected.
+func (f *faultyFleet) makeSlip() (end func()) {
+	f.edit("providers.yaml", "machineType: e2-small", "machineType: e2-standard-4")
+	pool := f.Read("pool.yaml")
+	f.edit("pool.yaml", "replicas: 3", "replicas: 30")
+	byRestart := f.random.IntN(2) == 0
+	f.T.Logf("the edit is applied by a restart: %t", byRestart)
+	if byRestart {
+		f.stop()
+		f.startAgain()
+	} else {
+		f.starter("apply", "-f", "pool.yaml")
+	}
+	fleettest.Eventually(f.T, func() bool { return peak(f.primary) >= chaosCeiling })
+	return func() {
+		f.Write("pool.yaml", pool)
+		if !f.databaseLost { // followAdvice applies it
+			f.starter("apply", "-f", "pool.yaml")
+		}
+	}
 }
 
 func (f *faultyFleet) breakAPI() (end func()) {
