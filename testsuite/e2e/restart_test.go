@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"io/fs"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -70,7 +71,9 @@ func TestRestart_AppliesSettingsAndKeepsState(t *testing.T) {
 	require.Equal(t, pinned, f.stickyExits(site))
 	require.Equal(t, 4*stickyIDs, f.requestsOf("admin"))
 	f.starter("down")
-	require.NoDirExists(t, f.Path("state/gateway"))
+	left, err := fs.Glob(os.DirFS(f.Path("state/gateway")), "*")
+	require.NoError(t, err)
+	require.Equal(t, []string{"bans.json", "pauses.json"}, left, "only what sites have asked for outlasts the fleet")
 }
 
 func TestUp_RestartsWhatExits(t *testing.T) {
