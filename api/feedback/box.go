@@ -67,6 +67,7 @@ type Box struct {
 	onUnpause   atomic.Pointer[func(site string, at time.Time)]
 	news        atomic.Pointer[sitenews.Log] // nil without peers
 
+	stored      storedList
 	revision    atomic.Int64
 	loaded      atomic.Bool
 	loading     atomic.Bool
@@ -185,6 +186,7 @@ func (b *Box) Load(ctx context.Context) {
 		b.log.LogAttrs(ctx, slog.LevelDebug, "cannot load bans", slog.String("error", err.Error()))
 		return
 	}
+	b.storeAgain(b.stored.update(got))
 	b.merge(got.Bans, got.Lifts)
 	b.revision.Store(got.Revision)
 	b.loaded.Store(true)

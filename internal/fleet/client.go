@@ -33,6 +33,7 @@ type Client struct {
 	updates      *keysem.Semaphore
 	reader       *visibility.Reader
 	cache        *watch.Cache
+	bans         *banCache
 }
 
 // Option configures a Client.
@@ -59,7 +60,7 @@ func New(c client.Client, installation string, opts ...Option) *Client {
 	fleet := &Client{
 		temporal: c, installation: installation, taskQueue: proxy.TaskQueue,
 		updates: keysem.New(maxConcurrentUpdates), reader: reader, cache: watch.NewCache(reader),
-		Manager: schedules.NewManager(c, proxy.TaskQueue),
+		Manager: schedules.NewManager(c, proxy.TaskQueue), bans: newBanCache(),
 	}
 	for _, opt := range opts {
 		opt(fleet)

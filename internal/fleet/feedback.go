@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -33,9 +32,6 @@ type (
 // MaxFeedback is the maximum number of reports in a batch.
 const MaxFeedback = feedback.MaxBatch
 
-// bansTimeout is short because discovery polls the bans every few seconds.
-const bansTimeout = 2 * time.Second
-
 // SendFeedback signals a batch to the feedback workflow. It is idempotent and needs no worker.
 // Errors: ErrUnavailable.
 func (c *Client) SendFeedback(ctx context.Context, b FeedbackBatch) error {
@@ -48,33 +44,13 @@ func (c *Client) SendFeedback(ctx context.Context, b FeedbackBatch) error {
 	return fleeterr.Translate(err)
 }
 
-// Bans returns the current bans, or only their revision if it equals the given one. The result
-// is empty if nothing was ever reported. It needs a worker. Errors: ErrUnavailable.
-func (c *Client) Bans(ctx context.Context, revision int64) (bans Bans, err error) {
-	ctx, cancel := context.WithTimeout(ctx, bansTimeout)
-	defer cancel()
-	name, err := c.installationName(ctx)
-	if err != nil {
-		return Bans{}, err
-	}
-	resp, err := c.temporal.QueryWorkflow(ctx, feedback.WorkflowID(name), "", feedback.QueryBans, revision)
-	switch err = fleeterr.Translate(err); {
-	case errors.Is(err, ErrNotFound):
-		return Bans{}, nil
-	case err != nil:
-		return Bans{}, err
-	default:
-		return bans, resp.Get(&bans)
-	}
-}
-
 // installationName looks the name up for a Client that has none, such as the CLI's. A Temporal
 // namespace holds one installation.
 func (c *Client) installationName(ctx context.Context) (string, error) {
 	if c.installation != "" {
 		return c.installation, nil
 	}
-	query := fmt.Sprintf("WorkflowType = '%s' AND ExecutionStatus = 'Running'", installation.WorkflowType)
+	query := fmt.Sprintf("WorkflowType = '%s' AND %s", installation.WorkflowType, notClosed)
 	for info, err := range c.reader.Scan(ctx, query) {
 		if err != nil {
 			return "", err

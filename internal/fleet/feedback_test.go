@@ -10,16 +10,15 @@ import (
 	workflowpb "go.temporal.io/api/workflow/v1"
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
-	"go.temporal.io/sdk/converter"
 
 	"github.com/egressfleet/egressfleet/workflows/installation"
 )
 
-// installedTemporal lists the workflows of some installations, and records the last query's target.
+// installedTemporal lists the workflows of some installations, and records which was described last.
 type installedTemporal struct {
 	client.Client
 	names   []string
-	queried string
+	described string
 }
 
 func (c *installedTemporal) ListWorkflow(
@@ -34,10 +33,10 @@ func (c *installedTemporal) ListWorkflow(
 	return &page, nil
 }
 
-func (c *installedTemporal) QueryWorkflow(
-	_ context.Context, id, _, _ string, _ ...any,
-) (converter.EncodedValue, error) {
-	c.queried = id
+func (c *installedTemporal) DescribeWorkflow(
+	_ context.Context, id, _ string,
+) (*client.WorkflowExecutionDescription, error) {
+	c.described = id
 	return nil, serviceerror.NewNotFound("workflow not found")
 }
 
@@ -46,7 +45,7 @@ func TestBans_LooksUpInstallationIfClientHasNone(t *testing.T) {
 	temporal := &installedTemporal{names: []string{"shop"}}
 	_, err := New(temporal, "").Bans(t.Context(), 0)
 	require.NoError(t, err)
-	require.Equal(t, "feedback/shop", temporal.queried)
+	require.Equal(t, "feedback/shop", temporal.described)
 
 	_, err = New(&installedTemporal{}, "").Bans(t.Context(), 0)
 	require.ErrorIs(t, err, ErrUnavailable)

@@ -53,6 +53,9 @@ func queryTimeline[E any](ctx context.Context, c *Client, workflowID string) ([]
 			err = resp.QueryResult.Get(&events)
 			return events, err
 		}
+		if resp.QueryRejected.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_PAUSED {
+			return nil, pausedError(workflowID)
+		}
 		if _, err := c.openRun(ctx, workflowID); err != nil {
 			return nil, err
 		}

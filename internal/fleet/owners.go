@@ -50,14 +50,15 @@ func (c *Client) Owner(ctx context.Context, owner, uid string) (OwnerState, erro
 	if _, _, err := proxy.NamesOf(id); err != nil {
 		return OwnerState{}, fmt.Errorf("owner mark: %w", err)
 	}
-	info, err := c.latestRun(ctx, id)
+	latest, err := c.describeLatest(ctx, id)
 	if errors.Is(err, ErrNotFound) {
 		return OwnerState{}, nil
 	}
 	if err != nil {
 		return OwnerState{}, err
 	}
-	open := info.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_RUNNING
+	info := latest.GetWorkflowExecutionInfo()
+	open := isOpen(info)
 	state := OwnerState{Found: true, Running: open, UID: c.publishedUID(info), Status: info.GetStatus().String()}
 	switch {
 	case open:
@@ -104,7 +105,7 @@ func (c *Client) Birth(ctx context.Context) (time.Time, error) {
 		return time.Time{}, nil
 	case err != nil:
 		return time.Time{}, err
-	case info.GetStatus() != enums.WORKFLOW_EXECUTION_STATUS_RUNNING:
+	case !isOpen(info):
 		return time.Time{}, nil // the record was terminated
 	default:
 		return info.GetStartTime().AsTime(), nil

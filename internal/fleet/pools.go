@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/workflow/v1"
 	"go.temporal.io/sdk/temporal"
 
@@ -44,9 +43,8 @@ const poolIDRange = "WorkflowId BETWEEN 'pool' AND 'poom'"
 func (c *Client) ListPools(ctx context.Context, namespace string) ([]v1.Pool, error) {
 	// Visibility shows no open run for a moment when a Pool continues as new, as all do when a worker
 	// starts. So the runs that have just done that are listed too.
-	query := fmt.Sprintf("WorkflowType = '%s' AND %s AND (ExecutionStatus = 'Running' OR "+
-		"(ExecutionStatus = 'ContinuedAsNew' AND %s))",
-		pool.WorkflowType, poolIDRange, proxy.ClosedSince(time.Now().Add(-time.Minute)))
+	query := fmt.Sprintf("WorkflowType = '%s' AND %s AND (%s OR (ExecutionStatus = 'ContinuedAsNew' AND %s))",
+		pool.WorkflowType, poolIDRange, notClosed, proxy.ClosedSince(time.Now().Add(-time.Minute)))
 	if namespace != "" {
 		if err := checkName("metadata.namespace", namespace); err != nil {
 			return nil, err
@@ -73,9 +71,6 @@ func (c *Client) ListPools(ctx context.Context, namespace string) ([]v1.Pool, er
 // openPoolRuns returns an open run of each listed workflow that has one, by workflow ID. It describes
 // those of which only closed runs are listed.
 func (c *Client) openPoolRuns(ctx context.Context, query string) (map[string]*workflow.WorkflowExecutionInfo, error) {
-	isOpen := func(info *workflow.WorkflowExecutionInfo) bool {
-		return info.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_RUNNING
-	}
 	runs := map[string]*workflow.WorkflowExecutionInfo{}
 	for info, err := range c.reader.Scan(ctx, query) {
 		if err != nil {

@@ -100,3 +100,19 @@ func TestFind_DoesNotReportAContinuedMemberAsGone(t *testing.T) {
 	_, err := MembersOf(New(temporal, "test")).Find(t.Context(), "default", "a")
 	require.ErrorIs(t, err, ErrUnavailable)
 }
+
+func TestPausedProxy_StillOwnsItsInstance(t *testing.T) {
+	t.Parallel()
+	const paused = enums.WORKFLOW_EXECUTION_STATUS_PAUSED
+	temporal := &queryClient{
+		describeClient: describeClient{responses: []runState{{"1", paused}, {"1", paused}}},
+		rejections:     []enums.WorkflowExecutionStatus{paused},
+	}
+	owner, err := New(temporal, "test").Owner(t.Context(), "default/a", "life")
+	require.NoError(t, err)
+	require.True(t, owner.Running)
+	require.False(t, owner.Ended)
+
+	_, err = New(temporal, "test").Timeline(t.Context(), "default", "a")
+	require.ErrorContains(t, err, "proxy/default/a is paused")
+}

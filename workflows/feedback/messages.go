@@ -101,4 +101,7 @@ type Snapshot struct {
 	Dropped int64 `json:"dropped,omitempty"`
 	// Lifts holds the times of recent lifts in Unix nanoseconds. It is keyed and omitted like Bans.
 	Lifts map[string]map[string]int64 `json:"lifts,omitempty"`
+	// Losses is set by a client, not by the workflow. It rises each time that the client finds the workflow terminated,
+	// reset or deleted, after which the caller should report the bans that it knows again.
+	Losses int64 `json:"-"`
 }
