@@ -14,6 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/internal/sweepturn"
+	"github.com/egressfleet/egressfleet/activities/ownership"
 	"github.com/egressfleet/egressfleet/activities/payload"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/policy/disruption"
@@ -25,6 +26,8 @@ type Activities struct {
 	Instances *instance.Activities
 	Names     func() []string
 	Fleet     Fleet
+	// Owners, if not nil, lets a sweep count the instances that have no proxy.
+	Owners ownership.Reader
 	// Disruption is the size of each provider's disruption budget.
 	Disruption disruption.Size
 	// Metrics may be nil.
@@ -102,6 +105,8 @@ type DriftReport struct {
 	Deferred int `json:"deferred,omitempty"`
 	// Rechecked counts the proxies that were asked to read an instance whose state was not listed.
 	Rechecked int `json:"rechecked,omitempty"`
+	// Unowned counts the instances without a proxy, by machine type. It is nil if they could not be counted.
+	Unowned map[string]int `json:"unowned,omitzero"`
 }
 
 // Input is the input of SweepDrift. Plan selects a dry run.
@@ -145,6 +150,9 @@ func (a *Activities) SweepDrift(ctx context.Context, in Input) (DriftReport, err
 			hints = append(hints, a.sendHint(ctx, c.to, c.hint, in.Plan))
 		}
 		r.setHints(hints)
+		if a.Owners != nil {
+			r.Unowned = a.census(in.Provider, proxies).Unowned(listCtx, p, listing.Instances)
+		}
 		if !in.Plan {
 			a.Metrics.RecordSuccess("drift-sweep", in.Provider)
 		}
@@ -163,6 +171,14 @@ func (a *Activities) proxies(ctx context.Context, provider string) ([]Expected, 
 		return nil, fmt.Errorf("listing the proxies: %w", err)
 	}
 	return proxies, nil
+}
+
+func (a *Activities) census(provider string, proxies []Expected) gc.Census {
+	living := make(map[string]bool, len(proxies))
+	for _, e := range proxies {
+		living[e.UID] = true
+	}
+	return gc.Census{Owners: a.Owners, Installation: a.Instances.Installation, Provider: provider, Living: living}
 }
 
 func countRunning(proxies []Expected) (n int) {

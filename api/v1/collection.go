@@ -16,7 +16,8 @@ type Collection struct {
 	Refused bool
 	// Providers holds the results of the last successful or refused run, sorted by name.
 	Providers []Collected
-	// Unowned holds the instances that this run left running without a proxy. They are still billed.
+	// Unowned holds the instances that run without a proxy, and are still billed. The count is that of the latest drift
+	// sweep if there is a recent one, and otherwise that of this run.
 	Unowned []UnownedInstances
 }
 

@@ -87,6 +87,7 @@ const (
 	ProblemCertificateExpiring = "CertificateExpiring"
 	ProblemUnownedInstances    = "UnownedInstances"
 	ProblemScheduleStopped     = "ScheduleStopped"
+	ProblemWorkflowPaused      = "WorkflowPaused" // or one of its activities
 	ProblemUnappliedEdit       = "UnappliedEdit"
 	ProblemProcessRestarted    = "ProcessRestarted"
 	ProblemBudgetLow           = "BudgetLow"

@@ -14,20 +14,32 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/usagelog"
 )
 
+var errUndecodable = errors.New("cannot decode")
+
 // StoreUsage adds counts to the installation's record. It is idempotent and needs no worker.
 // Errors: ErrUnavailable.
 func (c *Client) StoreUsage(ctx context.Context, counts usage.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
 	id := usagelog.WorkflowID(c.installation)
+	err := fleeterr.Translate(c.temporal.SignalWorkflow(ctx, id, "", usagelog.SignalCounts, counts))
+	if !errors.Is(err, ErrNotFound) {
+		return err
+	}
+	// A new run hides the closed one, so it must start with that one's counts. If they cannot be decoded, closing the
+	// run was the operator's way to get rid of them.
+	earlier, err := c.Usage(ctx)
+	if err != nil && !errors.Is(err, errUndecodable) {
+		return err
+	}
 	options := client.StartWorkflowOptions{ID: id, TaskQueue: c.taskQueue, StaticSummary: "the usage of budgets"}
-	_, err := c.temporal.SignalWithStartWorkflow(
-		ctx, id, usagelog.SignalCounts, counts, options, usagelog.WorkflowType, usagelog.Input{})
+	_, err = c.temporal.SignalWithStartWorkflow(
+		ctx, id, usagelog.SignalCounts, counts, options, usagelog.WorkflowType, usagelog.Input{Record: earlier})
 	return fleeterr.Translate(err)
 }
 
 // Usage returns the installation's record, which is empty if nothing was ever stored. It needs no worker, and fails
-// if any part of the record cannot be decoded.
+// if any part of the record cannot be decoded. Counts never fall, so those of a closed run still hold.
 func (c *Client) Usage(ctx context.Context) (usage.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
@@ -45,7 +57,7 @@ func (c *Client) Usage(ctx context.Context) (usage.Record, error) {
 		}
 		record, err := c.usageIn(event)
 		if err != nil {
-			return nil, fmt.Errorf("cannot decode event %d of the workflow %s: %w", event.GetEventId(), id, err)
+			return nil, fmt.Errorf("%w event %d of the workflow %s: %w", errUndecodable, event.GetEventId(), id, err)
 		}
 		records = append(records, record)
 	}

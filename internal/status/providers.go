@@ -132,8 +132,9 @@ func (in Input) unownedProblems() []v1.FleetProblem {
 		names = append(names, u.Provider)
 	}
 	return []v1.FleetProblem{Unowned(n,
-		fmt.Sprintf("The last orphan collection left %s on %s. Cost: %s.",
+		fmt.Sprintf("The last sweep found %s on %s, as after a proxy's workflow was terminated or deleted. Cost: %s.",
 			agree(n, "it", "them"), strings.Join(slices.Compact(names), ", "), cost.Monthly()),
-		`"egressfleet gc plan" says why. "egressfleet adopt --orphans" takes them back, `+
-			`and "egressfleet gc run --force" deletes them.`)}
+		`"egressfleet adopt --orphans --yes" takes them back. "egressfleet gc run --force --include-unproven" deletes `+
+			`those older than ten minutes, and "egressfleet gc plan" says why one is kept. `+
+			`This notice ends with the next drift sweep after that.`)}
 }

@@ -38,7 +38,7 @@ type Input struct {
 	HasProvidersFile bool
 	// HasList is true if the gateway has a list of upstreams.
 	HasList bool
-	// Unowned are the instances that the last orphan collection left without a proxy.
+	// Unowned are the instances without a proxy, as in v1.Collection.
 	Unowned []v1.UnownedInstances
 	// Audited is true if Known names the unowned instances. It is then more recent than Unowned.
 	Audited bool
@@ -130,7 +130,7 @@ func kindRank(kind string) int {
 		v1.ProblemFleetStopped, v1.ProblemStorage, v1.ProblemWorkerDown, v1.ProblemWorkerStarting,
 		v1.ProblemTemporalDown, v1.ProblemGatewayDown, v1.ProblemBudgetSpent, v1.ProblemBudgetFailing,
 		v1.ProblemSecondCopy, v1.ProblemInvalidEdit, v1.ProblemListFailing, v1.ProblemFirewallClosed,
-		v1.ProblemProviderRemoved, v1.ProblemProviderFailing, v1.ProblemLeftInFleet,
+		v1.ProblemWorkflowPaused, v1.ProblemProviderRemoved, v1.ProblemProviderFailing, v1.ProblemLeftInFleet,
 		v1.ProblemPoolFailing, v1.ProblemProxyFailing, v1.ProblemNoExits, v1.ProblemExitFailing, v1.ProblemExitsExcluded,
 		v1.ProblemRequestsRejected, v1.ProblemLimitUnenforced,
 		v1.ProblemSitePaused, v1.ProblemRobotsUnreachable, v1.ProblemRobotsDisallowsAll, v1.ProblemCrawlDelay,

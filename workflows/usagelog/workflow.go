@@ -23,7 +23,7 @@ const (
 )
 
 const (
-	// maxSignals keeps the history within the one page that a gateway reads each minute.
+	// maxSignals keeps the history within the one page that gateways and workers keep reading.
 	maxSignals = 60
 	// maxRunAge lets an unused record expire, and moves it to the newest codec key.
 	maxRunAge = 24 * time.Hour

@@ -72,6 +72,20 @@ func (m *Manager) EnsureSchedules(ctx context.Context, desired ...Schedule) erro
 	return cmp.Or(errs...)
 }
 
+// Missing returns those of the schedules that do not exist.
+func Missing(ctx context.Context, m *Manager, all []Schedule) (missing []Schedule, _ error) {
+	for _, s := range all {
+		_, err := m.temporal.ScheduleClient().GetHandle(ctx, s.ID).Describe(ctx)
+		switch {
+		case fleeterr.HasType[*serviceerror.NotFound](err):
+			missing = append(missing, s)
+		case err != nil:
+			return nil, fmt.Errorf("schedule %s: %w", s.ID, fleeterr.Translate(err))
+		}
+	}
+	return missing, nil
+}
+
 // ensureSchedule returns the verb that failed, "create" or "update", with its error.
 func (m *Manager) ensureSchedule(ctx context.Context, s Schedule) (verb string, _ error) {
 	_, createErr := m.temporal.ScheduleClient().Create(ctx, client.ScheduleOptions{

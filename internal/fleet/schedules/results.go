@@ -4,17 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"go.temporal.io/api/workflow/v1"
 	"go.temporal.io/api/workflowservice/v1"
-	"go.temporal.io/sdk/temporal"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
-	"github.com/egressfleet/egressfleet/workflows/gc"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 
@@ -129,34 +125,6 @@ func firstRun(s State, now time.Time, errNoRun error) error {
 	return &fleeterr.FirstRunError{Schedule: s.ID, At: at}
 }
 
-// LastCollection returns the outcome of the latest scheduled orphan collection. Providers is
-// empty until a run has succeeded or been refused. Errors: ErrNoSchedule, ErrUnavailable.
-func (m *Manager) LastCollection(ctx context.Context) (v1.Collection, error) {
-	state, err := m.ScheduleState(ctx, gc.Schedule)
-	if err != nil {
-		return v1.Collection{}, err
-	}
-	last := v1.Collection{BeganAt: state.LastRun, NextAt: state.NextRun, Paused: state.Paused}
-	var r gc.Result
-	closedAt, err := m.LastResult(ctx, gc.Schedule, &r)
-	switch {
-	case err == nil:
-		last.EndedAt = closedAt
-		last.Providers = summarizeGC(r)
-		last.Unowned = unownedInstances(r)
-	case !errors.Is(err, fleeterr.ErrNoRun):
-		return v1.Collection{}, err
-	}
-	if !last.BeganAt.After(last.EndedAt) {
-		return last, nil
-	}
-	at, failure, err := m.LastFailure(ctx, gc.Schedule)
-	if err != nil || !at.After(last.EndedAt) {
-		return last, err
-	}
-	return withFailure(last, at, failure), nil
-}
-
 // LastFailure returns the close time and error of a schedule's latest failed run, or the zero
 // time if Temporal retains none. Errors: ErrUnavailable.
 func (m *Manager) LastFailure(ctx context.Context, schedule string) (at time.Time, failure, _ error) {
@@ -166,53 +134,4 @@ func (m *Manager) LastFailure(ctx context.Context, schedule string) (at time.Tim
 	}
 	run := m.temporal.GetWorkflow(ctx, info.GetExecution().GetWorkflowId(), info.GetExecution().GetRunId())
 	return info.GetCloseTime().AsTime(), run.Get(ctx, nil), nil
-}
-
-// withFailure adds a failed run to a collection. A refused run carries its result in the error
-// details.
-func withFailure(last v1.Collection, at time.Time, failure error) v1.Collection {
-	last.FailedAt = at
-	last.Failure = "the run's error is unavailable"
-	if failure != nil {
-		last.Failure = failure.Error()
-	}
-	app, ok := errors.AsType[*temporal.ApplicationError](failure)
-	if !ok {
-		return last
-	}
-	last.Failure, last.Refused = app.Message(), app.Type() == gc.ErrRefused
-	var r gc.Result
-	if last.Refused && app.Details(&r) == nil {
-		last.Providers = summarizeGC(r)
-		last.Unowned = unownedInstances(r)
-	}
-	return last
-}
-
-func unownedInstances(r gc.Result) (all []v1.UnownedInstances) {
-	for _, s := range r.Sweeps {
-		for _, machineType := range slices.Sorted(maps.Keys(s.Unowned)) {
-			all = append(all, v1.UnownedInstances{Provider: s.Provider, MachineType: machineType, Count: s.Unowned[machineType]})
-		}
-	}
-	return all
-}
-
-func summarizeGC(r gc.Result) (all []v1.Collected) {
-	for _, s := range r.Sweeps {
-		c := v1.Collected{
-			Provider: s.Provider, Listed: s.Listed, Living: s.Living, Young: s.Young,
-			Doubts: s.Doubts, Orphans: s.Convicts, Deleted: s.Deleted, Note: s.Refused,
-		}
-		for _, f := range s.Findings {
-			if f.Error != "" {
-				c.Failed++
-			}
-		}
-		if s.Fault != nil {
-			c.Note = s.Fault.Text
-		}
-		all = append(all, c)
-	}
-	return all
 }

@@ -16,6 +16,8 @@ import (
 const (
 	// syncInterval is the least time between two signals, each of which Temporal bills as an action.
 	syncInterval = time.Minute
+	// readInterval is how soon the counts of others arrive, and a lost record is noticed. Reads are not billed.
+	readInterval = 15 * time.Second
 	// pollInterval is how soon a new budget is loaded, and how soon a failed call is repeated.
 	pollInterval = time.Second
 	// patience is how long calls may fail before that is reported. They all fail while the process starts.
@@ -61,6 +63,7 @@ func Run(ctx context.Context, store Store, ledger Ledger, log *slog.Logger) {
 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastCallTimeout)
 	defer cancel()
+	s.stored = nil // Temporal may have lost the record since the last read, and there will be no other
 	if err := s.send(ctx); err != nil {
 		log.Warn("cannot store the last usage of budgets in Temporal", slog.String("error", err.Error()))
 	}
@@ -68,7 +71,7 @@ func Run(ctx context.Context, store Store, ledger Ledger, log *slog.Logger) {
 
 func (s *syncer) poll(ctx context.Context) {
 	var readErr, sendErr error
-	isOutdated := s.ledger.HasBudgets() && time.Since(s.readAt) >= syncInterval
+	isOutdated := s.ledger.HasBudgets() && time.Since(s.readAt) >= readInterval
 	if s.readAt.IsZero() || isOutdated {
 		readErr = s.read(ctx)
 	}

@@ -219,3 +219,14 @@ func TestRun_ReportsAFailingSignalThoughReadsSucceed(t *testing.T) {
 		require.Empty(t, f.report().Error)
 	})
 }
+
+func TestRun_RestoresARecordThatIsLostJustBeforeShutdown(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, &store{record: used("earlier", 500)})
+		f.setBudget()
+		f.record = nil
+		f.stop()
+		require.Equal(t, used("earlier", 500), f.record)
+	})
+}

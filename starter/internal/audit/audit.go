@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/egressfleet/egressfleet/activities/ownership"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/explain"
@@ -22,10 +21,12 @@ const (
 	// After a failure, the delay before the next comparison doubles from firstRetryDelay to maxRetryDelay.
 	firstRetryDelay = 2 * time.Second
 	maxRetryDelay   = time.Minute
-	// adoptionPoll is how often the database is asked whether instances that it lacked have been adopted.
-	adoptionPoll = 2 * time.Second
-	// maxInterval lets an instance of another copy be noticed before it is old enough for orphan collection.
-	maxInterval = ownership.MinAge / 2
+	// Between comparisons, the proxies are listed every databasePoll, but for at most one part in pollShare of the time.
+	databasePoll = 2 * time.Second
+	pollShare    = 50
+	// maxInterval is how soon the instance of a terminated proxy is named. It also lets an instance of another copy be
+	// noticed before it is old enough for orphan collection.
+	maxInterval = 2 * time.Minute
 	// compareTimeout bounds the calls to Temporal of one comparison.
 	compareTimeout = 2 * time.Minute
 )
@@ -129,6 +130,7 @@ func (a *Auditor) Run(ctx context.Context) {
 
 // wait returns after the delay, or as soon as an adoptable instance has been adopted. Otherwise "status" would go on
 // advising an adoption that is already done. wait polls only the database, because the providers have rate limits.
+// It notes the proxies that it sees, for madeByAnother.
 func (a *Auditor) wait(ctx context.Context, delay time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, delay)
 	defer cancel()
@@ -139,16 +141,16 @@ func (a *Auditor) wait(ctx context.Context, delay time.Duration) {
 		case <-ctx.Done():
 		}
 	}()
-	if len(a.adoptable) == 0 {
-		<-ctx.Done()
-		return
-	}
-	for sleep.For(ctx, adoptionPoll) == nil {
+	pause := databasePoll
+	for sleep.For(ctx, pause) == nil {
+		start := time.Now()
 		var living map[string]bool
 		_ = a.Connect(ctx, func(db Database) (err error) { // the next comparison reports a failure
 			living, err = db.LivingUIDs(ctx)
 			return err
 		})
+		pause = max(databasePoll, pollShare*time.Since(start))
+		a.seen.addProxies(living)
 		if slices.ContainsFunc(a.adoptable, func(uid string) bool { return living[uid] }) {
 			return
 		}

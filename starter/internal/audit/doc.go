@@ -24,6 +24,6 @@
 //
 // # Naming
 //
-// Comparisons go on at least every five minutes, so that what orphan collection refuses to delete stays in view. The
+// Comparisons go on at least every two minutes, so that what orphan collection refuses to delete stays in view. The
 // test instance of a killed "doctor --create" is deleted, whether its record or only its marks show it.
 package audit

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
@@ -10,6 +11,14 @@ import (
 type sightings struct {
 	covered   map[string]bool    // the providers that have been listed completely
 	createdAt map[string][]int64 // by UID, the creation time of each instance that it has had
+	proxies   map[string]bool    // the UIDs that the database has had, even if an operator has deleted their workflows
+}
+
+func (s *sightings) addProxies(uids map[string]bool) {
+	if s.proxies == nil {
+		s.proxies = map[string]bool{}
+	}
+	maps.Copy(s.proxies, uids)
 }
 
 func (s *sightings) add(l inventory.Listing) {
@@ -39,7 +48,8 @@ func (s *sightings) madeByAnother(f finding) bool {
 		return false
 	}
 	isRecreated := f.cause == abandoned && len(s.createdAt[f.UID]) > 0
-	return f.cause == unrecorded || isRecreated
+	isAdded := f.cause == unrecorded && !s.proxies[f.UID]
+	return isAdded || isRecreated
 }
 
 // noteSecondCopy attributes the findings to another copy once one of them proves that there is one. That lasts, also

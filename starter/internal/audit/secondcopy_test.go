@@ -75,3 +75,16 @@ func TestAuditor_ComparesAtOnceWhenTheProvidersChange(t *testing.T) {
 		require.Contains(t, w.after(time.Second), "the providers file no longer leads to these instances")
 	})
 }
+
+func TestAuditor_NamesTheInstanceOfADeletedWorkflowSoonAndBlamesNoCopy(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		var changes []bool
+		w.start(t, recording(&changes))
+		w.instance("shop-new")
+		w.proxy("shop-new")
+		w.after(5 * time.Second)
+		w.proxies = nil
+		require.Contains(t, w.after(150*time.Second), "the database does not know these instances")
+		require.Empty(t, changes)
+	})
+}

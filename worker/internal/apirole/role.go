@@ -40,6 +40,7 @@ type Role struct {
 	server    *server.Server
 	address   string
 	schedules *ScheduleMetrics
+	pauses    *pauseWatch
 }
 
 // New serves the API. Until the connection to Temporal is open, /healthz succeeds and fleet requests return 503.
@@ -57,9 +58,11 @@ func New(ctx context.Context, cfg config.Config, deps Deps) (*Role, error) {
 		server:    server.New(deps.Temporal.Fleet, options), //nolint:contextcheck // handlers use the request context
 		address:   l.Addr().String(),
 		schedules: NewScheduleMetrics(deps.Temporal.Fleet.ScheduleState, deps.Log),
+		pauses:    &pauseWatch{fleet: deps.Temporal.Fleet, log: deps.Log},
 	}
 	deps.Metrics.MustRegister(options.View, r.schedules) // only this role exports the fleet's gauges
 	deps.Problems.Add(r.schedules)
+	deps.Problems.Add(r.pauses)
 	deps.Life.ServeClients(ctx, "API", lifecycle.UntilHandOver, func(ctx context.Context) error {
 		return r.server.Run(ctx, l)
 	})
@@ -94,9 +97,10 @@ func (r *Role) Address() string { return r.address }
 // Watched reports whether a client is waiting for the fleet to change.
 func (r *Role) Watched() bool { return r.server.Watched() }
 
-// WatchSchedules begins to read the schedules. The connection to Temporal must be open.
-func (r *Role) WatchSchedules(ctx context.Context) {
+// WatchTemporal begins to read the schedules and the pauses. The connection to Temporal must be open.
+func (r *Role) WatchTemporal(ctx context.Context) {
 	r.life.Serve(ctx, "schedules", lifecycle.UntilHandOver, r.schedules.run)
+	r.life.Go(ctx, lifecycle.UntilHandOver, r.pauses.run)
 }
 
 // ReportStatus begins to send the fleet's status to "egressfleet up", which announces its problems.

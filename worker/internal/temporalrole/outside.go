@@ -58,6 +58,9 @@ func (o *Outside) Start(ctx context.Context) error {
 		return fmt.Errorf("outside worker: %w", err)
 	}
 	o.life.OnStop(lifecycle.UntilExit, stopOf(w))
+	o.life.Go(ctx, lifecycle.UntilHandOver, func(ctx context.Context) {
+		keepSchedules(ctx, o.temporal.Fleet.Manager, o.log, schedules.OpenProxyCheck())
+	})
 	return nil
 }
 

@@ -57,6 +57,7 @@ func (r *Role) sweepActivities(instances *instance.Activities) []any {
 		&drift.Activities{
 			Instances: instances, Names: r.Providers.Names, Fleet: fleetadapter.Drift{Client: r.fleet}, Metrics: metrics,
 			Disruption: r.cfg.Disruption, Recheck: recheckInterval(r.cfg.SteadyPoll),
+			Owners: fleetadapter.Ownership{Client: r.fleet},
 		},
 		&feedback.Activities{
 			Fleet: fleetadapter.Feedback{Client: r.fleet}, Metrics: feedback.NewMetrics(r.Metrics),

@@ -124,7 +124,7 @@ func start(ctx context.Context, s shared, r roles) error {
 		}
 	}
 	if r.api != nil {
-		r.api.WatchSchedules(ctx)
+		r.api.WatchTemporal(ctx)
 		r.api.ReportStatus(ctx)
 	}
 	return nil

@@ -1,0 +1,54 @@
+package apirole
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/timing"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/status"
+)
+
+const pausePollInterval = 20 * time.Second
+
+// pauseWatch reports what an operator has paused in Temporal. Nothing else would show it: a Pool whose watch is paused
+// keeps its last status for ever. A pause is deliberate, so the fleet does not undo it.
+type pauseWatch struct {
+	fleet *fleet.Client
+	log   *slog.Logger
+
+	mu     sync.Mutex
+	pauses []fleet.Pause
+}
+
+func (w *pauseWatch) run(ctx context.Context) {
+	w.poll(ctx)
+	timing.Every(ctx, pausePollInterval, func() { w.poll(ctx) })
+}
+
+// poll keeps the known pauses after an error. The status says by itself that Temporal is down.
+func (w *pauseWatch) poll(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, pausePollInterval)
+	defer cancel()
+	pauses, err := fleet.Pauses(ctx, w.fleet)
+	if err != nil {
+		w.log.Debug("cannot list the paused workflows", slog.String("error", err.Error()))
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.pauses = pauses
+}
+
+// Problems implements problems.Source.
+func (w *pauseWatch) Problems() (problems []v1.FleetProblem) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, p := range w.pauses {
+		problems = append(problems, status.Paused(p.WorkflowID, p.ActivityID, p.ActivityType))
+	}
+	return problems
+}
