@@ -96,7 +96,7 @@ func (a *Auditor) explain(c cause, command, stop string) (why, fix string) {
 	switch c {
 	case unrecorded:
 		why = "the database does not know these instances"
-		if a.NewDatabase {
+		if isStillEmpty := a.NewDatabase && len(a.seen.proxies) == 0; isStillEmpty {
 			return why, fmt.Sprintf(
 				`If another copy of this folder runs them, %[2]s now. If the state was lost, take them back with
   "%[1]s adopt --yes" and then "%[1]s apply -f pool.yaml", or delete them with "%[1]s down".`, command, stop)

@@ -79,12 +79,14 @@ func TestAuditor_ComparesAtOnceWhenTheProvidersChange(t *testing.T) {
 func TestAuditor_NamesTheInstanceOfADeletedWorkflowSoonAndBlamesNoCopy(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		var changes []bool
-		w.start(t, recording(&changes))
+		opts := recording(&changes)
+		opts.NewDatabase = true
+		w.start(t, opts)
 		w.instance("shop-new")
 		w.proxy("shop-new")
 		w.after(5 * time.Second)
 		w.proxies = nil
-		require.Contains(t, w.after(150*time.Second), "the database does not know these instances")
+		require.Contains(t, w.after(150*time.Second), "adopt --orphans --yes")
 		require.Empty(t, changes)
 	})
 }
