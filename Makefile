@@ -209,6 +209,12 @@ test-unattended: tool-temporal ## make an owner's slips on a fake cloud, and req
 	@$(call need,unattended,ntfy)
 	$(TEST_TOOLS) -v -parallel 8 -run '^TestUnattended_' ./testsuite/e2e
 
+test-operator: TIMEOUT := 45m
+test-operator: tool-temporal ## terminate, cancel, reset, delete and pause each workflow and schedule with Temporal's CLI
+	@$(need-linux)
+	@$(call need,operator,conda-temporal)
+	$(TEST_TOOLS) -v -parallel 7 -run '^TestOperator_' ./testsuite/e2e
+
 chaos-folder: TIMEOUT := 90m
 chaos-folder: tool-temporal ## inject every pair of eight faults into a fleet folder under `up`
 	@$(need-linux)

@@ -38,6 +38,11 @@ type cloudFleet struct {
 
 func newCloudFleet(t *testing.T) *cloudFleet {
 	t.Helper()
+	return newCloudFleetOn(t, gcefake.Options{})
+}
+
+func newCloudFleetOn(t *testing.T, primary gcefake.Options) *cloudFleet {
+	t.Helper()
 	f := &cloudFleet{}
 	target := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	target.Listener = switchedListener{target.Listener, &f.targetDown}
@@ -49,7 +54,7 @@ func newCloudFleet(t *testing.T) *cloudFleet {
 	f.Setenv("EGRESSFLEET_GATEWAY_ALLOW_PRIVATE_TARGETS", "true")
 	f.outage.port = f.proxyPort
 	t.Cleanup(f.outage.end)
-	f.primary = guest.GCEWhere(t, gcefake.Options{}, f.outage.works)
+	f.primary = guest.GCEWhere(t, primary, f.outage.works)
 	f.standby = guest.GCE(t, gcefake.Options{})
 
 	const entry = `- name: %s

@@ -20,7 +20,7 @@ import (
 const statusTimeout = 5 * time.Minute
 
 // fleetStatus runs "status", and requires an exit code that agrees with its problems.
-func (f *supervisedFleet) fleetStatus(c require.TestingT) (s v1.FleetStatus) {
+func (f *fixture) fleetStatus(c require.TestingT) (s v1.FleetStatus) {
 	out, err := f.Command("starter", "status", "-o", "json").Output()
 	require.NoError(c, json.Unmarshal(out, &s), "%v: %s", err, out)
 	require.Equal(c, len(s.Problems) > 0, err != nil, "%v: %s", err, out)
@@ -28,7 +28,7 @@ func (f *supervisedFleet) fleetStatus(c require.TestingT) (s v1.FleetStatus) {
 }
 
 // waitProblem waits until "status" has a problem of a kind whose text matches, and returns that status and problem.
-func (f *supervisedFleet) waitProblem(kind, pattern string) (s v1.FleetStatus, p v1.FleetProblem) {
+func (f *fixture) waitProblem(kind, pattern string) (s v1.FleetStatus, p v1.FleetProblem) {
 	f.T.Helper()
 	require.EventuallyWithT(f.T, func(c *assert.CollectT) {
 		s = f.fleetStatus(c)
@@ -44,7 +44,7 @@ func (f *supervisedFleet) waitProblem(kind, pattern string) (s v1.FleetStatus, p
 }
 
 // waitProblems waits until "status" has exactly these kinds of problem.
-func (f *supervisedFleet) waitProblems(kinds ...string) {
+func (f *fixture) waitProblems(kinds ...string) {
 	f.T.Helper()
 	require.EventuallyWithT(f.T, func(c *assert.CollectT) {
 		problems := f.fleetStatus(c).Problems

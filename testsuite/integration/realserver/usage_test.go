@@ -64,5 +64,9 @@ func TestUsage_FailsForARecordThatCannotBeDecoded(t *testing.T) {
 	require.NoError(t, fx.temporal.SignalWorkflow(t.Context(), id, "", usagelog.SignalCounts, "not a record"))
 	_, err := c.Usage(t.Context())
 	require.ErrorContains(t, err, "cannot decode event")
-	require.NoError(t, fx.temporal.TerminateWorkflow(t.Context(), id, "", "end of the test"))
+
+	fx.terminate(id)
+	require.NoError(t, c.StoreUsage(t.Context(), usedToday("a", 2)))
+	_, err = c.Usage(t.Context())
+	require.NoError(t, err, "terminating the workflow gets rid of the damage")
 }
