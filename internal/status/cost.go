@@ -3,6 +3,7 @@ package status
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
@@ -25,6 +26,10 @@ func (in Input) monthlyCost() string {
 func (in Input) costBound() string {
 	if in.Providers == nil || in.Stale {
 		return ""
+	}
+	// The instances of a removed provider are still billed and still carry traffic, but its prices and limits are gone.
+	if removed := slices.Sorted(maps.Keys(in.strandedProxies())); len(removed) > 0 {
+		return "unknown, because the providers file no longer has " + strings.Join(removed, " or ")
 	}
 	var budgets []v1.Budget // none without a gateway
 	if in.Statistics != nil {

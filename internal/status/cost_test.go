@@ -71,3 +71,15 @@ func TestOf_NamesAProviderThatWasRenamedWhileItHasInstances(t *testing.T) {
 	in.HasProvidersFile = false
 	require.Empty(t, status.Of(in).Problems, "the last check may be older than the provider")
 }
+
+func TestOf_GivesNoBoundWhileARemovedProviderHasInstances(t *testing.T) {
+	t.Parallel()
+	in := billedFleet()
+	in.Providers[0].Name = "renamed"
+	in.Prices = price.ByProvider{"renamed": in.Prices["cloud"]}
+	in.Statistics.Budgets[0].Provider = "renamed"
+	require.Equal(t, "unknown, because the providers file no longer has cloud", status.Of(in).CostBound)
+
+	in.Proxies[0].Status.ProviderID = ""
+	require.Equal(t, "at most 15.88 USD a month", status.Of(in).CostBound)
+}

@@ -92,9 +92,8 @@ func capitalize(text string) string {
 	return strings.ToUpper(text[:1]) + text[1:]
 }
 
-// removedProviderProblems describes the proxies whose provider has been renamed or removed. They would notice that
-// themselves only at their hourly read.
-func (in Input) removedProviderProblems() (problems []v1.FleetProblem) {
+// strandedProxies returns, by provider, the proxies that have an instance on one that has been renamed or removed.
+func (in Input) strandedProxies() map[string][]v1.Proxy {
 	if !in.HasProvidersFile {
 		return nil
 	}
@@ -105,6 +104,13 @@ func (in Input) removedProviderProblems() (problems []v1.FleetProblem) {
 			stranded[p.Spec.Provider] = append(stranded[p.Spec.Provider], *p)
 		}
 	}
+	return stranded
+}
+
+// removedProviderProblems describes the proxies whose provider has been renamed or removed. They would notice that
+// themselves only at their hourly read.
+func (in Input) removedProviderProblems() (problems []v1.FleetProblem) {
+	stranded := in.strandedProxies()
 	for _, name := range slices.Sorted(maps.Keys(stranded)) {
 		n := len(stranded[name])
 		problems = append(problems, v1.FleetProblem{
