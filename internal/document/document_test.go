@@ -119,7 +119,7 @@ func TestDecode_AcceptsOrdinaryForms(t *testing.T) {
 
 var refused = map[string]string{
 	"name: a\nprot: 1":                       `line 2: unknown key "prot"; did you mean "port"?`,
-	"{name: a, port:1}":                      `unknown key "port:1"; put a space after the colon`,
+	"{name: a, port:1}":                      `unknown key "port:…"; put a space after the colon`,
 	"{port: 1,500}":                          `unknown key "500"; a comma ends a value`,
 	"children:\n- weight: 1":                 `line 2: children[0]: unknown key "weight"; the keys are zone, name, port`,
 	`"\e[31m": 1`:                            `unknown key "\x1b[31m"`,

@@ -161,9 +161,9 @@ func (v Value) quoteKey(key string) string {
 
 func (v Value) unknownKey(m Member, known []string) error {
 	at := m.Named(v.path)
-	// YAML reads {rate:2} as one key, and {rate: 0,5} as two.
+	// YAML reads {rate:2} as one key, and {rate: 0,5} as two. The value is not quoted, because it may be a secret.
 	if key, _, joined := strings.Cut(m.Key, ":"); joined && slices.Contains(known, match(key, known)) {
-		return at.Errorf("unknown key%s; put a space after the colon", v.quoteKey(m.Key))
+		return at.Errorf("unknown key%s; put a space after the colon", v.quoteKey(key+":…"))
 	}
 	if m.Key != "" && strings.Trim(m.Key, "0123456789") == "" {
 		return at.Errorf("unknown key%s; a comma ends a value, so write a number as 1500 or 0.5, and a list as [1, 2]",
