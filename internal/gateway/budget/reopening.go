@@ -39,12 +39,18 @@ func (l *Ledger) reopening(b Budget, now time.Time) string {
 	if used >= b.Bytes {
 		step = "put the old name back"
 	}
-	return fmt.Sprintf("it does not count the %.3gGB that %s used in this period under a budget that is gone; "+
+	return fmt.Sprintf("it does not count the %s that %s used in this period under a budget that is gone; "+
 		"%s until %s if %s has only been renamed, and otherwise wait two days for this notice to end",
-		float64(used)/bytesPerGB, nameOf(former), step, end.Format(resetLayout), nameOf(former))
+		formatSize(roundToThreeDigits(used)), nameOf(former), step, end.Format(resetLayout), nameOf(former))
 }
 
-const bytesPerGB = 1e9
+func roundToThreeDigits(n int64) int64 {
+	step := int64(1)
+	for n/step >= 1000 {
+		step *= 10
+	}
+	return (n + step/2) / step * step
+}
 
 // follows reports whether next has no counts before the day since, nor before the last day of previous.
 func (c *counts) follows(next, previous usage.Subject, since usage.Day) bool {

@@ -33,3 +33,13 @@ func TestLedger_SaysThatARenamedBudgetCountsFromZero(t *testing.T) {
 	l.pass(day)
 	require.Empty(t, l.Report()[0].Error)
 }
+
+func TestLedger_GivesTheUsageOfAFormerNameInItsUnit(t *testing.T) {
+	t.Parallel()
+	for used, want := range map[int]string{7: "7B", 12_468: "12.5kB", 999_999_999: "1GB", 1_500_000_000_123: "1.5TB"} {
+		l := newTestLedger(Options{}, Budget{Subject: aws, Bytes: 2e12, Per: PerDay})
+		l.spend(used)
+		l.SetBudgets([]Budget{{Subject: usage.Subject{Provider: "amazon"}, Bytes: 2e12, Per: PerDay}})
+		require.Contains(t, l.Report()[0].Error, "it does not count the "+want+" that")
+	}
+}
