@@ -106,7 +106,9 @@ func (g *Gateway) searchExit(ctx context.Context, id identity) (search exitSearc
 func (g *Gateway) tryExit(ctx context.Context, selection *balancer.Selection, exit *balancer.Candidate) exitSearch {
 	err := g.dialer.Ping(ctx, exit.Proxy)
 	if err == nil {
-		return exitSearch{found: true, warning: g.describePauses(selection.Grant)}
+		// The status has the faults too, but nobody sees that of a fleet which exists only during a run.
+		warnings := slices.Concat(g.opts.Ledger.Faults(), g.describePauses(selection.Grant))
+		return exitSearch{found: true, warning: strings.Join(warnings, "\n")}
 	}
 	failure := proxyerr.From(err)
 	if ctx.Err() == nil {
@@ -121,7 +123,7 @@ func (g *Gateway) tryExit(ctx context.Context, selection *balancer.Selection, ex
 
 // describePauses returns a line for each of the longest pauses that a run inherits. Its client would otherwise only see
 // its requests time out.
-func (g *Gateway) describePauses(grant *access.Grant) string {
+func (g *Gateway) describePauses(grant *access.Grant) []string {
 	const maxLines = 3
 	paused := g.pausedSites(grant)
 	sites := slices.SortedFunc(maps.Keys(paused), func(a, b string) int { return paused[b].Compare(paused[a]) })
@@ -129,5 +131,5 @@ func (g *Gateway) describePauses(grant *access.Grant) string {
 	for _, site := range sites[:min(len(sites), maxLines)] {
 		lines = append(lines, site+" has asked for a pause, which ends in "+explain.Duration(time.Until(paused[site])))
 	}
-	return strings.Join(lines, "\n")
+	return lines
 }

@@ -208,3 +208,17 @@ func TestAwaitExit_WarnsOfASpentBudgetAndWakesNothing(t *testing.T) {
 		})
 	}
 }
+
+func TestAwaitExit_WarnsOfABudgetThatARenameHasReopened(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.start(l.member("news", "a"))
+		l.spend(providerBudget("former"))
+		l.opts.Budgets = []budget.Budget{providerBudget("local"), tokenBudget("shop")}
+		l.Reconfigure(l.opts.Settings)
+		got := l.awaitExit(new(runport.Port)).after(time.Second)
+		require.NoError(t, got.err)
+		assert.Contains(t, got.warning, "for provider local may not hold: it does not count the 1.07GB that provider former")
+		assert.NotContains(t, got.warning, "shop")
+	})
+}

@@ -134,6 +134,18 @@ func (l *Ledger) report(b Budget, now time.Time) v1.Budget {
 	return report
 }
 
+// Faults returns a sentence for each budget that may not hold.
+func (l *Ledger) Faults() (faults []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i, report := range l.review() {
+		if report.Error != "" && !report.StopsTraffic() {
+			faults = append(faults, l.budgets[i].phrase()+" may not hold: "+report.Error)
+		}
+	}
+	return faults
+}
+
 func (l *Ledger) whyUnknown() string {
 	switch {
 	case l.isLoading():
