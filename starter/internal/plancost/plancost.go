@@ -15,6 +15,8 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 )
 
+const listTimeout = 3 * time.Second
+
 // Provider is what is known of one provider.
 type Provider struct {
 	Prices       price.Table
@@ -40,6 +42,9 @@ func (all Providers) Describe(ctx context.Context, fleet Lister, changes []Chang
 		changed = append(changed, c.After)
 	}
 	lines = all.costChanges(changes)
+	if len(lines) > 0 {
+		lines = append(lines, all.olderMachineTypes(ctx, fleet, changed)...)
+	}
 	limited := slices.DeleteFunc(slices.Sorted(maps.Keys(NeedsOf(changed))), func(provider string) bool {
 		return all[provider].MaxInstances == nil
 	})
@@ -98,10 +103,35 @@ func (all Providers) estimate(objects []manifest.Entry) *price.Estimate {
 	return &e
 }
 
+// olderMachineTypes corrects the costs of objects whose instances predate an edit of their provider's machine type.
+func (all Providers) olderMachineTypes(ctx context.Context, fleet Lister, objects []manifest.Entry) []string {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	proxies, _ := fleet.List(ctx, "")
+	var older price.Estimate
+	for _, p := range proxies {
+		owner := manifest.Entry{Proxy: &p}
+		if p.Metadata.Pool != "" {
+			owner = manifest.Entry{Pool: &v1.Pool{Metadata: v1.Metadata{Namespace: p.Metadata.Namespace, Name: p.Metadata.Pool}}}
+		}
+		prices := all[p.Spec.Provider].Prices
+		hasDefaultType := p.InstanceSpec().Placement.MachineType == ""
+		isKnown := p.Status.MachineType != "" && len(prices.Defaults) > 0
+		isOlder := hasDefaultType && isKnown && !slices.Contains(prices.Defaults, p.Status.MachineType)
+		if isOlder && slices.ContainsFunc(objects, func(e manifest.Entry) bool { return e.Name() == owner.Name() }) {
+			older.Add(prices, p.Status.MachineType, 1)
+		}
+	}
+	if older.Instances() == 0 {
+		return nil
+	}
+	return []string{"those are the prices of new instances; the ones with an earlier machine type cost " +
+		older.Monthly()}
+}
+
 // others returns the objects of the fleet that are not among known. It returns fewer if the fleet cannot be read.
 func others(ctx context.Context, fleet Lister, known []manifest.Entry) (objects []manifest.Entry) {
-	const timeout = 3 * time.Second
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	pools, _ := fleet.ListPools(ctx, "")
 	for _, p := range pools {

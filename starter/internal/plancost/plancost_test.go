@@ -93,3 +93,24 @@ func TestDescribe_WarnsOfACeilingWithTheRestOfTheFleet(t *testing.T) {
 	}
 	require.Empty(t, clouds(new(6)).Describe(t.Context(), fleet, []Change{{shop, shop}}))
 }
+
+func TestDescribe_PricesInstancesOfAnEarlierMachineType(t *testing.T) {
+	t.Parallel()
+	all := Providers{"a": {Prices: price.Table{
+		Currency: "USD", Defaults: []string{"small"}, Other: providers.Price{Instance: new(9.0), Address: new(1.0)},
+		Types: []providers.Price{{MachineType: "large", Instance: new(99.0), Address: new(1.0)}},
+	}}}
+	member := func(pool, machineType string) manifest.Entry {
+		return manifest.Entry{Proxy: &v1.Proxy{
+			Metadata: v1.Metadata{Namespace: "default", Pool: pool},
+			Spec:     v1.ProxySpec{Provider: "a"}, Status: v1.ProxyStatus{MachineType: machineType},
+		}}
+	}
+	changes := []Change{{After: pool(t, "shop", "replicas: 3, spread: [{provider: a}]")}}
+	fleet := existing{member("shop", "small"), member("shop", ""), member("other", "large")}
+	require.Len(t, all.Describe(t.Context(), fleet, changes), 1)
+
+	lines := all.Describe(t.Context(), append(fleet, member("shop", "large")), changes)
+	require.Len(t, lines, 2)
+	require.Contains(t, lines[1], "earlier machine type cost 100.00 USD a month for 1 instance")
+}
