@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -225,4 +226,19 @@ func TestUnattended_RestoreAsRootWritesAsTheFoldersOwner(t *testing.T) {
 		assert.EqualValues(t, nobody, info.Sys().(*syscall.Stat_t).Uid, path)
 		return nil
 	}))
+}
+
+func TestUnattended_BudgetStaysSpentInAnotherStateDir(t *testing.T) {
+	t.Parallel()
+	f := newSupervisedFleet(t)
+	f.edit("egressfleet.yaml", "  # budgets:", "  budgets: [{token: admin, bytes: 1kB, per: month}] #")
+	f.start()
+	site := startSite(t, false)
+	fleettest.Eventually(t, func() bool {
+		return statusThrough(t, f.poolURL(f.Read("token")), site.URL) == http.StatusForbidden
+	})
+	f.starter("down")
+	f.Setenv("EGRESSFLEET_GATEWAY_STATE_DIR", t.TempDir())
+	f.start()
+	require.Equal(t, http.StatusForbidden, statusThrough(t, f.poolURL(f.Read("token")), site.URL))
 }

@@ -210,18 +210,7 @@ func (r *restore) mergeUsage() error {
 	cfg, _ := settings.LoadFolder(os.Environ())
 	dir := gatewayDir()
 	r.LacksUsage = len(cfg.Gateway.Budgets) > 0 && !slices.ContainsFunc(budget.StateFiles(dir), exists)
-	for _, path := range budget.StateFiles(r.saved.Path(statedir.GatewayDir)) {
-		if !exists(path) {
-			continue
-		}
-		if err := os.MkdirAll(dir, statedir.DirMode); err != nil {
-			return err
-		}
-		if err := copyEntry(path, budget.NewMergedFile(dir)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return statedir.MergeUsage(r.saved.Path(statedir.GatewayDir), dir)
 }
 
 // addLogins may overwrite a file, because its name is a digest of its content.

@@ -36,6 +36,7 @@ const (
 	GraceFile      = "shutdown-grace" // exists while a worker may need longer than usual to stop
 	BeforeRunFile  = "before-run"     // exists while the fleet is one that "egressfleet run" has started
 	SecondCopyFile = "second-copy"    // exists while the backends have instances that another copy of the folder has made
+	usageDirFile   = "usage-dir"      // has the last gateway.stateDir, if that was set
 	RunsDir        = "runs"           // the files that the commands of "egressfleet run" are given
 	TempSuffix     = atomicfile.TempSuffix
 	LogDir         = "log"

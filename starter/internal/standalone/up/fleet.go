@@ -127,6 +127,9 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 	if err != nil {
 		return err
 	}
+	if err := f.state.CarryUsage(cfg.Gateway.StateDir); err != nil {
+		return err
+	}
 	f.current.Store(first)
 	f.found = findings{hasFleet: hasFleet, entries: entries, existing: existing}
 	return f.record.Update(cfg)

@@ -64,6 +64,9 @@ func (f *Fleet) restart(ctx context.Context, request control.Restart, tellCaller
 	}
 
 	f.current.Store(next)
+	if err := f.state.CarryUsage(next.folder.Gateway.StateDir); err != nil {
+		say(fmt.Sprintf("warning: %v", err))
+	}
 	if next.running() != old.running() {
 		if err := f.publish(); err != nil {
 			say(fmt.Sprintf("warning: other commands will not find this fleet: %v", err))
