@@ -3,6 +3,8 @@ package planner
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -42,7 +44,34 @@ func (r *round) create() {
 	names := r.addMembers(min(r.shortfall(), r.affordable()), func(added int) *entry {
 		return r.place(added < urgent, hasRoom)
 	})
+	if len(names) > 0 {
+		r.plan.CreateReason = r.createReason(len(names))
+	}
 	r.addEvent("CreatingMembers", names, "")
+}
+
+// createReason says why the members that were just added are needed. A new member is not paired with an old one,
+// so it gives the causes of all that wait for a replacement.
+func (r *round) createReason(added int) string {
+	var causes []string
+	for _, m := range r.filter((*Member).live) {
+		switch {
+		case r.isOutdated(m):
+			causes = append(causes, string(r.outdated(m)))
+		case m.failed():
+			causes = append(causes, string(CauseFailed))
+		}
+	}
+	emptyPlaces := r.shortfall() + added - len(causes)
+	var reasons []string
+	if emptyPlaces > 0 {
+		reasons = append(reasons, fmt.Sprintf("to reach a size of %d", r.target.Replicas))
+	}
+	if added > emptyPlaces {
+		slices.Sort(causes)
+		reasons = append(reasons, "replacement: "+strings.Join(slices.Compact(causes), ", "))
+	}
+	return strings.Join(reasons, ", and as a ")
 }
 
 // addMembers records up to n members, for as long as place returns an entry, and returns their names.

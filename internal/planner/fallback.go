@@ -160,6 +160,7 @@ func (r *round) repair() {
 	hasRoom := func(e *entry) bool { return r.room.free > e.stranded }
 	names := r.addMembers(r.fallbackRepairs(), func(int) *entry { return r.placeRepair(hasRoom) })
 	if len(names) > 0 {
+		r.plan.CreateReason = "repair with the last template that worked"
 		r.plan.Fallback = true
 		r.plan.More = true
 	}

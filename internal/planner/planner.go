@@ -15,6 +15,8 @@ const MaxBatch = 250
 type Plan struct {
 	Create []Assignment `json:"create,omitempty"` // already recorded in the state
 	Apply  []Assignment `json:"apply,omitempty"`  // members whose labels or settings change in place
+	// CreateReason tells a user why the members of Create are needed. Plans of earlier releases lack it.
+	CreateReason string `json:"createReason,omitempty"`
 	// Fallback is true if Create refers to the template and entries of Target.Fallback. Apply is then
 	// empty, so that one activity with one template carries out any plan.
 	Fallback bool `json:"fallback,omitempty"`

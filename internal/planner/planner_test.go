@@ -605,3 +605,21 @@ func TestReportOf_ContentCoversEverySecret(t *testing.T) {
 		require.False(t, ReportOf(changed, time.Time{}).RunsSameAs(before), name)
 	}
 }
+
+func TestCreate_GivesItsReason(t *testing.T) {
+	t.Parallel()
+	for want, change := range map[string]func(*simulator){
+		"to reach a size of 5":                          func(s *simulator) { s.scale(5) },
+		"replacement: the template or a secret changed": func(s *simulator) { s.setPort(8080) },
+		"replacement: bad health or bans":               func(s *simulator) { s.first().retire() },
+		"to reach a size of 5, and as a replacement: rotate request": func(s *simulator) {
+			s.scale(5)
+			s.rotate()
+		},
+	} {
+		s := startReady(t, poolSpec(4))
+		change(s)
+		s.round(s.changes())
+		require.Equal(t, want, s.plan.CreateReason)
+	}
+}

@@ -2,7 +2,6 @@ package pool
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
 	"go.temporal.io/sdk/temporal"
@@ -42,7 +41,7 @@ func (e *entity) watch(ctx workflow.Context, within time.Duration) (seen members
 	}
 	in := e.watchInput(workflow.Now(ctx), within)
 	ctx, cancel := workflow.WithCancel(workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
-		StartToCloseTimeout: in.Hold + pollTimeout, Summary: "watch the members",
+		StartToCloseTimeout: in.Hold + pollTimeout, Summary: watchSummary(e.state.Status),
 		Priority:    temporal.Priority{PriorityKey: activities.PriorityCreate},
 		RetryPolicy: &temporal.RetryPolicy{BackoffCoefficient: 1, InitialInterval: 2 * time.Second},
 	}))
@@ -63,7 +62,7 @@ func (e *entity) watch(ctx workflow.Context, within time.Duration) (seen members
 	}
 	if err := f.Get(ctx, &seen); err != nil {
 		workflow.GetLogger(ctx).Warn("failed to watch the members; will retry", "error", err)
-		_ = workflow.Sleep(ctx, maxRetryInterval)
+		backOff(ctx)
 		return seen, false
 	}
 	return seen, true
@@ -116,7 +115,7 @@ func (e *entity) execute(ctx workflow.Context, plan planner.Plan) {
 	in.Entries = spec.Entries()
 	in.Create = plan.Create
 	in.Apply = plan.Apply
-	for i, uid := range e.change(ctx, in).UIDs {
+	for i, uid := range e.change(ctx, in, plan.CreateReason).UIDs {
 		if m := e.state.Planner.Find(plan.Create[i].Name); m != nil {
 			m.UID = uid
 		}
@@ -127,7 +126,7 @@ func (e *entity) execute(ctx workflow.Context, plan planner.Plan) {
 // Pool that is being deleted stops its instances even while Visibility is down.
 func (e *entity) sendDeletes(ctx workflow.Context) {
 	for in := e.takeDeletes(); len(in.Delete) > 0; in = e.takeDeletes() {
-		e.change(ctx, in)
+		e.change(ctx, in, "")
 	}
 }
 
@@ -150,10 +149,10 @@ func (e *entity) takeDeletes() members.ChangeInput {
 	return in
 }
 
-func (e *entity) change(ctx workflow.Context, in members.ChangeInput) (out members.ChangeResult) {
+func (e *entity) change(ctx workflow.Context, in members.ChangeInput, createReason string) (out members.ChangeResult) {
 	ctx = activities.WithCall(ctx, activities.Call{
 		Limits: activities.Limits{Attempt: changeTimeout}, Priority: activities.PriorityDelete,
-		Summary: fmt.Sprintf("create %d, update %d and delete %d members", len(in.Create), len(in.Apply), len(in.Delete)),
+		Summary: changeSummary(in, createReason),
 	})
 	ctx = workflow.WithHeartbeatTimeout(ctx, changeHeartbeat)
 	for {
@@ -164,6 +163,11 @@ func (e *entity) change(ctx workflow.Context, in members.ChangeInput) (out membe
 			return out
 		}
 		workflow.GetLogger(ctx).Warn("failed to change the members; will retry", "error", err)
-		_ = workflow.Sleep(ctx, maxRetryInterval)
+		backOff(ctx)
 	}
+}
+
+func backOff(ctx workflow.Context) {
+	options := workflow.TimerOptions{Summary: "back off after a failed activity"}
+	_ = workflow.NewTimerWithOptions(ctx, maxRetryInterval, options).Get(ctx, nil)
 }

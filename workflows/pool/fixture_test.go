@@ -52,6 +52,8 @@ type fixture struct {
 	memos   []v1.Pool
 	created int
 	pending int // callbacks that have not run
+
+	summaries []string // of activities and side effects
 }
 
 func newFixture(t *testing.T, replicas int) *fixture {
@@ -265,6 +267,7 @@ func (s *stubCalls) UpsertMemo(_ workflow.Context, memo map[string]any) error {
 }
 
 func (s *stubCalls) ExecuteActivity(ctx workflow.Context, _ string, args ...any) workflow.Future {
+	s.f.summaries = append(s.f.summaries, workflow.GetActivityOptions(ctx).Summary)
 	future, result := workflow.NewFuture(ctx)
 	workflow.Go(ctx, func(ctx workflow.Context) {
 		switch in := args[0].(type) {
@@ -278,4 +281,11 @@ func (s *stubCalls) ExecuteActivity(ctx workflow.Context, _ string, args ...any)
 		}
 	})
 	return future
+}
+
+func (s *stubCalls) SideEffectWithOptions(
+	ctx workflow.Context, options workflow.SideEffectOptions, f func(workflow.Context) any,
+) converter.EncodedValue {
+	s.f.summaries = append(s.f.summaries, options.Summary)
+	return s.Next.SideEffectWithOptions(ctx, options, f)
 }

@@ -14,6 +14,15 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
+// The reasons of the timeline events that record a request.
+const (
+	eventCreated         = "Created"
+	eventScaled          = "Scaled"
+	eventRotateRequested = "RotateRequested"
+	eventDeleteRequested = "DeleteRequested"
+	eventWoken           = "Woken"
+)
+
 // register installs the update and query handlers. It must run before the workflow first blocks.
 func (e *entity) register(ctx workflow.Context) error {
 	e.deletes = workflow.GetSignalChannel(ctx, SignalDelete) // a validator may not call this
@@ -108,7 +117,7 @@ func (e *entity) scale(ctx workflow.Context, in ScaleInput) {
 		return
 	}
 	s.Generation++
-	e.retarget(ctx, "Scaled", fmt.Sprintf("from %d to %d", from, s.Spec.Size()))
+	e.retarget(ctx, eventScaled, fmt.Sprintf("from %d to %d", from, s.Spec.Size()))
 }
 
 func (e *entity) validateRotate(in RotateInput) error {
@@ -121,7 +130,7 @@ func (e *entity) validateRotate(in RotateInput) error {
 func (e *entity) rotate(ctx workflow.Context, in RotateInput) {
 	e.state.Planner.Rotate()
 	e.state.Status.UpdatedReplicas = 0
-	e.retarget(ctx, "RotateRequested", in.Reason)
+	e.retarget(ctx, eventRotateRequested, in.Reason)
 }
 
 // validateDelete accepts repeated deletes.
@@ -143,13 +152,13 @@ func (e *entity) requestDelete(ctx workflow.Context, in DeleteInput) {
 	for i := range s.Planner.Members { // draining members must learn of force and skipCleanup
 		s.Planner.Members[i].DeleteSent = false
 	}
-	e.retarget(ctx, "DeleteRequested", in.Reason)
+	e.retarget(ctx, eventDeleteRequested, in.Reason)
 }
 
 // use restarts the idle time.
 func (e *entity) use(ctx workflow.Context) {
 	if e.state.markUsed(workflow.Now(ctx)) {
-		e.retarget(ctx, "Woken", "")
+		e.retarget(ctx, eventWoken, "")
 	}
 }
 
@@ -160,6 +169,7 @@ func (e *entity) retarget(ctx workflow.Context, reason, detail string) {
 	s.markUsed(workflow.Now(ctx))
 	s.Planner.Retarget()
 	e.woken = true
+	e.request = reason
 	e.addEvent(ctx, reason, detail)
 	s.showRequest(workflow.Now(ctx), e.version)
 }

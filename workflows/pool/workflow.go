@@ -31,6 +31,8 @@ type entity struct {
 	// woken is true if a message has changed the target since the current watch started.
 	woken bool
 	renew bool // a message requested continue-as-new
+	// request is the reason of the latest retarget since the last plan. Only the next plan's summary uses it.
+	request string
 }
 
 // Run manages one Pool until it is deleted. It fails only on invalid input.
@@ -88,7 +90,7 @@ func newEntity(ctx workflow.Context, in *Input) (*entity, error) {
 	e.state = State{
 		Spec: in.Spec, Labels: in.Labels, Generation: 1, CreatedAt: info.WorkflowStartTime, CreatedBy: in.RequestID,
 	}
-	e.retarget(ctx, "Created", "")
+	e.retarget(ctx, eventCreated, "")
 	return e, nil
 }
 
@@ -101,6 +103,8 @@ func (e *entity) deleted(seen members.WatchResult) bool {
 // round plans and executes once. It returns how long the next watch may wait for a change.
 func (e *entity) round(ctx workflow.Context, seen members.WatchResult) time.Duration {
 	s, now := &e.state, workflow.Now(ctx)
+	news := planSummary(s, e.request, seen)
+	e.request = ""
 	s.Secrets = seen.Secrets
 	s.FallbackSecrets = seen.FallbackSecrets
 	s.ListingDown = seen.ListingDown
@@ -108,8 +112,9 @@ func (e *entity) round(ctx workflow.Context, seen members.WatchResult) time.Dura
 	if fellAsleep {
 		s.Planner.Retarget()
 		e.addEvent(ctx, v1.ConditionIdle, "unused for "+string(s.Spec.Idle.After))
+		news = "plan: the Pool is idle"
 	}
-	plan := e.plan(ctx, seen.Changes)
+	plan := e.plan(ctx, seen.Changes, news)
 	if plan.Proven {
 		s.keepAsFallback()
 	}
@@ -134,14 +139,14 @@ func (e *entity) round(ctx workflow.Context, seen members.WatchResult) time.Dura
 
 // plan runs the planner and updates its state. The outcome is recorded in the history, and a replay
 // takes it from there. So does this run, so that both see the same values.
-func (e *entity) plan(ctx workflow.Context, changes planner.Changes) (plan planner.Plan) {
+func (e *entity) plan(ctx workflow.Context, changes planner.Changes, news string) (plan planner.Plan) {
 	s, now := &e.state, workflow.Now(ctx)
 	if e.version < versionRecorded {
 		s.Planner, plan = version1.Next(s.Planner, s.target(e.name, e.uid), changes, now)
 		return plan
 	}
 	var record planner.Record
-	err := workflow.SideEffectWithOptions(ctx, workflow.SideEffectOptions{Summary: "plan"}, func(workflow.Context) any {
+	err := workflow.SideEffectWithOptions(ctx, workflow.SideEffectOptions{Summary: news}, func(workflow.Context) any {
 		after, plan := planner.Next(s.Planner, s.target(e.name, e.uid), changes, now)
 		return planner.NewRecord(s.Planner, after, plan)
 	}).Get(&record)
