@@ -40,5 +40,6 @@ func (a *Activities) AwaitFirstProbe(ctx context.Context, in FirstProbeInput) (R
 		return report, nil
 	}
 	attempt := time.Duration(activity.GetInfo(ctx).Attempt)
-	return Report{}, invoke.RetryAfter(min(attempt*firstProbeStep, firstProbeMaxDelay))
+	delay := min(attempt*firstProbeStep, firstProbeMaxDelay)
+	return Report{}, invoke.RetryAfter(delay, "the new instance has not passed a probe yet ("+report.Reason+")")
 }

@@ -192,6 +192,7 @@ func TestAwaitChange_RetriesWhenUnchanged(t *testing.T) {
 		var app *temporal.ApplicationError
 		require.ErrorAs(t, err, &app, name)
 		require.Equal(t, "Unchanged", app.Type(), name)
+		require.Regexp(t, "is unchanged.*attempt count is normal", app.Message(), name)
 		require.Equal(t, poll, app.NextRetryDelay(), name)
 		require.Equal(t, temporal.ApplicationErrorCategoryBenign, app.Category(), name)
 		require.False(t, app.NonRetryable(), name)

@@ -32,7 +32,7 @@ type PrepareInput struct {
 func (a *Activities) PrepareInstance(ctx context.Context, in PrepareInput) error {
 	release, ok := a.preparing.tryAcquire(in.Provider)
 	if !ok {
-		return invoke.RetryAfter(prepareRetryDelay)
+		return invoke.RetryAfter(prepareRetryDelay, "the provider is busy preparing other instances")
 	}
 	defer release()
 	_, err := call(ctx, a, in.Provider, func(ctx context.Context, p providers.Provider) (struct{}, error) {

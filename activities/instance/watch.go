@@ -61,14 +61,19 @@ type WatchInput struct {
 // by activity retry, which writes no history. It also returns when the lease expires, so that an
 // idle workflow picks up new code.
 func (a *Activities) AwaitChange(ctx context.Context, in WatchInput) (Observation, error) {
+	const unchanged = "the instance is unchanged"
 	if in.Fresh && activity.GetInfo(ctx).Attempt == 1 {
-		return Observation{}, invoke.RetryAfter(in.capDelay(ctx, in.Poll))
+		return Observation{}, invoke.RetryAfter(in.capDelay(ctx, in.Poll), unchanged)
 	}
 	out, err := a.pollWithRetry(ctx, in)
 	if !in.Known.matches(out, err) || leaseExpired(ctx, in.Lease) || in.due(ctx) {
 		return out, err
 	}
-	return Observation{}, invoke.RetryAfter(in.capDelay(ctx, in.intervalAfter(activity.GetInfo(ctx).Attempt)))
+	delay := in.capDelay(ctx, in.intervalAfter(activity.GetInfo(ctx).Attempt))
+	if err != nil {
+		return Observation{}, invoke.RetryAfter(delay, "the provider's error is unchanged")
+	}
+	return Observation{}, invoke.RetryAfter(delay, unchanged)
 }
 
 // due reports whether Within has passed. It uses server time, because a worker with a fast clock

@@ -64,6 +64,7 @@ func (r WatchResult) differsFrom(in WatchInput) bool {
 // poll of the cached fleet, continued by activity retry, which writes no history. It sends no
 // heartbeats, because each would be a billable action.
 func (a *Activities) WatchMembers(ctx context.Context, in WatchInput) (WatchResult, error) {
+	const unchanged = "the Pool's members, bans and secrets are unchanged"
 	start := time.Now()
 	hasSlot := a.waiting.Add(1) <= int64(cmp.Or(a.WaitSlots, defaultWaitSlots))
 	release := func() { a.waiting.Add(-1) }
@@ -87,15 +88,15 @@ func (a *Activities) WatchMembers(ctx context.Context, in WatchInput) (WatchResu
 			}
 			return out, nil
 		case !hasSlot || out.ListingDown:
-			return WatchResult{}, invoke.RetryAfter(in.delay(elapsed, maxRetryInterval))
+			return WatchResult{}, invoke.RetryAfter(in.delay(elapsed, maxRetryInterval), unchanged)
 		}
 		since = time.Now()
 		delay := in.delay(elapsed, maxPollInterval)
 		if time.Since(start)+delay > in.Hold {
-			return WatchResult{}, invoke.RetryAfter(delay)
+			return WatchResult{}, invoke.RetryAfter(delay, unchanged)
 		}
 		if !waitForNextPoll(ctx, delay) {
-			return WatchResult{}, invoke.RetryAfter(delay)
+			return WatchResult{}, invoke.RetryAfter(delay, unchanged)
 		}
 	}
 }

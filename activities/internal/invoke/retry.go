@@ -57,8 +57,12 @@ func Elapsed(ctx context.Context) time.Duration {
 
 // RetryAfter returns a benign error that makes Temporal retry the activity after delay.
 // Unlike a workflow timer, a retry writes no history.
-func RetryAfter(delay time.Duration) error {
-	return temporal.NewApplicationErrorWithOptions("unchanged", typeUnchanged, temporal.ApplicationErrorOptions{
+//
+// Temporal's Web UI shows the error as the activity's last failure, even for a healthy proxy. So the
+// message gives the reason, which is a clause such as "the instance is unchanged", and explains the retries.
+func RetryAfter(delay time.Duration, reason string) error {
+	message := "Still polling: " + reason + ". Each poll is a retry of this activity, so a rising attempt count is normal."
+	return temporal.NewApplicationErrorWithOptions(message, typeUnchanged, temporal.ApplicationErrorOptions{
 		NextRetryDelay: delay, Category: temporal.ApplicationErrorCategoryBenign,
 	})
 }
