@@ -73,6 +73,7 @@ crawl() {
 screenshot() {
 	echo "pictures: $1.png"
 	chromium --headless --no-sandbox --disable-dev-shm-usage --hide-scrollbars --user-data-dir="$work/browser" \
+		--no-first-run --disable-background-networking --disable-component-update --disable-sync \
 		--window-size="$2" --virtual-time-budget=4000 --screenshot="$1.png" "$3" >>chromium.log 2>&1
 	pngquant --force --strip --nofs --output "$images/$1.png" "$1.png"
 }

@@ -58,9 +58,9 @@ var (
 
 // Run sweeps the providers concurrently. One that fails does not block the others.
 func Run(ctx workflow.Context, in Input) (Result, error) {
-	ctx = activities.WithBackground(ctx, "detect drift", attemptTimeout, totalTimeout)
 	names := in.Providers
 	if len(names) == 0 {
+		ctx := activities.WithBackground(ctx, "list providers", attemptTimeout, totalTimeout)
 		if err := workflow.ExecuteActivity(ctx, gcActs.ProviderNames).Get(ctx, &names); err != nil {
 			return Result{}, err
 		}
@@ -68,6 +68,7 @@ func Run(ctx workflow.Context, in Input) (Result, error) {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	sweeps := make([]workflow.Future, len(names))
 	for i, name := range names {
+		ctx := activities.WithBackground(ctx, "detect drift on "+name, attemptTimeout, totalTimeout)
 		sweeps[i] = workflow.ExecuteActivity(ctx, acts.SweepDrift, driftact.Input{Provider: name, Plan: in.Plan})
 	}
 	var r Result

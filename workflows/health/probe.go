@@ -27,5 +27,6 @@ func Probe(ctx workflow.Context, in healthact.ProbeInput) (healthact.BatchReport
 	if err := workflow.ExecuteActivity(actCtx, acts.ProbeProxy, in).Get(ctx, &report); err != nil {
 		return report, err
 	}
-	return report, workflow.Sleep(ctx, probeCooldown)
+	options := workflow.TimerOptions{Summary: "stay open, so that further requests start no new probe"}
+	return report, workflow.NewTimerWithOptions(ctx, probeCooldown, options).Get(ctx, nil)
 }

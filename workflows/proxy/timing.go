@@ -54,12 +54,18 @@ const (
 )
 
 // summary returns the label of a watch or timer in the Temporal Web UI.
-func (p interval) summary() string {
+func (p interval) summary(status v1.ProxyStatus) string {
 	switch p {
 	case intervalBusy:
-		return "wait for the instance to start or be deleted"
+		if status.Draining() {
+			return "watch the instance while it drains"
+		}
+		if status.Phase == v1.PhaseDeleting || status.Phase == v1.PhaseReplacing {
+			return "wait until the instance is gone"
+		}
+		return "wait until the instance runs"
 	case intervalSteady:
-		return "watch the running instance"
+		return "watch the running instance; each attempt is a poll"
 	case intervalConfirm:
 		return "wait to confirm NotFound"
 	case intervalQuota:
