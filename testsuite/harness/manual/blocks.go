@@ -11,6 +11,24 @@ type Block struct {
 	Code     string // ends with a newline
 }
 
+// Commands returns what a reader would type. In a "console" block, that is each line after the prompt "$ ", and the
+// lines that a backslash joins to it. In any other block, it is all the code.
+func (b Block) Commands() string {
+	if b.Language != "console" {
+		return b.Code
+	}
+	var commands strings.Builder
+	continued := false
+	for line := range strings.Lines(b.Code) {
+		command, prompted := strings.CutPrefix(line, "$ ")
+		if prompted || continued {
+			commands.WriteString(command)
+			continued = strings.HasSuffix(command, "\\\n")
+		}
+	}
+	return commands.String()
+}
+
 // Blocks returns the fenced code blocks of a Markdown text, in order. If a fence is
 // indented, as in a list, that indentation is removed from its code.
 func Blocks(text string) []Block {

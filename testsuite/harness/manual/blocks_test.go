@@ -21,3 +21,10 @@ func TestBlocks_RemovesListIndent(t *testing.T) {
 		{Code: "w\n"},
 	}, Blocks("1. text\n\n   ```sh\n   for x; do\n     y\n\n   done\n z\n   ```\n```\nw\n```\n"))
 }
+
+func TestCommands_LeavesOutTheOutputOfAConsoleBlock(t *testing.T) {
+	t.Parallel()
+	const code = "$ a \\\n  b\noutput \\\nmore\n$ c\n"
+	require.Equal(t, "a \\\n  b\nc\n", Block{Language: "console", Code: code}.Commands())
+	require.Equal(t, code, Block{Language: "sh", Code: code}.Commands())
+}

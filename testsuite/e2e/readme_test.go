@@ -1,0 +1,36 @@
+package e2e
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+)
+
+func TestReadme_StartsProxiesByAPIAndByTemporalCLI(t *testing.T) {
+	t.Parallel()
+	r := newReader(t, "README.md")
+	dev := r.makeRun()
+	require.Equal(t, 2, countExits(r.run("Proxy-Status")))
+
+	require.Contains(t, r.run("-X PUT"), `"phase":"Running"`)
+	require.Contains(t, r.run("temporal workflow start"), "proxy/default/by-cli")
+
+	discover := r.next("/v1/discovery").Commands()
+	for _, port := range []string{"3130", "3131"} {
+		endpoint := regexp.MustCompile(`http://[\d.]+:` + r.ports.Replace(port) + `\n`)
+		var proxy string
+		dev.WaitUntil(func() bool {
+			proxy = strings.TrimSpace(endpoint.FindString(r.Shell(discover)))
+			return proxy != ""
+		})
+		require.Contains(t, fleettest.Fetch(t, proxy, r.URL+"/healthz", nil), "ok")
+	}
+
+	dev.Interrupt()
+	r.starter("dev", "clean")
+	require.Empty(t, r.Instances())
+}
