@@ -30,7 +30,7 @@ func parts() []runner.Part {
 	return []runner.Part{
 		memory.Part(), memory.Probes(),
 		gateway.Tunnels(), gateway.Transfers(), gateway.Idle(), gateway.TLS(), gateway.Intercept(), gateway.Distance(),
-		create.Part(), cost.Part(), cost.Detection(), pool.Part(), scale.Part(),
+		create.Part(), cost.Part(), cost.Crawl(), cost.Detection(), pool.Part(), scale.Part(),
 	}
 }
 

@@ -1,13 +1,12 @@
 // Package cost counts the billable actions and history events of a steady fleet per proxy and day,
 // and measures how quickly the fleet detects faults. It runs the production workflows on a real
-// Temporal server with an in-memory backend.
+// Temporal server with an in-memory backend. It also counts the actions of a small fleet under traffic.
 package cost
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -18,7 +17,6 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
-	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -106,14 +104,9 @@ func (fx *fixture) start(ctx context.Context) (err error) {
 	if fx.network, err = newNetwork(ctx); err != nil {
 		return err
 	}
-	port, err := ports.Take()
-	if err != nil {
+	if fx.Fleet, fx.meter, err = startMeteredServer(ctx); err != nil {
 		return err
 	}
-	if fx.Fleet, err = livefleet.StartServer(ctx, "--metrics-port", strconv.Itoa(port)); err != nil {
-		return err
-	}
-	fx.meter = &meter{temporal: fx.Temporal, port: port, closedRuns: map[string]counts{}}
 	if err := fx.restartWorker(ctx, livefleet.ProductionTiming()); err != nil {
 		return err
 	}

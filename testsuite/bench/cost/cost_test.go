@@ -216,3 +216,15 @@ func TestTiming_KeepsProportions(t *testing.T) {
 	}
 	require.Contains(t, fleetSchedules(), schedules.ProviderCheck(), "every default schedule is counted")
 }
+
+func TestCrawlSamples_CountsEveryTypeOfAction(t *testing.T) {
+	t.Parallel()
+	counter := map[string]float64{actionQuery: 1, actionSignalWithStart: 2, actionRetry: 3, "unheard_of": 4}
+	require.Equal(t, runner.Samples{
+		figureAll:     {Value: 240},
+		figureQueries: {Value: 24},
+		figureSignals: {Value: 48},
+		figureRetries: {Value: 72},
+		figureOthers:  {Value: 96},
+	}, crawlSamples(counter, time.Hour))
+}

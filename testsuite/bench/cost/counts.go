@@ -82,11 +82,12 @@ func actionsOf(events []*history.HistoryEvent, scheduler bool) (n float64) {
 
 // Values of the action_type label of the server's "action" metric.
 const (
-	actionRetry     = "activity_retry"
-	actionHeartbeat = "grpc_RecordActivityTaskHeartbeat"
-	actionQuery     = "grpc_QueryWorkflow"
-	actionSignal    = "grpc_SignalWorkflowExecution"
-	actionActivity  = "command_ScheduleActivityTask"
+	actionRetry           = "activity_retry"
+	actionHeartbeat       = "grpc_RecordActivityTaskHeartbeat"
+	actionQuery           = "grpc_QueryWorkflow"
+	actionSignal          = "grpc_SignalWorkflowExecution"
+	actionSignalWithStart = "grpc_SignalWithStartWorkflowExecution"
+	actionActivity        = "command_ScheduleActivityTask"
 )
 
 // benchmarkActions lists the action types that the benchmark itself causes.

@@ -22,6 +22,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ownhttp"
+	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 )
 
 const (
@@ -38,6 +39,19 @@ type meter struct {
 
 	mu         sync.Mutex
 	closedRuns map[string]counts // cache by run ID
+}
+
+// startMeteredServer starts a Temporal server without a worker. The caller must close the fleet.
+func startMeteredServer(ctx context.Context) (*livefleet.Fleet, *meter, error) {
+	port, err := ports.Take()
+	if err != nil {
+		return nil, nil, err
+	}
+	f, err := livefleet.StartServer(ctx, "--metrics-port", strconv.Itoa(port))
+	if err != nil {
+		return nil, nil, err
+	}
+	return f, &meter{temporal: f.Temporal, port: port, closedRuns: map[string]counts{}}, nil
 }
 
 // reading is a snapshot of the server's cumulative counts.

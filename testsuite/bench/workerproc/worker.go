@@ -4,6 +4,7 @@ package workerproc
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -32,7 +33,8 @@ type Options struct {
 // Worker is a running worker and API, with the gcp provider on gcefake.
 type Worker struct {
 	*Process
-	dir string
+	dir    string
+	apiURL string
 }
 
 const settings = `installation: %s
@@ -63,6 +65,7 @@ func (w *Worker) configure(o Options) error {
 	if err != nil {
 		return err
 	}
+	w.apiURL = fmt.Sprintf("http://127.0.0.1:%d", api)
 	_, temporal, err := net.SplitHostPort(o.Temporal)
 	if err != nil {
 		return err
@@ -90,6 +93,15 @@ func (w *Worker) run(ctx context.Context, o Options) (err error) {
 		w.Env = append(w.Env, "SSL_CERT_FILE="+roots)
 	}
 	return w.Launch(ctx)
+}
+
+// Call sends a request to the worker's API, and decodes the JSON response into out.
+func (w *Worker) Call(ctx context.Context, method, path, body string, out any) error {
+	text, err := send(ctx, method, w.apiURL+path, body)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal([]byte(text), out)
 }
 
 // Close stops the worker and deletes its files.
