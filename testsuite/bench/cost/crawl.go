@@ -15,7 +15,7 @@ const (
 	shortCrawlSize = 3
 
 	// maxCrawlActions is a daily limit. One more action every ten seconds would break it.
-	maxCrawlActions = 30_000
+	maxCrawlActions = 33_000
 
 	requestInterval = 200 * time.Millisecond
 	// warmUp lets the gateway and the Pool learn of the ban, which is a change and may cost actions.
