@@ -63,13 +63,14 @@ func TestPlanSummary_SaysWhatHasChanged(t *testing.T) {
 	bans.Add("shop.test", "192.0.2.1", 1)
 	overQuota := planner.Observation{State: planner.Failing, Problem: v1.ReasonQuotaExceeded}
 	for want, seen := range map[string]members.WatchResult{
-		"a now failing (QuotaExceeded)":           {Changes: report(overQuota)},
-		"a now retiring":                          {Changes: report(planner.Observation{State: planner.Ready, Retiring: true})},
-		"a got an address":                        {Changes: report(planner.Observation{State: planner.Ready, Exit: "192.0.2.1"})},
-		"a, b gone; the bans changed":             {Changes: planner.Changes{Gone: []string{"a", "b"}, Bans: bans}},
-		"Visibility is down":                      {Changes: planner.Changes{ListingDown: true}},
-		"a secret changed":                        {Secrets: members.Secrets{Login: "digest"}},
-		"a secret is unreadable":                  {Secrets: members.Secrets{Error: "no such file"}},
+		"a now failing (QuotaExceeded)": {Changes: report(overQuota)},
+		"a now retiring":                {Changes: report(planner.Observation{State: planner.Ready, Retiring: true})},
+		"a got an address":              {Changes: report(planner.Observation{State: planner.Ready, Exit: "192.0.2.1"})},
+		"a, b gone; the bans changed":   {Changes: planner.Changes{Gone: []string{"a", "b"}, Bans: bans}},
+		"Visibility is down":            {Changes: planner.Changes{ListingDown: true}},
+		"a secret changed":              {Secrets: members.Secrets{Login: "digest"}},
+		"a secret is unreadable":        {Secrets: members.Secrets{Error: "no such file"}},
+
 		"check times such as minReady and maxAge": {Changes: planner.Changes{Bans: new(planner.BanList)}},
 	} {
 		require.Equal(t, "plan: "+want, planSummary(state, "", seen))
