@@ -8,12 +8,13 @@ services:
     environment: {POSTGRES_USER: temporal, POSTGRES_PASSWORD: temporal}
     volumes: ["postgresql:/var/lib/postgresql/data"]
     healthcheck:
-      test: [CMD, pg_isready, -U, temporal]
+      # Over TCP, because the image first runs a temporary server that listens only on a Unix socket.
+      test: [CMD, pg_isready, -h, 127.0.0.1, -U, temporal]
       interval: 5s
       timeout: 5s
       retries: 20
 
-  # Creates or migrates both databases, then exits.
+  # Creates or migrates both databases, then exits. Each step is safe to repeat.
   temporal-schema:
     image: temporalio/admin-tools:1.32.0
     depends_on:
@@ -23,13 +24,21 @@ services:
       - sh
       - -ec
       - |
+        migrate() {
+          temporal-sql-tool update-schema --schema-name postgresql/v12/$$part && return
+          temporal-sql-tool create-database &&
+            temporal-sql-tool setup-schema --version 0.0 &&
+            temporal-sql-tool update-schema --schema-name postgresql/v12/$$part
+        }
         for part in temporal visibility; do
           export SQL_DATABASE=temporal
           [ $$part = temporal ] || SQL_DATABASE=temporal_visibility
-          temporal-sql-tool update-schema --schema-name postgresql/v12/$$part && continue
-          temporal-sql-tool create-database
-          temporal-sql-tool setup-schema --version 0.0
-          temporal-sql-tool update-schema --schema-name postgresql/v12/$$part
+          attempt=1
+          until migrate; do
+            [ $$attempt -lt 30 ] || exit 1
+            attempt=$$((attempt + 1))
+            sleep 2
+          done
         done
 
   temporal:
@@ -67,7 +76,7 @@ services:
         done
 
   temporal-ui:
-    image: temporalio/ui:2.41.0
+    image: temporalio/ui:2.49.1
     depends_on:
       temporal: {condition: service_healthy}
     environment: {TEMPORAL_ADDRESS: "temporal:7233"}

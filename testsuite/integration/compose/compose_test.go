@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -22,6 +23,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
 
 // load parses docker-compose.yaml and validates it against the Compose specification.
@@ -118,6 +120,31 @@ func TestCompose_DependenciesCanBeSatisfied(t *testing.T) {
 			require.Equal(t, want, dependency.Condition, "%s on %s", name, needed)
 		}
 	}
+}
+
+func TestCompose_ChecksPostgreSQLOverTCP(t *testing.T) {
+	t.Parallel()
+	require.Contains(t, strings.Join(load(t).Services["postgresql"].HealthCheck.Test, " "), "-h 127.0.0.1")
+}
+
+func TestCompose_SchemaJobRetriesAndThenGivesUp(t *testing.T) {
+	t.Parallel()
+	command := load(t).Services["temporal-schema"].Command
+	run := func(tool string) (string, error) {
+		dir := t.TempDir()
+		require.NoError(t, program.WriteExecutable(filepath.Join(dir, "sleep"), "#!/bin/sh\n: >waited\n"))
+		require.NoError(t, program.WriteExecutable(filepath.Join(dir, "temporal-sql-tool"), "#!/bin/sh\n"+tool))
+		cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
+		cmd.Dir = dir
+		cmd.Env = []string{"PATH=" + dir}
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	}
+	out, err := run("test -e waited && echo $1 $SQL_DATABASE")
+	require.NoError(t, err)
+	require.Equal(t, "update-schema temporal\nupdate-schema temporal_visibility\n", out)
+	_, err = run("exit 1")
+	require.Error(t, err)
 }
 
 // The server rejects an older schema, and an older tool may not know a newer one.
