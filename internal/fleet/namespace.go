@@ -62,9 +62,11 @@ func (c *Client) probeSearchAttributes(ctx context.Context, namespace string, op
 	})
 	switch {
 	case fleeterr.HasType[*serviceerror.InvalidArgument](err):
-		return attributesHint(namespace, requiredAttributes(), errors.Join(fleeterr.Translate(operatorErr), err))
-	case err != nil:
-		return attributesHint(namespace, requiredAttributes(), fleeterr.Translate(err))
+		hint := attributesHint(namespace, requiredAttributes(), errors.Join(fleeterr.Translate(operatorErr), err))
+		return fmt.Errorf("%w\non Temporal Cloud, run this instead, without any attribute that already exists: %s",
+			hint, cloudAttributesCommand(namespace))
+	case err != nil: // the attributes may well exist
+		return fmt.Errorf("checking the search attributes of namespace %q: %w", namespace, fleeterr.Translate(err))
 	default:
 		return nil
 	}
@@ -87,6 +89,16 @@ func attributesHint(namespace string, missing map[string]enums.IndexedValueType,
 		}
 	}
 	return fmt.Errorf("registering the search attributes: %w; run: %s", err, b.String())
+}
+
+// cloudAttributesCommand uses tcld, because "temporal operator" needs the operator API, which Temporal Cloud lacks.
+func cloudAttributesCommand(namespace string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "tcld namespace search-attributes add --namespace %s", namespace)
+	for _, key := range proxy.SearchAttributes() {
+		fmt.Fprintf(&b, " --search-attribute %s=%s", key.GetName(), key.GetValueType())
+	}
+	return b.String()
 }
 
 // EnsureInstallation starts the workflow that records when the installation was created. It

@@ -34,6 +34,8 @@ func TestEnsureSearchAttributes_WorksWithoutOperatorService(t *testing.T) {
 		return strings.Contains(err.Error(), "operator service disabled") && strings.Contains(err.Error(),
 			"temporal operator search-attribute create --namespace "+namespace+" --name ProxyPhase --type Keyword")
 	}, waitFor, tick)
+	require.ErrorContains(t, cloud.EnsureSearchAttributes(t.Context(), namespace),
+		"tcld namespace search-attributes add --namespace "+namespace+" --search-attribute ProxyPhase=Keyword")
 
 	require.Eventually(t, func() bool { return fx.EnsureSearchAttributes(t.Context(), namespace) == nil }, waitFor, tick)
 	for _, code := range []codes.Code{codes.Unimplemented, codes.PermissionDenied} {
