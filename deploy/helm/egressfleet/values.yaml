@@ -52,6 +52,7 @@ api:
 gateway:
   enabled: false
   replicas: 2
+  topologySpreadConstraints: [] # if empty, the replicas prefer different nodes; see docs/operations/helm.md
   port: 8888
   upstreamsFile: # optional Secret with bought proxies; see docs/guides/proxy-lists.md
     secret: ""

@@ -39,6 +39,23 @@ func TestGateway_IsOffByDefault(t *testing.T) {
 	}
 }
 
+func TestGateway_SpreadsOverNodes(t *testing.T) {
+	t.Parallel()
+	const strictZones = `[{"topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}]`
+	for value, want := range map[string]corev1.TopologySpreadConstraint{
+		"[]":        {TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.ScheduleAnyway},
+		"null":      {TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.ScheduleAnyway},
+		strictZones: {TopologyKey: "zone", WhenUnsatisfiable: corev1.DoNotSchedule},
+	} {
+		objects := render(t, "everything", "--set-json", "gateway.topologySpreadConstraints="+value)
+		d := gatewayObject[appsv1.Deployment](t, objects, "Deployment")
+		want.MaxSkew = 1
+		want.LabelSelector = d.Spec.Selector
+		want.MatchLabelKeys = []string{appsv1.DefaultDeploymentUniqueLabelKey}
+		require.Equal(t, []corev1.TopologySpreadConstraint{want}, d.Spec.Template.Spec.TopologySpreadConstraints, value)
+	}
+}
+
 func TestGateway_PodMatchesSettings(t *testing.T) {
 	t.Parallel()
 	objects := render(t, "everything")

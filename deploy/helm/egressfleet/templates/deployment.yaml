@@ -78,6 +78,23 @@ spec:
       {{- with .Values.affinity }}
       affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
+      {{- if $part.gateway }}
+      topologySpreadConstraints:
+        {{- $selector := include "egressfleet.selector" . | fromYaml | merge (dict "app.kubernetes.io/component" $part.name) }}
+        {{- $defaults := dict "maxSkew" 1 "whenUnsatisfiable" "ScheduleAnyway" }}
+        {{- /* The default is here and not in values.yaml, so that an upgrade with --reuse-values gets it too. */}}
+        {{- range $own.topologySpreadConstraints | default (list (dict "topologyKey" "kubernetes.io/hostname")) }}
+        {{- $constraint := merge (deepCopy .) $defaults }}
+        {{- if not .labelSelector }}
+        {{- $_ := set $constraint "labelSelector" (dict "matchLabels" $selector) }}
+        {{- /* Otherwise a rollout counts the Pods that it is about to remove, and can leave the new ones on one node. */}}
+        {{- if semverCompare ">=1.27.0-0" $.Capabilities.KubeVersion.Version }}
+        {{- $_ := merge $constraint (dict "matchLabelKeys" (list "pod-template-hash")) }}
+        {{- end }}
+        {{- end }}
+        - {{ toJson $constraint }}
+        {{- end }}
+      {{- end }}
       containers:
         - name: worker
           image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
