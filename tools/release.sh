@@ -137,7 +137,19 @@ check_version() {
 	done
 }
 
+# check_toolchain warns of a Go that is older than the image's. The programs include its standard library.
+check_toolchain() {
+	local pinned actual oldest
+	pinned=$(sed -n 's/^FROM golang:\([0-9.]*\).*/\1/p' deploy/image/Dockerfile)
+	actual=$(go env GOVERSION | sed 's/^[^0-9]*\([0-9.]*\).*/\1/')
+	oldest=$(printf '%s\n' "$pinned" "$actual" | sort -t . -k 1,1n -k 2,2n -k 3,3n | sed -n 1p)
+	if [ "$oldest" != "$pinned" ]; then
+		echo "release: warning: Go $actual lacks the security fixes of Go $pinned; set GOTOOLCHAIN=go$pinned" >&2
+	fi
+}
+
 dist() {
+	check_toolchain
 	need goreleaser
 	need sha256sum
 	VERSION=${VERSION:-$(git describe --tags --always --dirty --match 'v*')}
@@ -160,6 +172,7 @@ dist() {
 		bin/cyclonedx-gomod bin -json -std -notimestamp -noserial -output "dist/temporal-$platform.cdx.json" "$tmp/$platform/temporal"
 		(cd dist && sha256sum "$base".* "temporal-$platform.cdx.json" >>SHA256SUMS)
 	done
+	check_toolchain # again, because the first warning has scrolled away
 	echo "release: version=$VERSION go=$(go env GOVERSION)"
 }
 
@@ -193,6 +206,7 @@ notes() {
 case ${1-} in
 dist | check | licences | notes) "$1" ;;
 archive | packages) "$@" ;;
+check-toolchain) check_toolchain ;;
 package-version) package_version "$2" ;;
-*) die "usage: $0 dist|check|licences|notes|archive FILE OS-ARCH CLI WORKER|packages NAME OS-ARCH CLI WORKER|package-version VERSION" ;;
+*) die "usage: $0 dist|check|check-toolchain|licences|notes|archive FILE OS-ARCH CLI WORKER|packages NAME OS-ARCH CLI WORKER|package-version VERSION" ;;
 esac

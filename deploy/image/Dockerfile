@@ -1,7 +1,8 @@
 # From the repository root: docker build -f deploy/image/Dockerfile -t egressfleet/worker:development .
 # `make image` builds the same image without an engine. Add files in rootfs.sh, and change the last
 # stage together with tools/image, whose test compares the two.
-FROM golang:1.26.8-bookworm AS build
+# `make dist` warns of a Go that is older than this one.
+FROM golang:1.26.10-bookworm AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
