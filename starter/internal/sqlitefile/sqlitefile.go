@@ -1,4 +1,4 @@
-// Package sqlitefile copies and checks the file of an SQLite database, without knowing its tables.
+// Package sqlitefile copies, checks and extends the file of an SQLite database, without knowing its tables.
 package sqlitefile
 
 import (
@@ -7,6 +7,8 @@ import (
 	"errors"
 	"net/url"
 	"path/filepath"
+	"strings"
+	"syscall"
 
 	_ "modernc.org/sqlite" // the driver that Temporal's server uses too
 )
@@ -61,6 +63,13 @@ func Check(ctx context.Context, path string) error {
 		return ErrNoTables
 	}
 	return nil
+}
+
+// IsDiskFull reports whether err comes from a full disk. It goes by the text, which may be quoted from the log of
+// another process.
+func IsDiskFull(err error) bool {
+	text := err.Error()
+	return strings.Contains(text, "database or disk is full") || strings.Contains(text, syscall.ENOSPC.Error())
 }
 
 // MergeLog writes the write-ahead log of the database at path into its file. SQLite removes the log unless another
