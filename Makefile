@@ -165,7 +165,9 @@ clean-tree:
 
 ##@ Slow suites (.ci/full installs their dependencies)
 
-test-upgrade: tool-temporal ## upgrade running fleets from every release
+test-upgrade: TIMEOUT := 45m
+test-upgrade: tool-temporal ## upgrade running fleets from every release, and to a newer Temporal
+	@$(call need,upgrade,conda-temporal)
 	$(TEST_TOOLS) -run '^TestUpgrade_' ./testsuite/e2e
 
 test-install: tool-temporal build ## run a fleet after make install, from an archive and after go install

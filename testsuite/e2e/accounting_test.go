@@ -96,7 +96,7 @@ func TestUp_FailedStartOnNewerTemporalLeavesTheWayBack(t *testing.T) {
 	}
 
 	installNewer("exit 1")
-	require.Contains(t, f.starterFails("up"), "Temporal dev server exited")
+	require.Contains(t, f.starterFails("up"), "The database is unchanged. Install a Temporal CLI with server 1.")
 	require.Equal(t, recorded, f.Read("state/temporal.db-version"))
 
 	installNewer("")
@@ -106,7 +106,7 @@ func TestUp_FailedStartOnNewerTemporalLeavesTheWayBack(t *testing.T) {
 
 	f.install(workerProgram, "")
 	f.start()
-	require.Equal(t, "9.9\n", f.Read("state/temporal.db-version"))
+	require.Equal(t, "9.9\nverified\n", f.Read("state/temporal.db-version"))
 }
 
 func (f *cloudFleet) exists(name string) bool {

@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -128,14 +127,12 @@ func TestTemporal_SkipsUnsuitablePrograms(t *testing.T) {
 	require.Equal(t, want, got)
 }
 
-func TestTemporalFor_NeverDowngradesADatabase(t *testing.T) {
+func TestTemporalFor_DowngradesOnlyAsALastResort(t *testing.T) {
 	m := newMachine(t)
 	database := m.script("temporal.db", "")
 	choose := func() string {
 		path, err := m.search().temporalFor(t.Context(), database)
-		if err != nil {
-			return strings.TrimPrefix(err.Error(), database)
-		}
+		require.NoError(t, err)
 		return path
 	}
 	newer := m.temporal("second", "1.31.2")
@@ -146,10 +143,35 @@ func TestTemporalFor_NeverDowngradesADatabase(t *testing.T) {
 	require.Equal(t, older, choose(), "the newer one has not proved to work")
 	require.NoError(t, server.Record())
 	require.Equal(t, newer, choose())
-	_, err = ServerFor(t.Context(), older, database)
-	require.ErrorContains(t, err, "was written by 1.31")
 	require.NoError(t, os.Remove(newer))
-	require.Contains(t, choose(), " was written by, and needs, a Temporal CLI with server 1.31 or newer")
-	require.NoError(t, os.Remove(database))
 	require.Equal(t, older, choose())
+}
+
+func TestServer_NeedsTrialUnlessKnownToWork(t *testing.T) {
+	for _, test := range []struct {
+		record, version               string
+		needsTrial, followsOldRelease bool
+	}{
+		{record: "1.31\nverified\n", version: "1.31.2"},
+		{record: "1.29\n", version: "1.29.1"},
+		{record: "", version: "1.29.1", needsTrial: true},
+		{record: "1.31\n", version: "1.31.2", needsTrial: true},
+		{record: "1.31\nverified\n", version: "1.32.0", needsTrial: true},
+		{record: "1.31\nverified\n", version: "1.29.1", needsTrial: true},
+		{record: "1.29\n", version: "1.32.0", needsTrial: true, followsOldRelease: true},
+	} {
+		m := newMachine(t)
+		database := m.script("temporal.db", "")
+		require.NoError(t, os.WriteFile(database+VersionSuffix, []byte(test.record), 0o600))
+		path := m.temporal("first", test.version)
+		server, err := ServerFor(t.Context(), path, database)
+		require.NoError(t, err)
+		require.Equal(t, test.needsTrial, server.NeedsTrial(), "%+v", test)
+		require.Equal(t, test.followsOldRelease, server.FollowsOldRelease(), "%+v", test)
+
+		require.NoError(t, server.Record())
+		server, err = ServerFor(t.Context(), path, database)
+		require.NoError(t, err)
+		require.False(t, server.NeedsTrial(), "%+v", test)
+	}
 }

@@ -5,19 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 )
-
-// VersionSuffix is appended to a database's path to name the file that Server.Record writes.
-const VersionSuffix = "-version"
 
 const (
 	temporalName = "temporal"
@@ -33,74 +26,30 @@ var oldestServer = serverVersion{1, 29}
 // Temporal returns the absolute path of a Temporal CLI whose embedded server is supported.
 // To run the server on a database, use TemporalFor.
 func Temporal(ctx context.Context) (path string, err error) {
-	return current().temporal(ctx, oldestServer, "egressfleet needs")
+	return current().temporal(ctx, oldestServer)
 }
 
-// TemporalFor is like Temporal, but skips servers older than the last one that used the SQLite
-// file database. Temporal itself would open the file and ignore the state that it does not know.
+// TemporalFor is like Temporal, but prefers a server that is no older than the last one that used the SQLite file
+// database. An older server ignores any state that it does not know, so it is chosen only if there is no other.
 func TemporalFor(ctx context.Context, database string) (path string, err error) {
 	return current().temporalFor(ctx, database)
 }
 
-// Server is the Temporal server in a Temporal CLI, about to run on a database.
-type Server struct {
-	database string
-	version  serverVersion
-}
-
-// ServerFor returns the server of the Temporal CLI at path, unless that is too old for database.
-func ServerFor(ctx context.Context, path, database string) (Server, error) {
-	last, err := lastServer(database)
-	if err != nil {
-		return Server{}, err
-	}
-	version, err := embeddedServer(ctx, path)
-	if err != nil {
-		return Server{}, fmt.Errorf("%s: %w", path, err)
-	}
-	if version.compare(last) < 0 {
-		return Server{}, fmt.Errorf("%s has server %s, but %s was written by %s; install that or a newer one",
-			path, version, database, last)
-	}
-	return Server{database, version}, nil
-}
-
-// Record keeps older servers from the database. Call it only once the fleet runs on s, so that a start that fails
-// leaves the way back open.
-func (s Server) Record() error {
-	return os.WriteFile(s.database+VersionSuffix, []byte(s.version.String()+"\n"), 0o600)
-}
-
 func (s searchPath) temporalFor(ctx context.Context, database string) (string, error) {
-	oldest, err := lastServer(database)
+	last, err := readRecord(database)
 	if err != nil {
 		return "", err
 	}
-	reason := "egressfleet needs"
-	if oldest.compare(oldestServer) > 0 {
-		reason = database + " was written by, and needs,"
-	} else {
-		oldest = oldestServer
+	if last.version.compare(oldestServer) > 0 {
+		if path, err := s.temporal(ctx, last.version); err == nil {
+			return path, nil
+		}
 	}
-	return s.temporal(ctx, oldest, reason)
-}
-
-// lastServer returns the version recorded for a database, or zero if there is none.
-func lastServer(database string) (serverVersion, error) {
-	if _, err := os.Stat(database); errors.Is(err, fs.ErrNotExist) {
-		return serverVersion{}, nil
-	}
-	const maxBytes = 4 << 10
-	text, err := limitfile.Read(database+VersionSuffix, maxBytes)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return serverVersion{}, err
-	}
-	version, _ := parseVersion(string(text)) // a file cut short by a crash counts as none
-	return version, nil
+	return s.temporal(ctx, oldestServer)
 }
 
 // temporal returns the first Temporal CLI whose server is at least oldest.
-func (s searchPath) temporal(ctx context.Context, oldest serverVersion, reason string) (string, error) {
+func (s searchPath) temporal(ctx context.Context, oldest serverVersion) (string, error) {
 	var bundled []string
 	for _, dir := range s.own {
 		bundled = append(bundled, filepath.Join(dir, bundledDir))
@@ -119,9 +68,9 @@ func (s searchPath) temporal(ctx context.Context, oldest serverVersion, reason s
 			return path, nil
 		}
 	}
-	return "", fmt.Errorf("%s a Temporal CLI with server %s or newer, but %s; "+
+	return "", fmt.Errorf("egressfleet needs a Temporal CLI with server %s or newer, but %s; "+
 		"install one with \"brew install temporal\" or from https://temporal.io/setup/install-temporal-cli",
-		reason, oldest, cmp.Or(strings.Join(skipped, " and "), s.missing(temporalName)))
+		oldest, cmp.Or(strings.Join(skipped, " and "), s.missing(temporalName)))
 }
 
 // embeddedServer reads "temporal version 1.5.1 (Server 1.29.1, UI 2.42.1)". The CLI's own version

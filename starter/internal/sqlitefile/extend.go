@@ -100,11 +100,6 @@ func planReplacement(current Schema, table object) []string {
 	}
 }
 
-// EmptyTable deletes the rows of a table of the database at path.
-func EmptyTable(ctx context.Context, path, table string) error {
-	return execute(ctx, path, []string{"DELETE FROM " + quote(table)})
-}
-
 // execute runs the statements in one transaction.
 func execute(ctx context.Context, path string, statements []string) error {
 	db, err := open(path, "rw")

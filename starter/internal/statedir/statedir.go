@@ -37,6 +37,7 @@ const (
 	BeforeRunFile  = "before-run"     // exists while the fleet is one that "egressfleet run" has started
 	SecondCopyFile = "second-copy"    // exists while the backends have instances that another copy of the folder has made
 	RunsDir        = "runs"           // the files that the commands of "egressfleet run" are given
+	TrialDir       = "temporal-trial" // exists while another Temporal is tried on a copy of the database
 	TempSuffix     = atomicfile.TempSuffix
 	LogDir         = "log"
 	InstancesDir   = "instances"
@@ -232,7 +233,7 @@ func (d *Dir) RemoveDatabase() error {
 	if keepsNothing := len(gatewayFiles) == len(entries); keepsNothing {
 		gatewayFiles = []string{GatewayDir}
 	}
-	return d.removeAll(slices.Concat(gatewayFiles, []string{AppliedFile + TempSuffix}, DatabaseFiles()))
+	return d.removeAll(slices.Concat(gatewayFiles, []string{AppliedFile + TempSuffix, TrialDir}, DatabaseFiles()))
 }
 
 func outlastsDatabase(gatewayFile string) bool {

@@ -61,6 +61,7 @@ func tryOpenDatabase(
 	if err := errors.Join(errs[:]...); err != nil {
 		return nil, stop, err
 	}
+	migrateIfPossible(ctx, server)
 	process, err := server.Start(ctx)
 	if process != nil {
 		stop = func() { process.Stop(context.WithoutCancel(ctx), temporal.StopTimeout) }
@@ -76,6 +77,20 @@ func tryOpenDatabase(
 		c.Close()
 		process.Stop(context.WithoutCancel(ctx), temporal.StopTimeout)
 	}, nil
+}
+
+// migrateIfPossible prepares the database for another version of Temporal. Neither a full disk nor a failed trial may
+// keep the owner from deleting instances, and the server may list the proxies anyway, so it reports no error.
+func migrateIfPossible(ctx context.Context, server temporal.Server) {
+	ctx, cancel := context.WithTimeout(ctx, databaseTimeout/3)
+	defer cancel()
+	embedded, err := companion.ServerFor(ctx, server.Program, server.State.Path(statedir.DatabaseFile))
+	if err != nil || !embedded.NeedsTrial() {
+		return
+	}
+	if schema, err := server.TryOnCopy(ctx); err == nil {
+		_ = server.Migrate(ctx, schema)
+	}
 }
 
 // noDatabase stands in for a database that was never created, has been removed or cannot be read.

@@ -99,6 +99,9 @@ func (r *runner) logf(format string, args ...any) {
 
 // run starts everything, and returns when ctx is done or a child has exited.
 func (r *runner) run(ctx context.Context) error {
+	if err := r.processes.PrepareDatabase(ctx); err != nil {
+		return err
+	}
 	if err := r.startBackend(); err != nil {
 		return err
 	}

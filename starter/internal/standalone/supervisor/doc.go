@@ -4,10 +4,11 @@
 // A caller uses a Supervisor in this order:
 //
 //  1. Open opens the ports, which then stay open across restarts.
-//  2. StartTemporal and StartWorker each return when their process works. Between them, the caller has the database
+//  2. PrepareDatabase migrates the database for another version of Temporal, or refuses that version.
+//  3. StartTemporal and StartWorker each return when their process works. Between them, the caller has the database
 //     to itself.
-//  3. Either Keep starts a process again whenever it exits or gets stuck, or Watch tells the caller of the first exit.
-//  4. Stop ends every process, and closes the ports.
+//  4. Either Keep starts a process again whenever it exits or gets stuck, or Watch tells the caller of the first exit.
+//  5. Stop ends every process, and closes the ports.
 //
 // While Keep runs, each process belongs to the goroutine of its keeper. Only Replace and the histories may be called
 // then. Replace does its work on those goroutines, so it never races with a restart after a crash.

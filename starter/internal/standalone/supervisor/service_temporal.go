@@ -33,9 +33,10 @@ var ErrTemporalDown = errors.New("Temporal is down, and \"up\" keeps trying to s
 
 // temporalService is the Temporal server of a run, as a keeper.Service.
 type temporalService struct {
+	logf         func(format string, args ...any)
 	server       temporal.Server // with which current was started
 	current      *child.Process
-	program      os.FileInfo // as it was then
+	program      os.FileInfo // for which the database has been prepared
 	logSize      int64       // at the previous check
 	hasResponded bool
 	// unrecorded is the server of a new program, until it has proved to work.
@@ -44,26 +45,13 @@ type temporalService struct {
 
 // startFirst returns when the run's first server responds.
 func (s *temporalService) startFirst(ctx context.Context) error {
-	s.program, _ = os.Stat(s.server.Program)
-	if err := s.noteVersion(ctx); err != nil {
-		return err
-	}
 	process, err := s.server.Start(ctx)
 	s.current = process
 	s.hasResponded = err == nil
 	return err
 }
 
-// noteVersion keeps the program's version for recordVersion. It fails if the program is too old for the database.
-func (s *temporalService) noteVersion(ctx context.Context) error {
-	server, err := companion.ServerFor(ctx, s.server.Program, s.server.State.Path(statedir.DatabaseFile))
-	if err == nil {
-		s.unrecorded = &server
-	}
-	return err
-}
-
-// recordVersion keeps older servers from the database from now on.
+// recordVersion notes that the fleet has run on the current server.
 func (s *temporalService) recordVersion() error {
 	if s.unrecorded == nil {
 		return nil
@@ -79,10 +67,8 @@ func (s *temporalService) Start(ctx context.Context) error {
 	if !s.server.State.Has(statedir.DatabaseFile) {
 		return errDatabaseLost
 	}
-	path := s.server.Program
-	program, _ := os.Stat(path)
-	if s.isOtherProgram(path) {
-		if err := s.noteVersion(ctx); err != nil {
+	if s.isOtherProgram(s.server.Program) {
+		if err := s.prepareDatabase(ctx); err != nil {
 			return err
 		}
 	}
@@ -91,7 +77,6 @@ func (s *temporalService) Start(ctx context.Context) error {
 		return err
 	}
 	s.current = next
-	s.program = program
 	return nil
 }
 
@@ -143,25 +128,40 @@ func (s *temporalService) replace(ctx context.Context, next temporal.Server) err
 	if !next.State.Has(statedir.DatabaseFile) {
 		return errors.New("the database is gone, so the running Temporal cannot be replaced")
 	}
-	if s.isOtherProgram(next.Program) {
-		if err := next.TryOut(ctx); err != nil {
+	admitted, err := s.admit(ctx, next)
+	if err != nil {
+		return err
+	}
+	// An installation has usually overwritten the running program, so once that has been stopped, there is no way back.
+	// Even another build of the same server must therefore prove that it starts.
+	if wasTried := admitted.schema != nil; !wasTried && s.isOtherProgram(next.Program) {
+		if _, err := next.TryOnEmptyDatabase(ctx); err != nil {
 			return err
 		}
 	}
 	previous := s.server
-	err := s.restartWith(ctx, next)
+	s.stopFor(ctx, next)
+	err = s.migrateFor(ctx, admitted)
+	if err == nil {
+		err = s.startAndAwait(ctx)
+	}
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	if backErr := s.restartWith(ctx, previous); backErr != nil {
+	s.stopFor(ctx, previous)
+	if backErr := s.startAndAwait(ctx); backErr != nil {
 		return fmt.Errorf("%w: %w", ErrTemporalDown, err)
 	}
 	return err
 }
 
-func (s *temporalService) restartWith(ctx context.Context, next temporal.Server) error {
+// stopFor stops the server, and has later starts use next.
+func (s *temporalService) stopFor(ctx context.Context, next temporal.Server) {
 	s.current.Stop(context.WithoutCancel(ctx), temporal.StopTimeout)
 	s.server = next
+}
+
+func (s *temporalService) startAndAwait(ctx context.Context) error {
 	if err := s.Start(ctx); err != nil {
 		return err
 	}

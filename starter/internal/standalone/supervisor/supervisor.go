@@ -51,7 +51,7 @@ func Open(ctx context.Context, cfg Config, logf func(format string, args ...any)
 	s := &Supervisor{
 		state:      state,
 		logf:       logf,
-		temporal:   temporalService{server: cfg.Temporal},
+		temporal:   temporalService{logf: logf, server: cfg.Temporal},
 		worker:     workerService{state: state, logf: logf, config: cfg, sockets: set},
 		closeWebUI: closeWebUI,
 	}
@@ -59,6 +59,13 @@ func Open(ctx context.Context, cfg Config, logf func(format string, args ...any)
 	s.temporalKeeper = keeper.New("Temporal", &s.temporal, logf)
 	s.workerKeeper = keeper.New("the worker", &s.worker, logf)
 	return s, nil
+}
+
+// PrepareDatabase must precede StartTemporal. If the version of Temporal has changed, it tries the new one on a
+// copy of the database, and then migrates the database. That takes longer for a larger one, so it has no time limit.
+func (s *Supervisor) PrepareDatabase(ctx context.Context) error {
+	s.temporal.server.RemoveTrial()
+	return s.temporal.prepareDatabase(ctx)
 }
 
 // StartTemporal returns when the server responds.

@@ -10,19 +10,21 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
-// lacksDatabase reports whether the server must start afresh.
+func (s Server) database() string { return s.State.Path(statedir.DatabaseFile) }
+
+// LacksDatabase reports whether the server must start afresh.
 //
 // A server whose state directory is removed goes on with its open connections. If it opens another, SQLite creates an
 // empty file, on which no server can start. That file holds nothing, so it counts as none. But once something has been
 // applied to a database, its being empty is damage, of which the user must learn.
-func (s Server) lacksDatabase(ctx context.Context) bool {
+func (s Server) LacksDatabase(ctx context.Context) bool {
 	if !s.State.Has(statedir.DatabaseFile) {
 		return true
 	}
 	if s.State.HasFleet() {
 		return false
 	}
-	return errors.Is(sqlitefile.Check(ctx, s.State.Path(statedir.DatabaseFile)), sqlitefile.ErrNoTables)
+	return errors.Is(sqlitefile.Check(ctx, s.database()), sqlitefile.ErrNoTables)
 }
 
 // ExplainDamage returns a *DamageError if the server has failed to start because of its database, and otherwise err.
@@ -30,7 +32,7 @@ func (s Server) ExplainDamage(ctx context.Context, err error) error {
 	if !s.State.Has(statedir.DatabaseFile) {
 		return err
 	}
-	path := s.State.Path(statedir.DatabaseFile)
+	path := s.database()
 	if damage := sqlitefile.Check(context.WithoutCancel(ctx), path); damage != nil {
 		return &DamageError{path: path, command: os.Args[0], damage: damage}
 	}
@@ -54,7 +56,7 @@ func (s Server) MergeWriteAheadLog(ctx context.Context) error {
 	if !s.State.Has(statedir.DatabaseFile) {
 		return nil
 	}
-	if err := sqlitefile.MergeLog(context.WithoutCancel(ctx), s.State.Path(statedir.DatabaseFile)); err != nil {
+	if err := sqlitefile.MergeLog(context.WithoutCancel(ctx), s.database()); err != nil {
 		return fmt.Errorf("%s is complete only with its -wal file: %w", statedir.DatabaseFile, err)
 	}
 	return nil

@@ -14,9 +14,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/starter/internal/env"
-	"github.com/egressfleet/egressfleet/starter/internal/sockets"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/starter/internal/webui"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -48,7 +46,7 @@ func (s Server) Start(ctx context.Context) (*child.Process, error) {
 	if err := os.MkdirAll(s.State.Path(statedir.LogDir), statedir.DirMode); err != nil {
 		return nil, err
 	}
-	isNew := s.lacksDatabase(ctx)
+	isNew := s.LacksDatabase(ctx)
 	if isNew {
 		if err := s.State.ForgetDatabase(); err != nil {
 			return nil, err
@@ -100,7 +98,7 @@ func (s Server) program(ctx context.Context) (child.Program, error) {
 	return child.Program{
 		Name:  "the Temporal dev server",
 		Path:  s.Program,
-		Args:  append(s.args(s.State.Path(statedir.DatabaseFile)), ui...),
+		Args:  append(s.args(s.database()), ui...),
 		Env:   serverEnv(os.Environ()),
 		Log:   s.State.Path(statedir.LogDir, statedir.ServerLog),
 		Files: files,
@@ -140,28 +138,4 @@ func (s Server) args(database string) []string {
 // start with an exporter that it lacks.
 func serverEnv(environ []string) []string {
 	return slices.DeleteFunc(child.Env(environ), func(line string) bool { return strings.HasPrefix(line, "OTEL_") })
-}
-
-// TryOut starts the program on an empty database. An installation has usually overwritten the running program, so
-// once that has been stopped, there is no way back.
-func (s Server) TryOut(ctx context.Context) error {
-	dir, err := os.MkdirTemp(s.State.Root(), "trial-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	ctx, cancel := wait.WithTimeout(ctx, child.StartTimeout)
-	defer cancel()
-	port, err := sockets.FreePort(ctx)
-	if err != nil {
-		return err
-	}
-	process, err := Server{Program: s.Program, State: statedir.At(dir), Port: port, Keys: s.Keys}.Start(ctx)
-	if process != nil {
-		process.Kill()
-	}
-	if exit, ok := errors.AsType[*child.ExitError](err); ok {
-		return fmt.Errorf("%s does not start (%s):\n%s", s.Program, exit.Status, exit.Tail)
-	}
-	return err
 }

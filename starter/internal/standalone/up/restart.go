@@ -38,6 +38,14 @@ func Restart(ctx context.Context, out io.Writer) error {
 	if request.Temporal, err = companion.TemporalFor(ctx, database); err != nil {
 		return err
 	}
+	server, err := companion.ServerFor(ctx, request.Temporal, database)
+	if err != nil {
+		return err
+	}
+	if server.FollowsOldRelease() {
+		return fmt.Errorf(`the running "egressfleet up" is too old to migrate the database for Temporal server %s; `+
+			"stop it and start it again", server.Version())
+	}
 	return request.Send(ctx, out)
 }
 

@@ -64,6 +64,9 @@ func (f *Fleet) Start(ctx context.Context) ([]v1.Pool, error) {
 
 // startProcesses fails if either process exits. allKnown is the result of the auditor's first comparison.
 func (f *Fleet) startProcesses(ctx context.Context, auditor *audit.Auditor) (allKnown bool, _ error) {
+	if err := f.processes.PrepareDatabase(ctx); err != nil {
+		return false, err
+	}
 	step := wait.Step{Name: "starting Temporal", Timeout: child.StartTimeout, Do: f.startTemporal}
 	if err := step.Run(ctx, f.logf); err != nil {
 		return false, err
