@@ -38,6 +38,7 @@ const (
 	SecondCopyFile = "second-copy"    // exists while the backends have instances that another copy of the folder has made
 	usageDirFile   = "usage-dir"      // has the last gateway.stateDir, if that was set
 	RunsDir        = "runs"           // the files that the commands of "egressfleet run" are given
+	TrialDir       = "temporal-trial" // exists while another Temporal is tried on a copy of the database
 	TempSuffix     = atomicfile.TempSuffix
 	LogDir         = "log"
 	InstancesDir   = "instances"
@@ -233,7 +234,7 @@ func (d *Dir) RemoveDatabase() error {
 	if keepsNothing := len(gatewayFiles) == len(entries); keepsNothing {
 		gatewayFiles = []string{GatewayDir}
 	}
-	return d.removeAll(slices.Concat(gatewayFiles, []string{AppliedFile + TempSuffix}, DatabaseFiles()))
+	return d.removeAll(slices.Concat(gatewayFiles, []string{AppliedFile + TempSuffix, TrialDir}, DatabaseFiles()))
 }
 
 func outlastsDatabase(gatewayFile string) bool {
