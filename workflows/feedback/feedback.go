@@ -93,7 +93,10 @@ func (e *entity) bans(revision int64) (Snapshot, error) {
 func (e *entity) awaitWork(ctx workflow.Context) error {
 	left := e.state.NextLook.Sub(workflow.Now(ctx))
 	if left > 0 {
-		continuing, err := workflow.AwaitWithTimeout(ctx, left, func() bool {
+		options := workflow.AwaitOptions{
+			Timeout: left, TimerOptions: workflow.TimerOptions{Summary: "wait before the next evaluation"},
+		}
+		continuing, err := workflow.AwaitWithOptions(ctx, options, func() bool {
 			e.drainSignals(ctx)
 			return shouldContinueAsNew(ctx)
 		})

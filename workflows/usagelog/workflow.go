@@ -49,7 +49,10 @@ func Run(ctx workflow.Context, in Input) error {
 	workflow.SetCurrentDetails(ctx, "The bytes that count toward `gateway.budgets`. Leave it running: a gateway "+
 		"without a disk reads them from here when it starts. `egressfleet status` shows the totals.")
 	signals := workflow.GetSignalChannel(ctx, SignalCounts)
-	_, err := workflow.AwaitWithTimeout(ctx, maxRunAge, func() bool { return signals.Len() >= maxSignals })
+	options := workflow.AwaitOptions{
+		Timeout: maxRunAge, TimerOptions: workflow.TimerOptions{Summary: "collect counts until the next run"},
+	}
+	_, err := workflow.AwaitWithOptions(ctx, options, func() bool { return signals.Len() >= maxSignals })
 	if err != nil {
 		return err
 	}
