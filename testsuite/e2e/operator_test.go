@@ -343,3 +343,22 @@ func TestOperator_ActsOnAnAdoption(t *testing.T) {
 		o.starter("adopt", "--yes")
 	}
 }
+
+// While a probe's workflow is open, it absorbs the requests for another.
+func TestOperator_ActsOnAProbe(t *testing.T) {
+	t.Parallel()
+	const id = "health-probe/default/a"
+	o, _ := startOperatedCluster(t)
+	o.Create("a", v1.ProxySpec{Provider: "local", Port: fleettest.Port(t)})
+	o.WaitRunning("a")
+	request := func() { require.NoError(t, fleet.New(o.client, "e2e").RequestProbe(t.Context(), "default", "a")) }
+	for _, action := range []string{"terminate", "cancel", "delete", "reset", "pause"} {
+		request()
+		o.act(action, id)
+		if action == "pause" {
+			o.unpauseAsAdvised(id)
+		}
+		request()
+		o.waitCompleted(id)
+	}
+}
