@@ -67,7 +67,7 @@ type Box struct {
 	onUnpause   atomic.Pointer[func(site string, at time.Time)]
 	news        atomic.Pointer[sitenews.Log] // nil without peers
 
-	stored      storedList
+	stored      *storedList
 	revision    atomic.Int64
 	loaded      atomic.Bool
 	loading     atomic.Bool
@@ -87,7 +87,7 @@ func New(f Fleet, o Options) *Box {
 	}
 	b := &Box{
 		fleet: f, policy: o.Policy, log: o.Logger, clock: o.Clock, metrics: o.Metrics, bans: newBans(),
-		sessions: newBans(), queue: newQueue(),
+		sessions: newBans(), queue: newQueue(), stored: new(storedList),
 	}
 	o.Metrics.registerGauges(b)
 	return b
