@@ -17,7 +17,7 @@ import (
 // installedTemporal lists the workflows of some installations, and records which was described last.
 type installedTemporal struct {
 	client.Client
-	names   []string
+	names     []string
 	described string
 }
 

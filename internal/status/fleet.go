@@ -69,15 +69,29 @@ func (in Input) fleetProblems() (problems []v1.FleetProblem) {
 	return append(problems, in.noExits()...)
 }
 
-// noExits describes a fleet that has no proxies and wants none.
-func (in Input) noExits() []v1.FleetProblem {
+// lacksExits reports whether the gateway needs proxies, and the fleet has none and wants none.
+func (in Input) lacksExits() bool {
 	hasProxies := slices.ContainsFunc(in.Proxies, func(p *v1.Proxy) bool { return p.Status.Phase != v1.PhaseDeleting })
 	wantsProxies := slices.ContainsFunc(in.Pools, func(p v1.Pool) bool {
 		return p.Spec.Size() > 0 && p.Status.Phase != v1.PoolDeleting
 	})
+	return in.NeedsProxies && !in.Stale && !hasProxies && !wantsProxies
+}
+
+// blameUnowned adds an outage to the problems whose step ends it, in place of noExits.
+func (in Input) blameUnowned(problems []v1.FleetProblem) {
+	for i, p := range problems {
+		if p.Kind == v1.ProblemUnownedInstances && in.lacksExits() {
+			problems[i].Severity = v1.SeverityCritical
+			problems[i].Cause = explain.Sentences(p.Cause, "The fleet has no proxy, so the gateway has no exit.")
+		}
+	}
+}
+
+func (in Input) noExits() []v1.FleetProblem {
 	// After the loss of a database, applying the Pool before its instances are adopted would create a second set.
 	mayAdopt := len(in.Unowned) > 0 || Process{Problems: in.Known}.Has(v1.ProblemUnownedInstances)
-	if !in.NeedsProxies || in.Stale || hasProxies || wantsProxies || mayAdopt {
+	if !in.lacksExits() || mayAdopt {
 		return nil
 	}
 	p := v1.FleetProblem{

@@ -176,10 +176,12 @@ func Unowned(instances int, cause, fix string) v1.FleetProblem {
 
 // Schedule is the state of a scheduled workflow.
 type Schedule struct {
+	ID      string
 	Command string // of the CLI, such as "health"
 	Job     string // completes "The schedule to …"
 	Every   time.Duration
 	Paused  bool
+	Stuck   bool // Temporal can neither run nor describe it
 	// Idle is the time since the last successful run, as far as Temporal could be reached in it.
 	Idle time.Duration
 }
@@ -190,12 +192,19 @@ const overdueRuns = 3
 // minOverdue spares a schedule whose interval is shorter than a slow run.
 const minOverdue = 3 * time.Minute
 
-// Schedules describes those that are paused, and in one problem those that are overdue. These usually share their
-// cause, which is that no worker runs.
+// Schedules describes those that are stuck or paused, and in one problem those that are overdue. These usually share
+// their cause, which is that no worker runs.
 func Schedules(all []Schedule) (problems []v1.FleetProblem) {
 	var overdue []Schedule
 	for _, s := range all {
 		switch {
+		case s.Stuck:
+			problems = append(problems, v1.FleetProblem{
+				Severity: v1.SeverityWarning, Kind: v1.ProblemScheduleStopped,
+				Summary: "The schedule to " + s.Job + " is stuck",
+				Cause:   "Temporal's own workflow for it keeps failing, as it does after a cancel.",
+				Next:    fmt.Sprintf(`Run "temporal schedule delete --schedule-id %s". A worker creates it again.`, s.ID),
+			})
 		case s.Paused:
 			problems = append(problems, v1.FleetProblem{
 				Severity: v1.SeverityWarning, Kind: v1.ProblemScheduleStopped,

@@ -140,7 +140,7 @@ func (in Input) unownedProblems() []v1.FleetProblem {
 	return []v1.FleetProblem{Unowned(n,
 		fmt.Sprintf("The last sweep found %s on %s, as after a proxy's workflow was terminated or deleted. Cost: %s.",
 			agree(n, "it", "them"), strings.Join(slices.Compact(names), ", "), cost.Monthly()),
-		`"egressfleet adopt --orphans --yes" takes them back. "egressfleet gc run --force --include-unproven" deletes `+
-			`those older than ten minutes, and "egressfleet gc plan" says why one is kept. `+
-			`This notice ends with the next drift sweep after that.`)}
+		`"egressfleet adopt --orphans --yes" takes back those whose proxy's name is free. `+
+			`"egressfleet gc run --force --include-unproven" deletes those older than ten minutes, `+
+			`and "egressfleet gc plan" says why one is kept. This notice ends with the next drift sweep after that.`)}
 }

@@ -103,6 +103,7 @@ func (in Input) problems() []v1.FleetProblem {
 		in.gatewayProblems(), in.exitProblems(), ofSites, in.banProblems(), in.rejectionProblems(),
 		in.budgetProblems(), in.unenforcedProblems(), in.peerProblems(), in.signingProblems(),
 	)
+	in.blameUnowned(all)
 	for i := range all {
 		all[i].Since = all[i].Since.UTC()
 	}

@@ -303,7 +303,7 @@ func TestOf_Pools(t *testing.T) {
 			func(in *status.Input) {
 				*in = status.Input{NeedsProxies: true, Known: []v1.FleetProblem{status.Unowned(3, "Lost.", "Adopt them.")}}
 			},
-			[]string{`UnownedInstances`},
+			[]string{`^critical UnownedInstances: .*the gateway has no exit`},
 		},
 		"nothing is known": {func(in *status.Input) { *in = status.Input{NeedsProxies: true, Stale: true} }, nil},
 	})

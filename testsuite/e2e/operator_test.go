@@ -362,3 +362,34 @@ func TestOperator_ActsOnAProbe(t *testing.T) {
 		o.waitCompleted(id)
 	}
 }
+
+func TestOperator_CancelsTemporalsOwnScheduler(t *testing.T) {
+	t.Parallel()
+	const stuck = `orphaned instances is stuck`
+	f, o := startOperatedFolder(t)
+	o.temporal("workflow", "cancel", "--workflow-id", "temporal-sys-scheduler:orphan-gc")
+	f.waitProblem(v1.ProblemScheduleStopped, stuck)
+	o.temporal("schedule", "delete", "--schedule-id", schedules.DriftSweep().ID)
+	o.scheduleState(schedules.DriftSweep())
+
+	f.stop()
+	f.start()
+	o.follow(v1.ProblemScheduleStopped, stuck, temporalProgram)
+	o.scheduleState(schedules.OrphanGC())
+	f.waitProblems()
+}
+
+func TestOperator_TerminatesEverything(t *testing.T) {
+	t.Parallel()
+	f, o := startOperatedFolder(t)
+	f.starter("gc", "pause")          // the VMs look old enough for it
+	o.act("terminate", defaultPoolID) // first, or it could replace a member meanwhile
+	before := f.vms()
+	o.temporal("workflow", "terminate", "--query", `ExecutionStatus = "Running"`, "--reason", "test", "--yes")
+	o.follow(v1.ProblemUnownedInstances, `^3 instances .*the gateway has no exit`, "egressfleet adopt")
+	o.follow(v1.ProblemPoolFailing, `^Pool default is missing`, "egressfleet apply")
+	require.ElementsMatch(t, before, f.waitOneSet(statusTimeout))
+	f.starter("gc", "resume")
+	f.waitProblems()
+	f.requireEveryMemberServes()
+}

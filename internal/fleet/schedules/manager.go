@@ -72,21 +72,26 @@ func (m *Manager) EnsureSchedules(ctx context.Context, desired ...Schedule) erro
 	return cmp.Or(errs...)
 }
 
-// Missing returns those of the schedules that do not exist.
+// IsStuck reports whether err comes from a schedule that Temporal can neither run nor describe, because its own
+// workflow for it keeps failing. Cancelling that workflow has this effect. Only deleting the schedule helps.
+func IsStuck(err error) bool { return fleeterr.HasType[*serviceerror.WorkflowNotReady](err) }
+
+// Missing returns those of the schedules that do not exist, even if it cannot read the others.
 func Missing(ctx context.Context, m *Manager, all []Schedule) (missing []Schedule, _ error) {
+	var errs []error
 	for _, s := range all {
 		_, err := m.temporal.ScheduleClient().GetHandle(ctx, s.ID).Describe(ctx)
 		switch {
 		case fleeterr.HasType[*serviceerror.NotFound](err):
 			missing = append(missing, s)
 		case err != nil:
-			return nil, fmt.Errorf("schedule %s: %w", s.ID, fleeterr.Translate(err))
+			errs = append(errs, fmt.Errorf("schedule %s: %w", s.ID, fleeterr.Translate(err)))
 		}
 	}
-	return missing, nil
+	return missing, errors.Join(errs...)
 }
 
-// ensureSchedule returns the verb that failed, "create" or "update", with its error.
+// ensureSchedule returns an error with the verb of the CLI that fixes it: "create", "update" or "delete".
 func (m *Manager) ensureSchedule(ctx context.Context, s Schedule) (verb string, _ error) {
 	_, createErr := m.temporal.ScheduleClient().Create(ctx, client.ScheduleOptions{
 		ID: s.ID, Spec: s.spec(), Action: m.action(s), Overlap: overlapPolicy, CatchupWindow: catchUpWindow,
@@ -97,6 +102,8 @@ func (m *Manager) ensureSchedule(ctx context.Context, s Schedule) (verb string, 
 	h := m.temporal.ScheduleClient().GetHandle(ctx, s.ID)
 	existing, err := h.Describe(ctx)
 	switch {
+	case IsStuck(err):
+		return "delete", err
 	case err != nil && !errors.Is(createErr, temporal.ErrScheduleAlreadyRunning):
 		return "create", createErr
 	case err != nil:
@@ -116,6 +123,9 @@ func (m *Manager) ensureSchedule(ctx context.Context, s Schedule) (verb string, 
 
 // cliArgs returns the arguments of "temporal schedule" that apply s.
 func (m *Manager) cliArgs(verb string, s Schedule) string {
+	if verb == "delete" {
+		return "delete --schedule-id " + s.ID
+	}
 	return fmt.Sprintf("%s --schedule-id %s --interval %s --jitter %s --overlap-policy Skip --catchup-window %s "+
 		"--workflow-id %s --type %s --task-queue %s --execution-timeout %s",
 		verb, s.ID, s.Every, s.Every/jitterDivisor, catchUpWindow, s.ID, s.Workflow, m.taskQueue, s.Within)

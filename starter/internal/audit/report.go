@@ -113,7 +113,8 @@ func (a *Auditor) explain(c cause, command, stop string) (why, fix string) {
 	case abandoned:
 		return "no proxy uses these instances any more",
 			fmt.Sprintf(`Orphan collection deletes them when they are ten minutes old. If they are too many for it, run
-  "%[1]s gc run --force".`, command)
+  "%[1]s gc run --force". If their workflows were terminated by mistake, take them back with
+  "%[1]s adopt --orphans --yes".`, command)
 	case unmarked:
 		return "these instances have lost the marks that name their proxy",
 			fmt.Sprintf(`Orphan collection keeps them. Delete them at the provider, or with the whole fleet by "%[1]s down".`,

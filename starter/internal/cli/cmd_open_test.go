@@ -118,7 +118,7 @@ func TestStatus_ExplainsMissingSchedule(t *testing.T) {
 	for command, creator := range map[string]string{"open": "a worker with the outside role", "drift": "a worker"} {
 		_, errOut, code = run(t.Context(), c, "", command, "status")
 		require.Equal(t, exitFailure, code)
-		require.Contains(t, errOut, "does not exist; "+creator+" creates it at startup")
+		require.Contains(t, errOut, "does not exist; "+creator+" creates it within a minute")
 	}
 	c.err = fleet.ErrUnavailable
 	_, errOut, _ = run(t.Context(), c, "", "open", "status")

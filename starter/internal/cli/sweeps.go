@@ -97,9 +97,9 @@ func scheduleError(schedule string, err error) error {
 	case !errors.Is(err, fleet.ErrNoSchedule):
 		return err
 	case schedule == openproxy.Schedule:
-		return errors.New("does not exist; a worker with the outside role creates it at startup")
+		return errors.New("does not exist; a worker with the outside role creates it within a minute")
 	default:
-		return errors.New("does not exist; a worker creates it at startup")
+		return errors.New("does not exist; a worker creates it within a minute")
 	}
 }
 

@@ -32,6 +32,7 @@ type ScheduleMetrics struct {
 	cached map[string]schedules.State // by schedule ID
 	// readableSince is when Temporal began to answer for a schedule without a break, by its ID.
 	readableSince map[string]time.Time
+	stuck         map[string]bool // by schedule ID; see schedules.IsStuck
 }
 
 var (
@@ -55,6 +56,7 @@ func NewScheduleMetrics(
 	}
 	return &ScheduleMetrics{
 		known: known, state: state, log: log, cached: map[string]schedules.State{}, readableSince: map[string]time.Time{},
+		stuck: map[string]bool{},
 	}
 }
 
@@ -92,6 +94,7 @@ func (m *ScheduleMetrics) refresh(ctx context.Context, s schedules.Schedule) {
 	if m.readableSince[s.ID].IsZero() {
 		m.readableSince[s.ID] = time.Now()
 	}
+	m.stuck[s.ID] = schedules.IsStuck(err)
 	switch {
 	case err == nil:
 		m.cached[s.ID] = state
@@ -125,13 +128,17 @@ func (m *ScheduleMetrics) summaries() (all []status.Schedule) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, s := range m.known {
+		if m.stuck[s.ID] {
+			all = append(all, status.Schedule{ID: s.ID, Job: s.Summary, Stuck: true})
+			continue
+		}
 		state, exists := m.cached[s.ID]
 		readableSince, readable := m.readableSince[s.ID]
 		if !exists || !readable {
 			continue
 		}
 		all = append(all, status.Schedule{
-			Command: commands[s.ID], Job: s.Summary, Every: state.Every, Paused: state.Paused,
+			ID: s.ID, Command: commands[s.ID], Job: s.Summary, Every: state.Every, Paused: state.Paused,
 			Idle: min(time.Since(state.LastSuccess), time.Since(readableSince)),
 		})
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/prometheus/common/expfmt"
 	"github.com/stretchr/testify/require"
+	"go.temporal.io/api/serviceerror"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
@@ -131,4 +132,19 @@ func TestProblems_BlameSchedulesOnlyWhileTemporalAnswers(t *testing.T) {
 		down.Store(false)
 		require.Empty(t, after(2*time.Minute))
 	})
+}
+
+func TestProblems_NameAStuckScheduleUntilItIsDeleted(t *testing.T) {
+	t.Parallel()
+	failure := serviceerror.NewWorkflowNotReady("Workflow Task in failed state")
+	s := NewScheduleMetrics(func(context.Context, string) (schedules.State, error) {
+		return schedules.State{}, failure
+	}, slog.New(slog.DiscardHandler))
+	s.refresh(t.Context(), schedules.HealthRound())
+	require.Len(t, s.Problems(), 1)
+	require.Contains(t, s.Problems()[0].Next, "temporal schedule delete --schedule-id health-round")
+
+	failure = fleet.ErrNoSchedule
+	s.refresh(t.Context(), schedules.HealthRound())
+	require.Empty(t, s.Problems())
 }

@@ -2,6 +2,7 @@ package temporalrole
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -30,13 +31,10 @@ func (r *Role) keepRecords(ctx context.Context) {
 func keepSchedules(ctx context.Context, m *schedules.Manager, log *slog.Logger, all ...schedules.Schedule) {
 	createMissing := func(ctx context.Context) error {
 		missing, err := schedules.Missing(ctx, m, all)
-		if err != nil {
-			return err
-		}
 		for _, s := range missing {
 			log.Warn("a schedule is missing; creating it", slog.String("schedule", s.ID))
 		}
-		return m.EnsureSchedules(ctx, missing...)
+		return errors.Join(err, m.EnsureSchedules(ctx, missing...))
 	}
 	timing.Every(ctx, schedulesInterval, repairStep(ctx, log, "schedules", createMissing))
 }
