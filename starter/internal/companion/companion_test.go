@@ -175,3 +175,12 @@ func TestServer_NeedsTrialUnlessKnownToWork(t *testing.T) {
 		require.False(t, server.NeedsTrial(), "%+v", test)
 	}
 }
+
+func TestServerFor_RefusesAnUnsupportedServer(t *testing.T) {
+	dir := t.TempDir()
+	program := filepath.Join(dir, "temporal")
+	script := "#!/bin/sh\necho 'temporal version 1.4.0 (Server 1.28.0, UI 2.39.0)'\n"
+	require.NoError(t, os.WriteFile(program, []byte(script), 0o700))
+	_, err := ServerFor(t.Context(), program, filepath.Join(dir, "temporal.db"))
+	require.ErrorContains(t, err, "has server 1.28; install one with 1.29 or newer")
+}
