@@ -7,5 +7,6 @@ decls:
   maps.Equal: false
   # Iterates over sorted map keys.
   github.com/egressfleet/egressfleet/api/v1.ValidateLabels: false
+  (*github.com/egressfleet/egressfleet/internal/planner.BanList).Digest: false
   # Parsing interns the zone of an address, which does not affect the result.
   net/netip.ParseAddr: false
