@@ -78,7 +78,7 @@ func (in Input) lacksExits() bool {
 	return in.NeedsProxies && !in.Stale && !hasProxies && !wantsProxies
 }
 
-// blameUnowned adds an outage to the problems whose step ends it, in place of noExits.
+// blameUnowned makes the problem of unowned instances critical while the gateway has no exit. noExits is silent then.
 func (in Input) blameUnowned(problems []v1.FleetProblem) {
 	for i, p := range problems {
 		if p.Kind == v1.ProblemUnownedInstances && in.lacksExits() {

@@ -15,7 +15,7 @@ import (
 const pausePollInterval = 20 * time.Second
 
 // pauseWatch reports what an operator has paused in Temporal. Nothing else would show it: a Pool whose watch is paused
-// keeps its last status for ever. A pause is deliberate, so the fleet does not undo it.
+// keeps its last status for ever.
 type pauseWatch struct {
 	fleet *fleet.Client
 	log   *slog.Logger
