@@ -20,6 +20,8 @@ type pauseWatch struct {
 	fleet *fleet.Client
 	log   *slog.Logger
 
+	wasFailing bool // only poll uses it
+
 	mu     sync.Mutex
 	pauses []fleet.Pause
 }
@@ -29,13 +31,18 @@ func (w *pauseWatch) run(ctx context.Context) {
 	timing.Every(ctx, pausePollInterval, func() { w.poll(ctx) })
 }
 
-// poll keeps the known pauses after an error. The status says by itself that Temporal is down.
+// poll keeps the known pauses after an error. The status says by itself that Temporal is down, but a server may refuse
+// only this query, so the first of each series of failures is logged.
 func (w *pauseWatch) poll(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, pausePollInterval)
+	pollCtx, cancel := context.WithTimeout(ctx, pausePollInterval)
 	defer cancel()
-	pauses, err := fleet.Pauses(ctx, w.fleet)
+	pauses, err := fleet.Pauses(pollCtx, w.fleet)
+	isFailing := err != nil && ctx.Err() == nil
+	if isFailing && !w.wasFailing {
+		w.log.Warn("cannot list the paused workflows, so the status may omit them", slog.String("error", err.Error()))
+	}
+	w.wasFailing = isFailing
 	if err != nil {
-		w.log.Debug("cannot list the paused workflows", slog.String("error", err.Error()))
 		return
 	}
 	w.mu.Lock()

@@ -36,9 +36,11 @@ func NewOutside(cfg config.Config, life *lifecycle.Process, temporal *temporalco
 // Prepare creates the open-proxy schedule, which exists only in fleets with an outside
 // worker.
 func (o *Outside) Prepare(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, temporalconn.StepTimeout)
-	defer cancel()
-	return o.temporal.Fleet.EnsureSchedules(ctx, schedules.OpenProxyCheck())
+	return ensureSchedules(ctx, o.life, o.log, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, temporalconn.StepTimeout)
+		defer cancel()
+		return o.temporal.Fleet.EnsureSchedules(ctx, schedules.OpenProxyCheck())
+	})
 }
 
 // Start starts the activity worker that probes proxies as an unauthorised client.
