@@ -93,13 +93,25 @@ func (s *suite) run(ctx context.Context) (o observations, err error) {
 // runPhases runs the phases in order, then checks that no process has crashed.
 func (s *suite) runPhases(ctx context.Context) error {
 	for _, phase := range []func(context.Context) error{
-		s.killProcesses, s.roll, s.measureIdle, s.restoreBackup, s.loseDatabase, s.deleteAll,
+		s.killProcesses, s.roll, s.measureIdle, s.listPauses, s.restoreBackup, s.loseDatabase, s.deleteAll,
 	} {
 		if err := phase(ctx); err != nil {
 			return err
 		}
 	}
 	return s.alive()
+}
+
+// listPauses checks that PostgreSQL accepts the query for pauses. An API would only log its failure.
+func (s *suite) listPauses(ctx context.Context) error {
+	pauses, err := fleet.Pauses(ctx, s.fleet)
+	if err != nil {
+		return fmt.Errorf("listing the pauses: %w", err)
+	}
+	if len(pauses) > 0 {
+		return fmt.Errorf("nothing has been paused, but the fleet lists %v", pauses)
+	}
+	return nil
 }
 
 // alive returns an error for each process that has exited unexpectedly.
