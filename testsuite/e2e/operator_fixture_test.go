@@ -97,7 +97,12 @@ func (o *operator) eventually(check func(*assert.CollectT)) {
 func (o *operator) temporal(args ...string) {
 	o.T.Helper()
 	args = append(args, "--address", o.address)
-	out, err := exec.CommandContext(o.T.Context(), o.program, args...).CombinedOutput()
+	var out []byte
+	var err error
+	o.eventually(func(c *assert.CollectT) {
+		out, err = exec.CommandContext(o.T.Context(), o.program, args...).CombinedOutput()
+		require.NotContains(c, string(out), "Workflow is busy") // the server asks for another try
+	})
 	require.NoError(o.T, err, "%v: %s", args, out)
 }
 

@@ -197,6 +197,7 @@ func TestOperator_ActsOnTheBansAndTheInstallation(t *testing.T) {
 		o.waitBan("shop.test")
 	}
 
+	o.restartWorker() // or it may still be about to store again what the reset has lost
 	o.act("cancel", feedbackID)
 	require.NotContains(t, o.starter("get", "bans"), "shop.test")
 	o.restartWorker()

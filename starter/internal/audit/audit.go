@@ -21,9 +21,10 @@ const (
 	// After a failure, the delay before the next comparison doubles from firstRetryDelay to maxRetryDelay.
 	firstRetryDelay = 2 * time.Second
 	maxRetryDelay   = time.Minute
-	// Between comparisons, the proxies are listed every databasePoll, but for at most one part in pollShare of the time.
-	databasePoll = 2 * time.Second
-	pollShare    = 50
+	// Between comparisons, the proxies are listed every databasePoll, and less often in a large fleet. The time that a
+	// listing takes would be a poor guide: it is longest while proxies are being created, which must not be missed.
+	databasePoll  = 2 * time.Second
+	pausePerProxy = 20 * time.Millisecond
 	// maxInterval is how soon the instance of a terminated proxy is named. It also lets an instance of another copy be
 	// noticed before it is old enough for orphan collection.
 	maxInterval = 2 * time.Minute
@@ -143,13 +144,12 @@ func (a *Auditor) wait(ctx context.Context, delay time.Duration) {
 	}()
 	pause := databasePoll
 	for sleep.For(ctx, pause) == nil {
-		start := time.Now()
 		var living map[string]bool
 		_ = a.Connect(ctx, func(db Database) (err error) { // the next comparison reports a failure
 			living, err = db.LivingUIDs(ctx)
 			return err
 		})
-		pause = max(databasePoll, pollShare*time.Since(start))
+		pause = max(databasePoll, pausePerProxy*time.Duration(len(living)))
 		a.seen.addProxies(living)
 		if slices.ContainsFunc(a.adoptable, func(uid string) bool { return living[uid] }) {
 			return

@@ -38,6 +38,7 @@ type world struct {
 	ended       map[string]bool // by UID
 	staleLists  [][]v1.Proxy    // what the next calls of List return
 	databaseErr error
+	nextDelay   time.Duration // of the next connection
 	sweepErr    error
 	sweepResult gc.Result
 
@@ -93,6 +94,11 @@ func (w *world) start(t *testing.T, opts audit.Options) (known bool) {
 	t.Helper()
 	opts.List = w.list
 	opts.Connect = func(_ context.Context, use func(audit.Database) error) error {
+		w.mu.Lock()
+		delay := w.nextDelay
+		w.nextDelay = 0
+		w.mu.Unlock()
+		<-time.After(delay)
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if w.databaseErr != nil {

@@ -82,6 +82,8 @@ func TestAuditor_NamesTheInstanceOfADeletedWorkflowSoonAndBlamesNoCopy(t *testin
 		opts := recording(&changes)
 		opts.NewDatabase = true
 		w.start(t, opts)
+		w.nextDelay = time.Second // Temporal is busy at the start
+		w.after(4 * time.Second)
 		w.instance("shop-new")
 		w.proxy("shop-new")
 		w.after(5 * time.Second)
