@@ -2,7 +2,6 @@ package http1
 
 import (
 	"bufio"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,6 +14,8 @@ import (
 //
 // The other entries may be edited freely. Remove this one before giving the header to a client of net/http.
 const LayoutKey = "Layout:"
+
+const typicalFields = 12
 
 // validName accepts any visible ASCII, as browsers do, and not only the tokens of RFC 9110.
 func validName(name string) bool {
@@ -35,8 +36,14 @@ func writeFields(w *bufio.Writer, h http.Header) {
 			h[key] = values[1:]
 		}
 	}
-	maps.DeleteFunc(h, func(name string, values []string) bool { return len(values) == 0 || !validName(name) })
-	for _, name := range slices.Sorted(maps.Keys(h)) {
+	others := make([]string, 0, typicalFields)
+	for name, values := range h {
+		if len(values) > 0 && validName(name) {
+			others = append(others, name)
+		}
+	}
+	slices.Sort(others)
+	for _, name := range others {
 		for _, value := range h[name] {
 			writeLine(w, name, ": ", oneLine(value))
 		}
@@ -52,8 +59,12 @@ func writeLine(w *bufio.Writer, parts ...string) {
 	_, _ = w.WriteString("\r\n")
 }
 
-// Elements returns the members of a field that is a comma-separated list, including empty ones.
+// Elements returns the members of a field that is a comma-separated list, including empty ones. The result may be
+// values itself.
 func Elements(values []string) (elements []string) {
+	if len(values) == 1 && !strings.ContainsAny(values[0], ","+whitespace) {
+		return values
+	}
 	for _, value := range values {
 		for element := range strings.SplitSeq(value, ",") {
 			elements = append(elements, strings.Trim(element, whitespace))

@@ -47,6 +47,8 @@ func (r *headReader) appendLine() error {
 
 // startLine returns the first line that is not empty. Some senders end a body with an extra line break.
 func (r *headReader) startLine() (string, error) {
+	const typicalLine = 128
+	r.line = make([]byte, 0, typicalLine)
 	for len(r.line) == 0 {
 		if err := r.appendLine(); err != nil {
 			return "", err
@@ -102,11 +104,19 @@ func (r *headReader) fields(add func(name, label, value string)) error {
 
 // header returns the fields under their canonical names, and their layout.
 func (r *headReader) header() (http.Header, error) {
-	const typicalFields = 12
 	h := http.Header{}
-	layout := make([]string, 0, typicalFields)
+	// One array has room for the layout, and for the first value of each field.
+	room := make([]string, 2*typicalFields)
+	layout := room[:0:typicalFields]
+	room = room[typicalFields:]
 	err := r.fields(func(name, label, value string) {
-		h.Add(name, value)
+		key := http.CanonicalHeaderKey(name)
+		values := h[key]
+		if values == nil && len(room) > 0 {
+			values = room[:0:1]
+			room = room[1:]
+		}
+		h[key] = append(values, value)
 		layout = append(layout, label)
 	})
 	h[LayoutKey] = layout

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"io"
 	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
 )
@@ -70,22 +69,39 @@ func ReadResponse(in *bufio.Reader, req *http.Request) (*http.Response, error) {
 	return res, nil
 }
 
-// statusLine allows a byte order mark, any case and spacing, and any version from 1 on.
-var statusLine = regexp.MustCompile(`^[ \t\x{FEFF}]*(?i:HTTP)/([1-9](?:\.[0-9])?)[ \t]+([1-9][0-9][0-9])([^0-9].*)?$`)
-
+// parseStatusLine allows a byte order mark, any case and spacing, and any version from 1 on.
 func parseStatusLine(line string) (*http.Response, error) {
-	parts := statusLine.FindStringSubmatch(line)
-	if parts == nil {
+	protocol, rest, _ := strings.Cut(strings.TrimLeft(line, whitespace+"\uFEFF"), "/")
+	space := strings.IndexAny(rest, whitespace)
+	if !strings.EqualFold(protocol, "HTTP") || space < 0 {
 		return nil, errStatusLine
 	}
-	version, code, reason := parts[1], parts[2], strings.TrimPrefix(parts[3], " ")
-	res := &http.Response{Status: code + " " + reason, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}
+	version := rest[:space]
+	status := strings.TrimLeft(rest[space:], whitespace)
+	reason := strings.TrimLeft(status, digits)
+	code := strings.TrimSuffix(status, reason)
+	if !isVersion(version) || len(code) != 3 || code[0] == '0' {
+		return nil, errStatusLine
+	}
+	if !strings.HasPrefix(reason, " ") {
+		status = code + " " + reason
+	}
+	res := &http.Response{Status: status, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}
 	res.StatusCode, _ = strconv.Atoi(code)
 	if version == "1.0" || version == "1" {
 		res.Proto = "HTTP/1.0"
 		res.ProtoMinor = 0
 	}
 	return res, nil
+}
+
+const digits = "0123456789"
+
+// isVersion accepts a digit from 1 to 9, which a dot and another digit may follow.
+func isVersion(text string) bool {
+	isDigit := func(s string) bool { return len(s) == 1 && strings.Contains(digits, s) }
+	major, minor, hasMinor := strings.Cut(text, ".")
+	return isDigit(major) && major != "0" && (!hasMinor || isDigit(minor))
 }
 
 // HasBody reports whether a response with this status to a request with this method can have a body.

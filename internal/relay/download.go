@@ -97,7 +97,10 @@ func (x *exchange) writeHead(res *http.Response) {
 func (x *exchange) responseHeader(site http.Header) http.Header {
 	h := x.w.Header()
 	for name, values := range site {
-		h[name] = append(h[name], values...)
+		if own := h[name]; len(own) > 0 {
+			values = slices.Concat(own, values)
+		}
+		h[name] = values
 	}
 	return h
 }

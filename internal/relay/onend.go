@@ -11,7 +11,6 @@ import (
 // OnEnd makes res call done once, when its body has been read or closed. Waiting for Close would be too late: the
 // client may have sent its next request by then, and found the connection still taken.
 func OnEnd(res *http.Response, done func()) {
-	done = sync.OnceFunc(done)
 	if conn, upgraded := res.Body.(net.Conn); upgraded {
 		res.Body = &trackedConn{Conn: conn, done: done}
 	} else {
@@ -22,18 +21,19 @@ func OnEnd(res *http.Response, done func()) {
 type trackedBody struct {
 	body io.ReadCloser
 	done func()
+	once sync.Once
 }
 
 func (b *trackedBody) Read(p []byte) (int, error) {
 	n, err := b.body.Read(p)
 	if errors.Is(err, io.EOF) {
-		b.done()
+		b.once.Do(b.done)
 	}
 	return n, err
 }
 
 func (b *trackedBody) Close() error {
-	defer b.done()
+	defer b.once.Do(b.done)
 	return b.body.Close()
 }
 
@@ -41,11 +41,12 @@ func (b *trackedBody) Close() error {
 type trackedConn struct {
 	net.Conn
 	done func()
+	once sync.Once
 }
 
 func (c *trackedConn) NetConn() net.Conn { return c.Conn }
 
 func (c *trackedConn) Close() error {
-	defer c.done()
+	defer c.once.Do(c.done)
 	return c.Conn.Close()
 }

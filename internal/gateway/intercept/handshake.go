@@ -49,7 +49,7 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 	if !relay.StartsTLS(outer.Pending[0]) {
 		return outer, outer.expectRequest(s.limits.Load().MaxHeaderBytes)
 	}
-	secure := tls.Server(outer, s.config)
+	secure := tls.Server(outer, s.configFor(t.Client))
 	if err := secure.HandshakeContext(ctx); err != nil {
 		if refusal, ok := errors.AsType[*proxyerr.Error](err); ok {
 			return nil, refusal

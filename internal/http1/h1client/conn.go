@@ -66,10 +66,11 @@ func (c *Conn) fail(reason error) error {
 // beginIdle reads in the background, so that c closes as soon as the server does. It also closes if the server
 // sends anything, which the next request would otherwise take for its response.
 func (c *Conn) beginIdle() {
-	firstByte := make(chan error, 1)
 	c.mu.Lock()
 	c.idle = true
-	c.firstByte = firstByte
+	if c.firstByte == nil {
+		c.firstByte = make(chan error, 1)
+	}
 	c.mu.Unlock()
 	go func() {
 		_, err := c.in.Peek(1)
@@ -79,7 +80,7 @@ func (c *Conn) beginIdle() {
 		if idle {
 			err = c.fail(cmp.Or(err, errUnsolicited))
 		}
-		firstByte <- err
+		c.firstByte <- err
 	}()
 }
 

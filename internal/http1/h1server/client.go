@@ -17,6 +17,8 @@ type clientIO struct {
 
 	watched      chan struct{} // closed when the background read has ended; nil without one
 	interrupting atomic.Bool   // stopWatching is making the background read fail
+	// decided is set by whichever comes first: the start of another request, or the wait for one.
+	decided atomic.Bool
 }
 
 func (c *clientIO) Read(p []byte) (int, error) {
@@ -37,13 +39,37 @@ func (c *clientIO) Write(p []byte) (int, error) {
 
 // watch reads in the background after the end of a request, because only a read shows that the client has closed.
 // Whatever the client sends stays in the buffer, and the watch ends if that is full.
+//
+// Usually the client sends nothing until it has its response. The same read then becomes the wait for the next request,
+// which saves interrupting it and reading again. A client that sends early must still be watched, so in that case the
+// read goes on until it is interrupted.
 func (c *clientIO) watch(in *bufio.Reader) {
 	watched := make(chan struct{})
 	c.watched = watched
+	c.decided.Store(false)
 	go func() {
 		defer close(watched)
-		_, _ = in.Peek(in.Size())
+		_, err := in.Peek(requestStart)
+		if isAwaited := c.decided.Swap(true); err == nil && !isAwaited {
+			_, _ = in.Peek(in.Size())
+		}
 	}()
+}
+
+// endWatchAtRequest makes the background read end when the next request begins. It stops the read if that has happened
+// already, so the caller must then set a read deadline.
+func (c *clientIO) endWatchAtRequest() {
+	if hasBegun := c.decided.Swap(true); hasBegun {
+		c.stopWatching()
+	}
+}
+
+// awaitWatch returns once nothing reads in the background.
+func (c *clientIO) awaitWatch() {
+	if c.watched != nil {
+		<-c.watched
+		c.watched = nil
+	}
 }
 
 // stopWatching returns once nothing reads in the background. The caller must then set a read deadline.
@@ -53,8 +79,7 @@ func (c *clientIO) stopWatching() {
 	}
 	c.interrupting.Store(true)
 	_ = c.socket.SetReadDeadline(time.Unix(1, 0))
-	<-c.watched
-	c.watched = nil
+	c.awaitWatch()
 	c.interrupting.Store(false)
 }
 

@@ -31,6 +31,7 @@ var buffers = sync.Pool{New: func() any { return bufio.NewReadWriter(bufio.NewRe
 type conn struct {
 	server *Server
 	socket net.Conn
+	remote string // the address
 	client *clientIO
 	rw     *bufio.ReadWriter
 	// hijacked is set once the handler owns the socket.
@@ -44,6 +45,7 @@ func (s *Server) serve(ctx context.Context, socket net.Conn) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	c := &conn{server: s, socket: socket, client: &clientIO{socket: socket, left: cancel}}
+	c.remote = socket.RemoteAddr().String()
 	c.rw, _ = buffers.Get().(*bufio.ReadWriter)
 	c.rw.Reader.Reset(c.client)
 	c.rw.Writer.Reset(c.client)
@@ -59,9 +61,10 @@ func (s *Server) serve(ctx context.Context, socket net.Conn) {
 	for goOn {
 		goOn = c.serveRequest(ctx)
 		if goOn {
-			goOn = c.awaitRequest()
+			goOn = c.awaitRequest(ctx)
 		}
 	}
+	c.client.stopWatching()
 	// This is not deferred, because after a panic another goroutine may still use the buffers.
 	c.rw.Reader.Reset(nil)
 	c.rw.Writer.Reset(nil)
@@ -92,30 +95,34 @@ func (c *conn) serveRequest(ctx context.Context) bool {
 	}
 	c.limitReads(0)
 
-	requestCtx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	req = req.WithContext(requestCtx)
-	req.RemoteAddr = c.socket.RemoteAddr().String()
+	req = req.WithContext(ctx)
+	req.RemoteAddr = c.remote
 	w := newResponse(c, req)
 	c.server.opts.Handler.ServeHTTP(w, req)
-	cancel()
 	if c.hijacked {
 		return false
 	}
 
-	reusable := w.finish()
+	if reusable := w.finish(); reusable {
+		_ = c.socket.SetWriteDeadline(time.Time{})
+		return ctx.Err() == nil
+	}
 	c.client.stopWatching()
-	if unread := !w.requestBody.complete.Load() || c.rw.Reader.Buffered() > 0; unread && !reusable {
+	if unread := !w.requestBody.complete.Load() || c.rw.Reader.Buffered() > 0; unread {
 		c.linger()
 	}
-	_ = c.socket.SetWriteDeadline(time.Time{})
-	return reusable && ctx.Err() == nil
+	return false
 }
 
 // awaitRequest reports whether another request has begun.
-func (c *conn) awaitRequest() bool {
+func (c *conn) awaitRequest(ctx context.Context) bool {
+	c.client.endWatchAtRequest()
 	c.limitReads(c.server.limits.Load().IdleTimeout)
 	if running := c.setIdle(true); !running {
+		return false
+	}
+	c.client.awaitWatch()
+	if ctx.Err() != nil { // as after a failed read
 		return false
 	}
 	_, err := c.rw.Peek(requestStart)

@@ -5,6 +5,7 @@
 //   - Headers keep their layout (http1.LayoutKey), and a response can have any reason phrase (StatusWriter).
 //   - The request's body can be read during the response, but not after the handler has returned. If some of it
 //     is left unread, the connection closes.
+//   - A request has the context of its connection, which does not end when the handler returns.
 //   - Trailers need http.TrailerPrefix, and no Content-Type is guessed.
 package h1server
 

@@ -97,6 +97,32 @@ func TestServer_DropsASlowHead(t *testing.T) {
 	})
 }
 
+func TestServer_NoticesAClientThatLeavesDuringALaterRequest(t *testing.T) {
+	for _, early := range []string{"", "|", get} {
+		synctest.Test(t, func(t *testing.T) {
+			var noticed atomic.Bool
+			s := newServer(io.Discard)
+			s.opts.Handler = http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+				if req.URL.Path == "/wait" {
+					<-req.Context().Done()
+					noticed.Store(true)
+				}
+			})
+			client, socket := net.Pipe()
+			go s.serve(t.Context(), socket)
+			go func() { _, _ = io.Copy(io.Discard, client) }()
+			for _, piece := range []string{get, "GET /wait HTTP/1.1|Host: a||", early} {
+				_, _ = io.WriteString(client, strings.ReplaceAll(piece, "|", "\r\n"))
+				synctest.Wait()
+			}
+			assert.False(t, noticed.Load())
+			_ = client.Close()
+			synctest.Wait()
+			assert.True(t, noticed.Load(), "after sending %q early", early)
+		})
+	}
+}
+
 func TestServer_WriteDeadlineEndsWithItsResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		assert.Equal(t, served+served, converse(t, newServer(io.Discard), "GET /deadline HTTP/1.1|Host: a||", get))
