@@ -162,7 +162,7 @@ func (g *Gateway) SessionExit(grant *access.Grant, id string) (exit, egressIP st
 	return g.balancer.SessionExit(grant, id)
 }
 
-// Busy reports whether an authenticated request arrived in the last ten seconds.
+// Busy reports whether an authenticated request arrived, or a run waited for an exit, in the last ten seconds.
 func (g *Gateway) Busy() bool { return g.dispatcher.lastRequest.Within(busyWindow) }
 
 // isInUse is an upstream.InUseFunc.

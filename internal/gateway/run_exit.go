@@ -52,6 +52,7 @@ func (g *Gateway) AwaitExit(ctx context.Context, port *runport.Port, progress fu
 		if err != nil {
 			return "", errors.New(proxyerr.From(err).Details)
 		}
+		g.dispatcher.lastRequest.Touch() // the view of an idle gateway would show a new exit seconds late
 		search := g.searchExit(ctx, id)
 		if search.found {
 			return search.warning, nil
