@@ -36,6 +36,8 @@ func TestFleet_CarriesRequestsFromInitToDown(t *testing.T) {
 	env.Write("pool.yaml", strings.Replace(env.Read("pool.yaml"), "port: 3128", freePort, 1))
 	up := env.StartFleet("up")
 	require.Len(t, env.Instances(), 2)
+	// The header of an SQLite file has its page size, and then two bytes that are 2 if it has a write-ahead log.
+	require.Equal(t, "\x04\x00\x02\x02", env.Read("state/temporal.db")[16:20], "Temporal has applied both pragmas")
 
 	gateway := fmt.Sprintf("http://pool-default:%s@127.0.0.1:%d", strings.TrimSpace(env.Read("token")), gatewayPort)
 	exit := fleettest.Fetch(t, gateway, site.URL, nil)

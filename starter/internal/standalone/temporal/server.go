@@ -128,10 +128,26 @@ func (s Server) args(database string) []string {
 		// Nothing uses the HTTP API, whose port a web page could find and reach through DNS rebinding.
 		"--dynamic-config-value", "frontend.httpAllowedHosts=[]",
 	}
+	args = append(args, fewerWrites()...)
 	for _, key := range proxy.SearchAttributes() {
 		args = append(args, "--search-attribute", fmt.Sprintf("%s=%s", key.GetName(), key.GetValueType()))
 	}
 	return args
+}
+
+// fewerWrites returns the arguments that spare the disk. None of them changes when a commit is durable.
+func fewerWrites() []string {
+	return []string{
+		// SQLite logs whole pages, and each change of a workflow's row in Visibility touches one in each of about 50
+		// indexes. With a smaller size than this, their entries would overflow. The size applies only to a new database,
+		// and only if it is set before journal_mode. The pragmas run in sorted order, so this name is quoted to come first.
+		"--sqlite-pragma", "[page_size]=1024",
+		// The unit is pages, so this keeps the checkpoints 4 MB apart, as they are by default.
+		"--sqlite-pragma", "wal_autocheckpoint=4000",
+		// Each of some 60 task queues, mostly the server's own, would save its position every minute, even if that has not
+		// moved. After a crash, a queue offers the tasks since then again, and the server drops those that have run.
+		"--dynamic-config-value", `matching.updateAckInterval="30m"`,
+	}
 }
 
 // serverEnv also drops the OTEL_* variables. They are meant for the worker, and Temporal does not

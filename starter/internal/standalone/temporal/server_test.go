@@ -23,6 +23,8 @@ func TestServerArgs_SetDatabaseAndSearchAttributes(t *testing.T) {
 		"--dynamic-config-value", "system.forceSearchAttributesCacheRefreshOnRead=false",
 		"--dynamic-config-value", "frontend.enableServerVersionCheck=false",
 		"--dynamic-config-value", "frontend.httpAllowedHosts=[]",
+		"--sqlite-pragma", "[page_size]=1024", "--sqlite-pragma", "wal_autocheckpoint=4000",
+		"--dynamic-config-value", `matching.updateAckInterval="30m"`,
 		"--search-attribute", "ProxyPhase=Keyword", "--search-attribute", "ProxyProvider=Keyword",
 		"--search-attribute", "ProxyRegion=Keyword", "--search-attribute", "ProxyReason=Keyword",
 		"--search-attribute", "ProxyHealthy=Bool", "--search-attribute", "ProxyChanged=Datetime",
