@@ -17,6 +17,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/testsuite/bench/cost"
 	"github.com/egressfleet/egressfleet/testsuite/bench/create"
+	"github.com/egressfleet/egressfleet/testsuite/bench/folder"
 	"github.com/egressfleet/egressfleet/testsuite/bench/gateway"
 	"github.com/egressfleet/egressfleet/testsuite/bench/memory"
 	"github.com/egressfleet/egressfleet/testsuite/bench/pool"
@@ -30,6 +31,7 @@ func parts() []runner.Part {
 	return []runner.Part{
 		memory.Part(), memory.Probes(),
 		gateway.Tunnels(), gateway.Transfers(), gateway.Idle(), gateway.TLS(), gateway.Intercept(), gateway.Distance(),
+		gateway.Counts(), gateway.Run(), folder.Start(), folder.Idle(),
 		create.Part(), cost.Part(), cost.Crawl(), cost.Detection(), pool.Part(), scale.Part(),
 	}
 }

@@ -6,14 +6,18 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 )
 
 // serveDelayed relays l's connections to target as if that were roundTrip away, until l is closed.
-// It loses nothing and has no congestion window, so it suits only small pages.
-func serveDelayed(ctx context.Context, l net.Listener, target string, roundTrip time.Duration) error {
+// It loses nothing and has no congestion window, so it suits only small pages. It adds the bytes
+// of both directions to total.
+func serveDelayed(
+	ctx context.Context, l net.Listener, target string, roundTrip time.Duration, total *atomic.Int64,
+) error {
 	return accept(l, func(near net.Conn) {
 		// The kernel has completed the TCP handshake at once. Over a real distance, the client could
 		// send nothing for one round trip.
@@ -25,7 +29,7 @@ func serveDelayed(ctx context.Context, l net.Listener, target string, roundTrip 
 		defer far.Close()
 		var directions sync.WaitGroup
 		relay := func(to, from net.Conn) {
-			copyDelayed(ctx, to, from, connected, roundTrip/2)
+			copyDelayed(ctx, to, io.TeeReader(from, byteCounter{total}), connected, roundTrip/2)
 			if tcp, ok := to.(*net.TCPConn); ok {
 				_ = tcp.CloseWrite()
 			}
@@ -34,6 +38,13 @@ func serveDelayed(ctx context.Context, l net.Listener, target string, roundTrip 
 		directions.Go(func() { relay(near, far) })
 		directions.Wait()
 	})
+}
+
+type byteCounter struct{ total *atomic.Int64 }
+
+func (c byteCounter) Write(p []byte) (int, error) {
+	c.total.Add(int64(len(p)))
+	return len(p), nil
 }
 
 // packet is data on its way. An empty one delays the end of the stream.

@@ -85,7 +85,7 @@ func Distance() runner.Part {
 func measureDistance(ctx context.Context, r round) (samples []runner.Sample, err error) {
 	far := new(farSide)
 	defer func() { err = errors.Join(err, far.close()) }()
-	if err := far.start(ctx); err != nil {
+	if err := far.start(ctx, stubPorts); err != nil {
 		return nil, err
 	}
 	for _, c := range []crawl{steadyCrawl(r), burstyCrawl(r)} {

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
@@ -37,19 +38,20 @@ shutdown_lifetime 0 seconds
 visible_hostname proxy
 `
 
-// farSide is what all subjects of the part "distance" share: the sites, Squid, and in front of
-// Squid one delaying relay for each exit. The embedded testbed's upstreams are those relays.
+// farSide is what all subjects of a part with distant exits share: the sites, Squid, and in front
+// of Squid one delaying relay for each exit. The embedded testbed's upstreams are those relays.
 type farSide struct {
 	testbed
 	sitePort int
 	posts    postCounter
+	bytes    atomic.Int64   // to and from the exits, which is what a vendor bills
 	trusted  *x509.CertPool // the exits' certificate and the sites' CA
 }
 
 func (f *farSide) siteCAFile() string { return filepath.Join(f.dir, "sites.crt") }
 
 // start starts the servers. The caller must call close, even after an error.
-func (f *farSide) start(ctx context.Context) (err error) {
+func (f *farSide) start(ctx context.Context, exits int) (err error) {
 	if f.dir, err = os.MkdirTemp("", "bench-gateway-"); err != nil {
 		return err
 	}
@@ -60,13 +62,14 @@ func (f *farSide) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	f.upstreams = make([]int, exits)
 	for i := range f.upstreams {
 		var l net.Listener
 		if l, f.upstreams[i], err = listen(ctx); err != nil {
 			return err
 		}
 		f.cleanups = append(f.cleanups, l.Close)
-		go func() { _ = serveDelayed(ctx, l, squid, roundTrip) }()
+		go func() { _ = serveDelayed(ctx, l, squid, roundTrip, &f.bytes) }()
 	}
 	f.trusted = x509.NewCertPool()
 	for _, file := range []string{f.certificateFile(), f.siteCAFile()} {
@@ -126,7 +129,11 @@ func (f *farSide) startSquid(ctx context.Context) (address string, _ error) {
 		return "", err
 	}
 	hostsFile := filepath.Join(f.dir, "hosts")
-	if err := os.WriteFile(hostsFile, fmt.Appendln(nil, "127.0.0.1", http1.site, http2.site), 0o600); err != nil {
+	var hosts []byte
+	for _, p := range allSites() {
+		hosts = fmt.Appendln(hosts, "127.0.0.1", p.site)
+	}
+	if err := os.WriteFile(hostsFile, hosts, 0o600); err != nil {
 		return "", err
 	}
 	configFile := filepath.Join(f.dir, "squid.conf")

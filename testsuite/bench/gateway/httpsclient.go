@@ -40,6 +40,9 @@ type httpsConnection struct {
 const httpsPort = 443
 
 func (b *testbed) interceptingProxy() *url.URL {
+	if b.isRun {
+		return &url.URL{Scheme: "http", Host: b.address}
+	}
 	return &url.URL{Scheme: "http", Host: b.address, User: url.UserPassword("tls-intercept", b.token)}
 }
 
@@ -57,7 +60,7 @@ func (p protocol) connect(
 	ctx context.Context, proxy *url.URL, roots *x509.CertPool, port int,
 ) (httpsConnection, error) {
 	transport := &http.Transport{
-		Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: p == http2,
+		Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: p.alpn == http2.alpn,
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			conn, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, network, address)
 			if err == nil {

@@ -60,16 +60,21 @@ func (b *testbed) cpuPer(ctx context.Context, clients int, op operation) (float6
 	return (after.CPU() - before.CPU()).Seconds() / float64(count), err
 }
 
+// fetchOnNew is the operation that opens a connection for one page.
+func (b *testbed) fetchOnNew(ctx context.Context, dial dialer) operation {
+	return func(_ int, buffer []byte) error {
+		conn, err := dial(ctx, b, buffer)
+		if err != nil {
+			return err
+		}
+		return errors.Join(conn.fetch(pageBytes, buffer), conn.Close())
+	}
+}
+
 // cpuPerTunnel returns microseconds.
 func cpuPerTunnel(dial dialer, clients int) measurement[float64] {
 	return func(ctx context.Context, b *testbed) (float64, error) {
-		seconds, err := b.cpuPer(ctx, clients, func(_ int, buffer []byte) error {
-			conn, err := dial(ctx, b, buffer)
-			if err != nil {
-				return err
-			}
-			return errors.Join(conn.fetch(pageBytes, buffer), conn.Close())
-		})
+		seconds, err := b.cpuPer(ctx, clients, b.fetchOnNew(ctx, dial))
 		return seconds * 1e6, err
 	}
 }

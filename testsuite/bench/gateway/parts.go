@@ -1,6 +1,6 @@
 // Package gateway measures the worker binary's gateway role beside HAProxy and goproxy. The
-// client, the proxy under test and a stub upstream are separate processes. The part "distance"
-// has Squid instead of the stub.
+// client, the proxy under test and a stub upstream are separate processes. The parts "distance"
+// and "run" have Squid instead of the stub.
 package gateway
 
 import (
@@ -113,9 +113,12 @@ func Idle() runner.Part {
 func Intercept() runner.Part {
 	idle, download := runner.AtMost(64), runner.AtMost(16)
 	return newPart("intercept", "CPU and memory with tls-intercept, against goproxy.", clients, []runner.Figure{
-		{Name: "CPU against goproxy, HTTP/1.1", Unit: "µs/request", Limit: runner.RatioAtMost(1.8)},
+		{Name: "CPU against goproxy, HTTP/1.1", Unit: "µs/request", Limit: runner.RatioAtMost(1.6)},
 		{Name: "CPU against goproxy, HTTP/2", Unit: "µs/request", Limit: runner.RatioAtMost(1.7)},
-		{Name: "CPU against goproxy, new connections", Unit: "µs/request", Limit: runner.RatioAtMost(1.5)},
+		{Name: "CPU against goproxy, new connections", Unit: "µs/request", Limit: runner.RatioAtMost(1.4)},
+		{Name: "CPU of a run against goproxy, HTTP/1.1", Unit: "µs/request", Limit: runner.RatioAtMost(1.6)},
+		{Name: "CPU of a run against goproxy, HTTP/2", Unit: "µs/request", Limit: runner.RatioAtMost(1.7)},
+		{Name: "CPU of a run against goproxy, new connections", Unit: "µs/request", Limit: runner.RatioAtMost(1.4)},
 		{Name: "idle RSS, HTTP/1.1", Unit: "KiB/connection", Limit: idle},
 		{Name: "idle RSS, HTTP/2", Unit: "KiB/connection", Limit: idle},
 		{Name: "RSS growth in a download, HTTP/1.1", Unit: "MiB", Limit: download},
@@ -124,6 +127,7 @@ func Intercept() runner.Part {
 		idleConnections, downloadBytes := scaled(r, 2000), scaled[uint32](r, 1<<30)
 		alone := []subject{egressfleetIntercepting()}
 		both := []subject{alone[0], goproxyIntercepting()}
+		ofRun := []subject{runIntercepting(), goproxyIntercepting()}
 		for _, c := range []struct {
 			name     string
 			measure  measurement[float64]
@@ -132,6 +136,9 @@ func Intercept() runner.Part {
 			{"http1", cpuPerRequest(http1.dial, r.size, pageBytes), both},
 			{"http2", cpuPerRequest(http2.dial, r.size, pageBytes), both},
 			{"new", cpuPerTunnel(http1.dial, r.size), both},
+			{"run-http1", cpuPerRequest(http1.dial, r.size, pageBytes), ofRun},
+			{"run-http2", cpuPerRequest(http2.dial, r.size, pageBytes), ofRun},
+			{"run-new", cpuPerTunnel(http1.dial, r.size), ofRun},
 			{"idle-http1", idleKiB(http1.dial, idleConnections), alone},
 			{"idle-http2", idleKiB(http2.dial, idleConnections), alone},
 			{"download-http1", downloadGrowth(http1.dial, downloadBytes), alone},

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -30,6 +31,23 @@ var (
 	http2 = protocol{name: "HTTP/2.0", alpn: "h2", site: "http2.site.test"}
 )
 
+// manySites is the number of further sites of each protocol.
+const manySites = 40
+
+// atSite returns p with one of its further sites, each of which is a domain of its own.
+func (p protocol) atSite(number int) protocol {
+	p.site = strings.Replace(p.site, ".site.", "-"+strconv.Itoa(number)+".", 1)
+	return p
+}
+
+func allSites() []protocol {
+	sites := []protocol{http1, http2}
+	for number := range manySites {
+		sites = append(sites, http1.atSite(number), http2.atSite(number))
+	}
+	return sites
+}
+
 // writeCA generates an ECDSA CA. Its key is stored beside certificateFile.
 func writeCA(certificateFile string) (files keypair.Files, certificatePEM []byte, _ error) {
 	files = keypair.Files{Certificate: certificateFile, Key: certificateFile + ".key"}
@@ -38,7 +56,7 @@ func writeCA(certificateFile string) (files keypair.Files, certificatePEM []byte
 		os.WriteFile(files.Certificate, certificatePEM, 0o600), os.WriteFile(files.Key, keyPEM, 0o600))
 }
 
-// sitesTLSConfig serves the site of each protocol, with a certificate from a new CA in caFile.
+// sitesTLSConfig serves all sites, with a certificate from a new CA in caFile.
 func sitesTLSConfig(caFile string) (*tls.Config, error) {
 	files, _, err := writeCA(caFile)
 	if err != nil {
@@ -49,7 +67,7 @@ func sitesTLSConfig(caFile string) (*tls.Config, error) {
 		return nil, err
 	}
 	configs := map[string]*tls.Config{}
-	for _, p := range []protocol{http1, http2} {
+	for _, p := range allSites() {
 		certificate, err := issuer.Certificate(p.site)
 		if err != nil {
 			return nil, err

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
@@ -67,11 +68,13 @@ func compare[T any](ctx context.Context, r round, measure measurement[T], subjec
 type testbed struct {
 	round     round
 	dir       string
-	upstreams [stubPorts]int // the stub's ports
-	address   string         // of the subject
+	upstreams []int  // the stub's ports
+	address   string // of the subject
 	pid       int
-	token     string         // ignored by the baselines
-	roots     *x509.CertPool // of an intercepting subject
+	token     string              // ignored by the baselines
+	roots     *x509.CertPool      // of an intercepting subject
+	gateway   *workerproc.Gateway // nil for the baselines
+	isRun     bool                // address is the port of a run
 	cleanups  []func() error
 }
 
@@ -84,6 +87,7 @@ func (b *testbed) open(ctx context.Context, s subject) (err error) {
 		return err
 	}
 	stub := program.New(b.dir, "stub", self, StubCommand, string(s.stub), b.certificateFile())
+	b.upstreams = make([]int, stubPorts)
 	for i := range b.upstreams {
 		if b.upstreams[i], err = ports.Take(); err != nil {
 			return err

@@ -68,10 +68,16 @@ func egressfleet(stub encryption, flags ...string) subject {
 		if err != nil {
 			return err
 		}
+		if b.isRun {
+			if err := b.supervise(g.Program); err != nil {
+				return err
+			}
+		}
 		if err := g.Launch(ctx); err != nil {
 			return err
 		}
-		b.cleanups = append(b.cleanups, stop, func() error { return checkUpstreams(ctx, g) })
+		b.cleanups = append(b.cleanups, stop, func() error { return checkUpstreams(ctx, g, len(b.upstreams)) })
+		b.gateway = g
 		b.address, b.pid = g.Address, g.PID()
 		if err := b.checkLoginRequired(ctx); err != nil {
 			return err
@@ -95,13 +101,13 @@ func (b *testbed) checkLoginRequired(ctx context.Context) error {
 
 // checkUpstreams rejects a measurement with a shorter list than intended, or with failures that
 // the gateway hid from its clients.
-func checkUpstreams(ctx context.Context, g *workerproc.Gateway) error {
+func checkUpstreams(ctx context.Context, g *workerproc.Gateway, listed int) error {
 	values, err := g.Metrics(ctx, `egressfleet_gateway_upstreams{state="ready"}`, "egressfleet_gateway_failovers_total")
 	if err != nil {
 		return err
 	}
-	if ready, failovers := int(values[0]), int(values[1]); ready != stubPorts || failovers != 0 {
-		return fmt.Errorf("got %d ready upstreams and %d failovers, want %d and 0", ready, failovers, stubPorts)
+	if ready, failovers := int(values[0]), int(values[1]); ready != listed || failovers != 0 {
+		return fmt.Errorf("got %d ready upstreams and %d failovers, want %d and 0", ready, failovers, listed)
 	}
 	return nil
 }

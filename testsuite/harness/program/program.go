@@ -19,6 +19,7 @@ type Program struct {
 	Name    string
 	Argv    []string
 	Env     []string            // added to PATH
+	Files   []*os.File          // inherited, from descriptor 3 on
 	User    *syscall.Credential // nil means the current user
 	CPUTime time.Duration       // total of the runs before the latest one
 	log     string
@@ -33,6 +34,7 @@ func New(dir, name string, argv ...string) *Program {
 func (p *Program) Start() error {
 	cmd := exec.Command(p.Argv[0], p.Argv[1:]...) //nolint:gosec // see Stop
 	cmd.Dir, cmd.Env = "/", append([]string{"PATH=" + os.Getenv("PATH")}, p.Env...)
+	cmd.ExtraFiles = p.Files
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: p.User}
 	next, err := StartWithLogFile(p.Name, cmd, p.log)
 	if err != nil {

@@ -55,6 +55,15 @@ func Descriptors(pid int) (int, error) {
 	return len(all), err
 }
 
+// Written returns the bytes that a process has sent to storage. The kernel counts each page that it makes dirty.
+func Written(pid int) (int64, error) {
+	text, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "io"))
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseInt(Field(string(text), "write_bytes:"), 10, 64)
+}
+
 // Parse parses the contents of /proc/PID/status and /proc/PID/stat.
 func Parse(status, stat string) (u Usage, err error) {
 	var errs []error
