@@ -1,6 +1,8 @@
 # Targets need only Go and make unless their help says otherwise. See `make help`.
 
-TOOL     := go run ./tools/build
+# The compiler is faster when it collects garbage less often. The limit holds the largest packages back.
+FAST_GC  := GOGC=400 GOMEMLIMIT=$${GOMEMLIMIT:-2GiB}
+TOOL     := $(FAST_GC) go run ./tools/build
 MODULES  := . $(patsubst %/go.mod,%,$(wildcard tools/*/go.mod))
 PACKAGES := ./...
 SUITES   := ./testsuite/integration
@@ -24,7 +26,10 @@ PARALLEL  = $(shell expr $(JOBS) + 1)
 STAMP     = $(shell git status >/dev/null 2>&1 && echo true || echo false)
 # All builds use the same flags, so that they share the build cache across targets and clones.
 export CGO_ENABLED ?= 0
-export GOFLAGS     := $(strip $(filter-out -trimpath,$(GOFLAGS)) -trimpath)
+# DWARF=1 compiles with Go's default flags, which a debugger needs. A nested make has inherited the flags already.
+PLAIN_FLAGS := $(strip $(filter-out -trimpath,$(GOFLAGS)) -trimpath)
+QUICK_FLAGS := $(if $(DWARF)$(findstring -gcflags,$(GOFLAGS)),,$(shell grep "^['-]" tools/build/compiler.flags))
+export GOFLAGS := $(strip $(PLAIN_FLAGS) $(QUICK_FLAGS))
 
 # `make lint` includes go vet's checks. go test would repeat some for every package that an edit affects.
 TEST             = go test -vet=off -p $(JOBS) -timeout $(TIMEOUT)
@@ -58,9 +63,9 @@ clean-dev: any-temporal build ## delete the proxies and state of `make run`
 	@exec bin/egressfleet dev clean
 
 build: ## build bin/egressfleet and bin/egressfleet-worker, also called bin/starter and bin/worker
-	@test -x bin/egressfleet || echo "building the CLI and the worker; the first time, this step takes about 7 minutes on two cores"
+	@test -x bin/egressfleet || echo "building the CLI and the worker; the first time, this step takes about 5 minutes on two cores"
 	@test ! -L bin/egressfleet || rm bin/egressfleet
-	@go build -buildvcs=$(STAMP) -o bin/ ./starter/egressfleet ./worker/egressfleet-worker
+	@$(FAST_GC) go build -buildvcs=$(STAMP) $(if $(DWARF),,-ldflags=-w) -o bin/ ./starter/egressfleet ./worker/egressfleet-worker
 	@ln -sf egressfleet bin/starter
 	@ln -sf egressfleet-worker bin/worker
 
@@ -98,6 +103,8 @@ test: tool-temporal build ## run the unit, workflow, conformance and replay test
 test-system: tool-temporal build ## run the end-to-end tests, those on a real Temporal, and those of the tools
 	$(TEST) -count=1 -parallel $(PARALLEL) $(SYSTEM_FIRST) $(SYSTEM)
 
+# Releases have Go's default flags, and so has the race detector, which shares no compiled package with other builds.
+test-race dist release-check: GOFLAGS := $(PLAIN_FLAGS)
 test-race: tool-temporal ## run the race detector (needs a C compiler)
 	@CGO_ENABLED=1 $(TEST) -race $(RACY)
 
@@ -146,7 +153,7 @@ vet-host:
 
 vet-macos:
 	@go build -o bin/vet ./tools/vet
-	GOOS=darwin CGO_ENABLED=0 GOFLAGS='$(GOFLAGS) -tags=integration,tools' bin/vet $(PACKAGES)
+	GOOS=darwin CGO_ENABLED=0 GOFLAGS="$$GOFLAGS -tags=integration,tools" bin/vet $(PACKAGES)
 
 format: tool-lint
 	bin/golangci-lint fmt --diff
@@ -368,12 +375,12 @@ e2e-cluster: tool-cluster ## test failover and recovery on a Temporal cluster (r
 ##@ Benchmarks (see docs/internals/performance.md)
 
 BENCH := $(if $(SIZES),-sizes $(SIZES)) $(if $(RUNS),-runs $(RUNS))
-bench: tool-bench ## run all, for about 100 minutes (needs haproxy and squid); bench-NAME runs one
+bench: tool-bench ## run all, for about two hours (needs haproxy, squid and strace); bench-NAME runs one
 	@bin/bench $(BENCH)
 
 bench-short: tool-bench ## run each once at a small size, to check that it works
 	@$(need-linux)
-	@$(call need,bench,haproxy squid)
+	@$(call need,bench,haproxy squid strace)
 	@bin/bench -short $(BENCH)
 
 bench-%: tool-bench
@@ -419,7 +426,7 @@ new-version:
 
 # Tools, built into bin/.
 
-tool-bench: tool-temporal worker-static
+tool-bench: tool-temporal worker-static build
 	@go build -o bin/bench ./testsuite/bench
 
 tool-chaos: tool-temporal
@@ -433,7 +440,7 @@ tool-temporal:
 
 # Tests need the pinned Temporal. To run a fleet, an installed one saves minutes of compiling.
 any-temporal:
-	@if test ! -e bin/temporal && found=$$(go run ./starter/internal/companion/findtemporal) && test -n "$$found"; \
+	@if test ! -e bin/temporal && found=$$($(FAST_GC) go run ./starter/internal/companion/findtemporal) && test -n "$$found"; \
 	then echo "using $$found"; else $(TOOL) temporal; fi
 
 tool-temporal-server:

@@ -8,7 +8,7 @@ export LC_ALL=C CGO_ENABLED=0 GOWORK=off
 
 case ${1-} in
 egressfleet) module=. packages=(./starter/egressfleet ./worker/egressfleet-worker) ;;
-temporal) module=tools/temporal packages=(tool) ;;
+temporal) module=tools/temporal packages=(-tags=disable_grpc_modules tool) ;;
 *) echo "usage: $0 egressfleet|temporal OS-ARCH[,OS-ARCH...]" >&2 && exit 2 ;;
 esac
 

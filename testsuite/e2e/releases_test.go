@@ -89,7 +89,7 @@ func (r release) build(t *testing.T) string {
 	defer buildMu.Unlock()
 	dir := filepath.Join(bin, r.commit) // shared by the tests; TestMain removes it
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", script, "sh", r.commit, dir)
-	cmd.Dir, cmd.Env = "../..", append(os.Environ(), "MAKEFLAGS=")
+	cmd.Dir, cmd.Env = "../..", append(os.Environ(), "MAKEFLAGS=", "GOFLAGS=-trimpath") // without our compiler flags
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "building release %s: %s", r.version, out)
 	return filepath.Join(dir, "bin")

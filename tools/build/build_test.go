@@ -272,7 +272,7 @@ func TestReportProgress_PrintsElapsedTime(t *testing.T) {
 	t.Parallel()
 	var out output.Log
 	done := reportProgress(&out, tools()[0], time.Millisecond)
-	require.Contains(t, out.String(), "building temporal, as pinned in tools/temporal: about 7 minutes")
+	require.Contains(t, out.String(), "building temporal, as pinned in tools/temporal: about 5 minutes")
 	require.Eventually(t, func() bool { return strings.Contains(out.String(), "still building temporal: 0s") },
 		time.Minute, time.Millisecond)
 	done(nil)

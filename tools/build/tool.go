@@ -36,7 +36,7 @@ func kubernetesLDFlags(release string) string {
 // tools lists the known tools. A new one also needs a tool directive in its go.mod.
 func tools() []tool {
 	list := []tool{
-		{"temporal", "temporal", "github.com/temporalio/cli/cmd/temporal", "7 minutes", ""},
+		{"temporal", "temporal", "github.com/temporalio/cli/cmd/temporal", "5 minutes", ""},
 		{"temporal-server", "temporal-server", "go.temporal.io/server/cmd/server", "5 minutes", ""},
 		{"temporal-sql-tool", "temporal-server", "go.temporal.io/server/cmd/tools/sql", "10 seconds", ""},
 		{"golangci-lint", "lint", "github.com/golangci/golangci-lint/v2/cmd/golangci-lint", "2 minutes", ""},
@@ -80,11 +80,6 @@ func find(names []string) ([]tool, error) {
 		found = append(found, known[i])
 	}
 	return found, nil
-}
-
-// flags returns build flags that strip debug information and local paths.
-func (t tool) flags() []string {
-	return []string{"-trimpath", strings.TrimSpace("-ldflags=-s -w " + t.ldflags)}
 }
 
 // environment overrides the user's build settings. It disables cgo so that no C compiler is

@@ -1,0 +1,31 @@
+package main
+
+import (
+	_ "embed"
+	"strings"
+)
+
+//go:embed compiler.flags
+var compilerFlagsFile string
+
+// flags returns build flags that strip debug information and local paths.
+func (t tool) flags() []string {
+	flags := []string{"-trimpath", strings.TrimSpace("-ldflags=-s -w " + t.ldflags)}
+	if t.name != "temporal" { // the one tool that a user waits for
+		return flags
+	}
+	// The server's own Makefile sets this tag too. It leaves out the gRPC client for archiving to Google Cloud Storage.
+	flags = append(flags, "-tags=disable_grpc_modules")
+	return append(flags, compilerFlags()...)
+}
+
+// compilerFlags returns the flags that the Makefile compiles our programs with.
+func compilerFlags() (flags []string) {
+	for line := range strings.Lines(compilerFlagsFile) {
+		flag := strings.Trim(line, "'\n")
+		if strings.HasPrefix(flag, "-") {
+			flags = append(flags, flag)
+		}
+	}
+	return flags
+}
