@@ -36,7 +36,7 @@ func TestOpenTunnels_FailsOnAnyBadResponse(t *testing.T) {
 			l, err := net.Listen("tcp", "127.0.0.1:0")
 			require.NoError(t, err)
 			go func() { _ = accept(l, c.serve) }()
-			bed := &testbed{address: l.Addr().String(), cleanups: []func() error{l.Close}}
+			bed := &testbed{address: l.Addr().String(), upstreams: []int{1}, cleanups: []func() error{l.Close}}
 			_, err = bed.openTunnels(t.Context(), dialTunnel, clients+1)
 			require.NoError(t, bed.close())
 			require.ErrorIs(t, err, c.want)
