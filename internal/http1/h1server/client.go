@@ -50,7 +50,8 @@ func (c *clientIO) watch(in *bufio.Reader) {
 	go func() {
 		defer close(watched)
 		_, err := in.Peek(requestStart)
-		if isAwaited := c.decided.Swap(true); err == nil && !isAwaited {
+		isAwaited := c.decided.Swap(true)
+		if err == nil && !isAwaited {
 			_, _ = in.Peek(in.Size())
 		}
 	}()

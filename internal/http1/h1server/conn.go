@@ -31,7 +31,7 @@ var buffers = sync.Pool{New: func() any { return bufio.NewReadWriter(bufio.NewRe
 type conn struct {
 	server *Server
 	socket net.Conn
-	remote string // the address
+	remote string // the client's host:port
 	client *clientIO
 	rw     *bufio.ReadWriter
 	// hijacked is set once the handler owns the socket.

@@ -142,7 +142,7 @@ func fewerWrites() []string {
 		// indexes. With a smaller size than this, their entries would overflow. The size applies only to a new database,
 		// and only if it is set before journal_mode. The pragmas run in sorted order, so this name is quoted to come first.
 		"--sqlite-pragma", "[page_size]=1024",
-		// The unit is pages, so this keeps the checkpoints 4 MB apart, as they are by default.
+		// The unit is pages, so this keeps a new database's checkpoints 4 MB apart, as they are by default.
 		"--sqlite-pragma", "wal_autocheckpoint=4000",
 		// Each of some 60 task queues, mostly the server's own, would save its position every minute, even if that has not
 		// moved. After a crash, a queue offers the tasks since then again, and the server drops those that have run.
