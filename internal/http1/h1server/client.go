@@ -17,8 +17,8 @@ type clientIO struct {
 
 	watched      chan struct{} // closed when the background read has ended; nil without one
 	interrupting atomic.Bool   // stopWatching is making the background read fail
-	// decided is set by whichever comes first: the start of another request, or the wait for one.
-	decided atomic.Bool
+	// begunOrAwaited is set by whichever comes first: the start of another request, or the wait for one.
+	begunOrAwaited atomic.Bool
 }
 
 func (c *clientIO) Read(p []byte) (int, error) {
@@ -46,11 +46,11 @@ func (c *clientIO) Write(p []byte) (int, error) {
 func (c *clientIO) watch(in *bufio.Reader) {
 	watched := make(chan struct{})
 	c.watched = watched
-	c.decided.Store(false)
+	c.begunOrAwaited.Store(false)
 	go func() {
 		defer close(watched)
 		_, err := in.Peek(requestStart)
-		isAwaited := c.decided.Swap(true)
+		isAwaited := c.begunOrAwaited.Swap(true)
 		if err == nil && !isAwaited {
 			_, _ = in.Peek(in.Size())
 		}
@@ -60,7 +60,7 @@ func (c *clientIO) watch(in *bufio.Reader) {
 // endWatchAtRequest makes the background read end when the next request begins. It stops the read if that has happened
 // already, so the caller must then set a read deadline.
 func (c *clientIO) endWatchAtRequest() {
-	if hasBegun := c.decided.Swap(true); hasBegun {
+	if hasBegun := c.begunOrAwaited.Swap(true); hasBegun {
 		c.stopWatching()
 	}
 }

@@ -36,6 +36,8 @@ func handle(w http.ResponseWriter, req *http.Request) {
 		<-time.After(time.Hour)
 	case "/deadline":
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(time.Second))
+	case "/hints":
+		w.WriteHeader(http.StatusEarlyHints)
 	case "/panic":
 		panic("a bug")
 	}
@@ -74,6 +76,9 @@ func TestServer_FramesResponsesAndKnowsWhenToClose(t *testing.T) {
 		"HEAD /stream HTTP/1.1|Host: a||":         "HTTP/1.1 200 OK||" + served,
 		"GET /slow HTTP/1.1|Host: a||":            served + served,
 		"GET / HTTP/1.0|Connection: keep-alive||": "HTTP/1.0 200 OK|Connection: keep-alive|Content-Length: 0||" + served,
+
+		"GET /hints HTTP/1.1|Host: a||": "HTTP/1.1 103 Early Hints||" + served + served,
+		"GET /hints HTTP/1.0||":         "HTTP/1.0 200 OK|Connection: close|Content-Length: 0||",
 
 		"HEAD /echo HTTP/1.1|Host: a|Content-Length: 2||hi": "HTTP/1.1 200 OK|Content-Length: 2||" + served,
 
@@ -179,5 +184,45 @@ func TestServer_OutlastsALackOfDescriptors(t *testing.T) {
 		l := &failingListener{errs: []error{syscall.EMFILE, syscall.ENFILE, net.ErrClosed}}
 		assert.ErrorIs(t, newServer(&log).Serve(t.Context(), l), net.ErrClosed)
 		assert.Equal(t, 1, strings.Count(log.String(), "cannot accept"))
+	})
+}
+
+func TestServer_LeavesAHijackedSocketToItsHandler(t *testing.T) {
+	for _, request := range []string{get, "CONNECT a:443 HTTP/1.1|Host: a:443||"} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newServer(io.Discard)
+			s.opts.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				controller := http.NewResponseController(w)
+				socket, _, err := controller.Hijack()
+				assert.NoError(t, err)
+				go func() { // outlasts the handler, as a tunnel does
+					defer socket.Close()
+					_, _ = io.CopyN(socket, socket, int64(len("ping")))
+				}()
+
+				_, err = io.WriteString(w, "page")
+				assert.ErrorIs(t, err, http.ErrHijacked)
+				assert.ErrorIs(t, controller.Flush(), http.ErrHijacked)
+				_, _, err = controller.Hijack()
+				assert.ErrorIs(t, err, http.ErrHijacked)
+			})
+			assert.Equal(t, "ping", converse(t, s, request, "ping"))
+		})
+	}
+}
+
+func TestServer_KeepsALateWriteOutOfTheNextResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var previous http.ResponseWriter
+		s := newServer(io.Discard)
+		s.opts.Handler = http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+			if previous != nil {
+				_, _ = io.WriteString(previous, "late")
+				assert.ErrorIs(t, http.NewResponseController(previous).Flush(), net.ErrClosed)
+			}
+			previous = w
+			handle(w, req)
+		})
+		assert.Equal(t, served+served, converse(t, s, get, get))
 	})
 }
