@@ -48,7 +48,8 @@ check_licences() (
 licences() {
 	need go-licenses
 	check_licences . "$allowed" "$(go list -m),$unlicensed" ./starter/egressfleet ./worker/egressfleet-worker
-	check_licences tools/temporal "$temporal_allowed" "$temporal_unrecognised" github.com/temporalio/cli/cmd/temporal
+	GOFLAGS="${GOFLAGS-} -tags=disable_grpc_modules" \
+		check_licences tools/temporal "$temporal_allowed" "$temporal_unrecognised" github.com/temporalio/cli/cmd/temporal
 	mkdir -p bin
 	tools/notices.sh egressfleet "$all_platforms" >bin/THIRD_PARTY_LICENCES
 }
