@@ -34,6 +34,5 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - if: contains(fromJSON('["image", "limits", "moto", "signing", "sites"]'), matrix.suite)
-        uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v2
       - run: .ci/full ${{ matrix.suite }}
