@@ -45,19 +45,10 @@ need = for p in $(2); do PATH="$$PATH:/usr/sbin:/sbin" command -v $$p >/dev/null
 .DEFAULT_GOAL := help
 .PHONY: $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' $(MAKEFILE_LIST))
 
-##@ Develop
-
-help: ## list the targets
-	@awk 'BEGIN {FS = ":.*## "} /^##@/ {print substr($$0, 5)} /^[a-z0-9-]+:.*## / {printf "  %-28s %s\n", $$1, $$2}' \
-	$(MAKEFILE_LIST)
+##@ Every day
 
 run: any-temporal build ## run Temporal, the worker, the API, the gateway, two sample proxies and a sample Pool
 	@exec bin/egressfleet dev
-
-run-gcp-fake: any-temporal build ## like run, with a fake Compute Engine and temporary state
-	@go build -o bin/gcefaked ./testsuite/gcefake/gcefaked
-	@export EGRESSFLEET_DEV_DIR="$${EGRESSFLEET_DEV_DIR:-.dev-gcp-fake}"; exec bin/egressfleet dev \
-	--providers docs/samples/gcp/fake.yaml --proxies docs/samples/gcp/fake-proxies.yaml --beside 'gcefaked -guests'
 
 clean-dev: any-temporal build ## delete the proxies and state of `make run`
 	@exec bin/egressfleet dev clean
@@ -69,11 +60,38 @@ build: ## build bin/egressfleet and bin/egressfleet-worker, also called bin/star
 	@ln -sf egressfleet bin/starter
 	@ln -sf egressfleet-worker bin/worker
 
-worker-static:
-	@CGO_ENABLED=0 go build -buildvcs=$(STAMP) -ldflags='-s -w' -o bin/worker-static ./worker
+install: tool-temporal build ## install the CLI, the worker and Temporal under PREFIX=/usr/local; DESTDIR stages them
+	@tools/install.sh install "$(DEST)" "$$(go env GOOS)-$$(go env GOARCH)" bin/egressfleet bin/egressfleet-worker bin/temporal
+	@echo "installed egressfleet and egressfleet-worker in $(DEST)/bin"
+
+# TEST_RUN_ID keeps the tests that run programs out of the cache; see testsuite/harness/testcache.
+test: tool-temporal build ## run the unit, workflow, conformance and replay tests, and one fleet on the real programs
+	@TEST_RUN_ID="$$(date) $$$$" $(TEST) $(if $(filter ./...,$(PACKAGES)),$(QUICK_FIRST) $(QUICK),$(PACKAGES))
+
+test-system: tool-temporal build ## run the end-to-end tests, those on a real Temporal, and those of the tools
+	$(TEST) -count=1 -parallel $(PARALLEL) $(SYSTEM_FIRST) $(SYSTEM)
+
+lint: tool-lint ## run golangci-lint, workflowcheck and actionlint
+	bin/golangci-lint run $(LINT_FLAGS) $(PACKAGES)
+	bin/workflowcheck -config tools/lint/workflowcheck.yaml ./workflows/...
+	bin/actionlint
 
 generate: ## regenerate the API code and the reference pages
 	go generate $(PACKAGES)
+
+help: ## list the targets
+	@awk 'BEGIN {FS = ":.*## "} /^##@/ {print gap substr($$0, 5); gap = "\n"} /^[a-z0-9-]+:.*## / {printf "  %-28s %s\n", $$1, $$2}' \
+	$(MAKEFILE_LIST)
+
+##@ Develop
+
+run-gcp-fake: any-temporal build ## like run, with a fake Compute Engine and temporary state
+	@go build -o bin/gcefaked ./testsuite/gcefake/gcefaked
+	@export EGRESSFLEET_DEV_DIR="$${EGRESSFLEET_DEV_DIR:-.dev-gcp-fake}"; exec bin/egressfleet dev \
+	--providers docs/samples/gcp/fake.yaml --proxies docs/samples/gcp/fake-proxies.yaml --beside 'gcefaked -guests'
+
+worker-static:
+	@CGO_ENABLED=0 go build -buildvcs=$(STAMP) -ldflags='-s -w' -o bin/worker-static ./worker
 
 PICTURE_PACKAGES := chromium curl fonts-dejavu-core iproute2 nginx-light pngquant termtosvg util-linux
 pictures: tool-temporal build ## remake the screenshots and the recording in docs/images, in about half an hour
@@ -85,36 +103,23 @@ pictures: tool-temporal build ## remake the screenshots and the recording in doc
 clean: ## remove bin/
 	rm -rf bin
 
-##@ Install
-
-install: tool-temporal build ## install the CLI, the worker and Temporal under PREFIX=/usr/local; DESTDIR stages them
-	@tools/install.sh install "$(DEST)" "$$(go env GOOS)-$$(go env GOARCH)" bin/egressfleet bin/egressfleet-worker bin/temporal
-	@echo "installed egressfleet and egressfleet-worker in $(DEST)/bin"
-
 uninstall: ## remove the installed files from PREFIX; fleets and their folders stay
 	@tools/install.sh uninstall "$(DEST)"
 
 ##@ Check
 
-# TEST_RUN_ID keeps the tests that run programs out of the cache; see testsuite/harness/testcache.
-test: tool-temporal build ## run the unit, workflow, conformance and replay tests, and one fleet on the real programs
-	@TEST_RUN_ID="$$(date) $$$$" $(TEST) $(if $(filter ./...,$(PACKAGES)),$(QUICK_FIRST) $(QUICK),$(PACKAGES))
-
-test-system: tool-temporal build ## run the end-to-end tests, those on a real Temporal, and those of the tools
-	$(TEST) -count=1 -parallel $(PARALLEL) $(SYSTEM_FIRST) $(SYSTEM)
+test-scrapy: tool-temporal build ## run the Scrapy middleware's unit tests and one crawl, on two versions of Scrapy
+	@$(need-linux)
+	@$(call need,sites,scrapy conda-scrapy-python)
+	$(TEST_TOOLS) -parallel 4 $(SUITES)/scrapy
 
 # Releases have Go's default flags, and so has the race detector, which shares no compiled package with other builds.
 test-race dist release-check: GOFLAGS := $(PLAIN_FLAGS)
 test-race: tool-temporal ## run the race detector (needs a C compiler)
 	@CGO_ENABLED=1 $(TEST) -race $(RACY)
 
-lint: tool-lint ## run golangci-lint, workflowcheck and actionlint
-	bin/golangci-lint run $(LINT_FLAGS) $(PACKAGES)
-	bin/workflowcheck -config tools/lint/workflowcheck.yaml ./workflows/...
-	bin/actionlint
-
 PY_LINT     := tools/lint/python.cfg
-PYTHON_DIRS := api/client/scrapy/egressfleet_scrapy api/client/scrapy/tests testsuite/e2e/testdata/crawl docs/samples/practice_site.py \
+PYTHON_DIRS := api/client/scrapy/egressfleet_scrapy api/client/scrapy/tests testsuite/harness/crawler/testdata docs/samples/practice_site.py \
 	testsuite/integration/run/testdata
 lint-python: ## run flake8 and mypy (needs them, and the Python packages in .ci/run)
 	flake8 --config $(PY_LINT) $(PYTHON_DIRS)
@@ -170,25 +175,48 @@ tidy:
 clean-tree:
 	@test -z "$$(git status --porcelain)" || { echo "the tree is dirty:" >&2; git status --short >&2; exit 1; }
 
-##@ Slow suites (.ci/full installs their dependencies)
+##@ Slow suites of `.ci/full crawl`
 
-test-upgrade: TIMEOUT := 45m
-test-upgrade: tool-temporal ## upgrade running fleets from every release, and to a newer Temporal
-	@$(call need,upgrade,conda-temporal)
-	$(TEST_TOOLS) -run '^TestUpgrade_' ./testsuite/e2e
-
-test-install: tool-temporal build ## run a fleet after make install, from an archive and after go install
-	@$(call need,install,git tar gzip)
-	$(TEST_TOOLS) $(SUITES)/install
-
-test-package: TIMEOUT := 30m
-test-package: tool-temporal tool-nfpm ## install, upgrade and remove the .deb and the .rpm under a real systemd (root)
+test-run: TIMEOUT := 30m
+test-run: tool-temporal build ## crawl with real clients under `run`, and end it in every way on a fake cloud (root)
 	@$(need-root)
-	@$(call need,package,debootstrap systemd-nspawn unshare nsenter findmnt dpkg rpm git)
-	$(TEST_TOOLS) $(SUITES)/package
+	@$(call need,run,nginx squid curl wget java chromium script setpriv scrapy conda-scrapy-python conda-node npm)
+	$(TEST_TOOLS) -v -parallel 5 $(SUITES)/run
 
-contract: ## run the conformance suite on every provider and mutant
-	@go run ./tools/contract
+test-tools: tool-temporal build ## test with real browsers, clients, proxies and shells (root)
+	@$(need-root)
+	@$(call need,browser,squid tinyproxy xorriso ip unshare curl prometheus chromium scrapy node npm bash zsh fish)
+	$(TEST_TOOLS) $(SUITES)/stockproxies ./providers/kvm/seed $(SUITES)/snippets $(SUITES)/page $(SUITES)/fidelity
+	$(TEST_TOOLS) ./starter/internal/cli
+	$(TEST_TOOLS) $(SUITES)/livepage
+	$(TEST_TOOLS) -v $(SUITES)/crawl
+
+test-sites: tool-temporal build ## crawl sites that limit and ban, with Scrapy and its middleware, and run the tutorial
+	@$(need-linux)
+	@$(call need,sites,git curl scrapy conda-scrapy-python)
+	$(TEST_TOOLS) -v -parallel 4 -p 1 $(SUITES)/scrapy $(SUITES)/sites $(SUITES)/tutorial
+
+test-limits: tool-temporal build ## check deny, robots.txt and budgets with nginx, Squid, curl and Scrapy
+	@$(need-linux)
+	@$(call need,limits,nginx squid curl scrapy conda-scrapy-python)
+	$(TEST_TOOLS) -v -parallel 3 $(SUITES)/limits
+
+test-intercept: tool-temporal build ## crawl with eight real clients through a gateway that intercepts TLS
+	@$(need-linux)
+	@$(call need,intercept,curl chromium certutil scrapy node npm)
+	$(TEST_TOOLS) -v $(SUITES)/intercept
+
+test-signing: tool-temporal build ## crawl a site that verifies signed requests, with curl, Scrapy and Chromium
+	@$(need-linux)
+	@$(call need,signing,nginx curl chromium certutil scrapy conda-scrapy-python node npm)
+	$(TEST_TOOLS) -v -parallel 3 $(SUITES)/signing
+
+test-restarts: tool-temporal build ## crawl with real clients through edits, restarts and kills under `up`
+	@$(need-linux)
+	@$(call need,restarts,chromium scrapy node npm)
+	$(TEST_TOOLS) -v -parallel 4 $(SUITES)/restarts
+
+##@ Slow suites of `.ci/full faults`
 
 chaos: tool-chaos ## kill workers and Temporal while proxies change
 	@bin/chaos lifecycle
@@ -207,114 +235,39 @@ chaos-gateway: tool-chaos worker-static ## send requests through the gateway whi
 	@$(need-linux)
 	@bin/chaos gateway $(if $(OUTAGE),-outage $(OUTAGE))
 
-test-status: TIMEOUT := 30m
-test-status: tool-temporal ## require that `status` names each of nine faults, and a step that fixes it
+chaos-folder: TIMEOUT := 90m
+chaos-folder: tool-temporal build ## inject every pair of eight faults into a fleet folder under `up`
 	@$(need-linux)
-	$(TEST_TOOLS) -v -parallel 5 -run '^TestStatusNames_' ./testsuite/e2e
+	$(TEST_TOOLS) -v -parallel 6 $(SUITES)/twofaults
+
+test-outages: TIMEOUT := 45m
+test-outages: tool-temporal build ## run Pools through the loss of a provider and of the worker
+	@$(need-linux)
+	$(TEST_TOOLS) -v $(SUITES)/outages
+
+test-status: TIMEOUT := 30m
+test-status: tool-temporal build ## require that `status` names each of nine faults, and a step that fixes it
+	@$(need-linux)
+	$(TEST_TOOLS) -v -parallel 5 $(SUITES)/status
 
 test-unattended: TIMEOUT := 30m
-test-unattended: tool-temporal ## make an owner's slips on a fake cloud, and require that real ntfy tells of them (root)
+test-unattended: tool-temporal build ## make an owner's slips on a fake cloud, and require that real ntfy tells of them (root)
 	@$(need-root)
 	@$(call need,unattended,ntfy)
-	$(TEST_TOOLS) -v -parallel 8 -run '^TestUnattended_' ./testsuite/e2e
+	$(TEST_TOOLS) -v -parallel 8 $(SUITES)/unattended
 
-test-operator: TIMEOUT := 45m
-test-operator: tool-temporal ## terminate, cancel, reset, delete and pause each workflow and schedule with Temporal's CLI
-	@$(need-linux)
-	@$(call need,operator,conda-temporal)
-	$(TEST_TOOLS) -v -parallel 7 -run '^TestOperator_' ./testsuite/e2e
+##@ Slow suites of `.ci/full providers`
 
-chaos-folder: TIMEOUT := 90m
-chaos-folder: tool-temporal ## inject every pair of eight faults into a fleet folder under `up`
-	@$(need-linux)
-	$(TEST_TOOLS) -v -parallel 6 -run '^TestTwoFaults_' ./testsuite/e2e
-
-test-tools: tool-temporal build ## test with real browsers, clients, proxies and shells (root)
-	@$(need-root)
-	@$(call need,browser,squid tinyproxy xorriso ip unshare curl prometheus chromium scrapy node npm bash zsh fish)
-	$(TEST_TOOLS) $(SUITES)/stockproxies ./providers/kvm/seed $(SUITES)/snippets $(SUITES)/page $(SUITES)/fidelity
-	$(TEST_TOOLS) -run '^TestShell|^TestScreenshot' ./starter/internal/cli
-	$(TEST_TOOLS) -run '^TestPage_' ./testsuite/e2e
-	$(TEST_TOOLS) -v -run '^TestCrawl_' ./testsuite/e2e
-
-test-scrapy: tool-temporal ## run the Scrapy middleware's unit tests and one crawl, on two versions of Scrapy
-	@$(need-linux)
-	@$(call need,sites,scrapy conda-scrapy-python)
-	$(TEST_TOOLS) -parallel 4 -run '^TestSites_Middleware(PassesItsUnitTests|SurvivesBanPauseAndRestart)$$' ./testsuite/e2e
-
-test-limits: tool-temporal ## check deny, robots.txt and budgets with nginx, Squid, curl and Scrapy
-	@$(need-linux)
-	@$(call need,limits,nginx squid curl scrapy conda-scrapy-python)
-	$(TEST_TOOLS) -v -parallel 3 -run '^TestLimits_' ./testsuite/e2e
-
-test-sites: tool-temporal ## crawl sites that limit and ban, with Scrapy and its middleware, and run the tutorial
-	@$(need-linux)
-	@$(call need,sites,git curl scrapy conda-scrapy-python)
-	$(TEST_TOOLS) -v -parallel 4 -run '^TestSites_|^TestManual_' ./testsuite/e2e
-
-test-run: TIMEOUT := 30m
-test-run: tool-temporal build ## crawl with real clients under `run`, and end it in every way on a fake cloud (root)
-	@$(need-root)
-	@$(call need,run,nginx squid curl wget java chromium script setpriv scrapy conda-scrapy-python conda-node npm)
-	$(TEST_TOOLS) -v -parallel 5 $(SUITES)/run
-
-test-intercept: tool-temporal ## crawl with eight real clients through a gateway that intercepts TLS
-	@$(need-linux)
-	@$(call need,intercept,curl chromium certutil scrapy node npm)
-	$(TEST_TOOLS) -v -run '^TestIntercept_' ./testsuite/e2e
-
-test-signing: tool-temporal ## crawl a site that verifies signed requests, with curl, Scrapy and Chromium
-	@$(need-linux)
-	@$(call need,signing,nginx curl chromium certutil scrapy conda-scrapy-python node npm)
-	$(TEST_TOOLS) -v -parallel 3 -run '^TestSigning_' ./testsuite/e2e
-
-test-restarts: tool-temporal ## crawl with real clients through edits, restarts and kills under `up`
-	@$(need-linux)
-	@$(call need,restarts,chromium scrapy node npm)
-	$(TEST_TOOLS) -v -parallel 4 -run '^TestNeverStops_' ./testsuite/e2e
-
-SOAK := 20m
-test-soak: TIMEOUT := 0
-test-soak: tool-temporal ## look for leaks in `up` under traffic, reloads and faults for SOAK=20m; a shorter run gives no verdict
-	@$(need-linux)
-	$(TEST_TOOLS) -v -run '^TestSoak_' ./testsuite/e2e -soak $(SOAK)
+contract: ## run the conformance suite on every provider and mutant
+	@go run ./tools/contract
 
 test-clouds: tool-temporal build ## run Pools on the fakes of gcp, aws, hetzner and digitalocean
 	@$(need-linux)
-	$(TEST_TOOLS) -v -parallel 4 -skip '^TestDroplets_' $(SUITES)/clouds
+	$(TEST_TOOLS) -v -parallel 4 $(SUITES)/clouds
 
-test-droplets: TIMEOUT := 60m
-test-droplets: tool-temporal build ## create, rotate and delete a Pool of 100 within DigitalOcean's rate limits, on its fake
-	@$(need-linux)
-	$(TEST_TOOLS) -v -run '^TestDroplets_' $(SUITES)/clouds
-
-test-adoption: tool-temporal ## adopt 300 proxies after the loss of Temporal's database
-	$(TEST) -count=1 -run '^TestAdopt_RecoversFromLostDatabase$$' $(SUITES)/realserver -adopt 300
-
-test-outages: TIMEOUT := 45m
-test-outages: tool-temporal ## run Pools through the loss of a provider and of the worker
-	@$(need-linux)
-	$(TEST_TOOLS) -v -run '^TestOutage_' ./testsuite/e2e
-
-test-traces: tool-temporal tool-jaeger ## check traces in Jaeger
-	$(TEST_TOOLS) $(SUITES)/traces
-
-test-alerts: tool-temporal build ## check the alerts and dashboard in Prometheus
-	@$(need-linux)
-	@$(call need,alerts,prometheus promtool curl)
-	$(TEST_TOOLS) $(SUITES)/alerts
-
-test-runbooks: tool-temporal build ## run the install, upgrade and rotation runbooks
-	@$(call need,runbooks,curl openssl)
-	$(TEST_TOOLS) $(SUITES)/runbooks
-
-# The trap removes this run's namespaces and their processes if it is interrupted.
-test-netns: tool-temporal build ## test open-proxy detection and your own servers as exits, in network namespaces (root)
-	@$(need-root)
-	@$(call need,netns,ip squid tinyproxy sshd ssh nft curl openssl unshare)
-	@export NETNS_PREFIX=egf$$$$; ours() { ip netns list | awk -v p="$$NETNS_PREFIX-" 'index($$1, p) == 1 {print $$1}'; }; \
-	trap 'for n in $$(ours); do ip netns pids $$n | xargs -r kill -9; ip netns delete $$n; done' EXIT; \
-	$(TEST_TOOLS) $(SUITES)/namespaces
+test-moto: ## test the aws provider against moto
+	@$(call need,moto,moto_server)
+	$(TEST_TOOLS) -run '^TestMoto' ./providers/aws
 
 # Without /dev/kvm, the guests are emulated, and the suite takes about half an hour.
 test-integration-kvm: INTEGRATION_TIMEOUT := 60m
@@ -337,21 +290,30 @@ else
 	@echo "kubernetes: skipped by SKIP"
 endif
 
-test-integration-aws: ## test in a real account; see docs/providers/aws.md
-	$(TEST_INTEGRATION) -v -run '^TestRealAccount$$' ./providers/aws
+# The trap removes this run's namespaces and their processes if it is interrupted.
+test-netns: tool-temporal build ## test open-proxy detection and your own servers as exits, in network namespaces (root)
+	@$(need-root)
+	@$(call need,netns,ip squid tinyproxy sshd ssh nft curl openssl unshare)
+	@export NETNS_PREFIX=egf$$$$; ours() { ip netns list | awk -v p="$$NETNS_PREFIX-" 'index($$1, p) == 1 {print $$1}'; }; \
+	trap 'for n in $$(ours); do ip netns pids $$n | xargs -r kill -9; ip netns delete $$n; done' EXIT; \
+	$(TEST_TOOLS) $(SUITES)/namespaces
 
-test-moto: ## test the aws provider against moto
-	@$(call need,moto,moto_server)
-	$(TEST_TOOLS) -run '^TestMoto' ./providers/aws
+##@ Slow suites of `.ci/full ship`
 
-test-integration-digitalocean: ## test in a real account; see docs/providers/digitalocean.md
-	$(TEST_INTEGRATION) -v -run '^TestRealTeam$$' ./providers/digitalocean
+test-upgrade: TIMEOUT := 45m
+test-upgrade: tool-temporal build ## upgrade running fleets from every release, and to a newer Temporal
+	@$(call need,upgrade,conda-temporal)
+	$(TEST_TOOLS) $(SUITES)/upgrade
 
-test-integration-gcp: ## test in a real project; see docs/runbooks/gcp-integration.md
-	$(TEST_INTEGRATION) -run '^TestRealProject$$' ./providers/gcp
+test-install: tool-temporal build ## run a fleet after make install, from an archive and after go install
+	@$(call need,install,git tar gzip)
+	$(TEST_TOOLS) $(SUITES)/install
 
-test-integration-hetzner: ## test in a real project; see docs/providers/hetzner.md
-	$(TEST_INTEGRATION) -v -run '^TestRealProject$$' ./providers/hetzner
+test-package: TIMEOUT := 30m
+test-package: tool-temporal tool-nfpm ## install, upgrade and remove the .deb and the .rpm under a real systemd (root)
+	@$(need-root)
+	@$(call need,package,debootstrap systemd-nspawn unshare nsenter findmnt dpkg rpm git)
+	$(TEST_TOOLS) $(SUITES)/package
 
 test-chart: tool-helm tool-kubernetes ## install the Helm chart on a real API server
 	@$(call need,chart,etcd)
@@ -365,12 +327,62 @@ test-image: ## run the container image under the Helm chart and under Docker Com
 	@$(MAKE) --no-print-directory tool-temporal tool-helm tool-kubernetes
 	$(TEST_INTEGRATION) -v $(SUITES)/image
 
+##@ Slow suites of `.ci/full operate`
+
+test-operator: TIMEOUT := 45m
+test-operator: tool-temporal build ## terminate, cancel, reset, delete and pause each workflow and schedule with Temporal's CLI
+	@$(need-linux)
+	@$(call need,operator,conda-temporal)
+	$(TEST_TOOLS) -v -parallel 7 $(SUITES)/operator
+
+test-runbooks: tool-temporal build ## run the install, upgrade and rotation runbooks
+	@$(call need,runbooks,curl openssl)
+	$(TEST_TOOLS) $(SUITES)/runbooks
+
+test-alerts: tool-temporal build ## check the alerts and dashboard in Prometheus
+	@$(need-linux)
+	@$(call need,alerts,prometheus promtool curl)
+	$(TEST_TOOLS) $(SUITES)/alerts
+
+test-traces: tool-temporal tool-jaeger ## check traces in Jaeger
+	$(TEST_TOOLS) $(SUITES)/traces
+
+##@ Slow suites of `.ci/full scale`
+
+SOAK := 20m
+test-soak: TIMEOUT := 0
+test-soak: tool-temporal build ## look for leaks in `up` under traffic, reloads and faults for SOAK=20m; a shorter run gives no verdict
+	@$(need-linux)
+	$(TEST_TOOLS) -v $(SUITES)/soak -soak $(SOAK)
+
 e2e-memory: tool-temporal-server worker-static ## run PROXIES=2000 proxies on a worker with 128 MiB (root)
 	@go build -o bin/memory $(SUITES)/memory
 	@bin/memory $(if $(PROXIES),-proxies $(PROXIES))
 
 e2e-cluster: tool-cluster ## test failover and recovery on a Temporal cluster (root)
 	@bin/cluster
+
+test-droplets: TIMEOUT := 60m
+test-droplets: tool-temporal build ## create, rotate and delete a Pool of 100 within DigitalOcean's rate limits, on its fake
+	@$(need-linux)
+	$(TEST_TOOLS) -v $(SUITES)/droplets
+
+test-adoption: tool-temporal ## adopt 300 proxies after the loss of Temporal's database
+	$(TEST) -count=1 -run '^TestAdopt_RecoversFromLostDatabase$$' $(SUITES)/realserver -adopt 300
+
+##@ Real accounts, which are billed
+
+test-integration-aws: ## test in a real account; see docs/providers/aws.md
+	$(TEST_INTEGRATION) -v -run '^TestRealAccount$$' ./providers/aws
+
+test-integration-digitalocean: ## test in a real account; see docs/providers/digitalocean.md
+	$(TEST_INTEGRATION) -v -run '^TestRealTeam$$' ./providers/digitalocean
+
+test-integration-gcp: ## test in a real project; see docs/runbooks/gcp-integration.md
+	$(TEST_INTEGRATION) -run '^TestRealProject$$' ./providers/gcp
+
+test-integration-hetzner: ## test in a real project; see docs/providers/hetzner.md
+	$(TEST_INTEGRATION) -v -run '^TestRealProject$$' ./providers/hetzner
 
 ##@ Benchmarks (see docs/internals/performance.md)
 
@@ -411,7 +423,7 @@ release-notes: ## print the changelog section for VERSION=v1.2.3
 licences: ## check dependency licences and write bin/THIRD_PARTY_LICENCES
 	@tools/release.sh licences
 
-RELEASES := testsuite/e2e/testdata/releases
+RELEASES := testsuite/integration/upgrade/testdata/releases
 compat-record: new-version clean-tree compat ## record HEAD as release VERSION=v1.2.3 for `make compat` and `make test-upgrade`
 	COMPAT_RECORD=1 go test -count=1 -run '^TestCompat_' $(COMPAT)
 	cp api/openapi.yaml testsuite/compat/testdata/openapi.yaml

@@ -11,7 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/testsuite/harness/cloudfleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
 )
 
 func skipUnlessLinux(t *testing.T) {
@@ -24,70 +26,70 @@ func skipUnlessLinux(t *testing.T) {
 func TestRestore_TakesBackNewerVMsAndCreatesNone(t *testing.T) {
 	t.Parallel()
 	skipUnlessLinux(t)
-	f := newCloudFleet(t)
-	f.start()
+	f := cloudfleet.New(t)
+	f.Start()
 	file := filepath.Join(t.TempDir(), "fleet.tar.gz")
-	require.Contains(t, f.starter("backup", file), "the database and")
-	members := f.rotate()
-	f.starter("apply", "--wait", "-f", f.Write("vm.yaml",
+	require.Contains(t, f.CLI("backup", file), "the database and")
+	members := f.Rotate()
+	f.CLI("apply", "--wait", "-f", f.Write("vm.yaml",
 		"metadata: {name: vm}\nspec: {provider: standby, port: 3128, healthCheck: {disabled: true}}"))
-	require.Contains(t, f.starterFails("restore", file), "stop that first")
-	f.up.Interrupt()
-	require.Contains(t, f.up.Log.String(), "billed about 4.00 USD a day")
+	require.Contains(t, f.CLIFails("restore", file), "stop that first")
+	f.Up.Interrupt()
+	require.Contains(t, f.Up.Log.String(), "billed about 4.00 USD a day")
 	require.NoFileExists(t, f.Path("state/temporal.db-wal"))
-	newer := f.vms()
-	creates := f.primary.Count("instances.insert")
+	newer := f.VMs()
+	creates := f.Primary.Count("instances.insert")
 
 	f.Write("state/temporal.db", "")
-	require.Contains(t, f.starterFails("up"), `restore FILE" if you have a backup`)
-	require.Contains(t, f.starter("restore", file), "restored the database")
-	f.start()
-	require.Contains(t, f.up.Log.String(), "took back")
-	require.Subset(t, f.shownVMs(t), members, "up was ready before its members")
-	fleettest.Eventually(t, func() bool { return !f.exists("state/restored") && len(f.shownVMs(t)) == len(newer) })
-	require.ElementsMatch(t, newer, f.shownVMs(t))
-	require.Contains(t, fetch(t, f.poolURL(f.Read("token")), startSite(t, true)), "hello")
-	require.Equal(t, creates, f.primary.Count("instances.insert"))
-	f.requireDownLeavesNothing()
+	require.Contains(t, f.CLIFails("up"), `restore FILE" if you have a backup`)
+	require.Contains(t, f.CLI("restore", file), "restored the database")
+	f.Start()
+	require.Contains(t, f.Up.Log.String(), "took back")
+	require.Subset(t, f.ShownVMs(t), members, "up was ready before its members")
+	fleettest.Eventually(t, func() bool { return !f.Exists("state/restored") && len(f.ShownVMs(t)) == len(newer) })
+	require.ElementsMatch(t, newer, f.ShownVMs(t))
+	require.Contains(t, fleettest.FetchSite(t, f.PoolURL(f.Read("token")), testsite.Hello(t).Secure), "hello")
+	require.Equal(t, creates, f.Primary.Count("instances.insert"))
+	f.RequireDownLeavesNothing()
 	require.NoDirExists(t, f.Path("state/replaced"))
 }
 
 func TestUp_AccountsForEveryVMWithoutItsState(t *testing.T) {
 	t.Parallel()
 	skipUnlessLinux(t)
-	f := newCloudFleet(t)
-	f.killDoctor()
-	f.removeState()
-	f.start()
-	f.waitOutput(`which "doctor --create" had left`)
-	f.waitOneSet(fleettest.Timeout)
-	site := startSite(t, true)
-	require.Contains(t, fetch(t, f.poolURL(f.Read("token")), site), "hello")
+	f := cloudfleet.New(t)
+	f.KillDoctor()
+	f.RemoveState()
+	f.Start()
+	f.WaitOutput(`which "doctor --create" had left`)
+	f.WaitOneSet(fleettest.Timeout)
+	site := testsite.Hello(t).Secure
+	require.Contains(t, fleettest.FetchSite(t, f.PoolURL(f.Read("token")), site), "hello")
 
-	f.expectOutput("was removed or replaced", func() { require.NoError(t, os.Remove(f.Path("state/temporal.db"))) })
-	f.removeState()
-	fleettest.Eventually(t, func() bool { return f.exists("state/running.json") })
-	f.expectOutput("its database is gone", func() { f.signal(temporalProgram, syscall.SIGKILL) })
-	require.Contains(t, fetch(t, f.poolURL(f.Read("token")), site), "hello")
+	f.ExpectOutput("was removed or replaced", func() { require.NoError(t, os.Remove(f.Path("state/temporal.db"))) })
+	f.RemoveState()
+	fleettest.Eventually(t, func() bool { return f.Exists("state/running.json") })
+	f.ExpectOutput("its database is gone", func() { f.Signal(fleettest.TemporalProgram, syscall.SIGKILL) })
+	require.Contains(t, fleettest.FetchSite(t, f.PoolURL(f.Read("token")), site), "hello")
 
 	// Only the running "up" still knows the provider that has the VMs.
 	before, standby, _ := strings.Cut(f.Read("providers.yaml"), "- name: standby")
 	require.Contains(t, before, "primary")
 	f.Write("providers.yaml", "providers:\n- name: standby"+standby)
-	f.removeState()
-	f.requireDownLeavesNothing()
-	require.Contains(t, f.up.Log.String(), "These instances are still running")
+	f.RemoveState()
+	f.RequireDownLeavesNothing()
+	require.Contains(t, f.Up.Log.String(), "These instances are still running")
 }
 
 func TestUp_FailedStartOnNewerTemporalLeavesTheWayBack(t *testing.T) {
 	t.Parallel()
-	f := newSupervisedFleet(t)
-	f.start()
-	f.up.Interrupt()
+	f := fleettest.NewSupervised(t)
+	f.Start()
+	f.Up.Interrupt()
 	recorded := f.Read("state/temporal.db-version")
 	installNewer := func(first string) {
-		f.install(temporalProgram, first)
-		path := filepath.Join(f.Bin, temporalProgram)
+		f.Install(fleettest.TemporalProgram, first)
+		path := filepath.Join(f.Bin, fleettest.TemporalProgram)
 		script, err := os.ReadFile(path)
 		require.NoError(t, err)
 		const version = `[ "$1" = --version ] && exec echo 'temporal version 9 (Server 9.9.0, UI 9)'`
@@ -96,20 +98,15 @@ func TestUp_FailedStartOnNewerTemporalLeavesTheWayBack(t *testing.T) {
 	}
 
 	installNewer("exit 1")
-	require.Contains(t, f.starterFails("up"), "The database is unchanged. Install a Temporal CLI with server 1.")
+	require.Contains(t, f.CLIFails("up"), "The database is unchanged. Install a Temporal CLI with server 1.")
 	require.Equal(t, recorded, f.Read("state/temporal.db-version"))
 
 	installNewer("")
-	f.install(workerProgram, "exit 1")
-	require.Contains(t, f.starterFails("up"), "the worker exited")
+	f.Install(fleettest.WorkerProgram, "exit 1")
+	require.Contains(t, f.CLIFails("up"), "the worker exited")
 	require.Equal(t, recorded, f.Read("state/temporal.db-version"))
 
-	f.install(workerProgram, "")
-	f.start()
+	f.Install(fleettest.WorkerProgram, "")
+	f.Start()
 	require.Equal(t, "9.9\nverified\n", f.Read("state/temporal.db-version"))
-}
-
-func (f *cloudFleet) exists(name string) bool {
-	_, err := os.Stat(f.Path(name))
-	return err == nil
 }

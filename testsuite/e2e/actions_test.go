@@ -15,46 +15,46 @@ import (
 
 func TestProxy_HoldResumeReplaceRetry(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := fleettest.NewLocal(t)
 	f.StartWorker()
 	f.Create("a", spec)
 	f.WaitRunning("a")
-	f.waitEndpoints(1)
+	waitEndpoints(f, 1)
 
-	require.Equal(t, "default/a is held until it is resumed\n", f.starter("hold", "a", "--reason", "billing"))
+	require.Equal(t, "default/a is held until it is resumed\n", f.CLI("hold", "a", "--reason", "billing"))
 	require.True(t, f.Get("a").Status.Held)
-	f.waitEndpoints(0)
-	held := f.post("a", "hold", http.StatusOK, v1.Hold{Reason: "billing", For: "1s"})
+	waitEndpoints(f, 0)
+	held := post(f, "a", "hold", http.StatusOK, v1.Hold{Reason: "billing", For: "1s"})
 	require.True(t, held.Status.Held)
-	f.waitEndpoints(1) // the hold expires
+	waitEndpoints(f, 1) // the hold expires
 
-	f.post("a", "hold", http.StatusOK, v1.Hold{})
-	f.waitEndpoints(0)
-	require.False(t, f.post("a", "resume", http.StatusOK, v1.Why{Reason: "paid"}).Status.Held)
-	f.waitEndpoints(1)
+	post(f, "a", "hold", http.StatusOK, v1.Hold{})
+	waitEndpoints(f, 0)
+	require.False(t, post(f, "a", "resume", http.StatusOK, v1.Why{Reason: "paid"}).Status.Held)
+	waitEndpoints(f, 1)
 
 	first := f.Get("a").Status.InstanceCreatedAt
-	require.Equal(t, "default/a is being replaced\n", f.starter("replace", "a", "--reason", "banned"))
-	f.waitReplaced("a", first)
+	require.Equal(t, "default/a is being replaced\n", f.CLI("replace", "a", "--reason", "banned"))
+	waitReplaced(f, "a", first)
 	second := f.Get("a").Status.InstanceCreatedAt
-	f.post("a", "replace", http.StatusAccepted, v1.Why{})
-	f.waitReplaced("a", second)
-	f.post("a", "retry", http.StatusAccepted, v1.Why{})
-	require.Equal(t, "default/a is being retried\n", f.starter("retry", "a"))
+	post(f, "a", "replace", http.StatusAccepted, v1.Why{})
+	waitReplaced(f, "a", second)
+	post(f, "a", "retry", http.StatusAccepted, v1.Why{})
+	require.Equal(t, "default/a is being retried\n", f.CLI("retry", "a"))
 
-	reasons := f.timeline("a")
+	reasons := timeline(f, "a")
 	for _, want := range []string{"HoldRequested", "Resumed", "ReplaceRequested", "RetryRequested"} {
 		require.Contains(t, reasons, want)
-		require.Contains(t, f.starter("timeline", "a"), want)
+		require.Contains(t, f.CLI("timeline", "a"), want)
 	}
 	require.Less(t, slices.Index(reasons, "HoldRequested"), slices.Index(reasons, "RetryRequested"),
 		"events are in chronological order")
-	f.deleteAll()
+	deleteAll(f)
 }
 
 func TestDelete_SkipsCleanupForRemovedProvider(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := fleettest.NewLocal(t)
 	f.StartWorker()
 	for _, name := range []string{"a", "b"} {
 		f.Create(name, spec)
@@ -75,7 +75,7 @@ func TestDelete_SkipsCleanupForRemovedProvider(t *testing.T) {
 	id := f.Get("a").Status.ProviderID
 	require.Equal(t, "default/a has ended: instance "+id+
 		" on provider local is left behind, not verified (the host is gone)\n",
-		f.starter("delete", "a", "--skip-cleanup", "--reason", "the host is gone"))
+		f.CLI("delete", "a", "--skip-cleanup", "--reason", "the host is gone"))
 	f.WaitGone("a")
 	status, body = f.Call(http.MethodDelete, fleettest.ProxyPath("b")+"?skipCleanup=true&reason=the+host+is+gone", nil)
 	require.Equal(t, http.StatusAccepted, status, string(body))
@@ -84,7 +84,7 @@ func TestDelete_SkipsCleanupForRemovedProvider(t *testing.T) {
 }
 
 // post requests an action on a proxy and returns the Proxy in the response.
-func (f *fixture) post(name, message string, want int, body any) (p v1.Proxy) {
+func post(f *fleettest.Env, name, message string, want int, body any) (p v1.Proxy) {
 	f.T.Helper()
 	status, response := f.Call(http.MethodPost, fleettest.ProxyPath(name)+"/"+message, body)
 	require.Equal(f.T, want, status, string(response))
@@ -93,7 +93,7 @@ func (f *fixture) post(name, message string, want int, body any) (p v1.Proxy) {
 }
 
 // timeline returns the reasons of a Proxy's events.
-func (f *fixture) timeline(name string) (reasons []string) {
+func timeline(f *fleettest.Env, name string) (reasons []string) {
 	f.T.Helper()
 	status, body := f.Call(http.MethodGet, fleettest.ProxyPath(name)+"/timeline", nil)
 	require.Equal(f.T, http.StatusOK, status, string(body))
@@ -106,7 +106,7 @@ func (f *fixture) timeline(name string) (reasons []string) {
 }
 
 // waitEndpoints waits until discovery lists n proxies.
-func (f *fixture) waitEndpoints(n int) {
+func waitEndpoints(f *fleettest.Env, n int) {
 	f.T.Helper()
 	fleettest.Eventually(f.T, func() bool {
 		endpoints := f.Endpoints()
@@ -115,7 +115,7 @@ func (f *fixture) waitEndpoints(n int) {
 }
 
 // waitReplaced waits until a proxy runs on an instance created after previous.
-func (f *fixture) waitReplaced(name string, previous time.Time) {
+func waitReplaced(f *fleettest.Env, name string, previous time.Time) {
 	f.T.Helper()
 	fleettest.Eventually(f.T, func() bool {
 		s := f.Get(name).Status

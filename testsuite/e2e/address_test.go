@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
-	"github.com/egressfleet/egressfleet/testsuite/harness/ownhttp"
 )
 
 func TestUp_FirewallFollowsThisMachinesAddress(t *testing.T) {
@@ -26,14 +25,14 @@ func TestUp_FirewallFollowsThisMachinesAddress(t *testing.T) {
 		_, _ = io.WriteString(w, *answer.Load())
 	}))
 	t.Cleanup(target.Close)
-	f := newFolderFixture(t, "--provider", "gcp", "--health-target", target.Listener.Addr().String())
-	f.trust(target)
+	f := fleettest.NewFolder(t, "--provider", "gcp", "--health-target", target.Listener.Addr().String())
+	f.Trust(target)
 	cloud := fmt.Sprintf("127.0.0.1:%d", fleettest.Port(t))
 	fleettest.Start(t, f.Command("gcefaked", "-guests", "-listen", cloud, "-task", "200ms")).
 		WaitUntil(func() bool { return fleettest.Listening(cloud) })
-	f.edit("egressfleet.yaml", "gateway:", "check:\n  interval: 2s\ngateway:")
-	f.edit("providers.yaml", "[auto]", "[auto, 127.0.0.0/8]") // the fake's guests see loopback
-	f.edit("providers.yaml", "project: CHANGE-ME",
+	f.Edit("egressfleet.yaml", "gateway:", "check:\n  interval: 2s\ngateway:")
+	f.Edit("providers.yaml", "[auto]", "[auto, 127.0.0.0/8]") // the fake's guests see loopback
+	f.Edit("providers.yaml", "project: CHANGE-ME",
 		"endpoint: http://"+cloud+"\n      insecureNoAuthentication: true\n      project: example-proj")
 	project := fleettest.NewAPI(t, "http://"+cloud+"/compute/v1/projects/example-proj")
 	admitted := func() (ranges []string) {
@@ -48,7 +47,7 @@ func TestUp_FirewallFollowsThisMachinesAddress(t *testing.T) {
 	}
 	admits := func(address string) bool { return slices.Equal(admitted(), []string{"127.0.0.0/8", address + "/32"}) }
 	members := func() []string { // their names and instances
-		return regexp.MustCompile(`default-\w+|zones/\S+`).FindAllString(f.starter("get", "-o", "json"), -1)
+		return regexp.MustCompile(`default-\w+|zones/\S+`).FindAllString(f.CLI("get", "-o", "json"), -1)
 	}
 
 	// Without an address nothing is created, and each place says why.
@@ -57,14 +56,14 @@ func TestUp_FirewallFollowsThisMachinesAddress(t *testing.T) {
 	t.Cleanup(func() { _ = up.Stop(os.Interrupt) }) // lets it stop its children
 	printed := func(text string) { up.WaitUntil(func() bool { return strings.Contains(up.Log.String(), text) }) }
 	explains := func(text string, args ...string) bool {
-		return strings.Contains(strings.Join(strings.Fields(f.starter(append([]string{"explain"}, args...)...)), " "), text)
+		return strings.Contains(strings.Join(strings.Fields(f.CLI(append([]string{"explain"}, args...)...)), " "), text)
 	}
 	printed("warning: provider gcp: this machine's " + unknown)
 	up.WaitUntil(func() bool { return explains(unknown, "pool", "default") && len(members()) > 0 })
 	member := members()[0]
 	require.True(t, explains(unknown, member))
 	for _, path := range []string{"/", "/proxies/default/" + member} {
-		up.WaitUntil(func() bool { return strings.Contains(f.page(path), unknown) })
+		up.WaitUntil(func() bool { return strings.Contains(adminPage(f, path), unknown) })
 	}
 	require.Empty(t, admitted())
 
@@ -93,26 +92,12 @@ func TestUp_FirewallFollowsThisMachinesAddress(t *testing.T) {
 	worker.WaitUntil(func() bool { return admits("192.0.2.33") })
 	worker.Interrupt()
 
-	require.Contains(t, f.starter("down"), "deleted 2 instances")
+	require.Contains(t, f.CLI("down"), "deleted 2 instances")
 	require.Empty(t, admitted())
 }
 
-// page returns a page as the folder's admin token sees it.
-func (f folderFixture) page(path string) string {
+// adminPage returns a page as the folder's admin token sees it.
+func adminPage(f fleettest.Folder, path string) string {
 	f.T.Helper()
-	return f.getAsAdmin(f.URL + path)
-}
-
-// getAsAdmin returns the body at url, fetched with the folder's admin token.
-func (f folderFixture) getAsAdmin(url string) string {
-	f.T.Helper()
-	request, err := http.NewRequestWithContext(f.T.Context(), http.MethodGet, url, http.NoBody)
-	require.NoError(f.T, err)
-	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(f.Read("token")))
-	response, err := ownhttp.Client.Do(request)
-	require.NoError(f.T, err)
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	require.NoError(f.T, err)
-	return string(body)
+	return f.GetAsAdmin(f.URL + path)
 }

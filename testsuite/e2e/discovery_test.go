@@ -13,18 +13,18 @@ import (
 // No step polls: discovery must be right as soon as a write returns.
 func TestDiscovery_ReadsItsWrites(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := fleettest.NewLocal(t)
 	f.StartWorker()
 	status, body := f.Call(http.MethodPut, fleettest.ProxyPath("a")+"?wait=1m", map[string]any{"spec": spec})
 	require.Equal(t, http.StatusCreated, status, string(body))
 	require.Len(t, f.Endpoints(), 1)
 
-	f.post("a", "hold", http.StatusOK, v1.Hold{})
+	post(f, "a", "hold", http.StatusOK, v1.Hold{})
 	require.Empty(t, f.Endpoints())
-	old := f.post("a", "resume", http.StatusOK, v1.Why{})
+	old := post(f, "a", "resume", http.StatusOK, v1.Why{})
 	require.Len(t, f.Endpoints(), 1)
 
-	replaced := f.post("a", "replace?wait=1m", http.StatusAccepted, v1.Why{})
+	replaced := post(f, "a", "replace?wait=1m", http.StatusAccepted, v1.Why{})
 	require.True(t, replaced.Status.InstanceCreatedAt.After(old.Status.InstanceCreatedAt))
 	endpoint, _ := v1.EndpointOf(replaced)
 	require.Equal(t, []string{endpoint.URL}, f.Endpoints())

@@ -3,7 +3,10 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
+	"net/http/httptest"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -11,15 +14,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/echo"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
 )
 
 var spec = v1.ProxySpec{Provider: "local", Port: 3128}
 
 func TestProxy_Lifecycle(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := fleettest.NewLocal(t)
 	f.StartWorker()
 	f.Create("a", spec)
 	status, _ := f.Put("a", spec)
@@ -30,10 +36,11 @@ func TestProxy_Lifecycle(t *testing.T) {
 		list := f.Endpoints()
 		return len(list) == 1 && list[0] == endpoint
 	}, "discovery lists the proxy")
-	for _, secure := range []bool{false, true} {
-		require.Contains(t, fetch(t, endpoint, startSite(t, secure)), "hello "+p.Status.EgressIP+":")
+	site := testsite.Hello(t)
+	for _, server := range []*httptest.Server{site.Plain, site.Secure} {
+		require.Contains(t, fleettest.FetchSite(t, endpoint, server), "hello "+p.Status.EgressIP+":")
 	}
-	verdict := f.probe(p)
+	verdict := probeProxy(f, p)
 	require.Equal(t, v1.ReasonHealthy, verdict.Reason, verdict.Text)
 	require.Equal(t, p.Status.EgressIP, verdict.EgressIP, "a probe sees the egress IP")
 
@@ -46,17 +53,17 @@ func TestProxy_Lifecycle(t *testing.T) {
 		return now.Phase == v1.PhaseRunning && now.InstanceCreatedAt.After(p.Status.InstanceCreatedAt)
 	}, "a killed instance is replaced")
 	require.Len(t, f.Instances(), 1, "no duplicate instance")
-	require.Contains(t, fetch(t, endpoint, startSite(t, true)), "hello")
+	require.Contains(t, fleettest.FetchSite(t, endpoint, testsite.Hello(t).Secure), "hello")
 
 	status, body := f.Put("a", v1.ProxySpec{Provider: "elsewhere", Port: 3128})
 	require.Equal(t, http.StatusConflict, status, string(body))
-	f.deleteAll()
+	deleteAll(f)
 }
 
 func TestWorker_CreatesNoDuplicatesAfterCrash(t *testing.T) {
 	t.Parallel()
 	const fleet, killAfter = 50, 10
-	f := newFixture(t)
+	f := fleettest.NewLocal(t)
 	f.StartWorker()
 	sent := make(chan struct{})
 	go func() {
@@ -90,26 +97,26 @@ func TestWorker_CreatesNoDuplicatesAfterCrash(t *testing.T) {
 		require.Len(t, pids, 1, name)
 	}
 	fleettest.Eventually(t, func() bool { return len(f.Endpoints()) == fleet })
-	f.deleteAll()
+	deleteAll(f)
 }
 
 func TestTemporalCLI_CreatesAndDeletesProxy(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := fleettest.NewLocal(t)
 	f.StartWorker()
-	f.workflowCLI("start", "--type", "Proxy", "--task-queue", "egressfleet", "--workflow-id", "proxy/default/bare",
+	workflowCLI(f, "start", "--type", "Proxy", "--task-queue", "egressfleet", "--workflow-id", "proxy/default/bare",
 		"--input", `{"spec":{"provider":"local","port":3128}}`)
 	p := f.WaitRunning("bare")
 	require.NotEmpty(t, p.Status.IP)
-	f.workflowCLI("signal", "--name", "delete", "--workflow-id", "proxy/default/bare")
+	workflowCLI(f, "signal", "--name", "delete", "--workflow-id", "proxy/default/bare")
 	f.WaitGone("bare")
 	require.Empty(t, f.Instances())
-	require.Empty(t, f.instanceFiles())
+	require.Empty(t, f.InstanceFiles())
 }
 
 func TestWorker_WaitsForNamespace(t *testing.T) {
 	t.Parallel()
-	f := newFixtureWithoutTemporal(t)
+	f := fleettest.NewLocalWithoutTemporal(t)
 	f.StartBareTemporal()
 	f.Setenv("TEMPORAL_NAMESPACE", "later")
 	f.LaunchWorker("worker.yaml")
@@ -121,13 +128,13 @@ func TestWorker_WaitsForNamespace(t *testing.T) {
 	require.Equal(t, 1, strings.Count(f.Worker.Log.String(), "namespace does not exist"), f.Worker.Log)
 	f.Create("a", spec)
 	f.WaitRunning("a")
-	f.workflowCLI("describe", "--workflow-id", "installation/e2e")
-	f.deleteAll()
+	workflowCLI(f, "describe", "--workflow-id", "installation/e2e")
+	deleteAll(f)
 }
 
 func TestProxy_BlocksOnUnknownProvider(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := fleettest.NewLocal(t)
 	f.StartWorker()
 	f.Create("later", v1.ProxySpec{Provider: "later", Port: 1})
 	fleettest.Eventually(t, func() bool {
@@ -135,17 +142,17 @@ func TestProxy_BlocksOnUnknownProvider(t *testing.T) {
 		return c.Reason == v1.ReasonProviderNotConfigured
 	})
 	require.Equal(t, v1.PhaseBlocked, f.Get("later").Status.Phase)
-	f.waitListed(1)
+	f.WaitListed(1)
 	require.Empty(t, f.Endpoints())
-	f.deleteAll()
+	deleteAll(f)
 }
 
 // Recovery must not need manual action, as it did in kubermatic/machine-controller#2080.
 func TestProxy_RunsOnceProviderIsConfigured(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := fleettest.NewLocal(t)
 	f.StartWorker()
-	before := f.providers()
+	before := listProviders(f)
 	f.Create("a", v1.ProxySpec{Provider: "later", Port: 3128})
 	fleettest.Eventually(t, func() bool {
 		p := f.Get("a")
@@ -153,26 +160,26 @@ func TestProxy_RunsOnceProviderIsConfigured(t *testing.T) {
 		return p.Status.Phase == v1.PhaseBlocked && c.Reason == v1.ReasonProviderNotConfigured
 	})
 
-	f.writeProviders("local", "Later") // invalid name
+	f.WriteProviders("local", "Later") // invalid name
 	fleettest.Eventually(t, func() bool {
-		return f.providers().Configuration.State == v1.ConfigurationRetained
+		return listProviders(f).Configuration.State == v1.ConfigurationRetained
 	})
-	require.Equal(t, before.Items, f.providers().Items)
-	f.writeProviders("local", "later")
+	require.Equal(t, before.Items, listProviders(f).Items)
+	f.WriteProviders("local", "later")
 	p := f.WaitRunning("a") // without the reload it would retry in an hour
 	require.NotEmpty(t, p.Status.IP)
-	after := f.providers()
+	after := listProviders(f)
 	require.Equal(t, v1.ConfigurationLoaded, after.Configuration.State)
 	require.Len(t, after.Items, 2)
 	require.Contains(t, after.Items, before.Items[0], "the existing provider is unchanged")
-	f.deleteAll()
+	deleteAll(f)
 }
 
 func TestAPI_Returns503WithoutTemporal(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := fleettest.NewLocal(t)
 	f.StartWorker()
-	require.NoError(t, f.server.Stop())
+	require.NoError(t, f.Server.Stop())
 	api := f.WithoutRetries()
 	status, body := api.Put("a", spec)
 	require.Equal(t, http.StatusServiceUnavailable, status, string(body))
@@ -181,4 +188,14 @@ func TestAPI_Returns503WithoutTemporal(t *testing.T) {
 	require.NotEmpty(t, problem.Type)
 	require.Equal(t, http.StatusOK, api.Status("/healthz"), "liveness does not depend on Temporal")
 	fleettest.Eventually(t, func() bool { return api.Status("/readyz") == http.StatusServiceUnavailable })
+}
+
+// probeProxy checks p against the worker's echo target, as a health round does.
+func probeProxy(f *fleettest.Env, p v1.Proxy) probe.Verdict {
+	f.T.Helper()
+	roots, err := echo.ReadRoots(f.Path("echo.pem"))
+	require.NoError(f.T, err)
+	target := probe.Target{Host: "127.0.0.1", Port: f.EchoPort, Roots: roots}
+	proxy := probe.Proxy{Address: net.JoinHostPort(p.Status.IP, strconv.Itoa(p.Spec.Port))}
+	return new(probe.Prober).Probe(f.T.Context(), target, proxy)
 }

@@ -16,56 +16,13 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
 )
-
-// gatewayProcess is a worker with only the gateway role.
-type gatewayProcess struct {
-	*fleettest.Process
-	url     string
-	metrics fleettest.API
-	args    []string
-}
-
-func (f *fixture) startGateway(args ...string) gatewayProcess {
-	f.T.Helper()
-	port, metrics := fleettest.Port(f.T), fleettest.Port(f.T)
-	args = append(args, "--role=gateway", "--gateway-allow-private-targets",
-		fmt.Sprint("--gateway-port=", port), fmt.Sprint("--metrics-port=", metrics))
-	g := gatewayProcess{
-		Process: fleettest.Start(f.T, f.Command("worker", args...)),
-		args:    args,
-		url:     fleettest.LocalURL(port), metrics: fleettest.NewAPI(f.T, fleettest.LocalURL(metrics)).WithoutRetries(),
-	}
-	g.WaitUntil(g.metrics.Ready)
-	return g
-}
-
-func (g gatewayProcess) waitMetric(line string) {
-	g.WaitUntil(func() bool {
-		_, text := g.metrics.Call(http.MethodGet, "/metrics", nil)
-		return strings.Contains(string(text), "\negressfleet_gateway_"+line+"\n")
-	})
-}
-
-// startAllRoles starts one process with every role and the named proxies. It returns the
-// gateway's URL.
-func (f *fixture) startAllRoles(spec v1.ProxySpec, names ...string) string {
-	f.T.Helper()
-	port := fleettest.Port(f.T)
-	f.WriteConfig("e2e", fmt.Sprintf("roles: [api, gateway, worker]\ngateway: {port: %d, allowPrivateTargets: true}\n",
-		port))
-	f.StartWorker()
-	for _, name := range names {
-		f.Create(name, spec)
-	}
-	fleettest.Eventually(f.T, func() bool { return len(f.Endpoints()) == len(names) })
-	return fleettest.LocalURL(port)
-}
 
 // exitIP returns the address from which site sees a request through proxy.
 func exitIP(t *testing.T, proxy string, site *httptest.Server) string {
 	t.Helper()
-	ip, _, err := net.SplitHostPort(strings.TrimPrefix(fetch(t, proxy, site), "hello "))
+	ip, _, err := net.SplitHostPort(strings.TrimPrefix(fleettest.FetchSite(t, proxy, site), "hello "))
 	require.NoError(t, err)
 	return ip
 }
@@ -120,19 +77,19 @@ func startDownload(t *testing.T, proxy string) (finish func()) {
 
 func TestDev_GatewayRotatesOverProxiesWithLogin(t *testing.T) {
 	t.Parallel()
-	f := newDevFixture(t)
+	f := fleettest.NewDev(t)
 	require.NoError(t, os.MkdirAll(f.Path("secrets/proxy"), 0o700))
 	f.Write("secrets/proxy/login", "ann:s3nt1nel\n")
 	f.Setenv("EGRESSFLEET_SECRETS_DIR", "secrets")
 	f.Setenv("EGRESSFLEET_GATEWAY_ACCESS_LOG", true)
 	const document = "metadata: {name: %s}\nspec: {provider: local, port: 3128, authRef: {name: proxy, key: login}}\n"
-	f.writeProviders("local")
+	f.WriteProviders("local")
 	dev := f.StartDev("--providers", f.Path("providers.yaml"),
 		"--proxies", f.Write("proxies.yaml", fmt.Sprintf(document+"---\n"+document, "a", "b")))
-	gateway, target := curlExample(t, dev)
+	gateway, target := fleettest.CurlExample(t, dev)
 	require.Contains(t, fleettest.Fetch(t, gateway, target, nil), "ok")
 
-	plain, secure := startSite(t, false), startSite(t, true)
+	plain, secure := testsite.Hello(t).Plain, testsite.Hello(t).Secure
 	exits := []string{f.Get("a").Status.EgressIP, f.Get("b").Status.EgressIP}
 	for _, proxy := range []string{gateway, strings.Replace(gateway, "http", "socks5h", 1)} {
 		for _, site := range []*httptest.Server{plain, secure} {
@@ -151,26 +108,26 @@ func TestDev_GatewayRotatesOverProxiesWithLogin(t *testing.T) {
 
 func TestGateway_MovesSessionAfterBan(t *testing.T) {
 	t.Parallel()
-	f, site := newFixture(t), startSite(t, true)
-	first := f.startAllRoles(spec, "a", "b", "c", "d")
-	second := f.startGateway("--installation=e2e")
-	second.waitMetric(`upstreams{state="ready"} 4`)
+	f, site := fleettest.NewLocal(t), testsite.Hello(t).Secure
+	first := f.StartAllRoles(spec, "a", "b", "c", "d")
+	second := f.StartGateway("--installation=e2e")
+	second.WaitMetric(`upstreams{state="ready"} 4`)
 
 	cart := withSession(first, "cart")
 	banned := exitIP(t, cart, site)
 	require.Equal(t, banned, exitIP(t, cart, site))
-	require.Equal(t, banned, exitIP(t, withSession(second.url, "cart"), site), "gateways agree on a session's exit")
+	require.Equal(t, banned, exitIP(t, withSession(second.URL, "cart"), site), "gateways agree on a session's exit")
 	reportBan(t, f.URL, "cart")
 	require.NotEqual(t, banned, exitIP(t, cart, site), "the API's own gateway applies a ban at once")
-	second.WaitUntil(func() bool { return exitIP(t, withSession(second.url, "cart"), site) != banned })
+	second.WaitUntil(func() bool { return exitIP(t, withSession(second.URL, "cart"), site) != banned })
 
-	other := withSession(second.url, "other") // unknown to the API's process
+	other := withSession(second.URL, "other") // unknown to the API's process
 	banned = exitIP(t, other, site)
 	reportBan(t, f.URL, "other")
 	second.WaitUntil(func() bool { return exitIP(t, other, site) != banned })
 
 	banned = exitIP(t, other, site)
-	reportBan(t, second.url, "other")
+	reportBan(t, second.URL, "other")
 	require.NotEqual(t, banned, exitIP(t, other, site), "a report to the gateway's port applies at once")
 	second.Interrupt()
 	fleettest.Eventually(t, func() bool {
@@ -181,11 +138,11 @@ func TestGateway_MovesSessionAfterBan(t *testing.T) {
 
 func TestGateway_DrainedDeleteFinishesDownload(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
-	gateway := f.startAllRoles(v1.ProxySpec{Provider: "local", Port: 3128, DrainTimeout: "1h"}, "a")
+	f := fleettest.NewLocal(t)
+	gateway := f.StartAllRoles(v1.ProxySpec{Provider: "local", Port: 3128, DrainTimeout: "1h"}, "a")
 	finish := startDownload(t, gateway)
 	f.Delete("a")
-	status, _ := request(t, gateway, startSite(t, false))
+	status, _ := request(t, gateway, testsite.Hello(t).Plain)
 	require.Equal(t, http.StatusServiceUnavailable, status, "the proxy leaves the gateway at once")
 	fleettest.Eventually(t, func() bool { return f.Get("a").Status.Draining() })
 	finish()
@@ -197,41 +154,41 @@ func TestGateway_DrainedDeleteFinishesDownload(t *testing.T) {
 
 func TestGateway_WithoutTemporal(t *testing.T) {
 	t.Parallel()
-	f, site := newFixture(t), startSite(t, true)
-	f.startAllRoles(spec, "a", "b")
+	f, site := fleettest.NewLocal(t), testsite.Hello(t).Secure
+	f.StartAllRoles(spec, "a", "b")
 	endpoints := f.Endpoints()
-	g := f.startGateway("--installation=e2e", "--gateway-shutdown-grace=1h")
-	g.waitMetric(`upstreams{state="ready"} 2`)
+	g := f.StartGateway("--installation=e2e", "--gateway-shutdown-grace=1h")
+	g.WaitMetric(`upstreams{state="ready"} 2`)
 	f.Worker.Kill()
-	require.NoError(t, f.server.Stop())
+	require.NoError(t, f.Server.Stop())
 
 	// A standalone gateway follows its list and takes reports.
-	standalone := f.startGateway("--gateway-upstreams-file", f.Write("list.txt", endpoints[0]))
-	cart := withSession(standalone.url, "cart")
+	standalone := f.StartGateway("--gateway-upstreams-file", f.Write("list.txt", endpoints[0]))
+	cart := withSession(standalone.URL, "cart")
 	banned := exitIP(t, cart, site)
 	f.Write("list.txt", strings.Join(endpoints, "\n"))
-	standalone.WaitUntil(func() bool { return exitIP(t, standalone.url, site) != banned })
+	standalone.WaitUntil(func() bool { return exitIP(t, standalone.URL, site) != banned })
 	require.Equal(t, banned, exitIP(t, cart, site))
-	reportBan(t, standalone.url, "cart")
+	reportBan(t, standalone.URL, "cart")
 	require.NotEqual(t, banned, exitIP(t, cart, site))
 	standalone.Interrupt()
-	require.Contains(t, standalone.Log.String(), "gateway="+strings.TrimPrefix(standalone.url, "http://"))
+	require.Contains(t, standalone.Log.String(), "gateway="+standalone.Address)
 
 	// The fleet's gateway serves its last view.
-	g.waitMetric("view_stale 1")
-	require.True(t, g.metrics.Ready())
+	g.WaitMetric("view_stale 1")
+	require.True(t, g.Metrics.Ready())
 	requireGracefulStop(t, g)
 }
 
 // requireGracefulStop sends SIGTERM while a tunnel is open.
-func requireGracefulStop(t *testing.T, g gatewayProcess) {
+func requireGracefulStop(t *testing.T, g *fleettest.Gateway) {
 	t.Helper()
-	finish, exited := startDownload(t, g.url), make(chan error, 1)
+	finish, exited := startDownload(t, g.URL), make(chan error, 1)
 	go func() { exited <- g.Stop(syscall.SIGTERM) }()
-	g.WaitUntil(func() bool { return !fleettest.Listening(strings.TrimPrefix(g.url, "http://")) })
-	require.Equal(t, http.StatusServiceUnavailable, g.metrics.Status("/readyz"))
-	require.Equal(t, http.StatusOK, g.metrics.Status("/healthz"))
-	g.waitMetric("connections 1")
+	g.WaitUntil(func() bool { return !fleettest.Listening(g.Address) })
+	require.Equal(t, http.StatusServiceUnavailable, g.Metrics.Status("/readyz"))
+	require.Equal(t, http.StatusOK, g.Metrics.Status("/healthz"))
+	g.WaitMetric("connections 1")
 	finish()
 	require.NoError(t, <-exited, "the gateway exits once its last tunnel has closed")
 }

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -18,30 +17,18 @@ import (
 )
 
 // startSharing runs gateways that list each other, and share a rate for each site.
-func (f gatewayFarm) startSharing(count int, rate float64) (workers []farmWorker) {
+func (f gatewayFarm) startSharing(count int, rate float64) (workers []*fleettest.Gateway) {
 	f.T.Helper()
-	var ports []int
-	var peers []string
-	for i := range count {
-		ports = append(ports, fleettest.Port(f.T))
-		peers = append(peers, fmt.Sprint("127.0.0.1:", ports[i]))
+	for range count {
+		workers = append(workers, f.newGateway("--gateway-shared-rate=true", fmt.Sprint("--gateway-site-rate=", rate)))
 	}
-	for i, port := range ports {
-		w := farmWorker{gateway: peers[i]}
-		w.cmd = f.Command("worker", "--role=gateway", "--metrics-port=0", "--echo-port=0",
-			fmt.Sprint("--gateway-port=", port), "--gateway-tls-key="+f.Path("tls.key"),
-			"--gateway-peers="+strings.Join(peers, ","), "--gateway-shared-rate=true",
-			fmt.Sprint("--gateway-site-rate=", rate))
-		w.Process = fleettest.Start(f.T, w.cmd)
-		w.WaitUntil(func() bool { return strings.Contains(w.Log.String(), "egressfleet is up") })
-		workers = append(workers, w)
-	}
+	fleettest.StartPeers(workers...)
 	return workers
 }
 
 // crawlTogether sends requests to each of many sites through each gateway at once, so every gateway owns some of the
 // sites. It returns the time that the quickest site took.
-func (f gatewayFarm) crawlTogether(workers []farmWorker, requests int) (quickest time.Duration) {
+func (f gatewayFarm) crawlTogether(workers []*fleettest.Gateway, requests int) (quickest time.Duration) {
 	const sites = 12
 	begin := time.Now()
 	var first sync.Once
@@ -60,8 +47,8 @@ func (f gatewayFarm) crawlTogether(workers []farmWorker, requests int) (quickest
 	return quickest
 }
 
-func (f gatewayFarm) crawlRepeatedly(w farmWorker, page string, requests int) {
-	proxy := &url.URL{Scheme: "https", Host: w.gateway, User: url.UserPassword("any", "prices")}
+func (f gatewayFarm) crawlRepeatedly(w *fleettest.Gateway, page string, requests int) {
+	proxy := &url.URL{Scheme: "https", Host: w.Address, User: url.UserPassword("any", "prices")}
 	transport := &http.Transport{Proxy: http.ProxyURL(proxy), TLSClientConfig: f.tls}
 	defer transport.CloseIdleConnections()
 	for range requests {
@@ -84,7 +71,7 @@ func TestGateways_ShareOneRateThroughAFreezeAndAKill(t *testing.T) {
 	)
 	f := newGatewayFarm(t)
 	workers := f.startSharing(3, 1/spacing.Seconds())
-	requireShared := func(workers []farmWorker) {
+	requireShared := func(workers []*fleettest.Gateway) {
 		t.Helper()
 		overshoot := len(workers) // the guide allows each gateway one early start when an owner changes
 		gaps := len(workers)*requests - 1 - overshoot
@@ -92,9 +79,9 @@ func TestGateways_ShareOneRateThroughAFreezeAndAKill(t *testing.T) {
 	}
 	requireShared(workers)
 
-	require.NoError(t, workers[2].cmd.Process.Signal(syscall.SIGSTOP))
+	workers[2].Signal(syscall.SIGSTOP)
 	requireShared(workers[:2])
-	require.NoError(t, workers[2].cmd.Process.Signal(syscall.SIGCONT))
+	workers[2].Signal(syscall.SIGCONT)
 	requireShared(workers)
 
 	workers[0].Kill()

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -31,19 +30,9 @@ type gatewayFarm struct {
 	tls *tls.Config
 }
 
-// farmWorker is a process with the api role, the gateway role or both.
-type farmWorker struct {
-	*fleettest.Process
-
-	cmd     *exec.Cmd
-	api     fleettest.API
-	gateway string // host:port
-}
-
 func newGatewayFarm(t *testing.T) gatewayFarm {
 	t.Helper()
 	f := gatewayFarm{Env: fleettest.New(t)}
-	f.Bin = bin
 	upstream := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Host == "busy.test" {
 			w.Header().Set("Retry-After", "600")
@@ -64,40 +53,26 @@ func newGatewayFarm(t *testing.T) gatewayFarm {
 	return f
 }
 
-// start runs a worker. In args, SELF stands for the address of its gateway, and API for that of its API.
-func (f gatewayFarm) start(roles string, args ...string) farmWorker {
-	f.T.Helper()
-	apiPort := fleettest.Port(f.T)
-	gatewayPort := fleettest.Port(f.T)
-	w := farmWorker{gateway: fmt.Sprint("127.0.0.1:", gatewayPort)}
-	w.api = fleettest.NewAPI(f.T, fleettest.LocalURL(apiPort))
-	w.api.Token = "admin"
-	own := strings.NewReplacer("SELF", w.gateway, "API", fmt.Sprint("127.0.0.1:", apiPort))
-	for i, arg := range args {
-		args[i] = own.Replace(arg)
-	}
-	args = append(args, "--role="+roles, "--metrics-port=0", "--echo-port=0",
-		fmt.Sprint("--api-port=", apiPort), fmt.Sprint("--gateway-port=", gatewayPort))
-	if roles != "gateway" {
-		args = append(args, "--installation=farm")
-	}
-	if roles != "api" {
-		args = append(args, "--gateway-tls-key="+f.Path("tls.key"))
-	}
-	w.cmd = f.Command("worker", args...)
-	w.Process = fleettest.Start(f.T, w.cmd)
-	w.WaitUntil(func() bool {
-		if roles == "gateway" {
-			return strings.Contains(w.Log.String(), "egressfleet is up")
-		}
-		return w.api.Status("/healthz") == http.StatusOK
-	})
-	return w
+func (f gatewayFarm) newGateway(args ...string) *fleettest.Gateway {
+	return f.NewGateway(append(args, "--echo-port=0", "--gateway-tls-key="+f.Path("tls.key"))...)
 }
 
-func (f gatewayFarm) crawl(w farmWorker, token, site string) {
+// startAPI runs w with the given roles and peers, and returns a client of its API, which is at f.URL.
+func (f gatewayFarm) startAPI(w *fleettest.Gateway, roles string, peers ...string) fleettest.API {
 	f.T.Helper()
-	proxy := &url.URL{Scheme: "https", Host: w.gateway, User: url.UserPassword("any", token)}
+	w.Roles = roles
+	w.Args = append(w.Args, "--installation=farm", "--echo-port=0", fmt.Sprint("--api-port=", f.APIPort),
+		"--gateway-peers="+strings.Join(peers, ","))
+	w.Launch()
+	api := f.API
+	api.Token = "admin"
+	w.WaitUntil(func() bool { return api.Status("/healthz") == http.StatusOK })
+	return api
+}
+
+func (f gatewayFarm) crawl(w *fleettest.Gateway, token, site string) {
+	f.T.Helper()
+	proxy := &url.URL{Scheme: "https", Host: w.Address, User: url.UserPassword("any", token)}
 	transport := &http.Transport{Proxy: http.ProxyURL(proxy), TLSClientConfig: f.tls, DisableKeepAlives: true}
 	resp, err := (&http.Client{Transport: transport, Timeout: fleettest.Timeout}).Get("http://" + site)
 	require.NoError(f.T, err)
@@ -142,10 +117,10 @@ func (f *requestFollower) await(want ...string) {
 func TestGateways_APICoversAllAndNamesTheSilent(t *testing.T) {
 	t.Parallel()
 	f := newGatewayFarm(t)
-	a := f.start("gateway")
-	b := f.start("gateway")
-	api := f.start("api", "--gateway-peers="+a.gateway+","+b.gateway).api
-	both := []v1.Gateway{{Name: a.gateway}, {Name: b.gateway}}
+	a := f.newGateway().Start()
+	b := f.newGateway().Start()
+	api := f.startAPI(f.NewGateway(), "api", a.Address, b.Address)
+	both := []v1.Gateway{{Name: a.Address}, {Name: b.Address}}
 	f.crawl(a, "prices", "one.test")
 	f.crawl(b, "search", "one.test")
 	f.crawl(b, "prices", "two.test")
@@ -166,12 +141,12 @@ func TestGateways_APICoversAllAndNamesTheSilent(t *testing.T) {
 	api.Expect(http.StatusUnprocessableEntity, http.MethodGet, "/v1/sites?limit=501", nil)
 
 	f.crawl(b, "prices", "before-hang.test")
-	require.NoError(t, b.cmd.Process.Signal(syscall.SIGSTOP))
-	s = awaitStatistics(api, both[0], v1.Gateway{Name: b.gateway, Error: "no answer within 2s"})
+	b.Signal(syscall.SIGSTOP)
+	s = awaitStatistics(api, both[0], v1.Gateway{Name: b.Address, Error: "no answer within 2s"})
 	require.EqualValues(t, 1, s.Total.Requests)
 	f.crawl(a, "prices", "during-hang.test")
 	follower.await("one.test", "one.test", "two.test", "during-hang.test")
-	require.NoError(t, b.cmd.Process.Signal(syscall.SIGCONT))
+	b.Signal(syscall.SIGCONT)
 	follower.await("one.test", "one.test", "two.test", "during-hang.test", "before-hang.test")
 
 	f.crawl(a, "prices", "busy.test")
@@ -186,10 +161,10 @@ func TestGateways_APICoversAllAndNamesTheSilent(t *testing.T) {
 	require.False(t, slices.ContainsFunc(awaitStatistics(api, both...).Sites, isPaused))
 
 	a.Kill()
-	refused := v1.Gateway{Name: a.gateway, Error: "connection refused"}
+	refused := v1.Gateway{Name: a.Address, Error: "connection refused"}
 	require.EqualValues(t, 4, awaitStatistics(api, refused, both[1]).Total.Requests)
 	b.Kill()
-	require.Empty(t, awaitStatistics(api, refused, v1.Gateway{Name: b.gateway, Error: refused.Error}).Sites)
+	require.Empty(t, awaitStatistics(api, refused, v1.Gateway{Name: b.Address, Error: refused.Error}).Sites)
 }
 
 // statisticsBySession logs in as the page does.
@@ -215,19 +190,20 @@ func statisticsBySession(t *testing.T, base string) (s v1.Statistics) {
 func TestGateways_OwnGatewayCountsOnce(t *testing.T) {
 	t.Parallel()
 	f := newGatewayFarm(t)
-	other := f.start("gateway")
-	own := f.start("api,gateway", "--gateway-peers=SELF,"+other.gateway)
+	other := f.newGateway().Start()
+	own := f.newGateway()
+	api := f.startAPI(own, "api,gateway", own.Address, other.Address)
 	f.crawl(own, "prices", "one.test")
 	f.crawl(other, "prices", "two.test")
-	s := awaitStatistics(own.api, v1.Gateway{Name: own.gateway}, v1.Gateway{Name: other.gateway})
+	s := awaitStatistics(api, v1.Gateway{Name: own.Address}, v1.Gateway{Name: other.Address})
 	require.EqualValues(t, 2, s.Total.Requests)
-	(&requestFollower{api: own.api}).await("one.test", "two.test")
+	(&requestFollower{api: api}).await("one.test", "two.test")
 }
 
 func TestGateways_WrongPortGetsNoToken(t *testing.T) {
 	t.Parallel()
 	f := newGatewayFarm(t)
-	secure := f.start("gateway")
+	secure := f.newGateway().Start()
 	var sawToken atomic.Bool
 	stranger := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "" {
@@ -236,14 +212,15 @@ func TestGateways_WrongPortGetsNoToken(t *testing.T) {
 	}))
 	t.Cleanup(stranger.Close)
 	f.Setenv("EGRESSFLEET_GATEWAY_TLS_CERTIFICATE", "")
-	api := f.start("api", "--gateway-peers=API,"+secure.gateway+","+stranger.Listener.Addr().String()).api
+	self := strings.TrimPrefix(f.URL, "http://")
+	api := f.startAPI(f.NewGateway(), "api", self, secure.Address, stranger.Listener.Addr().String())
 	awaitStatistics(api,
 		v1.Gateway{
-			Name:  strings.TrimPrefix(api.URL, "http://"),
+			Name:  self,
 			Error: "status 400: this is the port of an API; list the gateway's port in gateway.peers",
 		},
 		v1.Gateway{
-			Name: secure.gateway, Error: "it has TLS; set gateway.tls.certificate for the API too",
+			Name: secure.Address, Error: "it has TLS; set gateway.tls.certificate for the API too",
 		},
 		v1.Gateway{
 			Name:  stranger.Listener.Addr().String(),

@@ -11,11 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
 )
 
 // gcpFakeArgs returns the arguments of `make run-gcp-fake` with free ports. Each proxy needs its
 // own port on machines with a single loopback address.
-func gcpFakeArgs(f *fixture) (args []string, fake string) {
+func gcpFakeArgs(f *fleettest.Env) (args []string, fake string) {
 	t := f.T
 	t.Helper()
 	makefile := fleettest.ReadRepoFile(t, "Makefile")
@@ -39,16 +40,16 @@ func gcpFakeArgs(f *fixture) (args []string, fake string) {
 
 func TestDev_CarriesTrafficOnFakeGCP(t *testing.T) {
 	t.Parallel()
-	f := newDevFixture(t)
+	f := fleettest.NewDev(t)
 	args, fake := gcpFakeArgs(f)
 	dev := f.StartDev(args...)
-	_, url := curlExample(t, dev)
+	_, url := fleettest.CurlExample(t, dev)
 	require.Equal(t, f.URL+"/healthz", url)
-	target := startSite(t, true)
+	target := testsite.Hello(t).Secure
 	var found []string
 	fleettest.Eventually(t, func() bool { found = f.Endpoints(); return len(found) == 2 })
 	for _, proxy := range found {
-		require.Contains(t, fetch(t, proxy, target), "hello")
+		require.Contains(t, fleettest.FetchSite(t, proxy, target), "hello")
 	}
 	for _, p := range f.List() {
 		require.Equal(t, "gcp", p.Spec.Provider)

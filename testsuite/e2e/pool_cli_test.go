@@ -13,26 +13,9 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
-// waitMembers waits until the Pool shop has exactly n members, all in discovery, and returns
-// their names.
-func (f *fixture) waitMembers(n int) (names []string) {
-	f.T.Helper()
-	fleettest.Eventually(f.T, func() bool {
-		names = nil
-		all := f.List()
-		for _, p := range all {
-			if _, ready := v1.EndpointOf(p); ready && p.Metadata.Pool == "shop" {
-				names = append(names, p.Metadata.Name)
-			}
-		}
-		return len(names) == n && len(all) == n
-	})
-	return names
-}
-
 func TestStarter_PoolLifecycle(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := fleettest.NewLocal(t)
 	f.Write("providers.yaml", fmt.Sprintf("providers:\n- {name: local, type: local, local: {dir: %s}}\n"+
 		"- {name: other, type: local, local: {dir: %s}}\n", f.InstanceDir, f.Path("other")))
 	f.StartWorker()
@@ -46,33 +29,33 @@ spec:
 `, fleettest.Port(t)))
 	t.Cleanup(func() { _, _ = f.TryRun("starter", "delete", "pool", "shop", "--force", "--wait", "--timeout", "10s") })
 
-	require.Contains(t, f.starter("apply", "-f", file, "--wait"), "pool default/shop is Ready: 1 of 1 ready")
-	require.Contains(t, f.starter("scale", "shop", "--replicas", "2", "--wait"), "2 of 2 ready")
-	old := f.waitMembers(2)
-	require.Contains(t, f.starter("rotate", "shop", "--wait"), "2 of 2 ready")
-	members := f.waitMembers(2)
+	require.Contains(t, f.CLI("apply", "-f", file, "--wait"), "pool default/shop is Ready: 1 of 1 ready")
+	require.Contains(t, f.CLI("scale", "shop", "--replicas", "2", "--wait"), "2 of 2 ready")
+	old := f.WaitMembers(2)
+	require.Contains(t, f.CLI("rotate", "shop", "--wait"), "2 of 2 ready")
+	members := f.WaitMembers(2)
 	require.False(t, slices.ContainsFunc(members, func(name string) bool { return slices.Contains(old, name) }))
 
-	saved := f.Write("saved.yaml", f.starter("get", "pool", "shop", "-o", "yaml"))
-	require.Contains(t, f.starter("apply", "-f", saved), "pool default/shop unchanged")
+	saved := f.Write("saved.yaml", f.CLI("get", "pool", "shop", "-o", "yaml"))
+	require.Contains(t, f.CLI("apply", "-f", saved), "pool default/shop unchanged")
 
-	f.workflowCLI("terminate", "--workflow-id", "pool/default/shop")
+	workflowCLI(f, "terminate", "--workflow-id", "pool/default/shop")
 	fleettest.Eventually(t, func() bool {
-		return strings.Contains(f.starter("get", "pools"), "apply it again to take back its members (2)")
+		return strings.Contains(f.CLI("get", "pools"), "apply it again to take back its members (2)")
 	})
 	f.Write("pool.yaml", strings.Replace(f.Read("pool.yaml"), "replicas: 1", "replicas: 2", 1))
-	require.Contains(t, f.starter("apply", "-f", file, "--wait"), "2 of 2 ready")
-	require.Equal(t, members, f.waitMembers(2), "the Pool takes its members back")
+	require.Contains(t, f.CLI("apply", "-f", file, "--wait"), "2 of 2 ready")
+	require.Equal(t, members, f.WaitMembers(2), "the Pool takes its members back")
 
-	require.Contains(t, f.starterFails("drain", "--provider", "other"), "remove other from spec.spread")
-	require.Contains(t, f.starter("drain", "--provider", "other", "--yes"), "nothing is left")
-	f.waitMembers(2)
+	require.Contains(t, f.CLIFails("drain", "--provider", "other"), "remove other from spec.spread")
+	require.Contains(t, f.CLI("drain", "--provider", "other", "--yes"), "nothing is left")
+	f.WaitMembers(2)
 	require.Len(t, f.Instances(), 2, "both members are on local")
 	var p v1.Pool
-	require.NoError(t, json.Unmarshal([]byte(f.starter("get", "pool/shop", "-o", "json")), &p))
+	require.NoError(t, json.Unmarshal([]byte(f.CLI("get", "pool/shop", "-o", "json")), &p))
 	require.Equal(t, []v1.SpreadEntry{{Provider: "local"}}, p.Spec.Spread)
 
-	require.Contains(t, f.starter("delete", "pool", "shop", "--wait"), "pool default/shop is gone")
+	require.Contains(t, f.CLI("delete", "pool", "shop", "--wait"), "pool default/shop is gone")
 	require.Empty(t, f.Instances())
-	require.Empty(t, f.instanceFiles())
+	require.Empty(t, f.InstanceFiles())
 }

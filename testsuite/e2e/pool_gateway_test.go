@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 	"sync"
 	"testing"
@@ -16,12 +15,13 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
 	"github.com/egressfleet/egressfleet/workflows/pool"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 // startSleepingPool starts a Pool's workflow as if it had gone to sleep, which takes minutes.
-func (f *fixture) startSleepingPool(temporal client.Client, name string) {
+func startSleepingPool(f *fleettest.Env, temporal client.Client, name string) {
 	f.T.Helper()
 	state := &pool.State{Generation: 1, Asleep: true, Spec: v1.PoolSpec{
 		Replicas: new(2), Template: v1.PoolTemplate{Spec: spec}, Idle: v1.Idle{After: "1h"},
@@ -47,34 +47,22 @@ func useSignals(t *testing.T, temporal client.Client, name string) (n int) {
 	return n
 }
 
-// tryProxy is like request, but may run in any goroutine.
-func tryProxy(transport *http.Transport, proxyURL, target string) (status int, err error) {
-	transport = transport.Clone()
-	transport.Proxy = func(*http.Request) (*url.URL, error) { return url.Parse(proxyURL) }
-	transport.DisableKeepAlives = true
-	resp, err := (&http.Client{Transport: transport}).Get(target)
-	if err != nil {
-		return 0, err
-	}
-	return resp.StatusCode, resp.Body.Close()
-}
-
 func TestGateway_WakesSleepingPool(t *testing.T) {
 	t.Parallel()
-	f, plain, secure := newFixture(t), startSite(t, false), startSite(t, true)
+	f, plain, secure := fleettest.NewLocal(t), testsite.Hello(t).Plain, testsite.Hello(t).Secure
 	f.StartWorker()
 	temporal := f.DialTemporal()
-	f.startSleepingPool(temporal, "news")
-	f.startSleepingPool(temporal, "shop")
+	startSleepingPool(f, temporal, "news")
+	startSleepingPool(f, temporal, "shop")
 	fleettest.Eventually(t, func() bool {
 		var list struct{ Items []v1.Pool }
 		return f.GetJSON("/v1/pools", &list) && len(list.Items) == 2 && list.Items[0].Asleep() && list.Items[1].Asleep()
 	})
 	tokens := fmt.Sprintf("tokens: [{name: crawler, sha256: %x, scopes: [gateway]}]\n", sha256.Sum256([]byte("right")))
-	g := f.startGateway("--installation=e2e", "--api-tokens-file", f.Write("tokens.yaml", tokens),
+	g := f.StartGateway("--installation=e2e", "--api-tokens-file", f.Write("tokens.yaml", tokens),
 		"--gateway-wake-timeout", fleettest.Timeout.String())
 	via := func(scheme, userinfo string) string {
-		return strings.Replace(g.url, "http://", scheme+"://"+userinfo+"@", 1)
+		return strings.Replace(g.URL, "http://", scheme+"://"+userinfo+"@", 1)
 	}
 
 	status, _ := request(t, via("http", "pool-news:wrong"), plain)
@@ -87,7 +75,7 @@ func TestGateway_WakesSleepingPool(t *testing.T) {
 	for i := range 50 {
 		wg.Go(func() {
 			r := routes[i%len(routes)]
-			status, err := tryProxy(secure.Client().Transport.(*http.Transport), via(r[0], "pool-shop:right"), r[1])
+			status, err := fleettest.TryProxy(secure.Client().Transport.(*http.Transport), via(r[0], "pool-shop:right"), r[1])
 			assert.Equal(t, http.StatusOK, status, "%s: %v", r, err)
 		})
 	}

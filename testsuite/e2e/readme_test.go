@@ -12,16 +12,16 @@ import (
 
 func TestReadme_StartsProxiesByAPIAndByTemporalCLI(t *testing.T) {
 	t.Parallel()
-	r := newReader(t, "README.md")
-	dev := r.makeRun()
-	require.Equal(t, 2, countExits(r.run("Proxy-Status")))
+	r := fleettest.NewReader(t, "README.md")
+	dev := r.MakeRun()
+	require.Equal(t, 2, fleettest.CountExits(r.RunNext("Proxy-Status")))
 
-	require.Contains(t, r.run("-X PUT"), `"phase":"Running"`)
-	require.Contains(t, r.run("temporal workflow start"), "proxy/default/by-cli")
+	require.Contains(t, r.RunNext("-X PUT"), `"phase":"Running"`)
+	require.Contains(t, r.RunNext("temporal workflow start"), "proxy/default/by-cli")
 
-	discover := r.next("/v1/discovery").Commands()
+	discover := r.Next("/v1/discovery").Commands()
 	for _, port := range []string{"3130", "3131"} {
-		endpoint := regexp.MustCompile(`http://[\d.]+:` + r.ports.Replace(port) + `\n`)
+		endpoint := regexp.MustCompile(`http://[\d.]+:` + r.Ports.Replace(port) + `\n`)
 		var proxy string
 		dev.WaitUntil(func() bool {
 			proxy = strings.TrimSpace(endpoint.FindString(r.Shell(discover)))
@@ -31,6 +31,6 @@ func TestReadme_StartsProxiesByAPIAndByTemporalCLI(t *testing.T) {
 	}
 
 	dev.Interrupt()
-	r.starter("dev", "clean")
+	r.CLI("dev", "clean")
 	require.Empty(t, r.Instances())
 }

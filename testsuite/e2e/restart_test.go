@@ -1,11 +1,8 @@
 package e2e
 
 import (
-	"fmt"
 	"io/fs"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"regexp"
 	"strings"
@@ -16,28 +13,15 @@ import (
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ownhttp"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
 )
-
-const stickyIDs = 12
-
-// stickyExits makes one request with each sticky id, and returns the addresses that the site saw.
-func (f *supervisedFleet) stickyExits(site *httptest.Server) (exits []string) {
-	f.T.Helper()
-	for id := range stickyIDs {
-		page := fetch(f.T, f.stickyURL(fmt.Sprint(id), f.Read("token")), site)
-		exit, _, err := net.SplitHostPort(strings.TrimPrefix(page, "hello "))
-		require.NoError(f.T, err)
-		exits = append(exits, exit)
-	}
-	return exits
-}
 
 func TestRestart_AppliesSettingsAndKeepsState(t *testing.T) {
 	t.Parallel()
-	f := newSupervisedFleet(t)
-	require.Contains(t, f.starterFails("restart"), "not running")
-	f.start()
-	site := startSite(t, false)
+	f := fleettest.NewSupervised(t)
+	require.Contains(t, f.CLIFails("restart"), "not running")
+	f.Start()
+	site := testsite.Hello(t).Plain
 	for _, log := range []string{f.Path("state/log/worker.log"), f.Path("state/log/temporal.log")} {
 		const tooLong = 33 << 20
 		require.NoError(t, os.Truncate(log, tooLong))
@@ -46,31 +30,31 @@ func TestRestart_AppliesSettingsAndKeepsState(t *testing.T) {
 			return err == nil && info.Size() < tooLong
 		}, "up rotates "+log)
 	}
-	pinned := f.stickyExits(site)
-	f.starter("scale", "default", "--replicas", "4", "--wait")
-	first := f.pid(workerProgram)
+	pinned := f.StickyExits(site)
+	f.CLI("scale", "default", "--replicas", "4", "--wait")
+	first := f.PID(fleettest.WorkerProgram)
 
-	f.editSettings("  port: 8888", "  port: 8888\n  accessLog: true", `gateway.accessLog; run "egressfleet restart"`)
-	f.edit("egressfleet.yaml", "  host: 127.0.0.1 #", "  host: localhost #")
-	temporal := f.pid(temporalProgram)
-	require.Contains(t, f.starter("restart"), "restarted")
-	require.Equal(t, pinned, f.stickyExits(site))
+	f.EditSettings("  port: 8888", "  port: 8888\n  accessLog: true", `gateway.accessLog; run "egressfleet restart"`)
+	f.Edit("egressfleet.yaml", "  host: 127.0.0.1 #", "  host: localhost #")
+	temporal := f.PID(fleettest.TemporalProgram)
+	require.Contains(t, f.CLI("restart"), "restarted")
+	require.Equal(t, pinned, f.StickyExits(site))
 	require.Contains(t, f.Read("state/log/worker.log"), "gateway request")
-	require.Equal(t, temporal, f.pid(temporalProgram))
+	require.Equal(t, temporal, f.PID(fleettest.TemporalProgram))
 	fleettest.Eventually(t, func() bool { return syscall.Kill(first, 0) != nil }, "the old worker exits")
 
-	f.install(temporalProgram, ": a new release")
-	require.Contains(t, f.starter("restart"), "restarting Temporal")
-	require.NotEqual(t, temporal, f.pid(temporalProgram))
-	require.Contains(t, f.starter("get", "pools"), "4/4")
-	require.Equal(t, pinned, f.stickyExits(site))
-	fleettest.Eventually(t, func() bool { return f.requestsOf("admin") == 3*stickyIDs })
+	f.Install(fleettest.TemporalProgram, ": a new release")
+	require.Contains(t, f.CLI("restart"), "restarting Temporal")
+	require.NotEqual(t, temporal, f.PID(fleettest.TemporalProgram))
+	require.Contains(t, f.CLI("get", "pools"), "4/4")
+	require.Equal(t, pinned, f.StickyExits(site))
+	fleettest.Eventually(t, func() bool { return f.RequestsOf("admin") == 3*fleettest.StickyIDs })
 
-	f.up.Interrupt()
-	f.start()
-	require.Equal(t, pinned, f.stickyExits(site))
-	require.Equal(t, 4*stickyIDs, f.requestsOf("admin"))
-	f.starter("down")
+	f.Up.Interrupt()
+	f.Start()
+	require.Equal(t, pinned, f.StickyExits(site))
+	require.Equal(t, 4*fleettest.StickyIDs, f.RequestsOf("admin"))
+	f.CLI("down")
 	left, err := fs.Glob(os.DirFS(f.Path("state/gateway")), "*")
 	require.NoError(t, err)
 	require.Equal(t, []string{"bans.json", "pauses.json"}, left, "only what sites have asked for outlasts the fleet")
@@ -78,34 +62,34 @@ func TestRestart_AppliesSettingsAndKeepsState(t *testing.T) {
 
 func TestUp_RestartsWhatExits(t *testing.T) {
 	t.Parallel()
-	f := newSupervisedFleet(t)
-	f.start()
-	site := startSite(t, false)
-	pinned := f.stickyExits(site)
+	f := fleettest.NewSupervised(t)
+	f.Start()
+	site := testsite.Hello(t).Plain
+	pinned := f.StickyExits(site)
 	fleettest.Eventually(t, func() bool {
 		saved, _ := os.ReadFile(f.Path("state/gateway/sessions.json"))
-		return strings.Count(string(saved), "usedAt") == stickyIDs
+		return strings.Count(string(saved), "usedAt") == fleettest.StickyIDs
 	})
-	f.starter("scale", "default", "--replicas", "4", "--wait")
-	f.killTemporal()
-	require.Contains(t, f.starter("get", "pools"), "4/4")
+	f.CLI("scale", "default", "--replicas", "4", "--wait")
+	f.KillTemporal()
+	require.Contains(t, f.CLI("get", "pools"), "4/4")
 
 	// Now three faults at once: the settings are invalid, Temporal cannot start, and the worker is killed.
-	f.editSettings("  port: 8888", "  port: 8888\n  maxHeaderBytes: 1024", "applied the edited settings")
-	f.editSettings("banStatus: [403]}", "rate: fast}", "egressfleet.yaml:")
-	f.install(temporalProgram, "exit 1")
-	f.expectOutput("Temporal exited unexpectedly (exit status 1", func() { f.signal(temporalProgram, syscall.SIGKILL) })
-	f.expectOutput("the worker exited unexpectedly", func() { f.signal(workerProgram, syscall.SIGKILL) })
-	require.Equal(t, pinned, f.stickyExits(site))
+	f.EditSettings("  port: 8888", "  port: 8888\n  maxHeaderBytes: 1024", "applied the edited settings")
+	f.EditSettings("banStatus: [403]}", "rate: fast}", "egressfleet.yaml:")
+	f.Install(fleettest.TemporalProgram, "exit 1")
+	f.ExpectOutput("Temporal exited unexpectedly (exit status 1", func() { f.Signal(fleettest.TemporalProgram, syscall.SIGKILL) })
+	f.ExpectOutput("the worker exited unexpectedly", func() { f.Signal(fleettest.WorkerProgram, syscall.SIGKILL) })
+	require.Equal(t, pinned, f.StickyExits(site))
 	long := site.URL + "/" + strings.Repeat("x", 8000)
-	require.Equal(t, http.StatusRequestHeaderFieldsTooLarge, statusThrough(t, f.poolURL(f.Read("token")), long))
+	require.Equal(t, http.StatusRequestHeaderFieldsTooLarge, fleettest.StatusThrough(t, f.PoolURL(f.Read("token")), long))
 
-	f.expectOutput("Temporal is running again", func() { f.install(temporalProgram, "") })
+	f.ExpectOutput("Temporal is running again", func() { f.Install(fleettest.TemporalProgram, "") })
 	// The new worker has yet to connect, and a change that no worker takes within seconds is refused.
 	workerReady := fleettest.LocalURL(f.MetricsPort) + "/readyz"
-	f.up.WaitUntil(func() bool { return statusForHost(t, workerReady, "localhost") == http.StatusOK })
-	f.starter("scale", "default", "--replicas", "1", "--wait")
-	f.up.Interrupt()
+	f.Up.WaitUntil(func() bool { return statusForHost(t, workerReady, "localhost") == http.StatusOK })
+	f.CLI("scale", "default", "--replicas", "1", "--wait")
+	f.Up.Interrupt()
 }
 
 // statusForHost returns the status of a request that names host, as a page's does after DNS rebinding.
@@ -121,7 +105,7 @@ func statusForHost(t *testing.T, url, host string) int {
 }
 
 // requireNoRebinding checks the ports of a running "up" or "dev" that have no login.
-func (f *fixture) requireNoRebinding(output string) {
+func requireNoRebinding(f *fleettest.Env, output string) {
 	f.T.Helper()
 	ui := regexp.MustCompile(`Web UI +(http://[^/]+)`).FindStringSubmatch(output)
 	require.NotNil(f.T, ui)

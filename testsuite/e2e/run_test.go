@@ -2,26 +2,20 @@ package e2e
 
 import (
 	"io"
-	"net"
-	"net/http"
-	"net/http/httptest"
 	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
 )
 
 // The suite "run" has every client and every ending.
 func TestRun_SharesTheFleetAndDeletesItAfterTheLastCommand(t *testing.T) {
 	t.Parallel()
-	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		exit, _, _ := net.SplitHostPort(r.RemoteAddr)
-		_, _ = io.WriteString(w, exit)
-	}))
-	defer site.Close()
-	f := newFolderFixture(t, "--provider", "local")
+	site := testsite.Start(t, testsite.Options{}).Plain
+	f := fleettest.NewFolder(t, "--provider", "local")
 	proxyURL := regexp.MustCompile(`proxy (http://\S+)\n`)
 	start := func() (_ *fleettest.Process, proxy string, stdin io.Closer) {
 		cmd := f.Command("starter", "run", "--", "sh", "-c", "echo proxy $http_proxy; cat; exit 3")

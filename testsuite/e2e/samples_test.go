@@ -25,8 +25,8 @@ var labOnly = map[string]string{"kvm": "make test-integration-kvm"}
 
 // backends holds, per provider type, a function that starts a backend and points the sample at
 // it.
-var backends = map[string]func(f *fixture, sample string) string{
-	"local":        func(_ *fixture, sample string) string { return sample },
+var backends = map[string]func(f *fleettest.Env, sample string) string{
+	"local":        func(_ *fleettest.Env, sample string) string { return sample },
 	"aws":          fakeEC2,
 	"digitalocean": fakeDigitalOcean,
 	"gcp":          fakeCompute,
@@ -34,7 +34,7 @@ var backends = map[string]func(f *fixture, sample string) string{
 	"kubernetes":   apiServer,
 }
 
-func fakeEC2(f *fixture, sample string) string {
+func fakeEC2(f *fleettest.Env, sample string) string {
 	const block = "    aws:\n"
 	require.Contains(f.T, sample, block)
 	f.Setenv("AWS_EC2_METADATA_DISABLED", "true")
@@ -44,7 +44,7 @@ func fakeEC2(f *fixture, sample string) string {
 }
 
 // fakeDigitalOcean starts a fake whose token has only the shipped scopes.
-func fakeDigitalOcean(f *fixture, sample string) string {
+func fakeDigitalOcean(f *fleettest.Env, sample string) string {
 	const tokenFile = "/etc/egressfleet/digitalocean/token"
 	require.Contains(f.T, sample, tokenFile)
 	cloud := dofake.New(f.T, dofake.Options{BootTime: fleettest.Tick, Observe: func(e dofake.Exchange) {
@@ -55,7 +55,7 @@ func fakeDigitalOcean(f *fixture, sample string) string {
 	return strings.Replace(sample, tokenFile, cloud.TokenFile+"\n      endpoint: "+cloud.URL, 1)
 }
 
-func fakeCompute(f *fixture, sample string) string {
+func fakeCompute(f *fleettest.Env, sample string) string {
 	const block = "    gcp:\n"
 	require.Contains(f.T, sample, block)
 	pace := gcefake.Pace{Pending: fleettest.Tick, Running: fleettest.Tick, Staging: fleettest.Tick}
@@ -64,7 +64,7 @@ func fakeCompute(f *fixture, sample string) string {
 		block+"      endpoint: "+cloud.URL+"\n      insecureNoAuthentication: true\n", 1)
 }
 
-func fakeHetzner(f *fixture, sample string) string {
+func fakeHetzner(f *fleettest.Env, sample string) string {
 	const tokenFile = "/etc/egressfleet/hetzner/token"
 	require.Contains(f.T, sample, tokenFile)
 	cloud := hcloudfake.New(f.T, hcloudfake.Options{BootTime: fleettest.Tick})
@@ -72,7 +72,7 @@ func fakeHetzner(f *fixture, sample string) string {
 }
 
 // apiServer starts a fake API server that grants the shipped Role.
-func apiServer(f *fixture, sample string) string {
+func apiServer(f *fleettest.Env, sample string) string {
 	const block = "    kubernetes:\n"
 	require.Contains(f.T, sample, block)
 	path := f.Path("kubeconfig")
@@ -92,22 +92,22 @@ func TestSamples_WorkForEveryProviderType(t *testing.T) {
 			}
 			start := backends[factory.Type()]
 			require.NotNil(t, start, "add provider type %q to backends", factory.Type())
-			f := newFixture(t)
+			f := fleettest.NewLocal(t)
 			sample := fleettest.ReadRepoFile(t, "docs/samples/"+factory.Type()+"/providers.yaml")
 			f.Write("providers.yaml", start(f, sample))
 			setSampleSecrets(f)
 			f.StartWorker()
-			f.starter("apply", "-f", fleettest.RepoPath(t, "docs/samples/"+factory.Type()+"/proxy.yaml"))
+			f.CLI("apply", "-f", fleettest.RepoPath(t, "docs/samples/"+factory.Type()+"/proxy.yaml"))
 			var proxies []v1.Proxy
 			fleettest.Eventually(t, func() bool { proxies = f.List(); return len(proxies) == 1 })
 			f.WaitRunning(proxies[0].Metadata.Name)
-			f.deleteAll()
+			deleteAll(f)
 		})
 	}
 }
 
 // setSampleSecrets provides the secrets that the samples for VMs refer to.
-func setSampleSecrets(f *fixture) {
+func setSampleSecrets(f *fleettest.Env) {
 	const login = "crawler:secret"
 	f.Setenv("EGRESSFLEET_SECRET_PROXY_LOGIN", login)
 	f.Setenv("EGRESSFLEET_SECRET_PROXY_CLOUD_INIT", samples.CloudInit(login))
@@ -117,12 +117,12 @@ func setSampleSecrets(f *fixture) {
 func checkSampleLoads(t *testing.T, typ, lab string) {
 	t.Helper()
 	t.Logf("%s instances are tested by %s", typ, lab)
-	f := newFixture(t)
+	f := fleettest.NewLocal(t)
 	sample := fleettest.ReadRepoFile(t, "docs/samples/"+typ+"/providers.yaml")
 	f.Write("providers.yaml", sample)
 	setSampleSecrets(f)
 	f.StartWorker()
-	f.starter("apply", "-f", fleettest.RepoPath(t, "docs/samples/"+typ+"/proxy.yaml"))
+	f.CLI("apply", "-f", fleettest.RepoPath(t, "docs/samples/"+typ+"/proxy.yaml"))
 	// The status shows the error only after the activity has stopped retrying.
 	require.Eventually(t, func() bool {
 		proxies := f.List()
@@ -133,6 +133,6 @@ func checkSampleLoads(t *testing.T, typ, lab string) {
 		return ok && c.Reason == v1.ReasonTransientError
 	}, providererr.RetryWindow+fleettest.Timeout, fleettest.Tick)
 	name := f.List()[0].Metadata.Name
-	f.starter("delete", name, "--skip-cleanup", "--reason", "the sample has no machines")
-	f.waitListed(0)
+	f.CLI("delete", name, "--skip-cleanup", "--reason", "the sample has no machines")
+	f.WaitListed(0)
 }

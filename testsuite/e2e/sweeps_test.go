@@ -15,17 +15,17 @@ import (
 )
 
 // runGC runs `egressfleet gc` and returns the sweep of the only provider.
-func (f *fixture) runGC(args ...string) gc.Sweep {
+func runGC(f *fleettest.Env, args ...string) gc.Sweep {
 	f.T.Helper()
 	var r gc.Result
-	require.NoError(f.T, json.Unmarshal([]byte(f.starter(append([]string{"gc", "-o", "json"}, args...)...)), &r))
+	require.NoError(f.T, json.Unmarshal([]byte(f.CLI(append([]string{"gc", "-o", "json"}, args...)...)), &r))
 	require.Len(f.T, r.Sweeps, 1)
 	return r.Sweeps[0]
 }
 
 func TestSweeps_RunOnScheduleAndCollectOrphans(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := fleettest.NewLocal(t)
 	f.Write("worker.yaml", f.Read("worker.yaml")+"check: {interval: 2s}\n")
 	f.StartWorker()
 	for _, name := range []string{"a", "b"} {
@@ -35,74 +35,74 @@ func TestSweeps_RunOnScheduleAndCollectOrphans(t *testing.T) {
 	b := f.WaitRunning("b")
 
 	for name, every := range map[string]string{"gc": "10m0s", "drift": "2m0s", "check": "2s"} {
-		require.Contains(t, f.starter(name, "status"), ": every "+every+"\n")
+		require.Contains(t, f.CLI(name, "status"), ": every "+every+"\n")
 	}
-	require.Contains(t, f.starter("drift", "run"), "local     2")
-	require.Contains(t, f.starter("check", "run"), "Reachable")
+	require.Contains(t, f.CLI("drift", "run"), "local     2")
+	require.Contains(t, f.CLI("check", "run"), "Reachable")
 	fleettest.Eventually(t, func() bool { // wait for a scheduled run
-		list := f.providers()
+		list := listProviders(f)
 		return len(list.Items) == 1 && list.Items[0].Check != nil && list.Items[0].Check.Targets[0].Ready
 	})
 	ignored := f.Write("ignored.yaml", "metadata: {name: c}\nspec: {provider: local, port: 1, cloudInit: {inline: x}}")
 	require.Contains(t, f.Shell("bin/egressfleet apply --dry-run -f "+ignored), `provider "local" ignores cloudInit`)
 
-	f.workflowCLI("terminate", "--workflow-id", "proxy/default/b")
-	f.waitListed(1)
-	young := f.runGC("plan", "--everything")
+	workflowCLI(f, "terminate", "--workflow-id", "proxy/default/b")
+	f.WaitListed(1)
+	young := runGC(f, "plan", "--everything")
 	require.Equal(t, []int{2, 2, 0}, []int{young.Listed, young.Young, young.Convicts}, "both are below the minimum age")
-	require.Zero(t, f.runGC("run").Deleted)
+	require.Zero(t, runGC(f, "run").Deleted)
 	require.Len(t, f.Instances(), 2)
 
 	// The workflow input can lower the minimum age.
-	f.workflowCLI("execute", "--type", gc.WorkflowType, "--task-queue", "egressfleet", "--workflow-id", "manual-gc",
+	workflowCLI(f, "execute", "--type", gc.WorkflowType, "--task-queue", "egressfleet", "--workflow-id", "manual-gc",
 		"--input", `{"minAge": 1}`)
 	fleettest.Eventually(t, func() bool { return len(f.Instances()) == 1 }, "the orphan is deleted")
 	require.NotContains(t, f.Instances(), filepath.Base(b.Status.ProviderID))
 	require.Equal(t, v1.PhaseRunning, f.Get("a").Status.Phase)
-	f.deleteAll()
+	deleteAll(f)
 }
 
 func TestDrift_ReplacesLostInstance(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := fleettest.NewLocal(t)
 	f.Write("worker.yaml", strings.Replace(f.Read("worker.yaml"),
 		"steadyPoll: 1s", "steadyPoll: 1h\ndrift: {interval: 1s}", 1))
 	f.StartWorker()
 	f.Create("a", spec)
-	require.Contains(t, f.starter("drift", "status"), "drift-sweep: every 1s\n")
+	require.Contains(t, f.CLI("drift", "status"), "drift-sweep: every 1s\n")
 	first := f.WaitRunning("a").Status.InstanceCreatedAt
 	for _, pids := range f.Instances() {
 		require.NoError(t, syscall.Kill(pids[0], syscall.SIGKILL))
 	}
-	f.waitReplaced("a", first)
-	f.deleteAll()
+	waitReplaced(f, "a", first)
+	deleteAll(f)
 }
 
 func TestDrain_DeletesProxiesAndReportsOrphans(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := fleettest.NewLocal(t)
 	f.StartWorker()
 	for _, name := range []string{"a", "b", "c"} {
 		f.Create(name, spec)
 		f.WaitRunning(name)
 	}
-	require.Contains(t, f.starterFails("drain", "--all"), "pass --yes to delete these 3")
+	require.Contains(t, f.CLIFails("drain", "--all"), "pass --yes to delete these 3")
 	require.Len(t, f.Instances(), 3)
-	f.workflowCLI("terminate", "--workflow-id", "proxy/default/c")
-	f.waitListed(2)
+	workflowCLI(f, "terminate", "--workflow-id", "proxy/default/c")
+	f.WaitListed(2)
 	// The orphan makes every drain time out. Repeat until one gets far enough to report it.
 	var left string
 	fleettest.Eventually(t, func() bool {
-		left = f.starterFails("drain", "--provider", "local", "--yes", "--timeout", "5s")
+		left = f.CLIFails("drain", "--provider", "local", "--yes", "--timeout", "5s")
 		return strings.Contains(left, "Young")
 	})
 	require.Contains(t, left, "default/c")
 	require.Len(t, f.Instances(), 1)
 
-	f.workflowCLI("execute", "--type", gc.WorkflowType, "--task-queue", "egressfleet", "--workflow-id", "manual-gc",
+	workflowCLI(f, "execute", "--type", gc.WorkflowType, "--task-queue", "egressfleet", "--workflow-id", "manual-gc",
 		"--input", `{"minAge": 1}`)
-	f.waitListed(0)
-	require.Equal(t, "nothing is left\n", f.starter("drain", "--all", "--yes"))
+	f.WaitListed(0)
+	require.Equal(t, "nothing is left\n", f.CLI("drain", "--all", "--yes"))
 	require.Empty(t, f.Instances())
-	require.Empty(t, f.instanceFiles())
+	require.Empty(t, f.InstanceFiles())
 }

@@ -4,24 +4,17 @@ package smoke
 
 import (
 	"fmt"
-	"io"
-	"net"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
 )
 
 func TestFleet_CarriesRequestsFromInitToDown(t *testing.T) {
-	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		exit, _, _ := net.SplitHostPort(r.RemoteAddr)
-		_, _ = io.WriteString(w, exit)
-	}))
-	defer site.Close()
+	site := testsite.Start(t, testsite.Options{}).Plain
 
 	env := fleettest.New(t)
 	env.Bin = t.TempDir()
@@ -33,7 +26,7 @@ func TestFleet_CarriesRequestsFromInitToDown(t *testing.T) {
 
 	env.Run("egressfleet", "init", "--provider", "local")
 	freePort := fmt.Sprintf("port: %d", fleettest.Port(t))
-	env.Write("pool.yaml", strings.Replace(env.Read("pool.yaml"), "port: 3128", freePort, 1))
+	env.Edit("pool.yaml", "port: 3128", freePort)
 	up := env.StartFleet("up")
 	require.Len(t, env.Instances(), 2)
 	// The header of an SQLite file has its page size, and then two bytes that are 2 if it has a write-ahead log.

@@ -18,8 +18,8 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/proxyfarm"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
-	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workerproc"
 )
 
 const crawlPool = "crawl"
@@ -39,7 +39,7 @@ type crawlFixture struct {
 	meter     *meter
 	farm      *proxyfarm.Farm
 	proxyPort int
-	worker    *workerproc.Worker
+	worker    *livefleet.Process
 	crawler   *http.Client
 	closers   []func() error
 }
@@ -106,9 +106,9 @@ func (fx *crawlFixture) startWorker(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fx.worker, err = workerproc.Start(ctx, workerproc.Options{
+	fx.worker, err = livefleet.StartProcess(ctx, livefleet.ProcessOptions{
 		Temporal: fx.Server.Address, Backend: cloud.URL, Farm: fx.farm,
-		Settings: fmt.Sprintf(crawlSettings, gatewayPort, workerproc.Provider),
+		Settings: fmt.Sprintf(crawlSettings, gatewayPort, livefleet.CloudProvider),
 	})
 	if err != nil {
 		return err
@@ -128,7 +128,7 @@ func (fx *crawlFixture) startWorker(ctx context.Context) error {
 
 // createPool returns when the Pool has settled and the gateway knows all its members.
 func (fx *crawlFixture) createPool(ctx context.Context) error {
-	member := v1.ProxySpec{Provider: workerproc.Provider, Port: fx.proxyPort}
+	member := v1.ProxySpec{Provider: livefleet.CloudProvider, Port: fx.proxyPort}
 	member.CloudInit.Inline = "#cloud-config\n"
 	p := v1.Pool{
 		Metadata: v1.Metadata{Namespace: livefleet.Namespace, Name: crawlPool},

@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/harness/poll"
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -155,15 +155,11 @@ func (fx *fixture) waitForWatches(ctx context.Context, before reading, watches i
 // waitFor polls cond until it returns true or an error.
 func waitFor(ctx context.Context, cond func(context.Context) (bool, error)) error {
 	const interval = 500 * time.Millisecond
-	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
-	defer cancel()
-	for {
+	return poll.Until(ctx, waitTimeout, interval, func(ctx context.Context) error {
 		done, err := cond(ctx)
-		if err != nil || done {
-			return err
+		if err == nil && !done {
+			return errors.New("the condition is false")
 		}
-		if err := sleep.For(ctx, interval); err != nil {
-			return err
-		}
-	}
+		return poll.Abort(err)
+	})
 }

@@ -2,7 +2,6 @@ package create
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -10,8 +9,8 @@ import (
 	"go.temporal.io/sdk/client"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/harness/poll"
 )
 
 // workload is a number of requests spread over concurrent clients.
@@ -36,18 +35,13 @@ func (c workload) each(ctx context.Context, do func(ctx context.Context, n int) 
 // interval grows with want.
 func await(ctx context.Context, temporal client.Client, query string, want int) error {
 	interval := max(time.Duration(want)*pollPerWorkflow, minPollInterval)
-	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
-	defer cancel()
-	for {
+	return poll.Until(ctx, waitTimeout, interval, func(ctx context.Context) error {
 		n, err := temporal.CountWorkflow(ctx, &workflowservice.CountWorkflowExecutionsRequest{Query: query})
-		if err == nil && int(n.GetCount()) == want {
-			return nil
+		if err == nil && int(n.GetCount()) != want {
+			return fmt.Errorf("%s: Visibility counts %d, want %d", query, n.GetCount(), want)
 		}
-		if sleep.For(ctx, interval) != nil {
-			return fmt.Errorf("%s: Visibility counts %d, want %d: %w", query, n.GetCount(), want,
-				errors.Join(err, ctx.Err()))
-		}
-	}
+		return err
+	})
 }
 
 const (

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workerproc"
 )
 
 // round is one run of a part.

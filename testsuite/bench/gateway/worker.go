@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workerproc"
 )
 
 // egressfleetWithRules has limits that every tunnel passes through and none reaches.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
@@ -19,7 +18,6 @@ import (
 	"go.temporal.io/sdk/worker"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/activities/drift"
 	"github.com/egressfleet/egressfleet/activities/gc"
 	"github.com/egressfleet/egressfleet/activities/health"
@@ -33,9 +31,9 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/inprocess"
+	"github.com/egressfleet/egressfleet/testsuite/harness/poll"
 	"github.com/egressfleet/egressfleet/testsuite/harness/temporalserver"
-	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
-	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -119,10 +117,7 @@ func StartServer(ctx context.Context, args ...string) (_ *Fleet, err error) {
 
 // StartWorker serves the production workflows and activities until stop is called.
 func StartWorker(ctx context.Context, temporal client.Client, o Options) (stop func(), err error) {
-	lookup := func(name string) (providers.Provider, func(), bool) {
-		p, ok := o.Backends[name]
-		return p, func() {}, ok
-	}
+	lookup := inprocess.Lookup(o.Backends)
 	names := func() []string { return slices.Sorted(maps.Keys(o.Backends)) }
 	fleetClient := fleet.New(temporal, Installation)
 	instances := &instance.Activities{
@@ -140,11 +135,8 @@ func StartWorker(ctx context.Context, temporal client.Client, o Options) (stop f
 		o.Health.Instances, o.Health.Fleet = instances, fleetadapter.Health{Client: fleetClient}
 		extra = append(extra, o.Health)
 	}
-	o.Worker.BackgroundActivityContext = providers.WithLogger(context.WithoutCancel(ctx), slog.New(slog.DiscardHandler))
-	w := worker.New(temporal, proxy.TaskQueue, workflowenv.Options(o.Worker))
-	workflows.Register(w, o.Timing)
-	activities.Register(w, instances, extra...)
-	return w.Stop, w.Start()
+	w := inprocess.Worker{Timing: o.Timing, Options: o.Worker, Instances: instances, Activities: extra}
+	return w.Start(ctx, temporal)
 }
 
 // Close stops the worker and the server, and deletes the database.
@@ -182,18 +174,16 @@ func (f *Fleet) Put(ctx context.Context, from, to int, spec v1.ProxySpec) error 
 
 // Await waits until Visibility lists exactly want active proxies, all in phase.
 func (f *Fleet) Await(ctx context.Context, want int, phase v1.Phase) error {
-	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
-	defer cancel()
-	for {
+	return poll.Until(ctx, waitTimeout, pollInterval, func(ctx context.Context) error {
 		all, inPhase, err := f.counts(ctx, phase)
-		if err == nil && all == want && inPhase == want {
-			return nil
+		if err != nil {
+			return err
 		}
-		if sleep.For(ctx, pollInterval) != nil {
-			return fmt.Errorf("%d proxies exist and %d are %s, want %d: %w",
-				all, inPhase, phase, want, errors.Join(err, ctx.Err()))
+		if all != want || inPhase != want {
+			return fmt.Errorf("%d proxies exist and %d are %s, want %d", all, inPhase, phase, want)
 		}
-	}
+		return nil
+	})
 }
 
 func forEach(ctx context.Context, from, to int, do func(context.Context, int) error) error {

@@ -13,8 +13,8 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/proxyfarm"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
-	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workerproc"
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -58,7 +58,7 @@ log: {level: warn}
 `
 
 var spec = v1.ProxySpec{
-	Provider: workerproc.Provider, Port: 3128, Placement: v1.Placement{Region: "us-central1"},
+	Provider: livefleet.CloudProvider, Port: 3128, Placement: v1.Placement{Region: "us-central1"},
 	// Each new proxy wakes once to check this deadline. After the default of 15 minutes, those checks would
 	// fall into the idle time, at the rate at which the fleet was created.
 	Deadlines: v1.Deadlines{FirstHealthy: "6h"},
@@ -159,8 +159,8 @@ func (fx *fixture) settle(ctx context.Context) error {
 	}
 }
 
-func (fx *fixture) startWorker(ctx context.Context, memLimit, config string) (*workerproc.Worker, error) {
-	return workerproc.Start(ctx, workerproc.Options{
+func (fx *fixture) startWorker(ctx context.Context, memLimit, config string) (*livefleet.Process, error) {
+	return livefleet.StartProcess(ctx, livefleet.ProcessOptions{
 		Temporal: fx.fleet.Server.Address, Backend: fx.cloud.URL, Heap: memLimit, Settings: config, Farm: fx.farm,
 	})
 }
@@ -201,7 +201,7 @@ func (fx *fixture) run(ctx context.Context, _ int) (_ runner.Samples, err error)
 }
 
 // measureIdle returns the worker's average CPU use while idle, and its peak RSS in MiB.
-func (fx *fixture) measureIdle(ctx context.Context, w *workerproc.Worker) (cores, rss float64, err error) {
+func (fx *fixture) measureIdle(ctx context.Context, w *livefleet.Process) (cores, rss float64, err error) {
 	before, err := w.Usage()
 	if err != nil {
 		return 0, 0, err

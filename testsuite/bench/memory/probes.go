@@ -8,7 +8,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/testsuite/bench/proxyfarm"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
-	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workerproc"
 	"github.com/egressfleet/egressfleet/workflows/health"
 )
 

@@ -2,7 +2,6 @@ package pool
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -10,10 +9,10 @@ import (
 	"go.temporal.io/api/workflowservice/v1"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/harness/poll"
 	poolflow "github.com/egressfleet/egressfleet/workflows/pool"
 )
 
@@ -71,7 +70,7 @@ func (fx *fixture) renew(ctx context.Context) error {
 	if err := fx.Temporal.SignalWorkflow(ctx, workflowID, run, poolflow.SignalRenew, nil); err != nil {
 		return err
 	}
-	return await(ctx, func(ctx context.Context) error {
+	return poll.Until(ctx, waitTimeout, pollInterval, func(ctx context.Context) error {
 		d, err := fx.Temporal.DescribeWorkflow(ctx, workflowID, run)
 		if err == nil && d.Status != enums.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW {
 			return fmt.Errorf("run %s is %s", run, d.Status)
@@ -107,7 +106,7 @@ func (fx *fixture) checkProbed(ctx context.Context) error {
 // awaitReady waits until every proxy has passed its first probe.
 func (fx *fixture) awaitReady(ctx context.Context) error {
 	request := &workflowservice.CountWorkflowExecutionsRequest{Query: livefleet.ActiveQuery + " AND ProxyHealthy = true"}
-	return await(ctx, func(ctx context.Context) error {
+	return poll.Until(ctx, waitTimeout, pollInterval, func(ctx context.Context) error {
 		n, err := fx.Temporal.CountWorkflow(ctx, request)
 		if err == nil && int(n.GetCount()) != fx.size {
 			return fmt.Errorf("%d of %d proxies are ready", n.GetCount(), fx.size)
@@ -118,7 +117,7 @@ func (fx *fixture) awaitReady(ctx context.Context) error {
 
 // awaitSettled waits until the Pool has exactly its replicas, all ready.
 func (fx *fixture) awaitSettled(ctx context.Context) error {
-	return await(ctx, func(ctx context.Context) error {
+	return poll.Until(ctx, waitTimeout, pollInterval, func(ctx context.Context) error {
 		p, err := fx.GetPool(ctx, livefleet.Namespace, poolName)
 		s := p.Status
 		if err == nil && (!p.Settled() || s.ReadyReplicas != fx.size || s.Replicas+s.DeletingReplicas != fx.size) {
@@ -126,18 +125,4 @@ func (fx *fixture) awaitSettled(ctx context.Context) error {
 		}
 		return err
 	})
-}
-
-// await polls check until it returns nil. At the timeout it returns the last error.
-func await(ctx context.Context, check func(context.Context) error) error {
-	deadline := time.Now().Add(waitTimeout)
-	for {
-		err := check(ctx)
-		if err == nil || time.Now().After(deadline) {
-			return err
-		}
-		if sleep.For(ctx, pollInterval) != nil {
-			return errors.Join(err, ctx.Err())
-		}
-	}
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/proxyfarm"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
-	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workerproc"
 )
 
 const roleWorker, roleGateway, roleAPI = "worker", "gateway", "api"

@@ -8,10 +8,9 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
+	"github.com/egressfleet/egressfleet/testsuite/harness/poll"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -34,7 +33,7 @@ func (fx *fixture) replicas() int { return min(maxReplicas, fx.Size/rotatingPool
 func poolName(n int) string { return fmt.Sprintf("p%03d", n) }
 
 func (fx *fixture) createPools(ctx context.Context) error {
-	member := v1.ProxySpec{Provider: workerproc.Provider, Port: fx.proxyPort, DrainTimeout: drainTimeout}
+	member := v1.ProxySpec{Provider: livefleet.CloudProvider, Port: fx.proxyPort, DrainTimeout: drainTimeout}
 	member.CloudInit.Inline = "#cloud-config\n"
 	if fx.Short {
 		member.DrainTimeout = shortDrainTimeout
@@ -69,7 +68,7 @@ func (fx *fixture) rotatePools(ctx context.Context) error {
 // awaitSettled waits until each Pool in [next, end) has exactly its replicas, all ready. It makes no
 // Visibility call.
 func (fx *fixture) awaitSettled(ctx context.Context, next, end int) error {
-	return await(ctx, func() error {
+	return poll.Until(ctx, waitTimeout, pollInterval, func(ctx context.Context) error {
 		for ; next < end; next++ {
 			p, err := fx.GetPool(ctx, livefleet.Namespace, poolName(next))
 			if err != nil {
@@ -82,21 +81,6 @@ func (fx *fixture) awaitSettled(ctx context.Context, next, end int) error {
 		}
 		return nil
 	})
-}
-
-// await polls check until it returns nil. At the timeout it returns the last error.
-func await(ctx context.Context, check func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
-	defer cancel()
-	for {
-		err := check()
-		if err == nil {
-			return nil
-		}
-		if sleep.For(ctx, pollInterval) != nil {
-			return errors.Join(err, ctx.Err())
-		}
-	}
 }
 
 // rotatingMembers returns the members of the rotating Pools, from an API's discovery.

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/testsuite/harness/poll"
 )
 
 // freshAge is the refresh interval of a view without clients, in seconds.
@@ -33,7 +34,7 @@ func (p process) viewAge(ctx context.Context) (float64, error) {
 
 func (fx *fixture) awaitViews(ctx context.Context) error {
 	for _, p := range fx.views() {
-		err := await(ctx, func() error {
+		err := poll.Until(ctx, waitTimeout, pollInterval, func(ctx context.Context) error {
 			age, err := p.viewAge(ctx)
 			if age > freshAge {
 				return fmt.Errorf("the view of %s is %.0f s old", p.Name, age)

@@ -15,12 +15,14 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/traffic"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workerproc"
 )
 
 // SettleTimeout limits each wait for the fleet.
@@ -34,12 +36,14 @@ type Env struct {
 	*scenario.Env
 	Gateway *workerproc.Gateway
 
-	proxyPort int
-	processes []*workerproc.Process
-	site      *site
-	traffic   *traffic
-	stubs     *stubFleet
-	observed  observations
+	proxyPort  int
+	processes  []*workerproc.Process
+	site       *site
+	traffic    *traffic.Source[request]
+	sent       atomic.Uint64
+	keepAlives []*keepAliveClient
+	stubs      *stubFleet
+	observed   observations
 }
 
 // Start starts the processes. base needs Scenario.RestartsServer. The caller must call Close.
@@ -128,7 +132,7 @@ func (e *Env) Violatef(format string, args ...any) {
 func (e *Env) Close() (err error) {
 	e.StopTraffic()
 	if e.stubs != nil {
-		e.stubs.traffic.finish()
+		e.stubs.traffic.Stop()
 	}
 	for _, p := range e.processes {
 		_, stopErr := p.Stop()

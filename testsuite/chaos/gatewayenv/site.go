@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
 )
 
 const (
@@ -44,20 +45,22 @@ type site struct {
 // startSite serves until ctx is done.
 func startSite(ctx context.Context) (*site, error) {
 	s := &site{
-		free: make(chan string, tunnelPorts+1), slowTunnels: make(chan string),
+		free: make(chan string, tunnelPorts), slowTunnels: make(chan string),
 		owners: map[string]uint64{}, visits: map[uint64]visit{},
 	}
-	server := &http.Server{Handler: s, ConnState: s.recordConn, ReadHeaderTimeout: SettleTimeout}
-	context.AfterFunc(ctx, func() { _ = server.Close() })
-	for range cap(s.free) {
-		l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	server, err := testsite.Serve(testsite.Options{Answer: s.answer, Logs: testsite.LogNothing, OnConnect: s.recordConn})
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, server.Close)
+	s.address = server.Plain.Listener.Addr().String()
+	for range tunnelPorts {
+		address, err := server.AddPort()
 		if err != nil {
 			return nil, err
 		}
-		go func() { _ = server.Serve(l) }()
-		s.free <- l.Addr().String()
+		s.free <- address
 	}
-	s.address = <-s.free
 	return s, nil
 }
 
@@ -73,10 +76,7 @@ func (s *site) reserve(p plan) (address string, release func()) {
 	return address, func() { s.free <- address }
 }
 
-func (s *site) recordConn(conn net.Conn, state http.ConnState) {
-	if state != http.StateNew {
-		return
-	}
+func (s *site) recordConn(conn net.Conn) {
 	from := netip.MustParseAddrPort(conn.RemoteAddr().String())
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,13 +88,13 @@ func (s *site) recordConn(conn net.Conn, state http.ConnState) {
 	}
 }
 
-func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *site) answer(w http.ResponseWriter, r *http.Request, v testsite.Visit) {
 	id, err := strconv.ParseUint(path.Base(r.URL.Path), 10, 64)
 	if err != nil {
 		http.NotFound(w, r)
 		return
 	}
-	exitIP, _, _ := net.SplitHostPort(r.RemoteAddr)
+	exitIP := v.Exit()
 	s.mu.Lock()
 	s.visits[id] = visit{exitIP: exitIP, deliveries: s.visits[id].deliveries + 1}
 	s.mu.Unlock()

@@ -3,14 +3,16 @@ package gatewayenv
 import (
 	"context"
 	"fmt"
+	"math"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
-	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
-	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testexit"
+	"github.com/egressfleet/egressfleet/testsuite/harness/traffic"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workerproc"
 )
 
 const (
@@ -34,7 +36,7 @@ type stubFleet struct {
 	gateway *workerproc.Gateway
 	exits   []*stubExit
 	failing window
-	traffic *traffic
+	traffic *traffic.Source[request]
 }
 
 // StartSiteFaults starts traffic to two sites, one of which some exits fail for a while. It runs
@@ -45,23 +47,23 @@ func (e *Env) StartSiteFaults(ctx context.Context) error {
 	var list []byte
 	for n, failure := range stubFailures {
 		// The addresses are in exitRange, so that the site does not take them for direct connections.
-		x := &stubExit{ip: fmt.Sprint("127.48.255.", n+1), site: e.site.address, failure: failure, failing: s.failing}
-		x.tunnel.IdleTimeout = SettleTimeout
-		address, err := scenario.Serve(ctx, "tcp", x.ip+":0", x)
-		if err != nil {
+		x := &stubExit{ip: fmt.Sprint("127.48.255.", n+1), failure: failure, failing: s.failing}
+		stub := testexit.Stub{Address: x.ip + ":0", Intercept: x.intercept}
+		stub.Resolve = func(string) string { return e.site.address }
+		if err := stub.Start(ctx); err != nil {
 			return err
 		}
-		s.exits, list = append(s.exits, x), fmt.Appendf(list, "http://%s\n", address)
+		s.exits = append(s.exits, x)
+		list = fmt.Appendf(list, "http://%s\n", stub.Address)
 	}
 	if err := s.startGateway(ctx, filepath.Join(e.Dir, "stubs"), list); err != nil {
 		return err
 	}
-	pacing, stop := context.WithCancel(ctx)
-	s.traffic = &traffic{stop: stop}
+	s.traffic = traffic.NewSource[request](ctx)
 	e.stubs, e.processes = s, append(e.processes, s.gateway.Process)
 	c := client{gateway: s.gateway.Address, token: s.gateway.Token, selector: "provider-static"}
-	s.traffic.pace(pacing, siteRate, func(n uint64) request {
-		p := planOf(firstSiteFaultID + n)
+	s.traffic.Pace(time.Second/siteRate, math.MaxInt, func(n int) request {
+		p := planOf(firstSiteFaultID + uint64(n)) //nolint:gosec // not negative
 		return c.send(ctx, p, p.site+":443")
 	})
 	return nil
@@ -87,7 +89,7 @@ func (s *stubFleet) startGateway(ctx context.Context, dir string, list []byte) (
 func (e *Env) StopSiteFaults(ctx context.Context) error {
 	s, o := e.stubs, &e.observed.siteFaults
 	observe := func() {
-		*o = siteObservations{failing: s.failing, requests: s.traffic.requests()}
+		*o = siteObservations{failing: s.failing, requests: s.traffic.Results()}
 		e.site.annotate(o.requests)
 		for _, x := range s.exits {
 			o.exits = append(o.exits, x.record())
@@ -100,7 +102,7 @@ func (e *Env) StopSiteFaults(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	s.traffic.finish()
+	s.traffic.Stop()
 	observe()
 	ejections, err := s.gateway.Metrics(ctx, "egressfleet_gateway_ejections_total")
 	if err != nil {

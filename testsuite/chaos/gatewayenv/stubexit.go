@@ -1,13 +1,11 @@
 package gatewayenv
 
 import (
-	"io"
-	"net"
 	"net/http"
 	"sync"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/relay"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testexit"
 )
 
 // Stub exits connect both names to the one site, without looking them up.
@@ -27,50 +25,30 @@ type window struct{ from, until time.Time }
 
 func (w window) contains(t time.Time) bool { return !t.Before(w.from) && t.Before(w.until) }
 
-// stubExit is a CONNECT proxy that fails blockedSite for a while. A local proxy cannot choose its status.
+// stubExit makes a testexit.Stub fail blockedSite for a while. A local proxy cannot choose its status.
 type stubExit struct {
 	ip      string
-	site    string // address
 	failure int
 	failing window
-	tunnel  relay.Tunnel
 
 	mu     sync.Mutex
 	failed []time.Time
 }
 
-func (x *stubExit) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	switch now := time.Now(); {
-	case r.Method != http.MethodConnect: // the gateway's check that the proxy is running
-		w.WriteHeader(http.StatusBadRequest)
-	case x.failure != neverFails && r.URL.Hostname() == blockedSite && x.failing.contains(now):
-		x.mu.Lock()
-		x.failed = append(x.failed, now)
-		x.mu.Unlock()
-		if x.failure == hangs {
-			<-r.Context().Done()
-			panic(http.ErrAbortHandler)
-		}
-		w.WriteHeader(x.failure)
-	default:
-		x.connect(w, r)
+func (x *stubExit) intercept(w http.ResponseWriter, r *http.Request) bool {
+	now := time.Now()
+	isForBlockedSite := r.Method == http.MethodConnect && r.URL.Hostname() == blockedSite
+	if !isForBlockedSite || x.failure == neverFails || !x.failing.contains(now) {
+		return false
 	}
-}
-
-func (x *stubExit) connect(w http.ResponseWriter, r *http.Request) {
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(x.ip)}}
-	site, err := dialer.DialContext(r.Context(), "tcp", x.site)
-	if err != nil {
-		w.WriteHeader(http.StatusBadGateway)
-		return
+	x.mu.Lock()
+	x.failed = append(x.failed, now)
+	x.mu.Unlock()
+	if x.failure == hangs {
+		return testexit.Hang(w, r)
 	}
-	gateway, _, err := relay.Hijack(w) // the gateway sends nothing before the response
-	if err != nil {
-		_ = site.Close()
-		panic(http.ErrAbortHandler)
-	}
-	_, _ = io.WriteString(gateway, "HTTP/1.1 200 Connection established\r\n\r\n")
-	x.tunnel.Start(gateway, site, nil)
+	w.WriteHeader(x.failure)
+	return true
 }
 
 func (x *stubExit) record() exitRecord {

@@ -1,7 +1,6 @@
 package scenario
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -15,7 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/decorators"
-	"github.com/egressfleet/egressfleet/workflows"
+	"github.com/egressfleet/egressfleet/testsuite/harness/inprocess"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -37,23 +36,14 @@ func (w Worker) Start(ctx context.Context, temporal client.Client) (stop func(),
 	for name, provider := range w.Providers {
 		decorated[name] = decorators.Stack(provider, name, tracer, metrics)
 	}
-	instances := &instance.Activities{
-		Lookup: func(name string) (providers.Provider, func(), bool) {
-			provider, ok := decorated[name]
-			return provider, func() {}, ok
-		},
-		Installation: Installation,
-	}
+	instances := &instance.Activities{Lookup: inprocess.Lookup(decorated), Installation: Installation}
 	var extra []any
 	if w.ExtraActivities != nil {
 		extra = w.ExtraActivities(instances)
 	}
-	logger := cmp.Or(w.Logger, slog.New(slog.DiscardHandler))
-	w.Options.BackgroundActivityContext = providers.WithLogger(context.WithoutCancel(ctx), logger)
-	sdkWorker := worker.New(temporal, proxy.TaskQueue, w.Options)
-	workflows.Register(sdkWorker, w.Timing)
-	activities.Register(sdkWorker, instances, extra...)
-	return sdkWorker.Stop, sdkWorker.Start()
+	return inprocess.Worker{
+		Timing: w.Timing, Options: w.Options, Instances: instances, Activities: extra, Logger: w.Logger,
+	}.Start(ctx, temporal)
 }
 
 // FastTiming returns the production timing with waits shortened to seconds. The workflow's

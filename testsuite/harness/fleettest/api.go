@@ -172,3 +172,9 @@ func (a API) WaitGone(name string) {
 		return a.Status(ProxyPath(name)) == http.StatusNotFound && !slices.ContainsFunc(a.List(), listed)
 	}, a.WaitTimeout, Tick, "%s still exists", name)
 }
+
+// WaitListed waits until the eventually consistent list has n proxies.
+func (a API) WaitListed(n int) {
+	a.T.Helper()
+	Eventually(a.T, func() bool { return len(a.List()) == n })
+}

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"testing"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 )
@@ -19,6 +21,31 @@ const (
 
 // formerNames maps a main package to the name of its program in release 0.1.0.
 var formerNames = map[string]string{CLIPackage: "starter", WorkerPackage: "worker"}
+
+var builtPrograms string
+
+// Main is the body of a suite's TestMain. It installs the programs and any further main packages in a temporary
+// directory, where each Env then finds them, and runs the tests.
+func Main(m *testing.M, packages ...string) {
+	dir, err := os.MkdirTemp("", "egressfleet-programs-")
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := Install(context.Background(), dir, packages...); err != nil {
+		log.Fatal(errors.Join(err, os.RemoveAll(dir)))
+	}
+	builtPrograms = dir
+	m.Run()
+	_ = os.RemoveAll(dir)
+}
+
+// Programs returns the directory of Main.
+func Programs() string {
+	if builtPrograms == "" {
+		panic("the suite's TestMain must call fleettest.Main")
+	}
+	return builtPrograms
+}
 
 // Install builds the CLI, the worker and any further main packages into the existing directory dir. It links the
 // Temporal CLI next to them, where the CLI looks first.
@@ -54,7 +81,7 @@ func Build(ctx context.Context, dir string, packages ...string) error {
 			return err
 		}
 	}
-	if err := runIn(ctx, root, append([]string{"go", "build", "-o", dir}, packages...)...); err != nil {
+	if err := runIn(ctx, root, append([]string{"go", "build", "-ldflags=-w", "-o", dir}, packages...)...); err != nil {
 		return err
 	}
 	for _, pkg := range packages {

@@ -25,7 +25,7 @@ func TestBuild_ReusesOnlyACurrentProgram(t *testing.T) {
 	}
 
 	writeSource("old")
-	require.NoError(t, runIn(t.Context(), ".", "go", "build", "-o", "bin/", "./hello"))
+	require.NoError(t, runIn(t.Context(), ".", "go", "build", "-ldflags=-w", "-o", "bin/", "./hello"))
 	const paddedSize = 16 << 20 // tells this file from one that was linked again
 	require.NoError(t, os.Truncate("bin/hello", paddedSize))
 	info, err := os.Stat(build())

@@ -1,6 +1,7 @@
 package fleettest
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -23,11 +24,13 @@ const devReadyLine = "egressfleet is ready\n"
 type Env struct {
 	API
 
-	Dir         string   // working directory of every command; its bin links to the repository's
-	Bin         string   // where Command finds binaries; defaults to the repository's bin
+	Dir         string   // working directory of every command; its bin links to the first Bin
+	Bin         string   // where Command finds binaries; that of Main, or else the repository's bin
 	InstanceDir string   // directory of the local provider, whose instances are killed at cleanup
 	Vars        []string // added to every command's environment; later entries win
 	Worker      *Process // the most recently launched worker
+
+	Server *devserver.Server // the most recently started Temporal in memory
 
 	APIPort, MetricsPort, EchoPort int
 
@@ -37,7 +40,8 @@ type Env struct {
 // New returns an Env with a temporary directory and free ports. It starts nothing.
 func New(t *testing.T) *Env {
 	t.Helper()
-	e := &Env{Dir: t.TempDir(), Bin: RepoPath(t, "bin"), APIPort: Port(t), MetricsPort: Port(t), EchoPort: Port(t)}
+	e := &Env{Dir: t.TempDir(), APIPort: Port(t), MetricsPort: Port(t), EchoPort: Port(t)}
+	e.Bin = cmp.Or(builtPrograms, RepoPath(t, "bin"))
 	e.API = NewAPI(t, LocalURL(e.APIPort))
 	e.InstanceDir = e.Path("instances")
 	require.NoError(t, os.Symlink(e.Bin, e.Path("bin")))
@@ -61,6 +65,20 @@ func (e *Env) Read(name string) string {
 	text, err := os.ReadFile(e.Path(name))
 	require.NoError(e.T, err)
 	return string(text)
+}
+
+// Edit replaces the first occurrence of from in a file in e.Dir, which must have one.
+func (e *Env) Edit(name, from, to string) {
+	e.T.Helper()
+	text := e.Read(name)
+	require.Contains(e.T, text, from)
+	e.Write(name, strings.Replace(text, from, to, 1))
+}
+
+// Exists reports whether e.Dir has a file.
+func (e *Env) Exists(name string) bool {
+	_, err := os.Stat(e.Path(name))
+	return err == nil
 }
 
 // Setenv sets a variable for later commands.
@@ -122,6 +140,7 @@ func (e *Env) useServer(server *devserver.Server, err error) *devserver.Server {
 	e.T.Helper()
 	require.NoError(e.T, err)
 	e.T.Cleanup(func() { _ = server.Stop() })
+	e.Server = server
 	e.useTemporal(server.Address)
 	return server
 }

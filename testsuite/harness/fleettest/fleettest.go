@@ -1,12 +1,20 @@
 // Package fleettest runs the built CLI and worker for black-box tests.
 //
-//	env := fleettest.New(t)
-//	env.StartTemporal()
-//	env.Write("providers.yaml", providers)
-//	env.WriteConfig("test", "steadyPoll: 1s\n")
-//	env.StartWorker()
-//	env.Create("a", v1.ProxySpec{Provider: "local", Port: 3128})
-//	p := env.WaitRunning("a")
+//	func TestMain(m *testing.M) { fleettest.Main(m) }
+//
+//	func TestUp_ServesAfterARestart(t *testing.T) {
+//		f := fleettest.NewSupervised(t)
+//		f.Start()
+//		f.CLI("restart")
+//		page := fleettest.FetchSite(t, f.PoolURL(f.Read("token")), testsite.Hello(t).Secure)
+//		require.Contains(t, page, "hello")
+//	}
+//
+// An Env is a directory with free ports, in which a test runs the programs. The other types are set-ups of an Env:
+//
+//   - NewLocal has Temporal and a worker, as in production, and a SiteFleet adds a Pool and a Gateway.
+//   - A Folder is what "init" writes. In a Supervised one, a test can replace the programs and signal their processes.
+//   - A Reader follows a page of the manual.
 //
 // Helpers fail the test on error, and everything they start stops when the test ends.
 package fleettest

@@ -1,6 +1,8 @@
 package fleettest
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 
@@ -28,4 +30,15 @@ func (e *Env) killInstances() {
 			_ = syscall.Kill(pid, syscall.SIGKILL)
 		}
 	}
+}
+
+// InstanceFiles returns the files that the local provider keeps for its instances.
+func (e *Env) InstanceFiles() (files []string) {
+	_ = filepath.WalkDir(e.InstanceDir, func(path string, d os.DirEntry, err error) error {
+		if err == nil && !d.IsDir() {
+			files = append(files, path)
+		}
+		return nil
+	})
+	return files
 }

@@ -64,6 +64,13 @@ func (p *Process) Kill() {
 	require.NoError(p.t, p.process.Kill())
 }
 
+// Signal sends sig to the process, which must be running.
+func (p *Process) Signal(sig syscall.Signal) {
+	p.t.Helper()
+	require.NoError(p.t, p.process.Alive())
+	require.NoError(p.t, syscall.Kill(p.process.PID(), sig))
+}
+
 // Interrupt simulates Ctrl-C and requires a clean exit.
 func (p *Process) Interrupt() {
 	p.t.Helper()
@@ -85,4 +92,15 @@ func (p *Process) WaitUntil(ready func() bool) {
 		_ = p.Stop(syscall.SIGQUIT) // makes a Go program log its goroutines
 		p.t.Fatal(err)
 	}
+}
+
+// RunIsolated runs a program without the user's configuration of pip and git.
+func RunIsolated(t *testing.T, dir, name string, args ...string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), name, args...)
+	cmd.Dir = dir
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "PIP_CONFIG_FILE=" + os.DevNull}
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s: %s", cmd, out)
+	return string(out)
 }

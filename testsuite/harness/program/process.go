@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
+	"github.com/egressfleet/egressfleet/testsuite/harness/poll"
 )
 
 const (
@@ -118,20 +118,20 @@ func (p *Process) LogTail() string {
 
 // WaitUntil polls ready until it returns nil. It fails if the process exits or timeout passes.
 func (p *Process) WaitUntil(ctx context.Context, timeout time.Duration, ready func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	for {
+	err := poll.Until(ctx, timeout, pollInterval, func(ctx context.Context) error {
 		err := ready(ctx)
 		if err == nil {
 			return nil
 		}
 		if exitErr := p.Alive(); exitErr != nil {
-			return exitErr
+			return poll.Abort(exitErr)
 		}
-		if cause := sleep.For(ctx, pollInterval); cause != nil {
-			return fmt.Errorf("%s is not ready: %w: %w; %s", p.name, cause, err, p.LogTail())
-		}
+		return err
+	})
+	if err != nil && !errors.Is(err, ErrExited) {
+		return fmt.Errorf("%s is not ready: %w; %s", p.name, err, p.LogTail())
 	}
+	return err
 }
 
 // Listening returns a check for WaitUntil that address accepts TCP connections.

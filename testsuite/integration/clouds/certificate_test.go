@@ -3,10 +3,9 @@
 package clouds
 
 import (
-	"context"
+	"errors"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/docs/samples"
 	"github.com/egressfleet/egressfleet/internal/certpin"
+	"github.com/egressfleet/egressfleet/testsuite/harness/traffic"
 )
 
 func TestCertificateCreate_RolloutsLoseNoRequest(t *testing.T) {
@@ -35,7 +35,7 @@ func testCertificateRollouts(t *testing.T, provider string) {
 	tlsLine, cloudInitLines := regexp.MustCompile(`(?m)^ +tls: .*\n`), regexp.MustCompile(`(?m)^ +cloudInit:\n.*\n`)
 	f.Write("pool.yaml", tlsLine.ReplaceAllString(f.Read("pool.yaml"), ""))
 	f.Write("secrets/proxy/cloud-init", samples.CloudInit(strings.TrimSpace(f.Read("secrets/proxy/login"))))
-	f.edit("pool.yaml", "port: 3128", "port: 3128\n      drainTimeout: 5s") // the default would add four minutes
+	f.Edit("pool.yaml", "port: 3128", "port: 3128\n      drainTimeout: 5s") // the default would add four minutes
 	f.StartFleet("up")
 	members := f.waitServing(nil)
 	for _, p := range members {
@@ -60,23 +60,12 @@ func testCertificateRollouts(t *testing.T, provider string) {
 
 // sendRequests sends requests through the Pool until stop is called. Each must succeed.
 func (f folderFixture) sendRequests() (stop func()) {
-	ctx, cancel := context.WithCancel(f.T.Context())
-	request, sent := f.client(), 0
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		ticker := time.NewTicker(20 * time.Millisecond)
-		defer ticker.Stop()
-		for ; ctx.Err() == nil; <-ticker.C {
-			sent++
-			if err := request(); !assert.NoError(f.T, err, "request %d", sent) {
-				return
-			}
-		}
-	})
+	source := traffic.NewSource[error](f.T.Context())
+	source.Repeat(20*time.Millisecond, f.client())
 	return func() {
-		cancel()
-		wg.Wait()
-		f.T.Logf("sent %d requests", sent)
-		assert.Positive(f.T, sent)
+		results := source.Stop()
+		f.T.Logf("sent %d requests", len(results))
+		assert.NotEmpty(f.T, results)
+		assert.NoError(f.T, errors.Join(results...))
 	}
 }

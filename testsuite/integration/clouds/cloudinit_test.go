@@ -16,12 +16,12 @@ func TestCloudInit_RefusedEditAndNewSecretsLoseNoRequest(t *testing.T) {
 	t.Parallel()
 	f := newFolderFixture(t, "digitalocean")
 	newAccounts["digitalocean"](f)
-	f.edit("pool.yaml", "port: 3128", "port: 3128\n      drainTimeout: 5s") // the default would add two minutes
+	f.Edit("pool.yaml", "port: 3128", "port: 3128\n      drainTimeout: 5s") // the default would add two minutes
 	f.StartFleet("up")
 	members := f.waitServing(nil)
 	defer f.sendRequests()()
 
-	f.edit("secrets/proxy/cloud-init", "#cloud-config\n", "#cloud-config\n# a \u2014 b\n")
+	f.Edit("secrets/proxy/cloud-init", "#cloud-config\n", "#cloud-config\n# a \u2014 b\n")
 	fleettest.Eventually(t, func() bool {
 		out, _ := f.TryRun("starter", "describe", "pool", "default")
 		return strings.Contains(strings.Join(strings.Fields(out), " "), "line 2 has a character that is not ASCII")

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -17,12 +16,11 @@ import (
 // fixture is an installation with one Pool, named shop.
 type fixture struct {
 	*fleettest.Env
-	timeout time.Duration // of await
 }
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	return &fixture{Env: fleettest.New(t), timeout: 10 * time.Minute}
+	return &fixture{Env: fleettest.New(t)}
 }
 
 // start starts Temporal and a worker with the given entries of a providers file.
@@ -52,7 +50,7 @@ spec:
 // await runs a CLI command and waits for its effect.
 func (f *fixture) await(args ...string) string {
 	f.T.Helper()
-	return f.Run("starter", append(args, "--wait", "--timeout", f.timeout.String())...)
+	return f.Run("starter", append(args, "--wait", "--timeout", "10m")...)
 }
 
 func (f *fixture) status() v1.PoolStatus {

@@ -4,10 +4,8 @@ package clouds
 
 import (
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -15,10 +13,10 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/stretchr/testify/require"
-
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
+	"github.com/egressfleet/egressfleet/testsuite/harness/traffic"
 )
 
 // publicAddress is this machine's, according to the health target. It is reserved for documentation.
@@ -35,33 +33,24 @@ type folderFixture struct {
 func newFolderFixture(t *testing.T, provider string) folderFixture {
 	t.Helper()
 	port := fleettest.Port(t)
-	site := httptest.NewTLSServer(http.HandlerFunc(serveAddress))
+	site := testsite.Start(t, testsite.Options{Answer: serveAddress}).Secure
 	f := folderFixture{newFixture(t), site, fmt.Sprint("127.0.0.1:", port), new(sync.Map)}
-	t.Cleanup(f.site.Close)
 	f.ConfigureDev()
 	f.Setenv("EGRESSFLEET_GATEWAY_PORT", port)
 	f.Setenv("EGRESSFLEET_GATEWAY_ALLOW_PRIVATE_TARGETS", true) // the site is on loopback
 	f.Setenv("AWS_EC2_METADATA_DISABLED", true)
-	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: f.site.Certificate().Raw})
-	f.Setenv("SSL_CERT_FILE", f.Write("site.pem", string(certificate)))
+	f.Trust(site)
 	f.Run("starter", "init", "--provider", provider, "--health-target", f.site.Listener.Addr().String())
 	return f
 }
 
 // serveAddress responds with the address of a guest, or with publicAddress to any other client.
-func serveAddress(w http.ResponseWriter, r *http.Request) {
-	host, _, _ := net.SplitHostPort(r.RemoteAddr)
+func serveAddress(w http.ResponseWriter, _ *http.Request, v testsite.Visit) {
+	host := v.Exit()
 	if host == "127.0.0.1" {
 		host = publicAddress
 	}
 	_, _ = io.WriteString(w, host)
-}
-
-func (f folderFixture) edit(file, from, to string) {
-	f.T.Helper()
-	text := f.Read(file)
-	require.Contains(f.T, text, from)
-	f.Write(file, strings.Replace(text, from, to, 1))
 }
 
 // client returns a function that requests the site through the Pool, on a new connection, and
@@ -73,16 +62,11 @@ func (f folderFixture) client() func() error {
 		Scheme: "http", Host: f.gateway, User: url.UserPassword("pool-default", strings.TrimSpace(f.Read("token"))),
 	})
 	return func() error {
-		res, err := (&http.Client{Transport: transport, Timeout: fleettest.Timeout}).Get(f.site.URL)
-		if err != nil {
-			return err
+		r := traffic.Send(f.T.Context(), transport, http.MethodGet, f.site.URL)
+		if r.Err == nil {
+			f.served.Store(r.Body, true)
 		}
-		defer res.Body.Close()
-		body, err := io.ReadAll(res.Body)
-		if err == nil {
-			f.served.Store(string(body), true)
-		}
-		return err
+		return r.Err
 	}
 }
 
@@ -103,8 +87,8 @@ func (f folderFixture) waitServing(old map[string]v1.Proxy) (members map[string]
 		return len(list.Items) == 2 && len(members) == 2
 	}, "the Pool does not have two new members")
 
-	// The requests of all clients count, because they share the gateway's rotation. sendRequests makes five
-	// between two polls, so the poll is every sixth request and may always get the same one of two members.
+	// The requests of all clients count, because they share the gateway's rotation. sendRequests makes about
+	// five between two polls, so a poll can be every sixth request, and always get the same one of two members.
 	f.served.Clear()
 	request := f.client()
 	fleettest.Eventually(f.T, func() bool {

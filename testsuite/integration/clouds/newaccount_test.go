@@ -20,7 +20,7 @@ import (
 var newAccounts = map[string]func(folderFixture) cloud{
 	"aws": func(f folderFixture) cloud {
 		c := guest.EC2(f.T, ec2fake.Options{NewAccount: true})
-		f.edit("providers.yaml", "regions: [CHANGE-ME]", "endpoint: "+c.URL+"\n      credentialsFile: "+c.CredentialsFile+
+		f.Edit("providers.yaml", "regions: [CHANGE-ME]", "endpoint: "+c.URL+"\n      credentialsFile: "+c.CredentialsFile+
 			"\n      regions: ["+ec2fake.NewAccountRegion+"]")
 		return c
 	},
@@ -28,7 +28,7 @@ var newAccounts = map[string]func(folderFixture) cloud{
 		c := guest.DigitalOcean(f.T, dofake.Options{})
 		c.SetInstanceLimit(3) // the lowest limit that the template allows for
 		c.SetScopes(fleettest.DigitalOceanScopes(f.T)...)
-		f.edit("providers.yaml", "credentialsFile: CHANGE-ME", "endpoint: "+c.URL+"\n      credentialsFile: "+c.TokenFile)
+		f.Edit("providers.yaml", "credentialsFile: CHANGE-ME", "endpoint: "+c.URL+"\n      credentialsFile: "+c.TokenFile)
 		return c
 	},
 	"gcp": func(f folderFixture) cloud {
@@ -37,13 +37,13 @@ var newAccounts = map[string]func(folderFixture) cloud{
 		for metric, limit := range map[string]float64{"CPUS": 8, "INSTANCES": 8, "IN_USE_ADDRESSES": 4, "SSD_TOTAL_GB": 250} {
 			c.SetQuota(gcefake.CapturedProject, "us-central1", metric, limit)
 		}
-		f.edit("providers.yaml", "project: CHANGE-ME",
+		f.Edit("providers.yaml", "project: CHANGE-ME",
 			"endpoint: "+c.URL+"\n      insecureNoAuthentication: true\n      project: "+gcefake.CapturedProject)
 		return c
 	},
 	"hetzner": func(f folderFixture) cloud {
 		c := guest.Hetzner(f.T, hcloudfake.Options{NewAccount: true})
-		f.edit("providers.yaml", "credentialsFile: CHANGE-ME", "endpoint: "+c.URL+"\n      credentialsFile: "+c.TokenFile)
+		f.Edit("providers.yaml", "credentialsFile: CHANGE-ME", "endpoint: "+c.URL+"\n      credentialsFile: "+c.TokenFile)
 		return c
 	},
 }

@@ -20,6 +20,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
 )
 
 const (
@@ -31,7 +32,7 @@ const (
 
 func TestChart_UpgradeLosesNoRequest(t *testing.T) {
 	s := newSite(t)
-	r := newRelease(t, s)
+	r := newRelease(t)
 	for _, version := range []string{oldVersion, newVersion} {
 		require.NoError(t, r.node.Import(t.Context(), imageOf(t, version)))
 	}
@@ -43,7 +44,7 @@ func TestChart_UpgradeLosesNoRequest(t *testing.T) {
 	require.Len(t, exits, poolReplicas)
 
 	gateway := &url.URL{Scheme: "http", User: url.UserPassword("pool-crawl", crawlerToken), Host: r.service("gateway")}
-	c := startCrawl(t, s, gateway, api.URL)
+	c := startCrawl(t, gateway, api.URL)
 	c.waitForProgress()
 	r.requireRunning(oldVersion)
 
@@ -54,7 +55,8 @@ func TestChart_UpgradeLosesNoRequest(t *testing.T) {
 	r.requireRunning(newVersion)
 
 	c.requireNoLoss(s)
-	require.Equal(t, exits, slices.Sorted(maps.Keys(s.exits)), "the site must see the Pool's Pods")
+	seen := testsite.CountBy(s.Visits(), testsite.Visit.Exit)
+	require.Equal(t, exits, slices.Sorted(maps.Keys(seen)), "the site must see the Pool's Pods")
 	require.Equal(t, exits, r.proxyAddresses(), "an upgrade must not replace the proxies")
 	requireNoProblems(api)
 

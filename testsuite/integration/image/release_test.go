@@ -20,6 +20,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubelab"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
 )
 
 // The names in docs/operations/helm.md and testdata/values.yaml.
@@ -38,7 +39,7 @@ type release struct {
 }
 
 // newRelease prepares everything that the chart needs, without installing it.
-func newRelease(t *testing.T, s *site) *release {
+func newRelease(t *testing.T) *release {
 	t.Helper()
 	startTemporal(t)
 	cluster, err := kubelab.Start(t.Context(), kubelab.Options{
@@ -55,7 +56,7 @@ func newRelease(t *testing.T, s *site) *release {
 	restricted := map[string]string{"pod-security.kubernetes.io/enforce": "restricted"}
 	require.NoError(t, cluster.Namespace(t.Context(), releaseNamespace, restricted))
 	require.NoError(t, cluster.Namespace(t.Context(), proxyNamespace, restricted))
-	r.createSecret("site-ca", "ca.crt", string(s.ca.PEM))
+	r.createSecret("site-ca", "ca.crt", string(testsite.CA(t).PEM))
 	r.createSecret("egressfleet-api-tokens", "tokens.yaml", fmt.Sprintf(`tokens:
   - {name: admin, sha256: "%x", scopes: [admin]}
   - {name: crawler, sha256: "%x", scopes: [gateway]}

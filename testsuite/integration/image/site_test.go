@@ -5,60 +5,34 @@ package image
 import (
 	"crypto/tls"
 	"fmt"
-	"net"
 	"net/http"
-	"net/http/httptest"
-	"sync"
+	"strings"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
-	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubelab"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
 )
 
 // pageTime is how long a page takes, so that requests are in flight whenever a Pod stops.
 const pageTime = 100 * time.Millisecond
 
-// site serves HTTP and HTTPS as kubelab.HostName. It answers with the client's address, so it is also
-// a target for health probes.
-type site struct {
-	ca certificates.Certificate
-
-	mu     sync.Mutex
-	visits map[string]int  // by the parameter "page"
-	exits  map[string]bool // the addresses from which pages were requested
-}
-
-func newSite(t *testing.T) *site {
+// newSite serves HTTP and HTTPS as kubelab.HostName. It answers with the client's address, so it is also
+// a target for health probes. It logs only the crawl's pages.
+func newSite(t *testing.T) *testsite.Site {
 	t.Helper()
-	s := &site{ca: certificates.New(t, time.Hour), visits: map[string]int{}, exits: map[string]bool{}}
-	s.server(t, "80").Start()
-	secure := s.server(t, "443")
-	secure.TLS = &tls.Config{Certificates: []tls.Certificate{s.ca.Issue(t, kubelab.HostAddress)}}
-	secure.StartTLS()
-	return s
+	return testsite.Start(t, testsite.Options{
+		Answer: serveAddress, Logs: isPage, IP: kubelab.HostAddress, StandardPorts: true,
+		TLS: &tls.Config{Certificates: []tls.Certificate{testsite.CA(t).Issue(t, kubelab.HostAddress)}},
+	})
 }
 
-func (s *site) server(t *testing.T, port string) *httptest.Server {
-	t.Helper()
-	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", net.JoinHostPort(kubelab.HostAddress, port))
-	require.NoError(t, err)
-	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: s}}
-	t.Cleanup(server.Close)
-	return server
-}
+func isPage(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/pages/") }
 
-func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	exit, _, _ := net.SplitHostPort(r.RemoteAddr)
-	if page := r.URL.Query().Get("page"); page != "" {
-		s.mu.Lock()
-		s.visits[page]++
-		s.exits[exit] = true
-		s.mu.Unlock()
+func serveAddress(w http.ResponseWriter, r *http.Request, v testsite.Visit) {
+	if isPage(r) {
 		_ = sleep.For(r.Context(), pageTime)
 	}
-	_, _ = fmt.Fprintf(w, `{"ip": %q}`+"\n", exit)
+	_, _ = fmt.Fprintf(w, `{"ip": %q}`+"\n", v.Exit())
 }

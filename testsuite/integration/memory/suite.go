@@ -17,9 +17,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
-	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workerproc"
 )
 
 const (

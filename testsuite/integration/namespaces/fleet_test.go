@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/worker"
 
-	"github.com/egressfleet/egressfleet/activities"
 	healthact "github.com/egressfleet/egressfleet/activities/health"
 	"github.com/egressfleet/egressfleet/activities/instance"
 	openproxyact "github.com/egressfleet/egressfleet/activities/openproxy"
@@ -21,7 +20,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
-	"github.com/egressfleet/egressfleet/workflows"
+	"github.com/egressfleet/egressfleet/testsuite/harness/inprocess"
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/openproxy"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -74,17 +73,17 @@ func (nw *network) startFleet(target probe.Target) *testFleet {
 	adapter, backend := probeFleet{f.Client}, fixedIPProvider{fake.New("fake")}
 	targetOf := func(string) probe.Target { return target }
 
-	main := worker.New(c, proxy.TaskQueue, worker.Options{})
-	workflows.Register(main, proxy.DefaultTiming())
 	instances := &instance.Activities{
-		Lookup:       func(name string) (providers.Provider, func(), bool) { return backend, func() {}, name == "fake" },
+		Lookup:       inprocess.Lookup(map[string]providers.Provider{"fake": backend}),
 		Installation: fake.DefaultInstallation,
 	}
-	activities.Register(main, instances,
+	main := inprocess.Worker{Timing: proxy.DefaultTiming(), Instances: instances, Activities: []any{
 		&healthact.Activities{Instances: instances, Fleet: adapter, Prober: nw.client.prober(), TargetOf: targetOf},
-		&openproxyact.Activities{Fleet: adapter, TargetOf: targetOf, Names: func() []string { return []string{"fake"} }})
-	require.NoError(nw.t, main.Start())
-	nw.t.Cleanup(main.Stop)
+		&openproxyact.Activities{Fleet: adapter, TargetOf: targetOf, Names: func() []string { return []string{"fake"} }},
+	}}
+	stop, err := main.Start(nw.t.Context(), c)
+	require.NoError(nw.t, err)
+	nw.t.Cleanup(stop)
 
 	outside := worker.New(c, openproxy.QueueOf(proxy.TaskQueue), worker.Options{DisableWorkflowWorker: true})
 	outside.RegisterActivity(&openproxyact.Outside{

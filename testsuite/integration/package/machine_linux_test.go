@@ -153,11 +153,10 @@ func (m *machine) dial(ctx context.Context, network, address string) (conn net.C
 }
 
 // listen listens on a free port of the machine.
-func (m *machine) listen() (listener net.Listener) {
-	m.t.Helper()
-	require.NoError(m.t, m.inNetwork(func() (err error) {
-		listener, err = new(net.ListenConfig).Listen(m.t.Context(), "tcp", "127.0.0.1:0")
+func (m *machine) listen(network, address string) (listener net.Listener, err error) {
+	err = m.inNetwork(func() (err error) {
+		listener, err = new(net.ListenConfig).Listen(m.t.Context(), network, address)
 		return err
-	}))
-	return listener
+	})
+	return listener, err
 }

@@ -232,7 +232,7 @@ func downLeavesNothingToWarnAbout(m *machine, f format) {
 func awaitFleet(m *machine, c *crawler) {
 	m.t.Helper()
 	const isReady = cli + `status | grep "default: Ready"`
-	fleettest.Eventually(m.t, func() bool { return m.succeeds(isReady) && c.fetch() == nil })
+	fleettest.Eventually(m.t, func() bool { return m.succeeds(isReady) && c.fetch().Err == nil })
 	m.run(cli + "status")
 }
 

@@ -10,7 +10,6 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -28,7 +27,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/activities/instance"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/codec"
@@ -36,6 +34,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/inprocess"
 	"github.com/egressfleet/egressfleet/testsuite/harness/testcache"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -191,17 +190,11 @@ func dialWithHook(t *testing.T, namespace string, keys *codec.Ring, hook rpcHook
 
 // startWorker starts a worker that runs until stop is called or the test ends.
 func (fx *fixture) startWorker() (stop func()) {
-	w := worker.New(fx.temporal, fx.queue, worker.Options{
-		Interceptors: append(fx.recorders(), fx.interceptors...), MaxHeartbeatThrottleInterval: fx.throttle,
-		DeadlockDetectionTimeout: waitFor,
-	})
-	workflows.Register(w, fx.timing)
-	activities.Register(w, fx.instances())
-	for _, acts := range fx.activities {
-		w.RegisterActivity(acts)
-	}
-	require.NoError(fx.t, w.Start())
-	stop = sync.OnceFunc(w.Stop)
+	w := inprocess.Worker{Queue: fx.queue, Timing: fx.timing, Instances: fx.instances(), Activities: fx.activities}
+	w.Options.Interceptors = append(fx.recorders(), fx.interceptors...)
+	w.Options.MaxHeartbeatThrottleInterval = fx.throttle
+	stop, err := w.Start(fx.t.Context(), fx.temporal)
+	require.NoError(fx.t, err)
 	fx.t.Cleanup(stop)
 	return stop
 }

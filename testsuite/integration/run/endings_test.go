@@ -127,7 +127,7 @@ func TestEnding_BeforeAnExitIsReadyLeavesNoVM(t *testing.T) {
 		require.NoError(t, syscall.Kill(r.pid, syscall.SIGTERM))
 		require.Nil(t, r.awaitExit(143).CommandExitCode)
 		f.requireNothingLeft()
-		require.False(t, f.has("ran"))
+		require.False(t, f.Exists("ran"))
 	})
 	t.Run("timeout", func(t *testing.T) {
 		t.Parallel()
@@ -136,7 +136,7 @@ func TestEnding_BeforeAnExitIsReadyLeavesNoVM(t *testing.T) {
 		require.Contains(t, s.Error, "within the --start-timeout of 45s: pool default/default: Progressing")
 		require.Equal(t, f.serversCreated(), s.Cost.Instances)
 		f.requireNothingLeft()
-		require.False(t, f.has("ran"))
+		require.False(t, f.Exists("ran"))
 	})
 	t.Run("a selector that matches nothing", func(t *testing.T) {
 		t.Parallel()
@@ -150,7 +150,7 @@ func TestEnding_BeforeAnExitIsReadyLeavesNoVM(t *testing.T) {
 		f.cloud.SetReadOnly(true)
 		require.Contains(t, f.start("--", "true").awaitExit(125).Error, "no exit is ready or starting: pool default/default")
 		require.Empty(t, f.cloud.Resources())
-		require.False(t, f.has("state/temporal.db"))
+		require.False(t, f.Exists("state/temporal.db"))
 	})
 	t.Run("Ctrl-C while Temporal starts", func(t *testing.T) {
 		t.Parallel()
@@ -160,7 +160,7 @@ func TestEnding_BeforeAnExitIsReadyLeavesNoVM(t *testing.T) {
 		require.NoError(t, syscall.Kill(-r.pid, syscall.SIGINT))
 		r.awaitExit(130)
 		require.Empty(t, f.cloud.Resources())
-		require.False(t, f.has("state/temporal.db"))
+		require.False(t, f.Exists("state/temporal.db"))
 	})
 }
 
@@ -185,7 +185,7 @@ func TestKill_OfTheRunIsCleanedUpByItsHost(t *testing.T) {
 	r := f.startShell()
 	proxy := strings.TrimPrefix(r.ask("echo $https_proxy"), "http://")
 	r.Kill()
-	fleettest.Eventually(t, func() bool { return !fleettest.Listening(proxy) && !f.has("state/before-run") })
+	fleettest.Eventually(t, func() bool { return !fleettest.Listening(proxy) && !f.Exists("state/before-run") })
 	f.requireNothingLeft()
 }
 

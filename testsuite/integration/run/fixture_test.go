@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -42,18 +41,6 @@ func newFolder(t *testing.T) *folder {
 		_ = down.Run()
 	})
 	return f
-}
-
-func (f *folder) edit(file, from, to string) {
-	f.T.Helper()
-	text := f.Read(file)
-	require.Contains(f.T, text, from)
-	f.Write(file, strings.Replace(text, from, to, 1))
-}
-
-func (f *folder) has(file string) bool {
-	_, err := os.Stat(f.Path(file))
-	return err == nil
 }
 
 // summary is the part of the file of --summary that the tests read.
@@ -186,7 +173,7 @@ func newCloudFolder(t *testing.T, opts hcloudfake.Options) *cloudFolder {
 	f.Setenv("SSL_CERT_FILE", f.Write("site.pem", string(certificate)))
 	f.Run("egressfleet", "init", "--provider", "hetzner", "--agent", "ShopBot",
 		"--health-target", f.site.Listener.Addr().String())
-	f.edit("providers.yaml", "credentialsFile: CHANGE-ME",
+	f.Edit("providers.yaml", "credentialsFile: CHANGE-ME",
 		"endpoint: "+f.cloud.URL+"\n      credentialsFile: "+f.cloud.TokenFile)
 	return f
 }
@@ -244,7 +231,7 @@ func (f *cloudFolder) requireNothingLeft() {
 	f.T.Helper()
 	require.Positive(f.T, f.serversCreated())
 	require.Empty(f.T, f.cloud.Resources())
-	require.False(f.T, f.has("state/temporal.db"))
-	require.False(f.T, f.has("state/before-run"))
+	require.False(f.T, f.Exists("state/temporal.db"))
+	require.False(f.T, f.Exists("state/before-run"))
 	require.False(f.T, fleettest.Listening(fmt.Sprint("127.0.0.1:", f.APIPort)), "the fleet is still running")
 }

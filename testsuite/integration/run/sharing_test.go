@@ -93,7 +93,7 @@ func TestRemovedState_DoesNotStrandTheVMs(t *testing.T) {
 	f := newCloudFolder(t, hcloudfake.Options{})
 	r := f.startShell()
 	require.NoError(t, os.Rename(f.Path("state"), f.Path("gone")))
-	r.WaitUntil(func() bool { return f.has("state/before-run") && f.has("state/running.json") })
+	r.WaitUntil(func() bool { return f.Exists("state/before-run") && f.Exists("state/running.json") })
 	r.end(0)
 	f.requireNothingLeft()
 }
@@ -126,15 +126,15 @@ func TestStoppedFleet_KeepsItsVMs(t *testing.T) {
 func TestStoppedFleetWithoutVMs_KeepsItsDatabaseAndGetsNoVM(t *testing.T) {
 	t.Parallel()
 	f := newCloudFolder(t, hcloudfake.Options{})
-	f.edit("pool.yaml", "replicas: 2", "replicas: 0")
+	f.Edit("pool.yaml", "replicas: 2", "replicas: 0")
 	f.StartFleet("up").Interrupt()
-	f.edit("pool.yaml", "replicas: 0", "replicas: 1")
+	f.Edit("pool.yaml", "replicas: 0", "replicas: 1")
 	for range 2 { // the second finds a database whose proxies have lost their instances
 		r := f.startShell()
 		f.requireProxied(r)
 		r.end(0)
 		require.Empty(t, f.cloud.Resources())
-		require.True(t, f.has("state/temporal.db"))
+		require.True(t, f.Exists("state/temporal.db"))
 	}
 }
 
@@ -142,7 +142,7 @@ func TestNextRun_InheritsPausesAndBudgets(t *testing.T) {
 	t.Parallel()
 	f := newCloudFolder(t, hcloudfake.Options{})
 	f.Run("egressfleet", "token", "create", "shop", "--scope", "gateway")
-	f.edit("egressfleet.yaml", "  siteWait:", "  budgets: [{token: shop, bytes: 500kB, per: month}]\n  siteWait:")
+	f.Edit("egressfleet.yaml", "  siteWait:", "  budgets: [{token: shop, bytes: 500kB, per: month}]\n  siteWait:")
 	curl := func(flags, path string) summary {
 		command := "curl -so /dev/null " + f.site.URL + path + " || true"
 		args := append(strings.Fields(flags), "--no-proxy", "", "--", "sh", "-c", command)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testexit"
 )
 
 // nginx allows each host what init's rules send, with room for a machine that is too busy to read requests on time.
@@ -47,22 +48,10 @@ const nginxServer = `
 	}`
 
 const squidConfig = `
-http_port %[1]s
-tcp_outgoing_address %[2]s
-hosts_file %[3]s
-dns_nameservers 127.0.0.1
+tcp_outgoing_address %s
+hosts_file $DIR/hosts
 acl sites dstdomain .invalid
-http_access allow sites
-access_log none
-cache_log /dev/null
-cache deny all
-cache_mem 8 MB
-pid_filename none
-netdb_filename none
-pinger_enable off
-coredump_dir /
-shutdown_lifetime 0 seconds
-visible_hostname exit.example
+http_access deny !sites
 `
 
 const pages = 60
@@ -82,11 +71,7 @@ func certificatePEM(n certificates.Node) []byte {
 
 func startSites(t *testing.T, hosts ...string) *sites {
 	t.Helper()
-	// Squid gives up root, so it could not enter a test's own directory.
-	dir, err := os.MkdirTemp("", "sites") //nolint:usetesting // see above
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	require.NoError(t, os.Chmod(dir, 0o755))
+	dir := t.TempDir()
 	root := certificates.Node{}.Sign(t, certificates.Request{Name: "Root"})
 	s := &sites{t: t, dir: dir, port: fleettest.Port(t), rootPEM: certificatePEM(root)}
 	address := fmt.Sprint("127.0.0.1:", s.port)
@@ -109,14 +94,10 @@ func startSites(t *testing.T, hosts ...string) *sites {
 	nginx := fleettest.Start(t, exec.Command("nginx", "-e", "stderr", "-c", config))
 	nginx.WaitUntil(func() bool { return fleettest.Listening(address) })
 
-	hostsFile := s.write("hosts", "127.0.0.1 "+strings.Join(hosts, "\n127.0.0.1 ")+"\n")
+	files := map[string]string{"hosts": "127.0.0.1 " + strings.Join(hosts, "\n127.0.0.1 ") + "\n"}
 	for _, exitIP := range []string{"127.0.0.2", "127.0.0.3", "127.0.0.4"} {
-		port := fleettest.Port(t)
-		address := fmt.Sprint("127.0.0.1:", port)
-		config := s.write(exitIP+".conf", fmt.Sprintf(squidConfig, address, exitIP, hostsFile))
-		squid := fleettest.Start(t, exec.Command("squid", "-N", "-d", "1", "-n", fmt.Sprint("exit", port), "-f", config))
-		squid.WaitUntil(func() bool { return fleettest.Listening(address) })
-		s.exits = append(s.exits, "http://"+address)
+		squid := testexit.StartSquid(t, testexit.SquidOptions{Config: fmt.Sprintf(squidConfig, exitIP), Files: files})
+		s.exits = append(s.exits, squid.URL)
 	}
 	return s
 }

@@ -12,6 +12,8 @@ import (
 	"runtime"
 	"syscall"
 	"testing"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/crawler"
 )
 
 // Variables passed to the re-executed test binary.
@@ -60,7 +62,7 @@ func isolate() (int, error) {
 	if err := os.WriteFile(hosts, []byte(text), 0o644); err != nil {
 		return 0, err
 	}
-	if err := InstallNodeModules(context.Background(), dir); err != nil { // the only step that needs the network
+	if err := crawler.InstallNodeModules(context.Background(), dir); err != nil { // the only use of the network
 		return 0, err
 	}
 	self, err := os.Executable()

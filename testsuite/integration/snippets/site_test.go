@@ -11,19 +11,16 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
-	"io"
-	"log"
 	"math/big"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
 )
 
 // certificate generates the site's certificate and writes it to file for clients to trust.
@@ -47,48 +44,30 @@ func certificate(t *testing.T, file string) *tls.Config {
 
 // site serves example.com over HTTP and HTTPS, and responds with the client's address.
 type site struct {
-	roots string // path of its certificate
-
-	mu   sync.Mutex
-	seen []string // client addresses
+	*testsite.Site
+	roots    string // path of its certificate
+	reported int    // the visits that visitors has returned
 }
 
 func newSite(t *testing.T) *site {
 	t.Helper()
 	s := &site{roots: filepath.Join(t.TempDir(), "roots.pem")}
-	tlsConfig := certificate(t, s.roots)
-	for _, port := range []string{"80", "443"} {
-		listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", net.JoinHostPort(siteAddress, port))
-		require.NoError(t, err)
-		server := httptest.NewUnstartedServer(s)
-		_ = server.Listener.Close()
-		server.Listener = listener
-		server.Config.ErrorLog = log.New(io.Discard, "", 0) // Chromium tries TLS first and rejects the certificate
-		if port == "443" {
-			server.TLS = tlsConfig
-			server.StartTLS()
-		} else {
-			server.Start()
-		}
-		t.Cleanup(server.Close)
-	}
+	s.Site = testsite.Start(t, testsite.Options{
+		Answer: greet, IP: siteAddress, StandardPorts: true, TLS: certificate(t, s.roots),
+	})
 	return s
 }
 
-func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	host, _, _ := net.SplitHostPort(r.RemoteAddr)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.seen = append(s.seen, host)
+func greet(w http.ResponseWriter, _ *http.Request, v testsite.Visit) {
 	w.Header().Set("Content-Type", "text/html")
-	_, _ = fmt.Fprintf(w, "hello %s\n", host)
+	_, _ = fmt.Fprintf(w, "hello %s\n", v.Exit())
 }
 
-// visitors returns and clears the recorded client addresses.
-func (s *site) visitors() []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	seen := s.seen
-	s.seen = nil
-	return seen
+// visitors returns the client addresses since its last call.
+func (s *site) visitors() (addresses []string) {
+	for _, v := range s.VisitsSince(s.reported) {
+		addresses = append(addresses, v.Exit())
+	}
+	s.reported += len(addresses)
+	return addresses
 }

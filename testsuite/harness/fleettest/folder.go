@@ -1,0 +1,60 @@
+package fleettest
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/ownhttp"
+)
+
+// Folder is a fleet folder with free ports.
+type Folder struct {
+	*Env
+	GatewayAddress string // host:port
+	ProxyPort      int
+}
+
+// NewFolder runs "init" with initArgs. It starts nothing.
+func NewFolder(t *testing.T, initArgs ...string) Folder {
+	t.Helper()
+	return NewFolderOf(t, Programs(), initArgs...)
+}
+
+// NewFolderOf is like NewFolder, but uses the programs in binDir.
+func NewFolderOf(t *testing.T, binDir string, initArgs ...string) Folder {
+	t.Helper()
+	f := Folder{NewDev(t), fmt.Sprintf("127.0.0.1:%d", Port(t)), Port(t)}
+	f.Bin = binDir
+	f.Setenv("EGRESSFLEET_GATEWAY_PORT", strings.TrimPrefix(f.GatewayAddress, "127.0.0.1:"))
+	f.InstanceDir = f.Path("state/instances")
+	f.CLI(append([]string{"init"}, initArgs...)...)
+	f.Edit("pool.yaml", "port: 3128", fmt.Sprintf("port: %d", f.ProxyPort))
+	if strings.Contains(f.Read("pool.yaml"), "cloudInit:") {
+		f.Edit("secrets/proxy/cloud-init", "_port 3128", fmt.Sprintf("_port %d", f.ProxyPort))
+	}
+	return f
+}
+
+// PoolURL returns the proxy URL of the folder's Pool.
+func (f Folder) PoolURL(token string) string {
+	return "http://pool-default:" + strings.TrimSpace(token) + "@" + f.GatewayAddress
+}
+
+// GetAsAdmin returns the body at url, fetched with the folder's admin token.
+func (f Folder) GetAsAdmin(url string) string {
+	f.T.Helper()
+	request, err := http.NewRequestWithContext(f.T.Context(), http.MethodGet, url, http.NoBody)
+	require.NoError(f.T, err)
+	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(f.Read("token")))
+	response, err := ownhttp.Client.Do(request)
+	require.NoError(f.T, err)
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	require.NoError(f.T, err)
+	return string(body)
+}

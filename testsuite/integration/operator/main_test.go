@@ -1,0 +1,13 @@
+//go:build tools
+
+// Package operator acts on each kind of workflow and schedule with Temporal's CLI.
+// Run it with `.ci/full operator`.
+package operator
+
+import (
+	"testing"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+)
+
+func TestMain(m *testing.M) { fleettest.Main(m) }

@@ -1,0 +1,13 @@
+//go:build tools
+
+// Package scrapy runs the Scrapy middleware's unit tests and one crawl, on two versions of Scrapy.
+// Run it with `make test-scrapy`.
+package scrapy
+
+import (
+	"testing"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+)
+
+func TestMain(m *testing.M) { fleettest.Main(m) }
