@@ -78,7 +78,8 @@ func TestUp_RestartsWhatExits(t *testing.T) {
 	f.EditSettings("  port: 8888", "  port: 8888\n  maxHeaderBytes: 1024", "applied the edited settings")
 	f.EditSettings("banStatus: [403]}", "rate: fast}", "egressfleet.yaml:")
 	f.Install(fleettest.TemporalProgram, "exit 1")
-	f.ExpectOutput("Temporal exited unexpectedly (exit status 1", func() { f.Signal(fleettest.TemporalProgram, syscall.SIGKILL) })
+	killTemporal := func() { f.Signal(fleettest.TemporalProgram, syscall.SIGKILL) }
+	f.ExpectOutput("Temporal exited unexpectedly (exit status 1", killTemporal)
 	f.ExpectOutput("the worker exited unexpectedly", func() { f.Signal(fleettest.WorkerProgram, syscall.SIGKILL) })
 	require.Equal(t, pinned, f.StickyExits(site))
 	long := site.URL + "/" + strings.Repeat("x", 8000)

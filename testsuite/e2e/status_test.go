@@ -22,7 +22,8 @@ func TestStatus_FollowsEditsAndDeadProcesses(t *testing.T) {
 	f.WaitProblems()
 	require.EventuallyWithT(t, func(c *assert.CollectT) { // the phase follows the members
 		out, _ := f.TryRun("starter", "status")
-		require.Regexp(c, `Proxy URL +http://`+f.GatewayAddress+`\nPools +default: Ready, 2 of 2 ready\n(?s:.*)All is well`, out)
+		want := `Proxy URL +http://` + f.GatewayAddress + `\nPools +default: Ready, 2 of 2 ready\n(?s:.*)All is well`
+		require.Regexp(c, want, out)
 	}, fleettest.StatusTimeout, time.Second)
 
 	files := []string{"egressfleet.yaml", "providers.yaml", "tokens.yaml", "pool.yaml"}

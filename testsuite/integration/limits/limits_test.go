@@ -111,7 +111,8 @@ func TestLimits_TwoScrapysThroughTwoGatewaysKeepOneCrawlDelay(t *testing.T) {
 			for i, python := range []string{crawler.SystemPython, crawler.CondaPython} {
 				urls := testsite.PageURLs(fmt.Sprint(base(w, site), "/private/", i), disallowed)
 				urls = append(urls, testsite.PageURLs(fmt.Sprint(base(w, site), "/pages/", i), pages)...)
-				spiders = append(spiders, crawler.StartSpider(t, python, crawler.WithMiddleware(proxyOf(gateways[i], w.Scheme, w.User)), urls...))
+				settings := crawler.WithMiddleware(proxyOf(gateways[i], w.Scheme, w.User))
+				spiders = append(spiders, crawler.StartSpider(t, python, settings, urls...))
 			}
 			for _, s := range spiders {
 				statuses := map[int]int{}
@@ -161,7 +162,8 @@ func TestLimits_ScrapyLosesNoPageToADelayThatOutlastsItsWait(t *testing.T) {
 			l.configure(`siteWait: 1s, sites: [{match: "*", robots: obey}]`)
 			g := l.prepare().Start()
 			settings := crawler.WithMiddleware(proxyOf(g, w.Scheme, w.User)).With("RETRY_ENABLED", false)
-			crawler.StartSpider(t, crawler.SystemPython, settings, testsite.PageURLs(base(w, site)+"/pages", pages)...).RequireServed(pages)
+			urls := testsite.PageURLs(base(w, site)+"/pages", pages)
+			crawler.StartSpider(t, crawler.SystemPython, settings, urls...).RequireServed(pages)
 			visits := site.logged("/pages/")
 			require.Len(t, visits, pages)
 			requireSpaced(t, site.logged("/robots.txt")[0].at, visits, time.Second)

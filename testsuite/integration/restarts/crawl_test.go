@@ -97,7 +97,8 @@ func finish(t *testing.T, crawlers []stickyCrawler) {
 	for _, c := range crawlers {
 		require.NoError(t, c.Wait(), c.Name)
 		visits := c.Site.Visits()
-		t.Logf("%s: pages=%d connections=%d lost=%d", c.Name, len(visits), len(testsite.CountBy(visits, testsite.ByTunnel)), len(c.lost()))
+		connections := len(testsite.CountBy(visits, testsite.ByTunnel))
+		t.Logf("%s: pages=%d connections=%d lost=%d", c.Name, len(visits), connections, len(c.lost()))
 		assert.Len(t, testsite.CountBy(visits, testsite.Visit.Exit), 1, "%s: its sticky id has moved", c.Name)
 	}
 }
@@ -165,8 +166,12 @@ func TestNeverStops_ReplacesWhatIsStuck(t *testing.T) {
 		fault  func(*fleettest.Supervised)
 		report string
 	}{
-		"frozen worker":   {func(f *fleettest.Supervised) { f.Signal(fleettest.WorkerProgram, syscall.SIGSTOP) }, "the worker is stuck"},
-		"frozen Temporal": {func(f *fleettest.Supervised) { f.Signal(fleettest.TemporalProgram, syscall.SIGSTOP) }, "Temporal is stuck"},
+		"frozen worker": {
+			func(f *fleettest.Supervised) { f.Signal(fleettest.WorkerProgram, syscall.SIGSTOP) }, "the worker is stuck",
+		},
+		"frozen Temporal": {
+			func(f *fleettest.Supervised) { f.Signal(fleettest.TemporalProgram, syscall.SIGSTOP) }, "Temporal is stuck",
+		},
 		"SQLite error": {
 			func(f *fleettest.Supervised) { f.Write("stuck", "") }, `Temporal is stuck (it keeps logging "interrupted (9)")`,
 		},

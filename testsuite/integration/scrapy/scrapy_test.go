@@ -25,7 +25,8 @@ func TestSites_MiddlewareSurvivesBanPauseAndRestart(t *testing.T) {
 	spiders := map[*testsite.Site]crawler.Spider{}
 	for _, python := range crawler.ScrapyPythons {
 		bans := testsite.StartOwn(t, testsite.BanningFirstExit(testsite.CompressedCaptcha))
-		limits := testsite.StartOwn(t, testsite.RefusingOnce(testsite.RespondWith(http.StatusTooManyRequests, "Retry-After", "2")))
+		pause := testsite.RespondWith(http.StatusTooManyRequests, "Retry-After", "2")
+		limits := testsite.StartOwn(t, testsite.RefusingOnce(pause))
 		hangs := testsite.StartOwn(t, testsite.RefusingOnce(func(http.ResponseWriter, *http.Request, testsite.Visit) {
 			inFlight.Add(1)
 			select {
@@ -59,7 +60,8 @@ func TestSites_MiddlewareSurvivesBanPauseAndRestart(t *testing.T) {
 func TestSites_MiddlewarePassesItsUnitTests(t *testing.T) {
 	t.Parallel()
 	for _, python := range crawler.ScrapyPythons {
-		out := fleettest.RunIsolated(t, fleettest.RepoPath(t, crawler.MiddlewareDir), python, "-B", "-m", "unittest", "discover", "tests")
+		dir := fleettest.RepoPath(t, crawler.MiddlewareDir)
+		out := fleettest.RunIsolated(t, dir, python, "-B", "-m", "unittest", "discover", "tests")
 		require.Regexp(t, `Ran [1-9]`, out)
 	}
 }

@@ -63,7 +63,10 @@ func TestSigning_ClientsAreVerifiedWhilePoolRotates(t *testing.T) {
 	f := startSigningFleet(t)
 	site := f.startVerifyingSite("sign: true")
 	chains := []string{"/chain/curl", "/chain/chromium", "/chain/scrapy", "/chain/middleware"}
-	crawlers := []*crawler.Crawler{f.startChain("curl", site.url()+chains[0]), f.startChain("Playwright", site.url()+chains[1])}
+	crawlers := []*crawler.Crawler{
+		f.startChain("curl", site.url()+chains[0]),
+		f.startChain("Playwright", site.url()+chains[1]),
+	}
 	spiders := []crawler.Spider{
 		crawler.StartSpider(t, crawler.SystemPython, crawler.WithoutMiddleware(f.signingProxy()), site.url()+chains[2]+"/0"),
 		crawler.StartSpider(t, crawler.SystemPython, crawler.WithMiddleware(f.signingProxy()), site.url()+chains[3]+"/0"),
@@ -215,7 +218,9 @@ func TestSigning_RefusedPageIsNotRepeatedAndBansNoExit(t *testing.T) {
 		}
 	}
 	for name, crawl := range map[string]func(verifyingSite){
-		"curl": withCurl, "Debian's Scrapy": withScrapy(crawler.SystemPython), "conda-forge's Scrapy": withScrapy(crawler.CondaPython),
+		"curl":                 withCurl,
+		"Debian's Scrapy":      withScrapy(crawler.SystemPython),
+		"conda-forge's Scrapy": withScrapy(crawler.CondaPython),
 	} {
 		site := f.startVerifyingSite("sign: true")
 		crawl(site)

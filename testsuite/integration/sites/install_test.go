@@ -17,12 +17,15 @@ func TestSites_MiddlewareInstallsWithPip(t *testing.T) {
 	t.Parallel()
 	// A copy, because pip writes into the folder, and git would not see uncommitted changes.
 	repo := t.TempDir()
-	require.NoError(t, os.CopyFS(filepath.Join(repo, crawler.MiddlewareDir), os.DirFS(fleettest.RepoPath(t, crawler.MiddlewareDir))))
+	middleware := os.DirFS(fleettest.RepoPath(t, crawler.MiddlewareDir))
+	require.NoError(t, os.CopyFS(filepath.Join(repo, crawler.MiddlewareDir), middleware))
 	fleettest.RunIsolated(t, repo, "git", "init")
 	fleettest.RunIsolated(t, repo, "git", "add", ".")
-	fleettest.RunIsolated(t, repo, "git", "-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "-m", "Copy")
+	fleettest.RunIsolated(t, repo,
+		"git", "-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "-m", "Copy")
 
-	for _, source := range []string{"./" + crawler.MiddlewareDir, "git+file://" + repo + "#subdirectory=" + crawler.MiddlewareDir} {
+	gitURL := "git+file://" + repo + "#subdirectory=" + crawler.MiddlewareDir
+	for _, source := range []string{"./" + crawler.MiddlewareDir, gitURL} {
 		venv := t.TempDir()
 		python := filepath.Join(venv, "bin", "python")
 		// Debian's Scrapy, pip and setuptools stand in for the index.

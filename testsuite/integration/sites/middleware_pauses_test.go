@@ -109,13 +109,15 @@ func (m middlewareTest) obeysPostponedRobotsFile() {
 		s := m.start(settings, append(testsite.PageURLs(site.Secure.URL+"/private", 20), site.Secure.URL+"/public")...)
 		s.RequireServed(1)
 		s.RequireCleanLog()
-		require.Equal(m, map[string]int{"/robots.txt": 3, "/public": 1}, testsite.CountBy(site.Visits(), testsite.ByPath), name)
+		visits := testsite.CountBy(site.Visits(), testsite.ByPath)
+		require.Equal(m, map[string]int{"/robots.txt": 3, "/public": 1}, visits, name)
 		require.Equal(m, 20, strings.Count(s.Log.String(), "errback IgnoreRequest"), name)
 	}
 }
 
 func (m middlewareTest) givesUpOnRobotsFileThatOnlyPauses() {
-	site := testsite.StartOwn(m.T, withRobotsFile(testsite.RespondWith(http.StatusTooManyRequests, "Retry-After", "3"), testsite.ServePage))
+	pause := testsite.RespondWith(http.StatusTooManyRequests, "Retry-After", "3")
+	site := testsite.StartOwn(m.T, withRobotsFile(pause, testsite.ServePage))
 	m.start(m.settings().With("ROBOTSTXT_OBEY", true), site.Secure.URL+"/public").RequireServedByMiddleware(1)
 	require.Equal(m, map[string]int{"/robots.txt": 3, "/public": 1}, testsite.CountBy(site.Visits(), testsite.ByPath))
 }

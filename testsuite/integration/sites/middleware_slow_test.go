@@ -97,7 +97,8 @@ func (m middlewareTest) keepsSlowSitesRequestsInJobDir() {
 
 func (m middlewareTest) reportsSiteErrors() {
 	broken := testsite.StartOwn(m.T, testsite.RespondWith(http.StatusInternalServerError))
-	s := m.start(m.settings(), append(testsite.PageURLs(broken.Secure.URL, 5), testsite.PageURLs(broken.Plain.URL, 5)...)...)
+	urls := append(testsite.PageURLs(broken.Secure.URL, 5), testsite.PageURLs(broken.Plain.URL, 5)...)
+	s := m.start(m.settings(), urls...)
 	require.Len(m, s.Pages(), 10)
 	require.Equal(m, []string{"reported/siteError"}, s.Reports())
 	require.Empty(m, m.fleet.BannedExits(m.T, broken))

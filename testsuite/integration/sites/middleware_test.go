@@ -37,7 +37,8 @@ func TestSites_Middleware(t *testing.T) {
 	t.Parallel()
 	_, flags := fleettest.CreateCA(t)
 	// No ban may replace a member that other cases are using.
-	fleet := fleettest.StartSiteFleet(t, fleettest.DefaultRule, 0, append(flags, "--feedback-replace-at=0", "--gateway-site-wait=3s")...)
+	flags = append(flags, "--feedback-replace-at=0", "--gateway-site-wait=3s")
+	fleet := fleettest.StartSiteFleet(t, fleettest.DefaultRule, 0, flags...)
 	for version, python := range crawler.ScrapyPythons {
 		for name, run := range map[string]func(middlewareTest){
 			"bans the refused exit":                     middlewareTest.bansRefusedExit,
@@ -110,7 +111,9 @@ func (m middlewareTest) requireFirstExitBanned(site *testsite.Site) {
 }
 
 func (m middlewareTest) bansRefusedExit() {
-	forged := testsite.RespondWith(http.StatusForbidden, "Proxy-Status", `egressfleet; next-hop="a/b"; exit-ip="127.9.9.9"`)
+	forged := testsite.RespondWith(http.StatusForbidden,
+		"Proxy-Status", `egressfleet; next-hop="a/b"; exit-ip="127.9.9.9"`)
+	redirect := testsite.RespondWith(http.StatusFound, "Location", "/captcha")
 	sticky := fleettest.WithLogin(m.fleet.Gateway.URL, "pool-shop,session-cart7:"+fleettest.CrawlToken)
 	for name, c := range map[string]struct {
 		refusal  testsite.Answer
@@ -119,11 +122,12 @@ func (m middlewareTest) bansRefusedExit() {
 	}{
 		"compressed CAPTCHA":    {refusal: testsite.CompressedCaptcha, settings: m.oneAtATime()},
 		"CAPTCHA in plain HTTP": {refusal: testsite.CompressedCaptcha, settings: m.oneAtATime(), plain: true},
-		"redirect to a CAPTCHA": {refusal: testsite.RespondWith(http.StatusFound, "Location", "/captcha"), settings: m.oneAtATime()},
+		"redirect to a CAPTCHA": {refusal: redirect, settings: m.oneAtATime()},
 		"forged Proxy-Status":   {refusal: forged, settings: m.oneAtATime()},
 		"sticky id":             {refusal: testsite.Forbid, settings: m.oneAtATime().With("EGRESSFLEET_GATEWAY", sticky)},
 		"CAPTCHA with tls-intercept": {
-			refusal: testsite.CompressedCaptcha, settings: m.oneAtATime().With("EGRESSFLEET_GATEWAY", m.fleet.InterceptingProxy()),
+			refusal:  testsite.CompressedCaptcha,
+			settings: m.oneAtATime().With("EGRESSFLEET_GATEWAY", m.fleet.InterceptingProxy()),
 		},
 		"other status": {
 			refusal: testsite.RespondWith(http.StatusTeapot), settings: m.oneAtATime().With("EGRESSFLEET_BAN_STATUS", "403,418"),
@@ -336,7 +340,9 @@ func (m middlewareTest) ignoresGatewayErrors() {
 		login, warning string
 		report         v1.Report
 	}{
-		{status: http.StatusForbidden, login: "namespace-other:" + fleettest.CrawlToken, warning: "may not use the namespace"},
+		{
+			status: http.StatusForbidden, login: "namespace-other:" + fleettest.CrawlToken, warning: "may not use the namespace",
+		},
 		{status: http.StatusProxyAuthRequired, login: "pool-shop:" + fleettest.ReadToken, warning: "login is refused"},
 		{status: http.StatusServiceUnavailable, report: v1.Report{Kind: v1.ReportBanned}, warning: "banned every"},
 		{
@@ -351,7 +357,8 @@ func (m middlewareTest) ignoresGatewayErrors() {
 				m.report(plain, c.report)
 				m.report(secure, c.report)
 			}
-			settings := crawler.WithMiddleware(fleettest.WithLogin(m.fleet.Gateway.URL, cmp.Or(c.login, "pool-shop:"+fleettest.CrawlToken)))
+			proxy := fleettest.WithLogin(m.fleet.Gateway.URL, cmp.Or(c.login, "pool-shop:"+fleettest.CrawlToken))
+			settings := crawler.WithMiddleware(proxy)
 			s := m.start(settings.With("RETRY_ENABLED", false), plain.Plain.URL, secure.Secure.URL)
 			pages := s.Pages()
 			require.Len(m, pages, 1)
@@ -390,7 +397,8 @@ func (m middlewareTest) retriesWhenGatewayDoesNotAnswer() {
 		fleettest.LocalURL(fleettest.Port(m.T)): {"ConnectionRefusedError': 2,", "TunnelError': 2,"},
 		"http://" + silent.Addr().String():      {"TimeoutError': 4,"},
 	} {
-		settings := crawler.WithMiddleware(fleettest.WithLogin(gateway, "pool-shop:"+fleettest.CrawlToken)).With("DOWNLOAD_TIMEOUT", 1)
+		proxy := fleettest.WithLogin(gateway, "pool-shop:"+fleettest.CrawlToken)
+		settings := crawler.WithMiddleware(proxy).With("DOWNLOAD_TIMEOUT", 1)
 		s := m.start(settings, site.Secure.URL, site.Plain.URL)
 		require.Empty(m, s.Pages())
 		for _, reason := range reasons {
@@ -403,7 +411,8 @@ func (m middlewareTest) retriesWhenGatewayDoesNotAnswer() {
 
 func (m middlewareTest) losesNoPageWhileGatewayIsDown() {
 	site, address := testsite.StartOwn(m.T, testsite.ServePage), fmt.Sprint("127.0.0.1:", fleettest.Port(m.T))
-	settings := crawler.WithMiddleware(fleettest.WithLogin("http://"+address, "pool-shop:"+fleettest.CrawlToken)).With("RETRY_ENABLED", false)
+	proxy := fleettest.WithLogin("http://"+address, "pool-shop:"+fleettest.CrawlToken)
+	settings := crawler.WithMiddleware(proxy).With("RETRY_ENABLED", false)
 	s := m.start(settings, append(testsite.PageURLs(site.Secure.URL, 30), testsite.PageURLs(site.Plain.URL, 30)...)...)
 	s.WaitUntil(func() bool { return len(s.Warnings()) > 0 })
 	m.startFrontEnd(address, nil)
@@ -412,7 +421,8 @@ func (m middlewareTest) losesNoPageWhileGatewayIsDown() {
 }
 
 func (m middlewareTest) leavesOwnProxy() {
-	for name, proxy := range map[string]any{"none": nil, "other login": fleettest.WithLogin(m.fleet.Gateway.URL, "x:"+fleettest.CrawlToken)} {
+	other := fleettest.WithLogin(m.fleet.Gateway.URL, "x:"+fleettest.CrawlToken)
+	for name, proxy := range map[string]any{"none": nil, "other login": other} {
 		site := testsite.StartOwn(m.T, testsite.Forbid)
 		settings := m.settings().With("EGRESSFLEET_GATEWAY", fleettest.WithLogin(m.fleet.Gateway.URL, "x:wrong"))
 		pages := m.start(settings.With("TEST_META", map[string]any{"proxy": proxy}), site.Secure.URL).Pages()

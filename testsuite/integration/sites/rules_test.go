@@ -41,14 +41,16 @@ func TestSites_BannedExitLosesNoPageAndIsReplaced(t *testing.T) {
 	}
 	run("plain HTTP with retryBanned", `{match: "*", banStatus: [403], retryBanned: true}`,
 		func(t *testing.T, f *fleettest.SiteFleet, site *testsite.Site) {
-			crawler.StartSpider(t, crawler.SystemPython, crawler.WithoutMiddleware(f.Proxy()), testsite.PageURLs(site.Plain.URL, pages)...).
+			urls := testsite.PageURLs(site.Plain.URL, pages)
+			crawler.StartSpider(t, crawler.SystemPython, crawler.WithoutMiddleware(f.Proxy()), urls...).
 				RequireServed(pages)
 		})
 	for name, python := range crawler.ScrapyPythons {
-		run("HTTPS with the middleware/"+name, fleettest.DefaultRule, func(t *testing.T, f *fleettest.SiteFleet, site *testsite.Site) {
-			crawler.StartSpider(t, python, crawler.WithMiddleware(f.Proxy()), testsite.PageURLs(site.Secure.URL, pages)...).
-				RequireServedByMiddleware(pages)
-		})
+		run("HTTPS with the middleware/"+name, fleettest.DefaultRule,
+			func(t *testing.T, f *fleettest.SiteFleet, site *testsite.Site) {
+				crawler.StartSpider(t, python, crawler.WithMiddleware(f.Proxy()), testsite.PageURLs(site.Secure.URL, pages)...).
+					RequireServedByMiddleware(pages)
+			})
 	}
 }
 
@@ -133,7 +135,8 @@ func TestSites_ThreeCrawlersShareRateLimit(t *testing.T) {
 				time.Since(limited.served[0]).Round(time.Second))
 			limited.mu.Unlock()
 			assert.Contains(t, testsite.CountBy(site.Visits(), testsite.ByPath), latecomer+"/0")
-			assert.NotContains(t, testsite.CountBy(site.Visits(), testsite.Visit.Exit), "127.0.0.1", "a crawler bypassed the Pool")
+			exits := testsite.CountBy(site.Visits(), testsite.Visit.Exit)
+			assert.NotContains(t, exits, "127.0.0.1", "a crawler bypassed the Pool")
 			assert.Empty(t, f.BannedExits(t, site))
 			for _, s := range spiders {
 				s.RequireServed(chains * length)

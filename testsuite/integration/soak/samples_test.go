@@ -95,7 +95,9 @@ func (f *soakFleet) read() soakSample {
 	require.NoError(f.T, err)
 
 	sample := f.readStateFolder()
-	processes := map[string]int{"worker": worker, "up": up, "Temporal": f.PID(fleettest.TemporalProgram), "test": os.Getpid()}
+	processes := map[string]int{
+		"worker": worker, "up": up, "Temporal": f.PID(fleettest.TemporalProgram), "test": os.Getpid(),
+	}
 	for name, pid := range processes {
 		used, err := usage.Of(pid)
 		require.NoError(f.T, err)

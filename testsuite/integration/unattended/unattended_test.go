@@ -183,7 +183,8 @@ func TestUnattended_TwoCopiesNoticeEachOtherAndKeepTheirVMs(t *testing.T) {
 	step := f.WaitFirstProblem(v1.ProblemSecondCopy, `^Another copy of this folder seems to have created`).Next
 	require.Contains(t, step, `"egressfleet gc run --force --include-unproven"`)
 	other.WaitFirstProblem(v1.ProblemSecondCopy, `^Another copy`)
-	require.Eventually(t, func() bool { return len(f.VMs()) == 2*cloudfleet.Replicas }, fleettest.StatusTimeout, time.Second)
+	hasTwoSets := func() bool { return len(f.VMs()) == 2*cloudfleet.Replicas }
+	require.Eventually(t, hasTwoSets, fleettest.StatusTimeout, time.Second)
 
 	settled := f.VMs()
 	other.Stop()

@@ -195,7 +195,8 @@ func TestUpgrade_TemporalThatFailsItsTrialIsRefused(t *testing.T) {
 func startFleetOf(t *testing.T, programs string) *fleettest.Supervised {
 	t.Helper()
 	target := testsite.Hello(t).Secure.Listener.Addr().String()
-	f := &fleettest.Supervised{Folder: fleettest.NewFolderOf(t, programs, "--provider", "local", "--health-target", target)}
+	folder := fleettest.NewFolderOf(t, programs, "--provider", "local", "--health-target", target)
+	f := &fleettest.Supervised{Folder: folder}
 	f.InstallRelease(programs)
 	f.Start()
 	requireTemporalWorks(f)
