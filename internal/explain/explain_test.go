@@ -19,7 +19,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/explain"
 )
 
-var update = flag.Bool("update", false, "rewrite the golden file")
+var update = flag.Bool("update", false, "rewrite the golden file and the reference page")
 
 // noon is the current time in tests.
 var noon = time.Date(2026, time.January, 31, 12, 0, 0, 0, time.UTC)
