@@ -57,7 +57,7 @@ func labelValues() map[string]string {
 		"phase": "phases of a Proxy or a Pool",
 		"pool":  "`namespace/name` of up to 200 Pools; the rest are summed as `(other)`",
 		"reason": "reasons of the Provisioned, Deleting and Stalled conditions; tunnels: `drain`, `shutdown`, " +
-			"`ban`, `age`, `limit`",
+			"`ban`, `ejection`, `age`, `limit`",
 		"rule":  "`deny`, `sites`, `exits`, `robots`, `budget`",
 		"sweep": "`orphan-gc`, `drift-sweep`",
 		"kind": "GC: `listed`, `living`, `young`, `doubts`, `orphans`; feedback: `banned`, `captcha`, `timeout`, " +
