@@ -40,6 +40,10 @@ var pageFixes = map[string]string{
 	v1.ReasonCloudInitUnknown:   "Apply the proxy or its Pool again, with the cloud-init.",
 	v1.ReasonNeverHealthy: "Check the image, the cloud-init, `spec.port` and the firewall. " +
 		"Then apply the fix, or run `egressfleet retry NAME`.",
+	v1.ReasonStuckDeleting: "[Fix the backend's error](../operations/alerts.md#egressfleetstuckdeleting), " +
+		"which `egressfleet explain NAME` quotes.",
+	v1.ReasonLeftBehind: "Once the backend is reachable, `egressfleet gc plan` lists those resources. " +
+		"If you have removed their host or location from the providers file, put it back.",
 
 	v1.ReasonHealthy:        "Nothing.",
 	v1.ReasonClosed:         "Nothing.",
