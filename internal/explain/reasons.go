@@ -138,7 +138,7 @@ func deleting() map[string]reasonText {
 				"removes the proxy anyway.",
 		},
 		v1.ReasonLeftBehind: {
-			why: "Cleanup was skipped on request, so backend resources may remain", quoteMessage: true,
+			why: "Cleanup was skipped or is impossible, so backend resources may remain", quoteMessage: true,
 			help: "\"egressfleet gc plan\" lists them once the backend is reachable.",
 		},
 	}
@@ -186,7 +186,7 @@ func healthy() map[string]reasonText {
 			help: "Check that the workers can reach the probe target, and set health.fallbackTarget.",
 		},
 		v1.ReasonNoTarget: {
-			why: "No probe target is configured", help: "Set health.target for its provider, or spec.healthCheck.target.",
+			why: "No probe target is configured", help: "Set the worker's health.target, or spec.healthCheck.target.",
 			editsSpec: true,
 		},
 		v1.ReasonNotProbed: {why: "This instance has not been probed yet"},
