@@ -372,16 +372,16 @@ test-adoption: tool-temporal ## adopt 300 proxies after the loss of Temporal's d
 
 ##@ Real accounts, which are billed
 
-test-integration-aws: ## test in a real account; see docs/providers/aws.md
+test-integration-aws: ## test in a real account; see docs/internals/real-accounts.md
 	$(TEST_INTEGRATION) -v -run '^TestRealAccount$$' ./providers/aws
 
-test-integration-digitalocean: ## test in a real account; see docs/providers/digitalocean.md
+test-integration-digitalocean: ## test in a real account; see docs/internals/real-accounts.md
 	$(TEST_INTEGRATION) -v -run '^TestRealTeam$$' ./providers/digitalocean
 
-test-integration-gcp: ## test in a real project; see docs/runbooks/gcp-integration.md
+test-integration-gcp: ## test in a real project; see docs/internals/real-accounts.md
 	$(TEST_INTEGRATION) -run '^TestRealProject$$' ./providers/gcp
 
-test-integration-hetzner: ## test in a real project; see docs/providers/hetzner.md
+test-integration-hetzner: ## test in a real project; see docs/internals/real-accounts.md
 	$(TEST_INTEGRATION) -v -run '^TestRealProject$$' ./providers/hetzner
 
 ##@ Benchmarks (see docs/internals/performance.md)

@@ -26,9 +26,9 @@ const (
 func TestRealAccount(t *testing.T) {
 	region := os.Getenv(envRegion)
 	if region == "" {
-		t.Skipf("%s is not set; see docs/providers/aws.md", envRegion)
+		t.Skipf("%s is not set; see docs/internals/real-accounts.md", envRegion)
 	}
-	require.NotEmpty(t, os.Getenv(envSource), "%s is not set; see docs/providers/aws.md", envSource)
+	require.NotEmpty(t, os.Getenv(envSource), "%s is not set; see docs/internals/real-accounts.md", envSource)
 	t.Setenv("AWS_EC2_METADATA_DISABLED", userMetadataSetting) // the role of an EC2 instance needs it
 	chain, err := config.LoadDefaultConfig(t.Context(), config.WithRegion(region))
 	require.NoError(t, err)

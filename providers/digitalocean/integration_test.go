@@ -14,7 +14,7 @@ import (
 func TestRealTeam(t *testing.T) {
 	const variable = "EGRESSFLEET_DIGITALOCEAN_CREDENTIALS"
 	if os.Getenv(variable) == "" {
-		t.Skipf("set %s to the absolute path of a file with an API token; see docs/providers/digitalocean.md", variable)
+		t.Skipf("set %s to the absolute path of a file with an API token; see docs/internals/real-accounts.md", variable)
 	}
 	cfg := digitalocean.Config{
 		CredentialsFile: os.Getenv(variable), Endpoint: "https://api.digitalocean.com",

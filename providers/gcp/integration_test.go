@@ -20,7 +20,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers/gcp"
 )
 
-// See docs/runbooks/gcp-integration.md.
+// See docs/internals/real-accounts.md.
 const (
 	envProject = "EGRESSFLEET_GCP_PROJECT"
 	envZone    = "EGRESSFLEET_GCP_ZONE"
@@ -32,7 +32,7 @@ const (
 func requireEnv(t *testing.T, name string) string {
 	t.Helper()
 	value := os.Getenv(name)
-	require.NotEmpty(t, value, "%s is not set; see docs/runbooks/gcp-integration.md", name)
+	require.NotEmpty(t, value, "%s is not set; see docs/internals/real-accounts.md", name)
 	return value
 }
 
