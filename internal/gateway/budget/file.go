@@ -73,14 +73,12 @@ func (f *File) Load(dir string) {
 	}
 }
 
+// read updates the ledger even if it finds no file, because the user may have deleted one that could not be read.
 func (f *File) read(dir string) {
 	isMerged := func(path string) bool { return slices.Contains(f.lateFiles, path) }
 	paths := slices.DeleteFunc(statestore.LateFiles(dir, partName), isMerged)
 	if !f.loaded {
 		paths = append(paths, statestore.MainFile(dir, partName))
-	}
-	if len(paths) == 0 {
-		return
 	}
 	l := f.ledger
 	foundMain := false

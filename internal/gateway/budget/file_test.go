@@ -110,6 +110,7 @@ func TestFile_ThatCannotBeReadIsNeverZero(t *testing.T) {
 		"truncated":      {"budgets.json", counts + `[{"token":"sh`},
 		"without counts": {"budgets.json", `{"format":1}`},
 		"invalid count":  {"budgets.json", counts + `[{"token":"shop","day":"2026-12-29","writer":"a","bytes":-1}]}}`},
+		"invalid day":    {"budgets.json", counts + `[],"chargedTo":{"2027-01-01":"never"}}}`},
 		"newer":          {"budgets.json", `{"format":2,"state":{"counts":[]}}`},
 		"late":           {"budgets.1-1.late", "{"},
 	} {
@@ -254,6 +255,32 @@ func TestFile_RemembersThatCountsFromTheFutureHaveBeenCharged(t *testing.T) {
 		p = &process{testLedger: newTestLedger(Options{InFile: true}, daily)}
 		p.pass(day)
 		p.open(t, dir)
+		require.Nil(t, p.Refusal(shop))
+	})
+}
+
+func TestFile_OfAGatewayWithoutTrafficServesItsSuccessor(t *testing.T) {
+	withDir(t, func(t *testing.T, dir, _ string) {
+		old := start(t, dir, Options{}, daily)
+		old.store.Release()
+		old.stop()
+		require.Empty(t, statestore.LateFiles(dir, partName))
+		require.Nil(t, start(t, dir, Options{InTemporal: true}, daily).Refusal(shop))
+	})
+}
+
+func TestFile_ThatArrivesDamagedRefusesOnlyUntilItIsDeleted(t *testing.T) {
+	withDir(t, func(t *testing.T, dir, _ string) {
+		p := start(t, dir, Options{InTemporal: true}, daily)
+		late := NewMergedFile(dir)
+		require.NoError(t, os.WriteFile(late, []byte("{"), 0o600))
+		advance(time.Second)
+		p.Complete(nil)
+		require.Contains(t, p.Report()[0].Error, "delete it to go on")
+
+		require.NoError(t, os.Remove(late))
+		advance(time.Minute)
+		p.Complete(nil)
 		require.Nil(t, p.Refusal(shop))
 	})
 }
