@@ -223,9 +223,6 @@ func (c *Controller) selectionRefusal(selection *balancer.Selection, unavailable
 	if refusal == nil && !noMatch {
 		return nil
 	}
-	if refusal != nil && refusal.Rule == v1.RuleExits {
-		return refusal
-	}
 	if selection.Loading() != nil {
 		return nil
 	}

@@ -66,9 +66,6 @@ func decodeEntry(v document.Value) (stored, error) {
 		RequestsPerSecond float64        `json:"requestsPerSecond"`
 	}
 	err := v.Decode(&e)
-	if e.SharedSecrets == nil && v.Get("sharedSecrets").Exists() {
-		e.SharedSecrets = []string{}
-	}
 	entry := Entry{
 		Name: e.Name, Scopes: e.Scopes, Namespaces: e.Namespaces, Sites: e.Sites, SharedSecrets: e.SharedSecrets,
 		RequestsPerSecond: e.RequestsPerSecond,
