@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -16,6 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet/usagesync"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 )
 
 var (
@@ -58,17 +60,19 @@ type fixture struct {
 	*store
 	t      *testing.T
 	ledger *budget.Ledger
+	logs   *output.Log
 	stop   func()
 }
 
 func start(t *testing.T, s *store) *fixture {
 	t.Helper()
-	log := slog.New(slog.DiscardHandler)
+	logs := new(output.Log)
+	log := slog.New(slog.NewTextHandler(logs, nil))
 	ledger := budget.NewLedger(budget.Options{Writer: "self", InTemporal: true, Logger: log})
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { usagesync.Run(ctx, s, ledger, log) })
-	f := &fixture{store: s, t: t, ledger: ledger}
+	f := &fixture{store: s, t: t, ledger: ledger, logs: logs}
 	f.stop = func() {
 		f.mu.Unlock()
 		cancel()
@@ -228,5 +232,21 @@ func TestRun_RestoresARecordThatIsLostJustBeforeShutdown(t *testing.T) {
 		f.record = nil
 		f.stop()
 		require.Equal(t, used("earlier", 500), f.record)
+	})
+}
+
+func TestRun_LogsEachOutageAndItsEndOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, &store{})
+		f.setBudget()
+		for outages := 1; outages <= 2; outages++ {
+			f.err = errors.New("Temporal is down")
+			f.pass(time.Minute)
+			require.Equal(t, outages, strings.Count(f.logs.String(), "cannot read or store the usage"))
+			f.err = nil
+			f.pass(time.Minute)
+			require.Equal(t, outages, strings.Count(f.logs.String(), "is stored in Temporal again"))
+		}
 	})
 }

@@ -136,6 +136,18 @@ func TestLedger_LosesNoBytesToConcurrentReviews(t *testing.T) {
 	require.Equal(t, 2000, l.used())
 }
 
+func TestLedger_KeepsTheBytesOfACountThatAReviewOvertakes(t *testing.T) {
+	t.Parallel()
+	l := newTestLedger(Options{}, daily)
+	l.opts.Now = func() time.Time { // Count reads the clock after it has taken the latest review
+		l.opts.Now = func() time.Time { return l.now }
+		l.Report()
+		return l.now
+	}
+	l.spend(7)
+	require.Equal(t, 7, l.used())
+}
+
 func TestLedger_AllocatesNothingWhileTrafficMayPass(t *testing.T) {
 	for _, l := range []*testLedger{newTestLedger(Options{InTemporal: true}), newTestLedger(Options{}, daily)} {
 		require.Zero(t, testing.AllocsPerRun(100, func() {
