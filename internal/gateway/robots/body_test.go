@@ -136,3 +136,9 @@ func TestReader_ReadsFewLargeFilesAtATime(t *testing.T) {
 		require.NoError(t, err)
 	})
 }
+
+func TestReader_RefusesAThirdCompression(t *testing.T) {
+	body := compress(t, compress(t, compress(t, anyone)))
+	_, err := NewReader().Read(t.Context(), strings.NewReader(body), "gzip, gzip, gzip", "")
+	require.ErrorIs(t, err, ErrEncoding)
+}

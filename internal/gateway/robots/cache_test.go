@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"runtime"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -167,4 +169,54 @@ func TestCache_ReportsTheStrictestFilesOfADomain(t *testing.T) {
 		"https://closed.shop.example true 0 ", "https://down.shop.example true 0 the site answered 500",
 		"https://slow.shop.example false 1.5 ", "https://a0.shop.example false 0 ",
 	}, got)
+}
+
+func TestCache_ReportsTheFixForAForbiddenRedirect(t *testing.T) {
+	c := NewCache()
+	mustLoad(t, c, secure("shop.example"), fails(&Failure{Reason: "it redirects", Forbidden: true}))
+	files := c.Files("shop.example", func(string) bool { return true })
+	require.Len(t, files, 1)
+	assert.Contains(t, files[0].Error, "it redirects; allow that target")
+}
+
+func TestCache_CountsFailuresTowardItsBytes(t *testing.T) {
+	long := strings.Repeat("x", minCacheBytes/2)
+	for _, failure := range []*Failure{{Reason: long}, {Cause: errors.New(long)}} {
+		c := NewCache()
+		mustLoad(t, c, secure("first.example"), fails(failure))
+		mustLoad(t, c, secure("second.example"), fails(failure))
+		assert.True(t, c.Lookup(secure("first.example"), "").Due)
+	}
+}
+
+func TestCache_GivesTheErrorOfOneFetchToAllItsRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCache()
+		errDeadExit := errors.New("the exit is dead")
+		var fetches atomic.Int32
+		var requests sync.WaitGroup
+		for range 3 {
+			requests.Go(func() {
+				_, err := c.Load(t.Context(), secure("shop.example"), "", func(context.Context, string) (*File, error) {
+					fetches.Add(1)
+					<-time.After(time.Second)
+					return nil, errDeadExit
+				})
+				assert.ErrorIs(t, err, errDeadExit)
+			})
+		}
+		requests.Wait()
+		assert.EqualValues(t, 1, fetches.Load())
+	})
+}
+
+func TestExits_StartAgainWhenFull(t *testing.T) {
+	ids := make([]string, maxExits)
+	for i := range ids {
+		ids[i] = fmt.Sprint(i)
+	}
+	full := Exits{}.With(ids...)
+	assert.True(t, full.Has("0"))
+	assert.False(t, full.With("new").Has("0"))
+	assert.True(t, full.With("new").Has("new"))
 }

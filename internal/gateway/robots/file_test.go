@@ -36,6 +36,7 @@ func TestFile_JudgesPaths(t *testing.T) {
 		"dot segments":        {anyone + "Disallow: /p/", "/a/../b /a?/../p/ /.p/", "/a/../p/ /./p/x /%2e%2E/p/. /p/../a"},
 		"repeated slashes":    {anyone + "Disallow: /p/x\nDisallow: /q//", "/q/", "//p/x /p///x /q//"},
 		"leaving an Allow":    {anyone + "Disallow: /\nAllow: /a/", "/a/b", "/a/../b /a/.."},
+		"empty path":          {anyone + "Disallow: /?q", "?a", "?q=1"},
 		"fragment":            {anyone + "Disallow: /a$", "/ab", "/a#b"},
 		"the file itself":     {anyone + "Disallow: /", "/robots.txt /robots%2Etxt", "/robots.txt.bak /robots.txt/../a *"},
 		"own group only":      {anyone + "Disallow: /a\nUser-agent: SHOPBOT/2.1\nDisallow: /b", "/a", "/b"},
@@ -62,6 +63,11 @@ func TestFile_NamesTheLineInPlainText(t *testing.T) {
 	file := Parse("User-agent:\r\nDisallow: /\r\n"+anyone+"Disallow: /\x1b[2J", "")
 	assert.Equal(t, "line 4, Disallow: /%1B[2J", file.Refusal("/%1b[2J"))
 	assert.Empty(t, file.Refusal("/a"), "no agent is not the agent without a name")
+}
+
+func TestFile_QuotesOnlyTheStartOfALongRule(t *testing.T) {
+	long := "/" + strings.Repeat("a", 10_000)
+	assert.Equal(t, "line 2, Disallow: "+long[:maxQuoted]+"...", Parse(anyone+"Disallow: "+long, "").Refusal(long))
 }
 
 func TestFile_KnowsATotalDisallow(t *testing.T) {
