@@ -119,7 +119,9 @@ func (l *lab) start(upstreams ...*testUpstream) {
 	l.addr = listener.Addr().String()
 	var ctx context.Context
 	ctx, l.stop = context.WithCancel(l.t.Context())
-	go l.opts.Pools.Run(l.t.Context())
+	if l.opts.Pools != nil {
+		go l.opts.Pools.Run(l.t.Context())
+	}
 	var err error
 	go func() {
 		defer close(l.stopped)

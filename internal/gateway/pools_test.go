@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"net"
 	"net/http"
 	"testing"
 	"testing/synctest"
@@ -223,5 +224,41 @@ func TestPool_ServesOtherSitesWhenOneBansEveryMember(t *testing.T) {
 			exits = append(exits, l.request(p, "news.invalid", "pool-shop").exit)
 		}
 		assert.ElementsMatch(t, []string{"a", "b", "c"}, exits)
+	})
+}
+
+func TestPool_KeyFailsAtOnceWithoutTemporal(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.opts.View = nil
+		l.opts.Pools = nil
+		l.useList("http://" + l.upstream("listed", working).addr)
+		l.start()
+		require.Equal(t, "listed", l.exit(""))
+		answered(t, l.send(protocolConnect, "pool-shop")).assertRefused(t, http.StatusServiceUnavailable, "no ready proxy")
+	})
+}
+
+func TestPool_WakesWhileTheFleetIsStillLoading(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.pools.set(poolIn(v1.PoolIdle, "shop"))
+		loading := new(lab)
+		l.opts.View = loading
+		l.start()
+		done := l.send(protocolConnect, "pool-shop")
+		assert.Equal(t, []string{"shop"}, l.pools.reports())
+		loading.setFleet(l.member("shop", "s1"))
+		assert.Equal(t, "s1", (<-done).exit)
+	})
+}
+
+func TestPool_IsNotWaitedForAfterAFailedAttempt(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.pools.set(poolIn(v1.PoolIdle, "shop"))
+		l.start(l.upstream("vanishing", httpProxy(func(*testUpstream, net.Conn, *http.Request) { l.setFleet() })))
+		assert.Equal(t, http.StatusBadGateway, answered(t, l.send(protocolConnect, "")).status)
+		assert.Empty(t, l.pools.reports())
 	})
 }

@@ -286,3 +286,16 @@ func TestUnknownUsage_RefusesOnlyAfterTheWait(t *testing.T) {
 		assert.Equal(t, "a", (<-late).exit)
 	})
 }
+
+func TestSpentProvider_OfAPoolEndsNoRequestThatWaitsWithAnotherExit(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.useSites(`[{match: shop.invalid, rate: 0.2}]`)
+		l.pools.set(poolIn(v1.PoolIdle, "shop"))
+		l.start(l.awsExit("other"))
+		l.spend(providerBudget("local"))
+		for range 2 {
+			assert.Equal(t, "other", l.request(protocolHTTP, site, "").exit)
+		}
+	})
+}
