@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -178,6 +179,12 @@ func TestGC_RefusedSweepIsNotASuccess(t *testing.T) {
 		got, err := testutil.GatherAndCount(registry, "egressfleet_sweep_last_success_timestamp_seconds")
 		require.NoError(t, err)
 		require.Equal(t, want, got, "%d orphans", n)
+		refused := fmt.Sprintf(`
+# HELP egressfleet_gc_refused 1 if the last sweep exceeded the delete limit and was refused.
+# TYPE egressfleet_gc_refused gauge
+egressfleet_gc_refused{provider="lab"} %d
+`, 1-want)
+		require.NoError(t, testutil.GatherAndCompare(registry, strings.NewReader(refused), "egressfleet_gc_refused"))
 	}
 }
 
@@ -216,4 +223,43 @@ func TestGC_KeepsInstanceWhenRecheckIsUncertain(t *testing.T) {
 		require.Zero(t, backend.Calls(providers.OpDelete), why)
 		require.Contains(t, report.Findings[0].Error, why)
 	}
+}
+
+func TestGC_KeepsOrphansWhileASecondCopyRunsUnlessForced(t *testing.T) {
+	t.Parallel()
+	backend := activitytest.Backend(3)
+	acts := &gc.Activities{
+		Instances:     activitytest.Instances(backend, func() {}),
+		Owners:        &activitytest.Owners{InstalledAt: yesterday(), Living: map[string]bool{"uid-0": true}},
+		HasSecondCopy: func(context.Context) bool { return true },
+	}
+	report, err := runSweep(t, acts, gc.Input{})
+	require.NoError(t, err)
+	require.Len(t, backend.Instances(), 3)
+	require.Equal(t, 2, report.Doubts)
+	require.Contains(t, report.Findings[0].Proof, "another copy of the fleet may be using it")
+
+	_, err = runSweep(t, acts, gc.Input{Force: true})
+	require.NoError(t, err)
+	require.Len(t, backend.Instances(), 1)
+}
+
+// withForeignTwin also lists an instance of another installation, with the UID of its first own one.
+type withForeignTwin struct{ *fake.Faults }
+
+func (w withForeignTwin) Inventory(ctx context.Context) (providers.Inventory, error) {
+	all, err := w.Faults.Inventory(ctx)
+	twin := providers.Instance{ID: "twin", UID: all.Instances[0].UID, Installation: "other"}
+	all.Instances = append(all.Instances, twin)
+	return all, err
+}
+
+func TestGC_NeitherCountsNorComparesInstancesOfAnotherInstallation(t *testing.T) {
+	t.Parallel()
+	o := &activitytest.Owners{InstalledAt: yesterday(), States: map[string]ownership.State{
+		"default/p0": {Found: true, Running: true, UID: "uid-0", Provider: "lab", InstanceID: "twin"},
+	}}
+	report, err := sweepProvider(t, withForeignTwin{activitytest.Backend(1)}, o, gc.Input{})
+	require.NoError(t, err)
+	require.Equal(t, gc.SweepReport{Provider: "lab", Listed: 1, Living: 1}, report)
 }

@@ -9,8 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/activity"
+	"go.temporal.io/sdk/temporal"
 
 	gcact "github.com/egressfleet/egressfleet/activities/gc"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 )
@@ -89,4 +91,34 @@ func TestRun_LimitsResultSize(t *testing.T) {
 	require.Equal(t, count*each, total)
 	require.NotEmpty(t, r.Sweeps[0].Findings)
 	require.Less(t, len(r.Markdown()), 64<<10)
+}
+
+func TestRun_FailsAfterARefusedSweepUnlessItIsADryRun(t *testing.T) {
+	t.Parallel()
+	refused := gcact.SweepReport{Provider: "a", Refused: "too many orphans"}
+	planned, _ := run(t, gc.Input{Providers: []string{"a"}, Plan: true}, func(gcact.Input) gcact.SweepReport {
+		return refused
+	})
+
+	env := workflowenv.New()
+	env.RegisterActivityWithOptions(func(context.Context, gcact.Input) (gcact.SweepReport, error) { return refused, nil },
+		activity.RegisterOptions{Name: "SweepOrphans"})
+	env.ExecuteWorkflow(gc.Run, gc.Input{Providers: []string{"a"}})
+	var failure *temporal.ApplicationError
+	require.ErrorAs(t, env.GetWorkflowError(), &failure)
+	require.Equal(t, gc.ErrRefused, failure.Type())
+	require.Equal(t, "a: too many orphans", failure.Message())
+	var details gc.Result
+	require.NoError(t, failure.Details(&details))
+	require.Equal(t, planned, details)
+}
+
+func TestMarkdown_SaysWhyASweepOrADeleteFailed(t *testing.T) {
+	t.Parallel()
+	r := gc.Result{Sweeps: []gc.Sweep{
+		{Fault: &providererr.Fault{Text: "no\naccess"}},
+		{SweepReport: gcact.SweepReport{Findings: []gcact.Finding{{ID: "x", Error: "it is locked"}}}},
+	}}
+	require.Contains(t, r.Markdown(), "| skipped: no access |")
+	require.Contains(t, r.Markdown(), "; not deleted: it is locked")
 }
