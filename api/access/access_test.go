@@ -108,6 +108,7 @@ func TestGrant_RateLimit(t *testing.T) {
 	require.Equal(t, 500*time.Millisecond, grant.Take(f.now))
 	require.Equal(t, 500*time.Millisecond, grant.Take(f.now), "a rejected request costs nothing")
 	require.Zero(t, grant.Take(f.now.Add(500*time.Millisecond)))
+	require.Zero(t, access.Everything().Take(f.now), "there is no limit without a tokens file")
 }
 
 func TestFile_ReloadsAfterOneSecond(t *testing.T) {
@@ -153,6 +154,7 @@ func TestOpen_ErrorNamesKey(t *testing.T) {
 		{oneToken("scopes: [read], namespaces: [A]"), `tokens[0].namespaces[0]: is not a DNS label`},
 		{oneToken("scopes: [read], labels: 'a in b'"), `tokens[0].labels: is not a label selector`},
 		{oneToken(`scopes: [read], labels: "\0team=a"`), `tokens[0].labels: is not a label selector`},
+		{oneToken("scopes: [read], labels: '" + strings.Repeat("a,", 32<<10) + "a'"), "labels: is longer than 64 KiB"},
 		{oneToken("scopes: [read], requestsPerSecond: 0"), "tokens[0].requestsPerSecond: is out of range"},
 		{oneToken("scopes: [read], requestsPerSecond: -1"), "tokens[0].requestsPerSecond: is out of range"},
 		{"tokens:\n- {scopes: [read], " + hash + "}\n", `tokens[0].name: is required`},

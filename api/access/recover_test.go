@@ -131,3 +131,19 @@ func TestReopen_TrustsNoTokenOfAFileThatCannotBeRead(t *testing.T) {
 		require.False(t, worksAfterAStart(wasUnreadable))
 	})
 }
+
+func TestReopen_FailsIfTheFileAndItsRecordAreBothDamaged(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "tokens.yaml")
+		filetime.Write(t, path, tokensNamed("a"), time.Now())
+		_, file, err := access.Reopen(path, nil, nil)
+		require.NoError(t, err)
+		last := file.State()
+		last.Record.Kept = last.Record.Kept[:1]
+
+		filetime.Write(t, path, tokensNamed("a")+"[", time.Now())
+		_, _, err = access.Reopen(path, nil, reload.Memory{last.Name: last.Record})
+		require.ErrorContains(t, err, path)
+	})
+}

@@ -99,6 +99,7 @@ func TestAuth_OnlyHealthChecksArePublic(t *testing.T) {
 			require.Equal(t, want, resp.Code, "%s %s", method, target)
 			if want == http.StatusUnauthorized {
 				require.Equal(t, `Bearer realm="egressfleet"`, resp.Header().Get("WWW-Authenticate"))
+				require.Contains(t, resp.Body.String(), "a token is required: send it as Authorization: Bearer TOKEN")
 			}
 		}
 	}
@@ -285,6 +286,14 @@ func TestLogin_SessionLifecycle(t *testing.T) {
 	s.clock.advance(time.Second)
 	require.Equal(t, http.StatusUnauthorized, status(), "the server enforces expiry")
 	require.NotContains(t, s.log.String(), "s3cret")
+}
+
+func TestLogin_AsksAgainAfterAnUnknownToken(t *testing.T) {
+	t.Parallel()
+	resp := newAuthFixture(t).do(t, "POST", "/login", "token=typo", form...)
+	require.Equal(t, http.StatusUnauthorized, resp.Code)
+	require.Equal(t, `Bearer realm="egressfleet"`, resp.Header().Get("WWW-Authenticate"))
+	require.Contains(t, resp.Body.String(), "Unknown token.")
 }
 
 func TestLogin_IsRateLimited(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -80,6 +81,7 @@ func TestCreate_KeepsWhatTheFileHas(t *testing.T) {
 		"block":         {"# note\n\ntokens:\n\n    -   " + old + "   # note\n\n# note\n", true},
 		"no indent":     {"---\ntokens:\n- " + old, true},
 		"CRLF":          {"# note\r\ntokens:\r\n  - " + old + "\r\n", true},
+		"CR":            {"# note\r\rtokens:\r  - " + old + "\r", false},
 		"only comments": {"# note", true},
 		"no value":      {"# note\ntokens: # note\n# note\n", false},
 		"empty list":    {"# note\ntokens: [] # note\n", false},
@@ -99,6 +101,9 @@ func TestCreate_KeepsWhatTheFileHas(t *testing.T) {
 			assert.Equal(t, strings.Count(before, "# note"), strings.Count(after, "# note"), after)
 			assert.Equal(t, json.Valid([]byte(before)), json.Valid([]byte(after)), after)
 			assert.True(t, !c.verbatim || strings.HasPrefix(after, before), after)
+			if strings.Contains(before, "\r\n") {
+				assert.NotRegexp(t, `[^\r]\n`, after, "mixed line endings")
+			}
 		})
 	}
 }
@@ -122,6 +127,8 @@ func TestCreate_LeavesTheFileAloneAfterAnError(t *testing.T) {
 		{valid, "Not A Label", "DNS label"},
 		{"tokens: [{name: old, sha256: HASH, scopes: [admin], labels: ! gold}]", "new", "quote it"},
 		{"providers: {}\n", "new", "line 1: unknown key"},
+		{"<<: {tokens: [" + oldEntry + "]}\n", "new", "write one YAML document with the key tokens"},
+		{"tokens: ''\n", "new", "write tokens as a list"},
 	} {
 		path, before := write(t, c.text)
 		_, err := tokens.Create(path, reader(c.name))
@@ -149,4 +156,13 @@ func TestCreate_ConcurrentRunsLoseNoToken(t *testing.T) {
 	for _, token := range created {
 		find(t, path, token)
 	}
+}
+
+func TestCreate_DoesNotReplaceAPipe(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "tokens.yaml")
+	require.NoError(t, syscall.Mkfifo(path, 0o600))
+	go os.WriteFile(path, nil, 0o600) //nolint:errcheck // it only ends the read
+	_, err := tokens.Create(path, reader("new"))
+	require.ErrorContains(t, err, "is not a regular file")
+	assert.Equal(t, fs.ModeNamedPipe, mode(t, path).Type())
 }
