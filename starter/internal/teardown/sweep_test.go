@@ -180,3 +180,33 @@ func TestSweep_WaitsForAPendingCreateAndDeletesItsInstance(t *testing.T) {
 		require.ErrorContains(t, b.sweep(t.Context()), "these creates have not finished: late")
 	})
 }
+
+func TestSweep_DoesNotRepeatADeleteThatWasRefusedForGood(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		refusals := 0
+		b := &faultyBackend{delete: func(_ context.Context, _ int, id string) error {
+			if id == "a" {
+				refusals++
+			}
+			return failIf(id == "a", providers.ErrPermanent)
+		}}
+		require.ErrorContains(t, b.sweep(t.Context()), "injected")
+		require.Equal(t, 2, b.listings)
+		require.Equal(t, 1, refusals)
+	})
+}
+
+// minimalBackend has none of the optional interfaces.
+type minimalBackend struct{ providers.Provider }
+
+func (minimalBackend) ListByTag(context.Context) ([]providers.Instance, error) {
+	return []providers.Instance{{ID: "a"}}, nil
+}
+
+func TestList_NeedsNoInventory(t *testing.T) {
+	t.Parallel()
+	listed, err := List(t.Context(), minimalBackend{})
+	require.NoError(t, err)
+	require.Equal(t, Resources{Instances: []providers.Instance{{ID: "a"}}}, listed)
+}

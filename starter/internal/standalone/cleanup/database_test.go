@@ -1,37 +1,64 @@
 package cleanup
 
 import (
+	"context"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/codec"
+	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
-func TestOpenDatabase_StartsTemporalOnceMoreAfterCrash(t *testing.T) {
-	bin := t.TempDir()
+// withTemporal returns a directory with a database, and the path of a Temporal CLI whose server is a shell script.
+func withTemporal(t *testing.T, server string) (state *statedir.Dir, path string) {
+	t.Helper()
+	path = filepath.Join(t.TempDir(), "temporal")
 	const script = `#!/bin/sh
 if [ "$1" = --version ]; then
 	echo 'temporal version 1.5.1 (Server 1.29.1, UI 2.42.1)'
 	exit
 fi
-echo start >>"$0.starts"
-exit 2
 `
-	require.NoError(t, os.WriteFile(filepath.Join(bin, "temporal"), []byte(script), 0o700))
-	t.Setenv("PATH", bin)
+	require.NoError(t, os.WriteFile(path, []byte(script+server), 0o700))
+	t.Setenv("PATH", filepath.Dir(path))
 	state, err := statedir.OpenDev(t.TempDir())
 	require.NoError(t, err)
-	defer state.Close()
+	t.Cleanup(state.Close)
 	require.NoError(t, os.WriteFile(state.Path(statedir.DatabaseFile), []byte("data"), 0o600))
+	return state, path
+}
 
+func TestOpenDatabase_StartsTemporalOnceMoreAfterCrash(t *testing.T) {
+	state, path := withTemporal(t, `echo start >>"$0.starts"; exit 2`)
 	_, stop, err := openDatabase(t.Context(), state, codec.Options{})
 	stop()
 	require.ErrorContains(t, err, "exited unexpectedly (exit status 2)")
-	starts, err := os.ReadFile(filepath.Join(bin, "temporal.starts"))
+	starts, err := os.ReadFile(path + ".starts")
 	require.NoError(t, err)
 	require.Equal(t, "start\nstart\n", string(starts))
+}
+
+func TestOpenDatabase_StopsATemporalThatNeverAnswers(t *testing.T) {
+	sleep, err := exec.LookPath("sleep")
+	require.NoError(t, err)
+	state, path := withTemporal(t, `echo >"$0.started"; exec `+sleep+" 60")
+	require.NoError(t, syscall.Mkfifo(path+".started", 0o600))
+	ctx, interrupt := context.WithCancel(t.Context())
+	go func() {
+		defer interrupt()
+		_, _ = os.ReadFile(path + ".started")
+	}()
+
+	_, stop, err := openDatabase(ctx, state, codec.Options{})
+	require.ErrorIs(t, err, context.Canceled)
+	log := state.Path(statedir.LogDir, statedir.ServerLog)
+	require.True(t, logfile.HasWriter(log))
+	stop()
+	require.False(t, logfile.HasWriter(log))
 }

@@ -279,7 +279,9 @@ func TestDown_DoesNotCallForgottenProviderEmpty(t *testing.T) {
 	gone := f.cloud("a")
 	expire(gone)
 	f.up(gone.Provider("gone"), f.cloud("b").Provider("working"))
-	require.Contains(t, f.downSucceeds("gone"), "no instance is left on working\n")
+	out := f.downSucceeds("gone")
+	require.Contains(t, out, "no instance is left on working\n")
+	require.NotContains(t, out, "known instances", "none was ever listed")
 }
 
 func TestDown_DoesNotCallProviderEmptyWhileDoctorIsTesting(t *testing.T) {
@@ -294,6 +296,7 @@ func TestDown_DoesNotCallProviderEmptyWhileDoctorIsTesting(t *testing.T) {
 
 	out, err := f.down()
 	require.ErrorIs(t, err, trial.ErrRunning)
+	require.ErrorContains(t, err, "press Ctrl-C there")
 	require.Contains(t, out, "deleted 1 instance and")
 	require.NotContains(t, out, "no instance is left")
 }
@@ -393,4 +396,40 @@ func TestDown_WaitsOutALongShutdownGrace(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDown_DoesNotMindADoctorThatHasNoTestInstance(t *testing.T) {
+	f := newDownFixture(t)
+	f.up()
+	trials, err := trial.Open(allTypes())
+	require.NoError(t, err)
+	defer trials.Close()
+	f.downSucceeds()
+}
+
+func TestDown_BelievesThatAnInstanceIsGoneWhichItHasListedBefore(t *testing.T) {
+	f := newDownFixture(t)
+	f.up(hcloudfake.New(t, hcloudfake.Options{}).Provider("cloud"))
+	// As after a kill between a delete and the listing that verifies it.
+	record, err := f.state.LoadRecord(allTypes())
+	require.NoError(t, err)
+	record.AddLeft(statedir.KnownInstance{Provider: "cloud", ID: "place/a", UID: "a"})
+	record.Found["a"] = true
+	require.NoError(t, f.state.SaveRecord(record))
+	f.downSucceeds()
+}
+
+func TestDown_SaysThatItWaitsForSlowDeletes(t *testing.T) {
+	f := newDownFixture(t)
+	cloud := f.cloud("a")
+	f.up(cloud.Provider("cloud"))
+	cloud.SetStatus("a", "deleting")
+	ctx, interrupt := context.WithTimeout(t.Context(), 30*time.Second)
+	defer interrupt()
+	out := writerFunc(func(text string) {
+		if strings.Contains(text, `provider "cloud": waiting up to 10m0s for the deletes to finish`) {
+			interrupt()
+		}
+	})
+	require.ErrorIs(t, Down(ctx, DownOptions{Types: allTypes()}, out), context.Canceled)
 }

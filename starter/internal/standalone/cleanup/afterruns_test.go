@@ -1,0 +1,80 @@
+package cleanup
+
+import (
+	"math"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/foldertest"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
+)
+
+// startByRun leaves what the stopped fleet of "egressfleet run" does, with one instance.
+func (f *downFixture) startByRun(before statedir.BeforeRun) *hcloudfake.Server {
+	cloud := f.cloud("a")
+	f.up(cloud.Provider("cloud"))
+	require.NoError(f.t, os.WriteFile(f.state.Path(statedir.DatabaseFile), nil, 0o600))
+	require.NoError(f.t, f.state.SaveBeforeRun(before))
+	return cloud
+}
+
+func TestAfterRuns_LeavesWhatTheFolderHadBefore(t *testing.T) {
+	const deleted = `^deleting the instances of \S+ …\ndeleted 1 instance; no instance is left on cloud\n$`
+	for before, want := range map[statedir.BeforeRun]struct {
+		instance, database bool
+		output             string
+	}{
+		statedir.HadNothing:   {output: deleted},
+		statedir.HadDatabase:  {database: true, output: deleted},
+		statedir.HadInstances: {instance: true, database: true, output: `(?s)it keeps its instances.*are still running`},
+	} {
+		t.Run(string(before), func(t *testing.T) {
+			f := newDownFixture(t)
+			cloud := f.startByRun(before)
+			var out strings.Builder
+			require.NoError(t, AfterRuns(t.Context(), DownOptions{Types: allTypes()}, &out))
+			require.Regexp(t, want.output, out.String())
+			require.Equal(t, want.instance, len(cloud.Resources()) > 0)
+			require.Equal(t, want.database, f.state.Has(statedir.DatabaseFile))
+			require.NoFileExists(t, f.state.Path(statedir.BeforeRunFile))
+		})
+	}
+}
+
+// writerFunc lets a test act at the moment when a command prints.
+type writerFunc func(text string)
+
+func (w writerFunc) Write(p []byte) (int, error) {
+	w(string(p))
+	return len(p), nil
+}
+
+func TestAfterRuns_DoesNothingToAFleetThatIsTakenOverWhileItWaits(t *testing.T) {
+	for name, goOn := range map[string]func(t *testing.T, locked *statedir.Dir){
+		"and has stopped": func(_ *testing.T, locked *statedir.Dir) { locked.Close() },
+		"and runs": func(t *testing.T, _ *statedir.Dir) {
+			withdraw, err := folder.Running{PID: math.MaxInt32}.Publish() // no process has that ID
+			require.NoError(t, err)
+			t.Cleanup(withdraw)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newDownFixture(t)
+			cloud := f.startByRun(statedir.HadNothing)
+			locked := foldertest.Lock(t)
+			takeOver := writerFunc(func(text string) {
+				require.Contains(t, text, "waiting, because")
+				require.NoError(t, locked.ForgetRuns())
+				goOn(t, locked)
+			})
+			require.NoError(t, AfterRuns(t.Context(), DownOptions{Types: allTypes()}, takeOver))
+			require.NotEmpty(t, cloud.Resources())
+			require.FileExists(t, f.state.Path(statedir.DatabaseFile))
+		})
+	}
+}
