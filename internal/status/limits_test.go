@@ -229,6 +229,7 @@ func TestOf_BlamesCrawlDelayOnlyForTheQueue(t *testing.T) {
 			in.Requests = []v1.GatewayRequest{
 				{Host: "www.a.example", Status: latestStatus, Error: "the real error"},
 				{Host: "www.a.example", Status: http.StatusForbidden, Error: "a disallowed path", Rule: v1.RuleRobots},
+				{Host: "www.a.example", Status: http.StatusProxyAuthRequired, Error: "another client's wrong token"},
 			}
 		}
 	}

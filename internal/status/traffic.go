@@ -142,15 +142,22 @@ func exitName(s v1.ExitState) string {
 	return explain.Clean(cmp.Or(strings.TrimPrefix(s.Proxy, "default/"), s.Name))
 }
 
-// latestRequests returns the requests to a site, newest first. It leaves out refusals, which are not failures.
+// latestRequests returns the requests to a site, newest first. It leaves out the refusals of a rule, and the requests
+// that were turned away for their login or their form, because neither count among the site's failures.
 func (in Input) latestRequests(site string) (requests []v1.GatewayRequest) {
 	for _, r := range slices.Backward(in.Requests) {
 		isToSite := r.Host == site || strings.HasSuffix(r.Host, "."+site)
-		if isToSite && r.Rule == "" {
+		if isToSite && r.Rule == "" && !isRejected(r) {
 			requests = append(requests, r)
 		}
 	}
 	return requests
+}
+
+// isRejected reports whether the gateway has blamed the client. Its own 429 is for the site's limit instead.
+func isRejected(r v1.GatewayRequest) bool {
+	isClientError := r.Status >= 400 && r.Status < 500 && r.Status != 429
+	return isClientError && len(r.Attempts) == 0
 }
 
 // latestError returns why the latest request to a site or one of its attempts failed, or "".
