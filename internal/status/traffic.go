@@ -156,7 +156,7 @@ func (in Input) latestRequests(site string) (requests []v1.GatewayRequest) {
 
 // isRejected reports whether the gateway has blamed the client. Its own 429 is for the site's limit instead.
 func isRejected(r v1.GatewayRequest) bool {
-	isClientError := r.Status >= 400 && r.Status < 500 && r.Status != 429
+	isClientError := r.Status >= 400 && r.Status < 500 && r.Status != statusTooManyRequests
 	return isClientError && len(r.Attempts) == 0
 }
 
