@@ -16,7 +16,8 @@ import (
 func TestRealProject(t *testing.T) {
 	const variable = "EGRESSFLEET_HETZNER_CREDENTIALS"
 	if os.Getenv(variable) == "" {
-		t.Skipf("set %s to the absolute path of a file with a Read & Write token; see docs/internals/real-accounts.md", variable)
+		t.Skipf("set %s to the absolute path of a file with a Read & Write token; see docs/internals/real-accounts.md",
+			variable)
 	}
 	cfg := hetzner.Config{
 		CredentialsFile: os.Getenv(variable), Endpoint: hcloud.Endpoint, SourceRanges: []string{"203.0.113.0/24"},

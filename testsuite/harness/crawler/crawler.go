@@ -92,7 +92,7 @@ func (c *Crawler) Start(t testing.TB, dir, proxy string, chains []string, env ..
 	if c.SOCKS {
 		proxy = strings.Replace(proxy, "http", "socks5h", 1)
 	}
-	cmd := exec.Command(c.Command[0], slices.Concat(c.Command[1:], chains)...)
+	cmd := exec.Command(c.Command[0], slices.Concat(c.Command[1:], chains)...) //nolint:gosec // from the test
 	cmd.Dir, cmd.SysProcAttr = dir, &syscall.SysProcAttr{Setpgid: true}
 	cmd.Env = append([]string{
 		"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "CHROMIUM_PATH=" + chromium,

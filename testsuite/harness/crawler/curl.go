@@ -9,7 +9,8 @@ import (
 func Curl(t *testing.T, proxy string, args ...string) (string, error) {
 	t.Helper()
 	args = append([]string{"--silent", "--show-error", "--insecure", "--dump-header", "-", "--proxy", proxy}, args...)
-	cmd := exec.CommandContext(t.Context(), "curl", append(args, "--output", "/dev/null")...)
+	args = append(args, "--output", "/dev/null")
+	cmd := exec.CommandContext(t.Context(), "curl", args...) //nolint:gosec // arguments come from the test
 	cmd.Env = []string{}
 	out, err := cmd.CombinedOutput()
 	return string(out), err

@@ -97,7 +97,7 @@ func (p *Process) WaitUntil(ready func() bool) {
 // RunIsolated runs a program without the user's configuration of pip and git.
 func RunIsolated(t *testing.T, dir, name string, args ...string) string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), name, args...)
+	cmd := exec.CommandContext(t.Context(), name, args...) //nolint:gosec // arguments come from the test
 	cmd.Dir = dir
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "PIP_CONFIG_FILE=" + os.DevNull}
 	out, err := cmd.CombinedOutput()

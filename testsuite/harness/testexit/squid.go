@@ -56,8 +56,8 @@ type Squid struct {
 // StartSquid runs Squid until the test ends.
 func StartSquid(t *testing.T, o SquidOptions) *Squid {
 	t.Helper()
-	// Squid gives up root, so it could not enter a test's own directory.
-	dir, err := os.MkdirTemp("", "squid") //nolint:usetesting // see above
+	// Squid gives up root, so it could not enter a test's own directory, or a private TMPDIR.
+	dir, err := os.MkdirTemp("/tmp", "squid")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	require.NoError(t, os.Chmod(dir, 0o777)) //nolint:gosec // see above

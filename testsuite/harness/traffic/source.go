@@ -23,7 +23,7 @@ type Source[R any] struct {
 // NewSource returns a source without clients. It starts requests until Stop is called or ctx is done.
 func NewSource[R any](ctx context.Context) *Source[R] {
 	s := new(Source[R])
-	s.starting, s.stop = context.WithCancel(ctx)
+	s.starting, s.stop = context.WithCancel(ctx) //nolint:gosec // Stop cancels it
 	return s
 }
 
