@@ -57,7 +57,7 @@ type Squid struct {
 func StartSquid(t *testing.T, o SquidOptions) *Squid {
 	t.Helper()
 	// Squid gives up root, so it could not enter a test's own directory, or a private TMPDIR.
-	dir, err := os.MkdirTemp("/tmp", "squid")
+	dir, err := os.MkdirTemp("/tmp", "squid") //nolint:usetesting // see above
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	require.NoError(t, os.Chmod(dir, 0o777)) //nolint:gosec // see above
