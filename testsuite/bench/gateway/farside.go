@@ -2,14 +2,13 @@ package gateway
 
 import (
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"sync"
@@ -17,10 +16,11 @@ import (
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
 )
 
 // squidConfig has the TLS options of `egressfleet init`. Squid finds the sites in its hosts file,
-// so it sends no DNS query.
+// so it sends no DNS query. Unlike the Squid of testexit, it writes no log, which would be measured too.
 const squidConfig = `
 https_port %[1]s tls-cert=%[2]s tls-key=%[3]s tls-options=NORMAL:-VERS-TLS1.0:-VERS-TLS1.1
 hosts_file %[4]s
@@ -55,7 +55,7 @@ func (f *farSide) start(ctx context.Context, exits int) (err error) {
 	if f.dir, err = os.MkdirTemp("", "bench-gateway-"); err != nil {
 		return err
 	}
-	if err := f.startSites(ctx); err != nil {
+	if err := f.startSites(); err != nil {
 		return err
 	}
 	squid, err := f.startSquid(ctx)
@@ -90,27 +90,27 @@ func listen(ctx context.Context) (_ net.Listener, port int, err error) {
 	return l, port, err
 }
 
-func (f *farSide) startSites(ctx context.Context) error {
+func (f *farSide) startSites() error {
 	config, err := sitesTLSConfig(f.siteCAFile())
 	if err != nil {
 		return err
 	}
-	l, port, err := listen(ctx)
-	if err != nil {
-		return err
-	}
-	f.sitePort = port
 	routes := http.NewServeMux()
 	routes.HandleFunc("GET /", servePage)
 	routes.Handle("POST /", &f.posts)
-	server := &http.Server{
-		Handler:           routes,
-		ReadHeaderTimeout: connTimeout,
-		// Each spare tunnel that is never used would be logged as a failed handshake.
-		ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
+	site, err := testsite.Serve(testsite.Options{
+		Answer: func(w http.ResponseWriter, r *http.Request, _ testsite.Visit) { routes.ServeHTTP(w, r) },
+		Logs:   testsite.LogNothing,
+		TLS:    config,
+	})
+	if err != nil {
+		return err
 	}
-	f.cleanups = append(f.cleanups, server.Close)
-	go func() { _ = server.Serve(tls.NewListener(l, config)) }()
+	f.cleanups = append(f.cleanups, func() error {
+		site.Close()
+		return nil
+	})
+	f.sitePort = int(netip.MustParseAddrPort(site.Secure.Listener.Addr().String()).Port())
 	return nil
 }
 

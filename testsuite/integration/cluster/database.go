@@ -78,7 +78,7 @@ func (s *suite) openDatabase(ctx context.Context) error {
 	if err := d.Start(); err != nil {
 		return err
 	}
-	err = s.waitFor(ctx, startTimeout, "PostgreSQL accepts connections", func(ctx context.Context) error {
+	err = waitFor(ctx, startTimeout, "PostgreSQL accepts connections", func(ctx context.Context) error {
 		ready := runCommand(ctx, nil, filepath.Join(d.bin, "pg_isready"), "-h", databaseHost, "-p", databasePort)
 		if ready != nil {
 			return errors.Join(ready, d.Alive())

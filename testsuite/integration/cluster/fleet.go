@@ -14,6 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 	"github.com/egressfleet/egressfleet/testsuite/harness/temporalserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workerproc"
 )
 
 const (
@@ -104,25 +105,17 @@ func (s *suite) openFleet(ctx context.Context) error {
 // startFleet starts the workers and the APIs, one after the other, and waits for each.
 func (s *suite) startFleet(ctx context.Context) error {
 	for n := range replicas {
-		if err := s.startReady(ctx, s.workers[n], workerHost(n)); err != nil {
+		if err := startReady(ctx, s.workers[n], workerHost(n)); err != nil {
 			return err
 		}
-		if err := s.startReady(ctx, s.apis[n], apiHost(n)); err != nil {
+		if err := startReady(ctx, s.apis[n], apiHost(n)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *suite) startReady(ctx context.Context, p *program.Program, host string) error {
-	if err := p.Start(); err != nil {
-		return err
-	}
-	return s.waitFor(ctx, startTimeout, p.Name+" is ready", func(ctx context.Context) error {
-		if err := p.Alive(); err != nil {
-			return err
-		}
-		_, _, err := send(ctx, request{Method: http.MethodGet, URL: "http://" + host + ":9464/readyz"})
-		return err
-	})
+func startReady(ctx context.Context, p *program.Program, host string) error {
+	worker := workerproc.Process{Program: p, MetricsURL: "http://" + host + ":9464"}
+	return worker.Launch(ctx)
 }

@@ -102,12 +102,12 @@ func (s *suite) killAndRestart(ctx context.Context, step killStep) error {
 		s.Gaps = append(s.Gaps, fmt.Sprintf("no request was accepted while %s was down", p.Name))
 	}
 	if step.processes != &s.servers {
-		return s.startReady(ctx, p, step.host)
+		return startReady(ctx, p, step.host)
 	}
 	if err := p.Start(); err != nil {
 		return err
 	}
-	return s.waitFor(ctx, startTimeout, p.Name+" listens", func(ctx context.Context) error {
+	return waitFor(ctx, startTimeout, p.Name+" listens", func(ctx context.Context) error {
 		c, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(step.host, strconv.Itoa(frontendPort)))
 		if err != nil {
 			return errors.Join(err, p.Alive())

@@ -150,7 +150,7 @@ func (s *suite) adoptOrphans(ctx context.Context) (after []v1.Proxy, err error) 
 	if err := s.runDocBlock(ctx, lostDatabasePage, restoreSection, blockAdopt); err != nil {
 		return nil, err
 	}
-	err = s.waitFor(ctx, settleTimeout, "all restored and adopted proxies run", func(ctx context.Context) error {
+	err = waitFor(ctx, settleTimeout, "all restored and adopted proxies run", func(ctx context.Context) error {
 		if after, err = s.listProxies(ctx, 0); err != nil {
 			return err
 		}

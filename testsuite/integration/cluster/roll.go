@@ -48,7 +48,7 @@ func (s *suite) rollTo(ctx context.Context, build string) error {
 			return err
 		}
 		p.Argv = append(p.Argv[:3:3], "--deployment-name", deployment, "--deployment-build", build)
-		if err := s.startReady(ctx, p, workerHost(n)); err != nil {
+		if err := startReady(ctx, p, workerHost(n)); err != nil {
 			return err
 		}
 		s.logf("%s exited %s after SIGTERM and restarted as build %s", p.Name, elapsed.Round(time.Millisecond), build)
@@ -66,7 +66,7 @@ func (s *suite) rollTo(ctx context.Context, build string) error {
 // makeCurrent routes tasks to a build. It retries because Temporal registers a version after its
 // first poll, in a system workflow that is slow shortly after server kills.
 func (s *suite) makeCurrent(ctx context.Context, build string) error {
-	return s.waitFor(ctx, settleTimeout, "build "+build+" is current", func(ctx context.Context) error {
+	return waitFor(ctx, settleTimeout, "build "+build+" is current", func(ctx context.Context) error {
 		return s.cli(ctx, "worker", "deployment", "set-current-version", "--deployment-name", deployment,
 			"--build-id", build, "--yes")
 	})
@@ -83,7 +83,7 @@ func (s *suite) migrateAll(ctx context.Context, build string) error {
 	query := fmt.Sprintf("WorkflowType = '%s' AND ExecutionStatus = 'Running' AND "+
 		"TemporalWorkerDeploymentVersion = '%s:%s' AND TemporalWorkflowVersioningBehavior = 'AutoUpgrade'",
 		proxy.WorkflowType, deployment, build)
-	err := s.waitFor(ctx, settleTimeout, "all proxies move to build "+build, func(ctx context.Context) error {
+	err := waitFor(ctx, settleTimeout, "all proxies move to build "+build, func(ctx context.Context) error {
 		counted, err := s.temporal.CountWorkflow(ctx, &workflowservice.CountWorkflowExecutionsRequest{Query: query})
 		if err == nil && counted.GetCount() != proxies {
 			err = fmt.Errorf("%d of %d have moved", counted.GetCount(), proxies)

@@ -23,6 +23,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/poll"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
 
@@ -221,23 +222,19 @@ func (s *suite) listProxies(ctx context.Context, n int) ([]v1.Proxy, error) {
 	return list.Items, json.Unmarshal([]byte(text), &list)
 }
 
-// waitFor polls check until it succeeds. It returns the last error on timeout or if a process
-// has exited.
-func (s *suite) waitFor(
-	ctx context.Context, timeout time.Duration, condition string, check func(context.Context) error,
-) error {
-	for start := time.Now(); ; {
+// waitFor polls check until it succeeds, or reports that a process has exited.
+func waitFor(ctx context.Context, timeout time.Duration, condition string, check func(context.Context) error) error {
+	err := poll.Until(ctx, timeout, pollInterval/5, func(ctx context.Context) error {
 		err := check(ctx)
-		if err == nil {
-			return nil
+		if errors.Is(err, program.ErrExited) {
+			return poll.Abort(err)
 		}
-		if time.Since(start) > timeout || errors.Is(err, program.ErrExited) {
-			return fmt.Errorf("waiting until %s: gave up after %s: %w", condition, time.Since(start).Round(time.Second), err)
-		}
-		if err := sleep.For(ctx, pollInterval/5); err != nil {
-			return err
-		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("waiting until %s: %w", condition, err)
 	}
+	return nil
 }
 
 func (s *suite) logf(format string, args ...any) {

@@ -94,7 +94,7 @@ func (s *suite) startServers(ctx context.Context) error {
 			return err
 		}
 		address := net.JoinHostPort(serverHost(n), strconv.Itoa(frontendPort))
-		err := s.waitFor(ctx, startTimeout, server.Name+" serves the namespace", func(ctx context.Context) error {
+		err := waitFor(ctx, startTimeout, server.Name+" serves the namespace", func(ctx context.Context) error {
 			err := temporalserver.CheckNamespace(ctx, address, temporalNamespace)
 			if _, unknown := errors.AsType[*serviceerror.NamespaceNotFound](err); unknown && n == 0 {
 				err = s.cli(ctx, "operator", "namespace", "create", "--namespace", temporalNamespace, "--retention", retention)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/temporalserver"
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workerproc"
 )
 
 // measurements cover the worker's whole lifetime.
@@ -42,7 +43,7 @@ func (s *suite) collectResults(ctx context.Context, m *measurements) (err error)
 	if m.Usage, err = s.container.usage(); err != nil {
 		return err
 	}
-	metrics, err := send(ctx, http.MethodGet, s.metricsURL+"/metrics", "")
+	metrics, err := workerproc.Send(ctx, http.MethodGet, s.metricsURL+"/metrics", "")
 	if err != nil {
 		return err
 	}
@@ -73,7 +74,7 @@ func (s *suite) collectResults(ctx context.Context, m *measurements) (err error)
 
 // logUsage prints the worker's current usage.
 func (s *suite) logUsage(ctx context.Context, label string) error {
-	metrics, err := send(ctx, http.MethodGet, s.metricsURL+"/metrics", "")
+	metrics, err := workerproc.Send(ctx, http.MethodGet, s.metricsURL+"/metrics", "")
 	if err != nil {
 		return errors.Join(err, s.container.worker.Alive())
 	}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"strconv"
@@ -16,8 +15,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/poll"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/testsuite/harness/workerproc"
 )
@@ -106,10 +105,7 @@ func (s *suite) start(ctx context.Context, temporal string) error {
 	if err != nil {
 		return err
 	}
-	if err := s.waitFor(ctx, "the worker is ready", func(ctx context.Context) bool {
-		_, err := send(ctx, http.MethodGet, s.metricsURL+"/readyz", "")
-		return err == nil
-	}); err != nil {
+	if err := s.sendUntilAccepted(ctx, http.MethodGet, s.metricsURL+"/readyz", ""); err != nil {
 		return err
 	}
 	return s.container.checkConfinement()
@@ -150,11 +146,17 @@ func (s *suite) run(ctx context.Context) (m measurements, err error) {
 	if err := sendAll(http.MethodDelete, ""); err != nil {
 		return m, err
 	}
-	gone := func(context.Context) bool { return len(s.cloud.Instances()) == 0 }
-	if err := s.waitFor(ctx, "all instances are deleted", gone); err != nil {
+	if err := s.waitFor(ctx, s.checkNoInstance); err != nil {
 		return m, err
 	}
 	return m, s.collectResults(ctx, &m)
+}
+
+func (s *suite) checkNoInstance(context.Context) error {
+	if left := len(s.cloud.Instances()); left > 0 {
+		return fmt.Errorf("%d instances are not deleted", left)
+	}
+	return nil
 }
 
 // preemptAndDiscover preempts some instances and then calls discovery in a tight loop. It
@@ -183,8 +185,8 @@ func (s *suite) preemptAndDiscover(ctx context.Context) (lists, misses int, err 
 
 // isOverloaded reports whether err is a timeout, or the 503 for a stale discovery list.
 func isOverloaded(err error) bool {
-	if status, ok := errors.AsType[*statusError](err); ok {
-		return status.code == http.StatusServiceUnavailable
+	if status, ok := errors.AsType[*workerproc.StatusError](err); ok {
+		return status.Status == http.StatusServiceUnavailable
 	}
 	netErr, ok := errors.AsType[net.Error](err)
 	return ok && netErr.Timeout()
@@ -192,75 +194,34 @@ func isOverloaded(err error) bool {
 
 // waitServing waits until discovery returns want endpoints.
 func (s *suite) waitServing(ctx context.Context, want int) error {
-	got := 0
-	err := s.waitFor(ctx, fmt.Sprintf("%d proxies serve", want), func(ctx context.Context) bool {
-		got, _ = s.countEndpoints(ctx)
-		return got == want
+	return s.waitFor(ctx, func(ctx context.Context) error {
+		got, err := s.countEndpoints(ctx)
+		if err == nil && got != want {
+			return fmt.Errorf("%d of %d proxies serve", got, want)
+		}
+		return err
 	})
-	if err != nil {
-		return fmt.Errorf("%w; got %d", err, got)
-	}
-	return nil
 }
 
 func (s *suite) countEndpoints(ctx context.Context) (int, error) {
-	text, err := send(ctx, http.MethodGet, s.apiURL+"/v1/discovery?format=txt", "")
+	text, err := workerproc.Send(ctx, http.MethodGet, s.apiURL+"/v1/discovery?format=txt", "")
 	return strings.Count(text, "\n"), err
 }
 
 // sendUntilAccepted retries a request, because a busy worker may reject it.
 func (s *suite) sendUntilAccepted(ctx context.Context, method, url, body string) error {
-	var last error
-	err := s.waitFor(ctx, method+" "+url, func(ctx context.Context) bool {
-		_, last = send(ctx, method, url, body)
-		return last == nil
+	return s.waitFor(ctx, func(ctx context.Context) error {
+		_, err := workerproc.Send(ctx, method, url, body)
+		return err
 	})
-	if err != nil {
-		return errors.Join(err, last)
-	}
-	return nil
 }
 
-func (s *suite) waitFor(ctx context.Context, label string, cond func(context.Context) bool) error {
-	for start := time.Now(); !cond(ctx); {
+// waitFor polls check until it succeeds or the worker exits. It polls slowly, because that adds to the measured load.
+func (s *suite) waitFor(ctx context.Context, check func(context.Context) error) error {
+	return poll.Until(ctx, settleTimeout, pollInterval, func(ctx context.Context) error {
 		if err := s.container.worker.Alive(); err != nil {
-			return fmt.Errorf("%s: %w", label, err)
+			return poll.Abort(err)
 		}
-		if time.Since(start) > settleTimeout {
-			return fmt.Errorf("waiting until %s: timed out after %s", label, settleTimeout)
-		}
-		if err := sleep.For(ctx, pollInterval); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-var httpClient = &http.Client{Timeout: time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: concurrency}}
-
-// statusError is an HTTP response with a status of 300 or above.
-type statusError struct {
-	code int
-	text string
-}
-
-func (e *statusError) Error() string { return e.text }
-
-// send returns the response body, and a *statusError if the request was unsuccessful.
-func send(ctx context.Context, method, url, body string) (string, error) {
-	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
-	if err != nil {
-		return "", err
-	}
-	req.Header.Set("Content-Type", "application/json")
-	resp, err := httpClient.Do(req)
-	if err != nil {
-		return "", err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	text, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode >= http.StatusMultipleChoices {
-		err = &statusError{resp.StatusCode, fmt.Sprintf("%s %s: %s: %.300s", method, url, resp.Status, text)}
-	}
-	return string(text), err
+		return check(ctx)
+	})
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/workerproc"
 )
 
 func TestIsOverloaded(t *testing.T) {
@@ -38,7 +40,7 @@ func TestIsOverloaded(t *testing.T) {
 			t.Cleanup(api.Close)
 			ctx, cancel := context.WithTimeout(t.Context(), row.timeout)
 			defer cancel()
-			_, err := send(ctx, http.MethodGet, api.URL, "")
+			_, err := workerproc.Send(ctx, http.MethodGet, api.URL, "")
 			require.Error(t, err)
 			require.Equal(t, row.isOverloaded, isOverloaded(err), err)
 		})
