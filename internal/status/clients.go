@@ -161,7 +161,7 @@ func (in Input) crawlProblems() (problems []v1.FleetProblem) {
 
 func (in Input) latestErrorOfToken(token string) string {
 	for _, r := range slices.Backward(in.Requests) {
-		if failure := errorOf(r); r.Token == token && r.Rule == "" && failure != "" {
+		if failure := errorOf(r); r.Token == token && isCounted(r) && failure != "" {
 			return failure
 		}
 	}

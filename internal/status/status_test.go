@@ -2,6 +2,7 @@ package status_test
 
 import (
 	"fmt"
+	"net/http"
 	"testing"
 	"time"
 
@@ -378,6 +379,17 @@ func TestOf_Traffic(t *testing.T) {
 				}
 			},
 			[]string{`0.example`, `1.example`, `2.example`, `7 more sites fail .*3.example.* and 4 others`},
+		},
+		"a crawl that fails once on each site": {
+			func(in *status.Input) {
+				in.Statistics.Tokens = []v1.Traffic{failing("ann", "siteError", 9, 9)}
+				in.Requests = []v1.GatewayRequest{
+					{Token: "ann", Attempts: []v1.Attempt{{Error: "no such host"}}},
+					{Token: "ann", Status: http.StatusBadRequest, Error: "a wrong user name"},
+					{Token: "bob", Attempts: []v1.Attempt{{Error: "another crawl's error"}}},
+				}
+			},
+			[]string{`^critical CrawlFailing: 9 of 9 requests .*ann.*no such host`},
 		},
 		"an exit that the probes have not noticed": {
 			failingExit,

@@ -142,22 +142,24 @@ func exitName(s v1.ExitState) string {
 	return explain.Clean(cmp.Or(strings.TrimPrefix(s.Proxy, "default/"), s.Name))
 }
 
-// latestRequests returns the requests to a site, newest first. It leaves out the refusals of a rule, and the requests
-// that were turned away for their login or their form, because neither count among the site's failures.
+// latestRequests returns the counted requests to a site, newest first.
 func (in Input) latestRequests(site string) (requests []v1.GatewayRequest) {
 	for _, r := range slices.Backward(in.Requests) {
 		isToSite := r.Host == site || strings.HasSuffix(r.Host, "."+site)
-		if isToSite && r.Rule == "" && !isRejected(r) {
+		if isToSite && isCounted(r) {
 			requests = append(requests, r)
 		}
 	}
 	return requests
 }
 
-// isRejected reports whether the gateway has blamed the client. Its own 429 is for the site's limit instead.
-func isRejected(r v1.GatewayRequest) bool {
+// isCounted reports whether the statistics have r among the successes or the failures. They leave out the refusals of
+// a rule, and the requests that were turned away for their login or their form. The gateway's own 429 does count,
+// because it is for the site's limit.
+func isCounted(r v1.GatewayRequest) bool {
 	isClientError := r.Status >= 400 && r.Status < 500 && r.Status != statusTooManyRequests
-	return isClientError && len(r.Attempts) == 0
+	isRejected := isClientError && len(r.Attempts) == 0
+	return r.Rule == "" && !isRejected
 }
 
 // latestError returns why the latest request to a site or one of its attempts failed, or "".
