@@ -122,8 +122,25 @@ func TestUnattended_NtfyTellsOfAFailedRunOnly(t *testing.T) {
 	require.Regexp(t, `(?s)the run of sh exited with 3\n.*Cost: .*the run of no-such-crawler exited with 127`, delivered)
 	require.NotContains(t, delivered, "a-password")
 
+	killRun(t, f)
+	n.await(problemsTopic, `"egressfleet run" was killed; its fleet has stopped\n`)
+}
+
+func TestUnattended_NtfyTellsOfTheInstancesThatAKilledRunKeeps(t *testing.T) {
+	t.Parallel()
+	n := startNtfy(t)
+	f := fleettest.NewSupervised(t)
+	f.Setenv("EGRESSFLEET_NOTIFY_URL", n.messagesURL())
+	f.Start()
+	f.Stop()
+	killRun(t, f)
+	n.await(problemsTopic, `was killed; its fleet has stopped, but keeps its instances`)
+	require.NotEmpty(t, f.Instances())
+}
+
+func killRun(t *testing.T, f *fleettest.Supervised) {
+	t.Helper()
 	run := fleettest.Start(t, f.Command("starter", "run", "--", "sh", "-c", "echo crawling; exec sleep 30"))
 	run.WaitUntil(func() bool { return strings.Contains(run.Log.String(), "crawling") })
 	run.Kill()
-	n.await(problemsTopic, `"egressfleet run" was killed; its fleet has stopped\n`)
 }

@@ -86,10 +86,13 @@ func Host(ctx context.Context, types providertype.Table, toRun, log io.Writer) e
 		return err
 	}
 	_, _ = fmt.Fprintln(out, "every run has been killed; cleaning up …")
+	before, startedByRun := statedir.At(folder.StateDir).BeforeRun()
 	cleanupErr := cleanup.AfterRuns(context.WithoutCancel(ctx), cleanup.DownOptions{Types: types}, out)
 	text := `FAILED: "egressfleet run" was killed; its fleet has stopped`
 	if cleanupErr != nil {
 		text += ", but could not be cleaned up: " + cleanupErr.Error()
+	} else if startedByRun && before == statedir.HadInstances {
+		text += `, but keeps its instances, because it was there before the run; "egressfleet down" deletes them`
 	}
 	notifyOwner(ctx, text, out)
 	return errors.Join(err, cleanupErr)
