@@ -154,7 +154,7 @@ func (d *dispatcher) failover(
 			r.ticket.NotSent()
 		}
 		ejected := selection.Failed(exit, failure, r.committed.Load())
-		d.recorder.countAttempt(r, outcomeOfFailure(failure, ejected), 0)
+		d.recorder.countFailedAttempt(r, outcomeOfFailure(failure, ejected))
 
 		last := *failure
 		last.NextHop = exit.Name

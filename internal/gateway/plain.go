@@ -38,7 +38,7 @@ func newPlainHandler(d *dispatcher, watch *banwatch.Watch, stopping *atomic.Bool
 		Transport:      h,
 		ModifyResponse: h.addProxyStatus,
 		ErrorHandler:   h.fail,
-		ResponseCut:    func(req *http.Request) { d.recorder.countBroken(requestOf(req)) },
+		ResponseCut:    func(req *http.Request) { d.recorder.countBroken(requestOf(req), "the response was cut off") },
 		Count: func(req *http.Request, sent, received int64) {
 			d.recorder.countBytes(requestOf(req), sent, received)
 		},

@@ -38,6 +38,8 @@ const (
 	maxUnenforced = 4_000 // the number of sites in the statistics, so that each of them can have its warning
 )
 
+const leftWhileWaiting = "the client left while its request waited for a turn or an exit"
+
 // recorder enters requests in the metrics, the statistics, the list of the latest requests and the access log.
 type recorder struct {
 	metrics   *metrics
@@ -103,12 +105,12 @@ func (rec *recorder) countFailure(r *request, e *proxyerr.Error) {
 	case e.Paused && r.failOnPause: // the client has asked for this answer, and will send the request again
 		rec.addRefusal(r, r.site.Current().Name, v1.RulePause)
 	case r.site != nil && hadNoTurnOrExit, isExitsError && r.wasQueued():
-		rec.addSample(r, nil, &sitestats.Sample{Outcome: sitestats.NotSent})
+		rec.addSample(r, nil, &sitestats.Sample{Outcome: sitestats.NotSent, Error: e.Phrase()})
 	case r.isCounted:
 	case isCanceled && r.attempts > 0:
 		rec.countAttempt(r, sitestats.Canceled, 0)
 	case isCanceled && r.wasQueued():
-		rec.addSample(r, nil, &sitestats.Sample{Outcome: sitestats.NotSent})
+		rec.addSample(r, nil, &sitestats.Sample{Outcome: sitestats.NotSent, Error: leftWhileWaiting})
 	case isCanceled: // a tunnel that was opened in advance, and never used
 	default:
 		rec.rejections.Add(r.client.Addr, r.tokenName(), rejectionReason(e))
@@ -192,19 +194,26 @@ func (r *request) noteFailure(phrase string) {
 
 // countResponse is countAttempt for an attempt that the site has answered.
 func (rec *recorder) countResponse(r *request, resp *http.Response, latency time.Duration) {
-	outcome := outcomeOfResponse(r.site.Rule, resp)
-	if outcome != sitestats.OK {
-		r.noteFailure("the site answered " + strconv.Itoa(resp.StatusCode))
+	s := sitestats.Sample{Outcome: outcomeOfResponse(r.site.Rule, resp), Status: resp.StatusCode, Latency: latency}
+	if s.Outcome != sitestats.OK {
+		s.Error = "the site answered " + strconv.Itoa(resp.StatusCode)
+		r.noteFailure(s.Error)
 	}
 	r.isCounted = true
-	rec.addSample(r, r.ticket.Exit(), &sitestats.Sample{Outcome: outcome, Status: resp.StatusCode, Latency: latency})
+	rec.addSample(r, r.ticket.Exit(), &s)
 }
 
 // countAbandoned counts an attempt that outlasted its client. The gateway waits for a response for as long as the
 // client does, so this is the only sign of a site that hangs.
 func (rec *recorder) countAbandoned(r *request, waited time.Duration) {
 	r.noteFailure("the client gave up after " + waited.Round(time.Second).String() + " without a response")
-	rec.countAttempt(r, sitestats.SiteError, 0)
+	rec.countFailedAttempt(r, sitestats.SiteError)
+}
+
+// countFailedAttempt is countAttempt for an attempt that noteFailure has just listed.
+func (rec *recorder) countFailedAttempt(r *request, outcome sitestats.Outcome) {
+	r.isCounted = true
+	rec.addSample(r, r.ticket.Exit(), &sitestats.Sample{Outcome: outcome, Error: r.failures[len(r.failures)-1].Error})
 }
 
 // countAttempt counts r's latest attempt. latency is 0 if it is not known.
@@ -223,14 +232,16 @@ func (rec *recorder) countDropped(r *request, isFirst bool) {
 	if cut := r.ticket.Refusal(); cut != nil && cut.Rule != "" { // finish counts that
 		return
 	}
-	rec.addSample(r, r.ticket.Exit(), &sitestats.Sample{Outcome: sitestats.NotSent, Reported: isFirst})
+	rec.addSample(r, r.ticket.Exit(), &sitestats.Sample{
+		Outcome: sitestats.NotSent, Error: "the tunnel ended before its request was sent", Reported: isFirst,
+	})
 }
 
 // countBroken turns a request that has been counted as a success into a failure: its response was cut off, or its
 // tunnel carried none.
-func (rec *recorder) countBroken(r *request) {
+func (rec *recorder) countBroken(r *request, phrase string) {
 	if r.servedBy != nil { // or else the status was a failure already
-		rec.addSample(r, r.servedBy, &sitestats.Sample{Outcome: sitestats.SiteError, Reported: true})
+		rec.addSample(r, r.servedBy, &sitestats.Sample{Outcome: sitestats.SiteError, Error: phrase, Reported: true})
 	}
 }
 

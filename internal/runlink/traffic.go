@@ -1,6 +1,7 @@
 package runlink
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -37,6 +38,8 @@ type Site struct {
 	SentBytes     int64             `json:"sentBytes"`
 	ReceivedBytes int64             `json:"receivedBytes"`
 
+	// LatestError says why a request has failed. Requests that a client has canceled or reported leave it as it is.
+	LatestError string `json:"latestError,omitempty"`
 	// AbandonedTunnels counts the intercepted tunnels that their client has closed without a request.
 	AbandonedTunnels int64 `json:"abandonedTunnels,omitempty"`
 	// Hidden is set if some of the traffic was in tunnels, where it may have failed unseen.
@@ -104,7 +107,7 @@ func (t *Traffic) Add(more *Traffic) {
 	}
 }
 
-// Add adds more to s.
+// Add adds later traffic to s.
 func (s *Site) Add(more *Site) {
 	s.Requests += more.Requests
 	addCounts(s.Failures, more.Failures)
@@ -112,6 +115,7 @@ func (s *Site) Add(more *Site) {
 	addCounts(s.Refusals, more.Refusals)
 	s.SentBytes += more.SentBytes
 	s.ReceivedBytes += more.ReceivedBytes
+	s.LatestError = cmp.Or(more.LatestError, s.LatestError)
 	s.AbandonedTunnels += more.AbandonedTunnels
 	s.Hidden = s.Hidden || more.Hidden
 	s.Uncounted = s.Uncounted || more.Uncounted

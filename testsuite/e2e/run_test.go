@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"io"
+	"net/http"
 	"regexp"
 	"testing"
 
@@ -32,10 +33,13 @@ func TestRun_SharesTheFleetAndDeletesItAfterTheLastCommand(t *testing.T) {
 	require.EqualError(t, first.Wait(), "exit status 3")
 	require.Contains(t, first.Log.String(), "no request has arrived")
 	require.NotEqual(t, "127.0.0.1", fleettest.Fetch(t, proxy, site.URL, nil), "the site sees a proxy's address")
+	refusing := testsite.Start(t, testsite.Options{Answer: testsite.Forbid, IP: testsite.OwnAddress()})
+	require.Equal(t, http.StatusForbidden, fleettest.StatusThrough(t, proxy, refusing.Plain.URL))
 
 	require.NoError(t, secondInput.Close())
 	require.EqualError(t, second.Wait(), "exit status 3")
 	require.Regexp(t, `127\.0\.0\.1 +1 +0 `, second.Log.String())
+	require.Contains(t, second.Log.String(), "Latest error for "+refusing.IP+": the site answered 403\n")
 	require.Empty(t, f.Instances())
 	require.NoFileExists(t, f.Path("state/temporal.db"))
 }

@@ -3,6 +3,7 @@
 package runport
 
 import (
+	"cmp"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -45,6 +46,7 @@ func (p *Port) Count(s *sitestats.Sample) {
 		}
 		if cause := s.Outcome.Cause(); cause != "" {
 			site.Failures[cause]++
+			site.LatestError = cmp.Or(s.Error, site.LatestError)
 		}
 		if s.Status != 0 {
 			site.Statuses[s.Status]++

@@ -46,6 +46,8 @@ type Sample struct {
 	Token, Site string
 	Exit        Exit
 	Outcome     Outcome
+	// Error says why the attempt has failed, for the summary of a run. A Table does not keep it.
+	Error string
 	// Reported marks a failure of a request that has been counted as OK.
 	Reported bool
 	// Hidden marks the traffic of a tunnel, whose requests count as OK only because their responses cannot be seen.

@@ -57,6 +57,30 @@ egressfleet: warning: turned away 2 requests: the request line `)
 	require.NotContains(t, text, "directly")
 }
 
+func TestText_QuotesTheLatestErrorsOfTheWorstSites(t *testing.T) {
+	t.Parallel()
+	var traffic runlink.Traffic
+	fail := func(site string, reasons ...string) {
+		for _, reason := range reasons {
+			traffic.Site(site).Add(&runlink.Site{Requests: 1, Failures: map[string]int64{"denied": 1}, LatestError: reason})
+		}
+	}
+	fail("reported.example", "", "", "", "", "")
+	fail("d.example", "first", "second", "third", "")
+	fail("c.example", "one", "two", "three")
+	fail("b.example", "one", "clear\x1b[2J")
+	fail("a.example", "not shown")
+
+	s := summaryOf(traffic)
+	require.Regexp(t, `Total .*
+  Latest error for d.example: third
+  Latest error for c.example: three
+  Latest error for b.example: clear[^\x1b\n]*
+  Cost: `, s.Text())
+	require.Equal(t, "not shown", s.Sites[4].LatestError)
+	require.Empty(t, s.Total.LatestError)
+}
+
 func TestText_ShowsWhatAFailedStartHasCost(t *testing.T) {
 	t.Parallel()
 	s := &Summary{StartedAt: start, EndedAt: start.Add(3 * time.Minute)}
@@ -78,13 +102,16 @@ func TestText_AddsUpTheSitesThatItDoesNotShow(t *testing.T) {
 
 func TestWarnings_SuspectADirectCrawlOnlyIfNothingHasArrived(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, []string{wentDirect}, summaryOf(runlink.Traffic{}).Warnings)
+	require.Equal(t, []string{failedOrDirect}, summaryOf(runlink.Traffic{}).Warnings)
+	succeeded := &Summary{CommandExitCode: new(0)}
+	succeeded.SetTraffic(runlink.Traffic{})
+	require.Equal(t, []string{wentDirect}, succeeded.Warnings)
 
 	var refused, rejected runlink.Traffic
 	refused.Site("shop.example").Refusals[v1.RuleDeny]++
 	rejected.AddRejections("no trust", 1)
 	require.Empty(t, summaryOf(refused).Warnings)
-	require.NotContains(t, summaryOf(rejected).Warnings, wentDirect)
+	require.NotContains(t, summaryOf(rejected).Warnings, failedOrDirect)
 
 	notStarted := new(Summary)
 	notStarted.SetTraffic(runlink.Traffic{})

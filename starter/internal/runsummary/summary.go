@@ -56,6 +56,7 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic) {
 		s.Sites = append(s.Sites, site)
 		s.Total.Add(&site.Site)
 	}
+	s.Total.LatestError = "" // the order of errors is known only within a site
 	slices.SortFunc(s.Sites, func(a, b Site) int {
 		return cmp.Or(
 			cmp.Compare(sum(b.Failures), sum(a.Failures)),

@@ -32,11 +32,24 @@ func (s *Summary) Text() string {
 	if len(s.Sites) > 0 {
 		b.WriteString(terminal.Screen{}.Table("  ", s.rows()))
 	}
+	b.WriteString(s.latestErrors())
 	fmt.Fprintf(&b, "  Cost: %s\n", s.Cost.text())
 	for _, warning := range s.Warnings {
 		fmt.Fprintf(&b, "egressfleet: warning: %s\n", terminal.Clean(warning))
 	}
 	return b.String()
+}
+
+// latestErrors has a line for each of the sites with the most failures. The fleet has usually stopped with the run, so
+// "egressfleet requests" can no longer tell why they failed.
+func (s *Summary) latestErrors() string {
+	var lines []string
+	for _, site := range s.Sites {
+		if site.LatestError != "" && len(lines) < maxNamedSites {
+			lines = append(lines, "  Latest error for "+terminal.Clean(site.Name+": "+site.LatestError)+"\n")
+		}
+	}
+	return strings.Join(lines, "")
 }
 
 func (s *Summary) rows() [][]string {

@@ -16,8 +16,13 @@ const (
 	maxNamedSites    = 3
 )
 
-const wentDirect = "no request has arrived, so the command has probably connected directly, past every rate and " +
-	`robots.txt; "egressfleet run --help" lists the clients that need a setting, and the hosts that bypass the proxy`
+const (
+	wentDirect     = "no request has arrived, so the command has probably connected directly" + directAdvice
+	failedOrDirect = "no request has arrived, so the command has either failed before its first request, or " +
+		"connected directly" + directAdvice
+	directAdvice = `, past every rate and robots.txt; "egressfleet run --help" lists the clients that need a setting, ` +
+		"and the hosts that bypass the proxy"
+)
 
 // warnings never returns nil, which JSON would show as null.
 func (s *Summary) warnings() []string {
@@ -27,7 +32,11 @@ func (s *Summary) warnings() []string {
 	}
 	nothingArrived := len(s.Sites) == 0 && len(s.Rejections) == 0
 	if nothingArrived && s.CommandExitCode != nil && !s.Incomplete {
-		warnings = append(warnings, wentDirect)
+		if *s.CommandExitCode == 0 {
+			warnings = append(warnings, wentDirect)
+		} else {
+			warnings = append(warnings, failedOrDirect)
+		}
 	}
 	for _, r := range s.Rejections[:min(len(s.Rejections), maxWarnedReasons)] {
 		warnings = append(warnings, fmt.Sprintf("turned away %s: %s", explain.Plural(int(r.Count), "request"), r.Reason))

@@ -79,7 +79,7 @@ func TestEnding_BySignalReachesTheCommandOnceAndLeavesNoVM(t *testing.T) {
 			_ = syscall.Kill(target, row.signal) // must not interrupt that
 			s := r.awaitExit(7)
 			f.requireNothingLeft()
-			require.Contains(t, s.Warnings[0], "probably connected directly")
+			require.Contains(t, s.Warnings[0], "failed before its first request, or connected directly")
 		})
 	}
 }

@@ -1,0 +1,74 @@
+package gateway
+
+import (
+	"io"
+	"net"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
+)
+
+func TestRun_KeepsWhyARequestHasFailed(t *testing.T) {
+	t.Parallel()
+	const get = "GET http://" + site + "/secret HTTP/1.1\r\nHost: " + site + "\r\n\r\n"
+	const connect = "CONNECT " + site + ":443 HTTP/1.1\r\n\r\nhello"
+	opensTunnelOnly := httpProxy(func(_ *testUpstream, c net.Conn, _ *http.Request) {
+		_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
+		_, _ = c.Read(make([]byte, 100))
+	})
+	for want, row := range map[string]struct {
+		exit    behaviour
+		request string
+	}{
+		"^$":                           {respondsStatus(404), get},
+		"^the site answered 403$":      {respondsStatus(403), get},
+		"refused the gateway's login$": {respondsStatus(407), connect},
+		"^the client gave up after 5s": {silent, get},
+		"^the response was cut off$":   {responds("HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nshort"), get},
+		"^the tunnel carried nothing":  {opensTunnelOnly, connect},
+	} {
+		t.Run(want, func(t *testing.T) {
+			simulateSockets(t, func(t *testing.T, l *tlsLab) {
+				l.start(l.upstream("a", row.exit))
+				end := l.attach(new(runport.Port))
+				c := l.client()
+				c.send(row.request)
+				advance(5 * time.Second)
+				require.NoError(t, c.Close())
+				advance(time.Second)
+				assert.Regexp(t, want, end().Sites[site].LatestError)
+			})
+		})
+	}
+}
+
+func TestRun_KeepsWhyARequestWasNotSent(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.pools.set(poolIn(v1.PoolProgressing, "shop"))
+		l.start()
+		port := new(runport.Port)
+		end := l.attach(port)
+		c := l.client()
+		c.send("GET http://" + site + "/ HTTP/1.0\r\n\r\n")
+		advance(time.Second)
+		require.NoError(t, c.Close())
+		advance(time.Second)
+		assert.Equal(t, leftWhileWaiting, port.Take().Sites[site].LatestError)
+
+		l.request(protocolHTTP, site, "").assertRefused(t, http.StatusServiceUnavailable, "no usable member")
+		l.setFleet(l.member("shop", "s1"))
+		require.Equal(t, "s1", l.exit(""))
+		grant, err := l.GrantOfRun(port)
+		require.NoError(t, err)
+		l.CountReportOfRun(port, grant, site, "", v1.ReportRateLimited)
+		assert.Equal(t, "the pool has no usable member yet", end().Sites[site].LatestError,
+			"neither a success nor a report replaces it")
+	})
+}
