@@ -38,8 +38,6 @@ const (
 	maxUnenforced = 4_000 // the number of sites in the statistics, so that each of them can have its warning
 )
 
-const leftWhileWaiting = "the client left while its request waited for a turn or an exit"
-
 // recorder enters requests in the metrics, the statistics, the list of the latest requests and the access log.
 type recorder struct {
 	metrics   *metrics
@@ -110,7 +108,7 @@ func (rec *recorder) countFailure(r *request, e *proxyerr.Error) {
 	case isCanceled && r.attempts > 0:
 		rec.countAttempt(r, sitestats.Canceled, 0)
 	case isCanceled && r.wasQueued():
-		rec.addSample(r, nil, &sitestats.Sample{Outcome: sitestats.NotSent, Error: leftWhileWaiting})
+		rec.addSample(r, nil, &sitestats.Sample{Outcome: sitestats.NotSent, Error: e.Phrase()})
 	case isCanceled: // a tunnel that was opened in advance, and never used
 	default:
 		rec.rejections.Add(r.client.Addr, r.tokenName(), rejectionReason(e))
@@ -192,11 +190,21 @@ func (r *request) noteFailure(phrase string) {
 	r.failures = append(r.failures, attemptThrough(r.ticket.Exit(), phrase))
 }
 
+// describeStatus says who has answered r with a status. Without TLS, an exit that gets no response from the site makes
+// one of its own, and many do not mark it.
+func (r *request) describeStatus(status int) string {
+	isProxyStatus := status == http.StatusBadGateway || status == http.StatusGatewayTimeout
+	if isProxyStatus && !r.overTLS() {
+		return "the site or the exit answered " + strconv.Itoa(status)
+	}
+	return "the site answered " + strconv.Itoa(status)
+}
+
 // countResponse is countAttempt for an attempt that the site has answered.
 func (rec *recorder) countResponse(r *request, resp *http.Response, latency time.Duration) {
 	s := sitestats.Sample{Outcome: outcomeOfResponse(r.site.Rule, resp), Status: resp.StatusCode, Latency: latency}
 	if s.Outcome != sitestats.OK {
-		s.Error = "the site answered " + strconv.Itoa(resp.StatusCode)
+		s.Error = r.describeStatus(resp.StatusCode)
 		r.noteFailure(s.Error)
 	}
 	r.isCounted = true
@@ -212,8 +220,12 @@ func (rec *recorder) countAbandoned(r *request, waited time.Duration) {
 
 // countFailedAttempt is countAttempt for an attempt that noteFailure has just listed.
 func (rec *recorder) countFailedAttempt(r *request, outcome sitestats.Outcome) {
+	phrase := r.failures[len(r.failures)-1].Error
+	if r.isOwn {
+		phrase = "fetching robots.txt: " + phrase
+	}
 	r.isCounted = true
-	rec.addSample(r, r.ticket.Exit(), &sitestats.Sample{Outcome: outcome, Error: r.failures[len(r.failures)-1].Error})
+	rec.addSample(r, r.ticket.Exit(), &sitestats.Sample{Outcome: outcome, Error: phrase})
 }
 
 // countAttempt counts r's latest attempt. latency is 0 if it is not known.

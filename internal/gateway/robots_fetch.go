@@ -323,7 +323,7 @@ func (x *robotsExchange) send(ctx context.Context, u *upstream.Proxy, l basicaut
 	saysNoFile := status == http.StatusNotFound || status == http.StatusGone
 	switch {
 	case asksForPause, status >= http.StatusInternalServerError, status < http.StatusOK:
-		x.err = &robots.Failure{Reason: fmt.Sprintf("the site answered %d", status)}
+		x.err = &robots.Failure{Reason: x.own.describeStatus(status)}
 	case status == http.StatusAccepted: // the challenge of some firewalls, which says that the answer is still to come
 	case status < http.StatusMultipleChoices:
 		return x.read(ctx, resp)

@@ -26,12 +26,13 @@ func TestRun_KeepsWhyARequestHasFailed(t *testing.T) {
 		exit    behaviour
 		request string
 	}{
-		"^$":                           {respondsStatus(404), get},
-		"^the site answered 403$":      {respondsStatus(403), get},
-		"refused the gateway's login$": {respondsStatus(407), connect},
-		"^the client gave up after 5s": {silent, get},
-		"^the response was cut off$":   {responds("HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nshort"), get},
-		"^the tunnel carried nothing":  {opensTunnelOnly, connect},
+		"^$":                             {respondsStatus(404), get},
+		"^the site answered 403$":        {respondsStatus(403), get},
+		"site or the exit answered 502$": {respondsStatus(502), get},
+		"refused the gateway's login$":   {respondsStatus(407), connect},
+		"^the client gave up after 5s":   {silent, get},
+		"^the response was cut off$":     {responds("HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nshort"), get},
+		"^the tunnel carried nothing":    {opensTunnelOnly, connect},
 	} {
 		t.Run(want, func(t *testing.T) {
 			simulateSockets(t, func(t *testing.T, l *tlsLab) {
@@ -60,7 +61,7 @@ func TestRun_KeepsWhyARequestWasNotSent(t *testing.T) {
 		advance(time.Second)
 		require.NoError(t, c.Close())
 		advance(time.Second)
-		assert.Equal(t, leftWhileWaiting, port.Take().Sites[site].LatestError)
+		assert.Equal(t, "the request was cancelled after waiting 1s to be sent", port.Take().Sites[site].LatestError)
 
 		l.request(protocolHTTP, site, "").assertRefused(t, http.StatusServiceUnavailable, "no usable member")
 		l.setFleet(l.member("shop", "s1"))
@@ -70,5 +71,42 @@ func TestRun_KeepsWhyARequestWasNotSent(t *testing.T) {
 		l.CountReportOfRun(port, grant, site, "", v1.ReportRateLimited)
 		assert.Equal(t, "the pool has no usable member yet", end().Sites[site].LatestError,
 			"neither a success nor a report replaces it")
+	})
+}
+
+func TestRun_BlamesOnlyTheSiteForAStatusInsideTLS(t *testing.T) {
+	t.Parallel()
+	simulateTLS(t, func(t *testing.T, l *tlsLab) {
+		l.handler = func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }
+		l.start(l.exits("a")...)
+		end := l.attachIntercepting(new(runport.Port))
+		l.crawler(noLogin).get("/")
+		assert.Equal(t, "the site answered 502", end().Sites[site].LatestError)
+	})
+}
+
+func TestRun_NamesARobotsFileThatHangs(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.start(l.upstream("a", silent))
+		end := l.attach(new(runport.Port))
+		c := l.client()
+		c.send("GET http://" + site + "/ HTTP/1.0\r\n\r\n")
+		advance(3 * time.Second)
+		require.NoError(t, c.Close())
+		advance(time.Second)
+		assert.Contains(t, end().Sites[site].LatestError, "robots.txt")
+	})
+}
+
+func TestRun_TellsAFailedFetchOfRobotsFromAPage(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		exits := l.exits("a", "b")
+		l.setReachable(exits[0], false)
+		l.start(exits...)
+		end := l.attachIntercepting(new(runport.Port))
+		require.Equal(t, "b", l.crawler(noLogin).get("/").exit)
+		assert.Regexp(t, "^fetching robots.txt: .", end().Sites[site].LatestError)
 	})
 }
