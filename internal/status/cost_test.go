@@ -45,7 +45,10 @@ func TestOf_BoundsTheCostByWhatRunsAndWhatIsAskedFor(t *testing.T) {
 		{"at most 30.76 USD a month", func(in *status.Input) {
 			in.Unowned = []v1.UnownedInstances{{Provider: "cloud", Count: 3}, {Provider: "other", Count: 9}}
 		}},
-		{small + "; traffic has no bound, because no budget names static", func(in *status.Input) { in.HasList = true }},
+		{
+			small + "; traffic has no bound, because no budget names static (the proxy list)",
+			func(in *status.Input) { in.HasList = true },
+		},
 		{small, func(in *status.Input) {
 			in.Providers = status.ProvidersOf(map[string]v1.ProviderCheck{"cloud": {MaxInstances: new(2)}})
 		}},

@@ -60,6 +60,8 @@ func (b *bound) add(l Limits, budgets []v1.Budget) {
 	hasNoExits := l.MaxInstances != nil && max(*l.MaxInstances, l.Instances) == 0
 	switch {
 	case hasNoExits, isPriced && perTB == 0:
+	case !hasBudget && l.Provider == v1.ListProvider:
+		b.noBudget = append(b.noBudget, l.Provider+" (the proxy list)")
 	case !hasBudget:
 		b.noBudget = append(b.noBudget, l.Provider)
 	default:

@@ -62,7 +62,9 @@ func TestBound_StatesTheMostOrWhatIsMissing(t *testing.T) {
 		"no bound, because there is no maxInstances for a, and no budget names a": {
 			five(func(l *price.Limits) { l.MaxInstances = nil }), nil, false,
 		},
-		"no bound, because no budget names static": {[]price.Limits{{Provider: v1.ListProvider}}, monthly, false},
+		"no bound, because no budget names static (the proxy list)": {
+			[]price.Limits{{Provider: v1.ListProvider}}, monthly, false,
+		},
 	} {
 		text, isBounded := price.Bound(row.limits, row.budgets)
 		require.Equal(t, want, text)

@@ -84,6 +84,10 @@ func (d *Doctor) checkBound(ctx context.Context) {
 	case text == "":
 	case isBounded:
 		d.add("", diagnosis.Pass(subject, text))
+	case len(d.backends) == 0:
+		d.add("", unknown(subject, text, fmt.Sprintf(
+			`if the list is billed by traffic, add an entry with "provider: %s" to gateway.budgets in %s`,
+			v1.ListProvider, folder.SettingsFile)))
 	default:
 		d.add("", unknown(subject, text, fmt.Sprintf("give each provider that bills a maxInstances in %s, "+
 			"and an entry of gateway.budgets in %s", d.config.ProvidersFile, folder.SettingsFile)))

@@ -31,6 +31,17 @@ func TestCheck_AdvisesACeilingAndShowsTheWorstCase(t *testing.T) {
 	require.NotContains(t, text(providers.FindingUnknown), "worst case", "another provider may bill too")
 }
 
+func TestCheck_AdvisesOnlyABudgetForAList(t *testing.T) {
+	f := newFixture(t, "local")
+	f.write("providers.yaml", "providers: []\n")
+	require.NoError(t, os.Remove(folder.PoolFile))
+	f.write("proxies.txt", "http://127.0.0.1:"+f.freePort()+"\n")
+	f.edit(folder.SettingsFile, "\ngateway:\n", "\ngateway:\n  upstreamsFile: proxies.txt\n")
+	text := strings.Join(f.findings(f.check(), providers.FindingUnknown), "")
+	require.Contains(t, text, `"provider: static"`)
+	require.NotContains(t, text, "maxInstances")
+}
+
 func TestCheck_PostsToNotifyOnlyOnRequest(t *testing.T) {
 	f := newFixture(t, "local")
 	f.options.Notify = true
