@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/starter/internal/control"
@@ -55,6 +56,7 @@ type Fleet struct {
 
 // findings is what Open has found, before any process ran.
 type findings struct {
+	at       time.Time
 	hasFleet bool             // something has been applied to the database
 	entries  []manifest.Entry // of the Pool file
 	existing inventory.Listing
@@ -131,7 +133,7 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 		return err
 	}
 	f.current.Store(first)
-	f.found = findings{hasFleet: hasFleet, entries: entries, existing: existing}
+	f.found = findings{at: time.Now(), hasFleet: hasFleet, entries: entries, existing: existing}
 	return f.record.Update(cfg)
 }
 

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
@@ -15,7 +13,6 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/starter/internal/trial"
-	"github.com/egressfleet/egressfleet/workflows/drift"
 )
 
 // ForRuns is Run for a fleet that "egressfleet run" starts. It records what the folder had before, calls serve once the
@@ -43,17 +40,6 @@ func ForRuns(ctx context.Context, types providertype.Table, out io.Writer, serve
 			return nil
 		})
 	})
-}
-
-// findLostInstances starts the replacement of the instances that have gone while the fleet was stopped. A run would
-// otherwise wait minutes for the schedule.
-func (f *Fleet) findLostInstances(ctx context.Context, client *fleet.Client) {
-	if !f.found.hasFleet {
-		return
-	}
-	sweep := schedules.DriftSweep()
-	sweep.ID += "/up"                                                 // so that it never conflicts with "drift run"
-	_ = client.RunSweep(ctx, sweep, drift.Input{}, new(drift.Result)) // after a failure, the schedule does it
 }
 
 // lendToRuns keeps an earlier record, whose runs are still using the fleet or have been killed.

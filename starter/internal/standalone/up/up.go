@@ -58,7 +58,15 @@ func run(ctx context.Context, cfg settings.Folder, types providertype.Table, out
 func (f *Fleet) readyAnnouncer(pools []v1.Pool) func(context.Context, *fleet.Client) {
 	ready := false
 	return func(ctx context.Context, client *fleet.Client) {
-		if !ready && f.followPools(ctx, client, pools) {
+		if ready {
+			return
+		}
+		hasLost := f.withdrawLostInstances(ctx, client)
+		settled := f.followPools(ctx, client, pools)
+		if hasLost {
+			_ = sleep.For(ctx, viewLag)
+		}
+		if settled && ctx.Err() == nil {
 			ready = true
 			f.logf("%s", apply.ReadyLine)
 		}
