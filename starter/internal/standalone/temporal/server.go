@@ -12,9 +12,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/starter/internal/env"
+	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/starter/internal/webui"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -46,6 +49,9 @@ func (s Server) Start(ctx context.Context) (*child.Process, error) {
 	if err := os.MkdirAll(s.State.Path(statedir.LogDir), statedir.DirMode); err != nil {
 		return nil, err
 	}
+	if err := s.awaitEarlierServer(ctx); err != nil {
+		return nil, err
+	}
 	isNew := s.LacksDatabase(ctx)
 	if isNew {
 		if err := s.State.ForgetDatabase(); err != nil {
@@ -70,6 +76,18 @@ func (s Server) Start(ctx context.Context) (*child.Process, error) {
 		err = errors.Join(err, s.State.RemoveDatabase())
 	}
 	return process, err
+}
+
+// awaitEarlierServer gives the server of a killed run time to exit. That closes its ports before its last writes, and a
+// new server that finds the database locked exits at once. After StopTimeout, the new one is worth a try all the same.
+func (s Server) awaitEarlierServer(ctx context.Context) error {
+	deadline := time.Now().Add(StopTimeout)
+	for logfile.HasWriter(s.State.Path(statedir.LogDir, statedir.ServerLog)) && time.Now().Before(deadline) {
+		if err := sleep.For(ctx, wait.Interval); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // StartAgain starts a later server of a run, and does not wait for it.

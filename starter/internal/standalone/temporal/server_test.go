@@ -5,10 +5,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/codec"
+	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 	"github.com/egressfleet/egressfleet/starter/internal/sockets"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	harness "github.com/egressfleet/egressfleet/testsuite/harness/program"
@@ -45,6 +48,25 @@ func TestStartServer_RemovesOnlyADatabaseThatItLeftUnfinished(t *testing.T) {
 		_, err = s.Start(t.Context())
 		require.ErrorContains(t, err, "exited unexpectedly")
 		require.Equal(t, existed, state.Has(statedir.DatabaseFile))
+	}
+}
+
+func TestStartServer_WaitsForTheServerOfAKilledRun(t *testing.T) {
+	for _, exitsAfter := range []time.Duration{StopTimeout / 2, 2 * StopTimeout} {
+		state := statedir.At(t.TempDir())
+		require.NoError(t, os.MkdirAll(state.Path(statedir.LogDir), statedir.DirMode))
+		log, err := logfile.Append(state.Path(statedir.LogDir, statedir.ServerLog))
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = log.Close() })
+		s := Server{Program: state.Path("missing"), State: state}
+
+		synctest.Test(t, func(t *testing.T) {
+			defer time.AfterFunc(exitsAfter, func() { _ = log.Close() }).Stop()
+			start := time.Now()
+			_, err := s.Start(t.Context())
+			require.ErrorIs(t, err, os.ErrNotExist, "it has tried to run the program")
+			require.WithinDuration(t, start.Add(min(exitsAfter, StopTimeout)), time.Now(), time.Second)
+		})
 	}
 }
 
