@@ -38,7 +38,7 @@ type Site struct {
 	SentBytes     int64             `json:"sentBytes"`
 	ReceivedBytes int64             `json:"receivedBytes"`
 
-	// LatestError says why a request has failed. Requests that a client has canceled or reported leave it as it is.
+	// LatestError says why a request has failed. A client's report and the cause "canceled" leave it as it is.
 	LatestError string `json:"latestError,omitempty"`
 	// AbandonedTunnels counts the intercepted tunnels that their client has closed without a request.
 	AbandonedTunnels int64 `json:"abandonedTunnels,omitempty"`
