@@ -190,8 +190,8 @@ func (r *request) noteFailure(phrase string) {
 	r.failures = append(r.failures, attemptThrough(r.ticket.Exit(), phrase))
 }
 
-// describeStatus says who has answered r with a status. Without TLS, an exit that gets no response from the site makes
-// one of its own, and many do not mark it.
+// describeStatus says who has answered r with a status. Over plain HTTP, an exit that gets no response from the site
+// answers 502 or 504 itself, and that often looks like the site's response.
 func (r *request) describeStatus(status int) string {
 	isProxyStatus := status == http.StatusBadGateway || status == http.StatusGatewayTimeout
 	if isProxyStatus && !r.overTLS() {

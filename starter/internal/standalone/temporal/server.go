@@ -78,8 +78,8 @@ func (s Server) Start(ctx context.Context) (*child.Process, error) {
 	return process, err
 }
 
-// awaitEarlierServer gives the server of a killed run time to exit. That closes its ports before its last writes, and a
-// new server that finds the database locked exits at once. After StopTimeout, the new one is worth a try all the same.
+// awaitEarlierServer waits up to StopTimeout for the server of a killed run to exit. The old server frees its ports
+// before its last writes, and a new one exits at once if it finds the database locked.
 func (s Server) awaitEarlierServer(ctx context.Context) error {
 	deadline := time.Now().Add(StopTimeout)
 	for logfile.HasWriter(s.State.Path(statedir.LogDir, statedir.ServerLog)) && time.Now().Before(deadline) {

@@ -18,8 +18,8 @@ import (
 const (
 	// lostTimeout ends the wait for a proxy that finds its instance after all, because the listing was wrong.
 	lostTimeout = time.Minute
-	// viewLag is how long an idle gateway can take to see a change. It lets requests wait for a Pool that is starting,
-	// but not for one that is replacing lost instances.
+	// viewLag is how long an idle gateway can take to see a change. While it still sees a Pool as Degraded, it
+	// answers 503 at once, so "up" waits this long after the Pool has replaced its lost instances.
 	viewLag = 6 * time.Second
 )
 
@@ -57,7 +57,7 @@ func (f *Fleet) withdrawLostInstances(ctx context.Context, client *fleet.Client)
 	return hasLost
 }
 
-// isLost reports whether p has been offering an instance since before the start, which was not running then.
+// isLost reports whether p still offers an instance that its backend did not list as running when the fleet started.
 func (found findings) isLost(p v1.Proxy) bool {
 	if _, usable := v1.EndpointOf(p); !usable || p.Status.Since.After(found.at) {
 		return false
