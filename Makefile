@@ -11,10 +11,6 @@ INTEGRATION_TIMEOUT := 30m
 PREFIX   ?= /usr/local
 # Not every shell expands the tilde in PREFIX=~/.local.
 DEST      = $(DESTDIR)$(patsubst ~%,$(HOME)%,$(PREFIX))
-# Packages with concurrent code, for the race detector. The planner has none, and its simulations take minutes under it.
-RACY      = $(filter-out %/internal/planner,$(shell go list ./providers/... ./workflows/... ./activities/... ./internal/... \
-	./testsuite/fake/... ./testsuite/providertest/... ./testsuite/toy/... ./api/server ./api/internal/... ./api/feedback \
-	./api/access ./worker/internal/...))
 # `make test-system` runs these packages and `make test` runs all others, so a new package cannot be left out.
 SYSTEM   := ./testsuite/e2e/... $(SUITES)/... ./testsuite/harness/... ./testsuite/bench/... ./testsuite/chaos/... ./tools/...
 QUICK     = $(filter-out $(shell go list -e -find $(SYSTEM)),$(shell go list -e -find ./...))
@@ -113,10 +109,10 @@ test-scrapy: tool-temporal build ## run the Scrapy middleware's unit tests and o
 	@$(call need,sites,scrapy conda-scrapy-python)
 	$(TEST_TOOLS) -parallel 4 $(SUITES)/scrapy
 
-# Releases have Go's default flags, and so has the race detector, which shares no compiled package with other builds.
-test-race dist release-check: GOFLAGS := $(PLAIN_FLAGS)
-test-race: tool-temporal ## run the race detector (needs a C compiler)
-	@CGO_ENABLED=1 $(TEST) -race $(RACY)
+# By default, each program sleeps for a second at its exit.
+TEST_RACE = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(TEST) -race
+test-race: tool-temporal ## run the race detector on the concurrent packages that link no large SDK (needs a C compiler)
+	@packages=$$(tools/racy.sh $(QUICK)) && $(TEST_RACE) $$packages
 
 PY_LINT     := tools/lint/python.cfg
 PYTHON_DIRS := api/client/scrapy/egressfleet_scrapy api/client/scrapy/tests testsuite/harness/crawler/testdata docs/samples/practice_site.py \
@@ -218,6 +214,10 @@ test-restarts: tool-temporal build ## crawl with real clients through edits, res
 
 ##@ Slow suites of `.ci/full faults`
 
+test-race-all: TIMEOUT := 30m
+test-race-all: tool-temporal build ## run the race detector on every package of `make test` (needs a C compiler)
+	@$(TEST_RACE) $(QUICK)
+
 chaos: tool-chaos ## kill workers and Temporal while proxies change
 	@bin/chaos lifecycle
 
@@ -260,6 +260,7 @@ test-unattended: tool-temporal build ## make an owner's slips on a fake cloud, a
 
 contract: ## run the conformance suite on every provider and mutant
 	@go run ./tools/contract
+	$(TEST_TOOLS) -run FakeClientset ./providers/kubernetes
 
 test-clouds: tool-temporal build ## run Pools on the fakes of gcp, aws, hetzner and digitalocean
 	@$(need-linux)
@@ -407,6 +408,8 @@ profile: tool-bench ## write CPU and heap profiles of PART=create to bin/profile
 
 ##@ Release (see docs/internals/releasing.md)
 
+# Releases have Go's default flags.
+dist release-check: GOFLAGS := $(PLAIN_FLAGS)
 dist: tool-sbom tool-nfpm ## build archives, packages, binaries, SBOMs and checksums into dist/; VERSION=v1.2.3 PLATFORMS=linux-amd64
 	@tools/release.sh dist
 

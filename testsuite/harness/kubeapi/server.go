@@ -23,7 +23,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/uuid"
-	"k8s.io/client-go/kubernetes/scheme"
 	clienttesting "k8s.io/client-go/testing"
 )
 
@@ -61,7 +60,7 @@ const (
 func New(t testing.TB, rules []Rule) *Server {
 	t.Helper()
 	s := &Server{
-		objects: clienttesting.NewObjectTracker(scheme.Scheme, scheme.Codecs.UniversalDecoder()),
+		objects: clienttesting.NewObjectTracker(scheme, codecs.UniversalDecoder()),
 		reads:   map[string]int{}, token: Token, rules: rules,
 	}
 	s.Server = httptest.NewUnstartedServer(http.HandlerFunc(s.serve))

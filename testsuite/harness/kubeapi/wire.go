@@ -12,8 +12,19 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 )
+
+// scheme has only the API groups that the provider uses. That of client-go would link all of them.
+var scheme, codecs = newScheme()
+
+func newScheme() (*runtime.Scheme, serializer.CodecFactory) {
+	s := runtime.NewScheme()
+	groups := runtime.NewSchemeBuilder(corev1.AddToScheme, networkingv1.AddToScheme, authorizationv1.AddToScheme)
+	utilruntime.Must(groups.AddToScheme(s))
+	return s, serializer.NewCodecFactory(s)
+}
 
 // Action identifies the verb and target of a request.
 type Action struct{ Verb, Group, Resource, Namespace, Name string }
@@ -51,7 +62,7 @@ func decode(r *http.Request) (runtime.Object, error) {
 	if err != nil {
 		return nil, apierrors.NewBadRequest(err.Error())
 	}
-	obj, _, err := scheme.Codecs.UniversalDeserializer().Decode(raw, nil, nil)
+	obj, _, err := codecs.UniversalDeserializer().Decode(raw, nil, nil)
 	return obj, err
 }
 
@@ -69,7 +80,7 @@ func encode(w http.ResponseWriter, response any) {
 	case *authorizationv1.SelfSubjectAccessReview:
 		version = authorizationv1.SchemeGroupVersion
 	}
-	_ = scheme.Codecs.LegacyCodec(version).Encode(obj, w)
+	_ = codecs.LegacyCodec(version).Encode(obj, w)
 }
 
 func writeError(w http.ResponseWriter, err error) {

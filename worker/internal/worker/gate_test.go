@@ -17,7 +17,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 	"github.com/egressfleet/egressfleet/worker/internal/worker"
@@ -30,7 +29,7 @@ func runAPI(t *testing.T, cfg config.Config) (url string) {
 	out, done := new(output.Log), make(chan error, 1)
 	go func() {
 		done <- worker.Run(t.Context(), cfg, worker.Options{
-			Log: out, Factories: all.Factories(), Environment: emptyEnv(), DialTimeout: time.Hour,
+			Log: out, Factories: localOnly(), Environment: emptyEnv(), DialTimeout: time.Hour,
 		})
 	}()
 	t.Cleanup(func() { assert.NoError(t, <-done, out) })

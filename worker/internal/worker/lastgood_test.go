@@ -21,7 +21,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
-	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/testsuite/harness/filetime"
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ownhttp"
@@ -87,7 +86,7 @@ func (f everyFile) run(use func(gateway string)) error {
 	ctx, stop := context.WithCancel(f.t.Context())
 	defer stop()
 	cmd := worker.NewCommand(func(ctx context.Context, cfg config.Config, opts worker.Options) error {
-		opts.Factories = all.Factories()
+		opts.Factories = localOnly()
 		opts.Environment = emptyEnv()
 		opts.Up = func(a worker.Addresses) {
 			defer stop()

@@ -1,6 +1,7 @@
 package worker_test
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"io"
@@ -21,8 +22,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
-	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/local"
+	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
@@ -34,9 +35,17 @@ const envRunMain = "TEST_RUN_WORKER_MAIN"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(envRunMain) != "" {
-		os.Exit(worker.Main(all.Factories()))
+		os.Exit(worker.Main(localOnly()))
 	}
 	os.Exit(m.Run())
+}
+
+// localOnly spares these tests the clouds' SDKs, with which "make test-race" would leave them out.
+func localOnly() []registry.Factory {
+	newLocal := func(ctx context.Context, env registry.Env, cfg local.Config) (*local.Provider, error) {
+		return local.New(ctx, env.Name, env.Installation, cfg)
+	}
+	return []registry.Factory{registry.NewFactory(local.Type, newLocal)}
 }
 
 // startGatewayProcess runs a standalone gateway with one exit, and returns its address and its log.

@@ -13,7 +13,6 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 	"github.com/egressfleet/egressfleet/worker/internal/worker"
 )
@@ -46,7 +45,7 @@ func runUntilUp(t *testing.T, cfg config.Config, log *output.Log) worker.Address
 	go func() {
 		defer close(up)
 		done <- worker.Run(t.Context(), cfg, worker.Options{
-			Log: log, Factories: all.Factories(), Environment: emptyEnv(), Up: func(a worker.Addresses) { up <- a },
+			Log: log, Factories: localOnly(), Environment: emptyEnv(), Up: func(a worker.Addresses) { up <- a },
 		})
 	}()
 	t.Cleanup(func() { require.NoError(t, <-done) })

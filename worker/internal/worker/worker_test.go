@@ -23,7 +23,6 @@ import (
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/echo"
-	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 	"github.com/egressfleet/egressfleet/worker/internal/worker"
 )
@@ -127,7 +126,7 @@ func TestRun_ChecksProvidersBeforeDialing(t *testing.T) {
 			cfg.ProvidersFile = filepath.Join(t.TempDir(), "providers.yaml")
 			require.NoError(t, os.WriteFile(cfg.ProvidersFile, []byte(text), 0o600))
 			err := worker.Run(t.Context(), cfg, worker.Options{
-				Log: new(output.Log), Factories: all.Factories(), Environment: emptyEnv(), DialTimeout: time.Hour,
+				Log: new(output.Log), Factories: localOnly(), Environment: emptyEnv(), DialTimeout: time.Hour,
 			})
 			require.ErrorContains(t, err, want)
 			require.ErrorContains(t, err, cfg.ProvidersFile)

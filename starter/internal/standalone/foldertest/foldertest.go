@@ -2,13 +2,17 @@
 package foldertest
 
 import (
+	"context"
 	"os"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/providers/local"
+	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
@@ -65,4 +69,12 @@ func RecordText(t *testing.T) string {
 	text, err := os.ReadFile(statedir.At(folder.StateDir).Path(statedir.RecordFile))
 	require.NoError(t, err)
 	return string(text)
+}
+
+// LocalOnly returns a table without the clouds' SDKs, with which "make test-race" would leave a package out.
+func LocalOnly() providertype.Table {
+	newLocal := func(ctx context.Context, env registry.Env, cfg local.Config) (*local.Provider, error) {
+		return local.New(ctx, env.Name, env.Installation, cfg)
+	}
+	return providertype.Table{Factories: []registry.Factory{registry.NewFactory(local.Type, newLocal)}}
 }

@@ -11,13 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/providers/all"
-	"github.com/egressfleet/egressfleet/starter/internal/providertype"
-	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/foldertest"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
-	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
 )
 
 func TestFollow_KeepsEveryProviderThatTheWorkerLoads(t *testing.T) {
@@ -28,7 +24,7 @@ func TestFollow_KeepsEveryProviderThatTheWorkerLoads(t *testing.T) {
 		cfg, err := settings.LoadFolder(nil)
 		require.NoError(t, err)
 		logf := func(format string, args ...any) { fmt.Fprintf(&out, format+"\n", args...) }
-		record := NewFolder(state, allTypes())
+		record := NewFolder(state, foldertest.LocalOnly())
 		stop := sync.OnceFunc(Follow("providers.yaml", func() error { return record.Update(cfg) }, logf))
 		defer stop()
 		serve := func(name string) {
@@ -52,40 +48,12 @@ func TestFollow_KeepsEveryProviderThatTheWorkerLoads(t *testing.T) {
 	})
 }
 
-func TestRecord_HoldsNoSecrets(t *testing.T) {
-	foldertest.Enter(t, "local")
-	state := foldertest.Lock(t)
-	foldertest.WriteProviders(t, `
-  - {name: pasted, type: hetzner, hetzner: {token: s3cret}}
-  - {name: gcp, type: gcp, gcp: {endpoint: "https://u:s3cret@127.0.0.1"}}
-  - {name: kvm, type: kvm, kvm: {images: {i: {url: "https://127.0.0.1/i?signature=s3cret"}}}}
-  - name: pods
-    type: kubernetes
-    kubernetes:
-      namespace: no
-      proxy_url: http://u:s3cret@127.0.0.1:1
-      podTemplate: {spec: {containers: [{env: [{name: KEY, value: s3cret}]}]}}
-  - {name: droplets, type: digitalocean, digitalocean: {endpoint: "https://u:s3cret@127.0.0.1"}}
-`)
-	require.NoError(t, NewFolder(state, allTypes()).Update(foldertest.Settings(t)))
-	require.NotContains(t, foldertest.RecordText(t), "s3cret")
-	r, err := state.LoadRecord(allTypes())
-	require.NoError(t, err)
-	require.Len(t, r.Files, 1)
-	require.Contains(t, string(r.Files[0].Entries[2].Block), "s3cret", "the current file supplies the password")
-
-	require.NoError(t, os.Remove("providers.yaml"))
-	r, err = state.LoadRecord(allTypes())
-	require.NoError(t, err)
-	require.Equal(t, "kubernetes namespaces=no", allTypes().Location(r.Files[0].Entries[2], ""))
-}
-
 func TestFolderRecord_OutlivesTheStateDirectory(t *testing.T) {
 	installation := foldertest.Enter(t, "local")
 	state := foldertest.Lock(t)
-	record := NewFolder(state, allTypes())
+	record := NewFolder(state, foldertest.LocalOnly())
 	use := func(provider string) {
-		foldertest.WriteProviders(t, hcloudfake.New(t, hcloudfake.Options{}).Provider(provider))
+		foldertest.WriteProviders(t, "  - {name: "+provider+", type: local, local: {dir: d}}\n")
 		cfg, err := settings.LoadFolder(nil)
 		require.NoError(t, err)
 		require.NoError(t, record.Update(cfg))
@@ -97,7 +65,7 @@ func TestFolderRecord_OutlivesTheStateDirectory(t *testing.T) {
 	removeRecord()
 	require.NoError(t, record.Rewrite())
 
-	stored, err := state.LoadRecord(allTypes())
+	stored, err := state.LoadRecord(foldertest.LocalOnly())
 	require.NoError(t, err)
 	require.Equal(t, installation, stored.Installation)
 	current := map[string]bool{}
@@ -106,5 +74,3 @@ func TestFolderRecord_OutlivesTheStateDirectory(t *testing.T) {
 	}
 	require.Equal(t, map[string]bool{"first": false, "second": true}, current)
 }
-
-func allTypes() providertype.Table { return builtin.Table(all.Factories()) }

@@ -51,7 +51,7 @@ func TestAwaitLastRun_WaitsOnlyForAProcessThatMayHaveThePort(t *testing.T) {
 				}
 				var out strings.Builder
 				start := time.Now()
-				newFleet(state, allTypes(), &out).awaitLastRun(t.Context(), settings.Folder{}, ports)
+				newFleet(state, foldertest.LocalOnly(), &out).awaitLastRun(t.Context(), settings.Folder{}, ports)
 				require.Equal(t, c.wantWait, strings.Contains(out.String(), "waiting for the processes of the last run"))
 				require.Equal(t, c.wantWait, time.Since(start) >= exitsAfter)
 				require.Equal(t, c.stuck, time.Since(start) >= supervisor.WorkerStopTimeout(state, 0))

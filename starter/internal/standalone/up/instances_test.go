@@ -16,7 +16,7 @@ func TestListExisting_NeedsEveryProviderOnlyForANewDatabase(t *testing.T) {
 	cloud := hcloudfake.New(t, hcloudfake.Options{})
 	cloud.Reject(http.StatusUnauthorized, "unauthorized", "unable to authenticate")
 	foldertest.WriteProviders(t, cloud.Provider("cloud"))
-	f := newFleet(foldertest.Lock(t), allTypes(), io.Discard)
+	f := newFleet(foldertest.Lock(t), foldertest.LocalOnly(), io.Discard)
 	_, err := f.listExisting(t.Context(), foldertest.Settings(t), false)
 	require.ErrorContains(t, err, "nothing was started")
 

@@ -20,7 +20,7 @@ func TestRepairState_WritesTheRecordOfBackendsAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			foldertest.Enter(t, "local")
-			f := newFleet(foldertest.Lock(t), allTypes(), io.Discard)
+			f := newFleet(foldertest.Lock(t), foldertest.LocalOnly(), io.Discard)
 			defer f.Close()
 			cfg := foldertest.Settings(t)
 			f.current.Store(&snapshot{folder: cfg})

@@ -6,10 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
-	"github.com/egressfleet/egressfleet/starter/internal/providertype"
-	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/foldertest"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 )
@@ -41,12 +38,10 @@ func TestLoadFolder_TakesOnlyPortsFromEnvironment(t *testing.T) {
 
 func TestUp_RefusesPlaceholders(t *testing.T) {
 	foldertest.Enter(t, "gcp")
-	err := Run(t.Context(), allTypes(), io.Discard)
+	err := Run(t.Context(), foldertest.LocalOnly(), io.Discard)
 	require.ErrorContains(t, err, "providers.yaml:14: project: CHANGE-ME")
 }
 
 func fakeEnv(env map[string]string) func(string) string {
 	return func(key string) string { return env[key] }
 }
-
-func allTypes() providertype.Table { return builtin.Table(all.Factories()) }
