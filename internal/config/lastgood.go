@@ -1,9 +1,11 @@
 package config
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/base/reload"
+	"github.com/egressfleet/egressfleet/internal/document"
 )
 
 // The names in a reload.Memory that "egressfleet up" reads too.
@@ -45,4 +47,19 @@ func NewFailedStart(settings []byte, err error) FailedStart {
 	text := strings.TrimSpace(err.Error())
 	lastLine := text[strings.LastIndex(text, "\n")+1:]
 	return FailedStart{Settings: settings, Reason: strings.TrimSpace(lastLine)}
+}
+
+// IsBlank reports whether the text of a settings file has nothing but space and comments.
+func IsBlank(text []byte) bool {
+	root, err := document.Format{Limit: maxFileBytes}.One(text)
+	return err == nil && root.IsNull()
+}
+
+// CheckNotEmptied refuses a text that has become blank, as after a failed "generate > file". If flags give the required
+// settings, it would be valid, and would lift every limit.
+func (s Sources) CheckNotEmptied(text, previous []byte) error {
+	if IsBlank(text) && !IsBlank(previous) {
+		return fmt.Errorf("%s is empty; put its settings back", s.File)
+	}
+	return nil
 }

@@ -51,10 +51,10 @@ var errNotifyURL = errors.New("is not an http or https URL; give one such as htt
 func (s *SecretURL) setValue(key, text string) error {
 	text = strings.TrimSpace(text)
 	s.Key = key
-	s.Value = Secret(text)
 	if text != "" && !isWebURL(text) {
 		return errNotifyURL
 	}
+	s.Value = Secret(text)
 	return nil
 }
 

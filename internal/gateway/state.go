@@ -26,11 +26,11 @@ func (g *Gateway) StateParts() []statestore.Part {
 			g.balancer.RestoreSessions(saved)
 			return true
 		}),
-		statestore.NewPart(statestore.Bans, g.saveBans, func(bans []v1.Ban) bool {
+		statestore.NewPart("bans", g.saveBans, func(bans []v1.Ban) bool {
 			g.opts.Bans.Restore(bans)
 			return true
 		}),
-		statestore.NewPart(statestore.Pauses, g.savePauses, func(saved admission.SavedPauses) bool {
+		statestore.NewPart("pauses", g.savePauses, func(saved admission.SavedPauses) bool {
 			g.admission.RestorePauses(saved)
 			g.shareSavedPauses(saved)
 			return true

@@ -85,6 +85,8 @@ type Start struct {
 	AwaitList bool `json:"awaitList,omitempty"`
 	// MemoryFile, if set, is where the worker keeps its reload.Memory, instead of in gateway.stateDir.
 	MemoryFile string `json:"memoryFile,omitempty"`
+	// IgnoresMemory is set for the first worker of a new fleet, which must not start from the last good files.
+	IgnoresMemory bool `json:"ignoresMemory,omitempty"`
 	// ProblemsSocket, if set, is the path for AskProblems.
 	ProblemsSocket string `json:"problemsSocket,omitempty"`
 	// RunsSocket, if set, is the path at which the gateway listens for package runlink.

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
 	"github.com/egressfleet/egressfleet/internal/gateway/statestore"
@@ -20,9 +19,6 @@ const (
 	partName = "budgets"
 	fileMode = 0o600
 )
-
-// IsStateFile reports whether a file in the state directory holds usage.
-func IsStateFile(name string) bool { return strings.HasPrefix(name, partName+".") }
 
 // StateFiles returns the paths of the files in a state directory that hold usage.
 func StateFiles(dir string) []string {

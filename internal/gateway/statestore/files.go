@@ -22,12 +22,6 @@ const (
 	damagedSuffix = ".damaged"
 )
 
-// The names of the parts that hold what sites have asked for. "egressfleet down" keeps their files.
-const (
-	Bans   = "bans"
-	Pauses = "pauses"
-)
-
 type file[T any] struct {
 	Format int `json:"format"`
 	State  T   `json:"state"`

@@ -1,9 +1,7 @@
 // Package backup writes a fleet folder to one file, and restores it.
 //
 // A backup is a tar archive, compressed with gzip, whose gzip comment names the format. It has every file of the folder
-// outside the state directory, and of that directory the database, the records that describe it, the usage of
-// budgets and the proxies' earlier logins. The rest of the state belongs to one machine or one run: locks, logs, the
-// gateway's other state and local instances.
+// outside the state directory, and of that directory the files that statedir.Files marks for it.
 package backup
 
 import (
@@ -20,11 +18,10 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
-	"github.com/egressfleet/egressfleet/internal/secrets"
-	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/sqlitefile"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
@@ -103,7 +100,7 @@ func writeArchive(ctx context.Context, path, scratch string, types providertype.
 	zipped := gzip.NewWriter(f)
 	zipped.Comment = format
 	zipped.ModTime = time.Now()
-	a := archive{tar: tar.NewWriter(zipped), gatewayDir: gatewayDir(), isHome: isHome()}
+	a := archive{tar: tar.NewWriter(zipped), gatewayDir: gatewayDir(settings.InForce()), isHome: isHome()}
 	// The state goes first, so that the providers file is at least as new as the database.
 	if err := a.addState(ctx, scratch, types); err != nil {
 		return Summary{}, err
@@ -122,59 +119,41 @@ type archive struct {
 	Summary
 }
 
-// addState keeps the order in which "up" writes. The record of applied documents must not be newer than the database,
-// or a Pool that it lacks would count as deleted by the user. The other records must not be older.
 func (a *archive) addState(ctx context.Context, scratch string, types providertype.Table) error {
 	state := statedir.At(folder.StateDir)
-	addRecord := func(name string) error {
-		if !state.Has(name) {
-			return nil
-		}
-		return a.addFile(state.Path(name), state.Path(name))
-	}
-	a.HasDatabase = state.Has(statedir.DatabaseFile)
-	if a.HasDatabase {
-		if err := addRecord(statedir.AppliedFile); err != nil {
-			return err
-		}
-		database := state.Path(statedir.DatabaseFile)
-		copied := filepath.Join(scratch, statedir.DatabaseFile)
-		if err := sqlitefile.Copy(ctx, database, copied); err != nil {
-			return fmt.Errorf("cannot copy %s: %w", database, err)
-		}
-		if err := sqlitefile.Check(ctx, copied); err != nil {
-			return fmt.Errorf("%s is damaged: %w", database, err)
-		}
-		if err := a.addFile(database, copied); err != nil {
-			return err
-		}
-		if err := addRecord(statedir.DatabaseFile + companion.VersionSuffix); err != nil {
-			return err
-		}
-	}
 	if _, err := state.LoadRecord(types); err != nil { // Restore would refuse the backup
 		return err
 	}
-	if err := addRecord(statedir.RecordFile); err != nil {
-		return err
-	}
-	if err := a.addUsage(); err != nil {
-		return err
-	}
-	return a.addLogins()
-}
-
-// addLogins adds the logins that instances may still require, although their secret has been edited.
-func (a *archive) addLogins() error {
-	from := secrets.HistoryIn(a.gatewayDir)
-	to := secrets.HistoryIn(filepath.Join(folder.StateDir, statedir.GatewayDir))
-	names, err := filesIn(from)
-	for _, name := range names {
-		if err := a.addFile(filepath.Join(to, name), filepath.Join(from, name)); err != nil {
+	a.HasDatabase = state.Has(statedir.DatabaseFile)
+	for _, file := range statedir.Files() {
+		var err error
+		switch {
+		case !file.InBackup, file.Lifetime == statedir.WithDatabase && !a.HasDatabase:
+		case file.Pattern == statedir.DatabaseFile:
+			err = a.addDatabase(ctx, state.Path(statedir.DatabaseFile), scratch)
+		case file.Pattern == statedir.UsageFiles:
+			err = a.addUsage()
+		default:
+			err = eachFile(state, file.Pattern, func(name string) error {
+				return a.addFile(state.Path(name), state.Path(name))
+			})
+		}
+		if err != nil {
 			return err
 		}
 	}
-	return err
+	return nil
+}
+
+func (a *archive) addDatabase(ctx context.Context, database, scratch string) error {
+	copied := filepath.Join(scratch, statedir.DatabaseFile)
+	if err := sqlitefile.Copy(ctx, database, copied); err != nil {
+		return fmt.Errorf("cannot copy %s: %w", database, err)
+	}
+	if err := sqlitefile.Check(ctx, copied); err != nil {
+		return fmt.Errorf("%s is damaged: %w", database, err)
+	}
+	return a.addFile(database, copied)
 }
 
 // addUsage adds the counts of budgets. The database has them too, but a folder has none between its runs.

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -51,18 +52,21 @@ func mayHaveDatabase(path string) bool {
 	}
 }
 
-// filesIn returns the names of the regular files in dir, which may be missing. Hidden ones are still being written.
-func filesIn(dir string) (names []string, _ error) {
-	entries, err := os.ReadDir(dir)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	for _, e := range entries {
-		if e.Type().IsRegular() && !isHidden(e.Name()) {
-			names = append(names, e.Name())
+// eachFile calls visit with the name of each regular file that matches pattern, or is in a directory that does. Hidden
+// ones are still being written.
+func eachFile(state *statedir.Dir, pattern string, visit func(name string) error) error {
+	for _, match := range state.Find(pattern) {
+		err := fs.WalkDir(os.DirFS(state.Root()), match, func(name string, entry fs.DirEntry, err error) error {
+			if err != nil || !entry.Type().IsRegular() || isHidden(entry.Name()) {
+				return err
+			}
+			return visit(name)
+		})
+		if err != nil {
+			return err
 		}
 	}
-	return names, err
+	return nil
 }
 
 func isScratch(name string) bool { return strings.HasPrefix(name, scratchPrefix) }

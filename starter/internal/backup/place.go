@@ -18,8 +18,7 @@ import (
 // This file is about the place of the folder, which is the working directory.
 
 // gatewayDir returns where the folder's gateway keeps its state.
-func gatewayDir() string {
-	cfg, _ := settings.LoadFolder(os.Environ()) // has the settings that are valid
+func gatewayDir(cfg settings.Folder) string {
 	return cmp.Or(cfg.Gateway.StateDir, filepath.Join(folder.StateDir, statedir.GatewayDir))
 }
 

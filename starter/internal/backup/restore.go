@@ -14,8 +14,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
-	"github.com/egressfleet/egressfleet/internal/secrets"
-	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/sqlitefile"
@@ -66,8 +64,7 @@ func Restore(ctx context.Context, path string, types providertype.Table) (Result
 		return Result{}, err
 	}
 	defer state.Close()
-	abandoned, _ := fs.Glob(os.DirFS(state.Root()), scratchPrefix+"*") // by a restore that was killed
-	for _, name := range abandoned {
+	for _, name := range state.Find(scratchPrefix + "*") { // of a restore that was killed
 		_ = os.RemoveAll(state.Path(name))
 	}
 	unpacked, err := os.MkdirTemp(state.Root(), scratchPrefix)
@@ -207,26 +204,20 @@ func (r *restore) addMissingFiles() error {
 
 // mergeUsage leaves the backup's counts of budgets for the next gateway, which adds those that it lacks.
 func (r *restore) mergeUsage() error {
-	cfg, _ := settings.LoadFolder(os.Environ())
-	dir := gatewayDir()
+	cfg := settings.InForce() // which may have come with the backup
+	dir := gatewayDir(cfg)
 	r.LacksUsage = len(cfg.Gateway.Budgets) > 0 && !slices.ContainsFunc(budget.StateFiles(dir), exists)
 	return statedir.MergeUsage(r.saved.Path(statedir.GatewayDir), dir)
 }
 
 // addLogins may overwrite a file, because its name is a digest of its content.
 func (r *restore) addLogins() error {
-	from := secrets.HistoryIn(r.saved.Path(statedir.GatewayDir))
-	to := secrets.HistoryIn(gatewayDir())
-	names, err := filesIn(from)
-	for _, name := range names {
-		if err := os.MkdirAll(to, statedir.DirMode); err != nil {
+	return eachFile(r.saved, statedir.LoginsDir, func(name string) error {
+		if err := os.MkdirAll(r.state.Path(statedir.LoginsDir), statedir.DirMode); err != nil {
 			return err
 		}
-		if err := copyEntry(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
-			return err
-		}
-	}
-	return err
+		return copyEntry(r.saved.Path(name), r.state.Path(name))
+	})
 }
 
 func exists(path string) bool {
@@ -240,6 +231,16 @@ func (r *restore) replaceDatabase() error {
 	if err := r.state.ForgetRuns(); err != nil {
 		return err
 	}
+	var all, records []string
+	for _, file := range statedir.Files() {
+		if file.Lifetime != statedir.WithDatabase {
+			continue
+		}
+		all = append(all, file.Pattern)
+		if file.InBackup && file.Pattern != statedir.DatabaseFile {
+			records = append(records, file.Pattern)
+		}
+	}
 	// The database of an unfinished restore is only a copy of a backup, and must not displace the folder's own.
 	r.Replaced = r.state.Has(statedir.DatabaseFile) && !r.state.Has(statedir.RestoredFile)
 	if r.Replaced {
@@ -247,11 +248,11 @@ func (r *restore) replaceDatabase() error {
 		if err := errors.Join(os.RemoveAll(replaced.Root()), os.Mkdir(replaced.Root(), statedir.DirMode)); err != nil {
 			return err
 		}
-		if err := move(r.state, replaced, statedir.DatabaseFiles()...); err != nil {
+		if err := move(r.state, replaced, all...); err != nil {
 			return err
 		}
 	}
-	if err := r.state.ForgetDatabase(); err != nil {
+	if err := r.state.Clear(statedir.WithDatabase); err != nil {
 		return err
 	}
 	if err := os.WriteFile(r.state.Path(statedir.RestoredFile), nil, statedir.FileMode); err != nil {
@@ -260,8 +261,7 @@ func (r *restore) replaceDatabase() error {
 	if err := atomicfile.SyncDir(r.state.Root()); err != nil {
 		return err
 	}
-	err := move(r.saved, r.state,
-		statedir.AppliedFile, statedir.DatabaseFile+companion.VersionSuffix, statedir.DatabaseFile)
+	err := move(r.saved, r.state, append(records, statedir.DatabaseFile)...)
 	return errors.Join(err, atomicfile.SyncDir(r.state.Root()))
 }
 

@@ -10,10 +10,10 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/shellquote"
-	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 )
 
 const certificateCreateHelp = `Prepare to move a fleet folder's proxies to TLS, or to replace their certificate.
@@ -50,7 +50,7 @@ func (a *app) certificateCommand() *cobra.Command {
 // createCertificates reads the folder in the working directory as "up" does, which takes secrets
 // from the environment, but not their directory.
 func (a *app) createCertificates() ([]folder.NewCertificate, error) {
-	cfg, err := config.Sources{File: folder.SettingsFile}.Load()
+	cfg, err := settings.LoadFolder(os.Environ())
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"sync"
 	"time"
 
@@ -120,7 +119,7 @@ func (a *app) fleetStatus(ctx context.Context, o apiOptions) (_ v1.FleetStatus, 
 // tokensFileProblems reports a fleet folder's unusable tokens file. A worker that has started with one may accept no
 // token, and then cannot say so itself.
 func tokensFileProblems() []v1.FleetProblem {
-	cfg, _ := settings.LoadFolder(os.Environ()) // has no tokens file outside a folder
+	cfg := settings.InForce() // has no tokens file outside a folder
 	if cfg.API.TokensFile == "" {
 		return nil
 	}

@@ -142,7 +142,7 @@ func (o *tokenOptions) checkRestrictions(cmd *cobra.Command) error {
 
 // folderTokensFile returns the file that the fleet of the working directory uses, or else the usual name.
 func folderTokensFile() string {
-	cfg, _ := settings.LoadFolder(os.Environ()) // a mistake in another setting must not keep a token from being revoked
+	cfg := settings.InForce() // a mistake in another setting must not keep a token from being revoked
 	return cmp.Or(cfg.API.TokensFile, defaultTokensFile)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/runner"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/up"
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
@@ -94,6 +95,7 @@ func (a *app) downCommand() *cobra.Command {
 			if len(args) > 0 {
 				opts.Dir = args[0]
 			}
+			opts.Settings = settings.InForce()
 			return forgetUsage(cmd, cleanup.Down(cmd.Context(), opts, a.Out))
 		},
 	}

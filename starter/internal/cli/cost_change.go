@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"os"
 
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
@@ -33,8 +32,7 @@ func (a *app) providersOfFolder(ctx context.Context, changes []plancost.Change) 
 	if !isRunning || a.temporal.Address != "" {
 		return nil, false
 	}
-	cfg, _ := settings.LoadFolder(os.Environ()) // has the settings that are valid
-	return plancost.OfFolder(ctx, a.providerTypes(), cfg, changes)
+	return plancost.OfFolder(ctx, a.providerTypes(), settings.InForce(), changes)
 }
 
 // plannedChanges returns the changes of a dry run.

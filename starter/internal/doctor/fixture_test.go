@@ -28,6 +28,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ec2fake"
@@ -148,7 +149,7 @@ func (f *fixture) startBackend(providerType string) {
 		original := f.read("providers.yaml")
 		f.Cleanup(func() { // stops any proxy that is left
 			f.write("providers.yaml", original)
-			_ = cleanup.Down(context.Background(), cleanup.DownOptions{Types: allTypes()}, io.Discard)
+			_ = cleanup.Down(context.Background(), cleanup.DownOptions{Types: allTypes(), Settings: settings.InForce()}, io.Discard)
 		})
 		return
 	}

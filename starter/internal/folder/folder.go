@@ -33,8 +33,8 @@ const (
 	fileMode = 0o600
 )
 
-// MemoryFile has the last good versions of the files. It is in the gateway's state, which "down" deletes and a backup
-// leaves out, and it stays there whatever gateway.stateDir says, because the settings may be what is invalid.
+// MemoryFile has the last good versions of the files. It stays there whatever gateway.stateDir says, because the
+// settings may be what is invalid.
 const MemoryFile = StateDir + "/gateway/" + reload.MemoryFile
 
 // Memory returns the content of MemoryFile, or nil if that is missing or unusable. The worker reports the latter.

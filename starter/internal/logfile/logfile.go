@@ -35,7 +35,8 @@ func Create(path string) (*os.File, error) {
 
 // Append opens a log for a child, which holds the lock until it exits. Several children may share a log.
 func Append(path string) (*os.File, error) {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, fileMode) //nolint:gosec // our own log
+	// NFS grants a shared lock only to a reader, and an exclusive one only to a writer.
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, fileMode) //nolint:gosec // our own log
 	if err != nil {
 		return nil, err
 	}
@@ -45,14 +46,17 @@ func Append(path string) (*os.File, error) {
 	return f, nil
 }
 
-// HasWriter reports whether a child that was started with this log has not exited.
+// HasWriter reports false only if every child that was started with this log is known to have exited.
 func HasWriter(path string) bool {
-	f, err := os.Open(path) //nolint:gosec // our own log
+	f, err := os.OpenFile(path, os.O_RDWR, 0) //nolint:gosec // our own log
 	if err != nil {
-		return false
+		f, err = os.Open(path) //nolint:gosec // enough on a local disk, which may have become read-only
+	}
+	if err != nil {
+		return !errors.Is(err, os.ErrNotExist)
 	}
 	defer f.Close()
-	return errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK)
+	return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil
 }
 
 // Rotate makes a log of over maxBytes the previous one. It copies and truncates, because the writers cannot reopen the

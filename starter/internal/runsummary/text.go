@@ -17,6 +17,9 @@ import (
 
 const maxShownSites = 10
 
+// Prefix marks a line as ours, among those of the command.
+const Prefix = "egressfleet: "
+
 // Text returns the summary for a person. It is empty if neither the command has run nor an instance has existed.
 func (s *Summary) Text() string {
 	if s.CommandExitCode == nil && s.Cost.Instances == 0 {
@@ -25,9 +28,9 @@ func (s *Summary) Text() string {
 	var b strings.Builder
 	took := explain.Duration(s.EndedAt.Sub(s.StartedAt))
 	if s.CommandExitCode == nil {
-		fmt.Fprintf(&b, "egressfleet: the run took %s, and its command was not started\n", took)
+		fmt.Fprintf(&b, Prefix+"the run took %s, and its command was not started\n", took)
 	} else {
-		fmt.Fprintf(&b, "egressfleet: the run took %s, and its command exited with %d\n", took, *s.CommandExitCode)
+		fmt.Fprintf(&b, Prefix+"the run took %s, and its command exited with %d\n", took, *s.CommandExitCode)
 	}
 	if len(s.Sites) > 0 {
 		b.WriteString(terminal.Screen{}.Table("  ", s.rows()))
@@ -35,7 +38,7 @@ func (s *Summary) Text() string {
 	b.WriteString(s.latestErrors())
 	fmt.Fprintf(&b, "  Cost: %s\n", s.Cost.text())
 	for _, warning := range s.Warnings {
-		fmt.Fprintf(&b, "egressfleet: warning: %s\n", terminal.Clean(warning))
+		fmt.Fprintf(&b, Prefix+"warning: %s\n", terminal.Clean(warning))
 	}
 	return b.String()
 }

@@ -17,38 +17,6 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/gateway/budget"
-	"github.com/egressfleet/egressfleet/internal/gateway/statestore"
-	"github.com/egressfleet/egressfleet/starter/internal/companion"
-)
-
-// The contents of a state directory. Other files in it are never touched.
-const (
-	DevLockFile    = "egressfleet-dev.lock" // also marks the directory as a dev directory
-	folderLock     = "up.lock"              // in place of DevLockFile, so that "dev clean" refuses a folder's state
-	DatabaseFile   = "temporal.db"
-	WorkerFile     = "worker.yaml"
-	ProvidersFile  = "providers.yaml"
-	RecordFile     = "backends.json"
-	AppliedFile    = "applied.json"
-	RestoredFile   = "restored"       // exists from a restore until "up" has taken back the newer instances
-	ReplacedDir    = "replaced"       // the database that the last restore replaced
-	GraceFile      = "shutdown-grace" // exists while a worker may need longer than usual to stop
-	BeforeRunFile  = "before-run"     // exists while the fleet is one that "egressfleet run" has started
-	SecondCopyFile = "second-copy"    // exists while the backends have instances that another copy of the folder has made
-	usageDirFile   = "usage-dir"      // has the last gateway.stateDir, if that was set
-	RunsDir        = "runs"           // the files that the commands of "egressfleet run" are given
-	TrialDir       = "temporal-trial" // exists while another Temporal is tried on a copy of the database
-	TempSuffix     = atomicfile.TempSuffix
-	LogDir         = "log"
-	InstancesDir   = "instances"
-	GatewayDir     = "gateway"
-
-	// In LogDir.
-	BackendLog = "backend.log"
-	FleetLog   = "fleet.log" // what "up" would print, for a fleet that "egressfleet run" has started
-	ServerLog  = "temporal.log"
-	WorkerLog  = "worker.log"
 )
 
 // Only the owner may read the state, which contains user data.
@@ -193,71 +161,4 @@ func CheckOwnership(dir string) error {
 	}
 	return fmt.Errorf("%s: %q is not empty and was not created by \"egressfleet dev\"; move it, or choose another with %s",
 		config.EnvDevDir, dir, config.EnvDevDir)
-}
-
-// Remove deletes the state, and the directory unless other files are left in it. The lock file
-// goes last, so that the directory stays marked and locked until then.
-func (d *Dir) Remove() (left bool, _ error) {
-	if err := d.RemoveDatabase(); err != nil {
-		return true, err
-	}
-	rest := []string{
-		WorkerFile, ProvidersFile, LogDir, InstancesDir, GatewayDir, GraceFile + TempSuffix, GraceFile,
-		RecordFile + TempSuffix, RecordFile, DevLockFile,
-	}
-	if err := d.removeAll(rest); err != nil {
-		return true, err
-	}
-	err := os.Remove(d.dir)
-	if errors.Is(err, syscall.ENOTEMPTY) || errors.Is(err, syscall.EEXIST) {
-		return true, nil // unrelated files, or a run that has just started
-	}
-	return false, err
-}
-
-// RemoveDatabase deletes Temporal's database and the files that describe it, including the gateway's copy
-// of the fleet. The server must be stopped.
-//
-// It keeps the usage of budgets, and the pauses and bans of sites. A fleet that goes up and down each day still gets
-// one bill for the month, and is still the same crawler to a site.
-func (d *Dir) RemoveDatabase() error {
-	entries, err := os.ReadDir(d.Path(GatewayDir))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	var gatewayFiles []string
-	for _, e := range entries {
-		if !outlastsDatabase(e.Name()) {
-			gatewayFiles = append(gatewayFiles, filepath.Join(GatewayDir, e.Name()))
-		}
-	}
-	if keepsNothing := len(gatewayFiles) == len(entries); keepsNothing {
-		gatewayFiles = []string{GatewayDir}
-	}
-	return d.removeAll(slices.Concat(gatewayFiles, []string{AppliedFile + TempSuffix, TrialDir}, DatabaseFiles()))
-}
-
-func outlastsDatabase(gatewayFile string) bool {
-	part, _, _ := strings.Cut(gatewayFile, ".")
-	return budget.IsStateFile(gatewayFile) || part == statestore.Pauses || part == statestore.Bans
-}
-
-// ForgetDatabase deletes what is left of a database that has been lost, so that it is not taken to describe a new one.
-func (d *Dir) ForgetDatabase() error { return d.removeAll(DatabaseFiles()) }
-
-// DatabaseFiles returns the names of the database and of the files that are valid only with it.
-func DatabaseFiles() []string {
-	return []string{
-		AppliedFile, RestoredFile, SecondCopyFile,
-		DatabaseFile, DatabaseFile + "-wal", DatabaseFile + "-shm", DatabaseFile + companion.VersionSuffix,
-	}
-}
-
-func (d *Dir) removeAll(names []string) error {
-	for _, name := range names {
-		if err := os.RemoveAll(d.Path(name)); err != nil {
-			return err
-		}
-	}
-	return nil
 }

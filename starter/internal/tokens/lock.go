@@ -16,7 +16,11 @@ import (
 func lock(path string) (unlock func(), err error) {
 	name := filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".lock")
 	for {
-		f, err := os.OpenFile(name, os.O_RDONLY|os.O_CREATE, 0o644) //nolint:gosec // empty, and for every writer to open
+		// NFS grants the lock only to a writer. Elsewhere, reading is enough for a file that another user has created.
+		f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644) //nolint:gosec // empty, and for every writer to open
+		if errors.Is(err, os.ErrPermission) {
+			f, err = os.OpenFile(name, os.O_RDONLY|os.O_CREATE, 0o644) //nolint:gosec // as above
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -52,6 +52,9 @@ func New(life *lifecycle.Process, memoryFile string, log *slog.Logger) *Files {
 	if err != nil {
 		log.Warn("starting without the last good versions of the files", slog.String("error", err.Error()))
 	}
+	if life.Instructions().IgnoresMemory {
+		previous = nil
+	}
 	return &Files{life: life, log: log, memoryFile: memoryFile, previous: previous}
 }
 

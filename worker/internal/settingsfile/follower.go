@@ -70,10 +70,10 @@ func New(ctx context.Context, start Start, deps Deps) *Follower {
 }
 
 func (f *Follower) apply(ctx context.Context, text []byte) (config.Version, error) {
-	next, err := f.start.Sources.Parse(text)
-	if err != nil && len(bytes.TrimSpace(text)) == 0 {
-		return next, errors.New(f.start.Sources.File + " is empty")
+	if err := f.start.Sources.CheckNotEmptied(text, f.applied.Text); err != nil {
+		return config.Version{}, err
 	}
+	next, err := f.start.Sources.Parse(text)
 	if err == nil && f.deps.Apply != nil {
 		err = f.deps.Apply(next.Config)
 	}

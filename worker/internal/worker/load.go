@@ -22,6 +22,12 @@ func loadAndRun(ctx context.Context, run RunFunc, opts Options) error {
 		return runWith(ctx, run, opts, config.LastGood{Started: s.Start.Settings, Applied: s.Start.Edited})
 	}
 	text, err := opts.Sources.ReadFile()
+	valid, _ := opts.Sources.Parse(text) // has the settings that are valid, which may include gateway.stateDir
+	memory, _ := reload.LoadMemory(followed.MemoryFile(valid.Config, supervision.Start{}))
+	last, hasWorked := config.LastGoodOf(memory, opts.Sources.File)
+	if err == nil {
+		err = opts.Sources.CheckNotEmptied(text, last.Applied)
+	}
 	if err != nil {
 		err = lifecycle.Usage(err)
 	} else {
@@ -31,9 +37,6 @@ func loadAndRun(ctx context.Context, run RunFunc, opts Options) error {
 		return err
 	}
 
-	valid, _ := opts.Sources.Parse(text) // has the settings that are valid, which may include gateway.stateDir
-	memory, _ := reload.LoadMemory(followed.MemoryFile(valid.Config, supervision.Start{}))
-	last, hasWorked := config.LastGoodOf(memory, opts.Sources.File)
 	if !hasWorked || last.IsSameAs(text) {
 		return err
 	}

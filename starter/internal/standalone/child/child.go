@@ -27,6 +27,7 @@ type Program struct {
 	Path         string
 	Args         []string
 	Env          []string
+	Dir          string     // empty for this process's working directory
 	Log          string     // receives stdout and stderr
 	ContinuesLog bool       // an earlier process of this run has written to it
 	Files        []*os.File // inherited, from descriptor 3 on
@@ -63,6 +64,7 @@ func Start(p Program) (*Process, error) {
 	c := &Process{Program: p, logStart: logfile.Size(p.Log), done: make(chan struct{})}
 	c.cmd = exec.Command(p.Path, p.Args...) //nolint:gosec // a sibling binary, terminated by Stop
 	c.cmd.Env = p.Env
+	c.cmd.Dir = p.Dir
 	c.cmd.ExtraFiles = p.Files
 	c.cmd.Stdout = log
 	c.cmd.Stderr = log

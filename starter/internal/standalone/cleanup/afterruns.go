@@ -34,7 +34,7 @@ func AfterRuns(ctx context.Context, opts DownOptions, out io.Writer) (err error)
 	if _, startedByRun := statedir.At(folder.StateDir).BeforeRun(); !startedByRun {
 		return nil
 	}
-	state, err := stopFleet(ctx, out, checkMark)
+	state, err := stopFleet(ctx, opts.Settings, out, checkMark)
 	if errors.Is(err, errTakenOver) {
 		return nil
 	}
@@ -68,7 +68,7 @@ func AfterRuns(ctx context.Context, opts DownOptions, out io.Writer) (err error)
 	if before == statedir.HadDatabase {
 		return state.ForgetRuns()
 	}
-	return removeFleetState(state)
+	return state.Clear(statedir.WithFleet)
 }
 
 // reportInstances says what a fleet that has stopped again still has.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/foldertest"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
 )
@@ -37,7 +38,7 @@ func TestAfterRuns_LeavesWhatTheFolderHadBefore(t *testing.T) {
 			f := newDownFixture(t)
 			cloud := f.startByRun(before)
 			var out strings.Builder
-			require.NoError(t, AfterRuns(t.Context(), DownOptions{Types: allTypes()}, &out))
+			require.NoError(t, AfterRuns(t.Context(), DownOptions{Types: allTypes(), Settings: settings.InForce()}, &out))
 			require.Regexp(t, want.output, out.String())
 			require.Equal(t, want.instance, len(cloud.Resources()) > 0)
 			require.Equal(t, want.database, f.state.Has(statedir.DatabaseFile))
@@ -72,7 +73,7 @@ func TestAfterRuns_DoesNothingToAFleetThatIsTakenOverWhileItWaits(t *testing.T) 
 				require.NoError(t, locked.ForgetRuns())
 				goOn(t, locked)
 			})
-			require.NoError(t, AfterRuns(t.Context(), DownOptions{Types: allTypes()}, takeOver))
+			require.NoError(t, AfterRuns(t.Context(), DownOptions{Types: allTypes(), Settings: settings.InForce()}, takeOver))
 			require.NotEmpty(t, cloud.Resources())
 			require.FileExists(t, f.state.Path(statedir.DatabaseFile))
 		})

@@ -82,16 +82,14 @@ func (c *cleaner) run(ctx context.Context) error {
 // waitForWorker waits for the worker of a run that was killed. It finishes its creates before it
 // exits, so an instance could appear after the listing that verifies a backend.
 func (c *cleaner) waitForWorker(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, supervisor.WorkerStopTimeout(c.state, 0))
-	defer cancel()
 	log := c.state.Path(statedir.LogDir, statedir.WorkerLog)
-	for logfile.HasWriter(log) {
+	isRunning := func() bool { return logfile.HasWriter(log) }
+	if isRunning() {
 		c.logf("waiting for the worker of the last run to exit …")
-		if teardown.Pause(ctx, wait.Interval) != nil {
-			c.blocked = append(c.blocked, fmt.Errorf("the worker of the last run can still create instances; "+
-				"stop the process that writes %s", log))
-			return
-		}
+	}
+	if hasExited := wait.While(ctx, supervisor.WorkerStopTimeout(c.state, 0), isRunning); !hasExited {
+		c.blocked = append(c.blocked, fmt.Errorf("the worker of the last run can still create instances; "+
+			"stop the process that writes %s", log))
 	}
 }
 

@@ -29,9 +29,11 @@ const afterWorkerTimeout = 110 * time.Second
 
 // DownOptions configures "egressfleet down".
 type DownOptions struct {
-	Types  providertype.Table
-	Dir    string   // as typed, for the commands that errors suggest; may be empty
-	Forget []string // providers that may stay unverified
+	Types providertype.Table
+	// Settings may have a fault, which must not block the deletion.
+	Settings settings.Folder
+	Dir      string   // as typed, for the commands that errors suggest; may be empty
+	Forget   []string // providers that may stay unverified
 }
 
 // Down stops the fleet of the folder in the working directory, deletes its instances on every
@@ -44,7 +46,7 @@ func Down(ctx context.Context, opts DownOptions, out io.Writer) (err error) {
 	if fleet.Forget, err = forgetForFleet(opts); err != nil { // a typo must not stop the fleet
 		return err
 	}
-	state, err := stopFleet(ctx, out, announceStop(out))
+	state, err := stopFleet(ctx, opts.Settings, out, announceStop(out))
 	if err != nil {
 		return err
 	}
@@ -69,7 +71,7 @@ func deleteFleet(ctx context.Context, state *statedir.Dir, opts DownOptions, tri
 	if err := c.run(ctx); err != nil {
 		return err
 	}
-	if err := removeFleetState(state); err != nil {
+	if err := state.Clear(statedir.UntilDown); err != nil {
 		return err
 	}
 	deleted := explain.Plural(len(c.deleted), "instance")
@@ -77,25 +79,11 @@ func deleteFleet(ctx context.Context, state *statedir.Dir, opts DownOptions, tri
 	if verified := c.verified(); trialsDone && len(verified) > 0 {
 		text += inventory.NoneLeft(verified) + "\n"
 	}
-	if cfg, _ := settings.LoadFolder(os.Environ()); cfg.Notify.Heartbeat.IsSet() {
+	if opts.Settings.Notify.Heartbeat.IsSet() {
 		text += "notify.heartbeat gets no more pings; pause its check, or it will alert you\n"
 	}
 	_, err = io.WriteString(out, text)
 	return err
-}
-
-// removeFleetState removes the database and the records of a fleet that has no instance left.
-func removeFleetState(state *statedir.Dir) error {
-	// The record follows the database, because a database without it counts as a lost record.
-	if err := state.RemoveDatabase(); err != nil {
-		return err
-	}
-	for _, name := range []string{statedir.ReplacedDir, statedir.GraceFile, statedir.RecordFile} {
-		if err := os.RemoveAll(state.Path(name)); err != nil {
-			return err
-		}
-	}
-	return state.ForgetRuns()
 }
 
 // announceStop returns the beforeStop of stopFleet for Down.
@@ -113,8 +101,9 @@ func announceStop(out io.Writer) func(folder.Running) error {
 // stopFleet returns the locked state, after stopping the "egressfleet up" that holds it. It keeps looking for one,
 // because that may be starting, or about to write again the files of a state directory that was removed. If beforeStop
 // returns an error, the fleet goes on.
-func stopFleet(ctx context.Context, out io.Writer, beforeStop func(folder.Running) error) (*statedir.Dir, error) {
-	cfg, _ := settings.LoadFolder(os.Environ()) // an invalid file must not block the deletion
+func stopFleet(
+	ctx context.Context, cfg settings.Folder, out io.Writer, beforeStop func(folder.Running) error,
+) (*statedir.Dir, error) {
 	workerTimeout := supervisor.WorkerStopTimeout(statedir.At(folder.StateDir), cfg.Gateway.ShutdownGrace)
 	ctx, cancel := wait.WithTimeout(ctx, workerTimeout+afterWorkerTimeout)
 	defer cancel()
@@ -165,7 +154,10 @@ func folderCleaner(state *statedir.Dir, opts DownOptions, out io.Writer) (*clean
 		return nil, err
 	}
 	recorded := record.Installation != ""
-	f, err := settings.LoadFolder(os.Environ())
+	f := opts.Settings
+	if !f.IsLastGood() {
+		err = f.Fault
+	}
 	if err != nil && !recorded {
 		return nil, err
 	}
@@ -176,7 +168,6 @@ func folderCleaner(state *statedir.Dir, opts DownOptions, out io.Writer) (*clean
 	c := newCleaner(state, record, opts.Types, out)
 	c.installation = record.Installation
 	c.forget = opts.Forget
-	f.Memory = folder.Memory()
 	c.keys = f.CodecOptions()
 	c.command = []string{os.Args[0], "down"}
 	if opts.Dir != "" {

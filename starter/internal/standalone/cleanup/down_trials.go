@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/starter/internal/trial"
 )
@@ -28,11 +26,10 @@ func deleteTrials(ctx context.Context, opts DownOptions, out io.Writer) error {
 		return err
 	}
 	defer ts.Close()
-	f, _ := settings.LoadFolder(os.Environ()) // the record stands in for invalid files
 	var errs []error
 	for _, t := range ts.All() {
 		_, _ = fmt.Fprintf(out, "looking for %s …\n", t)
-		done, err := ts.Recover(ctx, t, f.ProvidersFile)
+		done, err := ts.Recover(ctx, t, opts.Settings.ProvidersFile)
 		if err != nil && ctx.Err() == nil && slices.Contains(opts.Forget, t.Entry.Name) {
 			done, err = "forgetting "+t.String()+"; delete it yourself", ts.Forget(t)
 		}
@@ -51,7 +48,9 @@ func forgetForFleet(opts DownOptions) (names []string, _ error) {
 	state := statedir.At(folder.StateDir)
 	trials, _ := trial.Load(state) // deleteTrials reports the error
 	for _, name := range opts.Forget {
-		c, err := folderCleaner(state, DownOptions{Types: opts.Types, Forget: []string{name}}, io.Discard)
+		one := opts
+		one.Forget = []string{name}
+		c, err := folderCleaner(state, one, io.Discard)
 		if err == nil {
 			err = c.checkForget()
 		}

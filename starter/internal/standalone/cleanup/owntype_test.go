@@ -17,6 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/foldertest"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/recorder"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/testsuite/toy"
 )
 
@@ -58,7 +59,7 @@ func TestDown_SweepsEveryVersionOfAnOwnType(t *testing.T) {
 			require.NotContains(t, foldertest.RecordText(t), "s3cret", "no worker can have used an unknown key")
 
 			var out strings.Builder
-			require.NoError(t, Down(t.Context(), DownOptions{Types: toyAs(typ)}, &out))
+			require.NoError(t, Down(t.Context(), DownOptions{Types: toyAs(typ), Settings: settings.InForce()}, &out))
 			require.Contains(t, out.String(), "deleted 2 instances and")
 			left, err := filepath.Glob("vms-*/*")
 			require.NoError(t, err)
@@ -72,7 +73,7 @@ func TestDown_NeverVerifiesOneVersionOfAnOwnTypeByAnother(t *testing.T) {
 	f.toyBackend("vms")
 	f.useToy("toy", "{dir: s3cret, sourceRange: refused-by-the-constructor}")
 	f.useToy("toy", "{dir: vms}")
-	err := Down(t.Context(), DownOptions{Types: toyAs("toy")}, io.Discard)
+	err := Down(t.Context(), DownOptions{Types: toyAs("toy"), Settings: settings.InForce()}, io.Discard)
 	require.ErrorContains(t, err, `"mine" is unverified`)
 	require.NotContains(t, err.Error(), "s3cret")
 }
@@ -85,6 +86,6 @@ func TestDown_KeepsTheRecordOfATypeThatItLacks(t *testing.T) {
 	require.Contains(t, f.downFails(), `"toy" is not a provider type`)
 
 	var out strings.Builder
-	require.NoError(t, Down(t.Context(), DownOptions{Types: toyAs("toy")}, &out))
+	require.NoError(t, Down(t.Context(), DownOptions{Types: toyAs("toy"), Settings: settings.InForce()}, &out))
 	require.Contains(t, out.String(), "deleted 1 instance and")
 }

@@ -139,7 +139,7 @@ func (b backend) removeStaleState(state *statedir.Dir, types providertype.Table)
 		return fmt.Errorf("%s: %q holds the state of a run whose instances may still exist, and this one would remove it "+
 			"on exit; use another directory", config.EnvDevDir, state.Root())
 	}
-	return state.RemoveDatabase()
+	return state.Clear(statedir.WithFleet)
 }
 
 // record notes the backend of a run before the run can create anything on it.

@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/up"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
@@ -65,7 +66,7 @@ func TestFullDisk_IsNamed(t *testing.T) {
 
 		require.ErrorContains(t, up.Run(t.Context(), allTypes(), io.Discard), full("state"))
 		require.NoDirExists(t, "state")
-		require.ErrorContains(t, cleanup.Down(t.Context(), cleanup.DownOptions{Types: allTypes()}, io.Discard), full("state"))
+		require.ErrorContains(t, cleanup.Down(t.Context(), cleanup.DownOptions{Types: allTypes(), Settings: settings.InForce()}, io.Discard), full("state"))
 		require.ErrorContains(t, Run(t.Context(), Settings{dir: "new"}, nil, io.Discard), full("new"))
 
 		require.NoError(t, disk.CheckRunningDev(), "no fleet is running")

@@ -20,6 +20,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/up"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
@@ -72,7 +73,8 @@ func Host(ctx context.Context, types providertype.Table, toRun, log io.Writer) e
 	defer locks.close()
 
 	isAbandoned := false
-	err = up.ForRuns(ctx, types, out, func(ctx context.Context) {
+	cfg := settings.InForce()
+	err = up.ForRuns(ctx, cfg, types, out, func(ctx context.Context) {
 		out.tell(hostNews{Started: true})
 		for !isAbandoned && sleep.For(ctx, leaseCheckInterval) == nil {
 			isAbandoned = locks.lockIfAbandoned()
@@ -87,14 +89,14 @@ func Host(ctx context.Context, types providertype.Table, toRun, log io.Writer) e
 	}
 	_, _ = fmt.Fprintln(out, "every run has been killed; cleaning up …")
 	before, startedByRun := statedir.At(folder.StateDir).BeforeRun()
-	cleanupErr := cleanup.AfterRuns(context.WithoutCancel(ctx), cleanup.DownOptions{Types: types}, out)
+	cleanupErr := cleanup.AfterRuns(context.WithoutCancel(ctx), cleanup.DownOptions{Types: types, Settings: cfg}, out)
 	text := `FAILED: "egressfleet run" was killed; its fleet has stopped`
 	if cleanupErr != nil {
 		text += ", but could not be cleaned up: " + cleanupErr.Error()
 	} else if startedByRun && before == statedir.HadInstances {
 		text += `, but keeps its instances, because it was there before the run; "egressfleet down" deletes them`
 	}
-	notifyOwner(ctx, text, out)
+	notifyOwner(ctx, cfg, text, out)
 	return errors.Join(err, cleanupErr)
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/gateway/username"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 )
 
 // Options are the flags and arguments of "egressfleet run".
@@ -66,15 +64,14 @@ func (o *Options) check() error {
 
 // checkToken keeps a mistyped name from costing a start of the fleet. If the folder's files cannot be read, the fleet
 // may still work with their last good versions, and the gateway decides.
-func (o *Options) checkToken() error {
+func (o *Options) checkToken(tokensFile string) error {
 	if o.Token == "" {
 		return nil
 	}
-	cfg, cfgErr := settings.LoadFolder(os.Environ())
-	tokens, tokensErr := access.Open(cfg.API.TokensFile, nil, nil)
-	if cfgErr != nil || tokensErr != nil {
+	tokens, err := access.Open(tokensFile, nil, nil)
+	if err != nil {
 		return nil
 	}
-	_, err := runport.FindToken(tokens, o.Token)
+	_, err = runport.FindToken(tokens, o.Token)
 	return err
 }

@@ -4,6 +4,8 @@ import (
 	"io"
 	"strings"
 	"sync"
+
+	"github.com/egressfleet/egressfleet/starter/internal/runsummary"
 )
 
 // prefixedOutput marks each line as egressfleet's, because the command writes to the same stream. Each write must end
@@ -17,7 +19,7 @@ func (o *prefixedOutput) Write(text []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for line := range strings.Lines(string(text)) {
-		_, _ = io.WriteString(o.to, "egressfleet: "+line) // a closed terminal must not stop the cleanup
+		_, _ = io.WriteString(o.to, runsummary.Prefix+line) // a closed terminal must not stop the cleanup
 	}
 	return len(text), nil
 }

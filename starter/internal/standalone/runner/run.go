@@ -25,6 +25,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/runsummary"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
@@ -47,7 +48,7 @@ type run struct {
 	// hasExit is closed once the gateway has an exit for the run.
 	hasExit chan struct{}
 
-	hasEntered bool // the working directory is the folder
+	settings settings.Folder // zero until the folder has been entered
 
 	summary runsummary.Summary
 	traffic runlink.Traffic
@@ -100,11 +101,13 @@ func (r *run) carryOut(ctx context.Context) (err, cleanupErr error) {
 	// The command is looked up from where the user is. If it is missing, the folder says whom to tell.
 	cmd, commandErr := r.Command.prepare()
 	err = folder.Enter(cmp.Or(r.Dir, "."))
-	r.hasEntered = err == nil
+	if err == nil {
+		r.settings = settings.InForce()
+	}
 	if err := cmp.Or(commandErr, err); err != nil {
 		return err, nil
 	}
-	if err := r.checkToken(); err != nil {
+	if err := r.checkToken(r.settings.API.TokensFile); err != nil {
 		return err, nil
 	}
 	stateDir, err := filepath.Abs(folder.StateDir)
@@ -122,7 +125,8 @@ func (r *run) carryOut(ctx context.Context) (err, cleanupErr error) {
 	starting, cancel := context.WithTimeoutCause(ctx, r.StartTimeout, timeout)
 	defer cancel()
 	lasting := context.WithoutCancel(ctx)
-	fleet := &membership{state: state, locks: locks, cleanup: cleanup.DownOptions{Types: r.Types, Dir: r.Dir}, out: r.out}
+	down := cleanup.DownOptions{Types: r.Types, Settings: r.settings, Dir: r.Dir}
+	fleet := &membership{state: state, locks: locks, cleanup: down, out: r.out}
 	err = fleet.join(starting)
 	stopMeter := r.startMeter(lasting, state)
 	if err == nil {

@@ -31,13 +31,58 @@ type Folder struct {
 	Environ []string // of the worker
 	// Applied, if set, replaces Text for the settings that apply while running.
 	Applied []byte
+	// Fault is why the file cannot be used. Config then has the last good settings, or else those that are valid.
+	Fault error
 	// Failed is set if Text is the last good version.
 	Failed config.FailedStart
 	// Memory, if set, has the last good versions of the files, with which a start goes on.
 	Memory reload.Memory
 }
 
-// LoadFolder reads the settings as the worker will. Variables can set ports, but cannot point the
+// InForce returns the settings of the file or, if that has a fault, those with which the fleet last ran. A command
+// calls it once, and passes the result on.
+func InForce() Folder {
+	f, err := LoadFolder(os.Environ())
+	f.Memory = folder.Memory()
+	last, isEdited := f.lastGood()
+	if err == nil && isEdited {
+		err = f.CheckSecretsDir(last)
+	}
+	if err != nil {
+		return f.FallBack(err)
+	}
+	return f
+}
+
+// FallBack returns the settings to use because those of f have a fault.
+func (f Folder) FallBack(fault error) Folder {
+	if last, isEdited := f.lastGood(); isEdited {
+		last.Failed = config.NewFailedStart(f.Text, fault)
+		// Alerts go to the newest address that is known, even if it has never been in force.
+		applied, _ := folderSources(f.Environ).Parse(last.Applied)
+		last.Notify.URL = firstReadable(f.Notify.URL, applied.Notify.URL, last.Notify.URL)
+		f = last
+	}
+	f.Fault = fault
+	return f
+}
+
+// firstReadable returns the last of urls if none can be read.
+func firstReadable(urls ...config.SecretURL) config.SecretURL {
+	for _, setting := range urls {
+		if url, _ := setting.Read(); url != "" {
+			return setting
+		}
+	}
+	return urls[len(urls)-1]
+}
+
+// IsLastGood reports whether f stands in for a file that has a fault.
+func (f Folder) IsLastGood() bool { return f.Failed.Reason != "" }
+
+// LoadFolder is for the commands that judge the file itself.
+//
+// It reads the settings as the worker will. Variables can set ports, but cannot point the
 // worker at another installation or Temporal server. With an error, the result has the settings that are valid.
 func LoadFolder(environ []string) (Folder, error) {
 	sources := folderSources(environ)
@@ -46,20 +91,21 @@ func LoadFolder(environ []string) (Folder, error) {
 		return Folder{Environ: sources.Environ}, err
 	}
 	version, err := sources.Parse(text)
+	if config.IsBlank(text) {
+		err = fmt.Errorf("%s is empty; put its settings back", folder.SettingsFile)
+	}
 	return Folder{Config: version.Config, Text: text, Environ: sources.Environ}, err
 }
 
-// LastGoodFolder returns the settings with which the fleet last ran, or false if memory has none that are valid, or
-// none that differ from text.
-func LastGoodFolder(environ []string, memory reload.Memory, text []byte) (Folder, bool) {
-	last, hasRun := config.LastGoodOf(memory, folder.SettingsFile)
-	if !hasRun || last.IsSameAs(text) {
+// lastGood returns the settings with which the fleet last ran, if they are valid and differ from those of f.
+func (f Folder) lastGood() (_ Folder, isEdited bool) {
+	last, hasRun := config.LastGoodOf(f.Memory, folder.SettingsFile)
+	if !hasRun || last.IsSameAs(f.Text) {
 		return Folder{}, false
 	}
-	sources := folderSources(environ)
-	version, err := sources.Parse(last.Started)
+	version, err := folderSources(f.Environ).Parse(last.Started)
 	return Folder{
-		Config: version.Config, Text: last.Started, Environ: sources.Environ, Applied: last.Applied, Memory: memory,
+		Config: version.Config, Text: last.Started, Environ: f.Environ, Applied: last.Applied, Memory: f.Memory,
 	}, err == nil
 }
 

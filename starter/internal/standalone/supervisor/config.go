@@ -31,6 +31,7 @@ type Worker struct {
 	ProblemsSocket string // as in supervision.Start
 	RunsSocket     string // as in supervision.Start
 	MemoryFile     string // as in supervision.Start
+	IgnoresMemory  bool   // as in supervision.Start, for the first worker
 	LivenessURL    string // needed only for Keep
 }
 

@@ -39,6 +39,7 @@ type workerService struct {
 func (s *workerService) startFirst(ctx context.Context) error {
 	opts := workerOptions{config: s.config, sockets: s.sockets, startsLog: true}
 	opts.start.Edited = s.config.Worker.Applied
+	opts.start.IgnoresMemory = s.config.Worker.IgnoresMemory
 	w, err := s.spawn(opts)
 	if err != nil {
 		return err

@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/starter/internal/env"
 	"github.com/egressfleet/egressfleet/starter/internal/logfile"
@@ -49,12 +49,16 @@ func (s Server) Start(ctx context.Context) (*child.Process, error) {
 	if err := os.MkdirAll(s.State.Path(statedir.LogDir), statedir.DirMode); err != nil {
 		return nil, err
 	}
-	if err := s.awaitEarlierServer(ctx); err != nil {
+	// The server of a killed run frees its ports before its last writes, and a new one exits at once if it finds the
+	// database locked.
+	log := s.State.Path(statedir.LogDir, statedir.ServerLog)
+	wait.While(ctx, StopTimeout, func() bool { return logfile.HasWriter(log) })
+	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	isNew := s.LacksDatabase(ctx)
 	if isNew {
-		if err := s.State.ForgetDatabase(); err != nil {
+		if err := s.State.Clear(statedir.WithDatabase); err != nil {
 			return nil, err
 		}
 	}
@@ -73,21 +77,9 @@ func (s Server) Start(ctx context.Context) (*child.Process, error) {
 	crashed := exit != nil && exit.Log == process.Log
 	if crashed && isNew {
 		// Temporal creates its tables only if the file is missing, so it could never open this unfinished one.
-		err = errors.Join(err, s.State.RemoveDatabase())
+		err = errors.Join(err, s.State.Clear(statedir.WithDatabase))
 	}
 	return process, err
-}
-
-// awaitEarlierServer waits up to StopTimeout for the server of a killed run to exit. The old server frees its ports
-// before its last writes, and a new one exits at once if it finds the database locked.
-func (s Server) awaitEarlierServer(ctx context.Context) error {
-	deadline := time.Now().Add(StopTimeout)
-	for logfile.HasWriter(s.State.Path(statedir.LogDir, statedir.ServerLog)) && time.Now().Before(deadline) {
-		if err := sleep.For(ctx, wait.Interval); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // StartAgain starts a later server of a run, and does not wait for it.
@@ -113,14 +105,18 @@ func (s Server) program(ctx context.Context) (child.Program, error) {
 	if lock := s.State.FolderLock(); lock != nil { // so that no restore replaces the database of a server that lives on
 		files = append(files, lock)
 	}
+	// Temporal uses the database's name both as a path and, unescaped, in a URI. No spelling of a path with #, ? or %
+	// suits both, so the server runs in the state directory, and gets only the file's name.
+	path, err := filepath.Abs(s.Program)
 	return child.Program{
+		Dir:   s.State.Root(),
 		Name:  "the Temporal dev server",
-		Path:  s.Program,
-		Args:  append(s.args(s.database()), ui...),
+		Path:  path,
+		Args:  append(s.args(statedir.DatabaseFile), ui...),
 		Env:   serverEnv(os.Environ()),
 		Log:   s.State.Path(statedir.LogDir, statedir.ServerLog),
 		Files: files,
-	}, nil
+	}, err
 }
 
 // args returns the dev server's arguments. Ports that are not set here are random. WAL

@@ -10,9 +10,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
-	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/starter/internal/control"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/logfile"
@@ -37,6 +35,7 @@ type Fleet struct {
 	processes *supervisor.Supervisor
 	control   net.Listener // nil if the file system has no sockets
 	poolFile  poolFileWatch
+	owner     owner
 	beforeRun statedir.BeforeRun // empty unless "egressfleet run" has started the fleet
 
 	// A restart changes these. Restarts do not overlap each other, the start or the end of the run.
@@ -54,32 +53,33 @@ type Fleet struct {
 	stopTasks func()
 }
 
-// findings is what Open has found, before any process ran.
+// findings is what open has found, before any process ran.
 type findings struct {
-	at       time.Time
 	hasFleet bool             // something has been applied to the database
 	entries  []manifest.Entry // of the Pool file
 	existing inventory.Listing
 }
 
-// Open locks the folder, reports what would keep its fleet from starting, and opens its ports. Unless it fails, the
-// caller must call Stop and then Close. The run's progress and warnings go to out. cfg comes from WithSettings.
-func Open(ctx context.Context, cfg settings.Folder, types providertype.Table, out io.Writer) (*Fleet, error) {
-	return open(ctx, cfg, types, out, (*Fleet).takeOverFromRuns)
-}
+// owner says who has started a fleet.
+type owner int
 
-// open calls noteOwner once the backends have been listed, and before any other command can find the fleet.
-func open(
-	ctx context.Context, cfg settings.Folder, types providertype.Table, out io.Writer, noteOwner func(*Fleet) error,
-) (*Fleet, error) {
+const (
+	ownedByUser owner = iota
+	ownedByRuns
+)
+
+// open locks the folder, reports what would keep its fleet from starting, and opens its ports. Unless it fails, the
+// caller must call Stop and then Close. The run's progress and warnings go to out.
+func open(ctx context.Context, cfg settings.Folder, types providertype.Table, out io.Writer, by owner) (*Fleet, error) {
 	state, err := statedir.OpenFolder()
 	if err != nil {
 		return nil, err
 	}
 	f := newFleet(state, types, out)
+	f.owner = by
 	err = f.prepare(ctx, cfg)
 	if err == nil {
-		err = noteOwner(f)
+		err = f.recordOwner() // before any other command can find the fleet
 	}
 	if err == nil {
 		err = f.listen(ctx)
@@ -117,23 +117,30 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 	f.awaitLastRun(ctx, cfg, ports)
 	hasFleet := f.state.HasFleet()
 	entries, poolErr := settings.LoadPoolFile()
-	if poolErr != nil && hasFleet { // a mistake in the file must not keep the existing proxies out of use
-		f.warnNotApplied(poolErr)
-		poolErr = nil
-	}
 	first, err := firstSnapshot(ctx, f.state, cfg, ports)
-	if err := errors.Join(poolErr, err); err != nil {
+	if !hasFleet { // a mistake in the file must not keep existing proxies out of use
+		err = errors.Join(poolErr, err)
+	}
+	if err != nil {
 		return err
 	}
 	existing, err := f.listExisting(ctx, cfg, hasFleet)
 	if err != nil {
 		return err
 	}
+	f.found = findings{hasFleet: hasFleet, entries: entries, existing: existing}
+	// Nobody watches a run. It may use the instances that exist, but must not pay for a new set, night after night, as
+	// files say that their owner has tried to change.
+	if f.owner == ownedByRuns && len(existing.Backends) > 0 && !f.found.hasInstances() {
+		if err := errors.Join(cfg.Fault, poolErr); err != nil {
+			return err
+		}
+		first.folder.Memory = nil
+	}
 	if err := f.state.CarryUsage(cfg.Gateway.StateDir); err != nil {
 		return err
 	}
 	f.current.Store(first)
-	f.found = findings{at: time.Now(), hasFleet: hasFleet, entries: entries, existing: existing}
 	return f.record.Update(cfg)
 }
 
@@ -145,16 +152,9 @@ func (f *Fleet) awaitLastRun(ctx context.Context, cfg settings.Folder, ports set
 		hasTemporal := logfile.HasWriter(f.state.Path(statedir.LogDir, statedir.ServerLog))
 		return (hasWorker || hasTemporal) && ports.CheckFree(ctx) != nil
 	}
-	if !isInTheWay() {
-		return
-	}
-	f.logf("waiting for the processes of the last run to exit …")
-	limited, cancel := context.WithTimeout(ctx, supervisor.WorkerStopTimeout(f.state, cfg.Gateway.ShutdownGrace))
-	defer cancel()
-	for isInTheWay() {
-		if err := sleep.For(limited, wait.Interval); err != nil {
-			return
-		}
+	if isInTheWay() {
+		f.logf("waiting for the processes of the last run to exit …")
+		wait.While(ctx, supervisor.WorkerStopTimeout(f.state, cfg.Gateway.ShutdownGrace), isInTheWay)
 	}
 }
 

@@ -17,10 +17,12 @@ import (
 
 // ForRuns is Run for a fleet that "egressfleet run" starts. It records what the folder had before, calls serve once the
 // fleet has started, and stops the processes when that returns.
-func ForRuns(ctx context.Context, types providertype.Table, out io.Writer, serve func(context.Context)) error {
+func ForRuns(
+	ctx context.Context, cfg settings.Folder, types providertype.Table, out io.Writer, serve func(context.Context),
+) error {
 	return disk.WithSpace(folder.StateDir, func() error {
-		return WithSettings(ctx, out, func(cfg settings.Folder) error {
-			f, err := open(ctx, cfg, types, out, (*Fleet).lendToRuns)
+		return withFallback(ctx, cfg, out, func(cfg settings.Folder) error {
+			f, err := open(ctx, cfg, types, out, ownedByRuns)
 			if err != nil {
 				return err
 			}
@@ -42,8 +44,11 @@ func ForRuns(ctx context.Context, types providertype.Table, out io.Writer, serve
 	})
 }
 
-// lendToRuns keeps an earlier record, whose runs are still using the fleet or have been killed.
-func (f *Fleet) lendToRuns() error {
+// recordOwner keeps an earlier record of runs, which are still using the fleet or have been killed.
+func (f *Fleet) recordOwner() error {
+	if f.owner == ownedByUser {
+		return f.takeOverFromRuns()
+	}
 	before, startedByRun := f.state.BeforeRun()
 	if !startedByRun {
 		before = f.found.beforeRun()
@@ -54,18 +59,20 @@ func (f *Fleet) lendToRuns() error {
 
 // beforeRun goes by the backends first, because a folder that has lost its database may still have instances.
 func (found findings) beforeRun() statedir.BeforeRun {
-	existing := found.existing
-	hasInstances := slices.ContainsFunc(existing.Resources, func(r inventory.Resource) bool {
-		return !trial.IsTest(r.Instance)
-	})
 	switch {
-	case hasInstances, existing.Err() != nil, existing.PendingErr() != nil:
+	case found.hasInstances(), found.existing.Err() != nil, found.existing.PendingErr() != nil:
 		return statedir.HadInstances
 	case found.hasFleet:
 		return statedir.HadDatabase
 	default:
 		return statedir.HadNothing
 	}
+}
+
+func (found findings) hasInstances() bool {
+	return slices.ContainsFunc(found.existing.Resources, func(r inventory.Resource) bool {
+		return !trial.IsTest(r.Instance)
+	})
 }
 
 // takeOverFromRuns makes the fleet of a killed "egressfleet run" the user's, so that no later run deletes it.

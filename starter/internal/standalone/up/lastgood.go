@@ -5,40 +5,35 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
-	"github.com/egressfleet/egressfleet/internal/base/reload"
-	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
-// WithSettings calls start with the settings of the folder in the working directory. If that fails, and the settings
-// have been edited since the fleet last started, it calls start again with those that the fleet last ran with.
+// withFallback calls start with cfg. If that fails, and the settings have been edited since the fleet last started, it
+// calls start again with those that the fleet last ran with. A new fleet gets no last good version of any file.
 //
 // Checking the file would not be enough. A valid edit that awaits a restart can name a missing file or a busy port, and
 // only a start shows that. start must have stopped whatever it has started before it returns an error.
-func WithSettings(ctx context.Context, out io.Writer, start func(settings.Folder) error) error {
-	var memory reload.Memory
-	if statedir.At(folder.StateDir).HasFleet() {
-		memory = folder.Memory()
+func withFallback(ctx context.Context, cfg settings.Folder, out io.Writer, start func(settings.Folder) error) error {
+	if !statedir.At(folder.StateDir).HasFleet() {
+		cfg.Memory = nil
 	}
-	cfg, err := settings.LoadFolder(os.Environ())
-	last, isEdited := settings.LastGoodFolder(os.Environ(), memory, cfg.Text)
-	if err == nil && isEdited {
-		err = cfg.CheckSecretsDir(last)
+	hasFallenBack := cfg.IsLastGood() && cfg.Memory != nil
+	if cfg.Fault != nil && !hasFallenBack {
+		return cfg.Fault
 	}
-	if err == nil {
-		cfg.Memory = memory
-		err = start(cfg)
-	}
-	if err == nil || !isEdited || IsInUse(err) || ctx.Err() != nil {
+	err := start(cfg)
+	if err == nil || hasFallenBack || IsInUse(err) || ctx.Err() != nil {
 		return err
 	}
-	_, _ = fmt.Fprintf(out, "warning: the start has failed: %v\n%s has changed; trying its last good version …\n",
-		err, folder.SettingsFile)
-	last.Failed = config.NewFailedStart(cfg.Text, err)
+	last := cfg.FallBack(err)
+	if !last.IsLastGood() {
+		return err
+	}
+	_, _ = fmt.Fprintf(out, "the start has failed, and %s has changed; trying its last good version …\n",
+		folder.SettingsFile)
 	return start(last)
 }
 

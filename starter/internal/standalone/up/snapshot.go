@@ -120,6 +120,7 @@ func (s *snapshot) supervisorConfig() supervisor.Config {
 		Applied:        s.folder.Applied,
 		Failed:         s.folder.Failed,
 		MemoryFile:     folder.MemoryFile,
+		IgnoresMemory:  s.folder.Memory == nil,
 		Environ:        environ,
 		Sockets:        s.workerPorts(),
 		ProblemsSocket: control.ProblemsSocket,

@@ -26,7 +26,9 @@ import (
 func Run(ctx context.Context, types providertype.Table, out io.Writer) error {
 	defer child.CatchSIGPIPE()()
 	err := disk.WithSpace(folder.StateDir, func() error {
-		return WithSettings(ctx, out, func(cfg settings.Folder) error { return run(ctx, cfg, types, out) })
+		return withFallback(ctx, settings.InForce(), out, func(cfg settings.Folder) error {
+			return run(ctx, cfg, types, out)
+		})
 	})
 	if _, startedByRun := statedir.At(folder.StateDir).BeforeRun(); startedByRun && IsInUse(err) {
 		return errors.New(`"egressfleet run" has started this folder's fleet, and stops it after its last command; ` +
@@ -36,7 +38,7 @@ func Run(ctx context.Context, types providertype.Table, out io.Writer) error {
 }
 
 func run(ctx context.Context, cfg settings.Folder, types providertype.Table, out io.Writer) error {
-	f, err := Open(ctx, cfg, types, out)
+	f, err := open(ctx, cfg, types, out, ownedByUser)
 	if err != nil {
 		return err
 	}

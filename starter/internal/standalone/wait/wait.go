@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 )
 
 const (
@@ -29,6 +31,18 @@ func Poll(ctx context.Context, try func(context.Context) error) error {
 		case <-time.After(Interval):
 		}
 	}
+}
+
+// While waits until isBusy is false, and reports whether that happened before the timeout or the end of ctx.
+func While(ctx context.Context, timeout time.Duration, isBusy func() bool) (isFree bool) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for isBusy() {
+		if err := sleep.For(ctx, Interval); err != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // WithTimeout is context.WithTimeout with a cause that names the timeout.
