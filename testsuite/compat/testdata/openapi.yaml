@@ -2003,6 +2003,9 @@ components:
         failedInstances:
           type: integer
           description: Consecutive instances that were replaced for bad health without ever passing a probe.
+        machineType:
+          type: string
+          description: The type that the instance has, if its provider reports one.
         loginDigest:
           type: string
           description: A salted hash of the login that the instance was created with, if any.
@@ -2517,6 +2520,11 @@ components:
           type: array
           items: { $ref: '#/components/schemas/Gateway' }
         monthlyCost: { type: string, description: 'An estimate for the instances, in words.' }
+        costBound:
+          type: string
+          description: |
+            The most that a month can cost under the providers' `maxInstances` and budgets, or why there is no bound,
+            in words. Absent if nothing is billed, and for a restricted token.
         budgets:
           type: array
           items: { $ref: '#/components/schemas/Budget' }
@@ -2606,7 +2614,46 @@ components:
           description: The gateways with which another one should share limits, but cannot. Absent if `token` is set.
           items: { $ref: '#/components/schemas/Gateway' }
         signing: { $ref: '#/components/schemas/Signing' }
+        rejections:
+          type: array
+          description: |
+            The recent requests that a gateway turned away without counting them for a site, the most frequent first.
+          items: { $ref: '#/components/schemas/Rejection' }
+        unenforced:
+          type: array
+          description: The recent traffic that passed where a limit of its site could not be enforced, the latest first.
+          items: { $ref: '#/components/schemas/UnenforcedTraffic' }
+        listEntries:
+          type: array
+          description: The first entries of the list of upstreams that the token may use, beginning with the unused ones.
+          items: { $ref: '#/components/schemas/ExitState' }
+        listEntryCount: { type: integer, description: 'The number of those entries, including those beyond the limit.' }
       x-go-type: v1.Statistics
+      x-go-type-import: *v1
+
+    Rejection:
+      type: object
+      description: The requests of one client that a gateway turned away for one reason in the last 10 minutes.
+      required: [client, error, count, lastAt]
+      properties:
+        client: { type: string, description: Its IP address. }
+        token: { type: string, description: "The token's name. Absent unless the login was accepted." }
+        error: { type: string, description: 'What was wrong, such as the password, and the fix.' }
+        count: { type: integer, format: int64 }
+        lastAt: { type: string, format: date-time }
+      x-go-type: v1.Rejection
+      x-go-type-import: *v1
+
+    UnenforcedTraffic:
+      type: object
+      description: The tunnels of one token to one host in which one limit could not be enforced.
+      required: [host, token, limit, lastAt]
+      properties:
+        host: { type: string }
+        token: { type: string }
+        limit: { type: string, description: '`rate`, `crawlDelay`, `concurrency` or `robotsPaths`. More may be added.' }
+        lastAt: { type: string, format: date-time }
+      x-go-type: v1.UnenforcedTraffic
       x-go-type-import: *v1
 
     Signing:
@@ -2676,6 +2723,17 @@ components:
       x-go-type: v1.SiteLimits
       x-go-type-import: *v1
 
+    SubdomainRate:
+      type: object
+      description: The rate in the rule of a subdomain whose requests also count toward the limits of its site.
+      required: [domain, rateLimit]
+      properties:
+        domain: { type: string }
+        rateLimit: { type: number, description: Requests a second. }
+        rateLimitShared: { type: boolean, description: 'The gateways keep `rateLimit` together.' }
+      x-go-type: v1.SubdomainRate
+      x-go-type-import: *v1
+
     RobotsFile:
       type: object
       description: What the gateway knows of the robots.txt of one origin.
@@ -2687,7 +2745,14 @@ components:
         disallowsAll: { type: boolean, description: No page may be fetched. }
         error:
           type: string
-          description: Why the latest fetch failed. Unless an earlier copy is in use, `disallowsAll` is then set.
+          description: >-
+            Why the latest fetch failed. Unless an earlier copy is in use, `disallowsAll` or `rulesUnknown` is then set.
+        refusedStatus: { type: integer, description: 'The status, such as 403, with which the site refused the latest fetch.' }
+        rulesUnknown:
+          type: boolean
+          description: >-
+            The site has refused the file, and there is no earlier copy. No path is checked, and only the exits that
+            were refused carry requests to the origin.
       x-go-type: v1.RobotsFile
       x-go-type-import: *v1
 
@@ -2735,10 +2800,12 @@ components:
       properties: &traffic
         name: { type: string, description: "A site, an egress IP, a list entry's ID or a token's name." }
         proxy: { type: string, description: 'For an exit of the fleet, its proxy as namespace/name.' }
+        address: { type: string, description: "A list entry's host:port. Absent if `token` is set." }
         requests: { type: integer, format: int64 }
         failures:
           type: object
-          description: Failed requests by cause, which is `denied`, `rateLimited`, `siteError`, `exitError` or `notSent`.
+          description: |
+            Failed requests by cause: `denied`, `rateLimited`, `siteError`, `exitError`, `notSent` or `canceled`.
           additionalProperties: { type: integer, format: int64 }
         statuses:
           type: object
@@ -2753,12 +2820,26 @@ components:
           type: array
           description: The failures in the same steps.
           items: { type: integer, format: int64 }
+        recentBytes:
+          type: array
+          description: The bytes of both directions in the same steps. Only a total or a site has it.
+          items: { type: integer, format: int64 }
+        hiddenAt:
+          type: string
+          format: date-time
+          description: When a tunnel was last in use. The gateway cannot see whether the requests in one fail.
+        uncountedAt:
+          type: string
+          format: date-time
+          description: |
+            When a tunnel that may carry HTTP/2 was last in use. Its requests cannot be counted, so there may have been
+            more than `requests`.
         failingSince: { type: string, format: date-time, description: When the current run of failures began. }
         refusals:
           type: object
           description: |
-            What a rule did not allow, by `deny`, `sites`, `exits`, `robots` or `budget`. More may be added.
-            A refusal is neither a request nor a failure.
+            What a rule did not allow, by `deny`, `sites`, `exits`, `robots` or `budget`, and by `pause` if the
+            client has asked not to wait for one. More may be added. A refusal is neither a request nor a failure.
           additionalProperties: { type: integer, format: int64 }
         lastRefusals:
           type: object
@@ -2792,7 +2873,19 @@ components:
         rate: { type: number, description: The requests a second that were sent in about the last minute. }
         rateLimit:
           type: number
-          description: The requests a second that its rule, or the slowdown after a pause, allows now.
+          description: The requests a second that the strictest of the site's limits allows now.
+        rateLimitSource:
+          type: string
+          description: >-
+            Which limit that is: `rule`, `siteRate`, `crawlDelay` for the delays of the hosts in use, added up, or
+            `slowdown` after a pause.
+        rateLimitParent:
+          type: string
+          description: Set if `rateLimit` is that of a parent domain, whose other hosts count toward it too.
+        subdomainRates:
+          type: array
+          description: The subdomains that keep a lower rate within the site's, sorted by domain.
+          items: { $ref: '#/components/schemas/SubdomainRate' }
         rateLimitShared: { type: boolean, description: 'The gateways keep `rateLimit` together.' }
         denied: { type: boolean, description: "The site's rule has `deny`." }
         exitSelector: { type: string, description: "The `exits` of the site's rule, such as `pool-fixed`." }
@@ -2801,6 +2894,10 @@ components:
           type: array
           description: Up to 10 of the site's robots.txt files that the gateway obeys, the strictest first.
           items: { $ref: '#/components/schemas/RobotsFile' }
+        unenforced:
+          type: array
+          description: The site's limits that could not be enforced on some recent traffic, as in `UnenforcedTraffic`.
+          items: { type: string }
         exitStates:
           type: array
           description: Every exit that the token may use. It is set only if the parameter `site` is.
@@ -2815,6 +2912,7 @@ components:
       properties:
         name: { type: string, description: "An egress IP or a list entry's ID. Empty for a proxy without an address." }
         proxy: { type: string, description: 'For an exit of the fleet, its proxy as namespace/name.' }
+        address: { type: string, description: "A list entry's host:port. Absent if `token` is set." }
         reason: { type: string, description: 'One word for why the exit is not used. Absent if it is in use.' }
         message: { type: string, description: The reason as a short phrase. }
         until: { type: string, format: date-time, description: 'When the reason ends by itself, if that is known.' }
@@ -3155,6 +3253,9 @@ components:
         prices:
           description: Absent if none are known.
           allOf: [{ $ref: '#/components/schemas/ProviderPrices' }]
+        maxInstances:
+          type: integer
+          description: The most instances that the provider may have. Absent if there is no ceiling.
       x-go-type: v1.Provider
       x-go-type-import: *v1
 
