@@ -2551,11 +2551,15 @@ components:
 
     FleetProblem:
       type: object
-      description: Something that is wrong. Programs should read `severity`, `kind` and the subject; the texts may change.
+      description: Something that is wrong. Programs should read `severity`, `kind`, `key` and the subject; the texts may change.
       required: [severity, kind, summary, cause, next]
       properties:
         severity: { type: string, description: '`critical`, or `warning` if the crawl goes on.' }
         kind: { type: string, description: 'One word, such as `SitePaused`. More may be added.' }
+        key:
+          type: string
+          description: Stays the same while the problem lasts. Compare it, but do not take it apart.
+          example: InvalidEdit/providers
         summary: { type: string, description: What is wrong. }
         cause: { type: string }
         next: { type: string, description: The step that fixes it. }

@@ -23,6 +23,8 @@ type Activities struct {
 	// HasSecondCopy, if not nil, reports whether another installation of the same name seems to be running. Its
 	// instances look like orphans, so only a forced sweep deletes any.
 	HasSecondCopy func(context.Context) bool
+	// MayHaveSecondCopy, if not nil, is like HasSecondCopy for one provider. It must report true if it cannot tell.
+	MayHaveSecondCopy func(ctx context.Context, provider string) bool
 	// Metrics may be nil.
 	Metrics *SweepMetrics
 }

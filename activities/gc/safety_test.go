@@ -239,6 +239,12 @@ func TestGC_KeepsOrphansWhileASecondCopyRunsUnlessForced(t *testing.T) {
 	require.Equal(t, 2, report.Doubts)
 	require.Contains(t, report.Findings[0].Proof, "another copy of the fleet may be using it")
 
+	acts.HasSecondCopy = nil
+	acts.MayHaveSecondCopy = func(_ context.Context, provider string) bool { return provider == report.Provider }
+	_, err = runSweep(t, acts, gc.Input{})
+	require.NoError(t, err)
+	require.Len(t, backend.Instances(), 3)
+
 	_, err = runSweep(t, acts, gc.Input{Force: true})
 	require.NoError(t, err)
 	require.Len(t, backend.Instances(), 1)

@@ -37,7 +37,7 @@ type sweeper struct {
 // spareSecondCopy keeps every orphan while it may be another copy's instance, which that copy would only create again.
 func (s *sweeper) spareSecondCopy(ctx context.Context) {
 	hasOrphans := slices.ContainsFunc(s.decisions, func(d ownership.Decision) bool { return d.Orphan })
-	if !hasOrphans || s.in.Force || s.HasSecondCopy == nil || !s.HasSecondCopy(ctx) {
+	if !hasOrphans || s.in.Force || !s.suspectsSecondCopy(ctx) {
 		return
 	}
 	for i, d := range s.decisions {
@@ -47,6 +47,13 @@ func (s *sweeper) spareSecondCopy(ctx context.Context) {
 			}
 		}
 	}
+}
+
+func (s *sweeper) suspectsSecondCopy(ctx context.Context) bool {
+	if s.HasSecondCopy != nil && s.HasSecondCopy(ctx) {
+		return true
+	}
+	return s.MayHaveSecondCopy != nil && s.MayHaveSecondCopy(ctx, s.in.Provider)
 }
 
 // collect deletes the orphans, unless this is a dry run or there are too many.

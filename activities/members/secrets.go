@@ -8,6 +8,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/payload"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/certpin"
 	"github.com/egressfleet/egressfleet/internal/provider/userdata"
 )
@@ -47,10 +48,10 @@ func (a *Activities) readSecrets(refs SecretRefs) (s Secrets) {
 	if ref := refs.Login; ref != nil {
 		login, digest, err := store.InstanceLogin(a.Instances.Installation, *ref)
 		if err != nil {
-			return secretError("authRef", err)
+			return secretError(plaintext.LoginField, err)
 		}
 		if err := userdata.CheckLogin(content, login); err != nil {
-			return secretError("authRef", fmt.Errorf("%s/%s: %w", ref.Name, ref.Key, err))
+			return secretError(plaintext.LoginField, fmt.Errorf("%s/%s: %w", ref.Name, ref.Key, err))
 		}
 		s.Login = digest
 	}

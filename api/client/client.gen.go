@@ -296,7 +296,7 @@ type Event = v1.Event
 // ExitState Whether the gateway uses an exit for a site.
 type ExitState = v1.ExitState
 
-// FleetProblem Something that is wrong. Programs should read `severity`, `kind` and the subject; the texts may change.
+// FleetProblem Something that is wrong. Programs should read `severity`, `kind`, `key` and the subject; the texts may change.
 type FleetProblem = v1.FleetProblem
 
 // FleetStatus Whether the fleet is working, as far as the token may see it. Fields may be added.

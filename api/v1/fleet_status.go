@@ -40,7 +40,9 @@ type PoolSummary struct {
 type FleetProblem struct {
 	Severity Severity `json:"severity"`
 	// Kind is one CamelCase word, such as "SitePaused". More may be added.
-	Kind    string `json:"kind"`
+	Kind string `json:"kind"`
+	// Key stays the same while the problem lasts, whatever becomes of its texts. It is empty up to release 0.5.0.
+	Key     string `json:"key,omitempty"`
 	Summary string `json:"summary"` // what is wrong, in one sentence without a full stop
 	Cause   string `json:"cause"`
 	// Next is the step that fixes it. A command in it is in double quotes.

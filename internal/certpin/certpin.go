@@ -17,6 +17,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // WarnBefore is how long before its expiry a certificate is reported.
@@ -57,7 +58,7 @@ func fingerprint(c *x509.Certificate) string {
 func checkValidity(c *x509.Certificate, now time.Time) error {
 	switch {
 	case now.After(c.NotAfter):
-		return fmt.Errorf(`the certificate expired at %s; replace it as "egressfleet help tls" describes`,
+		return fmt.Errorf(`the %s at %s; replace it as "egressfleet help tls" describes`, plaintext.Expired,
 			c.NotAfter.Format(time.RFC3339))
 	case now.Before(c.NotBefore):
 		return fmt.Errorf("the certificate is not valid until %s; check this machine's clock",

@@ -240,3 +240,6 @@ func defaultSteadyPoll(driftInterval time.Duration) time.Duration {
 	}
 	return SweptPoll
 }
+
+// BusyPortFix returns the fix for a port that is in use. "egressfleet dev" looks for it in the log of a failed worker.
+func BusyPortFix(setting string) string { return "free it, or set " + setting + " to another port" }

@@ -69,17 +69,20 @@ const (
 	maxPerToken    = 1_000_000
 )
 
+// ErrNeedsTokens is in the error for a setting of the gateway that works only with tokens.
+var ErrNeedsTokens = errors.New("needs api.tokensFile")
+
 func (g Gateway) validate(tokensFile string) error {
 	errs := []error{
 		g.TLS.validate("gateway.tls"), g.Intercept.validate(), g.validateUpstreams(), g.validateSharing(),
 		g.validateSigning(),
 	}
 	if tokensFile == "" && !isLoopback(g.Host) {
-		errs = append(errs, fmt.Errorf("gateway.host: %q is not a loopback address and needs api.tokensFile: "+
-			"without tokens the gateway would be an open proxy", g.Host))
+		errs = append(errs, fmt.Errorf("gateway.host: %q is not a loopback address and %w: "+
+			"without tokens the gateway would be an open proxy", g.Host, ErrNeedsTokens))
 	}
 	if tokensFile == "" && len(g.Sources) > 0 {
-		errs = append(errs, fmt.Errorf("gateway.sources: %s names a token and needs api.tokensFile", g.Sources[0].Prefix))
+		errs = append(errs, fmt.Errorf("gateway.sources: %s names a token and %w", g.Sources[0].Prefix, ErrNeedsTokens))
 	}
 	return errors.Join(errs...)
 }

@@ -13,7 +13,12 @@ type Fault struct {
 	v1.Condition
 	Cause string // one or two sentences
 	Fix   string // empty if nothing is known to help
+	// SuggestsRetry is set if Fix has the command that retries the proxy.
+	SuggestsRetry bool
 }
+
+// retryCommand is the placeholder in a reason's help for that command.
+const retryCommand = `"egressfleet retry"`
 
 // ProxyFaults returns what is wrong with p. Work that is under way is no fault, and neither is a hold.
 func ProxyFaults(p v1.Proxy) (faults []Fault) {
@@ -21,10 +26,12 @@ func ProxyFaults(p v1.Proxy) (faults []Fault) {
 		c, _ := p.Status.Condition(kind)
 		text, _ := lookupReason(kind, c.Reason)
 		fix := strings.NewReplacer(
-			`"egressfleet retry"`, memberCommand(`"egressfleet retry %s%s"`, p),
+			retryCommand, memberCommand(`"egressfleet retry %s%s"`, p),
 			"NAME", p.Metadata.Name+NamespaceFlag(p.Metadata),
 		).Replace(text.help)
-		faults = append(faults, Fault{Condition: c, Cause: causeOf(c, text), Fix: fix})
+		faults = append(faults, Fault{
+			Condition: c, Cause: causeOf(c, text), Fix: fix, SuggestsRetry: strings.Contains(text.help, retryCommand),
+		})
 	}
 	provisioned, _ := p.Status.Condition(v1.ConditionProvisioned)
 	health, _ := p.Status.Condition(v1.ConditionHealthy)

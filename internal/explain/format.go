@@ -50,10 +50,10 @@ func Quoted(label, text string) string {
 func Clean(text string) string {
 	text = plaintext.PrintableLine(text)
 	for _, suffix := range []string{
-		"; next attempt at ", "; retrying until ", "; fix the spec or the provider configuration",
-		"; no more calls until ", "; looking again until ", // before workflow version 10
+		plaintext.NextAttempt, plaintext.RetryingUntil, plaintext.FixTheSpec,
+		"no more calls until ", "looking again until ", // before workflow version 10
 	} {
-		text, _, _ = strings.Cut(text, suffix)
+		text, _, _ = strings.Cut(text, plaintext.JoinFix("", suffix))
 	}
 	runes := []rune(text)
 	if len(runes) > maxQuotedRunes {

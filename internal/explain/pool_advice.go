@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // advice adapts the general help for a condition to the Pool's state. It must not promise what the
@@ -59,7 +60,7 @@ func (x poolExplainer) fix(c v1.Condition, help string) string {
 		return Sentences(help, onlyIf(x.Spec.Rollout.MinReady.Or(0) == 0,
 			"Set spec.rollout.minReady, so that such members do not replace working ones."))
 	case v1.ReasonSecretUnreadable:
-		if strings.Contains(c.Message, "certificate expired") {
+		if strings.Contains(c.Message, plaintext.Expired) {
 			return newCertificate
 		}
 		if hasTwoLogins(c) {
@@ -80,7 +81,7 @@ func (x poolExplainer) fix(c v1.Condition, help string) string {
 
 // hasTwoLogins recognises the error of userdata.CheckLogin, of which a Pool stores only the text.
 func hasTwoLogins(c v1.Condition) bool {
-	return strings.Contains(c.Message, "the cloud-init sets another login")
+	return strings.Contains(c.Message, plaintext.OtherLogin)
 }
 
 // quotaForReplacement gives the ways to replace members without spare quota. They do not help a
@@ -102,7 +103,7 @@ func (x poolExplainer) quotaForReplacement() string {
 
 // service tells what the clients of a stalled Pool get.
 func (x poolExplainer) service(stalled v1.Condition) string {
-	lacksLogin := stalled.Reason == v1.ReasonSecretUnreadable && strings.Contains(stalled.Message, "authRef")
+	lacksLogin := stalled.Reason == v1.ReasonSecretUnreadable && strings.Contains(stalled.Message, plaintext.LoginField)
 	switch {
 	case x.Status.ReadyReplicas == 0:
 		return onlyIf(x.Status.DesiredReplicas > 0, "No member is ready, so its clients get no proxy.")
@@ -178,7 +179,7 @@ func (x poolExplainer) rotationAdvice() string {
 // deletionIsStuck also reads the Pool's status, because the members may be missing.
 func (x poolExplainer) deletionIsStuck() bool {
 	c, _ := x.Status.Condition(v1.ConditionDeleting)
-	return x.countMembers(isUndeletable) > 0 || strings.Contains(c.Message, "cannot be deleted") ||
+	return x.countMembers(isUndeletable) > 0 || strings.Contains(c.Message, plaintext.Undeletable) ||
 		x.reason(v1.ConditionMembersStranded) == v1.ReasonDeletesFailing
 }
 

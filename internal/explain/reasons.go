@@ -52,7 +52,7 @@ func reasonTexts() map[string]map[string]reasonText {
 		v1.ConditionReplacementStopped: {
 			v1.ReasonNeverHealthy: {
 				why:       "Replacements have stopped, because several instances in a row never passed a probe",
-				help:      "Check the cloud-init, spec.port and the firewall, then apply the fix or run \"egressfleet retry\".",
+				help:      "Check the cloud-init, spec.port and the firewall, then apply the fix or run " + retryCommand + ".",
 				editsSpec: true,
 			},
 		},
@@ -82,7 +82,7 @@ func provisioned() map[string]reasonText {
 		v1.ReasonDraining: {why: "The replacement is waiting for spec.drainTimeout"},
 		v1.ReasonNeverHealthy: {
 			why: "Several instances in a row stopped or disappeared soon after they were created", quoteMessage: true,
-			help: "Check the image and the cloud-init, then apply the fix or run \"egressfleet retry\".", editsSpec: true,
+			help: "Check the image and the cloud-init, then apply the fix or run " + retryCommand + ".", editsSpec: true,
 		},
 		v1.ReasonNotPrepared: {
 			why: "A prerequisite, such as an image, is still being fetched", quoteMessage: true,
@@ -123,7 +123,7 @@ func failures() map[string]reasonText {
 		},
 		v1.ReasonForeignInstance: {
 			why: "Its instance name is taken by a foreign instance, which is left untouched", quoteMessage: true,
-			help: "Delete or rename that instance, then run \"egressfleet retry\".",
+			help: "Delete or rename that instance, then run " + retryCommand + ".",
 		},
 	}
 }

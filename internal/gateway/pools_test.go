@@ -120,34 +120,6 @@ func TestPool_JustAppliedIsWaitedFor(t *testing.T) {
 	})
 }
 
-func TestPool_FirstIsWaitedForWithoutItsName(t *testing.T) {
-	t.Parallel()
-	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
-		l.start()
-		done := l.send(p, "")
-		advance(newPoolTimeout)
-		answered(t, done).assertRefused(t, http.StatusServiceUnavailable, "no ready proxy")
-
-		done = l.send(p, "")
-		advance(newPoolTimeout / 2)
-		l.pools.set(poolIn(v1.PoolProgressing, "shop"))
-		advance(2 * newPoolTimeout)
-		l.setFleet(l.member("shop", "s1"))
-		assert.Equal(t, "s1", answered(t, done).exit)
-	})
-}
-
-func TestPool_WaitForTheFirstEndsWithAnyExit(t *testing.T) {
-	t.Parallel()
-	simulate(t, func(t *testing.T, l *lab) {
-		l.start()
-		done := l.send(protocolConnect, "")
-		advance(newPoolTimeout / 2)
-		l.setFleet(l.upstream("a", working))
-		assert.Equal(t, "a", answered(t, done).exit)
-	})
-}
-
 func TestPool_HiddenLooksLikeUnknown(t *testing.T) {
 	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
@@ -124,7 +125,7 @@ func (r *request) explainCancel(e *proxyerr.Error) *proxyerr.Error {
 	explained := *e
 	explained.Details = "the request was cancelled after waiting " + r.waited.Round(100*time.Millisecond).String()
 	if r.lacksRobots {
-		explained.Details += " for the site's robots.txt"
+		explained.Details += " " + plaintext.WaitedForRobots
 	} else {
 		explained.Details += " to be sent"
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
@@ -110,7 +111,7 @@ func (g *Gateway) Signs(grant *access.Grant, host string) bool {
 // signingReport returns what is wrong with signatures. onlyToken is as sitestats.Query.Token.
 func (g *Gateway) signingReport(onlyToken string) (report v1.Signing) {
 	if fault := g.opts.Directory.Fault(); fault != nil {
-		report.DirectoryError = fault.Problem + "; " + fault.Fix
+		report.DirectoryError = plaintext.JoinFix(fault.Problem, fault.Fix)
 		report.Unverifiable = fault.Severe
 	}
 	rules := g.settings.Load().Sites

@@ -1,11 +1,12 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
@@ -116,10 +117,11 @@ func (in Input) failingBudgets() (problems []v1.FleetProblem) {
 // failingBudget describes budgets that have the same Error, and whose usage is either known or unknown.
 func (in Input) failingBudget(budgets []v1.Budget) v1.FleetProblem {
 	first := budgets[0]
-	failure, fix := splitFix(first.Error)
+	failure, fix := plaintext.SplitFix(first.Error)
 	names := listOf(budgets, subjectOf)
 	p := v1.FleetProblem{
 		Severity: v1.SeverityWarning, Kind: v1.ProblemBudgetFailing,
+		Key:     v1.ProblemBudgetFailing,
 		Summary: agree(len(budgets), "The budget of ", "The budgets of ") + names + " may not hold",
 		Cause:   "The gateway reports a fault, for which it refuses no traffic.",
 		Next:    "The gateway's log says why. Check gateway.stateDir, and that the gateway reaches Temporal.",
@@ -131,23 +133,12 @@ func (in Input) failingBudget(budgets []v1.Budget) v1.FleetProblem {
 		p.Cause = "The gateway cannot read its stored byte counts."
 	}
 	p.Cause += explain.Quoted("Error", failure)
-	if fix = explain.Clean(fix); fix != "" {
-		p.Next = "To fix it, " + strings.TrimSuffix(fix, ".") + "."
-	}
+	p.Next = cmp.Or(stepOf(fix), p.Next)
 	if len(budgets) == 1 {
 		p.Provider = first.Provider
 		p.Token = first.Token
 	}
 	return p
-}
-
-// splitFix splits a Budget's Error at its last "; ", because the failure may quote an error that has one too.
-func splitFix(text string) (failure, fix string) {
-	i := strings.LastIndex(text, "; ")
-	if i < 0 {
-		return text, ""
-	}
-	return text[:i], text[i+len("; "):]
 }
 
 // stoppedProviders returns the providers whose exits a budget has taken out of use.

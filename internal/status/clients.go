@@ -1,12 +1,15 @@
 package status
 
 import (
+	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
@@ -86,16 +89,16 @@ func rejectedClients(rejections []v1.Rejection) v1.FleetProblem {
 	}
 	tokens = distinct(tokens)
 	from := listOf(distinct(clients), explain.Clean)
-	failure, fix, hasFix := strings.Cut(rejections[0].Error, "; ")
+	reason := sha256.Sum256([]byte(rejections[0].Error)) // the statistics tell reasons apart by nothing else
+	failure, fix := plaintext.SplitFix(rejections[0].Error)
 	p := v1.FleetProblem{
 		Severity: criticalIf(tokens[len(tokens)-1] != ""), Kind: v1.ProblemRequestsRejected,
+		Key:     Key(v1.ProblemRequestsRejected, fmt.Sprintf("%x", reason[:4])),
 		Summary: fmt.Sprintf("The gateway has turned away %d requests from %s", count, from),
 		Cause:   strings.TrimSpace(explain.Quoted("Error", failure)),
 		Next:    `Correct the client. "egressfleet requests --failed" lists its requests.`,
 	}
-	if hasFix {
-		p.Next = "To fix it, " + explain.Clean(fix) + "."
-	}
+	p.Next = cmp.Or(stepOf(fix), p.Next)
 	if len(tokens) == 1 && withToken(tokens[0]) != "" {
 		p.Token = tokens[0]
 		p.Summary += withToken(p.Token)

@@ -86,3 +86,14 @@ func TestOf_GivesNoBoundWhileARemovedProviderHasInstances(t *testing.T) {
 	in.Proxies[0].Status.ProviderID = ""
 	require.Equal(t, "at most 15.88 USD a month", status.Of(in).CostBound)
 }
+
+func TestOf_PricesNoProxyThatTheCeilingHasYetToRefuse(t *testing.T) {
+	t.Parallel()
+	in := billedFleet()
+	for range 100 {
+		in.Proxies = append(in.Proxies, &v1.Proxy{
+			Spec: v1.ProxySpec{Provider: "cloud"}, Status: v1.ProxyStatus{Phase: v1.PhaseProvisioning},
+		})
+	}
+	require.Contains(t, status.Of(in).MonthlyCost, "7.30 USD a month for 1 instance")
+}

@@ -152,6 +152,7 @@ func (g *group) poolProblems(faults []explain.Fault) (problems []v1.FleetProblem
 		case v1.ConditionCertificateExpiring:
 			p.Kind = v1.ProblemCertificateExpiring
 		}
+		p.Key = Key(p.Kind, p.Pool, f.Type)
 		problems = append(problems, p)
 	}
 	return problems
@@ -257,6 +258,7 @@ func (g *group) proxyProblem(s *sharedFault, now time.Time) v1.FleetProblem {
 	if g.name != "" {
 		subject += " of pool " + shortName(g.metadata())
 	}
+	condition := s.Type
 	switch s.Type {
 	case v1.ConditionDeleting:
 		p.Summary = subject + " cannot be deleted, and may still be billed"
@@ -265,18 +267,20 @@ func (g *group) proxyProblem(s *sharedFault, now time.Time) v1.FleetProblem {
 		if first.Status.Serving() {
 			p.Summary = subject + agree(n, " runs", " run") + ", but cannot be managed on " + first.Spec.Provider
 		}
-		if !strings.Contains(p.Next, " retry ") {
+		if !s.SuggestsRetry {
 			p.Next = explain.Sentences(p.Next, retryStep(s.proxies))
 		}
 	case v1.ConditionOpenProxy:
 		p.Summary = subject + agree(n, " is", " are") + " open to anyone"
 		p.Severity = v1.SeverityCritical
 	default:
+		condition = v1.ConditionHealthy // also once its replacements have stopped
 		p.Summary = subject + agree(n, " fails its", " fail their") + " probes"
 		if s.Fix == "" {
 			p.Next = g.unresponsiveFix(s, now)
 		}
 	}
+	p.Key = Key(p.Kind, g.namespace, g.name, p.Provider, condition)
 	return p
 }
 
@@ -332,7 +336,7 @@ func (g *group) certificateProblems(now time.Time) []v1.FleetProblem {
 		return a.Status.Certificate.NotAfter.Compare(b.Status.Certificate.NotAfter)
 	})
 	names := listOf(expiring, func(p v1.Proxy) string { return shortName(p.Metadata) })
-	p := Expiring("The certificate of "+agree(len(expiring), "proxy ", "proxies ")+names,
+	p := Expiring(g.namespace+"/"+g.name, "The certificate of "+agree(len(expiring), "proxy ", "proxies ")+names,
 		first.Status.Certificate.NotAfter, now,
 		`Put a new one in the secret of spec.tls. In a fleet folder, "egressfleet certificate create" does that.`)
 	p.Proxy = g.namespace + "/" + first.Metadata.Name
@@ -348,6 +352,7 @@ func (g *group) missingPool(in Input) []v1.FleetProblem {
 	}
 	return []v1.FleetProblem{{
 		Severity: v1.SeverityWarning, Kind: v1.ProblemPoolFailing,
+		Key:     Key(v1.ProblemPoolFailing, g.poolName(), "Missing"),
 		Summary: "Pool " + shortName(g.metadata()) + " is missing, so nothing replaces its members",
 		Cause:   "Its members exist, but its workflow does not, as after a terminate or an adoption.",
 		Next:    `Apply the Pool again, as with "egressfleet apply -f pool.yaml". It takes its members back.`,

@@ -1,12 +1,14 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
@@ -131,11 +133,9 @@ func (in Input) unreachableRobots(s v1.SiteTraffic) (_ v1.FleetProblem, found bo
 		p.Summary += ", so its pages are refused"
 		p.Cause = "Without the file, the gateway must assume that the site disallows everything."
 	}
-	failure, fix := splitFix(file.Error)
+	failure, fix := plaintext.SplitFix(file.Error)
 	p.Cause += explain.Quoted("Error", failure)
-	if fix != "" {
-		p.Next = "To fix it, " + explain.Clean(fix) + "."
-	}
+	p.Next = cmp.Or(stepOf(fix), p.Next)
 	if file.RulesUnknown {
 		p.Summary = "The robots.txt of " + origin + " is refused, so no path is checked"
 		p.Cause = "The gateway crawls the site only through the exits that were refused, and keeps asking for the file." +
@@ -192,7 +192,7 @@ func (in Input) waitedInQueue(s v1.SiteTraffic) bool {
 // waitedForRobots reports whether the latest request to a site was cancelled while the gateway fetched its robots.txt.
 func (in Input) waitedForRobots(s v1.SiteTraffic) bool {
 	requests := in.latestRequests(s.Name)
-	return len(requests) > 0 && requests[0].Status == 0 && strings.HasSuffix(requests[0].Error, "robots.txt")
+	return len(requests) > 0 && requests[0].Status == 0 && strings.HasSuffix(requests[0].Error, plaintext.WaitedForRobots)
 }
 
 // lacksRuleExits reports whether a site's requests are not sent because its rule's exits match no ready proxy.
@@ -252,10 +252,11 @@ func (in Input) unenforcedProblems() []v1.FleetProblem {
 	}
 	p := v1.FleetProblem{
 		Severity: v1.SeverityWarning, Kind: v1.ProblemLimitUnenforced,
+		Key:     v1.ProblemLimitUnenforced,
 		Summary: "The gateway cannot enforce " + explain.Clean(traffictext.LimitNames(limits)) + " in tunnels to " + names,
 		Cause: clientsWith(distinct(tokens)) + " open tunnels that it does not intercept. " +
 			traffictext.WhyUnenforced(limits),
-		Next: traffictext.InterceptAdvice,
+		Next: TunnelAdvice().next(),
 	}
 	if !slices.Contains(limits, v1.LimitRobotsPaths) {
 		p.Next += " Or make the crawler use HTTP/1.1."
@@ -274,6 +275,7 @@ func (in Input) peerProblems() []v1.FleetProblem {
 	names := listOf(peers, func(g v1.Gateway) string { return explain.Clean(g.Name) })
 	return []v1.FleetProblem{{
 		Severity: v1.SeverityWarning, Kind: v1.ProblemPeerUnreachable, Gateway: peers[0].Name,
+		Key:     v1.ProblemPeerUnreachable,
 		Summary: "Limits cannot be shared with " + agree(len(peers), "gateway ", "gateways ") + names,
 		Cause: "Gateways that are cut off from each other may together exceed a Crawl-delay, a shared rate or a budget, " +
 			"and may miss a site's pause or ban." + explain.Quoted("Details", peers[0].Error),

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/status"
 )
 
@@ -76,12 +77,12 @@ func TestOf_Budgets(t *testing.T) {
 		},
 		"an unreadable record is one problem": {
 			func(in *status.Input) {
-				const failure = "usage.json cannot be read: a; b; put back a good copy"
+				failure := plaintext.JoinFix("usage.json cannot be read: a; b", "put back a good copy")
 				addBudget(in, v1.Budget{Provider: "gcp", State: v1.BudgetUnknown, Error: failure}, 0)
 				addBudget(in, v1.Budget{Token: "ann", State: v1.BudgetUnknown, Error: failure}, 0)
 				in.Statistics.Tokens = []v1.Traffic{refused("ann", v1.RuleBudget, 0)}
 			},
-			[]string{`^critical BudgetFailing: .* gcp, token ann is unknown.*read: a; b”\. \| To fix it, put back a good copy`},
+			[]string{`^critical BudgetFailing: .* gcp, token ann is unknown.*read: a, b”\. \| To fix it, put back a good copy`},
 		},
 		"unknown, to a token that is not told why": {
 			func(in *status.Input) { addBudget(in, v1.Budget{Token: "ann", State: v1.BudgetUnknown}, 0) },

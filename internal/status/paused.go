@@ -13,6 +13,7 @@ func Paused(workflowID, activityID, activityType string) v1.FleetProblem {
 	workflowID = explain.Clean(workflowID)
 	p := v1.FleetProblem{
 		Severity: v1.SeverityWarning, Kind: v1.ProblemWorkflowPaused,
+		Key:     Key(v1.ProblemWorkflowPaused, workflowID, activityID),
 		Summary: "The workflow " + workflowID + " is paused",
 	}
 	command := "workflow unpause --workflow-id " + workflowID

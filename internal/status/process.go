@@ -59,10 +59,16 @@ func (p Process) Has(kind string) bool {
 	return slices.ContainsFunc(p.Problems, func(problem v1.FleetProblem) bool { return problem.Kind == kind })
 }
 
+// FileKey returns the key for any fault of a file, whose name is that in a reload.Memory.
+func FileKey(name string) string {
+	return Key(v1.ProblemInvalidEdit, strings.TrimSuffix(name, " file"))
+}
+
 // InvalidEdit describes a file that a process cannot reload. what is its name, such as "tokens file".
 func InvalidEdit(what, failure string) v1.FleetProblem {
 	return v1.FleetProblem{
 		Severity: v1.SeverityWarning, Kind: v1.ProblemInvalidEdit,
+		Key:     FileKey(what),
 		Summary: "The edited " + what + " cannot be used, so the previous one stays in force",
 		Cause:   explain.Clean(failure),
 		Next:    correctTheFile,
@@ -75,6 +81,7 @@ const correctTheFile = "Correct the file. It is read again by itself."
 func Unusable(what, loss, failure string) v1.FleetProblem {
 	return v1.FleetProblem{
 		Severity: v1.SeverityCritical, Kind: v1.ProblemInvalidEdit,
+		Key:     FileKey(what),
 		Summary: "The " + what + " cannot be loaded, so " + loss,
 		Cause:   explain.Clean(failure),
 		Next:    correctTheFile,
@@ -90,6 +97,7 @@ func LastGoodUnsaved(failure string, isOutdated bool) v1.FleetProblem {
 	}
 	return v1.FleetProblem{
 		Severity: v1.SeverityWarning, Kind: v1.ProblemStorage,
+		Key:     Key(v1.ProblemStorage, "lastGood"),
 		Summary: "The last good versions of the files cannot be saved, so " + outcome,
 		Cause:   explain.Clean(failure),
 		Next:    "Free some space, or let the worker write to that directory. It keeps trying.",
@@ -100,6 +108,7 @@ func LastGoodUnsaved(failure string, isOutdated bool) v1.FleetProblem {
 func SourceWithoutToken(prefix, failure string) v1.FleetProblem {
 	return v1.FleetProblem{
 		Severity: v1.SeverityWarning, Kind: v1.ProblemInvalidEdit,
+		Key:     Key(v1.ProblemInvalidEdit, "sources", prefix),
 		Summary: "Clients in " + prefix + " are refused unless they log in",
 		Cause:   explain.Clean(failure),
 		Next:    "Put the token back, or remove the entry from gateway.sources and restart.",
@@ -110,6 +119,7 @@ func SourceWithoutToken(prefix, failure string) v1.FleetProblem {
 func NeedsRestart(keys []string, fix string) v1.FleetProblem {
 	return v1.FleetProblem{
 		Severity: v1.SeverityWarning, Kind: v1.ProblemUnappliedEdit,
+		Key:     Key(v1.ProblemUnappliedEdit, "settings"),
 		Summary: "Edited settings are waiting for a restart",
 		Cause:   "These apply only at a start: " + strings.Join(keys, ", ") + ".",
 		Next:    fix,
@@ -120,6 +130,7 @@ func NeedsRestart(keys []string, fix string) v1.FleetProblem {
 func StartFailed(keys []string, failure, fix string) v1.FleetProblem {
 	return v1.FleetProblem{
 		Severity: v1.SeverityWarning, Kind: v1.ProblemInvalidEdit,
+		Key:     FileKey("settings"),
 		Summary: "The start has failed with the edited settings, so the previous ones stay in force",
 		Cause:   "These edits are not applied: " + strings.Join(keys, ", ") + "." + explain.Quoted("Error", failure),
 		Next:    "Correct what the error names, or undo the edits. " + fix,
@@ -130,6 +141,7 @@ func StartFailed(keys []string, failure, fix string) v1.FleetProblem {
 func Overridden(edits []string) v1.FleetProblem {
 	return v1.FleetProblem{
 		Severity: v1.SeverityWarning, Kind: v1.ProblemUnappliedEdit, Summary: "Edited settings have no effect",
+		Key:   Key(v1.ProblemUnappliedEdit, "overridden"),
 		Cause: "Something else sets them: " + strings.Join(edits, ", ") + ".",
 		Next:  "Undo the edit, or start the fleet again without that variable or flag.",
 	}
@@ -153,8 +165,8 @@ func ExpiresSoon(notBefore, notAfter, now time.Time) bool {
 	return notAfter.Sub(now) <= min(certpin.WarnBefore, notAfter.Sub(notBefore)/4)
 }
 
-// Expiring describes a certificate. subject starts a sentence.
-func Expiring(subject string, notAfter, now time.Time, fix string) v1.FleetProblem {
+// Expiring describes a certificate. holder tells it from others in the key, and subject starts a sentence.
+func Expiring(holder, subject string, notAfter, now time.Time, fix string) v1.FleetProblem {
 	expired := now.After(notAfter)
 	summary := subject + " expires in " + explain.Duration(notAfter.Sub(now))
 	if expired {
@@ -162,6 +174,7 @@ func Expiring(subject string, notAfter, now time.Time, fix string) v1.FleetProbl
 	}
 	return v1.FleetProblem{
 		Severity: criticalIf(expired), Kind: v1.ProblemCertificateExpiring, Summary: summary, Next: fix,
+		Key:   Key(v1.ProblemCertificateExpiring, holder),
 		Cause: "Connections that need it fail after " + notAfter.UTC().Format("2006-01-02 15:04 MST") + ".",
 	}
 }
@@ -201,6 +214,7 @@ func Schedules(all []Schedule) (problems []v1.FleetProblem) {
 		case s.Stuck:
 			problems = append(problems, v1.FleetProblem{
 				Severity: v1.SeverityWarning, Kind: v1.ProblemScheduleStopped,
+				Key:     Key(v1.ProblemScheduleStopped, s.ID, "stuck"),
 				Summary: "The schedule to " + s.Job + " is stuck",
 				Cause:   "Temporal's own workflow for it keeps failing, as it does after a cancel.",
 				Next:    fmt.Sprintf(`Run "temporal schedule delete --schedule-id %s". A worker creates it again.`, s.ID),
@@ -208,6 +222,7 @@ func Schedules(all []Schedule) (problems []v1.FleetProblem) {
 		case s.Paused:
 			problems = append(problems, v1.FleetProblem{
 				Severity: v1.SeverityWarning, Kind: v1.ProblemScheduleStopped,
+				Key:     Key(v1.ProblemScheduleStopped, s.ID, "paused"),
 				Summary: "The schedule to " + s.Job + " is paused",
 				Cause:   "It was paused by hand, and stays so until it is resumed.",
 				Next:    fmt.Sprintf(`Run "egressfleet %s resume".`, s.Command),

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/internal/provider/sourceranges/rangecheck"
@@ -69,8 +70,8 @@ func (in Input) checkAge(provider string) string {
 
 // firewallProblem splits the target's message, which gives the cause and then the fix; see rangecheck.Target.
 func (in Input) firewallProblem(provider string, t v1.ProviderTarget) v1.FleetProblem {
-	cause, fix, hasFix := strings.Cut(explain.Clean(t.Message), "; ")
-	if !hasFix {
+	cause, fix := plaintext.SplitFix(explain.Clean(t.Message))
+	if fix == "" {
 		fix = "check that the provider's credentials may change its firewall"
 	}
 	blocked := t.Reason == rangecheck.ReasonNotAdmitted || t.Reason == rangecheck.ReasonProxiesUnreachable

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/explain"
 )
 
@@ -42,18 +43,19 @@ func directoryProblem(origin string, s v1.Signing) v1.FleetProblem {
 	if s.Unverifiable {
 		summary = "Sites cannot rely on the signed requests"
 	}
-	problem, fix := splitFix(s.DirectoryError)
+	problem, fix := plaintext.SplitFix(s.DirectoryError)
 	return v1.FleetProblem{
 		Severity: criticalIf(s.Unverifiable), Kind: v1.ProblemKeyDirectory, Summary: summary,
 		Cause: "The key directory of " + explain.Clean(origin) + " " + explain.Clean(problem) + ".",
-		Next:  "To fix it, " + explain.Clean(fix) + ". The gateway looks again within a minute.",
+		Next:  stepOf(fix) + " The gateway looks again within a minute.",
 	}
 }
 
 func unsignedProblem(reason v1.UnsignedReason, hosts, tokens []string) v1.FleetProblem {
 	p := v1.FleetProblem{
 		Severity: v1.SeverityWarning, Kind: v1.ProblemUnsignedTraffic,
-		Summary: "Requests to " + listOf(hosts, explain.Clean) + " go unsigned",
+		Key:     Key(v1.ProblemUnsignedTraffic, string(reason)),
+		Summary: "Requests to " + listOf(hosts, explain.Clean) + " go unsigned", Next: UnsignedAdvice(reason).next(),
 	}
 	if len(hosts) == 1 {
 		p.Site = hosts[0]
@@ -64,17 +66,13 @@ func unsignedProblem(reason v1.UnsignedReason, hosts, tokens []string) v1.FleetP
 	case v1.UnsignedTunnel:
 		p.Summary += " in tunnels"
 		p.Cause = clients + " open tunnels that the gateway does not intercept, so it cannot sign in them."
-		p.Next = "Put tls-intercept in their proxy user name, and let them trust the CA of gateway.intercept. " +
-			`"egressfleet ca create" makes one.`
 	case v1.UnsignedToken:
 		p.Summary += " for " + who
 		p.Cause = "A signature speaks for the operator, and " + who + agree(len(tokens), " lacks", " lack") +
 			" the scope sign."
-		p.Next = "Add sign to the scopes in the tokens file, if that crawler may speak for you."
 	case v1.UnsignedPlainHTTP:
 		p.Summary += " over plain HTTP"
 		p.Cause = clients + " use plain HTTP, where anybody on the way could repeat a signature."
-		p.Next = "Crawl https:// URLs. If a site has none, give it sign: false in gateway.sites."
 	}
 	return p
 }

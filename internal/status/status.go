@@ -105,6 +105,7 @@ func (in Input) problems() []v1.FleetProblem {
 	)
 	in.blameUnowned(all)
 	for i := range all {
+		all[i].Key = KeyOf(all[i])
 		all[i].Since = all[i].Since.UTC()
 	}
 	slices.SortStableFunc(all, worstFirst)
@@ -125,21 +126,12 @@ func severityRank(s v1.Severity) int {
 	return 1
 }
 
-// kindRank orders the problems of one severity, causes before symptoms. A kind from a newer process comes first.
-func kindRank(kind string) int {
-	return slices.Index([]string{
-		v1.ProblemFleetStopped, v1.ProblemStorage, v1.ProblemWorkerDown, v1.ProblemWorkerStarting,
-		v1.ProblemTemporalDown, v1.ProblemGatewayDown, v1.ProblemBudgetSpent, v1.ProblemBudgetFailing,
-		v1.ProblemSecondCopy, v1.ProblemInvalidEdit, v1.ProblemListFailing, v1.ProblemFirewallClosed,
-		v1.ProblemWorkflowPaused, v1.ProblemProviderRemoved, v1.ProblemProviderFailing, v1.ProblemLeftInFleet,
-		v1.ProblemPoolFailing, v1.ProblemProxyFailing, v1.ProblemNoExits, v1.ProblemExitFailing, v1.ProblemExitsExcluded,
-		v1.ProblemRequestsRejected, v1.ProblemLimitUnenforced,
-		v1.ProblemSitePaused, v1.ProblemRobotsUnreachable, v1.ProblemRobotsDisallowsAll, v1.ProblemCrawlDelay,
-		v1.ProblemKeyDirectory, v1.ProblemUnsignedTraffic,
-		v1.ProblemExitsBanned, v1.ProblemSiteFailing, v1.ProblemCrawlFailing, v1.ProblemPeerUnreachable, v1.ProblemBudgetLow,
-		v1.ProblemCertificateExpiring, v1.ProblemUnownedInstances,
-		v1.ProblemScheduleStopped, v1.ProblemUnappliedEdit, v1.ProblemNotifyFailing, v1.ProblemProcessRestarted,
-	}, kind)
+// stepOf turns the fix of a message into the next step of a problem. It is empty without one.
+func stepOf(fix string) string {
+	if fix == "" {
+		return ""
+	}
+	return "To fix it, " + strings.TrimSuffix(explain.Clean(fix), ".") + "."
 }
 
 func criticalIf(critical bool) v1.Severity {
@@ -152,6 +144,9 @@ func criticalIf(critical bool) v1.Severity {
 // maxAlike is how many sites of one kind of problem are described. A broad crawl can have thousands.
 const maxAlike = 3
 
+// moreSites is in the key of the problem that stands for the sites beyond maxAlike.
+const moreSites = "*"
+
 // abridge keeps the worst maxAlike problems and replaces the rest with one, unless that saves nothing.
 // more completes the sentence "5 more sites …", and command lists them.
 func abridge(problems []v1.FleetProblem, more, command string) []v1.FleetProblem {
@@ -161,7 +156,7 @@ func abridge(problems []v1.FleetProblem, more, command string) []v1.FleetProblem
 	slices.SortStableFunc(problems, worstFirst)
 	rest := problems[maxAlike:]
 	return append(problems[:maxAlike:maxAlike], v1.FleetProblem{
-		Severity: rest[0].Severity, Kind: rest[0].Kind,
+		Severity: rest[0].Severity, Kind: rest[0].Kind, Key: Key(rest[0].Kind, moreSites),
 		Summary: explain.Plural(len(rest), "more site") + " " + more,
 		Cause:   "They are " + listOf(rest, func(p v1.FleetProblem) string { return p.Site }) + ".",
 		Next:    `"` + command + `" lists them.`,

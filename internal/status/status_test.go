@@ -3,6 +3,7 @@ package status_test
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -116,6 +117,10 @@ func requireProblems(t *testing.T, problems []v1.FleetProblem, patterns ...strin
 		require.Regexp(t, pattern, got[i])
 		require.NotEmpty(t, problems[i].Cause)
 		require.NotEmpty(t, problems[i].Next)
+		require.True(t, strings.HasPrefix(status.KeyOf(problems[i]), problems[i].Kind), "the key of %s", got[i])
+		for _, other := range problems[:i] {
+			require.NotEqual(t, status.KeyOf(other), status.KeyOf(problems[i]), "one would hide the other")
+		}
 	}
 }
 
@@ -492,5 +497,5 @@ func TestExpiresSoon(t *testing.T) {
 		notAfter := now.Add(c.left)
 		require.Equal(t, c.want, status.ExpiresSoon(notAfter.Add(-c.life), notAfter, now), "%+v", c)
 	}
-	requireProblems(t, []v1.FleetProblem{status.Expiring("The CA", hourAgo, now, "Renew it.")}, `^critical .*has expired`)
+	requireProblems(t, []v1.FleetProblem{status.Expiring("ca", "The CA", hourAgo, now, "Renew it.")}, `^critical .*has expired`)
 }

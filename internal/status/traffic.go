@@ -10,6 +10,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
@@ -100,6 +101,7 @@ func (in Input) exitProblems() []v1.FleetProblem {
 	}
 	p := v1.FleetProblem{
 		Severity: criticalIf(in.areAllExits(ejected)), Kind: v1.ProblemExitFailing,
+		Key:     v1.ProblemExitFailing,
 		Summary: "The gateway cannot use " + agree(len(ejected), "exit ", "exits ") + names,
 		Cause: "It has ejected " + exitName(first) + ", and checks it again by itself." +
 			explain.Quoted("Error", first.Message),
@@ -112,9 +114,8 @@ func (in Input) exitProblems() []v1.FleetProblem {
 		p.Proxy = first.Proxy
 		p.Next = fmt.Sprintf(`If it has hung, run "egressfleet replace %s". If every exit fails, `+
 			"check that the firewall admits the gateway's machine.", argument(v1.Metadata{Namespace: namespace, Name: name}))
-		if _, fix := splitFix(first.Message); fix != "" {
-			p.Next = "To fix it, " + explain.Clean(fix) + "."
-		}
+		_, fix := plaintext.SplitFix(first.Message)
+		p.Next = cmp.Or(stepOf(fix), p.Next)
 	}
 	return []v1.FleetProblem{p}
 }

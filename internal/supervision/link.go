@@ -31,6 +31,8 @@ type Kind string
 const (
 	HandOver Kind = "handOver"
 	Serve    Kind = "serve"
+	// CheckExits gets one answer of the same kind, whose Text says what is missing, if anything.
+	CheckExits Kind = "checkExits"
 )
 
 // What a worker sends.
@@ -38,12 +40,13 @@ const (
 	Waiting  Kind = "waiting" // Text is what its startup needs next
 	Prepared Kind = "prepared"
 	Released Kind = "released"
+	Faults   Kind = "faults" // once, before Ready; Report has the faults of the files that it has started with
 	Ready    Kind = "ready"
 	Listed   Kind = "listed" // its list of upstreams has loaded
 	Edited   Kind = "edited" // Settings is the latest text of the settings file that it has applied
 	Notice   Kind = "notice" // Text is for the user
 	Failed   Kind = "failed" // Text is why it is about to exit
-	Status   Kind = "status" // every StatusInterval, if Start has a ProblemsSocket
+	Status   Kind = "status" // every StatusInterval and after an edit, if Start has a ProblemsSocket
 )
 
 // Message is any message after Start.
@@ -51,7 +54,17 @@ type Message struct {
 	Kind     Kind   `json:"kind"`
 	Text     string `json:"text,omitempty"`
 	Settings []byte `json:"settings,omitempty"`
-	Report   Report `json:"report,omitzero"` // of Status
+	Report   Report `json:"report,omitzero"` // of Status and Faults
+	Exits    Exits  `json:"exits,omitzero"`  // of CheckExits
+}
+
+// Exits is the number of exits that a gateway must get an answer from, of one Pool or one proxy. If it names neither,
+// any one exit will do, and with a Count of 0, so will a gateway that expects none.
+type Exits struct {
+	Namespace string `json:"namespace,omitempty"`
+	Pool      string `json:"pool,omitempty"`
+	Proxy     string `json:"proxy,omitempty"`
+	Count     int    `json:"count,omitempty"`
 }
 
 // StatusInterval is how often a worker reports the status of the fleet.

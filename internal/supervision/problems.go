@@ -19,28 +19,31 @@ const (
 	maxProblemsBytes = 1 << 20
 )
 
-type problemsReply struct {
+// Findings is what a supervisor knows.
+type Findings struct {
 	Problems []v1.FleetProblem `json:"problems"`
+	// Spared are the providers that have, or may have, instances of another copy of the folder.
+	Spared []string `json:"spared,omitempty"`
 }
 
-// AnswerProblems writes problems to a connection of the socket, and closes it.
-func AnswerProblems(conn net.Conn, problems []v1.FleetProblem) {
+// AnswerProblems writes findings to a connection of the socket, and closes it.
+func AnswerProblems(conn net.Conn, findings Findings) {
 	defer conn.Close()
 	_ = conn.SetWriteDeadline(time.Now().Add(problemsTimeout))
-	_ = json.NewEncoder(conn).Encode(problemsReply{problems}) // the client reports a failure
+	_ = json.NewEncoder(conn).Encode(findings) // the client reports a failure
 }
 
-// AskProblems returns the problems of the supervisor at a socket.
-func AskProblems(ctx context.Context, socket string) ([]v1.FleetProblem, error) {
+// AskProblems returns the findings of the supervisor at a socket.
+func AskProblems(ctx context.Context, socket string) (Findings, error) {
 	ctx, cancel := context.WithTimeout(ctx, problemsTimeout)
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
 	if err != nil {
-		return nil, err
+		return Findings{}, err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	var reply problemsReply
+	var reply Findings
 	err = json.NewDecoder(io.LimitReader(conn, maxProblemsBytes)).Decode(&reply)
-	return reply.Problems, err
+	return reply, err
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/explain"
 )
 
@@ -36,7 +37,7 @@ func Rejections(rejections []v1.Rejection) string {
 		total += r.Count
 	}
 	first := rejections[0]
-	reason, _, _ := strings.Cut(first.Error, "; ")
+	reason, _ := plaintext.SplitFix(first.Error)
 	return fmt.Sprintf("%s (%d from %s: %s)", explain.Plural(int(total), "request"), first.Count, first.Client, reason)
 }
 

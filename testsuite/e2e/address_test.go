@@ -58,7 +58,7 @@ func TestUp_FirewallFollowsThisMachinesAddress(t *testing.T) {
 	explains := func(text string, args ...string) bool {
 		return strings.Contains(strings.Join(strings.Fields(f.CLI(append([]string{"explain"}, args...)...)), " "), text)
 	}
-	printed("warning: provider gcp: this machine's " + unknown)
+	printed("ago, this machine's " + unknown)
 	up.WaitUntil(func() bool { return explains(unknown, "pool", "default") && len(members()) > 0 })
 	member := members()[0]
 	require.True(t, explains(unknown, member))
@@ -69,7 +69,7 @@ func TestUp_FirewallFollowsThisMachinesAddress(t *testing.T) {
 
 	answer.Store(new("203.0.113.7\n"))
 	printed("egressfleet is ready")
-	printed("the problem with sourceRanges has ended")
+	printed("resolved: The firewall of provider gcp")
 	require.True(t, admits("203.0.113.7"), admitted())
 	before := members()
 

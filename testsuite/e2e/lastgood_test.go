@@ -23,7 +23,7 @@ func TestUp_StartsWithTheFaultsThatItRanWith(t *testing.T) {
 	site := testsite.Hello(t).Plain
 	// An edit while the fleet runs must be remembered too.
 	f.EditSettings("  port: 8888", "  port: 8888\n  budgets: [{token: old, bytes: 1GB, per: day}]", "applied the edited")
-	f.ExpectOutput("the budget of old limits nothing", func() { f.CLI("token", "delete", "old") })
+	f.ExpectOutput("limits nothing", func() { f.CLI("token", "delete", "old") })
 	f.CLI("restart")
 	f.EditSettings("  port: 8888", "  port: 8888\n  maxHeaderBytes: 2048", "applied the edited settings")
 
@@ -81,7 +81,8 @@ func TestStatus_NamesATokensFileThatLeavesNoToken(t *testing.T) {
 	f.Write("tokens.yaml", "tokens: [")
 	f.Start()
 	require.Contains(t, f.CLIFails("status"), "The tokens file cannot be loaded")
-	f.ExpectOutput("the tokens file is valid again", func() { f.Write("tokens.yaml", tokens) })
+	f.WaitOutput("CRITICAL: The tokens file")
+	f.ExpectOutput("resolved: The tokens file", func() { f.Write("tokens.yaml", tokens) })
 	require.Contains(t, fleettest.FetchSite(t, f.PoolURL(f.Read("token")), testsite.Hello(t).Plain), "hello")
 }
 
@@ -92,6 +93,6 @@ func TestCommands_BearAStrayFileAmongTheEncryptionKeys(t *testing.T) {
 	f.Write("keys/first", strings.Repeat("A", 43)+"=")
 	f.Write("egressfleet.yaml", f.Read("egressfleet.yaml")+"\ncodec: {keys: keys}\n")
 	f.Start()
-	f.ExpectOutput("cannot reload the directory of encryption keys", func() { f.Write("keys/first~", "an editor's copy") })
+	f.ExpectOutput("The edited directory of encryption keys", func() { f.Write("keys/first~", "an editor's copy") })
 	require.Contains(t, f.CLI("get", "pools"), "default")
 }

@@ -34,7 +34,7 @@ func TestRestart_AppliesSettingsAndKeepsState(t *testing.T) {
 	f.CLI("scale", "default", "--replicas", "4", "--wait")
 	first := f.PID(fleettest.WorkerProgram)
 
-	f.EditSettings("  port: 8888", "  port: 8888\n  accessLog: true", `gateway.accessLog; run "egressfleet restart"`)
+	f.EditSettings("  port: 8888", "  port: 8888\n  accessLog: true", "only at a start: gateway.accessLog")
 	f.Edit("egressfleet.yaml", "  host: 127.0.0.1 #", "  host: localhost #")
 	temporal := f.PID(fleettest.TemporalProgram)
 	require.Contains(t, f.CLI("restart"), "restarted")

@@ -3,6 +3,8 @@ package e2e
 import (
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"regexp"
 	"testing"
 
@@ -28,6 +30,7 @@ func TestRun_SharesTheFleetAndDeletesItAfterTheLastCommand(t *testing.T) {
 	}
 	first, _, firstInput := start()
 	second, proxy, secondInput := start()
+	f.RequireDeclaredState()
 
 	require.NoError(t, firstInput.Close())
 	require.EqualError(t, first.Wait(), "exit status 3")
@@ -42,4 +45,20 @@ func TestRun_SharesTheFleetAndDeletesItAfterTheLastCommand(t *testing.T) {
 	require.Contains(t, second.Log.String(), "Latest error for "+refusing.IP+": the site answered 403\n")
 	require.Empty(t, f.Instances())
 	require.NoFileExists(t, f.Path("state/temporal.db"))
+}
+
+func TestRun_WorksInAFolderWithAnyOrdinaryName(t *testing.T) {
+	t.Parallel()
+	f := fleettest.NewFolder(t, "--provider", "local")
+	home := t.TempDir()
+	dir := filepath.Join(home, "C# 100%20 [grün]?")
+	f.InstanceDir = filepath.Join(dir, "state", "instances")
+	f.CLI("init", dir, "--provider", "local")
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "pool.yaml"), []byte(f.Read("pool.yaml")), 0o600))
+	database := filepath.Join(dir, "state", "temporal.db")
+	require.Contains(t, f.CLI("run", dir, "--", "test", "-s", database), "deleted 2 instances")
+	require.NoFileExists(t, database)
+	entries, err := os.ReadDir(home)
+	require.NoError(t, err)
+	require.Len(t, entries, 1)
 }

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -44,7 +43,6 @@ func TestUp_RunsLocalFolderAcrossRestarts(t *testing.T) {
 
 	up = f.StartFleet("up")
 	require.Contains(t, f.CLI("get", "pools"), "3/3", "an unchanged file does not undo the scaling")
-	require.NotContains(t, up.Log.String(), "replacing the instances")
 	require.Equal(t, instances, f.Instances())
 
 	f.CLI("down")
@@ -52,24 +50,6 @@ func TestUp_RunsLocalFolderAcrossRestarts(t *testing.T) {
 	require.Empty(t, f.Instances())
 	require.NoFileExists(t, f.Path("state/temporal.db"))
 	require.FileExists(t, f.Path("pool.yaml"))
-}
-
-func TestUp_IsReadyOnlyAfterReplacingLostInstances(t *testing.T) {
-	t.Parallel()
-	f := fleettest.NewFolder(t, "--provider", "local")
-	f.StartFleet("up").Interrupt()
-	for _, pids := range f.Instances() {
-		for _, pid := range pids {
-			require.NoError(t, syscall.Kill(pid, syscall.SIGKILL))
-		}
-	}
-	fleettest.Eventually(t, func() bool { return len(f.Instances()) == 0 })
-	site := testsite.Hello(t).Plain
-
-	up := f.StartFleet("up")
-	require.Len(t, f.Instances(), 2)
-	require.Equal(t, http.StatusOK, fleettest.StatusThrough(t, f.PoolURL(f.Read("token")), site.URL))
-	require.LessOrEqual(t, strings.Count(up.Log.String(), "replacing the instances"), 1)
 }
 
 func TestUp_CreatesNoSecondSetAfterLosingState(t *testing.T) {

@@ -38,6 +38,8 @@ func TestFleet_CarriesRequestsFromInitToDown(t *testing.T) {
 
 	require.Contains(t, env.Run("egressfleet", "run", "--", "sh", "-c", "echo $https_proxy"), "http://127.0.0.1:")
 
+	env.RequireDeclaredState()
+
 	env.Run("egressfleet", "down")
 	require.NoError(t, up.Wait())
 	require.Empty(t, env.Instances())

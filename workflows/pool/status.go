@@ -10,6 +10,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/planner"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -99,7 +100,7 @@ func (s *State) deletingMessage() string {
 	text := fmt.Sprintf("members left: %d", len(s.Planner.Members))
 	for _, m := range s.Planner.Members {
 		if m.State == planner.Deleting && m.Problem != "" {
-			return fmt.Sprintf("%s; %s cannot be deleted (%s)", text, m.Name, m.Problem)
+			return fmt.Sprintf("%s; %s %s (%s)", text, m.Name, plaintext.Undeletable, m.Problem)
 		}
 	}
 	if s.ListingDown && len(s.Planner.Members) == 0 {

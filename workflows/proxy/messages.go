@@ -5,6 +5,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // template is the format of a condition message, and its wording before version 10.
@@ -41,7 +42,7 @@ var (
 		"the backend does not show the instance; looking again before that is believed",
 	}
 	msgShortLived = template{
-		"%d consecutive instances were short-lived%s; next attempt at %s",
+		"%d consecutive instances were short-lived%s; " + plaintext.NextAttempt + "%s",
 		"%d instances in a row did not stay%s; another one is made at %s",
 	}
 	msgNoCloudInit = template{
@@ -49,11 +50,11 @@ var (
 		"%s, and none can be made: of the cloud-init only the digest is known; apply the spec again, with its cloud-init",
 	}
 	msgBlocked = template{
-		"fix the spec or the provider configuration, or retry; next attempt at %s",
+		plaintext.FixTheSpec + ", or retry; " + plaintext.NextAttempt + "%s",
 		"no more calls until the spec or the provider's configuration changes, or a retry is asked for; one look at %s",
 	}
 	msgPolling = template{
-		"retrying until the provider responds",
+		plaintext.RetryingUntil + "the provider responds",
 		"looking again until it answers",
 	}
 	msgNotProbed = template{

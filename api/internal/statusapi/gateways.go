@@ -7,6 +7,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/peers"
 	"github.com/egressfleet/egressfleet/api/internal/request"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 // peerProblems returns what the gateways of other processes know about themselves. The rest of their status repeats
@@ -14,7 +15,8 @@ import (
 func (h *Handler) peerProblems(ctx context.Context) (problems []v1.FleetProblem) {
 	for _, answer := range peers.Get[v1.FleetStatus](ctx, h.Sites.Peers, request.StatusPath) {
 		for _, p := range answer.Value.Problems {
-			if isAboutProcess(p) {
+			if status.ScopeOf(p) == status.OfProcess {
+				p.Key = status.Key(status.KeyOf(p), answer.Name)
 				p.Gateway = answer.Name
 				p.Summary = "Gateway " + answer.Name + ": " + p.Summary
 				problems = append(problems, p)
@@ -22,17 +24,6 @@ func (h *Handler) peerProblems(ctx context.Context) (problems []v1.FleetProblem)
 		}
 	}
 	return problems
-}
-
-func isAboutProcess(p v1.FleetProblem) bool {
-	switch p.Kind {
-	case v1.ProblemTemporalDown, v1.ProblemInvalidEdit, v1.ProblemUnappliedEdit, v1.ProblemListFailing:
-		return true
-	case v1.ProblemCertificateExpiring:
-		return p.Pool == "" && p.Proxy == ""
-	default:
-		return false
-	}
 }
 
 // addDistinct adds the problems that known lacks. The processes of an installation share their files and their

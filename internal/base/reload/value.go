@@ -197,10 +197,13 @@ func (v *Value[T]) read() {
 		v.seen = latest
 		v.changedAt = changeTime(v.source.Paths, v.readAt, v.source.Now())
 	}
+	isFirst := v.readAt.IsZero()
 	v.readAt = now
 
 	isNew := !v.seen.equal(v.judged)
-	if isNew && now.Sub(v.changedAt) < Quiet {
+	// A file that the first read cannot open has no time to go by, and reporting that changes nothing.
+	wasNeverRead := isFirst && latest.err != nil
+	if isNew && !wasNeverRead && now.Sub(v.changedAt) < Quiet {
 		v.settling.Store(true)
 		return
 	}

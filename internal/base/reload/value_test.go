@@ -1,6 +1,7 @@
 package reload
 
 import (
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -173,4 +174,15 @@ func TestOpen_RecoversOnlyAFileThatHasWorked(t *testing.T) {
 		_, err := Open(f.source(), other)
 		require.ErrorContains(t, err, "seven", name)
 	}
+}
+
+func TestResume_ReportsAMissingFileAtOnce(t *testing.T) {
+	t.Parallel()
+	source := reload.Source[int]{
+		Paths: []string{filepath.Join(t.TempDir(), "gone")},
+		Read:  func() (reload.Texts, error) { return nil, fs.ErrNotExist },
+	}
+	value := reload.Resume(source, nil, 1)
+	require.ErrorIs(t, value.Err(), fs.ErrNotExist)
+	require.Equal(t, 1, value.Current())
 }

@@ -20,13 +20,17 @@ const (
 	statusFailed    = "Failed"
 )
 
+// StartSuffix ends the ID of a run at the start of a fleet folder, so that it never conflicts with a user's.
+const StartSuffix = "/up"
+
 // LastResult decodes the result of the latest successful scheduled run and returns its close
 // time. A manual provider check counts too, so that it shows the effect of a fix. Errors: ErrNoRun,
 // ErrUnavailable.
 func (m *Manager) LastResult(ctx context.Context, schedule string, result any) (time.Time, error) {
 	runs := scheduledRuns(schedule)
 	if schedule == providercheck.Schedule {
-		runs = fmt.Sprintf("(%s OR WorkflowId = '%s')", runs, schedule+manualSuffix)
+		runs = fmt.Sprintf("(%s OR WorkflowId = '%s' OR WorkflowId = '%s')",
+			runs, schedule+manualSuffix, schedule+StartSuffix+manualSuffix)
 	}
 	info, err := m.latest(ctx, runs, statusCompleted)
 	if err != nil {

@@ -98,19 +98,16 @@ func (c *Controller) awaitSources(ctx context.Context, selection *balancer.Selec
 	}
 }
 
-// awaitNewPool waits briefly for a Pool that the view lacks, because it may have just been applied. That is likely if
-// the selection names it. It is also likely if the gateway has no exit at all: "egressfleet up" asks Temporal, and so
-// can call a new fleet ready some seconds before an idle view lists it.
+// awaitNewPool waits briefly if the selection names a Pool that the view lacks, because it may have just been applied.
 func (c *Controller) awaitNewPool(ctx context.Context, selection *balancer.Selection) {
 	wanted, _ := selection.Wanted()
-	named := proxyselector.Selector{Pool: wanted.Pool, Namespace: wanted.Namespace}
-	isSettled := func() bool {
-		if wanted.Pool == "" && selection.GatewayHasExit() {
-			return true
-		}
-		return len(c.opts.Pools.Match(named, selection.Grant)) > 0
+	if wanted.Pool == "" {
+		return
 	}
-	c.opts.Pools.Wait(ctx, min(newPoolTimeout, c.limits().WakeTimeout), isSettled)
+	named := proxyselector.Selector{Pool: wanted.Pool, Namespace: wanted.Namespace}
+	c.opts.Pools.Wait(ctx, min(newPoolTimeout, c.limits().WakeTimeout), func() bool {
+		return len(c.opts.Pools.Match(named, selection.Grant)) > 0
+	})
 }
 
 // wakePools records a use of each Pool that can serve the selection. It reports whether one of them is expected

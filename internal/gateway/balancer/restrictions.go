@@ -65,15 +65,12 @@ func (sel *Selection) Knows(s proxyselector.Selector, grant *access.Grant) bool 
 	})
 }
 
-// GatewayHasExit reports whether there is any upstream, even one that sel could not use.
-func (sel *Selection) GatewayHasExit() bool { return len(sel.balancer.Candidates()) > 0 }
-
 // HasStartingProxy reports whether a proxy of the fleet that sel could use is on its way to becoming an upstream.
 func (sel *Selection) HasStartingProxy() bool {
 	return slices.ContainsFunc(sel.balancer.inventory.current().fleet, func(p *v1.Proxy) bool {
 		e, _ := v1.EndpointOf(*p)
 		isSelected := sel.Selector.Matches(attributesOf(e)) && sel.Grant.Sees(e.Namespace, e.Labels)
-		return isSelected && p.Status.Phase != v1.PhaseBlocked && p.Status.Phase != v1.PhaseDeleting
+		return isSelected && !p.Status.Held && p.Status.Phase != v1.PhaseBlocked && p.Status.Phase != v1.PhaseDeleting
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/gateway/statestore"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
 )
@@ -86,8 +87,8 @@ func (f *File) read(dir string) {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
 			if setAside := f.setAside(dir, path, err); !setAside {
-				problem = fmt.Sprintf("%s cannot be read: %v; put back a good copy, or delete it to go on without its counts",
-					path, err)
+				problem = plaintext.JoinFix(fmt.Sprintf("%s cannot be read: %v", path, err),
+					"put back a good copy, or delete it to go on without its counts")
 			}
 		case isMain:
 			foundMain = true
@@ -174,8 +175,8 @@ func (f *File) Save(dir string, stage statestore.Stage) error {
 	}
 	problem := ""
 	if err != nil {
-		problem = fmt.Sprintf("the usage cannot be saved, so a restart would lose what is new: %v; "+
-			"free some space in gateway.stateDir, or correct its permissions", err)
+		problem = plaintext.JoinFix("the usage cannot be saved, so a restart would lose what is new: "+err.Error(),
+			"free some space in gateway.stateDir, or correct its permissions")
 	}
 	l.update(func() { l.saveProblem = problem })
 	return err

@@ -30,7 +30,7 @@ type Options struct {
 	Logger  *slog.Logger          // optional
 	Metrics prometheus.Registerer // optional
 	Now     func() time.Time      // optional
-	// Alert, if set, gets the text of each error that is logged, to show it to the user.
+	// Alert, if set, shows the user an event that leaves no trace in the status.
 	Alert func(text string)
 }
 

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
 )
 
@@ -159,14 +159,13 @@ func (l *Ledger) whyUnknown() string {
 
 // temporalProblem adds a fix to an error that has none.
 func temporalProblem(err error) string {
-	switch {
-	case err == nil:
+	if err == nil {
 		return ""
-	case strings.Contains(err.Error(), "; "):
-		return err.Error()
-	default:
-		return fmt.Sprintf("the usage in Temporal cannot be read or saved: %v; check that Temporal runs", err)
 	}
+	if _, fix := plaintext.SplitFix(err.Error()); fix != "" {
+		return err.Error()
+	}
+	return fmt.Sprintf("the usage in Temporal cannot be read or saved: %v; check that Temporal runs", err)
 }
 
 // include applies one budget to a. Of two that are spent, the refusal names the one that lasts longer. It leaves out
@@ -206,10 +205,8 @@ func (l *Ledger) logChanges(reports []v1.Budget) {
 		case v1.BudgetUnknown:
 			text := "the usage of " + b.phrase() + " is unknown, so its traffic is refused"
 			log.Error(text, slog.String("error", report.Error))
-			l.opts.Alert(text + ": " + report.Error)
 		case v1.BudgetSpent:
 			log.Error(spentText(b, report))
-			l.opts.Alert(spentText(b, report))
 		case v1.BudgetWarning:
 			log.Warn(fmt.Sprintf("%d%% or more of %s is used", warningPercent, b.phrase()))
 		case v1.BudgetOK:

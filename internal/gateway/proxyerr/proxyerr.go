@@ -6,10 +6,10 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"strings"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
 )
 
@@ -68,7 +68,7 @@ func (e *Error) Error() string { return e.Details }
 
 // Phrase returns what happened, without the advice and the hints that follow it in Details.
 func (e *Error) Phrase() string {
-	phrase, _, _ := strings.Cut(e.Details, "; ")
+	phrase, _ := plaintext.SplitFix(e.Details)
 	return phrase
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/base/retryafter"
 )
 
@@ -68,8 +69,15 @@ func download(
 	defer response.Body.Close()
 	if code := response.StatusCode; code != http.StatusOK {
 		// The server's own status text may quote the URL.
+		cause := fmt.Sprint("the server answered with status ", code)
+		// The body of a success may have the list's passwords, and a redirect may have led to another secret.
+		if code >= http.StatusBadRequest && response.Request.URL == request.URL {
+			if reason := plaintext.Refusal(response.Body, request.URL); reason != "" {
+				cause += " (" + reason + ")"
+			}
+		}
 		return nil, retryafter.Delay(response.Header, time.Now()),
-			fmt.Errorf("the server answered with status %d; check the URL and the account with the vendor", code)
+			errors.New(plaintext.JoinFix(cause, "check the URL and the account with the vendor"))
 	}
 	if content, err = limitfile.ReadAll(response.Body, "the response", maxFileBytes); err != nil {
 		return nil, 0, withoutURL(err)

@@ -73,19 +73,20 @@ func (v *vendor) waits(t *testing.T, f *File, n int) (waits []string) {
 
 func TestURL_KeepsLastGoodListAndHidesURL(t *testing.T) {
 	for want, failing := range map[string]vendor{
-		"status 403":        {response: response("403 s3nt1nel", ip)},
-		"status 206":        {response: response("206 Partial Content", ip)},
-		"HTML":              {response: response("200 OK", "<html>s3nt1nel\n"+ip)},
-		"has no proxy":      {response: response("200 OK", "")},
-		"error message":     {response: response("200 OK", "s3nt1nel is not allowed from\n"+ip)},
-		"was cut short":     {response: strings.TrimSuffix(response("200 OK", twoLines), "0\n")},
-		"may be cut short":  {response: "HTTP/1.0 200 OK\r\n\r\n" + ip + ":ann:pl"},
-		"32 MiB":            {response: response("200 OK", twoLines+strings.Repeat("#", maxFileBytes))},
-		"longer than 1m":    {},
-		"https to http":     {response: response("302 Found", "", "Location: http://s3nt1nel.test/")},
-		"more than 5 times": {response: response("302 Found", "", "Location: /s3nt1nel")},
-		"no valid":          {response: response("302 Found", "", "Location: https://s3nt1nel.test/%zz")},
-		"does not resolve":  {err: &net.DNSError{Name: "s3nt1nel.test"}},
+		"status 403":          {response: response("403 s3nt1nel", "")},
+		"402 (*** is unpaid)": {response: response("402 Payment Required", "s3nt1nel is unpaid")},
+		"status 206;":         {response: response("206 Partial Content", ip)},
+		"HTML":                {response: response("200 OK", "<html>s3nt1nel\n"+ip)},
+		"has no proxy":        {response: response("200 OK", "")},
+		"error message":       {response: response("200 OK", "s3nt1nel is not allowed from\n"+ip)},
+		"was cut short":       {response: strings.TrimSuffix(response("200 OK", twoLines), "0\n")},
+		"may be cut short":    {response: "HTTP/1.0 200 OK\r\n\r\n" + ip + ":ann:pl"},
+		"32 MiB":              {response: response("200 OK", twoLines+strings.Repeat("#", maxFileBytes))},
+		"longer than 1m":      {},
+		"https to http":       {response: response("302 Found", "", "Location: http://s3nt1nel.test/")},
+		"more than 5 times":   {response: response("302 Found", "", "Location: /s3nt1nel")},
+		"no valid":            {response: response("302 Found", "", "Location: https://s3nt1nel.test/%zz")},
+		"does not resolve":    {err: &net.DNSError{Name: "s3nt1nel.test"}},
 	} {
 		t.Run(want, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

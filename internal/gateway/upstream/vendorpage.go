@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
@@ -71,9 +72,8 @@ func vendorPage(resp *http.Response, l basicauth.Login, loginFault proxyerr.Faul
 		e = proxyerr.AttemptError(proxyerr.FaultUnclear, kind, ownPageDetails(status))
 		e.Received = status
 	}
-	phrase := e.Phrase()
-	advice := strings.TrimPrefix(e.Details, phrase)
-	e.Details = fmt.Sprintf("%s (%s: %s)%s", phrase, name, cleanReason(text, l), advice)
+	cause, fix := plaintext.SplitFix(e.Details)
+	e.Details = plaintext.JoinFix(fmt.Sprintf("%s (%s: %s)", cause, name, cleanReason(text, l)), fix)
 	return e
 }
 
@@ -107,7 +107,7 @@ func cleanReason(text string, l basicauth.Login) string {
 		}
 	}
 	text = string(redact([]byte(text), secrets))
-	text = strings.ReplaceAll(text, "; ", ", ") // which would end the error's Phrase
+	text = plaintext.JoinFix(text, "") // all of it belongs to the cause
 
 	var words []string
 	length := 0

@@ -11,8 +11,8 @@ import (
 // ByProvider holds prices by the name of their provider. Those of a missing provider are unknown.
 type ByProvider map[string]*v1.ProviderPrices
 
-// Proxies estimates the cost of running the proxies for a month. One that is about to get its instance counts too, but
-// not one that the backend or the ceiling has refused.
+// Proxies estimates the cost of running the proxies' instances for a month. A proxy that is waiting for one does not
+// count, because the ceiling or the backend may yet refuse it.
 func (b ByProvider) Proxies(proxies ...v1.Proxy) *Estimate {
 	type kind struct{ provider, machineType string }
 	var kinds []kind
@@ -23,7 +23,7 @@ func (b ByProvider) Proxies(proxies ...v1.Proxy) *Estimate {
 			kinds = append(kinds, k)
 			counts[k] = 0 // traffic has a price even so
 		}
-		if !isRefused(p) {
+		if hasInstance(p) {
 			counts[k]++
 		}
 	}
@@ -34,18 +34,10 @@ func (b ByProvider) Proxies(proxies ...v1.Proxy) *Estimate {
 	return e
 }
 
-// isRefused reports whether the latest attempt to create the instance of p has left none.
-func isRefused(p v1.Proxy) bool {
+func hasInstance(p v1.Proxy) bool {
 	provisioned, _ := p.Status.Condition(v1.ConditionProvisioned)
-	switch provisioned.Reason {
-	case v1.ReasonCreateFailed:
-		return true
-	case v1.ReasonMaxInstancesReached, v1.ReasonQuotaExceeded, v1.ReasonPermanentError, v1.ReasonProviderNotConfigured,
-		v1.ReasonTransientError, v1.ReasonNeverHealthy:
-		return p.Status.ProviderID == ""
-	default:
-		return false
-	}
+	wasCreated := p.Status.ProviderID != "" && provisioned.Reason != v1.ReasonCreateFailed
+	return wasCreated || p.Status.Serving()
 }
 
 // MachineTypeOfProxy returns the type that the instance of p has, or else the one that it was asked to have. That is

@@ -71,7 +71,10 @@ func TestDescribe_NamesTrafficSourceAndGaps(t *testing.T) {
 }
 
 func member(provider, machineType string) v1.Proxy {
-	return v1.Proxy{Spec: v1.ProxySpec{Provider: provider, Placement: v1.Placement{MachineType: machineType}}}
+	return v1.Proxy{
+		Spec:   v1.ProxySpec{Provider: provider, Placement: v1.Placement{MachineType: machineType}},
+		Status: v1.ProxyStatus{ProviderID: "1"},
+	}
 }
 
 func TestPool_IsPricedByItsMembers(t *testing.T) {

@@ -7,13 +7,14 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
 // squidLoginFile is where the sample cloud-init has its copy of the login.
 const squidLoginFile = "/etc/squid/login"
 
-var errOtherLogin = errors.New("the cloud-init sets another login in " + squidLoginFile +
+var errOtherLogin = errors.New(plaintext.OtherLogin + " in " + squidLoginFile +
 	"; put the same login into both, or undo the edit")
 
 // CheckLogin returns an error if content is sure to give its proxy another login. User-data is a program, so that can

@@ -70,7 +70,7 @@ type Options struct {
 	Changed <-chan struct{}
 }
 
-// Auditor makes the comparisons of one run. Its methods must not overlap, apart from Problems.
+// Auditor makes the comparisons of one run. Its methods must not overlap, apart from Problems and Spared.
 type Auditor struct {
 	Options
 	takenBack map[string]bool    // by provider
@@ -82,6 +82,7 @@ type Auditor struct {
 	hasWorker bool // Run has started
 	settled   bool // the last comparison needs no retry
 	problems  atomic.Pointer[[]v1.FleetProblem]
+	spared    atomic.Pointer[[]string]
 }
 
 // New returns an Auditor.
@@ -175,6 +176,7 @@ func (a *Auditor) audit(ctx context.Context, l inventory.Listing) (findings []fi
 		return err
 	})
 	if err != nil {
+		a.spare(l, true)
 		a.warn(ctx, "cannot compare the providers with the database", err)
 		return nil, err
 	}
@@ -187,6 +189,7 @@ func (a *Auditor) audit(ctx context.Context, l inventory.Listing) (findings []fi
 		}
 	}
 	a.noteSecondCopy(l, findings)
+	a.spare(l, a.SecondCopy)
 	a.seen.add(l)
 	a.report(l, findings)
 	return findings, nil

@@ -11,15 +11,15 @@ import (
 )
 
 // cause is why no proxy uses a resource.
-type cause int
+type cause string
 
 const (
-	inUse        cause = iota
-	unrecorded         // the database has no record of its UID
-	abandoned          // its proxy was deleted, or has another instance
-	unmarked           // it names no owner
-	unmanaged          // the providers file no longer leads to it
-	ofSecondCopy       // it is unrecorded or abandoned, and another copy of the folder is creating instances
+	inUse        cause = ""
+	unrecorded   cause = "unrecorded"   // the database has no record of its UID
+	abandoned    cause = "abandoned"    // its proxy was deleted, or has another instance
+	unmarked     cause = "unmarked"     // it names no owner
+	unmanaged    cause = "unmanaged"    // the providers file no longer leads to it
+	ofSecondCopy cause = "ofSecondCopy" // it is unrecorded or abandoned, and another copy of the folder is creating instances
 )
 
 // finding is a resource that no proxy uses.

@@ -29,6 +29,8 @@ const interval = 10 * time.Minute
 // world is the provider "cloud", a database with the Pool "shop", and the output of an Auditor. A test changes it only
 // while the Auditor sleeps.
 type world struct {
+	spared func() []string
+
 	mu        sync.Mutex
 	resources []inventory.Resource
 	listErr   error
@@ -117,6 +119,7 @@ func (w *world) start(t *testing.T, opts audit.Options) (known bool) {
 		opts.RecordSecondCopy = func(bool) error { return nil }
 	}
 	a := audit.New(opts)
+	w.spared = a.Spared
 	known = a.Start(t.Context(), w.list(t.Context(), false))
 	go a.Run(t.Context())
 	synctest.Wait()

@@ -66,6 +66,7 @@ func (a *Auditor) problemsOf(findings []finding) (problems []v1.FleetProblem) {
 			p.Kind = v1.ProblemSecondCopy
 			p.Summary = "Another copy of this folder seems to have created " + explain.Plural(len(resources), "instance")
 		}
+		p.Key = status.Key(p.Kind, string(c))
 		problems = append(problems, p)
 	}
 	return problems

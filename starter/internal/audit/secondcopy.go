@@ -75,3 +75,25 @@ func (a *Auditor) noteSecondCopy(l inventory.Listing, findings []finding) {
 		}
 	}
 }
+
+// spare sets Spared to all providers, or to those that l says nothing about. One that has only left out a location is
+// not spared, since that can last for good, and orphan collection does not see that location either.
+func (a *Auditor) spare(l inventory.Listing, all bool) {
+	var names []string
+	for _, b := range l.Backends {
+		hasListed := slices.ContainsFunc(l.Resources, func(r inventory.Resource) bool { return r.Provider.Name == b.Name })
+		isUnknown := b.Current && b.Err != nil && !hasListed
+		if all || isUnknown {
+			names = append(names, b.Name)
+		}
+	}
+	a.spared.Store(&names)
+}
+
+// Spared returns the providers for which the last comparison has not ruled out another copy.
+func (a *Auditor) Spared() []string {
+	if names := a.spared.Load(); names != nil {
+		return *names
+	}
+	return nil
+}

@@ -92,3 +92,28 @@ func TestAuditor_NamesTheInstanceOfADeletedWorkflowSoonAndBlamesNoCopy(t *testin
 		require.Empty(t, changes)
 	})
 }
+
+func TestAuditor_SparesAProviderUntilAnotherCopyIsRuledOut(t *testing.T) {
+	down := errors.New("down")
+	for name, doubt := range map[string]func(*world){
+		"the provider does not answer": func(w *world) { w.listErr = down },
+		"Temporal does not answer":     func(w *world) { w.databaseErr = down },
+		"another copy runs":            func(w *world) { w.instance("shop-theirs") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, w *world) {
+				w.start(t, audit.Options{})
+				require.Empty(t, w.spared())
+				doubt(w)
+				w.after(beforeCollection)
+				require.Equal(t, []string{"cloud"}, w.spared())
+
+				w.listErr = nil
+				w.databaseErr = nil
+				w.resources = nil
+				w.after(beforeCollection)
+				require.Empty(t, w.spared())
+			})
+		})
+	}
+}

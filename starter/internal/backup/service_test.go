@@ -74,6 +74,7 @@ func TestRestore_BringsBackEarlierLogins(t *testing.T) {
 	f := newFixture(t)
 	const login = "state/gateway/logins/0a1b"
 	f.write(login, "crawler:earlier")
+	t.Setenv("EGRESSFLEET_GATEWAY_STATE_DIR", t.TempDir()) // which does not move the logins
 	f.backUp()
 	t.Chdir(t.TempDir())
 	f.restore()

@@ -156,8 +156,8 @@ func (a *app) statusWithoutAPI(ctx context.Context, addr string, namesAPI bool, 
 	var sources sync.WaitGroup
 	if !namesAPI {
 		sources.Go(func() {
-			problems, err := supervision.AskProblems(ctx, control.ProblemsSocket)
-			process = status.Process{Problems: problems, Supervised: err == nil}
+			findings, err := supervision.AskProblems(ctx, control.ProblemsSocket)
+			process = status.Process{Problems: findings.Problems, Supervised: err == nil}
 		})
 	}
 	if !namesAPI || a.temporal != (Temporal{}) {

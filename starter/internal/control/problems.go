@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
@@ -21,7 +20,7 @@ const socketCheckInterval = time.Second
 
 // ServeProblems answers at ProblemsSocket until ctx is done. It creates the socket again if that is removed, since the
 // loss of the state directory is among the problems. The caller must hold the lock of that directory.
-func ServeProblems(ctx context.Context, problems func(context.Context) []v1.FleetProblem) {
+func ServeProblems(ctx context.Context, findings func(context.Context) supervision.Findings) {
 	var serving sync.WaitGroup
 	defer serving.Wait()
 	stop := func() {}
@@ -36,7 +35,7 @@ func ServeProblems(ctx context.Context, problems func(context.Context) []v1.Flee
 		stop = cancel
 		serving.Go(func() {
 			accept(socketCtx, l, func(conn net.Conn) {
-				serving.Go(func() { supervision.AnswerProblems(conn, problems(socketCtx)) })
+				serving.Go(func() { supervision.AnswerProblems(conn, findings(socketCtx)) })
 			})
 		})
 	}

@@ -19,10 +19,10 @@ import (
 func TestServeProblems_AnswersAgainAfterItsSocketIsRemoved(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.Mkdir(folder.StateDir, 0o700))
-	want := []v1.FleetProblem{{Kind: v1.ProblemStorage, Summary: "The database is gone"}}
+	want := supervision.Findings{Problems: []v1.FleetProblem{{Kind: v1.ProblemStorage}}, Spared: []string{"gcp"}}
 	var serving sync.WaitGroup
 	t.Cleanup(serving.Wait)
-	serving.Go(func() { control.ServeProblems(t.Context(), func(context.Context) []v1.FleetProblem { return want }) })
+	serving.Go(func() { control.ServeProblems(t.Context(), func(context.Context) supervision.Findings { return want }) })
 	answers := func(c *assert.CollectT) {
 		got, err := supervision.AskProblems(t.Context(), control.ProblemsSocket)
 		require.NoError(c, err)

@@ -3,8 +3,8 @@ package doctor
 import (
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/tokens"
@@ -30,7 +30,7 @@ func (d *Doctor) checkBudgets() {
 	}
 	unmatched := names.Unmatched(budgets)
 	for i, b := range budgets {
-		if problem, fix, found := strings.Cut(unmatched[b.Subject], "; "); found {
+		if problem, fix := plaintext.SplitFix(unmatched[b.Subject]); problem != "" {
 			d.add("", failed("settings", fmt.Sprintf("gateway.budgets: budget %d: %s", i+1, problem), fix))
 		}
 	}

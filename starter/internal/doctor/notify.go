@@ -2,7 +2,7 @@ package doctor
 
 import (
 	"context"
-	"strings"
+	"errors"
 
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
@@ -28,7 +28,7 @@ func (d *Doctor) checkURL(setting config.SecretURL, accepted string, send func()
 		return
 	}
 	if _, err := setting.Read(); err != nil {
-		d.add("", failed(setting.Key, err.Error(), "put the URL into that file, and nothing else"))
+		d.add("", failed(setting.Key, err.Error(), notify.FileFix))
 		return
 	}
 	if setting.File != "" {
@@ -40,8 +40,9 @@ func (d *Doctor) checkURL(setting config.SecretURL, accepted string, send func()
 	}
 	d.opts.Progress("testing " + setting.Key)
 	if err := send(); err != nil {
-		d.add("", failed(setting.Key, strings.TrimPrefix(err.Error(), setting.Key+": "),
-			"correct the URL, and check that this machine reaches it without a proxy"))
+		failure := &notify.Error{Cause: err.Error(), Fix: notify.FileFix}
+		_ = errors.As(err, &failure)
+		d.add("", failed(setting.Key, failure.Cause, failure.Fix))
 		return
 	}
 	d.add("", diagnosis.Pass(setting.Key, accepted))

@@ -1,6 +1,7 @@
 package logfile
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -72,4 +73,21 @@ func TestContains_LooksOnlyAtNewLines(t *testing.T) {
 	require.True(t, Contains(path, 0, "stuck"))
 	require.False(t, Contains(path, int64(len("stuck\n")), "stuck"))
 	require.True(t, Contains(path, 1000, "stuck"), "after a rotation, every line is new")
+}
+
+func TestAppend_OpensForReadingAsNFSRequires(t *testing.T) {
+	t.Parallel()
+	log, err := Append(filepath.Join(t.TempDir(), "log"))
+	require.NoError(t, err)
+	defer log.Close()
+	_, err = log.Read(make([]byte, 1))
+	require.ErrorIs(t, err, io.EOF)
+}
+
+func TestHasWriter_AssumesOneIfItCannotTell(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "log")
+	require.False(t, HasWriter(path))
+	require.NoError(t, os.Symlink(path, path))
+	require.True(t, HasWriter(path))
 }

@@ -6,5 +6,5 @@
 //
 // It runs in "up", and not in a workflow, because Temporal and the worker are among the things that fail.
 //
-// Both URLs are secrets. No error of this package has any part of one, nor of the service's answer (post.go).
+// Both URLs are secrets. No error of this package has any part of one, even where it quotes the service's answer.
 package notify

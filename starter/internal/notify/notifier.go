@@ -10,6 +10,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 const (
@@ -43,7 +44,7 @@ type channel struct {
 	target    config.Secret // of the latest attempt
 	notBefore time.Time
 	// failure is that of the latest attempt, and failingSince is when the failures began.
-	failure      *failure
+	failure      *Error
 	failingSince time.Time
 }
 
@@ -59,7 +60,7 @@ func (n *Notifier) Update(cfg config.Config, problems []v1.FleetProblem, complet
 	n.works = complete && !slices.ContainsFunc(problems, stopsTheFleet)
 	// Once a message gets through, the news that none did is out of date.
 	problems = slices.DeleteFunc(slices.Clone(problems), func(p v1.FleetProblem) bool {
-		return p.Kind == v1.ProblemNotifyFailing && p.Summary == messagesFail
+		return p.Key == messagesKey
 	})
 	delays := Delays{Begin: cfg.Notify.After, End: min(cfg.Notify.After, sendInterval)}
 	events := n.tracker.Update(problems, complete, time.Now(), delays)
@@ -77,11 +78,8 @@ func (n *Notifier) Update(cfg config.Config, problems []v1.FleetProblem, complet
 
 // stopsTheFleet leaves out the trouble of one site or one token, which a broad crawl always has.
 func stopsTheFleet(p v1.FleetProblem) bool {
-	isAboutSites := slices.Contains([]string{
-		v1.ProblemSitePaused, v1.ProblemSiteFailing, v1.ProblemExitsBanned, v1.ProblemRobotsUnreachable,
-		v1.ProblemRobotsDisallowsAll, v1.ProblemCrawlDelay, v1.ProblemExitsExcluded,
-	}, p.Kind)
-	return p.Severity == v1.SeverityCritical && !isAboutSites && p.Token == ""
+	scope := status.ScopeOf(p)
+	return p.Severity == v1.SeverityCritical && scope != status.OfSite && scope != status.OfToken
 }
 
 // Run posts what is due after each Update, until ctx is done. It then tries once more to send the pending events.
@@ -130,7 +128,7 @@ func (n *Notifier) checkFile(c *channel, setting config.SecretURL) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err != nil {
-		c.note(&failure{cause: err.Error()})
+		c.note(&Error{Cause: err.Error(), Fix: FileFix})
 	} else {
 		c.note(nil)
 	}
@@ -175,7 +173,7 @@ func (n *Notifier) attempt(
 	c.notBefore = start.Add(sendInterval - time.Second)
 	if f != nil {
 		c.notBefore = timing.Latest(c.notBefore, time.Now().Add(min(f.retryAfter, longestPause)))
-		f.cause = setting.Key + ": " + f.cause
+		f.Cause = setting.Key + ": " + f.Cause
 	}
 	c.note(f)
 	return f == nil
@@ -196,30 +194,30 @@ func (c *channel) allowRetry() {
 	}
 }
 
-func (c *channel) note(f *failure) {
+func (c *channel) note(f *Error) {
 	if c.failure == nil {
 		c.failingSince = time.Now()
 	}
 	c.failure = f
 }
 
-const messagesFail = "Messages cannot be sent to notify.url"
+const messagesKey = v1.ProblemNotifyFailing + "/url"
 
 // Problems describes the URLs that fail.
 func (n *Notifier) Problems() (problems []v1.FleetProblem) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	add := func(c channel, summary string) {
+	add := func(c channel, key, summary string) {
 		if c.failure != nil {
 			problems = append(problems, v1.FleetProblem{
 				Severity: v1.SeverityWarning, Kind: v1.ProblemNotifyFailing, Summary: summary, Since: c.failingSince,
-				Cause: c.failure.cause + ".",
-				Next: `Unless the service is down, correct the URL, and test it with "egressfleet doctor --notify". ` +
+				Key: key, Cause: c.failure.Cause + ".",
+				Next: "To fix it, " + c.failure.Fix + `. "egressfleet doctor --notify" tests it. ` +
 					`An edit of the settings needs "egressfleet restart".`,
 			})
 		}
 	}
-	add(n.messages, messagesFail)
-	add(n.heartbeat, "The heartbeat cannot be sent to notify.heartbeat")
+	add(n.messages, messagesKey, "Messages cannot be sent to notify.url")
+	add(n.heartbeat, status.Key(v1.ProblemNotifyFailing, "heartbeat"), "The heartbeat cannot be sent to notify.heartbeat")
 	return problems
 }

@@ -155,14 +155,14 @@ func TestNotifier_PingsEachMinuteOnlyWhileTheFleetWorks(t *testing.T) {
 	})
 }
 
-func TestPost_SaysWhyWithoutTheURLOrTheAnswer(t *testing.T) {
+func TestPost_SaysWhyWithoutTheURL(t *testing.T) {
 	t.Parallel()
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Query().Get("answer") {
 		case "redirect":
 			http.Redirect(w, r, "/", http.StatusFound)
 		case "echo":
-			http.Error(w, r.URL.String(), http.StatusBadRequest)
+			http.Error(w, "archived: "+r.URL.Path, http.StatusBadRequest)
 		case "cut":
 			panic(http.ErrAbortHandler)
 		default:
@@ -176,15 +176,16 @@ func TestPost_SaysWhyWithoutTheURLOrTheAnswer(t *testing.T) {
 	untrusted.StartTLS()
 	defer untrusted.Close()
 
-	for url, want := range map[string]*failure{
+	refusal := func(cause string) *Error { return &Error{Cause: cause, Fix: refusalFix, isFinal: true} }
+	for url, want := range map[string]*Error{
 		plain.URL + "/SECRET?answer=OK":                  nil,
-		plain.URL + "/SECRET?answer=OK+(not+found)":      {cause: "it knows no such check", isFinal: true},
-		plain.URL + "/SECRET?answer=OK+(rate+limited)":   {cause: "it is rate limited"},
-		plain.URL + "/SECRET?answer=redirect":            {cause: "it answers 302 Found", isFinal: true},
-		plain.URL + "/SECRET?answer=echo":                {cause: "it answers 400 Bad Request", isFinal: true},
-		plain.URL + "/SECRET?answer=cut":                 {cause: "the connection fails"},
-		untrusted.URL + "/SECRET":                        {cause: "its certificate is not trusted"},
-		strings.Replace(plain.URL, "http:", "https:", 1): {cause: "it does not speak HTTPS"},
+		plain.URL + "/SECRET?answer=OK+(not+found)":      refusal("it knows no such check"),
+		plain.URL + "/SECRET?answer=OK+(rate+limited)":   {Cause: "it is rate limited", Fix: outageFix},
+		plain.URL + "/SECRET?answer=redirect":            refusal("it answers 302 Found"),
+		plain.URL + "/SECRET?answer=echo":                refusal("it answers 400 Bad Request: “archived: /***”"),
+		plain.URL + "/SECRET?answer=cut":                 {Cause: "the connection fails", Fix: networkFix},
+		untrusted.URL + "/SECRET":                        {Cause: "its certificate is not trusted", Fix: networkFix},
+		strings.Replace(plain.URL, "http:", "https:", 1): {Cause: "it does not speak HTTPS", Fix: networkFix},
 	} {
 		require.Equal(t, want, post(t.Context(), newClient(), config.Secret(url), messageType, nil), url)
 	}

@@ -9,10 +9,12 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/base/retryafter"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/config"
@@ -21,18 +23,24 @@ import (
 
 const (
 	postTimeout    = 10 * time.Second
-	maxAnswerBytes = 256
+	maxAnswerBytes = 4 << 10
+
+	// FileFix is for a URL's file that cannot be read.
+	FileFix    = "put the URL into that file, and nothing else"
+	networkFix = "correct the URL, and check that this machine reaches it without a proxy"
+	refusalFix = "correct what the service's answer names, or get a new URL from the service"
+	outageFix  = "wait until the service takes requests again"
 )
 
-// failure is why a request was not accepted.
-type failure struct {
-	cause string
+// Error is why a request was not accepted.
+type Error struct {
+	Cause, Fix string
 	// isFinal is true if the same request would fail again.
 	isFinal    bool
 	retryAfter time.Duration
 }
 
-func (f *failure) Error() string { return f.cause }
+func (f *Error) Error() string { return f.Cause }
 
 // newClient returns a client that ignores the proxy variables, which may name the gateway whose failure it reports. It
 // follows no redirect, which would turn the POST into a GET that seems to succeed.
@@ -45,37 +53,43 @@ func newClient() *http.Client {
 }
 
 // post makes one attempt.
-func post(ctx context.Context, client *http.Client, target config.Secret, contentType string, body []byte) *failure {
+func post(ctx context.Context, client *http.Client, target config.Secret, contentType string, body []byte) *Error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, string(target), bytes.NewReader(body))
 	if err != nil {
-		return &failure{cause: "it is not a valid URL", isFinal: true}
+		return &Error{Cause: "it is not a valid URL", Fix: networkFix, isFinal: true}
 	}
 	request.Header.Set("Content-Type", contentType)
 	request.Header.Set("User-Agent", "egressfleet/"+telemetry.Version())
 	response, err := client.Do(request)
 	if err != nil {
-		return &failure{cause: describe(err)}
+		return &Error{Cause: describe(err), Fix: networkFix}
 	}
 	defer response.Body.Close()
 	answer, _ := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes))
-	return judge(response, strings.TrimSpace(string(answer)))
+	return judge(response, strings.TrimSpace(string(answer)), request.URL)
 }
 
-func judge(response *http.Response, answer string) *failure {
+func judge(response *http.Response, answer string, target *url.URL) *Error {
 	code := response.StatusCode
-	f := &failure{cause: strings.TrimSpace(fmt.Sprintf("it answers %d %s", code, http.StatusText(code)))}
+	f := &Error{Cause: strings.TrimSpace(fmt.Sprintf("it answers %d %s", code, http.StatusText(code)))}
 	switch {
 	// The hosted healthchecks.io gives these two with 200.
 	case answer == "OK (not found)":
-		return &failure{cause: "it knows no such check", isFinal: true}
+		return &Error{Cause: "it knows no such check", Fix: refusalFix, isFinal: true}
 	case answer == "OK (rate limited)":
-		return &failure{cause: "it is rate limited"}
+		return &Error{Cause: "it is rate limited", Fix: outageFix}
 	case code < http.StatusMultipleChoices:
 		return nil
 	case code == http.StatusTooManyRequests, code == http.StatusRequestTimeout, code >= http.StatusInternalServerError:
+		f.Fix = outageFix
 		f.retryAfter = retryafter.Delay(response.Header, time.Now())
 	default:
+		f.Fix = refusalFix
 		f.isFinal = true
+	}
+	// The body of a redirect has only another URL, which is as secret.
+	if reason := plaintext.Refusal(strings.NewReader(answer), target); reason != "" && code >= http.StatusBadRequest {
+		f.Cause += ": “" + reason + "”"
 	}
 	return f
 }

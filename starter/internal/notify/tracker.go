@@ -3,11 +3,10 @@ package notify
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
-	"unicode"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 // Event is the beginning or the end of a problem.
@@ -18,105 +17,89 @@ type Event struct {
 
 // Tracker follows the problems of a fleet. The zero Tracker is ready to use.
 //
-// A problem is known by its kind and its subject, because its text has ages and counts. It may still change: a Pool
-// that has no ready member turns out to be stalled. That is announced too, but the first text is not reported as over.
+// A problem is known by its key. It is announced once, again only if it becomes critical, and resolved once.
 type Tracker struct {
 	episodes []*episode // oldest first
 }
 
-type topic struct{ kind, pool, proxy, provider, site, token, gateway string }
-
-func topicOf(p v1.FleetProblem) topic {
-	if p.Pool != "" { // its members come and go
-		return topic{kind: p.Kind, pool: p.Pool}
-	}
-	return topic{p.Kind, "", p.Proxy, p.Provider, p.Site, p.Token, p.Gateway}
-}
-
-// episode lasts for as long as a topic has problems.
+// episode lasts for as long as a key is among the problems.
 type episode struct {
-	topic topic
-	began time.Time
-	// absentSince is zero while the topic has problems.
-	absentSince time.Time
-	latest      []v1.FleetProblem
-	seenSince   map[string]time.Time // by the gist of each of latest
-	told        map[string]bool      // by gist
-}
-
-// gistOf returns what stays the same about a problem while its numbers change.
-func gistOf(p v1.FleetProblem) string {
-	words := slices.DeleteFunc(strings.Fields(p.Summary), func(word string) bool {
-		namesMember := strings.HasSuffix(p.Proxy, "/"+word) || p.Proxy == word
-		return namesMember || strings.ContainsFunc(word, unicode.IsDigit)
-	})
-	return string(p.Severity) + " " + strings.Join(words, " ")
+	key    string
+	latest v1.FleetProblem
+	told   *v1.FleetProblem // nil until it has been announced
+	began  time.Time
+	// criticalSince and absentSince are zero unless the problem is so.
+	criticalSince, absentSince time.Time
 }
 
 // Delays says how long a change must hold to be an event.
-type Delays struct{ Begin, End time.Duration }
+type Delays struct {
+	Begin, End time.Duration
+	// FilesAtOnce is for someone who is editing a file. The problems of files then have no delay, and a new cause is
+	// announced too, since it is another mistake. The list must have all of them, even if it is not complete.
+	FilesAtOnce bool
+}
 
-// Update takes the current problems. If they are not complete, as while the worker is down, it ends none.
+// Update takes the current problems, worst first. If they are not complete, as while the worker is down, it ends none.
 func (t *Tracker) Update(problems []v1.FleetProblem, complete bool, now time.Time, delays Delays) (events []Event) {
-	current := map[topic][]v1.FleetProblem{}
+	current := map[string]v1.FleetProblem{}
 	for _, p := range problems {
-		about := topicOf(p)
-		current[about] = append(current[about], p)
-		if !slices.ContainsFunc(t.episodes, func(e *episode) bool { return e.topic == about }) {
-			t.episodes = append(t.episodes, &episode{topic: about, began: now, told: map[string]bool{}})
+		key := status.KeyOf(p)
+		if _, hasWorse := current[key]; !hasWorse {
+			current[key] = p
+		}
+		if !slices.ContainsFunc(t.episodes, func(e *episode) bool { return e.key == key }) {
+			t.episodes = append(t.episodes, &episode{key: key, latest: p, began: now})
 		}
 	}
 	var open []*episode
 	for _, e := range t.episodes {
+		p, lasts := current[e.key]
+		atOnce := delays.FilesAtOnce && status.IsAboutFile(e.latest)
+		mayBeHidden := slices.ContainsFunc(problems, func(p v1.FleetProblem) bool { return status.MayHide(p, e.latest) })
+		isOver := false
 		switch {
-		case len(current[e.topic]) > 0:
-			events = append(events, e.goOn(current[e.topic], now, delays.Begin)...)
-		case !complete:
-		case e.isOver(now, delays.End):
-			events = append(events, e.endings()...)
-			continue
+		case lasts:
+			e.observe(p, now)
+			if e.isNews(now, delays.Begin, atOnce) {
+				e.told = &p
+				events = append(events, Event{FleetProblem: p})
+			}
+		case mayBeHidden:
+		case atOnce:
+			isOver = true
+		case complete:
+			e.absentSince = cmp.Or(e.absentSince, now)
+			isOver = now.Sub(e.absentSince) >= delays.End
 		}
-		open = append(open, e)
+		if !isOver {
+			open = append(open, e)
+		} else if e.told != nil {
+			events = append(events, Event{FleetProblem: e.latest, Ended: true})
+		}
 	}
 	t.episodes = open
 	return events
 }
 
-// goOn returns the problems that are due to be announced. The first announcement waits for the episode, so that one
-// whose text keeps changing is not missed. A later one waits for its own text.
-func (e *episode) goOn(problems []v1.FleetProblem, now time.Time, delay time.Duration) (events []Event) {
-	isFirst := len(e.told) == 0
-	seenSince := map[string]time.Time{}
-	for _, p := range problems {
-		gist := gistOf(p)
-		seenSince[gist] = cmp.Or(e.seenSince[gist], now)
-		since := seenSince[gist]
-		if isFirst {
-			since = e.began
-		}
-		if !e.told[gist] && now.Sub(since) >= delay {
-			e.told[gist] = true
-			events = append(events, Event{FleetProblem: p})
-		}
-	}
+func (e *episode) observe(p v1.FleetProblem, now time.Time) {
+	e.latest = p
 	e.absentSince = time.Time{}
-	e.latest = problems
-	e.seenSince = seenSince
-	return events
+	if p.Severity == v1.SeverityCritical {
+		e.criticalSince = cmp.Or(e.criticalSince, now)
+	} else {
+		e.criticalSince = time.Time{}
+	}
 }
 
-// isOver notes that the topic has no problem now.
-func (e *episode) isOver(now time.Time, delay time.Duration) bool {
-	e.absentSince = cmp.Or(e.absentSince, now)
-	return now.Sub(e.absentSince) >= delay
-}
-
-func (e *episode) endings() (events []Event) {
-	if len(e.told) == 0 {
-		return nil
+func (e *episode) isNews(now time.Time, delay time.Duration, atOnce bool) bool {
+	switch {
+	case e.told == nil:
+		return atOnce || now.Sub(e.began) >= delay
+	case atOnce && e.latest.Cause != e.told.Cause:
+		return true
+	default:
+		hasWorsened := e.told.Severity != v1.SeverityCritical && !e.criticalSince.IsZero()
+		return hasWorsened && now.Sub(e.criticalSince) >= delay
 	}
-	for _, p := range e.latest {
-		events = append(events, Event{FleetProblem: p, Ended: true})
-	}
-	return events
 }

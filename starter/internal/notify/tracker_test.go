@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 func TestTracker_AnnouncesWhatLastsOnceAndItsEnd(t *testing.T) {
@@ -27,6 +28,11 @@ func TestTracker_AnnouncesWhatLastsOnceAndItsEnd(t *testing.T) {
 		'n': pool(v1.SeverityWarning, "default/shop-n", "shop-n fails"),
 		'x': {Kind: v1.ProblemSitePaused, Site: "x", Summary: "x is paused"},
 		'y': {Kind: v1.ProblemSitePaused, Site: "y", Summary: "y is paused"},
+		'*': {Kind: v1.ProblemSitePaused, Key: "SitePaused/*", Summary: "more are paused"},
+		'S': {Severity: v1.SeverityCritical, Pool: "default/shop", Key: "stalled", Summary: "is stalled"},
+		'p': {Kind: v1.ProblemInvalidEdit, Key: "InvalidEdit/pool", Summary: "pool.yaml"},
+		't': {Kind: v1.ProblemInvalidEdit, Key: "InvalidEdit/tokens", Summary: "tokens.yaml"},
+		'l': {Kind: v1.ProblemLeftInFleet, Summary: "is left"},
 	}
 	// Each word is the problems of one minute. "-" has none, and "?" is an incomplete list.
 	for minutes, want := range map[string]string{
@@ -36,6 +42,14 @@ func TestTracker_AnnouncesWhatLastsOnceAndItsEnd(t *testing.T) {
 		"a s C - -":         "2 +has 0 of 9 ready; 4 -has 0 of 9 ready",
 		"a a a C C C a a a": "2 +has 1 of 9 ready; 5 +has 0 of 9 ready",
 		"a a a s a s a":     "2 +has 1 of 9 ready",
+		"a a a s s s":       "2 +has 1 of 9 ready",
+		"a a a C a C a C":   "2 +has 1 of 9 ready",
+		"C C C a a a":       "2 +has 0 of 9 ready",
+		"Ca Ca Ca - -":      "2 +has 0 of 9 ready; 4 -has 0 of 9 ready",
+		"C C C S S S - -":   "2 +has 0 of 9 ready; 5 +is stalled; 7 -has 0 of 9 ready; 7 -is stalled",
+		"x x x * * x":       "2 +x is paused",
+		"l l l p p l":       "2 +is left",
+		"pt pt pt t t - -":  "2 +pool.yaml; 2 +tokens.yaml; 4 -pool.yaml; 6 -tokens.yaml",
 		"m m m n n n":       "2 +shop-m fails",
 		"x x x ? ? ? x":     "2 +x is paused",
 		"x xy xy y y":       "2 +x is paused; 3 +y is paused; 4 -x is paused",
@@ -55,4 +69,21 @@ func TestTracker_AnnouncesWhatLastsOnceAndItsEnd(t *testing.T) {
 		}
 		require.Equal(t, want, strings.Join(got, "; "), minutes)
 	}
+}
+
+func TestTracker_FollowsTheEditsOfAFileAtOnce(t *testing.T) {
+	t.Parallel()
+	var tracker Tracker
+	update := func(problems ...v1.FleetProblem) []Event {
+		problems = append(problems, status.WorkerStarting())
+		return tracker.Update(problems, false, time.Unix(1, 0), Delays{Begin: time.Hour, End: time.Hour, FilesAtOnce: true})
+	}
+	waiting := status.NeedsRestart([]string{"api.port"}, "Restart.")
+	first := status.InvalidEdit("settings file", "line 1")
+	second := status.InvalidEdit("settings file", "line 2")
+	require.Equal(t, []Event{{FleetProblem: waiting}}, update(waiting))
+	require.Equal(t, []Event{{FleetProblem: first}}, update(first), "the restart is still needed")
+	require.Empty(t, update(first))
+	require.Equal(t, []Event{{FleetProblem: second}}, update(second))
+	require.Equal(t, []Event{{FleetProblem: second, Ended: true}}, update(waiting))
 }

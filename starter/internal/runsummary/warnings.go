@@ -8,6 +8,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/runlink"
+	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
@@ -47,31 +48,20 @@ func (s *Summary) warnings() []string {
 	}
 	if limits := s.Total.Unenforced; len(limits) > 0 {
 		sites := s.sitesWhere(func(site runlink.Site) bool { return len(site.Unenforced) > 0 })
-		warnings = append(warnings, fmt.Sprintf("tunnels have hidden requests to %s from %s; leave out --no-intercept",
-			sites, traffictext.LimitNames(limits)))
+		warnings = append(warnings, fmt.Sprintf("tunnels have hidden requests to %s from %s; %s",
+			sites, traffictext.LimitNames(limits), status.TunnelAdvice().ForRun))
 	}
 	for _, reason := range s.Total.Unsigned {
 		sites := s.sitesWhere(func(site runlink.Site) bool { return slices.Contains(site.Unsigned, reason) })
-		warnings = append(warnings, "requests to "+sites+" have gone unsigned"+unsignedAdvice(reason))
+		where := map[v1.UnsignedReason]string{v1.UnsignedTunnel: " in tunnels", v1.UnsignedPlainHTTP: " over plain HTTP"}
+		warnings = append(warnings, fmt.Sprintf("requests to %s have gone unsigned%s; %s",
+			sites, where[reason], status.UnsignedAdvice(reason).ForRun))
 	}
 	return warnings
 }
 
 func isDistrusted(site runlink.Site) bool {
 	return site.AbandonedTunnels > 0 && site.Requests == 0 && len(site.Refusals) == 0
-}
-
-func unsignedAdvice(reason v1.UnsignedReason) string {
-	switch reason {
-	case v1.UnsignedTunnel:
-		return " in tunnels; leave out --no-intercept"
-	case v1.UnsignedToken:
-		return "; name a token with the scope sign in --token"
-	case v1.UnsignedPlainHTTP:
-		return " over plain HTTP; crawl https:// URLs"
-	default:
-		return ""
-	}
 }
 
 func (s *Summary) sitesWhere(matches func(runlink.Site) bool) string {

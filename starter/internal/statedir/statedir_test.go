@@ -21,27 +21,6 @@ func TestStateDir_AllowsOneRun(t *testing.T) {
 	second.Close()
 }
 
-func TestRemoveDatabase_KeepsOnlyBudgetsPausesAndBans(t *testing.T) {
-	t.Parallel()
-	d, err := OpenDev(filepath.Join(t.TempDir(), "dev"))
-	require.NoError(t, err)
-	defer d.Close()
-	require.NoError(t, os.Mkdir(d.Path(GatewayDir), DirMode))
-	for _, name := range []string{"fleet.json", "budgets.json", "budgets.1-2.late", "pauses.json", "bans.1-2.late"} {
-		require.NoError(t, os.WriteFile(filepath.Join(d.Path(GatewayDir), name), nil, FileMode))
-	}
-	require.NoError(t, d.RemoveDatabase())
-	require.NoFileExists(t, filepath.Join(d.Path(GatewayDir), "fleet.json"))
-	require.FileExists(t, filepath.Join(d.Path(GatewayDir), "budgets.json"))
-	require.FileExists(t, filepath.Join(d.Path(GatewayDir), "budgets.1-2.late"))
-	require.FileExists(t, filepath.Join(d.Path(GatewayDir), "pauses.json"))
-	require.FileExists(t, filepath.Join(d.Path(GatewayDir), "bans.1-2.late"))
-
-	left, err := d.Remove()
-	require.NoError(t, err)
-	require.False(t, left)
-}
-
 func TestStateDir_RequiresRegularLockFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -3,7 +3,12 @@ package fleettest
 import (
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
+	"os"
+	"path"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,6 +37,7 @@ func NewFolderOf(t *testing.T, binDir string, initArgs ...string) Folder {
 	f.Bin = binDir
 	f.Setenv("EGRESSFLEET_GATEWAY_PORT", strings.TrimPrefix(f.GatewayAddress, "127.0.0.1:"))
 	f.InstanceDir = f.Path("state/instances")
+	t.Cleanup(f.RequireDeclaredState) // after its fleets have stopped
 	f.CLI(append([]string{"init"}, initArgs...)...)
 	f.Edit("pool.yaml", "port: 3128", fmt.Sprintf("port: %d", f.ProxyPort))
 	if strings.Contains(f.Read("pool.yaml"), "cloudInit:") {
@@ -57,4 +63,25 @@ func (f Folder) GetAsAdmin(url string) string {
 	body, err := io.ReadAll(response.Body)
 	require.NoError(f.T, err)
 	return string(body)
+}
+
+// RequireDeclaredState fails if state/ has a file that statedir.Files lacks, and whose fate nobody has decided. That
+// package is internal to the CLI, so the patterns come from the table that it generates for the manual.
+func (e *Env) RequireDeclaredState() {
+	e.T.Helper()
+	_, table, _ := strings.Cut(ReadRepoFile(e.T, "docs/reference/folder.md"), "| Path in `state/` |")
+	table, _, _ = strings.Cut(table, "\n\n")
+	find := func(pattern string) []string {
+		names, err := fs.Glob(os.DirFS(e.Path("state")), pattern)
+		require.NoError(e.T, err)
+		return names
+	}
+	rows := regexp.MustCompile("(?m)^\\| `([^`]+)`").FindAllStringSubmatch(table, -1)
+	for _, name := range slices.Concat(find("*"), find("gateway/*")) {
+		isDeclared := slices.ContainsFunc(rows, func(row []string) bool {
+			matches, _ := path.Match(row[1], strings.TrimSuffix(name, ".tmp"))
+			return matches
+		})
+		require.True(e.T, isDeclared || name == "gateway", "add state/%s to statedir.Files, and run make generate", name)
+	}
 }

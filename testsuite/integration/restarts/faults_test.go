@@ -64,7 +64,7 @@ func TestNeverStops_RunsDespiteDocumentsThatCannotBeApplied(t *testing.T) {
 
 	f.Write("pool.yaml", pool+"  typo: 1\n")
 	f.Start()
-	require.Contains(t, f.Up.Log.String(), "not applied: pool.yaml:")
+	f.WaitOutput("The edited pool.yaml is invalid")
 	require.Contains(t, fleettest.FetchSite(t, f.PoolURL(f.Read("token")), site), "hello")
 }
 
@@ -82,14 +82,14 @@ func TestNeverStops_FollowsTheFilesThatTheSettingsName(t *testing.T) {
 	f.Write("other.yaml", f.Read("tokens.yaml"))
 	f.Edit("egressfleet.yaml", "tokens.yaml", "other.yaml")
 	f.Edit("egressfleet.yaml", "  port: 8888", "  port: 8888\n  upstreamsURL: "+vendor.URL)
-	f.ExpectOutput("cannot load the upstream list", func() { f.CLI("restart") })
+	f.ExpectOutput("The list of upstreams cannot be loaded", func() { f.CLI("restart") })
 	token, err := f.Command("starter", "token", "create", "new", "--scope", "gateway").Output()
 	require.NoError(t, err)
 	require.Contains(t, fleettest.FetchSite(t, f.PoolURL(string(token)), site), "hello")
 
 	for file, report := range map[string]string{
-		"other.yaml":     "warning: cannot reload the tokens file",
-		"providers.yaml": "warning: cannot reload the providers file",
+		"other.yaml":     "WARNING: The edited tokens file",
+		"providers.yaml": "WARNING: The edited providers file",
 	} {
 		valid := f.Read(file)
 		f.ExpectOutput(report, func() { f.Write(file, "x: [") })

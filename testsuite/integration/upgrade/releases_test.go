@@ -27,6 +27,7 @@ const (
 	firstWithPools   = "0.2.0"
 	firstWithFolders = "0.2.0"
 	firstWithState   = "0.4.0" // of the gateway; also budgets, backups and restart
+	firstWithRuns    = "0.5.0"
 )
 
 // release is a line of releasesFile.

@@ -5,11 +5,11 @@ package apirole
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/egressfleet/egressfleet/api/server"
-	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/supervision"
@@ -109,12 +109,20 @@ func (r *Role) ReportStatus(ctx context.Context) {
 		return
 	}
 	r.life.Go(ctx, lifecycle.UntilHandOver, func(ctx context.Context) {
-		timing.Every(ctx, supervision.StatusInterval, func() {
+		ticker := time.NewTicker(supervision.StatusInterval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ticker.C:
+			case <-r.life.StatusChanged():
+			}
 			s := r.server.Status(ctx)
 			if ctx.Err() == nil {
 				report := supervision.Report{Problems: s.Problems, Stale: s.Stale}
 				r.life.Tell(supervision.Message{Kind: supervision.Status, Report: report})
 			}
-		})
+		}
 	})
 }

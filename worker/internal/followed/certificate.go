@@ -60,7 +60,7 @@ func (c portCertificate) Problems() []v1.FleetProblem {
 	}
 	now := time.Now()
 	if leaf := certificate.Leaf; status.ExpiresSoon(leaf.NotBefore, leaf.NotAfter, now) {
-		found = append(found, status.Expiring("The certificate of "+c.section, leaf.NotAfter, now,
+		found = append(found, status.Expiring(c.section, "The certificate of "+c.section, leaf.NotAfter, now,
 			"Replace the files that "+c.section+" names. They are read again without a restart."))
 	}
 	return found

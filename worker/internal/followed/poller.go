@@ -63,9 +63,9 @@ func (p *poller) announce(ctx context.Context, file reload.File, state reload.St
 	case hasOwnWords:
 		own.Announce(ctx, state.Err)
 	case state.Err != nil:
-		p.files.life.Show(slog.LevelError, state.Message()+": "+state.Err.Error())
+		p.files.life.ShowProblem(slog.LevelError, state.Message()+": "+state.Err.Error())
 	default:
-		p.files.life.Notify(ctx, slog.LevelInfo, "the "+state.Name+" is valid again")
+		p.files.life.NotifyProblem(ctx, slog.LevelInfo, "the "+state.Name+" is valid again")
 	}
 }
 
@@ -86,8 +86,8 @@ func (p *poller) save(ctx context.Context, memory reload.Memory) {
 	}
 	problem := status.LastGoodUnsaved(err.Error(), errors.Is(err, reload.ErrOutdated))
 	previous := p.files.unsaved.Swap(&problem)
-	if previous == nil || previous.Summary != problem.Summary {
-		p.files.life.Notify(ctx, slog.LevelWarn, problem.Summary+": "+err.Error())
+	if previous == nil || previous.Cause != problem.Cause {
+		p.files.life.NotifyProblem(ctx, slog.LevelWarn, problem.Summary+": "+err.Error())
 	}
 }
 

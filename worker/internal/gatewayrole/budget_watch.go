@@ -175,7 +175,7 @@ func (w *budgetWatch) report(
 	w.ledger.SetUnmatched(faults, renamed)
 	for s, effect := range effects {
 		if effect != w.reported[s] {
-			w.life.Notify(ctx, slog.LevelError, "gateway.budgets: the budget of "+s.Provider+s.Token+" "+effect)
+			w.life.NotifyProblem(ctx, slog.LevelError, "gateway.budgets: the budget of "+s.Provider+s.Token+" "+effect)
 		}
 	}
 	w.reported = effects

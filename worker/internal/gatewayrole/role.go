@@ -109,6 +109,7 @@ func New(ctx context.Context, cfg, live config.Config, deps Deps) (*Role, error)
 	deps.Files.Add(watch)
 	deps.Files.AddGroup(func() []reload.File { return r.currentSettings().files() })
 	r.serve(ctx, l, options.Peers)
+	deps.Life.AnswerExitChecks(ctx, r.gateway.CheckExits)
 
 	deps.Life.Go(ctx, lifecycle.UntilExit, func(ctx context.Context) {
 		timing.Every(ctx, reload.Interval, func() { r.applyFiles(ctx) })

@@ -144,6 +144,6 @@ func (s liveSettings) expiry(now time.Time) []v1.FleetProblem {
 	if !isLoaded || !status.ExpiresSoon(notBefore, notAfter, now) {
 		return nil
 	}
-	return []v1.FleetProblem{status.Expiring("The CA for tls-intercept", notAfter, now,
+	return []v1.FleetProblem{status.Expiring("gateway.intercept", "The CA for tls-intercept", notAfter, now,
 		`Make a new one with "egressfleet ca create", let the clients trust it, and then name it in gateway.intercept.`)}
 }

@@ -59,8 +59,7 @@ func listenWith(
 	l, err := options.Listen(ctx, "tcp", addr.Address())
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, fmt.Errorf("port %d for %s is in use on %s: free it, or set %s to another port",
-			addr.Port, name, addr.Host, variable)
+		return nil, fmt.Errorf("port %d for %s is in use on %s: %s", addr.Port, name, addr.Host, config.BusyPortFix(variable))
 	case err != nil:
 		return nil, fmt.Errorf("%s cannot listen on %s (%s): %w", name, addr.Address(), variable, err)
 	default:

@@ -26,3 +26,29 @@ func (p *Process) Show(level slog.Level, text string) {
 	}
 	p.Tell(supervision.Message{Kind: supervision.Notice, Text: text})
 }
+
+// ShowProblem is Show for the beginning or the end of something that is in the status. "egressfleet up" announces
+// those itself, so it only gets the status sooner.
+func (p *Process) ShowProblem(level slog.Level, text string) {
+	if p.Instructions().ProblemsSocket == "" {
+		p.Show(level, text)
+	}
+	p.RefreshStatus()
+}
+
+// NotifyProblem is to ShowProblem as Notify is to Show.
+func (p *Process) NotifyProblem(ctx context.Context, level slog.Level, text string) {
+	p.log.LogAttrs(ctx, level, text)
+	p.ShowProblem(level, text)
+}
+
+// RefreshStatus makes StatusChanged receive.
+func (p *Process) RefreshStatus() {
+	select {
+	case p.statusChanged <- struct{}{}:
+	default:
+	}
+}
+
+// StatusChanged receives when the supervisor should not have to wait for the next status.
+func (p *Process) StatusChanged() <-chan struct{} { return p.statusChanged }

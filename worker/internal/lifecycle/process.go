@@ -51,6 +51,9 @@ type Process struct {
 	up       atomic.Bool
 	replaced atomic.Bool
 	stopping atomic.Bool
+
+	statusChanged chan struct{}
+	exitChecks    chan supervision.Exits
 }
 
 // New returns a Process without parts. supervisor may be nil.
@@ -61,6 +64,9 @@ func New(log *slog.Logger, supervisor *supervision.Supervisor) *Process {
 		failed:     make(chan error, 1),
 		serving:    make(chan struct{}),
 		mayServe:   make(chan struct{}),
+
+		statusChanged: make(chan struct{}, 1),
+		exitChecks:    make(chan supervision.Exits, 1),
 	}
 }
 

@@ -45,12 +45,28 @@ func (p *Process) followSupervisor(ctx context.Context) (_ context.Context, stop
 					allowServing()
 				case supervision.HandOver:
 					cancel(errReplaced)
+				case supervision.CheckExits:
+					p.exitChecks <- m.Exits // one at a time
 				default:
 				}
 			}
 		}()
 	}
 	return ctx, func() { cancel(nil) }
+}
+
+// AnswerExitChecks has check answer the supervisor's CheckExits.
+func (p *Process) AnswerExitChecks(ctx context.Context, check func(context.Context, supervision.Exits) string) {
+	p.Go(ctx, UntilExit, func(ctx context.Context) {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case exits := <-p.exitChecks:
+				p.Tell(supervision.Message{Kind: supervision.CheckExits, Text: check(ctx, exits)})
+			}
+		}
+	})
 }
 
 // AwaitHandOver is a standby's last step before it serves.

@@ -36,12 +36,26 @@ func (l *List) Add(s Source) {
 }
 
 // Collect returns what is wrong with this process, and what its supervisor knows.
-func (l *List) Collect(ctx context.Context) (result status.Process) {
+func (l *List) Collect(ctx context.Context) status.Process {
+	result, _ := l.collect(ctx)
+	return result
+}
+
+// MayHaveSecondCopy is false only if no other copy of the folder is known to use a provider, and the supervisor, whose
+// job it is to look for one, has said so.
+func (l *List) MayHaveSecondCopy(ctx context.Context, provider string) bool {
+	result, spared := l.collect(ctx)
+	isUnanswered := l.supervisorSocket != "" && !result.Supervised
+	return isUnanswered || slices.Contains(spared, provider) || result.Has(v1.ProblemSecondCopy)
+}
+
+func (l *List) collect(ctx context.Context) (result status.Process, spared []string) {
 	if l.supervisorSocket != "" {
-		problems, err := supervision.AskProblems(ctx, l.supervisorSocket)
+		found, err := supervision.AskProblems(ctx, l.supervisorSocket)
 		// The supervisor learns only at its next check that this worker answers.
-		problems = slices.DeleteFunc(problems, func(p v1.FleetProblem) bool { return p.Kind == v1.ProblemWorkerDown })
+		problems := slices.DeleteFunc(found.Problems, func(p v1.FleetProblem) bool { return p.Kind == v1.ProblemWorkerDown })
 		result = status.Process{Problems: problems, Supervised: err == nil}
+		spared = found.Spared
 	}
 	l.mu.Lock()
 	sources := l.sources
@@ -49,5 +63,5 @@ func (l *List) Collect(ctx context.Context) (result status.Process) {
 	for _, s := range sources {
 		result.Problems = append(result.Problems, s.Problems()...)
 	}
-	return result
+	return result, spared
 }

@@ -89,6 +89,7 @@ func (f *Follower) apply(ctx context.Context, text []byte) (config.Version, erro
 func (f *Follower) report(ctx context.Context, next config.Version) {
 	life := f.deps.Life
 	life.Tell(supervision.Message{Kind: supervision.Edited, Settings: next.Text})
+	life.RefreshStatus() // the edit may have undone one that was waiting
 	waiting := f.awaitRestart(next)
 	f.gauges.needsRestart.Set(float64(len(waiting)))
 
@@ -103,14 +104,14 @@ func (f *Follower) report(ctx context.Context, next config.Version) {
 		}
 	}
 	if ignored := next.Overridden(f.applied); len(ignored) > 0 {
-		life.Notify(ctx, slog.LevelWarn, "these edits have no effect: "+strings.Join(ignored, ", "))
+		life.NotifyProblem(ctx, slog.LevelWarn, "these edits have no effect: "+strings.Join(ignored, ", "))
 	}
 	if slices.ContainsFunc(waiting, func(key string) bool { return slices.Contains(edited, key) }) {
 		text := "these edits need a restart: " + strings.Join(waiting, ", ")
 		if life.CanRestart() {
 			text += `; run "egressfleet restart"`
 		}
-		life.Notify(ctx, slog.LevelWarn, text)
+		life.NotifyProblem(ctx, slog.LevelWarn, text)
 	}
 }
 
@@ -123,18 +124,19 @@ func (f *Follower) awaitRestart(v config.Version) []string {
 func (f *Follower) Announce(ctx context.Context, err error) {
 	if err == nil {
 		f.gauges.invalid.Set(0)
-		f.deps.Life.Notify(ctx, slog.LevelInfo, "the settings are valid again")
+		f.deps.Life.NotifyProblem(ctx, slog.LevelInfo, "the settings are valid again")
 		return
 	}
 	f.gauges.invalid.Set(1)
-	f.deps.Life.Notify(ctx, slog.LevelError, "cannot apply the edited settings, so the previous ones stay: "+err.Error())
+	f.deps.Life.NotifyProblem(ctx, slog.LevelError,
+		"cannot apply the edited settings, so the previous ones stay: "+err.Error())
 }
 
 // Problems implements problems.Source.
 func (f *Follower) Problems() []v1.FleetProblem {
 	found := followed.ProblemsOf(f.State())
 	applied := f.Current()
-	// A restart would fail while the file is invalid.
+	// A restart would fail while the file is invalid. status.MayHide knows that.
 	if waiting := f.awaitRestart(applied); len(waiting) > 0 && len(found) == 0 {
 		found = append(found, f.restartProblem(applied, waiting))
 	}

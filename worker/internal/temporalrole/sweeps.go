@@ -2,7 +2,6 @@ package temporalrole
 
 import (
 	"cmp"
-	"context"
 	"time"
 
 	"github.com/egressfleet/egressfleet/activities/adoption"
@@ -13,7 +12,6 @@ import (
 	"github.com/egressfleet/egressfleet/activities/members"
 	"github.com/egressfleet/egressfleet/activities/openproxy"
 	"github.com/egressfleet/egressfleet/activities/providercheck"
-	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
@@ -38,7 +36,7 @@ func (r *Role) sweepActivities(instances *instance.Activities) []any {
 	return []any{
 		&gc.Activities{
 			Instances: instances, Names: r.Providers.Names, Owners: fleetadapter.Ownership{Client: r.fleet}, Metrics: metrics,
-			HasSecondCopy: func(ctx context.Context) bool { return r.Problems.Collect(ctx).Has(v1.ProblemSecondCopy) },
+			MayHaveSecondCopy: r.Problems.MayHaveSecondCopy,
 		},
 		&adoption.Activities{Instances: instances, Fleet: fleetadapter.Adoption{Client: r.fleet}},
 		r.healthActivities(instances),

@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
+	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
@@ -42,7 +43,7 @@ func TestMain(m *testing.M) {
 
 // localOnly spares these tests the clouds' SDKs, with which "make test-race" would leave them out.
 func localOnly() []registry.Factory {
-	newLocal := func(ctx context.Context, env registry.Env, cfg local.Config) (*local.Provider, error) {
+	newLocal := func(ctx context.Context, env registry.Env, cfg local.Config) (providers.Provider, error) {
 		return local.New(ctx, env.Name, env.Installation, cfg)
 	}
 	return []registry.Factory{registry.NewFactory(local.Type, newLocal)}

@@ -125,7 +125,6 @@ func start(ctx context.Context, s shared, r roles) error {
 	}
 	if r.api != nil {
 		r.api.WatchTemporal(ctx)
-		r.api.ReportStatus(ctx)
 	}
 	return nil
 }
@@ -153,6 +152,10 @@ func beginServing(ctx context.Context, s shared, r roles) error {
 	}
 	s.files.Start(ctx)
 	s.life.BeginServing()
+	s.life.Tell(supervision.Message{Kind: supervision.Faults, Report: supervision.Report{Problems: s.files.Problems()}})
+	if r.api != nil {
+		r.api.ReportStatus(ctx)
+	}
 	return nil
 }
 

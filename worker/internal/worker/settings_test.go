@@ -55,6 +55,10 @@ func TestMain_FollowsTheSettingsFile(t *testing.T) {
 	waitFor("worker.yaml: line 3: gateway.sites[0].rate")
 	require.Equal(t, http.StatusRequestHeaderFieldsTooLarge, bigRequest())
 
+	write("# generated\n")
+	waitFor("worker.yaml is empty")
+	require.Equal(t, http.StatusRequestHeaderFieldsTooLarge, bigRequest())
+
 	certificateFile, keyFile := filepath.Join(dir, "ca.crt"), filepath.Join(dir, "ca.key")
 	write(fmt.Sprintf("%s  intercept:\n    certificate: %s\n    key: %s\n", limited, certificateFile, keyFile))
 	waitFor("worker.yaml:4")

@@ -189,7 +189,7 @@ func TestDown_NeedsTemporalOnlyWithoutRecord(t *testing.T) {
 		require.Contains(t, f.downFails(), "the database is needed")
 		require.Empty(t, cloud.Resources())
 	}
-	require.NoError(t, f.state.RemoveDatabase())
+	require.NoError(t, f.state.Clear(statedir.WithDatabase))
 	f.downSucceeds()
 
 	f.up(cloud.Provider("cloud"))

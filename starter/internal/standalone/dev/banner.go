@@ -80,10 +80,14 @@ func (r *runner) printBanner(ctx context.Context) error {
 	}
 	samples, pools := manifest.Split(r.applied)
 	for _, sample := range samples {
-		current, err := r.api().proxy(ctx, sample.Metadata.Namespace, sample.Metadata.Name)
+		object, err := apply.Read(ctx, r.temporal, manifest.Entry{Proxy: &sample})
 		if err != nil {
 			return err
 		}
+		if object.Proxy == nil { // just deleted
+			continue
+		}
+		current := *object.Proxy
 		p.Proxies = append(p.Proxies, summary.Address(current))
 		if p.Direct == "" && current.LoginRef() == nil && !current.ServesTLS() {
 			p.Direct = summary.Address(current)

@@ -129,7 +129,7 @@ func (r *runner) run(ctx context.Context) error {
 func (r *runner) serveSamples(ctx context.Context) error {
 	err := r.runSteps(ctx, []wait.Step{
 		{Name: "applying the samples", Timeout: time.Minute, Do: r.applySamples},
-		{Name: "waiting until they carry traffic", Timeout: 3 * time.Minute, Do: r.waitSamples},
+		{Name: "waiting until the gateway reaches them", Timeout: 3 * time.Minute, Do: r.waitSamples},
 	})
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package dev
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"strings"
@@ -9,7 +10,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/starter/internal/sockets"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
@@ -20,7 +20,7 @@ func readGatewayEnv(g *settings.Gateway, environ []string) error {
 		config.EnvPrefix+"ROLES="+string(config.RoleGateway),
 		config.EnvPrefix+"INSTALLATION="+statedir.DevInstallation,
 	)}.Load()
-	if err != nil && strings.Contains(err.Error(), "api.tokensFile") {
+	if errors.Is(err, config.ErrNeedsTokens) {
 		return fmt.Errorf("%w\n\"egressfleet dev\" runs without tokens; use \"egressfleet init\" and \"egressfleet up\"", err)
 	}
 	g.Host = cfg.Gateway.Host
@@ -28,7 +28,7 @@ func readGatewayEnv(g *settings.Gateway, environ []string) error {
 	return err
 }
 
-// startWorker starts the worker, and waits until its API is ready. It moves the gateway off its default port if that
+// startWorker starts the worker, and waits until it is ready. It moves the gateway off its default port if that
 // is taken, and retries because another run may take the port between the check and the worker's start.
 func (r *runner) startWorker(ctx context.Context) error {
 	gateway := &r.settings.Gateway
@@ -42,16 +42,10 @@ func (r *runner) startWorker(ctx context.Context) error {
 			return err
 		}
 		err := r.processes.StartWorker(ctx)
-		if err == nil {
-			break
-		}
-		if !lostPort(gateway, err) {
+		if err == nil || !lostPort(gateway, err) {
 			return err
 		}
 	}
-	ctx, stop := r.processes.Watch(ctx)
-	defer stop()
-	return wait.Poll(ctx, r.api().ready)
 }
 
 // mustMove reports whether dev chose the port and the port is in use.
@@ -68,7 +62,7 @@ func mustMove(ctx context.Context, g *settings.Gateway) bool {
 
 // lostPort reports whether the worker exited because the port was taken after mustMove.
 func lostPort(g *settings.Gateway, exit error) bool {
-	return !g.Explicit && strings.Contains(exit.Error(), "set "+config.EnvGatewayPort+" to another port")
+	return !g.Explicit && strings.Contains(exit.Error(), config.BusyPortFix(config.EnvGatewayPort))
 }
 
 // moveGateway picks a free port for the gateway and announces it.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
@@ -73,7 +74,7 @@ func RecordText(t *testing.T) string {
 
 // LocalOnly returns a table without the clouds' SDKs, with which "make test-race" would leave a package out.
 func LocalOnly() providertype.Table {
-	newLocal := func(ctx context.Context, env registry.Env, cfg local.Config) (*local.Provider, error) {
+	newLocal := func(ctx context.Context, env registry.Env, cfg local.Config) (providers.Provider, error) {
 		return local.New(ctx, env.Name, env.Installation, cfg)
 	}
 	return providertype.Table{Factories: []registry.Factory{registry.NewFactory(local.Type, newLocal)}}

@@ -2,10 +2,12 @@ package settings
 
 import (
 	"os"
+	"path"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
@@ -34,4 +36,43 @@ func TestLoadPoolFile_IsOptional(t *testing.T) {
 	require.NoError(t, os.WriteFile(folder.PoolFile, []byte("kind: ["), 0o600))
 	_, err = LoadPoolFile()
 	require.ErrorContains(t, err, folder.PoolFile)
+}
+
+func TestInForce_FindsTheNewestAddressForAlerts(t *testing.T) {
+	const base = "installation: a\nprovidersFile: p\n"
+	with := func(topic string) string { return base + "notify: {url: 'http://127.0.0.1/" + topic + "'}\n" }
+	for name, c := range map[string]struct {
+		text, topic string
+		isValid     bool
+	}{
+		"a new address":         {text: with("new"), topic: "new", isValid: true},
+		"no address any more":   {text: base, topic: ".", isValid: true},
+		"an unknown key":        {text: with("new") + "typo: 1\n", topic: "new"},
+		"a slip of indentation": {text: with("new") + "  x: [\n", topic: "applied"},
+		"an invalid address":    {text: base + "notify: {url: nowhere}\n", topic: "applied"},
+		"only a comment":        {text: "# to do\n", topic: "applied"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			require.NoError(t, os.Mkdir(folder.StateDir, 0o700))
+			last := config.LastGood{Started: []byte(with("started")), Applied: []byte(with("applied"))}
+			memory := reload.Memory{config.SettingsName: {Paths: []string{folder.SettingsFile}, Kept: last.Texts()}}
+			require.NoError(t, memory.Save(folder.MemoryFile))
+			require.NoError(t, os.WriteFile(folder.SettingsFile, []byte(c.text), 0o600))
+
+			got := InForce()
+			require.Equal(t, c.isValid, got.Fault == nil, got.Fault)
+			require.Equal(t, !c.isValid, got.IsLastGood())
+			require.Equal(t, "a", got.Installation)
+			require.Equal(t, c.topic, path.Base(string(got.Notify.URL.Value)))
+		})
+	}
+}
+
+func TestInForce_NamesAnEmptyFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile(folder.SettingsFile, nil, 0o600))
+	got := InForce()
+	require.ErrorContains(t, got.Fault, "egressfleet.yaml is empty")
+	require.False(t, got.IsLastGood())
 }

@@ -10,6 +10,7 @@
 //  4. Either Keep starts a process again whenever it exits or gets stuck, or Watch tells the caller of the first exit.
 //  5. Stop ends every process, and closes the ports.
 //
-// While Keep runs, each process belongs to the goroutine of its keeper. Only Replace and the histories may be called
-// then. Replace does its work on those goroutines, so it never races with a restart after a crash.
+// While Keep runs, each process belongs to the goroutine of its keeper. Only Replace, CheckExits and the histories may
+// be called then.
+// Replace does its work on those goroutines, so it never races with a restart after a crash.
 package supervisor

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/supervision"
@@ -33,6 +34,8 @@ type workerService struct {
 	current  *workerProcess
 	replaced []*workerProcess // finishing their connections
 	grace    longestGrace
+
+	serving atomic.Pointer[workerProcess] // current, for other goroutines than the keeper's
 }
 
 // startFirst returns when the run's first worker is ready.
@@ -45,6 +48,7 @@ func (s *workerService) startFirst(ctx context.Context) error {
 		return err
 	}
 	s.current = w
+	s.serving.Store(w)
 	err = w.await(ctx, w.ready)
 	if err != nil && w.Exited() {
 		return w.ExitError() // the end of the log says more than the worker's last words
@@ -58,6 +62,7 @@ func (s *workerService) Start(context.Context) error {
 	next, err := s.spawn(opts)
 	if err == nil {
 		s.current = next
+		s.serving.Store(next)
 	}
 	return err
 }
@@ -121,6 +126,7 @@ func (s *workerService) replace(ctx context.Context, next Config, set sockets.Se
 	s.config = next
 	s.sockets = set
 	s.current = w
+	s.serving.Store(w)
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/starter/internal/keeper"
@@ -83,6 +84,9 @@ func (s *Supervisor) StartWorker(ctx context.Context) error {
 	return s.temporal.recordVersion()
 }
 
+// FaultsAtStart returns those of the files that the worker has started with. Call it between StartWorker and Keep.
+func (s *Supervisor) FaultsAtStart() []v1.FleetProblem { return s.worker.current.faults }
+
 // Watch returns a context that also ends if a process that has been started so far exits. Its cause is then a
 // *child.ExitError.
 func (s *Supervisor) Watch(ctx context.Context) (_ context.Context, stop func()) {
@@ -113,6 +117,28 @@ func (s *Supervisor) WorkerHistory() keeper.History { return s.workerKeeper.Hist
 
 // Reports receives the fleet's status from whichever worker is serving.
 func (s *Supervisor) Reports() <-chan supervision.Report { return s.worker.reports }
+
+// CheckExits returns nil if the gateway gets an answer from the exits, and otherwise what is missing. Calls must follow
+// StartWorker and must not overlap, and there must be none after ctx has ended one.
+func (s *Supervisor) CheckExits(ctx context.Context, exits supervision.Exits) error {
+	errNoWorker := errors.New("waiting for the worker")
+	w := s.worker.serving.Load()
+	if err := w.await(ctx, w.ready); err != nil {
+		return errNoWorker
+	}
+	w.link.Send(supervision.Message{Kind: supervision.CheckExits, Exits: exits})
+	select {
+	case missing := <-w.exitsChecked:
+		if missing != "" {
+			return errors.New(missing)
+		}
+		return nil
+	case <-w.Done():
+		return errNoWorker
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
 
 func (s *Supervisor) rotateLogs(ctx context.Context) {
 	failing := map[string]bool{}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/starter/internal/sockets"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
@@ -32,11 +33,13 @@ type workerProcess struct {
 	// Each of these is closed by its message.
 	prepared, released, ready chan struct{}
 	heardAll                  chan struct{} // closed when the link has ended
+	exitsChecked              chan string
 
 	listed     atomic.Bool
 	edited     atomic.Pointer[[]byte] // never nil
 	waitingFor atomic.Pointer[string] // never nil
 	failure    string                 // valid after heardAll
+	faults     []v1.FleetProblem      // valid after ready
 }
 
 // spawn starts a worker that uses this run's Temporal server.
@@ -80,7 +83,7 @@ func (s *workerService) spawn(opts workerOptions) (*workerProcess, error) {
 	}
 	w := &workerProcess{
 		Process: c, link: link, prepared: make(chan struct{}), released: make(chan struct{}),
-		ready: make(chan struct{}), heardAll: make(chan struct{}),
+		ready: make(chan struct{}), heardAll: make(chan struct{}), exitsChecked: make(chan string, 1),
 	}
 	w.edited.Store(&opts.start.Settings)
 	if opts.start.Edited != nil {
@@ -122,6 +125,10 @@ func (w *workerProcess) listen(show func(notice string), noteSettings func([]byt
 			case reports <- m.Report:
 			default: // nothing reads them
 			}
+		case supervision.CheckExits:
+			w.exitsChecked <- m.Text
+		case supervision.Faults:
+			w.faults = m.Report.Problems
 		case supervision.Failed:
 			w.failure = m.Text
 		default:

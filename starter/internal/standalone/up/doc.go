@@ -1,8 +1,8 @@
 // Package up runs the fleet folder in the working directory.
 //
-// Run is "egressfleet up". It consists of these calls, which another command can also make:
+// Run is "egressfleet up". It consists of these calls:
 //
-//  1. Open locks the folder, reads and checks its files, lists and records its backends, and opens the ports.
+//  1. open locks the folder, reads and checks its files, lists and records its backends, and opens the ports.
 //  2. Fleet.Start starts Temporal, compares its database with the listing, starts the worker, and applies the Pool
 //     file. The comparison precedes the worker, which would otherwise create again what it should take back.
 //  3. Fleet.Stop stops the processes, and leaves the instances running.

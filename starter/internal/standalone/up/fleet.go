@@ -45,9 +45,10 @@ type Fleet struct {
 	publishing sync.Mutex
 	withdraw   func()
 
-	reconnected      chan struct{} // receives when a client of Temporal needs other options
+	hasLostDatabase  atomic.Bool // stays set, because a file that takes its place is not the one that is open
 	providersChanged chan struct{}
 	notifier         *notify.Notifier
+	printed          notify.Tracker
 
 	tasks     sync.WaitGroup // run from Start to Stop
 	stopTasks func()
@@ -93,15 +94,14 @@ func open(ctx context.Context, cfg settings.Folder, types providertype.Table, ou
 
 func newFleet(state *statedir.Dir, types providertype.Table, out io.Writer) *Fleet {
 	return &Fleet{
-		types:       types,
-		out:         out,
-		command:     os.Args[0],
-		state:       state,
-		record:      recorder.NewFolder(state, types),
-		recorders:   map[string]func(){},
-		withdraw:    func() {},
-		reconnected: make(chan struct{}, 1),
-		stopTasks:   func() {},
+		types:     types,
+		out:       out,
+		command:   os.Args[0],
+		state:     state,
+		record:    recorder.NewFolder(state, types),
+		recorders: map[string]func(){},
+		withdraw:  func() {},
+		stopTasks: func() {},
 
 		providersChanged: make(chan struct{}, 1),
 		notifier:         notify.New(),

@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"slices"
-	"sync"
 
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
@@ -29,16 +28,10 @@ func ForRuns(
 			defer f.Close()
 			// No signal kills the worker early. It would leave creates under way, whose instances the deletion could miss.
 			defer f.Stop(context.WithoutCancel(ctx))
-			defer disk.Watch(ctx, f.state.Root(), f.logf)()
 			if _, err := f.Start(ctx); err != nil {
 				return err
 			}
-			reporting, stopReporting := context.WithCancel(ctx)
-			var reporter sync.WaitGroup
-			reporter.Go(func() { f.report(reporting, f.findLostInstances) })
 			serve(ctx)
-			stopReporting()
-			reporter.Wait()
 			return nil
 		})
 	})

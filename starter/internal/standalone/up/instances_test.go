@@ -2,20 +2,16 @@ package up
 
 import (
 	"io"
-	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/foldertest"
-	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
 )
 
 func TestListExisting_NeedsEveryProviderOnlyForANewDatabase(t *testing.T) {
 	foldertest.Enter(t, "local")
-	cloud := hcloudfake.New(t, hcloudfake.Options{})
-	cloud.Reject(http.StatusUnauthorized, "unauthorized", "unable to authenticate")
-	foldertest.WriteProviders(t, cloud.Provider("cloud"))
+	foldertest.WriteProviders(t, "  - {name: cloud, type: local, local: {dir: d, executable: gone}}\n")
 	f := newFleet(foldertest.Lock(t), foldertest.LocalOnly(), io.Discard)
 	_, err := f.listExisting(t.Context(), foldertest.Settings(t), false)
 	require.ErrorContains(t, err, "nothing was started")

@@ -12,17 +12,12 @@ import (
 
 const stateCheckInterval = time.Second
 
-// watchState warns when the database is lost, and calls repairState, until ctx is done.
+// watchState notes when the database is lost, and calls repairState, until ctx is done.
 func (f *Fleet) watchState(ctx context.Context) {
 	failing := false
-	warned := false
 	timing.Every(ctx, stateCheckInterval, func() {
-		lost := f.state.Lost() || !f.state.Has(statedir.DatabaseFile)
-		if lost && !warned {
-			warned = true
-			f.logf("warning: %s or its database was removed or replaced. The fleet goes on with the database that is open, "+
-				"but the next start will not have it, and \"%s restart\" may not work until then.",
-				f.state.Root(), f.command)
+		if f.state.Lost() || !f.state.Has(statedir.DatabaseFile) {
+			f.hasLostDatabase.Store(true)
 		}
 		err := f.repairState(failing)
 		if err != nil && !failing {

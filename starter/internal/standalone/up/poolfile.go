@@ -13,6 +13,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/apply"
@@ -21,11 +22,8 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
-const (
-	poolFileInterval = 2 * time.Second
-	// poolFileTimeout is short, because the status waits for it.
-	poolFileTimeout = time.Second
-)
+// poolFileTimeout is short, because the status waits for it.
+const poolFileTimeout = time.Second
 
 // poolFileWatch finds the edits of the Pool file that have not been applied. Unlike the folder's other files, that one
 // takes effect only by "egressfleet apply" or the next start.
@@ -63,6 +61,7 @@ func (w *poolFileWatch) problems(ctx context.Context, server temporal.Server) []
 	if err != nil {
 		return []v1.FleetProblem{{
 			Severity: v1.SeverityWarning, Kind: v1.ProblemInvalidEdit, Cause: explain.Clean(err.Error()),
+			Key:     status.FileKey("pool"),
 			Summary: "The edited " + folder.PoolFile + " is invalid", Next: "Correct the file, and " + advice + ".",
 		}}
 	}
@@ -72,6 +71,7 @@ func (w *poolFileWatch) problems(ctx context.Context, server temporal.Server) []
 	}
 	return []v1.FleetProblem{{
 		Severity: v1.SeverityWarning, Kind: v1.ProblemUnappliedEdit, Summary: folder.PoolFile + " has unapplied edits",
+		Key:   status.Key(v1.ProblemUnappliedEdit, "pool"),
 		Cause: "The file has changed for " + strings.Join(names, ", ") + ", and saving it does not apply it.",
 		Next:  "To apply it, " + advice + "; --dry-run shows the difference.",
 	}}

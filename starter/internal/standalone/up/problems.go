@@ -36,14 +36,17 @@ func (f *Fleet) storageProblems() (problems []v1.FleetProblem) {
 	if full := disk.Check(f.state.Root()); full != nil {
 		problems = append(problems, v1.FleetProblem{
 			Severity: v1.SeverityCritical, Kind: v1.ProblemStorage,
+			Key:     status.Key(v1.ProblemStorage, "disk"),
 			Summary: "The disk is full, so the fleet cannot save changes or repair proxies", Cause: full.Error(),
 			Next: "Free some space, but do not delete the " + statedir.DatabaseFile + " files. No restart is needed.",
 		})
 	}
-	if !f.state.Has(statedir.DatabaseFile) {
+	if f.hasLostDatabase.Load() || !f.state.Has(statedir.DatabaseFile) {
 		problems = append(problems, v1.FleetProblem{
 			Severity: v1.SeverityCritical, Kind: v1.ProblemStorage, Summary: "The database is gone",
-			Cause: f.state.Path(statedir.DatabaseFile) + " was removed. The fleet goes on, but the next start will not have it.",
+			Key: status.Key(v1.ProblemStorage, "database"),
+			Cause: f.state.Path(statedir.DatabaseFile) + " was removed or replaced. The fleet goes on, " +
+				`but the next start will not have it, and "egressfleet restart" may not work.`,
 			Next: `Stop "egressfleet up". Then run "egressfleet restore FILE" with a backup, ` +
 				"or start again and follow the advice.",
 		})
@@ -63,6 +66,7 @@ func processProblems(h keeper.History, name, log string, down v1.FleetProblem, n
 		latest := h.Failures[len(h.Failures)-1]
 		return []v1.FleetProblem{{
 			Severity: v1.SeverityWarning, Kind: v1.ProblemProcessRestarted,
+			Key:     status.Key(v1.ProblemProcessRestarted, down.Kind),
 			Summary: fmt.Sprintf("%s was restarted %s in the last hour", name, explain.Plural(len(h.Failures), "time")),
 			Cause:   fmt.Sprintf("It %s, %s ago.", explain.Clean(h.Latest), explain.Duration(now.Sub(latest))),
 			Next:    "It runs again, and this notice ends after an hour. If it repeats, read " + log + ".",

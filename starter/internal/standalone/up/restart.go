@@ -79,10 +79,6 @@ func (f *Fleet) restart(ctx context.Context, request control.Restart, tellCaller
 		if err := f.publish(); err != nil {
 			say(fmt.Sprintf("warning: other commands will not find this fleet: %v", err))
 		}
-		select {
-		case f.reconnected <- struct{}{}:
-		default:
-		}
 	}
 	ctx, cancel := wait.WithTimeout(ctx, child.StartTimeout)
 	defer cancel()

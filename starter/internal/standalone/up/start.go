@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
+	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/starter/internal/audit"
 	"github.com/egressfleet/egressfleet/starter/internal/control"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
@@ -18,9 +18,9 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 )
 
-// Start starts the processes, and applies the Pool file. It returns the Pools of that file that exist, which need not
-// be ready yet. The fleet is then supervised until ctx is done or Stop is called.
-func (f *Fleet) Start(ctx context.Context) ([]v1.Pool, error) {
+// Start starts the processes, and applies the Pool file. It returns the objects of that file that exist, which need
+// not be ready yet. The fleet is then supervised until ctx is done or Stop is called.
+func (f *Fleet) Start(ctx context.Context) ([]manifest.Entry, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	f.stopTasks = cancel
 	auditor := f.newAuditor()
@@ -28,6 +28,7 @@ func (f *Fleet) Start(ctx context.Context) ([]v1.Pool, error) {
 	if err != nil {
 		return nil, supervisor.Explain(ctx, err)
 	}
+	f.announceFaultsAtStart(ctx)
 	f.tasks.Go(func() { f.processes.Keep(ctx) })
 	f.tasks.Go(func() { f.watchState(ctx) })
 	f.tasks.Go(func() { auditor.Run(ctx) })
@@ -43,7 +44,8 @@ func (f *Fleet) Start(ctx context.Context) ([]v1.Pool, error) {
 		}
 		applied, err = f.applyPoolFile(ctx)
 		if err != nil && ctx.Err() == nil {
-			f.warnNotApplied(err)
+			f.logf("warning: not applied: %v\n  The rest of the fleet runs. Fix the cause, and run \"%s apply -f %s\".",
+				err, f.command, folder.PoolFile)
 		}
 	} else {
 		f.logf("%s is not applied, because that could create a second set of instances", folder.PoolFile)
@@ -52,14 +54,16 @@ func (f *Fleet) Start(ctx context.Context) ([]v1.Pool, error) {
 		return nil, supervisor.Explain(ctx, ctx.Err())
 	}
 	f.poolFile.begin(f.state, f.found.entries, !mayApply)
-	f.tasks.Go(func() { // so that an edit is seen to be applied before another command changes its object
-		timing.Every(ctx, poolFileInterval, func() { f.poolFile.problems(ctx, f.current.Load().temporal) })
-	})
 	if f.control != nil {
 		f.tasks.Go(func() { control.Serve(ctx, f.control, f.restart) })
 	}
-	_, pools := manifest.Split(applied)
-	return pools, nil
+	// The last results describe the previous start. Since then, this machine's address may have changed, and instances
+	// may have gone, as those of the provider local do at a reboot.
+	f.tasks.Go(func() { f.trigger(ctx, schedules.ProviderCheck()) })
+	if f.found.hasFleet {
+		f.tasks.Go(func() { f.trigger(ctx, schedules.DriftSweep()) })
+	}
+	return applied, nil
 }
 
 // startProcesses fails if either process exits. allKnown is the result of the auditor's first comparison.
@@ -72,7 +76,9 @@ func (f *Fleet) startProcesses(ctx context.Context, auditor *audit.Auditor) (all
 		return false, err
 	}
 	f.tasks.Go(func() {
-		control.ServeProblems(ctx, func(ctx context.Context) []v1.FleetProblem { return f.problems(ctx, auditor) })
+		control.ServeProblems(ctx, func(ctx context.Context) supervision.Findings {
+			return supervision.Findings{Problems: f.problems(ctx, auditor), Spared: auditor.Spared()}
+		})
 	})
 	whileTemporalRuns, stop := f.processes.Watch(ctx)
 	defer stop()
@@ -114,7 +120,10 @@ func (f *Fleet) applyPoolFile(ctx context.Context) (applied []manifest.Entry, _ 
 	return applied, err
 }
 
-func (f *Fleet) warnNotApplied(err error) {
-	f.logf("warning: not applied: %v\n  The rest of the fleet runs. Fix the cause, and run \"%s apply -f %s\".",
-		err, f.command, folder.PoolFile)
+// trigger runs a scheduled workflow now. After a failure, its schedule does it.
+func (f *Fleet) trigger(ctx context.Context, s schedules.Schedule) {
+	s.ID += schedules.StartSuffix
+	_ = f.current.Load().temporal.WithFleet(ctx, func(client *fleet.Client) error {
+		return client.RunSweep(ctx, s, struct{}{}, new(struct{}))
+	})
 }

@@ -4,18 +4,25 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
+	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
+	"github.com/egressfleet/egressfleet/internal/policy/usage"
 	"github.com/egressfleet/egressfleet/internal/summary"
+	"github.com/egressfleet/egressfleet/internal/supervision"
 )
 
 const (
@@ -25,9 +32,13 @@ const (
 	// hopelessAfter is how long the gateway believes that a run's exit may come although it sees none on its way. Its view
 	// lags behind a Pool that has just been applied, and behind the status of one that had stalled before a stop.
 	hopelessAfter = 20 * time.Second
+	// maxPings is how many exits are asked at once.
+	maxPings = 32
+
+	waitingForExit = "waiting for an exit …"
 )
 
-// exitSearch is one look for a run's exit.
+// exitSearch is one look for exits.
 type exitSearch struct {
 	found   bool
 	warning string // if found; in lines
@@ -64,7 +75,7 @@ func (g *Gateway) AwaitExit(ctx context.Context, port *runport.Port, progress fu
 			return "", errors.New("no exit is ready or starting: " + cmp.Or(search.waitingFor,
 				"the fleet has no Pool, proxy or list entry that --user and --token allow; check them and pool.yaml"))
 		}
-		if text := cmp.Or(search.waitingFor, "waiting for an exit …"); text != told {
+		if text := cmp.Or(search.waitingFor, waitingForExit); text != told {
 			told = text
 			progress(text)
 		}
@@ -74,12 +85,75 @@ func (g *Gateway) AwaitExit(ctx context.Context, port *runport.Port, progress fu
 	}
 }
 
-func (g *Gateway) searchExit(ctx context.Context, id identity) (search exitSearch) {
-	selection := g.balancer.Begin(balancer.Query{
-		Grant:    id.grant,
-		Selector: id.name.Selector,
-		Rest:     func(string) time.Duration { return 0 },
+// CheckExits returns "" if the exits answer, and otherwise what is missing. Unlike AwaitExit, it wakes no Pool.
+func (g *Gateway) CheckExits(ctx context.Context, want supervision.Exits) (missing string) {
+	g.dispatcher.lastRequest.Touch() // as in AwaitExit
+	g.opts.Ledger.AwaitKnown(ctx)
+	var search exitSearch
+	if want.Pool == "" && want.Proxy == "" {
+		search = g.searchAnyExit(ctx, want.Count > 0)
+	} else {
+		search = g.pingExits(ctx, want)
+	}
+	if search.found {
+		return ""
+	}
+	_ = sleep.For(ctx, search.retryAfter) // the supervisor asks again at once
+	return cmp.Or(search.waitingFor, "waiting for the gateway …")
+}
+
+func (g *Gateway) searchAnyExit(ctx context.Context, isRequired bool) exitSearch {
+	selection := g.selectionFor(access.Everything(), proxyselector.Selector{})
+	exit, err := selection.Next()
+	if err == nil {
+		return g.tryExit(ctx, selection, exit)
+	}
+	isSpent := admission.RefusalIn(err) != nil
+	isExpected := isRequired || selection.Loading() != nil || selection.HasStartingProxy()
+	return exitSearch{found: isSpent || !isExpected, waitingFor: waitingForExit}
+}
+
+// pingExits ejects no exit. One without a health check is listed while it still boots, and should be used once it is up.
+func (g *Gateway) pingExits(ctx context.Context, want supervision.Exits) exitSearch {
+	selector := proxyselector.Selector{Namespace: want.Namespace, Pool: want.Pool}
+	exits := slices.DeleteFunc(slices.Clone(g.balancer.Candidates()), func(exit *balancer.Candidate) bool {
+		isOtherProxy := want.Proxy != "" && exit.Name != want.Namespace+"/"+want.Proxy
+		return isOtherProxy || !selector.Matches(exit.Attrs)
 	})
+	// A request can wake only a Pool that the gateway knows.
+	lacksPool := want.Pool != "" && len(g.opts.Pools.Match(selector, access.Everything())) == 0
+	if lacksPool || len(exits) < want.Count {
+		return exitSearch{}
+	}
+	failures := make([]error, len(exits))
+	var pings errgroup.Group
+	pings.SetLimit(maxPings)
+	for i, exit := range exits {
+		if spent := g.opts.Ledger.Refusal(usage.Subject{Provider: exit.Attrs.Provider}); spent != nil {
+			continue // it may carry nothing, and no wait would help
+		}
+		pings.Go(func() error {
+			failures[i] = g.dialer.Ping(ctx, exit.Proxy)
+			return nil
+		})
+	}
+	_ = pings.Wait()
+	failures = slices.DeleteFunc(failures, func(err error) bool { return err == nil })
+	answered := len(exits) - len(failures)
+	if answered >= want.Count {
+		return exitSearch{found: true}
+	}
+	problem := fmt.Sprintf("the gateway reaches %d of %d (%s)", answered, want.Count, proxyerr.From(failures[0]).Phrase())
+	return exitSearch{waitingFor: problem, retryAfter: pingRetryDelay}
+}
+
+func (g *Gateway) selectionFor(grant *access.Grant, selector proxyselector.Selector) *balancer.Selection {
+	noRest := func(string) time.Duration { return 0 }
+	return g.balancer.Begin(balancer.Query{Grant: grant, Selector: selector, Rest: noRest})
+}
+
+func (g *Gateway) searchExit(ctx context.Context, id identity) (search exitSearch) {
+	selection := g.selectionFor(id.grant, id.name.Selector)
 	outlook := g.admission.Prepare(ctx, selection)
 	if outlook.Spent != nil {
 		return exitSearch{found: true, warning: outlook.Spent.Details}

@@ -13,6 +13,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
+	"github.com/egressfleet/egressfleet/internal/supervision"
 )
 
 // exitWait is a call of AwaitExit.
@@ -220,5 +221,84 @@ func TestAwaitExit_WarnsOfABudgetThatARenameHasReopened(t *testing.T) {
 		require.NoError(t, got.err)
 		assert.Contains(t, got.warning, "for provider local may not hold: it does not count the 1.07GB that provider former")
 		assert.NotContains(t, got.warning, "shop")
+	})
+}
+
+func TestCheckExits_NeedsAnAnswerFromEachExit(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.pools.set(poolIn(v1.PoolReady, "shop"))
+		first := l.member("shop", "a")
+		second := l.member("shop", "b")
+		single := l.upstream("c", working)
+		l.start(first, single)
+		pool := supervision.Exits{Namespace: "default", Pool: "shop", Count: 2}
+		require.Equal(t, "waiting for the gateway …", l.CheckExits(t.Context(), pool))
+		require.True(t, l.Busy(), "an idle view would lag")
+
+		l.setReachable(second, false)
+		l.setFleet(first, second, single)
+		require.Contains(t, l.CheckExits(t.Context(), pool), "the gateway reaches 1 of 2 (")
+		l.setReachable(second, true)
+		require.Empty(t, l.CheckExits(t.Context(), pool))
+
+		proxy := supervision.Exits{Namespace: "default", Proxy: "c", Count: 1}
+		require.Empty(t, l.CheckExits(t.Context(), proxy))
+		l.setReachable(single, false)
+		require.Contains(t, l.CheckExits(t.Context(), proxy), "reaches 0 of 1")
+	})
+}
+
+func TestCheckExits_LetsAPoolSleep(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.start()
+		pool := supervision.Exits{Namespace: "default", Pool: "shop"}
+		require.NotEmpty(t, l.CheckExits(t.Context(), pool), "a request could not wake it yet")
+		l.pools.set(poolIn(v1.PoolIdle, "shop"))
+		require.Empty(t, l.CheckExits(t.Context(), pool))
+		require.Empty(t, l.CheckExits(t.Context(), supervision.Exits{}))
+		advance(time.Minute)
+		require.Empty(t, l.pools.reports())
+	})
+}
+
+func TestCheckExits_WaitsForAnyExitOnlyIfOneIsExpected(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.start()
+		missing := func() string { return l.CheckExits(t.Context(), supervision.Exits{}) }
+		require.Empty(t, missing())
+		require.NotEmpty(t, l.CheckExits(t.Context(), supervision.Exits{Count: 1}))
+		l.fleet.Store(nil)
+		require.NotEmpty(t, missing(), "the fleet is unknown")
+
+		starting := l.upstream("a", working)
+		starting.Status = v1.ProxyStatus{Phase: v1.PhaseProvisioning}
+		l.setFleet(starting)
+		require.NotEmpty(t, missing())
+		held := l.upstream("b", working)
+		held.Status.Held = true
+		l.setFleet(held)
+		require.Empty(t, missing())
+
+		exit := l.upstream("c", working)
+		l.setReachable(exit, false)
+		l.setFleet(exit)
+		require.Contains(t, missing(), "no exit has answered yet")
+		l.setReachable(exit, true)
+		require.Empty(t, missing())
+	})
+}
+
+func TestCheckExits_DoesNotWaitForASpentProvider(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		exit := l.awsExit("a")
+		l.setReachable(exit, false)
+		l.start(exit)
+		l.spend(providerBudget("aws"))
+		require.Empty(t, l.CheckExits(t.Context(), supervision.Exits{Namespace: "default", Proxy: "a", Count: 1}))
+		require.Empty(t, l.CheckExits(t.Context(), supervision.Exits{Count: 1}))
 	})
 }
