@@ -111,8 +111,10 @@ test-scrapy: tool-temporal build ## run the Scrapy middleware's unit tests and o
 
 # By default, each program sleeps for a second at its exit.
 TEST_RACE = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(TEST) -race
-test-race: tool-temporal ## run the race detector on the concurrent packages that link no large SDK (needs a C compiler)
-	@packages=$$(tools/racy.sh $(QUICK)) && $(TEST_RACE) $$packages
+# These move megabytes or simulate days, which takes the race detector minutes. test-race-all runs them.
+LONG_UNDER_RACE := ^Test(Metering_AgreesWith|Model_|Resend_|RobotsRefusal_|Robots_Challenge|Robots_WebPage)
+test-race: tool-temporal ## run the race detector on the concurrent packages, except the slowest (needs a C compiler)
+	@packages=$$(tools/racy.sh $(QUICK)) && $(TEST_RACE) -skip '$(LONG_UNDER_RACE)' $$packages
 
 PY_LINT     := tools/lint/python.cfg
 PYTHON_DIRS := api/client/scrapy/egressfleet_scrapy api/client/scrapy/tests testsuite/harness/crawler/testdata docs/samples/practice_site.py \
@@ -214,9 +216,10 @@ test-restarts: tool-temporal build ## crawl with real clients through edits, res
 
 ##@ Slow suites of `.ci/full faults`
 
+# The planner's simulations and the compatibility check run nothing of the product concurrently, and would take minutes.
 test-race-all: TIMEOUT := 30m
-test-race-all: tool-temporal build ## run the race detector on every package of `make test` (needs a C compiler)
-	@$(TEST_RACE) $(QUICK)
+test-race-all: tool-temporal build ## run the race detector on the packages of `make test` (needs a C compiler)
+	@$(TEST_RACE) $(filter-out %/internal/planner %/testsuite/compat,$(QUICK))
 
 chaos: tool-chaos ## kill workers and Temporal while proxies change
 	@bin/chaos lifecycle

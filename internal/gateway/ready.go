@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/egressfleet/egressfleet/api/access"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
@@ -86,6 +87,7 @@ func (g *Gateway) AwaitExit(ctx context.Context, port *runport.Port, progress fu
 }
 
 // CheckExits returns "" if the exits answer, and otherwise what is missing. Unlike AwaitExit, it wakes no Pool.
+// It needs Options.Pools, which every supervised gateway has.
 func (g *Gateway) CheckExits(ctx context.Context, want supervision.Exits) (missing string) {
 	g.dispatcher.lastRequest.Touch() // as in AwaitExit
 	g.opts.Ledger.AwaitKnown(ctx)
@@ -109,7 +111,9 @@ func (g *Gateway) searchAnyExit(ctx context.Context, isRequired bool) exitSearch
 		return g.tryExit(ctx, selection, exit)
 	}
 	isSpent := admission.RefusalIn(err) != nil
-	isExpected := isRequired || selection.Loading() != nil || selection.HasStartingProxy()
+	pools := g.opts.Pools.Match(selection.Selector, selection.Grant)
+	wantsMembers := slices.ContainsFunc(pools, func(p *v1.Pool) bool { return p.Status.DesiredReplicas > 0 })
+	isExpected := isRequired || wantsMembers || selection.Loading() != nil || selection.HasStartingProxy()
 	return exitSearch{found: isSpent || !isExpected, waitingFor: waitingForExit}
 }
 

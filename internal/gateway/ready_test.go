@@ -270,6 +270,11 @@ func TestCheckExits_WaitsForAnyExitOnlyIfOneIsExpected(t *testing.T) {
 		missing := func() string { return l.CheckExits(t.Context(), supervision.Exits{}) }
 		require.Empty(t, missing())
 		require.NotEmpty(t, l.CheckExits(t.Context(), supervision.Exits{Count: 1}))
+		stalled := poolIn(v1.PoolStalled, "shop")
+		stalled.Status.DesiredReplicas = 2
+		l.pools.set(stalled)
+		require.NotEmpty(t, missing(), "pool.yaml need not have the Pool")
+		l.pools.set()
 		l.fleet.Store(nil)
 		require.NotEmpty(t, missing(), "the fleet is unknown")
 

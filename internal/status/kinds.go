@@ -94,7 +94,10 @@ func ScopeOf(p v1.FleetProblem) Scope {
 }
 
 // IsAboutFile reports whether p begins and ends with an edit, whose author is waiting to learn what has become of it.
-func IsAboutFile(p v1.FleetProblem) bool { return kindOf(p).isAboutFile }
+func IsAboutFile(p v1.FleetProblem) bool { return kindOf(p).isAboutFile && p.Key != DownloadKey }
+
+// DownloadKey is the key of a failing list that is no file, and so fails and recovers without an edit.
+const DownloadKey = v1.ProblemListFailing + "/download"
 
 // Key returns a v1.FleetProblem.Key. A problem needs its own if another can have the same kind and subject, or if its
 // subject can change while it lasts.

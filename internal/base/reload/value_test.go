@@ -178,11 +178,11 @@ func TestOpen_RecoversOnlyAFileThatHasWorked(t *testing.T) {
 
 func TestResume_ReportsAMissingFileAtOnce(t *testing.T) {
 	t.Parallel()
-	source := reload.Source[int]{
+	source := Source[int]{
 		Paths: []string{filepath.Join(t.TempDir(), "gone")},
-		Read:  func() (reload.Texts, error) { return nil, fs.ErrNotExist },
+		Read:  func() (Texts, error) { return nil, fs.ErrNotExist },
 	}
-	value := reload.Resume(source, nil, 1)
+	value := Resume(source, nil, 1)
 	require.ErrorIs(t, value.Err(), fs.ErrNotExist)
 	require.Equal(t, 1, value.Current())
 }

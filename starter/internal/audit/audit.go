@@ -218,7 +218,7 @@ func confirm(findings []finding, later inventory.Listing) (confirmed []finding) 
 // finishRestore has the instances deleted that could not be taken back, and reports whether that is done.
 func (a *Auditor) finishRestore(ctx context.Context, findings []finding) (done bool) {
 	var err error
-	if len(findings) > 0 {
+	if len(findings) > 0 && !a.SecondCopy { // a forced collection would not spare that copy's instances
 		err = a.Connect(ctx, func(db Database) error { return a.collectOrphans(ctx, db) })
 	}
 	if err == nil {

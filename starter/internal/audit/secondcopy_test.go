@@ -117,3 +117,13 @@ func TestAuditor_SparesAProviderUntilAnotherCopyIsRuledOut(t *testing.T) {
 		})
 	}
 }
+
+func TestAuditor_EndsARestoreWithoutDeletingWhatAnotherCopyUses(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		w.start(t, audit.Options{Restored: true})
+		w.instance("shop-theirs")
+		require.Contains(t, w.after(time.Hour), "as if from another copy")
+		require.Empty(t, w.sweeps)
+		require.True(t, w.restoreEnded)
+	})
+}

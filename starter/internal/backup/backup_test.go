@@ -259,6 +259,10 @@ func TestRestore_RefusesFolderOfAnotherFleetThatNeverRan(t *testing.T) {
 	require.NoError(t, os.RemoveAll("state"))
 	_, err := backup.Restore(t.Context(), f.file, localOnly())
 	require.ErrorContains(t, err, "restore it in an empty directory")
+
+	f.write("egressfleet.yaml", f.read("egressfleet.yaml")+"slip: [")
+	_, err = backup.Restore(t.Context(), f.file, localOnly())
+	require.ErrorContains(t, err, "it may be of another fleet")
 }
 
 func TestRestore_RefusesDirectoryWithUnrelatedFiles(t *testing.T) {

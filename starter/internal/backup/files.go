@@ -55,7 +55,11 @@ func mayHaveDatabase(path string) bool {
 // eachFile calls visit with the name of each regular file that matches pattern, or is in a directory that does. Hidden
 // ones are still being written.
 func eachFile(state *statedir.Dir, pattern string, visit func(name string) error) error {
-	for _, match := range state.Find(pattern) {
+	matches, err := state.Find(pattern)
+	if err != nil {
+		return err
+	}
+	for _, match := range matches {
 		err := fs.WalkDir(os.DirFS(state.Root()), match, func(name string, entry fs.DirEntry, err error) error {
 			if err != nil || !entry.Type().IsRegular() || isHidden(entry.Name()) {
 				return err

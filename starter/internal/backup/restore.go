@@ -64,7 +64,8 @@ func Restore(ctx context.Context, path string, types providertype.Table) (Result
 		return Result{}, err
 	}
 	defer state.Close()
-	for _, name := range state.Find(scratchPrefix + "*") { // of a restore that was killed
+	abandoned, _ := state.Find(scratchPrefix + "*") // by a restore that was killed
+	for _, name := range abandoned {
 		_ = os.RemoveAll(state.Path(name))
 	}
 	unpacked, err := os.MkdirTemp(state.Root(), scratchPrefix)
@@ -150,7 +151,13 @@ func (r *restore) check(ctx context.Context, types providertype.Table) error {
 		r.record.Partial = true
 	}
 	theirs := cmp.Or(saved.Installation, installationIn(r.unpacked))
-	for _, ours := range []string{r.record.Installation, installationIn(".")} {
+	configured := settings.InForce().Installation
+	// A later "down" would delete the instances of whichever fleet the backup is of.
+	if configured == "" && r.record.Installation == "" && exists(folder.SettingsFile) {
+		return fmt.Errorf("it may be of another fleet, because %s names no installation; correct or remove that file",
+			folder.SettingsFile)
+	}
+	for _, ours := range []string{r.record.Installation, configured} {
 		if ours != "" && ours != theirs {
 			return fmt.Errorf("it is of the installation %q, but this folder has %q; restore it in an empty directory",
 				theirs, ours)

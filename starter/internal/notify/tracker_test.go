@@ -75,7 +75,7 @@ func TestTracker_FollowsTheEditsOfAFileAtOnce(t *testing.T) {
 	t.Parallel()
 	var tracker Tracker
 	update := func(problems ...v1.FleetProblem) []Event {
-		problems = append(problems, status.WorkerStarting())
+		problems = append(problems, v1.FleetProblem{Kind: v1.ProblemListFailing, Key: status.DownloadKey})
 		return tracker.Update(problems, false, time.Unix(1, 0), Delays{Begin: time.Hour, End: time.Hour, FilesAtOnce: true})
 	}
 	waiting := status.NeedsRestart([]string{"api.port"}, "Restart.")

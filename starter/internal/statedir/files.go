@@ -1,9 +1,11 @@
 package statedir
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
+	"path"
 	"slices"
 	"syscall"
 
@@ -120,11 +122,21 @@ func Files() []File {
 	}
 }
 
-// Find returns the names of the files that match a pattern.
-func (d *Dir) Find(pattern string) []string {
-	// filepath.Glob would take the directory's own path for a pattern too.
-	names, _ := fs.Glob(os.DirFS(d.dir), pattern) // our patterns are valid
-	return names
+// Find returns the names of the files that match a pattern. Unlike a glob, it does not take a directory that cannot be
+// read for an empty one.
+func (d *Dir) Find(pattern string) (names []string, _ error) {
+	dir := path.Dir(pattern)
+	entries, err := os.ReadDir(d.Path(dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, entry := range entries {
+		name := path.Join(dir, entry.Name())
+		if matches, _ := path.Match(pattern, name); matches { // our patterns are valid
+			names = append(names, name)
+		}
+	}
+	return names, err
 }
 
 // Clear deletes the files whose lifetime is no longer than ended. Temporal and the worker must be stopped.
@@ -133,7 +145,12 @@ func (d *Dir) Clear(ended Lifetime) error {
 		if file.Lifetime > ended {
 			continue
 		}
-		for _, name := range slices.Concat(d.Find(file.Pattern+TempSuffix), d.Find(file.Pattern)) {
+		unfinished, unfinishedErr := d.Find(file.Pattern + TempSuffix)
+		names, err := d.Find(file.Pattern)
+		if err := cmp.Or(unfinishedErr, err); err != nil {
+			return err
+		}
+		for _, name := range slices.Concat(unfinished, names) {
 			if err := os.RemoveAll(d.Path(name)); err != nil {
 				return err
 			}

@@ -83,3 +83,12 @@ func TestFiles_AreInAnOrderThatSurvivesACrash(t *testing.T) {
 	require.Less(t, slices.Index(order, AppliedFile), slices.Index(order, DatabaseFile))
 	require.Equal(t, []string{RecordFile, BeforeRunFile}, order[len(order)-2:])
 }
+
+func TestClear_KeepsTheRecordIfADirectoryCannotBeRead(t *testing.T) {
+	t.Parallel()
+	d := At(t.TempDir())
+	require.NoError(t, os.WriteFile(d.Path(RecordFile), nil, FileMode))
+	require.NoError(t, os.Symlink(GatewayDir, d.Path(GatewayDir)))
+	require.Error(t, d.Clear(WithFleet))
+	require.FileExists(t, d.Path(RecordFile))
+}

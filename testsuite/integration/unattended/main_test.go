@@ -10,4 +10,4 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
-func TestMain(m *testing.M) { fleettest.Main(m) }
+func TestMain(m *testing.M) { fleettest.Main(m, "./testsuite/gcefake/gcefaked") }

@@ -51,6 +51,10 @@ func TestRun_ReportsASlipAndCreatesNothingFromOldFiles(t *testing.T) {
 		require.Equal(t, 1, strings.Count(f.CLI("run", "--", "true"), "WARNING: The edited settings"))
 	})
 
+	f.Edit("pool.yaml", "replicas: 2", "replicas: 4")
+	withSlip("egressfleet.yaml", func() { f.CLIFails("run", "--", "true") })
+	require.Len(t, f.Instances(), 2)
+
 	up := f.StartFleet("up")
 	f.CLI("scale", "default", "--replicas", "0", "--wait")
 	fleettest.Eventually(t, func() bool { return !strings.Contains(f.CLI("get"), "default-") })

@@ -10,6 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/internal/supervision"
@@ -76,8 +77,11 @@ func (l followedList) Problems() []v1.FleetProblem {
 	if failure == "" {
 		return nil
 	}
-	if l.path != "" {
-		failure = l.path + ": " + failure
+	problem := status.ListFailing(failure, len(l.list.Entries()))
+	if l.path == "" {
+		problem.Key = status.DownloadKey
+	} else {
+		problem.Cause = explain.Clean(l.path + ": " + failure)
 	}
-	return []v1.FleetProblem{status.ListFailing(failure, len(l.list.Entries()))}
+	return []v1.FleetProblem{problem}
 }

@@ -12,9 +12,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
+	"unicode"
 
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
@@ -141,7 +143,12 @@ func (r *run) runAttached(starting context.Context, cmd *exec.Cmd, state *stated
 	if err := os.MkdirAll(state.Path(statedir.RunsDir), statedir.DirMode); err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp(state.Path(statedir.RunsDir), "")
+	parent := state.Path(statedir.RunsDir)
+	// Without a locale, as under cron, Java cannot open a trust store whose path is not ASCII.
+	if strings.ContainsFunc(parent, func(r rune) bool { return r > unicode.MaxASCII }) {
+		parent = os.TempDir()
+	}
+	dir, err := os.MkdirTemp(parent, "egressfleet-run-")
 	if err != nil {
 		return err
 	}

@@ -129,9 +129,9 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 		return err
 	}
 	f.found = findings{hasFleet: hasFleet, entries: entries, existing: existing}
-	// Nobody watches a run. It may use the instances that exist, but must not pay for a new set, night after night, as
+	// Nobody watches a run. It may use the instances that exist, but must not pay for new ones, night after night, as
 	// files say that their owner has tried to change.
-	if f.owner == ownedByRuns && len(existing.Backends) > 0 && !f.found.hasInstances() {
+	if f.owner == ownedByRuns && f.wouldCreateInstances() {
 		if err := errors.Join(cfg.Fault, poolErr); err != nil {
 			return err
 		}

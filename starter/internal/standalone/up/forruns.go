@@ -8,7 +8,9 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
+	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/apply"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/starter/internal/trial"
@@ -60,6 +62,21 @@ func (found findings) beforeRun() statedir.BeforeRun {
 	default:
 		return statedir.HadNothing
 	}
+}
+
+// wouldCreateInstances reports whether the start would do more than keep up the instances that exist.
+func (f *Fleet) wouldCreateInstances() bool {
+	if hasOnlyAList := len(f.found.existing.Backends) == 0; hasOnlyAList {
+		return false
+	}
+	applied, err := apply.LoadRecord(f.state)
+	if err != nil || !f.found.hasInstances() {
+		return true
+	}
+	return slices.ContainsFunc(f.found.entries, func(e manifest.Entry) bool {
+		isEdited, _ := applied.Update(e) // a decoded document can be encoded
+		return isEdited
+	})
 }
 
 func (found findings) hasInstances() bool {

@@ -30,7 +30,7 @@ func (w *poolFileWatch) leftInFleet(ctx context.Context, server temporal.Server)
 	}
 	ctx, cancel := context.WithTimeout(ctx, poolFileTimeout)
 	defer cancel()
-	_ = server.WithFleet(ctx, func(client *fleet.Client) error { // the status says so if Temporal is down
+	err = server.WithFleet(ctx, func(client *fleet.Client) error {
 		for _, name := range removed {
 			object, found, err := apply.Current(ctx, client, entryNamed(name))
 			switch {
@@ -44,7 +44,12 @@ func (w *poolFileWatch) leftInFleet(ctx context.Context, server temporal.Server)
 		}
 		return nil
 	})
-	return problems
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err == nil { // no answer ends no problem
+		w.left = problems
+	}
+	return w.left
 }
 
 // removed returns the names that have been applied, and that entries lack.

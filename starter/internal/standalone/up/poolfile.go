@@ -36,6 +36,7 @@ type poolFileWatch struct {
 	applied apply.Record // nil until begin
 	// deleted has the names in applied that neither the file nor the fleet has any more.
 	deleted map[string]bool
+	left    []v1.FleetProblem // as of Temporal's last answer
 }
 
 // begin must follow the start's own attempt to apply the file. If the start has withheld it, because that could create

@@ -1,4 +1,6 @@
-package e2e
+//go:build tools
+
+package unattended
 
 import (
 	"fmt"
