@@ -16,7 +16,6 @@ const (
 	EnvAPIPort         = EnvPrefix + "API_PORT"
 	EnvGatewayPort     = EnvPrefix + "GATEWAY_PORT"
 	EnvGatewayStateDir = EnvPrefix + "GATEWAY_STATE_DIR"
-	EnvSecretsDir      = EnvPrefix + "SECRETS_DIR"
 	EnvMetricsPort     = EnvPrefix + "METRICS_PORT"
 	EnvTemporalPort    = EnvPrefix + "TEMPORAL_PORT"
 	EnvTemporalKeyFile = EnvPrefix + "TEMPORAL_API_KEY_FILE"

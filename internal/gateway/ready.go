@@ -117,7 +117,7 @@ func (g *Gateway) searchAnyExit(ctx context.Context, isRequired bool) exitSearch
 	return exitSearch{found: isSpent || !isExpected, waitingFor: waitingForExit}
 }
 
-// pingExits ejects no exit. One without a health check is listed while it still boots, and should be used once it is up.
+// pingExits ejects no exit. One without a health check is listed while it boots, and should be used once it is up.
 func (g *Gateway) pingExits(ctx context.Context, want supervision.Exits) exitSearch {
 	selector := proxyselector.Selector{Namespace: want.Namespace, Pool: want.Pool}
 	exits := slices.DeleteFunc(slices.Clone(g.balancer.Candidates()), func(exit *balancer.Candidate) bool {

@@ -497,5 +497,6 @@ func TestExpiresSoon(t *testing.T) {
 		notAfter := now.Add(c.left)
 		require.Equal(t, c.want, status.ExpiresSoon(notAfter.Add(-c.life), notAfter, now), "%+v", c)
 	}
-	requireProblems(t, []v1.FleetProblem{status.Expiring("ca", "The CA", hourAgo, now, "Renew it.")}, `^critical .*has expired`)
+	expired := status.Expiring("ca", "The CA", hourAgo, now, "Renew it.")
+	requireProblems(t, []v1.FleetProblem{expired}, `^critical .*has expired`)
 }

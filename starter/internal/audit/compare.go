@@ -19,7 +19,7 @@ const (
 	abandoned    cause = "abandoned"    // its proxy was deleted, or has another instance
 	unmarked     cause = "unmarked"     // it names no owner
 	unmanaged    cause = "unmanaged"    // the providers file no longer leads to it
-	ofSecondCopy cause = "ofSecondCopy" // it is unrecorded or abandoned, and another copy of the folder is creating instances
+	ofSecondCopy cause = "ofSecondCopy" // it is unrecorded or abandoned, and another copy is creating instances
 )
 
 // finding is a resource that no proxy uses.

@@ -421,7 +421,7 @@ func TestCreate_ExcludesASecondDoctorAndDown(t *testing.T) {
 		require.Regexp(t, `earlier test: another "egressfleet doctor" is testing`,
 			f.findings(second, providers.FindingWarning))
 		require.ErrorIs(t, second.Create(t.Context(), t.Context()), trial.ErrRunning)
-		require.ErrorIs(t, cleanup.Down(t.Context(), cleanup.DownOptions{Types: allTypes(), Settings: settings.InForce()}, io.Discard), trial.ErrRunning)
+		require.ErrorIs(t, cleanup.Down(t.Context(), downOptions(), io.Discard), trial.ErrRunning)
 	}
 	f.requireSteps(f.create(t.Context()))
 	f.requireNothingLeft()

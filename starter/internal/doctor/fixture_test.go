@@ -149,7 +149,7 @@ func (f *fixture) startBackend(providerType string) {
 		original := f.read("providers.yaml")
 		f.Cleanup(func() { // stops any proxy that is left
 			f.write("providers.yaml", original)
-			_ = cleanup.Down(context.Background(), cleanup.DownOptions{Types: allTypes(), Settings: settings.InForce()}, io.Discard)
+			_ = cleanup.Down(context.Background(), downOptions(), io.Discard)
 		})
 		return
 	}
@@ -301,3 +301,7 @@ func (h hooked) ListByTag(ctx context.Context) (all []providers.Instance, err er
 }
 
 func allTypes() providertype.Table { return builtin.Table(all.Factories()) }
+
+func downOptions() cleanup.DownOptions {
+	return cleanup.DownOptions{Types: allTypes(), Settings: settings.InForce()}
+}

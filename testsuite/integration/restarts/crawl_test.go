@@ -179,8 +179,8 @@ func TestNeverStops_ReplacesWhatIsStuck(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := fleettest.NewSupervised(t)
-			f.Install(fleettest.TemporalProgram,
-				`rm -f stuck; (while kill -0 $$; do test ! -e stuck || echo "error=interrupted (9)"; sleep 1; done) &`)
+			f.Install(fleettest.TemporalProgram, "stuck='"+f.Path("stuck")+"'\n"+
+				`rm -f "$stuck"; (while kill -0 $$; do test ! -e "$stuck" || echo "error=interrupted (9)"; sleep 1; done) &`)
 			f.Start()
 			f.ExpectOutput(c.report, func() { c.fault(f) })
 			f.Up.WaitUntil(func() bool { return strings.Contains(f.Up.Log.String(), "is running again") })

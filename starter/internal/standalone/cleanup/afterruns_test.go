@@ -10,7 +10,6 @@ import (
 
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/foldertest"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
 )
@@ -38,7 +37,7 @@ func TestAfterRuns_LeavesWhatTheFolderHadBefore(t *testing.T) {
 			f := newDownFixture(t)
 			cloud := f.startByRun(before)
 			var out strings.Builder
-			require.NoError(t, AfterRuns(t.Context(), DownOptions{Types: allTypes(), Settings: settings.InForce()}, &out))
+			require.NoError(t, AfterRuns(t.Context(), downOptions(), &out))
 			require.Regexp(t, want.output, out.String())
 			require.Equal(t, want.instance, len(cloud.Resources()) > 0)
 			require.Equal(t, want.database, f.state.Has(statedir.DatabaseFile))
@@ -73,7 +72,7 @@ func TestAfterRuns_DoesNothingToAFleetThatIsTakenOverWhileItWaits(t *testing.T) 
 				require.NoError(t, locked.ForgetRuns())
 				goOn(t, locked)
 			})
-			require.NoError(t, AfterRuns(t.Context(), DownOptions{Types: allTypes(), Settings: settings.InForce()}, takeOver))
+			require.NoError(t, AfterRuns(t.Context(), downOptions(), takeOver))
 			require.NotEmpty(t, cloud.Resources())
 			require.FileExists(t, f.state.Path(statedir.DatabaseFile))
 		})

@@ -68,7 +68,8 @@ func expire(cloud *hcloudfake.Server) (renew func()) {
 
 func (f *downFixture) down(forget ...string) (string, error) {
 	var out strings.Builder
-	err := Down(f.t.Context(), DownOptions{Types: allTypes(), Settings: settings.InForce(), Dir: "my fleet", Forget: forget}, &out)
+	opts := DownOptions{Types: allTypes(), Settings: settings.InForce(), Dir: "my fleet", Forget: forget}
+	err := Down(f.t.Context(), opts, &out)
 	return out.String(), err
 }
 
@@ -214,7 +215,8 @@ func TestDown_ResumesAfterInterrupt(t *testing.T) {
 		atDelete, _ = os.ReadFile(f.state.Path(statedir.RecordFile))
 		interrupt()
 	})
-	require.ErrorIs(t, Down(ctx, DownOptions{Types: allTypes(), Settings: settings.InForce(), Forget: []string{"a", "b"}}, io.Discard), context.Canceled)
+	opts := DownOptions{Types: allTypes(), Settings: settings.InForce(), Forget: []string{"a", "b"}}
+	require.ErrorIs(t, Down(ctx, opts, io.Discard), context.Canceled)
 	require.Contains(t, string(atDelete), `"found":{"b":true}`, "a kill at this point must lose nothing")
 	release()
 	restore()
@@ -231,7 +233,7 @@ func TestDown_KeepsRecordsWhileWorkerOfKilledRunLives(t *testing.T) {
 	require.NoError(t, err)
 	defer worker.Kill()
 	synctest.Test(t, func(t *testing.T) {
-		require.ErrorContains(t, Down(t.Context(), DownOptions{Types: allTypes(), Settings: settings.InForce()}, io.Discard), "can still create instances")
+		require.ErrorContains(t, Down(t.Context(), downOptions(), io.Discard), "can still create instances")
 	})
 	worker.Kill()
 	f.downSucceeds()
@@ -252,7 +254,7 @@ func TestDown_WaitsForWorkerWhoseStateWasRemoved(t *testing.T) {
 	require.NoError(t, os.RemoveAll(folder.StateDir))
 
 	synctest.Test(t, func(t *testing.T) {
-		require.ErrorIs(t, Down(t.Context(), DownOptions{Types: allTypes(), Settings: settings.InForce()}, io.Discard), statedir.ErrFolderInUse)
+		require.ErrorIs(t, Down(t.Context(), downOptions(), io.Discard), statedir.ErrFolderInUse)
 	})
 	require.NotEmpty(t, cloud.Resources())
 	worker.Kill()
@@ -321,7 +323,7 @@ func TestDown_DoubtsListingThatLacksKnownInstances(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newDownFixture(t)
 			f.up(f.cloud("a").Provider("cloud"))
-			cleaner, err := folderCleaner(f.state, DownOptions{Types: allTypes(), Settings: settings.InForce()}, io.Discard)
+			cleaner, err := folderCleaner(f.state, downOptions(), io.Discard)
 			require.NoError(t, err)
 			require.NoError(t, cleaner.readDatabase(t.Context(), &devFixture{proxies: c.proxies}))
 			if err = cleaner.deleteAll(t.Context()); !c.blocks {
@@ -368,7 +370,7 @@ func TestFolder_KeepsTrackOfRecordedInstallation(t *testing.T) {
 	require.ErrorContains(t, err, `"renamed" would lose track of the instances of "`+installation)
 
 	foldertest.Edit(t, "providers.yaml", "providers:", "broken: [")
-	c, err := folderCleaner(state, DownOptions{Types: allTypes(), Settings: settings.InForce()}, io.Discard)
+	c, err := folderCleaner(state, downOptions(), io.Discard)
 	require.NoError(t, err)
 	require.Equal(t, installation, c.installation)
 	require.Len(t, c.record.Files[0].Entries, 1)
@@ -392,7 +394,7 @@ func TestDown_WaitsOutALongShutdownGrace(t *testing.T) {
 			running := foldertest.Lock(t)
 			synctest.Test(t, func(t *testing.T) {
 				time.AfterFunc(10*time.Minute, running.Close)
-				require.NoError(t, Down(t.Context(), DownOptions{Types: allTypes(), Settings: settings.InForce()}, io.Discard))
+				require.NoError(t, Down(t.Context(), downOptions(), io.Discard))
 			})
 		})
 	}
@@ -431,5 +433,5 @@ func TestDown_SaysThatItWaitsForSlowDeletes(t *testing.T) {
 			interrupt()
 		}
 	})
-	require.ErrorIs(t, Down(ctx, DownOptions{Types: allTypes(), Settings: settings.InForce()}, out), context.Canceled)
+	require.ErrorIs(t, Down(ctx, downOptions(), out), context.Canceled)
 }

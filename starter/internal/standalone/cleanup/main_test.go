@@ -9,6 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 )
 
 // Like the worker, the test binary doubles as an instance of the local provider.
@@ -27,3 +28,7 @@ func idleWorker(log string) child.Program {
 }
 
 func allTypes() providertype.Table { return builtin.Table(all.Factories()) }
+
+func downOptions() DownOptions {
+	return DownOptions{Types: allTypes(), Settings: settings.InForce()}
+}

@@ -66,7 +66,8 @@ func TestFullDisk_IsNamed(t *testing.T) {
 
 		require.ErrorContains(t, up.Run(t.Context(), allTypes(), io.Discard), full("state"))
 		require.NoDirExists(t, "state")
-		require.ErrorContains(t, cleanup.Down(t.Context(), cleanup.DownOptions{Types: allTypes(), Settings: settings.InForce()}, io.Discard), full("state"))
+		opts := cleanup.DownOptions{Types: allTypes(), Settings: settings.InForce()}
+		require.ErrorContains(t, cleanup.Down(t.Context(), opts, io.Discard), full("state"))
 		require.ErrorContains(t, Run(t.Context(), Settings{dir: "new"}, nil, io.Discard), full("new"))
 
 		require.NoError(t, disk.CheckRunningDev(), "no fleet is running")

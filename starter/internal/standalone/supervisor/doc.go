@@ -11,6 +11,5 @@
 //  5. Stop ends every process, and closes the ports.
 //
 // While Keep runs, each process belongs to the goroutine of its keeper. Only Replace, CheckExits and the histories may
-// be called then.
-// Replace does its work on those goroutines, so it never races with a restart after a crash.
+// be called then. Replace does its work on those goroutines, so it never races with a restart after a crash.
 package supervisor
