@@ -85,8 +85,16 @@ func TestUpgrade_RestoresBackupWithUsage(t *testing.T) {
 		for name, text := range files {
 			require.Equal(t, text, f.Read(name), name)
 		}
-		require.NoDirExists(t, f.Path("state/gateway"), "the usage must come from the Usage workflow")
+		// The first backups had the usage only in the Usage workflow. Later ones have it twice, and it must count once.
+		require.Equal(t, from.version != firstWithState, f.Exists("state/gateway"))
 		f.Start()
+		// Before "up" is ready, the gateway pings each exit, which counts for the provider. The token's count is exact.
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			withPings := f.readLimits(c).providerBytes
+			require.Greater(c, withPings, f.limits.providerBytes)
+			require.Less(c, withPings, 2*f.limits.providerBytes)
+			f.limits.providerBytes = withPings
+		}, fleettest.Timeout, fleettest.Tick)
 		f.requireSameLimits()
 		require.Contains(t, f.CLI("timeline", "pool", "default"), "from 2 to 4", "the worker replays the history")
 		require.Contains(t, fleettest.FetchSite(t, f.PoolURL(f.Read("token")), f.site), "hello")
