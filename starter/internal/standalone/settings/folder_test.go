@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"errors"
 	"os"
 	"path"
 	"testing"
@@ -75,4 +76,19 @@ func TestInForce_NamesAnEmptyFile(t *testing.T) {
 	got := InForce()
 	require.ErrorContains(t, got.Fault, "egressfleet.yaml is empty")
 	require.False(t, got.IsLastGood())
+}
+
+func TestFallBack_DoesNotRepeatTheSameSettings(t *testing.T) {
+	t.Parallel()
+	text := []byte("installation: a\nprovidersFile: p\n")
+	last := config.LastGood{Started: text, Applied: text}
+	memory := reload.Memory{config.SettingsName: {Paths: []string{folder.SettingsFile}, Kept: last.Texts()}}
+	require.False(t, Folder{Text: text, Memory: memory}.FallBack(errors.New("a port is in use")).IsLastGood())
+}
+
+func TestLocalURL_FollowsTheListener(t *testing.T) {
+	t.Parallel()
+	listen := config.Listen{Host: "0.0.0.0", Port: 1}
+	require.Equal(t, "http://127.0.0.1:1", LocalURL(listen, config.TLS{}))
+	require.Equal(t, "https://127.0.0.1:1", LocalURL(listen, config.TLS{Certificate: "c"}))
 }
