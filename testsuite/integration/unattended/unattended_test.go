@@ -67,7 +67,9 @@ func TestUnattended_CeilingHoldsThroughATypoAndAKill(t *testing.T) {
 	fleettest.Eventually(t, func() bool { return len(f.VMs()) == 7 })
 
 	f.Edit("providers.yaml", "maxInstances: 7", "maxInstances: 4")
-	require.Contains(t, doctor(f), "worst case: at most 172.30 USD a month", "the seven are still billed")
+	require.EventuallyWithT(t, func(c *assert.CollectT) { // two of them keep the ListLag with which they were created
+		require.Contains(c, doctor(f), "worst case: at most 172.30 USD a month", "the seven are still billed")
+	}, fleettest.Timeout, time.Second)
 	require.Contains(t, f.CLI("scale", "default", "--replicas", "3", "--wait"), "it was 500.00 USD for 50")
 	f.WaitOneSet(fleettest.Timeout)
 	f.Rotate()
