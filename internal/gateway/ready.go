@@ -35,6 +35,9 @@ const (
 	hopelessAfter = 20 * time.Second
 	// maxPings is how many exits are asked at once.
 	maxPings = 32
+	// answerLifetime is how long CheckExits trusts an exit's answer. A ping counts toward the provider's budget, and
+	// the wait for one silent exit can last for days.
+	answerLifetime = time.Minute
 
 	waitingForExit = "waiting for an exit …"
 )
@@ -135,6 +138,9 @@ func (g *Gateway) pingExits(ctx context.Context, want supervision.Exits) exitSea
 	for i, exit := range exits {
 		if spent := g.opts.Ledger.Refusal(usage.Subject{Provider: exit.Attrs.Provider}); spent != nil {
 			continue // it may carry nothing, and no wait would help
+		}
+		if exit.RespondedWithin(answerLifetime) {
+			continue
 		}
 		pings.Go(func() error {
 			failures[i] = g.dialer.Ping(ctx, exit.Proxy)

@@ -245,6 +245,7 @@ func TestCheckExits_NeedsAnAnswerFromEachExit(t *testing.T) {
 		proxy := supervision.Exits{Namespace: "default", Proxy: "c", Count: 1}
 		require.Empty(t, l.CheckExits(t.Context(), proxy))
 		l.setReachable(single, false)
+		advance(time.Minute) // for which its last answer counts
 		require.Contains(t, l.CheckExits(t.Context(), proxy), "reaches 0 of 1")
 	})
 }
@@ -305,5 +306,23 @@ func TestCheckExits_DoesNotWaitForASpentProvider(t *testing.T) {
 		l.spend(providerBudget("aws"))
 		require.Empty(t, l.CheckExits(t.Context(), supervision.Exits{Namespace: "default", Proxy: "a", Count: 1}))
 		require.Empty(t, l.CheckExits(t.Context(), supervision.Exits{Count: 1}))
+	})
+}
+
+func TestCheckExits_SpendsLittleOfTheBudgetWhileOneExitIsSilent(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.pools.set(poolIn(v1.PoolReady, "shop"))
+		silent := l.member("shop", "b")
+		l.setReachable(silent, false)
+		limit := providerBudget("local")
+		limit.Bytes = 5000 // enough for a ping each minute, but not for one each second
+		l.opts.Budgets = []budget.Budget{limit}
+		l.start(l.member("shop", "a"), silent)
+		pool := supervision.Exits{Namespace: "default", Pool: "shop", Count: 2}
+		for range 600 {
+			require.Contains(t, l.CheckExits(t.Context(), pool), "reaches 1 of 2")
+		}
+		require.Nil(t, l.Gateway.opts.Ledger.Refusal(limit.Subject))
 	})
 }

@@ -24,6 +24,7 @@ func TestUp_StartsWithTheFaultsThatItRanWith(t *testing.T) {
 	// An edit while the fleet runs must be remembered too.
 	f.EditSettings("  port: 8888", "  port: 8888\n  budgets: [{token: old, bytes: 1GB, per: day}]", "applied the edited")
 	f.ExpectOutput("limits nothing", func() { f.CLI("token", "delete", "old") })
+	require.Contains(t, f.Up.Log.String(), "The budget of token old")
 	f.CLI("restart")
 	f.EditSettings("  port: 8888", "  port: 8888\n  maxHeaderBytes: 2048", "applied the edited settings")
 

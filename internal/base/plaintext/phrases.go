@@ -2,7 +2,7 @@ package plaintext
 
 // A condition and an entry of the request log have only a text for their details. These are the phrases by which a
 // reader tells their causes apart, and the writers use them too. Workflows have stored and replay them, so they are a
-// format, and must not change. The words around them may.
+// format, and must not change.
 const (
 	Undeletable     = "cannot be deleted"
 	Expired         = "certificate expired"

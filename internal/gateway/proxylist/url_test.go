@@ -73,7 +73,7 @@ func (v *vendor) waits(t *testing.T, f *File, n int) (waits []string) {
 
 func TestURL_KeepsLastGoodListAndHidesURL(t *testing.T) {
 	for want, failing := range map[string]vendor{
-		"status 403":          {response: response("403 s3nt1nel", "")},
+		"status 403":          {response: response("403 s3nt1nel", ip)},
 		"402 (*** is unpaid)": {response: response("402 Payment Required", "s3nt1nel is unpaid")},
 		"status 206;":         {response: response("206 Partial Content", ip)},
 		"HTML":                {response: response("200 OK", "<html>s3nt1nel\n"+ip)},

@@ -28,7 +28,7 @@ type episode struct {
 	latest v1.FleetProblem
 	told   *v1.FleetProblem // nil until it has been announced
 	began  time.Time
-	// criticalSince and absentSince are zero unless the problem is so.
+	// criticalSince and absentSince are zero unless the problem is now critical, or absent from the list.
 	criticalSince, absentSince time.Time
 }
 

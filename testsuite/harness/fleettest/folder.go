@@ -65,8 +65,8 @@ func (f Folder) GetAsAdmin(url string) string {
 	return string(body)
 }
 
-// RequireDeclaredState fails if state/ has a file that statedir.Files lacks, and whose fate nobody has decided. That
-// package is internal to the CLI, so the patterns come from the table that it generates for the manual.
+// RequireDeclaredState fails if state/ has a file that statedir.Files lacks, which cleanup and backup would miss.
+// Package statedir is internal to the CLI, so the patterns come from the table that it generates for the manual.
 func (e *Env) RequireDeclaredState() {
 	e.T.Helper()
 	_, table, _ := strings.Cut(ReadRepoFile(e.T, "docs/reference/folder.md"), "| Path in `state/` |")

@@ -36,13 +36,16 @@ func (p *Process) ShowProblem(level slog.Level, text string) {
 	p.RefreshStatus()
 }
 
-// NotifyProblem is to ShowProblem as Notify is to Show.
+// NotifyProblem logs text, and calls ShowProblem. A replaced worker leaves that to its successor.
 func (p *Process) NotifyProblem(ctx context.Context, level slog.Level, text string) {
+	if p.replaced.Load() {
+		return
+	}
 	p.log.LogAttrs(ctx, level, text)
 	p.ShowProblem(level, text)
 }
 
-// RefreshStatus makes StatusChanged receive.
+// RefreshStatus has the status sent to the supervisor now, instead of at the next interval.
 func (p *Process) RefreshStatus() {
 	select {
 	case p.statusChanged <- struct{}{}:

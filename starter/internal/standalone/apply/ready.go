@@ -17,7 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 )
 
-// Readiness waits for the moment of ReadyLine.
+// Readiness waits until a fleet can serve requests, so that ReadyLine may be printed.
 //
 // Temporal says only what to expect. Until a workflow's first round, its status is that of the previous start or of a
 // backup, and the gateway learns of each change a little later. So an object is ready once it has settled, and the

@@ -84,7 +84,8 @@ func (s *Supervisor) StartWorker(ctx context.Context) error {
 	return s.temporal.recordVersion()
 }
 
-// FaultsAtStart returns those of the files that the worker has started with. Call it between StartWorker and Keep.
+// FaultsAtStart returns the problems of the files that the worker has started with.
+// Call it between StartWorker and Keep.
 func (s *Supervisor) FaultsAtStart() []v1.FleetProblem { return s.worker.current.faults }
 
 // Watch returns a context that also ends if a process that has been started so far exits. Its cause is then a

@@ -118,7 +118,7 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 	hasFleet := f.state.HasFleet()
 	entries, poolErr := settings.LoadPoolFile()
 	first, err := firstSnapshot(ctx, f.state, cfg, ports)
-	if !hasFleet { // a mistake in the file must not keep existing proxies out of use
+	if !hasFleet { // an existing fleet starts despite a faulty Pool file, so that its proxies stay in use
 		err = errors.Join(poolErr, err)
 	}
 	if err != nil {
@@ -129,8 +129,8 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 		return err
 	}
 	f.found = findings{hasFleet: hasFleet, entries: entries, existing: existing}
-	// Nobody watches a run. It may use the instances that exist, but must not pay for new ones, night after night, as
-	// files say that their owner has tried to change.
+	// A run is unattended. If it created instances from the last good files, it would ignore the owner's edit, such as a
+	// lower maxInstances, every night. So it fails on a faulty file, and its worker gets no last good versions either.
 	if f.owner == ownedByRuns && f.wouldCreateInstances() {
 		if err := errors.Join(cfg.Fault, poolErr); err != nil {
 			return err

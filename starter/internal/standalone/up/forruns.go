@@ -39,7 +39,8 @@ func ForRuns(
 	})
 }
 
-// recordOwner keeps an earlier record of runs, which are still using the fleet or have been killed.
+// recordOwner stores whether runs may delete the fleet. For a run, it keeps the record of earlier runs, which are still
+// using the fleet or have been killed.
 func (f *Fleet) recordOwner() error {
 	if f.owner == ownedByUser {
 		return f.takeOverFromRuns()

@@ -46,7 +46,7 @@ func (w *poolFileWatch) leftInFleet(ctx context.Context, server temporal.Server)
 	})
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err == nil { // no answer ends no problem
+	if err == nil { // otherwise the earlier problems stay, or they would be announced as resolved
 		w.left = problems
 	}
 	return w.left

@@ -120,7 +120,7 @@ func (f *Fleet) applyPoolFile(ctx context.Context) (applied []manifest.Entry, _ 
 	return applied, err
 }
 
-// trigger runs a scheduled workflow now. After a failure, its schedule does it.
+// trigger runs a scheduled workflow now. It ignores a failure, because the schedule runs the workflow later.
 func (f *Fleet) trigger(ctx context.Context, s schedules.Schedule) {
 	s.ID += schedules.StartSuffix
 	_ = f.current.Load().temporal.WithFleet(ctx, func(client *fleet.Client) error {
