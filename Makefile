@@ -253,6 +253,13 @@ test-status: tool-temporal build ## require that `status` names each of nine fau
 	@$(need-linux)
 	$(TEST_TOOLS) -v -parallel 5 $(SUITES)/status
 
+# The longest night takes the whole default of --start-timeout.
+test-nights: TIMEOUT := 60m
+test-nights: tool-temporal build ## take run and doctor through seeded nights on four slow and unreliable fake clouds
+	@$(need-linux)
+	@$(call need,nights,curl)
+	$(TEST_TOOLS) -v -parallel 64 $(SUITES)/nights
+
 test-unattended: TIMEOUT := 30m
 test-unattended: tool-temporal build ## make an owner's slips on a fake cloud, and require that real ntfy tells of them (root)
 	@$(need-root)

@@ -44,6 +44,7 @@ type instance struct {
 	machine  instanceType
 	userData []byte
 	address  netip.Addr
+	shutAt   time.Time
 	polled   bool   // it has been described by its ID
 	failure  string // the state reason with which its launch will fail
 }
@@ -86,10 +87,11 @@ func (i *instance) wantsAddress() bool {
 	return i.subnet.Default
 }
 
-// shutDown begins a termination, which completes once the instance has been described.
+// shutDown begins a termination, which completes once the instance has been described after Options.DeleteTime.
 func (i *instance) shutDown(reason string) {
 	if i.State != shuttingDown && i.State != terminated {
 		i.State, i.Reason = shuttingDown, &stateReason{reason, reason + ": the instance was terminated"}
+		i.shutAt = time.Now()
 	}
 }
 
@@ -187,7 +189,7 @@ func (s *Server) instancesPerPage(q query) (int, *Error) {
 
 func (s *Server) report(i *instance) reservation {
 	r := reservation{[]instance{*i}}
-	if i.State == shuttingDown {
+	if i.State == shuttingDown && time.Since(i.shutAt) >= s.opts.DeleteTime {
 		s.terminate(i, "")
 	}
 	return r

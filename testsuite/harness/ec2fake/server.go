@@ -38,6 +38,8 @@ type Options struct {
 	// BootTime is how long an instance is pending. With zero, it is pending until it has been
 	// described once by its ID.
 	BootTime time.Duration
+	// DeleteTime is the least time that an instance is shutting down.
+	DeleteTime time.Duration
 	// Address returns the public address of the nth instance, counted from 1. The default is in
 	// 198.51.100.0/24.
 	Address func(n int) netip.Addr

@@ -37,17 +37,22 @@ func addresses(t testing.TB) func(n int) netip.Addr {
 	}
 }
 
-// start runs guests until the test ends.
-func start(t testing.TB, machines func() []Machine) {
+func always(Machine) bool { return true }
+
+// start runs the guests of the machines that work, until the test ends.
+func start(t testing.TB, works func(Machine) bool, machines func() []Machine) {
+	working := func() []Machine {
+		return slices.DeleteFunc(slices.Clone(machines()), func(m Machine) bool { return !works(m) })
+	}
 	var wg sync.WaitGroup
-	wg.Go(func() { Run(t.Context(), machines, t.Output()) })
+	wg.Go(func() { Run(t.Context(), working, t.Output()) })
 	t.Cleanup(wg.Wait)
 }
 
 // GCE starts a fake Compute Engine with guests.
 func GCE(t testing.TB, opts gcefake.Options) *gcefake.Server {
 	t.Helper()
-	return GCEWhere(t, opts, func(Machine) bool { return true })
+	return GCEWhere(t, opts, always)
 }
 
 // GCEWhere is like GCE, but a machine has its guest only while works reports true. works is called at each poll.
@@ -55,9 +60,7 @@ func GCEWhere(t testing.TB, opts gcefake.Options, works func(Machine) bool) *gce
 	t.Helper()
 	cloud, address := gcefake.Start(t, opts), addresses(t)
 	cloud.Addresses(func(n uint64) string { return address(int(n)).String() }) //nolint:gosec // a serial number
-	start(t, func() []Machine {
-		return slices.DeleteFunc(GCEMachines(cloud.Instances()), func(m Machine) bool { return !works(m) })
-	})
+	start(t, works, func() []Machine { return GCEMachines(cloud.Instances()) })
 	return cloud
 }
 
@@ -95,10 +98,16 @@ func externalIP(i *computepb.Instance) string {
 // EC2 starts a fake EC2 with guests. It sets opts.Address.
 func EC2(t testing.TB, opts ec2fake.Options) *ec2fake.Server {
 	t.Helper()
+	return EC2Where(t, opts, always)
+}
+
+// EC2Where is to EC2 what GCEWhere is to GCE.
+func EC2Where(t testing.TB, opts ec2fake.Options, works func(Machine) bool) *ec2fake.Server {
+	t.Helper()
 	opts.Address = addresses(t)
 	cloud := ec2fake.New(t, opts)
 	var machines []Machine
-	start(t, func() []Machine {
+	start(t, works, func() []Machine {
 		// The fake lists instances and addresses separately, in the same order. They pair up if
 		// nothing changed between the calls and every running instance has an address.
 		running := cloud.Running()
@@ -117,6 +126,12 @@ func EC2(t testing.TB, opts ec2fake.Options) *ec2fake.Server {
 // Hetzner starts a fake Hetzner Cloud with guests. It sets opts.Address.
 func Hetzner(t testing.TB, opts hcloudfake.Options) *hcloudfake.Server {
 	t.Helper()
+	return HetznerWhere(t, opts, always)
+}
+
+// HetznerWhere is to Hetzner what GCEWhere is to GCE.
+func HetznerWhere(t testing.TB, opts hcloudfake.Options, works func(Machine) bool) *hcloudfake.Server {
+	t.Helper()
 	var mu sync.Mutex
 	created := map[netip.Addr]Machine{}
 	observe := opts.Observe
@@ -131,7 +146,7 @@ func Hetzner(t testing.TB, opts hcloudfake.Options) *hcloudfake.Server {
 		}
 	}
 	cloud := hcloudfake.New(t, opts)
-	start(t, func() (machines []Machine) {
+	start(t, works, func() (machines []Machine) {
 		running := cloud.Running()
 		mu.Lock()
 		defer mu.Unlock()
@@ -164,9 +179,15 @@ func createdServer(e hcloudfake.Exchange) (Machine, bool) {
 // DigitalOcean starts a fake DigitalOcean with guests. It sets opts.Address.
 func DigitalOcean(t testing.TB, opts dofake.Options) *dofake.Server {
 	t.Helper()
+	return DigitalOceanWhere(t, opts, always)
+}
+
+// DigitalOceanWhere is to DigitalOcean what GCEWhere is to GCE.
+func DigitalOceanWhere(t testing.TB, opts dofake.Options, works func(Machine) bool) *dofake.Server {
+	t.Helper()
 	opts.Address = addresses(t)
 	cloud := dofake.New(t, opts)
-	start(t, func() (machines []Machine) {
+	start(t, works, func() (machines []Machine) {
 		for _, d := range cloud.Droplets() {
 			if d.Running {
 				machines = append(machines, Machine{ID: d.Name, Address: d.Address, UserData: d.Delivered()})

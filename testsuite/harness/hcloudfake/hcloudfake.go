@@ -26,6 +26,8 @@ type Options struct {
 	// BootTime is the time from create to running. With zero, each read advances a server by one
 	// status: initializing, off, starting, running.
 	BootTime time.Duration
+	// LocksWhileBooting locks a server until the actions of its create have ended.
+	LocksWhileBooting bool
 	// DetachTime is how long a deleted server keeps its Primary IPs and firewalls.
 	DetachTime time.Duration
 	// Address returns the IPv4 address of the nth server, from 0. Default: documentation ranges.

@@ -212,11 +212,16 @@ func (s *Server) deleteServer(r request) response {
 	switch {
 	case srv == nil:
 		return notFound("server")
-	case srv.locked:
+	case s.isLocked(srv):
 		return apiError{http.StatusLocked, "locked", "cannot perform operation because server is locked"}.response()
 	}
 	srv.deleted = s.opts.Now()
 	return restfake.JSON(http.StatusOK, object{"action": s.begin("delete_server", srv)})
+}
+
+func (s *Server) isLocked(srv *server) bool {
+	lockedByBoot := s.opts.LocksWhileBooting && srv.booting()
+	return srv.locked || lockedByBoot
 }
 
 func (s *Server) render(srv *server) object {
@@ -233,7 +238,7 @@ func (s *Server) render(srv *server) object {
 	}
 	return object{
 		"id": srv.id, "name": srv.Name, "status": srv.status, "created": restfake.Timestamp(srv.created),
-		"labels": nonNil(srv.Labels), "public_net": network, "private_net": []object{}, "locked": srv.locked,
+		"labels": nonNil(srv.Labels), "public_net": network, "private_net": []object{}, "locked": s.isLocked(srv),
 		"location": locationNamed(srv.Location), "server_type": s.renderServerType(typeNamed(srv.ServerType)),
 		"image": nil, "iso": nil, "rescue_enabled": false, "backup_window": nil, "primary_disk_size": 40,
 		"included_traffic": nil, "ingoing_traffic": nil, "outgoing_traffic": nil,

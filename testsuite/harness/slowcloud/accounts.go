@@ -1,0 +1,98 @@
+package slowcloud
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/egressfleet/egressfleet/testsuite/gcefake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/ec2fake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/guest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
+)
+
+// nextSetting begins another line of a provider's block.
+const nextSetting = "\n      "
+
+// account is what differs between the fakes.
+type account struct {
+	endpoint              string
+	placeholder, settings string
+	countVMs              func() int
+}
+
+var accounts = map[string]func(*testing.T, Profile, func(guest.Machine) bool) account{
+	"aws": startEC2, "digitalocean": startDigitalOcean, "gcp": startGCE, "hetzner": startHetzner,
+}
+
+// Types returns the types of provider that have a fake cloud.
+func Types() []string { return slices.Sorted(maps.Keys(accounts)) }
+
+func startEC2(t *testing.T, p Profile, listens func(guest.Machine) bool) account {
+	t.Helper()
+	fake := guest.EC2Where(t, ec2fake.Options{BootTime: startTime, DeleteTime: deleteTime}, listens)
+	if p.SoldOut {
+		fake.SetZoneError(ec2fake.Region+"a", "InsufficientInstanceCapacity")
+	}
+	fake.Disrupt(p.UnreachableZone)
+	return account{
+		endpoint:    fake.URL,
+		placeholder: "regions: [CHANGE-ME]",
+		settings:    "credentialsFile: " + fake.CredentialsFile + nextSetting + "regions: [" + ec2fake.Region + "]",
+		countVMs:    func() int { return len(fake.Instances()) },
+	}
+}
+
+func startDigitalOcean(t *testing.T, p Profile, listens func(guest.Machine) bool) account {
+	t.Helper()
+	opts := dofake.Options{BootTime: startTime, DeleteTime: deleteTime, TagDelay: 3 * time.Second}
+	fake := guest.DigitalOceanWhere(t, opts, listens)
+	fake.SetSoldOut("fra1", p.SoldOut)
+	return account{
+		endpoint:    fake.URL,
+		placeholder: "credentialsFile: CHANGE-ME",
+		settings:    "credentialsFile: " + fake.TokenFile,
+		countVMs:    func() int { return len(fake.Droplets()) },
+	}
+}
+
+func startGCE(t *testing.T, p Profile, listens func(guest.Machine) bool) account {
+	t.Helper()
+	pace := gcefake.Pace{
+		Pending: time.Second, Running: 5 * time.Second, ListLag: 10 * time.Second,
+		Provisioning: startTime / 2, Staging: startTime / 2,
+		Stopping: deleteTime / 2, Deprovisioning: deleteTime / 2,
+	}
+	fake := guest.GCEWhere(t, gcefake.Options{Pace: pace}, listens)
+	if p.SoldOut {
+		fake.Zone("us-central1-a").Stockout(gcefake.SoldOutLate)
+	}
+	if p.UnreachableZone != "" {
+		fake.Zone(p.UnreachableZone).CutOff()
+	}
+	return account{
+		endpoint:    fake.URL,
+		placeholder: "project: CHANGE-ME",
+		settings:    "insecureNoAuthentication: true" + nextSetting + "project: " + gcefake.CapturedProject,
+		countVMs:    func() int { return len(fake.Instances()) },
+	}
+}
+
+// startHetzner follows the API's reference, by which a deleted server is gone at once. Only its address and its
+// firewall take time.
+func startHetzner(t *testing.T, p Profile, listens func(guest.Machine) bool) account {
+	t.Helper()
+	opts := hcloudfake.Options{BootTime: startTime, DetachTime: deleteTime, LocksWhileBooting: true}
+	fake := guest.HetznerWhere(t, opts, listens)
+	fake.SetSoldOut("fsn1", p.SoldOut)
+	isOther := func(resource string) bool { return !strings.HasPrefix(resource, "server ") }
+	return account{
+		endpoint:    fake.URL,
+		placeholder: "credentialsFile: CHANGE-ME",
+		settings:    "credentialsFile: " + fake.TokenFile,
+		countVMs:    func() int { return len(slices.DeleteFunc(fake.Resources(), isOther)) },
+	}
+}

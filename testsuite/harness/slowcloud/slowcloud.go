@@ -1,0 +1,161 @@
+// Package slowcloud gives the fakes of the four clouds the pace and the faults of a real one.
+//
+// A VM runs 20 seconds after its create, and its proxy listens 40 to 90 seconds after it. Deleting takes 20 seconds.
+// The seed of a Profile decides each boot time, and which calls fail.
+package slowcloud
+
+import (
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/base/timing"
+	"github.com/egressfleet/egressfleet/testsuite/harness/guest"
+)
+
+const (
+	startTime   = 20 * time.Second
+	fastestBoot = 40 * time.Second
+	slowestBoot = 90 * time.Second
+	deleteTime  = 20 * time.Second
+	// OutageTime is how long the API is away.
+	OutageTime = time.Minute
+	// A flaky API fails one call in this many.
+	failureOdds    = 10
+	censusInterval = 200 * time.Millisecond
+)
+
+// Profile selects the faults of a cloud. Without any, it is only slow.
+type Profile struct {
+	Seed uint64
+	// Flaky fails some calls. Half of them take effect, and lose their response.
+	Flaky bool
+	// SoldOut takes the capacity of one of the locations that "init" lists.
+	SoldOut bool
+	// UnreachableZone is cut off on gcp or aws. The other two APIs have no such state.
+	UnreachableZone string
+	// BadGuests is the number of VMs, from the first, that never start their proxy.
+	BadGuests int
+}
+
+// Boot is the record of a VM that has run.
+type Boot struct {
+	Address   string
+	Created   time.Time
+	Listening time.Time // zero for a bad guest
+}
+
+// Cloud is one account.
+type Cloud struct {
+	account
+	profile Profile
+
+	mu        sync.Mutex
+	bootTimes *rand.Rand
+	failures  *rand.Rand
+	awayUntil time.Time
+	boots     []Boot
+	peak      int
+}
+
+// Start runs a cloud of one of the Types until the test ends.
+func Start(t *testing.T, providerType string, p Profile) *Cloud {
+	t.Helper()
+	c := &Cloud{
+		profile:   p,
+		bootTimes: rand.New(rand.NewPCG(p.Seed, 1)), //nolint:gosec // seeded on purpose
+		failures:  rand.New(rand.NewPCG(p.Seed, 2)), //nolint:gosec // seeded on purpose
+	}
+	c.account = accounts[providerType](t, p, c.listens)
+
+	api, err := url.Parse(c.endpoint)
+	require.NoError(t, err)
+	front := httptest.NewServer(c.withFaults(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: api.Host})))
+	t.Cleanup(front.Close)
+	c.endpoint = front.URL + api.Path
+
+	go timing.Every(t.Context(), censusInterval, c.notePeak)
+	return c
+}
+
+// Settings returns the placeholder in the providers file of "init", and what must replace it.
+func (c *Cloud) Settings() (placeholder, lines string) {
+	return c.placeholder, "endpoint: " + c.endpoint + nextSetting + c.settings
+}
+
+// VMs returns the number of VMs that exist in any state.
+func (c *Cloud) VMs() int { return c.countVMs() }
+
+// Peak returns the most VMs that have existed at once.
+func (c *Cloud) Peak() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.peak
+}
+
+func (c *Cloud) notePeak() {
+	n := c.VMs()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.peak = max(c.peak, n)
+}
+
+// Boots returns the VMs that have run, oldest first.
+func (c *Cloud) Boots() []Boot {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.boots)
+}
+
+// GoAway makes the API drop every connection for OutageTime. The VMs go on running.
+func (c *Cloud) GoAway() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.awayUntil = time.Now().Add(OutageTime)
+}
+
+// listens is first called for a machine when it begins to run.
+func (c *Cloud) listens(m guest.Machine) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	address := m.Address.String()
+	if i := slices.IndexFunc(c.boots, func(b Boot) bool { return b.Address == address }); i >= 0 {
+		at := c.boots[i].Listening
+		return !at.IsZero() && time.Now().After(at)
+	}
+	b := Boot{Address: address, Created: time.Now().Add(-startTime)}
+	if len(c.boots) >= c.profile.BadGuests {
+		b.Listening = b.Created.Add(fastestBoot + time.Duration(c.bootTimes.Int64N(int64(slowestBoot-fastestBoot))))
+	}
+	c.boots = append(c.boots, b)
+	return false
+}
+
+func (c *Cloud) withFaults(api http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		c.mu.Lock()
+		isAway := time.Now().Before(c.awayUntil)
+		fails := c.profile.Flaky && c.failures.IntN(failureOdds) == 0
+		takesEffect := c.failures.IntN(2) == 0
+		c.mu.Unlock()
+		switch {
+		case isAway:
+			panic(http.ErrAbortHandler)
+		case fails && takesEffect:
+			api.ServeHTTP(httptest.NewRecorder(), r)
+			http.Error(w, "upstream request timeout", http.StatusGatewayTimeout)
+		case fails:
+			http.Error(w, "no healthy upstream", http.StatusServiceUnavailable)
+		default:
+			api.ServeHTTP(w, r)
+		}
+	})
+}

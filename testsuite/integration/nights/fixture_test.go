@@ -1,0 +1,103 @@
+//go:build tools
+
+package nights
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os/exec"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
+	"github.com/egressfleet/egressfleet/testsuite/harness/slowcloud"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
+)
+
+const (
+	// longestNight exceeds the default limits of the start and the deletion together.
+	longestNight = 40 * time.Minute
+	// The crawler opens all its connections at its start, and keeps them.
+	connections, pagesPerConnection = 8, 2
+	// startCost is the CPU time that is set aside for the start of one fleet.
+	startCost = 12 * time.Second
+)
+
+// turns spaces the starts, which would otherwise starve each other. The rest of a night is mostly waiting.
+var turns = time.Tick(startCost / time.Duration(runtime.NumCPU()))
+
+// fixture is a folder from "init" on a slow cloud.
+type fixture struct {
+	fleettest.Folder
+	cloud  *slowcloud.Cloud
+	site   *testsite.Site
+	alerts *output.Log
+}
+
+func newFixture(t *testing.T, providerType string, profile slowcloud.Profile, replicas, maxInstances int) *fixture {
+	t.Helper()
+	f := &fixture{cloud: slowcloud.Start(t, providerType, profile), alerts: new(output.Log)}
+	isPage := func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/page/") }
+	f.site = testsite.Start(t, testsite.Options{Answer: serveAddress, Logs: isPage})
+	owner := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(f.alerts, r.Body)
+	}))
+	t.Cleanup(owner.Close)
+
+	f.Folder = fleettest.NewFolder(t, "--provider", providerType, "--agent", "NightBot",
+		"--max-instances", fmt.Sprint(maxInstances), "--health-target", f.site.Secure.Listener.Addr().String())
+	f.Trust(f.site.Secure)
+	f.Setenv("EGRESSFLEET_GATEWAY_ALLOW_PRIVATE_TARGETS", true)
+	f.Setenv("EGRESSFLEET_NOTIFY_URL", owner.URL)
+	f.Setenv("AWS_EC2_METADATA_DISABLED", true)
+	placeholder, settings := f.cloud.Settings()
+	f.Edit("providers.yaml", placeholder, settings)
+	f.Edit("pool.yaml", "replicas: 2", fmt.Sprint("replicas: ", replicas))
+	return f
+}
+
+// serveAddress makes the site a health target too. It gives this machine an address that is reserved for documentation.
+func serveAddress(w http.ResponseWriter, _ *http.Request, v testsite.Visit) {
+	address := v.Exit()
+	if address == "127.0.0.1" {
+		address = "203.0.113.7"
+	}
+	_, _ = io.WriteString(w, address)
+}
+
+// startCrawl starts a run, whose command first creates the file "began".
+func (f *fixture) startCrawl() *fleettest.Process {
+	script := fmt.Sprintf(`touch began; for c in $(seq %d); do curl -fsS "%s/page/$c/[1-%d]" >/dev/null & done; wait`,
+		connections, f.site.Secure.URL, pagesPerConnection)
+	return f.start("run", "--no-proxy", "", "--summary", "summary.json", "--", "sh", "-c", script)
+}
+
+func (f *fixture) start(args ...string) *fleettest.Process {
+	return fleettest.Start(f.T, f.Command("starter", args...))
+}
+
+// await returns once the condition holds, or p has exited.
+func (f *fixture) await(p *fleettest.Process, condition func() bool) {
+	f.T.Helper()
+	require.Eventually(f.T, func() bool { return condition() || !p.Running() }, longestNight, fleettest.Tick)
+}
+
+func (f *fixture) exitCode(p *fleettest.Process) int {
+	f.T.Helper()
+	f.await(p, func() bool { return false })
+	f.T.Log("\n" + p.Log.String())
+	err := p.Wait()
+	if err == nil {
+		return 0
+	}
+	var exit *exec.ExitError
+	require.ErrorAs(f.T, err, &exit)
+	return exit.ExitCode()
+}
