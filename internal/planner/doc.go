@@ -59,5 +59,5 @@
 //   - While no member responds, the probes may be at fault, so being down is not enough to be
 //     deleted (round.removeDown).
 //   - No wait for a member is without a limit (hung.go).
-//   - A template is tried on a few members before all get it (room.canaries).
+//   - A changed template is tried on a few members before all get it (room.canaries).
 package planner

@@ -277,19 +277,28 @@ func TestFailure_IsForgottenOnceNothingConfirmsIt(t *testing.T) {
 	require.Len(t, s.proxies, 4, "not one trial")
 }
 
-func TestCanary_ThatIsStuckDoesNotKeepANewPoolEmpty(t *testing.T) {
+func TestCanary_ThatIsStuckDoesNotKeepAPoolEmpty(t *testing.T) {
 	t.Parallel()
-	s := newSimulator(t, poolSpec(4, "a", "b"))
+	s := startGrowing(t, poolSpec(4, "a", "b"))
 	s.run(2 * step)
 	s.lose("a", true)
 	s.runUntilReady(time.Minute, 1)
 	s.runUntilReady(v1.DefaultFirstHealthy+5*time.Minute, 4)
 }
 
+func TestNewPool_FillsUpAfterLosingHalfOfItsFirstWave(t *testing.T) {
+	t.Parallel()
+	s := newSimulator(t, poolSpec(4, "a", "b"))
+	s.run(2 * step)
+	s.lose("a", true)
+	s.runUntilReady(time.Minute, 2)
+	s.runUntilReady(v1.DefaultFirstHealthy+5*time.Minute, 4)
+}
+
 // The failed canary takes minutes to be deleted, or to be known as stuck.
 func TestCanary_OnAFailingEntryDoesNotDelayAStandby(t *testing.T) {
 	t.Parallel()
-	s := newSimulator(t, standbySpec(2))
+	s := startGrowing(t, standbySpec(2))
 	s.quota["a"] = 0
 	s.run(step)
 	s.first().goneAt = s.now.Add(3 * time.Minute)
@@ -298,9 +307,9 @@ func TestCanary_OnAFailingEntryDoesNotDelayAStandby(t *testing.T) {
 	require.Equal(t, v1.ReasonQuotaExceeded, s.reason(v1.ConditionSpreadDegraded))
 }
 
-func TestCanary_ThatIsHeldDoesNotKeepANewPoolEmpty(t *testing.T) {
+func TestCanary_ThatIsHeldDoesNotKeepAPoolEmpty(t *testing.T) {
 	t.Parallel()
-	s := newSimulator(t, poolSpec(4))
+	s := startGrowing(t, poolSpec(4))
 	s.run(step)
 	s.first().Status.Held = true
 	s.runUntilReady(2*time.Minute, 3)

@@ -19,7 +19,7 @@ func TestRotation_StaggersMembersCreatedTogether(t *testing.T) {
 	spec := poolSpec(10)
 	spec.Rotation.MaxAge = "1h"
 	s := startReady(t, spec)
-	require.Equal(t, s.now.Add(4*time.Minute+40*time.Second), s.plan.Status.NextRotationAt)
+	require.Equal(t, s.now.Add(4*time.Minute), s.plan.Status.NextRotationAt)
 	for range 5 * 60 {
 		s.run(time.Minute)
 		require.GreaterOrEqual(t, s.minReady, 10)
@@ -84,14 +84,23 @@ func TestRollout_BrokenTemplateCostsNoReadyMember(t *testing.T) {
 	}
 }
 
-func TestRollout_BrokenTemplateOfNewPoolCostsOnlyTheSurge(t *testing.T) {
+func TestRollout_TriesAChangedTemplateOnTheSurgeOfAnEmptyPool(t *testing.T) {
+	t.Parallel()
+	s := startGrowing(t, poolSpec(20))
+	s.run(step)
+	require.Len(t, s.proxies, 5)
+}
+
+func TestNewPool_StartsInOneWaveAndAddsLittleIfThatFails(t *testing.T) {
 	t.Parallel()
 	spec := poolSpec(20)
 	spec.Template.Spec.Port = brokenPort
 	s := newSimulator(t, spec)
+	s.run(step)
+	require.Len(t, s.proxies, 20)
 	for range 360 {
 		s.run(step)
-		require.LessOrEqual(t, len(s.proxies), 5)
+		require.LessOrEqual(t, len(s.proxies), 21, "one trial at a time")
 	}
 	require.Equal(t, v1.ReasonMembersNotReady, s.reason(v1.ConditionStalled))
 	s.setPort(3128)
@@ -458,7 +467,9 @@ func TestSpendingGuard_DefaultFollowsSizeAndRotation(t *testing.T) {
 	t.Parallel()
 	spec := poolSpec(20)
 	spec.Rotation.MaxAge = "30m"
-	s := startReady(t, spec)
+	s := newSimulator(t, spec)
+	s.run(time.Minute)
+	s.requireComplete()
 	require.Equal(t, 140, s.plan.Status.MaxCreatesPerHour)
 	s.scale(2)
 	s.run(time.Minute)

@@ -15,7 +15,7 @@ type room struct {
 	// free is the room on an entry that has no stranded members.
 	free int
 	// canaries is the same for members of an unproven template, which get one step of a rollout,
-	// also while the Pool is new or growing. Those on a failing entry count only there.
+	// also while the Pool is growing. Those on a failing entry count only there.
 	canaries int
 	// probesPass is true if some member responds. Until then the fault may be ours, such as the
 	// workers' network, so members that are down take room everywhere and only one surge is tried.
@@ -43,7 +43,10 @@ func (r *round) getsRoom(e *entry) bool { return e.stranded < max(r.surge, 1) }
 func (r *round) countEntries() {
 	r.room = room{free: r.target.Replicas + r.surge, canaries: maxMembers, probesPass: r.count((*Member).responds) > 0}
 	// A first ready member lifts the limit, so that minReady does not slow a Pool that is filling up.
-	if !r.proven && r.count(func(m *Member) bool { return m.ready() && r.entryOf(m) != nil }) == 0 {
+	isUntested := !r.proven && r.count(func(m *Member) bool { return m.ready() && r.entryOf(m) != nil }) == 0
+	// A new Pool has no earlier template to keep room for, and a test would double the wait for its members.
+	isNew := r.Proven == "" && r.count((*Member).served) == 0
+	if isUntested && !isNew {
 		r.room.canaries = cmp.Or(r.surge, r.unavailable)
 	}
 	for _, e := range slices.Concat(r.entries, r.fallbacks) {

@@ -109,6 +109,17 @@ func startReady(t require.TestingT, spec v1.PoolSpec) *simulator {
 	return s
 }
 
+// startGrowing returns a simulator whose Pool has worked, has no members, and now wants some of another template.
+func startGrowing(t require.TestingT, spec v1.PoolSpec) *simulator {
+	s := startReady(t, spec)
+	replicas := spec.Size()
+	s.scale(0)
+	s.run(5 * time.Minute)
+	s.setPort(8080)
+	s.scale(replicas)
+	return s
+}
+
 func (s *simulator) edit(change func(*v1.PoolSpec)) {
 	s.spec.Spread = slices.Clone(s.spec.Spread)
 	change(&s.spec)

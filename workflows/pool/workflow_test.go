@@ -21,7 +21,7 @@ func TestRun_FillsThePoolAndThenRests(t *testing.T) {
 	f.at(time.Minute, func() {
 		require.Equal(t, v1.PoolReady, f.status().Phase)
 		require.EqualValues(t, 1, f.status().ObservedGeneration)
-		require.Equal(t, []string{"Created", "CreatingMembers", "CreatingMembers", "Complete"}, f.timeline())
+		require.Equal(t, []string{"Created", "CreatingMembers", "Complete"}, f.timeline())
 		watches, memos = len(f.watches), len(f.memos)
 		require.Equal(t, 4, f.memos[memos-1].Status.ReadyReplicas)
 		require.True(t, f.watches[0].CheckListing)
