@@ -79,6 +79,7 @@ const (
 	ProblemListFailing         = "ListFailing" // the list of upstreams cannot be loaded
 	ProblemFirewallClosed      = "FirewallClosed"
 	ProblemProviderFailing     = "ProviderFailing"
+	ProblemPoolStarting        = "PoolStarting"
 	ProblemPoolFailing         = "PoolFailing"
 	ProblemProxyFailing        = "ProxyFailing"
 	ProblemExitFailing         = "ExitFailing" // a gateway cannot use an exit that no probe has found fault with

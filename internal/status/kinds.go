@@ -45,6 +45,7 @@ var kinds = []kind{
 	{name: v1.ProblemLeftInFleet, scope: OfFleet},
 	{name: v1.ProblemPoolFailing, scope: OfFleet},
 	{name: v1.ProblemProxyFailing, scope: OfFleet},
+	{name: v1.ProblemPoolStarting, scope: OfFleet},
 	{name: v1.ProblemNoExits, scope: OfFleet},
 	{name: v1.ProblemExitFailing, scope: OfFleet},
 	{name: v1.ProblemExitsExcluded, scope: OfSite},
@@ -96,6 +97,9 @@ func ScopeOf(p v1.FleetProblem) Scope {
 // IsAboutFile reports whether p begins and ends with an edit, whose author is waiting to learn what has become of it.
 func IsAboutFile(p v1.FleetProblem) bool { return kindOf(p).isAboutFile && p.Key != DownloadKey }
 
+// IsProgress reports whether p only says that the fleet does not work yet, which is no news to its owner.
+func IsProgress(p v1.FleetProblem) bool { return p.Kind == v1.ProblemPoolStarting }
+
 // DownloadKey is the key of a failing list that is no file, and so fails and recovers without an edit.
 const DownloadKey = v1.ProblemListFailing + "/download"
 
@@ -123,8 +127,9 @@ func KeyOf(p v1.FleetProblem) string {
 // without a ready member is described by its best known cause, an invalid file shows no other edit, and of many sites,
 // only the worst are named.
 func MayHide(current, earlier v1.FleetProblem) bool {
-	bothCritical := current.Severity == v1.SeverityCritical && earlier.Severity == v1.SeverityCritical
-	poolIsStillDown := bothCritical && current.Pool != "" && current.Pool == earlier.Pool
+	isDown := current.Severity == v1.SeverityCritical || IsProgress(current)
+	wasDown := earlier.Severity == v1.SeverityCritical
+	poolIsStillDown := isDown && wasDown && current.Pool != "" && current.Pool == earlier.Pool
 	fileIsInvalid := current.Key == FileKey(fileBehind(earlier))
 	return poolIsStillDown || fileIsInvalid || current.Key == Key(earlier.Kind, moreSites)
 }

@@ -241,6 +241,15 @@ func TestOf_Pools(t *testing.T) {
 	t.Parallel()
 	run(t, map[string]scenario{
 		"the first members boot": {
+			func(in *status.Input) {
+				booting(in.Proxies...)
+				in.Pools[0].Status.Conditions = []v1.Condition{
+					{Type: v1.ConditionAvailable, Status: v1.ConditionFalse, LastTransitionTime: now.Add(-4 * time.Minute)},
+				}
+			},
+			[]string{`^warning PoolStarting: Pool shop is starting.*i/o timeout`},
+		},
+		"the first members take too long": {
 			func(in *status.Input) { booting(in.Proxies...) },
 			[]string{`^critical PoolFailing: Pool shop has no ready member .*i/o timeout.*firewall .* port 3128`},
 		},

@@ -78,6 +78,9 @@ func (n *Notifier) Update(cfg config.Config, problems []v1.FleetProblem, complet
 
 // stopsTheFleet leaves out the trouble of one site or one token, which a broad crawl always has.
 func stopsTheFleet(p v1.FleetProblem) bool {
+	if status.IsProgress(p) {
+		return true
+	}
 	scope := status.ScopeOf(p)
 	return p.Severity == v1.SeverityCritical && scope != status.OfSite && scope != status.OfToken
 }

@@ -149,6 +149,7 @@ func TestNotifier_PingsEachMinuteOnlyWhileTheFleetWorks(t *testing.T) {
 
 		require.Empty(t, o.lasts(10*time.Minute, false))
 		require.Empty(t, o.lasts(10*time.Minute, true, critical(v1.ProblemPoolFailing, "")))
+		require.Empty(t, o.lasts(10*time.Minute, true, v1.FleetProblem{Kind: v1.ProblemPoolStarting}))
 		o.status = http.StatusNotFound
 		require.Len(t, o.lasts(2*time.Minute, true), 2)
 		require.Equal(t, "The heartbeat cannot be sent to notify.heartbeat", o.Problems()[0].Summary)

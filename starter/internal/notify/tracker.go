@@ -44,6 +44,9 @@ type Delays struct {
 func (t *Tracker) Update(problems []v1.FleetProblem, complete bool, now time.Time, delays Delays) (events []Event) {
 	current := map[string]v1.FleetProblem{}
 	for _, p := range problems {
+		if status.IsProgress(p) {
+			continue
+		}
 		key := status.KeyOf(p)
 		if _, hasWorse := current[key]; !hasWorse {
 			current[key] = p

@@ -32,12 +32,15 @@ func TestTracker_AnnouncesWhatLastsOnceAndItsEnd(t *testing.T) {
 		'S': {Severity: v1.SeverityCritical, Pool: "default/shop", Key: "stalled", Summary: "is stalled"},
 		'p': {Kind: v1.ProblemInvalidEdit, Key: "InvalidEdit/pool", Summary: "pool.yaml"},
 		't': {Kind: v1.ProblemInvalidEdit, Key: "InvalidEdit/tokens", Summary: "tokens.yaml"},
+		'g': {Kind: v1.ProblemPoolStarting, Pool: "default/shop", Summary: "is starting"},
 		'l': {Kind: v1.ProblemLeftInFleet, Summary: "is left"},
 	}
 	// Each word is the problems of one minute. "-" has none, and "?" is an incomplete list.
 	for minutes, want := range map[string]string{
 		"a a - - -":         "",
 		"a b a b a - -":     "2 +has 1 of 9 ready; 6 -has 1 of 9 ready",
+		"g g g g - -":       "",
+		"C C C g g g - -":   "2 +has 0 of 9 ready; 7 -has 0 of 9 ready",
 		"a a - a a":         "3 +has 1 of 9 ready",
 		"a s C - -":         "2 +has 0 of 9 ready; 4 -has 0 of 9 ready",
 		"a a a C C C a a a": "2 +has 1 of 9 ready; 5 +has 0 of 9 ready",
