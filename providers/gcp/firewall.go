@@ -141,7 +141,7 @@ func (p *Provider) applyRuleChange(ctx context.Context, r managedRule, action ru
 	}
 	p.logDetail(ctx, "updating firewall rule", slog.String("rule", r.name), slog.Any("ports", ports))
 	if action == ruleRemove {
-		return p.removeRule(ctx, r, instanceRef{})
+		return p.removeRule(ctx, r, p.usedBesides(instanceRef{}))
 	}
 	rule, err := p.desiredRule(r, ports)
 	if err != nil {

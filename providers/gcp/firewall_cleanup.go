@@ -51,13 +51,26 @@ func (p *Provider) logRuleError(ctx context.Context, r managedRule, err error) {
 
 // deleteRulesIfUnused deletes the rules if no instance other than deleted needs them.
 func (p *Provider) deleteRulesIfUnused(ctx context.Context, deleted instanceRef) {
+	p.deleteRulesUnless(ctx, p.usedBesides(deleted))
+}
+
+// useCheck is a call of rulesInUse.
+type useCheck func(context.Context) (bool, error)
+
+// usedBesides needs every zone, because a running fleet may have instances from earlier settings.
+func (p *Provider) usedBesides(deleted instanceRef) useCheck {
+	anyZone := func(string) bool { return true }
+	return func(ctx context.Context) (bool, error) { return p.rulesInUse(ctx, deleted, anyZone) }
+}
+
+func (p *Provider) deleteRulesUnless(ctx context.Context, inUse useCheck) {
 	rules := p.managedRules()
 	if len(rules) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.poll.timeout/2) // leave the caller time to return its result
 	defer cancel()
-	used, err := p.rulesInUse(ctx, deleted)
+	used, err := inUse(ctx)
 	if err != nil {
 		p.logRuleError(ctx, rules[0], err)
 	}
@@ -65,7 +78,7 @@ func (p *Provider) deleteRulesIfUnused(ctx context.Context, deleted instanceRef)
 		return
 	}
 	for _, r := range rules {
-		if err := p.removeRule(ctx, r, deleted); err != nil {
+		if err := p.removeRule(ctx, r, inUse); err != nil {
 			p.logRuleError(ctx, r, err)
 		}
 	}
@@ -73,7 +86,7 @@ func (p *Provider) deleteRulesIfUnused(ctx context.Context, deleted instanceRef)
 
 // removeRule marks the rule as being deleted, lists the instances again and then deletes it. A
 // concurrent Create either sees the mark and waits, or has inserted its instance before that list.
-func (p *Provider) removeRule(ctx context.Context, r managedRule, deleted instanceRef) error {
+func (p *Provider) removeRule(ctx context.Context, r managedRule, inUse useCheck) error {
 	return p.poll.until(ctx, func() (bool, error) {
 		rule, err := p.findRule(ctx, r)
 		m, owned := p.ownsRule(rule)
@@ -81,7 +94,7 @@ func (p *Provider) removeRule(ctx context.Context, r managedRule, deleted instan
 			return true, err
 		}
 		if m.deleting(p.now()) {
-			err = p.deleteMarkedRule(ctx, r, rule, deleted)
+			err = p.deleteMarkedRule(ctx, r, rule, inUse)
 			return err == nil, r.ignoreRace(err)
 		}
 		m.Deleting = p.now().UTC().Truncate(time.Second)
@@ -91,9 +104,9 @@ func (p *Provider) removeRule(ctx context.Context, r managedRule, deleted instan
 
 // deleteMarkedRule deletes the rule, or clears its deletion mark if an instance needs it.
 func (p *Provider) deleteMarkedRule(
-	ctx context.Context, r managedRule, marked *computepb.Firewall, deleted instanceRef,
+	ctx context.Context, r managedRule, marked *computepb.Firewall, inUse useCheck,
 ) error {
-	used, err := p.rulesInUse(ctx, deleted)
+	used, err := inUse(ctx)
 	if err != nil {
 		return err
 	}
@@ -121,12 +134,13 @@ func (p *Provider) setRuleMarks(ctx context.Context, r managedRule, m ruleMarks)
 const cleanupListLimit = 20
 
 // rulesInUse reports whether an instance other than deleted may need the rules. It is true after
-// an error.
-func (p *Provider) rulesInUse(ctx context.Context, deleted instanceRef) (bool, error) {
+// an error, and if a zone that matters cannot be reached.
+func (p *Provider) rulesInUse(ctx context.Context, deleted instanceRef, matters func(zone string) bool) (bool, error) {
 	filter := fmt.Sprintf("(labels.%s = %q) AND (labels.%s = %q)", providers.MarkInstallation,
 		asLabel(p.installation), markProvider, asLabel(p.name))
 	all, err := p.api.listInstances(ctx, filter, cleanupListLimit, p.toEntry)
-	return err != nil || len(all.omitted) > 0 || len(all.found) >= cleanupListLimit || othersNeedRule(all, deleted), err
+	isIncomplete := slices.ContainsFunc(all.omitted, matters) || len(all.found) >= cleanupListLimit
+	return err != nil || isIncomplete || othersNeedRule(all, deleted), err
 }
 
 func othersNeedRule(all listing[listEntry], deleted instanceRef) bool {

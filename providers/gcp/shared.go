@@ -3,9 +3,11 @@ package gcp
 import "context"
 
 // PruneShared deletes the managed firewall rules if they are unused, and names those that are left.
-// A listing would keep them for ruleGrace.
+// A listing would keep them for ruleGrace. The caller must have deleted any instance outside the setting zones.
 func (p *Provider) PruneShared(ctx context.Context) (names []string, _ error) {
-	p.deleteRulesIfUnused(ctx, instanceRef{})
+	p.deleteRulesUnless(ctx, func(ctx context.Context) (bool, error) {
+		return p.rulesInUse(ctx, instanceRef{}, p.MayCreateIn)
+	})
 	for _, r := range p.managedRules() {
 		rule, err := p.findRule(ctx, r)
 		if err != nil {

@@ -45,6 +45,12 @@ func candidateZones(p providers.Placement, configured []string) (candidates, err
 		`set one, or configure the provider's zones`)
 }
 
+// MayCreateIn reports whether the setting zones allows a location such as "zones/us-central1-a". A listing covers every
+// zone of the project, so it can omit one that has never had an instance.
+func (p *Provider) MayCreateIn(location string) bool {
+	return len(p.settings.Zones) == 0 || slices.Contains(p.settings.Zones, zoneOf(location))
+}
+
 func explicitZone(p providers.Placement, configured []string) (candidates, error) {
 	switch {
 	case !zoneRE.MatchString(p.Zone):

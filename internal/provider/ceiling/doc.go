@@ -12,7 +12,7 @@
 //   - Only a listing frees a slot, and only one that began after the instance would have shown in it. An instance that
 //     is being deleted is still listed, and so still counts.
 //   - A UID that has a slot is never refused, because its Create may be a repeat that only asks for the ID.
-//   - No slot is given out until the backend has been listed completely once.
+//   - No slot is given out until one listing has covered every location that the settings allow.
 //
 // Workers that do not share a Ledger's file see each other's instances only in listings. Each keeps to the ceiling by
 // what it knows, so n of them can reach n times the ceiling if they all fill it at the same moment.

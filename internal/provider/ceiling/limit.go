@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
 )
@@ -145,11 +147,18 @@ func (l *Limit) refresh(ctx context.Context) (omitted []string, _ error) {
 	if err != nil {
 		return nil, l.failure(providers.ClassOf(err), fmt.Errorf("maxInstances: cannot count the instances: %w", err))
 	}
-	if err := l.update(ctx, func(s *slots, _ time.Duration) { s.merge(listing, start) }); err != nil {
+	unread := slices.DeleteFunc(slices.Clone(listing.Omitted), func(entry string) bool {
+		return slices.Contains(listing.Pending, entry) || !cloudapi.MayCreateIn(l.Provider, entry)
+	})
+	err = l.update(ctx, func(s *slots, _ time.Duration) {
+		s.merge(listing, start)
+		s.Counted = s.Counted || len(unread) == 0
+	})
+	if err != nil {
 		return nil, err
 	}
 	l.listedAt = start
-	l.omitted = listing.Omitted
+	l.omitted = unread
 	return l.omitted, nil
 }
 

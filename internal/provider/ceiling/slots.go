@@ -15,7 +15,7 @@ const listingLag = time.Minute
 
 // slots is the content of a Ledger. It is stored, so its fields must keep their meaning.
 type slots struct {
-	// Counted is true once a complete listing has been merged.
+	// Counted is true once a listing has covered every location that the provider may use.
 	Counted bool            `json:"counted,omitempty"`
 	ByUID   map[string]slot `json:"slots,omitempty"`
 }
@@ -68,8 +68,6 @@ func (s *slots) merge(listing providers.Inventory, start time.Time) {
 		isAbsent := listed[uid] == nil && start.After(taken.Until)
 		return isAbsent && (complete || taken.Missing)
 	})
-	hasUnreadLocations := len(listing.Omitted) > len(listing.Pending)
-	s.Counted = s.Counted || !hasUnreadLocations
 }
 
 // attempt is one call of Create that has a slot.
