@@ -7,7 +7,10 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
+	"github.com/egressfleet/egressfleet/starter/internal/retry"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/starter/internal/trial"
 )
 
@@ -51,6 +54,12 @@ func saveUnrecorded(trials *trial.Trials, tests []inventory.Resource, installati
 // DeleteTrials deletes the instance of each "doctor --create" that is killed, until ctx is done. It may overlap the
 // other methods.
 func (a *Auditor) DeleteTrials(ctx context.Context, providersFile func() string) {
+	recorded, _ := trial.Load(statedir.At(folder.StateDir)) // deleteTrials reports the error
+	for _, t := range recorded {
+		if t.Kept {
+			a.Logf("warning: %s", t.KeptNotice())
+		}
+	}
 	failing := false
 	for {
 		err := a.deleteTrials(ctx, providersFile(), failing)
@@ -69,8 +78,10 @@ func (a *Auditor) DeleteTrials(ctx context.Context, providersFile func() string)
 }
 
 func (a *Auditor) deleteTrials(ctx context.Context, providersFile string, isRetry bool) error {
-	if !trial.AnyRecorded() {
-		return nil
+	// Taking the lock without need could turn away the doctor that comes to delete a kept instance.
+	recorded, err := trial.Load(statedir.At(folder.StateDir))
+	if err != nil || !slices.ContainsFunc(recorded, func(t *trial.Trial) bool { return !t.Kept }) {
+		return err
 	}
 	trials, err := trial.Open(a.Types)
 	if errors.Is(err, trial.ErrRunning) { // that doctor deletes its own
@@ -81,7 +92,11 @@ func (a *Auditor) deleteTrials(ctx context.Context, providersFile string, isRetr
 	}
 	defer trials.Close()
 	var errs []error
+	trials.RetryLimit = retry.BriefLimit
 	for _, t := range trials.All() {
+		if t.Kept {
+			continue
+		}
 		if !isRetry {
 			a.Logf(`looking for %s, which "doctor --create" may have left …`, t)
 		}

@@ -24,10 +24,11 @@ shows the most that a month can cost under maxInstances and the budgets.
 With --create, doctor shows the price and asks. On each provider of pool.yaml it then creates one
 instance, sends a request through it, deletes it and verifies that nothing remains. It also deletes
 the instance after Ctrl-C; after a kill, the next doctor or down does. The results go to
-` + doctor.ReportFile + `, which holds no secrets.`
+` + doctor.ReportFile + `, which holds no secrets. With --keep, an instance whose proxy does not come
+up stays until the next doctor or down, and doctor says how to read its cloud-init log.`
 
 func (a *app) doctorCommand() *cobra.Command {
-	var create, yes bool
+	var yes bool
 	opts := doctor.Options{
 		Factories: a.Factories,
 		Progress:  func(text string) { a.setProgress("%s", text) },
@@ -37,7 +38,10 @@ func (a *app) doctorCommand() *cobra.Command {
 		Use: "doctor [DIR]", Short: "Check a fleet folder and its providers", Long: doctorHelp,
 		Example: "  egressfleet doctor\n  egressfleet doctor --create", Args: usage(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if yes && !create {
+			if opts.Keep && !opts.Create {
+				return usagef("%s: --keep needs --create", cmd.CommandPath())
+			}
+			if yes && !opts.Create {
 				return usagef("%s: --yes needs --create", cmd.CommandPath())
 			}
 			if err := folder.Enter(folderArg(args)); err != nil {
@@ -45,14 +49,15 @@ func (a *app) doctorCommand() *cobra.Command {
 			}
 			d := doctor.New(opts)
 			defer d.Close()
-			err := a.runDoctor(cmd.Context(), d, create, yes)
+			err := a.runDoctor(cmd.Context(), d, opts.Create, yes)
 			if errors.Is(err, doctor.ErrUnknownProvider) || errors.Is(err, errNoTerminal) {
 				return usagef("%s: %w", cmd.CommandPath(), err)
 			}
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&create, "create", false, "also create, use and delete one instance on each provider")
+	cmd.Flags().BoolVar(&opts.Create, "create", false, "also create, use and delete one instance on each provider")
+	cmd.Flags().BoolVar(&opts.Keep, "keep", false, "keep an instance whose proxy fails, until the next doctor or down")
 	cmd.Flags().BoolVar(&opts.Notify, "notify", false, "also send a test to notify.url and notify.heartbeat")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
 	cmd.Flags().StringArrayVar(&opts.Providers, "provider", nil, "contact only this provider of pool.yaml; repeatable")

@@ -5,12 +5,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/internal/clientenv"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/runner"
 )
 
 const runHelp = `Run a crawler through the fleet of the folder DIR, or of the working directory. The command runs in
-the working directory once an exit is ready, and keeps its terminal. A summary follows on stderr.
+the working directory once its exits are ready, and keeps its terminal. A summary follows on stderr.
 
 run uses a running fleet, and leaves it running. Otherwise it starts the fleet, and afterwards
 deletes its instances, unless it had some before. Overlapping runs share the fleet.
@@ -24,7 +25,8 @@ run exits with the command's code, or 128 plus the number of a signal that has e
 with 126 or 127 if it cannot execute or find the command, and with 125 for any failure of its own,
 such as instances that it could not delete.`
 
-const defaultStartTimeout = 15 * time.Minute
+// defaultStartTimeout lets a Pool give up on a guest that never starts its proxy, and boot another.
+const defaultStartTimeout = v1.DefaultFirstHealthy + 10*time.Minute
 
 func (a *app) runCommand() *cobra.Command {
 	opts := runner.Options{Types: a.providerTypes(), Out: a.Err}

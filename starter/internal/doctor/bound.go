@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
-	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/plancost"
 )
@@ -58,6 +58,7 @@ func (d *Doctor) checkBound(ctx context.Context) {
 		return
 	}
 	var all []price.Limits
+	var unlisted []string
 	for _, b := range d.backends {
 		l := price.Limits{Provider: b.entry.Name, Type: b.entry.Type, MaxInstances: ceiling.Of(b.provider), Prices: b.prices}
 		if !slices.Contains(d.usedProviders(), b.entry.Name) { // it has not been asked
@@ -68,7 +69,9 @@ func (d *Doctor) checkBound(ctx context.Context) {
 				l.MachineTypes = append(l.MachineTypes, u.spec.Placement.MachineType)
 			}
 		}
-		b.addInstances(ctx, &l)
+		if isKnown := b.addInstances(ctx, &l); !isKnown {
+			unlisted = append(unlisted, b.entry.Name)
+		}
 		all = append(all, l)
 	}
 	if d.config.Gateway.HasList() {
@@ -82,6 +85,9 @@ func (d *Doctor) checkBound(ctx context.Context) {
 	const subject = "worst case"
 	switch text, isBounded := price.Bound(all, budgets); {
 	case text == "":
+	case isBounded && len(unlisted) > 0:
+		d.add("", unknown(subject, text+"; but more or dearer instances may already exist on "+strings.Join(unlisted, ", "),
+			"run doctor again once the instances there can be listed"))
 	case isBounded:
 		d.add("", diagnosis.Pass(subject, text))
 	case len(d.backends) == 0:
@@ -95,16 +101,18 @@ func (d *Doctor) checkBound(ctx context.Context) {
 }
 
 // addInstances adds those that exist, which may exceed a lowered ceiling, or have a machine type that the files no
-// longer name. A backend that cannot list them has a failed finding of its own.
-func (b *backend) addInstances(ctx context.Context, l *price.Limits) {
-	if !b.usable || l.MaxInstances == nil {
-		return
+// longer name.
+func (b *backend) addInstances(ctx context.Context, l *price.Limits) (isKnown bool) {
+	if l.MaxInstances == nil {
+		return true
 	}
-	ctx, cancel := context.WithTimeout(upkeep.Skip(ctx), checkTimeout)
-	defer cancel()
-	instances, _ := b.provider.ListByTag(ctx)
-	l.Instances = len(instances)
-	for _, instance := range instances {
+	if !b.usable {
+		return false
+	}
+	listed, err := b.list(ctx)
+	l.Instances = len(listed.Instances)
+	for _, instance := range listed.Instances {
 		l.MachineTypes = append(l.MachineTypes, instance.MachineType)
 	}
+	return err == nil && len(listed.Unread) == 0
 }

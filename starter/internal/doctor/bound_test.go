@@ -20,6 +20,14 @@ func TestCheck_AdvisesACeilingAndShowsTheWorstCase(t *testing.T) {
 		text(providers.FindingUnknown))
 	f.edit(folder.SettingsFile, "\ngateway:\n", "\ngateway:\n  budgets: [{provider: hetzner, bytes: 1TB, per: month}]\n")
 	require.Contains(t, text(providers.FindingOK), "worst case: at most ")
+	restore := f.hetzner.Faults.Intercept(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/servers" && r.URL.Query().Has("sort") {
+			panic(http.ErrAbortHandler)
+		}
+		f.hetzner.Faults.Next.ServeHTTP(w, r)
+	})
+	require.Contains(t, text(providers.FindingUnknown), "dearer instances may already exist on hetzner")
+	restore()
 
 	f.edit("providers.yaml", "maxInstances: 5", "maxInstances: 2")
 	f.requireFindings(providers.FindingWarning, "leaves no room to rotate.*raise maxInstances to 3")

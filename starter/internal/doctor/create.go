@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/retry"
 	"github.com/egressfleet/egressfleet/starter/internal/trial"
 )
 
@@ -25,7 +26,12 @@ func (d *Doctor) openTrials() (*trial.Trials, error) {
 	trials.Progress = d.progress
 	trials.Interval = d.opts.interval
 	trials.Patience = cmp.Or(d.opts.patience, trials.Patience)
+	trials.RetryLimit = cmp.Or(d.opts.patience, trials.RetryLimit)
 	return trials, nil
+}
+
+func (d *Doctor) beginRetries() *retry.Step {
+	return retry.Begin(cmp.Or(d.opts.patience, retry.Limit), d.progress)
 }
 
 func (d *Doctor) progress(text string) { d.opts.Progress(d.redactor.redact(text)) }
@@ -91,6 +97,9 @@ func (d *Doctor) Offer() (string, error) {
 			return "", fmt.Errorf("provider %q cannot be tested: %w", u.spec.Provider, err)
 		}
 		text += fmt.Sprintf("  %s: %s\n", b.entry.Name, d.redactor.redact(priceOfTest(b, u)))
+	}
+	if d.opts.Keep {
+		text += "One whose proxy does not come up will be kept, until the next doctor or down.\n"
 	}
 	return text, nil
 }

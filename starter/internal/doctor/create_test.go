@@ -222,7 +222,11 @@ func TestCreate_RemovesTheFirewallOfARefusedInstance(t *testing.T) {
 			before := f.resources()
 			test := f.create(t.Context())
 			refused := test.Steps[len(test.Steps)-3]
-			f.requireSteps(test, refused.Subject+": failed")
+			var earlier []string
+			if providerType == "gcp" { // which accepts each create first
+				earlier = slices.Repeat([]string{refused.Subject + ": warning"}, 3)
+			}
+			f.requireSteps(test, append(earlier, refused.Subject+": failed")...)
 			require.Contains(t, refused.Fix, "quota")
 			require.ElementsMatch(t, before, f.resources())
 			require.NoFileExists(t, recordFile)
@@ -475,4 +479,27 @@ func (f *fixture) hangingTarget() <-chan net.Conn {
 		}
 	}()
 	return connections
+}
+
+func TestCreate_IgnoresAZoneThatItCannotUse(t *testing.T) {
+	f := newFixture(t, "gcp")
+	f.gce.Zone("europe-west1-b").CutOff()
+	f.requireSteps(f.create(t.Context()))
+	f.requireNothingLeft()
+}
+
+func TestCreate_StartsOverAfterALateStockout(t *testing.T) {
+	const again = "start: warning"
+	for stockouts, want := range map[int][]string{1: {again}, 9: {again, again, again, "start: failed"}} {
+		f := newFixture(t, "hetzner")
+		f.hook(func(op string, call func() error) error {
+			if op == providers.OpGet && f.hetzner.Running() != nil && stockouts > 0 {
+				stockouts--
+				return fault(providers.ErrQuotaExceeded, providers.OpCreate, "sold out")
+			}
+			return call()
+		})
+		require.Contains(t, f.requireSteps(f.create(t.Context()), want...), "sold out")
+		f.requireNothingLeft()
+	}
 }

@@ -10,15 +10,18 @@ import (
 	"sync"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
+	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/gcp"
 	"github.com/egressfleet/egressfleet/providers/kvm"
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
+	"github.com/egressfleet/egressfleet/starter/internal/teardown"
 )
 
 // checkTimeout bounds each question to a backend.
@@ -51,12 +54,7 @@ func (d *Doctor) checkBackend(ctx context.Context, b *backend, address func() (n
 		}
 		ranges = append(ranges, checkSourceRanges(set, b.address, err, d.config.ProvidersFile))
 	}
-	var statuses []providers.TargetStatus
-	if checker, ok := providers.As[providers.Checker](b.provider); ok {
-		ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-		defer cancel()
-		statuses = checker.Check(ctx)
-	}
+	statuses := d.checkTargets(ctx, b)
 	ready := len(statuses) == 0 || slices.ContainsFunc(statuses, func(s providers.TargetStatus) bool { return s.Ready })
 	b.usable, b.prices = ready && !slices.ContainsFunc(ranges, hasFailed), price.Stated(b.provider)
 	var diagnosed []providers.Finding
@@ -68,6 +66,41 @@ func (d *Doctor) checkBackend(ctx context.Context, b *backend, address func() (n
 		diagnosed = append(diagnosed, b.readPrices(ctx)...)
 	}
 	return slices.Concat(statusFindings(statuses, diagnosed, b.entry.Type), diagnosed, ranges)
+}
+
+// checkTargets runs the provider's check. Before a Create, it does not let a passing error decide.
+//
+// A check's results have no class, so a listing tells whether the backend is worth waiting for, and when it is back.
+func (d *Doctor) checkTargets(ctx context.Context, b *backend) []providers.TargetStatus {
+	const maxChecks = 4
+	checker, ok := providers.As[providers.Checker](b.provider)
+	if !ok {
+		return nil
+	}
+	mayPass := func(s providers.TargetStatus) bool { return !hasResponded(s) || s.Reason == providers.ReasonAPIError }
+	for attempt := 1; ; attempt++ {
+		checkCtx, cancel := context.WithTimeout(ctx, checkTimeout)
+		statuses := checker.Check(checkCtx)
+		cancel()
+		isTested := d.opts.Create && slices.Contains(d.usedProviders(), b.entry.Name)
+		if !isTested || attempt == maxChecks || !slices.ContainsFunc(statuses, mayPass) {
+			return statuses
+		}
+		err := d.beginRetries().Do(ctx, func() error {
+			_, err := b.list(ctx)
+			return err
+		})
+		if err != nil {
+			return statuses
+		}
+	}
+}
+
+// list changes nothing on the backend.
+func (b *backend) list(ctx context.Context) (teardown.Resources, error) {
+	ctx, cancel := context.WithTimeout(upkeep.Skip(ctx), checkTimeout)
+	defer cancel()
+	return teardown.List(ctx, b.provider, func(location string) bool { return cloudapi.MayCreateIn(b.provider, location) })
 }
 
 func hasResponded(s providers.TargetStatus) bool {

@@ -31,6 +31,10 @@ type Options struct {
 	Providers []string
 	// Notify posts a test to the URLs of the setting notify.
 	Notify bool
+	// Create says that Create will follow. Check then waits for a backend that is away.
+	Create bool
+	// Keep leaves a test instance whose proxy does not come up.
+	Keep bool
 	// Progress receives what the Doctor is waiting for.
 	Progress func(text string)
 	// OnStep receives each step of Create when it ends.
@@ -38,7 +42,7 @@ type Options struct {
 
 	// Tests set the rest.
 	roots    *x509.CertPool                              // of the health target; nil for the system's
-	patience time.Duration                               // replaces trial.Trials.Patience
+	patience time.Duration                               // replaces trial.Trials.Patience and retry.Limit
 	interval time.Duration                               // replaces defaultInterval
 	decorate func(providers.Provider) providers.Provider // wraps the provider of a test instance
 }

@@ -64,7 +64,11 @@ func (t *tester) request(ctx context.Context) providers.Finding {
 			case verdict.Passed():
 				return diagnosis.Pass("", strings.TrimSuffix("reached "+target.Address()+" from "+verdict.EgressIP, " from "))
 			case time.Now().After(deadline), refusals >= maxRefusals:
-				return failed("", text, fixForVerdict(verdict))
+				fix := fixForVerdict(verdict)
+				if !t.opts.Keep {
+					fix += "; with --keep, the instance stays so that you can read its log"
+				}
+				return failed("", text, fix)
 			}
 			t.opts.Progress(fmt.Sprintf("%s: waiting up to %s for the proxy: %s", t.test.Provider, limit, verdict.Cause))
 			_ = sleep.For(ctx, t.delay(attempt))

@@ -11,6 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/starter/internal/retry"
 	"github.com/egressfleet/egressfleet/starter/internal/trial"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -18,13 +19,12 @@ import (
 const (
 	// callTimeout bounds one call to a provider. A Create may block until the instance is running.
 	callTimeout = 5 * time.Minute
-	// maxAttempts limits the calls that fail in a row with an error that a retry may resolve.
-	maxAttempts = 4
-	// The delay between polls and between retries starts at defaultInterval, and doubles up to
+	// maxCreates limits the creates that a backend accepts and then fails. Each may be billed, and no region of Compute
+	// Engine has more zones.
+	maxCreates = 4
+	// The delay between polls starts at defaultInterval, and doubles up to
 	// maxDoublings times.
 	defaultInterval, maxDoublings = 250 * time.Millisecond, 4
-	// maxRetryAfter is the longest rate limit that is waited for.
-	maxRetryAfter = time.Minute
 )
 
 // tester takes one instance through its life.
@@ -39,6 +39,10 @@ type tester struct {
 	provider providers.Provider // with the trial's installation
 	recorded bool               // Create may have been called
 	instance *providers.Instance
+	retries  *retry.Step // of the current step
+	creates  int
+	// startsOver is set if the current create has failed late, and another may succeed.
+	startsOver bool
 }
 
 // newTrial leaves out the owner mark if the trial has the fleet's installation, so that orphan GC keeps its instance.
@@ -61,28 +65,30 @@ func (t *tester) run(ctx, cleanup context.Context) {
 	}
 	release := func() {}
 	defer func() { release() }()
-	for _, s := range []struct {
-		name string
-		run  func(context.Context) providers.Finding
-	}{
-		{"prepare", func(ctx context.Context) providers.Finding {
-			var err error
-			if t.provider, release, err = t.types.Build(ctx, t.backend.entry, t.trial.Installation); err != nil {
-				return t.failure(err)
-			}
-			if t.opts.decorate != nil {
-				t.provider = t.opts.decorate(t.provider)
-			}
-			return t.prepare(ctx, request)
-		}},
-		{"create", func(ctx context.Context) providers.Finding { return t.create(ctx, request) }},
-		{"create again", func(ctx context.Context) providers.Finding { return t.createAgain(ctx, request) }},
-		{"start", t.waitUntilRunning},
-		{"request", t.request},
-		{"request without login", t.requestWithoutLogin},
-	} {
-		if !t.step(ctx, s.name, s.run) {
-			break
+	isPrepared := t.step(ctx, "prepare", func(ctx context.Context) providers.Finding {
+		var err error
+		if t.provider, release, err = t.types.Build(ctx, t.backend.entry, t.trial.Installation); err != nil {
+			return t.failure(err)
+		}
+		if t.opts.decorate != nil {
+			t.provider = t.opts.decorate(t.provider)
+		}
+		return t.prepare(ctx, request)
+	})
+	if !isPrepared {
+		return
+	}
+	works := t.boot(ctx, request)
+	if works {
+		works = t.step(ctx, "request", t.request)
+	}
+	hasFailedInstance := !works && t.instance != nil && ctx.Err() == nil
+	switch {
+	case works: // it is not kept if this step fails, because it may then serve anyone
+		t.step(ctx, "request without login", t.requestWithoutLogin)
+	case hasFailedInstance && t.opts.Keep:
+		if isKept := t.step(ctx, "keep", t.keep); isKept {
+			return
 		}
 	}
 	if t.recorded && t.step(cleanup, "delete", t.delete) {
@@ -90,16 +96,45 @@ func (t *tester) run(ctx, cleanup context.Context) {
 	}
 }
 
+// boot reports whether the instance runs.
+//
+// A cloud may accept a create, and only then find its location sold out. As the Proxy workflow does, boot then deletes
+// the remains and creates again, and the provider tries that location last.
+func (t *tester) boot(ctx context.Context, request providers.CreateRequest) bool {
+	create := func(ctx context.Context) providers.Finding { return t.create(ctx, request) }
+	createAgain := func(ctx context.Context) providers.Finding { return t.createAgain(ctx, request) }
+	for {
+		t.creates++
+		ok := t.step(ctx, "create", create)
+		if ok {
+			ok = t.step(ctx, "create again", createAgain)
+		}
+		if ok {
+			ok = t.step(ctx, "start", t.waitUntilRunning)
+		}
+		if !t.startsOver {
+			return ok
+		}
+		t.startsOver = false
+		if isDeleted := t.step(ctx, "delete", t.delete); !isDeleted {
+			return false
+		}
+		t.trial.ID = ""
+		request.Attempt++
+	}
+}
+
 // step runs and reports one step, and returns whether the next may follow.
 func (t *tester) step(ctx context.Context, name string, run func(context.Context) providers.Finding) bool {
 	t.progress(t.test.Provider + ": " + name)
 	start := time.Now()
+	t.retries = t.beginRetries()
 	f := run(ctx)
 	f.Subject = name
 	s := Step{f, time.Since(start).Round(time.Millisecond).Seconds()}
 	t.test.Steps = append(t.test.Steps, s)
 	t.opts.OnStep(t.test.Provider, s)
-	return !hasFailed(f) && f.Result != providers.FindingUnknown
+	return !hasFailed(f) && f.Result != providers.FindingUnknown && !t.startsOver
 }
 
 // interrupted is the result of a step that Ctrl-C has cut short.
@@ -111,6 +146,9 @@ func interrupted() providers.Finding {
 func (t *tester) failure(err error) providers.Finding {
 	if errors.Is(err, errInterrupted) {
 		return interrupted()
+	}
+	if t.startsOver {
+		return warning("", t.redactor.redact(err.Error()), "none is needed if the next create works; a Pool moves on too")
 	}
 	fix := "try again; if it keeps failing, attach " + ReportFile + " to a bug report"
 	if class := providers.ClassOf(err); class == providers.ErrQuotaExceeded {
@@ -124,22 +162,20 @@ func (t *tester) failure(err error) providers.Finding {
 
 var errInterrupted = errors.New("interrupted")
 
-// retry repeats call after a transient error or a short rate limit.
+// retry repeats call within the time limit of the current step.
 func (t *tester) retry(ctx context.Context, call func(context.Context) error) error {
-	for attempt := 1; ctx.Err() == nil; attempt++ {
-		callCtx, cancel := context.WithTimeout(ctx, callTimeout)
-		err := call(callCtx)
-		cancel()
-		wait := providers.RetryAfter(err)
-		brieflyThrottled := wait > 0 && wait <= maxRetryAfter
-		retryable := providers.ClassOf(err) == providers.ErrTransient || brieflyThrottled
-		final := ctx.Err() == nil && (!retryable || attempt == maxAttempts)
-		if err == nil || final {
-			return err
-		}
-		_ = sleep.For(ctx, max(t.delay(attempt), wait))
+	if ctx.Err() != nil {
+		return errInterrupted
 	}
-	return errInterrupted
+	err := t.retries.Do(ctx, func() error {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		return call(ctx)
+	})
+	if err != nil && ctx.Err() != nil {
+		return errInterrupted
+	}
+	return err
 }
 
 // delay returns the pause after a number of attempts.
@@ -197,7 +233,7 @@ func (t *tester) create(ctx context.Context, request providers.CreateRequest) pr
 	err := t.retry(ctx, func(ctx context.Context) (err error) {
 		t.trial.CreatingUntil = time.Now().Add(callTimeout)
 		if err := t.trials.Save(t.trial); err != nil {
-			return fmt.Errorf("nothing is created without a record of it: %w", err)
+			return retry.Final(fmt.Errorf("nothing is created without a record of it: %w", err))
 		}
 		t.recorded = true
 		id, err := t.provider.Create(ctx, request)
@@ -231,9 +267,13 @@ func (t *tester) createAgain(ctx context.Context, request providers.CreateReques
 		return t.failure(err)
 	}
 	listed, err := t.listOwn(ctx)
-	// A listing may lag behind a create.
-	for attempt := 1; attempt <= maxAttempts && len(listed) == 0 && err == nil; attempt++ {
+	// A listing may lag behind a create. Get tells if the create has failed instead.
+	deadline := time.Now().Add(t.trials.Patience)
+	for attempt := 1; len(listed) == 0 && err == nil && time.Now().Before(deadline); attempt++ {
 		_ = sleep.For(ctx, t.delay(attempt))
+		if err := t.get(ctx); err != nil {
+			return t.failure(err)
+		}
 		listed, err = t.listOwn(ctx)
 	}
 	if err != nil {
@@ -250,10 +290,14 @@ func (t *tester) createAgain(ctx context.Context, request providers.CreateReques
 	return diagnosis.Pass("", "the same instance, listed once")
 }
 
-// get updates t.instance.
+// get updates t.instance and t.startsOver.
 func (t *tester) get(ctx context.Context) error {
 	return t.retry(ctx, func(ctx context.Context) (err error) {
 		t.instance, err = t.provider.Get(ctx, t.trial.ID)
+		if providers.IsCreateFailed(err) {
+			t.startsOver = providers.ClassOf(err) != providers.ErrPermanent && t.creates < maxCreates
+			return retry.Final(err)
+		}
 		return err
 	})
 }

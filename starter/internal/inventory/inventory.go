@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
+	"github.com/egressfleet/egressfleet/starter/internal/retry"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/starter/internal/teardown"
 	"github.com/egressfleet/egressfleet/starter/internal/trial"
@@ -104,36 +105,40 @@ type answer struct {
 // listBackend tries each version of a former provider's settings, because an earlier one may have the credentials that
 // work. If all fail, it returns what the newest has shown, and its error.
 func (q Query) listBackend(ctx context.Context, b statedir.Backend) (answer, error) {
-	a, err := q.listEntry(ctx, b.Entries[0])
+	a, err := q.listEntry(ctx, b, b.Entries[0])
 	if err == nil || b.Current {
 		return a, err
 	}
 	for _, e := range b.Entries[1:] {
-		if a, err := q.listEntry(ctx, e); err == nil {
+		if a, err := q.listEntry(ctx, b, e); err == nil {
 			return a, nil
 		}
 	}
 	return a, err
 }
 
-func (q Query) listEntry(ctx context.Context, e registry.Entry) (answer, error) {
-	own, err := q.listInstallation(ctx, e, q.Installation)
+func (q Query) listEntry(ctx context.Context, b statedir.Backend, e registry.Entry) (answer, error) {
+	own, err := q.listInstallation(ctx, b, e, q.Installation)
 	installation := trial.Installation(q.Types, e, q.Installation)
 	if installation == q.Installation || err != nil {
 		return own, err
 	}
-	tests, err := q.listInstallation(ctx, e, installation)
+	tests, err := q.listInstallation(ctx, b, e, installation)
 	tests.resources = slices.DeleteFunc(tests.resources, func(r Resource) bool { return !trial.IsTest(r.Instance) })
 	return answer{append(own.resources, tests.resources...), append(own.pending, tests.pending...)}, err
 }
 
-func (q Query) listInstallation(ctx context.Context, e registry.Entry, installation string) (answer, error) {
+func (q Query) listInstallation(
+	ctx context.Context, b statedir.Backend, e registry.Entry, installation string,
+) (answer, error) {
 	p, release, err := q.Types.Build(ctx, e, installation)
 	if err != nil {
-		return answer{}, err
+		return answer{}, retry.Final(err)
 	}
 	defer release()
-	listed, err := teardown.List(ctx, p)
+	listed, err := teardown.List(ctx, p, func(location string) bool {
+		return q.Types.MayHaveUsed(ctx, b.Entries, location)
+	})
 	prices := price.Stated(p)
 	if q.Quotes && len(listed.Instances) > 0 {
 		prices, _ = price.Of(ctx, p) // falls back to the stated prices
@@ -149,7 +154,7 @@ func (q Query) listInstallation(ctx context.Context, e registry.Entry, installat
 	for _, i := range listed.Leftovers {
 		a.resources = append(a.resources, Resource{Instance: i, Provider: e, Leftover: true, Prices: leftoverPrices})
 	}
-	return a, cmp.Or(err, teardown.Gaps{Unread: listed.Unread}.Err())
+	return a, cmp.Or(err, teardown.Gaps{Unread: listed.Unread, Refusal: listed.Refusal}.Err())
 }
 
 // Failure describes b.Err, or returns nil.

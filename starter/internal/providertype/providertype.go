@@ -15,6 +15,7 @@ import (
 	"slices"
 
 	"github.com/egressfleet/egressfleet/internal/document"
+	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
 )
@@ -30,6 +31,8 @@ type Type struct {
 	AccountQuota bool
 	// OneInstallation is true if its permissions allow only the fleet's own installation.
 	OneInstallation bool
+	// BootLog, if set, completes the sentence "to read its log, …" for the instance with an ID.
+	BootLog func(id string) string
 	// Inspect decodes an entry, whose relative paths start at workDir. It reads neither files nor the environment.
 	Inspect func(e registry.Entry, workDir string) (Settings, error)
 }
@@ -58,6 +61,16 @@ func (t Table) Build(
 	}
 	p, _ := set.Lookup(e.Name)
 	return p, func() { _ = set.Close() }, nil
+}
+
+// MayHaveUsed reports whether any version of a provider's settings allows an instance in a location that a listing has
+// omitted. It assumes so for a version that can no longer be built.
+func (t Table) MayHaveUsed(ctx context.Context, versions []registry.Entry, location string) bool {
+	return slices.ContainsFunc(versions, func(e registry.Entry) bool {
+		p, release, err := t.Build(ctx, e, "check")
+		defer release()
+		return err != nil || cloudapi.MayCreateIn(p, location)
+	})
 }
 
 // Check rejects an entry that no worker can have used, because its type is unknown or its block cannot be decoded.

@@ -40,8 +40,8 @@ func Open(ctx context.Context, ports []Port, old Set) (Set, error) {
 
 func (p Port) explain(err error) error {
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("port %d for %s is in use on %s: free it, or set %s to another port",
-			p.Port, p.Name, p.Host, p.Setting)
+		return fmt.Errorf("port %d for %s is in use on %s: free it, or set %s to another port (%w)",
+			p.Port, p.Name, p.Host, p.Setting, syscall.EADDRINUSE)
 	}
 	return fmt.Errorf("%s cannot listen on %s: %w", p.Name, p.Address(), err)
 }

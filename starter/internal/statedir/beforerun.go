@@ -17,8 +17,8 @@ type BeforeRun string
 // The values of BeforeRun.
 const (
 	HadNothing   BeforeRun = "nothing"
-	HadDatabase  BeforeRun = "database"  // of a stopped fleet without instances
-	HadInstances BeforeRun = "instances" // or a backend did not answer, and may have had some
+	HadDatabase  BeforeRun = "database" // of a stopped fleet without instances
+	HadInstances BeforeRun = "instances"
 )
 
 // BeforeRun returns HadInstances unless the record clearly says otherwise, so it never guesses that instances may be

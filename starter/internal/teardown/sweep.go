@@ -14,24 +14,19 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/starter/internal/retry"
 )
 
 const (
 	// Timeout bounds the work on one backend.
-	Timeout = 10 * time.Minute
+	Timeout = retry.Limit
 	// CallTimeout bounds each call to a backend.
 	CallTimeout = time.Minute
 
-	// MaxAttempts is the number of failed rounds in a row that end a sweep. The delay between
-	// them starts at firstRetryDelay and doubles.
-	MaxAttempts     = 5
-	firstRetryDelay = time.Second
 	// FirstPollInterval is the default of Sweep.Interval.
 	FirstPollInterval = 250 * time.Millisecond
 	// MaxPollInterval keeps the wait for slow deletes within a cloud's rate limit.
 	MaxPollInterval = 2 * time.Second
-	// pendingInterval is the delay between rounds while a create's outcome is unknown.
-	pendingInterval = 10 * time.Second
 
 	maxConcurrentDeletes = 8
 )
@@ -39,23 +34,21 @@ const (
 // Sweep deletes a directory's instances on one backend, in rounds of one listing and its deletes.
 type Sweep struct {
 	Provider providers.Provider
-	Attempts int
+	// MayHaveUsed is as in List.
+	MayHaveUsed func(location string) bool
+	// Retries follows the rounds that fail.
+	Retries  *retry.Step
 	Interval time.Duration // the first delay between rounds that have not failed; zero for FirstPollInterval
 	// Claim receives each listing before anything in it is deleted, and returns the instances to
-	// delete. Its error means that the owner of another instance is unknown.
+	// delete. Its error means that there may be others, whose owner is unknown or that are not listed yet.
 	Claim func(ctx context.Context, listed []providers.Instance, missing Gaps) ([]providers.Instance, error)
-	// Retrying is called before the delay that follows a failed round.
-	Retrying func(err error, delay time.Duration)
-	// Final is an error of Claim that no retry can resolve. It may be nil.
-	Final error
 
 	refused map[string]error // permanent errors of Delete, by ID
 }
 
 // round is the outcome of one listing and its deletes.
 type round struct {
-	deleting int  // deletes that the backend has accepted and not finished
-	pending  bool // a create may still produce an instance, which is worth waiting for
+	deleting int // deletes that the backend has accepted and not finished
 	errs     []error
 }
 
@@ -65,35 +58,29 @@ func (s *Sweep) Run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	s.refused = map[string]error{}
-	failures, interval := 0, cmp.Or(s.Interval, FirstPollInterval)
+	interval := cmp.Or(s.Interval, FirstPollInterval)
 	for {
 		r := s.round(ctx)
-		delay, retryable := r.retryAfter(s.Final)
+		passing, lasting := r.splitErrors()
 		switch {
-		case r.deleting > 0: // errors do not count while other instances make progress
-			failures, delay, interval = 0, max(delay, interval), min(2*interval, MaxPollInterval)
-		case r.pending:
-			delay = max(delay, pendingInterval)
-			s.Retrying(r.errs[0], delay)
-		case !retryable || failures+1 >= s.Attempts || ctx.Err() != nil:
-			return errors.Join(r.errs...)
-		default:
-			delay = max(delay, firstRetryDelay<<failures)
-			failures++
-			s.Retrying(r.errs[0], delay)
-		}
-		if err := Pause(ctx, delay); err != nil {
-			if r.deleting > 0 {
-				err = fmt.Errorf("%d accepted deletes have not finished: %w", r.deleting, err)
+		case r.deleting > 0: // errors can wait while other instances make progress
+			if err := Pause(ctx, max(interval, providers.RetryAfter(passing))); err != nil {
+				return errors.Join(lasting, passing, fmt.Errorf("%d accepted deletes have not finished: %w", r.deleting, err))
 			}
-			return errors.Join(append(r.errs, err)...)
+			interval = min(2*interval, MaxPollInterval)
+		case passing == nil:
+			return lasting
+		default:
+			if err := s.Retries.Wait(ctx, passing); err != nil {
+				return errors.Join(lasting, err)
+			}
 		}
 	}
 }
 
 func (s *Sweep) round(ctx context.Context) (r round) {
 	callCtx, cancel := context.WithTimeout(ctx, CallTimeout)
-	listed, err := List(callCtx, s.Provider)
+	listed, err := List(callCtx, s.Provider, s.MayHaveUsed)
 	cancel()
 	if err != nil {
 		return round{errs: []error{err}}
@@ -102,7 +89,6 @@ func (s *Sweep) round(ctx context.Context) (r round) {
 	if err := missing.Err(); err != nil {
 		r.errs = append(r.errs, fmt.Errorf("the listing is incomplete: %w", err))
 	}
-	r.pending = len(missing.Pending) > 0 && len(missing.Unread) == 0
 	own, err := s.Claim(ctx, slices.Concat(listed.Instances, listed.Leftovers), missing)
 	if err != nil {
 		r.errs = append(r.errs, err)
@@ -141,15 +127,17 @@ func (s *Sweep) deleteEach(ctx context.Context, instances []providers.Instance) 
 	return errs
 }
 
-// retryAfter returns the longest delay that the backend asked for, and whether a retry could
-// resolve any of the errors.
-func (r round) retryAfter(final error) (delay time.Duration, retryable bool) {
+// splitErrors returns the errors that a retry cannot resolve, and of the others the one that asks for the longest wait.
+func (r round) splitErrors() (passing, lasting error) {
 	for _, err := range r.errs {
-		delay = max(delay, providers.RetryAfter(err))
-		permanent := providers.ClassOf(err) == providers.ErrPermanent || errors.Is(err, final)
-		retryable = retryable || !permanent
+		switch {
+		case !retry.MayPass(err):
+			lasting = errors.Join(lasting, err)
+		case passing == nil, providers.RetryAfter(err) > providers.RetryAfter(passing):
+			passing = err
+		}
 	}
-	return delay, retryable
+	return passing, lasting
 }
 
 // Pause waits for delay, and fails at once if that would pass the deadline of ctx.

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/starter/internal/retry"
 )
 
 // faultyBackend holds instances by ID. Its hooks receive the number of the listing, from 1.
@@ -57,7 +58,8 @@ func (b *faultyBackend) Delete(ctx context.Context, id string) error {
 func (b *faultyBackend) sweep(ctx context.Context) error {
 	b.ids = []string{"a", "b", "c"}
 	s := Sweep{
-		Provider: b, Attempts: MaxAttempts, Retrying: func(error, time.Duration) {},
+		Provider: b, Retries: retry.Begin(retry.Limit, func(string) {}),
+		MayHaveUsed: func(location string) bool { return location != "zones/far" },
 		Claim: func(_ context.Context, listed []providers.Instance, _ Gaps) ([]providers.Instance, error) {
 			return listed, nil
 		},
@@ -94,7 +96,7 @@ func TestSweep_DeletesWhatItCanAndVerifiesOnlyAnEmptyBackend(t *testing.T) {
 		listings int // unchecked if zero
 	}{
 		"transient listing": {backend: &faultyBackend{
-			list: func(_ ctx, n int) error { return failIf(n < MaxAttempts, providers.ErrTransient) },
+			list: func(_ ctx, n int) error { return failIf(n < 50, providers.ErrTransient) },
 		}},
 		"transient delete": {backend: &faultyBackend{
 			delete: func(_ ctx, n int, _ string) error { return failIf(n < 3, providers.ErrTransient) },
@@ -104,7 +106,7 @@ func TestSweep_DeletesWhatItCanAndVerifiesOnlyAnEmptyBackend(t *testing.T) {
 		}}},
 		"outage": {
 			&faultyBackend{list: func(ctx, int) error { return failIf(true, providers.ErrTransient) }},
-			"injected", all, MaxAttempts,
+			"injected", all, 0,
 		},
 		"refused credentials": {
 			&faultyBackend{list: func(ctx, int) error { return failIf(true, providers.ErrPermanent) }}, "injected", all, 1,
@@ -113,9 +115,10 @@ func TestSweep_DeletesWhatItCanAndVerifiesOnlyAnEmptyBackend(t *testing.T) {
 			&faultyBackend{list: func(ctx, int) error { return throttled(time.Hour) }}, "in 1h0m0s", all, 1,
 		},
 		"hanging listing": {
-			&faultyBackend{list: func(c ctx, _ int) error { return hangIf(c, true) }}, "deadline", all, MaxAttempts,
+			&faultyBackend{list: func(c ctx, _ int) error { return hangIf(c, true) }}, "deadline", all, 0,
 		},
 		"partial listing": {&faultyBackend{omitted: []string{"zones/b"}}, "cannot read zones/b", nil, 0},
+		"unused location": {backend: &faultyBackend{omitted: []string{"zones/far"}}, listings: 2},
 		"protected instance": {
 			&faultyBackend{delete: func(_ ctx, _ int, id string) error { return failIf(id == "a", providers.ErrPermanent) }},
 			"injected",
@@ -167,13 +170,13 @@ func TestSweep_WaitsForAPendingCreateAndDeletesItsInstance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &faultyBackend{pending: []string{"late"}}
 		b.list = func(_ context.Context, listing int) error {
-			if listing == 2*MaxAttempts {
+			if listing == 10 {
 				b.pending, b.ids = nil, []string{"late"}
 			}
 			return nil
 		}
 		require.NoError(t, b.sweep(t.Context()))
-		require.Greater(t, b.listings, 2*MaxAttempts)
+		require.Greater(t, b.listings, 10)
 		require.Empty(t, b.ids)
 
 		b = &faultyBackend{pending: []string{"late"}}
@@ -206,7 +209,7 @@ func (minimalBackend) ListByTag(context.Context) ([]providers.Instance, error) {
 
 func TestList_NeedsNoInventory(t *testing.T) {
 	t.Parallel()
-	listed, err := List(t.Context(), minimalBackend{})
+	listed, err := List(t.Context(), minimalBackend{}, nil)
 	require.NoError(t, err)
 	require.Equal(t, Resources{Instances: []providers.Instance{{ID: "a"}}}, listed)
 }

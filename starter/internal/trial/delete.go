@@ -10,10 +10,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
+	"github.com/egressfleet/egressfleet/starter/internal/retry"
 	"github.com/egressfleet/egressfleet/starter/internal/teardown"
 )
 
@@ -28,7 +30,8 @@ func (ts *Trials) Delete(ctx context.Context, t *Trial, p providers.Provider) (f
 		t.CreatingUntil = now
 	}
 	s := teardown.Sweep{
-		Provider: p, Attempts: teardown.MaxAttempts, Interval: ts.Interval,
+		Provider: p, Retries: retry.Begin(ts.RetryLimit, ts.Progress), Interval: ts.Interval,
+		MayHaveUsed: func(location string) bool { return cloudapi.MayCreateIn(p, location) },
 		Claim: func(ctx context.Context, listed []providers.Instance, _ teardown.Gaps) ([]providers.Instance, error) {
 			own, err := t.resources(ctx, p, listed)
 			if len(own) > 0 && !found {
@@ -38,16 +41,13 @@ func (ts *Trials) Delete(ctx context.Context, t *Trial, p providers.Provider) (f
 			}
 			return own, err
 		},
-		Retrying: func(_ error, delay time.Duration) {
-			ts.Progress(fmt.Sprintf("deleting %s: retrying in %s", t, delay.Round(time.Second)))
-		},
 	}
 	for delay := ts.Interval; ; delay = min(2*delay, teardown.MaxPollInterval) {
 		if err := s.Run(ctx); err != nil {
 			return found, errors.Join(err, t.deleteUnlisted(ctx, p, found))
 		}
 		if time.Since(t.CreatingUntil) >= ts.Patience {
-			return found, t.deleteUnlisted(ctx, p, found)
+			return found, s.Retries.Do(ctx, func() error { return t.deleteUnlisted(ctx, p, found) })
 		}
 		ts.Progress("a create was cut off; watching whether " + t.String() + " still appears")
 		if err := teardown.Pause(ctx, delay); err != nil {
@@ -92,17 +92,22 @@ func (t *Trial) resources(
 // created for it exists, and then removes the record.
 func (ts *Trials) Verify(ctx context.Context, t *Trial, p providers.Provider) error {
 	deadline := time.Now().Add(ts.Patience)
+	retries := retry.Begin(ts.RetryLimit, ts.Progress)
 	for delay := ts.Interval; ; delay = min(2*delay, teardown.MaxPollInterval) {
-		left, err := t.remains(ctx, p)
-		if err == nil && len(left) == 0 {
+		var left []string
+		err := retries.Do(ctx, func() (err error) {
+			left, err = t.remains(ctx, p)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if len(left) == 0 {
 			return ts.Forget(t)
 		}
-		if err == nil {
-			err = errors.New("still there: " + strings.Join(left, ", "))
-			ts.Progress("waiting for the removal of " + strings.Join(left, ", "))
-		}
-		if time.Now().After(deadline) || teardown.Pause(ctx, max(delay, min(providers.RetryAfter(err), ts.Patience))) != nil {
-			return err
+		ts.Progress("waiting for the removal of " + strings.Join(left, ", "))
+		if time.Now().After(deadline) || teardown.Pause(ctx, delay) != nil {
+			return errors.New("still there: " + strings.Join(left, ", "))
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
+	"github.com/egressfleet/egressfleet/starter/internal/retry"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/starter/internal/teardown"
 )
@@ -43,6 +44,8 @@ type Trial struct {
 	// CreatingUntil is the latest time at which a Create with an unknown outcome can have been sent.
 	// It is zero if there is no such Create.
 	CreatingUntil time.Time `json:"creatingUntil,omitzero"`
+	// Kept is set by --keep. A running fleet then leaves the instance alone.
+	Kept bool `json:"kept,omitempty"`
 }
 
 const uidPrefix = "doctor-"
@@ -84,11 +87,18 @@ func (t *Trial) String() string {
 	return fmt.Sprintf("the test instance %s on provider %q", name, t.Entry.Name)
 }
 
+// KeptNotice reminds the user of a kept instance.
+func (t *Trial) KeptNotice() string {
+	return t.String() + ` is kept until the next "egressfleet doctor" or "down", and a cloud bills for it`
+}
+
 // Trials holds the trials of the folder in the working directory, and excludes other processes.
 type Trials struct {
 	// Patience is how long Delete waits for the instance of a Create whose response was lost to
 	// appear, and how long Verify waits for the backend to release the firewall.
 	Patience time.Duration
+	// RetryLimit is the time limit for the retries of each step.
+	RetryLimit time.Duration
 	// Interval is the first delay between polls.
 	Interval time.Duration
 	// Progress receives what a slow call is waiting for.
@@ -120,7 +130,7 @@ func Open(types providertype.Table) (*Trials, error) {
 		return nil, err
 	}
 	ts := &Trials{
-		Patience: time.Minute, Interval: teardown.FirstPollInterval, Progress: func(string) {},
+		Patience: time.Minute, RetryLimit: retry.Limit, Interval: teardown.FirstPollInterval, Progress: func(string) {},
 		types: types, state: state,
 	}
 	if ts.all, err = Load(state); err != nil {

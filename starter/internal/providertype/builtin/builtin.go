@@ -27,16 +27,17 @@ func Table(factories []registry.Factory) providertype.Table {
 // Types returns the built-in types by name.
 func Types() map[string]providertype.Type {
 	return map[string]providertype.Type{
-		aws.Type: {Inspect: decoding(inspectAWS), Cloud: true, CloudInit: true},
+		aws.Type: {Inspect: decoding(inspectAWS), BootLog: bootLogOnAWS, Cloud: true, CloudInit: true},
 		digitalocean.Type: {
-			Inspect: decoding(inspectDigitalOcean), Cloud: true, CloudInit: true, AccountQuota: true,
+			Inspect: decoding(inspectDigitalOcean), BootLog: bootLogOnDigitalOcean,
+			Cloud: true, CloudInit: true, AccountQuota: true,
 		},
-		gcp.Type: {Inspect: decoding(inspectGCP), Cloud: true, CloudInit: true, FixedLocation: true},
+		gcp.Type: {Inspect: decoding(inspectGCP), BootLog: bootLogOnGCP, Cloud: true, CloudInit: true, FixedLocation: true},
 		hetzner.Type: {
-			Inspect: decoding(inspectHetzner), Cloud: true, CloudInit: true, AccountQuota: true,
+			Inspect: decoding(inspectHetzner), BootLog: bootLogOnHetzner, Cloud: true, CloudInit: true, AccountQuota: true,
 		},
-		kubernetes.Type: {Inspect: decoding(inspectKubernetes), OneInstallation: true},
-		kvm.Type:        {Inspect: decoding(inspectKVM), CloudInit: true, FixedLocation: true},
+		kubernetes.Type: {Inspect: decoding(inspectKubernetes), BootLog: bootLogOnKubernetes, OneInstallation: true},
+		kvm.Type:        {Inspect: decoding(inspectKVM), BootLog: bootLogOnKVM, CloudInit: true, FixedLocation: true},
 		local.Type:      {Inspect: decoding(inspectLocal)},
 	}
 }

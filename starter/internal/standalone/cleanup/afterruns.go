@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+	"github.com/egressfleet/egressfleet/starter/internal/trial"
 )
 
 const listTimeout = 30 * time.Second
@@ -63,7 +64,11 @@ func AfterRuns(ctx context.Context, opts DownOptions, out io.Writer) (err error)
 		return err
 	}
 	if hasProviders {
-		c.logf("deleted %s; %s", explain.Plural(len(c.deleted), "instance"), inventory.NoneLeft(c.verified()))
+		left := inventory.NoneLeft(c.verified())
+		if trial.AnyRecorded() {
+			left += `, except for the test instance of "doctor --create"`
+		}
+		c.logf("deleted %s; %s", explain.Plural(len(c.deleted), "instance"), left)
 	}
 	if before == statedir.HadDatabase {
 		return state.ForgetRuns()

@@ -12,6 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
+	"github.com/egressfleet/egressfleet/starter/internal/retry"
 	"github.com/egressfleet/egressfleet/starter/internal/sockets"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/temporal"
@@ -96,7 +97,7 @@ func migrateIfPossible(ctx context.Context, server temporal.Server) {
 // noDatabase stands in for a database that was never created, has been removed or cannot be read.
 type noDatabase struct{}
 
-var errNoDatabase = errors.New("without its " + statedir.DatabaseFile)
+var errNoDatabase = retry.Final(errors.New("without its " + statedir.DatabaseFile))
 
 func (noDatabase) List(context.Context, string) ([]v1.Proxy, error) { return nil, nil }
 

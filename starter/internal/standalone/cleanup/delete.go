@@ -1,10 +1,12 @@
 package cleanup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -18,6 +20,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
+	"github.com/egressfleet/egressfleet/starter/internal/retry"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
@@ -44,6 +47,7 @@ type cleaner struct {
 	database    proxyDatabase
 	databaseErr error
 	proxies     []v1.Proxy // in the database
+	stoppedBy   time.Time  // since when no worker has run
 	forgotten   []string   // the unverified providers that --forget has dropped
 
 	mu      sync.Mutex // guards the rest while backends are swept
@@ -65,6 +69,7 @@ func newCleaner(state *statedir.Dir, record *statedir.Record, types providertype
 // backend is verified to be empty, or was named in --forget.
 func (c *cleaner) run(ctx context.Context) error {
 	c.waitForWorker(ctx)
+	c.stoppedBy = time.Now()
 	// The own provider of a dev directory needs no database, and so no Temporal.
 	if len(c.record.Files) > 0 || c.record.Partial {
 		openCtx, cancel := context.WithTimeout(ctx, databaseTimeout)
@@ -111,6 +116,7 @@ func (c *cleaner) readDatabase(ctx context.Context, database proxyDatabase) (err
 }
 
 func (c *cleaner) deleteAll(ctx context.Context) error {
+	ctx = providers.WithLogger(ctx, slog.New(slog.DiscardHandler)) // what matters is returned as an error
 	c.saveErr = c.state.SaveRecord(c.record)
 	targets := c.targets()
 	byWorkDir := map[string][]*target{}
@@ -121,8 +127,8 @@ func (c *cleaner) deleteAll(ctx context.Context) error {
 		c.sweepIn(ctx, workDir, group)
 	}
 	if ctx.Err() != nil {
-		return fmt.Errorf("%w; instances may be left, and the records were kept; run this again:\n  %s",
-			ctx.Err(), c.commandLine(c.forget))
+		return fmt.Errorf("%w; instances may be left, and the records were kept; run this again:\n  %s\n"+
+			"If a provider is gone for good, add --forget and its name", ctx.Err(), c.commandLine(c.forget))
 	}
 	return c.conclude(targets)
 }
@@ -143,10 +149,10 @@ func (c *cleaner) sweepIn(ctx context.Context, workDir string, targets []*target
 	var sweeps sync.WaitGroup
 	for _, t := range targets {
 		sweeps.Go(func() {
-			t.err = c.sweepEntry(ctx, t, t.Entries[0], teardown.MaxAttempts)
+			t.err = c.sweepEntry(ctx, t, t.Entries[0], retryLimit(t.Name, c.forget))
 			// An earlier version may have the credentials that work, or a firewall of its own to remove.
 			for _, e := range t.Entries[1:] {
-				if c.sweepEntry(ctx, t, e, 1) == nil {
+				if c.sweepEntry(ctx, t, e, 0) == nil {
 					t.err = nil
 				}
 			}
@@ -155,18 +161,26 @@ func (c *cleaner) sweepIn(ctx context.Context, workDir string, targets []*target
 	sweeps.Wait()
 }
 
-func (c *cleaner) sweepEntry(ctx context.Context, t *target, e registry.Entry, attempts int) error {
-	if err := c.sweepInstallation(ctx, t, e, c.installation, attempts); err != nil {
+// retryLimit is short for a provider that the user has already given up on.
+func retryLimit(provider string, forget []string) time.Duration {
+	if slices.Contains(forget, provider) {
+		return retry.BriefLimit
+	}
+	return retry.Limit
+}
+
+func (c *cleaner) sweepEntry(ctx context.Context, t *target, e registry.Entry, limit time.Duration) error {
+	if err := c.sweepInstallation(ctx, t, e, c.installation, limit); err != nil {
 		return err
 	}
 	if tests := trial.Installation(c.types, e, c.installation); c.sweepsTrials && tests != c.installation {
-		return c.sweepInstallation(ctx, t, e, tests, attempts)
+		return c.sweepInstallation(ctx, t, e, tests, limit)
 	}
 	return nil
 }
 
 func (c *cleaner) sweepInstallation(
-	ctx context.Context, t *target, e registry.Entry, installation string, attempts int,
+	ctx context.Context, t *target, e registry.Entry, installation string, limit time.Duration,
 ) error {
 	p, release, err := c.types.Build(ctx, e, installation)
 	if err != nil {
@@ -177,7 +191,9 @@ func (c *cleaner) sweepInstallation(
 	partial := false // the last listing omitted a location
 	found := false
 	s := teardown.Sweep{
-		Provider: p, Attempts: attempts, Final: errNoDatabase,
+		Provider:    p,
+		MayHaveUsed: func(location string) bool { return c.mayHaveUsed(ctx, t, location) },
+		Retries:     retry.Begin(limit, func(text string) { c.logf("provider %q: %s", t.Name, text) }),
 		Claim: func(
 			ctx context.Context, listed []providers.Instance, missing teardown.Gaps,
 		) (_ []providers.Instance, err error) {
@@ -188,15 +204,15 @@ func (c *cleaner) sweepInstallation(
 			if onlyTests {
 				listed = slices.DeleteFunc(listed, func(i providers.Instance) bool { return !trial.IsTest(i) })
 			}
+			if !c.sweepsTrials { // on Kubernetes, they have the fleet's installation
+				listed = slices.DeleteFunc(listed, trial.IsTest)
+			}
 			found = found || len(listed) > 0
 			if slices.ContainsFunc(listed, func(i providers.Instance) bool { return i.Deleting }) {
 				c.logf("provider %q: waiting up to %s for the deletes to finish …", t.Name, teardown.Timeout)
 			}
 			c.noteListing(t, listed, missing.Err() == nil && err == nil)
-			return listed, err
-		},
-		Retrying: func(err error, delay time.Duration) {
-			c.logf("provider %q: retrying in %s: %v", t.Name, delay.Round(time.Second), err)
+			return listed, cmp.Or(err, c.checkUnlisted(t))
 		},
 	}
 	if err = s.Run(ctx); err != nil && partial {
@@ -219,7 +235,12 @@ func (c *cleaner) pruneShared(ctx context.Context, name string, p providers.Prov
 	}
 	ctx, cancel := context.WithTimeout(ctx, teardown.CallTimeout)
 	defer cancel()
-	if left, err := sharer.PruneShared(ctx); err != nil {
+	var left []string
+	err := retry.Begin(retry.BriefLimit, func(string) {}).Do(ctx, func() (err error) {
+		left, err = sharer.PruneShared(ctx)
+		return err
+	})
+	if err != nil {
 		c.logf("provider %q: its firewall may remain, which is not billed: %v", name, err)
 	} else if len(left) > 0 {
 		c.logf("provider %q: not deleted yet, and not billed: %s", name, strings.Join(left, ", "))

@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/starter/internal/retry"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/foldertest"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/recorder"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
@@ -153,7 +154,8 @@ func TestDevClean_NamesTheFixForADeniedRegion(t *testing.T) {
 	c, err := devCleaner(CleanOptions{Types: allTypes(), Providers: path}, f.state, io.Discard)
 	require.NoError(t, err)
 	target := c.targets()[0]
-	err = c.sweepEntry(t.Context(), target, target.Entries[0], 1)
+	err = c.sweepEntry(t.Context(), target, target.Entries[0], retry.Limit)
+	require.False(t, retry.MayPass(err), "no wait would help")
 	require.ErrorContains(t, err, "cannot read us-east-1")
 	require.ErrorContains(t, err, "remove it from the providers file, and use --forget mine")
 }

@@ -26,9 +26,17 @@ func deleteTrials(ctx context.Context, opts DownOptions, out io.Writer) error {
 		return err
 	}
 	defer ts.Close()
+	printed := ""
+	ts.Progress = func(text string) {
+		if text != printed {
+			printed = text
+			_, _ = fmt.Fprintln(out, text)
+		}
+	}
 	var errs []error
 	for _, t := range ts.All() {
 		_, _ = fmt.Fprintf(out, "looking for %s …\n", t)
+		ts.RetryLimit = retryLimit(t.Entry.Name, opts.Forget)
 		done, err := ts.Recover(ctx, t, opts.Settings.ProvidersFile)
 		if err != nil && ctx.Err() == nil && slices.Contains(opts.Forget, t.Entry.Name) {
 			done, err = "forgetting "+t.String()+"; delete it yourself", ts.Forget(t)

@@ -1,8 +1,13 @@
 package cleanup
 
 import (
+	"context"
+	"fmt"
 	"slices"
+	"strings"
+	"time"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/recorder"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
@@ -32,4 +37,49 @@ func (c *cleaner) targets() (targets []*target) {
 		}
 	}
 	return targets
+}
+
+// mayHaveUsed also goes by the known instances, which may have been adopted from a location that no settings name.
+func (c *cleaner) mayHaveUsed(ctx context.Context, t *target, location string) bool {
+	c.mu.Lock()
+	hasKnownInstance := slices.ContainsFunc(c.record.Left, func(i statedir.KnownInstance) bool {
+		return i.Provider == t.Name && strings.HasPrefix(i.ID, location+"/")
+	})
+	c.mu.Unlock()
+	return hasKnownInstance || c.types.MayHaveUsed(ctx, t.Entries, location)
+}
+
+// listingLag is how long a cloud may take to list a new instance. The Proxy workflow allows the same.
+const listingLag = time.Minute
+
+// checkUnlisted fails while a listing that lacks a proxy's instance proves nothing, because that may only just have
+// been created. A run that is interrupted during its start would otherwise find its cloud empty, and leave every VM.
+func (c *cleaner) checkUnlisted(t *target) error {
+	if !c.types.BuiltIn[t.Entries[0].Type].Cloud {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, p := range c.proxies {
+		isUnlisted := p.Spec.Provider == t.Name && !c.record.Found[p.Metadata.UID]
+		if isUnlisted && time.Since(latestCreate(p, c.stoppedBy)) < listingLag {
+			return fmt.Errorf("%s may have a new instance, which can take a minute to be listed", p.Metadata.Name)
+		}
+	}
+	return nil
+}
+
+// latestCreate returns a time after which p has created no instance. It is zero if p cannot have a new one.
+func latestCreate(p v1.Proxy, stoppedBy time.Time) time.Time {
+	s := p.Status
+	provisioned, _ := s.Condition(v1.ConditionProvisioned)
+	refusals := []string{v1.ReasonQuotaExceeded, v1.ReasonMaxInstancesReached, v1.ReasonCreateFailed}
+	switch {
+	case s.Serving(), s.Draining():
+		return s.InstanceCreatedAt
+	case s.Phase == v1.PhaseBlocked, s.Phase == v1.PhaseDeleting, slices.Contains(refusals, provisioned.Reason):
+		return time.Time{}
+	default:
+		return stoppedBy
+	}
 }

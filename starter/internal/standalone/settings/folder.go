@@ -29,6 +29,8 @@ type Folder struct {
 	config.Config
 	Text    []byte   // of the settings file
 	Environ []string // of the worker
+	// Moved is set by WithPorts.
+	Moved MovedPorts
 	// Applied, if set, replaces Text for the settings that apply while running.
 	Applied []byte
 	// Fault is why the file cannot be used. Config then has the last good settings, or else those that are valid.
@@ -162,6 +164,7 @@ func (f Folder) Ports(getenv func(string) string) (Ports, error) {
 	if f.Temporal.Port+uiPortOffset <= math.MaxUint16 {
 		s.UI.Number = f.Temporal.Port + uiPortOffset
 	}
+	s.UI.Number = cmp.Or(f.Moved[config.EnvUIPort], s.UI.Number)
 	var err error
 	if s.UI.Number, err = env.Port(getenv, s.UI.Setting, s.UI.Number); err != nil || len(errs) > 0 {
 		return s, errors.Join(append(errs, err)...)

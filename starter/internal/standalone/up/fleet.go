@@ -115,6 +115,16 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 		return err
 	}
 	f.awaitLastRun(ctx, cfg, ports)
+	if f.owner == ownedByRuns {
+		moved, err := ports.FindFreePorts(ctx)
+		if err != nil {
+			return err
+		}
+		cfg = cfg.WithPorts(moved)
+		if ports, err = readPorts(cfg); err != nil {
+			return err
+		}
+	}
 	hasFleet := f.state.HasFleet()
 	entries, poolErr := settings.LoadPoolFile()
 	first, err := firstSnapshot(ctx, f.state, cfg, ports)
@@ -129,6 +139,9 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 		return err
 	}
 	f.found = findings{hasFleet: hasFleet, entries: entries, existing: existing}
+	if f.decidesOwnership() && f.found.hasInstances() && !f.state.Has(statedir.DatabaseFile) {
+		return f.found.unaccountedError()
+	}
 	// A run is unattended. If it created instances from the last good files, it would ignore the owner's edit, such as a
 	// lower maxInstances, every night. So it fails on a faulty file, and its worker gets no last good versions either.
 	if f.owner == ownedByRuns && f.wouldCreateInstances() {
@@ -164,6 +177,9 @@ func (f *Fleet) listen(ctx context.Context) (err error) {
 	f.processes, err = supervisor.Open(ctx, first.supervisorConfig(), f.logf)
 	if err != nil {
 		return err
+	}
+	for _, line := range first.folder.Moved.Describe() {
+		f.logf("%s", line)
 	}
 	f.control, err = control.Listen(ctx)
 	if err != nil {

@@ -2,9 +2,14 @@ package up
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"slices"
+	"strings"
+	"syscall"
 
+	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
@@ -23,7 +28,7 @@ func ForRuns(
 ) error {
 	return disk.WithSpace(folder.StateDir, func() error {
 		return withFallback(ctx, cfg, out, func(cfg settings.Folder) error {
-			f, err := open(ctx, cfg, types, out, ownedByRuns)
+			f, err := openOnFreePorts(ctx, cfg, types, out)
 			if err != nil {
 				return err
 			}
@@ -39,24 +44,45 @@ func ForRuns(
 	})
 }
 
-// recordOwner stores whether runs may delete the fleet. For a run, it keeps the record of earlier runs, which are still
-// using the fleet or have been killed.
+// openOnFreePorts looks again if another folder's run has taken a port since that was found free.
+func openOnFreePorts(
+	ctx context.Context, cfg settings.Folder, types providertype.Table, out io.Writer,
+) (*Fleet, error) {
+	const maxAttempts = 4
+	for attempt := 1; ; attempt++ {
+		f, err := open(ctx, cfg, types, out, ownedByRuns)
+		if !errors.Is(err, syscall.EADDRINUSE) || attempt == maxAttempts {
+			return f, err
+		}
+	}
+}
+
+// decidesOwnership reports whether this start must find out if runs may delete the fleet's instances.
+func (f *Fleet) decidesOwnership() bool {
+	before, _ := f.state.BeforeRun()
+	isOfEarlierRuns := before != statedir.HadInstances
+	return f.owner == ownedByRuns && !isOfEarlierRuns
+}
+
+// recordOwner stores whether runs may delete the fleet. For a run, it keeps that right of earlier runs, which are
+// still using the fleet or have been killed.
 func (f *Fleet) recordOwner() error {
 	if f.owner == ownedByUser {
 		return f.takeOverFromRuns()
 	}
-	before, startedByRun := f.state.BeforeRun()
-	if !startedByRun {
+	before, _ := f.state.BeforeRun()
+	if f.decidesOwnership() {
 		before = f.found.beforeRun()
 	}
 	f.beforeRun = before
 	return f.state.SaveBeforeRun(before)
 }
 
-// beforeRun goes by the backends first, because a folder that has lost its database may still have instances.
+// beforeRun needs a listing that has passed checkListing. It goes by the backends first, because a folder that has lost
+// its database may still have instances.
 func (found findings) beforeRun() statedir.BeforeRun {
 	switch {
-	case found.hasInstances(), found.existing.Err() != nil, found.existing.PendingErr() != nil:
+	case found.hasInstances():
 		return statedir.HadInstances
 	case found.hasFleet:
 		return statedir.HadDatabase
@@ -80,10 +106,24 @@ func (f *Fleet) wouldCreateInstances() bool {
 	})
 }
 
-func (found findings) hasInstances() bool {
-	return slices.ContainsFunc(found.existing.Resources, func(r inventory.Resource) bool {
-		return !trial.IsTest(r.Instance)
+func (found findings) hasInstances() bool { return len(found.instances()) > 0 }
+
+// instances leaves out what is no reason to keep a fleet, such as a stray disk.
+func (found findings) instances() []inventory.Resource {
+	return slices.DeleteFunc(slices.Clone(found.existing.Resources), func(r inventory.Resource) bool {
+		return trial.IsTest(r.Instance) || r.Leftover || r.Deleting
 	})
+}
+
+// unaccountedError ends a run in a folder that has instances but no record of them. Nothing tells those of a killed job
+// from those of one that is still crawling. The advice precedes the list, which an alert may cut off.
+func (found findings) unaccountedError() error {
+	instances := found.instances()
+	return fmt.Errorf("this folder's state does not account for %s, so nothing was created or deleted\n"+
+		`If no other copy of the folder is in use, a killed run has left them; delete them with "egressfleet down".`+
+		"\nThey are running%s:\n%s",
+		explain.Plural(len(instances), "instance"), inventory.Billing(instances),
+		strings.TrimRight(inventory.Table(instances), "\n"))
 }
 
 // takeOverFromRuns makes the fleet of a killed "egressfleet run" the user's, so that no later run deletes it.

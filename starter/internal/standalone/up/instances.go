@@ -11,6 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/starter/internal/audit"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
+	"github.com/egressfleet/egressfleet/starter/internal/retry"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
@@ -22,26 +23,58 @@ const (
 	startListTimeout = 10 * time.Second
 )
 
-// listExisting lists the backends before the start. A new database needs the answer of every provider, or it could
-// create a second set of instances beside those of a lost one. The providers are not recorded yet, so a mistyped one
-// never has to be verified.
+// listExisting lists the backends before the start, until checkListing is content. The providers are not recorded yet,
+// so a mistyped one never has to be verified.
 func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, hasFleet bool) (inventory.Listing, error) {
 	record, rejected, err := f.record.Preview(cfg)
 	if err != nil {
 		return inventory.Listing{}, err
 	}
 	timeout := listTimeout
-	if hasFleet {
+	if hasFleet && !f.decidesOwnership() {
 		timeout = startListTimeout
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
 	f.logf("checking the providers …")
-	existing := inventory.Query{Types: f.types, Installation: cfg.Installation, Backends: record.Backends()}.List(ctx)
-	if err := cmp.Or(rejected, existing.CurrentErr()); err != nil && !hasFleet {
-		return existing, fmt.Errorf("%w\nnothing was started; check %s and the credentials", err, cfg.ProvidersFile)
+	query := inventory.Query{Types: f.types, Installation: cfg.Installation, Backends: record.Backends()}
+	found := findings{hasFleet: hasFleet}
+	err = retry.Begin(retry.Limit, func(text string) { f.logf("%s", text) }).Do(ctx, func() error {
+		if rejected != nil && !hasFleet {
+			return retry.Final(rejected)
+		}
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		found.existing = query.List(ctx)
+		return found.checkListing(f.decidesOwnership())
+	})
+	if err == nil {
+		return found.existing, nil
 	}
-	return existing, nil
+	fix := "check " + cfg.ProvidersFile + " and the credentials"
+	switch onlyFormerFails := found.existing.Err() != nil && found.existing.CurrentErr() == nil; {
+	case onlyFormerFails:
+		fix = `if that provider is gone for good, run "egressfleet down --forget" with its name`
+	case retry.MayPass(err):
+		fix = "check this machine's network, the provider's status page and " + cfg.ProvidersFile
+	}
+	return found.existing, fmt.Errorf("%w\nnothing was started; %s", err, fix)
+}
+
+// checkListing returns why the start needs a better listing, or nil.
+//
+// A new database needs the answer of every provider, or it could create a second set of instances beside those of a
+// lost one. A run must also know whether the folder has any instance. If it guessed, it would either delete the user's,
+// or keep its own for good.
+func (found findings) checkListing(decidesOwnership bool) error {
+	switch {
+	case decidesOwnership && found.hasInstances():
+		return nil
+	case decidesOwnership:
+		return cmp.Or(found.existing.Err(), found.existing.PendingErr())
+	case found.hasFleet:
+		return nil
+	default:
+		return found.existing.CurrentErr()
+	}
 }
 
 // list lists every backend that the folder has used.

@@ -63,6 +63,7 @@ func firstSnapshot(
 // does not know.
 func (s *snapshot) reload(ctx context.Context, request control.Restart) (*snapshot, error) {
 	cfg, _ := settings.LoadFolder(os.Environ())
+	cfg = cfg.WithPorts(s.folder.Moved)
 	if err := checkWith(ctx, request.Worker, cfg); err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
 // Start starts the processes, and applies the Pool file. It returns the objects of that file that exist, which need
@@ -28,6 +29,10 @@ func (f *Fleet) Start(ctx context.Context) ([]manifest.Entry, error) {
 	if err != nil {
 		return nil, supervisor.Explain(ctx, err)
 	}
+	mayApply := f.found.hasFleet || allKnown
+	if !mayApply && f.beforeRun == statedir.HadInstances {
+		return nil, f.found.unaccountedError()
+	}
 	f.announceFaultsAtStart(ctx)
 	f.tasks.Go(func() { f.processes.Keep(ctx) })
 	f.tasks.Go(func() { f.watchState(ctx) })
@@ -37,7 +42,6 @@ func (f *Fleet) Start(ctx context.Context) ([]manifest.Entry, error) {
 	f.tasks.Go(func() { auditor.DeleteTrials(ctx, func() string { return f.current.Load().folder.ProvidersFile }) })
 
 	var applied []manifest.Entry
-	mayApply := f.found.hasFleet || allKnown
 	if mayApply {
 		if len(f.found.entries) > 0 {
 			f.logf("applying %s …", folder.PoolFile)
