@@ -3,11 +3,8 @@ package gateway
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -15,24 +12,17 @@ import (
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
-	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
-	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
-	"github.com/egressfleet/egressfleet/internal/summary"
 	"github.com/egressfleet/egressfleet/internal/supervision"
 )
 
 const (
-	exitPollInterval = 100 * time.Millisecond
 	// pingRetryDelay follows an exit that does not answer.
 	pingRetryDelay = time.Second
-	// hopelessAfter is how long the gateway believes that a run's exit may come although it sees none on its way. Its view
-	// lags behind a Pool that has just been applied, and behind the status of one that had stalled before a stop.
-	hopelessAfter = 20 * time.Second
 	// maxPings is how many exits are asked at once.
 	maxPings = 32
 	// answerLifetime is how long CheckExits trusts an exit's answer. A ping counts toward the provider's budget, and
@@ -44,49 +34,10 @@ const (
 
 // exitSearch is one look for exits.
 type exitSearch struct {
-	found   bool
-	warning string // if found; in lines
+	found bool
 
 	waitingFor string // empty if the gateway knows nothing that matches
-	isExpected bool   // one is on its way
 	retryAfter time.Duration
-}
-
-// AwaitExit returns once one of a run's exits has answered. It wakes the run's Pools, and calls progress whenever what
-// it waits for changes. It fails if the run's token or user name is wrong, or if no exit is on its way.
-//
-// If a budget is spent, no wait would help. The run may then start, and gets the refusals of that rule.
-func (g *Gateway) AwaitExit(ctx context.Context, port *runport.Port, progress func(string)) (warning string, _ error) {
-	lastExpected := time.Now()
-	told := ""
-	for {
-		id, err := g.dispatcher.auth.ofRun(port, "")
-		if err == nil {
-			err = id.checkNamespace()
-		}
-		if err != nil {
-			return "", errors.New(proxyerr.From(err).Details)
-		}
-		g.dispatcher.lastRequest.Touch() // the view of an idle gateway would show a new exit seconds late
-		search := g.searchExit(ctx, id)
-		if search.found {
-			return search.warning, nil
-		}
-		if search.isExpected {
-			lastExpected = time.Now()
-		}
-		if time.Since(lastExpected) >= hopelessAfter {
-			return "", errors.New("no exit is ready or starting: " + cmp.Or(search.waitingFor,
-				"the fleet has no Pool, proxy or list entry that --user and --token allow; check them and pool.yaml"))
-		}
-		if text := cmp.Or(search.waitingFor, waitingForExit); text != told {
-			told = text
-			progress(text)
-		}
-		if err := sleep.For(ctx, max(search.retryAfter, exitPollInterval)); err != nil {
-			return "", err
-		}
-	}
 }
 
 // CheckExits returns "" if the exits answer, and otherwise what is missing. Unlike AwaitExit, it wakes no Pool.
@@ -162,38 +113,12 @@ func (g *Gateway) selectionFor(grant *access.Grant, selector proxyselector.Selec
 	return g.balancer.Begin(balancer.Query{Grant: grant, Selector: selector, Rest: noRest})
 }
 
-func (g *Gateway) searchExit(ctx context.Context, id identity) (search exitSearch) {
-	selection := g.selectionFor(id.grant, id.name.Selector)
-	outlook := g.admission.Prepare(ctx, selection)
-	if outlook.Spent != nil {
-		return exitSearch{found: true, warning: outlook.Spent.Details}
-	}
-	exit, err := selection.Next()
-	if err == nil {
-		search = g.tryExit(ctx, selection, exit)
-	}
-	hasUntried, _ := selection.Available()
-	isLoading := selection.Loading() != nil
-	search.isExpected = hasUntried || isLoading || outlook.Expected || selection.HasStartingProxy()
-	if exit != nil {
-		return search
-	}
-	var lines []string
-	for _, p := range outlook.Pools {
-		lines = append(lines, summary.PoolLine(*p))
-	}
-	search.waitingFor = strings.Join(lines, "\n")
-	return search
-}
-
 // tryExit does not trust the fleet's status. After a stop, that still calls an exit ready which has since been deleted,
 // or whose firewall admits only the address that this machine had before.
 func (g *Gateway) tryExit(ctx context.Context, selection *balancer.Selection, exit *balancer.Candidate) exitSearch {
 	err := g.dialer.Ping(ctx, exit.Proxy)
 	if err == nil {
-		// The status has the faults too, but nobody sees that of a fleet which exists only during a run.
-		warnings := slices.Concat(g.opts.Ledger.Faults(), g.describePauses(selection.Grant))
-		return exitSearch{found: true, warning: strings.Join(warnings, "\n")}
+		return exitSearch{found: true}
 	}
 	failure := proxyerr.From(err)
 	if ctx.Err() == nil {
@@ -204,17 +129,4 @@ func (g *Gateway) tryExit(ctx context.Context, selection *balancer.Selection, ex
 		problem += "; check the proxies in gateway.upstreamsFile or gateway.upstreamsURL"
 	}
 	return exitSearch{waitingFor: problem, retryAfter: pingRetryDelay}
-}
-
-// describePauses returns a line for each of the longest pauses that a run inherits. Its client would otherwise only see
-// its requests time out.
-func (g *Gateway) describePauses(grant *access.Grant) []string {
-	const maxLines = 3
-	paused := g.pausedSites(grant)
-	sites := slices.SortedFunc(maps.Keys(paused), func(a, b string) int { return paused[b].Compare(paused[a]) })
-	var lines []string
-	for _, site := range sites[:min(len(sites), maxLines)] {
-		lines = append(lines, site+" has asked for a pause, which ends in "+explain.Duration(time.Until(paused[site])))
-	}
-	return lines
 }

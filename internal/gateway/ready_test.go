@@ -28,10 +28,10 @@ type exitWait struct {
 func (l *lab) awaitExit(port *runport.Port) *exitWait {
 	w := new(exitWait)
 	go func() {
-		warning, err := l.AwaitExit(l.t.Context(), port, func(text string) {
+		warning, err := l.AwaitExit(l.t.Context(), port, func(text, cause string) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
-			w.progress = append(w.progress, text)
+			w.progress = append(w.progress, text+cause)
 		})
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -66,8 +66,8 @@ func TestAwaitExit_WakesAPoolAndWaitsForItsMember(t *testing.T) {
 		got := w.after(time.Second)
 		require.True(t, got.done)
 		require.NoError(t, got.err)
-		assert.Equal(t, []string{"pool default/shop: Idle, 0 of 0 ready", "pool default/shop: Progressing, 0 of 0 ready"},
-			got.progress)
+		assert.Equal(t, "after 0s: pool default/shop: Idle, 0 of 0 ready", got.progress[0])
+		assert.Equal(t, "after 31s: pool default/shop: Progressing, 0 of 0 ready", got.progress[2])
 	})
 }
 

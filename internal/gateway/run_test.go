@@ -95,7 +95,7 @@ func TestRun_KeepsTheGatewayBusyWhileItAwaitsAnExit(t *testing.T) {
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
 		l.start()
 		require.False(t, l.Busy())
-		_, err := l.AwaitExit(t.Context(), new(runport.Port), func(string) {})
+		_, err := l.AwaitExit(t.Context(), new(runport.Port), func(_, _ string) {})
 		require.ErrorContains(t, err, "no exit is ready")
 		assert.True(t, l.Busy())
 	})

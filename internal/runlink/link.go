@@ -10,6 +10,7 @@ import (
 	"os"
 	"sync"
 	"syscall"
+	"time"
 )
 
 // Hello describes a run.
@@ -22,6 +23,8 @@ type Hello struct {
 	Key         []byte `json:"key,omitempty"`
 	// AwaitExit asks for Waiting and Ready.
 	AwaitExit bool `json:"awaitExit,omitempty"`
+	// StartBy, if set, is when the run gives up. The wait for further exits must end before that.
+	StartBy time.Time `json:"startBy,omitzero"`
 }
 
 // Kind is the meaning of a Message.
@@ -41,6 +44,7 @@ const (
 type Message struct {
 	Kind    Kind     `json:"kind"`
 	Text    string   `json:"text,omitempty"`
+	Cause   string   `json:"cause,omitempty"`   // with Waiting: what to add to Text if the run gives up
 	Traffic *Traffic `json:"traffic,omitempty"` // since the previous Counted
 }
 

@@ -12,10 +12,11 @@ import (
 // under Others.
 const (
 	maxSites   = 10_000
+	maxExits   = 10_000
 	maxReasons = 100
 )
 
-// Others is the key of the sites or the reasons that a Traffic has no room for.
+// Others is the key of the sites, the exits or the reasons that a Traffic has no room for.
 const Others = "(others)"
 
 // Traffic is what a run has sent through the gateway. Unlike the gateway's statistics, it forgets nothing. The zero
@@ -26,6 +27,17 @@ type Traffic struct {
 	Rejections map[string]int64 `json:"rejections,omitempty"`
 	// ProviderBytes has the bytes of both directions by provider, and those of list entries under "".
 	ProviderBytes map[string]int64 `json:"providerBytes,omitempty"`
+	// Exits is by the address that sites see, or by the ID of a list entry.
+	Exits map[string]*Exit `json:"exits,omitempty"`
+}
+
+// Exit is the traffic through one exit. It is part of the file of "egressfleet run --summary".
+type Exit struct {
+	Provider string `json:"provider,omitempty"` // empty for a list entry
+	Requests int64  `json:"requests"`
+	Failures int64  `json:"failures"`
+	// ReadyAtStart is set for an exit of the fleet that the command could use from its start.
+	ReadyAtStart bool `json:"readyAtStart,omitempty"`
 }
 
 // Site is the traffic to one site. The fields that it shares with v1.Traffic mean the same. It is part of the file of
@@ -55,8 +67,10 @@ func NewSite() *Site {
 	return &Site{Failures: map[string]int64{}, Statuses: map[int]int64{}, Refusals: map[v1.Rule]int64{}}
 }
 
-// IsEmpty reports whether nothing has arrived at the run's port.
-func (t *Traffic) IsEmpty() bool { return len(t.Sites) == 0 && len(t.Rejections) == 0 }
+// IsEmpty reports whether there is nothing to tell the run.
+func (t *Traffic) IsEmpty() bool {
+	return len(t.Sites) == 0 && len(t.Rejections) == 0 && len(t.Exits) == 0
+}
 
 // Site returns the entry in which to count the traffic to a site.
 func (t *Traffic) Site(name string) *Site {
@@ -68,6 +82,22 @@ func (t *Traffic) Site(name string) *Site {
 		t.Sites[strings.Clone(name)] = NewSite() // name may be part of a request's buffer
 	}
 	return t.Sites[name]
+}
+
+// AddExit adds traffic through an exit.
+func (t *Traffic) AddExit(name string, more Exit) {
+	if t.Exits == nil {
+		t.Exits = map[string]*Exit{}
+	}
+	name = keyWithin(t.Exits, name, maxExits)
+	e := t.Exits[name]
+	if e == nil {
+		e = &Exit{Provider: more.Provider}
+		t.Exits[name] = e
+	}
+	e.Requests += more.Requests
+	e.Failures += more.Failures
+	e.ReadyAtStart = e.ReadyAtStart || more.ReadyAtStart
 }
 
 // AddRejections counts n requests that were turned away.
@@ -87,7 +117,7 @@ func (t *Traffic) AddProviderBytes(provider string, n int64) {
 }
 
 // keyWithin returns key, or Others if that would give m more than limit keys.
-func keyWithin[V *Site | int64](m map[string]V, key string, limit int) string {
+func keyWithin[V *Site | *Exit | int64](m map[string]V, key string, limit int) string {
 	if _, found := m[key]; found || len(m) < limit {
 		return key
 	}
@@ -98,6 +128,9 @@ func keyWithin[V *Site | int64](m map[string]V, key string, limit int) string {
 func (t *Traffic) Add(more *Traffic) {
 	for name, site := range more.Sites {
 		t.Site(name).Add(site)
+	}
+	for name, exit := range more.Exits {
+		t.AddExit(name, *exit)
 	}
 	for reason, n := range more.Rejections {
 		t.AddRejections(reason, n)

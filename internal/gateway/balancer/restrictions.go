@@ -65,12 +65,23 @@ func (sel *Selection) Knows(s proxyselector.Selector, grant *access.Grant) bool 
 	})
 }
 
+// Fleet returns the proxies that sel could use if they were ready, and the shared list of all proxies.
+func (sel *Selection) Fleet() (selected, all []*v1.Proxy) {
+	all = sel.balancer.inventory.current().fleet
+	for _, p := range all {
+		e, _ := v1.EndpointOf(*p)
+		if sel.Selector.Matches(attributesOf(e)) && sel.Grant.Sees(e.Namespace, e.Labels) {
+			selected = append(selected, p)
+		}
+	}
+	return selected, all
+}
+
 // HasStartingProxy reports whether a proxy of the fleet that sel could use is on its way to becoming an upstream.
 func (sel *Selection) HasStartingProxy() bool {
-	return slices.ContainsFunc(sel.balancer.inventory.current().fleet, func(p *v1.Proxy) bool {
-		e, _ := v1.EndpointOf(*p)
-		isSelected := sel.Selector.Matches(attributesOf(e)) && sel.Grant.Sees(e.Namespace, e.Labels)
-		return isSelected && !p.Status.Held && p.Status.Phase != v1.PhaseBlocked && p.Status.Phase != v1.PhaseDeleting
+	selected, _ := sel.Fleet()
+	return slices.ContainsFunc(selected, func(p *v1.Proxy) bool {
+		return !p.Status.Held && p.Status.Phase != v1.PhaseBlocked && p.Status.Phase != v1.PhaseDeleting
 	})
 }
 

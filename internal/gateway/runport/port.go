@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
@@ -19,6 +20,8 @@ type Port struct {
 	Token  string     // the name of the token whose limits apply; empty for none
 	User   string     // the user name of the clients that send none
 	Issuer *ca.Issuer // nil unless the run's tunnels are intercepted
+	// StartBy is as in runlink.Hello.
+	StartBy time.Time
 	// Reports serves the one route of the API that the run's clients have. It takes any bearer token.
 	Reports http.Handler
 
@@ -38,15 +41,28 @@ func (p *Port) Take() runlink.Traffic {
 	return taken
 }
 
+// NoteReady records an exit that the run has from its start, so that its summary can tell if that stays unused.
+func (p *Port) NoteReady(exitID, provider string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.traffic.AddExit(exitID, runlink.Exit{Provider: provider, ReadyAtStart: true})
+}
+
 // Count adds a sample of the gateway's statistics. Like the methods below, it does nothing if p is nil.
 func (p *Port) Count(s *sitestats.Sample) {
 	p.update(s.Site, func(site *runlink.Site) {
+		exit := runlink.Exit{Provider: s.Exit.Provider}
 		if s.Outcome != sitestats.NoOutcome && !s.Reported {
 			site.Requests++
+			exit.Requests++
 		}
 		if cause := s.Outcome.Cause(); cause != "" {
 			site.Failures[cause]++
+			exit.Failures++
 			site.LatestError = cmp.Or(s.Error, site.LatestError)
+		}
+		if s.Exit.ID != "" {
+			p.traffic.AddExit(s.Exit.ID, exit)
 		}
 		if s.Status != 0 {
 			site.Statuses[s.Status]++

@@ -70,6 +70,17 @@ func (m *Meter) Add(listing inventory.Listing, at time.Time) {
 	}
 }
 
+// IsBilled reports whether a provider has had an instance that is not known to be free.
+func (m *Meter) IsBilled(provider string) bool {
+	var estimate price.Estimate
+	for _, i := range m.instances {
+		if i.Provider.Name == provider {
+			estimate.Add(i.Prices, price.MachineTypeOf(i.Instance), 1)
+		}
+	}
+	return !estimate.Free()
+}
+
 // Cost returns the estimate for a run that has ended. providerBytes is as in runlink.Traffic.
 func (m *Meter) Cost(end time.Time, providerBytes map[string]int64) Cost {
 	c := Cost{Total: map[string]float64{}, AtMost: map[string]float64{}, Instances: len(m.instances)}

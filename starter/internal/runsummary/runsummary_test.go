@@ -119,7 +119,7 @@ func TestWarnings_SuspectADirectCrawlOnlyIfNothingHasArrived(t *testing.T) {
 	require.Empty(t, notStarted.Text())
 	text, err := json.Marshal(notStarted)
 	require.NoError(t, err)
-	require.Contains(t, string(text), `"sites":[],"rejections":[]`)
+	require.Contains(t, string(text), `"sites":[],"exits":[],"rejections":[]`)
 
 	crashed := &Summary{Incomplete: true, CommandExitCode: new(0)}
 	crashed.SetTraffic(runlink.Traffic{})

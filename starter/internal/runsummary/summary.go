@@ -24,6 +24,8 @@ type Summary struct {
 	Total runlink.Site `json:"total"`
 	// Sites has those with the most failures first, and then those with the most requests.
 	Sites []Site `json:"sites"`
+	// Exits has those with the most requests first.
+	Exits []Exit `json:"exits"`
 	// Rejections has the most frequent reason first.
 	Rejections []Rejection `json:"rejections"`
 	// Incomplete is set if a worker has died, and may have taken its last counts with it.
@@ -65,6 +67,7 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic) {
 			cmp.Compare(a.Name, b.Name),
 		)
 	})
+	s.Exits = exitsOf(traffic)
 	s.Rejections = []Rejection{}
 	for _, reason := range mostFrequentFirst(traffic.Rejections) {
 		s.Rejections = append(s.Rejections, Rejection{Reason: reason, Count: traffic.Rejections[reason]})

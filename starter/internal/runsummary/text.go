@@ -36,6 +36,7 @@ func (s *Summary) Text() string {
 		b.WriteString(terminal.Screen{}.Table("  ", s.rows()))
 	}
 	b.WriteString(s.latestErrors())
+	b.WriteString(s.exitsLine())
 	fmt.Fprintf(&b, "  Cost: %s\n", s.Cost.text())
 	for _, warning := range s.Warnings {
 		fmt.Fprintf(&b, Prefix+"warning: %s\n", terminal.Clean(warning))

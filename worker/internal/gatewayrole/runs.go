@@ -151,7 +151,7 @@ func (r *Role) serveRun(ctx context.Context, conn *net.UnixConn) {
 }
 
 func (r *Role) newRunPort(hello runlink.Hello) (_ *runport.Port, err error) {
-	port := &runport.Port{Token: hello.Token, User: hello.User}
+	port := &runport.Port{Token: hello.Token, User: hello.User, StartBy: hello.StartBy}
 	port.Reports = r.reportsOfRun(port)
 	if hello.Certificate == nil {
 		return port, nil
@@ -165,7 +165,7 @@ func (r *Role) newRunPort(hello runlink.Hello) (_ *runport.Port, err error) {
 }
 
 func (r *Role) awaitExit(ctx context.Context, link *runlink.WorkerSide, port *runport.Port) {
-	progress := func(text string) { link.Send(runlink.Message{Kind: runlink.Waiting, Text: text}) }
+	progress := func(text, cause string) { link.Send(runlink.Message{Kind: runlink.Waiting, Text: text, Cause: cause}) }
 	warning, err := r.gateway.AwaitExit(ctx, port, progress)
 	switch {
 	case ctx.Err() != nil:

@@ -96,7 +96,7 @@ func (a *attachment) follow(ctx context.Context, link *runlink.RunSide, released
 	for m, ok := link.Receive(); ok; m, ok = link.Receive() {
 		switch m.Kind {
 		case runlink.Waiting:
-			a.noteWait(m.Text)
+			a.noteWait(m)
 		case runlink.Ready:
 			for warning := range strings.Lines(m.Text) {
 				_, _ = fmt.Fprintln(a.out, "warning: "+strings.TrimSpace(warning))
@@ -118,11 +118,15 @@ func (a *attachment) follow(ctx context.Context, link *runlink.RunSide, released
 	a.incomplete = a.incomplete || a.isReady()
 }
 
-func (a *attachment) noteWait(text string) {
-	_, _ = fmt.Fprintln(a.out, text)
+func (a *attachment) noteWait(m runlink.Message) {
+	_, _ = fmt.Fprintln(a.out, m.Text)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.waitingFor = text
+	a.waitingFor = m.Text
+	if m.Cause != "" {
+		a.waitingFor += "\n" + m.Cause + "\n" +
+			`To find out why, run "egressfleet doctor --create --keep", which keeps a failed instance and its log.`
+	}
 }
 
 // lastWait returns what the gateway was last waiting for, or "".

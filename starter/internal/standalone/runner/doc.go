@@ -4,7 +4,7 @@
 //
 //  1. It joins the fleet (fleet.go). If none is running, it starts a host: a detached process that does what
 //     "egressfleet up" does (host.go).
-//  2. It opens a loopback port, lends it to the gateway, and waits for an exit (attachment.go).
+//  2. It opens a loopback port, lends it to the gateway, and waits for its exits (attachment.go).
 //  3. It runs the command with the variables of package clientenv, and passes signals on (command.go).
 //  4. It takes the port back, and leaves the fleet. The last run to leave a host's fleet calls cleanup.AfterRuns.
 //  5. It prints its summary.
@@ -14,7 +14,8 @@
 // # Invariants
 //
 //   - Only a fleet with a statedir.BeforeRun is stopped, and only instances that it did not have before are deleted.
-//     The host writes that record before its worker starts, so it outlasts any kill that leaves an instance.
+//     The host writes that record before its worker starts, so it outlasts any kill that leaves an instance. It starts
+//     nothing until a listing has shown what to write.
 //   - Each run holds a lease until it leaves, and the kernel releases it if the run is killed (locks.go). A host that
 //     finds no lease cleans up itself. If the host was killed too, the next run does so before it starts.
 //   - Runs join and leave one at a time. So none joins a fleet that is being deleted, and of two that end together,

@@ -134,7 +134,9 @@ func startHost(ctx context.Context, state *statedir.Dir, out io.Writer) error {
 		return nil
 	case <-ctx.Done():
 		_ = host.Process.Signal(syscall.SIGTERM)
-		<-exited
+		if last := <-exited; last.Error != "" {
+			return fmt.Errorf("%w: %s", context.Cause(ctx), last.Error)
+		}
 		return context.Cause(ctx)
 	case last := <-exited:
 		if last.InUse {

@@ -75,3 +75,9 @@ func (o *Options) checkToken(tokensFile string) error {
 	_, err = runport.FindToken(tokens, o.Token)
 	return err
 }
+
+// mayRotate is runsummary.Crawl.MayRotate. A sticky id keeps its exit either way.
+func (o *Options) mayRotate() bool {
+	name, _ := username.Parse(o.User) // check reports the error
+	return !o.NoIntercept && !name.Intercept && name.Session == ""
+}

@@ -18,12 +18,12 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/starter/internal/clientenv"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
+	"github.com/egressfleet/egressfleet/starter/internal/retry"
 	"github.com/egressfleet/egressfleet/starter/internal/runsummary"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
@@ -52,8 +52,9 @@ type run struct {
 
 	settings settings.Folder // zero until the folder has been entered
 
-	summary runsummary.Summary
-	traffic runlink.Traffic
+	summary     runsummary.Summary
+	traffic     runlink.Traffic
+	commandTook time.Duration
 }
 
 // Run carries out a run, and returns the exit code for it. An error, if any, is still to be printed. ctx must end with
@@ -158,6 +159,7 @@ func (r *run) runAttached(starting context.Context, cmd *exec.Cmd, state *stated
 		return err
 	}
 
+	a.hello.StartBy, _ = starting.Deadline()
 	attached, detach := context.WithCancel(context.WithoutCancel(starting))
 	detached := make(chan struct{})
 	var keepErr error
@@ -208,39 +210,58 @@ func (r *run) executeWhenReady(starting context.Context, cmd *exec.Cmd, a *attac
 	case <-starting.Done():
 	}
 	if starting.Err() != nil {
-		return fmt.Errorf("%w: %s", context.Cause(starting), cmp.Or(a.lastWait(), "the gateway has not answered"))
+		return fmt.Errorf("%w\n%s", context.Cause(starting), cmp.Or(a.lastWait(), "the gateway has not answered"))
 	}
+	r.announceCommand()
+	began := time.Now()
 	exitCode, err := execute(cmd, r.signals, detached)
+	r.commandTook = time.Since(began)
 	if err == nil {
 		r.summary.CommandExitCode = &exitCode
 	}
 	return err
 }
 
-// startMeter lists the backends once there is an exit, and then now and then. stop lists them for the last time, which
+func (r *run) announceCommand() {
+	line := "starting the command"
+	if fleet, running := isRunning(); running {
+		line += "; the fleet's page is at " + fleet.API + "/"
+	}
+	_, _ = fmt.Fprintln(r.out, line)
+}
+
+// startMeter lists the backends now and then, and once there is an exit. stop lists them for the last time, which
 // alone would find nothing after "egressfleet down".
 func (r *run) startMeter(ctx context.Context, state *statedir.Dir) (stop func()) {
-	list := func(ctx context.Context) {
+	list := func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, meterTimeout)
 		defer cancel()
-		if listing, err := inventory.OfFolder(ctx, state, r.Types); err == nil {
-			r.meter.Add(listing, time.Now())
+		listing, err := inventory.OfFolder(ctx, state, r.Types)
+		if err != nil {
+			return retry.Final(err)
 		}
+		r.meter.Add(listing, time.Now())
+		return listing.CurrentErr()
 	}
 	periodic, cancel := context.WithCancel(ctx)
 	var listing sync.WaitGroup
 	listing.Go(func() {
-		select {
-		case <-r.hasExit:
-			list(periodic)
-			timing.Every(periodic, meterInterval, func() { list(periodic) })
-		case <-periodic.Done():
+		hasExit := r.hasExit
+		for {
+			select {
+			case <-hasExit:
+				hasExit = nil
+			case <-time.After(meterInterval):
+			case <-periodic.Done():
+				return
+			}
+			_ = retry.Begin(retry.BriefLimit, func(string) {}).Do(periodic, func() error { return list(periodic) })
 		}
 	})
 	return func() {
 		cancel()
 		listing.Wait()
-		list(ctx)
+		_ = list(ctx) // the summary says if a provider has never answered
 	}
 }
 
@@ -251,6 +272,7 @@ func (r *run) finishSummary(ctx context.Context, err, cleanupErr error) error {
 	s.EndedAt = end.UTC()
 	s.Cost = r.meter.Cost(end, r.traffic.ProviderBytes)
 	s.SetTraffic(r.traffic)
+	s.WarnOfIdleExits(runsummary.Crawl{Took: r.commandTook, MayRotate: r.mayRotate(), IsBilled: r.meter.IsBilled})
 
 	notRunnable, isNotRunnable := errors.AsType[commandError](err)
 	switch {

@@ -1,0 +1,194 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
+	"github.com/egressfleet/egressfleet/internal/policy/usage"
+	"github.com/egressfleet/egressfleet/internal/summary"
+)
+
+const (
+	exitPollInterval = 100 * time.Millisecond
+	// hopelessAfter is how long the gateway believes that a run's exit may come although it sees none on its way. Its view
+	// lags behind a Pool that has just been applied, and behind the status of one that had stalled before a stop.
+	hopelessAfter = 20 * time.Second
+	// stragglerWait is how long a run that has one exit waits for the rest.
+	stragglerWait = 3 * time.Minute
+	// startMargin lets the news of its exits reach a run before it gives up.
+	startMargin = 3 * time.Second
+	// progressInterval is how often a run is told that nothing has changed.
+	progressInterval = 30 * time.Second
+)
+
+// AwaitExit returns once one of a run's exits has answered, and the others that are starting are ready too. A client
+// keeps the connections that it opens at its start, so a later exit would be paid for and never used.
+//
+// It wakes the run's Pools, and reports its progress as in a runlink.Waiting. It fails if the run's token or user name
+// is wrong, or if no exit is on its way. If a budget is spent, no wait would help. The run may then start, and gets the
+// refusals of that rule.
+func (g *Gateway) AwaitExit(
+	ctx context.Context, port *runport.Port, progress func(text, cause string),
+) (warning string, _ error) {
+	s := &runStart{gateway: g, port: port, progress: progress, began: time.Now()}
+	if err := s.awaitFirst(ctx); err != nil {
+		return "", err
+	}
+	if err := s.awaitRest(ctx); err != nil {
+		return "", err
+	}
+	if s.outlook.Spent != nil {
+		return s.outlook.Spent.Details, nil
+	}
+	for _, p := range s.usable {
+		if e, isReady := v1.EndpointOf(*p); isReady {
+			port.NoteReady(cmp.Or(e.EgressIP, e.IP), e.Provider)
+		}
+	}
+	// The status has the faults too, but nobody sees that of a fleet which exists only during a run.
+	warnings := slices.Concat(g.opts.Ledger.Faults(), g.describePauses(s.selection.Grant))
+	if s.boot.Ready < s.boot.Wanted {
+		warnings = append(warnings, strings.TrimSuffix("going ahead with "+s.boot.String()+"; "+s.boot.LastProbe(), "; "))
+	}
+	return strings.Join(warnings, "\n"), nil
+}
+
+// runStart is one call of AwaitExit.
+type runStart struct {
+	gateway  *Gateway
+	port     *runport.Port
+	progress func(text, cause string)
+	began    time.Time
+
+	toldText, toldCause string
+	toldAt              time.Time
+
+	// refresh sets the rest.
+	selection *balancer.Selection
+	outlook   admission.Outlook
+	usable    []*v1.Proxy
+	boot      summary.Boot
+}
+
+func (s *runStart) refresh(ctx context.Context) error {
+	g := s.gateway
+	id, err := g.dispatcher.auth.ofRun(s.port, "")
+	if err == nil {
+		err = id.checkNamespace()
+	}
+	if err != nil {
+		return errors.New(proxyerr.From(err).Details)
+	}
+	g.dispatcher.lastRequest.Touch() // the view of an idle gateway would show a new exit seconds late
+	s.selection = g.selectionFor(id.grant, id.name.Selector)
+	s.outlook = g.admission.Prepare(ctx, s.selection)
+	selected, fleet := s.selection.Fleet()
+	s.usable = slices.DeleteFunc(selected, func(p *v1.Proxy) bool {
+		return g.opts.Ledger.Refusal(usage.Subject{Provider: p.Spec.Provider}) != nil
+	})
+	s.boot = summary.BootOf(s.outlook.Pools, s.usable, fleet)
+	return nil
+}
+
+func (s *runStart) awaitFirst(ctx context.Context) error {
+	lastExpected := time.Now()
+	for {
+		if err := s.refresh(ctx); err != nil || s.outlook.Spent != nil {
+			return err
+		}
+		search := exitSearch{waitingFor: s.describe()}
+		if exit, err := s.selection.Next(); err == nil {
+			search = s.gateway.tryExit(ctx, s.selection, exit)
+		}
+		if search.found {
+			return nil
+		}
+		hasUntried, _ := s.selection.Available()
+		isLoading := s.selection.Loading() != nil
+		if hasUntried || isLoading || s.outlook.Expected || s.selection.HasStartingProxy() {
+			lastExpected = time.Now()
+		}
+		if time.Since(lastExpected) >= hopelessAfter {
+			return errors.New("no exit is ready or starting: " + cmp.Or(search.waitingFor,
+				"the fleet has no Pool, proxy or list entry that --user and --token allow; check them and pool.yaml"))
+		}
+		s.tell(cmp.Or(search.waitingFor, waitingForExit))
+		if err := sleep.For(ctx, max(search.retryAfter, exitPollInterval)); err != nil {
+			return err
+		}
+	}
+}
+
+// awaitRest sends no pings. The exits that it waits for have just passed their first probe.
+func (s *runStart) awaitRest(ctx context.Context) error {
+	limit := stragglerWait
+	if !s.port.StartBy.IsZero() {
+		limit = min(limit, time.Until(s.port.StartBy)-startMargin)
+	}
+	deadline := time.Now().Add(limit)
+	for s.outlook.Spent == nil && s.boot.Awaited && time.Now().Before(deadline) {
+		s.tell(fmt.Sprintf("%s; the command starts by %s at the latest", s.boot, s.clock(deadline)))
+		if err := sleep.For(ctx, exitPollInterval); err != nil {
+			return err
+		}
+		if err := s.refresh(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// describe returns "" if the gateway knows nothing that the run could use.
+func (s *runStart) describe() string {
+	isBooting := len(s.usable) > 0 && s.boot.Awaited
+	hasOnlyProxies := len(s.outlook.Pools) == 0 && s.boot.Wanted > 0
+	if isBooting || hasOnlyProxies {
+		return s.boot.String()
+	}
+	var lines []string
+	for _, p := range s.outlook.Pools {
+		lines = append(lines, summary.PoolLine(*p))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (s *runStart) tell(text string) {
+	cause := s.boot.LastProbe()
+	if text == s.toldText && cause == s.toldCause && time.Since(s.toldAt) < progressInterval {
+		return
+	}
+	s.toldText = text
+	s.toldCause = cause
+	s.toldAt = time.Now()
+	s.progress(fmt.Sprintf("after %s: %s", s.clock(s.toldAt), text), cause)
+}
+
+// clock returns the time from the beginning of the wait to t.
+func (s *runStart) clock(t time.Time) time.Duration { return t.Sub(s.began).Round(time.Second) }
+
+// describePauses returns a line for each of the longest pauses that a run inherits. Its client would otherwise only see
+// its requests time out.
+func (g *Gateway) describePauses(grant *access.Grant) []string {
+	const maxLines = 3
+	paused := g.pausedSites(grant)
+	sites := slices.SortedFunc(maps.Keys(paused), func(a, b string) int { return paused[b].Compare(paused[a]) })
+	var lines []string
+	for _, site := range sites[:min(len(sites), maxLines)] {
+		lines = append(lines, site+" has asked for a pause, which ends in "+explain.Duration(time.Until(paused[site])))
+	}
+	return lines
+}
