@@ -27,7 +27,7 @@ const (
 	// The crawler opens all its connections at its start, and keeps them.
 	connections, pagesPerConnection = 8, 2
 	// startCost is the CPU time that is set aside for the start of one fleet.
-	startCost = 12 * time.Second
+	startCost = 24 * time.Second
 )
 
 // turns spaces the starts, which would otherwise starve each other. The rest of a night is mostly waiting.
@@ -52,13 +52,14 @@ func newFixture(t *testing.T, providerType string, profile slowcloud.Profile, re
 	t.Cleanup(owner.Close)
 
 	f.Folder = fleettest.NewFolder(t, "--provider", providerType, "--agent", "NightBot",
-		"--max-instances", fmt.Sprint(maxInstances), "--health-target", f.site.Secure.Listener.Addr().String())
+		"--max-instances", "5", "--health-target", f.site.Secure.Listener.Addr().String())
 	f.Trust(f.site.Secure)
 	f.Setenv("EGRESSFLEET_GATEWAY_ALLOW_PRIVATE_TARGETS", true)
 	f.Setenv("EGRESSFLEET_NOTIFY_URL", owner.URL)
 	f.Setenv("AWS_EC2_METADATA_DISABLED", true)
 	placeholder, settings := f.cloud.Settings()
 	f.Edit("providers.yaml", placeholder, settings)
+	f.Edit("providers.yaml", "maxInstances: 5", fmt.Sprint("maxInstances: ", maxInstances))
 	f.Edit("pool.yaml", "replicas: 2", fmt.Sprint("replicas: ", replicas))
 	return f
 }

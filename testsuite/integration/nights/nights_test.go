@@ -160,7 +160,7 @@ func (f *fixture) checkCrawl(minExits int) {
 
 func (f *fixture) checkCalm(run *fleettest.Process) {
 	t := f.T
-	assert.NotRegexp(t, "(?i)warning|critical|retrying", run.Log.String())
+	assert.NotRegexp(t, "(?i)warn|critical|retrying", run.Log.String())
 	assert.Empty(t, f.alerts.String())
 	assert.Contains(t, run.Log.String(), fleettest.LocalURL(f.APIPort)+"/")
 

@@ -1,0 +1,31 @@
+//go:build integration && linux
+
+package kvm
+
+import (
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/kvmlab"
+)
+
+func TestRun_CrawlsThroughTheGuestsThatInitDescribes(t *testing.T) {
+	f := newDoctorFixture(t, debian)
+	f.Edit("fleet/pool.yaml", "replicas: 1", "replicas: 2")
+	script := `for page in 1 2 3 4; do echo "seen as $(curl -fsS "$0")"; done`
+	// It has no timeout of its own, because a guest takes minutes to boot.
+	out, err := f.TryRun("starter", "run", "fleet", "--", "sh", "-c", script, "https://"+kvmlab.TargetIP+"/")
+	t.Log(out)
+	require.NoError(t, err)
+
+	require.Contains(t, out, "0 of 2 exits ready, 2 running", "the guests boot side by side")
+	seen := regexp.MustCompile(`(?m)^seen as ([\d.]+)$`).FindAllStringSubmatch(out, -1)
+	require.Len(t, seen, 4)
+	for _, address := range seen {
+		require.Contains(t, out, address[1]+"×", "the target has seen an address that is no exit")
+	}
+	require.Contains(t, out, "deleted 2 instances")
+	f.requireNoTestInstance()
+}
