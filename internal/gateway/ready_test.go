@@ -109,8 +109,14 @@ func TestAwaitExit_FailsOnlyIfNothingIsOnItsWay(t *testing.T) {
 		user    string
 		want    string // empty if the wait goes on
 	}{
-		"an empty fleet":   {arrange: func(*lab) {}, want: "has no Pool, proxy or list entry"},
-		"a stalled Pool":   {arrange: func(l *lab) { l.pools.set(poolIn(v1.PoolStalled, "shop")) }, want: "shop: Stalled"},
+		"an empty fleet": {arrange: func(*lab) {}, want: "has no Pool, proxy or list entry"},
+		"a stalled Pool": {arrange: func(l *lab) { l.pools.set(poolIn(v1.PoolStalled, "shop")) }, want: "shop: Stalled"},
+		"a Pool that deletes a bad guest first": {arrange: func(l *lab) {
+			l.pools.set(poolIn(v1.PoolStalled, "shop"))
+			bad := l.member("shop", "a")
+			bad.Status = v1.ProxyStatus{Phase: v1.PhaseDeleting}
+			l.setFleet(bad)
+		}},
 		"a blocked proxy":  {arrange: proxyIn(v1.PhaseBlocked), want: "no exit is ready or starting"},
 		"a starting proxy": {arrange: proxyIn(v1.PhaseProvisioning)},
 		"another's proxy":  {arrange: proxyIn(v1.PhaseProvisioning), user: "pool-news", want: "--user and --token allow"},

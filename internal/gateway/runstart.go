@@ -100,7 +100,9 @@ func (s *runStart) refresh(ctx context.Context) error {
 	s.usable = slices.DeleteFunc(selected, func(p *v1.Proxy) bool {
 		return g.opts.Ledger.Refusal(usage.Subject{Provider: p.Spec.Provider}) != nil
 	})
-	s.boot = summary.BootOf(s.outlook.Pools, s.usable, fleet)
+	// Beside "up", each run would otherwise wait anew for the same bad guest.
+	overdue := s.began.Add(-stragglerWait)
+	s.boot = summary.BootOf(s.outlook.Pools, s.usable, fleet, overdue)
 	return nil
 }
 
@@ -119,7 +121,7 @@ func (s *runStart) awaitFirst(ctx context.Context) error {
 		}
 		hasUntried, _ := s.selection.Available()
 		isLoading := s.selection.Loading() != nil
-		if hasUntried || isLoading || s.outlook.Expected || s.selection.HasStartingProxy() {
+		if hasUntried || isLoading || s.outlook.Expected || s.selection.HasStartingProxy() || s.isMakingRoom() {
 			lastExpected = time.Now()
 		}
 		if time.Since(lastExpected) >= hopelessAfter {
@@ -131,6 +133,13 @@ func (s *runStart) awaitFirst(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// isMakingRoom reports whether a member is being deleted while more are wanted. Without a surge, that is all that shows
+// of the replacement of a bad guest.
+func (s *runStart) isMakingRoom() bool {
+	isLeaving := func(p *v1.Proxy) bool { return p.Metadata.Pool != "" && p.Status.Phase == v1.PhaseDeleting }
+	return s.boot.Wanted > 0 && slices.ContainsFunc(s.usable, isLeaving)
 }
 
 // awaitRest sends no pings. The exits that it waits for have just passed their first probe.

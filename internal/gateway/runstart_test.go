@@ -56,6 +56,10 @@ func TestAwaitExit_WaitsForEveryMemberOfANewPool(t *testing.T) {
 
 func TestAwaitExit_WaitsOnlySoLongForAStraggler(t *testing.T) {
 	t.Parallel()
+	setLongBooting := func(u *testUpstream) {
+		setBooting(u)
+		u.Status.Since = time.Now().Add(-2 * stragglerWait)
+	}
 	const withError = `^going ahead with 1 of 2 exits ready, 1 with an error \(b: the cause\)$`
 	for name, row := range map[string]struct {
 		second       func(*testUpstream)
@@ -68,6 +72,7 @@ func TestAwaitExit_WaitsOnlySoLongForAStraggler(t *testing.T) {
 		"a near timeout": {
 			second: setBooting, startTimeout: time.Minute, wait: time.Minute - startMargin, warning: "1 of 2",
 		},
+		"an old bad guest": {second: setLongBooting, warning: "1 of 2"},
 		"a rotation":       {second: setBooting, hasThird: true, warning: "^$"},
 		"a hold":           {second: func(u *testUpstream) { u.Status.Held = true }, warning: "^$"},
 		"one that is down": {second: func(u *testUpstream) { u.Status.Healthy = new(false) }, warning: "1 of 2"},

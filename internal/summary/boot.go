@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
@@ -21,8 +22,8 @@ type Boot struct {
 }
 
 // BootOf takes the Pools that can serve a client, and the proxies that it may use. fleet also has the proxies that the
-// client's selector leaves out.
-func BootOf(pools []*v1.Pool, usable, fleet []*v1.Proxy) (b Boot) {
+// client's selector leaves out. A proxy whose phase began before overdue is not awaited.
+func BootOf(pools []*v1.Pool, usable, fleet []*v1.Proxy, overdue time.Time) (b Boot) {
 	isFull := map[string]bool{} // by the Pool's namespace and name
 	for _, pool := range pools {
 		m := pool.Metadata
@@ -47,7 +48,11 @@ func BootOf(pools []*v1.Pool, usable, fleet []*v1.Proxy) (b Boot) {
 			b.Wanted++
 		case isSpare, p.Status.Held, p.Status.Phase == v1.PhaseDeleting:
 		default:
-			b.addUnready(p)
+			isOnItsWay := b.addUnready(p)
+			isOverdue := !p.Status.Since.IsZero() && p.Status.Since.Before(overdue)
+			if isOnItsWay && !isOverdue {
+				b.Awaited = true
+			}
 		}
 	}
 	return b
@@ -72,7 +77,7 @@ var (
 	lastingErrors = []string{v1.ReasonQuotaExceeded, v1.ReasonMaxInstancesReached, v1.ReasonProvisioningTimeout}
 )
 
-func (b *Boot) addUnready(p *v1.Proxy) {
+func (b *Boot) addUnready(p *v1.Proxy) (isOnItsWay bool) {
 	s := p.Status
 	provisioned, _ := s.Condition(v1.ConditionProvisioned)
 	isStuck := s.Phase == v1.PhaseBlocked || slices.Contains(lastingErrors, provisioned.Reason)
@@ -80,20 +85,20 @@ func (b *Boot) addUnready(p *v1.Proxy) {
 	switch {
 	case s.Serving():
 		b.probing++
-		b.Awaited = b.Awaited || s.AwaitingProbe
 		if health, _ := s.Condition(v1.ConditionHealthy); health.Reason != v1.ReasonNotProbed && health.Message != "" {
 			b.lastProbe = cmp.Or(b.lastProbe, p.Metadata.Name+": "+health.Message)
 		}
+		return s.AwaitingProbe
 	case isStuck, slices.Contains(passingErrors, provisioned.Reason):
 		b.failed++
-		b.Awaited = b.Awaited || !isStuck
 		b.failure = cmp.Or(b.failure, p.Metadata.Name+": "+provisioned.Message)
+		return !isStuck
 	case s.ProviderID != "":
 		b.starting++
-		b.Awaited = true
+		return true
 	default:
 		b.creating++
-		b.Awaited = true
+		return true
 	}
 }
 

@@ -22,7 +22,7 @@ const (
 	// Limit is the time limit of a step.
 	Limit = 10 * time.Minute
 	// BriefLimit is that of a step whose failure the caller is prepared for.
-	BriefLimit = 15 * time.Second
+	BriefLimit = 20 * time.Second
 
 	// The delay doubles between these bounds.
 	firstDelay = time.Second

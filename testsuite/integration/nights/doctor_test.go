@@ -42,6 +42,9 @@ func TestDoctor_KeepsAFailedVMThroughARun(t *testing.T) {
 
 	<-turns
 	run := f.startCrawl()
+	f.await(run, func() bool { return f.cloud.VMs() == 2 })
+	status, _ := f.TryRun("starter", "status")
+	require.Contains(t, status, `"doctor --keep" has left`)
 	require.Zero(t, f.exitCode(run))
 	require.Regexp(t, `(?s)is kept until the next.*except for the test instance`, run.Log.String())
 	require.Equal(t, 1, f.cloud.VMs())

@@ -47,7 +47,7 @@ type night struct {
 var nights = []night{
 	{name: "calm", isCalm: true, exits: 4},
 	{name: "away at the start", apiGoesAway: atStart, exits: 4},
-	{name: "flaky and away at the end", Profile: slowcloud.Profile{Flaky: true}, apiGoesAway: atLastPage, exits: 1},
+	{name: "flaky and away at the end", Profile: slowcloud.Profile{Flaky: true}, apiGoesAway: atLastPage, exits: 2},
 	{name: "sold out and away in the boot", Profile: slowcloud.Profile{SoldOut: true}, apiGoesAway: atFirstVM, exits: 1},
 	{name: "one bad guest", Profile: slowcloud.Profile{BadGuests: 1}, exits: 3},
 	{name: "terminated in the boot", terminated: atFirstVM, cause: "interrupted before the command"},
@@ -65,7 +65,7 @@ var nights = []night{
 		Profile: slowcloud.Profile{UnreachableZone: "us-east-1a"},
 	},
 	{
-		name: "the only guest is bad", clouds: []string{"hetzner"}, replicas: 1, maxInstances: 1, isLong: true, exits: 1,
+		name: "the only guest is bad", clouds: []string{"aws"}, replicas: 1, maxInstances: 1, isLong: true, exits: 1,
 		Profile: slowcloud.Profile{BadGuests: 1},
 	},
 	{

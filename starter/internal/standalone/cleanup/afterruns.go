@@ -56,6 +56,7 @@ func AfterRuns(ctx context.Context, opts DownOptions, out io.Writer) (err error)
 	if err != nil {
 		return err
 	}
+	c.sparesUnknown = true
 	hasProviders := len(c.record.Backends()) > 0 // a folder may have only a list
 	if hasProviders {
 		c.logf("deleting the instances of %s …", c.installation)

@@ -36,6 +36,8 @@ type cleaner struct {
 	// shared is true for a dev directory. Others have the same installation, so only the database
 	// tells which instances are this directory's.
 	shared bool
+	// sparesUnknown keeps the instances that a readable database has no record of. They fail the cleanup.
+	sparesUnknown bool
 	// sweepsTrials also deletes the test instances of "doctor --create" that only their marks show.
 	sweepsTrials bool
 	keys         codec.Options // of the database
@@ -50,12 +52,13 @@ type cleaner struct {
 	stoppedBy   time.Time  // since when no worker has run
 	forgotten   []string   // the unverified providers that --forget has dropped
 
-	mu      sync.Mutex // guards the rest while backends are swept
-	out     io.Writer
-	record  *statedir.Record
-	saveErr error
-	deleted map[[2]string]bool // by ID and UID, because several versions of an entry may list one instance
-	printed map[string]bool
+	mu        sync.Mutex // guards the rest while backends are swept
+	out       io.Writer
+	record    *statedir.Record
+	saveErr   error
+	hasSpared bool
+	deleted   map[[2]string]bool // by ID and UID, because several versions of an entry may list one instance
+	printed   map[string]bool
 }
 
 func newCleaner(state *statedir.Dir, record *statedir.Record, types providertype.Table, out io.Writer) *cleaner {
@@ -207,6 +210,9 @@ func (c *cleaner) sweepInstallation(
 			if !c.sweepsTrials { // on Kubernetes, they have the fleet's installation
 				listed = slices.DeleteFunc(listed, trial.IsTest)
 			}
+			if c.sparesUnknown {
+				listed, err = c.withoutUnknown(ctx, listed)
+			}
 			found = found || len(listed) > 0
 			if slices.ContainsFunc(listed, func(i providers.Instance) bool { return i.Deleting }) {
 				c.logf("provider %q: waiting up to %s for the deletes to finish …", t.Name, teardown.Timeout)
@@ -267,6 +273,29 @@ func (c *cleaner) owned(ctx context.Context, listed []providers.Instance) (own [
 		}
 	}
 	return own, unknown
+}
+
+// withoutUnknown keeps a run from deleting the instances of another copy of its folder. Without a database, only the
+// marks are left to go by.
+func (c *cleaner) withoutUnknown(ctx context.Context, listed []providers.Instance) ([]providers.Instance, error) {
+	if _, isLost := c.database.(noDatabase); isLost {
+		return listed, nil
+	}
+	var remains, instances []providers.Instance
+	for _, i := range listed {
+		if isLeftover := i.State == ""; isLeftover || i.Deleting {
+			remains = append(remains, i)
+		} else {
+			instances = append(instances, i)
+		}
+	}
+	own, err := c.owned(ctx, instances)
+	if err == nil && len(own) < len(instances) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.hasSpared = true
+	}
+	return append(own, remains...), err
 }
 
 // noteListing saves what a listing shows. That must precede the deletes: after a kill, the next

@@ -72,14 +72,12 @@ func (c *cleaner) checkUnlisted(t *target) error {
 // latestCreate returns a time after which p has created no instance. It is zero if p cannot have a new one.
 func latestCreate(p v1.Proxy, stoppedBy time.Time) time.Time {
 	s := p.Status
-	provisioned, _ := s.Condition(v1.ConditionProvisioned)
-	refusals := []string{v1.ReasonQuotaExceeded, v1.ReasonMaxInstancesReached, v1.ReasonCreateFailed}
 	switch {
 	case s.Serving(), s.Draining():
 		return s.InstanceCreatedAt
-	case s.Phase == v1.PhaseBlocked, s.Phase == v1.PhaseDeleting, slices.Contains(refusals, provisioned.Reason):
+	case s.Phase == v1.PhaseBlocked, s.Phase == v1.PhaseDeleting:
 		return time.Time{}
-	default:
+	default: // its status does not show a create that was under way, also after a refusal
 		return stoppedBy
 	}
 }

@@ -39,8 +39,7 @@ func TestDown_DoubtsAnEmptyListingSoonAfterACreate(t *testing.T) {
 	now := time.Now()
 	earlier := now.Add(-time.Hour)
 	pending := v1.ProxyStatus{Phase: v1.PhasePending}
-	refused := pending
-	refused.Conditions = []v1.Condition{{Type: v1.ConditionProvisioned, Reason: v1.ReasonQuotaExceeded}}
+	blocked := v1.ProxyStatus{Phase: v1.PhaseBlocked}
 	running := func(since time.Time) v1.ProxyStatus {
 		return v1.ProxyStatus{Phase: v1.PhaseRunning, IP: "192.0.2.1", InstanceCreatedAt: since}
 	}
@@ -51,7 +50,7 @@ func TestDown_DoubtsAnEmptyListingSoonAfterACreate(t *testing.T) {
 	}{
 		"a create under way": {pending, now, true},
 		"after the lag":      {pending, earlier, false},
-		"a refused create":   {refused, now, false},
+		"a blocked proxy":    {blocked, now, false},
 		"a new instance":     {running(now), now, true},
 		"an old instance":    {running(earlier), now, false},
 		"listed":             {pending, now, false},

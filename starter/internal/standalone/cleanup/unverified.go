@@ -145,6 +145,10 @@ func (c *cleaner) blockers() (text string) {
 	for _, err := range c.blocked {
 		text += err.Error() + "\n"
 	}
+	if c.hasSpared {
+		text += "this folder's state does not account for some instances, so they were not deleted; " +
+			"make sure that no other copy of the folder is using them\n"
+	}
 	switch {
 	case c.databaseErr == nil:
 	case c.needsDatabase():

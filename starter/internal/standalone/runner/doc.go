@@ -17,7 +17,8 @@
 //     The host writes that record before its worker starts, so it outlasts any kill that leaves an instance. It starts
 //     nothing until a listing has shown what to write.
 //   - Each run holds a lease until it leaves, and the kernel releases it if the run is killed (locks.go). A host that
-//     finds no lease cleans up itself. If the host was killed too, the next run does so before it starts.
+//     finds no lease cleans up itself, and so does one whose last run dies during the deletion. If the host was killed
+//     too, the next run does so before it starts.
 //   - Runs join and leave one at a time. So none joins a fleet that is being deleted, and of two that end together,
 //     exactly one is the last.
 //   - No signal interrupts the deletion. A second Ctrl-C is usually meant for the command.

@@ -6,16 +6,22 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
 // inUseRetryDelay is the wait for an "up" that is starting or stopping, or for "down".
 const inUseRetryDelay = time.Second
+
+// repairTimeout is how long a running fleet has to notice that its state directory was removed.
+const repairTimeout = 10 * time.Second
 
 // membership is a run's part in the fleet of its folder.
 type membership struct {
@@ -50,7 +56,7 @@ func (m *membership) join(ctx context.Context) error {
 	if before != statedir.HadInstances && isAlone && !running {
 		// What is left may be half deleted, and would take longer to repair than to replace.
 		_, _ = fmt.Fprintln(m.out, "cleaning up after an earlier run …")
-		if err := cleanup.AfterRuns(context.WithoutCancel(ctx), m.cleanup, m.out); err != nil {
+		if err := m.cleanUp(context.WithoutCancel(ctx)); err != nil {
 			return err
 		}
 	}
@@ -98,5 +104,25 @@ func (m *membership) leave(ctx context.Context) error {
 		return nil
 	}
 	_ = os.RemoveAll(m.state.Path(statedir.RunsDir)) // with the files of killed runs
+	if m.locks.areRemoved() {                        // as by a CI job's own cleanup; the fleet writes again what the deletion needs
+		wait.While(ctx, repairTimeout, func() bool {
+			_, running := isRunning()
+			return !running
+		})
+	}
+	return m.cleanUp(ctx)
+}
+
+// cleanUp needs the door.
+func (m *membership) cleanUp(ctx context.Context) error {
+	m.locks.beginCleanup()
+	defer m.locks.endCleanup()
+
+	signalled, stopSignals := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stopSignals()
+	stopNotice := context.AfterFunc(signalled, func() {
+		_, _ = fmt.Fprintln(m.out, "finishing the cleanup first, so that no instance goes on being billed …")
+	})
+	defer stopNotice()
 	return cleanup.AfterRuns(ctx, m.cleanup, m.out)
 }

@@ -62,7 +62,7 @@ func (o *hostOutput) tell(news hostNews) {
 }
 
 // Host runs the fleet of the folder in the working directory until ctx is done, which is how its last run stops it. If
-// every run is killed instead, it cleans up after them.
+// every run is killed instead, or the last one is killed while it cleans up, the host cleans up after them.
 func Host(ctx context.Context, types providertype.Table, toRun, log io.Writer) error {
 	defer child.CatchSIGPIPE()()
 	out := &hostOutput{log: log, run: json.NewEncoder(toRun)}
@@ -72,17 +72,32 @@ func Host(ctx context.Context, types providertype.Table, toRun, log io.Writer) e
 	}
 	defer locks.close()
 
+	// The watch covers the start too, which would otherwise wait for a provider and then create instances for nobody.
 	isAbandoned := false
-	cfg := settings.InForce()
-	err = up.ForRuns(ctx, cfg, types, out, func(ctx context.Context) {
-		out.tell(hostNews{Started: true})
-		for !isAbandoned && sleep.For(ctx, leaseCheckInterval) == nil {
+	needed, stop := context.WithCancel(ctx)
+	var watch sync.WaitGroup
+	watch.Go(func() {
+		defer stop()
+		for !isAbandoned && sleep.For(needed, leaseCheckInterval) == nil {
 			isAbandoned = locks.lockIfAbandoned()
 		}
 	})
+	cfg := settings.InForce()
+	err = up.ForRuns(needed, cfg, types, out, func(ctx context.Context) {
+		out.tell(hostNews{Started: true})
+		<-ctx.Done()
+	})
+	stop()
+	watch.Wait()
 	if err != nil {
 		out.tell(hostNews{Error: err.Error(), InUse: up.IsInUse(err)})
-		isAbandoned = ctx.Err() == nil && locks.lockIfAbandoned()
+	}
+	switch {
+	case isAbandoned:
+	case ctx.Err() != nil:
+		isAbandoned = locks.lockIfCleanupIsKilled()
+	default:
+		isAbandoned = locks.lockIfAbandoned()
 	}
 	if !isAbandoned {
 		return err

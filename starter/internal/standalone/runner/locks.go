@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"syscall"
 	"time"
@@ -21,7 +22,8 @@ const (
 // locks coordinate the runs of a folder. The files stay open, so the locks still work among the processes that have
 // them if the state directory is removed.
 type locks struct {
-	// door is locked by the one process that is joining or leaving, including any start or deletion of the fleet.
+	// door is locked by the one process that is joining or leaving, including any start or deletion of the fleet. The
+	// file has one byte while a run is cleaning up, so a lock that is free beside that byte means that the run was killed.
 	door *os.File
 	// lease is shared by the runs that are using the fleet. It is taken and tested only behind the door.
 	lease *os.File
@@ -65,6 +67,9 @@ func (l *locks) lockDoor(ctx context.Context, onLongWait func()) error {
 	defer notice.Stop()
 	for {
 		locked, err := tryLock(l.door, syscall.LOCK_EX)
+		if locked {
+			l.endCleanup() // that of a killed run is now this one's to finish
+		}
 		if locked || err != nil {
 			return err
 		}
@@ -101,4 +106,30 @@ func (l *locks) lockIfAbandoned() bool {
 	}
 	l.unlockDoor()
 	return false
+}
+
+func (l *locks) beginCleanup() { _ = l.door.Truncate(1) }
+
+func (l *locks) endCleanup() { _ = l.door.Truncate(0) }
+
+func (l *locks) isCleaningUp() bool {
+	info, err := l.door.Stat()
+	return err == nil && info.Size() > 0
+}
+
+// lockIfCleanupIsKilled waits for any run that is cleaning up, and takes the door if that run dies.
+func (l *locks) lockIfCleanupIsKilled() bool {
+	for l.isCleaningUp() {
+		if locked := l.lockIfAbandoned(); locked {
+			return l.isCleaningUp() // it may have just finished
+		}
+		<-time.After(lockPollInterval)
+	}
+	return false
+}
+
+// areRemoved reports whether the state directory has been removed since the locks were opened.
+func (l *locks) areRemoved() bool {
+	_, err := os.Stat(l.door.Name())
+	return errors.Is(err, fs.ErrNotExist)
 }

@@ -3,6 +3,8 @@ package runner
 import (
 	"context"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -41,4 +43,27 @@ func TestLocks_CountRunsAndLetOnePassTheDoor(t *testing.T) {
 	second.close() // as by a kill
 	require.True(t, host.lockIfAbandoned())
 	require.Error(t, first.lockDoor(ended, func() {}), "the host is cleaning up")
+}
+
+func TestLocks_TellAKilledCleanupFromAFinishedOne(t *testing.T) {
+	t.Parallel()
+	for _, isKilled := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			state := statedir.At(t.TempDir())
+			host, err := openLocks(state)
+			require.NoError(t, err)
+			defer host.close()
+			run, err := openLocks(state)
+			require.NoError(t, err)
+			require.NoError(t, run.lockDoor(t.Context(), func() {}))
+			run.beginCleanup()
+			time.AfterFunc(time.Second, func() {
+				if !isKilled {
+					run.endCleanup()
+				}
+				run.close()
+			})
+			require.Equal(t, isKilled, host.lockIfCleanupIsKilled())
+		})
+	}
 }

@@ -3,6 +3,7 @@ package up
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -41,9 +42,12 @@ func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, hasFleet 
 		if rejected != nil && !hasFleet {
 			return retry.Final(rejected)
 		}
-		ctx, cancel := context.WithTimeout(ctx, timeout)
+		listCtx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		found.existing = query.List(ctx)
+		found.existing = query.List(listCtx)
+		if ctx.Err() != nil { // the listing's error is then our own signal
+			return errors.New("the providers have not answered yet")
+		}
 		return found.checkListing(f.decidesOwnership())
 	})
 	if err == nil {
@@ -54,7 +58,8 @@ func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, hasFleet 
 	case onlyFormerFails:
 		fix = `if that provider is gone for good, run "egressfleet down --forget" with its name`
 	case retry.MayPass(err):
-		fix = "check this machine's network, the provider's status page and " + cfg.ProvidersFile
+		fix = "check this machine's network and the provider's status page; remove one that you do not use from " +
+			cfg.ProvidersFile
 	}
 	return found.existing, fmt.Errorf("%w\nnothing was started; %s", err, fix)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/keeper"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+	"github.com/egressfleet/egressfleet/starter/internal/trial"
 )
 
 // problems returns those that only "egressfleet up" can know, for the status.
@@ -26,10 +27,25 @@ func (f *Fleet) problems(ctx context.Context, auditor *audit.Auditor) []v1.Fleet
 		processProblems(f.processes.WorkerHistory(), "The worker", workerLog, status.WorkerDown("", ""), now),
 		processProblems(f.processes.TemporalHistory(), "Temporal", temporalLog, temporalDown, now),
 		auditor.Problems(),
+		f.keptTrialProblems(),
 		f.poolFile.problems(ctx, f.current.Load().temporal),
 		f.poolFile.leftInFleet(ctx, f.current.Load().temporal),
 		f.notifier.Problems(),
 	)
+}
+
+func (f *Fleet) keptTrialProblems() (problems []v1.FleetProblem) {
+	trials, _ := trial.Load(f.state) // the auditor reports the error
+	for _, t := range trials {
+		if t.Kept {
+			p := status.Unowned(1, `"doctor --keep" has left `+t.String()+", and a cloud bills for it.",
+				`Once you have read its log, delete it with "egressfleet doctor".`)
+			p.Provider = t.Entry.Name
+			p.Key = status.Key(p.Kind, t.UID)
+			problems = append(problems, p)
+		}
+	}
+	return problems
 }
 
 func (f *Fleet) storageProblems() (problems []v1.FleetProblem) {

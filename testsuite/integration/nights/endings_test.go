@@ -1,0 +1,70 @@
+//go:build tools
+
+package nights
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/slowcloud"
+)
+
+// killWhileItRetries returns once the fleet has told the owner of the kill.
+func (f *fixture) killWhileItRetries(run *fleettest.Process) {
+	f.await(run, func() bool { return strings.Contains(run.Log.String(), "retrying for") })
+	run.Kill()
+	isTold := func() bool { return strings.Contains(f.alerts.String(), "was killed") }
+	require.Eventually(f.T, isTold, slowcloud.OutageTime+fleettest.Timeout, fleettest.Tick)
+}
+
+func TestEnding_AKillDuringTheFirstListingCreatesNoVM(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, "hetzner", slowcloud.Profile{}, 2, 5)
+	f.cloud.GoAway()
+	f.killWhileItRetries(f.startCrawl())
+	require.NotContains(t, f.Read("state/log/fleet.log"), "starting Temporal")
+	require.Zero(t, f.cloud.Peak())
+}
+
+func TestEnding_AKillDuringTheDeletionLeavesNoVM(t *testing.T) {
+	t.Parallel()
+	<-turns
+	f := newFixture(t, "hetzner", slowcloud.Profile{}, 1, 5)
+	run := f.startCrawl()
+	f.await(run, func() bool { return f.Exists("began") })
+	f.cloud.GoAway()
+	f.killWhileItRetries(run)
+	require.Zero(t, f.cloud.VMs())
+}
+
+func TestEnding_ACommandThatRemovesTheStateLeavesNoVM(t *testing.T) {
+	t.Parallel()
+	<-turns
+	f := newFixture(t, "hetzner", slowcloud.Profile{}, 1, 5)
+	require.Zero(t, f.exitCode(f.start("run", "--", "mv", "state", "removed")))
+	require.Zero(t, f.cloud.VMs())
+}
+
+func TestEnding_SparesTheVMsOfAnotherCopy(t *testing.T) {
+	t.Parallel()
+	<-turns
+	f := newFixture(t, "hetzner", slowcloud.Profile{}, 1, 5)
+	other := fleettest.NewDev(t)
+	other.Setenv("EGRESSFLEET_GATEWAY_PORT", fleettest.Port(t))
+	other.Trust(f.site.Secure)
+	require.NoError(t, os.CopyFS(other.Path("copy"), os.DirFS(f.Dir)))
+	other.Edit("copy/pool.yaml", "replicas: 1", "replicas: 0")
+	other.StartFleet("up", "copy")
+	other.Dir = other.Path("copy")
+
+	run := f.startCrawl()
+	f.await(run, func() bool { return atFirstVM(f) })
+	other.CLI("scale", "default", "--replicas", "2")
+	require.Equal(t, 125, f.exitCode(run))
+	require.Regexp(t, "(?s)does not account for some instances.*Deleted 1 instance", run.Log.String())
+	require.Equal(t, 2, f.cloud.VMs())
+}
