@@ -200,7 +200,7 @@ func (g *group) notReady(now time.Time) v1.FleetProblem {
 				"on port %d, and that the cloud-init starts a proxy there.", m.InstanceSpec().Port)
 		}
 	}
-	if g.isInUsualBoot(p.Since, now) {
+	if g.mayStillBoot(p.Since, now) {
 		p.Severity = v1.SeverityWarning
 		p.Kind = v1.ProblemPoolStarting
 		p.Summary = "Pool " + shortName(g.metadata()) + " is starting, and has no ready member yet"
@@ -208,16 +208,15 @@ func (g *group) notReady(now time.Time) v1.FleetProblem {
 	return p
 }
 
-// isInUsualBoot allows a third of deadlines.firstHealthy, which the owner of slow guests has raised. unavailableSince
-// is zero until the Pool has noticed that it has no ready member.
-func (g *group) isInUsualBoot(unavailableSince, now time.Time) bool {
-	const partsOfDeadline = 3
+// mayStillBoot allows the Pool its deadlines.firstHealthy. unavailableSince is zero until the Pool has noticed that it
+// has no ready member.
+func (g *group) mayStillBoot(unavailableSince, now time.Time) bool {
 	since := unavailableSince
 	if since.IsZero() && len(g.proxies) > 0 {
 		since = g.proxies[0].Status.Since
 	}
 	deadline := g.pool.Spec.Template.Spec.Deadlines.FirstHealthy.Or(v1.DefaultFirstHealthy)
-	return now.Sub(since) < deadline/partsOfDeadline
+	return now.Sub(since) < deadline
 }
 
 // sharedFault is a fault that several proxies of a group have, with the details of the first.

@@ -244,7 +244,7 @@ func TestOf_Pools(t *testing.T) {
 			func(in *status.Input) {
 				booting(in.Proxies...)
 				in.Pools[0].Status.Conditions = []v1.Condition{
-					{Type: v1.ConditionAvailable, Status: v1.ConditionFalse, LastTransitionTime: now.Add(-4 * time.Minute)},
+					{Type: v1.ConditionAvailable, Status: v1.ConditionFalse, LastTransitionTime: now.Add(-14 * time.Minute)},
 				}
 			},
 			[]string{`^warning PoolStarting: Pool shop is starting.*i/o timeout`},

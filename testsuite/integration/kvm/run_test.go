@@ -21,11 +21,12 @@ func TestRun_CrawlsThroughTheGuestsThatInitDescribes(t *testing.T) {
 	require.NoError(t, err)
 
 	require.Contains(t, out, "0 of 2 exits ready, 2 running", "the guests boot side by side")
-	seen := regexp.MustCompile(`(?m)^seen as ([\d.]+)$`).FindAllStringSubmatch(out, -1)
+	seen := regexp.MustCompile(`(?m)^seen as {"ip":"([\d.]+)"}$`).FindAllStringSubmatch(out, -1)
 	require.Len(t, seen, 4)
 	for _, address := range seen {
 		require.Contains(t, out, address[1]+"×", "the target has seen an address that is no exit")
 	}
+	require.NotContains(t, out, "CRITICAL")
 	require.Contains(t, out, "deleted 2 instances")
 	f.requireNoTestInstance()
 }
