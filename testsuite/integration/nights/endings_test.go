@@ -60,6 +60,7 @@ func TestEnding_SparesTheVMsOfAnotherCopy(t *testing.T) {
 	other.Edit("copy/pool.yaml", "replicas: 1", "replicas: 0")
 	other.StartFleet("up", "copy")
 	other.Dir = other.Path("copy")
+	other.InstanceDir = other.Path("state/instances")
 
 	run := f.startCrawl()
 	f.await(run, func() bool { return atFirstVM(f) })
