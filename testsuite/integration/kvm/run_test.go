@@ -23,6 +23,7 @@ func TestRun_CrawlsThroughTheGuestsThatInitDescribes(t *testing.T) {
 	require.Contains(t, out, "0 of 2 exits ready, 2 running", "the guests boot side by side")
 	seen := regexp.MustCompile(`(?m)^seen as {"ip":"([\d.]+)"}$`).FindAllStringSubmatch(out, -1)
 	require.Len(t, seen, 4)
+	require.NotEqual(t, seen[0][1], seen[1][1], "the connections take turns among the guests")
 	for _, address := range seen {
 		require.Contains(t, out, address[1]+"×", "the target has seen an address that is no exit")
 	}

@@ -40,6 +40,7 @@ rm -rf "$root/usr/sbin/policy-rc.d" "$root"/var/lib/apt/lists/* "$root"/var/cach
 
 # Leave the guest's identity and services to the cloud-init seed.
 : >"$root/etc/machine-id"
+rm -f "$root/var/lib/dbus/machine-id" # systemd would copy it, and every guest would get the same DHCP lease
 echo localhost >"$root/etc/hostname"
 echo '/dev/vda2 / ext4 errors=remount-ro 0 1' >"$root/etc/fstab"
 echo 'datasource_list: [NoCloud, None]' >"$root/etc/cloud/cloud.cfg.d/90-seed.cfg"
