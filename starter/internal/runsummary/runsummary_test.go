@@ -206,3 +206,14 @@ func TestMeter_ChargesAsTheCloudDoes(t *testing.T) {
 		require.Equal(t, row.want, m.Cost(now, row.bytes).text(), name)
 	}
 }
+
+func TestMeter_TellsABilledProviderFromAFreeOne(t *testing.T) {
+	t.Parallel()
+	m := NewMeter(start)
+	m.Add(inventory.Listing{Resources: []inventory.Resource{
+		{Provider: registry.Entry{Name: "cloud"}},
+		{Provider: registry.Entry{Name: "here"}, Prices: price.Free()},
+	}}, start)
+	require.True(t, m.IsBilled("cloud"))
+	require.False(t, m.IsBilled("here"))
+}

@@ -32,7 +32,8 @@ func TestFindFreePorts_MovesOnlyBusyDefaults(t *testing.T) {
 	require.Regexp(t, "Temporal, in place of 7233.*Web UI.*gateway, in place of 8888", moved.Describe())
 
 	f := Folder{}.WithPorts(moved)
-	got, _ := f.Ports(os.Getenv) // its other ports are not set
+	got, err := f.Ports(os.Getenv)
+	require.ErrorContains(t, err, "0 is not allowed", "its other ports are not set")
 	require.Equal(t, moved[config.EnvGatewayPort], got.Gateway.Number)
 	require.Equal(t, moved[config.EnvUIPort], got.UI.Number)
 	require.Contains(t, f.Environ, fmt.Sprint(config.EnvTemporalPort, "=", got.Temporal.Number))
