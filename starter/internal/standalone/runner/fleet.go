@@ -104,7 +104,9 @@ func (m *membership) leave(ctx context.Context) error {
 		return nil
 	}
 	_ = os.RemoveAll(m.state.Path(statedir.RunsDir)) // with the files of killed runs
-	if m.locks.areRemoved() {                        // as by a CI job's own cleanup; the fleet writes again what the deletion needs
+
+	// A CI job's own cleanup may have removed them. The fleet writes again what the deletion needs.
+	if m.locks.areRemoved() {
 		wait.While(ctx, repairTimeout, func() bool {
 			_, running := isRunning()
 			return !running
