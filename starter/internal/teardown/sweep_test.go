@@ -106,7 +106,7 @@ func TestSweep_DeletesWhatItCanAndVerifiesOnlyAnEmptyBackend(t *testing.T) {
 		}}},
 		"outage": {
 			&faultyBackend{list: func(ctx, int) error { return failIf(true, providers.ErrTransient) }},
-			"injected", all, 0,
+			"injected", all, 63, // within retry.Limit: after 1, 2, 4 and 8 seconds, and then every 10
 		},
 		"refused credentials": {
 			&faultyBackend{list: func(ctx, int) error { return failIf(true, providers.ErrPermanent) }}, "injected", all, 1,
@@ -115,7 +115,8 @@ func TestSweep_DeletesWhatItCanAndVerifiesOnlyAnEmptyBackend(t *testing.T) {
 			&faultyBackend{list: func(ctx, int) error { return throttled(time.Hour) }}, "in 1h0m0s", all, 1,
 		},
 		"hanging listing": {
-			&faultyBackend{list: func(c ctx, _ int) error { return hangIf(c, true) }}, "deadline", all, 0,
+			&faultyBackend{list: func(c ctx, _ int) error { return hangIf(c, true) }},
+			"deadline", all, 9, // each listing also takes CallTimeout
 		},
 		"partial listing": {&faultyBackend{omitted: []string{"zones/b"}}, "cannot read zones/b", nil, 0},
 		"unused location": {backend: &faultyBackend{omitted: []string{"zones/far"}}, listings: 2},
