@@ -29,7 +29,7 @@ const (
 	hopelessAfter = 20 * time.Second
 	// stragglerWait is how long a run that has one exit waits for the rest.
 	stragglerWait = 3 * time.Minute
-	// startMargin lets the news of its exits reach a run before it gives up.
+	// startMargin ends the wait for stragglers early enough to tell the run before its --start-timeout.
 	startMargin = 3 * time.Second
 	// progressInterval is how often a run is told that nothing has changed.
 	progressInterval = 30 * time.Second
@@ -59,7 +59,7 @@ func (g *Gateway) AwaitExit(
 			port.NoteReady(cmp.Or(e.EgressIP, e.IP), e.Provider)
 		}
 	}
-	// The status has the faults too, but nobody sees that of a fleet which exists only during a run.
+	// "egressfleet status" also shows faulty budgets, but nobody runs it on a fleet that exists only during a run.
 	warnings := slices.Concat(g.opts.Ledger.Faults(), g.describePauses(s.selection.Grant))
 	if s.boot.Ready < s.boot.Wanted {
 		warnings = append(warnings, strings.TrimSuffix("going ahead with "+s.boot.String()+"; "+s.boot.LastProbe(), "; "))

@@ -84,7 +84,7 @@ func (t *tester) run(ctx, cleanup context.Context) {
 	}
 	hasFailedInstance := !works && t.instance != nil && ctx.Err() == nil
 	switch {
-	case works: // it is not kept if this step fails, because it may then serve anyone
+	case works: // an instance that fails this step may serve anyone, so --keep does not apply
 		t.step(ctx, "request without login", t.requestWithoutLogin)
 	case hasFailedInstance && t.opts.Keep:
 		if isKept := t.step(ctx, "keep", t.keep); isKept {

@@ -95,7 +95,7 @@ func TestRun_CrawlsOrTellsWhyAndLeavesNoVM(t *testing.T) {
 
 func (n night) run(t *testing.T, providerType string) {
 	if n.isLong && testing.Short() {
-		t.Skip("it waits for a time limit")
+		t.Skip("-short skips this night, which waits 10 to 25 minutes for a default time limit")
 	}
 	if !n.isLong {
 		<-turns

@@ -8,7 +8,7 @@ import (
 
 // The functions of this file are values of providertype.Type.BootLog.
 //
-// None of them relies on SSH. A managed firewall opens only the proxy's port, and by default nobody has a key.
+// Their instructions avoid SSH, because a managed firewall opens only the proxy's port, and by default a VM has no key.
 
 const cloudInitLog = "/var/log/cloud-init-output.log"
 

@@ -207,7 +207,7 @@ func (c *cleaner) sweepInstallation(
 			if onlyTests {
 				listed = slices.DeleteFunc(listed, func(i providers.Instance) bool { return !trial.IsTest(i) })
 			}
-			if !c.sweepsTrials { // on Kubernetes, they have the fleet's installation
+			if !c.sweepsTrials { // on Kubernetes, test instances have the fleet's installation
 				listed = slices.DeleteFunc(listed, trial.IsTest)
 			}
 			if c.sparesUnknown {

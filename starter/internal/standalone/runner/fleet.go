@@ -105,7 +105,8 @@ func (m *membership) leave(ctx context.Context) error {
 	}
 	_ = os.RemoveAll(m.state.Path(statedir.RunsDir)) // with the files of killed runs
 
-	// A CI job's own cleanup may have removed them. The fleet writes again what the deletion needs.
+	// A CI job may have removed the state directory, with the records that the deletion needs. The fleet notices that
+	// and writes them again, and only then does isRunning find it.
 	if m.locks.areRemoved() {
 		wait.While(ctx, repairTimeout, func() bool {
 			_, running := isRunning()
@@ -115,7 +116,7 @@ func (m *membership) leave(ctx context.Context) error {
 	return m.cleanUp(ctx)
 }
 
-// cleanUp needs the door.
+// cleanUp stops the fleet that runs have started, and deletes their instances. The caller must hold locks.door.
 func (m *membership) cleanUp(ctx context.Context) error {
 	m.locks.beginCleanup()
 	defer m.locks.endCleanup()

@@ -72,7 +72,8 @@ func Host(ctx context.Context, types providertype.Table, toRun, log io.Writer) e
 	}
 	defer locks.close()
 
-	// The watch covers the start too, which would otherwise wait for a provider and then create instances for nobody.
+	// The host checks for killed runs while the fleet is still starting. The start can wait minutes for a provider, and
+	// would then create instances that no run uses.
 	isAbandoned := false
 	needed, stop := context.WithCancel(ctx)
 	var watch sync.WaitGroup

@@ -68,7 +68,7 @@ func (l *locks) lockDoor(ctx context.Context, onLongWait func()) error {
 	for {
 		locked, err := tryLock(l.door, syscall.LOCK_EX)
 		if locked {
-			l.endCleanup() // that of a killed run is now this one's to finish
+			l.endCleanup() // the caller takes over any cleanup that a killed run has begun
 		}
 		if locked || err != nil {
 			return err

@@ -24,7 +24,7 @@ const (
 	startListTimeout = 10 * time.Second
 )
 
-// listExisting lists the backends before the start, until checkListing is content. The providers are not recorded yet,
+// listExisting lists the backends before the start, until checkListing passes. The providers are not recorded yet,
 // so a mistyped one never has to be verified.
 func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, hasFleet bool) (inventory.Listing, error) {
 	record, rejected, err := f.record.Preview(cfg)
