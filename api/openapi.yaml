@@ -2886,6 +2886,11 @@ components:
         rateLimitParent:
           type: string
           description: Set if `rateLimit` is that of a parent domain, whose other hosts count toward it too.
+        assetRateLimit:
+          type: number
+          description: >-
+            The rule's `assetRate`, toward which the images, scripts, styles and fonts of pages count in place of its
+            `rate`. A `Crawl-delay` and a slowdown still cover them.
         subdomainRates:
           type: array
           description: The subdomains that keep a lower rate within the site's, sorted by domain.

@@ -88,6 +88,9 @@ type SiteTraffic struct {
 	RateLimitSource RateSource `json:"rateLimitSource,omitempty"`
 	// RateLimitParent is set if RateLimit is that of a parent domain, whose other hosts count toward it too.
 	RateLimitParent string `json:"rateLimitParent,omitempty"`
+	// AssetRateLimit is the rule's assetRate, if it has one. The images, scripts, styles and fonts of pages then count
+	// toward that, in place of the rule's rate. A Crawl-delay and a slowdown still cover them.
+	AssetRateLimit float64 `json:"assetRateLimit,omitempty"`
 	// SubdomainRates has the subdomains that keep a lower rate within the site's, sorted by domain.
 	SubdomainRates []SubdomainRate `json:"subdomainRates,omitempty"`
 	// RateLimitShared is set if the gateways keep RateLimit together, instead of each keeping a part of it.

@@ -21,9 +21,10 @@ func (g *Gateway) describeLimits(site *v1.SiteTraffic, grant *access.Grant, only
 		return
 	}
 	settings := g.settings.Load()
-	hasRate := s.Rule.Rate > 0 || settings.Limits.SiteRate > 0
+	hasRate := s.Rule.Rate > 0 || s.Rule.AssetRate > 0 || settings.Limits.SiteRate > 0
 	site.RateLimit, site.RateLimitSource, site.RateLimitParent = s.RateLimit()
 	site.RateLimitShared = settings.SharedRate && hasRate
+	site.AssetRateLimit = s.AssetRateLimit()
 	site.Denied = s.Rule.DeniedBy != ""
 	site.ExitSelector = s.Rule.ExitsText
 	site.Signed = s.Rule.Sign

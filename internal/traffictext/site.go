@@ -32,6 +32,8 @@ func Rate(s v1.SiteTraffic, now time.Time) string {
 	switch {
 	case now.Sub(s.UncountedAt) < time.Minute: // over which the rate is averaged
 		return NotVisible
+	case s.RateLimit > 0 && s.Rate > s.RateLimit && hasAssetRate(s):
+		return perSecond(s.Rate) + " of " + perSecond(s.RateLimit+s.AssetRateLimit) + " with assets"
 	case s.RateLimit > 0:
 		return perSecond(s.Rate) + " of " + perSecond(s.RateLimit)
 	case s.Rate > 0:
@@ -39,6 +41,12 @@ func Rate(s v1.SiteTraffic, now time.Time) string {
 	default:
 		return ""
 	}
+}
+
+// hasAssetRate reports whether a site's assets are outside its RateLimit, as they are unless the site itself sets that.
+func hasAssetRate(s v1.SiteTraffic) bool {
+	isSitesWish := s.RateLimitSource == v1.RateSourceCrawlDelay || s.RateLimitSource == v1.RateSourceSlowdown
+	return s.AssetRateLimit > 0 && !isSitesWish
 }
 
 // RateNote says where a site's rate limit comes from, and which subdomains have a lower one. It may be "".
@@ -55,6 +63,10 @@ func RateNote(s v1.SiteTraffic) string {
 			source += ", and is shared with " + s.RateLimitParent
 		}
 		sentences = append(sentences, "The limit of "+perSecond(s.RateLimit)+" comes from "+source+".")
+	}
+	if hasAssetRate(s) {
+		sentences = append(sentences,
+			"The images, scripts, styles and fonts of pages have their own limit of "+perSecond(s.AssetRateLimit)+".")
 	}
 	for _, rate := range s.SubdomainRates {
 		sentences = append(sentences, rate.Domain+" is limited to "+perSecond(rate.RateLimit)+".")

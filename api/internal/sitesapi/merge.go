@@ -92,6 +92,7 @@ func mergeSite(parts []v1.SiteTraffic, order sitestats.Order, limit int) v1.Site
 	merged.Unenforced = slices.Compact(merged.Unenforced)
 	merged.RateLimit, merged.RateLimitShared = mergeRateLimits(parts)
 	merged.RateLimitSource, merged.RateLimitParent = mergeRateSources(parts)
+	merged.AssetRateLimit = mergeAssetRates(parts)
 	merged.SubdomainRates = mergeSubdomainRates(parts)
 	merged.Robots = mergeRobotsFiles(files)
 	merged.Traffic = sumTraffic(totals)

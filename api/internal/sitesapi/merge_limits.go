@@ -53,6 +53,16 @@ func mergeRateSources(parts []v1.SiteTraffic) (source v1.RateSource, parent stri
 	return strictest.RateLimitSource, strictest.RateLimitParent
 }
 
+// mergeAssetRates is mergeRateLimits for assetRate, which gateways share if they share the rate.
+func mergeAssetRates(parts []v1.SiteTraffic) (limit float64) {
+	var ofAssets []v1.SiteTraffic
+	for _, part := range parts {
+		ofAssets = append(ofAssets, v1.SiteTraffic{RateLimit: part.AssetRateLimit, RateLimitShared: part.RateLimitShared})
+	}
+	limit, _ = mergeRateLimits(ofAssets)
+	return limit
+}
+
 // mergeSubdomainRates is mergeRateLimits for each subdomain.
 func mergeSubdomainRates(parts []v1.SiteTraffic) (merged []v1.SubdomainRate) {
 	byDomain := map[string][]v1.SiteTraffic{}

@@ -23,6 +23,9 @@ type Claim struct {
 	// thus has the rate and the delays of a site, and can find a time that suits both.
 	Site        string        `json:"site"`
 	RateSpacing time.Duration `json:"rateSpacing,omitempty"`
+	// Assets is set if RateSpacing is that of the site's assets. A Calendar that does not know the field books them
+	// between the pages, which is only slower.
+	Assets bool `json:"assets,omitempty"`
 	// Host and Delay are a host's delay, or the rate of a subdomain; see Pacer.claim.
 	Host  string        `json:"host,omitempty"`
 	Delay time.Duration `json:"delay,omitempty"`
@@ -56,8 +59,9 @@ func (c Claim) IsValid() bool {
 // It keeps each window rather than the next free time. A host with a long delay books its site's rate far ahead, and
 // the site's other hosts need the time before that.
 type Calendar struct {
-	mu            sync.Mutex
-	rates, delays table[string, entries]
+	mu     sync.Mutex
+	rates  table[limitKey, entries]
+	delays table[string, entries]
 }
 
 // entry is a window that has been booked.
@@ -83,9 +87,10 @@ func (cal *Calendar) Book(gateway string, c Claim) (wait time.Duration, booked b
 	cal.mu.Lock()
 	defer cal.mu.Unlock()
 	now := time.Now()
+	rate := limitKey{scope: c.Site, assets: c.Assets}
 	var atSite, atHost entries
 	if c.RateSpacing > 0 {
-		atSite = cal.rates.get(c.Site).current(now)
+		atSite = cal.rates.get(rate).current(now)
 	}
 	if c.Delay > 0 {
 		atHost = cal.delays.get(c.Host).current(now)
@@ -106,7 +111,7 @@ func (cal *Calendar) Book(gateway string, c Claim) (wait time.Duration, booked b
 	}
 
 	if c.RateSpacing > 0 {
-		cal.rates.set(c.Site, atSite.with(wanted, c.Length+c.RateSpacing))
+		cal.rates.set(rate, atSite.with(wanted, c.Length+c.RateSpacing))
 	}
 	if c.Delay > 0 {
 		cal.delays.set(c.Host, atHost.with(wanted, c.Length+c.Delay))

@@ -11,18 +11,21 @@ type Limit[T float64 | int] struct {
 	Scope string // a domain; empty is the request's site
 	// Level tells apart the limits of one Scope. The strictest has 0.
 	Level int
-	Max   T // positive
+	// Assets marks a rate that is counted apart from the others of its Scope.
+	Assets bool
+	Max    T // positive
 }
 
 // key clones the scope, because the tables must not retain a request's head.
 func (l Limit[T]) key(site string) limitKey {
-	return limitKey{scope: strings.Clone(cmp.Or(l.Scope, site)), level: l.Level}
+	return limitKey{scope: strings.Clone(cmp.Or(l.Scope, site)), level: l.Level, assets: l.Assets}
 }
 
 // limitKey is the name under which a limit is counted.
 type limitKey struct {
-	scope string
-	level int
+	scope  string
+	level  int
+	assets bool
 }
 
 // place is a turn's part in a concurrency.

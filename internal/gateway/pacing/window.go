@@ -104,6 +104,7 @@ func (p *Pacer) claim(t *Turn, wait time.Duration, turns int, within time.Durati
 	c := Claim{Site: cmp.Or(general.scope, t.domain), Kind: t.kind, After: wait, Within: within}
 	if general.shared {
 		c.RateSpacing = p.spacing(general)
+		c.Assets = general.assets
 	}
 	if t.delay.shared {
 		c.Host = t.delay.scope

@@ -2,6 +2,7 @@ package siterule
 
 import (
 	"math"
+	"net/http"
 	"strings"
 	"time"
 
@@ -36,19 +37,37 @@ func ParseRate(text string) (perSecond float64, ok bool) {
 // The range of a rule's rate. The lowest is a request in about 17 minutes.
 const minRate, maxRate = 0.001, 1e6
 
-// readRate returns nil if the entry inherits its rate.
-func (e entry) readRate() (*float64, error) {
-	if e.Rate.IsNull() {
+// readRate returns nil if the rate is inherited. zeroMeans completes an error.
+func readRate(v document.Value, zeroMeans string) (*float64, error) {
+	if v.IsNull() {
 		return nil, nil //nolint:nilnil // as for the entry's other fields
 	}
-	text, err := e.Rate.Text()
+	text, err := v.Text()
 	rate, ok := ParseRate(text)
 	if err != nil || !ok {
-		return nil, e.Rate.Invalid("is not a rate; " + RateForms)
+		return nil, v.Invalid("is not a rate; " + RateForms)
 	}
 	isInRange := rate >= minRate && rate <= maxRate
 	if rate != 0 && !isInRange {
-		return nil, e.Rate.Invalid("is out of range; use 0.001 (3.6/h) to 1000000 requests a second, or 0 for no limit")
+		return nil, v.Invalid("is out of range; use 0.001 (3.6/h) to 1000000 requests a second, or 0 " + zeroMeans)
 	}
 	return &rate, nil
+}
+
+// lowersRate reports whether e allows fewer requests than the rate that it would inherit.
+func (e entry) lowersRate(inherited float64) bool {
+	if e.rate == nil || *e.rate == 0 {
+		return false
+	}
+	return inherited == 0 || *e.rate < inherited
+}
+
+// IsAsset reports whether a browser has marked a request as one for an image, a script, a style or a font of a page.
+func IsAsset(req *http.Request) bool {
+	switch req.Header.Get("Sec-Fetch-Dest") {
+	case "image", "script", "style", "font":
+		return req.Method == http.MethodGet
+	default:
+		return false
+	}
 }

@@ -21,6 +21,7 @@ const maxPauseStatuses = 20
 type entry struct {
 	Match       string         `json:"match"`
 	Rate        document.Value `json:"rate"`
+	AssetRate   document.Value `json:"assetRate"`
 	Concurrency *int           `json:"concurrency"`
 	Backoff     Backoff        `document:"lower"   json:"backoff"`
 	BanStatus   *[]int         `json:"banStatus"`
@@ -33,9 +34,10 @@ type entry struct {
 	Sign           *bool        `json:"sign"`
 	SignatureAgent botauth.Form `document:"lower" json:"signatureAgent"`
 
-	source   document.Value
-	rate     *float64               // of Rate
-	selector proxyselector.Selector // of Exits
+	source    document.Value
+	rate      *float64               // of Rate
+	assetRate *float64               // of AssetRate
+	selector  proxyselector.Selector // of Exits
 }
 
 // Read returns the rules in a list. Its error covers every invalid rule.
@@ -75,12 +77,13 @@ func readEntry(item document.Value) (e entry, err error) {
 	}
 	e.source = item
 	e.Match, err = normalizeMatch(item.Get("match"), e.Match)
-	var rateErr, exitsErr error
-	e.rate, rateErr = e.readRate()
+	var rateErr, assetRateErr, exitsErr error
+	e.rate, rateErr = readRate(e.Rate, "for no limit")
+	e.assetRate, assetRateErr = readRate(e.AssetRate, "to count assets toward rate")
 	e.selector, exitsErr = e.readExits()
 	return e, errors.Join(
-		err, rateErr, e.checkConcurrency(), e.checkResponses(), e.checkPauseStatus(), e.checkDeny(), exitsErr,
-		e.checkRobots(), e.checkSigning(),
+		err, rateErr, assetRateErr, e.checkConcurrency(), e.checkResponses(), e.checkPauseStatus(), e.checkDeny(),
+		exitsErr, e.checkRobots(), e.checkSigning(),
 	)
 }
 
@@ -173,9 +176,14 @@ func (e entry) checkRetry(r *Rule) error {
 
 // inherit returns the parent's rule with e's fields.
 func (e entry) inherit(r Rule) *Rule {
-	if setsPace := e.rate != nil || e.Concurrency != nil || e.Backoff != ""; setsPace && e.Match != Any {
+	setsPace := e.rate != nil || e.assetRate != nil || e.Concurrency != nil || e.Backoff != ""
+	if setsPace && e.Match != Any {
 		r.Scope = e.Match
 	}
+	if e.lowersRate(r.Rate) { // its author wants less traffic, and may not know of the assetRate above
+		r.AssetRate = 0
+	}
+	r.AssetRate = *cmp.Or(e.assetRate, &r.AssetRate)
 	r.Backoff = cmp.Or(e.Backoff, r.Backoff, BackoffSite)
 	r.Rate, r.Concurrency = *cmp.Or(e.rate, &r.Rate), *cmp.Or(e.Concurrency, &r.Concurrency)
 	r.BanStatus, r.RetryBanned = *cmp.Or(e.BanStatus, &r.BanStatus), *cmp.Or(e.RetryBanned, &r.RetryBanned)

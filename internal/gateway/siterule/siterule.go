@@ -27,10 +27,11 @@ const (
 
 // Rule is the treatment of some hosts, with what it inherits from less specific rules.
 type Rule struct {
-	// Scope is the match of the most specific rule that sets rate, concurrency or backoff. It is empty if that is Any, or
-	// if there is none.
+	// Scope is the match of the most specific rule that sets rate, assetRate, concurrency or backoff. It is empty if that
+	// is Any, or if there is none.
 	Scope       string
 	Rate        float64 // per second; 0 is unlimited
+	AssetRate   float64 // for the requests that IsAsset reports; 0 leaves them under Rate
 	Concurrency int     // 0 is unlimited
 	Backoff     Backoff // empty if no rule matches
 	BanStatus   []int

@@ -2,6 +2,7 @@ package siterule_test
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -163,4 +164,32 @@ func TestWarnings_NameAMatchThatCoversLessThanItSeems(t *testing.T) {
 		require.Len(t, rules.Warnings(), 1, matches)
 		require.Contains(t, rules.Warnings()[0], want)
 	}
+}
+
+func TestFor_InheritsAssetRateUnlessTheRateIsLowered(t *testing.T) {
+	t.Parallel()
+	rules, err := siterule.Parse(`
+- {match: "*", rate: 1, assetRate: 10/s}
+- {match: same.example, rate: 1}
+- {match: free.example, rate: 0}
+- {match: api.free.example, rate: 100}
+- {match: slow.example, rate: 0.5}
+- {match: www.slow.example, rate: 1}
+- {match: img.slow.example, rate: 0.1, assetRate: 2}`)
+	require.NoError(t, err)
+	for host, want := range map[string]float64{
+		"other.example": 10, "same.example": 10, "free.example": 10, "api.free.example": 0,
+		"slow.example": 0, "www.slow.example": 0, "img.slow.example": 2,
+	} {
+		require.InDelta(t, want, rules.For(host).AssetRate, 0, host)
+	}
+	_, err = siterule.Parse(`[{match: "*", assetRate: -1}]`)
+	require.Regexp(t, `assetRate: .*or 0 to count assets toward rate`, err.Error())
+}
+
+func TestIsAsset_TakesOnlyAGet(t *testing.T) {
+	t.Parallel()
+	header := http.Header{"Sec-Fetch-Dest": {"image"}}
+	require.True(t, siterule.IsAsset(&http.Request{Method: http.MethodGet, Header: header}))
+	require.False(t, siterule.IsAsset(&http.Request{Method: http.MethodPost, Header: header}))
 }
