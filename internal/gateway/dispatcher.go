@@ -14,6 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/robotsguard"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
+	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
 // minAbandonedWait tells a client's timeout from a client that no longer wants the response.
@@ -66,6 +67,9 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 		return proxyerr.ErrOverloaded
 	}
 	if err := d.opts.checkTarget(to); err != nil {
+		if r.client.Run != nil {
+			return errPrivateTargetOfRun
+		}
 		return err
 	}
 	if err := r.checkNamespace(); err != nil {
@@ -78,6 +82,7 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 		Grant:           r.grant,
 		Site:            r.site,
 		Tunnel:          r.protocol.isTunnel() && !r.name.Intercept,
+		Asset:           r.isAsset,
 		FailOnPause:     r.failOnPause,
 		OnReview: func() {
 			d.flush(r)
@@ -91,11 +96,15 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 	return r.checkSelector()
 }
 
+var errPrivateTarget = proxyerr.Forbidden("destination_ip_prohibited",
+	"the target is a private address; to allow it, set gateway.allowPrivateTargets and restart")
+
+var errPrivateTargetOfRun = proxyerr.Forbidden("destination_ip_prohibited", runlink.PrivateTarget)
+
 // checkTarget is the destination filter.
 func (o *Options) checkTarget(to target.Target) error {
 	if !o.AllowPrivateTargets && to.Private() {
-		return proxyerr.Forbidden("destination_ip_prohibited",
-			"the target is a private address; to allow it, set gateway.allowPrivateTargets and restart")
+		return errPrivateTarget
 	}
 	return nil
 }

@@ -12,8 +12,10 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 	"github.com/egressfleet/egressfleet/internal/relay"
+	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
 // plainHandler forwards the requests that the gateway can read: those for http:// URLs, and those inside
@@ -53,8 +55,11 @@ func (h *plainHandler) serveProxyRequest(w http.ResponseWriter, req *http.Reques
 	r.requested = req.URL.Host
 	req = withRequest(ctx, req, r)
 	if req.URL.Scheme != upstream.SchemeHTTP {
-		h.refuse(w, req, proxyerr.BadRequest(
-			"this is a forward proxy: send CONNECT host:port, or a request for an absolute http:// URL"))
+		e := proxyerr.BadRequest("this is a forward proxy: send CONNECT host:port, or a request for an absolute http:// URL")
+		if r.client.Run != nil {
+			e = e.WithHint(runlink.ClientsHelp + " lists the clients that need a change")
+		}
+		h.refuse(w, req, e)
 		return
 	}
 	var err error
@@ -101,6 +106,10 @@ func withRequest(ctx context.Context, req *http.Request, r *request) *http.Reque
 // forward admits an authenticated request with an absolute URL, and passes it on.
 func (h *plainHandler) forward(w http.ResponseWriter, req *http.Request, hostport string) {
 	r := requestOf(req)
+	r.isAsset = siterule.IsAsset(req)
+	if r.client.Run != nil {
+		r.purpose = purposeOf(req)
+	}
 	if err := h.admit(req.Context(), r, hostport); err != nil {
 		h.refuse(w, req, err)
 		return

@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
+	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
 // tally is what is recorded of one request.
@@ -86,6 +87,9 @@ func (rec *recorder) countResult(r *request, e *proxyerr.Error) {
 	rec.metrics.requests.WithLabelValues(string(r.protocol), string(r.result)).Inc()
 	if e != nil {
 		rec.countFailure(r, e)
+	}
+	if r.client.Run != nil {
+		countForRun(r, e)
 	}
 }
 
@@ -247,6 +251,9 @@ func (rec *recorder) countDropped(r *request, isFirst bool) {
 	rec.addSample(r, r.ticket.Exit(), &sitestats.Sample{
 		Outcome: sitestats.NotSent, Error: "the tunnel ended before its request was sent", Reported: isFirst,
 	})
+	if r.client.Run != nil {
+		r.client.Run.CountLoss(r.destination.Host, runlink.Loss{Cause: causeOfWait(r)})
+	}
 }
 
 // countBroken turns a request that has been counted as a success into a failure: its response was cut off, or its

@@ -19,6 +19,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 	"github.com/egressfleet/egressfleet/internal/gateway/username"
 	"github.com/egressfleet/egressfleet/internal/relay"
+	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
 type protocol string
@@ -51,8 +52,10 @@ type request struct {
 	site        *admission.Site
 	isAdmitted  bool
 	failOnPause bool
-	namesExit   bool // see asksToNameExit
-	isOwn       bool // it is the gateway's fetch of a robots.txt, whose response no client sees
+	namesExit   bool            // see asksToNameExit
+	isAsset     bool            // see siterule.IsAsset
+	purpose     runlink.Purpose // set only for the client of a run
+	isOwn       bool            // it is the gateway's fetch of a robots.txt, whose response no client sees
 
 	// robotsPass is set before the first attempt, if the site's rule obeys robots.txt.
 	robotsPass robotsguard.Pass

@@ -269,7 +269,7 @@ func TestRun_TellsAClientThatDistrustsItsCAAboutTheRun(t *testing.T) {
 		_, err := l.crawler(noLogin).Get("https://" + site)
 		require.ErrorContains(t, err, "certificate")
 		advance(time.Minute)
-		assert.Contains(t, fmt.Sprint(end().Rejections), `$EGRESSFLEET_CA, or use "egressfleet run --no-intercept":1`)
+		assert.Contains(t, fmt.Sprint(end().Rejections), `$EGRESSFLEET_CA, as "egressfleet help clients" shows:1`)
 	})
 }
 

@@ -99,9 +99,14 @@ func (h *tunnelHandler) openIntercepted(ctx context.Context, r *request, hostpor
 		exit, _ = h.selection(r, "").Next() // the first request reports any failure
 	}
 	accept := func() error { return r.reply(r.client, exit, nil) }
+	run := r.client.Run
+	if run != nil {
+		run.UnderWay.Add(1) // beyond the end of r
+		defer run.UnderWay.Add(-1)
+	}
 	h.interceptor.Open(ctx, tunnel, accept, func(failure *proxyerr.Error) {
 		if failure == intercept.ErrAbandoned {
-			r.client.Run.CountAbandoned(r.site.Current().Name)
+			run.CountAbandoned(r.site.Current().Name)
 		}
 		if failure != nil {
 			failure = r.explain(failure)
@@ -109,6 +114,9 @@ func (h *tunnelHandler) openIntercepted(ctx context.Context, r *request, hostpor
 		h.recorder.countResult(r, failure)
 		h.finish(ctx, r)
 	})
+	if run != nil && h.interceptor.AwaitAbandoned(tunnel) {
+		run.CountAbandoned(r.site.Current().Name)
+	}
 }
 
 // open connects an authenticated request to its target, and only then tells the client of success.

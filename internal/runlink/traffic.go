@@ -23,6 +23,8 @@ const Others = "(others)"
 // Traffic is empty.
 type Traffic struct {
 	Sites map[string]*Site `json:"sites,omitempty"`
+	// Hosts is empty if the worker is of release 0.5.0.
+	Hosts map[string]*Host `json:"hosts,omitempty"`
 	// Rejections counts by reason the requests that were turned away without counting for a site.
 	Rejections map[string]int64 `json:"rejections,omitempty"`
 	// ProviderBytes has the bytes of both directions by provider, and those of list entries under "".
@@ -69,7 +71,7 @@ func NewSite() *Site {
 
 // IsEmpty reports whether there is nothing to tell the run.
 func (t *Traffic) IsEmpty() bool {
-	return len(t.Sites) == 0 && len(t.Rejections) == 0 && len(t.Exits) == 0
+	return len(t.Sites) == 0 && len(t.Hosts) == 0 && len(t.Rejections) == 0 && len(t.Exits) == 0
 }
 
 // Site returns the entry in which to count the traffic to a site.
@@ -117,7 +119,7 @@ func (t *Traffic) AddProviderBytes(provider string, n int64) {
 }
 
 // keyWithin returns key, or Others if that would give m more than limit keys.
-func keyWithin[V *Site | *Exit | int64](m map[string]V, key string, limit int) string {
+func keyWithin[V *Site | *Host | *Exit | int64](m map[string]V, key string, limit int) string {
 	if _, found := m[key]; found || len(m) < limit {
 		return key
 	}
@@ -128,6 +130,9 @@ func keyWithin[V *Site | *Exit | int64](m map[string]V, key string, limit int) s
 func (t *Traffic) Add(more *Traffic) {
 	for name, site := range more.Sites {
 		t.Site(name).Add(site)
+	}
+	for name, host := range more.Hosts {
+		t.Host(name).Add(host)
 	}
 	for name, exit := range more.Exits {
 		t.AddExit(name, *exit)

@@ -2,16 +2,61 @@ package admission
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
+// Obstacle is what spaces out the requests to a site the most.
+type Obstacle int
+
+// The obstacles.
+const (
+	NoObstacle   Obstacle = iota // the request has not come as far as the site's queue
+	ByRule                       // a rate or a concurrency
+	ByAssetRate                  // a rule's assetRate
+	ByCrawlDelay                 // of robots.txt
+	ByPause                      // or by the slowdown after one
+)
+
+// Obstacle says why a request that has not been sent had to wait for its turn.
+func (t *Ticket) Obstacle() Obstacle {
+	if !t.askedForTurn {
+		return NoObstacle
+	}
+	site := t.request.Site.Current()
+	pacer := t.controller.pacer
+	limits := t.pacingRequest(pacing.PlainRequest).Limits
+	isSlowedDown := pacer.Spacing(site.Name, "") > max(spacingOfRate(limits), limits.Delay)
+	switch {
+	case pacer.Paused(site.Name, "") > 0, isSlowedDown, t.metRestingExit:
+		return ByPause
+	case isDelaySlowest(limits):
+		return ByCrawlDelay
+	case limits.Rate().Assets:
+		return ByAssetRate
+	default:
+		return ByRule
+	}
+}
+
+// spacingOfRate returns 0 if there is no rate.
+func spacingOfRate(limits pacing.Limits) time.Duration {
+	rate := limits.Rate().Max
+	if rate == 0 {
+		return 0
+	}
+	return time.Duration(float64(time.Second) / rate)
+}
+
+func isDelaySlowest(limits pacing.Limits) bool {
+	return limits.Delay > 0 && limits.Delay >= spacingOfRate(limits)
+}
+
 // blameDelay rewords the error of turnTimedOut if Crawl-delay is the slower limit, which raising a rate would not help.
 func blameDelay(e *proxyerr.Error, limits pacing.Limits) *proxyerr.Error {
-	rate := limits.Rate().Max
-	isRateSlower := rate > 0 && 1/rate > limits.Delay.Seconds()
-	if e.Paused || limits.Delay == 0 || isRateSlower {
+	if e.Paused || !isDelaySlowest(limits) {
 		return e
 	}
 	e.Delayed = true

@@ -60,3 +60,9 @@ func (s *Site) subdomainsWithRules() (subdomains []*Site) {
 	}
 	return subdomains
 }
+
+// AssetRateLimit returns the requests a second that the rules allow the site's assets, beside those of RateLimit. It
+// returns 0 if they have no rate of their own.
+func (s *Site) AssetRateLimit() float64 {
+	return pacing.Limits{Rates: s.Current().pace.assetRates}.Rate().Max
+}

@@ -26,6 +26,8 @@ type pace struct {
 	// Each list starts with the most general limit, and each further one is stricter.
 	rates         []pacing.Limit[float64]
 	concurrencies []pacing.Limit[int]
+	// assetRates replaces rates for the assets of a page. It is empty if the host's rule has no assetRate.
+	assetRates []pacing.Limit[float64]
 }
 
 // allowance is what one rule allows. A limit of 0 is unlimited.
@@ -51,10 +53,19 @@ func (s *Settings) paceOf(host, domain string) pace {
 		own := allowance{rate: cmp.Or(rule.Rate, s.SiteRate), concurrency: rule.Concurrency, backoff: rule.Backoff}
 		p.rates = withLimit(p.rates, scope, own.rate)
 		p.concurrencies = withLimit(p.concurrencies, scope, own.concurrency)
+		if rule.AssetRate > 0 {
+			p.assetRates = withLimit(p.assetRates, scope, rule.AssetRate)
+		}
 		if scope == domain || own.needsOwnPause(ofSite) {
 			p.site = scope
 			ofSite = own
 		}
+	}
+	if len(rules) > 0 && rules[len(rules)-1].AssetRate == 0 {
+		p.assetRates = nil
+	}
+	for i := range p.assetRates {
+		p.assetRates[i].Assets = true
 	}
 	p.restsExits = ofSite.backoff == siterule.BackoffExit
 	return p

@@ -24,6 +24,8 @@ type Request struct {
 	Tunnel bool
 	// InterceptedHost is the target of an intercepted tunnel, for the tunnel itself and each request inside.
 	InterceptedHost string
+	// Asset is the result of siterule.IsAsset.
+	Asset bool
 	// FailOnPause is set if the client has other work, and would rather be told of a pause than wait for its end.
 	FailOnPause bool
 	// OnReview is called in each Review until the ticket is released. It must not block.
@@ -54,6 +56,10 @@ type Ticket struct {
 	// failOnPause is Request.FailOnPause, except from a tunnel's opening until its first request has gone. Inside a
 	// tunnel, failing means closing it, and HTTP clients repeat a request after that only on a used connection.
 	failOnPause bool
+	// askedForTurn is set once the request has had an exit, and has gone on to wait for its site.
+	askedForTurn bool
+	// metRestingExit is set once the request has waited for the pause of an exit.
+	metRestingExit bool
 	// outlivesClient is set by NewOwnTicket.
 	outlivesClient bool
 }

@@ -102,7 +102,11 @@ func (t *Ticket) tokenHasLost(exit *balancer.Candidate) bool {
 }
 
 func (t *Ticket) pacingRequest(kind pacing.Kind) pacing.Request {
-	r := t.request.Site.request(pacing.Client{Token: t.request.Grant.Name, Addr: t.conn.Addr}, kind)
+	site := t.request.Site.Current()
+	r := site.request(pacing.Client{Token: t.request.Grant.Name, Addr: t.conn.Addr}, kind)
+	if t.request.Asset && len(site.pace.assetRates) > 0 {
+		r.Limits.Rates = site.pace.assetRates
+	}
 	if t.failOnPause {
 		r.MaxPause = shortPause
 	}
@@ -111,6 +115,7 @@ func (t *Ticket) pacingRequest(kind pacing.Kind) pacing.Request {
 
 // awaitTurn returns a turn at the site, unless the client has left by then.
 func (t *Ticket) awaitTurn(ctx context.Context, kind pacing.Kind, wait patience) (*pacing.Turn, error) {
+	t.askedForTurn = true
 	acquire := func() (*pacing.Turn, error) {
 		r := t.pacingRequest(kind)
 		r.GiveUpAt = wait.giveUpAt
@@ -157,6 +162,7 @@ func (t *Ticket) endTurn() {
 // awaitRest waits for a rest to end, or for as long as wait allows. Past that, it fails with what remains.
 // unpaused must have been obtained before rest, or a pause that is lifted in between would be waited out.
 func (t *Ticket) awaitRest(ctx context.Context, rest time.Duration, wait patience, unpaused <-chan struct{}) error {
+	t.metRestingExit = true
 	left := time.Until(wait.deadline)
 	if rest > left && !wait.giveUpAt.IsZero() {
 		left = min(left, time.Until(wait.giveUpAt))

@@ -19,6 +19,9 @@ const (
 	errSOCKS4          http1.SyntaxError = "the client speaks SOCKS4; begin its proxy URL with http:// or socks5h://"
 	errUnexpectedTLS   http1.SyntaxError = "the client speaks TLS, but the gateway's port does not; " +
 		"begin the proxy URL with http://, also for https:// sites, or set gateway.tls"
+	// A run has given its clients a URL with http://.
+	errTLSOnRun http1.SyntaxError = "the client speaks TLS to the proxy instead of sending CONNECT; " +
+		"if its proxy URL is $https_proxy, it needs a newer version, as wget2 before 2.1 does"
 )
 
 // httpConn is a Conn as the HTTP server sees it. Its first read detects the protocol. A SOCKS5
@@ -53,7 +56,9 @@ func (c *httpConn) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	case p[0] == socks4Version:
 		return 0, errSOCKS4
-	case relay.StartsTLS(p[0]) && (c.listener.opts.TLS == nil || c.Run != nil):
+	case relay.StartsTLS(p[0]) && c.Run != nil:
+		return 0, errTLSOnRun
+	case relay.StartsTLS(p[0]) && c.listener.opts.TLS == nil:
 		return 0, errUnexpectedTLS
 	case p[0] <= ' ' || p[0] > '~':
 		// The HTTP server would wait for the end of the line.

@@ -87,8 +87,11 @@ func newHTTP2Server(opts h1server.Options) *http.Server {
 		IdleTimeout:       opts.Limits.IdleTimeout,
 		MaxHeaderBytes:    opts.Limits.MaxHeaderBytes,
 		ConnContext:       opts.ConnContext,
-		ConnState:         func(conn net.Conn, state http.ConnState) { opts.OnIdle(conn, state == http.StateIdle) },
-		ErrorLog:          log.New(panicsOnly{warnings.Writer()}, "", 0),
+		ConnState: func(conn net.Conn, state http.ConnState) {
+			tunnelOf(conn).notePreface(state)
+			opts.OnIdle(conn, state == http.StateIdle)
+		},
+		ErrorLog: log.New(panicsOnly{warnings.Writer()}, "", 0),
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams:          maxStreams,
 			MaxReadFrameSize:              relay.MaxFrameSize,
@@ -97,6 +100,17 @@ func newHTTP2Server(opts h1server.Options) *http.Server {
 			WriteByteTimeout:              opts.Limits.IdleTimeout,
 		},
 		DisableGeneralOptionsHandler: true,
+	}
+}
+
+// notePreface takes each state of t's HTTP/2 connection. That is new until its preface has arrived, or it is closed.
+func (t *Tunnel) notePreface(state http.ConnState) {
+	if state == http.StateNew {
+		return
+	}
+	select {
+	case t.sentPreface <- state != http.StateClosed:
+	default: // an earlier state has told
 	}
 }
 

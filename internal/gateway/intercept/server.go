@@ -136,6 +136,7 @@ func (s *Server) Open(ctx context.Context, t *Tunnel, accept func() error, negot
 		if _, isHTTP1 := conn.(*tunnelConn); isHTTP1 {
 			s.http1Tunnels.pass(conn)
 		} else {
+			t.sentPreface = make(chan bool, 1)
 			s.http2.pass(conn, *s.limits.Load())
 		}
 		return
@@ -146,4 +147,20 @@ func (s *Server) Open(ctx context.Context, t *Tunnel, accept func() error, negot
 		_ = relay.CloseWrite(conn)
 	}
 	c.CloseGracefully()
+}
+
+// AwaitAbandoned follows Open. It reports whether the client has chosen HTTP/2, and then closed t without a word of it.
+//
+// That is ErrAbandoned, which Open cannot report, because it may not read from such a connection. libcurl does it if it
+// is built with GnuTLS and distrusts the CA. A browser that connects in advance sends its preface at once.
+func (s *Server) AwaitAbandoned(t *Tunnel) bool {
+	if t.sentPreface == nil {
+		return false
+	}
+	select {
+	case sent := <-t.sentPreface:
+		return !sent
+	case <-s.stopped.Done():
+		return false
+	}
 }

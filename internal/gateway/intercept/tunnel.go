@@ -14,6 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/gateway/username"
 	"github.com/egressfleet/egressfleet/internal/http1"
+	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
 // Tunnel is a tunnel in which the gateway plays the site. Its fields are fixed once it is served.
@@ -26,6 +27,9 @@ type Tunnel struct {
 	TLSName string
 	// FailOnPause is an option of the CONNECT request, which applies to each request inside.
 	FailOnPause bool
+
+	// sentPreface is nil unless the tunnel carries HTTP/2. Its first value says whether the client has begun to speak that.
+	sentPreface chan bool
 }
 
 // siteName returns the host of the tunnel. A SOCKS5 client may have resolved that itself, so an address
@@ -52,7 +56,7 @@ func (t *Tunnel) otherProtocolsAdvice() string { return "for other protocols, " 
 
 func (t *Tunnel) trustAdvice() string {
 	if t.Client.Run != nil {
-		return "let it trust the CA in $EGRESSFLEET_CA, or " + t.howToOptOut()
+		return runlink.TrustAdvice
 	}
 	return "let it trust the CA of gateway.intercept.certificate, or " + t.howToOptOut()
 }

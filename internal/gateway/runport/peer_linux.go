@@ -2,7 +2,6 @@ package runport
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -10,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/sys/unix"
+	"github.com/egressfleet/egressfleet/internal/base/sockdiag"
 )
 
 // ChecksUser is true where the system tells who owns the other end of a TCP connection.
@@ -59,81 +58,15 @@ func ipv4Of(addr net.Addr) (netip.AddrPort, error) {
 	return netip.AddrPortFrom(ip, tcp.AddrPort().Port()), nil
 }
 
-// The structures of sock_diag(7). Ports and addresses are in network order.
-type (
-	diagSocketID struct {
-		SourcePort, DestinationPort [2]byte
-		Source, Destination         [16]byte
-		Interface                   uint32
-		Cookie                      [2]uint32
-	}
-	diagRequest struct {
-		Header           unix.NlMsghdr
-		Family, Protocol uint8
-		_                [2]byte
-		States           uint32
-		ID               diagSocketID
-	}
-	diagResponse struct {
-		Header     unix.NlMsghdr
-		_          [4]byte // family, state, timer and retransmissions
-		ID         diagSocketID
-		_          [3]uint32 // expiry and the lengths of the queues
-		UID, Inode uint32
-	}
-)
-
-// askSockDiag also finds the IPv6 socket of a client such as Java, which connects to an IPv4-mapped address.
 func askSockDiag(client, server netip.AddrPort) (peerSocket, error) {
-	const allStates, noCookie = ^uint32(0), ^uint32(0)
-	id := diagSocketID{Cookie: [2]uint32{noCookie, noCookie}}
-	binary.BigEndian.PutUint16(id.SourcePort[:], client.Port())
-	binary.BigEndian.PutUint16(id.DestinationPort[:], server.Port())
-	copy(id.Source[:], client.Addr().AsSlice())
-	copy(id.Destination[:], server.Addr().AsSlice())
-	request := diagRequest{Family: unix.AF_INET, Protocol: unix.IPPROTO_TCP, States: allStates, ID: id}
-	request.Header = unix.NlMsghdr{
-		Len:   uint32(binary.Size(request)), //nolint:gosec // it is 72
-		Type:  unix.SOCK_DIAG_BY_FAMILY,
-		Flags: unix.NLM_F_REQUEST,
-	}
-	response, err := exchangeDiag(request)
+	socket, err := sockdiag.Find(client, server)
 	if err != nil {
 		return peerSocket{}, err
 	}
-	// If the connection is gone, the kernel answers with a socket that listens on the client's port, if there is one.
-	if response.ID.DestinationPort != id.DestinationPort {
+	if socket.Remote.Port() != server.Port() { // it listens on the port that the client had
 		return peerSocket{}, errHungUp
 	}
-	return peerSocket{uid: response.UID, inode: uint64(response.Inode)}, nil
-}
-
-func exchangeDiag(request diagRequest) (response diagResponse, _ error) {
-	message, err := binary.Append(nil, binary.NativeEndian, request)
-	if err != nil {
-		return response, err
-	}
-	// The kernel has answered by the time that the write returns, so the socket need not block.
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG)
-	if err != nil {
-		return response, err
-	}
-	defer func() { _ = unix.Close(fd) }()
-	if _, err := unix.Write(fd, message); err != nil {
-		return response, err
-	}
-	answer := make([]byte, binary.Size(response)) // the attributes that follow are discarded
-	n, err := unix.Read(fd, answer)
-	if err != nil {
-		return response, err
-	}
-	if _, err := binary.Decode(answer[:n], binary.NativeEndian, &response); err != nil {
-		return response, err
-	}
-	if response.Header.Type != unix.SOCK_DIAG_BY_FAMILY { // ENOENT stands for a missing socket or a missing module
-		return response, errors.New("sock_diag has found no socket")
-	}
-	return response, nil
+	return peerSocket{uid: socket.UID, inode: socket.Inode}, nil
 }
 
 func searchProc(client, server netip.AddrPort) (peerSocket, error) {

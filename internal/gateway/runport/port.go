@@ -48,6 +48,21 @@ func (p *Port) NoteReady(exitID, provider string) {
 	p.traffic.AddExit(exitID, runlink.Exit{Provider: provider, ReadyAtStart: true})
 }
 
+// CountServed counts a request for which the client has got the site's page.
+func (p *Port) CountServed(host string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.traffic.Host(host).Served++
+}
+
+// CountLoss counts one request for which it has not.
+func (p *Port) CountLoss(host string, loss runlink.Loss) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	loss.Count = 1
+	p.traffic.Host(host).AddLoss(loss)
+}
+
 // Count adds a sample of the gateway's statistics. Like the methods below, it does nothing if p is nil.
 func (p *Port) Count(s *sitestats.Sample) {
 	p.update(s.Site, func(site *runlink.Site) {

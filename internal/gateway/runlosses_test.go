@@ -1,0 +1,151 @@
+package gateway
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/net/http2"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
+	"github.com/egressfleet/egressfleet/internal/runlink"
+)
+
+func plainRequest(method, host, path string, headers ...string) string {
+	lines := append([]string{method + " http://" + host + path + " HTTP/1.1", "Host: " + host}, headers...)
+	return strings.Join(lines, "\r\n") + "\r\n\r\n"
+}
+
+func TestRun_CountsWhatEachRequestHasGotByHost(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(`[{match: "*", robots: obey}, {match: ads.invalid, deny: true}]`)
+		l.refuse(func(v visit) bool { return strings.HasSuffix(v.url, "/forbidden") })
+		l.start(l.upstream("down", hangsUp), l.exits("a")[0])
+		end := l.attach(new(runport.Port))
+		for _, request := range []string{
+			plainRequest("GET", wwwHost, "/"),
+			plainRequest("GET", wwwHost, "/", "Sec-Fetch-Site: none", "Sec-Fetch-Mode: navigate"),
+			plainRequest("GET", wwwHost, "/forbidden"),
+			plainRequest("GET", wwwHost, "/private/app.js", "Sec-Fetch-Dest: script"),
+			plainRequest("GET", wwwHost, "/private/logo", "Sec-Fetch-Dest: image"),
+			plainRequest("POST", apiHost, "/private", "Content-Length: 0"),
+			plainRequest("PUT", apiHost, "/private", "Content-Length: 0"),
+			plainRequest("POST", "updates.invalid", "/private", "Sec-Fetch-Site: none", "Sec-Fetch-Mode: no-cors"),
+			plainRequest("POST", "updates.invalid", "/private", "X-Goog-Update-Updater: chrome"),
+			plainRequest("GET", "10.1.2.3", "/"),
+			"CONNECT ads.invalid:443 HTTP/1.1\r\n\r\n",
+		} {
+			l.client().roundTrip(request)
+		}
+		require.Equal(t, map[string]*runlink.Host{
+			wwwHost: {Served: 2, Losses: []runlink.Loss{
+				{Cause: runlink.LostToStatus, Count: 1},
+				{Purpose: runlink.ForScript, Cause: runlink.LostToRule, Rule: v1.RuleRobots, Count: 1},
+				{Purpose: runlink.ForOtherAsset, Cause: runlink.LostToRule, Rule: v1.RuleRobots, Count: 1},
+			}},
+			apiHost: {Losses: []runlink.Loss{
+				{Purpose: runlink.ForUpload, Cause: runlink.LostToRule, Rule: v1.RuleRobots, Count: 2},
+			}},
+			"10.1.2.3":    {Losses: []runlink.Loss{{Cause: runlink.LostAsPrivate, Count: 1}}},
+			"ads.invalid": {Losses: []runlink.Loss{{Cause: runlink.LostToRule, Rule: v1.RuleDeny, Count: 1}}},
+		}, end().Hosts)
+	})
+}
+
+func TestRun_SaysForWhatARequestWasWaitingWhenItWasGivenUp(t *testing.T) {
+	t.Parallel()
+	const longDelay = "User-agent: *\nCrawl-delay: 100\n"
+	for name, row := range map[string]struct {
+		rule, robots, destination string
+		want                      runlink.Cause
+	}{
+		"a rate":        {rule: "rate: 0.01", want: runlink.LostToRate},
+		"an assetRate":  {rule: "assetRate: 0.01", destination: "image", want: runlink.LostToAssetRate},
+		"a Crawl-delay": {rule: "rate: 1, robots: obey", robots: longDelay, want: runlink.LostToCrawlDelay},
+		"a pause":       {rule: "rate: 10", want: runlink.LostToPause},
+		"an exit's":     {rule: "rate: 10, backoff: exit", want: runlink.LostToPause},
+	} {
+		for _, clientWaits := range []time.Duration{2 * time.Second, time.Minute} { // less and more than siteWait
+			t.Run(name, func(t *testing.T) {
+				simulateRobots(t, func(t *testing.T, l *robotsLab) {
+					l.useSites(`[{match: "*", ` + row.rule + `}]`)
+					l.serveRules(row.robots)
+					first := "/"
+					if row.want == runlink.LostToPause {
+						first = "/robots.txt"
+						l.serveFile(func(w http.ResponseWriter, _ *http.Request) {
+							w.Header().Set("Retry-After", "600")
+							w.WriteHeader(http.StatusTooManyRequests)
+						})
+					}
+					l.start(l.exits("a")...)
+					port := new(runport.Port)
+					end := l.attach(port)
+					l.getAs(row.destination, site, first)
+					advance(0)
+					port.Take()
+
+					c := l.client()
+					c.send(plainRequest("GET", site, "/", "Sec-Fetch-Dest: "+row.destination))
+					advance(clientWaits)
+					require.NoError(t, c.Close())
+					advance(2 * time.Second)
+					losses := end().Hosts[site].Losses
+					require.Len(t, losses, 1)
+					require.Equal(t, row.want, losses[0].Cause)
+				})
+			})
+		}
+	}
+}
+
+func TestRun_CountsARequestWithoutAnExitOrAnAnswer(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.start()
+		port := new(runport.Port)
+		end := l.attach(port)
+		l.request(protocolHTTP, site, "")
+		require.Equal(t, []runlink.Loss{{Cause: runlink.LostWithoutExit, Count: 1}}, port.Take().Hosts[site].Losses)
+		l.setFleet(l.upstream("a", hangsUp), l.upstream("b", hangsUp))
+		l.request(protocolHTTP, site, "")
+		require.Equal(t, []runlink.Loss{{Cause: runlink.LostToError, Count: 1}}, end().Hosts[site].Losses)
+	})
+}
+
+func TestRun_TellsAClientThatLeavesHTTP2UnspokenFromABrowserThatConnectsAhead(t *testing.T) {
+	t.Parallel()
+	simulateTLS(t, func(t *testing.T, l *tlsLab) {
+		l.start(l.exits("a")...)
+		port := new(runport.Port)
+		end := l.attachIntercepting(port)
+		browser := l.rawTLS(site+":443", site, "h2")
+		browser.send(http2.ClientPreface)
+		advance(time.Second)
+		_ = browser.Close()
+		advance(time.Minute)
+		require.Empty(t, port.Take().Sites)
+
+		_ = l.rawTLS(site+":443", site, "h2").Close()
+		traffic := end()
+		require.EqualValues(t, 1, traffic.Sites[site].AbandonedTunnels)
+		require.Empty(t, traffic.Hosts)
+	})
+}
+
+func TestRun_AdvisesNoURLThatItHasGivenAlready(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.start()
+		end := l.attach(new(runport.Port))
+		l.client().roundTrip("\x16\x03\x01\x00\x05")
+		l.client().roundTrip("GET https://"+site+"/ HTTP/1.1\r\nHost: "+site+"\r\n\r\n").
+			assertRefused(t, http.StatusBadRequest, "help clients")
+		require.Contains(t, fmt.Sprint(end().Rejections), "instead of sending CONNECT")
+	})
+}

@@ -1,0 +1,11 @@
+package runlink
+
+// The advice that both the gateway and the run give about the command's clients.
+const (
+	// ClientsHelp prints what each client needs.
+	ClientsHelp = `"egressfleet help clients"`
+	TrustAdvice = "let it trust the CA in $EGRESSFLEET_CA, as " + ClientsHelp + " shows"
+)
+
+// PrivateTarget is the key in Traffic.Rejections of the requests that Host counts as LostAsPrivate.
+const PrivateTarget = "the target is a private address; to reach it directly, add it to --no-proxy"

@@ -1,0 +1,90 @@
+package runlink
+
+import (
+	"slices"
+	"strings"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
+
+// maxHosts bounds a run's memory at some tens of megabytes. Further hosts are counted together, under Others.
+const maxHosts = 250_000
+
+// Host is what the command has got for its requests to one host. Each counts once, however many attempts it has taken.
+type Host struct {
+	Served int64  `json:"served,omitempty"`
+	Losses []Loss `json:"losses,omitempty"`
+}
+
+// Loss counts the requests of one purpose that were not served for one reason.
+type Loss struct {
+	Purpose Purpose `json:"purpose,omitempty"`
+	Cause   Cause   `json:"cause"`
+	Rule    v1.Rule `json:"rule,omitempty"` // with LostToRule
+	Count   int64   `json:"count"`
+}
+
+// Purpose is what a request is for.
+type Purpose string
+
+// The purposes.
+const (
+	ForPage       Purpose = "" // or anything else that is not below, such as a tunnel
+	ForUpload     Purpose = "upload"
+	ForScript     Purpose = "script" // of a page in a browser
+	ForOtherAsset Purpose = "asset"
+	ForBrowser    Purpose = "browser" // itself; the command has not asked for it, so it is not counted
+)
+
+// Cause is why a request was not served.
+type Cause string
+
+// The request was refused, or has failed.
+const (
+	LostToRule    Cause = "rule"
+	LostAsPrivate Cause = "private"
+	LostToStatus  Cause = "status" // the site has answered with an error, a ban or a rate limit
+	LostToError   Cause = "error"  // the site has not answered
+)
+
+// The request was given up while it waited in the gateway.
+const (
+	LostToRate            Cause = "rate" // or to a rule's concurrency
+	LostToAssetRate       Cause = "assetRate"
+	LostToCrawlDelay      Cause = "crawlDelay"
+	LostToPause           Cause = "pause"
+	LostToConnectionLimit Cause = "connections"
+	LostWithoutExit       Cause = "noExit"
+)
+
+// Host returns the entry in which to count the requests to a host.
+func (t *Traffic) Host(name string) *Host {
+	if t.Hosts == nil {
+		t.Hosts = map[string]*Host{}
+	}
+	name = keyWithin(t.Hosts, name, maxHosts)
+	if t.Hosts[name] == nil {
+		t.Hosts[strings.Clone(name)] = new(Host) // name may be part of a request's buffer
+	}
+	return t.Hosts[name]
+}
+
+// Add adds more to h.
+func (h *Host) Add(more *Host) {
+	h.Served += more.Served
+	for _, loss := range more.Losses {
+		h.AddLoss(loss)
+	}
+}
+
+// AddLoss adds more to the loss of the same kind.
+func (h *Host) AddLoss(more Loss) {
+	i := slices.IndexFunc(h.Losses, func(l Loss) bool {
+		return l.Purpose == more.Purpose && l.Cause == more.Cause && l.Rule == more.Rule
+	})
+	if i < 0 {
+		h.Losses = append(h.Losses, more)
+		return
+	}
+	h.Losses[i].Count += more.Count
+}
