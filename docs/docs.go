@@ -6,5 +6,6 @@ import "embed"
 
 // HelpPages holds those pages, under their paths in this directory. Which pages it has may change.
 //
-//go:embed providers/*.md guides/sites.md guides/tls.md samples/aws/policy.json samples/digitalocean/scopes.txt
+//go:embed providers/*.md guides/run.md guides/sites.md guides/tls.md
+//go:embed samples/aws/policy.json samples/digitalocean/scopes.txt
 var HelpPages embed.FS

@@ -1,12 +1,16 @@
 package cli
 
 import (
+	"os"
+	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/internal/clientenv"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/runner"
 )
 
@@ -16,51 +20,53 @@ the working directory once its exits are ready, and keeps its terminal. A summar
 run uses a running fleet, and leaves it running. Otherwise it starts the fleet, and afterwards
 deletes its instances, unless it had some before. Overlapping runs share the fleet.
 
-The command gets a proxy URL without a login, and a CA that only it trusts, in the variables of curl,
-wget, git, requests, httpx, Scrapy, Go, Java and Node 22.21 or later. aiohttp needs trust_env=True,
-and Crawlee and Playwright need the URL in $https_proxy as an option. Hosts in --no-proxy, by
-default those of this machine, are reached directly. On Linux, only your user can use the URL.
+The command gets a proxy URL without a login, and a CA that only it trusts, in the variables that most
+clients read. "egressfleet help clients" says which need a change. Hosts in --no-proxy, by default
+those of this machine, are reached directly. On Linux, only your user can use the URL, and run warns
+of a program that bypasses it.
 
-run exits with the command's code, or 128 plus the number of a signal that has ended it. It exits
-with 126 or 127 if it cannot execute or find the command, and with 125 for any failure of its own,
-such as instances that it could not delete.`
+After --timeout, the command gets SIGTERM, and a minute later SIGKILL. run then exits with 124.
+
+Otherwise run exits with the command's code, or 128 plus the number of a signal that has ended it. It
+exits with 126 or 127 if it cannot execute or find the command, and with 125 for any failure of its
+own, such as instances that it could not delete.`
 
 // defaultStartTimeout lets a Pool give up on a guest that never starts its proxy, and boot another.
 const defaultStartTimeout = v1.DefaultFirstHealthy + 10*time.Minute
 
 func (a *app) runCommand() *cobra.Command {
 	opts := runner.Options{Types: a.providerTypes(), Out: a.Err}
-	// The usual code for a wrong command line could be taken for the command's own.
-	asOwnFailure := func(err error) error {
-		if err == nil {
-			return nil
-		}
-		return codedError{err, runner.ExitFailure}
+	// A wrong command line is a failure of the run like any other. In a crontab, only its message would reveal it, and
+	// the usual exit code could be taken for the command's own.
+	run := func(cmd *cobra.Command) error {
+		exitCode, err := runner.Run(cmd.Context(), opts)
+		ExitCode(a.rawErr, err) // prints it
+		runner.DieIfInterrupted(exitCode)
+		return reportedError{exitCode}
 	}
 	cmd := &cobra.Command{
 		Use: "run [DIR] -- COMMAND [ARG...]", Short: "Run a crawler through the fleet, and leave no instance behind",
 		Long: runHelp, Example: "  egressfleet run -- scrapy crawl shop",
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return asOwnFailure(checkOutput(cmd, a.output)) },
+		PersistentPreRunE: func(*cobra.Command, []string) error { return nil }, // checkRunArgs replaces the parent's
 		RunE: func(cmd *cobra.Command, args []string) error {
+			opts.UsageErr = a.checkRunArgs(cmd, args)
+			if opts.UsageErr != nil {
+				opts.Dir = folderAmong(args)
+				return run(cmd)
+			}
 			dash := cmd.ArgsLenAtDash()
-			if dash < 0 || dash > 1 || dash == len(args) {
-				return asOwnFailure(usagef(`%s: put the command after "--", as in: %[1]s -- scrapy crawl shop`, cmd.CommandPath()))
-			}
-			if cmd.Flags().Changed("namespace") {
-				return asOwnFailure(usagef("%s: --namespace selects no exits; use --user namespace-NAME", cmd.CommandPath()))
-			}
 			if dash == 1 {
 				opts.Dir = args[0]
 			}
 			opts.Command = runner.Command{Args: args[dash:], Stdin: a.In, Stdout: a.rawOut, Stderr: a.rawErr}
-			exitCode, err := runner.Run(cmd.Context(), opts)
-			ExitCode(a.rawErr, err) // prints it
-			runner.DieIfInterrupted(exitCode)
-			return reportedError{exitCode}
+			return run(cmd)
 		},
 	}
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return asOwnFailure(usagef(`%s: %w; the command and its flags go after "--"`, cmd.CommandPath(), err))
+		opts.UsageErr = usagef(`%s: %w; the command and its flags go after "--"`, cmd.CommandPath(), err)
+		// The parser has stopped at the wrong flag, and the folder may follow that.
+		opts.Dir = folderAmong(slices.Concat(cmd.Flags().Args(), a.Args))
+		return run(cmd)
 	})
 	flags := cmd.Flags()
 	flags.StringVar(&opts.Token, "token", "", "name of the token whose budget, sites and right to sign apply")
@@ -69,5 +75,30 @@ func (a *app) runCommand() *cobra.Command {
 	flags.StringVar(&opts.NoProxy, "no-proxy", clientenv.DefaultNoProxy, "hosts to reach directly, separated by commas")
 	flags.StringVar(&opts.SummaryFile, "summary", "", "also write the summary to this file, as JSON")
 	flags.DurationVar(&opts.StartTimeout, "start-timeout", defaultStartTimeout, "how long to wait for a ready exit")
+	durationFlag(flags, &opts.Timeout, "timeout", 0, "end the command after this long, such as 4h")
 	return cmd
+}
+
+func (a *app) checkRunArgs(cmd *cobra.Command, args []string) error {
+	dash := cmd.ArgsLenAtDash()
+	if dash < 0 || dash > 1 || dash == len(args) {
+		return usagef(`%s: put the command after "--", as in: %[1]s -- scrapy crawl shop`, cmd.CommandPath())
+	}
+	if cmd.Flags().Changed("namespace") {
+		return usagef("%s: --namespace selects no exits; use --user namespace-NAME", cmd.CommandPath())
+	}
+	return checkOutput(cmd, a.output)
+}
+
+// folderAmong returns the first word of a wrong command line that names a fleet folder, or "".
+func folderAmong(words []string) string {
+	for _, word := range words {
+		if word == "--" {
+			break
+		}
+		if _, err := os.Stat(filepath.Join(word, folder.SettingsFile)); err == nil {
+			return word
+		}
+	}
+	return ""
 }

@@ -1,6 +1,9 @@
 package cli
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -32,7 +35,9 @@ func TestRun_RefusesBeforeItStartsAFleet(t *testing.T) {
 		"-n team -- true":                  {125, "use --user namespace-NAME"},
 		"--token sentinel -- true":         {125, "--token names no token"},
 		"--no-proxy * -- true":             {125, `--no-proxy: "*" is not a host`},
-		"--no-proxy a.example:80 -- true":  {125, "without ports"},
+		"--no-proxy a.example/x -- true":   {125, "list domains, addresses and networks"},
+		"--timeout -1h -- true":            {125, "is negative"},
+		"-o xml -- true":                   {125, "--output"},
 		"--start-timeout 0s -- true":       {125, "--start-timeout: 0s is not positive"},
 		"--summary missing/s.json -- true": {125, "--summary: open missing/s.json"},
 		"-- no-such-crawler":               {127, `cannot run "no-such-crawler"`},
@@ -48,6 +53,36 @@ func TestRun_RefusesBeforeItStartsAFleet(t *testing.T) {
 		})
 	}
 	require.False(t, statedir.At(folder.StateDir).Has(statedir.LogDir))
+}
+
+func TestRun_TellsTheOwnerOfAWrongCommandLine(t *testing.T) {
+	t.Chdir(t.TempDir())
+	messages := make(chan string, 10)
+	webhook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+		body, _ := io.ReadAll(req.Body)
+		messages <- string(body)
+	}))
+	defer webhook.Close()
+	t.Setenv("EGRESSFLEET_NOTIFY_URL", webhook.URL)
+	_, _, code := run(t.Context(), nil, "", "init", "crawl", "--provider", "local")
+	require.Zero(t, code)
+	for args, want := range map[string]string{
+		"crawl --summary missing/s.json -- true": "--summary",
+		"crawl --no-proxy * -- true":             "--no-proxy",
+		"crawl --timeout 4hours -- true":         "4hours",
+		"crawl --typo -- true":                   "unknown flag",
+		"crawl scrapy":                           "put the command after",
+	} {
+		t.Run(args, func(t *testing.T) {
+			t.Chdir(".") // run enters its folder
+			_, stderr, code := run(t.Context(), nil, "", strings.Fields("run "+args)...)
+			require.Equal(t, 125, code, stderr)
+			require.Len(t, messages, 1)
+			require.Regexp(t, `exited with 125.*`+want, <-messages)
+		})
+	}
+	require.Equal(t, "crawl", folderAmong([]string{"run", "--typo", "crawl", "--", "true"}))
+	require.Empty(t, folderAmong([]string{"run", "--typo", "--", "scrapy", "crawl"}))
 }
 
 func TestRun_ReplacesAnEarlierSummaryWhenItFails(t *testing.T) {
@@ -78,6 +113,7 @@ func TestInit_WritesPoliteRulesForAnAgent(t *testing.T) {
 		rule := gateway.Sites.For("shop.example")
 		require.True(t, rule.ObeysRobots)
 		require.InDelta(t, 1, rule.Rate, 0)
+		require.InDelta(t, 10, rule.AssetRate, 0)
 		require.Equal(t, []int{503}, rule.PauseStatus)
 	}
 }

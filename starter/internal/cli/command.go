@@ -41,6 +41,8 @@ type Deps struct {
 	After func(time.Duration) <-chan time.Time
 	// CalledAs is os.Args[0].
 	CalledAs string
+	// Args is the rest of os.Args.
+	Args []string
 	// CheckDisk returns an error if the fleet runs on this machine and its disk is full. It may be nil.
 	CheckDisk func(Temporal) error
 	// Interactive reports whether a person can see a question and answer it. Nil means no.

@@ -16,11 +16,12 @@ type helpTopic struct {
 	parent string // the command under which it is listed; empty for the root
 	name   string
 	short  string
-	file   string // in docs.HelpPages
+	file   string // in docs.HelpPages; a # and the title of a section may follow
 }
 
 func helpTopics() []helpTopic {
 	topics := []helpTopic{
+		{"", "clients", "What each HTTP client needs under run", "guides/run.md#Clients"},
 		{"", "site-rules", "Rates, pauses and bans for each site", "guides/sites.md"},
 		{"", "tls", "TLS between the gateway and the proxies", "guides/tls.md"},
 		{"providers", "common", "The providers file, cloud-init, and the settings of every cloud", "providers/README.md"},
@@ -86,14 +87,21 @@ var markdownLink = regexp.MustCompile(`\[([^\]\[]+)\]\(([^)#\s]*)(?:#[^)\s]*)?\)
 
 // text returns the page. A link to another topic becomes its command, and a link to any other page just its text.
 func (t helpTopic) text() (string, error) {
-	page, err := docs.HelpPages.ReadFile(t.file)
+	file, section, hasSection := strings.Cut(t.file, "#")
+	content, err := docs.HelpPages.ReadFile(file)
 	if err != nil {
 		return "", err
 	}
-	if path.Ext(t.file) != ".md" {
-		return string(page), nil
+	page := string(content)
+	if path.Ext(file) != ".md" {
+		return page, nil
 	}
-	return markdownLink.ReplaceAllStringFunc(string(page), func(link string) string {
+	if hasSection {
+		_, page, _ = strings.Cut(page, "\n## "+section+"\n")
+		page, _, _ = strings.Cut(page, "\n## ")
+		page = "# " + section + "\n" + page
+	}
+	return markdownLink.ReplaceAllStringFunc(page, func(link string) string {
 		parts := markdownLink.FindStringSubmatch(link)
 		text, target := parts[1], parts[2]
 		if strings.Contains(target, "://") {

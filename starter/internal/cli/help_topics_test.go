@@ -24,6 +24,10 @@ func TestHelp_PrintsEveryTopicWithoutLinksToFiles(t *testing.T) {
 	out, _, _ := runLine(t, nil, "help providers aws")
 	require.Contains(t, out, "policy (egressfleet help providers aws-policy)")
 
+	out, _, _ = runLine(t, nil, "help clients")
+	require.Contains(t, out, "| aiohttp |")
+	require.NotContains(t, out, "\n## ", "only its own section")
+
 	policy, err := os.ReadFile("../../../docs/samples/aws/policy.json")
 	require.NoError(t, err)
 	out, _, _ = runLine(t, nil, "help providers aws-policy")

@@ -26,7 +26,8 @@ func Main(factories []registry.Factory) int {
 		ErrScreen: func() terminal.Screen { return terminal.Of(os.Stderr, os.Getenv) },
 	}, Deps{
 		Factories: factories,
-		Connect:   connect, CheckDisk: checkDisk, Now: time.Now, Every: newTicker, After: time.After, CalledAs: os.Args[0],
+		Connect:   connect, CheckDisk: checkDisk, Now: time.Now, Every: newTicker, After: time.After,
+		CalledAs: os.Args[0], Args: os.Args[1:],
 		Interactive: func() bool { return terminal.Is(os.Stdin) && terminal.Is(os.Stderr) },
 	})
 	return ExitCode(os.Stderr, cmd.ExecuteContext(ctx))

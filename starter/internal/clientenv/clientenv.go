@@ -3,20 +3,16 @@
 package clientenv
 
 import (
+	"errors"
 	"maps"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/config"
 )
-
-// DefaultNoProxy keeps the connections within this machine off the proxy, such as those to a browser's driver.
-const DefaultNoProxy = "localhost,127.0.0.1,::1"
 
 const (
 	fileMode     = 0o600
@@ -26,11 +22,13 @@ const (
 // Options describes the proxy.
 type Options struct {
 	Proxy   netip.AddrPort
-	NoProxy string // hosts that are reached directly, separated by commas
+	NoProxy NoProxy
 	CA      []byte // in PEM; nil if the proxy does not intercept
-	Dir     string // an absolute path, where the files for the clients are written
+	Dir     string // an absolute path without a colon, where the files for the clients are written
 	WorkDir string // of the clients, where the relative paths in their variables start
 }
+
+func (o Options) url() string { return "http://" + o.Proxy.String() }
 
 // variables is an environment by name.
 type variables map[string]string
@@ -42,32 +40,31 @@ func New(environ []string, o Options) ([]string, error) {
 		name, value, _ := strings.Cut(line, "=")
 		env[name] = value
 	}
-	url := "http://" + o.Proxy.String()
+	url := o.url()
 	// curl ignores HTTP_PROXY, and wget every name in upper case. Other clients prefer those, so both cases are set.
 	for _, name := range []string{"http_proxy", "https_proxy", "all_proxy"} {
 		env.setInBothCases(name, url)
 	}
-	env.setInBothCases("no_proxy", o.NoProxy)
+	env.setInBothCases("no_proxy", o.NoProxy.String())
 	env["NODE_USE_ENV_PROXY"] = "1"
+	env["PERL_LWP_ENV_PROXY"] = "1"
 	env[config.EnvRunGateway] = url
 	env[config.EnvRun] = "tunnel"
 	delete(env, config.EnvRunCA)
 	delete(env, config.EnvRunCAKeyHash)
 
-	java := javaProxyOptions(o)
-	wget := []string{"use_proxy = on", "http_proxy = " + url, "https_proxy = " + url, "no_proxy = " + o.NoProxy}
+	var files trustFiles
 	if o.CA != nil {
-		files, err := env.trust(o)
+		var err error
+		files, err = env.trust(o)
 		if err != nil {
 			return nil, err
 		}
 		env[config.EnvRun] = "intercept"
-		java = append(java, "-Djavax.net.ssl.trustStoreType=PKCS12", javaQuote("-Djavax.net.ssl.trustStore="+files.javaStore))
-		wget = append(wget, "ca_certificate = "+files.bundle)
 	}
-	// Of two options with one name, the later wins.
-	env["JAVA_TOOL_OPTIONS"] = strings.TrimSpace(env["JAVA_TOOL_OPTIONS"] + " " + strings.Join(java, " "))
-	if err := env.extendWgetrc(wget, o); err != nil {
+	env.setJava(o, files)
+	env.setChromium(o)
+	if err := errors.Join(env.setPHP(o), env.setWget(o, files)); err != nil {
 		return nil, err
 	}
 
@@ -83,17 +80,6 @@ func (env variables) setInBothCases(name, value string) {
 	env[strings.ToUpper(name)] = value
 }
 
-// extendWgetrc gives wget a copy of the user's own file, followed by lines. No variable names wget's CA.
-func (env variables) extendWgetrc(lines []string, o Options) error {
-	own := env["WGETRC"]
-	if own == "" {
-		own = filepath.Join(env["HOME"], ".wgetrc")
-	}
-	text := o.read(own)
-	env["WGETRC"] = filepath.Join(o.Dir, "wgetrc")
-	return os.WriteFile(env["WGETRC"], []byte(string(text)+"\n"+strings.Join(lines, "\n")+"\n"), fileMode)
-}
-
 // read returns nothing of a file that cannot be read, from which a client would get nothing either.
 func (o Options) read(path string) []byte {
 	if !filepath.IsAbs(path) {
@@ -101,34 +87,4 @@ func (o Options) read(path string) []byte {
 	}
 	text, _ := limitfile.Read(path, maxFileBytes)
 	return text
-}
-
-func javaProxyOptions(o Options) (options []string) {
-	for _, scheme := range []string{"http", "https"} {
-		options = append(options,
-			"-D"+scheme+".proxyHost="+o.Proxy.Addr().String(),
-			"-D"+scheme+".proxyPort="+strconv.Itoa(int(o.Proxy.Port())))
-	}
-	var patterns []string
-	for host := range strings.SplitSeq(o.NoProxy, ",") {
-		ip, err := netip.ParseAddr(host)
-		switch {
-		case host == "":
-		case err != nil: // to other clients, a domain includes its subdomains
-			patterns = append(patterns, host, "*."+host)
-		case ip.Is6():
-			patterns = append(patterns, "["+host+"]")
-		default:
-			patterns = append(patterns, host)
-		}
-	}
-	return append(options, "-Dhttp.nonProxyHosts="+strings.Join(patterns, "|"))
-}
-
-// javaQuote protects the spaces and quotes in an option. The JVM knows both kinds of quote, but no backslash.
-func javaQuote(option string) string {
-	if !strings.ContainsAny(option, " \t\n\"'") {
-		return option
-	}
-	return `"` + strings.ReplaceAll(option, `"`, `"'"'"`) + `"`
 }

@@ -50,7 +50,7 @@ func TestNew_LeavesNoSettingThatWouldBypassTheProxy(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(home, ".wgetrc"), []byte("tries = 3\nuse_proxy = off"), 0o600))
-	env := newEnv(t, Options{NoProxy: "store.example,::1,192.0.2.1"},
+	env := newEnv(t, Options{NoProxy: mustParse(t, "store.example,::1,192.0.2.1")},
 		"HOME="+home, "NO_PROXY=*", "no_proxy=*", "HTTPS_PROXY=http://other", "all_proxy=socks5://other", "KEPT=a=b",
 		"JAVA_TOOL_OPTIONS=-Xmx1g -Dhttp.nonProxyHosts=*", "SSL_CERT_FILE=mine.pem", "EGRESSFLEET_CA=of-an-outer-run")
 
@@ -85,7 +85,7 @@ func TestNew_AddsTheCAToTheRootsThatWereTrusted(t *testing.T) {
 		}
 		return names
 	}
-	for _, name := range bundleVariables() {
+	for _, name := range (variables{}).bundleVariables() {
 		require.Equal(t, subjects(want), subjects(parseCertificates(read(t, env[name]))), name)
 	}
 	require.Equal(t, ofRun, read(t, env["EGRESSFLEET_CA"]))
@@ -108,4 +108,30 @@ func TestJavaQuote_QuotesOnlyWhatNeedsIt(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, `-Da=/b`, javaQuote(`-Da=/b`))
 	require.Equal(t, `"-Da=/b c"'"'"d"`, javaQuote(`-Da=/b c"d`))
+}
+
+func TestNew_KeepsTheUsersOwnValuesForEachClient(t *testing.T) {
+	t.Parallel()
+	home := t.TempDir()
+	require.NoError(t, os.MkdirAll(filepath.Join(home, ".config", "wget"), 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(home, ".config", "wget", "wget2rc"), []byte("tries = 3"), 0o600))
+	o := Options{CA: newCA(t), NoProxy: mustParse(t, "store.example,::1,10.0.0.0/8,es.example:9200")}
+	env := newEnv(t, o, "HOME="+home, "PHP_INI_SCAN_DIR=/mine", "AWS_CA_BUNDLE=mine.pem",
+		"CHROME_EXTRA_FLAGS=--lang=de --ignore-certificate-errors-spki-list=mine")
+	dir := filepath.Dir(env["SSL_CERT_FILE"])
+	trust := " --ignore-certificate-errors-spki-list=" + env["EGRESSFLEET_CA_SPKI"]
+
+	require.Equal(t, "--proxy-server="+url+" --proxy-bypass-list=<-loopback>;store.example;*.store.example;[::1];"+
+		"10.0.0.0/8;es.example:9200;*.es.example:9200"+trust+" --lang=de"+trust+",mine", env["CHROME_EXTRA_FLAGS"])
+	require.Contains(t, env["JAVA_TOOL_OPTIONS"], "nonProxyHosts=store.example|*.store.example|[::1] ")
+	require.Equal(t, "/mine:"+dir, env["PHP_INI_SCAN_DIR"])
+	require.Regexp(t, `(?s)^tries = 3\n.*\nca-certificate = .*roots.pem\n`, string(read(t, env["WGET2RC"])))
+	require.Equal(t, env["SSL_CERT_FILE"], env["AWS_CA_BUNDLE"])
+	require.NotContains(t, env, "PIP_CERT")
+
+	require.Regexp(t, `^:/`, newEnv(t, o)["PHP_INI_SCAN_DIR"], "PHP's own directory comes first")
+	require.Regexp(t, `^/[^:]+$`, newEnv(t, o, "PHP_INI_SCAN_DIR=")["PHP_INI_SCAN_DIR"])
+	inTunnels := newEnv(t, Options{})
+	require.NotContains(t, inTunnels, "PHP_INI_SCAN_DIR")
+	require.NotContains(t, inTunnels["CHROME_EXTRA_FLAGS"], "certificate")
 }

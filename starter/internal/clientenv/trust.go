@@ -19,8 +19,18 @@ import (
 
 // bundleVariables each name a PEM file of trusted certificates. No one of them is enough: requests ignores
 // SSL_CERT_FILE, and git and Node read only their own.
-func bundleVariables() []string {
-	return []string{"SSL_CERT_FILE", "CURL_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "GIT_SSL_CAINFO", "NODE_EXTRA_CA_CERTS"}
+func (env variables) bundleVariables() []string {
+	names := []string{
+		"SSL_CERT_FILE", "CURL_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "GIT_SSL_CAINFO", "NODE_EXTRA_CA_CERTS",
+		"PERL_LWP_SSL_CA_FILE",
+	}
+	// The clients that read these fall back on one of the above, so they matter only if the user has set them.
+	for _, name := range []string{"AWS_CA_BUNDLE", "PIP_CERT"} {
+		if env[name] != "" {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // systemBundles are where systems keep their roots. Package x509 knows them too, but does not list its certificates.
@@ -62,7 +72,7 @@ func (env variables) trust(o Options) (trustFiles, error) {
 	}
 
 	files := trustFiles{bundle: filepath.Join(o.Dir, "roots.pem"), javaStore: filepath.Join(o.Dir, "roots.p12")}
-	for _, name := range bundleVariables() {
+	for _, name := range env.bundleVariables() {
 		env[name] = files.bundle
 	}
 	env[config.EnvRunCA] = filepath.Join(o.Dir, "ca.pem")
@@ -83,7 +93,7 @@ func (env variables) trustedAlready(o Options) (roots []*x509.Certificate) {
 		}
 	}
 	read := map[string]bool{"": true}
-	for _, name := range bundleVariables() {
+	for _, name := range env.bundleVariables() {
 		if path := env[name]; !read[path] {
 			read[path] = true
 			roots = append(roots, parseCertificates(o.read(path))...)

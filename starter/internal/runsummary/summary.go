@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/runlink"
+	"github.com/egressfleet/egressfleet/starter/internal/clientenv"
+	"github.com/egressfleet/egressfleet/starter/internal/directwatch"
 )
 
 // Summary is the file of "egressfleet run --summary". Scripts read it, so its fields must keep their meaning.
@@ -21,6 +23,15 @@ type Summary struct {
 	// Error is the failure of egressfleet itself, if any.
 	Error string `json:"error,omitempty"`
 
+	// CutShortBy is TimedOut, or the name of a signal that has asked the command to end.
+	CutShortBy string `json:"cutShortBy,omitempty"`
+	// Direct has the first connection of each program that was seen to bypass the proxy.
+	Direct []directwatch.Connection `json:"direct,omitempty"`
+
+	// Served and Lost count the command's requests by their result. Unlike Total, they count no attempts.
+	Served int64 `json:"served"`
+	Lost   int64 `json:"lost"`
+
 	Total runlink.Site `json:"total"`
 	// Sites has those with the most failures first, and then those with the most requests.
 	Sites []Site `json:"sites"`
@@ -33,7 +44,16 @@ type Summary struct {
 
 	Cost     Cost     `json:"cost"`
 	Warnings []string `json:"warnings"`
+
+	// NoProxy is the run's --no-proxy, and ReplacedNoProxy the result of its method Replaced.
+	NoProxy         clientenv.NoProxy `json:"-"`
+	ReplacedNoProxy string            `json:"-"`
+
+	hosts hosts
 }
+
+// TimedOut is the Summary.CutShortBy of a command that has outlasted its --timeout.
+const TimedOut = "--timeout"
 
 // Site is the traffic to one site.
 type Site struct {
@@ -67,6 +87,9 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic) {
 			cmp.Compare(a.Name, b.Name),
 		)
 	})
+	s.hosts = traffic.Hosts
+	s.Served = s.hosts.served()
+	s.Lost = s.hosts.lost(anyLoss).requests
 	s.Exits = exitsOf(traffic)
 	s.Rejections = []Rejection{}
 	for _, reason := range mostFrequentFirst(traffic.Rejections) {

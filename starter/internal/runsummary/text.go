@@ -22,15 +22,18 @@ const Prefix = "egressfleet: "
 
 // Text returns the summary for a person. It is empty if neither the command has run nor an instance has existed.
 func (s *Summary) Text() string {
-	if s.CommandExitCode == nil && s.Cost.Instances == 0 {
+	if !s.hasStartedCommand() && s.Cost.Instances == 0 {
 		return ""
 	}
 	var b strings.Builder
 	took := explain.Duration(s.EndedAt.Sub(s.StartedAt))
-	if s.CommandExitCode == nil {
-		fmt.Fprintf(&b, Prefix+"the run took %s, and its command was not started\n", took)
-	} else {
+	switch {
+	case s.CommandExitCode != nil:
 		fmt.Fprintf(&b, Prefix+"the run took %s, and its command exited with %d\n", took, *s.CommandExitCode)
+	case s.hasStartedCommand():
+		fmt.Fprintf(&b, Prefix+"the run took %s, and its command has not exited\n", took)
+	default:
+		fmt.Fprintf(&b, Prefix+"the run took %s, and its command was not started\n", took)
 	}
 	if len(s.Sites) > 0 {
 		b.WriteString(terminal.Screen{}.Table("  ", s.rows()))
@@ -43,6 +46,8 @@ func (s *Summary) Text() string {
 	}
 	return b.String()
 }
+
+func (s *Summary) hasStartedCommand() bool { return s.CommandExitCode != nil || s.CutShortBy != "" }
 
 // latestErrors has a line for each of the sites with the most failures. The fleet has usually stopped with the run, so
 // "egressfleet requests" can no longer tell why they failed.

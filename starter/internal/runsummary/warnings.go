@@ -10,6 +10,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
+	"github.com/egressfleet/egressfleet/starter/internal/clientenv"
+	"github.com/egressfleet/egressfleet/starter/internal/directwatch"
 )
 
 const (
@@ -21,9 +23,21 @@ const (
 	wentDirect     = "no request has arrived, so the command has probably connected directly" + directAdvice
 	failedOrDirect = "no request has arrived, so the command has either failed before its first request, or " +
 		"connected directly" + directAdvice
-	directAdvice = `, past every rate and robots.txt; "egressfleet run --help" lists the clients that need a setting, ` +
-		"and the hosts that bypass the proxy"
+	directAdvice = ", past every rate and robots.txt; " + runlink.ClientsHelp + " says what each client needs, " +
+		"and which hosts bypass the proxy"
 )
+
+// DirectWarning is about a connection that has bypassed the proxy.
+func DirectWarning(c directwatch.Connection, noProxy clientenv.NoProxy) string {
+	return fmt.Sprintf("%s has connected directly to %s, past every rate and robots.txt; %s says what each client needs; "+
+		"if that address is your own service, use %s",
+		c.Program, c.Address, runlink.ClientsHelp, noProxy.FlagWith(c.Address.Addr().String()))
+}
+
+// isEmpty reports whether it is certain that the command has not used the proxy.
+func (s *Summary) isEmpty() bool {
+	return len(s.Sites) == 0 && len(s.Rejections) == 0 && s.CommandExitCode != nil && !s.Incomplete
+}
 
 // warnings never returns nil, which JSON would show as null.
 func (s *Summary) warnings() []string {
@@ -31,20 +45,32 @@ func (s *Summary) warnings() []string {
 	if s.Incomplete {
 		warnings = append(warnings, "the worker has died during the run, so the counts may lack its last requests")
 	}
-	nothingArrived := len(s.Sites) == 0 && len(s.Rejections) == 0
-	if nothingArrived && s.CommandExitCode != nil && !s.Incomplete {
-		if *s.CommandExitCode == 0 {
-			warnings = append(warnings, wentDirect)
-		} else {
-			warnings = append(warnings, failedOrDirect)
-		}
+	if s.CutShortBy != "" {
+		warnings = append(warnings, s.cutShort())
 	}
-	for _, r := range s.Rejections[:min(len(s.Rejections), maxWarnedReasons)] {
+	for _, c := range s.Direct {
+		warnings = append(warnings, DirectWarning(c, s.NoProxy))
+	}
+	switch {
+	case !s.isEmpty(), len(s.Direct) > 0:
+	case *s.CommandExitCode == 0:
+		warnings = append(warnings, wentDirect)
+	default:
+		warnings = append(warnings, failedOrDirect)
+	}
+	if s.ReplacedNoProxy != "" {
+		warnings = append(warnings, s.ReplacedNoProxy)
+	}
+	warnings = append(warnings, s.lossWarnings()...)
+	rejections := slices.DeleteFunc(slices.Clone(s.Rejections), func(r Rejection) bool {
+		return r.Reason == runlink.PrivateTarget // lossWarnings has named the hosts
+	})
+	for _, r := range rejections[:min(len(rejections), maxWarnedReasons)] {
 		warnings = append(warnings, fmt.Sprintf("turned away %s: %s", explain.Plural(int(r.Count), "request"), r.Reason))
 	}
 	if sites := s.sitesWhere(isDistrusted); sites != "" {
 		warnings = append(warnings, "the command has closed every tunnel to "+sites+" without a request; "+
-			"if it does not trust the run's CA, point it at $EGRESSFLEET_CA, or use --no-intercept")
+			"if its client has refused the certificate, "+runlink.TrustAdvice)
 	}
 	if limits := s.Total.Unenforced; len(limits) > 0 {
 		sites := s.sitesWhere(func(site runlink.Site) bool { return len(site.Unenforced) > 0 })
@@ -71,6 +97,11 @@ func (s *Summary) sitesWhere(matches func(runlink.Site) bool) string {
 			names = append(names, site.Name)
 		}
 	}
+	return someOf(names)
+}
+
+// someOf returns the first names, and the number of the others.
+func someOf(names []string) string {
 	if len(names) <= maxNamedSites {
 		return strings.Join(names, ", ")
 	}

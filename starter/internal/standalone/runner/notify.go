@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/egressfleet/egressfleet/starter/internal/notify"
 	"github.com/egressfleet/egressfleet/starter/internal/runsummary"
@@ -14,18 +15,44 @@ import (
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
-// notifyIfFailed tells the owner of a run that has not succeeded, unless someone has pressed Ctrl-C and so knows. The
-// message has the program's name, but not its arguments, which may be secret.
-func (r *run) notifyIfFailed(ctx context.Context) {
+// shortestCrawl tells a crawler that has sent no request from a command such as true, with which a folder is tried.
+const shortestCrawl = time.Second
+
+// notifyIfNeeded tells the owner of a run that has not succeeded.
+func (r *run) notifyIfNeeded(ctx context.Context) {
+	_, hasTerminal := foregroundGroup()
+	if text := r.message(hasTerminal); text != "" {
+		notifyOwner(ctx, r.settings, text, r.out)
+	}
+}
+
+// message returns "" if all is well, or if someone has pressed Ctrl-C and so knows. It has the program's name, but not
+// its arguments, which may be secret.
+func (r *run) message(hasTerminal bool) string {
 	s := &r.summary
-	if s.ExitCode == 0 || s.ExitCode == exitSignalBase+int(syscall.SIGINT) {
-		return
+	isInterrupted := r.ending.signal == syscall.SIGINT || s.ExitCode == exitSignalBase+int(syscall.SIGINT)
+	if hasTerminal && isInterrupted && s.ExitCode != ExitFailure {
+		return ""
 	}
-	text := fmt.Sprintf("FAILED: the run of %s exited with %d", filepath.Base(r.Command.Args[0]), s.ExitCode)
+	concerns := s.Concerns(r.ending.took >= shortestCrawl)
+	if s.ExitCode == 0 && len(concerns) == 0 {
+		return ""
+	}
+
+	subject := "the run"
+	if len(r.Command.Args) > 0 {
+		subject += " of " + filepath.Base(r.Command.Args[0])
+	}
+	heading := fmt.Sprintf("FAILED: %s exited with %d", subject, s.ExitCode)
+	if s.ExitCode == 0 {
+		heading = fmt.Sprintf("WARNING: %s exited with 0, but needs a look", subject)
+	}
+	// The reasons come first, because a long message is cut.
+	lines := append([]string{heading}, concerns...)
 	if s.Error != "" {
-		text += "\n" + s.Error
+		lines = append(lines, s.Error)
 	}
-	notifyOwner(ctx, r.settings, text+"\n"+s.Text(), r.out)
+	return strings.Join(append(lines, s.Text()), "\n")
 }
 
 // notifyOwner sends text to notify.url, if that is set.

@@ -4,11 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/internal/base/hostname"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/gateway/username"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
@@ -28,10 +26,18 @@ type Options struct {
 	NoProxy      string
 	SummaryFile  string
 	StartTimeout time.Duration
+	Timeout      time.Duration // of the command; 0 is none
+
+	// UsageErr is what is wrong with the command line, of which the other fields have the part that could be read. The
+	// run fails with it, and tells its owner as after any other failure.
+	UsageErr error
 }
 
-// check refuses what is wrong with the flags alone, and gives NoProxy the spelling that every client reads.
+// check refuses what is wrong with the flags alone, apart from NoProxy.
 func (o *Options) check() error {
+	if o.UsageErr != nil {
+		return o.UsageErr
+	}
 	name, err := username.Parse(o.User)
 	if err == nil {
 		err = name.CheckInterceptWord(o.User)
@@ -48,17 +54,9 @@ func (o *Options) check() error {
 	if o.StartTimeout <= 0 {
 		return fmt.Errorf("--start-timeout: %s is not positive; give a duration such as 15m", o.StartTimeout)
 	}
-
-	var hosts []string
-	for item := range strings.FieldsFuncSeq(o.NoProxy, func(r rune) bool { return r == ',' || r == ' ' }) {
-		host, err := hostname.Parse(item)
-		if err != nil || strings.Contains(item, "*") {
-			return fmt.Errorf("--no-proxy: %q is not a host; list domains and addresses without ports or wildcards, "+
-				"as in localhost,store.example", item)
-		}
-		hosts = append(hosts, host.Name)
+	if o.Timeout < 0 {
+		return fmt.Errorf("--timeout: %s is negative; give a duration such as 4h, or 0 for none", o.Timeout)
 	}
-	o.NoProxy = strings.Join(hosts, ",")
 	return nil
 }
 

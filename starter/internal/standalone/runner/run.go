@@ -18,17 +18,21 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/starter/internal/clientenv"
+	"github.com/egressfleet/egressfleet/starter/internal/directwatch"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
+	"github.com/egressfleet/egressfleet/starter/internal/process"
 	"github.com/egressfleet/egressfleet/starter/internal/retry"
 	"github.com/egressfleet/egressfleet/starter/internal/runsummary"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
 const (
@@ -39,6 +43,10 @@ const (
 	// meterInterval is how often the backends are listed, so that the cost includes the instances that are replaced.
 	meterInterval = 2 * time.Minute
 	meterTimeout  = 10 * time.Second
+
+	// timeoutGrace is how long a command has to finish after its --timeout, and killTimeout how long it has to die then.
+	timeoutGrace = time.Minute
+	killTimeout  = 10 * time.Second
 )
 
 // run is one call of Run.
@@ -46,15 +54,16 @@ type run struct {
 	Options
 	out     io.Writer // Options.Out, with a prefix
 	signals chan os.Signal
+	noProxy clientenv.NoProxy
 	meter   *runsummary.Meter
 	// hasExit is closed once the gateway has an exit for the run.
 	hasExit chan struct{}
 
 	settings settings.Folder // zero until the folder has been entered
 
-	summary     runsummary.Summary
-	traffic     runlink.Traffic
-	commandTook time.Duration
+	summary runsummary.Summary
+	traffic runlink.Traffic
+	ending  ending
 }
 
 // Run carries out a run, and returns the exit code for it. An error, if any, is still to be printed. ctx must end with
@@ -73,41 +82,64 @@ func Run(ctx context.Context, opts Options) (exitCode int, err error) {
 		summary: runsummary.Summary{StartedAt: start.UTC()},
 	}
 	// Opening the file first reports a wrong path before the crawl, and leaves no earlier summary to mislead.
-	var summaryFile *os.File
-	if opts.SummaryFile != "" {
-		summaryFile, err = os.Create(opts.SummaryFile)
-		if err != nil {
-			return ExitFailure, fmt.Errorf("--summary: %w", err)
-		}
-	}
-
-	err, cleanupErr := r.carryOut(ctx)
+	summaryFile, summaryErr := createSummary(opts.SummaryFile)
+	err, cleanupErr := r.carryOut(ctx, summaryErr)
 	err = r.finishSummary(ctx, err, cleanupErr)
 	_, _ = io.WriteString(opts.Out, r.summary.Text())
-	r.notifyIfFailed(ctx)
-	if summaryFile == nil {
-		return r.summary.ExitCode, err
+	if writeErr := r.writeSummary(summaryFile); writeErr != nil {
+		err = errors.Join(err, writeErr)
+		r.summary.ExitCode = ExitFailure
+		r.summary.Error = err.Error()
 	}
-	encoder := json.NewEncoder(summaryFile)
-	encoder.SetIndent("", "  ")
-	if writeErr := errors.Join(encoder.Encode(r.summary), summaryFile.Close()); writeErr != nil {
-		return ExitFailure, errors.Join(err, fmt.Errorf("--summary: %w", writeErr))
-	}
+	r.notifyIfNeeded(ctx)
 	return r.summary.ExitCode, err
 }
 
-// carryOut returns the failures before and during the command, and that of the cleanup.
-func (r *run) carryOut(ctx context.Context) (err, cleanupErr error) {
-	if err := r.check(); err != nil {
-		return err, nil
+// createSummary returns nil if there is no path.
+func createSummary(path string) (file *os.File, err error) {
+	if path != "" {
+		file, err = os.Create(path) //nolint:gosec // the user's own choice
 	}
-	// The command is looked up from where the user is. If it is missing, the folder says whom to tell.
-	cmd, commandErr := r.Command.prepare()
+	if err != nil {
+		return nil, fmt.Errorf("--summary: %w", err)
+	}
+	return file, nil
+}
+
+// writeSummary closes file, which may be nil.
+func (r *run) writeSummary(file *os.File) error {
+	if file == nil {
+		return nil
+	}
+	encoder := json.NewEncoder(file)
+	encoder.SetIndent("", "  ")
+	if err := errors.Join(encoder.Encode(r.summary), file.Close()); err != nil {
+		return fmt.Errorf("--summary: %w", err)
+	}
+	return nil
+}
+
+// prepare checks the flags, and looks the command up from where the user is.
+func (r *run) prepare() (_ *exec.Cmd, err error) {
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	r.noProxy, err = clientenv.ParseNoProxy(r.NoProxy)
+	if err != nil {
+		return nil, fmt.Errorf("--no-proxy: %w", err)
+	}
+	return r.Command.prepare()
+}
+
+// carryOut returns the failures before and during the command, and that of the cleanup.
+func (r *run) carryOut(ctx context.Context, summaryErr error) (err, cleanupErr error) {
+	cmd, prepareErr := r.prepare()
+	// Whatever is wrong, the folder says whom to tell.
 	err = folder.Enter(cmp.Or(r.Dir, "."))
 	if err == nil {
 		r.settings = settings.InForce()
 	}
-	if err := cmp.Or(commandErr, err); err != nil {
+	if err := cmp.Or(summaryErr, prepareErr, err); err != nil {
 		return err, nil
 	}
 	if err := r.checkToken(r.settings.API.TokensFile); err != nil {
@@ -145,8 +177,8 @@ func (r *run) runAttached(starting context.Context, cmd *exec.Cmd, state *stated
 		return err
 	}
 	parent := state.Path(statedir.RunsDir)
-	// Without a locale, as under cron, Java cannot open a trust store whose path is not ASCII.
-	if strings.ContainsFunc(parent, func(r rune) bool { return r > unicode.MaxASCII }) {
+	// Without a locale, as under cron, Java cannot open a trust store whose path is not ASCII. PHP splits at a colon.
+	if strings.ContainsFunc(parent, func(r rune) bool { return r > unicode.MaxASCII || r == ':' }) {
 		parent = os.TempDir()
 	}
 	dir, err := os.MkdirTemp(parent, "egressfleet-run-")
@@ -168,7 +200,7 @@ func (r *run) runAttached(starting context.Context, cmd *exec.Cmd, state *stated
 		keepErr = a.keep(attached)
 	}()
 	cmd.Env, err = clientenv.New(os.Environ(), clientenv.Options{
-		Proxy: netip.MustParseAddrPort(a.port.Addr().String()), NoProxy: r.NoProxy, CA: a.hello.Certificate, Dir: dir,
+		Proxy: netip.MustParseAddrPort(a.port.Addr().String()), NoProxy: r.noProxy, CA: a.hello.Certificate, Dir: dir,
 		WorkDir: cmd.Dir,
 	})
 	if err == nil {
@@ -212,14 +244,44 @@ func (r *run) executeWhenReady(starting context.Context, cmd *exec.Cmd, a *attac
 	if starting.Err() != nil {
 		return fmt.Errorf("%w\n%s", context.Cause(starting), cmp.Or(a.lastWait(), "the gateway has not answered"))
 	}
-	r.announceCommand()
-	began := time.Now()
-	exitCode, err := execute(cmd, r.signals, detached)
-	r.commandTook = time.Since(began)
-	if err == nil {
-		r.summary.CommandExitCode = &exitCode
+	if warning := r.noProxy.Replaced(os.Getenv); warning != "" {
+		r.summary.ReplacedNoProxy = warning
+		r.warn(warning)
 	}
-	return err
+	r.announceCommand()
+	e, err := start(cmd, config.EnvRunGateway+"=http://"+a.port.Addr().String(), r.out)
+	if err != nil {
+		return err
+	}
+	stopWatch := r.watchForDirectCrawl(context.WithoutCancel(starting), e.family)
+	r.ending = e.wait(r.signals, detached, limits{timeout: r.Timeout, grace: timeoutGrace, afterKill: killTimeout})
+	stopWatch()
+	if r.ending.exitCode == nil {
+		return fmt.Errorf("the command has survived SIGKILL; end process %d yourself", cmd.Process.Pid)
+	}
+	return nil
+}
+
+func (r *run) warn(warning string) { _, _ = fmt.Fprintln(r.out, "warning: "+terminal.Clean(warning)) }
+
+// watchForDirectCrawl warns of each program of the command that bypasses the proxy, until stop is called.
+func (r *run) watchForDirectCrawl(ctx context.Context, family *process.Family) (stop func()) {
+	exempt := clientenv.Addresses{List: r.noProxy, Lookup: func(ctx context.Context, name string) ([]netip.Addr, error) {
+		return net.DefaultResolver.LookupNetIP(ctx, "ip", name)
+	}}
+	found := func(c directwatch.Connection) {
+		r.summary.Direct = append(r.summary.Direct, c)
+		r.warn(runsummary.DirectWarning(c, r.noProxy))
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		directwatch.Watch(ctx, directwatch.Options{Sample: directwatch.Sampler(family), IsExempt: exempt.Has, Found: found})
+	})
+	return func() {
+		cancel()
+		watching.Wait()
+	}
 }
 
 func (r *run) announceCommand() {
@@ -271,18 +333,24 @@ func (r *run) finishSummary(ctx context.Context, err, cleanupErr error) error {
 	end := time.Now()
 	s.EndedAt = end.UTC()
 	s.Cost = r.meter.Cost(end, r.traffic.ProviderBytes)
+	s.CommandExitCode = r.ending.exitCode
+	s.CutShortBy = r.ending.cutShortBy()
+	s.NoProxy = r.noProxy
 	s.SetTraffic(r.traffic)
-	s.WarnOfIdleExits(runsummary.Crawl{Took: r.commandTook, MayRotate: r.mayRotate(), IsBilled: r.meter.IsBilled})
+	s.WarnOfIdleExits(runsummary.Crawl{Took: r.ending.took, MayRotate: r.mayRotate(), IsBilled: r.meter.IsBilled})
 
 	notRunnable, isNotRunnable := errors.AsType[commandError](err)
 	switch {
 	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
-		s.ExitCode = exitSignalBase + r.firstSignal()
+		r.ending.signal = r.firstSignal()
+		s.ExitCode = exitSignalBase + int(r.ending.signal)
 		err = errors.New("interrupted before the command was started")
 	case isNotRunnable:
 		s.ExitCode = notRunnable.exitCode()
 	case err != nil:
 		s.ExitCode = ExitFailure
+	case r.ending.timedOut:
+		s.ExitCode = exitTimedOut
 	default:
 		s.ExitCode = *s.CommandExitCode
 	}
@@ -296,13 +364,13 @@ func (r *run) finishSummary(ctx context.Context, err, cleanupErr error) error {
 	return err
 }
 
-// firstSignal returns the number of the signal that has interrupted the start.
-func (r *run) firstSignal() int {
+// firstSignal returns the signal that has interrupted the start.
+func (r *run) firstSignal() syscall.Signal {
 	select {
 	case received := <-r.signals:
 		number, _ := received.(syscall.Signal)
-		return int(number)
+		return number
 	default: // it came before the run began
-		return int(syscall.SIGINT)
+		return syscall.SIGINT
 	}
 }

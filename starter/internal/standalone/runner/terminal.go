@@ -20,11 +20,10 @@ func foregroundGroup() (group int, hasTerminal bool) {
 	return group, err == nil
 }
 
-// sharesForeground reports whether the terminal sends Ctrl-C both to this process and to another.
-func sharesForeground(pid int) bool {
+// isInForeground reports whether a terminal sends Ctrl-C to this process's group.
+func isInForeground() bool {
 	foreground, hasTerminal := foregroundGroup()
-	group, err := syscall.Getpgid(pid)
-	return hasTerminal && err == nil && group == foreground && syscall.Getpgrp() == foreground
+	return hasTerminal && syscall.Getpgrp() == foreground
 }
 
 // DieIfInterrupted ends this process by SIGINT if that has ended the run, and a shell on the same terminal may be

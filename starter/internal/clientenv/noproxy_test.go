@@ -1,0 +1,87 @@
+package clientenv
+
+import (
+	"context"
+	"net/netip"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func mustParse(t *testing.T, text string) NoProxy {
+	t.Helper()
+	list, err := ParseNoProxy(text)
+	require.NoError(t, err)
+	return list
+}
+
+func TestParseNoProxy_TakesTheUsualForms(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"":                                  "",
+		" localhost, Store.Example.,,\t::1": "localhost,store.example,::1",
+		".corp.example,*.svc":               "corp.example,svc",
+		"10.1.2.3/8,fd00::/8,192.0.2.1/32":  "10.0.0.0/8,fd00::/8,192.0.2.1",
+		".es.example:9200,[::1]:80,[::2]":   "es.example:9200,[::1]:80,::2",
+	} {
+		require.Equal(t, want, mustParse(t, text).String(), text)
+	}
+	for _, text := range []string{
+		"*", "a,*", "0.0.0.0/0", "10.*", "http://a.example", "a.example:0", "a.example:http", "a/8", ".", ".192.0.2.1",
+	} {
+		_, err := ParseNoProxy(text)
+		require.ErrorContains(t, err, "is not a host", text)
+	}
+}
+
+func TestNames_IgnoresTheFormsThatSomeClientsDoNotKnow(t *testing.T) {
+	t.Parallel()
+	list := mustParse(t, "corp.example,192.0.2.1,10.0.0.0/8,es.example:9200")
+	for host, want := range map[string]bool{
+		"corp.example": true, "db.corp.example": true, "192.0.2.1": true,
+		"mycorp.example": false, "192.0.2.2": false, "10.1.2.3": false, "es.example": false,
+	} {
+		require.Equal(t, want, list.Names(host), host)
+	}
+}
+
+func TestReplaced_NamesWhatTheListLacks(t *testing.T) {
+	t.Parallel()
+	list := mustParse(t, "localhost,corp.example,10.0.0.0/8")
+	for inherited, want := range map[string]string{
+		"":                                       "^$",
+		"localhost,.db.corp.example,10.1.0.0/16": "^$",
+		"*":                                      "^the inherited no_proxy was replaced, so only the hosts of --no-proxy",
+		"localhost,.store.test,10.0.0.0/7": "requests to store.test, 10.0.0.0/7 go .* " +
+			"use --no-proxy localhost,corp.example,10.0.0.0/8,store.test,10.0.0.0/7$",
+	} {
+		require.Regexp(t, want, list.Replaced(func(string) string { return inherited }), inherited)
+	}
+	require.Contains(t, list.Replaced(func(name string) string {
+		return map[string]string{"NO_PROXY": "upper.test"}[name]
+	}), "upper.test")
+}
+
+func TestAddresses_RemembersEveryAnswer(t *testing.T) {
+	t.Parallel()
+	next := netip.MustParseAddr("203.0.113.0")
+	lookups := 0
+	a := Addresses{List: mustParse(t, "store.example,es.example:80,198.51.100.0/24")}
+	a.Lookup = func(_ context.Context, name string) ([]netip.Addr, error) {
+		lookups++
+		if name == "es.example" {
+			return []netip.Addr{netip.MustParseAddr("::ffff:192.0.2.9")}, nil
+		}
+		next = next.Next()
+		return []netip.Addr{next}, nil
+	}
+	has := func(address string) bool { return a.Has(t.Context(), netip.MustParseAddrPort(address)) }
+	require.True(t, has("198.51.100.7:443"))
+	require.Zero(t, lookups)
+	require.True(t, has("203.0.113.1:443"))
+	require.True(t, has("203.0.113.2:443"))
+	require.True(t, has("203.0.113.1:80"))
+	require.True(t, has("192.0.2.9:80"))
+	require.Equal(t, 4, lookups)
+	require.False(t, has("192.0.2.9:443"))
+}

@@ -1,0 +1,64 @@
+package directwatch
+
+import (
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/starter/internal/process"
+)
+
+func TestSample_HasOnlyTheNewConnectionsOfTheFamily(t *testing.T) {
+	t.Parallel()
+	listen := func() netip.AddrPort {
+		l, err := net.Listen("tcp4", "127.0.0.1:0")
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = l.Close() })
+		return netip.MustParseAddrPort(l.Addr().String())
+	}
+	connect := func(to netip.AddrPort) *os.File {
+		conn, err := net.DialTCP("tcp", nil, net.TCPAddrFromAddrPort(to))
+		require.NoError(t, err)
+		defer conn.Close()
+		file, err := conn.File()
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = file.Close() })
+		return file
+	}
+	site, database := listen(), listen()
+	connect(site) // by a process that is not in the family
+	crawler := exec.CommandContext(t.Context(), "sleep", "1000")
+	crawler.ExtraFiles = []*os.File{connect(site), connect(database)}
+	require.NoError(t, crawler.Start())
+	t.Cleanup(func() { _ = crawler.Wait() })
+	family := process.Follow(crawler.Process.Pid, "NO=SUCH")
+
+	ofWeb := sampler{family: family, ports: []uint16{site.Port()}, isWatched: isOnInternet}
+	found, err := ofWeb.sample()
+	require.NoError(t, err)
+	require.Empty(t, found)
+
+	s := sampler{family: family, ports: []uint16{site.Port()}, isWatched: netip.Addr.IsLoopback}
+	found, err = s.sample()
+	require.NoError(t, err)
+	require.Len(t, found, 1)
+	require.Equal(t, site, found[0].Address)
+	require.Contains(t, found[0].Program, "sleep")
+	found, err = s.sample()
+	require.NoError(t, err)
+	require.Empty(t, found)
+}
+
+func TestIsOnInternet_LeavesOutTheUsersOwnNetworks(t *testing.T) {
+	t.Parallel()
+	for ip, want := range map[string]bool{
+		"203.0.113.1": true, "2001:db8::1": true,
+		"10.0.0.1": false, "100.64.0.1": false, "169.254.169.254": false, "::1": false, "fd00::1": false,
+	} {
+		require.Equal(t, want, isOnInternet(netip.MustParseAddr(ip)), ip)
+	}
+}

@@ -1,0 +1,12 @@
+//go:build !linux && !darwin
+
+package process
+
+func list() []Process { return nil }
+
+func read(int) (_ Process, ok bool) { return Process{}, false }
+
+func environOf(int) []string { return nil }
+
+// Program returns p's name.
+func (p Process) Program() string { return p.Name }

@@ -1,0 +1,45 @@
+package runsummary
+
+import (
+	"fmt"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/runlink"
+)
+
+// Concerns returns the reasons to tell the owner of a crawl, whatever its exit code. Many crawlers exit with 0 after a
+// signal, or if every page has failed. isCrawl is false for a command of which no request is expected.
+func (s *Summary) Concerns(isCrawl bool) (concerns []string) {
+	if s.CutShortBy != "" {
+		concerns = append(concerns, s.cutShort())
+	}
+	if s.hosts.lost(isOverBudget).requests > 0 {
+		concerns = append(concerns, "the crawl was cut short by a budget")
+	}
+	for _, c := range s.Direct {
+		concerns = append(concerns, fmt.Sprintf("%s has connected directly to %s", c.Program, c.Address))
+	}
+	switch {
+	case s.hasMostlyFailed():
+		concerns = append(concerns, fmt.Sprintf("%d of %d requests have failed or were refused", s.Lost, s.Lost+s.Served))
+	case s.Served > 0, s.Total.Requests > 0, s.Incomplete, s.CommandExitCode == nil:
+	case !s.isEmpty():
+		concerns = append(concerns, "no request has reached a site")
+	case isCrawl && len(s.Direct) == 0:
+		concerns = append(concerns, "no request has arrived, so the command has either done nothing or connected directly")
+	}
+	return concerns
+}
+
+func (s *Summary) cutShort() string { return "the crawl was cut short by " + s.CutShortBy }
+
+// hasMostlyFailed leaves out what the owner has denied, such as the advertisements of pages, unless that was all.
+func (s *Summary) hasMostlyFailed() bool {
+	if s.Served == 0 {
+		return s.Lost > 0
+	}
+	unwanted := s.hosts.lost(func(_ *runlink.Host, l runlink.Loss) bool {
+		return l.Rule == v1.RuleDeny || l.Rule == v1.RuleSites
+	})
+	return s.Lost-unwanted.requests > s.Served
+}

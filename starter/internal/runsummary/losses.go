@@ -1,0 +1,193 @@
+package runsummary
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/runlink"
+)
+
+// This file warns of the requests that the fleet itself has kept from their hosts. Many crawlers log such a loss as one
+// line among thousands, or not at all.
+
+// hosts is runlink.Traffic.Hosts.
+type hosts map[string]*runlink.Host
+
+// lossFilter selects some of a host's losses.
+type lossFilter func(*runlink.Host, runlink.Loss) bool
+
+func anyLoss(*runlink.Host, runlink.Loss) bool { return true }
+
+func byCause(cause runlink.Cause) lossFilter {
+	return func(_ *runlink.Host, l runlink.Loss) bool { return l.Cause == cause }
+}
+
+// lost is the sum of some losses.
+type lost struct {
+	requests int64
+	hosts    []string // those with the most first
+	// hasOthers is set if further hosts were counted together.
+	hasOthers bool
+}
+
+func (all hosts) served() (requests int64) {
+	for _, host := range all {
+		requests += host.Served
+	}
+	return requests
+}
+
+func (all hosts) lost(matches lossFilter) (sum lost) {
+	counts := map[string]int64{}
+	for name, host := range all {
+		for _, loss := range host.Losses {
+			if matches(host, loss) {
+				counts[name] += loss.Count
+				sum.requests += loss.Count
+			}
+		}
+	}
+	_, sum.hasOthers = counts[runlink.Others]
+	delete(counts, runlink.Others)
+	sum.hosts = mostFrequentFirst(counts)
+	return sum
+}
+
+// of returns a text such as "3 uploads to api.example".
+func (l lost) of(noun, preposition string) string {
+	return fmt.Sprintf("%s %s %s", explain.Plural(int(l.requests), noun), preposition, l.names())
+}
+
+func (l lost) names() string {
+	if l.hasOthers {
+		return strings.TrimPrefix(someOf(l.hosts)+", and further hosts", ", and ")
+	}
+	return someOf(l.hosts)
+}
+
+// named returns the hosts that names shows, to which a fix applies.
+func (l lost) named() []string { return l.hosts[:min(len(l.hosts), maxNamedSites)] }
+
+func (s *Summary) lossWarnings() (warnings []string) {
+	for _, rule := range []v1.Rule{v1.RuleRobots, v1.RuleDeny, v1.RuleSites, v1.RuleExits} {
+		warnings = append(warnings, s.refusalWarnings(rule)...)
+	}
+	if l := s.hosts.lost(isOverBudget); l.requests > 0 {
+		warnings = append(warnings, "a budget has refused "+l.of("request", "to")+
+			"; raise it under gateway.budgets in egressfleet.yaml, or wait for its next period")
+	}
+	if l := s.hosts.lost(byCause(runlink.LostAsPrivate)); l.requests > 0 {
+		warnings = append(warnings, "the gateway has refused "+l.of("request", "to")+", because the target is private; "+
+			s.ownServiceFix(l)+"; to crawl it through the exits, set gateway.allowPrivateTargets")
+	}
+	if l := s.hosts.lost(isUnreachedUpload); l.requests > 0 {
+		warnings = append(warnings, "the exits have not delivered "+l.of("upload", "to")+"; "+s.ownServiceFix(l))
+	}
+	return append(warnings, s.queueWarnings()...)
+}
+
+func isOverBudget(_ *runlink.Host, l runlink.Loss) bool { return l.Rule == v1.RuleBudget }
+
+// isUnreachedUpload finds a service that only this machine can reach, such as one with an internal name.
+func isUnreachedUpload(host *runlink.Host, l runlink.Loss) bool {
+	return l.Purpose == runlink.ForUpload && l.Cause == runlink.LostToError && host.Served == 0
+}
+
+// refusalWarnings is silent about some pages of a host whose others were served. That is what rules are for.
+func (s *Summary) refusalWarnings(rule v1.Rule) (warnings []string) {
+	refuser := map[v1.Rule]string{
+		v1.RuleRobots: "robots.txt",
+		v1.RuleDeny:   "a rule with deny",
+		v1.RuleSites:  "the token's list of sites",
+		v1.RuleExits:  "a rule with exits",
+	}[rule] + " has refused "
+	isUpload := func(_ *runlink.Host, l runlink.Loss) bool { return l.Rule == rule && l.Purpose == runlink.ForUpload }
+	isScript := func(_ *runlink.Host, l runlink.Loss) bool { return l.Rule == rule && l.Purpose == runlink.ForScript }
+	isWholeHost := func(host *runlink.Host, _ runlink.Loss) bool {
+		return host.Served == 0 && !slices.ContainsFunc(host.Losses, func(l runlink.Loss) bool {
+			return l.Rule != rule || isUpload(host, l) || isScript(host, l)
+		})
+	}
+
+	if l := s.hosts.lost(isUpload); l.requests > 0 {
+		warnings = append(warnings, refuser+l.of("upload", "to")+"; "+s.ownServiceFix(l))
+	}
+	if l := s.hosts.lost(isScript); l.requests > 0 {
+		warnings = append(warnings, refuser+l.of("script", "from")+", so pages may lack content; "+ruleFix(rule, l))
+	}
+	if l := s.hosts.lost(isWholeHost); l.requests > 0 {
+		warnings = append(warnings, refuser+"every request to "+l.names()+"; "+ruleFix(rule, l)+"; "+s.ownServiceFix(l))
+	}
+	return warnings
+}
+
+// ruleFix says how to let the requests through the fleet.
+func ruleFix(rule v1.Rule, l lost) string {
+	switch rule {
+	case v1.RuleRobots:
+		return "if the owner permits them, " + addRules(l, "robots: ignore")
+	case v1.RuleDeny:
+		return "to allow them, " + addRules(l, "deny: false")
+	case v1.RuleSites:
+		return "to allow them, add " + strings.Join(l.named(), ", ") + " to the token's sites in the tokens file"
+	default:
+		return "to allow them, change --user or --token, or " + addRules(l, "exits: any")
+	}
+}
+
+// addRules says "put", because a host may have a rule already, and cannot have two.
+func addRules(l lost, field string) string {
+	var rules []string
+	for _, host := range l.named() {
+		if strings.Contains(host, ":") { // YAML would misread an IPv6 address
+			host = `"` + host + `"`
+		}
+		rules = append(rules, fmt.Sprintf("{match: %s, %s}", host, field))
+	}
+	return "put " + cmp.Or(strings.Join(rules, ", "), field) + " into gateway.sites"
+}
+
+// ownServiceFix never advises to add a host that --no-proxy has already.
+func (s *Summary) ownServiceFix(l lost) string {
+	missing := slices.DeleteFunc(slices.Clone(l.named()), s.NoProxy.Names)
+	if len(missing) == 0 {
+		return "the client ignores --no-proxy, so give it $no_proxy as its own list of exceptions"
+	}
+	return "for a service of your own, use " + s.NoProxy.FlagWith(missing...)
+}
+
+// queueWarnings advises a higher rate only where that is the limit. A site's own wishes cannot be raised.
+func (s *Summary) queueWarnings() (warnings []string) {
+	const patience = "send fewer requests at once, or raise the client's timeout and gateway.siteWait"
+	for _, queue := range []struct {
+		cause        runlink.Cause
+		awaited, fix string
+	}{
+		{runlink.LostToRate, "a turn under the site's rate or concurrency", patience},
+		{runlink.LostToAssetRate, "a turn under the site's assetRate", patience},
+		{runlink.LostToCrawlDelay, "a turn under the site's Crawl-delay", patience},
+		{runlink.LostToPause, "the end of a pause or a slowdown that the site had asked for", patience},
+		{runlink.LostToConnectionLimit, "room in the gateway", "send fewer requests at once"},
+		{runlink.LostWithoutExit, "an exit", `"egressfleet doctor" checks the exits`},
+	} {
+		l := s.hosts.lost(byCause(queue.cause))
+		if l.requests == 0 {
+			continue
+		}
+		warning := fmt.Sprintf("given up while waiting for %s: %s; %s", queue.awaited, l.of("request", "to"), queue.fix)
+		if assets := s.hosts.lost(isAssetUnderRate); queue.cause == runlink.LostToRate && assets.requests > 0 {
+			warning += "; to give a page's files a rate of their own, " + addRules(assets, "assetRate: 10/s")
+		}
+		warnings = append(warnings, warning)
+	}
+	return warnings
+}
+
+func isAssetUnderRate(_ *runlink.Host, l runlink.Loss) bool {
+	isAsset := l.Purpose == runlink.ForScript || l.Purpose == runlink.ForOtherAsset
+	return isAsset && l.Cause == runlink.LostToRate
+}
