@@ -93,6 +93,11 @@ func TestPackages(t *testing.T) {
 		m.run(deb.installing(newRelease))
 		require.Equal(t, oldRelease, workerVersion(m))
 	})
+	t.Run("timer of a nightly crawl", func(t *testing.T) {
+		m := boot(t, packages)
+		m.run(formats()[0].installing(newRelease))
+		timerStopsTheCrawlCleanly(m)
+	})
 	t.Run("service without a package", func(t *testing.T) {
 		m := boot(t, packages)
 		// The package has what `make install DESTDIR=bin/stage` and a checkout would provide.

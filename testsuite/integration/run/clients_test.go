@@ -38,9 +38,32 @@ var clients = map[string][]string{
 	"java":              {"java", "clients/Crawl.java"},
 }
 
+// furtherClients is like clients, for those that get a shorter crawl.
+var furtherClients = map[string][]string{
+	"selenium":  {debianPython, "clients/fetch.py", "selenium"},
+	"urllib3":   {debianPython, "clients/fetch.py", "urllib3"},
+	"pycurl":    {debianPython, "clients/fetch.py", "pycurl"},
+	"agent":     {"conda-node", "clients/clients.js", "agent"},
+	"guzzle":    {"php", "clients/fetch.php", "guzzle"},
+	"php":       {"php", "clients/fetch.php", "file"},
+	"mechanize": {"ruby", "clients/fetch.rb"},
+	"aria2":     {"sh", "clients/aria2.sh"},
+	"lwp":       {"perl", "-MLWP::UserAgent", "-e", "print LWP::UserAgent->new->get($_)->content for @ARGV"},
+	"apache": {
+		"java", "-cp", jars + "httpclient.jar:" + jars + "httpcore.jar:" + jars + "commons-logging.jar:" +
+			jars + "commons-codec.jar", "clients/Apache.java",
+	},
+}
+
+const jars = "/usr/share/java/"
+
+func copyClients(f *folder) {
+	require.NoError(f.T, os.CopyFS(f.Path("clients"), os.DirFS("testdata")))
+}
+
 // installClients needs the module proxy and the npm registry.
 func installClients(f *folder) {
-	require.NoError(f.T, os.CopyFS(f.Path("clients"), os.DirFS("testdata")))
+	copyClients(f)
 	for dir, args := range map[string][]string{
 		"clients":       {"npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"},
 		"clients/colly": {"go", "build", "."},
@@ -66,6 +89,11 @@ var pageBody = regexp.MustCompile(`page \d+`)
 // The clients crawl side by side, each in a run of its own and on a host of its own. This test is not parallel, because
 // Colly and httpx give up on a request after seconds.
 func TestClients_GetEveryPagePolitely(t *testing.T) {
+	t.Run("long crawls", func(t *testing.T) { crawlSideBySide(t, clients, pages) })
+	t.Run("short crawls", func(t *testing.T) { crawlSideBySide(t, furtherClients, 8) })
+}
+
+func crawlSideBySide(t *testing.T, clients map[string][]string, pages int) {
 	var hosts []string
 	for name := range clients {
 		hosts = append(hosts, name+".invalid")
@@ -106,14 +134,20 @@ func TestClients_GetEveryPagePolitely(t *testing.T) {
 		assert.Equal(t, served, summary.Sites[i].Requests, name)
 		assert.Positive(t, summary.Sites[i].Refusals["robots"], name)
 		assert.Empty(t, summary.Sites[i].Failures, name)
-		assert.Empty(t, summary.Warnings, name)
+		if assert.Len(t, summary.Warnings, 1, name) {
+			assert.Contains(t, summary.Warnings[0], "the inherited no_proxy was replaced", name)
+		}
 	}
 }
 
 func TestClients_UseTheLinesOfTheGuide(t *testing.T) {
 	t.Parallel()
 	guide := fleettest.ReadRepoFile(t, "docs/guides/run.md")
-	files := map[string]string{"aiohttp": "fetch.py", "Crawlee": "clients.js", "Playwright": "clients.js"}
+	files := map[string]string{
+		"aiohttp": "fetch.py", "urllib3": "fetch.py", "pycurl": "fetch.py",
+		"Crawlee": "clients.js", "Playwright": "clients.js", "Node with": "clients.js",
+		"Apache": "Apache.java", "PHP's `file": "fetch.php", "Ruby's Mechanize": "fetch.rb", "aria2": "aria2.sh",
+	}
 	for name, file := range files {
 		row := regexp.MustCompile(`(?m)^\| ` + name + "[^|]*\\|[^`]*`([^`]+)`").FindStringSubmatch(guide)
 		require.NotNil(t, row, name)
@@ -162,7 +196,7 @@ func TestMiddleware_RetriesARefusedPageThroughAnotherExit(t *testing.T) {
 	s := startSites(t, host)
 	s.exits = s.exits[:2]
 	f := s.newFolder()
-	require.NoError(t, os.CopyFS(f.Path("clients"), os.DirFS("testdata")))
+	copyClients(f)
 	useMiddleware(f)
 	r := f.start(slices.Concat([]string{"--"}, clients["scrapy-middleware"], s.urls(host, n)[1:])...)
 	r.awaitExit(0)

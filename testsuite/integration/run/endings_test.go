@@ -79,7 +79,8 @@ func TestEnding_BySignalReachesTheCommandOnceAndLeavesNoVM(t *testing.T) {
 			_ = syscall.Kill(target, row.signal) // must not interrupt that
 			s := r.awaitExit(7)
 			f.requireNothingLeft()
-			require.Contains(t, s.Warnings[0], "failed before its first request, or connected directly")
+			require.Equal(t, "the crawl was cut short by "+name, s.Warnings[0])
+			require.Contains(t, s.Warnings[1], "failed before its first request, or connected directly")
 		})
 	}
 }
@@ -100,20 +101,73 @@ func TestEnding_ByCtrlCOnATerminalLeavesNoVM(t *testing.T) {
 			t.Parallel()
 			f := newCloudFolder(t, hcloudfake.Options{})
 			f.Write("crawler.py", countsSignals)
-			script := exec.Command("script", "-qec", row.line, "/dev/null")
-			script.Dir = f.Dir
-			script.Env = append(os.Environ(), f.Vars...)
-			keyboard, err := script.StdinPipe()
-			require.NoError(t, err)
-			terminal := fleettest.Start(t, script)
-			terminal.WaitUntil(func() bool { return strings.Contains(terminal.Log.String(), "terminal: True") })
-			_, err = io.WriteString(keyboard, "\x03")
+			terminal, keyboard := f.startOnTerminal(row.line)
+			_, err := io.WriteString(keyboard, "\x03")
 			require.NoError(t, err)
 			require.EqualError(t, terminal.Wait(), row.wantExit)
 			require.Contains(t, terminal.Log.String(), row.wantOutput)
 			f.requireNothingLeft()
 		})
 	}
+}
+
+// finishesItsCrawl is countsSignals, but then requests a page, and exits with 0 as Scrapy does.
+var finishesItsCrawl = strings.Replace(countsSignals, "sys.exit(7)",
+	`import urllib.request; print("served", urllib.request.urlopen(sys.argv[1]).status, flush=True)`, 1)
+
+func TestEnding_ReachesTheCrawlerInAScriptOnceAndServesIt(t *testing.T) {
+	t.Parallel()
+	const ctrlC = "\x03"
+	for name, row := range map[string]struct{ flags, script, key, wantSignal, wantExit, wantMessage string }{
+		"Ctrl-C":  {"", "python3 crawler.py $1; true", ctrlC, "SIGINT']", "exit status 130", "^$"},
+		"SIGTERM": {"", "python3 crawler.py $1; true", "", "SIGTERM']", "exit status 143", "cut short by SIGTERM"},
+		"a crawler that exits with 0": {
+			"", "exec python3 crawler.py $1", "", "SIGTERM']", "<nil>", "exited with 0.*cut short by SIGTERM",
+		},
+		"Ctrl-C behind timeout": {"", "timeout 1h python3 crawler.py $1; true", ctrlC, "SIGINT'", "exit status 130", "^$"},
+		"a session of its own": {
+			"", "setsid python3 crawler.py $1; true", ctrlC, "SIGTERM']", "exit status 130", "^$",
+		},
+		"--timeout": {
+			"--timeout 20s", "python3 crawler.py $1; true", "", "SIGTERM']", "exit status 124", "cut short by --timeout",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newCloudFolder(t, hcloudfake.Options{})
+			inbox := f.newInbox()
+			f.Write("crawler.py", finishesItsCrawl)
+			f.Write("crawl.sh", row.script)
+			line := fmt.Sprintf("echo $$ >pid; exec bin/egressfleet run --no-proxy '' %s -- sh crawl.sh %s/last",
+				row.flags, f.site.URL)
+			terminal, keyboard := f.startOnTerminal(line)
+			if row.flags == "" && row.key == "" {
+				f.Shell("kill $(<pid)")
+			}
+			_, err := io.WriteString(keyboard, row.key)
+			require.NoError(t, err)
+
+			require.Equal(t, row.wantExit, fmt.Sprint(terminal.Wait()))
+			require.Contains(t, terminal.Log.String(), "got ['"+row.wantSignal)
+			require.Contains(t, terminal.Log.String(), "served 200")
+			require.True(t, f.wasAskedFor("/last"))
+			require.Regexp(t, row.wantMessage, inbox.take())
+			f.requireNothingLeft()
+		})
+	}
+}
+
+// startOnTerminal returns once the crawler of a command line has said that it has the terminal.
+func (f *folder) startOnTerminal(line string) (terminal *fleettest.Process, keyboard io.Writer) {
+	f.T.Helper()
+	script := exec.Command("script", "-qec", line, "/dev/null")
+	script.Dir = f.Dir
+	script.Env = append(os.Environ(), f.Vars...)
+	keyboard, err := script.StdinPipe()
+	require.NoError(f.T, err)
+	terminal = fleettest.Start(f.T, script)
+	terminal.WaitUntil(func() bool { return strings.Contains(terminal.Log.String(), "terminal: True") })
+	return terminal, keyboard
 }
 
 func TestEnding_BeforeAnExitIsReadyLeavesNoVM(t *testing.T) {

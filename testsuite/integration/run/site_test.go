@@ -29,7 +29,9 @@ http {
 	log_format visits '$host $status $uri $server_protocol $remote_addr $connection';
 	access_log %[1]s/access.log visits;
 	limit_req_zone $host zone=hosts:1m rate=1r/s;
+	limit_req_zone $host zone=files:1m rate=10r/s;
 	default_type text/html;
+	types { text/css css; text/javascript js; image/svg+xml svg; }
 	root %[1]s/root;
 	%[2]s
 }
@@ -43,6 +45,8 @@ const nginxServer = `
 		ssl_certificate %[1]s/%[3]s.pem;
 		ssl_certificate_key %[1]s/%[3]s.pem;
 		limit_req zone=hosts burst=3 nodelay;
+		location /files/ { limit_req zone=files burst=10 nodelay; }
+		location = /favicon.ico { limit_req zone=files burst=10 nodelay; }
 		set $visit $host$remote_addr;
 		if ($visit ~ ^picky.*2$) { return 403; }
 	}`

@@ -15,6 +15,27 @@ const clients = {
     await crawler.run(urls)
   },
 
+  async agent() {
+    const https = await import('node:https')
+    const { text } = await import('node:stream/consumers')
+    const agent = new https.Agent({ keepAlive: true, proxyEnv: process.env })
+    for (const url of urls) {
+      console.log(await text(await new Promise((resolve) => https.get(url, { agent }, resolve))))
+    }
+  },
+
+  async puppeteer() {
+    const { launch } = await import('puppeteer-core')
+    const args = process.getuid() === 0 ? ['--no-sandbox'] : []
+    const browser = await launch({ executablePath: process.env.CHROMIUM, args })
+    const page = await browser.newPage()
+    for (const url of urls) {
+      await page.goto(url)
+      console.log(await page.evaluate('document.body.innerText'))
+    }
+    await browser.close()
+  },
+
   async playwright() {
     const { chromium } = await import('playwright-core')
     const browser = await chromium.launch({

@@ -1,6 +1,8 @@
 """Fetches URLs with one client, and prints the bodies. Usage: fetch.py CLIENT URL..."""
 
 import asyncio
+import os
+import shutil
 import sys
 
 
@@ -19,6 +21,38 @@ def with_httpx(urls: list[str]) -> None:
             print(client.get(url).text)
 
 
+def with_urllib3(urls: list[str]) -> None:
+    import urllib3
+
+    manager = urllib3.ProxyManager(os.environ["https_proxy"])
+    for url in urls:
+        print(manager.request("GET", url).data)
+
+
+def with_pycurl(urls: list[str]) -> None:
+    import pycurl
+
+    curl = pycurl.Curl()
+    curl.setopt(pycurl.CAINFO, os.environ["SSL_CERT_FILE"])
+    for url in urls:
+        curl.setopt(pycurl.URL, url)
+        print(curl.perform_rs())
+
+
+def with_selenium(urls: list[str]) -> None:
+    from selenium import webdriver
+    from selenium.webdriver.chrome.service import Service
+
+    options = webdriver.ChromeOptions()
+    options.add_argument("--headless")
+    if os.geteuid() == 0:
+        options.add_argument("--no-sandbox")
+    with webdriver.Chrome(options=options, service=Service(shutil.which("chromedriver"))) as driver:
+        for url in urls:
+            driver.get(url)
+            print(driver.page_source)
+
+
 async def with_aiohttp(urls: list[str]) -> None:
     import aiohttp
 
@@ -32,4 +66,11 @@ if __name__ == "__main__":
     if client == "aiohttp":
         asyncio.run(with_aiohttp(urls))
     else:
-        {"requests": with_requests, "httpx": with_httpx}[client](urls)
+        clients = {
+            "requests": with_requests,
+            "httpx": with_httpx,
+            "urllib3": with_urllib3,
+            "pycurl": with_pycurl,
+            "selenium": with_selenium,
+        }
+        clients[client](urls)

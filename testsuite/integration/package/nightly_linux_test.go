@@ -1,0 +1,54 @@
+//go:build tools
+
+package packaging
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
+)
+
+const nightlyPage = "docs/guides/nightly.md"
+
+// fakeScrapy notes each SIGTERM. Like Scrapy, it makes further requests after the first, and then exits with 0.
+const fakeScrapy = `#!/bin/bash
+trap 'echo signal >>notes' TERM
+echo started >>notes
+until grep -q signal notes; do sleep 0.1; done
+sleep 2
+exec 3<>/dev/tcp/127.0.0.1/${http_proxy##*:}
+printf 'GET %s HTTP/1.0\r\n\r\n' "$(<site)" >&3
+head -n 1 <&3 >>notes
+`
+
+// timerStopsTheCrawlCleanly installs the units of nightlyPage as they are, and stops the crawl as a shutdown would.
+func timerStopsTheCrawlCleanly(m *machine) {
+	site := testsite.Start(m.t, testsite.Options{Listen: m.listen})
+	m.run(fmt.Sprintf(`useradd --create-home ann; cd /home/ann
+		mkdir -p shopbot venv/bin; echo %s/ >shopbot/site
+		cat >venv/bin/scrapy <<'END'%sEND
+		chmod +x venv/bin/scrapy; chown -R ann .
+		sudo -iu ann egressfleet init crawl --provider local --agent ShopBot`, site.Plain.URL, "\n"+fakeScrapy))
+	for _, block := range manual.Blocks(fleettest.ReadRepoFile(m.t, nightlyPage)) {
+		if block.Language == "ini" {
+			m.run("cat >/etc/systemd/system/" + block.File + " <<'END'\n" + block.Code + "END")
+		}
+	}
+	require.Empty(m.t, m.run("systemd-analyze verify crawl.timer crawl.service"))
+
+	// The timer has missed a night.
+	m.run("mkdir -p /var/lib/systemd/timers; touch --date '2 days ago' /var/lib/systemd/timers/stamp-crawl.timer")
+	m.run(fleettest.ShellBlock(m.t, nightlyPage, "crawl.timer"))
+	const notes = "/home/ann/shopbot/notes"
+	fleettest.Eventually(m.t, func() bool { return m.succeeds("test -s " + notes) })
+	m.run("systemctl stop crawl")
+
+	require.Equal(m.t, []string{"started", "signal", "200", "OK"}, strings.Fields(m.run("sed 's,^HTTP/1..,,' "+notes)))
+	require.Contains(m.t, m.run("cat /home/ann/shopbot/last.json"), `"cutShortBy": "SIGTERM"`)
+	require.Contains(m.t, m.run("journalctl --unit crawl --output cat"), "no instance is left")
+}

@@ -1,0 +1,45 @@
+//go:build tools
+
+package run
+
+import (
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestLosses_HaveAFixThatWorksWhenItIsPasted(t *testing.T) {
+	t.Parallel()
+	f := startSites(t, "unused.invalid").newFolder()
+	store := serveAt(t, "127.0.0.9:0", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "stored") })
+	upload := []string{"--", "curl", "--silent", "--data", "item", "http://" + store}
+	inbox := f.newInbox()
+
+	lost := f.start(upload...).awaitExit(0)
+	require.Len(t, lost.Warnings, 1)
+	require.Contains(t, inbox.take(), "1 of 1 requests have failed or were refused")
+	fix := regexp.MustCompile(`to 127.0.0.9, because the target is private; .* (--no-proxy) ([^ ;]+)`).
+		FindStringSubmatch(lost.Warnings[0])
+	require.NotNil(t, fix, lost.Warnings)
+	fixed := f.start(slices.Concat(fix[1:], upload)...)
+	fixed.awaitExit(0)
+	require.Contains(t, fixed.Log.String(), "stored")
+}
+
+func TestLosses_InTheQueueAreExplained(t *testing.T) {
+	t.Parallel()
+	const host = "hasty.invalid"
+	s := startSites(t, host)
+	f := s.newFolder()
+	inbox := f.newInbox()
+	hasty := []string{"--", "sh", "-c", `curl --silent --parallel --max-time 5 "$@"; true`, "sh"}
+	summary := f.start(slices.Concat(hasty, s.urls(host, 30)[1:])...).awaitExit(0)
+	require.Len(t, summary.Warnings, 1)
+	require.Regexp(t, `^given up while waiting for a turn under the site's rate.* to hasty.invalid; .*timeout`,
+		summary.Warnings[0])
+	require.Regexp(t, `exited with 0, .*\d+ of 30 requests have failed`, inbox.take())
+}
