@@ -55,6 +55,8 @@ func countForRun(r *request, e *proxyerr.Error) {
 		loss.Rule = e.Rule
 	case e == errPrivateTargetOfRun:
 		loss.Cause = runlink.LostAsPrivate
+	case e.Result == proxyerr.ResultCanceled && r.purpose == runlink.ForOtherAsset && r.waited < minAbandonedWait:
+		return // the browser has left the page, as it usually does before the icon has come
 	case e.Result == proxyerr.ResultNoUpstream:
 		loss.Cause = runlink.LostWithoutExit
 	case r.wasGivenUp(e):

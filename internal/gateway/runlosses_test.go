@@ -104,6 +104,21 @@ func TestRun_SaysForWhatARequestWasWaitingWhenItWasGivenUp(t *testing.T) {
 	}
 }
 
+func TestRun_DoesNotMissAnImageThatTheBrowserHasSoonDropped(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(`[{match: "*", rate: 0.01}]`)
+		l.start(l.exits("a")...)
+		end := l.attach(new(runport.Port))
+		l.getAs("document", site, "/")
+		c := l.client()
+		c.send(plainRequest("GET", site, "/favicon.ico", "Sec-Fetch-Dest: image"))
+		advance(time.Second)
+		require.NoError(t, c.Close())
+		require.Equal(t, &runlink.Host{Served: 1}, end().Hosts[site])
+	})
+}
+
 func TestRun_CountsARequestWithoutAnExitOrAnAnswer(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
@@ -135,6 +150,17 @@ func TestRun_TellsAClientThatLeavesHTTP2UnspokenFromABrowserThatConnectsAhead(t 
 		traffic := end()
 		require.EqualValues(t, 1, traffic.Sites[site].AbandonedTunnels)
 		require.Empty(t, traffic.Hosts)
+	})
+}
+
+func TestRun_DoesNotTakeASlowHandshakeForDistrust(t *testing.T) {
+	t.Parallel()
+	simulateTLS(t, func(t *testing.T, l *tlsLab) {
+		l.start(l.exits("a")...)
+		end := l.attachIntercepting(new(runport.Port))
+		l.rawTunnel(site + ":443").send("\x16\x03\x01\x00\x05")
+		advance(time.Minute)
+		require.Contains(t, fmt.Sprint(end().Rejections), "open fewer connections at once")
 	})
 }
 

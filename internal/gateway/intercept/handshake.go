@@ -54,6 +54,10 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 		if refusal, ok := errors.AsType[*proxyerr.Error](err); ok {
 			return nil, refusal
 		}
+		if proxyerr.IsTimeout(err) {
+			return nil, errClientHandshake.WithHint(
+				"it has taken too long, so open fewer connections at once, or raise gateway.headerTimeout")
+		}
 		if hasHungUp(err) {
 			return nil, t.afterHangUp(errClientHandshake)
 		}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -67,18 +68,20 @@ func TestRun_TellsTheOwnerOfAWrongCommandLine(t *testing.T) {
 	_, _, code := run(t.Context(), nil, "", "init", "crawl", "--provider", "local")
 	require.Zero(t, code)
 	for args, want := range map[string]string{
-		"crawl --summary missing/s.json -- true": "--summary",
-		"crawl --no-proxy * -- true":             "--no-proxy",
-		"crawl --timeout 4hours -- true":         "4hours",
-		"crawl --typo -- true":                   "unknown flag",
-		"crawl scrapy":                           "put the command after",
+		"crawl --summary missing/s.json -- true":        "--summary",
+		"crawl --no-proxy http://me:sentinel@a -- true": "--no-proxy",
+		"crawl --timeout 4hours -- true":                "command line is wrong",
+		"crawl curl -usentinel":                         "command line is wrong",
+		"crawl scrapy":                                  "command line is wrong",
+		"crawl -- KEY=sentinel true":                    "put the program first",
 	} {
 		t.Run(args, func(t *testing.T) {
 			t.Chdir(".") // run enters its folder
 			_, stderr, code := run(t.Context(), nil, "", strings.Fields("run "+args)...)
-			require.Equal(t, 125, code, stderr)
-			require.Len(t, messages, 1)
-			require.Regexp(t, `exited with 125.*`+want, <-messages)
+			require.Len(t, messages, 1, stderr)
+			message := <-messages
+			require.Regexp(t, fmt.Sprintf(`exited with %d.*%s`, code, want), message)
+			require.NotContains(t, message, "sentinel")
 		})
 	}
 	require.Equal(t, "crawl", folderAmong([]string{"run", "--typo", "crawl", "--", "true"}))

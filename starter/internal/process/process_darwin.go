@@ -46,3 +46,6 @@ func environOf(pid int) []string {
 
 // Program returns p's name.
 func (p Process) Program() string { return p.Name }
+
+// ReadsFromOneOf reports false, because only Linux shows the pipes of other processes.
+func (Process) ReadsFromOneOf([]Process) bool { return false }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -91,4 +92,22 @@ func (p Process) Program() string {
 		return p.Name
 	}
 	return p.Name + " (" + executable + ")"
+}
+
+// ReadsFromOneOf reports whether p's standard input is a pipe that is the output of another process, as in a shell's
+// pipeline.
+func (p Process) ReadsFromOneOf(others []Process) bool {
+	const input, output = 0, 1
+	pipe := p.file(input)
+	if !strings.HasPrefix(pipe, "pipe:") {
+		return false
+	}
+	return slices.ContainsFunc(others, func(other Process) bool {
+		return other.PID != p.PID && other.file(output) == pipe
+	})
+}
+
+func (p Process) file(descriptor int) string {
+	file, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", p.PID, descriptor))
+	return file
 }

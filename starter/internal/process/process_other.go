@@ -10,3 +10,6 @@ func environOf(int) []string { return nil }
 
 // Program returns p's name.
 func (p Process) Program() string { return p.Name }
+
+// ReadsFromOneOf reports false, because only Linux shows the pipes of other processes.
+func (Process) ReadsFromOneOf([]Process) bool { return false }

@@ -139,7 +139,6 @@ func ruleFix(rule v1.Rule, l lost) string {
 	}
 }
 
-// addRules says "put", because a host may have a rule already, and cannot have two.
 func addRules(l lost, field string) string {
 	var rules []string
 	for _, host := range l.named() {
@@ -148,7 +147,7 @@ func addRules(l lost, field string) string {
 		}
 		rules = append(rules, fmt.Sprintf("{match: %s, %s}", host, field))
 	}
-	return "put " + cmp.Or(strings.Join(rules, ", "), field) + " into gateway.sites"
+	return "put " + cmp.Or(strings.Join(rules, ", "), field) + " into gateway.sites, merged with any rule of that match"
 }
 
 // ownServiceFix never advises to add a host that --no-proxy has already.

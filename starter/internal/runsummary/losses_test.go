@@ -110,6 +110,13 @@ func TestWarnings_NameADirectProgramInPlaceOfTheGuess(t *testing.T) {
 	require.Equal(t, []string{"node has connected directly to 203.0.113.10:443"}, s.Concerns(true))
 }
 
+func TestWarnings_NameAProcessThatTheCommandHasLeftInPlaceOfTheGuess(t *testing.T) {
+	t.Parallel()
+	s := crawlOf(t, nil, func(s *Summary) { s.LeftBehind = "python3" })
+	require.Len(t, s.Warnings, 1)
+	require.Contains(t, s.Warnings[0], "python3 was still running")
+}
+
 func TestConcerns_AreAboutTheWholeCrawl(t *testing.T) {
 	t.Parallel()
 	with := func(served int64, loss runlink.Loss) hosts {

@@ -45,9 +45,10 @@ type Summary struct {
 	Cost     Cost     `json:"cost"`
 	Warnings []string `json:"warnings"`
 
-	// NoProxy is the run's --no-proxy, and ReplacedNoProxy the result of its method Replaced.
-	NoProxy         clientenv.NoProxy `json:"-"`
-	ReplacedNoProxy string            `json:"-"`
+	// These are only for the warnings.
+	NoProxy       clientenv.NoProxy `json:"-"`
+	SetUpWarnings []string          `json:"-"`
+	LeftBehind    string            `json:"-"` // a program that has outlived the command
 
 	hosts hosts
 }

@@ -30,7 +30,7 @@ const (
 // DirectWarning is about a connection that has bypassed the proxy.
 func DirectWarning(c directwatch.Connection, noProxy clientenv.NoProxy) string {
 	return fmt.Sprintf("%s has connected directly to %s, past every rate and robots.txt; %s says what each client needs; "+
-		"if that address is your own service, use %s",
+		"if that address is your own service, add its full host name to --no-proxy, or use %s",
 		c.Program, c.Address, runlink.ClientsHelp, noProxy.FlagWith(c.Address.Addr().String()))
 }
 
@@ -52,15 +52,16 @@ func (s *Summary) warnings() []string {
 		warnings = append(warnings, DirectWarning(c, s.NoProxy))
 	}
 	switch {
+	case s.LeftBehind != "":
+		warnings = append(warnings, s.LeftBehind+" was still running when the command ended, and has lost the proxy; "+
+			"if it is part of the crawl, let the script wait for it")
 	case !s.isEmpty(), len(s.Direct) > 0:
 	case *s.CommandExitCode == 0:
 		warnings = append(warnings, wentDirect)
 	default:
 		warnings = append(warnings, failedOrDirect)
 	}
-	if s.ReplacedNoProxy != "" {
-		warnings = append(warnings, s.ReplacedNoProxy)
-	}
+	warnings = append(warnings, s.SetUpWarnings...)
 	warnings = append(warnings, s.lossWarnings()...)
 	rejections := slices.DeleteFunc(slices.Clone(s.Rejections), func(r Rejection) bool {
 		return r.Reason == runlink.PrivateTarget // lossWarnings has named the hosts

@@ -21,7 +21,7 @@ func TestBrowser_LoadsPagesOfThirtyFiles(t *testing.T) {
 		for i := range files / 3 {
 			name := fmt.Sprintf("/files/%d-%d", page, i)
 			s.write("root"+name+".css", "")
-			s.write("root"+name+".js", "document.body.append(' script')")
+			s.write("root"+name+".js", "document.body.append(' ran!')")
 			s.write("root"+name+".svg", `<svg xmlns="http://www.w3.org/2000/svg"/>`)
 			html += fmt.Sprintf(`<link rel=stylesheet href=%[1]s.css><script src=%[1]s.js></script><img src=%[1]s.svg>`, name)
 		}
@@ -34,7 +34,7 @@ func TestBrowser_LoadsPagesOfThirtyFiles(t *testing.T) {
 
 	r := f.start(append([]string{"--", "conda-node", "clients/clients.js", "puppeteer"}, urls...)...)
 	summary := r.awaitExit(0)
-	require.Equal(t, richPages*files/3, strings.Count(r.Log.String(), " script"))
+	require.Equal(t, richPages*files/3, strings.Count(r.Log.String(), " ran!"))
 	served := 0
 	for _, v := range s.visits(host) {
 		require.NotEqual(t, http.StatusServiceUnavailable, v.status, "nginx has refused %s", v.path)

@@ -126,7 +126,7 @@ func TestEnding_ReachesTheCrawlerInAScriptOnceAndServesIt(t *testing.T) {
 		},
 		"Ctrl-C behind timeout": {"", "timeout 1h python3 crawler.py $1; true", ctrlC, "SIGINT'", "exit status 130", "^$"},
 		"a session of its own": {
-			"", "setsid python3 crawler.py $1; true", ctrlC, "SIGTERM']", "exit status 130", "^$",
+			"", "setsid python3 crawler.py $1; true", ctrlC, "SIGINT']", "exit status 130", "^$",
 		},
 		"--timeout": {
 			"--timeout 20s", "python3 crawler.py $1; true", "", "SIGTERM']", "exit status 124", "cut short by --timeout",

@@ -30,6 +30,15 @@ func TestLosses_HaveAFixThatWorksWhenItIsPasted(t *testing.T) {
 	require.Contains(t, fixed.Log.String(), "stored")
 }
 
+func TestSettings_ThatAreNotInForceAreNamed(t *testing.T) {
+	t.Parallel()
+	f := startSites(t, "unused.invalid").newFolder()
+	f.start("--", "true").awaitExit(0)
+	f.Edit("egressfleet.yaml", "  sites:\n", "  sites:\n    - {match: \"*\", rate: 5}\n")
+	warnings := f.start("--", "true").awaitExit(0).Warnings
+	require.Regexp(t, `last good settings: .*merge the two`, warnings[len(warnings)-1])
+}
+
 func TestLosses_InTheQueueAreExplained(t *testing.T) {
 	t.Parallel()
 	const host = "hasty.invalid"

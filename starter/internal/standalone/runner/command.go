@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"strings"
 	"syscall"
 )
 
@@ -36,6 +37,14 @@ func (e commandError) exitCode() int {
 		return exitNotFound
 	}
 	return exitCannotExecute
+}
+
+// name returns that of the program. It returns "" for a word that may be a variable or a whole command line.
+func (c Command) name() string {
+	if len(c.Args) == 0 || strings.ContainsAny(c.Args[0], "= \t") {
+		return ""
+	}
+	return filepath.Base(c.Args[0])
 }
 
 // prepare finds the program, and fixes the command's directory as the current one.

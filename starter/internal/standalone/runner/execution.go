@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"runtime"
-	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -16,11 +16,10 @@ import (
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/starter/internal/process"
 	"github.com/egressfleet/egressfleet/starter/internal/runsummary"
-	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
 const (
-	// familyPollInterval is how often the processes that have outlived the command are counted.
+	// familyPollInterval is how often the command's processes are looked at after a signal.
 	familyPollInterval = 250 * time.Millisecond
 	// signalLag is how long a signal may take to reach this process after it has ended the command.
 	signalLag = time.Second
@@ -30,28 +29,11 @@ const (
 //
 // The crawler is often not the command itself, but inside a script. A signal ends the script's shell at once, while the
 // crawler needs the gateway for some time yet. So after a signal, the execution lasts until all of them have exited.
-//
-// Each process must get a signal once, because Scrapy takes a second one as an order to stop uncleanly.
-//
-// With a terminal, the command stays in this process group, so that it can read the terminal and Ctrl-Z stops both. The
-// terminal then sends Ctrl-C to the whole group, and it is passed on only to the processes that have left that, as
-// timeout does. Without a terminal, a signal may have been sent to this process or to its group, and nothing tells
-// which. So the command gets a group of its own, and every signal is passed on to that group.
-//
-// A process in another session, such as the browser of Puppeteer, belongs to the one that has started it, which may
-// need it to finish. It gets SIGTERM only if it is left when the others are gone. So does a process that ignores the
-// signal.
 type execution struct {
-	cmd         *exec.Cmd
-	family      *process.Family
-	exited      <-chan struct{} // closed when the command itself has
-	hasOwnGroup bool
-	out         io.Writer
-
-	isEnding bool // a signal has been sent
-	hasAsked bool // for an end, on this process's own account
-	// asked has the processes that have got a signal which asks for an end, and were not ignoring it.
-	asked map[process.ID]bool
+	signaller
+	cmd    *exec.Cmd
+	exited <-chan struct{} // closed when the command itself has
+	out    io.Writer
 }
 
 // limits bound an execution.
@@ -67,6 +49,8 @@ type ending struct {
 	took     time.Duration
 	timedOut bool
 	signal   syscall.Signal // the first that has asked this process for an end, or 0
+	// leftBehind names a process that was still running after the command's regular end, if any.
+	leftBehind string
 }
 
 func (e ending) cutShortBy() string {
@@ -84,7 +68,10 @@ func (e ending) cutShortBy() string {
 func start(cmd *exec.Cmd, ownVariable string, out io.Writer) (*execution, error) {
 	_, hasTerminal := foregroundGroup()
 	exited := make(chan struct{})
-	e := &execution{cmd: cmd, exited: exited, hasOwnGroup: !hasTerminal, out: out, asked: map[process.ID]bool{}}
+	e := &execution{cmd: cmd, exited: exited, out: out}
+	e.signaller = signaller{
+		hasOwnGroup: !hasTerminal, asked: map[process.ID]bool{}, readers: map[process.ID]*sparedReader{},
+	}
 	cmd.SysProcAttr = endWithParent()
 	cmd.SysProcAttr.Setpgid = e.hasOwnGroup
 
@@ -98,6 +85,7 @@ func start(cmd *exec.Cmd, ownVariable string, out io.Writer) (*execution, error)
 			started <- err
 			return
 		}
+		e.command = cmd.Process.Pid
 		e.family = process.Follow(cmd.Process.Pid, ownVariable)
 		started <- nil
 		_ = cmd.Wait() // ProcessState has the result
@@ -117,8 +105,14 @@ func (e *execution) wait(signals chan os.Signal, abort <-chan struct{}, l limits
 	if l.timeout > 0 {
 		timeout = time.After(l.timeout)
 	}
+	isEnding := false // a signal has been passed on
+	send := func(o order) {
+		e.send(o)
+		isEnding = true
+		poll = time.After(familyPollInterval)
+	}
+	announce := sync.OnceFunc(func() { e.say("waiting for the processes that the command has started …") })
 	exited := e.exited
-	hasAnnounced := false
 	for {
 		select {
 		case received := <-signals:
@@ -127,19 +121,15 @@ func (e *execution) wait(signals chan os.Signal, abort <-chan struct{}, l limits
 				end.signal = number
 			}
 			isKey := number == syscall.SIGINT || number == syscall.SIGQUIT
-			e.send(number, isKey && isInForeground())
+			send(order{signal: number, isFromTerminal: isKey && isInForeground()})
 		case <-abort:
 			abort = nil
-			e.askToEnd(end)
+			send(order{signal: syscall.SIGTERM, isOwn: true})
 		case <-timeout:
-			if end.exitCode != nil && !e.isEnding {
-				return end
-			}
 			e.say("the --timeout has passed; the command has %s to finish", explain.Duration(l.grace))
-			e.askToEnd(end)
-			e.send(syscall.SIGCONT, false) // a process that has been stopped could not finish
+			send(order{signal: syscall.SIGTERM, isOwn: true})
+			send(order{signal: syscall.SIGCONT}) // a process that has been stopped could not finish
 			end.timedOut = true
-			abort = nil
 			kill = time.After(l.grace)
 		case <-kill:
 			e.say("killing the command")
@@ -150,102 +140,44 @@ func (e *execution) wait(signals chan os.Signal, abort <-chan struct{}, l limits
 		case <-exited:
 			exited = nil
 			end.exitCode = new(exitCodeOf(e.cmd.ProcessState))
-			poll = time.After(0)
-			if !e.isEnding && len(e.family.Members()) > 0 {
-				poll = time.After(signalLag)
-			}
-		case <-poll:
-			if !e.isEnding && len(signals) == 0 { // what a command leaves behind at its regular end is its own affair
+			if !isEnding && !e.awaitLateSignal(signals) {
+				end.leftBehind = e.firstProgram()
 				return end
 			}
 			poll = time.After(familyPollInterval)
-			if !e.isEnding {
-				continue
-			}
-			finishing := e.finishing()
-			if len(finishing) == 0 {
+		case <-poll:
+			hasExited := end.exitCode != nil
+			running := e.review(hasExited)
+			if hasExited && len(running) == 0 {
 				return end
 			}
-			if !hasAnnounced {
-				hasAnnounced = true
-				e.say("waiting for %s, which the command has started …", terminal.Clean(finishing[0].Program()))
+			if hasExited {
+				announce()
 			}
+			poll = time.After(familyPollInterval)
 		}
 	}
+}
+
+// awaitLateSignal reports whether a signal is in signals. Ctrl-C can end a script's shell before this process has
+// noticed it, which matters only if the shell has left other processes.
+func (e *execution) awaitLateSignal(signals chan os.Signal) bool {
+	const step = 50 * time.Millisecond
+	for waited := time.Duration(0); waited < signalLag && len(signals) == 0; waited += step {
+		if len(e.family.Members()) == 0 {
+			break
+		}
+		<-time.After(step)
+	}
+	return len(signals) > 0
+}
+
+// firstProgram returns the name of a process of the command that is running, or "".
+func (e *execution) firstProgram() string {
+	for _, p := range e.family.Members() {
+		return p.Program()
+	}
+	return ""
 }
 
 func (e *execution) say(format string, args ...any) { _, _ = fmt.Fprintf(e.out, format+"\n", args...) }
-
-// askToEnd sends SIGTERM, unless that would be the command's second request.
-func (e *execution) askToEnd(end ending) {
-	if end.signal == 0 && !e.hasAsked {
-		e.hasAsked = true
-		e.send(syscall.SIGTERM, false)
-	}
-}
-
-// send gives a signal to each process of the command in this session. isFromTerminal means that this process's group
-// has got it already.
-func (e *execution) send(number syscall.Signal, isFromTerminal bool) {
-	command := e.cmd.Process.Pid
-	members := e.family.Members() // before the signal, which may cut the ties between them
-	group := syscall.Getpgrp()
-	if e.hasOwnGroup {
-		group = command
-		_ = syscall.Kill(-group, number)
-	}
-	groupHasIt := e.hasOwnGroup || isFromTerminal
-	if len(members) == 0 && !groupHasIt { // this system's processes cannot be listed
-		_ = e.cmd.Process.Signal(number)
-	}
-
-	session, _ := unix.Getsid(0)
-	for _, p := range members {
-		if p.Session != session && p.PID != command {
-			continue
-		}
-		isDue := !groupHasIt
-		if p.Group != group {
-			isDue = p.PID == p.Group // the leader of another group, such as timeout, tells the others itself
-		}
-		if isDue {
-			_ = syscall.Kill(p.PID, number)
-		}
-		hasGotIt := isDue || p.Group == group
-		if hasGotIt && asksForEnd(number) && !p.Ignores(number) {
-			e.asked[p.ID] = true
-		}
-	}
-	e.isEnding = true
-}
-
-func asksForEnd(number syscall.Signal) bool {
-	return number == syscall.SIGINT || number == syscall.SIGTERM || number == syscall.SIGHUP
-}
-
-// finishing returns the processes that are still running. Once those that have been asked to end are gone, it asks the
-// others.
-func (e *execution) finishing() []process.Process {
-	members := slices.DeleteFunc(e.family.Members(), func(p process.Process) bool {
-		return syscall.Kill(p.PID, 0) != nil // it is another user's, so nothing here could end it
-	})
-	if slices.ContainsFunc(members, func(p process.Process) bool { return e.asked[p.ID] }) {
-		return members
-	}
-	for _, p := range members {
-		_ = syscall.Kill(p.PID, syscall.SIGTERM)
-		e.asked[p.ID] = true
-	}
-	return members
-}
-
-func (e *execution) kill() {
-	members := e.family.Members()
-	if e.hasOwnGroup {
-		_ = syscall.Kill(-e.cmd.Process.Pid, syscall.SIGKILL)
-	}
-	_ = e.cmd.Process.Kill()
-	for _, p := range members {
-		_ = syscall.Kill(p.PID, syscall.SIGKILL)
-	}
-}

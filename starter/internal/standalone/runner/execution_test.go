@@ -132,6 +132,17 @@ func TestWait_EndsAHangingCommandGentlyAndThenKillsAllOfIt(t *testing.T) {
 	}
 }
 
+func TestWait_AsksAgainOnlyAProcessThatHasIgnoredTheFirstSignal(t *testing.T) {
+	t.Parallel()
+	s := startScript(t, "trap '' HUP; exec sh crawler.sh")
+	s.signals <- syscall.SIGHUP
+	s.waitWithin(limits{timeout: 100 * time.Millisecond, grace: time.Hour})
+	s.await("notes", "signal")
+	s.letFinish()
+	require.True(t, (<-s.ended).timedOut)
+	require.Equal(t, "started\nsignal\nfinished\n", s.read("notes"))
+}
+
 func TestWait_LeavesWhatACommandHasStartedAtItsRegularEnd(t *testing.T) {
 	t.Parallel()
 	s := startScript(t, "sh crawler.sh & exit 3")
@@ -139,6 +150,7 @@ func TestWait_LeavesWhatACommandHasStartedAtItsRegularEnd(t *testing.T) {
 	end := <-s.ended
 	require.Equal(t, 3, *end.exitCode)
 	require.Empty(t, end.cutShortBy())
+	require.NotEmpty(t, end.leftBehind)
 	s.letFinish()
 	s.await("notes", "started\nfinished\n")
 }

@@ -1,10 +1,10 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -40,8 +40,8 @@ func (r *run) message(hasTerminal bool) string {
 	}
 
 	subject := "the run"
-	if len(r.Command.Args) > 0 {
-		subject += " of " + filepath.Base(r.Command.Args[0])
+	if name := r.Command.name(); name != "" {
+		subject += " of " + name
 	}
 	heading := fmt.Sprintf("FAILED: %s exited with %d", subject, s.ExitCode)
 	if s.ExitCode == 0 {
@@ -50,7 +50,7 @@ func (r *run) message(hasTerminal bool) string {
 	// The reasons come first, because a long message is cut.
 	lines := append([]string{heading}, concerns...)
 	if s.Error != "" {
-		lines = append(lines, s.Error)
+		lines = append(lines, cmp.Or(r.discreetError, s.Error))
 	}
 	return strings.Join(append(lines, s.Text()), "\n")
 }

@@ -35,9 +35,6 @@ type Options struct {
 
 // check refuses what is wrong with the flags alone, apart from NoProxy.
 func (o *Options) check() error {
-	if o.UsageErr != nil {
-		return o.UsageErr
-	}
 	name, err := username.Parse(o.User)
 	if err == nil {
 		err = name.CheckInterceptWord(o.User)

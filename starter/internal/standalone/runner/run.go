@@ -59,6 +59,9 @@ type run struct {
 	// hasExit is closed once the gateway has an exit for the run.
 	hasExit chan struct{}
 
+	// discreetError, if set, replaces in a message an error that quotes the command line, which may have a secret.
+	discreetError string
+
 	settings settings.Folder // zero until the folder has been entered
 
 	summary runsummary.Summary
@@ -121,14 +124,23 @@ func (r *run) writeSummary(file *os.File) error {
 
 // prepare checks the flags, and looks the command up from where the user is.
 func (r *run) prepare() (_ *exec.Cmd, err error) {
+	if r.UsageErr != nil {
+		r.discreetError = "the command line is wrong; the output of the run says how"
+		return nil, r.UsageErr
+	}
 	if err := r.check(); err != nil {
 		return nil, err
 	}
 	r.noProxy, err = clientenv.ParseNoProxy(r.NoProxy)
 	if err != nil {
+		r.discreetError = "--no-proxy has an entry that is not a host"
 		return nil, fmt.Errorf("--no-proxy: %w", err)
 	}
-	return r.Command.prepare()
+	cmd, err := r.Command.prepare()
+	if err != nil && r.Command.name() == "" {
+		r.discreetError = "its command cannot be run; put the program first, and each argument into a word of its own"
+	}
+	return cmd, err
 }
 
 // carryOut returns the failures before and during the command, and that of the cleanup.
@@ -244,10 +256,7 @@ func (r *run) executeWhenReady(starting context.Context, cmd *exec.Cmd, a *attac
 	if starting.Err() != nil {
 		return fmt.Errorf("%w\n%s", context.Cause(starting), cmp.Or(a.lastWait(), "the gateway has not answered"))
 	}
-	if warning := r.noProxy.Replaced(os.Getenv); warning != "" {
-		r.summary.ReplacedNoProxy = warning
-		r.warn(warning)
-	}
+	r.warnOfSetUp()
 	r.announceCommand()
 	e, err := start(cmd, config.EnvRunGateway+"=http://"+a.port.Addr().String(), r.out)
 	if err != nil {
@@ -260,6 +269,21 @@ func (r *run) executeWhenReady(starting context.Context, cmd *exec.Cmd, a *attac
 		return fmt.Errorf("the command has survived SIGKILL; end process %d yourself", cmd.Process.Pid)
 	}
 	return nil
+}
+
+// warnOfSetUp warns of what the user has set, but is not in force.
+func (r *run) warnOfSetUp() {
+	var warnings []string
+	if fault := r.settings.Fault; fault != nil {
+		warnings = append(warnings, "the fleet runs with its last good settings: "+strings.ReplaceAll(fault.Error(), "\n", " "))
+	}
+	if replaced := r.noProxy.Replaced(os.Getenv); replaced != "" {
+		warnings = append(warnings, replaced)
+	}
+	for _, warning := range warnings {
+		r.warn(warning)
+	}
+	r.summary.SetUpWarnings = warnings
 }
 
 func (r *run) warn(warning string) { _, _ = fmt.Fprintln(r.out, "warning: "+terminal.Clean(warning)) }
@@ -335,6 +359,7 @@ func (r *run) finishSummary(ctx context.Context, err, cleanupErr error) error {
 	s.Cost = r.meter.Cost(end, r.traffic.ProviderBytes)
 	s.CommandExitCode = r.ending.exitCode
 	s.CutShortBy = r.ending.cutShortBy()
+	s.LeftBehind = r.ending.leftBehind
 	s.NoProxy = r.noProxy
 	s.SetTraffic(r.traffic)
 	s.WarnOfIdleExits(runsummary.Crawl{Took: r.ending.took, MayRotate: r.mayRotate(), IsBilled: r.meter.IsBilled})

@@ -24,7 +24,7 @@ def with_httpx(urls: list[str]) -> None:
 def with_urllib3(urls: list[str]) -> None:
     import urllib3
 
-    manager = urllib3.ProxyManager(os.environ["https_proxy"])
+    manager = urllib3.ProxyManager(os.environ["https_proxy"], ca_certs=os.environ["SSL_CERT_FILE"])
     for url in urls:
         print(manager.request("GET", url).data)
 
