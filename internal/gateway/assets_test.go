@@ -106,6 +106,7 @@ func TestAssetRate_IsKeptTogetherWithAPeer(t *testing.T) {
 			g.editSites(`[{match: "*", rate: 1/min, assetRate: 2}]`)
 			g.setFleet(g.upstream("logging", log.serve(0)))
 		}
+		advance(2 * time.Minute) // a gateway that has just met a peer waits for one spacing
 		require.Equal(t, http.StatusOK, l.getAs("document", wwwHost, "/").status)
 		var browsers sync.WaitGroup
 		for _, g := range slices.Repeat(gateways, 3) {

@@ -13,9 +13,9 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 	"github.com/egressfleet/egressfleet/internal/relay"
-	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
 // plainHandler forwards the requests that the gateway can read: those for http:// URLs, and those inside
@@ -54,12 +54,12 @@ func (h *plainHandler) serveProxyRequest(w http.ResponseWriter, req *http.Reques
 	defer h.finish(ctx, r)
 	r.requested = req.URL.Host
 	req = withRequest(ctx, req, r)
-	if req.URL.Scheme != upstream.SchemeHTTP {
-		e := proxyerr.BadRequest("this is a forward proxy: send CONNECT host:port, or a request for an absolute http:// URL")
-		if r.client.Run != nil {
-			e = e.WithHint(runlink.ClientsHelp + " lists the clients that need a change")
-		}
-		h.refuse(w, req, e)
+	// Some clients leave TLS to their proxy, as wget2 does if it is built with libproxy. Elsewhere that would put an
+	// HTTPS request on the network in the clear, but the port of a run is on loopback.
+	leavesTLSToUs := req.URL.Scheme == upstream.SchemeHTTPS && r.client.Run != nil
+	if req.URL.Scheme != upstream.SchemeHTTP && !leavesTLSToUs {
+		h.refuse(w, req, proxyerr.BadRequest(
+			"this is a forward proxy: send CONNECT host:port, or a request for an absolute http:// URL"))
 		return
 	}
 	var err error
@@ -70,7 +70,19 @@ func (h *plainHandler) serveProxyRequest(w http.ResponseWriter, req *http.Reques
 		return
 	}
 	r.failOnPause = asksToFailOnPause(req)
-	h.forward(w, req, req.URL.Host)
+	if !leavesTLSToUs {
+		h.forward(w, req, req.URL.Host)
+		return
+	}
+	to, err := target.Parse(req.URL.Host, httpsPort)
+	if err != nil {
+		h.refuse(w, req, proxyerr.BadRequest(err.Error()))
+		return
+	}
+	r.protocol = protocolIntercepted
+	r.inside = &intercept.Tunnel{Client: r.client, Target: to, TLSName: to.Host}
+	req.RequestURI = relay.PathAndQuery(req) // as the client would have written it for the site
+	h.forward(w, req, to.String())
 }
 
 // serveIntercepted serves a request inside an intercepted tunnel, which passes the same checks as one outside.

@@ -110,3 +110,19 @@ func TestRun_TellsAFailedFetchOfRobotsFromAPage(t *testing.T) {
 		assert.Regexp(t, "^fetching robots.txt: .", end().Sites[site].LatestError)
 	})
 }
+
+func TestRun_AloneSpeaksTLSForAClientThatSendsAnHTTPSURL(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		get := func(path string) response {
+			return l.client().roundTrip("GET https://" + site + path + " HTTP/1.1\r\nHost: " + site + "\r\n\r\n")
+		}
+		l.start(l.exits("a")...)
+		get("/page?a").assertRefused(t, http.StatusBadRequest, "send CONNECT")
+		end := l.attachIntercepting(new(runport.Port))
+		require.Equal(t, http.StatusOK, get("/page?a").status)
+		get("/private").assertRefused(t, http.StatusForbidden, "https://"+site+"/robots.txt disallows")
+		require.Equal(t, "https://"+site+"/page?a", l.visitsTo("?a")[0].url)
+		require.EqualValues(t, 1, end().Hosts[site].Served)
+	})
+}

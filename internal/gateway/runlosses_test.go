@@ -170,8 +170,6 @@ func TestRun_AdvisesNoURLThatItHasGivenAlready(t *testing.T) {
 		l.start()
 		end := l.attach(new(runport.Port))
 		l.client().roundTrip("\x16\x03\x01\x00\x05")
-		l.client().roundTrip("GET https://"+site+"/ HTTP/1.1\r\nHost: "+site+"\r\n\r\n").
-			assertRefused(t, http.StatusBadRequest, "help clients")
 		require.Contains(t, fmt.Sprint(end().Rejections), "instead of sending CONNECT")
 	})
 }

@@ -33,7 +33,8 @@ func TestLosses_HaveAFixThatWorksWhenItIsPasted(t *testing.T) {
 func TestSettings_ThatAreNotInForceAreNamed(t *testing.T) {
 	t.Parallel()
 	f := startSites(t, "unused.invalid").newFolder()
-	f.start("--", "true").awaitExit(0)
+	up := f.StartFleet("up")
+	defer up.Interrupt()
 	f.Edit("egressfleet.yaml", "  sites:\n", "  sites:\n    - {match: \"*\", rate: 5}\n")
 	warnings := f.start("--", "true").awaitExit(0).Warnings
 	require.Regexp(t, `last good settings: .*merge the two`, warnings[len(warnings)-1])
