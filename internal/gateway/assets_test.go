@@ -40,11 +40,13 @@ func TestAssetRate_SpacesAssetsApartFromPages(t *testing.T) {
 		// The least and the usual time between two requests. all is 0 if pages and assets are apart.
 		pages, assets, all time.Duration
 	}{
-		"with the field":      {rules: every, pages: time.Second, assets: 100 * time.Millisecond},
-		"without it":          {rules: `{match: "*", rate: 1}`, all: time.Second},
-		"below a lower rate":  {rules: every + `, {match: ` + apiHost + `, rate: 0.5}`, all: 2 * time.Second},
-		"turned off":          {rules: every + `, {match: ` + site + `, assetRate: 0}`, all: time.Second},
-		"under a Crawl-delay": {rules: every + `, {match: ` + site + `, robots: obey}`, robots: delayRules, all: 2 * time.Second},
+		"with the field":     {rules: every, pages: time.Second, assets: 100 * time.Millisecond},
+		"without it":         {rules: `{match: "*", rate: 1}`, all: time.Second},
+		"below a lower rate": {rules: every + `, {match: ` + apiHost + `, rate: 0.5}`, all: 2 * time.Second},
+		"turned off":         {rules: every + `, {match: ` + site + `, assetRate: 0}`, all: time.Second},
+		"under a Crawl-delay": {
+			rules: every + `, {match: ` + site + `, robots: obey}`, robots: delayRules, all: 2 * time.Second,
+		},
 		"below a higher rate": {
 			rules: every + `, {match: ` + site + `, rate: 2}`, pages: 500 * time.Millisecond, assets: 100 * time.Millisecond,
 		},

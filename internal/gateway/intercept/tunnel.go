@@ -28,7 +28,7 @@ type Tunnel struct {
 	// FailOnPause is an option of the CONNECT request, which applies to each request inside.
 	FailOnPause bool
 
-	// sentPreface is nil unless the tunnel carries HTTP/2. Its first value says whether the client has begun to speak that.
+	// sentPreface is nil unless the tunnel carries HTTP/2. Its first value says whether the client has begun to use it.
 	sentPreface chan bool
 }
 

@@ -49,7 +49,7 @@ func TestWatch_TakesUnderAHundredthOfTheTimeAfterTheFirstMinute(t *testing.T) {
 				} else {
 					spent += cost
 				}
-				time.Sleep(cost)
+				<-time.After(cost)
 				return nil, nil
 			}})
 			require.Less(t, spent, length/100)

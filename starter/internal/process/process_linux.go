@@ -11,7 +11,7 @@ import (
 
 // namesIn returns nothing of a directory that cannot be read, such as that of a process which has exited.
 func namesIn(path string) []string {
-	dir, err := os.Open(path)
+	dir, err := os.Open(path) //nolint:gosec // a /proc path
 	if err != nil {
 		return nil
 	}

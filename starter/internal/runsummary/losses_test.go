@@ -62,10 +62,14 @@ func TestWarnings_NameTheHostAndAFixForEachKindOfLoss(t *testing.T) {
 		"not delivered 2 uploads to a.example; .*" + own:              {0, failed(runlink.ForUpload, runlink.LostToError)},
 		"rate or concurrency: 2 requests to a.example; .*siteWait$":   {1, failed(runlink.ForPage, runlink.LostToRate)},
 		"rate or concurrency: .*{match: a.example, assetRate: 10/s}":  {1, failed(runlink.ForScript, runlink.LostToRate)},
-		"assetRate: 2 requests to a.example; .*siteWait$":             {1, failed(runlink.ForScript, runlink.LostToAssetRate)},
-		"Crawl-delay: 2 requests to a.example; .*siteWait$":           {1, failed(runlink.ForScript, runlink.LostToCrawlDelay)},
-		"had asked for: 2 requests to a.example":                      {1, failed(runlink.ForPage, runlink.LostToPause)},
-		"an exit: 2 requests to a.example":                            {1, failed(runlink.ForPage, runlink.LostWithoutExit)},
+		"assetRate: 2 requests to a.example; .*siteWait$": {
+			1, failed(runlink.ForScript, runlink.LostToAssetRate),
+		},
+		"Crawl-delay: 2 requests to a.example; .*siteWait$": {
+			1, failed(runlink.ForScript, runlink.LostToCrawlDelay),
+		},
+		"had asked for: 2 requests to a.example": {1, failed(runlink.ForPage, runlink.LostToPause)},
+		"an exit: 2 requests to a.example":       {1, failed(runlink.ForPage, runlink.LostWithoutExit)},
 	} {
 		s := crawlOf(t, hosts{"a.example": {Served: row.served, Losses: []runlink.Loss{row.loss}}}, nil)
 		require.Len(t, s.Warnings, 1, want)
@@ -133,7 +137,9 @@ func TestConcerns_AreAboutTheWholeCrawl(t *testing.T) {
 		"most":            {hosts: with(1, status), want: "2 of 3 requests have failed or were refused"},
 		"most are denied": {hosts: with(1, denied)},
 		"all are denied":  {hosts: with(0, denied), want: "2 of 2 requests have failed or were refused"},
-		"a budget":        {hosts: with(9, refused(runlink.ForPage, v1.RuleBudget)), want: "the crawl was cut short by a budget"},
+		"a budget": {
+			hosts: with(9, refused(runlink.ForPage, v1.RuleBudget)), want: "the crawl was cut short by a budget",
+		},
 		"a signal": {
 			hosts: with(2, status), change: func(s *Summary) { s.CutShortBy = "SIGTERM" },
 			want: "the crawl was cut short by SIGTERM",

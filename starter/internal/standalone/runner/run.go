@@ -275,7 +275,8 @@ func (r *run) executeWhenReady(starting context.Context, cmd *exec.Cmd, a *attac
 func (r *run) warnOfSetUp() {
 	var warnings []string
 	if fault := r.settings.Fault; fault != nil {
-		warnings = append(warnings, "the fleet runs with its last good settings: "+strings.ReplaceAll(fault.Error(), "\n", " "))
+		reason := strings.ReplaceAll(fault.Error(), "\n", " ")
+		warnings = append(warnings, "the fleet runs with its last good settings: "+reason)
 	}
 	if replaced := r.noProxy.Replaced(os.Getenv); replaced != "" {
 		warnings = append(warnings, replaced)

@@ -10,8 +10,8 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/process"
 )
 
-// This file decides which of the command's processes get a signal, and when. Each must get it once, because Scrapy takes
-// a second one as an order to stop uncleanly.
+// This file decides which of the command's processes get a signal, and when. Each must get it once, because Scrapy
+// takes a second one as an order to stop uncleanly.
 //
 // With a terminal, the command stays in this process group, so that it can read the terminal and Ctrl-Z stops both. The
 // terminal then sends Ctrl-C to the whole group, and it is passed on only to the processes that have left that, as
@@ -20,8 +20,8 @@ import (
 //
 // Two kinds of process are spared at first, because the crawler needs them to finish:
 //
-//   - One that another program has put into a session of its own, such as the browser of Puppeteer. It gets SIGTERM if it
-//     is left when the others are gone, and so does a process that has ignored the signal.
+//   - One that another program has put into a session of its own, such as the browser of Puppeteer. It gets SIGTERM if
+//     it is left when the others are gone, and so does a process that has ignored the signal.
 //   - One that reads the output of another, such as gzip in a pipeline. It usually ends with its input. But it may be
 //     the crawler itself, reading a list of URLs, so it gets the signal a little after its input has ended.
 
