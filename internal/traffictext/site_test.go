@@ -35,6 +35,19 @@ func TestRate_NeverRoundsToZero(t *testing.T) {
 	}
 }
 
+func TestRate_AddsTheAssetRateUnlessTheSiteSetsTheLimit(t *testing.T) {
+	t.Parallel()
+	site := v1.SiteTraffic{Rate: 1, RateLimit: 1, AssetRateLimit: 10, RateLimitSource: v1.RateSourceRule}
+	require.Equal(t, "1/s of 1/s", Rate(site, time.Now()))
+	site.Rate = 8
+	require.Equal(t, "8/s of 11/s with assets", Rate(site, time.Now()))
+	require.Contains(t, RateNote(site), "their own limit of 10/s")
+	for _, site.RateLimitSource = range []v1.RateSource{v1.RateSourceCrawlDelay, v1.RateSourceSlowdown} {
+		require.Equal(t, "8/s of 1/s", Rate(site, time.Now()))
+		require.NotContains(t, RateNote(site), "their own limit")
+	}
+}
+
 func TestRateNote_NamesTheLimitsInForce(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, RateNote(v1.SiteTraffic{RateLimit: 2}), "from a release without the source")

@@ -83,6 +83,14 @@ func TestMergeSite_AddsRefusalsButNotSharedLimits(t *testing.T) {
 	require.True(t, got.Denied)
 }
 
+func TestMergeSite_AddsAssetRatesUnlessTheyAreShared(t *testing.T) {
+	t.Parallel()
+	for isShared, want := range map[bool]float64{true: 10, false: 20} {
+		part := v1.SiteTraffic{RateLimit: 1, AssetRateLimit: 10, RateLimitShared: isShared}
+		require.InDelta(t, want, mergeSite([]v1.SiteTraffic{part, part}, sitestats.ByFailures, 9).AssetRateLimit, 0)
+	}
+}
+
 func TestMergeSite_NamesTheStrictestSourceAndAddsSubdomainRates(t *testing.T) {
 	t.Parallel()
 	rates := []v1.SubdomainRate{{Domain: "a.shop", RateLimit: 1}, {Domain: "b.shop", RateLimit: 1, RateLimitShared: true}}
