@@ -2613,6 +2613,12 @@ components:
             Every budget. If `token` is set, only that token's, and those that stop a provider which it may use.
           items: { $ref: '#/components/schemas/Budget' }
         limits: { $ref: '#/components/schemas/SiteLimits' }
+        sitesOverflowedAt:
+          type: string
+          format: date-time
+          description: >-
+            When a gateway last fetched a robots.txt again, or held a request back, because it had no room within
+            `gateway.maxSites`. Absent if that was not in the last 10 minutes.
         unreachablePeers:
           type: array
           description: The gateways with which another one should share limits, but cannot. Absent if `token` is set.
@@ -2874,6 +2880,9 @@ components:
           type: array
           items: { $ref: '#/components/schemas/Traffic' }
         pausedUntil: { type: string, format: date-time, description: Set while the site is paused at its own request. }
+        share:
+          type: number
+          description: The largest part that the site has in the recent requests and refusals of one token or run, up to 1.
         rate: { type: number, description: The requests a second that were sent in about the last minute. }
         rateLimit:
           type: number

@@ -171,6 +171,9 @@ func (in SitesInput) siteTable(rows int, back string) trafficTable {
 	sites, count := in.Statistics.Sites, in.Statistics.SiteCount
 	sites = sites[:min(len(sites), rows)]
 	t := trafficTable{Kind: "Site", Count: thousands(count), HasRates: !in.proxy}
+	if in.Statistics.ForgottenRequests > 0 {
+		t.Count = "at least " + t.Count
+	}
 	if len(sites) < count {
 		t.Count, t.More = fmt.Sprintf("%d of %s", len(sites), t.Count), in.longerList()
 	}

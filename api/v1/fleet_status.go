@@ -103,6 +103,7 @@ const (
 	ProblemPeerUnreachable     = "PeerUnreachable"
 	ProblemKeyDirectory        = "KeyDirectory" // the published keys of signed requests are wrong, or expire soon
 	ProblemUnsignedTraffic     = "UnsignedTraffic"
+	ProblemTooManySites        = "TooManySites"     // a crawl has outgrown gateway.maxSites
 	ProblemLimitUnenforced     = "LimitUnenforced"  // traffic passes in tunnels that hide it from a site's limit
 	ProblemRequestsRejected    = "RequestsRejected" // the gateway keeps turning a client away
 	ProblemCrawlFailing        = "CrawlFailing"     // most requests of a token fail, but no site stands out

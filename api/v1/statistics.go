@@ -15,6 +15,9 @@ type Statistics struct {
 	SiteCount int `json:"siteCount"`
 	// ForgottenRequests are in Total, but their sites have made room for others.
 	ForgottenRequests int64 `json:"forgottenRequests"`
+	// SitesOverflowedAt is when a gateway last fetched a robots.txt again, or held a request back, because it had no room
+	// within gateway.maxSites. It is absent if that was not in the last 10 minutes.
+	SitesOverflowedAt time.Time `json:"sitesOverflowedAt,omitzero"`
 	// ProviderBytes splits the bytes of Total by provider. Those of list entries have the key "".
 	ProviderBytes map[string]int64 `json:"providerBytes,omitempty"`
 	// Ejected are the first of the exits that a gateway has stopped using for every site, because they fail.
@@ -78,6 +81,9 @@ type SiteTraffic struct {
 	Traffic
 	Exits []Traffic `json:"exits"`
 
+	// Share is the largest part that the site has in the recent requests and refusals of one token or run, up to 1. It
+	// is 0 if that is not known.
+	Share float64 `json:"share,omitempty"`
 	// PausedUntil is set while the gateway holds back the site's requests, because the site asked for a pause.
 	PausedUntil time.Time `json:"pausedUntil,omitzero"`
 	// Rate is the requests a second that were sent to the site in about the last minute.

@@ -36,6 +36,7 @@ type Gateway struct {
 	AlwaysChallenge     bool
 
 	MaxConnections         int // 0 derives it from the memory and descriptor limits
+	MaxSites               int // 0 derives it from the memory limit
 	MaxSessions            int // 0 derives it from the memory limit
 	MaxConnectionsPerToken int // 0 is unlimited
 	MaxHeaderBytes         int
@@ -167,6 +168,11 @@ func gatewayLimitSettings() []setting {
 			"gateway.spareConnections", "gateway-spare-connections", on, "keep connections to busy exits ready, which " +
 				"saves each new tunnel up to two round trips",
 			func(c *Config, v string) error { return setBool(&c.Gateway.SpareConnections, v) },
+		},
+		{
+			"gateway.maxSites", "gateway-max-sites", auto, "sites whose robots.txt, rate and pause are remembered, " +
+				"at about 1.5 KiB each; auto scales with the memory limit, up to 120000",
+			func(c *Config, v string) error { return setCount(&c.Gateway.MaxSites, v, 1) },
 		},
 		{
 			"gateway.maxSessions", "gateway-max-sessions", auto, "sticky ids pinned to an exit; " +

@@ -35,6 +35,7 @@ type dispatcher struct {
 	prober    *prober
 
 	robots       *robotsguard.Guard
+	robotsCache  *robots.Cache
 	robotsReader *robots.Reader
 
 	lastRequest timing.Stamp
@@ -136,6 +137,7 @@ func (d *dispatcher) failover(
 	if err != nil {
 		return err
 	}
+	var last proxyerr.Error
 	for {
 		r.attempts++
 		r.isCounted = false
@@ -165,10 +167,21 @@ func (d *dispatcher) failover(
 		ejected := selection.Failed(exit, failure, r.committed.Load())
 		d.recorder.countFailedAttempt(r, outcomeOfFailure(failure, ejected))
 
-		last := *failure
-		last.NextHop = exit.Name
+		// What a working exit has found out about the site says more than a later exit that is down.
+		if last.Unreached == "" || failure.Fault != proxyerr.FaultUpstream {
+			last = *failure
+			last.NextHop = exit.Name
+		}
+		if failure.Unreached == proxyerr.UnknownName {
+			r.ticket.NotSent() // nothing has reached any server of the site
+		}
 		if r.committed.Load() || !selection.MayRetry() {
 			return &last
+		}
+		// The attempts at a host that is down share one turn, or it would take the crawler three times as long as without
+		// the gateway. None of them has sent a request.
+		if failure.Unreached != "" && selection.HasUntried() {
+			r.ticket.NotSent()
 		}
 		exit, err = r.nextExit(ctx, selection)
 		if refusal := admission.RefusalIn(err); refusal != nil {

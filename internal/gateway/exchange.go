@@ -106,6 +106,9 @@ func (x *sender) send(ctx context.Context, u *upstream.Proxy, l basicauth.Login)
 	route.IsPaced = r.ticket.HasTurn() && x.body.replayable && !mayBeSigned
 	route.AfterStale = x.afterStale
 	route.BeforeSend = x.beforeSend
+	if r.overTLS() {
+		route.Client = r.client
+	}
 	out := *x.req
 	out.Body = x.body.open()
 	x.sent = time.Now()

@@ -127,6 +127,7 @@ func New(opts Options) *Gateway {
 		prober:    own,
 
 		robots:       g.robots,
+		robotsCache:  g.robotsCache,
 		robotsReader: robots.NewReader(),
 	}
 	g.plain = newPlainHandler(g.dispatcher, g.banWatch, &g.stopping)

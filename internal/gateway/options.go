@@ -117,6 +117,7 @@ func DefaultLimits() Limits {
 	return Limits{
 		Limits: admission.Limits{
 			MaxConnections: 10_000,
+			MaxSites:       120_000,
 			WakeTimeout:    30 * time.Second,
 			SiteWait:       30 * time.Second,
 		},

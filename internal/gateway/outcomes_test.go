@@ -475,7 +475,7 @@ func TestStatus_BlamesNoClientForTheFetchOfRobots(t *testing.T) {
 			l.get("/", "")
 		}
 		require.Empty(t, l.Statistics(everything).Rejections)
-		require.EqualValues(t, 3, l.Statistics(everything).Total.Failures["notSent"])
+		require.Equal(t, map[string]int64{"exitError": 3}, l.Statistics(everything).Total.Failures)
 	})
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.start(l.upstream("a", hangs))

@@ -118,6 +118,7 @@ func withRequest(ctx context.Context, req *http.Request, r *request) *http.Reque
 // forward admits an authenticated request with an absolute URL, and passes it on.
 func (h *plainHandler) forward(w http.ResponseWriter, req *http.Request, hostport string) {
 	r := requestOf(req)
+	r.responseHeader = w.Header()
 	r.isAsset = siterule.IsAsset(req)
 	if r.client.Run != nil {
 		r.purpose = purposeOf(req)
@@ -128,7 +129,7 @@ func (h *plainHandler) forward(w http.ResponseWriter, req *http.Request, hostpor
 	}
 	// Unlike closing an idle connection, this cannot cross the client's next request. An upgrade has its
 	// own Connection header.
-	shouldClose := r.ticket.SlotWanted() || h.stopping.Load()
+	shouldClose := r.ticket.SlotWanted() || r.client.RoomWanted() || h.stopping.Load()
 	if shouldClose && req.Header.Get("Upgrade") == "" {
 		w.Header().Set("Connection", "close")
 	}
@@ -189,6 +190,10 @@ func (h *plainHandler) addProxyStatus(resp *http.Response) error {
 	exit := r.ticket.Exit()
 	if exit == nil { // the gateway's own response
 		return nil
+	}
+	// The gateway keeps no connection to the site after such a response, so nothing would ever close the client's.
+	if r.overTLS() && resp.Close && resp.StatusCode != http.StatusSwitchingProtocols {
+		r.responseHeader.Set("Connection", "close")
 	}
 	// A site that forged our entry could get another exit reported as banned.
 	isOurs := func(entry string) bool { return strings.Contains(entry, proxyerr.ProxyName) }

@@ -106,7 +106,9 @@ func (rec *recorder) countFailure(r *request, e *proxyerr.Error) {
 		rec.countRefusal(r)
 	case e.Paused && r.failOnPause: // the client has asked for this answer, and will send the request again
 		rec.addRefusal(r, r.site.Current().Name, v1.RulePause)
-	case r.site != nil && hadNoTurnOrExit, isExitsError && r.wasQueued():
+	case isExitsError && r.wasQueued():
+		rec.addSample(r, nil, &sitestats.Sample{Outcome: outcomeOfFailure(e, false), Error: e.Phrase()})
+	case r.site != nil && hadNoTurnOrExit:
 		rec.addSample(r, nil, &sitestats.Sample{Outcome: sitestats.NotSent, Error: e.Phrase()})
 	case r.isCounted:
 	case isCanceled && r.attempts > 0:
@@ -154,7 +156,7 @@ func (rec *recorder) countRefusal(r *request) {
 }
 
 func (rec *recorder) addRefusal(r *request, site string, rule v1.Rule) {
-	rec.stats.AddRefusal(r.grant.Name, site, rule)
+	rec.stats.AddRefusalOfRun(r.grant.Name, site, rule, r.client.Run.Work())
 	r.client.Run.CountRefusal(site, rule)
 }
 
@@ -224,10 +226,10 @@ func (rec *recorder) countAbandoned(r *request, waited time.Duration) {
 
 // countFailedAttempt is countAttempt for an attempt that noteFailure has just listed.
 func (rec *recorder) countFailedAttempt(r *request, outcome sitestats.Outcome) {
-	phrase := r.failures[len(r.failures)-1].Error
-	if r.isOwn {
-		phrase = "fetching robots.txt: " + phrase
+	if r.isOwn { // the request that waits for the file counts instead, and only once
+		return
 	}
+	phrase := r.failures[len(r.failures)-1].Error
 	r.isCounted = true
 	rec.addSample(r, r.ticket.Exit(), &sitestats.Sample{Outcome: outcome, Error: phrase})
 }
@@ -287,6 +289,7 @@ func (rec *recorder) flushBytes(r *request) {
 // addSample adds s to the statistics as r's traffic through exit, which may be nil.
 func (rec *recorder) addSample(r *request, exit *balancer.Candidate, s *sitestats.Sample) {
 	s.Token = r.grant.Name
+	s.Run = r.client.Run.Work()
 	s.Hidden = r.protocol.isTunnel() && s.Outcome <= sitestats.OK
 	s.Site = r.site.Current().Name
 	if exit != nil {

@@ -46,6 +46,8 @@ type request struct {
 	// or a tunnel would keep the head of its request in memory.
 	requested string
 
+	responseHeader http.Header // nil for a tunnel
+
 	// These do not change once the request is admitted.
 	identity
 	destination balancer.Destination

@@ -46,10 +46,11 @@ type robotsFetcher struct {
 
 // robotsRefusal is an answer that has no file, and does not say that there is none.
 type robotsRefusal struct {
-	status int
-	reason string
-	exitID string
-	signed bool
+	status   int
+	reason   string
+	exitID   string
+	signed   bool
+	hasMoved bool // the site has redirected to a page of another site
 }
 
 func (r *robotsRefusal) Error() string { return r.reason }
@@ -69,10 +70,13 @@ func (f *robotsFetcher) Fetch(ctx context.Context, plan robotsguard.Plan) (*robo
 		failure.Reason = refusal.reason
 		failure.RefusedStatus = refusal.status
 		failure.RefusedExits = append(failure.RefusedExits, refusal.exitID)
+		seemsParked := failure.HasMoved && refusal.hasMoved && !plan.IsRepeat
+		failure.HasMoved = refusal.hasMoved
 		plan.Refused = plan.Refused.With(refusal.exitID)
 
 		// The refusal of a signed request is not repeated through another exit; see signing.go.
-		isLast := refusal.signed || len(failure.RefusedExits) >= plan.MaxExits
+		// If two exits are sent to a page of another site, that is a domain's seller rather than a challenge.
+		isLast := refusal.signed || seemsParked || len(failure.RefusedExits) >= plan.MaxExits
 		if isLast || !f.hasWorkingExit(notIn(plan.Refused)) {
 			return nil, &failure
 		}
@@ -120,7 +124,15 @@ func (f *robotsFetcher) follow(ctx context.Context, plan robotsguard.Plan) (*rob
 	hop := robotsHop{origin: origin, location: origin.URL(), session: plan.Session, prefer: notIn(plan.Refused)}
 	hop.location.Path = robots.Path
 	refusal := new(robotsRefusal)
+	var passed []robots.Origin // further origins whose own file the redirects have led through
 	for redirects := 0; ; redirects++ {
+		// Many origins redirect to one, as shop.example does to www.shop.example. Its file is fetched once for all.
+		if hop.origin != origin && hop.location.RequestURI() == robots.Path {
+			if file := f.knownFile(hop.origin, plan); file != nil {
+				return f.share(file, passed, plan), nil
+			}
+			passed = append(passed, hop.origin)
+		}
 		x, err := f.get(ctx, hop, plan)
 		if errors.Is(err, errLacksTLS) {
 			hop.origin.TLS = false
@@ -137,7 +149,7 @@ func (f *robotsFetcher) follow(ctx context.Context, plan robotsguard.Plan) (*rob
 		// the site has sent this exit away to, or that stands where rules stood before, is more likely a challenge.
 		isChallenge := x.file != nil && x.file.IsPage() && (plan.HasRules || hop.location.Path != robots.Path)
 		if x.file != nil && !isChallenge {
-			return x.file, nil
+			return f.share(x.file, passed, plan), nil
 		}
 
 		exitID := x.own.servedBy.ExitID
@@ -149,6 +161,7 @@ func (f *robotsFetcher) follow(ctx context.Context, plan robotsguard.Plan) (*rob
 		refusal.reason = fmt.Sprintf("the site answered %d", x.status)
 		if isChallenge {
 			refusal.reason += " with a web page"
+			refusal.hasMoved = hop.origin.Site() != origin.Site()
 		}
 		if x.redirect == "" {
 			return nil, refusal
@@ -164,6 +177,27 @@ func (f *robotsFetcher) follow(ctx context.Context, plan robotsguard.Plan) (*rob
 			return nil, refusal
 		}
 	}
+}
+
+// knownFile returns the current file of an origin to which the site has redirected, or nil if that must be requested.
+func (f *robotsFetcher) knownFile(origin robots.Origin, plan robotsguard.Plan) *robots.File {
+	isDenied := f.settings.Load().Sites.For(origin.Host).DeniedBy != ""
+	if isDenied || !f.waiting.grant.AllowsSite(origin.Host) {
+		return nil
+	}
+	file := f.robotsCache.Current(origin, plan.Agent)
+	if file != nil && file.IsPage() && plan.HasRules {
+		return nil
+	}
+	return file
+}
+
+// share gives a file to the origins that it belongs to as well, and returns it.
+func (f *robotsFetcher) share(file *robots.File, origins []robots.Origin, plan robotsguard.Plan) *robots.File {
+	for _, origin := range origins {
+		f.robotsCache.Offer(origin, plan.Agent, file)
+	}
+	return file
 }
 
 // redirectedTo returns the hop that follows h, which has gone through an exit.
@@ -182,8 +216,12 @@ func (h robotsHop) redirectedTo(reference, exitID string) (next robotsHop, valid
 // The gateway's own errors are otherwise not cached. But this one comes after a request that the site has answered,
 // and each of the client's requests would cause another.
 func (f *robotsFetcher) failureAfterRedirect(to robots.Origin, err error) *robots.Failure {
-	if failure, ok := errors.AsType[*robots.Failure](err); ok {
-		return failure
+	unreachable, isFailure := errors.AsType[*robots.Failure](err)
+	if isFailure && !unreachable.IsDown {
+		return unreachable
+	}
+	if isFailure {
+		err = unreachable.Cause
 	}
 	cause := proxyerr.From(err)
 	if host := f.waiting.destination.Host; to.Host != host {
@@ -191,6 +229,8 @@ func (f *robotsFetcher) failureAfterRedirect(to robots.Origin, err error) *robot
 	}
 	// Other tokens see the reason, so it does not quote the cause.
 	failure := &robots.Failure{Reason: "the gateway could not follow its redirect", PerRequester: true, Cause: cause}
+	failure.IsDown = isFailure
+	failure.IsRedirected = true
 	if cause.Rule == v1.RuleSites || cause.Rule == v1.RuleExits {
 		failure.Reason = "it redirects to a site that the client's token or user name does not allow"
 		failure.Forbidden = true
@@ -265,10 +305,19 @@ func (f *robotsFetcher) get(ctx context.Context, hop robotsHop, plan robotsguard
 	if err == nil {
 		return x, x.err
 	}
-	if failure := proxyerr.From(err); failure.Fault == proxyerr.FaultTarget && !failure.IsRefusal() {
-		return nil, &robots.Failure{Reason: failure.Details, PerRequester: true}
+	cause := proxyerr.From(err)
+	if cause.Fault != proxyerr.FaultTarget || cause.IsRefusal() {
+		return nil, err
 	}
-	return nil, err
+	failure := &robots.Failure{Reason: cause.Details, PerRequester: true}
+	// The client's own request would fail in the same way, so robots.txt is not what stands in its way. But in a relayed
+	// tunnel, the client may accept a certificate that the gateway does not.
+	clientMayFareBetter := cause.Unreached.IsInTLS() && r.protocol.isTunnel()
+	if cause.Unreached != "" && !clientMayFareBetter {
+		failure.IsDown = true
+		failure.Cause = cause
+	}
+	return nil, failure
 }
 
 // robotsExchange makes the attempts of one request for a robots.txt.
@@ -300,6 +349,9 @@ func (x *robotsExchange) send(ctx context.Context, u *upstream.Proxy, l basicaut
 	route.DemandedVersion = x.demanded
 	isSigned := false
 	route.BeforeSend = func(out *http.Request, _ upstream.Version) error {
+		// The page that waits for the file will find a connection ready. It would arrive early by the time that this one
+		// has taken to open, and in a broad crawl at nearly every site.
+		x.own.ticket.RestartTurn()
 		x.signAttempt(x.own, out, x.page.Header)
 		isSigned = x.own.signed
 		return nil

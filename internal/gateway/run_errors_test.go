@@ -99,7 +99,7 @@ func TestRun_NamesARobotsFileThatHangs(t *testing.T) {
 	})
 }
 
-func TestRun_TellsAFailedFetchOfRobotsFromAPage(t *testing.T) {
+func TestRun_DoesNotCountAFailedFetchOfRobotsAsTheCrawlers(t *testing.T) {
 	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		exits := l.exits("a", "b")
@@ -107,7 +107,9 @@ func TestRun_TellsAFailedFetchOfRobotsFromAPage(t *testing.T) {
 		l.start(exits...)
 		end := l.attachIntercepting(new(runport.Port))
 		require.Equal(t, "b", l.crawler(noLogin).get("/").exit)
-		assert.Regexp(t, "^fetching robots.txt: .", end().Sites[site].LatestError)
+		counted := end().Sites[site]
+		assert.EqualValues(t, 1, counted.Requests)
+		assert.Empty(t, counted.Failures)
 	})
 }
 

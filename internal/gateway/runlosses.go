@@ -65,6 +65,7 @@ func countForRun(r *request, e *proxyerr.Error) {
 		return
 	default:
 		loss.Cause = runlink.LostToError
+		loss.Unreached = string(e.Unreached)
 	}
 	r.client.Run.CountLoss(host, loss)
 }

@@ -54,11 +54,11 @@ func (s Settings) robotsSettings() robotsguard.Settings {
 		inUse = inUse || rule.ObeysRobots
 	}
 	return robotsguard.Settings{
-		InUse:          inUse,
-		Agent:          s.Agent,
-		UserAgent:      s.ownUserAgent(""),
-		MaxConnections: s.Limits.MaxConnections,
-		MaxWait:        s.Limits.SiteWait,
+		InUse:     inUse,
+		Agent:     s.Agent,
+		UserAgent: s.ownUserAgent(""),
+		MaxSites:  s.Limits.MaxSites,
+		MaxWait:   s.Limits.SiteWait,
 	}
 }
 

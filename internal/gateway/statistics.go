@@ -7,6 +7,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
@@ -26,6 +27,10 @@ func (g *Gateway) Statistics(q sitestats.Query) v1.Statistics {
 	q.Paused = g.pausedSites(grant)
 	report := g.stats.Report(q)
 	report.Ejected = g.balancer.Ejected(grant, q.Limit)
+	overflowedAt := timing.Latest(g.robotsCache.LastRefetch(), g.admission.LastFull())
+	if time.Since(overflowedAt) < sitestats.Steps*sitestats.Step {
+		report.SitesOverflowedAt = overflowedAt.UTC()
+	}
 	report.Budgets = g.opts.Ledger.Report()
 	report.Limits = siteLimitsOf(g.settings.Load())
 	report.Signing = g.signingReport(q.Token)
@@ -174,6 +179,7 @@ func (g *Gateway) CountReportOfRun(run *runport.Port, grant *access.Grant, domai
 	}
 	sample := sitestats.Sample{
 		Token: grant.Name, Site: s.Name, Exit: sitestats.Exit{ID: exit}, Outcome: outcome, Reported: true,
+		Run: run.Work(),
 	}
 	g.stats.Add(sample)
 	run.Count(&sample)

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"fmt"
+	"math"
 	"net/http"
 	"strings"
 	"sync"
@@ -114,7 +115,11 @@ func TestSubdomain_SharesThePauseUnlessItAllowsMore(t *testing.T) {
 				}
 				assert.Equal(t, 19*time.Second, took, "%v, refused by %s", c, refusing)
 				_, took = l.timed(protocolHTTP, other, "")
-				assert.Equal(t, 500*time.Millisecond, took, "the slowdown of %v, refused by %s", c, refusing)
+				want := 500 * time.Millisecond
+				if refusing == apiHost && c.subdomain == "rate: 3" {
+					want = 2 * time.Second / 3 // half the rate
+				}
+				assert.Equal(t, want, took, "the slowdown of %v, refused by %s", c, refusing)
 			})
 		}
 	}
@@ -310,7 +315,13 @@ func TestStatistics_ShowTheRateInForce(t *testing.T) {
 			l.start()
 			require.Equal(t, want, l.rateInForce(apiHost), rules)
 			l.opts.Bans.TakeRateLimit(feedback.RateLimit{Domain: apiHost, At: time.Now()})
-			require.Equal(t, rateInForce{want.site, 2, v1.RateSourceSlowdown, "", want.subdomains}, l.rateInForce(apiHost))
+			slowed := rateInForce{want.site, 2, v1.RateSourceSlowdown, "", want.subdomains}
+			if want.subdomains != nil {
+				slowed.limit = 1.5 // half the rate of the host that was refused
+			}
+			got := l.rateInForce(apiHost)
+			got.limit = math.Round(got.limit*1e6) / 1e6 // a spacing has whole nanoseconds
+			require.Equal(t, slowed, got)
 		})
 	}
 }

@@ -21,7 +21,9 @@ type Loss struct {
 	Purpose Purpose `json:"purpose,omitempty"`
 	Cause   Cause   `json:"cause"`
 	Rule    v1.Rule `json:"rule,omitempty"` // with LostToRule
-	Count   int64   `json:"count"`
+	// Unreached is a proxyerr.Unreached, with LostToError.
+	Unreached string `json:"unreached,omitempty"`
+	Count     int64  `json:"count"`
 }
 
 // Purpose is what a request is for.
@@ -80,7 +82,7 @@ func (h *Host) Add(more *Host) {
 // AddLoss adds more to the loss of the same kind.
 func (h *Host) AddLoss(more Loss) {
 	i := slices.IndexFunc(h.Losses, func(l Loss) bool {
-		return l.Purpose == more.Purpose && l.Cause == more.Cause && l.Rule == more.Rule
+		return l.Purpose == more.Purpose && l.Cause == more.Cause && l.Rule == more.Rule && l.Unreached == more.Unreached
 	})
 	if i < 0 {
 		h.Losses = append(h.Losses, more)

@@ -74,9 +74,9 @@ func (in Input) ruleProblems() []v1.FleetProblem {
 		}
 	}
 	return slices.Concat(
-		abridge(excluded, "have rules that leave no exit", "egressfleet top"),
-		abridge(unreachable, "do not serve their robots.txt", "egressfleet top"),
-		abridge(disallowing, "disallow every page", "egressfleet top"),
+		in.ofListedSites(excluded, "have rules that leave no exit"),
+		in.ofListedSites(unreachable, "do not serve their robots.txt"),
+		in.ofListedSites(disallowing, "disallow every page"),
 	)
 }
 

@@ -95,13 +95,14 @@ func isReady(p *v1.Proxy) bool {
 
 func (in Input) problems() []v1.FleetProblem {
 	ofSites := slices.Concat(in.siteProblems(), in.ruleProblems())
-	if len(ofSites) == 0 {
-		ofSites = slices.Concat(in.crawlProblems(), in.refusedTokenProblems())
+	hasMainSite := slices.ContainsFunc(ofSites, func(p v1.FleetProblem) bool { return in.isMainSite(p.Site) })
+	if !hasMainSite { // whose problem would explain those of its crawl
+		ofSites = slices.Concat(ofSites, in.crawlProblems(), in.refusedTokenProblems())
 	}
 	all := slices.Concat(
 		in.Known, in.providerProblems(), in.removedProviderProblems(), in.unownedProblems(), in.fleetProblems(),
 		in.gatewayProblems(), in.exitProblems(), ofSites, in.banProblems(), in.rejectionProblems(),
-		in.budgetProblems(), in.unenforcedProblems(), in.peerProblems(), in.signingProblems(),
+		in.budgetProblems(), in.unenforcedProblems(), in.peerProblems(), in.signingProblems(), in.overflowProblems(),
 	)
 	in.blameUnowned(all)
 	for i := range all {

@@ -20,7 +20,7 @@ const (
 	// A site is failing once its current run of failures has minFailures, and they are at least one in
 	// warningShare of the requests in that time. Every crawl has some failures, and they must not hide the real problems.
 	minFailures   = sitestats.MinFailures
-	warningShare  = 10
+	warningShare  = sitestats.FailingShare
 	criticalShare = 2
 )
 
@@ -206,10 +206,58 @@ func (in Input) siteProblems() []v1.FleetProblem {
 		}
 	}
 	return slices.Concat(
-		abridge(paused, "are paused", "egressfleet top"),
-		abridge(delayed, "get more requests than their Crawl-delay allows", "egressfleet top"),
-		abridge(failing, "fail", "egressfleet top"),
+		in.ofListedSites(paused, "are paused"),
+		in.ofListedSites(delayed, "get more requests than their Crawl-delay allows"),
+		in.ofListedSites(failing, "fail"),
 	)
+}
+
+// ofListedSites weighs and abridges problems of one kind, which are about the sites of the statistics. more is as for
+// abridge.
+//
+// A problem is as serious as its site's share of a crawl. If many small sites add up to a crawl that fails,
+// crawlProblems says so.
+func (in Input) ofListedSites(problems []v1.FleetProblem, more string) []v1.FleetProblem {
+	shares := map[string]float64{}
+	for _, s := range in.Statistics.Sites {
+		shares[s.Name] = cmp.Or(s.Share, 1)
+	}
+	var weighed []v1.FleetProblem
+	for _, p := range problems {
+		if shares[p.Site] < sitestats.MainShare {
+			p.Severity = v1.SeverityWarning
+		}
+		if shares[p.Site] >= sitestats.NotableShare {
+			weighed = append(weighed, p)
+		}
+	}
+	abridged := abridge(weighed, more, "egressfleet top")
+	isPartial := len(weighed) < len(problems) || in.Statistics.SiteCount > len(in.Statistics.Sites)
+	if len(abridged) < len(weighed) && isPartial {
+		rest := &abridged[len(abridged)-1]
+		rest.Summary = "At least " + rest.Summary
+	}
+	return abridged
+}
+
+func (in Input) isMainSite(name string) bool {
+	return slices.ContainsFunc(in.Statistics.Sites, func(s v1.SiteTraffic) bool {
+		return s.Name == name && cmp.Or(s.Share, 1) >= sitestats.MainShare
+	})
+}
+
+func (in Input) overflowProblems() []v1.FleetProblem {
+	if in.Statistics == nil || in.Statistics.SitesOverflowedAt.IsZero() {
+		return nil
+	}
+	return []v1.FleetProblem{{
+		Severity: v1.SeverityWarning, Kind: v1.ProblemTooManySites, Key: v1.ProblemTooManySites,
+		Summary: "The crawl has more sites than gateway.maxSites has room for",
+		Cause: "The gateway fetches some robots.txt files again, or lets new sites wait until it can forget an older " +
+			"one's rate or pause. It keeps every limit, but the crawl is slower.",
+		Next: "Raise gateway.maxSites, at about 1.5 KiB of memory a site. The gateway logs the present value when it " +
+			"starts. In a container, the default grows with the memory limit.",
+	}}
 }
 
 func (in Input) pausedSite(s v1.SiteTraffic) v1.FleetProblem {
@@ -269,8 +317,11 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 			fmt.Sprintf(`"egressfleet requests --failed --site %s" shows how long each request waited.`, name)
 	default:
 		p.Cause = "The site fails, or the exits cannot reach it." + cmp.Or(latest, responses)
-		p.Next = "Check its name and port, and try it without the proxy. If it is overloaded, slow down or try later. " +
-			fmt.Sprintf(`"egressfleet requests --failed --site %s" lists the failures.`, name)
+		p.Next = "Check its name and port, and try it without the proxy. "
+		if len(s.Statuses) > 0 { // a host that never answers is not helped by that
+			p.Next += "If it is overloaded, slow down or try later. "
+		}
+		p.Next += fmt.Sprintf(`"egressfleet requests --failed --site %s" lists the failures.`, name)
 		if latest == "" { // a client's report counts in the statistics, but marks no request as failed
 			p.Next += " Failures inside an HTTPS tunnel are listed only in the crawler's log, as are responses that broke off."
 		}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"sync"
+	"syscall"
 
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
@@ -104,10 +105,25 @@ func refuse(w http.ResponseWriter, code int, text string) {
 func targetFailed(w http.ResponseWriter, _ *http.Request, err error) {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		// This tells a gateway to try another proxy (RFC 9209).
-		w.Header().Set("Proxy-Status", "egressfleet-local; error=destination_unavailable")
+		w.Header().Set("Proxy-Status", "egressfleet-local; error="+dialFailure(op))
 	}
 	code, text := badGateway(err)
 	refuse(w, code, text)
+}
+
+// dialFailure returns a type of error from RFC 9209, section 2.3.
+func dialFailure(err *net.OpError) string {
+	lookup, isLookup := errors.AsType[*net.DNSError](err)
+	switch {
+	case isLookup && lookup.IsNotFound:
+		return "dns_error"
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return "connection_refused"
+	case err.Timeout() && !isLookup:
+		return "connection_timeout"
+	default:
+		return "destination_unavailable"
+	}
 }
 
 // badGateway returns the status code and body for a failure to reach the target.

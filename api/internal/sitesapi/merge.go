@@ -27,6 +27,7 @@ func mergeStatistics(parts []v1.Statistics, order sitestats.Order, limit int) v1
 	for _, part := range parts {
 		merged.Since = timing.Earliest(merged.Since, part.Since)
 		merged.SiteCount = max(merged.SiteCount, part.SiteCount)
+		merged.SitesOverflowedAt = timing.Latest(merged.SitesOverflowedAt, part.SitesOverflowedAt)
 		merged.ForgottenRequests += part.ForgottenRequests
 		addByKey(merged.ProviderBytes, part.ProviderBytes)
 		totals = append(totals, part.Total)
@@ -82,6 +83,7 @@ func mergeSite(parts []v1.SiteTraffic, order sitestats.Order, limit int) v1.Site
 		states = append(states, part.ExitStates...)
 		merged.PausedUntil = timing.Latest(merged.PausedUntil, part.PausedUntil)
 		merged.Rate += part.Rate
+		merged.Share = max(merged.Share, part.Share)
 		merged.Denied = merged.Denied || part.Denied
 		merged.Signed = merged.Signed || part.Signed
 		merged.ExitSelector = cmp.Or(merged.ExitSelector, part.ExitSelector)

@@ -75,7 +75,7 @@ gateway:
     sessionAffinity: None # ClientIP keeps a client on one replica
     externalTrafficPolicy: Local # preserves client addresses for config.gateway.sources; unused with ClusterIP
     loadBalancerSourceRanges: []
-  resources: # the memory limit determines maxConnections and maxSessions
+  resources: # the memory limit determines maxConnections, maxSessions and maxSites
     requests: {cpu: 250m, memory: 512Mi}
     limits: {memory: 512Mi}
 

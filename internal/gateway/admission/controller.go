@@ -19,6 +19,10 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
+// maxInterceptedIdle ends an idle intercepted tunnel whose site the gateway has not seen close a connection. It is
+// nginx's default. A client that visits thousands of hosts relies on them to close, or it runs out of files.
+const maxInterceptedIdle = 75 * time.Second
+
 // Options configures a Controller.
 type Options struct {
 	Tokens *access.File      // nil without a tokens file
@@ -113,6 +117,11 @@ func (c *Controller) Review() {
 	defer c.mu.Unlock()
 	for t := range c.tickets {
 		t.review()
+	}
+	for _, s := range c.slots {
+		if s.intercepted != nil {
+			s.conn.Retire(maxInterceptedIdle)
+		}
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 type Limits struct {
 	MaxConnections         int
 	MaxConnectionsPerToken int     // including idle keep-alive connections; 0 is unlimited
+	MaxSites               int     // see pacing.Pacer.SetMaxSites; the cache of robots.txt follows it too
 	SiteRate               float64 // the rate of a site whose rule has none; 0 is unlimited
 
 	WakeTimeout time.Duration // how long a request waits for a member of a sleeping or starting Pool
@@ -45,6 +46,7 @@ func (c *Controller) limits() *limitsInForce { return c.current.Load() }
 // Configure applies to new requests, to those that wait and to those in open tunnels. A lower limit on connections
 // closes none. Calls must not overlap.
 func (c *Controller) Configure(s Settings) {
+	c.pacer.SetMaxSites(s.MaxSites)
 	old := c.limits()
 	next := newLimitsInForce(s)
 	// The first call leaves no moment at which a renamed site is not paused. The second covers the pauses that have
@@ -55,6 +57,9 @@ func (c *Controller) Configure(s Settings) {
 	c.enforce()
 	close(old.replaced)
 }
+
+// LastFull is pacing.Pacer.LastFull.
+func (c *Controller) LastFull() time.Time { return c.pacer.LastFull() }
 
 // SavedPauses is stored, so its fields must keep their meaning.
 type SavedPauses struct {

@@ -110,7 +110,8 @@ func (s *Site) pause(limit feedback.RateLimit) time.Duration {
 	c := s.controller
 	exit := s.pausedExit(limit.Exit)
 	left := c.pacer.Paused(s.Name, exit)
-	length := c.pacer.Pause(s.Name, exit, limit.At, limit.RetryAfter)
+	limits := s.request(pacing.Client{}, pacing.PlainRequest).Limits
+	length := c.pacer.Pause(s.Name, exit, limit.At, limit.RetryAfter, max(spacingOfRate(limits), limits.Delay))
 	if length == 0 {
 		return 0
 	}

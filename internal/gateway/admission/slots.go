@@ -15,11 +15,8 @@ const (
 	// slotWait is how long a request waits at its token's limit. A client that closes one connection
 	// and opens the next must not be refused because the gateway sees the two in the other order.
 	slotWait = 250 * time.Millisecond
-	// minIdleTime is how long a keep-alive connection must be unused before it is closed to make room.
-	// One that was used more recently is likely to have its next request on the way.
-	minIdleTime = 500 * time.Millisecond
 	// idleSlotWait replaces slotWait while the token has an idle connection, which will be closed soon.
-	idleSlotWait = minIdleTime + slotWait
+	idleSlotWait = clientconn.MinIdleTime + slotWait
 	// abandonedAfter is how long the site must be silent before a client's FIN counts as giving up.
 	abandonedAfter = 100 * time.Millisecond
 	// reclaimInterval spaces out the searches for room, which make a system call per connection.
@@ -181,7 +178,7 @@ func (c *Controller) reclaim(a *account) {
 		if len(a.waiting) == 0 {
 			break
 		}
-		if closing := s.conn.CloseIfIdle(minIdleTime); closing {
+		if closing := s.conn.CloseIfIdle(clientconn.MinIdleTime); closing {
 			c.freeSlot(s.slot)
 		}
 	}

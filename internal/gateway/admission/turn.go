@@ -148,6 +148,9 @@ func (t *Ticket) HasTurn() bool { return t.turn != nil }
 // start before the pause that the response asks for.
 func (t *Ticket) Answered() { t.turn.Answer() }
 
+// RestartTurn makes the rate count from now; see pacing.Turn.Restart.
+func (t *Ticket) RestartTurn() { t.turn.Restart() }
+
 // NotSent records that the attempt has not reached the site, so that it does not count towards the rate.
 func (t *Ticket) NotSent() {
 	t.turn.Cancel()

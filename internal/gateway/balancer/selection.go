@@ -143,6 +143,11 @@ func (sel *Selection) excludes(m *Candidate) bool {
 
 func (sel *Selection) permits(m *Candidate) bool { return sel.Only == nil || sel.Only(m.ExitID) }
 
+// HasUntried reports whether the request's group has an upstream that it has not tried. Next may still pass that over.
+func (sel *Selection) HasUntried() bool {
+	return sel.group != nil && len(sel.tried) < len(sel.group.candidates)
+}
+
 // MayRetry reports whether the request has an attempt left.
 func (sel *Selection) MayRetry() bool { return sel.counted < maxAttempts && len(sel.tried) < maxTries }
 

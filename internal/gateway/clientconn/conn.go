@@ -15,13 +15,14 @@ import (
 // Conn is a client's connection.
 type Conn struct {
 	relay.PrefixedConn
-	listener  *Listener
-	Addr      netip.Addr
-	Run       *runport.Port // nil unless the client has connected to the port of a run
-	OverLimit bool
-	idle      idleState
-	closed    atomic.Bool
-	uploading atomic.Bool // an admitted request was answered before the end of its body
+	listener    *Listener
+	Addr        netip.Addr
+	Run         *runport.Port // nil unless the client has connected to the port of a run
+	OverLimit   bool
+	idle        idleState
+	closed      atomic.Bool
+	hasMadeRoom atomic.Bool // it no longer counts toward the limit
+	uploading   atomic.Bool // an admitted request was answered before the end of its body
 }
 
 // socket returns the connection beneath any TLS.

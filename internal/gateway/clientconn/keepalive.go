@@ -10,6 +10,9 @@ import (
 type idleState struct {
 	mu    sync.Mutex
 	start time.Time // zero from the first byte of a request until the last of its response
+
+	farewell  func() // see SetFarewell
+	isRetired bool
 }
 
 // SetIdle records whether c is between requests.
@@ -17,6 +20,7 @@ func (c *Conn) SetIdle(idle bool) {
 	c.idle.mu.Lock()
 	defer c.idle.mu.Unlock()
 	c.idle.start = time.Time{}
+	c.idle.isRetired = false // it has got a request after all, or has finished that
 	if idle {
 		c.idle.start = time.Now()
 	}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -35,9 +36,12 @@ type Listener struct {
 	closeOnce func() error
 	drained   chan struct{} // receives when the last connection closes
 
+	awaitingRoom atomic.Int32 // new connections
+
 	mu      sync.Mutex
 	conns   map[*Conn]struct{}
-	refused int // open connections that are over the limit
+	refused int                // open connections that are over the limit
+	retired map[*Conn]struct{} // open connections that have made room for others
 }
 
 // Options configures a Listener.
@@ -62,6 +66,7 @@ func NewListener(l net.Listener, opts Options) *Listener {
 		closeOnce: sync.OnceValue(l.Close),
 		drained:   make(chan struct{}, 1),
 		conns:     map[*Conn]struct{}{},
+		retired:   map[*Conn]struct{}{},
 	}
 }
 
@@ -99,6 +104,7 @@ func (l *Listener) accept(from net.Listener, run *runport.Port) (net.Conn, error
 			// The first read does the handshake, within the header timeout.
 			c.Conn = tls.Server(&tlsSocket{Conn: socket}, l.opts.TLS)
 		}
+		l.makeRoom()
 		raw := relay.RawConn(socket)
 		leavesDescriptors := raw == nil || l.opts.Descriptors.Check(raw) == nil
 		if leavesDescriptors {
@@ -111,10 +117,27 @@ func (l *Listener) accept(from net.Listener, run *runport.Port) (net.Conn, error
 	}
 }
 
+func (l *Listener) isFull() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.counted() >= l.opts.Limit()
+}
+
+// counted needs the lock.
+func (l *Listener) counted() int { return len(l.conns) - l.refused - len(l.retired) }
+
+func (l *Listener) stopCounting(c *Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, open := l.conns[c]; open && !c.OverLimit {
+		l.retired[c] = struct{}{}
+	}
+}
+
 func (l *Listener) add(c *Conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	c.OverLimit = len(l.conns)-l.refused >= l.opts.Limit()
+	c.OverLimit = l.counted() >= l.opts.Limit()
 	if c.OverLimit {
 		if l.refused >= maxRefusals {
 			return false
@@ -135,6 +158,7 @@ func (l *Listener) remove(c *Conn) {
 		return
 	}
 	delete(l.conns, c)
+	delete(l.retired, c)
 	l.opts.Gauge.Dec()
 	if c.OverLimit {
 		l.refused--

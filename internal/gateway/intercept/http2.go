@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"sync"
 
+	"golang.org/x/net/http2"
+
 	"github.com/egressfleet/egressfleet/internal/http1/h1server"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
@@ -101,6 +103,15 @@ func newHTTP2Server(opts h1server.Options) *http.Server {
 		},
 		DisableGeneralOptionsHandler: true,
 	}
+}
+
+// sendGoAway asks the client of an idle connection to open no further stream, and promises to serve those that are on
+// their way (RFC 9113, section 6.8). net/http can say that only to all its connections at once.
+//
+// The server writes nothing on an idle connection but single short frames, and TLS keeps two writes apart.
+func sendGoAway(conn net.Conn) {
+	const lastPossibleStream = 1<<31 - 1
+	_ = http2.NewFramer(conn, nil).WriteGoAway(lastPossibleStream, http2.ErrCodeNo, nil)
 }
 
 // notePreface takes each state of t's HTTP/2 connection. That is new until its preface has arrived, or it is closed.

@@ -137,6 +137,7 @@ func (s *Server) Open(ctx context.Context, t *Tunnel, accept func() error, negot
 			s.http1Tunnels.pass(conn)
 		} else {
 			t.sentPreface = make(chan bool, 1)
+			c.SetFarewell(func() { sendGoAway(conn) })
 			s.http2.pass(conn, *s.limits.Load())
 		}
 		return

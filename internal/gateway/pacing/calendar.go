@@ -14,6 +14,7 @@ const (
 	maxWindowLength    = 5 * time.Second
 	maxClaimDuration   = 256 * maxSharedSpacing // allows for Peers.Stretch
 	maxEntriesForScope = 256
+	maxScopes          = 2 * MinRemembered
 )
 
 // Claim asks for a window. It travels between gateways, so its fields must keep their meaning. Its times are
@@ -106,6 +107,10 @@ func (cal *Calendar) Book(gateway string, c Claim) (wait time.Duration, booked b
 		wanted.opens = suitsHost
 	}
 	wait = wanted.opens.Sub(now)
+	isFull := max(cal.rates.waitForRoom(rate, maxScopes, now), cal.delays.waitForRoom(c.Host, maxScopes, now)) > 0
+	if isFull {
+		return c.Within + fullSweepInterval, false
+	}
 	if wait > c.Within || max(len(atSite), len(atHost)) >= maxEntriesForScope {
 		return wait, false
 	}

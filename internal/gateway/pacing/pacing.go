@@ -99,6 +99,9 @@ type Pacer struct {
 	windows  table[windowKey, window]
 	pauses   table[pauseKey, pause]
 	unpaused table[string, unpausedAt] // by site
+
+	maxRemembered int // see SetMaxSites
+	lastFull      time.Time
 }
 
 // New returns the Pacer of a gateway on its own.
@@ -106,7 +109,7 @@ func New() *Pacer { return NewShared(nil) }
 
 // NewShared returns a Pacer that keeps delays and shared rates together with other gateways.
 func NewShared(peers Peers) *Pacer {
-	p := &Pacer{peers: peers, queues: map[string]*queue{}}
+	p := &Pacer{peers: peers, queues: map[string]*queue{}, maxRemembered: MinRemembered}
 	p.nextUnpause.Store(new(make(chan struct{})))
 	return p
 }
@@ -191,7 +194,8 @@ func (p *Pacer) enqueue(r Request, deadline time.Time) (_ *Turn, granted bool) {
 	q := p.queues[r.domain()]
 	if q == nil {
 		pauseIsOver := time.Now().After(p.pauses.get(pauseKey{site: r.Site}).overAt())
-		if pauseIsOver && !r.isLimited() {
+		hasRoom := len(p.pauses.values) < p.maxRemembered
+		if pauseIsOver && hasRoom && !r.isLimited() {
 			return nil, true
 		}
 	}
@@ -222,8 +226,8 @@ func (p *Pacer) queuesOf(site string) (queues []*queue) {
 	return queues
 }
 
-// wait returns the time until the site's pause, the rates and the host's delay allow t, and which of them takes the
-// longest.
+// wait returns the time until the site's pause, the rates, the host's delay and the room in the tables allow t, and
+// which of them takes the longest.
 func (p *Pacer) wait(t *Turn, now time.Time) (longest time.Duration, cause obstacle) {
 	if wait := p.pauses.get(pauseKey{site: t.site}).wait(t.kind, now); wait > 0 {
 		longest = wait
@@ -235,7 +239,7 @@ func (p *Pacer) wait(t *Turn, now time.Time) (longest time.Duration, cause obsta
 			cause = obstacle{rate: rate.limitKey}
 		}
 	}
-	if wait := t.delay.wait(&p.delays, t.kind, now); wait > longest {
+	if wait := max(t.delay.wait(&p.delays, t.kind, now), p.waitForRoom(t, now)); wait > longest {
 		return wait, obstacle{}
 	}
 	return longest, cause

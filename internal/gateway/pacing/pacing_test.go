@@ -25,12 +25,12 @@ func TestPause_FollowsTheSite(t *testing.T) {
 	} {
 		var p pause
 		for _, r := range refusals {
-			p = p.after(start.Add(r.at), r.retryAfter)
+			p = p.after(start.Add(r.at), r.retryAfter, 0)
 			require.Equal(t, r.wantUntil, p.until.Sub(start), name)
 		}
 	}
 	p := pause{until: start, length: maxBackoff, backoff: maxBackoff}
-	require.Equal(t, maxBackoff, p.after(start.Add(s), 0).length)
+	require.Equal(t, maxBackoff, p.after(start.Add(s), 0, 0).length)
 }
 
 // crawl runs workers for a minute, each holding its turns for a while, and returns the turns by token.
@@ -93,7 +93,7 @@ func TestAcquire_AdmitsOneAtATimeAfterAPause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, granted := New(), make(chan *Turn, 3)
-		p.Pause("shop", "", time.Now(), 5*time.Second)
+		p.Pause("shop", "", time.Now(), 5*time.Second, 0)
 		for range cap(granted) {
 			go func() {
 				turn, _ := p.Acquire(t.Context(), Request{Site: "shop"}, inAnHour())
@@ -109,19 +109,35 @@ func TestAcquire_AdmitsOneAtATimeAfterAPause(t *testing.T) {
 	})
 }
 
-func TestPacer_KeepsAPauseThroughACrawlOfManySites(t *testing.T) {
+func TestPacer_MakesNewSitesWaitRatherThanForgetAnOldOne(t *testing.T) {
 	t.Parallel()
-	p := New()
-	p.Pause("shop", "", time.Now(), MaxPause)
-	for i := range maxRemembered * 3 / 2 {
-		r := Request{Site: strconv.Itoa(i), Limits: Limits{Rates: rateOf(0.001)}}
-		turn, err := p.Acquire(t.Context(), r, inAnHour())
-		require.NoError(t, err)
-		turn.Release()
+	const room = 10
+	for name, row := range map[string]struct {
+		limits Limits
+		pause  time.Duration
+	}{
+		"rates":  {limits: Limits{Rates: rateOf(0.01)}},
+		"delays": {limits: Limits{Delay: 100 * time.Second}},
+		"pauses": {pause: 50 * time.Second}, // which is remembered for as long again
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := New()
+			p.maxRemembered = room
+			start := time.Now()
+			for i := range 2 * room {
+				site := strconv.Itoa(i)
+				turn, err := p.Acquire(t.Context(), Request{Site: site, Limits: row.limits}, inAnHour())
+				require.NoError(t, err)
+				turn.Release()
+				if row.pause > 0 {
+					p.Pause(site, "", time.Now(), row.pause, 0)
+				}
+				require.Equal(t, time.Duration(i/room)*101*time.Second, time.Since(start), "%s: site %d", name, i)
+				require.Equal(t, i < room, p.LastFull().IsZero(), name)
+			}
+			require.LessOrEqual(t, max(len(p.rates.values), len(p.delays.values), len(p.pauses.values)), room)
+		})
 	}
-	require.Positive(t, p.Paused("shop", ""))
-	require.Empty(t, p.queues)
-	require.LessOrEqual(t, len(p.rates.values), maxRemembered*5/4)
 }
 
 // rateOf returns a site's only rate, or none for 0.
@@ -150,10 +166,10 @@ func TestPacer_KeepsRateAndPauseWhileManyOtherSitesHaveTheirs(t *testing.T) {
 			return err
 		}
 		require.NoError(t, acquire("slow"))
-		p.Pause("paused", "", time.Now(), time.Minute)
+		p.Pause("paused", "", time.Now(), time.Minute, 0)
 		for i := range 50_000 {
 			require.NoError(t, acquire(strconv.Itoa(i)))
-			p.Pause(strconv.Itoa(i), "", time.Now(), MaxPause)
+			p.Pause(strconv.Itoa(i), "", time.Now(), MaxPause, 0)
 		}
 		require.Equal(t, &TimeoutError{RetryAfter: 100 * time.Second}, acquire("slow"))
 		require.Equal(t, &TimeoutError{Paused: true, RetryAfter: time.Minute}, acquire("paused"))

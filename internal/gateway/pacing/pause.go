@@ -17,6 +17,10 @@ const (
 	minMemory = 10 * time.Second
 	// A site recovers for as long as it was paused, up to maxRecovery.
 	maxRecovery = 10 * time.Second
+	// An episode tells a site's average if it has so many refusals and served requests. It is remembered for episodeMemory
+	// times as long as the site has refused, up to MaxPause.
+	episodeRefusals, episodeServed = 2, 5
+	episodeMemory                  = 4
 )
 
 // pauseKey has an empty exit for the whole site.
@@ -28,7 +32,22 @@ type pause struct {
 	backoff  time.Duration // the latest pause without a Retry-After; 0 after a success
 	slowdown slowdown
 	schedule schedule // of the slowdown
-	lifted   bool     // by Unpause; the slowdown is then not the site's wish
+	episode  episode
+	lifted   bool // by Unpause; the slowdown is then not the site's wish
+}
+
+// episode is a series of refusals, and the requests that the site has served after it.
+type episode struct {
+	began            time.Time
+	refusals, served int32
+}
+
+// average is refusal.average.
+func (e episode) average(now time.Time) time.Duration {
+	if e.refusals < episodeRefusals || e.served < episodeServed {
+		return 0
+	}
+	return now.Sub(e.began) / time.Duration(e.served)
 }
 
 // refusedAt is the time of the refusal that began the pause, or last extended it.
@@ -44,7 +63,11 @@ func (p pause) overAt() time.Time {
 
 // expiresAt is when the pause can no longer affect the next one either.
 func (p pause) expiresAt() time.Time {
-	return timing.Latest(p.overAt(), p.until.Add(max(p.length, minMemory)))
+	memory := max(p.length, minMemory)
+	if p.episode.refusals >= episodeRefusals {
+		memory = max(memory, episodeMemory*min(p.until.Sub(p.episode.began), MaxPause/episodeMemory))
+	}
+	return timing.Latest(p.overAt(), p.until.Add(memory))
 }
 
 // wait returns the time until the pause and its slowdown allow a turn.
@@ -58,19 +81,29 @@ func (p pause) recoveredAt() time.Time {
 	return p.until.Add(min(max(p.length, minBackoff), maxRecovery))
 }
 
-// after returns the pause that follows a refusal at a given time. retryAfter is 0 if the site gave none.
+// after returns the pause that follows a refusal at a given time. retryAfter is 0 if the site gave none, and
+// ofRule is as in refusal.
 //
 // Requests that were in flight are refused during the pause. They can extend it with a Retry-After,
 // but do not double the backoff or the spacing. A refusal can therefore be applied twice without harm.
-func (p pause) after(at time.Time, retryAfter time.Duration) pause {
-	if p.lifted {
+func (p pause) after(at time.Time, retryAfter, ofRule time.Duration) pause {
+	if p.lifted || at.After(p.expiresAt()) {
 		p = pause{}
 	}
 	if at.Sub(p.until) > max(p.length, minMemory) {
 		p.backoff = 0
 	}
 	if at.After(p.until) {
-		p.slowdown = p.slowdown.after(at.Sub(p.until))
+		elapsed := at.Sub(p.until)
+		// Of a tunnel's responses, only the refusals are reported, so there the time must show that some were served.
+		hasServed := p.episode.served > 0 || elapsed >= p.slowdown.spacing
+		p.slowdown = p.slowdown.after(refusal{
+			elapsed: elapsed, ofRule: ofRule, hasServed: hasServed, average: p.episode.average(at),
+		})
+		if hasServed {
+			p.episode = episode{began: at}
+		}
+		p.episode.refusals++
 	}
 	length := min(retryAfter, MaxPause)
 	if length <= 0 && at.After(p.until) {
@@ -86,15 +119,15 @@ func (p pause) after(at time.Time, retryAfter time.Duration) pause {
 
 // Pause records that a site refused a request at a given time, and returns the length of the pause if
 // that begins or extends one. An empty exit pauses the site's queue. The pause of an exit is left to
-// the caller, who chooses the exit.
-func (p *Pacer) Pause(site, exit string, at time.Time, retryAfter time.Duration) (length time.Duration) {
+// the caller, who chooses the exit. ofRule is the time that the site's other limits leave between two requests.
+func (p *Pacer) Pause(site, exit string, at time.Time, retryAfter, ofRule time.Duration) (length time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.unpaused.get(site).covers(at) {
 		return 0
 	}
 	old := p.pauses.get(pauseKey{site, exit})
-	next := old.after(at, retryAfter)
+	next := old.after(at, retryAfter, ofRule)
 	if !next.until.After(old.until) || !next.until.After(time.Now()) {
 		return 0
 	}
@@ -127,8 +160,9 @@ func (p *Pacer) Succeed(site, exit string, sent time.Time) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if old := p.pauses.get(pauseKey{site, exit}); old.backoff > 0 && !sent.Before(old.until) {
+	if old := p.pauses.get(pauseKey{site, exit}); !sent.Before(old.until) && sent.Before(old.expiresAt()) {
 		old.backoff = 0
+		old.episode.served++
 		p.pauses.set(pauseKey{strings.Clone(site), exit}, old)
 	}
 }

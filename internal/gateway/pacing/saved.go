@@ -42,7 +42,7 @@ func (p *Pacer) RestorePause(s SavedPause) {
 	until := time.Now().Add(min(time.Until(s.Until), MaxPause))
 	restored := pause{until: until, length: s.Length, backoff: s.Backoff}
 	if s.Spacing > 0 && s.HalfLife > 0 {
-		restored.slowdown = slowdown{spacing: min(s.Spacing, maxSpacing), halfLife: min(s.HalfLife, slowHalfLife)}
+		restored.slowdown = slowdown{spacing: min(s.Spacing, maxSpacing), halfLife: min(s.HalfLife, maxHalfLife)}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -6,17 +6,32 @@ import (
 )
 
 const (
-	// The spacing after a first refusal, and its range. Below minSpacing a slowdown is over.
-	firstSpacing, minSpacing, maxSpacing = 500 * time.Millisecond, 10 * time.Millisecond, 5 * time.Second
-	// The spacing halves in these times, after a first refusal and after a further one.
-	quickHalfLife, slowHalfLife = 2 * time.Second, 30 * time.Second
+	// The least spacing after a first refusal, and its range. Below minSpacing a slowdown is over. maxSpacing has room
+	// above a limit of one request a minute.
+	firstSpacing, minSpacing, maxSpacing = 500 * time.Millisecond, 10 * time.Millisecond, 80 * time.Second
+
+	// The spacing halves in about so many requests, after a first refusal and after a further one. Counting in requests
+	// makes the share of refusals the same for a slow site as for a fast one.
+	quickRequests, slowRequests = 4, 40
+	// windowRequests replaces slowRequests at a site whose limit costs several refusals each time that it is met.
+	windowRequests = 150
+	// slowHalfLife is the least after a further refusal, so that a fast site is not refused every second.
+	slowHalfLife = time.Minute
+	maxHalfLife  = windowRequests * maxSpacing
+
+	// A refusal within closeRequests of the previous one is far from the limit, and doubles the spacing. A later one has
+	// only just crossed it.
+	closeRequests       = 4
+	farStep, closerStep = 2, 1.4
+	// maxStep bounds the step toward a site's average, which an outage would make far too long.
+	maxStep = 8
 )
 
 // slowdown spaces the requests that follow a pause. Otherwise they would return at the rate that the site
 // has just refused, and crawlers would use up their retries on one pause after another.
 //
 // Like TCP, it searches for a limit that it is not told. After a first refusal it starts slowly and
-// speeds up quickly, so a stray 429 costs seconds. A further refusal has found the limit: it halves the
+// speeds up quickly, so a stray 429 costs seconds. A further refusal has found the limit: it lowers the
 // rate, which then grows slowly. The zero value spaces nothing.
 type slowdown struct {
 	spacing  time.Duration // at the end of the pause
@@ -38,15 +53,44 @@ func (s slowdown) length() time.Duration {
 	return time.Duration(float64(s.halfLife) * math.Log2(float64(s.spacing)/float64(minSpacing)))
 }
 
-// after returns the slowdown that follows a refusal so long after the end of the pause.
-func (s slowdown) after(elapsed time.Duration) slowdown {
-	current := s.at(elapsed)
-	switch {
-	case current == 0:
-		return slowdown{firstSpacing, quickHalfLife}
-	case elapsed < s.spacing:
-		return s // the very first request was refused, so the pause was too short, whatever the spacing
-	default:
-		return slowdown{min(2*current, maxSpacing), slowHalfLife}
+// refusal is what is known when a site refuses a request after a pause.
+type refusal struct {
+	elapsed time.Duration // since the end of the pause
+	ofRule  time.Duration // the spacing that the site has without a slowdown
+	// hasServed is set if the site has served a request since the previous refusal.
+	hasServed bool
+	// average is set if the site has refused several requests in a row, and then served several. It is the time for each
+	// request that the site has served since it began to refuse.
+	average time.Duration
+}
+
+// isOfWindow reports whether the slowdown has the half-life of windowRequests.
+func (s slowdown) isOfWindow() bool {
+	return s.halfLife > slowHalfLife && s.halfLife >= windowRequests*s.spacing
+}
+
+// after returns the slowdown that follows a refusal.
+func (s slowdown) after(r refusal) slowdown {
+	current := s.at(r.elapsed)
+	if current == 0 && r.average == 0 {
+		spacing := min(max(firstSpacing, farStep*r.ofRule), maxSpacing)
+		return slowdown{spacing: spacing, halfLife: quickRequests * spacing}
 	}
+	if !r.hasServed {
+		return s // the pause was too short, whatever the spacing
+	}
+	step := closerStep
+	if r.elapsed < closeRequests*s.spacing {
+		step = farStep
+	}
+	spacing := time.Duration(step * float64(max(current, r.ofRule)))
+	// A site that counts over a long window serves many requests at any spacing, and then refuses many. The steps would
+	// never get ahead of the decay in between, but the average is its limit.
+	spacing = max(spacing, min(r.average, maxStep*s.spacing))
+	spacing = min(spacing, maxSpacing)
+	requests := time.Duration(slowRequests)
+	if r.average > 0 || s.isOfWindow() {
+		requests = windowRequests
+	}
+	return slowdown{spacing: spacing, halfLife: max(requests*spacing, slowHalfLife)}
 }

@@ -8,81 +8,171 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/base/timing"
 )
 
-// quota is a site that serves so many requests in any window, and then asks for a pause.
-type quota struct {
-	requests           int
-	window, retryAfter time.Duration
-}
+// steadyLimit is a site's way to allow one request in a gap, on average. It returns 0 if it serves a request now, or
+// else the time until it would.
+type steadyLimit func() time.Duration
 
-// crawlQuota sends requests for an hour, each as soon as the pacer allows.
-func crawlQuota(t *testing.T, q quota, await func(*testing.T, *Pacer), exit string) (served, refused int) {
-	t.Helper()
-	p, start := New(), time.Now()
-	var times []time.Time
-	for time.Since(start) < time.Hour {
-		await(t, p)
-		if n := len(times); n >= q.requests && time.Since(times[n-q.requests]) < q.window {
-			refused++
-			p.Pause("shop", exit, time.Now(), q.retryAfter)
-		} else {
-			times = append(times, time.Now())
-			p.Succeed("shop", exit, time.Now())
+// slidingWindow serves so many requests in any time of as many gaps.
+func slidingWindow(gap time.Duration, requests int) steadyLimit {
+	var served []time.Time
+	return func() time.Duration {
+		if n := len(served); n >= requests {
+			if wait := time.Until(served[n-requests].Add(gap * time.Duration(requests))); wait > 0 {
+				return wait
+			}
 		}
-		<-time.After(time.Millisecond)
+		served = append(served, time.Now())
+		return 0
 	}
-	return len(times), refused
 }
 
-func TestSlowdown_FindsTheLimitOfASite(t *testing.T) {
+// fixedWindow counts anew in each time of so many gaps.
+func fixedWindow(gap time.Duration, requests int) steadyLimit {
+	var end time.Time
+	served := 0
+	return func() time.Duration {
+		for end = timing.Latest(end, time.Now().Add(-time.Hour)); !end.After(time.Now()); served = 0 {
+			end = end.Add(gap * time.Duration(requests))
+		}
+		if served == requests {
+			return time.Until(end)
+		}
+		served++
+		return 0
+	}
+}
+
+// leakyBucket is nginx's limit_req, with a burst of so many requests.
+func leakyBucket(gap time.Duration, requests int) steadyLimit {
+	var emptyAt time.Time
+	return func() time.Duration {
+		emptyAt = timing.Latest(emptyAt, time.Now())
+		if wait := time.Until(emptyAt) - gap*time.Duration(requests-1); wait > 0 {
+			return wait
+		}
+		emptyAt = emptyAt.Add(gap)
+		return 0
+	}
+}
+
+// limitedCrawl sends each request as soon as the pacer allows.
+type limitedCrawl struct {
+	limit      steadyLimit
+	retryAfter func(wait time.Duration) time.Duration
+	rate       float64 // of the rule
+	exit       string
+}
+
+func (c limitedCrawl) run(t *testing.T, p *Pacer, length time.Duration) (served, refused int) {
+	t.Helper()
+	var ofRule time.Duration
+	if c.rate > 0 {
+		ofRule = time.Duration(float64(time.Second) / c.rate)
+	}
+	for start := time.Now(); time.Since(start) < length; {
+		awaitInTunnel(t, p, Limits{Rates: rateOf(c.rate)})
+		for c.exit != "" && p.Claim("shop", c.exit, PlainRequest) > 0 {
+			<-time.After(p.Rest("shop", c.exit))
+		}
+		sent := time.Now()
+		wait := c.limit()
+		<-time.After(time.Millisecond)
+		if wait > 0 {
+			refused++
+			p.Pause("shop", c.exit, time.Now(), c.retryAfter(wait), ofRule)
+		} else {
+			served++
+			p.Succeed("shop", c.exit, sent)
+		}
+	}
+	return served, refused
+}
+
+func TestSlowdown_FindsAnySteadyLimit(t *testing.T) {
 	t.Parallel()
-	for name, q := range map[string]quota{
-		"5 a second":       {5, time.Second, time.Second},
-		"no Retry-After":   {5, time.Second, 0},
-		"20 a second":      {20, time.Second, 2 * time.Second},
-		"30 in 10 seconds": {30, 10 * time.Second, 5 * time.Second},
-	} {
-		for exit, await := range map[string]func(*testing.T, *Pacer){
-			"": func(t *testing.T, p *Pacer) {
-				awaitInTunnel(t, p, Limits{})
-			},
-			"exit": func(_ *testing.T, p *Pacer) {
-				for rest := p.Claim("shop", "exit", PlainRequest); rest > 0; rest = p.Claim("shop", "exit", PlainRequest) {
-					<-time.After(rest)
+	limits := map[string]func(time.Duration, int) steadyLimit{
+		"sliding": slidingWindow, "fixed": fixedWindow, "leaky": leakyBucket,
+	}
+	headers := map[string]func(time.Duration) time.Duration{
+		"exact": func(wait time.Duration) time.Duration { return (wait + time.Second - 1).Truncate(time.Second) },
+		"none":  func(time.Duration) time.Duration { return 0 },
+		"1s":    func(time.Duration) time.Duration { return time.Second },
+	}
+	for kind, newLimit := range limits {
+		for header, retryAfter := range headers {
+			t.Run(kind+" with Retry-After "+header, func(t *testing.T) {
+				t.Parallel()
+				for i, seconds := range []float64{0.05, 0.2, 0.7, 1.1, 1.5, 2, 3, 5, 7, 10, 15, 25, 40, 60} {
+					for _, burst := range []int{1, 5, 30} {
+						gap := time.Duration(seconds * float64(time.Second))
+						crawl := limitedCrawl{limit: newLimit(gap, burst), retryAfter: retryAfter, exit: []string{"", "exit"}[i%2]}
+						if gap > time.Second && burst != 5 {
+							crawl.rate = 1
+						}
+						synctest.Test(t, func(t *testing.T) {
+							p := New()
+							crawl.run(t, p, max(150*gap, 2*time.Minute))
+							length := max(500*gap, 3*time.Minute)
+							served, refused := crawl.run(t, p, length)
+							assert.Less(t, float64(refused)/float64(served+refused), 0.1, "refused: %d in %s", burst, gap)
+							assert.GreaterOrEqual(t, float64(served)/float64(length/gap), 0.7, "used: %d in %s", burst, gap)
+						})
+					}
 				}
-			},
-		} {
-			synctest.Test(t, func(t *testing.T) {
-				served, refused := crawlQuota(t, q, await, exit)
-				allowed := q.requests * int(time.Hour/q.window)
-				t.Logf("%s %s: %d of %d served, %d refused", name, exit, served, allowed, refused)
-				require.Greater(t, served, allowed*6/10, name)
-				require.Less(t, refused, served/50, name)
 			})
 		}
 	}
 }
 
+func TestSlowdown_RarelyMeetsTheLimitOfAFastSite(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		requests           int
+		window, retryAfter time.Duration
+	}{
+		"5 a second":       {5, time.Second, time.Second},
+		"no Retry-After":   {5, time.Second, 0},
+		"20 a second":      {20, time.Second, 2 * time.Second},
+		"30 in 10 seconds": {30, 10 * time.Second, 5 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			gap := row.window / time.Duration(row.requests)
+			crawl := limitedCrawl{
+				limit: slidingWindow(gap, row.requests), retryAfter: func(time.Duration) time.Duration { return row.retryAfter },
+			}
+			served, refused := crawl.run(t, New(), time.Hour)
+			assert.Greater(t, served, int(time.Hour/gap)*7/10, name)
+			assert.Less(t, refused, served/50, name)
+		})
+	}
+}
+
 func TestSlowdown_EndsSoonAfterAStrayRefusal(t *testing.T) {
 	t.Parallel()
-	var s slowdown
-	s = s.after(time.Hour)
+	s := slowdown{}.after(refusal{})
 	require.Equal(t, firstSpacing, s.at(0))
 	require.Zero(t, s.at(12*time.Second))
+
+	belowRule := slowdown{}.after(refusal{ofRule: time.Second})
+	require.Equal(t, 2*time.Second, belowRule.at(0))
+	require.Equal(t, time.Second, belowRule.at(8*time.Second))
 }
 
 func TestSlowdown_DoesNotGrowWhileTheSiteRefusesEverything(t *testing.T) {
 	t.Parallel()
-	first := slowdown{}.after(time.Hour)
-	require.Equal(t, first, first.after(100*time.Millisecond))
+	first := slowdown{}.after(refusal{})
+	require.Equal(t, first, first.after(refusal{elapsed: 100 * time.Millisecond}))
 }
 
 func TestSlowdown_HasALimit(t *testing.T) {
 	t.Parallel()
 	var s slowdown
 	for range 20 {
-		s = s.after(s.spacing)
+		s = s.after(refusal{elapsed: s.spacing, hasServed: true})
 	}
 	require.Equal(t, maxSpacing, s.at(0))
 }

@@ -129,6 +129,22 @@ func (t *Turn) Cancel() {
 	q.remove(t)
 }
 
+// Restart makes the rates count from now, for a turn whose request has had to wait for its connection.
+func (t *Turn) Restart() {
+	if t == nil {
+		return
+	}
+	p := t.queue.pacer
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	for _, rate := range t.rates {
+		s := p.rates.get(rate.limitKey)
+		s.setNext(t.kind, timing.Latest(s.expiresAt(), now.Add(p.spacing(rate))))
+		p.rates.set(rate.limitKey, s)
+	}
+}
+
 // Answer records that the site has responded. Call Pause first if the response asks for one, or the
 // next turn would start before it.
 func (t *Turn) Answer() {

@@ -12,9 +12,9 @@ func TestUnpause_LeavesOtherSitesPaused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := New()
-		p.Pause("shop", "", time.Now(), time.Minute)
-		p.Pause("news", "", time.Now(), time.Minute)
-		p.Pause("blog", "203.0.113.7", time.Now(), time.Minute)
+		p.Pause("shop", "", time.Now(), time.Minute, 0)
+		p.Pause("news", "", time.Now(), time.Minute, 0)
+		p.Pause("blog", "203.0.113.7", time.Now(), time.Minute, 0)
 
 		lifted := p.Unpause("shop", time.Now())
 		require.Zero(t, lifted.Exits)

@@ -59,6 +59,7 @@ type Error struct {
 	Rule v1.Rule
 
 	Fault        Fault
+	Unreached    Unreached // empty if the site may have got the request, or is not at fault
 	LoginRefused bool
 	EmptyTunnel  bool // the tunnel opened, but carried nothing from the site
 	Blameless    bool // another upstream may succeed, but that does not count against this one
@@ -157,8 +158,7 @@ func From(err error) *Error {
 		return e
 	}
 	if reply, ok := errors.AsType[socks5.Reply](err); ok {
-		return AttemptError(FaultTarget, "destination_unavailable",
-			"the upstream proxy did not connect to the target: "+reply.Error())
+		return fromSOCKS(reply)
 	}
 	switch {
 	case errors.Is(err, socks5.ErrAuth):

@@ -2,7 +2,7 @@ package robots
 
 import (
 	"cmp"
-	"container/list"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -26,8 +26,12 @@ const (
 	idleAfter = time.Hour
 )
 
-// entryBytes is the memory that an entry takes in the Cache's list and maps, apart from its texts and rules.
-const entryBytes = 1024
+// entryBytes is the memory that an entry takes with its File and in the Cache's maps, apart from its texts and rules.
+const entryBytes = 700
+
+// A file that leads to a page of another site is fetched again only after so many requests. Most such origins are
+// parked domains, whose few pages lead there too.
+const usesAfterMove = 10
 
 // failureBytes is the memory that a Failure takes, apart from its texts.
 const failureBytes = 256
@@ -46,12 +50,18 @@ type Failure struct {
 	PerRequester bool
 	// Forbidden is set if the gateway's settings do not let it follow a redirect, which trying again will not change.
 	Forbidden bool
-	// Cause, if set, is the gateway's own error for the request that followed a redirect. Clients get it as it is.
+	// Cause, if set, is an error that clients get as it is: that of the request which followed a redirect, or that of a
+	// host which cannot be reached.
 	Cause error
+	// IsDown is set if Cause says that a host cannot be reached, which is no news about its file. IsRedirected is set if
+	// that host is not the origin's.
+	IsDown, IsRedirected bool
 
 	// RefusedStatus is set if the site has refused the file, to the exits with the IDs in RefusedExits.
 	RefusedStatus int
 	RefusedExits  []string
+	// HasMoved is set if the refusal is a redirect to a page of another site.
+	HasMoved bool
 }
 
 func (f *Failure) isRefusal() bool { return f != nil && f.RefusedStatus != 0 }
@@ -71,6 +81,8 @@ type Status struct {
 	Failure *Failure // of the latest fetch
 	// Refused has the exits to which the site has refused the file. It is empty if there is a copy.
 	Refused Exits
+	// HasHadRules is set if a copy has restricted the crawl, also one that has been evicted.
+	HasHadRules bool
 	// NextFetch is when Due will be set.
 	NextFetch time.Time
 	// Due is set if the file must be fetched before the other fields are relied on. Otherwise File or Failure is set.
@@ -98,7 +110,10 @@ type entry struct {
 	fetchedAt time.Time // of file, or else of failure
 	nextFetch time.Time
 	usedAt    time.Time
-	position  *list.Element
+
+	position int // in Cache.all
+	lastUse  int // the value of Cache.uses
+	requests int // since the fetch
 }
 
 type heldFailure struct {
@@ -124,16 +139,21 @@ func (e *entry) isInUse(now time.Time) bool {
 	return now.Before(e.nextFetch) || now.Sub(e.usedAt) < idleAfter
 }
 
-// Cache keeps the rules of each origin, and evicts those that were used longest ago. It is safe for concurrent use.
+// Cache keeps the rules of each origin. It is safe for concurrent use.
 type Cache struct {
 	mu       sync.Mutex
 	agent    string
 	maxBytes int
-	bytes    int
-	byUse    list.List // of *entry; the latest first
+	bytes    int // of the entries
+	all      []*entry
 	byHost   map[string][]*entry
-	byDomain map[string]map[*entry]struct{}
+	byDomain map[string][]*entry
 	loads    map[loadKey]*load
+
+	uses        int              // counts the uses of entries, and several in a row of the same entry once
+	random      *rand.Rand       // for evictions
+	traces      map[uint64]trace // by the hash of the host
+	lastRefetch time.Time
 }
 
 // NewCache returns an empty Cache.
@@ -141,8 +161,10 @@ func NewCache() *Cache {
 	return &Cache{
 		maxBytes: minCacheBytes,
 		byHost:   map[string][]*entry{},
-		byDomain: map[string]map[*entry]struct{}{},
+		byDomain: map[string][]*entry{},
 		loads:    map[loadKey]*load{},
+		random:   rand.New(rand.NewPCG(1, 2)), //nolint:gosec // no secret
+		traces:   map[uint64]trace{},
 	}
 }
 
@@ -152,6 +174,9 @@ func (c *Cache) Configure(agent string, maxBytes int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.agent = agent
+	if maxBytes > c.maxBytes {
+		c.lastRefetch = time.Time{}
+	}
 	c.maxBytes = max(maxBytes, minCacheBytes)
 	c.shrinkTo(c.maxBytes)
 }
@@ -161,12 +186,11 @@ func (c *Cache) RetryRefused() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	for _, entries := range c.byHost {
-		for _, e := range entries {
-			if e.failure.isRefusal() {
-				e.nextFetch = now
-				e.refusalInterval = 0
-			}
+	for _, e := range c.all {
+		if e.failure.isRefusal() {
+			e.nextFetch = now
+			e.refusalInterval = 0
+			e.requests = usesAfterMove
 		}
 	}
 }
@@ -175,7 +199,11 @@ func (c *Cache) RetryRefused() {
 func (c *Cache) Clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.shrinkTo(0)
+	c.bytes = 0
+	c.all = nil
+	c.byHost = map[string][]*entry{}
+	c.byDomain = map[string][]*entry{}
+	c.traces = map[uint64]trace{}
 }
 
 // Lookup returns what is known of an origin, and counts as a use of its file.
@@ -192,6 +220,40 @@ func (c *Cache) Lookup(origin Origin, who Requester) Status {
 	return status
 }
 
+// CountRequest notes that a request goes to an origin whose rules are unknown.
+func (c *Cache) CountRequest(origin Origin) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.find(origin); e != nil {
+		e.requests++
+	}
+}
+
+// Current returns the file that a fetch for an agent would be likely to get from an origin now, or nil. It is for an
+// origin that redirects there.
+func (c *Cache) Current(origin Origin, agent string) *File {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.find(origin)
+	if e == nil || e.failure != nil || e.agent != agent || !time.Now().Before(e.nextFetch) {
+		return nil
+	}
+	c.use(e)
+	file := *e.file
+	file.fetchedAt = e.fetchedAt // so that it is not used for longer
+	return &file
+}
+
+// Offer keeps the file that an origin has served after a redirect from another, unless a page would replace its rules.
+func (c *Cache) Offer(origin Origin, agent string, file *File) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if file.isPage && c.status(origin, "").HasHadRules {
+		return
+	}
+	c.store(loadKey{origin, agent}, "", file, nil)
+}
+
 // Delay returns the longest Crawl-delay among the origins of a host, or 0.
 func (c *Cache) Delay(host string) (longest time.Duration) {
 	c.mu.Lock()
@@ -202,7 +264,8 @@ func (c *Cache) Delay(host string) (longest time.Duration) {
 			longest = max(longest, e.file.Delay())
 		}
 	}
-	return longest
+	evicted, _ := c.traceOf(host)
+	return max(longest, evicted.delay)
 }
 
 // find returns nil if there is no entry. Like the methods below, it needs the lock.
@@ -217,23 +280,36 @@ func (c *Cache) find(origin Origin) *entry {
 
 func (c *Cache) status(origin Origin, who Requester) Status {
 	e := c.find(origin)
+	evicted, _ := c.traceOf(origin.Host)
 	if e == nil {
-		return Status{Due: true}
+		return Status{Due: true, HasHadRules: evicted.restricts()}
 	}
 	now := time.Now()
 	e.usedAt = now
-	c.byUse.MoveToFront(e.position)
+	c.use(e)
 	if e.agent != c.agent {
 		return Status{Due: true}
 	}
 	status := e.status()
+	status.HasHadRules = evicted.restricts()
+	if e.file != nil {
+		status.HasHadRules = e.file.HasDisallow() || e.file.Delay() > 0
+	}
 	if e.file == nil && e.failure.PerRequester {
 		held := e.failedFor[who]
 		status.Failure = held.Failure
 		status.NextFetch = held.until
 	}
-	status.Due = !now.Before(status.NextFetch)
+	isHardlyUsed := status.RulesUnknown() && e.failure.HasMoved && e.requests < usesAfterMove
+	status.Due = !now.Before(status.NextFetch) && !isHardlyUsed
 	return status
+}
+
+func (c *Cache) use(e *entry) {
+	if e.lastUse != c.uses {
+		c.uses++
+		e.lastUse = c.uses
+	}
 }
 
 func (e *entry) status() Status {
@@ -247,12 +323,26 @@ func (c *Cache) store(key loadKey, who Requester, file *File, failure *Failure) 
 	e.origin.Host = strings.Clone(e.origin.Host) // or it would keep the head of a request in memory
 	e.domain = e.origin.Site()
 	old := c.find(key.origin)
+	evicted, wasEvicted := c.traceOf(key.origin.Host)
+	lacksCopy := old == nil || old.file == nil
+	if failure.isRefusal() && lacksCopy && evicted.restricts() {
+		// The copy would have gone on applying. Without it, a refusal would allow every page.
+		failure = &Failure{Reason: failure.Reason + ", and the rules that it has given before had to make room"}
+	}
+	if file != nil && !file.fetchedAt.IsZero() {
+		e.fetchedAt = file.fetchedAt
+		e.nextFetch = file.fetchedAt.Add(maxAge)
+	}
 	if failure != nil {
 		e.fail(cmp.Or(old, new(entry)), who, failure, now)
 	}
 	if key.agent == c.agent { // otherwise it was edited during the fetch
 		if old != nil {
 			c.remove(old)
+		}
+		isFull := c.bytes+len(c.traces)*traceBytes+e.size() > c.maxBytes
+		if old == nil && wasEvicted && isFull {
+			c.lastRefetch = now
 		}
 		c.shrinkTo(c.maxBytes - e.size())
 		c.add(e)
@@ -299,31 +389,28 @@ func (e *entry) fail(old *entry, who Requester, failure *Failure, now time.Time)
 
 func (c *Cache) add(e *entry) {
 	c.bytes += e.size()
-	e.position = c.byUse.PushFront(e)
+	c.uses++
+	e.lastUse = c.uses
+	e.position = len(c.all)
+	c.all = append(c.all, e)
 	c.byHost[e.origin.Host] = append(c.byHost[e.origin.Host], e)
-	if c.byDomain[e.domain] == nil {
-		c.byDomain[e.domain] = map[*entry]struct{}{}
-	}
-	c.byDomain[e.domain][e] = struct{}{}
+	c.byDomain[e.domain] = append(c.byDomain[e.domain], e)
 }
 
 func (c *Cache) remove(e *entry) {
 	c.bytes -= e.size()
-	c.byUse.Remove(e.position)
-	host := e.origin.Host
-	c.byHost[host] = slices.DeleteFunc(c.byHost[host], func(other *entry) bool { return other == e })
-	if len(c.byHost[host]) == 0 {
-		delete(c.byHost, host)
-	}
-	delete(c.byDomain[e.domain], e)
-	if len(c.byDomain[e.domain]) == 0 {
-		delete(c.byDomain, e.domain)
-	}
+	last := c.all[len(c.all)-1]
+	last.position = e.position
+	c.all[e.position] = last
+	c.all = slices.Delete(c.all, len(c.all)-1, len(c.all))
+	removeFrom(c.byHost, e.origin.Host, e)
+	removeFrom(c.byDomain, e.domain, e)
 }
 
-func (c *Cache) shrinkTo(bytes int) {
-	for c.bytes > max(bytes, 0) {
-		oldest, _ := c.byUse.Back().Value.(*entry)
-		c.remove(oldest)
+func removeFrom(index map[string][]*entry, key string, e *entry) {
+	i := slices.Index(index[key], e)
+	index[key] = slices.Delete(index[key], i, i+1)
+	if len(index[key]) == 0 {
+		delete(index, key)
 	}
 }

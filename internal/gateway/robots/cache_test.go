@@ -43,6 +43,14 @@ func liveHeap() int {
 	return int(stats.HeapAlloc)
 }
 
+func numberedRules(n int) string {
+	var text strings.Builder
+	for i := range n {
+		fmt.Fprintf(&text, "Disallow: /%d\n", i)
+	}
+	return text.String()
+}
+
 func TestCache_StaysWithinItsBytes(t *testing.T) {
 	for name, c := range map[string]struct {
 		hosts int
@@ -50,7 +58,7 @@ func TestCache_StaysWithinItsBytes(t *testing.T) {
 	}{
 		"empty files": {30_000, ""},
 		"large files": {8, anyone + "Disallow: /" + strings.Repeat("é", maxFileBytes/2)},
-		"many rules":  {8, anyone + strings.Repeat("Allow:/\n", maxFileBytes/8)},
+		"many rules":  {100, anyone + numberedRules(30_000)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			before := liveHeap()
@@ -62,7 +70,7 @@ func TestCache_StaysWithinItsBytes(t *testing.T) {
 				require.False(t, cache.Lookup(inUse, "").Due)
 			}
 			assert.Less(t, liveHeap()-before, minCacheBytes)
-			assert.True(t, cache.Lookup(secure("www.host-0.example"), "").Due)
+			assert.Less(t, len(cache.all), c.hosts)
 			cache.Clear()
 			assert.Empty(t, cache.byHost)
 			assert.Empty(t, cache.byDomain)

@@ -1,6 +1,7 @@
 package robots
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,28 +19,18 @@ const maxSearched = 32 << 20
 // maxQuoted is how much of a pattern a refusal repeats.
 const maxQuoted = 100
 
-// ruleBytes is the size of a rule.
-const ruleBytes = 16
-
 // File is what a robots.txt says to one agent. It does not change. The zero value allows everything.
 type File struct {
-	patterns string // of all rules, in one allocation
-	rules    []rule // the one that takes precedence first
-
+	rules        packedRules // empty unless some pages are disallowed, and others are not
 	delaySeconds float64
 	totalRefusal string
-	isPage       bool
+	// fetchedAt is set if the file was fetched for another origin, to which this one redirects.
+	fetchedAt   time.Time
+	hasDisallow bool
+	isPage      bool
 }
 
-type rule struct {
-	start, end int32 // in File.patterns
-	line       int32
-	allows     bool
-}
-
-func (f *File) pattern(r rule) string { return f.patterns[r.start:r.end] }
-
-func (f *File) size() int { return len(f.patterns) + cap(f.rules)*ruleBytes + len(f.totalRefusal) }
+func (f *File) size() int { return cap(f.rules) + len(f.totalRefusal) }
 
 // Delay returns the Crawl-delay, or 0 if there is none or it is over MaxDelay.
 func (f *File) Delay() time.Duration {
@@ -53,9 +44,7 @@ func (f *File) Delay() time.Duration {
 func (f *File) TotalRefusal() string { return f.totalRefusal }
 
 // HasDisallow reports whether any rule disallows a path.
-func (f *File) HasDisallow() bool {
-	return slices.ContainsFunc(f.rules, func(r rule) bool { return !r.allows })
-}
+func (f *File) HasDisallow() bool { return f.hasDisallow }
 
 // IsPage reports whether the text was some other page, without any line of a robots.txt. Such a File allows everything.
 func (f *File) IsPage() bool { return f.isPage }
@@ -81,44 +70,56 @@ func (f *File) Refusal(pathAndQuery string) string {
 	return ""
 }
 
-func (f *File) judge(target string) (refusal string) {
+func (f *File) judge(path string) (refusal string) {
+	if len(f.rules) == 0 {
+		return ""
+	}
+	target := []byte(path)
+	decisive := precedence{allows: true}
+	var quoted []byte // the beginning of its pattern
 	searched := 0
-	for _, r := range f.rules {
-		matches, hasSearched := match(f.pattern(r), target)
-		switch {
-		case matches && r.allows:
-			return ""
-		case matches:
-			return f.quote(r)
-		case hasSearched:
+	for pattern, p := range f.rules.all() {
+		if !p.beats(decisive) {
+			continue
+		}
+		matches, hasSearched := match(pattern, target)
+		if matches {
+			decisive = p
+			quoted = append(quoted[:0], pattern[:min(len(pattern), maxQuoted+1)]...)
+		}
+		if hasSearched {
 			searched += len(target)
 		}
 		if searched > maxSearched {
 			return "too many rules with * to check a URL of this length"
 		}
 	}
-	return ""
+	if decisive.allows {
+		return ""
+	}
+	return quote(rule{pattern: string(quoted), line: decisive.line})
 }
 
 // match reports whether a pattern matches, and whether it had to search the target to tell.
 //
 // Taking the first occurrence of each literal leaves the most for the later ones, so nothing is tried twice.
-func match(pattern, target string) (matches, hasSearched bool) {
-	pattern, anchored := strings.CutSuffix(pattern, "$")
-	literal, pattern, hasWildcard := strings.Cut(pattern, "*")
-	rest, found := strings.CutPrefix(target, literal)
+func match(pattern, target []byte) (matches, hasSearched bool) {
+	wildcard := []byte("*")
+	pattern, anchored := bytes.CutSuffix(pattern, []byte("$"))
+	literal, pattern, hasWildcard := bytes.Cut(pattern, wildcard)
+	rest, found := bytes.CutPrefix(target, literal)
 	if !found {
 		return false, false
 	}
 	if !hasWildcard {
-		return !anchored || rest == "", false
+		return !anchored || len(rest) == 0, false
 	}
 	for hasWildcard {
-		literal, pattern, hasWildcard = strings.Cut(pattern, "*")
+		literal, pattern, hasWildcard = bytes.Cut(pattern, wildcard)
 		if anchored && !hasWildcard {
-			return strings.HasSuffix(rest, literal), true
+			return bytes.HasSuffix(rest, literal), true
 		}
-		_, rest, found = strings.Cut(rest, literal)
+		_, rest, found = bytes.Cut(rest, literal)
 		if !found {
 			return false, true
 		}
@@ -126,24 +127,24 @@ func match(pattern, target string) (matches, hasSearched bool) {
 	return true, true
 }
 
-func (f *File) quote(r rule) string {
-	pattern := f.pattern(r)
+func quote(r rule) string {
+	pattern := r.pattern
 	if len(pattern) > maxQuoted {
 		pattern = pattern[:maxQuoted] + "..."
 	}
 	return fmt.Sprintf("line %d, Disallow: %s", r.line, pattern)
 }
 
-// findTotalRefusal looks for a rule that disallows everything, and that no Allow takes precedence over.
-func (f *File) findTotalRefusal() string {
-	for _, r := range f.rules {
-		pattern := f.pattern(r)
-		allowsPages := r.allows && strings.TrimSuffix(pattern, "$") != Path
+// findTotalRefusal looks for a rule that disallows everything, and that no Allow takes precedence over. It sorts rules.
+func findTotalRefusal(rules []rule) string {
+	slices.SortFunc(rules, byPrecedence)
+	for _, r := range rules {
+		allowsPages := r.allows && strings.TrimSuffix(r.pattern, "$") != Path
 		if allowsPages {
 			return ""
 		}
-		if matchesEverything(pattern) {
-			return f.quote(r)
+		if matchesEverything(r.pattern) {
+			return quote(r)
 		}
 	}
 	return ""

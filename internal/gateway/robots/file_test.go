@@ -103,7 +103,7 @@ func TestFile_ReadsCrawlDelay(t *testing.T) {
 // manyWildcards returns a file of the largest size in which every rule searches the whole URL.
 func manyWildcards() *File {
 	var text strings.Builder
-	text.WriteString(anyone)
+	text.WriteString(anyone + "Disallow: /x\n") // or the others would make no difference
 	for i := 0; text.Len() < maxFileBytes; i++ {
 		fmt.Fprintf(&text, "Allow:*aa%d\n", i)
 	}
@@ -180,12 +180,12 @@ func FuzzParse(f *testing.F) {
 		target := normalizeTarget(path)
 		require.Equal(t, target, normalizeTarget(target))
 		require.Equal(t, resolve(target), resolve(resolve(target)))
-		for _, r := range file.rules {
-			pattern := file.pattern(r)
+		for packed := range file.rules.all() {
+			pattern := string(packed)
 			expression := strings.NewReplacer(`\*`, ".*", `\$`, "$").Replace(regexp.QuoteMeta(pattern))
 			want, err := regexp.MatchString("^"+expression, target)
 			require.NoError(t, err)
-			got, _ := match(pattern, target)
+			got, _ := match(packed, []byte(target))
 			require.Equal(t, want, got, pattern)
 			require.True(t, got || !matchesEverything(pattern), pattern)
 		}

@@ -141,6 +141,8 @@ func (c *Cache) work(ctx context.Context, key loadKey, l *load) {
 			case errors.Is(err, ErrNotNeeded):
 			case err == nil:
 				f.status = c.store(key, f.who, file, nil)
+			case isSitesFault && failure.IsDown && !failure.IsRedirected && !c.hasCopy(key.origin):
+				f.err = failure.Cause // the next request tries again, as it would without the gateway
 			case isSitesFault && ctx.Err() == nil:
 				f.status = c.store(key, f.who, nil, failure)
 			default:
@@ -150,4 +152,10 @@ func (c *Cache) work(ctx context.Context, key loadKey, l *load) {
 		l.queue = l.queue[1:]
 		close(f.done)
 	}
+}
+
+// hasCopy needs the lock.
+func (c *Cache) hasCopy(origin Origin) bool {
+	e := c.find(origin)
+	return e != nil && e.file != nil
 }

@@ -1,7 +1,6 @@
 package robots
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"regexp"
@@ -37,15 +36,9 @@ type group struct {
 	// The next rule, and the next Crawl-delay, are meant for this agent.
 	takesRules, takesDelay bool
 
-	rules        []parsedRule
+	rules        []rule
 	delaySeconds float64
 	delayLine    int32
-}
-
-type parsedRule struct {
-	pattern string
-	line    int32
-	allows  bool
 }
 
 // parser reads one file.
@@ -81,9 +74,9 @@ func Parse(text, agent string) *File {
 		case hasAnyPrefix(key, "user-agent", "useragent", "user agent"):
 			p.addAgent(value)
 		case hasAnyPrefix(key, "allow"):
-			p.addRule(parsedRule{pattern: value, line: number, allows: true})
+			p.addRule(rule{pattern: value, line: number, allows: true})
 		case hasAnyPrefix(key, "disallow", "dissallow", "dissalow", "disalow", "diasllow", "disallaw"):
-			p.addRule(parsedRule{pattern: value, line: number})
+			p.addRule(rule{pattern: value, line: number})
 		case hasAnyPrefix(key, "crawl-delay"):
 			p.addDelay(value, number)
 		case !hasAnyPrefix(key, "sitemap"):
@@ -173,7 +166,7 @@ func (p *parser) addAgent(name string) {
 	named.takesDelay = true
 }
 
-func (p *parser) addRule(r parsedRule) {
+func (p *parser) addRule(r rule) {
 	p.afterRule = true
 	canMatch := strings.HasPrefix(r.pattern, "/") || strings.HasPrefix(r.pattern, "*")
 	if !canMatch {
@@ -199,39 +192,21 @@ func (p *parser) addDelay(value string, line int32) {
 	}
 }
 
-// compile returns a File that shares no memory with the text.
+// compile returns a File that shares no memory with the text. It has no rules if all of them come to the same.
 func (g *group) compile() *File {
 	for i, r := range g.rules {
 		g.rules[i].pattern = normalizePattern(r.pattern)
 	}
-	slices.SortFunc(g.rules, byPrecedence)
-
-	f := &File{rules: make([]rule, len(g.rules)), delaySeconds: g.delaySeconds}
-	var patterns []byte
-	for i, r := range g.rules {
-		start := len(patterns)
-		patterns = append(patterns, r.pattern...)
-		//nolint:gosec // a Reader limits the size
-		f.rules[i] = rule{start: int32(start), end: int32(len(patterns)), line: r.line, allows: r.allows}
+	f := &File{
+		delaySeconds: g.delaySeconds,
+		totalRefusal: findTotalRefusal(g.rules),
+		hasDisallow:  slices.ContainsFunc(g.rules, func(r rule) bool { return !r.allows }),
 	}
-	f.patterns = string(patterns)
-	f.totalRefusal = f.findTotalRefusal()
 	if g.delaySeconds > MaxDelay.Seconds() {
 		f.totalRefusal = fmt.Sprintf("line %d, a Crawl-delay of more than a day", g.delayLine)
 	}
-	return f
-}
-
-// byPrecedence puts the longer pattern first, and then Allow (RFC 9309, section 2.2.2).
-func byPrecedence(a, b parsedRule) int {
-	switch {
-	case len(a.pattern) != len(b.pattern):
-		return cmp.Compare(len(b.pattern), len(a.pattern))
-	case a.allows == b.allows:
-		return cmp.Compare(a.line, b.line)
-	case a.allows:
-		return -1
-	default:
-		return 1
+	if f.hasDisallow && f.totalRefusal == "" {
+		f.rules = pack(g.rules)
 	}
+	return f
 }

@@ -47,7 +47,7 @@ func (c *Cache) entriesInUse(domain string) (entries []*entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	for e := range c.byDomain[domain] {
+	for _, e := range c.byDomain[domain] {
 		if e.agent == c.agent && e.isInUse(now) {
 			entries = append(entries, e)
 		}

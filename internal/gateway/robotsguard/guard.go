@@ -24,11 +24,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 )
 
-// The cache's size follows gateway.maxConnections, which by default follows the memory limit at 64 KiB for each.
-const (
-	cacheBytesPerConnection = 4 << 10
-	maxCacheBytes           = 32 << 20
-)
+// cacheBytesPerSite has room for the rules of a usual file.
+const cacheBytesPerSite = 1536
 
 // exitsPerFetch is how many exits are asked for a file of which there is no copy, before the crawl goes on without it.
 const exitsPerFetch = 3
@@ -54,8 +51,10 @@ type Plan struct {
 	Refused robots.Exits
 	// MaxExits is how many exits may be refused before the fetch ends.
 	MaxExits int
-	// HasRules is set if there is a copy that restricts the crawl.
+	// HasRules is robots.Status.HasHadRules.
 	HasRules bool
+	// IsRepeat is set if the site has refused the file before.
+	IsRepeat bool
 	// Session, if set, is the sticky id whose exit is to be used.
 	Session string
 }
@@ -80,11 +79,11 @@ type Request struct {
 
 // Settings can change while a Guard runs.
 type Settings struct {
-	InUse          bool          // some rule obeys robots.txt
-	Agent          string        // the product token that selects a group; empty for *
-	UserAgent      string        // of the fetches
-	MaxConnections int           // the gateway's limit, which decides the size of the cache
-	MaxWait        time.Duration // for a failed fetch to be repeated
+	InUse     bool          // some rule obeys robots.txt
+	Agent     string        // the product token that selects a group; empty for *
+	UserAgent string        // of the fetches
+	MaxSites  int           // decides the size of the cache
+	MaxWait   time.Duration // for a failed fetch to be repeated
 }
 
 // Guard is safe for concurrent use.
@@ -108,8 +107,7 @@ func (g *Guard) Configure(s Settings) {
 	if old := g.settings.Swap(&s); old != nil && old.UserAgent != s.UserAgent {
 		g.cache.RetryRefused()
 	}
-	connections := min(s.MaxConnections, maxCacheBytes/cacheBytesPerConnection)
-	g.cache.Configure(s.Agent, connections*cacheBytesPerConnection)
+	g.cache.Configure(s.Agent, s.MaxSites*cacheBytesPerSite)
 	if !s.InUse {
 		g.cache.Clear()
 	}
@@ -190,17 +188,22 @@ func (g *Guard) awaitFile(ctx context.Context, r Request) (robots.Status, error)
 	if status.File == nil && !status.RulesUnknown() {
 		return status, unreachable(r, status)
 	}
+	if status.RulesUnknown() {
+		g.cache.CountRequest(r.Origin)
+	}
 	return status, nil
 }
 
 // loadWhenDue is load, but first waits out a failure.
 //
 // A request waits for the next try rather than failing at once. Many crawlers ignore Retry-After, and would otherwise
-// use up the retries of their whole queue in the seconds that follow one 500.
+// use up the retries of their whole queue in the seconds that follow one 500. A host that is down is usually so for
+// good, and a broad crawl has thousands, so no request waits for that.
 func (g *Guard) loadWhenDue(ctx context.Context, r Request, status robots.Status) (robots.Status, error) {
 	if !status.Due {
 		wait := time.Until(status.NextFetch)
-		if status.Failure.Forbidden || r.FailOnPause || wait > g.settings.Load().MaxWait {
+		isHopeless := status.Failure.Forbidden || status.Failure.IsDown
+		if isHopeless || r.FailOnPause || wait > g.settings.Load().MaxWait {
 			return status, unreachable(r, status)
 		}
 		if err := sleep.For(ctx, wait); err != nil {
@@ -244,9 +247,10 @@ func (g *Guard) ask(ctx context.Context, r Request) (robots.Status, error) {
 func (g *Guard) plan(r Request, agent string) Plan {
 	status := g.cache.Lookup(r.Origin, r.Requester)
 	plan := Plan{Agent: agent, UserAgent: g.settings.Load().UserAgent, Refused: status.Refused, MaxExits: exitsPerFetch}
+	plan.HasRules = status.HasHadRules
+	plan.IsRepeat = status.RulesUnknown()
 	if status.File != nil {
 		plan.MaxExits = 1
-		plan.HasRules = status.File.HasDisallow() || status.File.Delay() > 0
 	}
 	return plan
 }

@@ -28,8 +28,18 @@ type Port struct {
 	// UnderWay is the number of requests that are not completely counted yet.
 	UnderWay atomic.Int64
 
+	work sitestats.Work
+
 	mu      sync.Mutex
 	traffic runlink.Traffic
+}
+
+// Work returns the run's sitestats.Sample.Run, which is nil if p is.
+func (p *Port) Work() *sitestats.Work {
+	if p == nil {
+		return nil
+	}
+	return &p.work
 }
 
 // Take returns the traffic since the previous call.

@@ -36,6 +36,7 @@ type sortKey struct {
 	requests, bytes                             float64
 	recentRequests, recentFailures, recentBytes float64
 	isPaused                                    bool
+	isNotable                                   bool // it is a site with a NotableShare
 	hasRecentRefusal                            bool
 	hasUnwantedRefusal                          bool // that is recent
 }
@@ -47,8 +48,8 @@ func (k *sortKey) addRecentRefusal(rule v1.Rule) {
 	}
 }
 
-func sortKeyOfRows(name string, rows []*row, isPaused bool, now time.Duration) sortKey {
-	k := sortKey{name: name, isPaused: isPaused}
+func sortKeyOfRows(name string, rows []*row, now time.Duration) sortKey {
+	k := sortKey{name: name}
 	for _, row := range rows {
 		k.requests += float64(row.requests())
 		k.bytes += float64(row.sent + row.received)
@@ -69,6 +70,7 @@ func sortKeyOfRows(name string, rows []*row, isPaused bool, now time.Duration) s
 func sortKeyOfSite(s v1.SiteTraffic) sortKey {
 	k := sortKeyOfTraffic(s.Traffic)
 	k.isPaused = !s.PausedUntil.IsZero()
+	k.isNotable = s.Share >= NotableShare
 	return k
 }
 
@@ -101,7 +103,7 @@ func (o Order) compare(a, b sortKey) int {
 }
 
 // rank has its most significant figure first. The highest rank comes first in a report.
-type rank [8]float64
+type rank [9]float64
 
 func (o Order) rank(k sortKey) rank {
 	switch o {
@@ -118,7 +120,11 @@ func (k *sortKey) rankByFailures() rank {
 	// Without a request to its name, a site that is wholly refused would come last, and a list of the first sites
 	// would never say why it is not crawled.
 	isShutOut := k.hasUnwantedRefusal && k.recentRequests == 0
+	// Likewise, the dead sites of one crawl must not push the main site of another off the list.
+	isFailing := k.recentFailures > 0 && k.recentFailures*FailingShare >= k.recentRequests
+	hasTrouble := k.isPaused || isFailing || isShutOut
 	return rank{
+		oneIf(k.isNotable && hasTrouble),
 		oneIf(k.isPaused),
 		failureRank(k.recentFailures, k.recentRequests),
 		k.recentFailures,

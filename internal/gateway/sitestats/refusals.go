@@ -19,13 +19,21 @@ func (c refusalCount) isRecent(now time.Duration) bool { return now-c.last < Ste
 
 // AddRefusal counts a request that a rule did not allow.
 func (t *Table) AddRefusal(token, site string, rule v1.Rule) {
+	t.AddRefusalOfRun(token, site, rule, nil)
+}
+
+// AddRefusalOfRun is AddRefusal with a Sample.Run.
+func (t *Table) AddRefusalOfRun(token, site string, rule v1.Rule, run *Work) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.revision++
 	refusal := refusalCount{rule: rule, n: 1, last: time.Since(t.origin)}
-	rowOf(t.tokens, key{token: token}).addRefusals(refusal)
+	ofToken := rowOf(t.tokens, key{token: token})
+	ofToken.addRefusals(refusal)
 	if site != "" {
-		rowOf(t.sites, key{token: token, site: site}).addRefusals(refusal)
+		ofSite := rowOf(t.sites, key{token: token, site: site})
+		ofSite.addRefusals(refusal)
+		addWork(ofToken, ofSite, run, refusal.last)
 	}
 }
 

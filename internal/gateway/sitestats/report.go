@@ -7,6 +7,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/lru"
 )
 
 // Query selects the traffic of a report.
@@ -45,6 +46,8 @@ func (t *Table) reportWithoutCosts(q Query) (*v1.Statistics, bytesByRow) {
 	defer t.mu.Unlock()
 	now := time.Now()
 	r := reporter{Query: q, origin: t.origin, now: now.Sub(t.origin), toPrice: bytesByRow{}}
+	r.tokens = t.tokens
+	r.hasForgottenSites = t.sites.Len() == maxSites
 	exits := r.visible(t.exits.Values())
 	siteExits := r.visible(t.siteExits.Values())
 	tokens, sites := exits, siteExits // only these rows know their proxy
@@ -111,6 +114,9 @@ type reporter struct {
 	origin  time.Time
 	now     time.Duration
 	toPrice bytesByRow
+
+	tokens            *lru.Cache[key, *row]
+	hasForgottenSites bool
 }
 
 // visible returns the rows that the query may count, brought up to date.
@@ -127,11 +133,15 @@ func (r *reporter) visible(rows []*row) []*row {
 }
 
 // first returns the names of the first groups in the query's order.
-func (r *reporter) first(groups map[string][]*row, paused map[string]time.Time) []string {
+func (r *reporter) first(groups map[string][]*row, areSites bool) []string {
 	keys := make([]sortKey, 0, len(groups))
 	for name, rows := range groups {
-		_, isPaused := paused[name]
-		keys = append(keys, sortKeyOfRows(name, rows, isPaused, r.now))
+		k := sortKeyOfRows(name, rows, r.now)
+		if areSites {
+			_, k.isPaused = r.Paused[name]
+			k.isNotable = r.shareOf(rows) >= NotableShare
+		}
+		keys = append(keys, k)
 	}
 	slices.SortFunc(keys, r.Order.compare)
 	names := make([]string, min(len(keys), r.Limit))
@@ -143,7 +153,7 @@ func (r *reporter) first(groups map[string][]*row, paused map[string]time.Time) 
 
 // top summarizes the first exits or tokens.
 func (r *reporter) top(groups map[string][]*row) []v1.Traffic {
-	names := r.first(groups, nil)
+	names := r.first(groups, false)
 	list := make([]v1.Traffic, len(names))
 	for i, name := range names {
 		r.summarize(&list[i], name, groups[name])
@@ -153,13 +163,14 @@ func (r *reporter) top(groups map[string][]*row) []v1.Traffic {
 
 // topSites summarizes the first sites, each with its first exits.
 func (r *reporter) topSites(bySite, exitsBySite map[string][]*row) []v1.SiteTraffic {
-	names := r.first(bySite, r.Paused)
+	names := r.first(bySite, true)
 	sites := make([]v1.SiteTraffic, len(names))
 	for i, name := range names {
 		site := &sites[i]
 		r.summarize(&site.Traffic, name, bySite[name])
 		site.RecentBytes = recentBytes(bySite[name])
 		site.Exits = r.top(groupBy(exitsBySite[name], exitOf))
+		site.Share = r.shareOf(bySite[name])
 		site.PausedUntil = r.Paused[name].UTC()
 		for _, row := range bySite[name] {
 			site.Rate += row.rate(r.now)

@@ -12,6 +12,8 @@ const (
 	Steps = 20
 	// MinFailures is the fewest failures that are more than bad luck. Every crawl has some.
 	MinFailures = 3
+	// FailingShare is the requests of which one must fail, at least, for a site to be failing.
+	FailingShare = 10
 	// latencySamples is how many of a row's latest latencies are kept.
 	latencySamples = 64
 	// causeSamples is how many of a run's latest failures are kept.
@@ -36,6 +38,8 @@ type row struct {
 	statuses       statusCounts
 	refusals       []refusalCount
 	history        series
+	work           Work
+	run            *Work // of the run whose main work the site is, or else of the latest that has used it
 
 	points   [Steps]Point  // a ring, indexed by the number of the step
 	bytes    *[Steps]int64 // likewise; nil for the rows of exits, which are many and have no chart
@@ -44,13 +48,23 @@ type row struct {
 	// These are in Unix seconds, since they can be much older than the Table. 0 is never.
 	hiddenAt, uncountedAt uint32
 
+	// responses and runLength count the entries of latencies and of causes; see countEntry.
+	responses, runLength uint8
+
 	failing                   bool
 	causes                    [causeSamples]Outcome // a ring, of the latest run of failures
-	runLength                 int
 	failingSince, lastFailure time.Duration
 
 	latencies [latencySamples]float32 // a ring, in seconds
-	responses int
+}
+
+// countEntry adds one to the count of a ring's entries. Past the ring's size, only the remainder matters, so the count
+// fits in a byte. That keeps a row in the allocator's class of 768 bytes.
+func countEntry(count, size uint8) uint8 {
+	if count+1 == 2*size {
+		return size
+	}
+	return count + 1
 }
 
 type providerBytes struct {
@@ -131,12 +145,12 @@ func (r *row) addProviderBytes(provider string, n int64) {
 
 func (r *row) addLatency(seconds float32) {
 	r.latencies[r.responses%latencySamples] = seconds
-	r.responses++
+	r.responses = countEntry(r.responses, latencySamples)
 }
 
 func (r *row) addCause(outcome Outcome) {
 	r.causes[r.runLength%causeSamples] = outcome
-	r.runLength++
+	r.runLength = countEntry(r.runLength, causeSamples)
 }
 
 func (r *row) addOutcome(outcome Outcome, now time.Duration) {

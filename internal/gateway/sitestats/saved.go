@@ -21,6 +21,8 @@ type Saved struct {
 }
 
 type savedRow struct {
+	Work float64 `json:"work,omitempty"`
+
 	Token string `json:"token"` // its name
 	Site  string `json:"site,omitempty"`
 	Exit  string `json:"exit,omitempty"`
@@ -137,7 +139,7 @@ func (r *row) save(origin time.Time) savedRow {
 	saved := savedRow{
 		Token: r.token, Site: r.site, Exit: r.exit, Proxy: r.proxy,
 		Counts: r.counts, Sent: r.sent, Received: r.received, ProviderBytes: map[string]int64{},
-		Latencies: unroll(r.latencies[:], r.responses), Causes: unroll(r.causes[:], r.runLength),
+		Latencies: unroll(r.latencies[:], int(r.responses)), Causes: unroll(r.causes[:], int(r.runLength)),
 		Statuses: map[int]int64{}, History: r.history.save(), HiddenAt: r.hiddenAt, UncountedAt: r.uncountedAt,
 	}
 	r.statuses.addTo(saved.Statuses)
@@ -157,6 +159,7 @@ func (r *row) save(origin time.Time) savedRow {
 			saved.Points = append(saved.Points, point)
 		}
 	}
+	saved.Work = r.work.amountAt(time.Since(origin))
 	if r.runLength > 0 {
 		saved.LastFailure = origin.Add(r.lastFailure)
 	}
@@ -188,6 +191,7 @@ func (r *row) restore(saved savedRow, origin time.Time) {
 	for _, c := range saved.Refusals {
 		r.addRefusals(refusalCount{rule: c.Rule, n: c.Count, last: min(c.Last.Sub(origin), now)})
 	}
+	r.work.add(saved.Work, now)
 	r.hiddenAt = max(r.hiddenAt, saved.HiddenAt)
 	r.uncountedAt = max(r.uncountedAt, saved.UncountedAt)
 	r.sent += saved.Sent
@@ -204,6 +208,9 @@ func (r *row) restore(saved savedRow, origin time.Time) {
 			r.points[step%Steps].Requests += p.Requests
 			r.points[step%Steps].Failed += p.Failed
 			r.addRecentBytes(step, p.Bytes)
+			if saved.Work == 0 { // it is of release 0.5.0 or earlier
+				r.work.add(float64(p.Requests), now)
+			}
 		}
 		if step >= r.lastStep-rateSteps {
 			*r.notSentIn(step) += p.NotSent

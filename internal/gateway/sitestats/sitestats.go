@@ -44,6 +44,7 @@ type Exit struct {
 // Sample is one attempt, or some bytes of one.
 type Sample struct {
 	Token, Site string
+	Run         *Work // nil unless the request is that of a run
 	Exit        Exit
 	Outcome     Outcome
 	// Error says why the attempt has failed, for the summary of a run. A Table does not keep it.
@@ -104,8 +105,13 @@ func (t *Table) Add(s Sample) {
 	clock := time.Now()
 	now := clock.Sub(t.origin)
 	unix := clock.Unix()
-	rowOf(t.tokens, key{token: s.Token}).add(&s, now, unix)
-	rowOf(t.sites, key{token: s.Token, site: s.Site}).add(&s, now, unix)
+	token := rowOf(t.tokens, key{token: s.Token})
+	site := rowOf(t.sites, key{token: s.Token, site: s.Site})
+	token.add(&s, now, unix)
+	site.add(&s, now, unix)
+	if s.Outcome != NoOutcome {
+		addWork(token, site, s.Run, now)
+	}
 	if s.Exit.ID == "" {
 		return
 	}

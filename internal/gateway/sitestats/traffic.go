@@ -99,7 +99,7 @@ func mostFrequentCause(rows []*row) Outcome {
 	most := NoOutcome
 	others := 0
 	for _, row := range rows {
-		for _, cause := range unroll(row.causes[:], row.runLength) {
+		for _, cause := range unroll(row.causes[:], int(row.runLength)) {
 			counts[cause]++
 			if cause == Canceled {
 				continue

@@ -147,7 +147,7 @@ func connect(conn io.ReadWriter, l basicauth.Login, hostport string) (early []by
 			if e := vendorPage(resp, l, proxyerr.FaultUpstream); e != nil {
 				return nil, e
 			}
-			return nil, refusalError(resp.StatusCode)
+			return nil, withCause(refusalError(resp.StatusCode), resp.Header)
 		case resp.StatusCode >= http.StatusOK:
 			early, _ = reader.Peek(reader.Buffered())
 			return bytes.Clone(early), nil

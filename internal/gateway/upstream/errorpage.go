@@ -38,11 +38,11 @@ func errorPage(resp *http.Response, l basicauth.Login) *proxyerr.Error {
 		e := refusalError(status)
 		e.Details = fmt.Sprintf("the upstream proxy got no response from the target: %d %s%s",
 			status, http.StatusText(status), unreachableAdvice)
-		return e
+		return withCause(e, resp.Header)
 	default:
 		e := refusalError(status)
 		e.Details = ownPageDetails(status)
-		return e
+		return withCause(e, resp.Header)
 	}
 }
 

@@ -88,6 +88,9 @@ func (x *exchange) run(ctx context.Context) (*http.Response, error) {
 		return nil, err
 	}
 
+	if x.to.Client != nil {
+		x.pool.addClient(c, x.to.Client)
+	}
 	isReused := c.requests.Add(1) > 1
 	resp, err := relay.SendWhole(ctx, x.req, func(ctx context.Context, req *http.Request) (*http.Response, error) {
 		return c.send(ctx, req, x.to)
@@ -191,7 +194,9 @@ func exchangeError(err error, to *Route) *proxyerr.Error {
 	case to.endsAtProxy(), errors.As(err, new(*proxyerr.Error)), failure.Fault != proxyerr.FaultUnclear:
 		return failure.WithHint(string(problem))
 	case isTLSAlert(err): // in TLS 1.3, the client finishes its handshake before the site has accepted it
-		return handshakeError(err)
+		refused := *handshakeError(err)
+		refused.Unreached = "" // the request has been sent
+		return &refused
 	default:
 		return errNoResponse.WithHint(string(problem))
 	}

@@ -44,7 +44,7 @@ func (t *Transport) Tunnel(
 		return err
 	})
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, asUnreached(err)
 	}
 	return tunnel, early, nil
 }

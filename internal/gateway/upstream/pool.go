@@ -14,12 +14,24 @@ import (
 // idleTimeout is how long an unused connection is kept.
 const idleTimeout = 30 * time.Second
 
+// maxIdle bounds the memory of a broad crawl, which leaves an idle connection behind at each host.
+const maxIdle = 2048
+
 // Allowance is how many connections may stay open. Only idle ones are closed to meet it.
 type Allowance struct {
 	PerProxy int // of one token through one proxy, in use or idle
 	Spares   int // of one token at one proxy, in addition to PerProxy
 	Idle     int // of all tokens through all proxies, including spares
 }
+
+// Client is the connection on which a request has arrived.
+type Client interface {
+	// Retire closes it if it has been idle for some time. It must not block.
+	Retire(idleFor time.Duration) bool
+}
+
+// maxClients bounds the Clients that a connection remembers.
+const maxClients = 8
 
 // link is what two requests must have in common to share a connection or a TLS session. Either would show
 // the site that they come from one client, whatever their addresses and tokens.
@@ -54,6 +66,7 @@ type conn struct {
 	reusable  bool
 	users     int
 	idleSince time.Time
+	clients   []Client // the latest that have used it
 }
 
 func (c *conn) isHTTP2() bool { return c.version() == HTTP2 }
@@ -134,6 +147,27 @@ func (p *pool) open(l link, dial func() (*conn, error)) (*conn, error) {
 	return c, nil
 }
 
+// addClient notes that a client's connection stands in for c, and is to end with it.
+func (p *pool) addClient(c *conn, client Client) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if slices.Contains(c.clients, client) {
+		return
+	}
+	if len(c.clients) == maxClients {
+		c.clients = slices.Delete(c.clients, 0, 1)
+	}
+	c.clients = append(c.clients, client)
+}
+
+// retireClients closes the clients of an idle connection that has ended, unless they have gone on without it. A
+// client's idle time begins a little later than c's.
+func (c *conn) retireClients() {
+	for _, client := range c.clients {
+		client.Retire(time.Since(c.idleSince) / 2)
+	}
+}
+
 // release ends one request's use of c.
 func (p *pool) release(c *conn) {
 	works := c.Err() == nil
@@ -180,14 +214,11 @@ func (p *pool) trim(key shareKey) {
 			surplus = append(surplus, p.evict(s.idle[0]))
 		}
 	}
-	tooMany := func() bool { return p.idle.Load() > int64(max(allowed.Idle, 0)) }
-	for _, s := range p.shares {
-		for len(s.idle) > 0 && tooMany() {
-			surplus = append(surplus, p.evict(s.idle[0]))
-		}
-		if !tooMany() {
-			break
-		}
+	limit := max(min(allowed.Idle, maxIdle), 0)
+	for p.idle.Load() > int64(limit) {
+		oldest := p.evict(p.longestIdle())
+		oldest.retireClients()
+		surplus = append(surplus, oldest)
 	}
 	p.mu.Unlock()
 	p.closeAll(surplus...)
@@ -205,6 +236,9 @@ func (p *pool) sweep() {
 		}
 	}
 	for _, c := range stale {
+		if c.Err() != nil { // the site has closed it
+			c.retireClients()
+		}
 		p.evict(c)
 	}
 	keys := slices.Collect(maps.Keys(p.shares))
@@ -240,6 +274,25 @@ func (p *pool) evict(c *conn) *conn {
 	p.withdraw(c)
 	p.uncount(c.share)
 	return c
+}
+
+// longestIdle returns the connection that has been idle for longest in one of a few shares. A list can have 100,000.
+func (p *pool) longestIdle() (oldest *conn) {
+	const maxCompared = 8
+	compared := 0
+	for _, s := range p.shares {
+		if len(s.idle) == 0 {
+			continue
+		}
+		if oldest == nil || s.idle[0].idleSince.Before(oldest.idleSince) {
+			oldest = s.idle[0]
+		}
+		compared++
+		if compared == maxCompared {
+			break
+		}
+	}
+	return oldest
 }
 
 func (p *pool) endIdle(c *conn) {

@@ -28,6 +28,8 @@ type Route struct {
 	AfterStale bool
 	// NoSpareTunnel is set for a site that must get no connection before its request.
 	NoSpareTunnel bool
+	// Client, if set, is a connection that its client takes for one to the site.
+	Client Client
 	// BeforeSend, if set, is called each time that a connection is ready. It may replace the Header of the request.
 	// Its error stops the request.
 	BeforeSend func(*http.Request, Version) error

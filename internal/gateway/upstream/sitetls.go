@@ -104,6 +104,7 @@ func refusesProtocols(err error) bool {
 var ErrNotTLS = func() *proxyerr.Error {
 	e := proxyerr.AttemptError(proxyerr.FaultTarget, "tls_protocol_error", "the site does not use TLS on this port")
 	e.EmptyTunnel = true
+	e.Unreached = proxyerr.FailedHandshake
 	return e
 }()
 
@@ -117,16 +118,19 @@ func handshakeError(err error) (e *proxyerr.Error) {
 		e = proxyerr.AttemptError(proxyerr.FaultTarget, "tls_certificate_error",
 			"the site's certificate "+certificateProblem(err))
 		e.Blameless = true
+		e.Unreached = proxyerr.BadCertificate
 		return e
 	case proxyerr.IsTimeout(err):
 		e = proxyerr.AttemptTimeout(proxyerr.FaultTarget, "connection_timeout",
 			"the site did not complete the TLS handshake in time")
+		e.Unreached = proxyerr.NoAnswer
 	case errors.As(err, new(tls.RecordHeaderError)):
 		return ErrNotTLS
 	default:
 		e = proxyerr.AttemptError(proxyerr.FaultTarget, "tls_protocol_error",
 			"the site broke off the TLS handshake; it may need a client certificate, "+
 				"or a version or cipher suite that browsers no longer offer")
+		e.Unreached = proxyerr.FailedHandshake
 	}
 	e.EmptyTunnel = true
 	return e

@@ -132,6 +132,8 @@ func totalLines(v view, s v1.Statistics) string {
 
 func (o topOptions) limitNote(v view, s v1.Statistics, shown int) string {
 	switch {
+	case o.by == bySite && s.SiteCount > shown && s.ForgottenRequests > 0:
+		return fitSentence(v, fmt.Sprintf("and at least %d more; see --limit and --sort", s.SiteCount-shown))
 	case o.by == bySite && s.SiteCount > shown:
 		return fitSentence(v, fmt.Sprintf("and %d more; see --limit and --sort", s.SiteCount-shown))
 	case o.by != bySite && shown == o.limit:

@@ -62,12 +62,7 @@ func (l lost) of(noun, preposition string) string {
 	return fmt.Sprintf("%s %s %s", explain.Plural(int(l.requests), noun), preposition, l.names())
 }
 
-func (l lost) names() string {
-	if l.hasOthers {
-		return strings.TrimPrefix(someOf(l.hosts)+", and further hosts", ", and ")
-	}
-	return someOf(l.hosts)
-}
+func (l lost) names() string { return someOf(l.hosts, l.hasOthers) }
 
 // named returns the hosts that names shows, to which a fix applies.
 func (l lost) named() []string { return l.hosts[:min(len(l.hosts), maxNamedSites)] }
@@ -119,7 +114,10 @@ func (s *Summary) refusalWarnings(rule v1.Rule) (warnings []string) {
 	if l := s.hosts.lost(isScript); l.requests > 0 {
 		warnings = append(warnings, refuser+l.of("script", "from")+", so pages may lack content; "+ruleFix(rule, l))
 	}
-	if l := s.hosts.lost(isWholeHost); l.requests > 0 {
+	// Some sites of any broad crawl let no crawler in. They are among the failing hosts, and need no warning.
+	l := s.hosts.lost(isWholeHost)
+	isOrdinary := rule == v1.RuleRobots && s.isMinor(l)
+	if l.requests > 0 && !isOrdinary {
 		warnings = append(warnings, refuser+"every request to "+l.names()+"; "+ruleFix(rule, l)+"; "+s.ownServiceFix(l))
 	}
 	return warnings

@@ -101,7 +101,7 @@ func TestWarnings_CountTheHostsThatTheyDoNotName(t *testing.T) {
 	}
 	require.Regexp(t, `to 0.example, 1.example, 2.example and 2 more; .*,2.example$`, crawlOf(t, all, nil).Warnings[0])
 	all[runlink.Others] = all["0.example"]
-	require.Contains(t, crawlOf(t, all, nil).Warnings[0], "and 2 more, and further hosts;")
+	require.Contains(t, crawlOf(t, all, nil).Warnings[0], "and at least 2 more;")
 }
 
 func TestWarnings_NameADirectProgramInPlaceOfTheGuess(t *testing.T) {

@@ -35,6 +35,8 @@ type Summary struct {
 	Total runlink.Site `json:"total"`
 	// Sites has those with the most failures first, and then those with the most requests.
 	Sites []Site `json:"sites"`
+	// FailingHosts groups the hosts that have served no request, the largest group first.
+	FailingHosts []FailingHosts `json:"failingHosts,omitempty"`
 	// Exits has those with the most requests first.
 	Exits []Exit `json:"exits"`
 	// Rejections has the most frequent reason first.
@@ -81,6 +83,12 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic) {
 	}
 	s.Total.LatestError = "" // the order of errors is known only within a site
 	slices.SortFunc(s.Sites, func(a, b Site) int {
+		if isOthers(a) != isOthers(b) { // it comes last, although its counts are the largest
+			if isOthers(a) {
+				return 1
+			}
+			return -1
+		}
 		return cmp.Or(
 			cmp.Compare(sum(b.Failures), sum(a.Failures)),
 			cmp.Compare(b.Requests, a.Requests),
@@ -91,6 +99,7 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic) {
 	s.hosts = traffic.Hosts
 	s.Served = s.hosts.served()
 	s.Lost = s.hosts.lost(anyLoss).requests
+	s.FailingHosts = s.hosts.failing()
 	s.Exits = exitsOf(traffic)
 	s.Rejections = []Rejection{}
 	for _, reason := range mostFrequentFirst(traffic.Rejections) {
@@ -98,6 +107,8 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic) {
 	}
 	s.Warnings = s.warnings()
 }
+
+func isOthers(site Site) bool { return site.Name == runlink.Others }
 
 func sum[K comparable](counts map[K]int64) (total int64) {
 	for _, n := range counts {

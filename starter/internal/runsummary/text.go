@@ -38,7 +38,11 @@ func (s *Summary) Text() string {
 	if len(s.Sites) > 0 {
 		b.WriteString(terminal.Screen{}.Table("  ", s.rows()))
 	}
-	b.WriteString(s.latestErrors())
+	if failing := s.failingHostsText(); failing != "" {
+		b.WriteString(failing)
+	} else {
+		b.WriteString(s.latestErrors())
+	}
 	b.WriteString(s.exitsLine())
 	fmt.Fprintf(&b, "  Cost: %s\n", s.Cost.text())
 	for _, warning := range s.Warnings {
@@ -72,7 +76,11 @@ func (s *Summary) rows() [][]string {
 		for _, site := range left {
 			rest.Add(&site.Site)
 		}
-		rows = append(rows, rowOf(fmt.Sprintf("(%d more)", len(left)), *rest))
+		name := fmt.Sprintf("(%d more)", len(left))
+		if slices.ContainsFunc(left, isOthers) {
+			name = fmt.Sprintf("(at least %d more)", len(left))
+		}
+		rows = append(rows, rowOf(name, *rest))
 	}
 	if len(s.Sites) > 1 {
 		rows = append(rows, rowOf("Total", s.Total))

@@ -93,18 +93,32 @@ func isDistrusted(site runlink.Site) bool {
 
 func (s *Summary) sitesWhere(matches func(runlink.Site) bool) string {
 	var names []string
+	hasOthers := false
 	for _, site := range s.Sites {
-		if matches(site.Site) {
+		switch {
+		case isOthers(site): // some of whose sites may match although their sum does not
+			hasOthers = matches(site.Site) || len(names) > 0
+		case matches(site.Site):
 			names = append(names, site.Name)
 		}
 	}
-	return someOf(names)
+	return someOf(names, hasOthers)
 }
 
-// someOf returns the first names, and the number of the others.
-func someOf(names []string) string {
-	if len(names) <= maxNamedSites {
-		return strings.Join(names, ", ")
+// someOf returns the first names, and the number of the others. isPartial means that there may be more than names.
+func someOf(names []string, isPartial bool) string {
+	shown := strings.Join(names[:min(len(names), maxNamedSites)], ", ")
+	rest := len(names) - maxNamedSites
+	switch {
+	case isPartial && len(names) == 0:
+		return runlink.Others
+	case isPartial && rest <= 0:
+		return shown + " and perhaps others"
+	case isPartial:
+		return fmt.Sprintf("%s and at least %d more", shown, rest)
+	case rest > 0:
+		return fmt.Sprintf("%s and %d more", shown, rest)
+	default:
+		return shown
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamedSites], ", "), len(names)-maxNamedSites)
 }

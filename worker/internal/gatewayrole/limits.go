@@ -14,6 +14,8 @@ const (
 	// of an idle one, because buffers, the view and the garbage collector need the rest.
 	heapPerConnection = 64 << 10
 	heapPerSession    = 4 << 10
+	// heapPerSite gives the cache of robots.txt an eighth of the heap.
+	heapPerSite = 12 << 10
 	// A tunnel has a socket to its client and one to its exit.
 	descriptorsPerConnection = 2
 	// With a CA, any client may ask for tls-intercept. Its connection then has TLS and HTTP buffers
@@ -41,7 +43,9 @@ func gatewayLimits(cfg config.Config, hasInterceptingRun bool, heap int64, descr
 	}
 	if heap > 0 {
 		connections, sessions = min(connections, int(heap/heapEach)), min(sessions, int(heap/heapPerSession))
+		l.MaxSites = min(l.MaxSites, int(heap/heapPerSite))
 	}
+	l.MaxSites = cmp.Or(g.MaxSites, l.MaxSites)
 	l.MaxConnections = cmp.Or(g.MaxConnections, max(minGatewayLimit, connections))
 	l.MaxSessions = cmp.Or(g.MaxSessions, max(minGatewayLimit, sessions))
 	l.MaxConnectionsPerToken = g.MaxConnectionsPerToken

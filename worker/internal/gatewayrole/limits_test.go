@@ -38,6 +38,15 @@ func TestGatewayLimits_ScaleWithResources(t *testing.T) {
 	}
 }
 
+func TestGatewayLimits_KeepTheSitesWithinASmallHeap(t *testing.T) {
+	t.Parallel()
+	cfg := config.Config{Roles: []config.Role{config.RoleGateway}}
+	require.Equal(t, 8192, gatewayLimits(cfg, false, 96*mebibyte, manyDescriptors).MaxSites)
+	require.Equal(t, 120_000, gatewayLimits(cfg, false, 4096*mebibyte, manyDescriptors).MaxSites)
+	cfg.Gateway.MaxSites = 500_000
+	require.Equal(t, 500_000, gatewayLimits(cfg, false, 96*mebibyte, manyDescriptors).MaxSites)
+}
+
 func TestGatewayLimits_AllowMorePerConnectionWithCA(t *testing.T) {
 	t.Parallel()
 	var cfg config.Config

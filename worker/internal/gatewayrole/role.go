@@ -126,6 +126,7 @@ func New(ctx context.Context, cfg, live config.Config, deps Deps) (*Role, error)
 		})
 	}
 	deps.Log.Info("the gateway is listening", slog.String("address", r.address),
+		slog.Int("maxSites", options.Limits.MaxSites),
 		slog.Int("maxConnections", options.Limits.MaxConnections), slog.Int("maxSessions", options.Limits.MaxSessions))
 	return r, nil
 }

@@ -131,7 +131,7 @@ codec:
 {{- define "egressfleet.startupConfig" -}}
 {{- $config := deepCopy (.Values.config | default dict) -}}
 {{- $gateway := $config.gateway | default dict -}}
-{{- range list "attemptTimeout" "budgets" "headerTimeout" "identity" "identity.agent" "identity.directory" "identity.keys" "identity.userAgent" "idleTimeout" "maxConnections" "maxConnectionsPerToken" "maxHeaderBytes" "maxSessions" "maxStale" "maxTunnelAge" "sessionTimeout" "sharedRate" "siteRate" "siteWait" "sites" "spareConnections" "wakeTimeout" -}}
+{{- range list "attemptTimeout" "budgets" "headerTimeout" "identity" "identity.agent" "identity.directory" "identity.keys" "identity.userAgent" "idleTimeout" "maxConnections" "maxConnectionsPerToken" "maxHeaderBytes" "maxSessions" "maxSites" "maxStale" "maxTunnelAge" "sessionTimeout" "sharedRate" "siteRate" "siteWait" "sites" "spareConnections" "wakeTimeout" -}}
 {{- $_ := unset $gateway . -}}
 {{- $_ := unset $config (printf "gateway.%s" .) -}}
 {{- end -}}

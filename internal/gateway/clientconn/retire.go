@@ -1,0 +1,120 @@
+package clientconn
+
+import (
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+// This file closes idle connections without losing a request.
+
+const (
+	// MinIdleTime is how long a keep-alive connection must be unused before it is closed. One that was used more recently
+	// is likely to have its next request on the way.
+	MinIdleTime = 500 * time.Millisecond
+	// farewellTime is how long a client has to act on a farewell.
+	farewellTime = time.Second
+
+	// roomWait is how long a new connection waits for an idle one to reach MinIdleTime.
+	roomWait, roomPollInterval = MinIdleTime + 250*time.Millisecond, 25 * time.Millisecond
+	// A full Listener closes one in retireShare of its connections at a time, to pay for the search.
+	retireShare = 16
+)
+
+// SetFarewell gives c a way to tell its client to send no further request, as HTTP/2 has. send may block.
+func (c *Conn) SetFarewell(send func()) {
+	c.idle.mu.Lock()
+	defer c.idle.mu.Unlock()
+	c.idle.farewell = send
+}
+
+// Retire closes c soon, provided that it has been between requests for at least d, and for MinIdleTime. A request that
+// has arrived is still served. It does not block.
+//
+// HTTP/1 has no farewell, so a request can cross the end of its connection, as it can at any site.
+func (c *Conn) Retire(d time.Duration) (retired bool) {
+	c.idle.mu.Lock()
+	defer c.idle.mu.Unlock()
+	if c.idle.start.IsZero() || time.Since(c.idle.start) < max(d, MinIdleTime) || c.idle.isRetired {
+		return false
+	}
+	if farewell := c.idle.farewell; farewell != nil {
+		c.idle.isRetired = true
+		go farewell()
+		time.AfterFunc(farewellTime, func() { c.CloseIfIdle(0) })
+		return true
+	}
+	if c.hasUnreadBytes() { // on a busy machine, the server may not have had the time to read them
+		return false
+	}
+	c.idle.isRetired = true
+	_ = c.SetReadDeadline(time.Now()) // as in CloseIfIdle
+	return true
+}
+
+func (c *Conn) hasUnreadBytes() (hasSome bool) {
+	if raw := relay.RawConn(c.socket()); raw != nil {
+		_ = raw.Control(func(fd uintptr) { hasSome = isReadable(int(fd)) })
+	}
+	return hasSome
+}
+
+func isReadable(socket int) bool {
+	fds := []unix.PollFd{{Fd: int32(socket), Events: unix.POLLIN}} //nolint:gosec // a descriptor
+	_, err := unix.Poll(fds, 0)
+	return err == nil && fds[0].Revents&unix.POLLIN != 0
+}
+
+// RoomWanted reports whether c should close after its response, which unlike Retire cannot cross a request. That is so
+// if a new connection is waiting for room, or c has given up its own.
+func (c *Conn) RoomWanted() bool {
+	l := c.listener
+	if l == nil {
+		return false
+	}
+	return l.awaitingRoom.Load() > 0 || c.hasMadeRoom.Load()
+}
+
+// makeRoom returns once the Listener is below its limit, or has no idle connection that it could close in time.
+func (l *Listener) makeRoom() {
+	if !l.isFull() {
+		return
+	}
+	l.awaitingRoom.Add(1)
+	defer l.awaitingRoom.Add(-1)
+	for start := time.Now(); l.isFull() && time.Since(start) < roomWait; {
+		if hasIdle := l.retireOldest(); !hasIdle {
+			return
+		}
+		if l.isFull() {
+			<-time.After(roomPollInterval)
+		}
+	}
+}
+
+// retireOldest reports whether any connection is idle. Those that it retires stop counting at once.
+func (l *Listener) retireOldest() (hasIdle bool) {
+	type idleConn struct {
+		*Conn
+		since time.Time
+	}
+	var idle []idleConn
+	for _, c := range l.open() {
+		if since := c.IdleSince(); !since.IsZero() {
+			idle = append(idle, idleConn{c, since})
+		}
+	}
+	slices.SortFunc(idle, func(a, b idleConn) int { return a.since.Compare(b.since) })
+	wanted := max(l.opts.Limit()/retireShare, 1)
+	for _, c := range idle {
+		if wanted > 0 && c.Retire(0) {
+			c.hasMadeRoom.Store(true)
+			l.stopCounting(c.Conn)
+			wanted--
+		}
+	}
+	return len(idle) > 0
+}
