@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/egressfleet/egressfleet/testsuite/bench/broad"
 	"github.com/egressfleet/egressfleet/testsuite/bench/cost"
 	"github.com/egressfleet/egressfleet/testsuite/bench/create"
 	"github.com/egressfleet/egressfleet/testsuite/bench/folder"
@@ -32,6 +33,7 @@ func parts() []runner.Part {
 		memory.Part(), memory.Probes(),
 		gateway.Tunnels(), gateway.Transfers(), gateway.Idle(), gateway.TLS(), gateway.Intercept(), gateway.Distance(),
 		gateway.Counts(), gateway.Run(), folder.Start(), folder.Idle(),
+		broad.Crawl(), broad.Growth(), broad.Scrapy(), gateway.NewHosts(),
 		create.Part(), cost.Part(), cost.Crawl(), cost.Detection(), pool.Part(), scale.Part(),
 	}
 }
@@ -39,6 +41,7 @@ func parts() []runner.Part {
 // subcommands are the entry points of the subprocesses that parts start.
 var subcommands = map[string]func(ctx context.Context, args []string, out io.Writer) error{
 	gateway.StubCommand: gateway.StubMain, gateway.GoproxyCommand: gateway.GoproxyMain,
+	broad.CrawlerCommand: broad.CrawlerMain,
 }
 
 func main() {

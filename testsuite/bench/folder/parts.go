@@ -25,16 +25,16 @@ const (
 	cpu        = "CPU"
 )
 
-type measurement func(context.Context, *fleet, runner.Config) (runner.Samples, error)
+type measurement func(context.Context, *Fleet, runner.Config) (runner.Samples, error)
 
 // newPart returns a part whose size is the number of proxies. Each run has a new folder.
 func newPart(name, description string, figures []runner.Figure, measure measurement) runner.Part {
 	const proxies = 4
 	open := func(_ context.Context, c runner.Config) (runner.Fixture, error) {
 		return runner.Fixture{Run: func(ctx context.Context, _ int) (_ runner.Samples, err error) {
-			f := new(fleet)
-			defer func() { err = errors.Join(err, f.close(ctx)) }()
-			if err := f.create(ctx, c.Size); err != nil {
+			f := new(Fleet)
+			defer func() { err = errors.Join(err, f.Close(ctx)) }()
+			if err := f.createLocal(ctx, c.Size); err != nil {
 				return nil, err
 			}
 			return measure(ctx, f, c)
@@ -55,17 +55,17 @@ func Start() runner.Part {
 	}, measureStart)
 }
 
-func measureStart(ctx context.Context, f *fleet, _ runner.Config) (runner.Samples, error) {
+func measureStart(ctx context.Context, f *Fleet, _ runner.Config) (runner.Samples, error) {
 	samples := runner.Samples{}
 	timeRun := func(figure string) error {
-		seconds, err := runner.Timed(func() error { return f.run(ctx, "run", "--", "true") })
+		seconds, err := runner.Timed(func() error { return f.Run(ctx, "run", "--", "true") })
 		samples[figure] = runner.Sample{Value: seconds}
 		return err
 	}
 	if err := timeRun(onNew); err != nil {
 		return nil, err
 	}
-	if err := f.start(ctx); err != nil {
+	if err := f.Start(ctx); err != nil {
 		return nil, err
 	}
 	for _, figure := range []string{onReady, onRunning} {
@@ -90,13 +90,13 @@ func Idle() runner.Part {
 	return part
 }
 
-func measureIdle(ctx context.Context, f *fleet, c runner.Config) (runner.Samples, error) {
+func measureIdle(ctx context.Context, f *Fleet, c runner.Config) (runner.Samples, error) {
 	const period = 4 * time.Minute // a whole number of health rounds, drift sweeps and provider checks
 	settle, duration := time.Minute, period
 	if c.Short {
 		settle, duration = 0, 5*time.Second
 	}
-	if err := f.start(ctx); err != nil {
+	if err := f.Start(ctx); err != nil {
 		return nil, err
 	}
 	if err := sleep.For(ctx, settle); err != nil {

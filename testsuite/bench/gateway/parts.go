@@ -6,6 +6,7 @@ package gateway
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 )
@@ -106,6 +107,22 @@ func Idle() runner.Part {
 		}, err
 	})
 	part.ShortSize = shortTunnels
+	return part
+}
+
+// NewHosts measures the first request to each of many HTTPS hosts. The size is the number of clients.
+func NewHosts() runner.Part {
+	part := newPart("hosts", "CPU for a new HTTPS host without rules, against goproxy.", clients, []runner.Figure{
+		{Name: "CPU of a run against goproxy", Unit: "µs/host", Limit: runner.RatioAtMost(1)},
+	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
+		var hosts atomic.Int64
+		dialNewHost := func(ctx context.Context, b *testbed, buffer []byte) (connection, error) {
+			return http1.atSite(manySites+int(hosts.Add(1))).dial(ctx, b, buffer)
+		}
+		cpu, err := compare(ctx, r, cpuPerTunnel(dialNewHost, r.size), runIntercepting(), goproxyIntercepting())
+		return []runner.Sample{{Value: cpu[0], Baseline: cpu[1]}}, err
+	})
+	part.Name = "broad-hosts"
 	return part
 }
 

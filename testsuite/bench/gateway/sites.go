@@ -75,7 +75,14 @@ func sitesTLSConfig(caFile string) (*tls.Config, error) {
 		configs[p.site] = &tls.Config{Certificates: []tls.Certificate{*certificate}, NextProtos: []string{p.alpn}}
 	}
 	return &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		return configs[hello.ServerName], nil
+		if config, isKnown := configs[hello.ServerName]; isKnown {
+			return config, nil
+		}
+		certificate, err := issuer.Certificate(hello.ServerName) // for NewHosts
+		if err != nil {
+			return nil, err
+		}
+		return &tls.Config{Certificates: []tls.Certificate{*certificate}, NextProtos: []string{http1.alpn}}, nil
 	}}, nil
 }
 
