@@ -113,12 +113,15 @@ func TestDeadHost_WithABadCertificateIsNotBlamedOnRobots(t *testing.T) {
 	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.useSites(politeRules)
+		l.clientHTTP2 = true
 		l.certificate = func(_, _ string) (*tls.Certificate, error) { return l.publicCA.Certificate("other.invalid") }
 		l.start(l.exits("a", "b")...)
 		got := l.crawler(intercepted).get("/page")
 		got.assertRefused(t, http.StatusBadGateway, "certificate")
 		assert.NotContains(t, got.body, "robots")
 		assert.Empty(t, l.visitsTo("/page"))
+		advance(3 * time.Second)
+		assert.Zero(t, l.connections(), "the client keeps no connection to a dead host")
 	})
 }
 

@@ -177,6 +177,9 @@ func (h *plainHandler) fail(w http.ResponseWriter, req *http.Request, err error)
 	r := requestOf(req)
 	e := r.explain(err)
 	h.recorder.countResult(r, e)
+	if r.overTLS() && e.Unreached != "" { // without the gateway, the client would have no connection to keep
+		w.Header().Set("Connection", "close")
+	}
 	e.Respond(w)
 }
 

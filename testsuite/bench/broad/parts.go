@@ -69,7 +69,7 @@ func (o outcome) samples(lost []string) runner.Samples {
 
 // Crawl compares a crawl over HTTPS with the same crawler on the same exits, which is polite by itself.
 func Crawl() runner.Part {
-	const atOnce = 200
+	const atOnce = 100 // which leaves CPU to spare on two cores
 	return newPart("crawl", "A crawl of many HTTPS hosts, against a crawler that is polite by itself.", 10_000,
 		func(ctx context.Context, hosts int) (runner.Samples, error) {
 			w := web{Hosts: hosts, HTTPSPercent: 100}
@@ -95,7 +95,7 @@ func Crawl() runner.Part {
 
 // Growth compares a crawl with one of a tenth of its hosts. A tenth of the hosts have HTTPS.
 func Growth() runner.Part {
-	const atOnce = 1000
+	const atOnce = 800
 	return newPart("growth", "A very broad crawl, against one of a tenth of its hosts.", 100_000,
 		func(ctx context.Context, hosts int) (runner.Samples, error) {
 			small, err := crawlUnderRun(ctx, web{Hosts: hosts / 10, HTTPSPercent: 10}, atOnce)
