@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitecert"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
+	"github.com/egressfleet/egressfleet/internal/http1"
 )
 
 // maxResends is how often a request starts over without a failure for its exit. After that it fails over as usual,
@@ -36,10 +37,18 @@ func (h *plainHandler) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	resp, err := h.exchange(req, body, h.selection(r, req.UserAgent()))
-	if err != nil || r.signed || !r.site.Rule.IsBan(resp.StatusCode) {
+	if err != nil {
 		return resp, err
 	}
-	return h.afterRefusal(req, body, resp), nil
+	if !r.signed && r.site.Rule.IsBan(resp.StatusCode) {
+		resp = h.afterRefusal(req, body, resp)
+	}
+	// The gateway keeps no connection to the site after such a response, so nothing would close the client's.
+	siteCloses := http1.AsksToClose(resp.Header, false) && resp.StatusCode != http.StatusSwitchingProtocols
+	if siteCloses && r.overTLS() {
+		r.responseHeader.Set("Connection", "close")
+	}
+	return resp, nil
 }
 
 // exchange returns the first response that any upstream of s gets from the site.

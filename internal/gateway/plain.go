@@ -194,10 +194,6 @@ func (h *plainHandler) addProxyStatus(resp *http.Response) error {
 	if exit == nil { // the gateway's own response
 		return nil
 	}
-	// The gateway keeps no connection to the site after such a response, so nothing would ever close the client's.
-	if r.overTLS() && resp.Close && resp.StatusCode != http.StatusSwitchingProtocols {
-		r.responseHeader.Set("Connection", "close")
-	}
 	// A site that forged our entry could get another exit reported as banned.
 	isOurs := func(entry string) bool { return strings.Contains(entry, proxyerr.ProxyName) }
 	status := r.proxyStatus(exit)
