@@ -206,7 +206,7 @@ func TestProxy_ErrorResponses(t *testing.T) {
 			res := sendRaw(t, i, c.text)
 			require.Equal(t, c.code, res.StatusCode)
 			require.Equal(t, c.code == http.StatusBadGateway,
-				res.Header.Get("Proxy-Status") == "egressfleet-local; error=destination_unavailable")
+				res.Header.Get("Proxy-Status") == "egressfleet-local; error=connection_refused")
 			body, err := io.ReadAll(res.Body)
 			require.NoError(t, err)
 			require.Contains(t, string(body), c.wantText)

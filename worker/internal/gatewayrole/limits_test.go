@@ -63,9 +63,10 @@ func TestGatewayLimits_SettingsOverrideDefaults(t *testing.T) {
 	want.SiteRate, want.HeaderTimeout, want.IdleTimeout, want.SessionTimeout = 5, 6, 7, 8
 	want.MaxStale, want.ShutdownGrace, want.WakeTimeout = 9, 10, 11
 	want.AttemptTimeout, want.MaxTunnelAge, want.SiteWait = 12, 13, 14
+	want.MaxSites = 15
 	require.Equal(t, want, gatewayLimits(config.Config{Gateway: config.Gateway{
 		MaxConnections: 50000, MaxSessions: 2, MaxConnectionsPerToken: 3, MaxHeaderBytes: 4,
-		AttemptTimeout: 12, MaxTunnelAge: 13, SiteWait: 14,
+		AttemptTimeout: 12, MaxTunnelAge: 13, SiteWait: 14, MaxSites: 15,
 		SiteRate: 5, HeaderTimeout: 6, IdleTimeout: 7, SessionTimeout: 8, MaxStale: 9, ShutdownGrace: 10, WakeTimeout: 11,
 	}}, false, mebibyte, 1024))
 }
