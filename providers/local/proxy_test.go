@@ -205,8 +205,14 @@ func TestProxy_ErrorResponses(t *testing.T) {
 			t.Parallel()
 			res := sendRaw(t, i, c.text)
 			require.Equal(t, c.code, res.StatusCode)
-			require.Equal(t, c.code == http.StatusBadGateway,
-				res.Header.Get("Proxy-Status") == "egressfleet-local; error=connection_refused")
+			wantStatus := ""
+			switch {
+			case strings.Contains(name, "closed port"):
+				wantStatus = "egressfleet-local; error=connection_refused"
+			case c.code == http.StatusBadGateway:
+				wantStatus = "egressfleet-local; error=destination_unavailable"
+			}
+			require.Equal(t, wantStatus, res.Header.Get("Proxy-Status"))
 			body, err := io.ReadAll(res.Body)
 			require.NoError(t, err)
 			require.Contains(t, string(body), c.wantText)
