@@ -11,31 +11,40 @@ import (
 // proxyStatusError finds the type of error in a Proxy-Status (RFC 9209, section 2.3).
 var proxyStatusError = regexp.MustCompile(`;\s*error=([a-z_]+)`)
 
+// unreachedByType has the types of error in a proxy's Proxy-Status that are about the site.
+var unreachedByType = map[string]proxyerr.Unreached{
+	"dns_error":                 proxyerr.UnknownName,
+	"connection_refused":        proxyerr.ConnectionRefused,
+	"connection_timeout":        proxyerr.NoAnswer,
+	"destination_ip_unroutable": proxyerr.NoRoute,
+	"destination_unavailable":   proxyerr.NoConnection,
+}
+
 // unreachedBy returns the cause that a proxy's own error page gives for a connection that it has not made, or "".
 func unreachedBy(h http.Header) proxyerr.Unreached {
 	// Squid adds the errno of its system. These are Linux's.
-	page, errno, _ := strings.Cut(h.Get("X-Squid-Error"), " ")
-	kind := ""
-	if match := proxyStatusError.FindStringSubmatch(h.Get("Proxy-Status")); match != nil {
-		kind = match[1]
-	}
-	couldNotConnect := page == "ERR_CONNECT_FAIL"
+	squidError := h.Get("X-Squid-Error")
+	switch squidError {
 	// For an unknown name, Squid 5 sends not ERR_DNS_FAIL but its pages for a request that had nowhere to go.
-	hadNoAddress := (page == "ERR_CANNOT_FORWARD" || page == "ERR_READ_ERROR") && errno == "0"
-	switch {
-	case page == "ERR_DNS_FAIL", hadNoAddress, kind == "dns_error":
+	case "ERR_CANNOT_FORWARD 0", "ERR_READ_ERROR 0":
 		return proxyerr.UnknownName
-	case couldNotConnect && errno == "111", kind == "connection_refused":
+	case "ERR_CONNECT_FAIL 111":
 		return proxyerr.ConnectionRefused
-	case couldNotConnect && errno == "110", kind == "connection_timeout":
+	case "ERR_CONNECT_FAIL 110":
 		return proxyerr.NoAnswer
-	case couldNotConnect && (errno == "101" || errno == "113"), kind == "destination_ip_unroutable":
+	case "ERR_CONNECT_FAIL 101", "ERR_CONNECT_FAIL 113":
 		return proxyerr.NoRoute
-	case couldNotConnect, kind == "destination_unavailable":
-		return proxyerr.NoConnection
-	default:
-		return ""
 	}
+	switch page, _, _ := strings.Cut(squidError, " "); page {
+	case "ERR_DNS_FAIL":
+		return proxyerr.UnknownName
+	case "ERR_CONNECT_FAIL":
+		return proxyerr.NoConnection
+	}
+	if match := proxyStatusError.FindStringSubmatch(h.Get("Proxy-Status")); match != nil {
+		return unreachedByType[match[1]]
+	}
+	return ""
 }
 
 // withCause adds to e, which is the error for a proxy's own page, what that page says about the site.
