@@ -159,13 +159,15 @@ func (e *exits) serveSite(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Retry-After", strconv.Itoa(int(retryAfter.Seconds())))
 		w.WriteHeader(http.StatusTooManyRequests)
 	case h.kind == parked:
-		http.Redirect(w, r, "https://"+seller+r.URL.Path, http.StatusFound)
+		w.Header().Set("Location", "https://"+seller+r.URL.Path)
+		w.WriteHeader(http.StatusFound)
 	case h.kind == movedToWWW && r.Host == h.name:
-		http.Redirect(w, r, h.scheme()+"://www."+h.name+r.URL.Path, http.StatusMovedPermanently)
+		w.Header().Set("Location", h.scheme()+"://www."+h.name+r.URL.Path)
+		w.WriteHeader(http.StatusMovedPermanently)
 	case r.URL.Path != robotsPath:
 		_, _ = io.WriteString(w, pageText)
 	case h.hasRobots:
-		_, _ = io.WriteString(w, h.robots())
+		_, _ = io.WriteString(w, h.robots()) //nolint:gosec // generated text
 	default:
 		http.NotFound(w, r)
 	}
