@@ -52,3 +52,10 @@ func TestFailingHosts_SayAtLeastIfSomeWereNotToldApart(t *testing.T) {
 	require.Len(t, s.FailingHosts, 2)
 	require.Regexp(t, `unknown name +at least 5 `, s.Text())
 }
+
+func TestFailingHosts_DoNotHideTheLatestErrorOfASite(t *testing.T) {
+	t.Parallel()
+	s := crawlOf(t, broadCrawl(100), nil)
+	s.Sites[0].LatestError = "the response broke off"
+	require.Regexp(t, `(?s)SERVED NOTHING.*Latest error for .*the response broke off`, s.Text())
+}

@@ -38,11 +38,8 @@ func (s *Summary) Text() string {
 	if len(s.Sites) > 0 {
 		b.WriteString(terminal.Screen{}.Table("  ", s.rows()))
 	}
-	if failing := s.failingHostsText(); failing != "" {
-		b.WriteString(failing)
-	} else {
-		b.WriteString(s.latestErrors())
-	}
+	b.WriteString(s.failingHostsText())
+	b.WriteString(s.latestErrors())
 	b.WriteString(s.exitsLine())
 	fmt.Fprintf(&b, "  Cost: %s\n", s.Cost.text())
 	for _, warning := range s.Warnings {
