@@ -107,8 +107,9 @@ func (cal *Calendar) Book(gateway string, c Claim) (wait time.Duration, booked b
 		wanted.opens = suitsHost
 	}
 	wait = wanted.opens.Sub(now)
-	isFull := max(cal.rates.waitForRoom(rate, maxScopes, now), cal.delays.waitForRoom(c.Host, maxScopes, now)) > 0
-	if isFull {
+	lacksRoomForRate := c.RateSpacing > 0 && cal.rates.waitForRoom(rate, maxScopes, now) > 0
+	lacksRoomForDelay := c.Delay > 0 && cal.delays.waitForRoom(c.Host, maxScopes, now) > 0
+	if lacksRoomForRate || lacksRoomForDelay {
 		return c.Within + fullSweepInterval, false
 	}
 	if wait > c.Within || max(len(atSite), len(atHost)) >= maxEntriesForScope {
