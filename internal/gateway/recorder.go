@@ -156,7 +156,7 @@ func (rec *recorder) countRefusal(r *request) {
 }
 
 func (rec *recorder) addRefusal(r *request, site string, rule v1.Rule) {
-	rec.stats.AddRefusalOfRun(r.grant.Name, site, rule, r.client.Run.Work())
+	rec.stats.AddRefusal(r.grant.Name, site, rule, r.client.Run.Work())
 	r.client.Run.CountRefusal(site, rule)
 }
 

@@ -70,8 +70,8 @@ func countForRun(r *request, e *proxyerr.Error) {
 	r.client.Run.CountLoss(host, loss)
 }
 
-// wasGivenUp reports whether the client or the gateway has ended r while that stood in one of the gateway's queues. The
-// wait for a robots.txt is one for the site.
+// wasGivenUp reports whether the client or the gateway has ended r while that stood in one of the gateway's queues. A
+// request that was waiting for a robots.txt does not count, because the site has caused that wait.
 func (r *request) wasGivenUp(e *proxyerr.Error) bool {
 	hasWaitedTooLong := e.Result == proxyerr.ResultCanceled || e.Result == proxyerr.ResultLimited
 	return hasWaitedTooLong && r.wasQueued() && !r.lacksRobots

@@ -59,7 +59,7 @@ func (g *Gateway) AwaitExit(
 			port.NoteReady(cmp.Or(e.EgressIP, e.IP), e.Provider)
 		}
 	}
-	// "egressfleet status" also shows faulty budgets, but nobody runs it on a fleet that exists only during a run.
+	// "egressfleet status" also shows faulty budgets, but a fleet that exists only for a run is gone too soon.
 	warnings := slices.Concat(g.opts.Ledger.Faults(), g.describePauses(s.selection.Grant))
 	if s.boot.Ready < s.boot.Wanted {
 		warnings = append(warnings, strings.TrimSuffix("going ahead with "+s.boot.String()+"; "+s.boot.LastProbe(), "; "))

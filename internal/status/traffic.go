@@ -206,18 +206,18 @@ func (in Input) siteProblems() []v1.FleetProblem {
 		}
 	}
 	return slices.Concat(
-		in.ofListedSites(paused, "are paused"),
-		in.ofListedSites(delayed, "get more requests than their Crawl-delay allows"),
-		in.ofListedSites(failing, "fail"),
+		in.weighByShare(paused, "are paused"),
+		in.weighByShare(delayed, "get more requests than their Crawl-delay allows"),
+		in.weighByShare(failing, "fail"),
 	)
 }
 
-// ofListedSites weighs and abridges problems of one kind, which are about the sites of the statistics. more is as for
-// abridge.
+// weighByShare lowers, drops and abridges the problems of one kind at sites. more ends the sentence that sums up the
+// sites that are not named.
 //
 // A problem is as serious as its site's share of a crawl. If many small sites add up to a crawl that fails,
 // crawlProblems says so.
-func (in Input) ofListedSites(problems []v1.FleetProblem, more string) []v1.FleetProblem {
+func (in Input) weighByShare(problems []v1.FleetProblem, more string) []v1.FleetProblem {
 	shares := map[string]float64{}
 	for _, s := range in.Statistics.Sites {
 		shares[s.Name] = cmp.Or(s.Share, 1)

@@ -21,7 +21,7 @@ const (
 		"begin the proxy URL with http://, also for https:// sites, or set gateway.tls"
 	// A run has given its clients a URL with http://.
 	errTLSOnRun http1.SyntaxError = "the client speaks TLS to the proxy instead of sending CONNECT; " +
-		"if its proxy URL is $https_proxy, it needs a newer version, as wget2 before 2.1 does"
+		"begin its proxy URL with http://, or upgrade it if it is an old wget2"
 )
 
 // httpConn is a Conn as the HTTP server sees it. Its first read detects the protocol. A SOCKS5

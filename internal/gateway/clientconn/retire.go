@@ -9,7 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
-// This file closes idle connections without losing a request.
+// This file closes idle connections. A request that has arrived is still served, but one that is on its way is lost.
 
 const (
 	// MinIdleTime is how long a keep-alive connection must be unused before it is closed. One that was used more recently

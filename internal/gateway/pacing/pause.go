@@ -42,7 +42,7 @@ type episode struct {
 	refusals, served int32
 }
 
-// average is refusal.average.
+// average returns the time per served request since the episode began, or 0 if the episode is too short to tell.
 func (e episode) average(now time.Time) time.Duration {
 	if e.refusals < episodeRefusals || e.served < episodeServed {
 		return 0
@@ -82,11 +82,11 @@ func (p pause) recoveredAt() time.Time {
 }
 
 // after returns the pause that follows a refusal at a given time. retryAfter is 0 if the site gave none, and
-// ofRule is as in refusal.
+// usualSpacing is the time between the site's requests without a slowdown.
 //
 // Requests that were in flight are refused during the pause. They can extend it with a Retry-After,
 // but do not double the backoff or the spacing. A refusal can therefore be applied twice without harm.
-func (p pause) after(at time.Time, retryAfter, ofRule time.Duration) pause {
+func (p pause) after(at time.Time, retryAfter, usualSpacing time.Duration) pause {
 	if p.lifted || at.After(p.expiresAt()) {
 		p = pause{}
 	}
@@ -98,7 +98,7 @@ func (p pause) after(at time.Time, retryAfter, ofRule time.Duration) pause {
 		// Of a tunnel's responses, only the refusals are reported, so there the time must show that some were served.
 		hasServed := p.episode.served > 0 || elapsed >= p.slowdown.spacing
 		p.slowdown = p.slowdown.after(refusal{
-			elapsed: elapsed, ofRule: ofRule, hasServed: hasServed, average: p.episode.average(at),
+			elapsed: elapsed, usualSpacing: usualSpacing, hasServed: hasServed, average: p.episode.average(at),
 		})
 		if hasServed {
 			p.episode = episode{began: at}
@@ -119,15 +119,15 @@ func (p pause) after(at time.Time, retryAfter, ofRule time.Duration) pause {
 
 // Pause records that a site refused a request at a given time, and returns the length of the pause if
 // that begins or extends one. An empty exit pauses the site's queue. The pause of an exit is left to
-// the caller, who chooses the exit. ofRule is the time that the site's other limits leave between two requests.
-func (p *Pacer) Pause(site, exit string, at time.Time, retryAfter, ofRule time.Duration) (length time.Duration) {
+// the caller, who chooses the exit. usualSpacing is the time between the site's requests without a slowdown.
+func (p *Pacer) Pause(site, exit string, at time.Time, retryAfter, usualSpacing time.Duration) (length time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.unpaused.get(site).covers(at) {
 		return 0
 	}
 	old := p.pauses.get(pauseKey{site, exit})
-	next := old.after(at, retryAfter, ofRule)
+	next := old.after(at, retryAfter, usualSpacing)
 	if !next.until.After(old.until) || !next.until.After(time.Now()) {
 		return 0
 	}

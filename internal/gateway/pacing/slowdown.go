@@ -10,7 +10,7 @@ const (
 	// above a limit of one request a minute.
 	firstSpacing, minSpacing, maxSpacing = 500 * time.Millisecond, 10 * time.Millisecond, 80 * time.Second
 
-	// The spacing halves in about so many requests, after a first refusal and after a further one. Counting in requests
+	// A slowdown's half-life is so many of its first spacings, after a first refusal and after a further one. That
 	// makes the share of refusals the same for a slow site as for a fast one.
 	quickRequests, slowRequests = 4, 40
 	// windowRequests replaces slowRequests at a site whose limit costs several refusals each time that it is met.
@@ -55,8 +55,8 @@ func (s slowdown) length() time.Duration {
 
 // refusal is what is known when a site refuses a request after a pause.
 type refusal struct {
-	elapsed time.Duration // since the end of the pause
-	ofRule  time.Duration // the spacing that the site has without a slowdown
+	elapsed      time.Duration // since the end of the pause
+	usualSpacing time.Duration // the spacing that the site has without a slowdown
 	// hasServed is set if the site has served a request since the previous refusal.
 	hasServed bool
 	// average is set if the site has refused several requests in a row, and then served several. It is the time for each
@@ -64,8 +64,8 @@ type refusal struct {
 	average time.Duration
 }
 
-// isOfWindow reports whether the slowdown has the half-life of windowRequests.
-func (s slowdown) isOfWindow() bool {
+// hasMetWindow reports whether the site has been found to count requests over a long window.
+func (s slowdown) hasMetWindow() bool {
 	return s.halfLife > slowHalfLife && s.halfLife >= windowRequests*s.spacing
 }
 
@@ -73,7 +73,7 @@ func (s slowdown) isOfWindow() bool {
 func (s slowdown) after(r refusal) slowdown {
 	current := s.at(r.elapsed)
 	if current == 0 && r.average == 0 {
-		spacing := min(max(firstSpacing, farStep*r.ofRule), maxSpacing)
+		spacing := min(max(firstSpacing, farStep*r.usualSpacing), maxSpacing)
 		return slowdown{spacing: spacing, halfLife: quickRequests * spacing}
 	}
 	if !r.hasServed {
@@ -83,13 +83,13 @@ func (s slowdown) after(r refusal) slowdown {
 	if r.elapsed < closeRequests*s.spacing {
 		step = farStep
 	}
-	spacing := time.Duration(step * float64(max(current, r.ofRule)))
+	spacing := time.Duration(step * float64(max(current, r.usualSpacing)))
 	// A site that counts over a long window serves many requests at any spacing, and then refuses many. The steps would
 	// never get ahead of the decay in between, but the average is its limit.
 	spacing = max(spacing, min(r.average, maxStep*s.spacing))
 	spacing = min(spacing, maxSpacing)
 	requests := time.Duration(slowRequests)
-	if r.average > 0 || s.isOfWindow() {
+	if r.average > 0 || s.hasMetWindow() {
 		requests = windowRequests
 	}
 	return slowdown{spacing: spacing, halfLife: max(requests*spacing, slowHalfLife)}

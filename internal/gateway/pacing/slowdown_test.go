@@ -69,9 +69,9 @@ type limitedCrawl struct {
 
 func (c limitedCrawl) run(t *testing.T, p *Pacer, length time.Duration) (served, refused int) {
 	t.Helper()
-	var ofRule time.Duration
+	var usualSpacing time.Duration
 	if c.rate > 0 {
-		ofRule = time.Duration(float64(time.Second) / c.rate)
+		usualSpacing = time.Duration(float64(time.Second) / c.rate)
 	}
 	for start := time.Now(); time.Since(start) < length; {
 		awaitInTunnel(t, p, Limits{Rates: rateOf(c.rate)})
@@ -83,7 +83,7 @@ func (c limitedCrawl) run(t *testing.T, p *Pacer, length time.Duration) (served,
 		<-time.After(time.Millisecond)
 		if wait > 0 {
 			refused++
-			p.Pause("shop", c.exit, time.Now(), c.retryAfter(wait), ofRule)
+			p.Pause("shop", c.exit, time.Now(), c.retryAfter(wait), usualSpacing)
 		} else {
 			served++
 			p.Succeed("shop", c.exit, sent)
@@ -157,7 +157,7 @@ func TestSlowdown_EndsSoonAfterAStrayRefusal(t *testing.T) {
 	require.Equal(t, firstSpacing, s.at(0))
 	require.Zero(t, s.at(12*time.Second))
 
-	belowRule := slowdown{}.after(refusal{ofRule: time.Second})
+	belowRule := slowdown{}.after(refusal{usualSpacing: time.Second})
 	require.Equal(t, 2*time.Second, belowRule.at(0))
 	require.Equal(t, time.Second, belowRule.at(8*time.Second))
 }

@@ -27,7 +27,7 @@ func TestCache_MissesGraduallyMoreInACrawlThatVisitsItsHostsInTurn(t *testing.T)
 				})
 			}
 		}
-		require.LessOrEqual(t, float64(fetches)/float64(hosts), mostMissed, "%d%% of what fits", percent)
+		require.LessOrEqual(t, float64(fetches)/float64(hosts), mostMissed, "a crawl of %d%% of the cache's size", percent)
 		require.Equal(t, percent < 100, c.LastRefetch().IsZero())
 		c.Configure("", 2*minCacheBytes)
 		mustLoad(t, c, secure("host-0.example"), func(context.Context, string) (*File, error) { return new(File), nil })

@@ -98,7 +98,8 @@ func (packed packedRules) all() iter.Seq2[[]byte, precedence] {
 			lineAndKind := next()
 			pattern = append(pattern[:common], rest[:length]...)
 			rest = rest[length:]
-			p := precedence{length: len(pattern), line: int32(lineAndKind / 2), allows: lineAndKind%2 == 1} //nolint:gosec // too
+			line := int32(lineAndKind / 2) //nolint:gosec // pack has written an int32
+			p := precedence{length: len(pattern), line: line, allows: lineAndKind%2 == 1}
 			if !yield(pattern, p) {
 				return
 			}

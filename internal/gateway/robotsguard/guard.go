@@ -51,7 +51,7 @@ type Plan struct {
 	Refused robots.Exits
 	// MaxExits is how many exits may be refused before the fetch ends.
 	MaxExits int
-	// HasRules is robots.Status.HasHadRules.
+	// HasRules is set if the origin's file has restricted the crawl, even if that copy has been evicted.
 	HasRules bool
 	// IsRepeat is set if the site has refused the file before.
 	IsRepeat bool

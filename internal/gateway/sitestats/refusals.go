@@ -17,13 +17,8 @@ type refusalCount struct {
 
 func (c refusalCount) isRecent(now time.Duration) bool { return now-c.last < Steps*Step }
 
-// AddRefusal counts a request that a rule did not allow.
-func (t *Table) AddRefusal(token, site string, rule v1.Rule) {
-	t.AddRefusalOfRun(token, site, rule, nil)
-}
-
-// AddRefusalOfRun is AddRefusal with a Sample.Run.
-func (t *Table) AddRefusalOfRun(token, site string, rule v1.Rule, run *Work) {
+// AddRefusal counts a request that a rule did not allow. run is nil unless the request belongs to a run.
+func (t *Table) AddRefusal(token, site string, rule v1.Rule, run *Work) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.revision++

@@ -14,11 +14,11 @@ import (
 func TestAddRefusal_IsNeitherARequestNorAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := New()
-		table.AddRefusal("ann", "a", v1.RuleDeny)
+		table.AddRefusal("ann", "a", v1.RuleDeny, nil)
 		<-time.After(Steps * Step)
-		table.AddRefusal("ann", "a", v1.RuleRobots)
-		table.AddRefusal("bob", "a", v1.RuleRobots)
-		table.AddRefusal("bob", "", v1.RuleBudget)
+		table.AddRefusal("ann", "a", v1.RuleRobots, nil)
+		table.AddRefusal("bob", "a", v1.RuleRobots, nil)
+		table.AddRefusal("bob", "", v1.RuleBudget, nil)
 
 		report := table.Report(Query{Limit: 9})
 		require.Equal(t, map[v1.Rule]int64{v1.RuleDeny: 1, v1.RuleRobots: 2, v1.RuleBudget: 1}, report.Total.Refusals)
@@ -40,15 +40,15 @@ func TestReport_RanksAWhollyRefusedSiteAfterFailingOnes(t *testing.T) {
 	table.repeat(9, Sample{Site: "busy", Outcome: OK})
 	table.Add(Sample{Site: "failing", Outcome: SiteError})
 	table.Add(Sample{Site: "partly", Outcome: OK})
-	table.AddRefusal("", "partly", v1.RuleRobots)
-	table.AddRefusal("", "wholly", v1.RuleRobots)
+	table.AddRefusal("", "partly", v1.RuleRobots, nil)
+	table.AddRefusal("", "wholly", v1.RuleRobots, nil)
 	require.Equal(t, []string{"failing", "wholly", "busy", "partly"}, siteNames(table.Report(Query{Limit: 9})))
 }
 
 func TestRestore_AddsRefusals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := New()
-		table.AddRefusal("ann", "a", v1.RuleDeny)
+		table.AddRefusal("ann", "a", v1.RuleDeny, nil)
 		refusedAt := time.Now().UTC()
 		<-time.After(time.Minute)
 		next := restored(t, table.Save())

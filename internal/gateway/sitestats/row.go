@@ -12,7 +12,7 @@ const (
 	Steps = 20
 	// MinFailures is the fewest failures that are more than bad luck. Every crawl has some.
 	MinFailures = 3
-	// FailingShare is the requests of which one must fail, at least, for a site to be failing.
+	// A site is failing if at least one in FailingShare of its requests fails.
 	FailingShare = 10
 	// latencySamples is how many of a row's latest latencies are kept.
 	latencySamples = 64

@@ -14,7 +14,7 @@ const (
 
 	// leastShare stands for a share that is too small to be known. In the API, 0 means that it is not known at all.
 	leastShare = 0.001
-	// workHalfLife makes about the recent traffic count.
+	// workHalfLife is half the time that the statistics call recent.
 	workHalfLife = Steps * Step / 2
 )
 
@@ -43,7 +43,7 @@ func addWork(token, site *row, run *Work, now time.Duration) {
 		return
 	}
 	run.add(1, now)
-	if !site.isMainWorkOfRun(now) { // or one link of a broad crawl would hide that
+	if !site.isMainWorkOfRun(now) { // otherwise one link in a broad crawl would lower the site's share
 		site.run = run
 	}
 }

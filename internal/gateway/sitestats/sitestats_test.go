@@ -300,8 +300,8 @@ func TestReport_ListsBusySitesBeforeIdleOnes(t *testing.T) {
 		table.Add(Sample{Site: "downloading", Outcome: OK})
 		<-time.After(time.Hour)
 		table.Add(Sample{Site: "downloading", Received: 1})
-		table.AddRefusal("", "denied", v1.RuleDeny)
-		table.AddRefusal("", "shut-out", v1.RuleExits)
+		table.AddRefusal("", "denied", v1.RuleDeny, nil)
+		table.AddRefusal("", "shut-out", v1.RuleExits, nil)
 		table.repeat(MinFailures, Sample{Site: "failing", Outcome: SiteError})
 		table.repeat(20, Sample{Site: "busy", Outcome: OK})
 

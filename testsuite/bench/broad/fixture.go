@@ -15,7 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
 
-// lab is a web that nobody has visited yet.
+// lab has the exits, the sites and the fleet folder of one crawl.
 type lab struct {
 	*exits
 	dir   string

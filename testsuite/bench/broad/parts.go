@@ -47,7 +47,7 @@ func newPart(
 	}
 }
 
-// samples returns the figures that all parts have, and prints examples of what has gone wrong.
+// samples returns the figures that the three crawls share. It prints a few lost pages, broken rules and problems.
 func (o outcome) samples(lost []string) runner.Samples {
 	var messages []string
 	for _, problem := range o.problems {

@@ -256,7 +256,7 @@ func (r *run) executeWhenReady(starting context.Context, cmd *exec.Cmd, a *attac
 	if starting.Err() != nil {
 		return fmt.Errorf("%w\n%s", context.Cause(starting), cmp.Or(a.lastWait(), "the gateway has not answered"))
 	}
-	r.warnOfSetUp()
+	r.warnOfIgnoredSettings()
 	r.announceCommand()
 	e, err := start(cmd, config.EnvRunGateway+"=http://"+a.port.Addr().String(), r.out)
 	if err != nil {
@@ -271,8 +271,8 @@ func (r *run) executeWhenReady(starting context.Context, cmd *exec.Cmd, a *attac
 	return nil
 }
 
-// warnOfSetUp warns of what the user has set, but is not in force.
-func (r *run) warnOfSetUp() {
+// warnOfIgnoredSettings warns of a faulty egressfleet.yaml, and of an inherited no_proxy that the run replaces.
+func (r *run) warnOfIgnoredSettings() {
 	var warnings []string
 	if fault := r.settings.Fault; fault != nil {
 		reason := strings.ReplaceAll(fault.Error(), "\n", " ")

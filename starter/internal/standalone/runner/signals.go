@@ -50,7 +50,7 @@ type order struct {
 	signal syscall.Signal
 	// isFromTerminal means that this process's group has got it already.
 	isFromTerminal bool
-	// isOwn means that nobody has sent it to this process, so it must not be a process's second.
+	// isOwn is set if the run itself sends the signal, as after --timeout. A process that is already ending is spared.
 	isOwn bool
 }
 
