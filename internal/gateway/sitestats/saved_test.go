@@ -56,7 +56,7 @@ func TestTable_RevisionFollowsEveryChange(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*Table){
 		"Add":         func(table *Table) { table.Add(Sample{Site: "example.com", Outcome: OK}) },
-		"AddRefusal":  func(table *Table) { table.AddRefusal("crawler", "example.com", "deny") },
+		"AddRefusal":  func(table *Table) { table.AddRefusal("crawler", "example.com", "deny", nil) },
 		"EndFailures": func(table *Table) { table.EndFailures("example.com") },
 		"Restore":     func(table *Table) { table.Restore(Saved{}) },
 		"Take":        func(table *Table) { table.Take() },
