@@ -26,7 +26,7 @@ def with_urllib3(urls: list[str]) -> None:
 
     manager = urllib3.ProxyManager(os.environ["https_proxy"], ca_certs=os.environ["SSL_CERT_FILE"])
     for url in urls:
-        print(manager.request("GET", url).data)
+        print(manager.request("GET", url).data)  # type: ignore[no-untyped-call]  # its stub has no types
 
 
 def with_pycurl(urls: list[str]) -> None:
