@@ -85,6 +85,8 @@ func TestOutsideRole_PollsOnlyItsActivityQueue(t *testing.T) {
 	require.Eventually(t, r.polled, time.Minute, 10*time.Millisecond, "%s", out)
 	cancel()
 	require.NoError(t, <-done)
+	r.mu.Lock() // a last poll may still be arriving
+	defer r.mu.Unlock()
 	require.Equal(t, map[string]bool{"egressfleet-outside": true}, r.queues)
 	require.False(t, r.workflows, "the outside role must not run workflows")
 	require.Len(t, r.schedules, 1)
