@@ -32,7 +32,8 @@ const (
 //
 // Like TCP, it searches for a limit that it is not told. After a first refusal it starts slowly and
 // speeds up quickly, so a stray 429 costs seconds. A further refusal has found the limit: it lowers the
-// rate, which then grows slowly. The zero value spaces nothing.
+// rate, which then grows slowly. If the site lets that rate double, its limit is gone, and the rate grows
+// quickly again. The zero value spaces nothing.
 type slowdown struct {
 	spacing  time.Duration // at the end of the pause
 	halfLife time.Duration
@@ -43,14 +44,21 @@ func (s slowdown) at(elapsed time.Duration) time.Duration {
 	if elapsed = max(elapsed, 0); elapsed >= s.length() {
 		return 0
 	}
-	return time.Duration(float64(s.spacing) / math.Exp2(float64(elapsed)/float64(s.halfLife)))
+	first := min(elapsed, s.halfLife)
+	halvings := float64(first)/float64(s.halfLife) + float64(elapsed-first)/float64(s.laterHalfLife())
+	return time.Duration(float64(s.spacing) / math.Exp2(halvings))
 }
 
+// laterHalfLife replaces halfLife once that has passed.
+func (s slowdown) laterHalfLife() time.Duration { return min(s.halfLife, quickRequests*s.spacing) }
+
 func (s slowdown) length() time.Duration {
-	if s.spacing == 0 {
+	if s.spacing <= minSpacing {
 		return 0
 	}
-	return time.Duration(float64(s.halfLife) * math.Log2(float64(s.spacing)/float64(minSpacing)))
+	halvings := math.Log2(float64(s.spacing) / float64(minSpacing))
+	first := min(halvings, 1)
+	return time.Duration(first*float64(s.halfLife) + (halvings-first)*float64(s.laterHalfLife()))
 }
 
 // refusal is what is known when a site refuses a request after a pause.

@@ -162,6 +162,24 @@ func TestSlowdown_EndsSoonAfterAStrayRefusal(t *testing.T) {
 	require.Equal(t, time.Second, belowRule.at(8*time.Second))
 }
 
+func TestSlowdown_EndsOnceTheSiteHasDroppedItsLimit(t *testing.T) {
+	t.Parallel()
+	recoveries := map[time.Duration]time.Duration{10 * time.Second: 15 * time.Minute, time.Minute: 90 * time.Minute}
+	for gap, recovery := range recoveries {
+		synctest.Test(t, func(t *testing.T) {
+			p := New()
+			noHeader := func(time.Duration) time.Duration { return 0 }
+			crawl := limitedCrawl{limit: slidingWindow(gap, 1), retryAfter: noHeader, rate: 1}
+			crawl.run(t, p, 150*gap)
+			require.Greater(t, p.Spacing("shop", ""), gap/2)
+
+			crawl.limit = func() time.Duration { return 0 }
+			crawl.run(t, p, recovery)
+			require.Less(t, p.Spacing("shop", ""), time.Second, "the rule's rate, after one in %s", gap)
+		})
+	}
+}
+
 func TestSlowdown_DoesNotGrowWhileTheSiteRefusesEverything(t *testing.T) {
 	t.Parallel()
 	first := slowdown{}.after(refusal{})
