@@ -14,7 +14,8 @@ const (
 	maxWindowLength    = 5 * time.Second
 	maxClaimDuration   = 256 * maxSharedSpacing // allows for Peers.Stretch
 	maxEntriesForScope = 256
-	maxScopes          = 2 * MinRemembered
+	// A Calendar has room for the sites of so many Pacers, since the owner of a site books for all gateways.
+	pacersPerCalendar = 2
 )
 
 // Claim asks for a window. It travels between gateways, so its fields must keep their meaning. Its times are
@@ -60,6 +61,9 @@ func (c Claim) IsValid() bool {
 // It keeps each window rather than the next free time. A host with a long delay books its site's rate far ahead, and
 // the site's other hosts need the time before that.
 type Calendar struct {
+	// Pacer, if set, is that of the same gateway. The Calendar follows its SetMaxSites, and counts in its LastFull.
+	Pacer *Pacer
+
 	mu     sync.Mutex
 	rates  table[limitKey, entries]
 	delays table[string, entries]
@@ -85,6 +89,7 @@ func (all entries) expiresAt() (last time.Time) {
 
 // Book returns the time until the first window that fits a gateway's claim. It books that window unless it is too late.
 func (cal *Calendar) Book(gateway string, c Claim) (wait time.Duration, booked bool) {
+	maxScopes := cal.maxScopes()
 	cal.mu.Lock()
 	defer cal.mu.Unlock()
 	now := time.Now()
@@ -110,6 +115,7 @@ func (cal *Calendar) Book(gateway string, c Claim) (wait time.Duration, booked b
 	lacksRoomForRate := c.RateSpacing > 0 && cal.rates.waitForRoom(rate, maxScopes, now) > 0
 	lacksRoomForDelay := c.Delay > 0 && cal.delays.waitForRoom(c.Host, maxScopes, now) > 0
 	if lacksRoomForRate || lacksRoomForDelay {
+		cal.noteFull(now)
 		return c.Within + fullSweepInterval, false
 	}
 	if wait > c.Within || max(len(atSite), len(atHost)) >= maxEntriesForScope {
@@ -123,6 +129,24 @@ func (cal *Calendar) Book(gateway string, c Claim) (wait time.Duration, booked b
 		cal.delays.set(c.Host, atHost.with(wanted, c.Length+c.Delay))
 	}
 	return wait, true
+}
+
+func (cal *Calendar) maxScopes() int {
+	if cal.Pacer == nil {
+		return pacersPerCalendar * MinRemembered
+	}
+	cal.Pacer.mu.Lock()
+	defer cal.Pacer.mu.Unlock()
+	return pacersPerCalendar * cal.Pacer.maxRemembered
+}
+
+func (cal *Calendar) noteFull(now time.Time) {
+	if cal.Pacer == nil {
+		return
+	}
+	cal.Pacer.mu.Lock()
+	defer cal.Pacer.mu.Unlock()
+	cal.Pacer.lastFull = now
 }
 
 // current returns a copy without the entries that are over.

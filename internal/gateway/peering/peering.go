@@ -69,6 +69,7 @@ func New(opts Options) *Group {
 		contacts:    map[string]*contact{},
 	}
 	g.pacer = pacing.NewShared(g)
+	g.calendar.Pacer = g.pacer
 	return g
 }
 
