@@ -74,9 +74,9 @@ func (in Input) ruleProblems() []v1.FleetProblem {
 		}
 	}
 	return slices.Concat(
-		in.weighByShare(excluded, "have rules that leave no exit"),
-		in.weighByShare(unreachable, "do not serve their robots.txt"),
-		in.weighByShare(disallowing, "disallow every page"),
+		in.weighByShare(excluded, "have rules that leave no exit", topCommand),
+		in.weighByShare(unreachable, "do not serve their robots.txt", topCommand),
+		in.weighByShare(disallowing, "disallow every page", topCommand),
 	)
 }
 

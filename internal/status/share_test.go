@@ -3,7 +3,9 @@ package status_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/status"
 )
 
@@ -20,14 +22,36 @@ func TestOf_WeighsASiteByItsShareOfTheCrawl(t *testing.T) {
 			in.Statistics.SiteCount = all
 		}
 	}
+	paused := func(share float64) func(*status.Input) {
+		return func(in *status.Input) {
+			for i := range 50 {
+				site := addSite(in, v1.Traffic{Name: fmt.Sprint(i, ".example")})
+				site.Share = share
+				site.PausedUntil = now.Add(time.Minute)
+			}
+			in.Statistics.SiteCount = 120
+		}
+	}
+	banned := func(share float64, host string) func(*status.Input) {
+		return func(in *status.Input) {
+			addSite(in, v1.Traffic{Name: "a.example"}).Share = share
+			in.Statistics.SiteCount = 1000
+			ban(in, host, in.Proxies...)
+		}
+	}
 	const named = `^warning SiteFailing: 9 of 9`
 	run(t, map[string]scenario{
-		"main work":        {withShare(0.1), []string{`^critical SiteFailing`}},
-		"unknown":          {withShare(0), []string{`^critical SiteFailing`}},
-		"notable":          {withShare(0.03), []string{`^warning SiteFailing`}},
-		"one of many":      {withShare(0.029), nil},
-		"all are listed":   {sites(12, 12), []string{named, named, named, `^warning SiteFailing: 9 more`}},
-		"some are unknown": {sites(12, 13), []string{named, named, named, `^warning SiteFailing: At least 9 more`}},
+		"main work":          {withShare(0.1), []string{`^critical SiteFailing`}},
+		"unknown":            {withShare(0), []string{`^critical SiteFailing`}},
+		"notable":            {withShare(0.03), []string{`^warning SiteFailing`}},
+		"one of many":        {withShare(0.029), nil},
+		"all are listed":     {sites(12, 12), []string{named, named, named, `^warning SiteFailing: 9 more`}},
+		"some are unknown":   {sites(12, 13), []string{named, named, named, `^warning SiteFailing: At least 9 more`}},
+		"many are paused":    {paused(0.008), []string{`^warning SitePaused: At least 50 sites are paused`}},
+		"few are paused":     {paused(0.001), nil},
+		"main site bans":     {banned(0.5, "www.a.example"), []string{`^critical ExitsBanned`}},
+		"small site bans":    {banned(0.01, "a.example"), nil},
+		"unlisted site bans": {banned(0.5, "b.example"), nil},
 		"too many sites": {
 			func(in *status.Input) { in.Statistics.SitesOverflowedAt = now },
 			[]string{`^warning TooManySites: .*Raise gateway.maxSites`},

@@ -22,6 +22,8 @@ const (
 	minFailures   = sitestats.MinFailures
 	warningShare  = sitestats.FailingShare
 	criticalShare = 2
+
+	topCommand = "egressfleet top"
 )
 
 // run is the requests of a site since its current run of failures began, but of at most the last 10 minutes.
@@ -206,44 +208,10 @@ func (in Input) siteProblems() []v1.FleetProblem {
 		}
 	}
 	return slices.Concat(
-		in.weighByShare(paused, "are paused"),
-		in.weighByShare(delayed, "get more requests than their Crawl-delay allows"),
-		in.weighByShare(failing, "fail"),
+		in.weighPauses(paused),
+		in.weighByShare(delayed, "get more requests than their Crawl-delay allows", topCommand),
+		in.weighByShare(failing, "fail", topCommand),
 	)
-}
-
-// weighByShare lowers, drops and abridges the problems of one kind at sites. more ends the sentence that sums up the
-// sites that are not named.
-//
-// A problem is as serious as its site's share of a crawl. If many small sites add up to a crawl that fails,
-// crawlProblems says so.
-func (in Input) weighByShare(problems []v1.FleetProblem, more string) []v1.FleetProblem {
-	shares := map[string]float64{}
-	for _, s := range in.Statistics.Sites {
-		shares[s.Name] = cmp.Or(s.Share, 1)
-	}
-	var weighed []v1.FleetProblem
-	for _, p := range problems {
-		if shares[p.Site] < sitestats.MainShare {
-			p.Severity = v1.SeverityWarning
-		}
-		if shares[p.Site] >= sitestats.NotableShare {
-			weighed = append(weighed, p)
-		}
-	}
-	abridged := abridge(weighed, more, "egressfleet top")
-	isPartial := len(weighed) < len(problems) || in.Statistics.SiteCount > len(in.Statistics.Sites)
-	if len(abridged) < len(weighed) && isPartial {
-		rest := &abridged[len(abridged)-1]
-		rest.Summary = "At least " + rest.Summary
-	}
-	return abridged
-}
-
-func (in Input) isMainSite(name string) bool {
-	return slices.ContainsFunc(in.Statistics.Sites, func(s v1.SiteTraffic) bool {
-		return s.Name == name && cmp.Or(s.Share, 1) >= sitestats.MainShare
-	})
 }
 
 func (in Input) overflowProblems() []v1.FleetProblem {
@@ -351,7 +319,7 @@ func (in Input) banProblems() (problems []v1.FleetProblem) {
 	for _, domain := range slices.Sorted(maps.Keys(bySite)) {
 		problems = append(problems, in.banProblem(domain, bySite[domain]))
 	}
-	return abridge(problems, "have banned exits", "egressfleet get bans")
+	return in.weighByShare(problems, "have banned exits", "egressfleet get bans")
 }
 
 func (in Input) banProblem(domain string, bans []v1.Ban) v1.FleetProblem {

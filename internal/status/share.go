@@ -1,0 +1,97 @@
+package status
+
+import (
+	"cmp"
+	"strings"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
+)
+
+// pausedShare is the part of a crawl from which the pauses of small sites are worth a warning. Any broad crawl has some.
+const pausedShare = 0.25
+
+// shareOf returns the share that the site of a host has in a crawl, or 1 if that is not known.
+func (in Input) shareOf(host string) float64 {
+	if in.Statistics == nil {
+		return 1
+	}
+	var found *v1.SiteTraffic
+	for i, s := range in.Statistics.Sites {
+		hasHost := host == s.Name || strings.HasSuffix(host, "."+s.Name)
+		if hasHost && (found == nil || len(s.Name) > len(found.Name)) {
+			found = &in.Statistics.Sites[i]
+		}
+	}
+	switch {
+	case found != nil:
+		return cmp.Or(found.Share, 1)
+	case in.hasUnlistedSites(): // the list begins with the notable sites that have trouble
+		return 0
+	default:
+		return 1
+	}
+}
+
+func (in Input) hasUnlistedSites() bool {
+	return in.Statistics != nil && in.Statistics.SiteCount > len(in.Statistics.Sites)
+}
+
+func (in Input) isMainSite(name string) bool { return in.shareOf(name) >= sitestats.MainShare }
+
+// weighByShare lowers, drops and abridges the problems of one kind at sites. more and command are those of abridge.
+//
+// A problem is as serious as its site's share of a crawl. If many small sites add up to a crawl that fails,
+// crawlProblems says so.
+func (in Input) weighByShare(problems []v1.FleetProblem, more, command string) []v1.FleetProblem {
+	var weighed []v1.FleetProblem
+	for _, p := range problems {
+		share := in.shareOf(p.Site)
+		if share < sitestats.MainShare {
+			p.Severity = v1.SeverityWarning
+		}
+		if share >= sitestats.NotableShare {
+			weighed = append(weighed, p)
+		}
+	}
+	abridged := abridge(weighed, more, command)
+	isPartial := len(weighed) < len(problems) || in.hasUnlistedSites()
+	if len(abridged) < len(weighed) && isPartial {
+		rest := &abridged[len(abridged)-1]
+		rest.Summary = "At least " + rest.Summary
+	}
+	return abridged
+}
+
+// weighPauses is weighByShare for paused sites, which it also adds up. Their requests wait rather than fail, so
+// crawlProblems would not notice a crawl that stands still.
+func (in Input) weighPauses(paused []v1.FleetProblem) []v1.FleetProblem {
+	smallSites := 0.0
+	for _, p := range paused {
+		if share := in.shareOf(p.Site); share < sitestats.NotableShare {
+			smallSites += share
+		}
+	}
+	if smallSites < pausedShare {
+		return in.weighByShare(paused, "are paused", topCommand)
+	}
+	summary := explain.Plural(len(paused), "site") + " are paused, which is a large part of the crawl"
+	if in.hasUnlistedSites() {
+		summary = "At least " + summary
+	}
+	all := v1.FleetProblem{
+		Severity: v1.SeverityWarning, Kind: v1.ProblemSitePaused, Key: Key(v1.ProblemSitePaused, moreSites),
+		Summary: summary,
+		Cause: "They asked for fewer requests, and may share a host or a CDN. They are " +
+			listOf(paused, func(p v1.FleetProblem) string { return explain.Clean(p.Site) }) + ".",
+		Next: `Wait, and send fewer requests at once. "` + topCommand + `" lists the sites.`,
+	}
+	var problems []v1.FleetProblem
+	for _, p := range paused {
+		if in.isMainSite(p.Site) && len(problems) < maxAlike {
+			problems = append(problems, p)
+		}
+	}
+	return append(problems, all)
+}
