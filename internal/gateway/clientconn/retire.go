@@ -44,7 +44,7 @@ func (c *Conn) Retire(d time.Duration) (retired bool) {
 	if farewell := c.idle.farewell; farewell != nil {
 		c.idle.isRetired = true
 		go farewell()
-		time.AfterFunc(farewellTime, func() { c.CloseIfIdle(0) })
+		time.AfterFunc(farewellTime, c.closeWhenIdle)
 		return true
 	}
 	if c.hasUnreadBytes() { // on a busy machine, the server may not have had the time to read them
@@ -53,6 +53,13 @@ func (c *Conn) Retire(d time.Duration) (retired bool) {
 	c.idle.isRetired = true
 	_ = c.SetReadDeadline(time.Now()) // as in CloseIfIdle
 	return true
+}
+
+// closeWhenIdle follows a farewell. A client that ignores it would otherwise keep a connection that no longer counts.
+func (c *Conn) closeWhenIdle() {
+	if isClosing := c.CloseIfIdle(0); !isClosing && !c.IsClosed() {
+		time.AfterFunc(farewellTime, c.closeWhenIdle)
+	}
 }
 
 func (c *Conn) hasUnreadBytes() (hasSome bool) {
@@ -70,12 +77,22 @@ func isReadable(socket int) bool {
 
 // RoomWanted reports whether c should close after its response, which unlike Retire cannot cross a request. That is so
 // if a new connection is waiting for room, or c has given up its own.
+//
+// A connection with a farewell is left to Retire. It can carry several requests at once, and the server would refuse
+// those that are on their way.
 func (c *Conn) RoomWanted() bool {
 	l := c.listener
 	if l == nil {
 		return false
 	}
-	return l.awaitingRoom.Load() > 0 || c.hasMadeRoom.Load()
+	isWanted := l.awaitingRoom.Load() > 0 || c.hasMadeRoom.Load()
+	return isWanted && !c.hasFarewell()
+}
+
+func (c *Conn) hasFarewell() bool {
+	c.idle.mu.Lock()
+	defer c.idle.mu.Unlock()
+	return c.idle.farewell != nil
 }
 
 // makeRoom returns once the Listener is below its limit, or has no idle connection that it could close in time.
