@@ -125,6 +125,41 @@ func TestDeadHost_WithABadCertificateIsNotBlamedOnRobots(t *testing.T) {
 	})
 }
 
+func TestDeadHost_WithABadCertificateHoldsNoRelayedTunnel(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(politeRules)
+		l.certificate = func(_, _ string) (*tls.Certificate, error) { return l.publicCA.Certificate("other.invalid") }
+		l.start(l.exits("a", "b")...)
+		end := l.attach(new(runport.Port))
+		for range 3 {
+			got, took := l.timed(protocolConnect, site, "")
+			got.assertRefused(t, http.StatusServiceUnavailable, "certificate is for another name")
+			assert.LessOrEqual(t, took, time.Second)
+		}
+		assert.EqualValues(t, proxyerr.BadCertificate, end().Hosts[site].Losses[0].Unreached)
+	})
+}
+
+func TestDeadHost_ThatOutlastsTheClientIsCountedWithItsCause(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.useSites(politeRules)
+		l.start(l.upstreams(failsFor(silent, "dead"), "a", "b", "c")...)
+		end := l.attach(new(runport.Port))
+		c := l.client()
+		c.send("CONNECT dead.invalid:443 HTTP/1.1\r\n\r\n")
+		advance(25 * time.Second)
+		require.NoError(t, c.Close())
+		advance(5 * time.Second)
+
+		require.Regexp(t, "cancelled after waiting .*, because .* in time", l.latest(requestlog.Query{})[0].Error)
+		traffic := end()
+		require.EqualValues(t, proxyerr.NoAnswer, traffic.Hosts["dead.invalid"].Losses[0].Unreached)
+		require.EqualValues(t, map[string]int64{"siteError": 1}, traffic.Sites["dead.invalid"].Failures)
+	})
+}
+
 func TestDeadHost_IsCrawledOnceItIsBack(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {

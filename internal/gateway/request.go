@@ -63,6 +63,8 @@ type request struct {
 	robotsPass robotsguard.Pass
 	// lacksRobots is set if the check against robots.txt has failed, as when the client leaves during the fetch.
 	lacksRobots bool
+	// unreached is the failure of the latest attempt to fetch that file, if the attempt has not reached the site.
+	unreached atomic.Pointer[proxyerr.Error]
 
 	// signed is set once an attempt has had a signature of Web Bot Auth; see signing.go.
 	signed bool
@@ -129,9 +131,14 @@ func (r *request) explainCancel(e *proxyerr.Error) *proxyerr.Error {
 	}
 	explained := *e
 	explained.Details = "the request was cancelled after waiting " + r.waited.Round(100*time.Millisecond).String()
-	if r.lacksRobots {
+	unreached := r.unreached.Load()
+	switch {
+	case r.lacksRobots && unreached != nil: // the request itself would have waited in the same way
+		explained.Details += ", because " + unreached.Phrase()
+		explained.Unreached = unreached.Unreached
+	case r.lacksRobots:
 		explained.Details += " " + plaintext.WaitedForRobots
-	} else {
+	default:
 		explained.Details += " to be sent"
 	}
 	return &explained

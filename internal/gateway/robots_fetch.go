@@ -40,7 +40,7 @@ var (
 type robotsFetcher struct {
 	*dispatcher
 	// waiting is the request that needs the file. It may end before the fetch does, so only those of its fields that do
-	// not change may be used.
+	// not change, and unreached, may be used.
 	waiting *request
 }
 
@@ -289,7 +289,7 @@ func (f *robotsFetcher) get(ctx context.Context, hop robotsHop, plan robotsguard
 	page.URL = origin.URL()
 	page.Header.Set("Accept", "*/*") // some firewalls refuse a request without it
 	page.Header.Set("Accept-Encoding", "gzip")
-	x := &robotsExchange{dispatcher: f.dispatcher, own: own, page: withRequest(ctx, page, own), agent: plan.Agent}
+	x := &robotsExchange{robotsFetcher: f, own: own, page: withRequest(ctx, page, own), agent: plan.Agent}
 	x.mayLackTLS = r.protocol.isTunnel() && origin == r.origin() && origin.Port != httpsPort
 
 	selection := f.selection(own, plan.UserAgent)
@@ -309,7 +309,7 @@ func (f *robotsFetcher) get(ctx context.Context, hop robotsHop, plan robotsguard
 	if cause.Fault != proxyerr.FaultTarget || cause.IsRefusal() {
 		return nil, err
 	}
-	failure := &robots.Failure{Reason: cause.Details, PerRequester: true}
+	failure := &robots.Failure{Reason: cause.Details, PerRequester: true, Unreached: cause.Unreached}
 	// The client's own request would fail in the same way, so robots.txt is not what stands in its way. But in a relayed
 	// tunnel, the client may accept a certificate that the gateway does not.
 	clientMayFareBetter := cause.Unreached.IsInTLS() && r.protocol.isTunnel()
@@ -322,7 +322,7 @@ func (f *robotsFetcher) get(ctx context.Context, hop robotsHop, plan robotsguard
 
 // robotsExchange makes the attempts of one request for a robots.txt.
 type robotsExchange struct {
-	*dispatcher
+	*robotsFetcher
 	own        *request
 	page       *http.Request
 	agent      string
@@ -352,6 +352,7 @@ func (x *robotsExchange) send(ctx context.Context, u *upstream.Proxy, l basicaut
 		// The page that waits for the file will find a connection ready. It would arrive early by the time that this one
 		// has taken to open, and in a broad crawl at nearly every site.
 		x.own.ticket.RestartTurn()
+		x.waiting.unreached.Store(nil)
 		x.signAttempt(x.own, out, x.page.Header)
 		isSigned = x.own.signed
 		return nil
@@ -363,6 +364,7 @@ func (x *robotsExchange) send(ctx context.Context, u *upstream.Proxy, l basicaut
 		return x.afterSignedFailure(ctx, x.own, x.explain(err))
 	}
 	if err != nil {
+		x.noteUnreached(proxyerr.From(err))
 		return x.explain(err)
 	}
 	defer resp.Body.Close()
@@ -385,6 +387,13 @@ func (x *robotsExchange) send(ctx context.Context, u *upstream.Proxy, l basicaut
 		x.file = new(robots.File)
 	}
 	return nil
+}
+
+// noteUnreached keeps the cause for a client that gives up before the attempts at a silent host have run out.
+func (x *robotsExchange) noteUnreached(failure *proxyerr.Error) {
+	if failure.Unreached != "" && x.own.origin() == x.waiting.origin() {
+		x.waiting.unreached.Store(failure)
+	}
 }
 
 // explain returns what failover should make of an attempt without a response.

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
 const (
@@ -56,6 +58,8 @@ type Failure struct {
 	// IsDown is set if Cause says that a host cannot be reached, which is no news about its file. IsRedirected is set if
 	// that host is not the origin's.
 	IsDown, IsRedirected bool
+	// Unreached is set if the gateway has got no connection to the site.
+	Unreached proxyerr.Unreached
 
 	// RefusedStatus is set if the site has refused the file, to the exits with the IDs in RefusedExits.
 	RefusedStatus int

@@ -202,7 +202,7 @@ func (g *Guard) awaitFile(ctx context.Context, r Request) (robots.Status, error)
 func (g *Guard) loadWhenDue(ctx context.Context, r Request, status robots.Status) (robots.Status, error) {
 	if !status.Due {
 		wait := time.Until(status.NextFetch)
-		isHopeless := status.Failure.Forbidden || status.Failure.IsDown
+		isHopeless := status.Failure.Forbidden || status.Failure.IsDown || status.Failure.Unreached != ""
 		if isHopeless || r.FailOnPause || wait > g.settings.Load().MaxWait {
 			return status, unreachable(r, status)
 		}
@@ -271,5 +271,6 @@ func unreachable(r Request, status robots.Status) error {
 	return &proxyerr.Error{
 		Status: http.StatusServiceUnavailable, Result: proxyerr.ResultLimited, Kind: "destination_unavailable",
 		Details: problem + "; retry, or " + advice, RetryAfter: max(time.Until(status.NextFetch), time.Second),
+		Unreached: status.Failure.Unreached,
 	}
 }

@@ -141,12 +141,12 @@ func certificateProblem(err error) string {
 	invalid, _ := errors.AsType[x509.CertificateInvalidError](err)
 	switch {
 	case errors.As(err, new(x509.HostnameError)):
-		return "is for another name"
+		return "is for another name; check the host in the URL, with and without www"
 	case invalid.Reason == x509.Expired:
 		return "has expired, or is not valid yet"
 	case errors.As(err, new(x509.UnknownAuthorityError)), errors.As(err, new(x509.SystemRootsError)):
 		return "lacks an intermediate that cannot be fetched, or " +
-			"is signed by an unknown authority; if you trust it, add it to gateway.intercept.siteCA"
+			"is signed by an unknown authority; add that to gateway.intercept.siteCA if you trust it"
 	default:
 		return "is invalid"
 	}
