@@ -39,6 +39,7 @@ func Main(factories []registry.Factory) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal kills the process
+	go heaplimit.BoundGrowth(ctx)
 	cmd := NewCommand(func(ctx context.Context, cfg config.Config, opts Options) error {
 		opts.Factories = factories
 		return Run(ctx, cfg, opts)
