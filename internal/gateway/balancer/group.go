@@ -3,6 +3,7 @@ package balancer
 import (
 	"slices"
 	"time"
+	"unique"
 
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
@@ -15,7 +16,8 @@ type groupKey struct {
 
 // group is the part of a table that one selector and token may use. The balancer's lock guards it.
 type group struct {
-	key groupKey
+	key    groupKey
+	handle unique.Handle[groupKey] // of key
 	groupHistory
 
 	table      *table
@@ -70,7 +72,7 @@ func (b *Balancer) groupFor(t *table, s proxyselector.Selector, grant *access.Gr
 	}
 	g, ok := b.groups.Get(key)
 	if !ok {
-		g = &group{key: key}
+		g = &group{key: key, handle: unique.Make(key)}
 		b.groups.Add(key, g)
 	}
 	spent := b.spentProviders(t)
@@ -78,7 +80,7 @@ func (b *Balancer) groupFor(t *table, s proxyselector.Selector, grant *access.Gr
 		b.table = t
 		b.spent = spent
 		for _, old := range b.groups.Values() { // so that unused groups retain no old table
-			*old = group{key: old.key, groupHistory: old.groupHistory}
+			*old = group{key: old.key, handle: old.handle, groupHistory: old.groupHistory}
 		}
 	}
 	if g.table == nil {

@@ -3,6 +3,7 @@ package balancer
 import (
 	"slices"
 	"time"
+	"unique"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -15,7 +16,7 @@ const maxGroups = 256
 // cursorKey gives each host its own rotation. With a shared one, a client that alternates between
 // two hosts would show each of them half of the exits.
 type cursorKey struct {
-	group groupKey
+	group unique.Handle[groupKey] // a selector is too large to copy for each host
 	host  uint64
 }
 
@@ -196,7 +197,7 @@ func (b *Balancer) choose(sel *Selection, usable func(*Candidate) bool) *Candida
 
 // pickNext returns a usable candidate of the next exit that has one, or nil.
 func (b *Balancer) pickNext(g *group, host string, usable func(*Candidate) bool) *Candidate {
-	key := cursorKey{g.key, xxhash.Sum64String(host)}
+	key := cursorKey{g.handle, xxhash.Sum64String(host)}
 	cursor, ok := b.cursors.Get(key)
 	if !ok {
 		cursor = new(g.next)

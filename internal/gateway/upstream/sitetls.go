@@ -38,11 +38,11 @@ type siteTLS struct {
 	timeout  time.Duration
 
 	mu       sync.Mutex
-	sessions *lru.Cache[link, tls.ClientSessionCache]
+	sessions *lru.Cache[link, *siteSession]
 }
 
 func newSiteTLS(roots *x509.CertPool, timeout time.Duration, maxConnections int) *siteTLS {
-	sessions := lru.New[link, tls.ClientSessionCache](min(maxSiteSessions, maxConnections))
+	sessions := lru.New[link, *siteSession](min(maxSiteSessions, maxConnections))
 	return &siteTLS{verifier: sitecert.NewVerifier(roots), timeout: timeout, sessions: sessions}
 }
 
@@ -77,12 +77,12 @@ func (s *siteTLS) handshake(ctx context.Context, tunnel net.Conn, l link) (*tls.
 	return secure, nil
 }
 
-func (s *siteTLS) session(l link) tls.ClientSessionCache {
+func (s *siteTLS) session(l link) *siteSession {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	session, ok := s.sessions.Get(l)
 	if !ok {
-		session = tls.NewLRUClientSessionCache(1)
+		session = new(siteSession)
 		s.sessions.Add(l, session)
 	}
 	return session
