@@ -274,6 +274,40 @@ func TestRobots_LeavesAWholeSpacingAfterASlowHandshake(t *testing.T) {
 	})
 }
 
+func TestRate_LeavesAWholeSpacingAfterASlowHandshake(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(`[{match: "*", rate: 1/s}]`)
+		var isFirst sync.Once
+		l.certificate = func(_, name string) (*tls.Certificate, error) {
+			isFirst.Do(func() { <-time.After(600 * time.Millisecond) })
+			return l.publicCA.Certificate(name)
+		}
+		l.start(l.exits("a")...)
+		c := l.crawler(intercepted)
+		for range 3 {
+			require.Equal(t, http.StatusOK, c.get("/page").status)
+		}
+		require.Equal(t, []time.Duration{time.Second, time.Second}, l.gapsBetween(""))
+	})
+}
+
+func TestRate_IsReachedIfEveryRequestNeedsASlowHandshake(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(`[{match: "*", rate: 1/s}]`)
+		l.certificate = func(_, name string) (*tls.Certificate, error) {
+			<-time.After(600 * time.Millisecond)
+			return l.publicCA.Certificate(name)
+		}
+		l.start(l.exits("a", "b", "c")...)
+		for range 3 {
+			require.Equal(t, http.StatusOK, l.crawler(intercepted).get("/page").status)
+		}
+		require.Equal(t, []time.Duration{time.Second, time.Second}, l.gapsBetween(""))
+	})
+}
+
 func TestIntercepted_ClientIsClosedSoonAfterItsSite(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {

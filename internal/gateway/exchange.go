@@ -114,7 +114,7 @@ func (x *sender) send(ctx context.Context, u *upstream.Proxy, l basicauth.Login)
 	mayBeSigned := r.site.Rule.Sign || botauth.HasSignature(x.req.Header)
 	route.IsPaced = r.ticket.HasTurn() && x.body.replayable && !mayBeSigned
 	route.AfterStale = x.afterStale
-	route.BeforeSend = x.beforeSend
+	route.BeforeSend = func(out *http.Request, version upstream.Version) error { return x.beforeSend(ctx, out, version) }
 	if r.overTLS() {
 		route.Client = r.client
 	}
@@ -154,8 +154,15 @@ func (x *sender) explain(err error) error {
 	return errResend
 }
 
-func (x *sender) beforeSend(out *http.Request, version upstream.Version) error {
+func (x *sender) beforeSend(ctx context.Context, out *http.Request, version upstream.Version) error {
 	r := requestOf(x.req)
+	held, err := r.ticket.AwaitSend(ctx)
+	if err != nil {
+		r.ticket.NotSent()
+		return err
+	}
+	r.waited += held
+	x.sent = x.sent.Add(held)
 	if r.ticket.ClientLeft() {
 		r.ticket.NotSent()
 		r.ticket.Cancel()

@@ -349,10 +349,10 @@ func (x *robotsExchange) send(ctx context.Context, u *upstream.Proxy, l basicaut
 	route.DemandedVersion = x.demanded
 	isSigned := false
 	route.BeforeSend = func(out *http.Request, _ upstream.Version) error {
-		// The page that waits for the file will find a connection ready. It would arrive early by the time that this one
-		// has taken to open, and in a broad crawl at nearly every site.
-		x.own.ticket.RestartTurn()
 		x.waiting.unreached.Store(nil)
+		if _, err := x.own.ticket.AwaitSend(ctx); err != nil {
+			return err
+		}
 		x.signAttempt(x.own, out, x.page.Header)
 		isSigned = x.own.signed
 		return nil

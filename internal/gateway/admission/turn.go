@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
@@ -148,8 +149,15 @@ func (t *Ticket) HasTurn() bool { return t.turn != nil }
 // start before the pause that the response asks for.
 func (t *Ticket) Answered() { t.turn.Answer() }
 
-// RestartTurn makes the rate count from now; see pacing.Turn.Restart.
-func (t *Ticket) RestartTurn() { t.turn.Restart() }
+// AwaitSend returns once an attempt that has its connection may send its request, and how long that has taken; see
+// pacing.Turn.BookSend.
+func (t *Ticket) AwaitSend(ctx context.Context) (held time.Duration, _ error) {
+	held = t.turn.BookSend()
+	if held == 0 {
+		return 0, nil
+	}
+	return held, sleep.For(ctx, held)
+}
 
 // NotSent records that the attempt has not reached the site, so that it does not count towards the rate.
 func (t *Ticket) NotSent() {

@@ -58,12 +58,32 @@ func (l *limit) book(schedules *table[limitKey, schedule], kind Kind, now time.T
 	schedules.set(l.limitKey, s)
 }
 
-func (l *limit) cancel(schedules *table[limitKey, schedule], kind Kind) {
+// hold returns how long a request must wait to leave a spacing after the previous one; see Turn.BookSend.
+func (l *limit) hold(schedules *table[limitKey, schedule], now time.Time) time.Duration {
+	if l.spacing == 0 {
+		return 0
+	}
+	return min(max(schedules.get(l.limitKey).nextSend.Sub(now), 0), l.spacing)
+}
+
+func (l *limit) bookSend(schedules *table[limitKey, schedule], at time.Time) {
+	if l.spacing == 0 {
+		return
+	}
+	s := schedules.get(l.limitKey)
+	s.nextSend = at.Add(l.spacing)
+	schedules.set(l.limitKey, s)
+}
+
+func (l *limit) cancel(schedules *table[limitKey, schedule], t *Turn) {
 	if l.booking == 0 {
 		return
 	}
 	s := schedules.get(l.limitKey)
-	s.cancel(kind, l.booking)
+	s.cancel(t.kind, l.booking)
+	if t.hasBookedSend {
+		s.nextSend = s.nextSend.Add(-l.spacing)
+	}
 	schedules.set(l.limitKey, s)
 }
 

@@ -260,9 +260,9 @@ func (p *Pacer) book(t *Turn, now time.Time) {
 
 func (p *Pacer) cancelBookings(t *Turn) {
 	for _, rate := range t.rates {
-		rate.cancel(&p.rates, t.kind)
+		rate.cancel(&p.rates, t)
 	}
-	t.delay.cancel(&p.delays, t.kind)
+	t.delay.cancel(&p.delays, t)
 	if t.slowdownBooking > 0 {
 		last := p.pauses.get(pauseKey{site: t.site})
 		last.schedule.cancel(t.kind, t.slowdownBooking)

@@ -34,10 +34,13 @@ func (k Kind) competesWith(other Kind) bool {
 type schedule struct {
 	nextStart   time.Time
 	nextRequest time.Time
-	bookings    uint32 // identifies the latest one
+	nextSend    time.Time // see Turn.BookSend
+	bookings    uint32    // identifies the latest one
 }
 
-func (s schedule) expiresAt() time.Time { return timing.Latest(s.nextStart, s.nextRequest) }
+func (s schedule) expiresAt() time.Time {
+	return timing.Latest(timing.Latest(s.nextStart, s.nextRequest), s.nextSend)
+}
 
 func (s schedule) wait(kind Kind, now time.Time) time.Duration {
 	due := now

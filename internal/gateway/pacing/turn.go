@@ -29,6 +29,7 @@ type Turn struct {
 	slowdownBooking uint32 // 0 if there is none
 	kind            Kind
 	held, pending   bool
+	hasBookedSend   bool
 }
 
 // newTurn clones the scopes, because the tables must not retain a request's head.
@@ -129,20 +130,31 @@ func (t *Turn) Cancel() {
 	q.remove(t)
 }
 
-// Restart makes the rates count from now, for a turn whose request has had to wait for its connection.
-func (t *Turn) Restart() {
-	if t == nil {
-		return
+// BookSend is for a turn whose request has its connection. It returns how long the request must still be held.
+//
+// Turns start a spacing apart, but a request leaves only once it has a connection. If one needs half a second for that,
+// and the next finds a connection ready, the site would get them half a second early. Counting the rate from the later
+// time would correct that too, but would slow down a crawl in which every request opens a connection.
+//
+// A request is held for one spacing at most. Otherwise a backlog would form, which a pause could not stop.
+func (t *Turn) BookSend() (hold time.Duration) {
+	if t == nil || t.hasBookedSend || (len(t.rates) == 0 && t.delay.spacing == 0) {
+		return 0
 	}
 	p := t.queue.pacer
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	t.hasBookedSend = true
 	now := time.Now()
+	hold = t.delay.hold(&p.delays, now)
 	for _, rate := range t.rates {
-		s := p.rates.get(rate.limitKey)
-		s.setNext(t.kind, timing.Latest(s.expiresAt(), now.Add(p.spacing(rate))))
-		p.rates.set(rate.limitKey, s)
+		hold = max(hold, rate.hold(&p.rates, now))
 	}
+	t.delay.bookSend(&p.delays, now.Add(hold))
+	for _, rate := range t.rates {
+		rate.bookSend(&p.rates, now.Add(hold))
+	}
+	return hold
 }
 
 // Answer records that the site has responded. Call Pause first if the response asks for one, or the
