@@ -33,7 +33,7 @@ func parts() []runner.Part {
 		memory.Part(), memory.Probes(),
 		gateway.Tunnels(), gateway.Transfers(), gateway.Idle(), gateway.TLS(), gateway.Intercept(), gateway.Distance(),
 		gateway.Counts(), gateway.Run(), folder.Start(), folder.Idle(),
-		broad.Crawl(), broad.Growth(), broad.Scrapy(), gateway.NewHosts(),
+		broad.Crawl(), broad.Growth(), broad.Small(), broad.Scrapy(), gateway.NewHosts(),
 		create.Part(), cost.Part(), cost.Crawl(), cost.Detection(), pool.Part(), scale.Part(),
 	}
 }

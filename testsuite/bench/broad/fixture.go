@@ -43,10 +43,14 @@ func (l *lab) file(name string) string { return filepath.Join(l.dir, name) }
 
 func (l *lab) trustSites() string { return "SSL_CERT_FILE=" + l.file("sites.crt") }
 
+func (l *lab) writeExits() error {
+	return os.WriteFile(l.file("exits.txt"), []byte(strings.Join(l.urls, "\n")), 0o600)
+}
+
 // startFleet starts the folder of `init --agent` on the exits. It is up before the run, so that its worker can be
 // measured afterwards.
 func (l *lab) startFleet(ctx context.Context) error {
-	if err := os.WriteFile(l.file("exits.txt"), []byte(strings.Join(l.urls, "\n")), 0o600); err != nil {
+	if err := l.writeExits(); err != nil {
 		return err
 	}
 	if err := l.fleet.Create(ctx, "--list", l.file("exits.txt")); err != nil {
@@ -68,19 +72,26 @@ type outcome struct {
 
 // crawlAlone is the baseline.
 func crawlAlone(ctx context.Context, w web, atOnce int) (o outcome, _ error) {
-	err := withLab(ctx, w, func(l *lab) error {
-		argv, err := l.crawlerArgs(crawlOrder{AtOnce: atOnce, Exits: l.urls})
-		if err != nil {
-			return err
-		}
-		cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // our own program
-		cmd.Env = []string{l.trustSites()}
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("the baseline: %w\n%s", err, out)
-		}
-		o.fetchesPerOrigin, o.brokenRules = l.log.verdict()
-		return l.readLog(&o.crawlLog)
+	err := withLab(ctx, w, func(l *lab) (err error) {
+		o, err = l.crawl(ctx, crawlOrder{AtOnce: atOnce, Exits: l.urls}, l.trustSites())
+		return err
 	})
+	return o, err
+}
+
+// crawl runs the crawler without `run`.
+func (l *lab) crawl(ctx context.Context, order crawlOrder, env ...string) (o outcome, _ error) {
+	argv, err := l.crawlerArgs(order)
+	if err != nil {
+		return o, err
+	}
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // our own program
+	cmd.Env = env
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return o, fmt.Errorf("the crawler: %w\n%s", err, out)
+	}
+	o.fetchesPerOrigin, o.brokenRules = l.log.verdict()
+	err = l.readLog(&o.crawlLog)
 	return o, err
 }
 

@@ -47,7 +47,7 @@ func newPart(
 	}
 }
 
-// samples returns the figures that the three crawls share. It prints a few lost pages, broken rules and problems.
+// samples returns the figures that the crawls share. It prints a few lost pages, broken rules and problems.
 func (o outcome) samples(lost []string) runner.Samples {
 	var messages []string
 	for _, problem := range o.problems {
@@ -107,19 +107,23 @@ func Growth() runner.Part {
 			if err != nil {
 				return nil, err
 			}
-			var lost []string
-			for number := range hosts {
-				h := w.host(number)
-				for page := range pagesPerHost {
-					if cause := large.Failures[h.page(page)]; cause != "" && h.offers(page) {
-						lost = append(lost, h.page(page)+": "+cause)
-					}
-				}
-			}
-			samples := large.samples(lost)
+			samples := large.samples(w.lostIn(large.crawlLog))
 			samples[pageCPU] = runner.Sample{Value: large.cpuPerPage, Baseline: small.cpuPerPage}
 			return samples, nil
 		}, runner.Figure{Name: pageCPU, Unit: "µs/page", Limit: runner.RatioAtMost(1.1)})
+}
+
+// lostIn returns the pages that a polite crawler could have got, each with the cause of its failure.
+func (w web) lostIn(log crawlLog) (lost []string) {
+	for number := range w.Hosts {
+		h := w.host(number)
+		for page := range pagesPerHost {
+			if cause := log.Failures[h.page(page)]; cause != "" && h.offers(page) {
+				lost = append(lost, h.page(page)+": "+cause)
+			}
+		}
+	}
+	return lost
 }
 
 //go:embed testdata/spider.py

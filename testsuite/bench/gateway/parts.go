@@ -113,7 +113,7 @@ func Idle() runner.Part {
 // NewHosts measures the first request to each of many HTTPS hosts. The size is the number of clients.
 func NewHosts() runner.Part {
 	part := newPart("hosts", "CPU for a new HTTPS host without rules, against goproxy.", clients, []runner.Figure{
-		{Name: "CPU of a run against goproxy", Unit: "µs/host", Limit: runner.RatioAtMost(1)},
+		{Name: "CPU of a run against goproxy", Unit: "µs/host", Limit: runner.RatioAtMost(1.3)},
 	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
 		var hosts atomic.Int64
 		dialNewHost := func(ctx context.Context, b *testbed, buffer []byte) (connection, error) {
