@@ -259,6 +259,39 @@ func TestRobots_AsksAParkedDomainTwiceUnlessItIsCrawled(t *testing.T) {
 	})
 }
 
+func TestRobots_OpensTheConnectionOfARunsFirstPage(t *testing.T) {
+	t.Parallel()
+	for _, isHTTP2 := range []bool{false, true} {
+		for _, status := range []int{http.StatusOK, http.StatusNotFound} {
+			simulateRobots(t, func(t *testing.T, l *robotsLab) {
+				l.clientHTTP2 = isHTTP2
+				l.serveFile(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, privateRules, status) })
+				l.start(l.exits("a", "b", "c")...)
+				defer l.attachIntercepting(new(runport.Port))()
+				require.Equal(t, http.StatusOK, l.crawler(noLogin).get("/page").status)
+				require.Len(t, l.visitsTo("/robots.txt"), 1)
+				require.Equal(t, 1, l.siteConnections(), "after %d, HTTP/2: %t", status, isHTTP2)
+			})
+		}
+	}
+}
+
+func TestRobots_AsksAnotherExitOfARunAfterARefusal(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.serveFile(func(w http.ResponseWriter, _ *http.Request) {
+			if w.Header().Get("X-Exit") == "a" {
+				w.WriteHeader(http.StatusForbidden)
+			}
+			_, _ = io.WriteString(w, privateRules)
+		})
+		l.start(l.exits("a", "b")...)
+		defer l.attachIntercepting(new(runport.Port))()
+		l.crawler(noLogin).get("/private").assertRefused(t, http.StatusForbidden, "rule=robots")
+		require.Len(t, l.visitsTo("/robots.txt"), 2)
+	})
+}
+
 func TestRobots_LeavesAWholeSpacingAfterASlowHandshake(t *testing.T) {
 	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {

@@ -16,7 +16,11 @@ func (d *dispatcher) checkRobotsPage(r *request, req *http.Request) (err error) 
 	if !r.site.Rule.ObeysRobots {
 		return nil
 	}
-	r.robotsPass, err = d.robots.CheckPage(req.Context(), d.robotsRequest(r), relay.PathAndQuery(req))
+	check := d.robotsRequest(r)
+	if r.overTLS() && r.staysOnExit && r.name.Session == "" {
+		check.Fetcher = &robotsFetcher{dispatcher: d, waiting: r, stay: r.ticket.Stay(), clientVersion: req.ProtoMajor}
+	}
+	r.robotsPass, err = d.robots.CheckPage(req.Context(), check, relay.PathAndQuery(req))
 	r.lacksRobots = err != nil
 	return err
 }

@@ -42,6 +42,10 @@ type robotsFetcher struct {
 	// waiting is the request that needs the file. It may end before the fetch does, so only those of its fields that do
 	// not change, and unreached, may be used.
 	waiting *request
+	// stay is set if the exit of the waiting request is known in advance, and keeps a connection to the site. The fetch then
+	// opens that connection, in the client's version of HTTP, which saves the site and the crawl a handshake.
+	stay          *balancer.Stay
+	clientVersion int
 }
 
 // robotsRefusal is an answer that has no file, and does not say that there is none.
@@ -116,6 +120,7 @@ type robotsHop struct {
 	location *url.URL
 	session  string
 	prefer   func(exitID string) bool
+	stay     *balancer.Stay // see robotsFetcher
 }
 
 // follow requests the file and follows its redirects, through one exit if it can. Its error may be a *robotsRefusal.
@@ -123,6 +128,9 @@ func (f *robotsFetcher) follow(ctx context.Context, plan robotsguard.Plan) (*rob
 	origin := f.waiting.origin()
 	hop := robotsHop{origin: origin, location: origin.URL(), session: plan.Session, prefer: notIn(plan.Refused)}
 	hop.location.Path = robots.Path
+	if plan.Refused.IsEmpty() {
+		hop.stay = f.stay
+	}
 	refusal := new(robotsRefusal)
 	var passed []robots.Origin // further origins whose own file the redirects have led through
 	for redirects := 0; ; redirects++ {
@@ -294,6 +302,11 @@ func (f *robotsFetcher) get(ctx context.Context, hop robotsHop, plan robotsguard
 
 	selection := f.selection(own, plan.UserAgent)
 	selection.Prefer = hop.prefer
+	if hop.stay != nil {
+		selection.Stay = hop.stay
+		x.page.ProtoMajor = f.clientVersion
+		x.keepsConnection = true
+	}
 	err := f.failover(ctx, own, selection, x.send)
 	for errors.Is(err, errResend) {
 		if x.resend.Chain != nil {
@@ -323,10 +336,11 @@ func (f *robotsFetcher) get(ctx context.Context, hop robotsHop, plan robotsguard
 // robotsExchange makes the attempts of one request for a robots.txt.
 type robotsExchange struct {
 	*robotsFetcher
-	own        *request
-	page       *http.Request
-	agent      string
-	mayLackTLS bool
+	own             *request
+	page            *http.Request
+	agent           string
+	mayLackTLS      bool
+	keepsConnection bool // for the waiting request
 
 	resends  int
 	resend   *upstream.ResendError // the latest
@@ -386,7 +400,18 @@ func (x *robotsExchange) send(ctx context.Context, u *upstream.Proxy, l basicaut
 	case saysNoFile && !x.own.site.Rule.IsBan(status):
 		x.file = new(robots.File)
 	}
+	if x.keepsConnection {
+		x.discard(resp.Body, cancel)
+	}
 	return nil
+}
+
+// discard reads a short body that is not needed, because HTTP/1 can reuse a connection only after that.
+func (x *robotsExchange) discard(body io.Reader, abort context.CancelFunc) {
+	const maxBytes, maxTime = 16 << 10, 100 * time.Millisecond
+	defer time.AfterFunc(maxTime, abort).Stop()
+	n, _ := io.CopyN(io.Discard, body, maxBytes)
+	x.recorder.countBytes(x.own, 0, n)
 }
 
 // noteUnreached keeps the cause for a client that gives up before the attempts at a silent host have run out.

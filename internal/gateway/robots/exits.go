@@ -24,6 +24,9 @@ func (e Exits) Has(exitID string) bool {
 	return found
 }
 
+// IsEmpty reports whether the set has no exit.
+func (e Exits) IsEmpty() bool { return len(e.hashes) == 0 }
+
 // With returns the set with further exits. If that would be too large, it has only those.
 func (e Exits) With(exitIDs ...string) Exits {
 	if len(e.hashes)+len(exitIDs) > maxExits {
