@@ -25,6 +25,7 @@ func (g *Gateway) Reconfigure(s Settings) {
 	g.robots.Configure(s.robotsSettings())
 	g.admission.Configure(s.admissionSettings())
 	g.balancer.SetLimits(s.Limits.balancerLimits())
+	g.stats.SetMaxSites(s.Limits.MaxSites)
 	g.dialer.SetTimeout(s.Limits.AttemptTimeout)
 	g.transport.Configure(upstream.TransportSettings{
 		SiteRoots:      s.SiteRoots,
@@ -73,7 +74,9 @@ func (s Settings) ownUserAgent(ofClient string) string {
 }
 
 func (l Limits) balancerLimits() balancer.Limits {
-	return balancer.Limits{MaxStale: l.MaxStale, MaxSessions: l.MaxSessions, SessionTimeout: l.SessionTimeout}
+	return balancer.Limits{
+		MaxStale: l.MaxStale, MaxSessions: l.MaxSessions, SessionTimeout: l.SessionTimeout, MaxSites: l.MaxSites,
+	}
 }
 
 func (l Limits) serverLimits() h1server.Limits {

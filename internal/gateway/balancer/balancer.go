@@ -24,8 +24,9 @@ import (
 )
 
 const (
-	// maxSites bounds the hosts whose rotation and latest success are remembered.
-	maxSites = 10_000
+	// maxSites bounds the hosts whose rotation and latest success are remembered. They are half of
+	// Limits.MaxSites, within this range.
+	minSites, maxSites = 1_000, 10_000
 	// upkeepInterval is the time between two rounds of background work.
 	upkeepInterval = time.Second
 )
@@ -53,6 +54,7 @@ type Options struct {
 
 // Limits are the settings that can change while a Balancer runs.
 type Limits struct {
+	MaxSites       int           // that the gateway remembers
 	MaxStale       time.Duration // age at which Options.View is no longer used
 	MaxSessions    int
 	SessionTimeout time.Duration
@@ -104,10 +106,13 @@ func New(opts Options, limits Limits) *Balancer {
 // SetLimits applies at once, except that a lower MaxSessions removes sticky ids only as new ones arrive.
 func (b *Balancer) SetLimits(l Limits) {
 	b.inventory.maxStale.Store(int64(l.MaxStale))
+	hosts := min(max(l.MaxSites/2, minSites), maxSites)
+	b.health.resize(hosts)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.sessions.limit = l.MaxSessions
 	b.sessions.timeout = l.SessionTimeout
+	b.cursors.Resize(hosts)
 }
 
 // Run checks upstreams, reloads the list and expires sticky ids, until ctx is done.

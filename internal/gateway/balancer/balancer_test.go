@@ -73,6 +73,8 @@ func TestSiteHealth_IsBounded(t *testing.T) {
 	}
 	assert.Equal(t, maxTroubles, h.troubles.Len())
 	assert.Equal(t, 2*maxSites, h.scopes.Len())
+	h.resize(minSites)
+	assert.Equal(t, 2*minSites, h.scopes.Len())
 	d := DestinationOf(target.Target{Host: site, Port: 443}, false)
 	for range 2 * maxSuspects {
 		h.addSuspect(d, suspect{Candidate: newCandidate()})

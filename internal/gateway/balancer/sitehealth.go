@@ -113,6 +113,12 @@ func newSiteHealth() *siteHealth {
 	}
 }
 
+func (h *siteHealth) resize(hosts int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.scopes.Resize(2 * hosts) // a host and its site
+}
+
 func (h *siteHealth) state(s scope) *scopeState {
 	state, ok := h.scopes.Get(s)
 	if !ok {

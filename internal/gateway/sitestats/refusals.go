@@ -21,6 +21,7 @@ func (c refusalCount) isRecent(now time.Duration) bool { return now-c.last < Ste
 func (t *Table) AddRefusal(token, site string, rule v1.Rule, run *Work) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	defer t.trim()
 	t.revision++
 	refusal := refusalCount{rule: rule, n: 1, last: time.Since(t.origin)}
 	ofToken := rowOf(t.tokens, key{token: token})

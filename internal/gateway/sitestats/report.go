@@ -47,7 +47,7 @@ func (t *Table) reportWithoutCosts(q Query) (*v1.Statistics, bytesByRow) {
 	now := time.Now()
 	r := reporter{Query: q, origin: t.origin, now: now.Sub(t.origin), toPrice: bytesByRow{}}
 	r.tokens = t.tokens
-	r.hasForgottenSites = t.sites.Len() == maxSites
+	r.hasForgottenSites = t.sites.Len() >= t.siteLimit
 	exits := r.visible(t.exits.Values())
 	siteExits := r.visible(t.siteExits.Values())
 	tokens, sites := exits, siteExits // only these rows know their proxy

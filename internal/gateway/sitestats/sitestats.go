@@ -85,6 +85,7 @@ type Table struct {
 	since                           time.Time // when counting began
 	tokens, sites, exits, siteExits *lru.Cache[key, *row]
 	proxies                         *lru.Cache[string, string] // that last had each exit; a report names only the exit
+	siteLimit                       int                        // see SetMaxSites
 }
 
 // New returns an empty Table.
@@ -93,7 +94,7 @@ func New() *Table {
 		origin: time.Now().Add(-Steps * Step), since: time.Now(),
 		tokens: lru.New[key, *row](maxTokens), sites: lru.New[key, *row](maxSites),
 		exits: lru.New[key, *row](maxExits), siteExits: lru.New[key, *row](maxSiteExits),
-		proxies: lru.New[string, string](maxExits),
+		proxies: lru.New[string, string](maxExits), siteLimit: maxSites,
 	}
 }
 
@@ -101,6 +102,7 @@ func New() *Table {
 func (t *Table) Add(s Sample) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	defer t.trim()
 	t.revision++
 	clock := time.Now()
 	now := clock.Sub(t.origin)
