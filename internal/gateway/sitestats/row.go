@@ -39,7 +39,7 @@ type row struct {
 	refusals       []refusalCount
 	history        series
 	work           Work
-	run            *Work // of the run whose main work the site is, or else of the latest that has used it
+	runs           *[maxRuns]runPart // nil unless it is a site that a run has used
 
 	points   [Steps]Point  // a ring, indexed by the number of the step
 	bytes    *[Steps]int64 // likewise; nil for the rows of exits, which are many and have no chart

@@ -21,7 +21,8 @@ type Saved struct {
 }
 
 type savedRow struct {
-	Work float64 `json:"work,omitempty"`
+	Work float64    `json:"work,omitempty"`
+	Runs []savedRun `json:"runs,omitempty"`
 
 	Token string `json:"token"` // its name
 	Site  string `json:"site,omitempty"`
@@ -43,6 +44,11 @@ type savedRow struct {
 	Causes       []Outcome `json:"causes,omitempty"` // oldest first
 	FailingSince time.Time `json:"failingSince,omitzero"`
 	LastFailure  time.Time `json:"lastFailure,omitzero"`
+}
+
+type savedRun struct {
+	Own   float32 `json:"own"`
+	Whole float32 `json:"whole"`
 }
 
 type savedRefusals struct {
@@ -159,7 +165,11 @@ func (r *row) save(origin time.Time) savedRow {
 			saved.Points = append(saved.Points, point)
 		}
 	}
-	saved.Work = r.work.amountAt(time.Since(origin))
+	now := time.Since(origin)
+	saved.Work = r.work.amountAt(now)
+	for _, p := range r.recentRuns(now) {
+		saved.Runs = append(saved.Runs, savedRun{Own: float32(p.own.amountAt(now)), Whole: float32(p.whole.amountAt(now))})
+	}
 	if r.runLength > 0 {
 		saved.LastFailure = origin.Add(r.lastFailure)
 	}
@@ -192,6 +202,11 @@ func (r *row) restore(saved savedRow, origin time.Time) {
 		r.addRefusals(refusalCount{rule: c.Rule, n: c.Count, last: min(c.Last.Sub(origin), now)})
 	}
 	r.work.add(saved.Work, now)
+	for _, run := range saved.Runs {
+		whole := new(Work)
+		whole.add(float64(max(run.Whole, run.Own)), now)
+		r.partOf(whole, now).own.add(float64(run.Own), now)
+	}
 	r.hiddenAt = max(r.hiddenAt, saved.HiddenAt)
 	r.uncountedAt = max(r.uncountedAt, saved.UncountedAt)
 	r.sent += saved.Sent

@@ -2,6 +2,7 @@ package sitestats
 
 import (
 	"math"
+	"slices"
 	"time"
 )
 
@@ -16,6 +17,12 @@ const (
 	leastShare = 0.001
 	// workHalfLife is half the time that the statistics call recent.
 	workHalfLife = Steps * Step / 2
+
+	// maxRuns is how many runs a site tells apart.
+	maxRuns = 4
+	// leastKnownWork is a little more than two requests.
+	// leastRecentWork is what is left of one when it stops being recent.
+	leastKnownWork, leastRecentWork = 2.1, 0.25
 )
 
 // Work counts requests and refusals, each of which fades with time. The zero value has none. The lock of the Table
@@ -35,25 +42,77 @@ func (w *Work) add(n float64, now time.Duration) {
 	w.at = uint32(now / time.Second) //nolint:gosec // it lasts a century
 }
 
+// runPart is what a run has sent to one site.
+type runPart struct {
+	own   Work
+	whole *Work // of the run
+}
+
 // addWork counts a request or a refusal. run is nil unless it is that of a run.
 func addWork(token, site *row, run *Work, now time.Duration) {
 	token.work.add(1, now)
 	site.work.add(1, now)
-	if run == nil {
-		return
-	}
-	run.add(1, now)
-	if !site.isMainWorkOfRun(now) { // otherwise one link in a broad crawl would lower the site's share
-		site.run = run
+	if run != nil {
+		run.add(1, now)
+		site.partOf(run, now).own.add(1, now)
 	}
 }
 
-func (r *row) isMainWorkOfRun(now time.Duration) bool {
-	if r.run == nil {
-		return false
+// partOf returns the part that r has in a run. A new one replaces that with the least work.
+func (r *row) partOf(run *Work, now time.Duration) *runPart {
+	if r.runs == nil {
+		r.runs = new([maxRuns]runPart)
 	}
-	whole := r.run.amountAt(now)
-	return whole >= 1 && r.work.amountAt(now) >= MainShare*whole
+	least := &r.runs[0]
+	for i := range r.runs {
+		p := &r.runs[i]
+		if p.whole == run {
+			return p
+		}
+		if p.own.amountAt(now) < least.own.amountAt(now) {
+			least = p
+		}
+	}
+	*least = runPart{whole: run}
+	return least
+}
+
+// recentRuns returns the parts that r has had in runs within the time that the statistics call recent.
+func (r *row) recentRuns(now time.Duration) (parts []runPart) {
+	if r.runs == nil {
+		return nil
+	}
+	for _, p := range r.runs {
+		if p.own.amountAt(now) >= leastRecentWork {
+			parts = append(parts, p)
+		}
+	}
+	return parts
+}
+
+// shareInRuns returns the largest share that a site has in a run, or 0.
+//
+// In a run's first seconds, each site that it meets has a large share. The same goes for a run whose gateway has just
+// restarted. The site may then have failures from before, so such a share counts only if no other run knows better.
+func (r *row) shareInRuns(now time.Duration) float64 {
+	var known, guessed []float64
+	for _, p := range r.recentRuns(now) {
+		own := p.own.amountAt(now)
+		share := own / p.whole.amountAt(now)
+		if own >= leastKnownWork {
+			known = append(known, share)
+		} else {
+			guessed = append(guessed, share)
+		}
+	}
+	switch {
+	case len(known) > 0:
+		return slices.Max(known)
+	case len(guessed) > 0:
+		return slices.Min(guessed)
+	default:
+		return 0
+	}
 }
 
 // shareOf returns the largest share that a site has in the work of a token or of a run. Runs are told apart, because
@@ -63,14 +122,12 @@ func (r *reporter) shareOf(rows []*row) (share float64) {
 		return leastShare
 	}
 	for _, site := range rows {
-		whole := site.run
-		if token, found := r.tokens.Peek(key{token: site.token}); found && whole == nil {
-			whole = &token.work
-		}
-		if whole == nil || whole.amountAt(r.now) == 0 {
+		token, found := r.tokens.Peek(key{token: site.token})
+		if !found || token.work.amountAt(r.now) == 0 {
 			return 0
 		}
-		share = max(share, site.work.amountAt(r.now)/whole.amountAt(r.now), leastShare)
+		inToken := site.work.amountAt(r.now) / token.work.amountAt(r.now)
+		share = max(share, inToken, site.shareInRuns(r.now), leastShare)
 	}
 	return min(math.Round(share/leastShare)/(1/leastShare), 1)
 }
