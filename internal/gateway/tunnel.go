@@ -197,7 +197,7 @@ func (h *tunnelHandler) startRelay(r *request, out io.Writer, server net.Conn, e
 	r.closer.Store(closer)
 	gate := r.ticket.NewGate(ctx, func() { h.recorder.countLaterRequest(r) })
 	closer.SetGate(countingGate{Gate: gate, recorder: h.recorder, request: r})
-	untrack := h.closing.Track(closing.Tunnel{Closer: closer, Ticket: r.ticket, Gate: gate})
+	untrack := h.closing.Track(closing.Tunnel{Closer: closer, Ticket: r.ticket, Gate: gate, Client: c})
 	start(func() {
 		r.ticket.OnCancel(cancel) // nothing is left to abort
 		untrack()

@@ -117,6 +117,19 @@ func (c *Closer) Outcome() Outcome {
 	return c.outcome
 }
 
+// IdleSince returns the end of the latest response, if a Goal with Soon would now close the tunnel. Otherwise it
+// returns the zero time.
+func (c *Closer) IdleSince() time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	silence := c.now() - c.history.last
+	isEnding := c.outcome != Ended || c.clientEnded || c.siteEnded
+	if isEnding || decide(&c.history, silence, noDeadline, true) != actionClose {
+		return time.Time{}
+	}
+	return time.Now().Add(-silence)
+}
+
 func (c *Closer) isClosed() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

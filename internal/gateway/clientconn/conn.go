@@ -20,6 +20,7 @@ type Conn struct {
 	Run         *runport.Port // nil unless the client has connected to the port of a run
 	OverLimit   bool
 	idle        idleState
+	tunnel      atomic.Pointer[Tunnel] // nil unless c carries one that is relayed
 	closed      atomic.Bool
 	hasMadeRoom atomic.Bool // it no longer counts toward the limit
 	uploading   atomic.Bool // an admitted request was answered before the end of its body

@@ -31,6 +31,15 @@ func (c *Conn) SetFarewell(send func()) {
 	c.idle.farewell = send
 }
 
+// Tunnel is a tunnel that the gateway cannot read. Whether it is idle is a guess.
+type Tunnel struct {
+	IdleSince func() time.Time // zero unless its latest response seems to be complete
+	Retire    func()           // closes it after such a response
+}
+
+// SetTunnel lets a full Listener close the tunnel that c carries.
+func (c *Conn) SetTunnel(t *Tunnel) { c.tunnel.Store(t) }
+
 // Retire closes c soon, provided that it has been between requests for at least d, and for MinIdleTime. A request that
 // has arrived is still served. It does not block.
 //
@@ -113,25 +122,51 @@ func (l *Listener) makeRoom() {
 }
 
 // retireOldest reports whether any connection is idle. Those that it retires stop counting at once.
+//
+// A relayed tunnel that seems idle may be a WebSocket or a stalled download, so those go only if nothing else can.
 func (l *Listener) retireOldest() (hasIdle bool) {
-	type idleConn struct {
-		*Conn
-		since time.Time
+	open := slices.DeleteFunc(l.open(), func(c *Conn) bool { return c.hasMadeRoom.Load() })
+	idle := longestIdleFirst(open, (*Conn).IdleSince)
+	if len(idle) == 0 {
+		idle = longestIdleFirst(open, (*Conn).tunnelIdleSince)
 	}
-	var idle []idleConn
-	for _, c := range l.open() {
-		if since := c.IdleSince(); !since.IsZero() {
-			idle = append(idle, idleConn{c, since})
-		}
-	}
-	slices.SortFunc(idle, func(a, b idleConn) int { return a.since.Compare(b.since) })
 	wanted := max(l.opts.Limit()/retireShare, 1)
 	for _, c := range idle {
-		if wanted > 0 && c.Retire(0) {
+		if wanted == 0 {
+			break
+		}
+		if retired := c.retireForRoom(); retired {
 			c.hasMadeRoom.Store(true)
-			l.stopCounting(c.Conn)
+			l.stopCounting(c)
 			wanted--
 		}
 	}
 	return len(idle) > 0
+}
+
+func longestIdleFirst(conns []*Conn, idleSince func(*Conn) time.Time) (idle []*Conn) {
+	since := map[*Conn]time.Time{}
+	for _, c := range conns {
+		if start := idleSince(c); !start.IsZero() {
+			since[c] = start
+			idle = append(idle, c)
+		}
+	}
+	slices.SortFunc(idle, func(a, b *Conn) int { return since[a].Compare(since[b]) })
+	return idle
+}
+
+func (c *Conn) tunnelIdleSince() time.Time {
+	if t := c.tunnel.Load(); t != nil {
+		return t.IdleSince()
+	}
+	return time.Time{}
+}
+
+func (c *Conn) retireForRoom() (retired bool) {
+	if t := c.tunnel.Load(); t != nil {
+		t.Retire()
+		return true
+	}
+	return c.Retire(0)
 }

@@ -28,6 +28,7 @@ type causes struct {
 	exitDown                 bool // the exit has been ejected for leaveGrace
 	replaced                 bool // see Tracker.HandOver
 	limited                  bool // see admission.Gate.ShouldYield
+	crowded                  bool // a full gateway has given its place to a new connection
 }
 
 // mustLeave reports whether the client must stop using the exit.
@@ -36,14 +37,14 @@ func (c causes) mustLeave() bool { return c.banned || c.ejected || c.expired }
 // goal returns the zero Goal if the tunnel may stay open. The reason is that of the deadline, if any.
 func (c causes) goal() (relay.Goal, reason) {
 	goal := relay.Goal{
-		Soon:            c.mustLeave() || c.limited || c.replaced,
+		Soon:            c.mustLeave() || c.limited || c.replaced || c.crowded,
 		LastRequest:     c.leaveGraceOver,
 		NoControlFrames: c.finalGraceOver,
 		ServerDown:      c.exitDown,
 	}
 	draining := !c.drainEnd.IsZero()
 	stopping := !c.shutdownAt.IsZero()
-	goal.KeepSilent = c.replaced && !c.mustLeave() && !c.limited
+	goal.KeepSilent = (c.replaced || c.crowded) && !c.mustLeave() && !c.limited
 	goal.CloseIdle = stopping && !c.replaced
 	drainEndsFirst := !stopping || c.drainEnd.Before(c.shutdownAt)
 	switch {
@@ -62,7 +63,7 @@ func (c causes) goal() (relay.Goal, reason) {
 		return goal, forEjection
 	case c.expired:
 		return goal, forAge
-	case c.limited:
+	case c.limited, c.crowded:
 		return goal, forLimit
 	default:
 		return goal, ""

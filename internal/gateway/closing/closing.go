@@ -11,6 +11,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
@@ -44,6 +45,7 @@ type Tunnel struct {
 	Closer *relay.Closer
 	Ticket *admission.Ticket
 	Gate   *admission.Gate
+	Client *clientconn.Conn
 }
 
 type openTunnel struct {
@@ -52,6 +54,8 @@ type openTunnel struct {
 	extraAge float64   // the part of the maximum age by which this tunnel may exceed it
 	drainEnd time.Time // zero unless the exit is draining, or was until it went
 	reason   reason
+	overdue  bool // see causes
+	crowded  bool // likewise
 
 	// A ban and an ejection are timed by themselves, because they end transfers that age does not. On a shared
 	// clock, a tunnel that has long been over-age would have used up their grace before they began.
@@ -95,13 +99,23 @@ func (c *Tracker) Track(tunnel Tunnel) (untrack func()) {
 	t := &openTunnel{Tunnel: tunnel, opened: time.Now()}
 	// Up to a tenth more, so that tunnels that were opened together do not all stall together.
 	t.extraAge = rand.Float64() / 10 //nolint:gosec // not a secret
+	t.Client.SetTunnel(&clientconn.Tunnel{IdleSince: t.Closer.IdleSince, Retire: func() { c.retire(t) }})
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.tunnels[t] = struct{}{}
 	if !c.shutdownAt.IsZero() { // the grace period may end before the next review
-		c.updateGoal(t, false, time.Now())
+		c.updateGoal(t, time.Now())
 	}
 	return func() { c.untrack(t) }
+}
+
+func (c *Tracker) retire(t *openTunnel) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, isOpen := c.tunnels[t]; isOpen {
+		t.crowded = true
+		c.updateGoal(t, time.Now())
+	}
 }
 
 func (c *Tracker) untrack(t *openTunnel) {
@@ -157,16 +171,18 @@ func (c *Tracker) Review() {
 			continue // it keeps the reason that led to its outcome
 		}
 		t.followDrain(drains, now)
-		c.updateGoal(t, stale && t.drainEnd.Before(now), now)
+		t.overdue = stale && t.drainEnd.Before(now)
+		c.updateGoal(t, now)
 	}
 }
 
-func (c *Tracker) updateGoal(t *openTunnel, overdue bool, now time.Time) {
+func (c *Tracker) updateGoal(t *openTunnel, now time.Time) {
 	exit := t.Ticket.Exit()
 	selection := t.Ticket.Selection()
 	current := causes{
 		drainEnd:   t.drainEnd,
-		overdue:    overdue,
+		overdue:    t.overdue,
+		crowded:    t.crowded,
 		shutdownAt: c.shutdownAt,
 		banned:     selection.IsBanned(exit),
 		expired:    c.maxAge > 0 && !now.Before(t.expiry(c.maxAge)),

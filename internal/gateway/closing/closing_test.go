@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
@@ -14,7 +15,7 @@ func TestClosing_SpreadsMaximumAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &Tracker{tunnels: map[*openTunnel]struct{}{}}
 		for range 100 {
-			c.Track(Tunnel{})
+			c.Track(Tunnel{Client: new(clientconn.Conn)})
 		}
 		seconds := map[time.Duration]bool{}
 		for tunnel := range c.tunnels {
