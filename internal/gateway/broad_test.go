@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -141,22 +142,28 @@ func TestDeadHost_WithABadCertificateHoldsNoRelayedTunnel(t *testing.T) {
 	})
 }
 
-func TestDeadHost_ThatOutlastsTheClientIsCountedWithItsCause(t *testing.T) {
+func TestDeadHost_ThatOutlastsItsClientsIsCountedWithItsCause(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T, l *lab) {
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.useSites(politeRules)
-		l.start(l.upstreams(failsFor(silent, "dead"), "a", "b", "c")...)
-		end := l.attach(new(runport.Port))
-		c := l.client()
-		c.send("CONNECT dead.invalid:443 HTTP/1.1\r\n\r\n")
+		l.start(l.upstreams(failsFor(silent, site), "a", "b", "c")...)
+		end := l.attachIntercepting(new(runport.Port))
+		clients := []*client{l.rawTLS(site+":443", site), l.rawTLS(site+":443", site)}
+		for _, c := range clients {
+			c.send("GET / HTTP/1.1\r\nHost: " + site + "\r\n\r\n")
+		}
 		advance(25 * time.Second)
-		require.NoError(t, c.Close())
+		for _, c := range clients {
+			require.NoError(t, c.Close())
+		}
 		advance(5 * time.Second)
 
-		require.Regexp(t, "cancelled after waiting .*, because .* in time", l.latest(requestlog.Query{})[0].Error)
+		for _, request := range l.latest(requestlog.Query{Failed: true}) {
+			require.Regexp(t, "cancelled after waiting .*, because .* in time", request.Error)
+		}
 		traffic := end()
-		require.EqualValues(t, proxyerr.NoAnswer, traffic.Hosts["dead.invalid"].Losses[0].Unreached)
-		require.EqualValues(t, map[string]int64{"siteError": 1}, traffic.Sites["dead.invalid"].Failures)
+		require.EqualValues(t, proxyerr.NoAnswer, traffic.Hosts[site].Losses[0].Unreached)
+		require.Equal(t, map[string]int64{"siteError": 2}, traffic.Sites[site].Failures)
 	})
 }
 
@@ -404,4 +411,78 @@ func TestFullGateway_ClosesIdleConnectionsBeforeItRefusesOne(t *testing.T) {
 			require.LessOrEqual(t, l.connections(), limit)
 		})
 	}
+}
+
+func TestFullGateway_ClosesARelayedTunnelOnlyAfterItsResponse(t *testing.T) {
+	t.Parallel()
+	page := strings.Repeat("x", 8<<10) // a short one could be a session ticket
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.opts.Limits.MaxConnections = 2
+		l.clientRoots = l.opts.SiteRoots
+		l.handler = func(w http.ResponseWriter, req *http.Request) {
+			if strings.HasSuffix(req.URL.Path, "slow") {
+				<-time.After(time.Minute)
+			}
+			_, _ = io.WriteString(w, page)
+		}
+		l.start(l.exits("a")...)
+		var busy sync.WaitGroup
+		defer busy.Wait()
+		slow := l.crawler(noLogin)
+		busy.Go(func() { assert.Equal(t, page, slow.get("/slow").body) })
+		for range 4 {
+			advance(10 * time.Second)
+			require.Equal(t, page, l.crawler(noLogin).get("/").body)
+		}
+	})
+}
+
+// stallHandshakes makes the handshakes that begin within some time end together, after it.
+func (l *robotsLab) stallHandshakes(d time.Duration) {
+	end := time.Now().Add(d)
+	l.certificate = func(_, name string) (*tls.Certificate, error) {
+		<-time.After(time.Until(end))
+		return l.publicCA.Certificate(name)
+	}
+}
+
+func (l *robotsLab) getAtOnce(n int) {
+	var requests sync.WaitGroup
+	for range n {
+		requests.Go(func() { l.crawler(intercepted).get("/page") })
+	}
+	requests.Wait()
+}
+
+func TestRate_HoldsAfterAStallAndLeavesNoBacklog(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(`[{match: "*", rate: 1/s}]`)
+		l.stallHandshakes(5500 * time.Millisecond)
+		l.start(l.exits("a")...)
+		l.getAtOnce(12)
+		require.Equal(t, slices.Repeat([]time.Duration{time.Second}, 11), l.gapsBetween(""))
+		require.Less(t, l.siteConnections(), 9, "the later requests wait for their turn, not with a connection each")
+	})
+}
+
+func TestPause_StopsTheRequestsThatAreStillConnecting(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(`[{match: "*", rate: 1/s}]`)
+		l.stallHandshakes(2500 * time.Millisecond)
+		var arrivals []time.Time
+		l.handler = func(w http.ResponseWriter, _ *http.Request) {
+			arrivals = append(arrivals, time.Now())
+			if len(arrivals) == 1 {
+				w.Header().Set("Retry-After", "10")
+				w.WriteHeader(http.StatusTooManyRequests)
+			}
+		}
+		l.start(l.exits("a")...)
+		l.getAtOnce(3)
+		require.Len(t, arrivals, 3)
+		require.Equal(t, 10*time.Second, arrivals[1].Sub(arrivals[0]))
+		require.Len(t, l.latest(requestlog.Query{Failed: true}), 1)
+	})
 }

@@ -151,6 +151,14 @@ func (d *dispatcher) failover(
 		if refusal := r.ticket.Refusal(); refusal != nil { // a rule has cut the attempt short
 			return refusal
 		}
+		if failure == admission.ErrPausedMeanwhile {
+			r.attempts--
+			exit, err = r.nextExit(ctx, selection)
+			if err != nil {
+				return err
+			}
+			continue
+		}
 		waited := time.Since(start)
 		if ctx.Err() != nil && waited >= min(minAbandonedWait, d.settings.limits().AttemptTimeout) {
 			selection.Abandoned(exit, r.overTLS())

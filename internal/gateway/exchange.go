@@ -157,11 +157,11 @@ func (x *sender) explain(err error) error {
 func (x *sender) beforeSend(ctx context.Context, out *http.Request, version upstream.Version) error {
 	r := requestOf(x.req)
 	held, err := r.ticket.AwaitSend(ctx)
+	r.waited += held
 	if err != nil {
 		r.ticket.NotSent()
 		return err
 	}
-	r.waited += held
 	x.sent = x.sent.Add(held)
 	if r.ticket.ClientLeft() {
 		r.ticket.NotSent()

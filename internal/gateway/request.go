@@ -61,10 +61,8 @@ type request struct {
 
 	// robotsPass is set before the first attempt, if the site's rule obeys robots.txt.
 	robotsPass robotsguard.Pass
-	// lacksRobots is set if the check against robots.txt has failed, as when the client leaves during the fetch.
-	lacksRobots bool
-	// unreached is the failure of the latest attempt to fetch that file, if the attempt has not reached the site.
-	unreached atomic.Pointer[proxyerr.Error]
+	// robotsError is set if the check against robots.txt has failed, as when the client leaves during the fetch.
+	robotsError error
 
 	// signed is set once an attempt has had a signature of Web Bot Auth; see signing.go.
 	signed bool
@@ -131,12 +129,12 @@ func (r *request) explainCancel(e *proxyerr.Error) *proxyerr.Error {
 	}
 	explained := *e
 	explained.Details = "the request was cancelled after waiting " + r.waited.Round(100*time.Millisecond).String()
-	unreached := r.unreached.Load()
+	cause, _ := errors.AsType[*proxyerr.Error](r.robotsError)
 	switch {
-	case r.lacksRobots && unreached != nil: // the request itself would have waited in the same way
-		explained.Details += ", because " + unreached.Phrase()
-		explained.Unreached = unreached.Unreached
-	case r.lacksRobots:
+	case cause != nil && cause.Unreached != "": // the request itself would have waited in the same way
+		explained.Details += ", because " + cause.Phrase()
+		explained.Unreached = cause.Unreached
+	case r.robotsError != nil:
 		explained.Details += " " + plaintext.WaitedForRobots
 	default:
 		explained.Details += " to be sent"

@@ -21,7 +21,7 @@ func (d *dispatcher) checkRobotsPage(r *request, req *http.Request) (err error) 
 		check.Fetcher = &robotsFetcher{dispatcher: d, waiting: r, stay: r.ticket.Stay(), clientVersion: req.ProtoMajor}
 	}
 	r.robotsPass, err = d.robots.CheckPage(req.Context(), check, relay.PathAndQuery(req))
-	r.lacksRobots = err != nil
+	r.robotsError = err
 	return err
 }
 
@@ -31,7 +31,7 @@ func (d *dispatcher) checkRobotsTunnel(ctx context.Context, r *request) (err err
 		return nil
 	}
 	r.robotsPass, err = d.robots.CheckTunnel(ctx, d.robotsRequest(r))
-	r.lacksRobots = err != nil
+	r.robotsError = err
 	return err
 }
 

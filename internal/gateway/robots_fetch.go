@@ -40,10 +40,10 @@ var (
 type robotsFetcher struct {
 	*dispatcher
 	// waiting is the request that needs the file. It may end before the fetch does, so only those of its fields that do
-	// not change, and unreached, may be used.
+	// not change may be used.
 	waiting *request
-	// stay is set if the exit of the waiting request is known in advance, and keeps a connection to the site. The fetch then
-	// opens that connection, in the client's version of HTTP, which saves the site and the crawl a handshake.
+	// stay is set if the exit of the waiting request is known in advance, and keeps a connection to the site. The fetch
+	// then opens that connection, in the client's version of HTTP, which saves the site and the crawl a handshake.
 	stay          *balancer.Stay
 	clientVersion int
 }
@@ -363,7 +363,7 @@ func (x *robotsExchange) send(ctx context.Context, u *upstream.Proxy, l basicaut
 	route.DemandedVersion = x.demanded
 	isSigned := false
 	route.BeforeSend = func(out *http.Request, _ upstream.Version) error {
-		x.waiting.unreached.Store(nil)
+		x.noteUnreached(nil)
 		if _, err := x.own.ticket.AwaitSend(ctx); err != nil {
 			return err
 		}
@@ -414,10 +414,12 @@ func (x *robotsExchange) discard(body io.Reader, abort context.CancelFunc) {
 	x.recorder.countBytes(x.own, 0, n)
 }
 
-// noteUnreached keeps the cause for a client that gives up before the attempts at a silent host have run out.
+// noteUnreached keeps the cause for the clients that give up before the attempts at a silent host have run out. failure
+// is nil once the site has been reached.
 func (x *robotsExchange) noteUnreached(failure *proxyerr.Error) {
-	if failure.Unreached != "" && x.own.origin() == x.waiting.origin() {
-		x.waiting.unreached.Store(failure)
+	isAboutSite := failure == nil || failure.Unreached != ""
+	if origin := x.waiting.origin(); isAboutSite && x.own.origin() == origin {
+		x.robotsCache.NoteUnreached(origin, x.agent, failure)
 	}
 }
 

@@ -74,7 +74,7 @@ func countForRun(r *request, e *proxyerr.Error) {
 // request that was waiting for a robots.txt does not count, because the site has caused that wait.
 func (r *request) wasGivenUp(e *proxyerr.Error) bool {
 	hasWaitedTooLong := e.Result == proxyerr.ResultCanceled || e.Result == proxyerr.ResultLimited
-	return hasWaitedTooLong && r.wasQueued() && !r.lacksRobots
+	return hasWaitedTooLong && r.wasQueued() && r.robotsError == nil
 }
 
 func causeOfWait(r *request) runlink.Cause {

@@ -20,7 +20,7 @@ import (
 
 func TestSiteTLS_BadCertificateIs502AndEjectsNoExit(t *testing.T) {
 	for want, present := range map[string]func(*tlsLab) *tls.Certificate{
-		"unknown authority; add that to gateway.intercept.siteCA if you trust it": func(l *tlsLab) *tls.Certificate {
+		"unknown authority; add the authority to gateway.intercept.siteCA if you trust it": func(l *tlsLab) *tls.Certificate {
 			c, _ := l.opts.CA.Certificate(site) // not even the gateway's own CA is trusted
 			return c
 		},

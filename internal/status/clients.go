@@ -150,12 +150,16 @@ func (in Input) crawlProblems() (problems []v1.FleetProblem) {
 		if !r.isFailing() || !r.isCritical() || len(problems) == maxAlike {
 			continue
 		}
+		fix := "Check the crawler's URLs and its proxy user name."
+		if t.Cause == "rateLimited" {
+			fix = "Send fewer requests at once, or lower the rate in gateway.sites."
+		}
 		problems = append(problems, v1.FleetProblem{
 			Severity: v1.SeverityCritical, Kind: v1.ProblemCrawlFailing, Token: t.Name, Since: t.FailingSince,
 			Summary: fmt.Sprintf("%s requests%s failed", r, withToken(t.Name)),
 			Cause: "The most frequent cause is: " + explain.Clean(traffictext.Cause(t.Cause)) + "." +
 				explain.Quoted("Latest error", in.latestErrorOfToken(t.Name)),
-			Next: `Check the crawler's URLs and its proxy user name. "egressfleet requests --failed" lists the failures, ` +
+			Next: fix + ` "egressfleet requests --failed" lists the failures, ` +
 				`and "egressfleet top --by exit" shows whether only some exits fail.`,
 		})
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 )
 
-// pausedShare is the part of a crawl from which the pauses of small sites are worth a warning. Any broad crawl has some.
+// pausedShare is the part of a crawl from which the pauses of small sites are worth a warning. Any broad crawl has
+// some.
 const pausedShare = 0.25
 
 // shareOf returns the share that the site of a host has in a crawl, or 1 if that is not known.
@@ -83,7 +84,7 @@ func (in Input) weighPauses(paused []v1.FleetProblem) []v1.FleetProblem {
 	all := v1.FleetProblem{
 		Severity: v1.SeverityWarning, Kind: v1.ProblemSitePaused, Key: Key(v1.ProblemSitePaused, moreSites),
 		Summary: summary,
-		Cause: "They asked for fewer requests, and may share a host or a CDN. They are " +
+		Cause: "They asked for fewer requests, and may share a host or a CDN. Among them are " +
 			listOf(paused, func(p v1.FleetProblem) string { return explain.Clean(p.Site) }) + ".",
 		Next: `Wait, and send fewer requests at once. "` + topCommand + `" lists the sites.`,
 	}

@@ -149,14 +149,22 @@ func (t *Ticket) HasTurn() bool { return t.turn != nil }
 // start before the pause that the response asks for.
 func (t *Ticket) Answered() { t.turn.Answer() }
 
+// ErrPausedMeanwhile means that an attempt must not send its request, and needs another turn.
+var ErrPausedMeanwhile = &proxyerr.Error{Fault: proxyerr.FaultNone, Details: "the site was paused during the attempt"}
+
 // AwaitSend returns once an attempt that has its connection may send its request, and how long that has taken; see
-// pacing.Turn.BookSend.
+// pacing.Turn.BookSend. It fails with ErrPausedMeanwhile if the site has asked for a pause since the turn began.
 func (t *Ticket) AwaitSend(ctx context.Context) (held time.Duration, _ error) {
 	held = t.turn.BookSend()
-	if held == 0 {
-		return 0, nil
+	if held > 0 {
+		if err := sleep.For(ctx, held); err != nil {
+			return 0, err
+		}
 	}
-	return held, sleep.For(ctx, held)
+	if t.request.Site.paused(t.Exit().ExitID) > 0 {
+		return held, ErrPausedMeanwhile
+	}
+	return held, nil
 }
 
 // NotSent records that the attempt has not reached the site, so that it does not count towards the rate.

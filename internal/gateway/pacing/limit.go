@@ -4,7 +4,12 @@ import (
 	"cmp"
 	"strings"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/timing"
 )
+
+// maxUsualHold is the hold beyond which new turns wait for the held requests; see Turn.BookSend.
+const maxUsualHold = time.Second
 
 // Limit is a rate in starts per second, or a concurrency. The requests with the same Scope and Level share it.
 type Limit[T float64 | int] struct {
@@ -42,18 +47,30 @@ type limit struct {
 	shared  bool   // with other gateways
 }
 
+// scheduleIn returns the schedule of l. If an edit has raised the limit, the next turn follows the new spacing.
+func (l *limit) scheduleIn(schedules *table[limitKey, schedule]) schedule {
+	s := schedules.get(l.limitKey)
+	if saved := s.spacing - l.spacing; saved > 0 && !l.shared {
+		s.nextStart = s.nextStart.Add(-saved)
+		s.nextRequest = s.nextRequest.Add(-saved)
+		s.nextSend = s.nextSend.Add(-saved)
+	}
+	s.spacing = l.spacing
+	return s
+}
+
 func (l *limit) wait(schedules *table[limitKey, schedule], kind Kind, now time.Time) time.Duration {
 	if l.spacing == 0 {
 		return 0
 	}
-	return schedules.get(l.limitKey).wait(kind, now)
+	return l.scheduleIn(schedules).wait(kind, now)
 }
 
 func (l *limit) book(schedules *table[limitKey, schedule], kind Kind, now time.Time, spacing time.Duration) {
 	if spacing == 0 {
 		return
 	}
-	s := schedules.get(l.limitKey)
+	s := l.scheduleIn(schedules)
 	l.booking = s.book(kind, now, spacing)
 	schedules.set(l.limitKey, s)
 }
@@ -63,15 +80,18 @@ func (l *limit) hold(schedules *table[limitKey, schedule], now time.Time) time.D
 	if l.spacing == 0 {
 		return 0
 	}
-	return min(max(schedules.get(l.limitKey).nextSend.Sub(now), 0), l.spacing)
+	return max(l.scheduleIn(schedules).nextSend.Sub(now), 0)
 }
 
-func (l *limit) bookSend(schedules *table[limitKey, schedule], at time.Time) {
+func (l *limit) bookSend(schedules *table[limitKey, schedule], now time.Time, hold time.Duration) {
 	if l.spacing == 0 {
 		return
 	}
-	s := schedules.get(l.limitKey)
-	s.nextSend = at.Add(l.spacing)
+	s := l.scheduleIn(schedules)
+	s.nextSend = now.Add(hold + l.spacing)
+	if hold > maxUsualHold {
+		s.nextStart = timing.Latest(s.nextStart, s.nextSend.Add(-maxUsualHold))
+	}
 	schedules.set(l.limitKey, s)
 }
 

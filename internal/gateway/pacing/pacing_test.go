@@ -175,3 +175,15 @@ func TestPacer_KeepsRateAndPauseWhileManyOtherSitesHaveTheirs(t *testing.T) {
 		require.Equal(t, &TimeoutError{Paused: true, RetryAfter: time.Minute}, acquire("paused"))
 	})
 }
+
+func TestAcquire_FollowsARaisedRateAtOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := New()
+		start := time.Now()
+		awaitInTunnel(t, p, Limits{Rates: rateOf(1.0 / 60)})
+		awaitInTunnel(t, p, Limits{Rates: rateOf(0.5)})
+		awaitInTunnel(t, p, Limits{Rates: rateOf(0.5)})
+		require.Equal(t, 4*time.Second, time.Since(start))
+	})
+}

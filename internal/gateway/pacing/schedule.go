@@ -34,8 +34,9 @@ func (k Kind) competesWith(other Kind) bool {
 type schedule struct {
 	nextStart   time.Time
 	nextRequest time.Time
-	nextSend    time.Time // see Turn.BookSend
-	bookings    uint32    // identifies the latest one
+	nextSend    time.Time     // see Turn.BookSend
+	spacing     time.Duration // of the limit, when the times were set
+	bookings    uint32        // identifies the latest one
 }
 
 func (s schedule) expiresAt() time.Time {

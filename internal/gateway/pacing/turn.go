@@ -136,7 +136,8 @@ func (t *Turn) Cancel() {
 // and the next finds a connection ready, the site would get them half a second early. Counting the rate from the later
 // time would correct that too, but would slow down a crawl in which every request opens a connection.
 //
-// A request is held for one spacing at most. Otherwise a backlog would form, which a pause could not stop.
+// After a stall, many requests get their connections at once. New turns then wait until those have nearly left, or
+// every later request would be held for as long.
 func (t *Turn) BookSend() (hold time.Duration) {
 	if t == nil || t.hasBookedSend || (len(t.rates) == 0 && t.delay.spacing == 0) {
 		return 0
@@ -150,9 +151,9 @@ func (t *Turn) BookSend() (hold time.Duration) {
 	for _, rate := range t.rates {
 		hold = max(hold, rate.hold(&p.rates, now))
 	}
-	t.delay.bookSend(&p.delays, now.Add(hold))
+	t.delay.bookSend(&p.delays, now, hold)
 	for _, rate := range t.rates {
-		rate.bookSend(&p.rates, now.Add(hold))
+		rate.bookSend(&p.rates, now, hold)
 	}
 	return hold
 }

@@ -3,6 +3,8 @@ package robots
 import (
 	"context"
 	"errors"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
 // Requester names the clients that have the same exits, so that a fetch that fails for one would fail for the others.
@@ -27,9 +29,10 @@ type loadKey struct {
 // A load outlives any one request, but ends when the last has left. The gateway's limit on requests is therefore a
 // limit on loads too.
 type load struct {
-	queue   []*fetch // the first is under way
-	waiters int
-	cancel  context.CancelFunc
+	queue     []*fetch // the first is under way
+	waiters   int
+	cancel    context.CancelFunc
+	unreached *proxyerr.Error // see NoteUnreached
 }
 
 // fetchKey is the same for the requests that can share a fetch.
@@ -49,8 +52,8 @@ type fetch struct {
 	err    error
 }
 
-// Load returns a Status that is not due, and fetches the file if that is needed. Its error is that of ctx, or one of
-// run other than a *Failure. Such an error is not cached.
+// Load returns a Status that is not due, and fetches the file if that is needed. Its error means that ctx is done, or
+// is one of run other than a *Failure. Such an error is not cached.
 func (c *Cache) Load(ctx context.Context, origin Origin, who Requester, run FetchFunc) (Status, error) {
 	return c.await(ctx, origin, fetchKey{who: who}, run)
 }
@@ -80,8 +83,30 @@ func (c *Cache) await(ctx context.Context, origin Origin, wanted fetchKey, run F
 	case <-f.done:
 		return f.status, f.err
 	case <-ctx.Done():
-		return Status{}, ctx.Err()
+		return Status{}, c.explainCancel(l, ctx.Err())
 	}
+}
+
+// NoteUnreached records why a fetch has not reached its site so far, or nil. A request that stops waiting for the fetch
+// then gets a proxyerr.ErrCanceled with that cause.
+func (c *Cache) NoteUnreached(origin Origin, agent string, failure *proxyerr.Error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if l := c.loads[loadKey{origin, agent}]; l != nil {
+		l.unreached = failure
+	}
+}
+
+func (c *Cache) explainCancel(l *load, err error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if l.unreached == nil {
+		return err
+	}
+	explained := *proxyerr.ErrCanceled
+	explained.Unreached = l.unreached.Unreached
+	explained.Details = l.unreached.Phrase()
+	return &explained
 }
 
 // join needs the lock.

@@ -146,7 +146,7 @@ func certificateProblem(err error) string {
 		return "has expired, or is not valid yet"
 	case errors.As(err, new(x509.UnknownAuthorityError)), errors.As(err, new(x509.SystemRootsError)):
 		return "lacks an intermediate that cannot be fetched, or " +
-			"is signed by an unknown authority; add that to gateway.intercept.siteCA if you trust it"
+			"is signed by an unknown authority; add the authority to gateway.intercept.siteCA if you trust it"
 	default:
 		return "is invalid"
 	}

@@ -74,7 +74,7 @@ func describeCause(cause string) string {
 	return cmp.Or(map[string]string{
 		string(proxyerr.UnknownName):       "unknown name",
 		string(proxyerr.ConnectionRefused): "connection refused",
-		string(proxyerr.NoAnswer):          "no answer",
+		string(proxyerr.NoAnswer):          "connection timed out",
 		string(proxyerr.NoRoute):           "no route",
 		string(proxyerr.NoConnection):      "no connection",
 		string(proxyerr.BadCertificate):    "bad certificate",
