@@ -175,11 +175,7 @@ func (d *dispatcher) failover(
 		ejected := selection.Failed(exit, failure, r.committed.Load())
 		d.recorder.countFailedAttempt(r, outcomeOfFailure(failure, ejected))
 
-		// What a working exit has found out about the site says more than a later exit that is down.
-		if last.Unreached == "" || failure.Fault != proxyerr.FaultUpstream {
-			last = *failure
-			last.NextHop = exit.Name
-		}
+		last = failureToReport(last, failure, exit)
 		if failure.Unreached == proxyerr.UnknownName {
 			r.ticket.NotSent() // nothing has reached any server of the site
 		}
@@ -200,6 +196,17 @@ func (d *dispatcher) failover(
 		}
 		d.recorder.metrics.failovers.Inc()
 	}
+}
+
+// failureToReport returns the failure of an attempt through an exit, or the earlier one. What a working exit has found
+// out about the site says more than a later exit that is down.
+func failureToReport(earlier proxyerr.Error, failure *proxyerr.Error, exit *balancer.Candidate) proxyerr.Error {
+	if earlier.Unreached != "" && failure.Fault == proxyerr.FaultUpstream {
+		return earlier
+	}
+	report := *failure
+	report.NextHop = exit.Name
+	return report
 }
 
 // nextExit waits until another attempt may go to r's site, and returns its upstream.

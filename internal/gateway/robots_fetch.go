@@ -123,14 +123,20 @@ type robotsHop struct {
 	stay     *balancer.Stay // see robotsFetcher
 }
 
-// follow requests the file and follows its redirects, through one exit if it can. Its error may be a *robotsRefusal.
-func (f *robotsFetcher) follow(ctx context.Context, plan robotsguard.Plan) (*robots.File, error) {
+func (f *robotsFetcher) firstHop(plan robotsguard.Plan) robotsHop {
 	origin := f.waiting.origin()
 	hop := robotsHop{origin: origin, location: origin.URL(), session: plan.Session, prefer: notIn(plan.Refused)}
 	hop.location.Path = robots.Path
 	if plan.Refused.IsEmpty() {
 		hop.stay = f.stay
 	}
+	return hop
+}
+
+// follow requests the file and follows its redirects, through one exit if it can. Its error may be a *robotsRefusal.
+func (f *robotsFetcher) follow(ctx context.Context, plan robotsguard.Plan) (*robots.File, error) {
+	origin := f.waiting.origin()
+	hop := f.firstHop(plan)
 	refusal := new(robotsRefusal)
 	var passed []robots.Origin // further origins whose own file the redirects have led through
 	for redirects := 0; ; redirects++ {

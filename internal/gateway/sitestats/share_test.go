@@ -1,12 +1,15 @@
 package sitestats
 
 import (
+	"slices"
 	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
 func sharesIn(table *Table) map[string]float64 {
@@ -61,4 +64,26 @@ func TestShare_FollowsTheRunInWhichItIsLargest(t *testing.T) {
 		crawlBroadly(table, new(Work), 50, 1)
 		require.InDelta(t, 0.02, sharesIn(table)["0"], 0.001)
 	})
+}
+
+func TestShare_OfAPausedSiteWithoutARowIsSmallOnlyInABroadCrawl(t *testing.T) {
+	t.Parallel()
+	for sites, want := range map[int]float64{10: 0, maxSites: leastShare} {
+		table := New()
+		crawlBroadly(table, nil, sites, 1)
+		paused := map[string]time.Time{"paused": time.Now().Add(time.Minute)}
+		listed := table.Report(Query{Limit: 20, Paused: paused}).Sites
+		i := slices.IndexFunc(listed, func(s v1.SiteTraffic) bool { return s.Name == "paused" })
+		require.InDelta(t, want, listed[i].Share, 0)
+	}
+}
+
+func TestShare_IsUnknownOnceTheTokenIsForgotten(t *testing.T) {
+	t.Parallel()
+	table := New()
+	table.Add(Sample{Token: "first", Site: "shop", Outcome: OK})
+	for i := range maxTokens {
+		table.Add(Sample{Token: strconv.Itoa(i), Site: "news", Outcome: OK})
+	}
+	require.Equal(t, map[string]float64{"shop": 0, "news": 1}, sharesIn(table))
 }

@@ -42,5 +42,5 @@ func growthPercent(liveBytes uint64) int {
 	if liveBytes <= maxGarbage {
 		return usualPercent
 	}
-	return max(int(100*maxGarbage/liveBytes), leastPercent) //nolint:gosec // it is below 100
+	return max(int(100*maxGarbage/liveBytes), leastPercent)
 }
