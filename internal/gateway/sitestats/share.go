@@ -23,6 +23,8 @@ const (
 	// leastKnownWork is a little more than two requests.
 	// leastRecentWork is what is left of one when it stops being recent.
 	leastKnownWork, leastRecentWork = 2.1, 0.25
+	// ampleWork tells a site's share in a run, whatever other runs have sent.
+	ampleWork = 10
 )
 
 // Work counts requests and refusals, each of which fades with time. The zero value has none. The lock of the Table
@@ -93,13 +95,20 @@ func (r *row) recentRuns(now time.Duration) (parts []runPart) {
 // shareInRuns returns the largest share that a site has in a run, or 0.
 //
 // In a run's first seconds, each site that it meets has a large share. The same goes for a run whose gateway has just
-// restarted. The site may then have failures from before, so such a share counts only if no other run knows better.
+// restarted. The site may then have failures from before, so a few requests in one run count only if no other
+// run has sent it more.
 func (r *row) shareInRuns(now time.Duration) float64 {
+	parts := r.recentRuns(now)
+	most := 0.0
+	for _, p := range parts {
+		most = max(most, p.own.amountAt(now))
+	}
+	needed := max(min(most, ampleWork), leastKnownWork)
 	var known, guessed []float64
-	for _, p := range r.recentRuns(now) {
+	for _, p := range parts {
 		own := p.own.amountAt(now)
 		share := own / p.whole.amountAt(now)
-		if own >= leastKnownWork {
+		if own >= needed {
 			known = append(known, share)
 		} else {
 			guessed = append(guessed, share)

@@ -33,16 +33,16 @@ func TestShare_SurvivesARestart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		table := New()
-		crawlBroadly(table, new(Work), 100, 3)
+		crawlBroadly(table, new(Work), 100, 6)
 		narrow := new(Work)
 		for range 5 {
 			table.Add(Sample{Site: "main", Outcome: SiteError, Run: narrow})
 		}
 		table = restored(t, table.Save())
-		crawlBroadly(table, new(Work), 2, 1) // the broad run goes on
+		crawlBroadly(table, new(Work), 2, 3) // the broad run goes on
 		shares := sharesIn(table)
 		require.InDelta(t, 1, shares["main"], 0.001)
-		require.InDelta(t, 0.013, shares["0"], 0.001)
+		require.InDelta(t, 0.015, shares["0"], 0.001)
 	})
 }
 
