@@ -159,7 +159,6 @@ func (x *sender) beforeSend(ctx context.Context, out *http.Request, version upst
 	held, err := r.ticket.AwaitSend(ctx)
 	r.waited += held
 	if err != nil {
-		r.ticket.NotSent()
 		return err
 	}
 	x.sent = x.sent.Add(held)

@@ -424,7 +424,8 @@ func (x *robotsExchange) discard(body io.Reader, abort context.CancelFunc) {
 // is nil once the site has been reached.
 func (x *robotsExchange) noteUnreached(failure *proxyerr.Error) {
 	isAboutSite := failure == nil || failure.Unreached != ""
-	if origin := x.waiting.origin(); isAboutSite && x.own.origin() == origin {
+	origin := x.waiting.origin()
+	if isAboutSite && x.own.origin() == origin {
 		x.robotsCache.NoteUnreached(origin, x.agent, failure)
 	}
 }

@@ -39,7 +39,10 @@ func (in Input) hasUnlistedSites() bool {
 	return in.Statistics != nil && in.Statistics.SiteCount > len(in.Statistics.Sites)
 }
 
-func (in Input) isMainSite(name string) bool { return in.shareOf(name) >= sitestats.MainShare }
+// isMainSite is false for "", which is the Site of a problem that sums up several.
+func (in Input) isMainSite(name string) bool {
+	return name != "" && in.shareOf(name) >= sitestats.MainShare
+}
 
 // weighByShare lowers, drops and abridges the problems of one kind at sites. more and command are those of abridge.
 //

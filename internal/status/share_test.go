@@ -52,6 +52,13 @@ func TestOf_WeighsASiteByItsShareOfTheCrawl(t *testing.T) {
 		"main site bans":     {banned(0.5, "www.a.example"), []string{`^critical ExitsBanned`}},
 		"small site bans":    {banned(0.01, "a.example"), nil},
 		"unlisted site bans": {banned(0.5, "b.example"), nil},
+		"many small sites add up": {
+			func(in *status.Input) {
+				sites(20, 20)(in)
+				in.Statistics.Tokens = []v1.Traffic{failing("ann", "siteError", 180, 180)}
+			},
+			[]string{`^critical CrawlFailing`, named, named, named, `^warning SiteFailing: 17 more`},
+		},
 		"too many sites": {
 			func(in *status.Input) { in.Statistics.SitesOverflowedAt = now },
 			[]string{`^warning TooManySites: .*Raise gateway.maxSites`},

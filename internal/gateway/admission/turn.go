@@ -153,15 +153,18 @@ func (t *Ticket) Answered() { t.turn.Answer() }
 var ErrPausedMeanwhile = &proxyerr.Error{Fault: proxyerr.FaultNone, Details: "the site was paused during the attempt"}
 
 // AwaitSend returns once an attempt that has its connection may send its request, and how long that has taken; see
-// pacing.Turn.BookSend. It fails with ErrPausedMeanwhile if the site has asked for a pause since the turn began.
+// pacing.Turn.BookSend. It fails with ErrPausedMeanwhile if the site has asked for a pause since the turn began. After
+// a failure, the turn does not count.
 func (t *Ticket) AwaitSend(ctx context.Context) (held time.Duration, _ error) {
 	held = t.turn.BookSend()
 	if held > 0 {
 		if err := sleep.For(ctx, held); err != nil {
+			t.NotSent()
 			return 0, err
 		}
 	}
 	if t.request.Site.paused(t.Exit().ExitID) > 0 {
+		t.NotSent()
 		return held, ErrPausedMeanwhile
 	}
 	return held, nil

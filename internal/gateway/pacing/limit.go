@@ -47,10 +47,12 @@ type limit struct {
 	shared  bool   // with other gateways
 }
 
-// scheduleIn returns the schedule of l. If an edit has raised the limit, the next turn follows the new spacing.
+// scheduleIn returns the schedule of l. If an edit has raised the limit, the next turn follows the new spacing. A
+// shared limit keeps its booking, on which the other gateways rely.
 func (l *limit) scheduleIn(schedules *table[limitKey, schedule]) schedule {
 	s := schedules.get(l.limitKey)
-	if saved := s.spacing - l.spacing; saved > 0 && !l.shared {
+	saved := s.spacing - l.spacing
+	if saved > 0 && !l.shared {
 		s.nextStart = s.nextStart.Add(-saved)
 		s.nextRequest = s.nextRequest.Add(-saved)
 		s.nextSend = s.nextSend.Add(-saved)
@@ -80,15 +82,16 @@ func (l *limit) hold(schedules *table[limitKey, schedule], now time.Time) time.D
 	if l.spacing == 0 {
 		return 0
 	}
-	return max(l.scheduleIn(schedules).nextSend.Sub(now), 0)
+	return max(schedules.get(l.limitKey).nextSend.Sub(now), 0)
 }
 
 func (l *limit) bookSend(schedules *table[limitKey, schedule], now time.Time, hold time.Duration) {
 	if l.spacing == 0 {
 		return
 	}
-	s := l.scheduleIn(schedules)
-	s.nextSend = now.Add(hold + l.spacing)
+	s := schedules.get(l.limitKey)
+	spacing := cmp.Or(s.spacing, l.spacing) // an edit may have changed it since the turn began
+	s.nextSend = now.Add(hold + spacing)
 	if hold > maxUsualHold {
 		s.nextStart = timing.Latest(s.nextStart, s.nextSend.Add(-maxUsualHold))
 	}

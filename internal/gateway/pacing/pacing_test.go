@@ -187,3 +187,23 @@ func TestAcquire_FollowsARaisedRateAtOnce(t *testing.T) {
 		require.Equal(t, 4*time.Second, time.Since(start))
 	})
 }
+
+func TestBookSend_OfATurnFromBeforeAnEditKeepsTheLowerRate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := New()
+		acquire := func(rate float64) *Turn {
+			request := Request{Site: "shop", Limits: Limits{Rates: rateOf(rate)}}
+			turn, err := p.Acquire(t.Context(), request, time.Now().Add(time.Hour))
+			require.NoError(t, err)
+			t.Cleanup(turn.Release)
+			return turn
+		}
+		connecting := acquire(1)
+		acquire(0.1)
+		start := time.Now()
+		connecting.BookSend()
+		acquire(0.1)
+		require.Equal(t, 10*time.Second, time.Since(start))
+	})
+}

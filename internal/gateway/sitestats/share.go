@@ -20,10 +20,11 @@ const (
 
 	// maxRuns is how many runs a site tells apart.
 	maxRuns = 4
-	// leastKnownWork is a little more than two requests.
-	// leastRecentWork is what is left of one when it stops being recent.
-	leastKnownWork, leastRecentWork = 2.1, 0.25
-	// ampleWork tells a site's share in a run, whatever other runs have sent.
+	// leastKnownWork is the Work from which a site's share in a run is known: three requests, less some fading.
+	leastKnownWork = 2.1
+	// leastRecentWork is what is left of one request when it stops being recent.
+	leastRecentWork = 0.25
+	// ampleWork is the Work from which that share is known even if another run has sent the site more.
 	ampleWork = 10
 )
 
