@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
@@ -97,6 +100,38 @@ func TestStatus_ReadsTemporalIfTheAPIIsDown(t *testing.T) {
 	out, _, code = runLine(t, fleetWithPool("shop-1"), "status"+api)
 	require.Equal(t, exitUnavailable, code)
 	require.NotContains(t, out, "shop", "the default Temporal may be another fleet's")
+}
+
+func TestStatus_WarnsOfVMsUnlessAStoppedFolderCanHaveNone(t *testing.T) {
+	const noProviders = "providers: []"
+	const lostBackend = `{"version": 2, "files": [{"path": "gone.yaml", "entries": [
+		{"Name": "eu", "Type": "hetzner", "Block": {"tokenFile": "token"}}]}]}`
+	for name, c := range map[string]struct {
+		providers, record string
+		warns             bool
+	}{
+		"only a list":            {noProviders, `{"version": 2}`, false},
+		"a provider":             {"providers: [{name: a, type: local, local: {dir: a}}]", `{"version": 2}`, true},
+		"invalid providers file": {"providers: [", `{"version": 2}`, true},
+		"removed provider":       {noProviders, lostBackend, true},
+		"partial record":         {noProviders, `{"version": 2, "partial": true}`, true},
+		"damaged record":         {noProviders, `{`, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			require.NoError(t, os.WriteFile("list.txt", []byte("127.0.0.1:3128\n"), 0o600))
+			_, stderr, code := run(t.Context(), nil, "", "init", "crawl", "--list", "list.txt")
+			require.Zero(t, code, stderr)
+			t.Chdir("crawl")
+			require.NoError(t, os.WriteFile("providers.yaml", []byte(c.providers), 0o600))
+			require.NoError(t, os.MkdirAll(folder.StateDir, 0o700))
+			require.NoError(t, os.WriteFile(statedir.At(folder.StateDir).Path(statedir.RecordFile), []byte(c.record), 0o600))
+
+			out, stderr, _ := run(t.Context(), nil, "", "status")
+			require.Contains(t, out, "is not running", stderr)
+			require.Equal(t, c.warns, strings.Contains(out, "billed"), out)
+		})
+	}
 }
 
 func TestStatus_NamesAWrongTokenOrAddress(t *testing.T) {

@@ -53,6 +53,16 @@ func TestCheck_AdvisesOnlyABudgetForAList(t *testing.T) {
 	require.ErrorContains(t, err, "to try the list")
 }
 
+func TestOffer_DoesNotDenyAProviderWhoseFileIsInvalid(t *testing.T) {
+	f := newFixture(t, "local")
+	f.write("proxies.txt", "http://127.0.0.1:"+f.freePort()+"\n")
+	f.edit(folder.SettingsFile, "\ngateway:\n", "\ngateway:\n  upstreamsFile: proxies.txt\n")
+	f.write("providers.yaml", "providers: [\n")
+
+	_, err := f.check().Offer()
+	require.ErrorContains(t, err, `provider "local" cannot be tested`)
+}
+
 func TestCheck_PostsToNotifyOnlyOnRequest(t *testing.T) {
 	f := newFixture(t, "local")
 	f.options.Notify = true

@@ -57,3 +57,23 @@ func TestCheck_RefusesAnUnusableFileAndWarnsOfAMissingOne(t *testing.T) {
 		})
 	}
 }
+
+func TestCheck_IgnoresTheFilesThatItsRolesDoNotRead(t *testing.T) {
+	t.Parallel()
+	list := " --gateway-upstreams-file=" + upstreamsFile(t)
+	missing := filepath.Join(t.TempDir(), "missing")
+	for name, args := range map[string]string{
+		"Temporal's key without Temporal": "--role=gateway --temporal-api-key-file=FILE" + list,
+		"providers without a worker":      "--installation=a --role=gateway --providers-file=FILE" + list,
+		"a gateway without a list":        "--installation=a --role=gateway",
+	} {
+		t.Run(name, func(t *testing.T) {
+			var stderr strings.Builder
+			cmd := worker.NewCommand(nil)
+			cmd.SetErr(&stderr)
+			cmd.SetArgs(strings.Fields("check " + strings.ReplaceAll(args, "FILE", missing)))
+			require.NoError(t, cmd.ExecuteContext(t.Context()))
+			require.NotContains(t, stderr.String(), "not checked")
+		})
+	}
+}
