@@ -60,6 +60,7 @@ func TestDown_SweepsEveryVersionOfAnOwnType(t *testing.T) {
 
 			var out strings.Builder
 			require.NoError(t, Down(t.Context(), DownOptions{Types: toyAs(typ), Settings: settings.InForce()}, &out))
+			require.Contains(t, out.String(), "deleting the instances of "+f.installation)
 			require.Contains(t, out.String(), "deleted 2 instances and")
 			left, err := filepath.Glob("vms-*/*")
 			require.NoError(t, err)
