@@ -196,6 +196,7 @@ func (fx *fixture) startWorker() (stop func()) {
 	stop, err := w.Start(fx.t.Context(), fx.temporal)
 	require.NoError(fx.t, err)
 	fx.t.Cleanup(stop)
+	fx.t.Cleanup(fx.logWorkflowsIfFailed) // runs first, because stopping the worker ends its activities
 	return stop
 }
 
