@@ -70,7 +70,11 @@ func TestPool_WorksWithoutVisibility(t *testing.T) {
 	p.awaitComplete()
 	p.fleet.listFails.Store(true)
 	p.rotate("rotate")
-	require.Equal(t, 1, p.awaitStalled(v1.ReasonVisibilityUnavailable).Status.ReadyReplicas)
+	// The Pool itself waits for half a minute: first for the listing to return, and then for it to show
+	// the new member. All of waitFor must come on top of that, because a starved Temporal can record
+	// the start of a watch that it never delivers, and repeats it only after its timeout of 40 seconds.
+	stalled := p.awaitPoolWithin(30*time.Second+waitFor, stalledOn(v1.ReasonVisibilityUnavailable))
+	require.Equal(t, 1, stalled.Status.ReadyReplicas)
 	require.Len(t, p.backend.Instances(), 2, "the gateways know only the old member")
 
 	p.write(func(ctx context.Context) (v1.Pool, error) {

@@ -125,23 +125,32 @@ func (p *poolFixture) rotate(requestID string) v1.Pool {
 	})
 }
 
-func (p *poolFixture) awaitPool(condition func(v1.Pool) bool) (got v1.Pool) {
+func (p *poolFixture) awaitPool(condition func(v1.Pool) bool) v1.Pool {
+	p.t.Helper()
+	return p.awaitPoolWithin(waitFor, condition)
+}
+
+func (p *poolFixture) awaitPoolWithin(limit time.Duration, condition func(v1.Pool) bool) (got v1.Pool) {
 	p.t.Helper()
 	require.EventuallyWithT(p.t, func(c *assert.CollectT) {
 		var err error
 		got, err = p.GetPool(p.t.Context(), "default", p.name)
 		require.NoError(c, err)
 		require.True(c, condition(got), "%+v", got.Status)
-	}, waitFor, tick)
+	}, limit, tick)
 	return got
 }
 
 func (p *poolFixture) awaitStalled(reason string) v1.Pool {
 	p.t.Helper()
-	return p.awaitPool(func(got v1.Pool) bool {
+	return p.awaitPool(stalledOn(reason))
+}
+
+func stalledOn(reason string) func(v1.Pool) bool {
+	return func(got v1.Pool) bool {
 		c, _ := got.Status.Condition(v1.ConditionStalled)
 		return c.Reason == reason
-	})
+	}
 }
 
 // awaitComplete waits until the Pool has settled and its old members are gone.
