@@ -57,11 +57,11 @@ func (fx *fixture) reportOn(ctx context.Context, run *common.WorkflowExecution) 
 	}
 	lines = lines[max(0, len(lines)-loggedEvents):]
 
-	described, err := fx.temporal.DescribeWorkflowExecution(ctx, run.WorkflowId, run.RunId)
+	described, err := fx.temporal.DescribeWorkflow(ctx, run.WorkflowId, run.RunId)
 	if err != nil {
 		return "", err
 	}
-	for _, a := range described.PendingActivities {
+	for _, a := range described.RawResponse.PendingActivities {
 		lines = append(lines, fmt.Sprintf("pending: %s is %s; attempt %d, last started at %s, after %q",
 			a.ActivityType.Name, a.State, a.Attempt, timeOfDay(a.LastStartedTime), a.LastFailure.GetMessage()))
 	}
