@@ -41,6 +41,7 @@ type ec2API struct {
 func newEC2API(s settings, credentials *credentialSource, transport http.RoundTripper) ec2API {
 	actionName := func(r *http.Request) string { return middleware.GetOperationName(r.Context()) }
 	options := ec2.Options{
+		APIOptions:  apiOptions(),
 		Credentials: credentials,
 		Retryer:     sdk.NopRetryer{}, // Temporal retries
 		HTTPClient: &http.Client{
@@ -54,6 +55,7 @@ func newEC2API(s settings, credentials *credentialSource, transport http.RoundTr
 	client, c := ec2.New(options), caller{s.callTimeout, credentials}
 	quotas := servicequotas.New(servicequotas.Options{
 		Credentials: credentials, Retryer: options.Retryer, HTTPClient: options.HTTPClient,
+		APIOptions:   apiOptions(),
 		BaseEndpoint: options.BaseEndpoint, // with one set, no request may go elsewhere
 	})
 	return ec2API{

@@ -79,7 +79,8 @@ func (c *credentialSource) fromChain(ctx context.Context) (sdk.Credentials, erro
 	if chain == nil {
 		loaded, err := config.LoadDefaultConfig(ctx, config.WithRegion(c.region),
 			config.WithSharedConfigProfile(c.profile), config.WithLogger(logging.Nop{}),
-			config.WithDefaultsMode(sdk.DefaultsModeStandard), config.WithRetryMaxAttempts(1))
+			config.WithDefaultsMode(sdk.DefaultsModeStandard), config.WithRetryMaxAttempts(1),
+			config.WithAPIOptions(apiOptions()))
 		if err != nil {
 			return sdk.Credentials{}, providerkit.Permanentf("load the AWS configuration: %w", err)
 		}

@@ -45,3 +45,8 @@ func (p *Provider) AwaitBlockedSync(region string, done <-chan struct{}) {
 func (p *Provider) DeleteUnusedGroups(ctx context.Context, region string) error {
 	return p.maintainGroups(ctx, region, nil)
 }
+
+// WrapTransport sends every later request through the result of wrap.
+func (p *Provider) WrapTransport(wrap func(http.RoundTripper) http.RoundTripper) {
+	p.ec2 = newEC2API(p.settings, p.credentials, wrap(p.pool))
+}
