@@ -91,6 +91,20 @@ func TestRejections_NameClientThatDistrustsTheGateway(t *testing.T) {
 	})
 }
 
+func TestRejections_NameClientThatStallsInAnInterceptedHandshake(t *testing.T) {
+	t.Parallel()
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.start(l.exits("a")...)
+		const handshakeRecord = 0x16
+		for range 3 {
+			_, err := l.rawTunnel(site + ":443").Write([]byte{handshakeRecord})
+			require.NoError(t, err)
+		}
+		advance(l.opts.Limits.HeaderTimeout + time.Second)
+		l.requireProblem("3 requests .* To fix it, open fewer connections at once")
+	})
+}
+
 func TestRejections_NameClientThatLeavesAfterAnInterceptedHandshake(t *testing.T) {
 	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {

@@ -56,7 +56,7 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 		}
 		if proxyerr.IsTimeout(err) {
 			return nil, errClientHandshake.WithHint(
-				"it has taken too long, so open fewer connections at once, or raise gateway.headerTimeout")
+				"open fewer connections at once, or raise gateway.headerTimeout, because the handshake has timed out")
 		}
 		if hasHungUp(err) {
 			return nil, t.afterHangUp(errClientHandshake)
