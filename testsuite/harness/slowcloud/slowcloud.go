@@ -5,6 +5,8 @@
 package slowcloud
 
 import (
+	"bytes"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -141,6 +143,14 @@ func (c *Cloud) listens(m guest.Machine) bool {
 
 func (c *Cloud) withFaults(api http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// The server closes the request's body when the response begins. If the reverse proxy has not seen the body's
+		// end by then, it breaks the response off, which would be a fault outside the profile.
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			panic(http.ErrAbortHandler)
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+
 		c.mu.Lock()
 		isAway := time.Now().Before(c.awayUntil)
 		fails := c.profile.Flaky && c.failures.IntN(failureOdds) == 0
