@@ -40,7 +40,7 @@ func TestDoctor_KeepsAFailedVMThroughARun(t *testing.T) {
 	require.Equal(t, 1, f.exitCode(f.start("doctor", "--create", "--keep", "--yes")))
 	f.Write("pool.yaml", pool)
 
-	<-turns
+	takeTurn(t)
 	run := f.startCrawl()
 	f.await(run, func() bool { return f.cloud.VMs() == 2 })
 	status, _ := f.TryRun("starter", "status")

@@ -32,7 +32,7 @@ func TestEnding_AKillDuringTheFirstListingCreatesNoVM(t *testing.T) {
 
 func TestEnding_AKillDuringTheDeletionLeavesNoVM(t *testing.T) {
 	t.Parallel()
-	<-turns
+	takeTurn(t)
 	f := newFixture(t, "hetzner", slowcloud.Profile{}, 1, 5)
 	run := f.startCrawl()
 	f.await(run, func() bool { return f.Exists("began") })
@@ -43,7 +43,7 @@ func TestEnding_AKillDuringTheDeletionLeavesNoVM(t *testing.T) {
 
 func TestEnding_ACommandThatRemovesTheStateLeavesNoVM(t *testing.T) {
 	t.Parallel()
-	<-turns
+	takeTurn(t)
 	f := newFixture(t, "hetzner", slowcloud.Profile{}, 1, 5)
 	require.Zero(t, f.exitCode(f.start("run", "--", "mv", "state", "removed")))
 	require.Zero(t, f.cloud.VMs())
@@ -51,7 +51,7 @@ func TestEnding_ACommandThatRemovesTheStateLeavesNoVM(t *testing.T) {
 
 func TestEnding_SparesTheVMsOfAnotherCopy(t *testing.T) {
 	t.Parallel()
-	<-turns
+	takeTurn(t)
 	f := newFixture(t, "hetzner", slowcloud.Profile{}, 1, 5)
 	other := fleettest.NewDev(t)
 	other.Setenv("EGRESSFLEET_GATEWAY_PORT", fleettest.Port(t))

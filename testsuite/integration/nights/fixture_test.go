@@ -28,10 +28,25 @@ const (
 	connections, pagesPerConnection = 8, 2
 	// startCost is the CPU time that is set aside for the start of one fleet.
 	startCost = 24 * time.Second
+	// A fleet that only waits for its VMs takes about an eighth of a core. The other half of each core is for the
+	// starts, and for the long nights, which take no turn.
+	fleetsPerCore = 4
 )
 
-// turns spaces the starts, which would otherwise starve each other. The rest of a night is mostly waiting.
-var turns = time.Tick(startCost / time.Duration(runtime.NumCPU()))
+var (
+	places = make(chan struct{}, fleetsPerCore*runtime.NumCPU())
+	starts = time.Tick(startCost / time.Duration(runtime.NumCPU()))
+)
+
+// takeTurn waits until the machine has room for the test's fleet, and keeps that room until the test ends.
+//
+// Spacing the starts is not enough. Fleets that starve each other take longer, so ever more of them would run at once,
+// until none could finish a TLS handshake in time.
+func takeTurn(t *testing.T) {
+	places <- struct{}{}
+	t.Cleanup(func() { <-places })
+	<-starts
+}
 
 // fixture is a folder from "init" on a slow cloud.
 type fixture struct {

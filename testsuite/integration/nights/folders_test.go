@@ -25,7 +25,7 @@ func (f *fixture) leaveVMs(n int) {
 
 func TestRun_InAFreshCheckoutLeavesUnknownVMsToDown(t *testing.T) {
 	t.Parallel()
-	<-turns
+	takeTurn(t)
 	f := newFixture(t, "aws", slowcloud.Profile{}, 2, 5)
 	f.leaveVMs(2)
 	require.NoError(t, os.RemoveAll(f.Path("state")))
@@ -47,7 +47,7 @@ func TestRun_InAFreshCheckoutLeavesUnknownVMsToDown(t *testing.T) {
 // On the second night, the database still calls the deleted VMs of the first ready.
 func TestRun_LeavesAStoppedFleetWithoutVMsNightAfterNight(t *testing.T) {
 	t.Parallel()
-	<-turns
+	takeTurn(t)
 	f := newFixture(t, "gcp", slowcloud.Profile{}, 0, 5)
 	f.leaveVMs(0)
 	f.Edit("pool.yaml", "replicas: 0", "replicas: 3")
@@ -67,7 +67,7 @@ func TestRun_AdvisesWhatMakesOneConnectionUseEveryVM(t *testing.T) {
 	for user, exits := range map[string]int{"": 1, "tls-intercept": 3} {
 		t.Run("user "+user, func(t *testing.T) {
 			t.Parallel()
-			<-turns
+			takeTurn(t)
 			f := newFixture(t, "hetzner", slowcloud.Profile{}, 3, 5)
 			run := f.start("run", "--no-proxy", "", "--user", user, "--",
 				"sh", "-c", `curl -fsS "$0" >/dev/null`, f.site.Secure.URL+"/page/[1-70]")
@@ -84,7 +84,7 @@ func TestRun_AdvisesWhatMakesOneConnectionUseEveryVM(t *testing.T) {
 
 func TestRun_TwoFoldersStartAtOnceWithTheDefaultPorts(t *testing.T) {
 	t.Parallel()
-	<-turns
+	takeTurn(t)
 	if jupyter, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:8888"); err == nil { // or it is busy
 		defer jupyter.Close()
 	}

@@ -98,7 +98,7 @@ func (n night) run(t *testing.T, providerType string) {
 		t.Skip("-short skips this night, which waits 10 to 25 minutes for a default time limit")
 	}
 	if !n.isLong {
-		<-turns
+		takeTurn(t)
 	}
 	maxInstances := cmp.Or(n.maxInstances, 5)
 	f := newFixture(t, providerType, n.Profile, cmp.Or(n.replicas, 4), maxInstances)
