@@ -53,6 +53,7 @@ const soakSettings = `  port: 8888
   budgets: [{provider: static, bytes: 1TB, per: month}, {provider: local, bytes: 1TB, per: day}]
   attemptTimeout: 2s
   maxConnections: 512
+  maxSites: 2000
   maxSessions: 500
   sessionTimeout: 2m`
 

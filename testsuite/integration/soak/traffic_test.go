@@ -30,10 +30,10 @@ const steadyVisits = 2000
 // visits. So the first round adds two kinds of cheap visits to new names.
 //
 //	Cache                          Entries  Filled by the steady traffic and
-//	cursors, and health by site     10,000  forbiddenVisit
-//	statistics by site and exit      8,000  forbiddenVisit
+//	cursors, and health by site      1,000  nothing else; gateway.maxSites sets the size
+//	statistics by site and exit      2,000  nothing else; gateway.maxSites sets the size
 //	refusals by host and exit       10,000  forbiddenVisit, which is refused through two exits
-//	robots.txt files                 4,096  forbiddenVisit; gateway.maxConnections sets the size
+//	robots.txt files                 4 MiB  forbiddenVisit; gateway.maxSites sets the size
 //	certificates                     4,096  misdirectedVisit
 //	sticky ids                         500  nothing else; gateway.sessionTimeout also ends them
 //
