@@ -4,16 +4,22 @@ import (
 	"bytes"
 	"io"
 	"net/http"
+	"sync"
 	"testing"
 
+	"github.com/aws/aws-sdk-go-v2/aws/middleware"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/providers"
 )
 
-// keptBodies is a transport that keeps the body of each request, after it has sent a copy.
+// keptBodies is a transport that keeps the body of each action's last request, after it has sent a copy.
 type keptBodies struct {
-	next   http.RoundTripper
-	bodies []io.Reader
+	next http.RoundTripper
+
+	mu     sync.Mutex
+	bodies map[string]io.Reader
 }
 
 func (k *keptBodies) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -21,7 +27,9 @@ func (k *keptBodies) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	k.bodies = append(k.bodies, r.Body)
+	k.mu.Lock()
+	k.bodies[middleware.GetOperationName(r.Context())] = r.Body
+	k.mu.Unlock()
 	r = r.Clone(r.Context())
 	r.Body = io.NopCloser(bytes.NewReader(content))
 	return k.next.RoundTrip(r)
@@ -30,16 +38,18 @@ func (k *keptBodies) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestRequestBody_EndsWithoutAnErrorAfterTheResponse(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	kept := new(keptBodies)
+	kept := &keptBodies{bodies: map[string]io.Reader{}}
 	f.WrapTransport(func(next http.RoundTripper) http.RoundTripper {
 		kept.next = next
 		return kept
 	})
-	require.True(t, f.Check(t.Context())[0].Ready)
+	_, problems := f.diagnose(t.Context(), providers.Plan{Instances: 1})
+	require.Empty(t, problems)
 
-	require.NotEmpty(t, kept.bodies)
-	for _, body := range kept.bodies {
+	require.Contains(t, kept.bodies, "DescribeImages")
+	require.Contains(t, kept.bodies, "GetServiceQuota", "Service Quotas has its own client")
+	for action, body := range kept.bodies {
 		_, err := io.Copy(io.Discard, body) // as net/http looks for excess bytes
-		assert.NoError(t, err)
+		assert.NoError(t, err, action)
 	}
 }

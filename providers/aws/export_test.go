@@ -23,7 +23,7 @@ func (t observingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // ObserveRequests passes the context of every later request to observe.
 func (p *Provider) ObserveRequests(observe func(context.Context)) {
-	p.ec2 = newEC2API(p.settings, p.credentials, observingTransport{observe, p.pool})
+	p.WrapTransport(func(next http.RoundTripper) http.RoundTripper { return observingTransport{observe, next} })
 }
 
 // ActionCount returns the number of EC2 actions that the provider can call.
