@@ -56,7 +56,7 @@ func (p *Provider) checkRegion(ctx context.Context, region string) (map[string]s
 
 func (p *Provider) checkListing(ctx context.Context, region string) error {
 	const smallestPage = 5
-	_, err := p.ec2.describeInstances(ctx, region, &ec2.DescribeInstancesInput{
+	_, err := p.describePage(ctx, region, &ec2.DescribeInstancesInput{
 		Filters: p.installationFilters(), MaxResults: sdk.Int32(smallestPage),
 	})
 	return err
@@ -83,12 +83,11 @@ func (c *creation) dryRunLaunch(ctx context.Context, region string, subnets []ty
 }
 
 func checkReason(err error) string {
-	_, noCredentials := errors.AsType[*credentialError](err)
 	_, noConnection := errors.AsType[*url.Error](err)
 	switch {
 	case err == nil:
 		return providers.ReasonReachable
-	case noCredentials, isUnauthenticated(err):
+	case lacksCredentials(err), isUnauthenticated(err):
 		return providers.ReasonUnauthorized
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return providers.ReasonTimeout

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/aws/smithy-go"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
@@ -125,17 +126,7 @@ func describeError(region string, err error) error {
 	if !ok {
 		return err
 	}
-	cause := operation.Err
-	if e, ok := errors.AsType[smithy.APIError](err); ok {
-		// What follows these phrases is an opaque blob, or the request with its session token.
-		message, _, _ := strings.Cut(e.ErrorMessage(), " Encoded authorization failure message")
-		message, _, _ = strings.Cut(message, "The Canonical String")
-		if e.ErrorCode() == "IncompleteSignature" { // it quotes the Authorization header
-			message = "the signature is malformed; check the access key for stray characters"
-		}
-		cause = &smithy.GenericAPIError{Code: e.ErrorCode(), Message: providerkit.Truncate(message)}
-	}
-	err = fmt.Errorf("%s in %s: %w", operation.OperationName, region, cause)
+	err = fmt.Errorf("%s in %s: %w", operation.OperationName, region, causeOf(operation))
 	if hasCode(err, throttlingCodes...) {
 		return providers.WithRetryAfter(err, minRetryAfter+rand.N(retryAfterSpread)) //nolint:gosec // jitter
 	}
@@ -143,6 +134,25 @@ func describeError(region string, err error) error {
 		return &policyDenial{err, region}
 	}
 	return err
+}
+
+// causeOf returns why a call has failed, without what may be secret.
+func causeOf(call *smithy.OperationError) error {
+	e, ok := errors.AsType[smithy.APIError](call)
+	if !ok {
+		return call.Err
+	}
+	// What follows these phrases is an opaque blob, or the request with its session token.
+	message, _, _ := strings.Cut(e.ErrorMessage(), " Encoded authorization failure message")
+	message, _, _ = strings.Cut(message, "The Canonical String")
+	response, hasResponse := errors.AsType[*smithyhttp.ResponseError](call)
+	switch {
+	case e.ErrorCode() == "IncompleteSignature": // it quotes the Authorization header
+		message = "the signature is malformed; check the access key for stray characters"
+	case e.ErrorCode() == "UnknownError" && hasResponse: // the SDK's code for a body without one
+		message = fmt.Sprintf("the response has the status %d, and no error code", response.HTTPStatusCode())
+	}
+	return &smithy.GenericAPIError{Code: e.ErrorCode(), Message: providerkit.Truncate(message)}
 }
 
 // withoutUserData drops the message of an error that quotes userData.

@@ -31,15 +31,10 @@ func (c *credentialSource) Retrieve(ctx context.Context) (sdk.Credentials, error
 	}
 	credentials, err := retrieve(ctx)
 	if err != nil {
-		return sdk.Credentials{}, &credentialError{err}
+		return sdk.Credentials{}, newCredentialError(err)
 	}
 	return credentials, nil
 }
-
-// credentialError means that a request was not sent for lack of credentials.
-type credentialError struct{ error }
-
-func (e *credentialError) Unwrap() error { return e.error }
 
 // checkFile rejects a malformed file, so that a reload keeps the previous provider. A missing file
 // may be mounted later.

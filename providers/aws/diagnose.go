@@ -28,6 +28,7 @@ const (
 
 const (
 	fixCredentials = "sign in again with the aws command, or correct profile or credentialsFile in the providers file"
+	fixRole        = "allow sts:AssumeRole on the profile's role, and name this user in the role's trust policy"
 	fixPermissions = `attach the policy that "egressfleet help providers aws-policy" prints to this user or role`
 	fixSpotRole    = `run "aws iam create-service-linked-role --aws-service-name spot.amazonaws.com"`
 	fixRetry       = "run this again; if it persists, check the network, and regions and endpoint in the providers file"
@@ -71,10 +72,17 @@ func (p *Provider) Diagnose(ctx context.Context, plan providers.Plan) []provider
 // credentialsFinding judges the credentials by each region's response to one request. EC2 checks
 // them before permissions, so a denial shows that they are valid.
 func credentialsFinding(errs []error) providers.Finding {
-	if slices.ContainsFunc(errs, func(err error) bool { return err == nil || hasCode(err, forbiddenCodes...) }) {
+	isAccepted := func(err error) bool {
+		isDeniedByEC2 := hasCode(err, forbiddenCodes...) && !lacksCredentials(err)
+		return err == nil || isDeniedByEC2
+	}
+	if slices.ContainsFunc(errs, isAccepted) {
 		return diagnosis.Pass(subjectCredentials, "AWS accepts them")
 	}
 	for _, err := range errs {
+		if hasCode(err, "AccessDenied") { // by STS
+			return diagnosis.New(subjectCredentials, providers.FindingFailed, err.Error(), fixRole)
+		}
 		if checkReason(err) == providers.ReasonUnauthorized {
 			return diagnosis.New(subjectCredentials, providers.FindingFailed, err.Error(),
 				fixCredentials+"; if they are valid, enable the region in the account's settings")

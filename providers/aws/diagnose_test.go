@@ -102,6 +102,14 @@ func TestDiagnose_NamesTheFixForTheAccount(t *testing.T) {
 			fault: failing(inRegion(region), disconnect),
 			want:  []string{"unknown credentials", "failed region us-east-1: .*=> .*network"},
 		},
+		"another server": {
+			fault: failing(inRegion(region), answer(200, "<html></html>")),
+			want:  []string{"unknown credentials", "failed region us-east-1: .*not from EC2 => .*endpoint"},
+		},
+		"bad gateway": {
+			fault: failing(inRegion(region), answer(502, "<html></html>")),
+			want:  []string{"unknown credentials", "failed region us-east-1: .*status 502.*=> run this again"},
+		},
 		"region not enabled": {
 			config: twoRegions, fault: failing(inRegion(otherRegion), respond(401, "AuthFailure", "")),
 			want: []string{"failed region eu-west-1: .*=> .*enable eu-west-1"},

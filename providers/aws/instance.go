@@ -102,17 +102,27 @@ func (i instance) export() providers.Instance {
 	return out
 }
 
+// describePage fails if the response lacks a list. The SDK accepts any 200, which must not pass for
+// proof that an instance is gone, or that the credentials are valid.
+func (p *Provider) describePage(ctx context.Context, region string, in *ec2.DescribeInstancesInput,
+) (*ec2.DescribeInstancesOutput, error) {
+	page, err := p.ec2.describeInstances(ctx, region, in)
+	if err != nil {
+		return nil, err
+	}
+	if page.Reservations == nil {
+		return nil, providerkit.Transientf("DescribeInstances in %s: the response is not from EC2", region)
+	}
+	return page, nil
+}
+
 // describe returns the instances on all pages.
 func (p *Provider) describe(ctx context.Context, region string, in ec2.DescribeInstancesInput) ([]instance, error) {
 	var all []instance
 	for {
-		page, err := p.ec2.describeInstances(ctx, region, &in)
+		page, err := p.describePage(ctx, region, &in)
 		if err != nil {
 			return nil, err
-		}
-		// The SDK accepts any 200, which must not pass for proof that an instance is gone.
-		if page.Reservations == nil {
-			return nil, providerkit.Transientf("DescribeInstances in %s: the response is not from EC2", region)
 		}
 		for _, reservation := range page.Reservations {
 			for _, i := range reservation.Instances {
