@@ -98,7 +98,7 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 }
 
 var errPrivateTarget = proxyerr.Forbidden("destination_ip_prohibited",
-	"the target is a private address; to allow it, set gateway.allowPrivateTargets and restart")
+	"the target is a private address; set gateway.allowPrivateTargets and restart, if you mean to crawl it")
 
 var errPrivateTargetOfRun = proxyerr.Forbidden("destination_ip_prohibited", runlink.PrivateTarget)
 

@@ -51,7 +51,7 @@ func TestRejections_NameClientsThatSpeakTheWrongProtocol(t *testing.T) {
 		"malformed":            {false, "GET\r\n\r\n", "the request line is malformed"},
 		"large head":           {false, "GET / HTTP/1.1\r\nA: " + strings.Repeat("a", 1<<20), "gateway.maxHeaderBytes"},
 		"an https:// URL":      {false, "GET https://" + site + "/ HTTP/1.1\r\nHost: a\r\n\r\n", "send CONNECT"},
-		"a private target":     {false, "CONNECT 10.0.0.1:443 HTTP/1.1\r\n\r\n", "gateway.allowPrivateTargets"},
+		"a private target":     {false, "CONNECT 10.0.0.1:443 HTTP/1.1\r\n\r\n", "To fix it, set gateway.allowPrivate"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -74,6 +74,18 @@ func TestRejections_NameClientsThatSpeakTheWrongProtocol(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRejections_NameTheMissingCA(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.start(l.upstream("a", working))
+		for range sitestats.MinFailures {
+			l.request(protocolConnect, site, "tls-intercept").assertRefused(t, http.StatusBadRequest, "needs a CA")
+		}
+		advance(time.Second)
+		l.requireProblem(`needs a CA.* To fix it, run "egressfleet ca create"`)
+	})
 }
 
 func TestRejections_NameClientThatDistrustsTheGateway(t *testing.T) {

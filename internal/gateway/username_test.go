@@ -18,7 +18,7 @@ func TestUserName_ColonGetsHint(t *testing.T) {
 		l.useTokens("one: scopes: [gateway]")
 		l.start(l.upstream("a", working))
 		got := l.request(protocolConnect, site, "pool:shop:secret-one")
-		got.assertRefused(t, http.StatusProxyAuthRequired, "write pool-NAME")
+		got.assertRefused(t, http.StatusProxyAuthRequired, "; write pool-NAME in the user name")
 		assert.NotContains(t, got.body, "secret")
 	})
 }

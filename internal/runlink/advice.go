@@ -8,4 +8,4 @@ const (
 )
 
 // PrivateTarget is the key in Traffic.Rejections of the requests that Host counts as LostAsPrivate.
-const PrivateTarget = "the target is a private address; to reach it directly, add it to --no-proxy"
+const PrivateTarget = "the target is a private address; add it to --no-proxy, if you mean to reach it directly"

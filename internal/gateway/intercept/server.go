@@ -21,7 +21,7 @@ import (
 )
 
 // ErrNoCA refuses a client that asks for interception while the gateway has no CA.
-var ErrNoCA = proxyerr.BadRequest(username.InterceptWord + " needs a CA: run \"egressfleet ca create\", and set " +
+var ErrNoCA = proxyerr.BadRequest(username.InterceptWord + " needs a CA; run \"egressfleet ca create\", and set " +
 	"gateway.intercept.certificate and gateway.intercept.key")
 
 // Server plays the site in intercepted tunnels.

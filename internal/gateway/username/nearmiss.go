@@ -78,13 +78,13 @@ func missingValue(key string) error {
 	return fmt.Errorf("user name: %s has no value; write %[1]s-NAME, since a colon starts the password", key)
 }
 
-// ColonHint returns the likely cause of the refusal of a login such as "pool:shop:TOKEN", or "".
+// ColonHint returns the likely fix for a refused login such as "pool:shop:TOKEN", or "".
 func ColonHint(user string) string {
 	key := strings.ToLower(user[strings.LastIndexByte(user, ',')+1:])
 	if !slices.Contains(userNameKeys, key) {
 		return ""
 	}
-	return missingValue(key).Error()
+	return fmt.Sprintf("write %s-NAME in the user name, since a colon starts the password", key)
 }
 
 // NoMatchHint returns the likely reason why a selector has matched nothing, or "". A name such as
