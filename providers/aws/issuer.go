@@ -38,7 +38,7 @@ func newCredentialError(err error) *credentialError {
 		return &credentialError{err, hasGivenUp}
 	}
 	if call.ServiceID == imds.ServiceID {
-		// The chain asks for instance metadata on any machine that has no other credentials, so silence is no outage.
+		// The chain asks for instance metadata on any machine that has no other credentials, so a failure is no outage.
 		return &credentialError{err, false}
 	}
 	described := fmt.Errorf("%s of %s: %w", call.OperationName, call.ServiceID, causeOf(call))

@@ -121,8 +121,16 @@ func TestChain_WithoutInstanceMetadataHasNoCredentials(t *testing.T) {
 		serveIssuer(t, disconnect)
 		require.Equal(t, providers.ReasonUnauthorized, f.Check(t.Context())[0].Reason)
 	})
-	t.Run("as the source of a role", func(t *testing.T) {
-		f := newRoleFixture(t, sourceInstance, disconnect)
+	t.Run("as the source of a role, with another server at its address", func(t *testing.T) {
+		f := newRoleFixture(t, sourceInstance, answer(http.StatusNotImplemented, ""))
 		require.Equal(t, providers.ReasonUnauthorized, f.Check(t.Context())[0].Reason)
 	})
+}
+
+func TestRole_WithoutItsSourceHasNoCredentials(t *testing.T) {
+	const source = "source_profile = pod\n[profile pod]\nrole_arn = arn:aws:iam::123456789012:role/pod\n" +
+		"web_identity_token_file = missing-token\n"
+	status := newRoleFixture(t, source, disconnect).Check(t.Context())[0]
+	require.Equal(t, providers.ReasonUnauthorized, status.Reason)
+	require.Contains(t, status.Message, "missing-token")
 }
