@@ -37,8 +37,14 @@ const steadyVisits = 2000
 //	certificates                     4,096  misdirectedVisit
 //	sticky ids                         500  nothing else; gateway.sessionTimeout also ends them
 //
-// One cache does not fill: that of 50,000 exits that have failed a site. Only the few requests that meet a failing
-// exit before its ejection add to it, which the heap's tolerance covers.
+// These bounded tables do not fill in 20 minutes. The heap's tolerance covers their growth, which is given here from
+// heap profiles.
+//
+//	Table                                   Entries  Growth in each round
+//	recent uses, for spare connections        4,096  about 95 KiB
+//	limits that a tunnel has bypassed         4,000  about 55 KiB
+//	traces of evicted robots.txt files       13,000  about 200 KiB at once, when the map doubles
+//	exits that have failed a site            50,000  little; only requests that meet a failing exit add to it
 const (
 	forbiddenVisits   = 7500
 	misdirectedVisits = 3750
