@@ -99,7 +99,7 @@ func (c *Controller) carryPauses(saved SavedPauses, l *limitsInForce) {
 	}
 	for _, unpause := range saved.Unpauses {
 		for _, site := range withNewScopes(unpause.Site) {
-			c.pacer.Unpause(site, notAfterNow(unpause.At))
+			c.pacer.Unpause(site, notAfterNow(unpause.At), 0)
 		}
 	}
 	for _, pause := range saved.Pauses {

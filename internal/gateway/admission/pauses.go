@@ -35,9 +35,9 @@ func (s *Site) Observe(exitID string, sent time.Time, resp *http.Response) {
 		s.controller.pacer.Succeed(s.Name, s.pausedExit(exitID), sent)
 		return
 	}
-	limit := feedback.RateLimit{Domain: s.host, Exit: exitID, At: now, RetryAfter: retryAfter}
-	limit.RetryAfter = s.pause(limit)
-	if limit.RetryAfter >= minSharedPause {
+	length := s.pause(exitID, pacing.Refusal{At: now, RetryAfter: retryAfter, Status: resp.StatusCode})
+	if length >= minSharedPause {
+		limit := feedback.RateLimit{Domain: s.host, Exit: exitID, At: now, RetryAfter: length}
 		s.controller.opts.Feedback.TakeRateLimit(limit)
 	}
 }
@@ -45,9 +45,8 @@ func (s *Site) Observe(exitID string, sent time.Time, resp *http.Response) {
 // takeRateLimit applies a rate limit that a client has reported, or another gateway has seen. It needs
 // no rule, because the client has asked for it.
 func (c *Controller) takeRateLimit(limit feedback.RateLimit) {
-	limit.At = notAfterNow(limit.At)
 	if s, ok := c.ParseSite(limit.Domain); ok && s.Rule.Backoff != siterule.BackoffNone {
-		s.pause(limit)
+		s.pause(limit.Exit, pacing.Refusal{At: notAfterNow(limit.At), RetryAfter: limit.RetryAfter})
 	}
 }
 
@@ -76,7 +75,7 @@ func (c *Controller) takeUnpause(site string, at time.Time) {
 }
 
 func (s *Site) unpause(at time.Time) pacing.Lifted {
-	lifted := s.controller.pacer.Unpause(s.Name, at)
+	lifted := s.controller.pacer.Unpause(s.Name, at, s.usualSpacing())
 	if lifted != (pacing.Lifted{}) {
 		s.controller.opts.Logger.Info("lifted a site's pause", slog.String("site", s.Name), slog.Int("exits", lifted.Exits))
 	}
@@ -92,9 +91,7 @@ func (c *Controller) Pauses() map[string]map[string]time.Time {
 		if !p.Until.After(now) {
 			continue
 		}
-		// An edit of the rules leaves pauses behind under names that no request has any more.
-		s, ok := c.ParseSite(p.Site)
-		if !ok || s.Name != p.Site || s.pausedExit(p.Exit) != p.Exit {
+		if _, ok := c.siteOfPause(p.Site, p.Exit); !ok {
 			continue
 		}
 		if pauses[p.Site] == nil {
@@ -105,13 +102,54 @@ func (c *Controller) Pauses() map[string]map[string]time.Time {
 	return pauses
 }
 
-// pause returns the length of the pause, or 0 if limit changes nothing.
-func (s *Site) pause(limit feedback.RateLimit) time.Duration {
-	c := s.controller
-	exit := s.pausedExit(limit.Exit)
-	left := c.pacer.Paused(s.Name, exit)
+// Slowdown is one that keeps a site, or one exit for it, below the site's usual rate.
+type Slowdown struct {
+	pacing.Slowdown
+	Usual time.Duration // the spacing that the rules and Crawl-delay ask for; 0 if there is none
+}
+
+// Slowdowns returns those in force, by site and then by exit. That of a whole site has the exit "".
+func (c *Controller) Slowdowns() map[string]map[string]Slowdown {
+	slowdowns := map[string]map[string]Slowdown{}
+	for name, byExit := range c.pacer.Slowdowns() {
+		for exit, slowdown := range byExit {
+			s, ok := c.siteOfPause(name, exit)
+			if !ok {
+				continue
+			}
+			usual := s.usualSpacing()
+			if slowdown.Spacing <= usual {
+				continue
+			}
+			if slowdowns[name] == nil {
+				slowdowns[name] = map[string]Slowdown{}
+			}
+			slowdowns[name][exit] = Slowdown{Slowdown: slowdown, Usual: usual}
+		}
+	}
+	return slowdowns
+}
+
+// siteOfPause returns the site whose requests a pause applies to. An edit of the rules leaves pauses behind under names
+// that no request has any more.
+func (c *Controller) siteOfPause(name, exit string) (_ *Site, found bool) {
+	s, valid := c.ParseSite(name)
+	return s, valid && s.Name == name && s.pausedExit(exit) == exit
+}
+
+// usualSpacing returns the time between the host's requests without a slowdown.
+func (s *Site) usualSpacing() time.Duration {
 	limits := s.request(pacing.Client{}, pacing.PlainRequest).Limits
-	length := c.pacer.Pause(s.Name, exit, limit.At, limit.RetryAfter, max(spacingOfRate(limits), limits.Delay))
+	return max(spacingOfRate(limits), limits.Delay)
+}
+
+// pause returns the length of the pause, or 0 if the refusal changes nothing.
+func (s *Site) pause(exitID string, refusal pacing.Refusal) time.Duration {
+	c := s.controller
+	exit := s.pausedExit(exitID)
+	left := c.pacer.Paused(s.Name, exit)
+	refusal.UsualSpacing = s.usualSpacing()
+	length := c.pacer.Pause(s.Name, exit, refusal)
 	if length == 0 {
 		return 0
 	}

@@ -33,6 +33,8 @@ type pause struct {
 	slowdown slowdown
 	schedule schedule // of the slowdown
 	episode  episode
+	since    time.Time
+	status   int
 	lifted   bool // by Unpause; the slowdown is then not the site's wish
 }
 
@@ -117,17 +119,32 @@ func (p pause) after(at time.Time, retryAfter, usualSpacing time.Duration) pause
 	return p
 }
 
-// Pause records that a site refused a request at a given time, and returns the length of the pause if
+// Refusal is a response that asks for fewer requests.
+type Refusal struct {
+	At         time.Time
+	RetryAfter time.Duration // 0 if the site gave none
+	Status     int           // 0 if a client or another gateway has reported the refusal
+	// UsualSpacing is the time between the site's requests without a slowdown.
+	UsualSpacing time.Duration
+}
+
+// Pause records that a site refused a request, and returns the length of the pause if
 // that begins or extends one. An empty exit pauses the site's queue. The pause of an exit is left to
-// the caller, who chooses the exit. usualSpacing is the time between the site's requests without a slowdown.
-func (p *Pacer) Pause(site, exit string, at time.Time, retryAfter, usualSpacing time.Duration) (length time.Duration) {
+// the caller, who chooses the exit.
+func (p *Pacer) Pause(site, exit string, r Refusal) (length time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.unpaused.get(site).covers(at) {
+	if p.unpaused.get(site).covers(r.At) {
 		return 0
 	}
 	old := p.pauses.get(pauseKey{site, exit})
-	next := old.after(at, retryAfter, usualSpacing)
+	next := old.after(r.At, r.RetryAfter, r.UsualSpacing)
+	if r.At.After(old.until) {
+		next.status = r.Status
+		if next.since.IsZero() || old.spacing(r.At) <= r.UsualSpacing {
+			next.since = r.At
+		}
+	}
 	if !next.until.After(old.until) || !next.until.After(time.Now()) {
 		return 0
 	}
@@ -187,6 +204,34 @@ func (p *Pacer) Spacing(site, exit string) time.Duration {
 		return 0
 	}
 	return last.spacing(time.Now())
+}
+
+// Slowdown describes the lower rate that follows a site's refusals.
+type Slowdown struct {
+	Spacing time.Duration // between two requests, now
+	Since   time.Time     // the start of this unbroken slowdown, which survives a restart
+	// Status is that of the latest refusal that counted. It is 0 if a client or another gateway has reported that
+	// refusal, or if it is unknown.
+	Status int
+}
+
+// Slowdowns returns those in force, by site and then by exit. That of a whole site has the exit "".
+func (p *Pacer) Slowdowns() map[string]map[string]Slowdown {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	slowdowns := map[string]map[string]Slowdown{}
+	for key, last := range p.pauses.values {
+		spacing := last.spacing(now)
+		if spacing == 0 || last.lifted {
+			continue
+		}
+		if slowdowns[key.site] == nil {
+			slowdowns[key.site] = map[string]Slowdown{}
+		}
+		slowdowns[key.site][key.exit] = Slowdown{Spacing: spacing, Since: last.since, Status: last.status}
+	}
+	return slowdowns
 }
 
 // Rest returns the time until an exit may take a request to a site: its pause, or the spacing after one.

@@ -15,6 +15,8 @@ type SavedPause struct {
 	Backoff  time.Duration `json:"backoff,omitempty"`
 	Spacing  time.Duration `json:"spacing,omitempty"`
 	HalfLife time.Duration `json:"halfLife,omitempty"`
+	Since    time.Time     `json:"since,omitzero"`
+	Status   int           `json:"status,omitempty"`
 }
 
 // SavePauses returns the pauses that can still affect a request, sorted.
@@ -25,7 +27,7 @@ func (p *Pacer) SavePauses() (saved []SavedPause) {
 		if !v.lifted && v.expiresAt().After(now) {
 			saved = append(saved, SavedPause{
 				Site: key.site, Exit: key.exit, Until: v.until, Length: v.length, Backoff: v.backoff,
-				Spacing: v.slowdown.spacing, HalfLife: v.slowdown.halfLife,
+				Spacing: v.slowdown.spacing, HalfLife: v.slowdown.halfLife, Since: v.since, Status: v.status,
 			})
 		}
 	}
@@ -43,6 +45,8 @@ func (p *Pacer) RestorePause(s SavedPause) {
 	restored := pause{until: until, length: s.Length, backoff: s.Backoff}
 	if s.Spacing > 0 && s.HalfLife > 0 {
 		restored.slowdown = slowdown{spacing: min(s.Spacing, maxSpacing), halfLife: min(s.HalfLife, maxHalfLife)}
+		restored.since = cmp.Or(s.Since, restored.refusedAt())
+		restored.status = s.Status
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

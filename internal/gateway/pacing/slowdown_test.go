@@ -83,7 +83,7 @@ func (c limitedCrawl) run(t *testing.T, p *Pacer, length time.Duration) (served,
 		<-time.After(time.Millisecond)
 		if wait > 0 {
 			refused++
-			p.Pause("shop", c.exit, time.Now(), c.retryAfter(wait), usualSpacing)
+			p.Pause("shop", c.exit, Refusal{At: time.Now(), RetryAfter: c.retryAfter(wait), UsualSpacing: usualSpacing})
 		} else {
 			served++
 			p.Succeed("shop", c.exit, sent)

@@ -26,11 +26,15 @@ func (u unpausedAt) covers(refusal time.Time) bool { return !u.IsZero() && !refu
 type Lifted struct {
 	Until time.Time // when the site's own pause would have ended; zero if it had none
 	Exits int       // that were paused for the site
+
+	Spacing     time.Duration // of the site's own slowdown; 0 if it had none
+	SlowedExits int           // that had a slowdown for the site, whether or not they were paused too
 }
 
 // Unpause ends the pauses, slowdowns and backoffs of a site and of its exits, as far as they come from refusals up
-// to a given time. It can be applied twice without harm.
-func (p *Pacer) Unpause(site string, at time.Time) (lifted Lifted) {
+// to a given time. It can be applied twice without harm. A slowdown is in the result only if it was slower than
+// usualSpacing.
+func (p *Pacer) Unpause(site string, at time.Time, usualSpacing time.Duration) (lifted Lifted) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.unpaused.get(site).covers(at) {
@@ -57,6 +61,13 @@ func (p *Pacer) Unpause(site string, at time.Time) (lifted Lifted) {
 			lifted.Until = old.until
 		default:
 			lifted.Exits++
+		}
+		switch spacing := old.spacing(now); {
+		case old.lifted, spacing <= usualSpacing:
+		case key.exit == "":
+			lifted.Spacing = spacing
+		default:
+			lifted.SlowedExits++
 		}
 	}
 	for _, q := range p.queuesOf(site) {

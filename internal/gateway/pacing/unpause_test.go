@@ -12,11 +12,11 @@ func TestUnpause_LeavesOtherSitesPaused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := New()
-		p.Pause("shop", "", time.Now(), time.Minute, 0)
-		p.Pause("news", "", time.Now(), time.Minute, 0)
-		p.Pause("blog", "203.0.113.7", time.Now(), time.Minute, 0)
+		p.Pause("shop", "", Refusal{At: time.Now(), RetryAfter: time.Minute})
+		p.Pause("news", "", Refusal{At: time.Now(), RetryAfter: time.Minute})
+		p.Pause("blog", "203.0.113.7", Refusal{At: time.Now(), RetryAfter: time.Minute})
 
-		lifted := p.Unpause("shop", time.Now())
+		lifted := p.Unpause("shop", time.Now(), 0)
 		require.Zero(t, lifted.Exits)
 		require.Zero(t, p.Paused("shop", ""))
 		require.Equal(t, time.Minute, p.Paused("news", ""))
