@@ -38,6 +38,8 @@ type dispatcher struct {
 	robotsCache  *robots.Cache
 	robotsReader *robots.Reader
 
+	robotsDeadEnds *robots.DeadEnds
+
 	lastRequest timing.Stamp
 }
 

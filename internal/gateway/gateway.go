@@ -129,6 +129,8 @@ func New(opts Options) *Gateway {
 		robots:       g.robots,
 		robotsCache:  g.robotsCache,
 		robotsReader: robots.NewReader(),
+
+		robotsDeadEnds: robots.NewDeadEnds(),
 	}
 	g.plain = newPlainHandler(g.dispatcher, g.banWatch, &g.stopping)
 	g.interceptor = intercept.NewServer(h1server.Options{

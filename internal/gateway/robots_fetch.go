@@ -50,20 +50,31 @@ type robotsFetcher struct {
 
 // robotsRefusal is an answer that has no file, and does not say that there is none.
 type robotsRefusal struct {
-	status   int
-	reason   string
-	exitID   string
-	signed   bool
-	hasMoved bool // the site has redirected to a page of another site
+	status  int
+	reason  string
+	exitID  string
+	signed  bool
+	isPage  bool
+	movedTo string // see robots.Failure
 }
 
 func (r *robotsRefusal) Error() string { return r.reason }
 
+func (r *robotsRefusal) isPageElsewhere() bool { return r.isPage && r.movedTo != "" }
+
 // Fetch gets the robots.txt of the waiting request's origin through the exits of its client.
 func (f *robotsFetcher) Fetch(ctx context.Context, plan robotsguard.Plan) (*robots.File, error) {
+	trail := f.newTrail(plan)
+	file, err := f.askExits(ctx, plan, trail)
+	trail.end(err)
+	return file, err
+}
+
+// askExits asks through one exit after another, for as long as they are refused.
+func (f *robotsFetcher) askExits(ctx context.Context, plan robotsguard.Plan, trail *robotsTrail) (*robots.File, error) {
 	var failure robots.Failure
 	for {
-		file, err := f.follow(ctx, plan)
+		file, err := f.follow(ctx, plan, trail)
 		refusal, isRefused := errors.AsType[*robotsRefusal](err)
 		if !isRefused {
 			if err != nil && failure.RefusedStatus != 0 { // the earlier exits have been refused all the same
@@ -74,8 +85,9 @@ func (f *robotsFetcher) Fetch(ctx context.Context, plan robotsguard.Plan) (*robo
 		failure.Reason = refusal.reason
 		failure.RefusedStatus = refusal.status
 		failure.RefusedExits = append(failure.RefusedExits, refusal.exitID)
-		seemsParked := failure.HasMoved && refusal.hasMoved && !plan.IsRepeat
-		failure.HasMoved = refusal.hasMoved
+		seemsParked := trail.refusal.isPageElsewhere() && refusal.isPageElsewhere() && !plan.IsRepeat
+		failure.MovedTo = refusal.movedTo
+		trail.noteRefusal(refusal)
 		plan.Refused = plan.Refused.With(refusal.exitID)
 
 		// The refusal of a signed request is not repeated through another exit; see signing.go.
@@ -134,19 +146,25 @@ func (f *robotsFetcher) firstHop(plan robotsguard.Plan) robotsHop {
 }
 
 // follow requests the file and follows its redirects, through one exit if it can. Its error may be a *robotsRefusal.
-func (f *robotsFetcher) follow(ctx context.Context, plan robotsguard.Plan) (*robots.File, error) {
+func (f *robotsFetcher) follow(ctx context.Context, plan robotsguard.Plan, trail *robotsTrail) (*robots.File, error) {
 	origin := f.waiting.origin()
 	hop := f.firstHop(plan)
 	refusal := new(robotsRefusal)
 	var passed []robots.Origin // further origins whose own file the redirects have led through
 	for redirects := 0; ; redirects++ {
+		presumed := trail.enter(ctx, hop, *refusal)
 		// Many origins redirect to one, as shop.example does to www.shop.example. Its file is fetched once for all.
 		if hop.origin != origin && hop.location.RequestURI() == robots.Path {
 			if file := f.knownFile(hop.origin, plan); file != nil {
+				trail.foundFile = true
 				return f.share(file, passed, plan), nil
 			}
 			passed = append(passed, hop.origin)
 		}
+		if presumed != nil {
+			return nil, presumed
+		}
+
 		x, err := f.get(ctx, hop, plan)
 		if errors.Is(err, errLacksTLS) {
 			hop.origin.TLS = false
@@ -163,20 +181,11 @@ func (f *robotsFetcher) follow(ctx context.Context, plan robotsguard.Plan) (*rob
 		// the site has sent this exit away to, or that stands where rules stood before, is more likely a challenge.
 		isChallenge := x.file != nil && x.file.IsPage() && (plan.HasRules || hop.location.Path != robots.Path)
 		if x.file != nil && !isChallenge {
+			trail.foundFile = x.status < http.StatusMultipleChoices && !x.file.IsPage()
 			return f.share(x.file, passed, plan), nil
 		}
 
-		exitID := x.own.servedBy.ExitID
-		if hop.origin.Host == origin.Host { // the rule of another host may allow none of this site's exits
-			refusal.exitID = exitID
-		}
-		refusal.status = x.status
-		refusal.signed = refusal.signed || x.own.signed
-		refusal.reason = fmt.Sprintf("the site answered %d", x.status)
-		if isChallenge {
-			refusal.reason += " with a web page"
-			refusal.hasMoved = hop.origin.Site() != origin.Site()
-		}
+		refusal.update(x, hop, trail)
 		if x.redirect == "" {
 			return nil, refusal
 		}
@@ -185,11 +194,31 @@ func (f *robotsFetcher) follow(ctx context.Context, plan robotsguard.Plan) (*rob
 			return nil, refusal
 		}
 		var valid bool
-		hop, valid = hop.redirectedTo(x.redirect, exitID)
+		hop, valid = hop.redirectedTo(x.redirect, x.own.servedBy.ExitID)
 		if !valid {
 			refusal.reason += " with a Location that is no HTTP URL"
 			return nil, refusal
 		}
+	}
+}
+
+// update makes r describe the answer to a hop, which is not the file.
+func (r *robotsRefusal) update(x *robotsExchange, hop robotsHop, trail *robotsTrail) {
+	if hop.origin.Host == x.waiting.origin().Host { // the rule of another host may allow none of this site's exits
+		r.exitID = x.own.servedBy.ExitID
+	}
+	r.status = x.status
+	r.signed = r.signed || x.own.signed
+	r.reason = fmt.Sprintf("the site answered %d", x.status)
+	r.isPage = x.file != nil
+	if r.isPage {
+		r.reason += " with a web page"
+	}
+
+	r.movedTo = ""
+	meansPage := r.isPage || !hop.namesFile()
+	if meansPage && hop.origin.Site() != trail.ownSite {
+		r.movedTo = trail.asked[0]
 	}
 }
 

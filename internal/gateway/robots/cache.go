@@ -64,8 +64,8 @@ type Failure struct {
 	// RefusedStatus is set if the site has refused the file, to the exits with the IDs in RefusedExits.
 	RefusedStatus int
 	RefusedExits  []string
-	// HasMoved is set if the refusal is a redirect to a page of another site.
-	HasMoved bool
+	// MovedTo is set if the refusal is a redirect to a page of another site. It is the first other site on the way.
+	MovedTo string
 }
 
 func (f *Failure) isRefusal() bool { return f != nil && f.RefusedStatus != 0 }
@@ -74,7 +74,7 @@ func (f *Failure) size() int {
 	if f.Cause != nil {
 		return failureBytes + len(f.Reason) + len(f.Cause.Error())
 	}
-	return failureBytes + len(f.Reason)
+	return failureBytes + len(f.Reason) + len(f.MovedTo)
 }
 
 func (f *Failure) Error() string { return f.Reason }
@@ -87,6 +87,8 @@ type Status struct {
 	Refused Exits
 	// HasHadRules is set if a copy has restricted the crawl, also one that has been evicted.
 	HasHadRules bool
+	// SeemsParked is set if the file leads to a page of another site, and the origin has had few requests since.
+	SeemsParked bool
 	// NextFetch is when Due will be set.
 	NextFetch time.Time
 	// Due is set if the file must be fetched before the other fields are relied on. Otherwise File or Failure is set.
@@ -304,8 +306,8 @@ func (c *Cache) status(origin Origin, who Requester) Status {
 		status.Failure = held.Failure
 		status.NextFetch = held.until
 	}
-	isHardlyUsed := status.RulesUnknown() && e.failure.HasMoved && e.requests < usesAfterMove
-	status.Due = !now.Before(status.NextFetch) && !isHardlyUsed
+	status.SeemsParked = status.RulesUnknown() && e.failure.MovedTo != "" && e.requests < usesAfterMove
+	status.Due = !now.Before(status.NextFetch) && !status.SeemsParked
 	return status
 }
 
@@ -365,6 +367,10 @@ func (e *entry) fail(old *entry, who Requester, failure *Failure, now time.Time)
 		e.fetchedAt = old.fetchedAt
 	} else {
 		e.refused = old.refused.With(failure.RefusedExits...)
+	}
+
+	if old.requests < usesAfterMove { // or a stream of new sticky ids would keep the origin parked
+		e.requests = old.requests
 	}
 
 	wasDue := !now.Before(old.nextFetch) || old.agent != e.agent

@@ -55,6 +55,8 @@ type Plan struct {
 	HasRules bool
 	// IsRepeat is set if the site has refused the file before.
 	IsRepeat bool
+	// Parked is that refusal, if the origin still seems to be a parked domain.
+	Parked *robots.Failure
 	// Session, if set, is the sticky id whose exit is to be used.
 	Session string
 }
@@ -249,6 +251,9 @@ func (g *Guard) plan(r Request, agent string) Plan {
 	plan := Plan{Agent: agent, UserAgent: g.settings.Load().UserAgent, Refused: status.Refused, MaxExits: exitsPerFetch}
 	plan.HasRules = status.HasHadRules
 	plan.IsRepeat = status.RulesUnknown()
+	if status.SeemsParked {
+		plan.Parked = status.Failure
+	}
 	if status.File != nil {
 		plan.MaxExits = 1
 	}
