@@ -113,6 +113,7 @@ func (x *sender) send(ctx context.Context, u *upstream.Proxy, l basicauth.Login)
 	// A new turn may bring another exit, which a signed request must not get; see signing.go.
 	mayBeSigned := r.site.Rule.Sign || botauth.HasSignature(x.req.Header)
 	route.IsPaced = r.ticket.HasTurn() && x.body.replayable && !mayBeSigned
+	route.Replayable = x.body.replayable
 	route.AfterStale = x.afterStale
 	route.BeforeSend = func(out *http.Request, version upstream.Version) error { return x.beforeSend(ctx, out, version) }
 	if r.overTLS() {

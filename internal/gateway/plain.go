@@ -40,7 +40,7 @@ func newPlainHandler(d *dispatcher, watch *banwatch.Watch, stopping *atomic.Bool
 		Transport:      h,
 		ModifyResponse: h.addProxyStatus,
 		ErrorHandler:   h.fail,
-		ResponseCut:    func(req *http.Request) { d.recorder.countBroken(requestOf(req), "the response was cut off") },
+		ResponseCut:    func(req *http.Request, err error) { d.recorder.countCut(requestOf(req), err) },
 		Count: func(req *http.Request, sent, received int64) {
 			d.recorder.countBytes(requestOf(req), sent, received)
 		},

@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
+	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
@@ -265,6 +266,18 @@ func (rec *recorder) countDropped(r *request, isFirst bool) {
 func (rec *recorder) countBroken(r *request, phrase string) {
 	if r.servedBy != nil { // or else the status was a failure already
 		rec.addSample(r, r.servedBy, &sitestats.Sample{Outcome: sitestats.SiteError, Error: phrase, Reported: true})
+	}
+}
+
+// countCut is countBroken for a response whose body has failed with err.
+func (rec *recorder) countCut(r *request, err error) {
+	if !errors.Is(err, upstream.ErrLost) {
+		rec.countBroken(r, "the response was cut off")
+		return
+	}
+	if r.servedBy != nil {
+		sample := &sitestats.Sample{Outcome: sitestats.ExitError, Error: upstream.ErrLost.Phrase(), Reported: true}
+		rec.addSample(r, r.servedBy, sample)
 	}
 }
 

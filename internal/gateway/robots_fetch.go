@@ -396,6 +396,7 @@ func (x *robotsExchange) send(ctx context.Context, u *upstream.Proxy, l basicaut
 	route.Proxy = u
 	route.Login = l
 	route.DemandedVersion = x.demanded
+	route.AfterStale = x.resend != nil && x.resend.IsStale
 	isSigned := false
 	route.BeforeSend = func(out *http.Request, _ upstream.Version) error {
 		x.noteUnreached(nil)
@@ -485,6 +486,8 @@ func (x *robotsExchange) read(ctx context.Context, resp *http.Response) error {
 		x.err = errRobotsBusy
 	case errors.Is(err, robots.ErrEncoding):
 		x.err = &robots.Failure{Reason: err.Error()}
+	case errors.Is(err, upstream.ErrLost):
+		return x.explain(&upstream.ResendError{Failure: upstream.ErrLost, IsStale: true})
 	case errors.Is(context.Cause(ctx), context.DeadlineExceeded):
 		x.err = &robots.Failure{Reason: "the file did not arrive in time", PerRequester: true}
 	default:

@@ -201,7 +201,8 @@ func (h *tunnelHandler) startRelay(r *request, out io.Writer, server net.Conn, e
 	start(func() {
 		r.ticket.OnCancel(cancel) // nothing is left to abort
 		untrack()
-		if r.ticket.Refusal() == nil { // a tunnel that a rule has cut says nothing about its exit
+		// A tunnel that a rule or the network has cut does not show whether its exit reaches the site.
+		if r.ticket.Refusal() == nil && !relay.IsLost(server) {
 			sent, received := r.sent.Load(), r.received.Load()
 			r.ticket.Selection().TunnelEnded(r.ticket.Exit(), sent, received)
 			if sent > 0 && received == 0 {

@@ -47,6 +47,17 @@ func Reset(c io.Closer) {
 	_ = c.Close()
 }
 
+// IsLost reports whether c, or a connection beneath it, says that its peer has stopped answering.
+func IsLost(c io.Closer) bool {
+	switch c := c.(type) {
+	case interface{ IsLost() bool }:
+		return c.IsLost()
+	case wrapper:
+		return IsLost(c.NetConn())
+	}
+	return false
+}
+
 // RawConn returns nil unless c is a TCP connection, bare or Metered.
 func RawConn(c io.Closer) syscall.RawConn {
 	if metered, ok := c.(Metered); ok {

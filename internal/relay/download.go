@@ -130,7 +130,7 @@ func (x *exchange) copyBody(res *http.Response) error {
 			return nil
 		}
 		if readErr != nil {
-			x.reportCut(res, time.Since(start))
+			x.reportCut(res, readErr, time.Since(start))
 			return readErr
 		}
 	}
@@ -138,12 +138,12 @@ func (x *exchange) copyBody(res *http.Response) error {
 
 // reportCut handles a body that has failed after a silence. A client may stop reading whenever it likes, and that is
 // the only way in which an event stream ends.
-func (x *exchange) reportCut(res *http.Response, silence time.Duration) {
+func (x *exchange) reportCut(res *http.Response, err error, silence time.Duration) {
 	clientWaits := x.r.Context().Err() == nil
 	isEventStream := strings.HasPrefix(res.Header.Get("Content-Type"), "text/event-stream")
 	hasStalled := silence >= minStall && !isEventStream
 	if x.ResponseCut != nil && (clientWaits || hasStalled) {
-		x.ResponseCut(x.r)
+		x.ResponseCut(x.r, err)
 	}
 }
 

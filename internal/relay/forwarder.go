@@ -24,7 +24,7 @@ type Forwarder struct {
 	ErrorHandler func(http.ResponseWriter, *http.Request, error)
 	// ResponseCut, if set, is called if the body of a response fails while the client still waits for it, or if the
 	// client gives up on a body that has stalled.
-	ResponseCut func(*http.Request)
+	ResponseCut func(*http.Request, error)
 	// IdleTimeout ends an exchange without progress in either direction, with an error that wraps
 	// os.ErrDeadlineExceeded. Zero is no limit.
 	IdleTimeout time.Duration

@@ -138,7 +138,7 @@ func (s *stream) end(err error) {
 				return
 			}
 		}
-	case !errors.Is(err, net.ErrClosed):
+	case !errors.Is(err, net.ErrClosed), IsLost(s.src):
 		p.aborted.Store(true)
 	}
 	p.close()
@@ -165,8 +165,8 @@ func (s *stream) write(b []byte) error {
 // wrote records the result of a write.
 func (s *stream) wrote(n int, err error) error {
 	p := s.pair
-	if errors.Is(err, syscall.ECONNRESET) {
-		p.aborted.Store(true) // the kernel reports a reset once, so the other stream will read EOF
+	if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.ETIMEDOUT) {
+		p.aborted.Store(true) // the kernel reports either once, so the other stream will read EOF
 	}
 	s.writing.Store(false)
 	if n > 0 {

@@ -49,7 +49,7 @@ func (x *exchange) dial(ctx context.Context, hasLargeWindow bool) (*conn, error)
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{reusable: x.to.mayShare(x.req)}
+	c := &conn{socket: socket, reusable: x.to.mayShare(x.req)}
 	settings := x.settings.Load()
 	if settings.MaxTunnelAge > 0 && x.to.Proxy.Listed {
 		c.expires = time.Now().Add(settings.MaxTunnelAge)

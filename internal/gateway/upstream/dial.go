@@ -52,7 +52,7 @@ type Dialer struct {
 // NewDialer returns a Dialer that allows timeout for opening a tunnel.
 func NewDialer(timeout time.Duration, limit descriptors.Limit, readLogin func(v1.SecretRef) *basicauth.Login) *Dialer {
 	tcp := &net.Dialer{
-		KeepAlive: -1, // idle timeouts make it unnecessary
+		KeepAlive: -1, // liveness turns it on
 		Control:   func(_, _ string, socket syscall.RawConn) error { return limit.Check(socket) },
 	}
 	d := &Dialer{
@@ -80,13 +80,12 @@ func (d *Dialer) dial(ctx context.Context, u *Proxy, token string) (net.Conn, er
 	if err != nil {
 		return nil, dialError(err)
 	}
-	if d.Meter != nil {
-		conn = &meteredConn{Conn: conn, meter: d.Meter, proxy: u, token: token}
-	}
+	socket := &meteredConn{Conn: conn, meter: d.Meter, proxy: u, token: token}
+	socket.liveness.start(conn)
 	if u.Scheme != SchemeHTTPS {
-		return conn, nil
+		return socket, nil
 	}
-	return d.handshake(ctx, conn, u)
+	return d.handshake(ctx, socket, u)
 }
 
 // Tunnel returns a connection through u to hostport, and any of the target's data that was read

@@ -3,6 +3,7 @@ package upstream
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"syscall"
 
@@ -18,7 +19,12 @@ var (
 	errRefusedBySite = errNoResponse.WithHint("it keeps refusing the request")
 	errUnreachable   = proxyerr.AttemptError(proxyerr.FaultUpstream, "destination_unavailable",
 		"cannot connect to the upstream proxy")
-	ErrRefused = proxyerr.AttemptError(proxyerr.FaultUpstream, "connection_refused",
+	errNoRoute = proxyerr.AttemptError(proxyerr.FaultUpstream, "destination_unavailable",
+		"cannot connect to the upstream proxy: there is no route to it; check the network of the gateway's machine")
+	errLookup = proxyerr.AttemptError(proxyerr.FaultUpstream, "destination_unavailable",
+		"cannot connect to the upstream proxy: DNS gave no address for it; check its name, and the gateway's network")
+	errLookupTimeout = proxyerr.AttemptTimeout(proxyerr.FaultUpstream, "connection_timeout", errLookup.Details)
+	ErrRefused       = proxyerr.AttemptError(proxyerr.FaultUpstream, "connection_refused",
 		"the upstream proxy refused the connection")
 	errTLS = proxyerr.AttemptError(proxyerr.FaultUpstream, "tls_protocol_error",
 		"TLS to the upstream proxy failed; if it does not use TLS, list it as http:// or remove spec.tls")
@@ -31,13 +37,29 @@ var (
 		"cannot read the upstream proxy's login; give the gateway the secret in spec.authRef")
 )
 
+// ErrLost is the failure of a connection that has died silently. It ejects no proxy, because a router may have
+// forgotten only this connection. If the proxy is gone, the next dial shows that.
+var ErrLost = func() *proxyerr.Error {
+	e := proxyerr.AttemptTimeout(proxyerr.FaultUpstream, "connection_timeout",
+		"the connection to the upstream proxy was lost")
+	e.Blameless = true
+	return e
+}()
+
 // dialError classifies a failed TCP connection to an upstream.
 func dialError(err error) *proxyerr.Error {
+	isLookup := errors.As(err, new(*net.DNSError))
 	switch {
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
 		return proxyerr.ErrOverloaded
-	case errors.Is(err, syscall.EADDRNOTAVAIL): // out of source ports, or no IPv6 address
-		return proxyerr.AttemptError(proxyerr.FaultUnclear, "connection_limit_reached",
+	case isLookup && proxyerr.IsTimeout(err):
+		return errLookupTimeout
+	case isLookup:
+		return errLookup
+	case errors.Is(err, syscall.ENETUNREACH), errors.Is(err, syscall.ENETDOWN), errors.Is(err, syscall.EHOSTUNREACH):
+		return errNoRoute
+	case errors.Is(err, syscall.EADDRNOTAVAIL): // offline, without IPv6, or out of source ports for this upstream
+		return proxyerr.AttemptError(proxyerr.FaultUpstream, "connection_limit_reached",
 			"the gateway has no source address for the upstream")
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return ErrRefused

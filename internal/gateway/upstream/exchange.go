@@ -12,7 +12,7 @@ import (
 )
 
 // ResendError is a failure for which the proxy is not to blame, and after which another attempt is likely to work.
-// That attempt is safe whatever the method: the site has not processed the request, or it is Repeatable.
+// That attempt is safe whatever the method: the site has not processed the request, or it may be sent twice.
 //
 // The Transport leaves that attempt to the caller, because each attempt needs a turn at the site.
 type ResendError struct {
@@ -21,7 +21,7 @@ type ResendError struct {
 	Version Version
 	// Chain, if set, must be completed first.
 	Chain *sitecert.IncompleteChain
-	// IsStale is set if a connection from the pool has failed the request. See Route.AfterStale.
+	// IsStale is set if a connection from the pool has failed the request, or any has been lost. See Route.AfterStale.
 	IsStale bool
 }
 
@@ -102,6 +102,9 @@ func (x *exchange) run(ctx context.Context) (*http.Response, error) {
 		}
 		return nil, x.explain(c, err)
 	}
+	if resp.StatusCode != http.StatusSwitchingProtocols {
+		resp.Body = &explainedBody{ReadCloser: resp.Body, socket: c.socket}
+	}
 	relay.OnEnd(resp, func() { x.release(c) })
 	if isReused && !x.isRerun && relay.RejectsConnection(resp) {
 		x.pool.retire(c)
@@ -133,6 +136,13 @@ func (x *exchange) prepareRerun(c *conn) error {
 
 // explain returns the error for an exchange that has failed on c.
 func (x *exchange) explain(c *conn, err error) error {
+	if relay.IsLost(c.socket) {
+		if x.to.Replayable || relay.Repeatable(x.req) {
+			return &ResendError{Failure: ErrLost, IsStale: true}
+		}
+		return ErrLost
+	}
+
 	failure := exchangeError(err, x.to)
 	unanswered, ok := errors.AsType[*unansweredError](err)
 	if !ok {

@@ -91,6 +91,9 @@ func (t *Transport) greet(ctx context.Context, u *Proxy, s *spare, open openFunc
 
 // giveWayAfter closes the spares at u if err may mean that u is full.
 func (t *Transport) giveWayAfter(u *Proxy, err error) {
+	if errors.Is(err, ErrLost) {
+		return
+	}
 	if fault := proxyerr.From(err).Fault; fault == proxyerr.FaultUpstream || fault == proxyerr.FaultUnclear {
 		t.spares.giveWay(u)
 	}
@@ -111,7 +114,15 @@ func (t *Transport) greetOnce(ctx context.Context, s *spare, open openFunc, gree
 	if err != nil {
 		return err
 	}
-	return greet(conn)
+	return explainGreeting(conn, greet(conn))
+}
+
+// explainGreeting keeps a greeting whose connection was lost from counting against the site.
+func explainGreeting(conn net.Conn, err error) error {
+	if err != nil && relay.IsLost(conn) {
+		return ErrSilent
+	}
+	return err
 }
 
 func (t *Transport) greetOnSpare(ctx context.Context, s *spare, greet greetFunc) (isDead bool, err error) {
@@ -138,11 +149,14 @@ func (t *Transport) greetOnSpare(ctx context.Context, s *spare, greet greetFunc)
 		return true, nil
 	}
 	t.spares.metrics.Used.Inc()
-	return false, err
+	return false, explainGreeting(s.conn, err)
 }
 
 // meansDeadConnection reports whether a greeting has failed without an answer to it, and before its deadline.
 func meansDeadConnection(err error) bool {
+	if errors.Is(err, ErrLost) {
+		return true
+	}
 	if refusal, ok := errors.AsType[*proxyerr.Error](err); ok {
 		return refusal.Received == http.StatusRequestTimeout // some proxies say so before they close an idle connection
 	}

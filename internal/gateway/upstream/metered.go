@@ -21,16 +21,18 @@ type Meter interface {
 // A socket is wrapped even while there is no budget, because a reload may add one while it is open.
 type meteredConn struct {
 	net.Conn
-	meter  Meter
+	meter  Meter // may be nil
 	proxy  *Proxy
 	token  string
 	closed atomic.Bool
+
+	liveness liveness
 }
 
 func (c *meteredConn) Socket() net.Conn { return c.Conn }
 
 func (c *meteredConn) Count(bytes int) {
-	if bytes > 0 {
+	if bytes > 0 && c.meter != nil {
 		c.meter.Count(c.proxy.Provider, c.token, bytes)
 	}
 }
@@ -38,22 +40,23 @@ func (c *meteredConn) Count(bytes int) {
 func (c *meteredConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.Count(n)
-	return n, err
+	return n, c.liveness.explain(err)
 }
 
 func (c *meteredConn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	c.Count(n)
-	return n, err
+	return n, c.liveness.explain(err)
 }
 
 // Close counts what has arrived and will never be read. The exit has sent it, and for a download that the client
 // abandons it can be most of the bytes.
 func (c *meteredConn) Close() error {
 	wasClosed := c.closed.Swap(true)
-	if !wasClosed && c.meter.HasBudgets() {
+	if !wasClosed && c.meter != nil && c.meter.HasBudgets() {
 		c.Count(c.unread())
 	}
+	c.liveness.stop()
 	return c.Conn.Close()
 }
 
@@ -65,6 +68,9 @@ func (c *meteredConn) unread() (bytes int) {
 }
 
 func (c *meteredConn) CloseWrite() error { return relay.CloseWrite(c.Conn) }
+
+// IsLost serves relay.IsLost.
+func (c *meteredConn) IsLost() bool { return c.liveness.IsLost() }
 
 // SetLinger lets relay.Reset work through Close.
 func (c *meteredConn) SetLinger(seconds int) error {

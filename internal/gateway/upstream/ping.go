@@ -3,6 +3,7 @@ package upstream
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
@@ -68,7 +69,9 @@ func (d *Dialer) awaitReaction(ctx context.Context, u *Proxy, prompt func(net.Co
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	prompt(conn)
-	if _, err := conn.Read(make([]byte, 1)); err != nil && ctx.Err() != nil {
+	_, err = conn.Read(make([]byte, 1))
+	isLate := err != nil && ctx.Err() != nil
+	if isLate || errors.Is(err, ErrLost) {
 		return ErrSilent
 	}
 	return nil

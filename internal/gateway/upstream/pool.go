@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"maps"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
+	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
 // idleTimeout is how long an unused connection is kept.
@@ -57,6 +59,7 @@ type share struct {
 // conn is a connection of the pool, whose lock guards the fields that change.
 type conn struct {
 	serverConn
+	socket      net.Conn // which serverConn owns
 	link        link
 	share       *share
 	largeWindow bool         // HTTP/2 with largeWindow for each response
@@ -242,8 +245,8 @@ func (p *pool) sweep(isInUse InUseFunc) {
 	p.mu.Unlock()
 
 	for _, c := range stale {
-		// A connection also ends when its proxy is deleted, which the clients should not notice.
-		siteHasClosed := c.Err() != nil && isInUse(c.link.token, c.link.proxy)
+		// A connection also ends when its proxy is deleted or cut off, which the clients should not notice.
+		siteHasClosed := c.Err() != nil && !relay.IsLost(c.socket) && isInUse(c.link.token, c.link.proxy)
 		if siteHasClosed {
 			c.retireClients()
 		}

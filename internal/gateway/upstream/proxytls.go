@@ -52,6 +52,9 @@ func proxyHandshakeError(err error) error {
 	if errors.As(err, new(*tls.CertificateVerificationError)) {
 		return errCertificate
 	}
+	if errors.Is(err, ErrLost) {
+		return ErrSilent
+	}
 	if proxyerr.IsTimeout(err) {
 		return errTLSTimeout
 	}

@@ -24,6 +24,8 @@ type Route struct {
 	DemandedVersion Version
 	// IsPaced is set if each request that reaches the site needs a turn.
 	IsPaced bool
+	// Replayable is set if the request may be sent twice, even if it is not relay.Repeatable.
+	Replayable bool
 	// AfterStale is set if a connection from the pool has just failed the request, which must now open a new one.
 	AfterStale bool
 	// NoSpareTunnel is set for a site that must get no connection before its request.

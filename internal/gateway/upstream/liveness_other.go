@@ -1,0 +1,7 @@
+//go:build !linux && !darwin
+
+package upstream
+
+func limitRetransmission(int) {}
+
+func readPeerState(int) peerState { return peerState{} }
