@@ -196,7 +196,7 @@ func gatewayLimitSettings() []setting {
 		},
 		{
 			"gateway.siteWait", "gateway-site-wait", "30s", "how long a request waits for a site's limits or pause " +
-				"before it gets 429; at least 1s",
+				"before it gets 429, and for an exit while its exits are down; at least 1s",
 			func(c *Config, v string) error { return setInterval(&c.Gateway.SiteWait, v) },
 		},
 	}

@@ -17,9 +17,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
-// minAbandonedWait tells a client's timeout from a client that no longer wants the response.
-const minAbandonedWait = 2 * time.Second
-
 const httpPort = 80
 
 // dispatcher takes a request of any protocol through its steps: begin, admit, failover and finish.
@@ -130,94 +127,6 @@ func (d *dispatcher) selection(r *request, userAgent string) *balancer.Selection
 		Only:        r.robotsPass.Only,
 	})
 }
-
-// failover calls send with one upstream after another, until one succeeds or r cannot be repeated.
-func (d *dispatcher) failover(
-	ctx context.Context, r *request, selection *balancer.Selection, send upstream.SendFunc,
-) error {
-	exit, err := r.nextExit(ctx, selection)
-	if err != nil {
-		return err
-	}
-	var last proxyerr.Error
-	for {
-		r.attempts++
-		r.isCounted = false
-		start := time.Now()
-		failure := d.dialer.Attempt(ctx, exit.Proxy, &r.committed, send)
-		if failure == nil {
-			r.servedBy = exit
-			selection.Succeeded(exit, !r.protocol.isTunnel())
-			return nil
-		}
-		if refusal := r.ticket.Refusal(); refusal != nil { // a rule has cut the attempt short
-			return refusal
-		}
-		if failure == admission.ErrPausedMeanwhile {
-			r.attempts--
-			exit, err = r.nextExit(ctx, selection)
-			if err != nil {
-				return err
-			}
-			continue
-		}
-		waited := time.Since(start)
-		if ctx.Err() != nil && waited >= min(minAbandonedWait, d.settings.limits().AttemptTimeout) {
-			selection.Abandoned(exit, r.overTLS())
-			d.recorder.countAbandoned(r, waited)
-			return failure
-		}
-		r.noteFailure(failure.Phrase())
-		switch {
-		case ctx.Err() != nil, failure.Fault == proxyerr.FaultNone:
-			return failure
-		case failure.Fault == proxyerr.FaultUpstream && !failure.IsTimeout():
-			r.ticket.NotSent()
-		}
-		ejected := selection.Failed(exit, failure, r.committed.Load())
-		d.recorder.countFailedAttempt(r, outcomeOfFailure(failure, ejected))
-
-		last = failureToReport(last, failure, exit)
-		if failure.Unreached == proxyerr.UnknownName {
-			r.ticket.NotSent() // nothing has reached any server of the site
-		}
-		if r.committed.Load() || !selection.MayRetry() {
-			return &last
-		}
-		// The attempts at a host that is down share one turn, or it would take the crawler three times as long as without
-		// the gateway. None of them has sent a request.
-		if failure.Unreached != "" && selection.HasUntried() {
-			r.ticket.NotSent()
-		}
-		exit, err = r.nextExit(ctx, selection)
-		if refusal := admission.RefusalIn(err); refusal != nil {
-			return refusal
-		}
-		if err != nil {
-			return &last
-		}
-		d.recorder.metrics.failovers.Inc()
-	}
-}
-
-// failureToReport returns the failure of an attempt through an exit, or the earlier one. What a working exit has found
-// out about the site says more than a later exit that is down.
-func failureToReport(earlier proxyerr.Error, failure *proxyerr.Error, exit *balancer.Candidate) proxyerr.Error {
-	if earlier.Unreached != "" && failure.Fault == proxyerr.FaultUpstream {
-		return earlier
-	}
-	report := *failure
-	report.NextHop = exit.Name
-	return report
-}
-
-// nextExit waits until another attempt may go to r's site, and returns its upstream.
-func (r *request) nextExit(ctx context.Context, selection *balancer.Selection) (*balancer.Candidate, error) {
-	defer r.addWait(time.Now())
-	return r.ticket.Next(ctx, selection)
-}
-
-func (r *request) addWait(since time.Time) { r.waited += time.Since(since) }
 
 // finish releases all that r holds, and records it.
 func (d *dispatcher) finish(ctx context.Context, r *request) {

@@ -145,6 +145,7 @@ func TestOutage_LeavesStickyIDsAndRotationAsTheyWere(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T, l *lab) {
 				fleet := l.upstreams(working, strings.Split("abcde", "")...)
+				l.opts.Limits.SiteWait = 3 * time.Second // or the outage would outlast the ids
 				l.start(fleet...)
 				before := l.sessionExits(50)
 				for _, u := range fleet {
@@ -349,6 +350,7 @@ func TestOutage_OfOneProviderKeepsItsStickyIDs(t *testing.T) {
 		assert.Equal(t, map[string]int{"z": 8}, l.countExits(8, ""), "this confirms the ejections")
 		synctest.Wait()
 		require.Empty(t, exits())
+		synctest.Wait() // for the pings
 		for _, u := range fleet {
 			l.setReachable(u, true)
 		}

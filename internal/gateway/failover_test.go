@@ -64,10 +64,12 @@ func TestFailover_EjectsUpstreamThatFailsEverySite(t *testing.T) {
 
 func TestFailover_DoesNotCountPromptEjections(t *testing.T) {
 	t.Parallel()
-	for dead, want := range map[int]string{maxTries - 1: "z", maxTries: ""} {
+	for dead, startsOver := range map[int]bool{maxTries - 1: false, maxTries: true} {
 		eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 			l.start(append(l.upstreams(nil, strings.Split("abcdefghij", "")[:dead]...), l.upstream("z", working))...)
-			assert.Equal(t, want, l.request(p, site, "").exit)
+			got, took := l.timed(p, site, "")
+			assert.Equal(t, "z", got.exit)
+			assert.Equal(t, startsOver, took > 0)
 		})
 	}
 }
@@ -140,6 +142,9 @@ func TestFailover_ReportsLastFailure(t *testing.T) {
 				last, failovers := "c", 2
 				if kind == "connection_refused" || kind == "proxy_configuration_error" && p != protocolHTTP {
 					last, failovers = "d", 3
+				}
+				if kind == "connection_timeout" { // after three exits that are down, the request starts over
+					last = "d"
 				}
 				l.request(p, site, "").assertRefused(t, test.status, "error="+kind+`; next-hop="default/`+last+`"`)
 				assert.Equal(t, failovers, l.failovers())

@@ -130,17 +130,18 @@ func serverTLS(t *testing.T) (*tls.Config, *x509.CertPool) {
 func TestList_VerifiesHTTPSUpstreams(t *testing.T) {
 	trusted, roots := serverTLS(t)
 	untrusted, _ := serverTLS(t)
-	l := newLab(t)
-	a := l.upstream("a", working)
-	l.useList("https://ann:plum@" + a.addr)
-	l.roots = roots
-	l.start()
+	listing := func(exit behaviour) *lab {
+		l := newLab(t)
+		l.useList("https://ann:plum@" + l.upstream("a", exit).addr)
+		l.roots = roots
+		l.opts.Limits.SiteWait = time.Millisecond
+		l.start()
+		return l
+	}
 	for _, p := range []protocol{protocolConnect, protocolHTTP} {
-		a.set(func(u *testUpstream, c net.Conn) { requiresLogin(login{"ann", "plum"})(u, tls.Server(c, trusted)) })
+		l := listing(func(u *testUpstream, c net.Conn) { requiresLogin(login{"ann", "plum"})(u, tls.Server(c, trusted)) })
 		assert.Equal(t, "a", l.request(p, site, "").exit)
-		a.set(func(u *testUpstream, c net.Conn) { working(u, tls.Server(c, untrusted)) })
-		l.request(p, site, "").assertRefused(t, http.StatusBadGateway, "tls_certificate_error")
-		a.set(working)
-		l.request(p, site, "").assertRefused(t, http.StatusBadGateway, "list it as http://")
+		listing(overTLS(untrusted)).request(p, site, "").assertRefused(t, http.StatusBadGateway, "tls_certificate_error")
+		listing(working).request(p, site, "").assertRefused(t, http.StatusBadGateway, "list it as http://")
 	}
 }

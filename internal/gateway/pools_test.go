@@ -71,20 +71,18 @@ func TestPool_WaitEndsWith503(t *testing.T) {
 		}
 
 		done = l.send(p, "pool-shop")
-		l.pools.set(poolIn(v1.PoolStalled, "shop"))
+		l.pools.set(poolIn(v1.PoolDeleting, "shop"))
 		answered(t, done).assertRefused(t, http.StatusServiceUnavailable, "no ready proxy")
 	})
 }
 
-func TestPool_FailsAtOnceUnlessStarting(t *testing.T) {
+func TestPool_FailsAtOnceIfNoMemberWillCome(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start()
 		empty := poolIn(v1.PoolIdle, "shop")
 		empty.Spec.Replicas = new(0)
-		for _, pool := range []v1.Pool{
-			empty, poolIn(v1.PoolStalled, "shop"), poolIn(v1.PoolDegraded, "shop"), poolIn(v1.PoolDeleting, "shop"),
-		} {
+		for _, pool := range []v1.Pool{empty, poolIn(v1.PoolDeleting, "shop")} {
 			l.pools.set(pool)
 			answered(t, l.send(protocolConnect, "pool-shop")).assertRefused(t, http.StatusServiceUnavailable, "no ready proxy")
 		}
@@ -168,9 +166,7 @@ func TestPool_WakesWhenOnlyEjectedUpstreamsRemain(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		l.pools.set(poolIn(v1.PoolIdle, "shop"))
 		l.start(l.upstream("dead", nil))
-		for range 2 {
-			answered(t, l.send(protocolConnect, "")).assertRefused(t, http.StatusBadGateway, "connection_refused")
-		}
+		l.request(protocolConnect, site, "").assertRefused(t, http.StatusBadGateway, "connection_refused")
 		assert.Equal(t, []string{"shop"}, l.pools.reports())
 	})
 }
@@ -253,12 +249,15 @@ func TestPool_WakesWhileTheFleetIsStillLoading(t *testing.T) {
 	})
 }
 
-func TestPool_IsNotWaitedForAfterAFailedAttempt(t *testing.T) {
+func TestPool_WakesForARequestWhoseExitHasGone(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {
 		l.pools.set(poolIn(v1.PoolIdle, "shop"))
 		l.start(l.upstream("vanishing", httpProxy(func(*testUpstream, net.Conn, *http.Request) { l.setFleet() })))
-		assert.Equal(t, http.StatusBadGateway, answered(t, l.send(protocolConnect, "")).status)
-		assert.Empty(t, l.pools.reports())
+		done := l.send(protocolConnect, "")
+		advance(time.Second)
+		assert.Equal(t, []string{"shop"}, l.pools.reports())
+		l.setFleet(l.member("shop", "s1"))
+		assert.Equal(t, "s1", answered(t, done).exit)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -197,6 +198,10 @@ func attemptThrough(exit *balancer.Candidate, failure string) v1.Attempt {
 func (r *request) noteFailure(phrase string) {
 	r.servedBy = nil
 	r.failures = append(r.failures, attemptThrough(r.ticket.Exit(), phrase))
+}
+
+func (r *request) hasFailedWith(phrase string) bool {
+	return slices.ContainsFunc(r.failures, func(a v1.Attempt) bool { return a.Error == phrase })
 }
 
 // describeStatus says who has answered r with a status. Over plain HTTP, an exit that gets no response from the site

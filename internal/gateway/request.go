@@ -63,6 +63,11 @@ type request struct {
 	robotsPass robotsguard.Pass
 	// robotsError is set if the check against robots.txt has failed, as when the client leaves during the fetch.
 	robotsError error
+	// recheckRobots is set if robotsPass allows only some exits.
+	recheckRobots robotsCheck
+
+	// hasStartedOver is set once the request has lost its exits, and has gone back to wait for one.
+	hasStartedOver bool
 
 	// signed is set once an attempt has had a signature of Web Bot Auth; see signing.go.
 	signed bool
@@ -124,13 +129,17 @@ func (r *request) wasQueued() bool {
 
 // explainCancel says how long a cancelled request had waited in the gateway, since that is the likely reason.
 func (r *request) explainCancel(e *proxyerr.Error) *proxyerr.Error {
-	if e.Result != proxyerr.ResultCanceled || !r.wasQueued() {
+	lack := r.ticket.LackOfExit()
+	wasWaiting := r.wasQueued() || lack != nil
+	if e.Result != proxyerr.ResultCanceled || !wasWaiting {
 		return e
 	}
 	explained := *e
 	explained.Details = "the request was cancelled after waiting " + r.waited.Round(100*time.Millisecond).String()
 	cause, _ := errors.AsType[*proxyerr.Error](r.robotsError)
 	switch {
+	case lack != nil:
+		explained.Details += " for an exit: " + lack.Phrase()
 	case cause != nil && cause.Unreached != "": // the request itself would have waited in the same way
 		explained.Details += ", because " + cause.Phrase()
 		explained.Unreached = cause.Unreached

@@ -2,17 +2,19 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 	"github.com/egressfleet/egressfleet/internal/gateway/robotsguard"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
 // checkRobotsPage returns the refusal for an admitted request that the gateway can read, or nil.
-func (d *dispatcher) checkRobotsPage(r *request, req *http.Request) (err error) {
+func (d *dispatcher) checkRobotsPage(r *request, req *http.Request) error {
 	if !r.site.Rule.ObeysRobots {
 		return nil
 	}
@@ -20,19 +22,42 @@ func (d *dispatcher) checkRobotsPage(r *request, req *http.Request) (err error) 
 	if r.overTLS() && r.staysOnExit && r.name.Session == "" {
 		check.Fetcher = &robotsFetcher{dispatcher: d, waiting: r, stay: r.ticket.Stay(), clientVersion: req.ProtoMajor}
 	}
-	r.robotsPass, err = d.robots.CheckPage(req.Context(), check, relay.PathAndQuery(req))
-	r.robotsError = err
-	return err
+	return r.checkRobots(req.Context(), func(ctx context.Context) (robotsguard.Pass, error) {
+		return d.robots.CheckPage(ctx, check, relay.PathAndQuery(req))
+	})
 }
 
 // checkRobotsTunnel returns the refusal for an admitted tunnel that is relayed, or nil.
-func (d *dispatcher) checkRobotsTunnel(ctx context.Context, r *request) (err error) {
+func (d *dispatcher) checkRobotsTunnel(ctx context.Context, r *request) error {
 	if !r.site.Rule.ObeysRobots {
 		return nil
 	}
-	r.robotsPass, err = d.robots.CheckTunnel(ctx, d.robotsRequest(r))
-	r.robotsError = err
-	return err
+	return r.checkRobots(ctx, func(ctx context.Context) (robotsguard.Pass, error) {
+		return d.robots.CheckTunnel(ctx, d.robotsRequest(r))
+	})
+}
+
+type robotsCheck func(context.Context) (robotsguard.Pass, error)
+
+// checkRobots repeats a check whose fetch has lost its exits. The fetch itself does not wait for one, because it would
+// hold up the clients that need the same file and have other exits.
+func (r *request) checkRobots(ctx context.Context, check robotsCheck) error {
+	for {
+		r.robotsPass, r.robotsError = check(ctx)
+		failure, isClassified := errors.AsType[*proxyerr.Error](r.robotsError)
+		if !isClassified || !failure.ExitsDown {
+			break
+		}
+		if err := r.awaitRestart(ctx, failure); err != nil {
+			return err
+		}
+	}
+
+	r.recheckRobots = nil
+	if r.robotsPass.Only != nil {
+		r.recheckRobots = check
+	}
+	return r.robotsError
 }
 
 // robotsAllowOwnPage reports whether the gateway itself may request a page of r's origin through an exit.

@@ -308,9 +308,7 @@ func (f *robotsFetcher) beginOwn(ctx context.Context, origin robots.Origin) (con
 }
 
 func (f *robotsFetcher) AwaitExit(ctx context.Context) error {
-	ctx, own := f.beginOwn(ctx, f.waiting.origin())
-	defer own.ticket.Release()
-	return own.ticket.AwaitExit(ctx, f.selection(own, ""))
+	return f.waiting.ticket.AwaitExit(ctx, f.clientSelection())
 }
 
 // get requests one URL, with failover. No status counts towards a ban.
@@ -354,7 +352,7 @@ func (f *robotsFetcher) get(ctx context.Context, hop robotsHop, plan robotsguard
 		return x, x.err
 	}
 	cause := proxyerr.From(err)
-	if cause.Fault != proxyerr.FaultTarget || cause.IsRefusal() {
+	if cause.Fault != proxyerr.FaultTarget || cause.IsRefusal() || cause.ExitsDown {
 		return nil, err
 	}
 	failure := &robots.Failure{Reason: cause.Details, PerRequester: true, Unreached: cause.Unreached}

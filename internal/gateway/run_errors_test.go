@@ -61,7 +61,8 @@ func TestRun_KeepsWhyARequestWasNotSent(t *testing.T) {
 		advance(time.Second)
 		require.NoError(t, c.Close())
 		advance(time.Second)
-		assert.Equal(t, "the request was cancelled after waiting 1s to be sent", port.Take().Sites[site].LatestError)
+		assert.Equal(t, "the request was cancelled after waiting 1s for an exit: the pool has no usable member yet",
+			port.Take().Sites[site].LatestError)
 
 		l.request(protocolHTTP, site, "").assertRefused(t, http.StatusServiceUnavailable, "no usable member")
 		l.setFleet(l.member("shop", "s1"))

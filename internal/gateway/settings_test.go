@@ -140,8 +140,11 @@ func TestReconfigure_AppliesLimits(t *testing.T) {
 			require.Equal(t, 2, l.balancer.SessionCount())
 		}},
 		"attemptTimeout": {func(l *Limits) { l.AttemptTimeout = time.Second }, func(t *testing.T, l *lab, _ *client) {
-			l.setFleet(l.upstream("b", silent))
-			_, took := l.timed(protocolConnect, site, "")
+			l.setFleet(l.upstream("b", silent), l.upstream("c", working))
+			start := time.Now()
+			require.Equal(t, map[string]int{"c": 2}, l.countExits(2, ""))
+			require.Equal(t, []string{"b"}, l.ejected())
+			took := time.Since(start)
 			require.LessOrEqual(t, took, time.Second)
 		}},
 	} {

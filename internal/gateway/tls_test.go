@@ -49,6 +49,7 @@ func TestTLS_SendsNothingToAProxyWithoutItsCertificate(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				l := newLab(t)
 				bad, good := l.upstream("a", c.serve).pin(c.pin), l.upstream("b", overTLS(pinned.Server())).pin(pinned.SHA256)
+				l.opts.Limits.SiteWait = time.Millisecond
 				l.start(bad)
 				l.request(p, site, "").assertRefused(t, http.StatusBadGateway, c.want)
 				l.setFleet(bad, good)

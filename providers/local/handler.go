@@ -117,9 +117,13 @@ func dialFailure(err *net.OpError) string {
 	switch {
 	case isLookup && lookup.IsNotFound:
 		return "dns_error"
+	case isLookup:
+		return "dns_timeout" // the nearest type for a name server that fails or cannot be reached
+	case errors.Is(err, syscall.ENETUNREACH), errors.Is(err, syscall.EHOSTUNREACH):
+		return "destination_ip_unroutable"
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "connection_refused"
-	case err.Timeout() && !isLookup:
+	case err.Timeout():
 		return "connection_timeout"
 	default:
 		return "destination_unavailable"

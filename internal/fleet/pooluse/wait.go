@@ -25,5 +25,16 @@ func (r *Reporter) Wait(ctx context.Context, timeout time.Duration, done func() 
 	}
 }
 
-// Waiting reports whether a call of Wait is in progress. The view should then refresh faster.
+// AwaitChange returns at the next change of the view, after the timeout, or when ctx is done.
+func (r *Reporter) AwaitChange(ctx context.Context, timeout time.Duration) {
+	r.waiters.Add(1)
+	defer r.waiters.Add(-1)
+	select {
+	case <-ctx.Done():
+	case <-time.After(timeout):
+	case <-r.view.Changed():
+	}
+}
+
+// Waiting reports whether a call of Wait or AwaitChange is in progress. The view should then refresh faster.
 func (r *Reporter) Waiting() bool { return r.waiters.Load() > 0 }

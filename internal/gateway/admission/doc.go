@@ -5,7 +5,7 @@
 //  1. A slot of its token, for its connection (slots.go). The connection keeps it for later requests.
 //  2. A place among the requests under way (streams.go). Only an extra stream on an HTTP/2 connection can have
 //     to wait for one.
-//  3. The certainty that there is an exit. If there is none, it wakes a Pool and waits (pools.go).
+//  3. The certainty that there is an exit. If there is none, it wakes a Pool (pools.go) and waits (exitwait.go).
 //  4. A turn at its site (turn.go), which package pacing grants when all of the site's limits allow it.
 //  5. The exit itself.
 //

@@ -3,7 +3,6 @@ package admission
 import (
 	"context"
 
-	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 )
 
@@ -15,9 +14,4 @@ func (c *Controller) NewOwnTicket(ctx context.Context, conn *clientconn.Conn, r 
 	t.failOnPause = r.FailOnPause
 	t.outlivesClient = true
 	return ctx, t
-}
-
-// AwaitExit is the first step of Next alone: it returns once the selection has an upstream, and takes no turn.
-func (t *Ticket) AwaitExit(ctx context.Context, selection *balancer.Selection) error {
-	return t.awaitExit(ctx, selection)
 }

@@ -22,58 +22,6 @@ const sourcePollInterval = 50 * time.Millisecond
 
 var errPoolStarting = proxyerr.NoUpstream("the pool has no usable member yet; retry, or raise gateway.wakeTimeout")
 
-// awaitExit fails unless the selection has an upstream. If there is none for the first attempt, it waits for
-// the list of proxies if that is still loading. Then it wakes the matching Pools and waits for a member.
-func (t *Ticket) awaitExit(ctx context.Context, selection *balancer.Selection) error {
-	if err := t.checkRules(); err != nil { // a refused request must wake no Pool
-		return err
-	}
-	c := t.controller
-	working, err := selection.Available()
-	isRetry := t.Exit() != nil
-	if working || isRetry {
-		return err
-	}
-	if err := c.awaitSources(ctx, selection); err != nil {
-		return err
-	}
-	working, err = selection.Available()
-	if refusal := c.selectionRefusal(selection, err); refusal != nil {
-		return refusal
-	}
-	if working || c.opts.Pools == nil {
-		return err
-	}
-	if errors.Is(err, balancer.ErrNoMatch) {
-		c.awaitNewPool(ctx, selection)
-		_, err = selection.Available()
-	}
-	expected := c.wakePools(selection, err)
-	if err == nil || !expected { // an ejected upstream is still worth a try
-		return err
-	}
-	decided := c.opts.Pools.Wait(ctx, c.limits().WakeTimeout, func() bool {
-		_, err = selection.Available()
-		if err == nil {
-			return true
-		}
-		if refusal := c.selectionRefusal(selection, err); refusal != nil {
-			err = refusal
-			return true
-		}
-		expected := c.wakePools(selection, err)
-		return !expected
-	})
-	switch {
-	case decided:
-		return err
-	case ctx.Err() != nil:
-		return ctx.Err()
-	default:
-		return errPoolStarting
-	}
-}
-
 // awaitSources waits until the selection has an upstream, a Pool is about to give it one, or the gateway knows
 // all that it could have.
 func (c *Controller) awaitSources(ctx context.Context, selection *balancer.Selection) error {
@@ -101,7 +49,11 @@ func (c *Controller) awaitSources(ctx context.Context, selection *balancer.Selec
 // awaitNewPool waits briefly if the selection names a Pool that the view lacks, because it may have just been applied.
 func (c *Controller) awaitNewPool(ctx context.Context, selection *balancer.Selection) {
 	wanted, _ := selection.Wanted()
-	if wanted.Pool == "" {
+	if wanted.Pool == "" || c.opts.Pools == nil {
+		return
+	}
+	_, unavailable := selection.Available()
+	if !errors.Is(unavailable, balancer.ErrNoMatch) || c.selectionRefusal(selection, unavailable) != nil {
 		return
 	}
 	named := proxyselector.Selector{Pool: wanted.Pool, Namespace: wanted.Namespace}

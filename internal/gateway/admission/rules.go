@@ -233,6 +233,8 @@ func (c *Controller) selectionRefusal(selection *balancer.Selection, unavailable
 		}
 	}
 	switch {
+	case len(selection.Absent()) > 0: // crawlers drop a URL for good after a 403, and another provider's exit may return
+		return nil
 	case refusal != nil:
 		return refusal
 	case spent != nil: // the Pools are asleep, and only a spent provider could give them members

@@ -49,6 +49,7 @@ type Ticket struct {
 	selection atomic.Pointer[balancer.Selection]
 	exit      atomic.Pointer[balancer.Candidate]
 	refusal   atomic.Pointer[proxyerr.Error] // set before a rule cancels the request
+	exitWait  exitWait
 	// choosing is set during Next, when exit is that of an attempt which is over.
 	choosing atomic.Bool
 	// waitsToSend is set while the client's request has arrived, and waits to be sent.

@@ -42,10 +42,12 @@ func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*bala
 
 	var wait patience
 	for {
-		if err := t.awaitExit(ctx, selection); err != nil {
+		waited, err := t.awaitExit(ctx, selection)
+		if err != nil {
 			return nil, err
 		}
-		if wait.deadline.IsZero() {
+		// After an outage, the requests that have waited need their full time to go at the site's rate.
+		if wait.deadline.IsZero() || waited {
 			now := time.Now()
 			wait = patience{deadline: now.Add(t.controller.limits().SiteWait), giveUpAt: now.Add(hopelessWait)}
 		}
@@ -53,6 +55,11 @@ func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*bala
 		if err != nil {
 			return nil, err
 		}
+		if turn.Waited() && selection.Outage() != nil {
+			turn.Cancel()
+			continue
+		}
+
 		unpaused := t.controller.pacer.NextUnpause()
 		exit, err := t.claimExit(selection, kind)
 		if err == nil {

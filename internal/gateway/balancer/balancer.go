@@ -129,10 +129,12 @@ func (b *Balancer) Run(ctx context.Context) {
 
 	pings := newCheckGroup()
 	defer pings.Wait() //nolint:errcheck // pings return no errors
-	nextPing := 0
+	var nextEjected, nextUnhealthy int
 	timing.Every(ctx, upkeepInterval, func() {
 		b.expireSessions()
-		nextPing = b.pingEjected(ctx, pings, nextPing)
+		awaited := b.awaitedGroups()
+		nextEjected = b.pingEjected(ctx, pings, awaited, nextEjected)
+		nextUnhealthy = b.pingUnhealthy(ctx, pings, awaited, nextUnhealthy)
 	})
 }
 

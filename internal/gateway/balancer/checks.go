@@ -76,6 +76,16 @@ func (b *Balancer) ejectIfSilent(ctx context.Context, m *Candidate) {
 	}
 }
 
+func (b *Balancer) ejectIfUnreachable(ctx context.Context, m *Candidate) {
+	err := b.opts.Prober.Ping(ctx, m.Proxy)
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	if failure := proxyerr.From(err); isUnreachable(failure) {
+		b.ejectFor(m, failure)
+	}
+}
+
 // runCheck spares the site if a ping can tell whether the upstream is back.
 func (b *Balancer) runCheck(ctx context.Context, c SiteCheck) {
 	m := c.Candidate
@@ -117,24 +127,61 @@ func (b *Balancer) recordSiteCheck(c SiteCheck, failure *proxyerr.Error) {
 	}
 }
 
-// pingEjected pings unreachable upstreams whose backoff has ended, which needs no traffic. It starts
-// at most maxChecks pings, from index next of the table, and returns where to go on.
-func (b *Balancer) pingEjected(ctx context.Context, running *errgroup.Group, next int) int {
-	candidates := b.inventory.current().candidates
+// pingEjected pings the unreachable upstreams whose backoff has ended, or for which a request waits. That needs no
+// traffic. next and the result are as for startPings.
+func (b *Balancer) pingEjected(ctx context.Context, running *errgroup.Group, awaited []groupKey, next int) int {
+	return startPings(running, b.inventory.current().candidates, next, func(m *Candidate) func() {
+		e := m.ejection.Load()
+		if e == nil || !e.unreachable || b.isSpent(m) {
+			return nil
+		}
+		if !m.backoffDue() && !isAwaited(m, awaited) {
+			return nil
+		}
+		return func() {
+			err := b.opts.Prober.Ping(ctx, m.Proxy)
+			if err != nil && isUnreachable(proxyerr.From(err)) {
+				e.failure.Store(proxyerr.From(err))
+			}
+			m.endCheck(e, err == nil)
+		}
+	})
+}
+
+// pingUnhealthy asks the fleet to probe an unhealthy proxy for which a request waits, as soon as that answers a ping.
+// It would otherwise stay out of service until the next health round.
+func (b *Balancer) pingUnhealthy(ctx context.Context, running *errgroup.Group, awaited []groupKey, next int) int {
+	return startPings(running, b.inventory.current().unhealthy, next, func(m *Candidate) func() {
+		if !isAwaited(m, awaited) || m.lastProbe.Within(awaitedProbeCooldown) || b.isSpent(m) {
+			return nil
+		}
+		return func() {
+			if err := b.opts.Prober.Ping(ctx, m.Proxy); err == nil {
+				b.probes.addNow(m)
+			}
+		}
+	})
+}
+
+// startPings starts at most maxChecks pings, from index next of candidates, and returns where to go on. pingOf returns
+// nil for a candidate that needs none.
+func startPings(running *errgroup.Group, candidates []*Candidate, next int, pingOf func(*Candidate) func()) int {
 	for end, started := next+len(candidates), 0; next < end && started < maxChecks; next++ {
 		m := candidates[next%len(candidates)]
-		e := m.ejection.Load()
-		if e == nil || !e.unreachable || !m.backoffDue() || b.isSpent(m) {
+		ping := pingOf(m)
+		if ping == nil {
 			continue
 		}
 		if queued := m.checking.Swap(true); queued {
 			continue
 		}
-		if !running.TryGo(func() error {
+
+		hasRoom := running.TryGo(func() error {
 			defer m.checking.Store(false)
-			m.endCheck(e, b.opts.Prober.Ping(ctx, m.Proxy) == nil)
+			ping()
 			return nil
-		}) {
+		})
+		if !hasRoom {
 			m.checking.Store(false)
 			break
 		}

@@ -8,7 +8,8 @@
 //
 // A failure that is plainly the upstream's own ejects it for every site (ejection.go). Any other failure counts
 // only once another upstream has reached the same host (blame.go), and leads to avoiding the upstream for that
-// site (sitehealth.go). Checks readmit it without spending a client's request (checks.go).
+// site (sitehealth.go). Checks readmit it without spending a client's request (checks.go). A request that has
+// no working upstream learns whether one may return (outage.go).
 //
 // ExitStates tells people which upstreams a selection would pass over, and why (states.go).
 //

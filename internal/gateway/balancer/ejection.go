@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
@@ -38,6 +39,10 @@ type ejection struct {
 	sites  []string
 	start  time.Time
 	reason string // for people
+
+	// failure is that of the latest attempt or ping. It is never nil if unreachable is set.
+	failure    atomic.Pointer[proxyerr.Error]
+	lastFailed timing.Stamp // an attempt
 
 	// checked and confirmed are one more than the outageCount at the start of the latest failed check,
 	// or zero.
@@ -83,8 +88,22 @@ func (b *Balancer) eject(m *Candidate, e *ejection, reason string) bool {
 
 // ejectFor ejects m for a failure that is its own fault.
 func (b *Balancer) ejectFor(m *Candidate, failure *proxyerr.Error) bool {
-	unreachable := !failure.LoginRefused && failure != upstream.ErrNoLogin
-	return b.eject(m, &ejection{unreachable: unreachable, timedOut: failure.IsTimeout()}, failure.Details)
+	if current := m.ejection.Load(); current != nil && current.unreachable == isUnreachable(failure) {
+		current.noteFailure(failure)
+	}
+	e := &ejection{unreachable: isUnreachable(failure), timedOut: failure.IsTimeout()}
+	e.noteFailure(failure)
+	return b.eject(m, e, failure.Details)
+}
+
+func (e *ejection) noteFailure(failure *proxyerr.Error) {
+	e.failure.Store(failure)
+	e.lastFailed.Touch()
+}
+
+// isUnreachable reports whether a failure means that the upstream itself did not respond.
+func isUnreachable(failure *proxyerr.Error) bool {
+	return failure.Fault == proxyerr.FaultUpstream && !failure.LoginRefused && failure != upstream.ErrNoLogin
 }
 
 // eject reports false if u is already ejected, so that concurrent failures count once.

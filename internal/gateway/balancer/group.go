@@ -32,6 +32,8 @@ type group struct {
 type groupHistory struct {
 	next       int // where the rotation of a new host starts
 	lastServed *Candidate
+	servedAt   time.Time
+	awaitedAt  time.Time // when a request last waited for one of its upstreams
 
 	// An outage lasts while requests find every candidate ejected.
 	outage                 outageCount // as of outageEnd
@@ -96,7 +98,7 @@ func (g *group) fill(t *table, spent []string) {
 		if g.contains(m) {
 			g.candidates = append(g.candidates, m)
 			g.exitHashes = append(g.exitHashes, m.exitHash)
-		} else if g.leftOut == "" && g.matches(m) {
+		} else if g.leftOut == "" && g.key.matches(m) {
 			g.leftOut = m.Attrs.Provider
 		}
 	}
@@ -110,11 +112,11 @@ func (g *group) fill(t *table, spent []string) {
 }
 
 func (g *group) contains(m *Candidate) bool {
-	return !slices.Contains(g.spent, m.Attrs.Provider) && g.matches(m)
+	return !slices.Contains(g.spent, m.Attrs.Provider) && g.key.matches(m)
 }
 
-func (g *group) matches(m *Candidate) bool {
-	return g.key.selector.Matches(m.Attrs) && (g.key.grant == nil || m.VisibleTo(g.key.grant))
+func (k groupKey) matches(m *Candidate) bool {
+	return k.selector.Matches(m.Attrs) && (k.grant == nil || m.VisibleTo(k.grant))
 }
 
 // find returns the group's version of a candidate of an earlier table, or nil. old may be nil.

@@ -29,6 +29,8 @@ type table struct {
 	byKey        map[upstream.Key]*Candidate // the fleet's
 	listed       []*Candidate                // the list's; an index of a long list would double its size
 	fleet        []*v1.Proxy                 // including those that are no candidates
+	absent       []*v1.Proxy                 // see Selection.Absent
+	unhealthy    []*Candidate                // those of them that a probe has taken out of service
 	providers    []string                    // of the candidates
 	fleetUnknown bool                        // the fleet view has not loaded, or is too old
 	listUnknown  bool                        // the list has not loaded, or only in part
@@ -132,8 +134,12 @@ func (inv *inventory) reloadList(ctx context.Context) {
 func (inv *inventory) rebuild(listed []*Candidate) {
 	fleet := inv.fleetCandidates()
 	inv.known = make(map[upstream.Key]*proxyHealth, len(fleet))
+	var unhealthy []*Candidate
 	for _, m := range fleet {
 		inv.known[m.Key] = m.proxyHealth
+		if m.withheld && !m.Resource.Status.Held && !m.Resource.Status.AwaitingProbe {
+			unhealthy = append(unhealthy, m)
+		}
 	}
 	fleet = slices.DeleteFunc(fleet, func(m *Candidate) bool { return m.withheld })
 	sortAndHash(fleet)
@@ -146,6 +152,7 @@ func (inv *inventory) rebuild(listed []*Candidate) {
 	inv.table = &table{
 		candidates:   candidates,
 		byKey:        byKey,
+		unhealthy:    unhealthy,
 		listed:       candidates[len(fleet):],
 		providers:    providersOf(fleet, listed),
 		fleetUnknown: inv.view != nil && inv.source == nil,
@@ -153,6 +160,11 @@ func (inv *inventory) rebuild(listed []*Candidate) {
 	}
 	if inv.source != nil {
 		inv.table.fleet = inv.source.Proxies
+	}
+	for _, p := range inv.table.fleet {
+		if isAbsent(p) {
+			inv.table.absent = append(inv.table.absent, p)
+		}
 	}
 }
 
@@ -167,6 +179,8 @@ func providersOf(fleet, listed []*Candidate) (providers []string) {
 	}
 	return providers
 }
+
+func exitIDOf(e v1.Endpoint) string { return cmp.Or(e.EgressIP, e.IP) }
 
 func attributesOf(e v1.Endpoint) proxyselector.Attributes {
 	return proxyselector.Attributes{Pool: e.Pool, Namespace: e.Namespace, Provider: e.Provider, Region: e.Region}
@@ -239,7 +253,7 @@ func (inv *inventory) fleetCandidates() (candidates []*Candidate) {
 			return logins[v]
 		})
 		candidates = append(candidates, &Candidate{
-			proxyHealth: u, Resource: p, labels: e.Labels, ExitID: cmp.Or(e.EgressIP, e.IP), withheld: !usable,
+			proxyHealth: u, Resource: p, labels: e.Labels, ExitID: exitIDOf(e), withheld: !usable,
 			Attrs: attributesOf(e),
 		})
 	}

@@ -225,6 +225,7 @@ func (b *Balancer) recordSuccess(sel *Selection, m *Candidate) (checks []SiteChe
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	sel.group.lastServed = m
+	sel.group.servedAt = time.Now()
 	b.recordExit(sel, m)
 	hasRepeat := false
 	for _, other := range slices.Concat(sel.skipped, sel.tried) {

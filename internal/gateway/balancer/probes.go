@@ -13,6 +13,10 @@ const (
 	probeCooldown   = 30 * time.Second // per proxy
 	probeTimeout    = 10 * time.Second
 	maxQueuedProbes = 32 // the next health round covers a larger outage
+
+	// awaitedProbeCooldown applies while a request waits for the proxy. The fleet ignores a request that closely follows
+	// a probe, so one may not be enough.
+	awaitedProbeCooldown = 5 * time.Second
 )
 
 type probeFunc = func(ctx context.Context, namespace, name string) error
@@ -30,7 +34,14 @@ func newProbeQueue(probe probeFunc, log *slog.Logger) *probeQueue {
 
 // add never blocks.
 func (q *probeQueue) add(m *Candidate) {
-	if q.probe == nil || m.Resource == nil || m.lastProbe.Within(probeCooldown) {
+	if !m.lastProbe.Within(probeCooldown) {
+		q.addNow(m)
+	}
+}
+
+// addNow is add without the cooldown.
+func (q *probeQueue) addNow(m *Candidate) {
+	if q.probe == nil || m.Resource == nil {
 		return
 	}
 	select {

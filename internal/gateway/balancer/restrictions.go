@@ -80,9 +80,7 @@ func (sel *Selection) Fleet() (selected, all []*v1.Proxy) {
 // HasStartingProxy reports whether a proxy of the fleet that sel could use is on its way to becoming an upstream.
 func (sel *Selection) HasStartingProxy() bool {
 	selected, _ := sel.Fleet()
-	return slices.ContainsFunc(selected, func(p *v1.Proxy) bool {
-		return !p.Status.Held && p.Status.Phase != v1.PhaseBlocked && p.Status.Phase != v1.PhaseDeleting
-	})
+	return slices.ContainsFunc(selected, isOnItsWay)
 }
 
 func (b *Balancer) hasBudgets() bool { return b.opts.Ledger != nil && b.opts.Ledger.HasBudgets() }

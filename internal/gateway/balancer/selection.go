@@ -74,6 +74,10 @@ type attempts struct {
 	counted  int               // failures that count towards maxAttempts
 	suspects []suspect         // failed the request, perhaps through the site's fault
 	skipped  []*Candidate      // passed over as ejected or avoided, and due for a check
+
+	// These outlast StartOver.
+	hasStartedOver bool
+	firstFailedAt  time.Time
 }
 
 // Begin starts the selection for a request.
@@ -155,6 +159,9 @@ func (sel *Selection) MayRetry() bool { return sel.counted < maxAttempts && len(
 // cannot be repeated, so only a later one can show whether the site was at fault.
 func (sel *Selection) Failed(m *Candidate, failure *proxyerr.Error, final bool) (ejected bool) {
 	b := sel.balancer
+	if sel.firstFailedAt.IsZero() {
+		sel.firstFailedAt = time.Now()
+	}
 	sel.tried = append(sel.tried, m)
 	sel.failures = append(sel.failures, failure)
 	if failure.Fault != proxyerr.FaultTarget {

@@ -163,6 +163,8 @@ func (h *siteHealth) reachedBy(d Destination) (candidates []*Candidate) {
 	return candidates
 }
 
+func (h *siteHealth) hasReachedHost(d Destination) bool { return h.reachedBy(d)[0] != nil }
+
 func (h *siteHealth) addSuspect(d Destination, failure suspect) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -63,6 +63,17 @@ type Error struct {
 	LoginRefused bool
 	EmptyTunnel  bool // the tunnel opened, but carried nothing from the site
 	Blameless    bool // another upstream may succeed, but that does not count against this one
+	ExitsDown    bool // the request has no working exit, but one may return
+}
+
+// KindTerminated is the Kind of a connection that ended without a valid response.
+const KindTerminated = "connection_terminated"
+
+// AsOutage returns a copy of e with ExitsDown.
+func (e *Error) AsOutage() *Error {
+	marked := *e
+	marked.ExitsDown = true
+	return &marked
 }
 
 func (e *Error) Error() string { return e.Details }
@@ -90,7 +101,7 @@ var (
 		Details: "the gateway has too many connections; retry, or raise gateway.maxConnections and the open file limit",
 	}
 	ErrCanceled = &Error{
-		Status: http.StatusServiceUnavailable, Result: ResultCanceled, Kind: "connection_terminated",
+		Status: http.StatusServiceUnavailable, Result: ResultCanceled, Kind: KindTerminated,
 		Details: "the request was cancelled",
 	}
 )
@@ -168,7 +179,7 @@ func From(err error) *Error {
 	case IsTimeout(err): // the watchdog would have caught a silent upstream earlier
 		return errSlowTarget
 	default: // some proxies hang up when they cannot reach the target
-		return AttemptError(FaultUnclear, "connection_terminated", "the upstream proxy sent no valid response")
+		return AttemptError(FaultUnclear, KindTerminated, "the upstream proxy sent no valid response")
 	}
 }
 

@@ -8,6 +8,7 @@ type Unreached string
 // The causes. Many proxies give none.
 const (
 	UnknownName       Unreached = "unknownName"
+	NoNameServer      Unreached = "noNameServer"
 	ConnectionRefused Unreached = "connectionRefused"
 	NoAnswer          Unreached = "noAnswer"
 	NoRoute           Unreached = "noRoute"
@@ -19,11 +20,18 @@ const (
 // IsInTLS reports whether the site has accepted the connection. A client that speaks TLS itself may then fare better.
 func (u Unreached) IsInTLS() bool { return u == BadCertificate || u == FailedHandshake }
 
+// IsBeforeNetwork reports whether an exit without a network would fail in this way for every site.
+func (u Unreached) IsBeforeNetwork() bool {
+	return u == UnknownName || u == NoNameServer || u == NoRoute
+}
+
 // Details returns the text for a cause that a proxy can report, or else "".
 func (u Unreached) Details() string {
 	switch u {
 	case UnknownName:
 		return "the site's name was not found in DNS; check its spelling, or take it out of the crawl"
+	case NoNameServer:
+		return "the exit got no answer from DNS for the site's name; check the exit's network, or try later"
 	case ConnectionRefused:
 		return "the site refused the connection; check its port and scheme, or try later"
 	case NoAnswer:

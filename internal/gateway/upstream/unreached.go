@@ -14,6 +14,7 @@ var proxyStatusError = regexp.MustCompile(`;\s*error=([a-z_]+)`)
 // unreachedByType has the types of error in a proxy's Proxy-Status that are about the site.
 var unreachedByType = map[string]proxyerr.Unreached{
 	"dns_error":                 proxyerr.UnknownName,
+	"dns_timeout":               proxyerr.NoNameServer,
 	"connection_refused":        proxyerr.ConnectionRefused,
 	"connection_timeout":        proxyerr.NoAnswer,
 	"destination_ip_unroutable": proxyerr.NoRoute,

@@ -75,6 +75,7 @@ func describeCause(cause string) string {
 		string(proxyerr.UnknownName):       "unknown name",
 		string(proxyerr.ConnectionRefused): "connection refused",
 		string(proxyerr.NoAnswer):          "connection timed out",
+		string(proxyerr.NoNameServer):      "no answer from DNS",
 		string(proxyerr.NoRoute):           "no route",
 		string(proxyerr.NoConnection):      "no connection",
 		string(proxyerr.BadCertificate):    "bad certificate",

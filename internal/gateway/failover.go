@@ -1,0 +1,169 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
+)
+
+// minAbandonedWait tells a client's timeout from a client that no longer wants the response.
+const minAbandonedWait = 2 * time.Second
+
+// failover calls send until an attempt succeeds or r cannot be repeated. If its attempts have failed only for want of a
+// working exit, r starts over, and waits for one as a new request would.
+func (d *dispatcher) failover(
+	ctx context.Context, r *request, selection *balancer.Selection, send upstream.SendFunc,
+) error {
+	for {
+		err := d.tryExits(ctx, r, selection, send)
+		if err == nil {
+			return nil
+		}
+		failure, isClassified := errors.AsType[*proxyerr.Error](err)
+		if !isClassified || !d.lacksExit(ctx, r, selection, failure) {
+			return err
+		}
+		if r.isOwn { // see checkRobots
+			return failure.AsOutage()
+		}
+
+		if err := r.awaitRestart(ctx, failure.AsOutage()); err != nil {
+			return err
+		}
+		if r.recheckRobots != nil { // the exits to which it has limited r may be gone
+			if err := r.checkRobots(ctx, r.recheckRobots); err != nil {
+				return err
+			}
+		}
+		r.hasStartedOver = true
+		selection.StartOver(r.robotsPass.Only)
+	}
+}
+
+// lacksExit reports whether tryExits has failed because r's exits have, and r can still go through another.
+func (d *dispatcher) lacksExit(
+	ctx context.Context, r *request, selection *balancer.Selection, failure *proxyerr.Error,
+) bool {
+	hasWaitedInVain := failure.ExitsDown
+	if hasWaitedInVain || ctx.Err() != nil || r.committed.Load() {
+		return false
+	}
+	if failure.Fault != proxyerr.FaultNone {
+		return selection.ExitsFailed(ctx)
+	}
+	if failure.Result != proxyerr.ResultNoUpstream {
+		return false
+	}
+	if r.recheckRobots == nil || selection.IsRetry() {
+		return selection.ExitsFailed(ctx)
+	}
+	// The exits that robots.txt has allowed r may have been replaced while it waited.
+	fetcher := &robotsFetcher{dispatcher: d, waiting: r}
+	return fetcher.hasWorkingExit(nil)
+}
+
+func (r *request) awaitRestart(ctx context.Context, cause *proxyerr.Error) error {
+	defer r.addWait(time.Now())
+	return r.ticket.AwaitRestart(ctx, cause)
+}
+
+// tryExits calls send with one upstream after another, until one succeeds or r cannot be repeated.
+func (d *dispatcher) tryExits(
+	ctx context.Context, r *request, selection *balancer.Selection, send upstream.SendFunc,
+) error {
+	exit, err := r.nextExit(ctx, selection)
+	if err != nil {
+		return err
+	}
+	var last proxyerr.Error
+	for {
+		r.attempts++
+		r.isCounted = false
+		start := time.Now()
+		failure := d.dialer.Attempt(ctx, exit.Proxy, &r.committed, send)
+		if failure == nil {
+			r.servedBy = exit
+			selection.Succeeded(exit, !r.protocol.isTunnel())
+			return nil
+		}
+		if refusal := r.ticket.Refusal(); refusal != nil { // a rule has cut the attempt short
+			return refusal
+		}
+		if failure == admission.ErrPausedMeanwhile {
+			r.attempts--
+			exit, err = r.nextExit(ctx, selection)
+			if err != nil {
+				return err
+			}
+			continue
+		}
+		waited := time.Since(start)
+		if ctx.Err() != nil && waited >= min(minAbandonedWait, d.settings.limits().AttemptTimeout) {
+			selection.Abandoned(exit, r.overTLS())
+			d.recorder.countAbandoned(r, waited)
+			return failure
+		}
+		// During an outage, a request can fail in the same way each second. That is listed and counted once.
+		isRepeat := r.hasStartedOver && r.hasFailedWith(failure.Phrase())
+		if !isRepeat {
+			r.noteFailure(failure.Phrase())
+		}
+		switch {
+		case ctx.Err() != nil, failure.Fault == proxyerr.FaultNone:
+			return failure
+		case failure.Fault == proxyerr.FaultUpstream && !failure.IsTimeout():
+			r.ticket.NotSent()
+		}
+		ejected := selection.Failed(exit, failure, r.committed.Load())
+		if isRepeat {
+			r.isCounted = true
+		} else {
+			d.recorder.countFailedAttempt(r, outcomeOfFailure(failure, ejected))
+		}
+
+		last = failureToReport(last, failure, exit)
+		if failure.Unreached == proxyerr.UnknownName {
+			r.ticket.NotSent() // nothing has reached any server of the site
+		}
+		if r.committed.Load() || !selection.MayRetry() {
+			return &last
+		}
+		// The attempts at a host that is down share one turn, or it would take the crawler three times as long as without
+		// the gateway. None of them has sent a request.
+		if failure.Unreached != "" && selection.HasUntried() {
+			r.ticket.NotSent()
+		}
+		exit, err = r.nextExit(ctx, selection)
+		if refusal := admission.RefusalIn(err); refusal != nil {
+			return refusal
+		}
+		if err != nil {
+			return &last
+		}
+		d.recorder.metrics.failovers.Inc()
+	}
+}
+
+// failureToReport returns the failure of an attempt through an exit, or the earlier one. What a working exit has found
+// out about the site says more than a later exit that is down.
+func failureToReport(earlier proxyerr.Error, failure *proxyerr.Error, exit *balancer.Candidate) proxyerr.Error {
+	if earlier.Unreached != "" && failure.Fault == proxyerr.FaultUpstream {
+		return earlier
+	}
+	report := *failure
+	report.NextHop = exit.Name
+	return report
+}
+
+// nextExit waits until another attempt may go to r's site, and returns its upstream.
+func (r *request) nextExit(ctx context.Context, selection *balancer.Selection) (*balancer.Candidate, error) {
+	defer r.addWait(time.Now())
+	return r.ticket.Next(ctx, selection)
+}
+
+func (r *request) addWait(since time.Time) { r.waited += time.Since(since) }
