@@ -193,7 +193,7 @@ test-run: TIMEOUT := 30m
 test-run: tool-temporal build ## crawl with real clients under `run`, and end it in every way on a fake cloud (root)
 	@$(need-root)
 	@$(call need,run,nginx squid curl wget java chromium script setpriv scrapy conda-scrapy-python conda-node npm)
-	@$(call need,run,chromedriver php ruby perl aria2c ip unshare)
+	@$(call need,run,chromedriver php ruby perl aria2c ip nft unshare)
 	$(TEST_TOOLS) -v -parallel 5 $(SUITES)/run
 
 test-tools: tool-temporal build ## test with real browsers, clients, proxies and shells (root)

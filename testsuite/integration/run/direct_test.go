@@ -21,20 +21,22 @@ import (
 // The addresses that inOwnNetwork provides, which run takes for public ones.
 const publicSite, publicStore = "203.0.113.10", "203.0.113.11"
 
+const ownNetworkVariable = "EGRESSFLEET_TEST_OWN_NETWORK"
+
 // inOwnNetwork reports whether the test may go on. If not, it has been run again in a network namespace without a route
 // out.
 func inOwnNetwork(t *testing.T) bool {
-	const marker = "EGRESSFLEET_TEST_OWN_NETWORK"
-	if os.Getenv(marker) != "" {
+	if os.Getenv(ownNetworkVariable) != "" {
 		return true
 	}
 	const script = `ip link set lo up && ip address add ` + publicSite + `/32 dev lo &&
 		ip address add ` + publicStore + `/32 dev lo && exec "$@"`
 	cmd := exec.CommandContext(t.Context(), "unshare", "--net", "sh", "-c", script, "sh",
 		os.Args[0], "-test.v", "-test.run", "^"+t.Name()+"$")
-	cmd.Env = append(os.Environ(), marker+"=1")
+	cmd.Env = append(os.Environ(), ownNetworkVariable+"=1")
 	out, err := cmd.CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	t.Logf("in the namespace:\n%s", out)
+	require.NoError(t, err)
 	require.Contains(t, string(out), "--- PASS: "+t.Name())
 	return false
 }
