@@ -28,6 +28,10 @@ const (
 	firstWithFolders = "0.2.0"
 	firstWithState   = "0.4.0" // of the gateway; also budgets, backups and restart
 	firstWithRuns    = "0.5.0"
+
+	firstWithLongSlowdowns = "0.6.0"
+	firstWithShares        = "0.6.0" // of sites in a run
+	firstWithKeptVMs       = "0.6.0"
 )
 
 // release is a line of releasesFile.

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
@@ -92,5 +93,38 @@ func TestUpgrade_CleansUpAfterAKilledRun(t *testing.T) {
 		require.Equal(t, http.StatusOK, fleettest.StatusThrough(t, proxy, hook.Plain.URL))
 		require.NoError(t, end())
 		require.Empty(t, f.Instances())
+	})
+}
+
+// All runs count as one token. Without the stored runs, a site would have only its share of all 80 requests.
+func TestUpgrade_KeepsTheSharesOfSitesInRuns(t *testing.T) {
+	t.Parallel()
+	forReleasesSince(t, firstWithShares, func(t *testing.T, from release) {
+		f := &usedFleet{Supervised: newFolderForRuns(t, from)}
+		f.Start()
+		crawlNewSite := func(proxy string, pages int) (name string) {
+			site := testsite.StartOwn(t, testsite.RespondWith(http.StatusOK))
+			for range pages {
+				fleettest.Fetch(t, proxy, site.Plain.URL, nil)
+			}
+			return site.IP
+		}
+		_, firstProxy, endFirst := startRun(t, f.Supervised)
+		_, secondProxy, endSecond := startRun(t, f.Supervised)
+		wantShares := map[string]float64{
+			crawlNewSite(firstProxy, 40):  1,
+			crawlNewSite(secondProxy, 20): 0.5,
+			crawlNewSite(secondProxy, 20): 0.5,
+		}
+		require.NoError(t, endFirst())
+		require.NoError(t, endSecond())
+
+		f.InstallRelease(fleettest.Programs())
+		f.CLI("restart")
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			for site, want := range wantShares {
+				require.InDelta(c, want, f.readSite(c, site).Share, 0.1, site) // earlier requests have faded more
+			}
+		}, fleettest.Timeout, fleettest.Tick)
 	})
 }
