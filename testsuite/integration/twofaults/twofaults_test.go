@@ -88,6 +88,7 @@ func runFaults(f *faultyFleet, pair []folderFault) {
 	t := f.T
 	f.LimitAndPrice(chaosCeiling)
 	inbox := notifyInbox(f.Fleet)
+	f.Setenv("EGRESSFLEET_GATEWAY_SITE_WAIT", "1s") // a longer wait would hide a Pool that is Ready and cannot serve
 	f.Start()
 	if slices.ContainsFunc(pair, func(fault folderFault) bool { return fault.name == "restore" }) {
 		f.backup = filepath.Join(t.TempDir(), "backup.tar.gz")
