@@ -2733,6 +2733,22 @@ components:
       x-go-type: v1.SiteLimits
       x-go-type-import: *v1
 
+    Losses:
+      type: object
+      description: |
+        The requests of the last 10 minutes that the fleet itself has kept from their sites. Only a token has them.
+        Each request of a client counts once, however many attempts it has taken.
+      required: [requests, inQueue, withoutExit]
+      properties:
+        requests:
+          type: integer
+          format: int64
+          description: The lost requests and all others, apart from those that a rule refused or the gateway turned away.
+        inQueue: { type: integer, format: int64, description: Those given up while they waited for a turn. }
+        withoutExit: { type: integer, format: int64, description: Those for which no exit was working. }
+      x-go-type: v1.Losses
+      x-go-type-import: *v1
+
     SubdomainRate:
       type: object
       description: The rate in the rule of a subdomain whose requests also count toward the limits of its site.
@@ -2834,6 +2850,7 @@ components:
           type: array
           description: The bytes of both directions in the same steps. Only a total or a site has it.
           items: { type: integer, format: int64 }
+        recentLosses: { $ref: '#/components/schemas/Losses' }
         hiddenAt:
           type: string
           format: date-time

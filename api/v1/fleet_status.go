@@ -107,6 +107,7 @@ const (
 	ProblemLimitUnenforced     = "LimitUnenforced"  // traffic passes in tunnels that hide it from a site's limit
 	ProblemRequestsRejected    = "RequestsRejected" // the gateway keeps turning a client away
 	ProblemCrawlFailing        = "CrawlFailing"     // most requests of a token fail, but no site stands out
+	ProblemRequestsLost        = "RequestsLost"     // in the gateway's queue, or for want of an exit
 
 	ProblemProviderRemoved = "ProviderRemoved" // proxies run on a provider that the providers file no longer has
 	ProblemLeftInFleet     = "LeftInFleet"     // a Pool or a proxy still runs after it was removed from pool.yaml

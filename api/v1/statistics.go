@@ -165,6 +165,8 @@ type Traffic struct {
 	RecentFailures []int64 `json:"recentFailures"`
 	// RecentBytes has the bytes of both directions in the same steps. Only a total or a site has it.
 	RecentBytes []int64 `json:"recentBytes,omitempty"`
+	// RecentLosses covers the last 10 minutes. Only a token has it.
+	RecentLosses Losses `json:"recentLosses,omitzero"`
 	// HiddenAt is when a tunnel was last in use. The gateway cannot see whether the requests in one fail.
 	HiddenAt time.Time `json:"hiddenAt,omitzero"`
 	// UncountedAt is when a tunnel that may carry HTTP/2 was last in use. Its requests cannot be counted, so if this is
@@ -187,4 +189,13 @@ type Traffic struct {
 	// Cost is an estimate by currency. It leaves out UnpricedBytes, whose price is unknown.
 	Cost          map[string]float64 `json:"cost"`
 	UnpricedBytes int64              `json:"unpricedBytes"`
+}
+
+// Losses counts the requests that the fleet itself has kept from their sites. Each request of a client counts once,
+// however many attempts it has taken.
+type Losses struct {
+	// Requests has the lost ones and all others, apart from those that a rule refused or the gateway turned away.
+	Requests    int64 `json:"requests"`
+	InQueue     int64 `json:"inQueue"`     // given up while they waited for a turn
+	WithoutExit int64 `json:"withoutExit"` // no exit was working
 }

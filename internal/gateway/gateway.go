@@ -123,7 +123,7 @@ func New(opts Options) *Gateway {
 		balancer:  g.balancer,
 		dialer:    g.dialer,
 		transport: g.transport,
-		recorder:  newRecorder(opts, g.metrics, g.stats, g.requests),
+		recorder:  newRecorder(opts, g.metrics, g.stats, g.requests, g.balancer),
 		prober:    own,
 
 		robots:       g.robots,

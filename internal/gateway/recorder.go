@@ -46,6 +46,7 @@ type recorder struct {
 	metrics   *metrics
 	stats     *sitestats.Table
 	requests  *requestlog.Log
+	balancer  *balancer.Balancer
 	accessLog *slog.Logger // nil if it is off
 
 	rejections *sitestats.RejectionLog
@@ -53,9 +54,11 @@ type recorder struct {
 	unenforced *sitestats.LapseLog[v1.Limit]
 }
 
-func newRecorder(opts Options, m *metrics, stats *sitestats.Table, requests *requestlog.Log) *recorder {
+func newRecorder(
+	opts Options, m *metrics, stats *sitestats.Table, requests *requestlog.Log, b *balancer.Balancer,
+) *recorder {
 	rec := &recorder{
-		metrics: m, stats: stats, requests: requests,
+		metrics: m, stats: stats, requests: requests, balancer: b,
 		rejections: sitestats.NewRejectionLog(),
 		unsigned:   sitestats.NewLapseLog[v1.UnsignedReason](maxUnsigned),
 		unenforced: sitestats.NewLapseLog[v1.Limit](maxUnenforced),
@@ -90,9 +93,7 @@ func (rec *recorder) countResult(r *request, e *proxyerr.Error) {
 	if e != nil {
 		rec.countFailure(r, e)
 	}
-	if r.client.Run != nil {
-		countForRun(r, e)
-	}
+	rec.countForCrawl(r, e)
 }
 
 // countFailure gives a request that the gateway has answered itself its one place in the statistics: among the
@@ -251,6 +252,7 @@ func (rec *recorder) countAttempt(r *request, outcome sitestats.Outcome, latency
 // countLaterRequest counts a further request in an open tunnel.
 func (rec *recorder) countLaterRequest(r *request) {
 	rec.addSample(r, r.ticket.Exit(), &sitestats.Sample{Outcome: sitestats.OK})
+	rec.countServed(r)
 }
 
 // countDropped counts a request that an open tunnel has not passed on. The first was counted when the tunnel opened.
@@ -261,8 +263,9 @@ func (rec *recorder) countDropped(r *request, isFirst bool) {
 	rec.addSample(r, r.ticket.Exit(), &sitestats.Sample{
 		Outcome: sitestats.NotSent, Error: "the tunnel ended before its request was sent", Reported: isFirst,
 	})
-	if r.client.Run != nil {
-		r.client.Run.CountLoss(r.destination.Host, runlink.Loss{Cause: causeOfWait(r)})
+	rec.countLoss(r, runlink.Loss{Cause: causeOfWait(r)})
+	if isFirst {
+		rec.stats.AddResults(r.tokenName(), v1.Losses{Requests: -1})
 	}
 }
 

@@ -3,14 +3,16 @@ package gateway
 import (
 	"net/http"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
-// This file tells a run what its command has got for each request. The statistics cannot, because they count attempts,
-// and by site rather than by host.
+// This file counts what a crawler has got for each request, for the summary of a run and for the losses of a token.
+// The rest of the statistics count attempts, and by site rather than by host.
 
 // purposeOf returns what a request is for, as far as its head shows that.
 func purposeOf(req *http.Request) runlink.Purpose {
@@ -32,42 +34,89 @@ func purposeOf(req *http.Request) runlink.Purpose {
 	}
 }
 
-// countForRun counts the outcome of a request on a run's port. e is nil unless the gateway has answered in place of the
-// site.
-func countForRun(r *request, e *proxyerr.Error) {
-	host := r.host()
-	if host == "" || r.purpose == runlink.ForBrowser {
+// countForCrawl counts the outcome of a request for its token, and for its run if it has one. e is nil unless the
+// gateway has answered in place of the site.
+func (rec *recorder) countForCrawl(r *request, e *proxyerr.Error) {
+	if !r.isPartOfCrawl(e) {
 		return
 	}
+	if e == nil && (r.servedBy != nil || r.attempts == 0) {
+		rec.countServed(r)
+		return
+	}
+
 	loss := runlink.Loss{Purpose: r.purpose}
 	switch {
-	case e == nil && r.opensIntercepted(): // the requests inside it count
-		return
-	case e == nil && (r.servedBy != nil || r.attempts == 0):
-		r.client.Run.CountServed(host)
-		return
 	case e == nil:
 		loss.Cause = runlink.LostToStatus
-	case e.Paused && r.failOnPause: // the client will send the request again
-		return
 	case e.Rule != "":
 		loss.Cause = runlink.LostToRule
 		loss.Rule = e.Rule
 	case e == errPrivateTargetOfRun:
 		loss.Cause = runlink.LostAsPrivate
-	case e.Result == proxyerr.ResultCanceled && r.purpose == runlink.ForOtherAsset && r.waited < minAbandonedWait:
-		return // the browser has left the page, as it usually does before the icon has come
-	case e.Result == proxyerr.ResultNoUpstream:
+	case rec.lackedExit(r, e):
 		loss.Cause = runlink.LostWithoutExit
 	case r.wasGivenUp(e):
 		loss.Cause = causeOfWait(r)
-	case e.Result == proxyerr.ResultCanceled && r.opensIntercepted(): // it was opened in advance, and never used
-		return
 	default:
 		loss.Cause = runlink.LostToError
 		loss.Unreached = string(e.Unreached)
 	}
-	r.client.Run.CountLoss(host, loss)
+	rec.countLoss(r, loss)
+}
+
+// isPartOfCrawl is false for a request whose client will not miss a response.
+func (r *request) isPartOfCrawl(e *proxyerr.Error) bool {
+	switch {
+	case r.host() == "", r.purpose == runlink.ForBrowser:
+		return false
+	case e == nil:
+		return !r.opensIntercepted() // the requests inside it count
+	case e.Paused && r.failOnPause:
+		return false // the client will send the request again
+	case e.Result != proxyerr.ResultCanceled:
+		return true
+	case r.isAsset && r.purpose != runlink.ForScript && r.waited < minAbandonedWait:
+		return false // the browser has left the page, as it usually does before the icon has come
+	case r.opensIntercepted():
+		return r.wasGivenUp(e) // or else it was opened in advance, and never used
+	default:
+		return true
+	}
+}
+
+func (rec *recorder) countServed(r *request) {
+	rec.stats.AddResults(r.tokenName(), v1.Losses{Requests: 1})
+	if r.client.Run != nil {
+		r.client.Run.CountServed(r.host())
+	}
+}
+
+func (rec *recorder) countLoss(r *request, loss runlink.Loss) {
+	loss.Count = 1
+	if r.site != nil { // or else the gateway has turned it away
+		rec.stats.AddResults(r.tokenName(), loss.Results())
+	}
+	if r.client.Run != nil {
+		r.client.Run.CountLoss(r.host(), loss)
+	}
+}
+
+// lackedExit reports whether r has failed because no exit was working.
+//
+// The error alone does not always say so. A client may give up while r waits for an exit, while it tries a dead one,
+// or while the fetch of its robots.txt does either.
+func (rec *recorder) lackedExit(r *request, e *proxyerr.Error) bool {
+	if e.Result == proxyerr.ResultNoUpstream || e.Fault == proxyerr.FaultUpstream {
+		return true
+	}
+	isUnexplained := e.Result == proxyerr.ResultCanceled || e.Result == proxyerr.ResultUpstreamError
+	if !isUnexplained || !r.isAdmitted {
+		return false
+	}
+	exits := rec.balancer.Begin(balancer.Query{Grant: r.grant, Selector: r.name.Selector, Destination: r.destination})
+	working, _ := exits.Available()
+	return !working
 }
 
 // wasGivenUp reports whether the client or the gateway has ended r while that stood in one of the gateway's queues. A

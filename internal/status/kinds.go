@@ -60,6 +60,7 @@ var kinds = []kind{
 	{name: v1.ProblemExitsBanned, scope: OfSite},
 	{name: v1.ProblemSiteFailing, scope: OfSite},
 	{name: v1.ProblemCrawlFailing, scope: OfToken},
+	{name: v1.ProblemRequestsLost, scope: OfToken},
 	{name: v1.ProblemTooManySites, scope: OfFleet},
 	{name: v1.ProblemPeerUnreachable, scope: OfFleet},
 	{name: v1.ProblemBudgetLow, scope: OfFleet},

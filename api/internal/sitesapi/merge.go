@@ -189,6 +189,7 @@ func sumTraffic(parts []v1.Traffic) v1.Traffic {
 		addByKey(sum.Statuses, part.Statuses)
 		addByKey(sum.Cost, part.Cost)
 		addRefusals(&sum, part)
+		sum.RecentLosses = sitestats.SumLosses(sum.RecentLosses, part.RecentLosses)
 		addSteps(sum.RecentRequests, part.RecentRequests)
 		addSteps(sum.RecentFailures, part.RecentFailures)
 		if sum.RecentBytes == nil {

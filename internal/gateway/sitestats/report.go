@@ -70,6 +70,11 @@ func (t *Table) reportWithoutCosts(q Query) (*v1.Statistics, bytesByRow) {
 	for _, row := range sites {
 		report.ForgottenRequests -= row.requests()
 	}
+	if q.Proxy == "" { // a lost request has no proxy
+		for i, token := range report.Tokens {
+			report.Tokens[i].RecentLosses = t.sumRecentLosses(token.Name, now)
+		}
+	}
 
 	switch {
 	case q.Proxy != "":

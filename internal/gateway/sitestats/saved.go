@@ -18,6 +18,8 @@ type Saved struct {
 	Sites     []savedRow `json:"sites,omitempty"`
 	Exits     []savedRow `json:"exits,omitempty"`
 	SiteExits []savedRow `json:"siteExits,omitempty"`
+
+	Losses []savedLosses `json:"losses,omitempty"`
 }
 
 type savedRow struct {
@@ -84,7 +86,7 @@ func (t *Table) Take() Saved {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	saved := t.save()
-	if t.tokens.Len() > 0 {
+	if t.tokens.Len() > 0 || t.losses.Len() > 0 {
 		saved.Taken = time.Now()
 	}
 	t.revision++
@@ -92,6 +94,7 @@ func (t *Table) Take() Saved {
 	t.sites.Purge()
 	t.exits.Purge()
 	t.siteExits.Purge()
+	t.losses.Purge()
 	return saved
 }
 
@@ -105,7 +108,7 @@ func (t *Table) save() Saved {
 	}
 	return Saved{
 		Since: t.since, Tokens: saveRows(t.tokens), Sites: saveRows(t.sites), Exits: saveRows(t.exits),
-		SiteExits: saveRows(t.siteExits),
+		SiteExits: saveRows(t.siteExits), Losses: t.saveLosses(),
 	}
 }
 
@@ -139,6 +142,7 @@ func (t *Table) Restore(s Saved) {
 	restoreRows(t.sites, s.Sites)
 	restoreRows(t.exits, s.Exits)
 	restoreRows(t.siteExits, s.SiteExits)
+	t.restoreLosses(s.Losses)
 }
 
 func (r *row) save(origin time.Time) savedRow {

@@ -86,6 +86,8 @@ type Table struct {
 	tokens, sites, exits, siteExits *lru.Cache[key, *row]
 	proxies                         *lru.Cache[string, string] // that last had each exit; a report names only the exit
 	siteLimit                       int                        // see SetMaxSites
+
+	losses *lru.Cache[string, *recentLosses] // by token
 }
 
 // New returns an empty Table.
@@ -95,6 +97,7 @@ func New() *Table {
 		tokens: lru.New[key, *row](maxTokens), sites: lru.New[key, *row](maxSites),
 		exits: lru.New[key, *row](maxExits), siteExits: lru.New[key, *row](maxSiteExits),
 		proxies: lru.New[string, string](maxExits), siteLimit: maxSites,
+		losses: lru.New[string, *recentLosses](maxTokens),
 	}
 }
 

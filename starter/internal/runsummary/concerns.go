@@ -5,6 +5,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/runlink"
+	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 // Concerns returns the reasons to tell the owner of a crawl, whatever its exit code. Many crawlers exit with 0 after a
@@ -18,6 +19,9 @@ func (s *Summary) Concerns(isCrawl bool) (concerns []string) {
 	}
 	for _, c := range s.Direct {
 		concerns = append(concerns, fmt.Sprintf("%s has connected directly to %s", c.Program, c.Address))
+	}
+	if losses := status.DescribeLosses(s.hosts.results(), ""); losses != "" {
+		concerns = append(concerns, losses)
 	}
 	switch {
 	case s.hasMostlyFailed():

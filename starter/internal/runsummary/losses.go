@@ -8,6 +8,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
@@ -39,6 +40,16 @@ func (all hosts) served() (requests int64) {
 		requests += host.Served
 	}
 	return requests
+}
+
+func (all hosts) results() v1.Losses {
+	sum := v1.Losses{Requests: all.served()}
+	for _, host := range all {
+		for _, loss := range host.Losses {
+			sum = sitestats.SumLosses(sum, loss.Results())
+		}
+	}
+	return sum
 }
 
 func (all hosts) lost(matches lossFilter) (sum lost) {

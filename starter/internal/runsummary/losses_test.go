@@ -153,3 +153,34 @@ func TestConcerns_AreAboutTheWholeCrawl(t *testing.T) {
 	}
 	require.Empty(t, crawlOf(t, nil, nil).Concerns(false))
 }
+
+func TestConcerns_BeginAtOneInTwentyLostByTheFleet(t *testing.T) {
+	t.Parallel()
+	type counts map[runlink.Cause]int
+	for name, row := range map[string]struct {
+		served int64
+		losses counts
+		want   string
+	}{
+		"5%":         {114, counts{runlink.LostToRate: 6}, "6 of 120 requests were lost in the gateway's queue"},
+		"just less":  {115, counts{runlink.LostToRate: 6}, ""},
+		"a handful":  {10, counts{runlink.LostWithoutExit: 5}, ""},
+		"the sites'": {100, counts{runlink.LostToError: 20, runlink.LostToStatus: 20}, ""},
+		"beside refusals": {
+			114, counts{runlink.LostWithoutExit: 6, runlink.LostToRule: 50},
+			"6 of 120 requests were lost for want of an exit",
+		},
+		"several causes": {
+			94, counts{runlink.LostToPause: 2, runlink.LostToCrawlDelay: 2, runlink.LostWithoutExit: 2},
+			"6 of 100 requests were lost: 4 in the gateway's queue, and 2 for want of an exit",
+		},
+	} {
+		all := hosts{"a.example": {Served: row.served}}
+		for cause, n := range row.losses {
+			for i := range n { // each at a site of its own
+				all[fmt.Sprint(cause, i, ".example")] = &runlink.Host{Losses: []runlink.Loss{{Cause: cause, Count: 1}}}
+			}
+		}
+		require.Equal(t, row.want, strings.Join(crawlOf(t, all, nil).Concerns(true), "\n"), name)
+	}
+}
