@@ -1142,8 +1142,9 @@ paths:
       tags: [statistics]
       summary: Lift the pause of a site
       description: |
-        Ends the pause that a site has asked for with 429 or `Retry-After`, on every gateway. Its next refusal pauses
-        it again. A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
+        Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
+        Its next refusal pauses it again.
+        A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
         token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
         learn of it only through Temporal.
       requestBody:
@@ -2749,6 +2750,22 @@ components:
       x-go-type: v1.Losses
       x-go-type-import: *v1
 
+    Slowdown:
+      type: object
+      description: |
+        The lower pace that a gateway keeps at a site because of its refusals. A site has it if the slowdown began five
+        minutes ago or more, and leaves less than half of the usual rate. Of several gateways, it is that of the slowest.
+      required: [spacingSeconds]
+      properties:
+        spacingSeconds: { type: number, description: The time between two requests. }
+        usualSpacingSeconds:
+          type: number
+          description: The time that the site's rule and its `Crawl-delay` ask for. Absent if there is neither.
+        since: { type: string, format: date-time }
+        status: { type: integer, description: The status of the latest refusal. Absent if it is unknown. }
+      x-go-type: v1.Slowdown
+      x-go-type-import: *v1
+
     SubdomainRate:
       type: object
       description: The rate in the rule of a subdomain whose requests also count toward the limits of its site.
@@ -2897,6 +2914,7 @@ components:
           type: array
           items: { $ref: '#/components/schemas/Traffic' }
         pausedUntil: { type: string, format: date-time, description: Set while the site is paused at its own request. }
+        slowdown: { $ref: '#/components/schemas/Slowdown' }
         share:
           type: number
           description: The largest part that the site has in the recent requests and refusals of one token or run, up to 1.
@@ -2975,6 +2993,10 @@ components:
           format: date-time
           description: When the lifted pause would have ended. Absent if the site was not paused.
         exits: { type: integer, description: The exits whose own pause for the site was lifted. }
+        spacingSeconds:
+          type: number
+          description: The time between requests under the slowdown that was ended. Absent if the site had none.
+        slowedExits: { type: integer, description: The exits whose own slowdown for the site was ended. }
         gateways:
           type: array
           items: { $ref: '#/components/schemas/Gateway' }

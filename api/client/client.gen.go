@@ -347,6 +347,10 @@ type Labels = map[string]string
 // LiftedBans The result of lifting bans.
 type LiftedBans = v1.LiftedBans
 
+// Losses The requests of the last 10 minutes that the fleet itself has kept from their sites. Only a token has them.
+// Each request of a client counts once, however many attempts it has taken.
+type Losses = v1.Losses
+
 // MemberSpec A ProxySpec whose provider is optional if every spread entry names one. `drainTimeout` is 60s by
 // default, and `healthCheck.replaceAfter` 10m.
 type MemberSpec = v1.ProxySpec
@@ -562,6 +566,10 @@ type SiteSelector = v1.SiteSelector
 
 // SiteTraffic The traffic to a site, and through each of its exits.
 type SiteTraffic = v1.SiteTraffic
+
+// Slowdown The lower pace that a gateway keeps at a site because of its refusals. A site has it if the slowdown began five
+// minutes ago or more, and leaves less than half of the usual rate. Of several gateways, it is that of the slowest.
+type Slowdown = v1.Slowdown
 
 // SpreadEntry A provider and placement for members. It inherits what it leaves out from the template, except the
 // placement of a template for another provider.
@@ -1807,8 +1815,9 @@ type ClientInterface interface {
 
 	// UnpauseSiteWithBody Lift the pause of a site
 	//
-	// Ends the pause that a site has asked for with 429 or `Retry-After`, on every gateway. Its next refusal pauses
-	// it again. A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
+	// Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
+	// Its next refusal pauses it again.
+	// A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
 	// token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
 	// learn of it only through Temporal.
 	//
@@ -1819,8 +1828,9 @@ type ClientInterface interface {
 
 	// UnpauseSite Lift the pause of a site
 	//
-	// Ends the pause that a site has asked for with 429 or `Retry-After`, on every gateway. Its next refusal pauses
-	// it again. A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
+	// Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
+	// Its next refusal pauses it again.
+	// A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
 	// token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
 	// learn of it only through Temporal.
 	//
@@ -2661,8 +2671,9 @@ func (c *Client) ListSites(ctx context.Context, params *ListSitesParams, reqEdit
 
 // UnpauseSiteWithBody Lift the pause of a site
 //
-// Ends the pause that a site has asked for with 429 or `Retry-After`, on every gateway. Its next refusal pauses
-// it again. A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
+// Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
+// Its next refusal pauses it again.
+// A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
 // token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
 // learn of it only through Temporal.
 //
@@ -2683,8 +2694,9 @@ func (c *Client) UnpauseSiteWithBody(ctx context.Context, contentType string, bo
 
 // UnpauseSite Lift the pause of a site
 //
-// Ends the pause that a site has asked for with 429 or `Retry-After`, on every gateway. Its next refusal pauses
-// it again. A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
+// Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
+// Its next refusal pauses it again.
+// A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
 // token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
 // learn of it only through Temporal.
 //
@@ -6125,8 +6137,9 @@ type ClientWithResponsesInterface interface {
 
 	// UnpauseSiteWithBodyWithResponse Lift the pause of a site
 	//
-	// Ends the pause that a site has asked for with 429 or `Retry-After`, on every gateway. Its next refusal pauses
-	// it again. A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
+	// Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
+	// Its next refusal pauses it again.
+	// A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
 	// token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
 	// learn of it only through Temporal.
 	//
@@ -6137,8 +6150,9 @@ type ClientWithResponsesInterface interface {
 
 	// UnpauseSiteWithResponse Lift the pause of a site
 	//
-	// Ends the pause that a site has asked for with 429 or `Retry-After`, on every gateway. Its next refusal pauses
-	// it again. A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
+	// Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
+	// Its next refusal pauses it again.
+	// A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
 	// token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
 	// learn of it only through Temporal.
 	//
@@ -10735,8 +10749,9 @@ func (c *ClientWithResponses) ListSitesWithResponse(ctx context.Context, params 
 
 // UnpauseSiteWithBodyWithResponse Lift the pause of a site
 //
-// Ends the pause that a site has asked for with 429 or `Retry-After`, on every gateway. Its next refusal pauses
-// it again. A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
+// Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
+// Its next refusal pauses it again.
+// A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
 // token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
 // learn of it only through Temporal.
 //
@@ -10753,8 +10768,9 @@ func (c *ClientWithResponses) UnpauseSiteWithBodyWithResponse(ctx context.Contex
 
 // UnpauseSiteWithResponse Lift the pause of a site
 //
-// Ends the pause that a site has asked for with 429 or `Retry-After`, on every gateway. Its next refusal pauses
-// it again. A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
+// Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
+// Its next refusal pauses it again.
+// A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
 // token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
 // learn of it only through Temporal.
 //

@@ -18,9 +18,11 @@ func unpauseFormOf(viewer Viewer, site, back string) unpauseForm {
 
 // unpauseNotices has the results of that form, by the "done" parameter of the page to which it returns.
 var unpauseNotices = map[string]Badge{
-	"unpause":         {"The pause is lifted. If the site refuses again, it is paused again.", Good},
-	"unpause-nothing": {"That pause had already ended.", Off},
-	"unpause-partial": {"A gateway did not answer, and may still keep the pause. Try again.", Warn},
+	"unpause":          {"The pause is lifted. If the site refuses again, it is paused again.", Good},
+	"unpause-both":     {"The pause is lifted, and its slowdown too. If the site refuses again, both return.", Good},
+	"unpause-slowdown": {"The slowdown has ended. If the site refuses again, it is slowed again.", Good},
+	"unpause-nothing":  {"That pause had already ended.", Off},
+	"unpause-partial":  {"A gateway did not answer, and may still keep the pause. Try again.", Warn},
 }
 
 // timeLeft returns a text such as "9 min left", which is empty if until has passed.

@@ -45,7 +45,7 @@ func problemsOf(in FleetInput) problemsPanel {
 		if p.Severity == v1.SeverityCritical {
 			row.Severity.Tone = Bad
 		}
-		if p.Kind == v1.ProblemSitePaused {
+		if p.Kind == v1.ProblemSitePaused || p.Kind == v1.ProblemSiteSlowed {
 			row.Unpause = unpauseFormOf(in.Viewer, p.Site, "/")
 		}
 		if i < unfoldedProblems {

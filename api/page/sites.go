@@ -194,7 +194,11 @@ func (in SitesInput) siteRow(site v1.SiteTraffic, back string) trafficRow {
 	row.Rules = traffictext.SiteRules(site)
 	row.IsUnenforced = len(site.Unenforced) > 0 && !site.Denied
 	row.Paused = timeLeft(in.Now, site.PausedUntil)
-	if row.Paused.At != "" {
+	if site.Slowdown != nil {
+		row.SlowedPace = traffictext.SlowedPace(site.Slowdown)
+		row.SlowedCause = traffictext.SlowdownCause(site.Slowdown)
+	}
+	if row.Paused.At != "" || site.Slowdown != nil {
 		row.Unpause = unpauseFormOf(in.Viewer, site.Name, back)
 	}
 	return row

@@ -47,6 +47,8 @@ type trafficRow struct {
 	Rules        []string
 	IsUnenforced bool   // the first of Rules says so
 	Paused       Moment // the time left
+	SlowedPace   string // empty without a lasting slowdown
+	SlowedCause  string
 	Unpause      unpauseForm
 }
 

@@ -254,3 +254,15 @@ func TestRequests_WholeListDoesNotRefresh(t *testing.T) {
 	require.Contains(t, body, `href="/requests?failed=true&amp;limit=1000&amp;live=off">Show more`)
 	require.NotContains(t, htmlOf(t, page.Requests{Query: url.Values{"live": {"off"}}}), "hx-get")
 }
+
+func TestSite_ShowsASlowdownWithOneButton(t *testing.T) {
+	t.Parallel()
+	for _, pausedUntil := range []time.Time{{}, now.Add(time.Minute)} {
+		s := pausedSite()
+		s.Sites[0].PausedUntil = pausedUntil
+		s.Sites[0].Slowdown = &v1.Slowdown{SpacingSeconds: 12, UsualSpacingSeconds: 1, Status: 503}
+		v := sitePage(page.Viewer{MayWrite: true}, s)
+		require.Regexp(t, "Slowed to one request every 12s, from 1/s. .* with 503", textOf(t, v))
+		require.Equal(t, 1, strings.Count(htmlOf(t, v), `action="/sites/unpause"`))
+	}
+}

@@ -85,6 +85,7 @@ const (
 	ProblemExitFailing         = "ExitFailing" // a gateway cannot use an exit that no probe has found fault with
 	ProblemNoExits             = "NoExits"
 	ProblemSitePaused          = "SitePaused"
+	ProblemSiteSlowed          = "SiteSlowed"
 	ProblemSiteFailing         = "SiteFailing"
 	ProblemExitsBanned         = "ExitsBanned"
 	ProblemCertificateExpiring = "CertificateExpiring"

@@ -86,6 +86,8 @@ type SiteTraffic struct {
 	Share float64 `json:"share,omitempty"`
 	// PausedUntil is set while the gateway holds back the site's requests, because the site asked for a pause.
 	PausedUntil time.Time `json:"pausedUntil,omitzero"`
+	// Slowdown is set while the site's refusals keep it far below its usual rate, unless they have only just begun.
+	Slowdown *Slowdown `json:"slowdown,omitempty"`
 	// Rate is the requests a second that were sent to the site in about the last minute.
 	Rate float64 `json:"rate,omitempty"`
 	// RateLimit is the requests a second that the strictest of the site's limits allows now. 0 is no limit.
@@ -115,6 +117,17 @@ type SiteTraffic struct {
 	Unenforced []Limit `json:"unenforced,omitempty"`
 }
 
+// Slowdown is the lower pace that a gateway keeps at a site because of its refusals. Of several gateways, it is that of
+// the slowest.
+type Slowdown struct {
+	SpacingSeconds float64 `json:"spacingSeconds"` // between two requests
+	// UsualSpacingSeconds is what the site's rule and its Crawl-delay ask for. It is 0 if there is neither.
+	UsualSpacingSeconds float64   `json:"usualSpacingSeconds,omitempty"`
+	Since               time.Time `json:"since,omitzero"`
+	// Status is that of the latest refusal. It is 0 if that is unknown, as after a client's report.
+	Status int `json:"status,omitempty"`
+}
+
 // ExitState says whether the gateway uses an exit for a site.
 type ExitState struct {
 	Name  string `json:"name"`            // as in Traffic; empty for a proxy that has no address yet
@@ -141,6 +154,10 @@ type Unpaused struct {
 	PausedUntil time.Time `json:"pausedUntil,omitzero"`
 	// Exits counts the exits whose own pause for the site was lifted.
 	Exits int `json:"exits"`
+	// SpacingSeconds is the time between requests under the slowdown that was ended. It is 0 if the site had none.
+	SpacingSeconds float64 `json:"spacingSeconds,omitempty"`
+	// SlowedExits counts the exits whose own slowdown for the site was ended.
+	SlowedExits int `json:"slowedExits,omitempty"`
 	// Gateways are those that were asked. One that has an Error may still keep the pause.
 	Gateways []Gateway `json:"gateways,omitempty"`
 }

@@ -106,9 +106,9 @@ func TestUnpause_ReleasesWaitingRequestsOneAfterAnother(t *testing.T) {
 	eachBackoff(t, func(t *testing.T, l *lab, p protocol, backoff string) {
 		l.start(l.upstream("a", refusesFirst(longRefusal)))
 		l.get("/", "")
-		want := v1.Unpaused{Site: site, Exits: 1}
+		want := v1.Unpaused{Site: site, Exits: 1, SlowedExits: 1}
 		if backoff == "site" {
-			want = v1.Unpaused{Site: site, PausedUntil: time.Now().Add(10 * time.Minute).UTC()}
+			want = v1.Unpaused{Site: site, PausedUntil: time.Now().Add(10 * time.Minute).UTC(), SpacingSeconds: 0.5}
 		}
 		var waiting []<-chan response
 		for range 5 {

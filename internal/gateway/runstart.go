@@ -60,7 +60,8 @@ func (g *Gateway) AwaitExit(
 		}
 	}
 	// "egressfleet status" also shows faulty budgets, but a fleet that exists only for a run is gone too soon.
-	warnings := slices.Concat(g.opts.Ledger.Faults(), g.describePauses(s.selection.Grant))
+	grant := s.selection.Grant
+	warnings := slices.Concat(g.opts.Ledger.Faults(), g.describePauses(grant), g.describeSlowdowns(grant))
 	if s.boot.Ready < s.boot.Wanted {
 		warnings = append(warnings, strings.TrimSuffix("going ahead with "+s.boot.String()+"; "+s.boot.LastProbe(), "; "))
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
@@ -25,6 +26,7 @@ func (g *Gateway) Statistics(q sitestats.Query) v1.Statistics {
 		q.Site = selected.Name
 	}
 	q.Paused = g.pausedSites(grant)
+	q.Slowed = g.slowedSites(grant)
 	report := g.stats.Report(q)
 	report.Ejected = g.balancer.Ejected(grant, q.Limit)
 	overflowedAt := timing.Latest(g.robotsCache.LastRefetch(), g.admission.LastFull())
@@ -48,6 +50,7 @@ func (g *Gateway) Statistics(q sitestats.Query) v1.Statistics {
 			Traffic:     sitestats.NoTraffic(q.Site),
 			Exits:       []v1.Traffic{},
 			PausedUntil: q.Paused[q.Site].UTC(),
+			Slowdown:    q.Slowed[q.Site],
 		}}
 		report.SiteCount = 1
 	}
@@ -147,17 +150,20 @@ func (g *Gateway) Requests(q requestlog.Query) (v1.GatewayRequestList, error) {
 	return g.requests.List(q)
 }
 
-// Unpause lifts the pause of the site that a host belongs to, and those of its exits.
+// Unpause lifts the pause and the slowdown of the site that a host belongs to, and those of its exits.
 func (g *Gateway) Unpause(host string) v1.Unpaused {
 	s, ok := g.admission.ParseSite(host)
 	if !ok { // no request can have named it
 		return v1.Unpaused{Site: host}
 	}
 	lifted := s.Unpause()
-	if !lifted.Until.IsZero() || lifted.Exits > 0 {
+	if lifted != (pacing.Lifted{}) {
 		g.stats.EndFailures(s.Name)
 	}
-	return v1.Unpaused{Site: s.Name, PausedUntil: lifted.Until.UTC(), Exits: lifted.Exits}
+	return v1.Unpaused{
+		Site: s.Name, PausedUntil: lifted.Until.UTC(), Exits: lifted.Exits,
+		SpacingSeconds: lifted.Spacing.Seconds(), SlowedExits: lifted.SlowedExits,
+	}
 }
 
 // CountReport adds a client's report to the statistics, which otherwise see no status inside a tunnel.

@@ -36,15 +36,7 @@ func (g *Gateway) describeLimits(site *v1.SiteTraffic, grant *access.Grant, only
 	site.SubdomainRates = slices.DeleteFunc(s.SubdomainRates(), func(rate v1.SubdomainRate) bool {
 		return !grant.SeesSite(rate.Domain)
 	})
-	name, err := hostname.Parse(s.Name)
-	if err != nil {
-		return
-	}
-	// The cache may still have the file of a host whose rule has since been edited.
-	isObeyed := func(host string) bool {
-		return s.Has(host) && settings.Sites.For(host).ObeysRobots && grant.AllowsSite(host)
-	}
-	site.Robots = g.robotsCache.Files(name.Site(), isObeyed)
+	site.Robots = g.obeyedFiles(s, grant)
 
 	delayed := rateUnderDelays(site.Robots)
 	isSlower := site.RateLimit == 0 || delayed < site.RateLimit
@@ -54,6 +46,19 @@ func (g *Gateway) describeLimits(site *v1.SiteTraffic, grant *access.Grant, only
 		site.RateLimitParent = ""
 		site.RateLimitShared = true // gateways always keep a delay together
 	}
+}
+
+// obeyedFiles returns the robots.txt files of a site that apply to a token's requests.
+func (g *Gateway) obeyedFiles(s *admission.Site, grant *access.Grant) []v1.RobotsFile {
+	name, err := hostname.Parse(s.Name)
+	if err != nil {
+		return nil
+	}
+	// The cache may still have the file of a host whose rule has since been edited.
+	isObeyed := func(host string) bool {
+		return s.Has(host) && g.settings.Load().Sites.For(host).ObeysRobots && grant.AllowsSite(host)
+	}
+	return g.robotsCache.Files(name.Site(), isObeyed)
 }
 
 // robotsExits returns balancer.Query.Only for a site.

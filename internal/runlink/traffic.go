@@ -31,6 +31,8 @@ type Traffic struct {
 	ProviderBytes map[string]int64 `json:"providerBytes,omitempty"`
 	// Exits is by the address that sites see, or by the ID of a list entry.
 	Exits map[string]*Exit `json:"exits,omitempty"`
+	// Slowdowns has the slowest pace of each site with a lasting slowdown, also if the run has not requested it.
+	Slowdowns map[string]*v1.Slowdown `json:"slowdowns,omitempty"`
 }
 
 // Exit is the traffic through one exit. It is part of the file of "egressfleet run --summary".
@@ -71,7 +73,7 @@ func NewSite() *Site {
 
 // IsEmpty reports whether there is nothing to tell the run.
 func (t *Traffic) IsEmpty() bool {
-	return len(t.Sites) == 0 && len(t.Hosts) == 0 && len(t.Rejections) == 0 && len(t.Exits) == 0
+	return len(t.Sites) == 0 && len(t.Hosts) == 0 && len(t.Rejections) == 0 && len(t.Exits) == 0 && len(t.Slowdowns) == 0
 }
 
 // Site returns the entry in which to count the traffic to a site.
@@ -118,8 +120,21 @@ func (t *Traffic) AddProviderBytes(provider string, n int64) {
 	t.ProviderBytes[provider] += n
 }
 
+// AddSlowdowns keeps those of more that are slower than any before.
+func (t *Traffic) AddSlowdowns(more map[string]*v1.Slowdown) {
+	for site, slowdown := range more {
+		if t.Slowdowns == nil {
+			t.Slowdowns = map[string]*v1.Slowdown{}
+		}
+		site = keyWithin(t.Slowdowns, site, maxSites)
+		if known := t.Slowdowns[site]; known == nil || slowdown.SpacingSeconds > known.SpacingSeconds {
+			t.Slowdowns[site] = slowdown
+		}
+	}
+}
+
 // keyWithin returns key, or Others if that would give m more than limit keys.
-func keyWithin[V *Site | *Host | *Exit | int64](m map[string]V, key string, limit int) string {
+func keyWithin[V any](m map[string]V, key string, limit int) string {
 	if _, found := m[key]; found || len(m) < limit {
 		return key
 	}
@@ -143,6 +158,7 @@ func (t *Traffic) Add(more *Traffic) {
 	for provider, n := range more.ProviderBytes {
 		t.AddProviderBytes(provider, n)
 	}
+	t.AddSlowdowns(more.Slowdowns)
 }
 
 // Add adds later traffic to s.

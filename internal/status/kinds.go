@@ -52,6 +52,7 @@ var kinds = []kind{
 	{name: v1.ProblemRequestsRejected, scope: OfFleet},
 	{name: v1.ProblemLimitUnenforced, scope: OfSite},
 	{name: v1.ProblemSitePaused, scope: OfSite},
+	{name: v1.ProblemSiteSlowed, scope: OfSite},
 	{name: v1.ProblemRobotsUnreachable, scope: OfSite},
 	{name: v1.ProblemRobotsDisallowsAll, scope: OfSite},
 	{name: v1.ProblemCrawlDelay, scope: OfSite},

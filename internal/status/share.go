@@ -68,31 +68,31 @@ func (in Input) weighByShare(problems []v1.FleetProblem, more, command string) [
 	return abridged
 }
 
-// weighPauses is weighByShare for paused sites, which it also adds up. Their requests wait rather than fail, so
-// crawlProblems would not notice a crawl that stands still.
-func (in Input) weighPauses(paused []v1.FleetProblem) []v1.FleetProblem {
+// weighWaits is weighByShare for paused or slowed sites, which it also adds up. Their requests wait rather than fail,
+// so crawlProblems would not notice a crawl that stands still. state completes the sentence "5 sites …".
+func (in Input) weighWaits(waiting []v1.FleetProblem, state string) []v1.FleetProblem {
 	smallSites := 0.0
-	for _, p := range paused {
+	for _, p := range waiting {
 		if share := in.shareOf(p.Site); share < sitestats.NotableShare {
 			smallSites += share
 		}
 	}
 	if smallSites < pausedShare {
-		return in.weighByShare(paused, "are paused", topCommand)
+		return in.weighByShare(waiting, state, topCommand)
 	}
-	summary := explain.Plural(len(paused), "site") + " are paused, which is a large part of the crawl"
+	summary := explain.Plural(len(waiting), "site") + " " + state + ", which is a large part of the crawl"
 	if in.hasUnlistedSites() {
 		summary = "At least " + summary
 	}
 	all := v1.FleetProblem{
-		Severity: v1.SeverityWarning, Kind: v1.ProblemSitePaused, Key: Key(v1.ProblemSitePaused, moreSites),
+		Severity: v1.SeverityWarning, Kind: waiting[0].Kind, Key: Key(waiting[0].Kind, moreSites),
 		Summary: summary,
 		Cause: "They asked for fewer requests, and may share a host or a CDN. Among them are " +
-			listOf(paused, func(p v1.FleetProblem) string { return explain.Clean(p.Site) }) + ".",
+			listOf(waiting, func(p v1.FleetProblem) string { return explain.Clean(p.Site) }) + ".",
 		Next: `Wait, and send fewer requests at once. "` + topCommand + `" lists the sites.`,
 	}
 	var problems []v1.FleetProblem
-	for _, p := range paused {
+	for _, p := range waiting {
 		if in.isMainSite(p.Site) && len(problems) < maxAlike {
 			problems = append(problems, p)
 		}

@@ -103,7 +103,7 @@ func (in Input) problems() []v1.FleetProblem {
 		in.Known, in.providerProblems(), in.removedProviderProblems(), in.unownedProblems(), in.fleetProblems(),
 		in.gatewayProblems(), in.exitProblems(), ofSites, in.banProblems(), in.rejectionProblems(),
 		in.budgetProblems(), in.unenforcedProblems(), in.peerProblems(), in.signingProblems(), in.overflowProblems(),
-		in.lossProblems(),
+		in.lossProblems(), in.slowdownProblems(),
 	)
 	in.blameUnowned(all)
 	for i := range all {

@@ -208,7 +208,7 @@ func (in Input) siteProblems() []v1.FleetProblem {
 		}
 	}
 	return slices.Concat(
-		in.weighPauses(paused),
+		in.weighWaits(paused, "are paused"),
 		in.weighByShare(delayed, "get more requests than their Crawl-delay allows", topCommand),
 		in.weighByShare(failing, "fail", topCommand),
 	)
@@ -272,8 +272,12 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 			fmt.Sprintf(`Otherwise "egressfleet top %s" shows why each exit is not used.`, name)
 		if in.waitedInQueue(s) {
 			p.Cause = "The crawler sends more than the site's limits allow, so they timed out in the gateway's queue." + latest
-			p.Next = "Send fewer requests at once, or give the crawler a longer timeout, and raise gateway.siteWait to " +
-				"match. If the site allows more, raise its limits in gateway.sites."
+			p.Next = "Send fewer requests at once, or give the crawler a longer timeout, and raise gateway.siteWait to match."
+			if isSlowed(s) {
+				p.Cause = "The site's refusals have slowed it, so they timed out in the gateway's queue." + latest
+			} else {
+				p.Next += " If the site allows more, raise its limits in gateway.sites."
+			}
 		}
 		if in.lacksRuleExits(s) {
 			p.Next = "Check the spelling of exits in the site's rule, and that what it names has a ready proxy. " +

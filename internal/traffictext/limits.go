@@ -60,6 +60,9 @@ func SiteRules(s v1.SiteTraffic) (terms []string) {
 	if len(s.Unenforced) > 0 {
 		terms = append(terms, "not enforced")
 	}
+	if s.Slowdown != nil {
+		terms = append(terms, "slowed")
+	}
 	if delay := CrawlDelay(s); delay > 0 {
 		terms = append(terms, "delay "+Delay(delay))
 	}

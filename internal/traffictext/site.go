@@ -74,11 +74,37 @@ func RateNote(s v1.SiteTraffic) string {
 	return strings.Join(sentences, " ")
 }
 
-// perSecond keeps two significant digits below 10.
-func perSecond(rate float64) string {
-	if rate >= 10 {
-		return fmt.Sprintf("%.0f/s", rate)
+// Pace returns a text such as "one request every 12s" or "2.5 requests a second".
+func Pace(spacingSeconds float64) string {
+	if rate := rounded(1 / spacingSeconds); spacingSeconds < 1 && rate != "1" {
+		return rate + " requests a second"
 	}
-	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(rate, 'g', 2, 64), 64)
-	return strconv.FormatFloat(rounded, 'f', -1, 64) + "/s"
+	return "one request every " + rounded(spacingSeconds) + "s"
+}
+
+// SlowedPace returns a text such as "one request every 12s, from 1/s".
+func SlowedPace(s *v1.Slowdown) string {
+	if s.UsualSpacingSeconds == 0 {
+		return Pace(s.SpacingSeconds)
+	}
+	return Pace(s.SpacingSeconds) + ", from " + perSecond(1/s.UsualSpacingSeconds)
+}
+
+// SlowdownCause completes the sentence "The site …".
+func SlowdownCause(s *v1.Slowdown) string {
+	if s.Status == 0 {
+		return "has asked for fewer requests"
+	}
+	return "has answered requests with " + strconv.Itoa(s.Status)
+}
+
+func perSecond(rate float64) string { return rounded(rate) + "/s" }
+
+// rounded keeps two significant digits below 10.
+func rounded(n float64) string {
+	if n >= 10 {
+		return fmt.Sprintf("%.0f", n)
+	}
+	n, _ = strconv.ParseFloat(strconv.FormatFloat(n, 'g', 2, 64), 64)
+	return strconv.FormatFloat(n, 'f', -1, 64)
 }

@@ -82,6 +82,7 @@ func mergeSite(parts []v1.SiteTraffic, order sitestats.Order, limit int) v1.Site
 		exits = append(exits, part.Exits...)
 		states = append(states, part.ExitStates...)
 		merged.PausedUntil = timing.Latest(merged.PausedUntil, part.PausedUntil)
+		merged.Slowdown = slower(merged.Slowdown, part.Slowdown)
 		merged.Rate += part.Rate
 		merged.Share = max(merged.Share, part.Share)
 		merged.Denied = merged.Denied || part.Denied
@@ -101,6 +102,20 @@ func mergeSite(parts []v1.SiteTraffic, order sitestats.Order, limit int) v1.Site
 	merged.Exits = mergeRows(exits, order, limit)
 	merged.ExitStates = mergeExitStates(states)
 	return merged
+}
+
+// slower returns the slower of two slowdowns, either of which may be nil. Only the gateway that was refused knows the
+// status, so that may come from the other.
+func slower(a, b *v1.Slowdown) *v1.Slowdown {
+	if a == nil || b == nil {
+		return cmp.Or(a, b)
+	}
+	merged := *a
+	if b.SpacingSeconds > a.SpacingSeconds {
+		merged = *b
+	}
+	merged.Status = cmp.Or(merged.Status, a.Status, b.Status)
+	return &merged
 }
 
 // mergeExitStates returns each exit once, beginning with those that are not in use.
@@ -252,6 +267,8 @@ func mergeUnpaused(parts []v1.Unpaused) v1.Unpaused {
 		merged.Site = part.Site
 		merged.PausedUntil = timing.Latest(merged.PausedUntil, part.PausedUntil)
 		merged.Exits = max(merged.Exits, part.Exits)
+		merged.SpacingSeconds = max(merged.SpacingSeconds, part.SpacingSeconds)
+		merged.SlowedExits = max(merged.SlowedExits, part.SlowedExits)
 	}
 	return merged
 }

@@ -178,3 +178,26 @@ func TestMergeStatistics_KeepsWhatAnyGatewayCouldNotSee(t *testing.T) {
 	}}, got.ListEntries)
 	require.Equal(t, 1, got.ListEntryCount)
 }
+
+func TestMergeStatistics_AddsLossesAndKeepsTheSlowestPace(t *testing.T) {
+	t.Parallel()
+	part := func(slowdown *v1.Slowdown, losses v1.Losses) v1.Statistics {
+		return v1.Statistics{
+			Sites: []v1.SiteTraffic{
+				{Traffic: v1.Traffic{Name: "dead", RecentRequests: steps(3), RecentFailures: steps(3)}, Share: 0.01},
+				{Traffic: v1.Traffic{Name: "slowed"}, Slowdown: slowdown, Share: 0.5},
+			},
+			Tokens: []v1.Traffic{{Name: "ann", RecentLosses: losses}},
+		}
+	}
+	got := mergeStatistics([]v1.Statistics{
+		part(&v1.Slowdown{SpacingSeconds: 4, Status: 429}, v1.Losses{Requests: 10, InQueue: 1, WithoutExit: 2}),
+		part(&v1.Slowdown{SpacingSeconds: 8}, v1.Losses{Requests: 20, InQueue: 3, WithoutExit: 4}),
+		part(nil, v1.Losses{}),
+	}, sitestats.ByFailures, 1)
+	require.Equal(t, &v1.Slowdown{SpacingSeconds: 8, Status: 429}, got.Sites[0].Slowdown)
+	require.Equal(t, v1.Losses{Requests: 30, InQueue: 4, WithoutExit: 6}, got.Tokens[0].RecentLosses)
+
+	ended := v1.Unpaused{SpacingSeconds: 8, SlowedExits: 2}
+	require.Equal(t, ended, mergeUnpaused([]v1.Unpaused{ended, {SpacingSeconds: 4}}))
+}

@@ -62,11 +62,17 @@ func (h *Handler) submitUnpause(c echo.Context) error {
 	if err != nil {
 		return err
 	}
+	wasPaused := !result.PausedUntil.IsZero() || result.Exits > 0
+	wasSlowed := result.SpacingSeconds > 0 || result.SlowedExits > 0
 	query := url.Values{"done": {"unpause"}}
 	switch {
 	case slices.ContainsFunc(result.Gateways, func(g v1.Gateway) bool { return g.Error != "" }):
 		query.Set("done", "unpause-partial")
-	case result.PausedUntil.IsZero() && result.Exits == 0:
+	case wasPaused && wasSlowed:
+		query.Set("done", "unpause-both")
+	case wasSlowed:
+		query.Set("done", "unpause-slowdown")
+	case !wasPaused:
 		query.Set("done", "unpause-nothing")
 	}
 	// The form only chooses among our own pages, so it cannot redirect elsewhere.

@@ -347,6 +347,10 @@ type Labels = map[string]string
 // LiftedBans The result of lifting bans.
 type LiftedBans = v1.LiftedBans
 
+// Losses The requests of the last 10 minutes that the fleet itself has kept from their sites. Only a token has them.
+// Each request of a client counts once, however many attempts it has taken.
+type Losses = v1.Losses
+
 // MemberSpec A ProxySpec whose provider is optional if every spread entry names one. `drainTimeout` is 60s by
 // default, and `healthCheck.replaceAfter` 10m.
 type MemberSpec = v1.ProxySpec
@@ -562,6 +566,10 @@ type SiteSelector = v1.SiteSelector
 
 // SiteTraffic The traffic to a site, and through each of its exits.
 type SiteTraffic = v1.SiteTraffic
+
+// Slowdown The lower pace that a gateway keeps at a site because of its refusals. A site has it if the slowdown began five
+// minutes ago or more, and leaves less than half of the usual rate. Of several gateways, it is that of the slowest.
+type Slowdown = v1.Slowdown
 
 // SpreadEntry A provider and placement for members. It inherits what it leaves out from the template, except the
 // placement of a template for another provider.

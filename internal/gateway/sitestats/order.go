@@ -35,7 +35,7 @@ type sortKey struct {
 	name                                        string
 	requests, bytes                             float64
 	recentRequests, recentFailures, recentBytes float64
-	isPaused                                    bool
+	isPaused, isSlowed                          bool
 	isNotable                                   bool // it is a site with a NotableShare
 	hasRecentRefusal                            bool
 	hasUnwantedRefusal                          bool // that is recent
@@ -70,6 +70,7 @@ func sortKeyOfRows(name string, rows []*row, now time.Duration) sortKey {
 func sortKeyOfSite(s v1.SiteTraffic) sortKey {
 	k := sortKeyOfTraffic(s.Traffic)
 	k.isPaused = !s.PausedUntil.IsZero()
+	k.isSlowed = s.Slowdown != nil
 	k.isNotable = s.Share >= NotableShare
 	return k
 }
@@ -122,7 +123,7 @@ func (k *sortKey) rankByFailures() rank {
 	isShutOut := k.hasUnwantedRefusal && k.recentRequests == 0
 	// Likewise, the dead sites of one crawl must not push the main site of another off the list.
 	isFailing := k.recentFailures > 0 && k.recentFailures*FailingShare >= k.recentRequests
-	hasTrouble := k.isPaused || isFailing || isShutOut
+	hasTrouble := k.isPaused || k.isSlowed || isFailing || isShutOut
 	return rank{
 		oneIf(k.isNotable && hasTrouble),
 		oneIf(k.isPaused),

@@ -20,6 +20,8 @@ type Query struct {
 
 	// Paused has the end of each site's pause. Unless Token or Proxy is set, such a site is listed without traffic too.
 	Paused map[string]time.Time
+	// Slowed has the lasting slowdowns by site.
+	Slowed map[string]*v1.Slowdown
 	// Grant, if set, limits the exits in a site's ExitStates to those that it may use.
 	Grant *access.Grant
 	// Price, if set, returns the cost by currency of the bytes of each provider, and the bytes whose price is unknown.
@@ -144,6 +146,7 @@ func (r *reporter) first(groups map[string][]*row, areSites bool) []string {
 		k := sortKeyOfRows(name, rows, r.now)
 		if areSites {
 			_, k.isPaused = r.Paused[name]
+			k.isSlowed = r.Slowed[name] != nil
 			k.isNotable = r.shareOf(rows) >= NotableShare
 		}
 		keys = append(keys, k)
@@ -177,6 +180,7 @@ func (r *reporter) topSites(bySite, exitsBySite map[string][]*row) []v1.SiteTraf
 		site.Exits = r.top(groupBy(exitsBySite[name], exitOf))
 		site.Share = r.shareOf(bySite[name])
 		site.PausedUntil = r.Paused[name].UTC()
+		site.Slowdown = r.Slowed[name]
 		for _, row := range bySite[name] {
 			site.Rate += row.rate(r.now)
 		}

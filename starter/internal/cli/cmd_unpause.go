@@ -9,12 +9,13 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
-const unpauseHelp = `Lift the pause that a site has asked for with 429 or Retry-After, so that its requests are sent
-again. "egressfleet top" shows the pauses. The site's next refusal pauses it again, and a site may ban
-a client that does not wait. A site without a pause is not an error.
+const unpauseHelp = `Lift the pause that a site has asked for with 429 or Retry-After, and end the slowdown that
+follows it. "egressfleet top" shows both. The site's next refusal pauses it again, and a site may ban
+a client that does not wait. A site with neither is not an error.
 
 The command calls the API, which audits it. It exits with 5 if a gateway did not answer.
 
@@ -94,9 +95,20 @@ func unpausedText(v view, result v1.Unpaused) string {
 	case result.Exits > 1:
 		notef(&b, "lifted the pauses of %d exits for %s\n", result.Exits, site)
 	}
+	wasPaused := b.Len() > 0
+
+	if result.SpacingSeconds > 0 {
+		notef(&b, "ended the slowdown of %s, which allowed %s\n", site, traffictext.Pace(result.SpacingSeconds))
+	}
+	if result.SlowedExits > 0 {
+		notef(&b, "ended the slowdown of %s for %s\n", explain.Plural(result.SlowedExits, "exit"), site)
+	}
+
 	switch silent := len(silentGateways(result.Gateways)); {
-	case b.Len() > 0:
+	case wasPaused:
 		b.WriteString("The site asked for that pause, and its next refusal starts another.\n")
+	case b.Len() > 0:
+		b.WriteString("The site's refusals caused that slowdown, and further ones start another.\n")
 	case silent == 0:
 		notef(&b, "%s is not paused\n", site)
 	case silent < len(result.Gateways):
@@ -119,6 +131,11 @@ func (a *app) offerPausedSites(ctx context.Context, options apiOptions) (offers 
 	}
 	for _, site := range pausedSites(s.Sites) {
 		offers = append(offers, oneLine(site.Name)+"\t"+age(site.PausedUntil, a.Now())+" left")
+	}
+	for _, site := range s.Sites {
+		if site.Slowdown != nil && site.PausedUntil.IsZero() {
+			offers = append(offers, oneLine(site.Name)+"\tslowed")
+		}
 	}
 	return offers
 }

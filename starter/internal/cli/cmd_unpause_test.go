@@ -16,12 +16,17 @@ import (
 func TestUnpause_SaysWhatWasLifted(t *testing.T) {
 	t.Parallel()
 	const reminder = "The site asked for that pause, and its next refusal starts another.\n"
+	const slowed = "The site's refusals caused that slowdown, and further ones start another.\n"
 	for want, result := range map[string]v1.Unpaused{
 		"shop.example is not paused\n": {},
 
 		"lifted the pause of shop.example, which had 9m left\n" + reminder: {PausedUntil: noon.Add(9 * time.Minute)},
 		"lifted the pause of 1 exit for shop.example\n" + reminder:         {Exits: 1},
 		"lifted the pauses of 2 exits for shop.example\n" + reminder:       {Exits: 2},
+
+		"ended the slowdown of shop.example, which allowed one request every 12s\n" + slowed: {SpacingSeconds: 12.3},
+		"ended the slowdown of shop.example, which allowed 2.5 requests a second\n" + slowed: {SpacingSeconds: 0.4},
+		"ended the slowdown of 2 exits for shop.example\n" + slowed:                          {SlowedExits: 2},
 	} {
 		result.Site = "shop.example"
 		api := apiFlag(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/starter/internal/clientenv"
 	"github.com/egressfleet/egressfleet/starter/internal/directwatch"
@@ -62,6 +63,8 @@ const TimedOut = "--timeout"
 type Site struct {
 	Name string `json:"name"`
 	runlink.Site
+	// Slowdown is the slowest pace of a lasting slowdown during the run.
+	Slowdown *v1.Slowdown `json:"slowdown,omitempty"`
 }
 
 // Rejection counts the requests that the gateway has turned away for one reason, without counting them for a site.
@@ -75,7 +78,7 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic) {
 	s.Total = *runlink.NewSite()
 	s.Sites = []Site{}
 	for name, counted := range traffic.Sites {
-		site := Site{Name: name, Site: *counted}
+		site := Site{Name: name, Site: *counted, Slowdown: traffic.Slowdowns[name]}
 		// A client can report more failures than the gateway has seen requests in its tunnels.
 		site.Requests = max(site.Requests, sum(site.Failures))
 		s.Sites = append(s.Sites, site)

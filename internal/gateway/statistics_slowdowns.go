@@ -1,0 +1,114 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/timing"
+	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
+	"github.com/egressfleet/egressfleet/internal/status"
+)
+
+// This file decides which slowdowns are shown. Each stray 429 starts one, and most are over before anyone could act.
+
+const (
+	// A lasting slowdown is at least lastingAge old, and has more than lastingFactor times the usual spacing.
+	lastingAge    = 5 * time.Minute
+	lastingFactor = 2
+	// unlimitedSpacing stands in for the usual spacing of a site that has no limit.
+	unlimitedSpacing = 100 * time.Millisecond
+
+	slowdownCheckInterval = 5 * time.Second
+)
+
+// slowedSites returns the lasting slowdowns of a token's requests, by site.
+func (g *Gateway) slowedSites(grant *access.Grant) map[string]*v1.Slowdown {
+	slowed := map[string]*v1.Slowdown{}
+	for name, byExit := range g.admission.Slowdowns() {
+		site, valid := g.admission.ParseSite(name)
+		if !valid || !grant.SeesSite(name) {
+			continue
+		}
+		s := byExit[""]
+		if ofExits := g.slowdownOfExits(grant, name, byExit); ofExits.Spacing > s.Spacing {
+			s = ofExits
+		}
+		if s.Spacing == 0 || time.Since(s.Since) < lastingAge {
+			continue
+		}
+
+		usual := s.Usual.Seconds()
+		// Usual has only the Crawl-delay of the site's own name, but the crawl may be of a host such as www.
+		if rate := rateUnderDelays(g.obeyedFiles(site, grant)); rate > 0 {
+			usual = max(usual, 1/rate)
+		}
+		if s.Spacing.Seconds() > lastingFactor*cmp.Or(usual, unlimitedSpacing.Seconds()) {
+			slowed[name] = &v1.Slowdown{
+				SpacingSeconds: s.Spacing.Seconds(), UsualSpacingSeconds: usual, Since: s.Since.UTC(), Status: s.Status,
+			}
+		}
+	}
+	return slowed
+}
+
+// slowdownOfExits returns the pace that a token's exits have together at a site with backoff: exit. It is zero unless
+// all of them are slowed, because any other takes over their requests.
+func (g *Gateway) slowdownOfExits(
+	grant *access.Grant, site string, byExit map[string]admission.Slowdown,
+) (together admission.Slowdown) {
+	banned := g.opts.Bans.For(site)
+	counted := map[string]bool{} // proxies can share an exit
+	rate := 0.0
+	for _, m := range g.balancer.Candidates() {
+		if !m.VisibleTo(grant) || banned(m.ExitID) || counted[m.ExitID] {
+			continue
+		}
+		s, isSlowed := byExit[m.ExitID]
+		if !isSlowed {
+			return admission.Slowdown{}
+		}
+		counted[m.ExitID] = true
+		rate += 1 / s.Spacing.Seconds()
+		together.Spacing = time.Duration(float64(time.Second) / rate)
+		together.Since = timing.Latest(together.Since, s.Since)
+		together.Status = cmp.Or(together.Status, s.Status)
+		together.Usual = s.Usual
+	}
+	return together
+}
+
+// describeSlowdowns returns a line for each of the worst slowdowns that a run inherits, and then one of advice.
+func (g *Gateway) describeSlowdowns(grant *access.Grant) (lines []string) {
+	const maxLines = 3
+	slowed := g.slowedSites(grant)
+	sites := slices.SortedFunc(maps.Keys(slowed), func(a, b string) int {
+		return cmp.Or(cmp.Compare(slowed[b].SpacingSeconds, slowed[a].SpacingSeconds), cmp.Compare(a, b))
+	})
+	if len(sites) == 0 {
+		return nil
+	}
+	for _, site := range sites[:min(len(sites), maxLines)] {
+		lines = append(lines, site+" is still slowed to "+status.DescribeSlowdown(slowed[site]))
+	}
+	if more := len(sites) - maxLines; more > 0 {
+		lines = append(lines, "the gateway has slowed "+explain.Plural(more, "more site"))
+	}
+	return append(lines, status.SlowdownAdviceForRun(sites))
+}
+
+// NoteSlowdowns passes the lasting slowdowns to a run until ctx is done. One look at the end would miss a slowdown that
+// has taken most of the night, and then worn off.
+func (g *Gateway) NoteSlowdowns(ctx context.Context, port *runport.Port) {
+	timing.Every(ctx, slowdownCheckInterval, func() {
+		if grant, err := g.GrantOfRun(port); err == nil {
+			port.NoteSlowdowns(g.slowedSites(grant))
+		}
+	})
+}

@@ -1,0 +1,49 @@
+package status_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/status"
+)
+
+func addSlowedSite(in *status.Input, name string) *v1.SiteTraffic {
+	s := addSite(in, v1.Traffic{Name: name, RecentRequests: []int64{3}, RecentFailures: []int64{0}})
+	s.Slowdown = &v1.Slowdown{SpacingSeconds: 12, UsualSpacingSeconds: 1, Since: hourAgo, Status: 503}
+	return s
+}
+
+func TestSlowdown_IsAProblemWhileItsSiteIsCrawled(t *testing.T) {
+	t.Parallel()
+	const slowed = "^warning SiteSlowed: a.example is slowed to one request every 12s, from 1/s .* 503.*unpause a.example"
+	in := working()
+	s := addSlowedSite(&in, "a.example")
+	s.PausedUntil = now.Add(time.Second)
+	requireProblems(t, status.Of(in).Problems, "SitePaused", slowed)
+	s.PausedUntil = time.Time{}
+	requireProblems(t, status.Of(in).Problems, slowed)
+	s.RecentRequests = []int64{0}
+	requireProblems(t, status.Of(in).Problems)
+}
+
+func TestSlowdown_OfSmallSitesIsAProblemOnlyIfTheyAddUp(t *testing.T) {
+	t.Parallel()
+	in := working()
+	for i := range 13 {
+		requireProblems(t, status.Of(in).Problems)
+		addSlowedSite(&in, fmt.Sprint(i, ".example")).Share = 0.02
+	}
+	requireProblems(t, status.Of(in).Problems, "SiteSlowed: 13 sites are slowed")
+}
+
+func TestSlowdown_GetsNoAdviceToRaiseTheRate(t *testing.T) {
+	t.Parallel()
+	in := working()
+	s := addSite(&in, failing("a.example", "notSent", 9, 10))
+	s.RateLimit = 0.1
+	s.RateLimitSource = v1.RateSourceSlowdown
+	in.Requests = []v1.GatewayRequest{{Host: "a.example", Error: "cancelled", WaitSeconds: 10}}
+	requireProblems(t, status.Of(in).Problems, `refusals have slowed it.*siteWait to match\.$`)
+}

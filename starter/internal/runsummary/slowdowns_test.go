@@ -1,0 +1,37 @@
+package runsummary
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/runlink"
+)
+
+func TestWarnings_NameASlowdownThatHasMatteredToTheRun(t *testing.T) {
+	t.Parallel()
+	const warning = `^a.example was slowed to as little as one request every 20s, .* 429\n.*unpause a.example"`
+	for name, row := range map[string]struct {
+		slowed, others int64
+		want           string
+	}{
+		"the only site":           {10, 0, warning},
+		"a site that took long":   {100, 10_000, warning},
+		"a site of a broad crawl": {10, 10_000, "^$"},
+		"another crawler's site":  {0, 10, "^$"},
+	} {
+		var traffic runlink.Traffic
+		traffic.Site("a.example").Requests = row.slowed
+		traffic.Site("b.example").Requests = row.others
+		for _, spacing := range []float64{5, 20, 3} {
+			slowdown := &v1.Slowdown{SpacingSeconds: spacing, Status: 429}
+			traffic.Add(&runlink.Traffic{Slowdowns: map[string]*v1.Slowdown{"a.example": slowdown}})
+		}
+		s := Summary{EndedAt: time.Time{}.Add(time.Hour)}
+		s.SetTraffic(traffic)
+		require.Regexp(t, row.want, strings.Join(s.Warnings, "\n"), name)
+	}
+}
