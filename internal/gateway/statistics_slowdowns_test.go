@@ -84,3 +84,23 @@ func TestSlowdown_IsNotToldIfItCostsTheCrawlLittle(t *testing.T) {
 		})
 	}
 }
+
+func TestSlowdown_IsNamedToARequestThatGetsNoTurn(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.useSites(`[{match: "*", rate: 1}]`)
+		exit := l.upstream("a", servesOneEvery(15*time.Second))
+		l.start(exit)
+		l.crawlNewPagesFor(10 * time.Minute)
+		exit.set(servesOneEvery(0))
+
+		bodies := make([]string, 100)
+		var clients sync.WaitGroup
+		for i := range bodies {
+			clients.Go(func() { bodies[i] = l.request(protocolHTTP, site, "").body })
+		}
+		clients.Wait()
+		require.Contains(t, fmt.Sprint(bodies), "refusals have slowed it")
+		require.NotContains(t, fmt.Sprint(bodies), "raise its limits")
+	})
+}

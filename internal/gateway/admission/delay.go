@@ -64,3 +64,12 @@ func blameDelay(e *proxyerr.Error, limits pacing.Limits) *proxyerr.Error {
 		"send fewer requests at once, or raise gateway.siteWait", limits.Delay.Seconds())
 	return e
 }
+
+// blameSlowdown rewords that error if a slowdown is slower than both the rate and Crawl-delay.
+func (t *Ticket) blameSlowdown(e *proxyerr.Error) *proxyerr.Error {
+	if !e.Paused && t.Obstacle() == ByPause {
+		e.Details = "the site's refusals have slowed it, and the request's turn did not come in time; " +
+			"send fewer requests at once, or raise gateway.siteWait"
+	}
+	return e
+}

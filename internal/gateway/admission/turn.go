@@ -134,7 +134,7 @@ func (t *Ticket) awaitTurn(ctx context.Context, kind pacing.Kind, wait patience)
 		turn, err = acquire()
 	}
 	if timeout, ok := errors.AsType[*pacing.TimeoutError](err); ok {
-		return nil, blameDelay(turnTimedOut(timeout), t.pacingRequest(kind).Limits)
+		return nil, t.blameSlowdown(blameDelay(turnTimedOut(timeout), t.pacingRequest(kind).Limits))
 	}
 	if err != nil {
 		return nil, err
