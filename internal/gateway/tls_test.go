@@ -86,6 +86,7 @@ func TestTLS_ReusesNoPlainConnectionOfThePreviousInstance(t *testing.T) {
 	l, c := newLab(t), certificates.New(t, time.Hour)
 	keepsAlive := responds("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\na\n")
 	a := l.upstream("a", func(u *testUpstream, c net.Conn) { keepsAlive(u, c); keepsAlive(u, c) })
+	l.opts.Limits.SiteWait = time.Millisecond
 	l.start(a)
 	require.Equal(t, "a", l.request(protocolHTTP, site, "").exit)
 	a.set(func(*testUpstream, net.Conn) {})
