@@ -2551,11 +2551,15 @@ components:
 
     FleetProblem:
       type: object
-      description: Something that is wrong. Programs should read `severity`, `kind` and the subject; the texts may change.
+      description: Something that is wrong. Programs should read `severity`, `kind`, `key` and the subject; the texts may change.
       required: [severity, kind, summary, cause, next]
       properties:
         severity: { type: string, description: '`critical`, or `warning` if the crawl goes on.' }
         kind: { type: string, description: 'One word, such as `SitePaused`. More may be added.' }
+        key:
+          type: string
+          description: Stays the same while the problem lasts. Compare it, but do not take it apart.
+          example: InvalidEdit/providers
         summary: { type: string, description: What is wrong. }
         cause: { type: string }
         next: { type: string, description: The step that fixes it. }
@@ -2609,6 +2613,12 @@ components:
             Every budget. If `token` is set, only that token's, and those that stop a provider which it may use.
           items: { $ref: '#/components/schemas/Budget' }
         limits: { $ref: '#/components/schemas/SiteLimits' }
+        sitesOverflowedAt:
+          type: string
+          format: date-time
+          description: >-
+            When a gateway last fetched a robots.txt again, or held a request back, because it had no room within
+            `gateway.maxSites`. Absent if that was not in the last 10 minutes.
         unreachablePeers:
           type: array
           description: The gateways with which another one should share limits, but cannot. Absent if `token` is set.
@@ -2870,6 +2880,9 @@ components:
           type: array
           items: { $ref: '#/components/schemas/Traffic' }
         pausedUntil: { type: string, format: date-time, description: Set while the site is paused at its own request. }
+        share:
+          type: number
+          description: The largest part that the site has in the recent requests and refusals of one token or run, up to 1.
         rate: { type: number, description: The requests a second that were sent in about the last minute. }
         rateLimit:
           type: number
@@ -2882,6 +2895,11 @@ components:
         rateLimitParent:
           type: string
           description: Set if `rateLimit` is that of a parent domain, whose other hosts count toward it too.
+        assetRateLimit:
+          type: number
+          description: >-
+            The rule's `assetRate`, toward which the images, scripts, styles and fonts of pages count in place of its
+            `rate`. A `Crawl-delay` and a slowdown still cover them.
         subdomainRates:
           type: array
           description: The subdomains that keep a lower rate within the site's, sorted by domain.
