@@ -29,7 +29,10 @@ func (h *plainHandler) RoundTrip(req *http.Request) (*http.Response, error) {
 		return own, nil
 	}
 	r := requestOf(req)
-	if err := h.checkRobotsPage(r, req); err != nil {
+	r.ticket.BeginWait()
+	err := h.checkRobotsPage(r, req)
+	r.ticket.EndWait()
+	if err != nil {
 		return nil, err
 	}
 	body, err := newRequestBody(req, r.ticket, h.transport)
@@ -59,7 +62,9 @@ func (h *plainHandler) exchange(req *http.Request, body *requestBody, s *balance
 	for errors.Is(err, errResend) {
 		if x.incomplete != nil {
 			r.ticket.NotSent() // the issuer may belong to the same site, and need its turn
+			r.ticket.BeginWait()
 			h.prober.completeChain(req, x.incomplete)
+			r.ticket.EndWait()
 		}
 		err = h.failover(req.Context(), r, s, x.send)
 	}

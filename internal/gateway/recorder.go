@@ -12,6 +12,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
@@ -90,6 +91,12 @@ func (rec *recorder) countResult(r *request, e *proxyerr.Error) {
 		rec.listRequest(r, e)
 	}
 	rec.metrics.requests.WithLabelValues(string(r.protocol), string(r.result)).Inc()
+	wasWaiting := r.wasQueued() || r.ticket.LackOfExit() != nil
+	diedWithCommand := r.result == proxyerr.ResultCanceled && wasWaiting && r.client.Run.IsWindingDown()
+	if e == admission.ErrWindingDown || diedWithCommand { // neither the site nor the fleet has failed
+		r.client.Run.CountUnsent(r.host())
+		return
+	}
 	if e != nil {
 		rec.countFailure(r, e)
 	}
@@ -257,6 +264,10 @@ func (rec *recorder) countLaterRequest(r *request) {
 
 // countDropped counts a request that an open tunnel has not passed on. The first was counted when the tunnel opened.
 func (rec *recorder) countDropped(r *request, isFirst bool) {
+	if r.ticket.Refusal() == admission.ErrWindingDown || r.client.Run.IsWindingDown() {
+		r.client.Run.CountUnsent(r.host())
+		return
+	}
 	if cut := r.ticket.Refusal(); cut != nil && cut.Rule != "" { // finish counts that
 		return
 	}

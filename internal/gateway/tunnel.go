@@ -139,7 +139,10 @@ func (h *tunnelHandler) dial(
 	if err := h.admit(ctx, r, hostport); err != nil {
 		return nil, nil, err
 	}
-	if err := h.checkRobotsTunnel(ctx, r); err != nil {
+	r.ticket.BeginWait()
+	err = h.checkRobotsTunnel(ctx, r)
+	r.ticket.EndWait()
+	if err != nil {
 		return nil, nil, err
 	}
 	start := time.Now()

@@ -14,6 +14,8 @@ const maxHosts = 250_000
 type Host struct {
 	Served int64  `json:"served,omitempty"`
 	Losses []Loss `json:"losses,omitempty"`
+	// Unsent counts the requests that were waiting in the gateway when a WindDown ended them. They are not among Losses.
+	Unsent int64 `json:"unsent,omitempty"`
 }
 
 // Loss counts the requests of one purpose that were not served for one reason.
@@ -74,6 +76,7 @@ func (t *Traffic) Host(name string) *Host {
 // Add adds more to h.
 func (h *Host) Add(more *Host) {
 	h.Served += more.Served
+	h.Unsent += more.Unsent
 	for _, loss := range more.Losses {
 		h.AddLoss(loss)
 	}
@@ -89,4 +92,18 @@ func (h *Host) AddLoss(more Loss) {
 		return
 	}
 	h.Losses[i].Count += more.Count
+}
+
+// ExcuseWaits moves the requests that were given up while they waited from Losses to Unsent.
+func (h *Host) ExcuseWaits() {
+	var kept []Loss
+	for _, loss := range h.Losses {
+		switch loss.Cause {
+		case LostToRate, LostToAssetRate, LostToCrawlDelay, LostToPause, LostToConnectionLimit, LostWithoutExit:
+			h.Unsent += loss.Count
+		default:
+			kept = append(kept, loss)
+		}
+	}
+	h.Losses = kept
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"sync"
@@ -25,6 +24,21 @@ type Hello struct {
 	AwaitExit bool `json:"awaitExit,omitempty"`
 	// StartBy, if set, is when the run gives up. The wait for further exits must end before that.
 	StartBy time.Time `json:"startBy,omitzero"`
+}
+
+// WindDown says that the command has been asked to end, so that its requests must not wait for long.
+type WindDown struct {
+	Until time.Time `json:"until"`
+	// EndsInKill is set if the command is killed by Until. Otherwise it may survive its signal.
+	EndsInKill bool `json:"endsInKill,omitempty"`
+}
+
+// IsInForce is false for the zero WindDown.
+func (w WindDown) IsInForce() bool { return time.Now().Before(w.Until) }
+
+// update is what a run sends after its Hello.
+type update struct {
+	WindDown *WindDown `json:"windDown,omitempty"`
 }
 
 // Kind is the meaning of a Message.
@@ -91,6 +105,9 @@ func (s *RunSide) Receive() (m Message, ok bool) {
 	return m, err == nil
 }
 
+// WindDown ignores errors. They mean that the link is closed, which Receive reports.
+func (s *RunSide) WindDown(w WindDown) { _ = json.NewEncoder(s.conn).Encode(update{WindDown: &w}) }
+
 // End tells the worker that the run is over. Its last messages can still be received.
 func (s *RunSide) End() { _ = s.conn.CloseWrite() }
 
@@ -103,6 +120,7 @@ type WorkerSide struct {
 	Port  net.Listener // the caller must close it
 
 	conn    *net.UnixConn
+	decoder *json.Decoder
 	sending sync.Mutex
 }
 
@@ -112,8 +130,8 @@ func Accept(conn *net.UnixConn) (*WorkerSide, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &WorkerSide{Port: port, conn: conn}
-	if err := json.NewDecoder(conn).Decode(&s.Hello); err != nil {
+	s := &WorkerSide{Port: port, conn: conn, decoder: json.NewDecoder(conn)}
+	if err := s.decoder.Decode(&s.Hello); err != nil {
 		_ = port.Close()
 		return nil, errors.New("the run has not described itself") // the decoder's error could quote the key
 	}
@@ -151,5 +169,16 @@ func (s *WorkerSide) Send(m Message) {
 	_ = json.NewEncoder(s.conn).Encode(m)
 }
 
-// AwaitEnd returns once the run is over, or the connection has been closed.
-func (s *WorkerSide) AwaitEnd() { _, _ = io.Copy(io.Discard, s.conn) }
+// AwaitEnd returns once the run is over, or the connection has been closed. Until then, it passes on each WindDown.
+// Call it once.
+func (s *WorkerSide) AwaitEnd(windDown func(WindDown)) {
+	for {
+		var next update
+		if err := s.decoder.Decode(&next); err != nil {
+			return
+		}
+		if next.WindDown != nil {
+			windDown(*next.WindDown)
+		}
+	}
+}

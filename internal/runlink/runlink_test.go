@@ -31,6 +31,7 @@ func TestLink_LendsThePortAndOutlastsTheRun(t *testing.T) {
 	run, err := Dial(t.Context(), "runs.sock", hello, port)
 	require.NoError(t, err)
 	defer run.Close()
+	run.WindDown(WindDown{EndsInKill: true}) // which the worker reads together with the Hello
 	conn, err := socket.AcceptUnix()
 	require.NoError(t, err)
 	worker, err := Accept(conn)
@@ -43,7 +44,9 @@ func TestLink_LendsThePortAndOutlastsTheRun(t *testing.T) {
 	require.Equal(t, early.LocalAddr().String(), queued.RemoteAddr().String())
 
 	run.End()
-	worker.AwaitEnd()
+	var windDowns []WindDown
+	worker.AwaitEnd(func(w WindDown) { windDowns = append(windDowns, w) })
+	require.Equal(t, []WindDown{{EndsInKill: true}}, windDowns)
 	worker.Send(Message{Kind: Ended})
 	require.NoError(t, conn.Close())
 	last, ok := run.Receive()

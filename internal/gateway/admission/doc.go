@@ -15,6 +15,7 @@
 // step 5 finds that the exit is resting or gone, or that the client has left, it gives the turn back unused.
 //
 // A rule that refuses the request, such as deny or a budget, ends it before step 1 or at any later time (rules.go).
+// Once the command of a run has been asked to end, a long wait at any step ends its request too (winddown.go).
 //
 // Ticket.Release returns whatever the ticket has, and Ticket.Cancel ends its request at any step. The
 // Controller knows all tickets, so it can revoke a token, drop the requests of clients that have left, and say how

@@ -105,7 +105,7 @@ func (t *Ticket) AwaitRestart(ctx context.Context, cause *proxyerr.Error) error 
 	t.endTurn()
 	left := t.exitWait.extend(cause, t.controller.limits().SiteWait)
 	// The pause keeps a request from spinning on exits that seem to work, and fail it each time.
-	if err := sleep.For(ctx, max(min(left, exitPollInterval), 0)); err != nil {
+	if err := t.pauseBeforeRestart(ctx, max(min(left, exitPollInterval), 0)); err != nil {
 		return err
 	}
 	if left <= exitPollInterval {

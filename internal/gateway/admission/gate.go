@@ -48,6 +48,7 @@ func (g *Gate) Delay() time.Duration {
 	if pause == 0 || g.ctx.Err() != nil {
 		return 0
 	}
+	g.ticket.BeginWait() // until AwaitTurn, which follows each delay
 	tooLong := g.ticket.failOnPause && pause > shortPause
 	if tooLong || g.ClientLeft() {
 		g.ticket.Cancel()
@@ -62,11 +63,13 @@ func (g *Gate) Delay() time.Duration {
 // its turn, though not during a pause, and later requests make up for it.
 func (g *Gate) AwaitTurn(data relay.DataKind) bool {
 	t := g.ticket
+	defer t.EndWait()
 	kind := pacing.LaterInTunnel
 	if data == relay.FirstRequest {
 		kind = pacing.FirstInTunnel
 	}
 	if started := t.controller.pacer.TryInTunnel(t.pacingRequest(kind)); !started {
+		t.BeginWait()
 		t.waitsToSend.Store(true)
 		defer t.waitsToSend.Store(false)
 		if admitted := g.waitOrBorrow(kind); !admitted {

@@ -156,8 +156,8 @@ func (t *Ticket) checkRules() error {
 	return nil
 }
 
-// Refusal returns what to tell the client if a rule has ended the request, or else nil. The exit is then not to blame
-// for the way in which it ended. It is safe for concurrent use.
+// Refusal returns what to tell the client if a rule or CutWait has ended the request, or else nil. The exit is then not
+// to blame for the way in which it ended. It is safe for concurrent use.
 func (t *Ticket) Refusal() *proxyerr.Error { return t.refusal.Load() }
 
 // enforce ends every request that a rule refuses by now, and closes such intercepted tunnels if they are idle. One

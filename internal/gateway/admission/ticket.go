@@ -48,7 +48,7 @@ type Ticket struct {
 	turn      *pacing.Turn // of the current attempt
 	selection atomic.Pointer[balancer.Selection]
 	exit      atomic.Pointer[balancer.Candidate]
-	refusal   atomic.Pointer[proxyerr.Error] // set before a rule cancels the request
+	refusal   atomic.Pointer[proxyerr.Error] // set before a rule or CutWait cancels the request
 	exitWait  exitWait
 	// choosing is set during Next, when exit is that of an attempt which is over.
 	choosing atomic.Bool
@@ -76,6 +76,8 @@ func (c *Controller) NewTicket(ctx context.Context, conn *clientconn.Conn) (cont
 func (t *Ticket) Admit(ctx context.Context, r Request) error {
 	t.request = r
 	t.failOnPause = r.FailOnPause
+	t.BeginWait()
+	defer t.EndWait()
 	if err := t.checkArrival(ctx); err != nil {
 		return err
 	}
@@ -88,6 +90,7 @@ func (t *Ticket) Admit(ctx context.Context, r Request) error {
 // Release ends the request, and returns all that it holds.
 func (t *Ticket) Release() {
 	t.Cancel()
+	t.EndWait() // a tunnel can close during Gate.Delay
 	t.endTurn()
 	c := t.controller
 	c.mu.Lock()

@@ -30,6 +30,8 @@ type patience struct {
 // Next ends the previous attempt, waits until another may go to the site, and returns its upstream.
 func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*balancer.Candidate, error) {
 	t.endTurn()
+	t.BeginWait()
+	defer t.EndWait()
 	t.selection.Store(selection)
 	t.choosing.Store(true)
 	defer t.choosing.Store(false)
@@ -165,6 +167,8 @@ var ErrPausedMeanwhile = &proxyerr.Error{Fault: proxyerr.FaultNone, Details: "th
 func (t *Ticket) AwaitSend(ctx context.Context) (held time.Duration, _ error) {
 	held = t.turn.BookSend()
 	if held > 0 {
+		t.BeginWait()
+		defer t.EndWait()
 		if err := sleep.For(ctx, held); err != nil {
 			t.NotSent()
 			return 0, err

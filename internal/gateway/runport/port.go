@@ -28,7 +28,8 @@ type Port struct {
 	// UnderWay is the number of requests that are not completely counted yet.
 	UnderWay atomic.Int64
 
-	work sitestats.Work
+	work  sitestats.Work
+	waits waits
 
 	mu      sync.Mutex
 	traffic runlink.Traffic
@@ -71,6 +72,13 @@ func (p *Port) CountLoss(host string, loss runlink.Loss) {
 	defer p.mu.Unlock()
 	loss.Count = 1
 	p.traffic.Host(host).AddLoss(loss)
+}
+
+// CountUnsent counts a request whose wait has ended in a wind-down.
+func (p *Port) CountUnsent(host string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.traffic.Host(host).Unsent++
 }
 
 // Count adds a sample of the gateway's statistics. Like the methods below, it does nothing if p is nil.

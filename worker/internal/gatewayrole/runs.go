@@ -121,7 +121,7 @@ func (r *Role) serveRun(ctx context.Context, conn *net.UnixConn) {
 		return
 	}
 	go func() {
-		link.AwaitEnd()
+		link.AwaitEnd(port.WindDown)
 		end()
 	}()
 

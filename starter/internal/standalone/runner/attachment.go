@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -38,6 +39,8 @@ type attachment struct {
 	waitingFor string
 	traffic    runlink.Traffic
 	incomplete bool
+	links      []*runlink.RunSide // there are two while one worker replaces another
+	windDown   runlink.WindDown
 }
 
 func (a *attachment) isReady() bool {
@@ -85,6 +88,8 @@ func (a *attachment) keep(ctx context.Context) error {
 // worker's refusal, or nil.
 func (a *attachment) follow(ctx context.Context, link *runlink.RunSide, released chan<- error) {
 	defer link.Close()
+	a.addLink(link)
+	defer a.removeLink(link)
 	var once sync.Once
 	release := func(refusal error) { once.Do(func() { released <- refusal }) }
 	defer release(nil)
@@ -118,6 +123,31 @@ func (a *attachment) follow(ctx context.Context, link *runlink.RunSide, released
 	a.incomplete = a.incomplete || a.isReady()
 }
 
+func (a *attachment) addLink(link *runlink.RunSide) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.links = append(a.links, link)
+	if a.windDown.IsInForce() {
+		link.WindDown(a.windDown)
+	}
+}
+
+func (a *attachment) removeLink(link *runlink.RunSide) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.links = slices.DeleteFunc(a.links, func(other *runlink.RunSide) bool { return other == link })
+}
+
+// beginWindDown tells the present and future workers that the command has been asked to end.
+func (a *attachment) beginWindDown(w runlink.WindDown) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.windDown = w
+	for _, link := range a.links {
+		link.WindDown(w)
+	}
+}
+
 func (a *attachment) noteWait(m runlink.Message) {
 	_, _ = fmt.Fprintln(a.out, m.Text)
 	a.mu.Lock()
@@ -142,5 +172,11 @@ func (a *attachment) count(traffic *runlink.Traffic) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	// A terminal's Ctrl-C can end the command, with its waiting requests, before the gateway has heard of that.
+	if a.windDown.IsInForce() {
+		for _, host := range traffic.Hosts {
+			host.ExcuseWaits()
+		}
+	}
 	a.traffic.Add(traffic)
 }

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/starter/internal/process"
 	"github.com/egressfleet/egressfleet/starter/internal/runsummary"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
@@ -85,8 +87,11 @@ func start(cmd *exec.Cmd, ownVariable string, out io.Writer) (*execution, error)
 	return e, nil
 }
 
-// wait returns once the execution is over. It passes signals on, and sends SIGTERM once abort is closed.
-func (e *execution) wait(signals chan os.Signal, abort <-chan struct{}, l limits) (end ending) {
+// wait returns once the execution is over. It passes signals on, and sends SIGTERM once abort is closed. It calls
+// windDown whenever a signal or the timeout asks the command to end.
+func (e *execution) wait(
+	signals chan os.Signal, abort <-chan struct{}, l limits, windDown func(runlink.WindDown),
+) (end ending) {
 	signal.Notify(signals, syscall.SIGQUIT) // which a JVM answers with a thread dump, and survives
 	began := time.Now()
 	defer func() { end.took = time.Since(began) }()
@@ -106,8 +111,9 @@ func (e *execution) wait(signals chan os.Signal, abort <-chan struct{}, l limits
 		select {
 		case received := <-signals:
 			number, _ := received.(syscall.Signal)
-			if end.signal == 0 && asksForEnd(number) {
-				end.signal = number
+			if asksForEnd(number) {
+				end.signal = cmp.Or(end.signal, number)
+				windDown(runlink.WindDown{Until: time.Now().Add(l.grace), EndsInKill: end.timedOut})
 			}
 			isKey := number == syscall.SIGINT || number == syscall.SIGQUIT
 			send(order{signal: number, isFromTerminal: isKey && isInForeground()})
@@ -116,6 +122,7 @@ func (e *execution) wait(signals chan os.Signal, abort <-chan struct{}, l limits
 			send(order{signal: syscall.SIGTERM, isOwn: true})
 		case <-timeout:
 			e.say("the --timeout has passed; the command has %s to finish", explain.Duration(l.grace))
+			windDown(runlink.WindDown{Until: time.Now().Add(l.grace), EndsInKill: true})
 			send(order{signal: syscall.SIGTERM, isOwn: true})
 			send(order{signal: syscall.SIGCONT}) // a process that has been stopped could not finish
 			end.timedOut = true

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/starter/internal/runsummary"
 )
 
@@ -33,6 +34,8 @@ type scripted struct {
 	abort   chan struct{}
 	ended   chan ending
 	*execution
+
+	windDowns []runlink.WindDown // complete once the execution has ended
 }
 
 func startScript(t *testing.T, script string) *scripted {
@@ -57,7 +60,8 @@ func startScript(t *testing.T, script string) *scripted {
 }
 
 func (s *scripted) waitWithin(l limits) {
-	go func() { s.ended <- s.wait(s.signals, s.abort, l) }()
+	windDown := func(w runlink.WindDown) { s.windDowns = append(s.windDowns, w) }
+	go func() { s.ended <- s.wait(s.signals, s.abort, l, windDown) }()
 }
 
 func (s *scripted) read(file string) string {
@@ -103,6 +107,8 @@ func TestWait_GivesTheCrawlerInAScriptOneSignalAndLetsItFinish(t *testing.T) {
 			end := <-s.ended
 			require.Equal(t, "started\nsignal\nfinished\n", s.read("notes"))
 			require.Equal(t, row.signal, end.signal)
+			require.Len(t, s.windDowns, 1)
+			require.False(t, s.windDowns[0].EndsInKill)
 			require.Equal(t, exitSignalBase+int(row.signal), *end.exitCode)
 		})
 	}

@@ -263,7 +263,8 @@ func (r *run) executeWhenReady(starting context.Context, cmd *exec.Cmd, a *attac
 		return err
 	}
 	stopWatch := r.watchForDirectCrawl(context.WithoutCancel(starting), e.family)
-	r.ending = e.wait(r.signals, detached, limits{timeout: r.Timeout, grace: timeoutGrace, afterKill: killTimeout})
+	bounds := limits{timeout: r.Timeout, grace: timeoutGrace, afterKill: killTimeout}
+	r.ending = e.wait(r.signals, detached, bounds, a.beginWindDown)
 	stopWatch()
 	if r.ending.exitCode == nil {
 		return fmt.Errorf("the command has survived SIGKILL; end process %d yourself", cmd.Process.Pid)
