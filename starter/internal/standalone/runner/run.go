@@ -241,7 +241,7 @@ func (r *run) newAttachment(state *statedir.Dir) (_ *attachment, err error) {
 			return nil, err
 		}
 	}
-	a.port, err = net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	a.port, err = listenForCommand(state.Path(), a.hello)
 	return a, err
 }
 
