@@ -3,6 +3,7 @@ package admission
 import (
 	"log/slog"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/egressfleet/egressfleet/api/feedback"
@@ -31,11 +32,21 @@ func (s *Site) Observe(exitID string, sent time.Time, resp *http.Response) {
 	}
 	now := time.Now()
 	retryAfter, limited := RateLimitOf(s.Rule, resp, now)
+	var page pacing.Page
+	if resp.Request != nil {
+		page = pacing.PageOf(s.host, resp.Request.URL)
+	}
 	if !limited {
-		s.controller.pacer.Succeed(s.Name, s.pausedExit(exitID), sent)
+		s.controller.pacer.Succeed(s.Name, s.pausedExit(exitID), page, sent)
 		return
 	}
-	length := s.pause(exitID, pacing.Refusal{At: now, RetryAfter: retryAfter, Status: resp.StatusCode})
+	length := s.pause(exitID, pacing.Refusal{
+		At:         now,
+		RetryAfter: retryAfter,
+		Status:     resp.StatusCode,
+		MayBeError: isServerError(resp.StatusCode),
+		Page:       page,
+	})
 	if length >= minSharedPause {
 		limit := feedback.RateLimit{Domain: s.host, Exit: exitID, At: now, RetryAfter: length}
 		s.controller.opts.Feedback.TakeRateLimit(limit)
@@ -46,8 +57,17 @@ func (s *Site) Observe(exitID string, sent time.Time, resp *http.Response) {
 // no rule, because the client has asked for it.
 func (c *Controller) takeRateLimit(limit feedback.RateLimit) {
 	if s, ok := c.ParseSite(limit.Domain); ok && s.Rule.Backoff != siterule.BackoffNone {
-		s.pause(limit.Exit, pacing.Refusal{At: notAfterNow(limit.At), RetryAfter: limit.RetryAfter})
+		s.pause(limit.Exit, pacing.Refusal{
+			At:         notAfterNow(limit.At),
+			RetryAfter: limit.RetryAfter,
+			MayBeError: slices.ContainsFunc(s.Rule.PauseStatus, isServerError), // a report does not tell its status
+		})
 	}
+}
+
+// isServerError reports whether a status is one that a broken server sends, from 500 to 504.
+func isServerError(status int) bool {
+	return status >= http.StatusInternalServerError && status <= http.StatusGatewayTimeout
 }
 
 // notAfterNow corrects a time from a process whose clock is ahead.
@@ -117,7 +137,8 @@ func (c *Controller) Slowdowns() map[string]map[string]Slowdown {
 			if !ok {
 				continue
 			}
-			usual := s.usualSpacing()
+			// A Crawl-delay belongs to a host, which is rarely the one that names the site.
+			usual := max(s.usualSpacing(), c.pacer.UsualSpacing(name, exit))
 			if slowdown.Spacing <= usual {
 				continue
 			}

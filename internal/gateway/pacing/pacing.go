@@ -21,6 +21,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/lru"
 )
 
 // Limits are those of one request. Zero is unlimited.
@@ -100,6 +102,8 @@ type Pacer struct {
 	pauses   table[pauseKey, pause]
 	unpaused table[string, unpausedAt] // by site
 
+	refusedPages *lru.Cache[pageKey, refusedPage]
+
 	maxRemembered int // see SetMaxSites
 	lastFull      time.Time
 }
@@ -110,6 +114,7 @@ func New() *Pacer { return NewShared(nil) }
 // NewShared returns a Pacer that keeps delays and shared rates together with other gateways.
 func NewShared(peers Peers) *Pacer {
 	p := &Pacer{peers: peers, queues: map[string]*queue{}, maxRemembered: MinRemembered}
+	p.refusedPages = lru.New[pageKey, refusedPage](maxRefusedPages)
 	p.nextUnpause.Store(new(make(chan struct{})))
 	return p
 }
@@ -252,8 +257,8 @@ func (p *Pacer) book(t *Turn, now time.Time) {
 	}
 	t.delay.book(&p.delays, t.kind, now, p.spacing(t.delay))
 	last := p.pauses.get(pauseKey{site: t.site})
-	if spacing := last.spacing(now); spacing > 0 {
-		t.slowdownBooking = last.schedule.book(t.kind, now, spacing)
+	if !last.until.IsZero() {
+		t.slowdownBooking = last.book(t.kind, now)
 		p.pauses.set(pauseKey{site: t.site}, last)
 	}
 }
@@ -266,6 +271,9 @@ func (p *Pacer) cancelBookings(t *Turn) {
 	if t.slowdownBooking > 0 {
 		last := p.pauses.get(pauseKey{site: t.site})
 		last.schedule.cancel(t.kind, t.slowdownBooking)
+		if t.kind.hidesResponse() {
+			last.unreported--
+		}
 		p.pauses.set(pauseKey{site: t.site}, last)
 	}
 }

@@ -25,12 +25,12 @@ func TestPause_FollowsTheSite(t *testing.T) {
 	} {
 		var p pause
 		for _, r := range refusals {
-			p = p.after(start.Add(r.at), r.retryAfter, 0)
+			p = p.after(Refusal{At: start.Add(r.at), RetryAfter: r.retryAfter})
 			require.Equal(t, r.wantUntil, p.until.Sub(start), name)
 		}
 	}
 	p := pause{until: start, length: maxBackoff, backoff: maxBackoff}
-	require.Equal(t, maxBackoff, p.after(start.Add(s), 0, 0).length)
+	require.Equal(t, maxBackoff, p.after(Refusal{At: start.Add(s)}).length)
 }
 
 // crawl runs workers for a minute, each holding its turns for a while, and returns the turns by token.

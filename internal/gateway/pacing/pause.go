@@ -17,10 +17,10 @@ const (
 	minMemory = 10 * time.Second
 	// A site recovers for as long as it was paused, up to maxRecovery.
 	maxRecovery = 10 * time.Second
-	// An episode tells a site's average if it has so many refusals and served requests. It is remembered for episodeMemory
-	// times as long as the site has refused, up to MaxPause.
-	episodeRefusals, episodeServed = 2, 5
-	episodeMemory                  = 4
+	// A series of refusals is remembered for seriesMemory times as long as it has lasted, up to MaxPause.
+	seriesMemory = 4
+	// A slowdown is remembered for so many of its spacings. A site's burst can outlast a first one.
+	spacingMemory = 30
 )
 
 // pauseKey has an empty exit for the whole site.
@@ -30,26 +30,14 @@ type pause struct {
 	until    time.Time
 	length   time.Duration
 	backoff  time.Duration // the latest pause without a Retry-After; 0 after a success
-	slowdown slowdown
+	slowdown search
 	schedule schedule // of the slowdown
-	episode  episode
-	since    time.Time
-	status   int
-	lifted   bool // by Unpause; the slowdown is then not the site's wish
-}
+	lifted   bool     // by Unpause; the slowdown is then not the site's wish
 
-// episode is a series of refusals, and the requests that the site has served after it.
-type episode struct {
-	began            time.Time
-	refusals, served int32
-}
-
-// average returns the time per served request since the episode began, or 0 if the episode is too short to tell.
-func (e episode) average(now time.Time) time.Duration {
-	if e.refusals < episodeRefusals || e.served < episodeServed {
-		return 0
-	}
-	return now.Sub(e.began) / time.Duration(e.served)
+	served int // requests since the pause
+	// unreported is the requests in tunnels since the pause, less the refusals that have been reported. The gateway cannot
+	// see their responses, and takes them as served.
+	unreported int
 }
 
 // refusedAt is the time of the refusal that began the pause, or last extended it.
@@ -64,12 +52,27 @@ func (p pause) overAt() time.Time {
 }
 
 // expiresAt is when the pause can no longer affect the next one either.
-func (p pause) expiresAt() time.Time {
-	memory := max(p.length, minMemory)
-	if p.episode.refusals >= episodeRefusals {
-		memory = max(memory, episodeMemory*min(p.until.Sub(p.episode.began), MaxPause/episodeMemory))
+func (p pause) expiresAt() time.Time { return timing.Latest(p.overAt(), p.forgottenAt()) }
+
+// forgottenAt is the time from which a refusal is a first one again, if the slowdown is over.
+func (p pause) forgottenAt() time.Time {
+	memory := max(p.length, minMemory, spacingMemory*p.slowdown.spacing)
+	if began := p.slowdown.series.began; !began.IsZero() && began.Before(p.refusedAt()) {
+		memory = max(memory, seriesMemory*min(p.until.Sub(began), MaxPause/seriesMemory))
 	}
-	return timing.Latest(p.overAt(), p.until.Add(memory))
+	return p.until.Add(memory)
+}
+
+// book records a turn that starts now. It returns 0 if the slowdown is over.
+func (p *pause) book(kind Kind, now time.Time) (booking uint32) {
+	p.slowdown.progress = max(p.slowdown.progress, time.Duration(p.unreported)*p.slowdown.spacing)
+	if spacing := p.spacing(now); spacing > 0 {
+		booking = p.schedule.book(kind, now, spacing)
+	}
+	if kind.hidesResponse() {
+		p.unreported++
+	}
+	return booking
 }
 
 // wait returns the time until the pause and its slowdown allow a turn.
@@ -83,40 +86,56 @@ func (p pause) recoveredAt() time.Time {
 	return p.until.Add(min(max(p.length, minBackoff), maxRecovery))
 }
 
-// after returns the pause that follows a refusal at a given time. retryAfter is 0 if the site gave none, and
-// usualSpacing is the time between the site's requests without a slowdown.
+// after returns the pause that follows a refusal.
 //
 // Requests that were in flight are refused during the pause. They can extend it with a Retry-After,
-// but do not double the backoff or the spacing. A refusal can therefore be applied twice without harm.
-func (p pause) after(at time.Time, retryAfter, usualSpacing time.Duration) pause {
-	if p.lifted || at.After(p.expiresAt()) {
-		p = pause{}
+// but do not double the backoff or widen the spacing. A refusal can therefore be applied twice without harm.
+func (p pause) after(r Refusal) pause {
+	isFirst := p.lifted || (r.At.After(p.forgottenAt()) && p.spacing(r.At) == 0)
+	if isFirst {
+		p = pause{slowdown: newSearch(r)}
 	}
-	if at.Sub(p.until) > max(p.length, minMemory) {
-		p.backoff = 0
+	if r.At.After(p.refusedAt()) {
+		p.unreported--
 	}
-	if at.After(p.until) {
-		elapsed := at.Sub(p.until)
-		// Of a tunnel's responses, only the refusals are reported, so there the time must show that some were served.
-		hasServed := p.episode.served > 0 || elapsed >= p.slowdown.spacing
-		p.slowdown = p.slowdown.after(refusal{
-			elapsed: elapsed, usualSpacing: usualSpacing, hasServed: hasServed, average: p.episode.average(at),
-		})
-		if hasServed {
-			p.episode = episode{began: at}
+
+	length := min(r.RetryAfter, MaxPause)
+	if r.At.After(p.until) {
+		elapsed := r.At.Sub(p.until)
+		served := max(p.served, p.unreported)
+		p.served = 0
+		p.unreported = 0
+		if served > 0 || elapsed > max(p.length, minMemory) {
+			p.backoff = 0
 		}
-		p.episode.refusals++
+		if !isFirst {
+			p.slowdown.progress = max(p.slowdown.progress, elapsed)
+			p.slowdown.refuse(r, served)
+		}
+		if length <= 0 {
+			p.backoff = p.nextBackoff(r)
+			length = p.backoff
+		}
 	}
-	length := min(retryAfter, MaxPause)
-	if length <= 0 && at.After(p.until) {
-		p.backoff = min(max(2*p.backoff, minBackoff), maxBackoff)
-		length = p.backoff
-	}
-	if until := at.Add(length); until.After(p.until) {
+
+	if until := r.At.Add(length); until.After(p.until) {
 		p.until = until
 		p.length = length
 	}
 	return p
+}
+
+// nextBackoff returns the length of a pause without a Retry-After.
+//
+// Scrapy puts its retries last, so a crawl ends with all of its broken pages in a row. That is no outage, because they
+// have already failed while the site served others. If each doubled the pause, each would soon cost maxBackoff.
+func (p pause) nextBackoff(r Refusal) time.Duration {
+	doubled := min(max(2*p.backoff, minBackoff), maxBackoff)
+	hasFailedBefore := r.earlier.refusals > 0 && r.earlier.firstAt.Before(p.slowdown.series.began)
+	if r.MayBeError && hasFailedBefore {
+		return max(p.backoff, min(doubled, r.earlier.backoff()))
+	}
+	return doubled
 }
 
 // Refusal is a response that asks for fewer requests.
@@ -126,6 +145,11 @@ type Refusal struct {
 	Status     int           // 0 if a client or another gateway has reported the refusal
 	// UsualSpacing is the time between the site's requests without a slowdown.
 	UsualSpacing time.Duration
+	// MayBeError is set if a broken page or server would answer in the same way. It is never set for a 429.
+	MayBeError bool
+	Page       Page
+
+	earlier refusedPage // set by Pause
 }
 
 // Pause records that a site refused a request, and returns the length of the pause if
@@ -138,14 +162,14 @@ func (p *Pacer) Pause(site, exit string, r Refusal) (length time.Duration) {
 		return 0
 	}
 	old := p.pauses.get(pauseKey{site, exit})
-	next := old.after(r.At, r.RetryAfter, r.UsualSpacing)
-	if r.At.After(old.until) {
-		next.status = r.Status
-		if next.since.IsZero() || old.spacing(r.At) <= r.UsualSpacing {
-			next.since = r.At
-		}
+	r.earlier = p.noteRefusedPage(exit, r)
+	next := old.after(r)
+	if !next.until.After(time.Now()) {
+		return 0
 	}
-	if !next.until.After(old.until) || !next.until.After(time.Now()) {
+	if !next.until.After(old.until) {
+		old.unreported = next.unreported
+		p.pauses.set(pauseKey{strings.Clone(site), exit}, old)
 		return 0
 	}
 	p.setPause(pauseKey{strings.Clone(site), exit}, next)
@@ -170,18 +194,28 @@ func (p *Pacer) noteOverAt(next pause) {
 	}
 }
 
-// Succeed records that a site served a request that was sent at a given time, which resets the backoff.
-func (p *Pacer) Succeed(site, exit string, sent time.Time) {
+// Succeed records that a site served a request that was sent at a given time, which resets the backoff and
+// narrows the spacing.
+func (p *Pacer) Succeed(site, exit string, page Page, sent time.Time) {
 	if p.lastOverAt.Load() == nil {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if old := p.pauses.get(pauseKey{site, exit}); !sent.Before(old.until) && sent.Before(old.expiresAt()) {
-		old.backoff = 0
-		old.episode.served++
-		p.pauses.set(pauseKey{strings.Clone(site), exit}, old)
+	wasRefused := p.refusedPages.Remove(pageKey{page, exit})
+	last := p.pauses.get(pauseKey{site, exit})
+	if sent.Before(last.until) || !sent.Before(last.expiresAt()) {
+		return
 	}
+
+	if wasRefused && last.served == 0 {
+		last.slowdown.countRepeats(sent)
+		p.noteOverAt(last)
+	}
+	last.backoff = 0
+	last.served++
+	last.slowdown.progress += last.slowdown.spacing
+	p.pauses.set(pauseKey{strings.Clone(site), exit}, last)
 }
 
 // Paused returns what remains of the pause of a site, or of one exit for it. It is 0 if there is none.
@@ -229,9 +263,16 @@ func (p *Pacer) Slowdowns() map[string]map[string]Slowdown {
 		if slowdowns[key.site] == nil {
 			slowdowns[key.site] = map[string]Slowdown{}
 		}
-		slowdowns[key.site][key.exit] = Slowdown{Spacing: spacing, Since: last.since, Status: last.status}
+		slowdowns[key.site][key.exit] = Slowdown{Spacing: spacing, Since: last.slowdown.since, Status: last.slowdown.status}
 	}
 	return slowdowns
+}
+
+// UsualSpacing returns that of the host whose refusal has last counted. The slowdown ends there.
+func (p *Pacer) UsualSpacing(site, exit string) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.pauses.get(pauseKey{site, exit}).slowdown.usual
 }
 
 // Rest returns the time until an exit may take a request to a site: its pause, or the spacing after one.
@@ -254,8 +295,8 @@ func (p *Pacer) Claim(site, exit string, kind Kind) time.Duration {
 	now := time.Now()
 	last := p.pauses.get(pauseKey{site, exit})
 	wait := last.wait(kind, now)
-	if spacing := last.spacing(now); wait == 0 && spacing > 0 {
-		last.schedule.book(kind, now, spacing)
+	if wait == 0 && !last.until.IsZero() {
+		last.book(kind, now)
 		p.pauses.set(pauseKey{strings.Clone(site), exit}, last)
 	}
 	return wait

@@ -15,6 +15,11 @@ type SavedPause struct {
 	Backoff  time.Duration `json:"backoff,omitempty"`
 	Spacing  time.Duration `json:"spacing,omitempty"`
 	HalfLife time.Duration `json:"halfLife,omitempty"`
+
+	// Releases up to 0.6.0 have not stored these.
+	Progress time.Duration `json:"progress,omitempty"`
+	Usual    time.Duration `json:"usual,omitempty"`
+	Demanded time.Duration `json:"demanded,omitempty"`
 	Since    time.Time     `json:"since,omitzero"`
 	Status   int           `json:"status,omitempty"`
 }
@@ -27,7 +32,8 @@ func (p *Pacer) SavePauses() (saved []SavedPause) {
 		if !v.lifted && v.expiresAt().After(now) {
 			saved = append(saved, SavedPause{
 				Site: key.site, Exit: key.exit, Until: v.until, Length: v.length, Backoff: v.backoff,
-				Spacing: v.slowdown.spacing, HalfLife: v.slowdown.halfLife, Since: v.since, Status: v.status,
+				Spacing: v.slowdown.spacing, HalfLife: v.slowdown.halfLife, Progress: v.slowdown.progress,
+				Usual: v.slowdown.usual, Demanded: v.slowdown.demanded, Since: v.slowdown.since, Status: v.slowdown.status,
 			})
 		}
 	}
@@ -43,11 +49,7 @@ func (p *Pacer) RestorePause(s SavedPause) {
 	// The bound covers a clock that has been set back. Adding to the present also gives a monotonic time.
 	until := time.Now().Add(min(time.Until(s.Until), MaxPause))
 	restored := pause{until: until, length: s.Length, backoff: s.Backoff}
-	if s.Spacing > 0 && s.HalfLife > 0 {
-		restored.slowdown = slowdown{spacing: min(s.Spacing, maxSpacing), halfLife: min(s.HalfLife, maxHalfLife)}
-		restored.since = cmp.Or(s.Since, restored.refusedAt())
-		restored.status = s.Status
-	}
+	restored.slowdown = s.search(restored.refusedAt())
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.unpaused.get(s.Site).covers(s.Until.Add(-s.Length)) {
@@ -57,6 +59,28 @@ func (p *Pacer) RestorePause(s SavedPause) {
 	if s.Until.After(p.pauses.get(key).until) {
 		p.setPause(key, restored)
 	}
+}
+
+func (s SavedPause) search(refusedAt time.Time) search {
+	restored := search{series: series{began: refusedAt}}
+	if s.Spacing <= 0 || s.HalfLife <= 0 {
+		return restored
+	}
+	spacing := min(s.Spacing, maxSpacing)
+	maxHalfLife := slowHalfLife(2 * spacing)
+	if s.Since.IsZero() { // release 0.6.0 took broken pages for a site that counts over a window
+		maxHalfLife = slowHalfLife(spacing)
+	}
+	restored.slowdown = slowdown{
+		spacing:  spacing,
+		usual:    s.Usual,
+		halfLife: min(s.HalfLife, maxHalfLife),
+		progress: max(s.Progress, 0),
+		since:    cmp.Or(s.Since, refusedAt),
+		status:   s.Status,
+	}
+	restored.demanded = s.Demanded
+	return restored
 }
 
 // ForgetPause ends a pause and its slowdown.

@@ -19,6 +19,10 @@ const (
 
 func (k Kind) inTunnel() bool { return k == FirstInTunnel || k == LaterInTunnel }
 
+// hidesResponse reports whether a turn adds a request whose response the gateway cannot read. A tunnel and its first
+// request count as one.
+func (k Kind) hidesResponse() bool { return k == NewTunnel || k == LaterInTunnel }
+
 // competesWith reports whether turns of two kinds must be a spacing apart; see schedule.
 func (k Kind) competesWith(other Kind) bool {
 	bothStart := k != FirstInTunnel && other != FirstInTunnel

@@ -1,6 +1,9 @@
 package pacing
 
 import (
+	"cmp"
+	"net/http"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -65,6 +68,10 @@ type limitedCrawl struct {
 	retryAfter func(wait time.Duration) time.Duration
 	rate       float64 // of the rule
 	exit       string
+	status     int // of a refusal; 0 is 429
+	tries      int // of each URL; 0 is one
+	oneURL     bool
+	inTunnel   bool // only refusals are known, without their status or URL
 }
 
 func (c limitedCrawl) run(t *testing.T, p *Pacer, length time.Duration) (served, refused int) {
@@ -73,27 +80,73 @@ func (c limitedCrawl) run(t *testing.T, p *Pacer, length time.Duration) (served,
 	if c.rate > 0 {
 		usualSpacing = time.Duration(float64(time.Second) / c.rate)
 	}
+	kind := PlainRequest
+	if c.inTunnel {
+		kind = LaterInTunnel
+	}
+	page := Page(1)
+	triesLeft := 0
 	for start := time.Now(); time.Since(start) < length; {
-		awaitInTunnel(t, p, Limits{Rates: rateOf(c.rate)})
-		for c.exit != "" && p.Claim("shop", c.exit, PlainRequest) > 0 {
+		request := Request{Site: "shop", Limits: Limits{Rates: rateOf(c.rate)}, Kind: kind}
+		turn, err := p.Acquire(t.Context(), request, inAnHour())
+		require.NoError(t, err)
+		turn.Release()
+		for c.exit != "" && p.Claim("shop", c.exit, kind) > 0 {
 			<-time.After(p.Rest("shop", c.exit))
 		}
 		sent := time.Now()
+		if triesLeft <= 0 && !c.oneURL {
+			page = Page(sent.UnixNano())
+			triesLeft = c.tries
+		}
 		wait := c.limit()
 		<-time.After(time.Millisecond)
-		if wait > 0 {
-			refused++
-			p.Pause("shop", c.exit, Refusal{At: time.Now(), RetryAfter: c.retryAfter(wait), UsualSpacing: usualSpacing})
-		} else {
+		if wait == 0 {
 			served++
-			p.Succeed("shop", c.exit, sent)
+			triesLeft = 0
+			if !c.inTunnel {
+				p.Succeed("shop", c.exit, page, sent)
+			}
+			continue
 		}
+
+		refused++
+		triesLeft--
+		r := Refusal{At: time.Now(), RetryAfter: c.retryAfter(wait), UsualSpacing: usualSpacing}
+		r.MayBeError = c.status == http.StatusServiceUnavailable
+		if !c.inTunnel {
+			r.Status = cmp.Or(c.status, http.StatusTooManyRequests)
+			r.Page = page
+		}
+		p.Pause("shop", c.exit, r)
 	}
 	return served, refused
 }
 
 func TestSlowdown_FindsAnySteadyLimit(t *testing.T) {
 	t.Parallel()
+	for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable} {
+		t.Run(strconv.Itoa(status), func(t *testing.T) {
+			gaps := []float64{0.05, 0.2, 0.7, 1.1, 1.5, 2, 3, 5, 7, 10, 15, 25, 40, 60}
+			testSteadyLimits(t, limitedCrawl{status: status}, gaps, []int{1, 5, 30})
+		})
+	}
+}
+
+// Windows of 30 are left out. Without a true Retry-After, a client that repeats a URL misses the figures at a few.
+func TestSlowdown_FindsAnyLimitWithoutNewURLs(t *testing.T) {
+	t.Parallel()
+	for name, client := range map[string]limitedCrawl{
+		"three tries":     {status: http.StatusServiceUnavailable, tries: 3},
+		"429 for one URL": {oneURL: true},
+		"503 for one URL": {status: http.StatusServiceUnavailable, oneURL: true},
+		"reports":         {status: http.StatusServiceUnavailable, inTunnel: true},
+	} {
+		t.Run(name, func(t *testing.T) { testSteadyLimits(t, client, []float64{0.7, 1.5, 10, 60}, []int{1, 5, 10}) })
+	}
+}
+
+func testSteadyLimits(t *testing.T, client limitedCrawl, gaps []float64, bursts []int) {
 	limits := map[string]func(time.Duration, int) steadyLimit{
 		"sliding": slidingWindow, "fixed": fixedWindow, "leaky": leakyBucket,
 	}
@@ -106,10 +159,13 @@ func TestSlowdown_FindsAnySteadyLimit(t *testing.T) {
 		for header, retryAfter := range headers {
 			t.Run(kind+" with Retry-After "+header, func(t *testing.T) {
 				t.Parallel()
-				for i, seconds := range []float64{0.05, 0.2, 0.7, 1.1, 1.5, 2, 3, 5, 7, 10, 15, 25, 40, 60} {
-					for _, burst := range []int{1, 5, 30} {
+				for i, seconds := range gaps {
+					for _, burst := range bursts {
 						gap := time.Duration(seconds * float64(time.Second))
-						crawl := limitedCrawl{limit: newLimit(gap, burst), retryAfter: retryAfter, exit: []string{"", "exit"}[i%2]}
+						crawl := client
+						crawl.limit = newLimit(gap, burst)
+						crawl.retryAfter = retryAfter
+						crawl.exit = []string{"", "exit"}[i%2]
 						if gap > time.Second && burst != 5 {
 							crawl.rate = 1
 						}
@@ -153,13 +209,13 @@ func TestSlowdown_RarelyMeetsTheLimitOfAFastSite(t *testing.T) {
 
 func TestSlowdown_EndsSoonAfterAStrayRefusal(t *testing.T) {
 	t.Parallel()
-	s := slowdown{}.after(refusal{})
+	s := firstSlowdown(Refusal{})
 	require.Equal(t, firstSpacing, s.at(0))
 	require.Zero(t, s.at(12*time.Second))
 
-	belowRule := slowdown{}.after(refusal{usualSpacing: time.Second})
+	belowRule := firstSlowdown(Refusal{UsualSpacing: time.Second})
 	require.Equal(t, 2*time.Second, belowRule.at(0))
-	require.Equal(t, time.Second, belowRule.at(8*time.Second))
+	require.Zero(t, belowRule.at(8*time.Second), "the rule's rate")
 }
 
 func TestSlowdown_EndsOnceTheSiteHasDroppedItsLimit(t *testing.T) {
@@ -182,15 +238,16 @@ func TestSlowdown_EndsOnceTheSiteHasDroppedItsLimit(t *testing.T) {
 
 func TestSlowdown_DoesNotGrowWhileTheSiteRefusesEverything(t *testing.T) {
 	t.Parallel()
-	first := slowdown{}.after(refusal{})
-	require.Equal(t, first, first.after(refusal{elapsed: 100 * time.Millisecond}))
+	s := newSearch(Refusal{})
+	s.refuse(Refusal{}, 0)
+	require.Equal(t, firstSlowdown(Refusal{}), s.slowdown)
 }
 
 func TestSlowdown_HasALimit(t *testing.T) {
 	t.Parallel()
-	var s slowdown
-	for range 20 {
-		s = s.after(refusal{elapsed: s.spacing, hasServed: true})
+	s := newSearch(Refusal{})
+	for range 50 {
+		s.refuse(Refusal{}, 1)
 	}
 	require.Equal(t, maxSpacing, s.at(0))
 }

@@ -9,7 +9,7 @@ import (
 
 // resumption replaces the slowdown of a pause that has been lifted, so that the requests which have waited do not all
 // leave at once. It starts at 10 a second, and is over in two seconds.
-var resumption = slowdown{spacing: 100 * time.Millisecond, halfLife: 600 * time.Millisecond}
+var resumption = slowdown{spacing: 100 * time.Millisecond, halfLife: time.Second}
 
 // unpausedAt is when a site's pauses were last lifted.
 //
@@ -52,7 +52,7 @@ func (p *Pacer) Unpause(site string, at time.Time, usualSpacing time.Duration) (
 			delete(p.pauses.values, key)
 			continue
 		}
-		next := pause{until: now, slowdown: resumption, lifted: true}
+		next := pause{until: now, slowdown: search{slowdown: resumption}, lifted: true}
 		p.pauses.values[key] = next
 		p.noteOverAt(next)
 		switch {

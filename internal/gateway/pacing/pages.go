@@ -1,0 +1,55 @@
+package pacing
+
+import (
+	"hash/maphash"
+	"net/url"
+	"time"
+)
+
+// maxRefusedPages is how many refused URLs a Pacer remembers, for all sites together. A crawler may retry one hours
+// later. One that has been forgotten only counts again.
+const maxRefusedPages = 50_000
+
+var pageSeed = maphash.MakeSeed()
+
+// Page is the hash of a URL, which may hold secrets. 0 is an unknown URL.
+type Page uint64
+
+// PageOf returns the Page with the path and query of u at a host.
+func PageOf(host string, u *url.URL) Page {
+	return Page(maphash.Comparable(pageSeed, [...]string{host, u.Path, u.RawQuery}))
+}
+
+// pageKey has an exit only if that has pauses of its own.
+type pageKey struct {
+	page Page
+	exit string
+}
+
+// refusedPage is a URL that has not been served since it was refused.
+type refusedPage struct {
+	firstAt  time.Time
+	refusals int
+}
+
+// backoff returns the pause for the next refusal if the page had been tried again at once each time.
+func (r refusedPage) backoff() time.Duration {
+	const beyondMaxBackoff = 10 // doublings
+	return minBackoff << min(r.refusals, beyondMaxBackoff)
+}
+
+// noteRefusedPage records a refusal, and returns the earlier ones of its URL. It needs the lock.
+func (p *Pacer) noteRefusedPage(exit string, r Refusal) (earlier refusedPage) {
+	if r.Page == 0 {
+		return earlier
+	}
+	key := pageKey{r.Page, exit}
+	earlier, found := p.refusedPages.Get(key)
+	next := earlier
+	if !found {
+		next.firstAt = r.At
+	}
+	next.refusals++
+	p.refusedPages.Add(key, next)
+	return earlier
+}
