@@ -40,6 +40,9 @@ func (rec *recorder) countForCrawl(r *request, e *proxyerr.Error) {
 	if !r.isPartOfCrawl(e) {
 		return
 	}
+	if e == nil && r.client.Run != nil {
+		countAccess(r)
+	}
 	if e == nil && (r.servedBy != nil || r.attempts == 0) {
 		rec.countServed(r)
 		return
@@ -99,6 +102,23 @@ func (rec *recorder) countLoss(r *request, loss runlink.Loss) {
 	}
 	if r.client.Run != nil {
 		r.client.Run.CountLoss(r.host(), loss)
+	}
+}
+
+// countAccess tells a run whether the site has served or denied r, unless a sticky id has chosen the exit or a tunnel
+// hides the status. The refusal of a signed request is meant for the crawler, whatever its exit.
+func countAccess(r *request) {
+	exit := r.ticket.Exit()
+	if exit == nil || r.name.Session != "" || r.protocol.isTunnel() || r.signed {
+		return
+	}
+	site := r.site.Current()
+	switch {
+	case site.Rule.IsRateLimit(r.status):
+	case site.Rule.IsBan(r.status), deniesAccess(r.status):
+		r.client.Run.CountAccess(site.Name, exit.ExitID, runlink.Responses{Denied: 1})
+	case r.status < http.StatusBadRequest:
+		r.client.Run.CountAccess(site.Name, exit.ExitID, runlink.Responses{Served: 1})
 	}
 }
 

@@ -173,3 +173,26 @@ func TestRun_AdvisesNoURLThatItHasGivenAlready(t *testing.T) {
 		require.Contains(t, fmt.Sprint(end().Rejections), "instead of sending CONNECT")
 	})
 }
+
+func TestRun_CountsDenialsByChangeOfExitUnlessItHasAStickyID(t *testing.T) {
+	t.Parallel()
+	for user, want := range map[string]runlink.Denials{
+		"":          {SameExit: runlink.Responses{Served: 3}, OtherExit: runlink.Responses{Denied: 6}},
+		"session-1": {},
+	} {
+		simulateRobots(t, func(t *testing.T, l *robotsLab) {
+			l.useSites(`[{match: "*", rate: 1}]`)
+			l.start(l.exits("a", "b", "c")...)
+			end := l.attach(&runport.Port{User: user})
+			l.client().roundTrip(plainRequest("GET", site, "/ticket"))
+			owner := l.visitsTo("ticket")[0].exit
+			l.refuse(func(v visit) bool { return v.exit != owner })
+			for range 9 {
+				l.client().roundTrip(plainRequest("GET", site, "/file"))
+			}
+			traffic := end()
+			require.Equal(t, want, traffic.Denials[site])
+			require.Equal(t, 10-want.OtherExit.Denied, traffic.Hosts[site].Served)
+		})
+	}
+}

@@ -33,6 +33,8 @@ type Traffic struct {
 	Exits map[string]*Exit `json:"exits,omitempty"`
 	// Slowdowns has the slowest pace of each site with a lasting slowdown, also if the run has not requested it.
 	Slowdowns map[string]*v1.Slowdown `json:"slowdowns,omitempty"`
+	// Denials is by site.
+	Denials map[string]Denials `json:"denials,omitempty"`
 }
 
 // Exit is the traffic through one exit. It is part of the file of "egressfleet run --summary".
@@ -73,7 +75,8 @@ func NewSite() *Site {
 
 // IsEmpty reports whether there is nothing to tell the run.
 func (t *Traffic) IsEmpty() bool {
-	return len(t.Sites) == 0 && len(t.Hosts) == 0 && len(t.Rejections) == 0 && len(t.Exits) == 0 && len(t.Slowdowns) == 0
+	return len(t.Sites) == 0 && len(t.Hosts) == 0 && len(t.Rejections) == 0 && len(t.Exits) == 0 &&
+		len(t.Slowdowns) == 0 && len(t.Denials) == 0
 }
 
 // Site returns the entry in which to count the traffic to a site.
@@ -157,6 +160,9 @@ func (t *Traffic) Add(more *Traffic) {
 	}
 	for provider, n := range more.ProviderBytes {
 		t.AddProviderBytes(provider, n)
+	}
+	for site, denials := range more.Denials {
+		t.AddDenials(site, denials)
 	}
 	t.AddSlowdowns(more.Slowdowns)
 }

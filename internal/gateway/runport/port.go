@@ -33,6 +33,7 @@ type Port struct {
 
 	mu      sync.Mutex
 	traffic runlink.Traffic
+	served  *servedExits
 }
 
 // Work returns the run's sitestats.Sample.Run, which is nil if p is.

@@ -53,7 +53,8 @@ type Summary struct {
 	SetUpWarnings []string          `json:"-"`
 	LeftBehind    string            `json:"-"` // a program that has outlived the command
 
-	hosts hosts
+	hosts   hosts
+	denials map[string]runlink.Denials
 }
 
 // TimedOut is the Summary.CutShortBy of a command that has outlasted its --timeout.
@@ -100,6 +101,7 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic) {
 		)
 	})
 	s.hosts = traffic.Hosts
+	s.denials = traffic.Denials
 	s.Served = s.hosts.served()
 	s.Lost = s.hosts.lost(anyLoss).requests
 	s.FailingHosts = s.hosts.failing()

@@ -64,6 +64,7 @@ func (s *Summary) warnings() []string {
 	warnings = append(warnings, s.SetUpWarnings...)
 	warnings = append(warnings, s.lossWarnings()...)
 	warnings = append(warnings, s.slowdownWarnings()...)
+	warnings = append(warnings, s.denialWarnings()...)
 	rejections := slices.DeleteFunc(slices.Clone(s.Rejections), func(r Rejection) bool {
 		return r.Reason == runlink.PrivateTarget // lossWarnings has named the hosts
 	})

@@ -132,6 +132,7 @@ func (r *Role) serveRun(ctx context.Context, conn *net.UnixConn) {
 	}
 	var tasks sync.WaitGroup
 	tasks.Go(func() { timing.Every(ctx, countInterval, sendTraffic) })
+	tasks.Go(func() { r.gateway.NoteSlowdowns(ctx, port) })
 	accepting, release := context.WithCancel(ctx)
 	if link.Hello.AwaitExit {
 		tasks.Go(func() { r.awaitExit(accepting, link, port) })
