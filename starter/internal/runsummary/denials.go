@@ -21,15 +21,15 @@ func (s *Summary) denialWarnings() []string {
 		"or add ,session-1 to the --user that you have"}
 }
 
-// deniesOtherExits reports whether a site denies at least half of the requests that change the exit, and hardly any
-// of those that keep it.
+// deniesOtherExits reports whether a site denies at least two in five of the requests that change the exit, and hardly
+// any of those that keep it. With one link on each page, it denies nearly half, and no request may keep its exit.
 //
 // The failures of each exit would not show that. If every exit fetches some links and follows those of the others, all
 // fail equally often, just as they do at pages that are forbidden for everyone.
 func deniesOtherExits(d runlink.Denials) bool {
 	same := d.SameExit
 	other := d.OtherExit
-	servesSame := same.Served >= sitestats.MinFailures && same.Denied*sitestats.FailingShare <= same.Served
-	deniesOther := other.Denied >= sitestats.MinFailures && other.Denied >= other.Served
+	servesSame := same.Denied*sitestats.FailingShare <= same.Served
+	deniesOther := other.Denied >= sitestats.MinFailures && 5*other.Denied >= 2*(other.Denied+other.Served)
 	return servesSame && deniesOther
 }

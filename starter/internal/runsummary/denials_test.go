@@ -25,7 +25,7 @@ func TestWarnings_NameAStickyIDOnlyWhereTheChangeOfExitIsDenied(t *testing.T) {
 		"nothing denied":           {func(int) bool { return true }, false},
 		"everything denied":        {func(int) bool { return false }, false},
 		"denied from some time on": {func(n int) bool { return n < 10 }, false},
-		"every other page":         {func(n int) bool { return n%2 == 0 }, false},
+		"one link from each page":  {func(n int) bool { return n < 5 || n%2 == 0 }, true},
 		"most pages, by chance":    {func(int) bool { return chance.IntN(3) == 0 }, false},
 		"one banned exit":          {func(n int) bool { return n%exits != 0 }, false},
 	} {
