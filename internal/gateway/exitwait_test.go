@@ -16,6 +16,8 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
+	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
 const (
@@ -125,7 +127,9 @@ func TestExitWait_EndsSoonAfterTheExitReturns(t *testing.T) {
 func TestExitWait_NamesTheCauseAfterSiteWait(t *testing.T) {
 	t.Parallel()
 	eachExitLoss(t, func(t *testing.T, l *lab, p protocol, loss exitLoss, _ func()) {
+		endRun := l.attach(new(runport.Port))
 		got, took := l.timed(p, site, "")
+		assert.Equal(t, []runlink.Loss{{Cause: runlink.LostWithoutExit, Count: 1}}, endRun().Hosts[site].Losses)
 		got.assertRefused(t, loss.status, loss.cause)
 		assert.GreaterOrEqual(t, took, longSiteWait)
 		assert.LessOrEqual(t, took, longSiteWait+l.opts.Limits.AttemptTimeout)

@@ -127,12 +127,15 @@ func countAccess(r *request) {
 // The error alone does not always say so. A client may give up while r waits for an exit, while it tries a dead one,
 // or while the fetch of its robots.txt does either.
 func (rec *recorder) lackedExit(r *request, e *proxyerr.Error) bool {
-	if e.Result == proxyerr.ResultNoUpstream || e.Fault == proxyerr.FaultUpstream {
+	if e.Result == proxyerr.ResultNoUpstream || e.Fault == proxyerr.FaultUpstream || e.ExitsDown {
 		return true
 	}
 	isUnexplained := e.Result == proxyerr.ResultCanceled || e.Result == proxyerr.ResultUpstreamError
 	if !isUnexplained || !r.isAdmitted {
 		return false
+	}
+	if r.ticket.LackOfExit() != nil {
+		return true
 	}
 	exits := rec.balancer.Begin(balancer.Query{Grant: r.grant, Selector: r.name.Selector, Destination: r.destination})
 	working, _ := exits.Available()
