@@ -102,6 +102,7 @@ func (d *dispatcher) tryExits(
 			}
 			continue
 		}
+		r.ticket.NoteFailedAttempt(ctx)
 		waited := time.Since(start)
 		if ctx.Err() != nil && waited >= min(minAbandonedWait, d.settings.limits().AttemptTimeout) {
 			selection.Abandoned(exit, r.overTLS())

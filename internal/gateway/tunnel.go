@@ -190,20 +190,26 @@ func (h *tunnelHandler) startRelay(r *request, out io.Writer, server net.Conn, e
 		abort()
 	}
 
+	gate := r.ticket.NewGate(ctx, func() { h.recorder.countLaterRequest(r) })
 	tunnel := relay.Tunnel{
 		IdleTimeout:      h.settings.limits().IdleTimeout,
 		HalfCloseTimeout: h.settings.limits().HalfCloseTimeout,
-		Count:            func(sent, received int64) { h.recorder.countBytes(r, sent, received) },
+		Count: func(sent, received int64) {
+			h.recorder.countBytes(r, sent, received)
+			if received > 0 {
+				gate.NoteReceived()
+			}
+		},
 	}
 	closer, start := tunnel.Prepare(c.Conn, server, c.Pending)
 	c.Pending = nil
 	r.closer.Store(closer)
-	gate := r.ticket.NewGate(ctx, func() { h.recorder.countLaterRequest(r) })
 	closer.SetGate(countingGate{Gate: gate, recorder: h.recorder, request: r})
 	untrack := h.closing.Track(closing.Tunnel{Closer: closer, Ticket: r.ticket, Gate: gate, Client: c})
 	start(func() {
 		r.ticket.OnCancel(cancel) // nothing is left to abort
 		untrack()
+		gate.NoteClosed()
 		// A tunnel that a rule or the network has cut does not show whether its exit reaches the site.
 		if r.ticket.Refusal() == nil && !relay.IsLost(server) {
 			sent, received := r.sent.Load(), r.received.Load()

@@ -52,6 +52,8 @@ const (
 	Counted  Kind = "counted"
 	Released Kind = "released"
 	Ended    Kind = "ended"
+	// Overloaded says in Text that the command's requests time out in a site's queue, and what would fit.
+	Overloaded Kind = "overloaded"
 )
 
 // Message is what a worker sends.

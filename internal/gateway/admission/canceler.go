@@ -32,3 +32,9 @@ func (c *canceler) onCancel(action func()) (previous func()) {
 	}
 	return previous
 }
+
+func (c *canceler) isCanceled() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.canceled
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
@@ -24,6 +25,11 @@ type Gate struct {
 	ticket    *Ticket
 	onRequest func()
 
+	// The gateway cannot see where a response ends. It takes the site's last data before the next request, or else the
+	// end of the tunnel.
+	measured      atomic.Pointer[pacing.Turn] // of the latest request, if the pacer wants to know that
+	receivedAfter atomic.Int64                // the time.Duration from the ticket's creation to that data
+
 	mu      sync.Mutex
 	urgent  bool                    // the tunnel will be cut within cutMargin
 	endWait context.CancelCauseFunc // nil unless a request is waiting
@@ -33,8 +39,28 @@ type Gate struct {
 // the first.
 func (t *Ticket) NewGate(ctx context.Context, onRequest func()) *Gate {
 	t.failOnPause = false
-	return &Gate{ctx: ctx, ticket: t, onRequest: onRequest}
+	g := &Gate{ctx: ctx, ticket: t, onRequest: onRequest}
+	g.measure(t.turn)
+	return g
 }
+
+func (g *Gate) measure(turn *pacing.Turn) {
+	if turn.IsMeasured() {
+		g.measured.Store(turn)
+	}
+}
+
+// NoteReceived records that the site has sent data.
+func (g *Gate) NoteReceived() {
+	if g.measured.Load() != nil {
+		g.receivedAfter.Store(int64(time.Since(g.ticket.created)))
+	}
+}
+
+// NoteClosed records that the tunnel has ended.
+func (g *Gate) NoteClosed() { g.endResponse(time.Now()) }
+
+func (g *Gate) endResponse(at time.Time) { g.measured.Swap(nil).NoteResponseEnd(at) }
 
 func (g *Gate) paused() time.Duration { return g.ticket.request.Site.paused(g.ticket.Exit().ExitID) }
 
@@ -68,7 +94,12 @@ func (g *Gate) AwaitTurn(data relay.DataKind) bool {
 	if data == relay.FirstRequest {
 		kind = pacing.FirstInTunnel
 	}
+	if data == relay.LaterRequest {
+		g.endResponse(t.created.Add(time.Duration(g.receivedAfter.Load())))
+	}
+
 	if started := t.controller.pacer.TryInTunnel(t.pacingRequest(kind)); !started {
+		t.arrivedInTunnel = time.Now()
 		t.BeginWait()
 		t.waitsToSend.Store(true)
 		defer t.waitsToSend.Store(false)
@@ -125,6 +156,8 @@ func (g *Gate) wait(kind pacing.Kind, wait patience) error {
 		unpaused := t.controller.pacer.NextUnpause()
 		rest := t.request.Site.claim(t.Exit().ExitID, kind)
 		if rest == 0 {
+			turn.NoteTaken()
+			g.measure(turn)
 			turn.Release()
 			return nil
 		}

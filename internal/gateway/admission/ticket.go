@@ -54,6 +54,12 @@ type Ticket struct {
 	choosing atomic.Bool
 	// waitsToSend is set while the client's request has arrived, and waits to be sent.
 	waitsToSend atomic.Bool
+	// leftUnnoticed is set if only a check has found that the client has left. clientSeenAfter is the time.Duration from
+	// created to the last check that found it waiting.
+	leftUnnoticed   atomic.Bool
+	clientSeenAfter atomic.Int64
+	// arrivedInTunnel is when the latest request in an open tunnel began to wait.
+	arrivedInTunnel time.Time
 	// failOnPause is Request.FailOnPause, except from a tunnel's opening until its first request has gone. Inside a
 	// tunnel, failing means closing it, and HTTP clients repeat a request after that only on a used connection.
 	failOnPause bool
@@ -90,7 +96,10 @@ func (t *Ticket) Admit(ctx context.Context, r Request) error {
 // Release ends the request, and returns all that it holds.
 func (t *Ticket) Release() {
 	t.Cancel()
-	t.EndWait() // a tunnel can close during Gate.Delay
+	t.EndWait()            // a tunnel can close during Gate.Delay
+	if !t.request.Tunnel { // whose Gate measures its responses
+		t.turn.NoteResponseEnd(time.Now())
+	}
 	t.endTurn()
 	c := t.controller
 	c.mu.Lock()
@@ -129,8 +138,8 @@ func (t *Ticket) ClientLeft() bool {
 
 // review is called with the Controller's lock.
 func (t *Ticket) review() {
-	if t.waitsToSend.Load() && t.ClientLeft() {
-		t.Cancel()
+	if t.waitsToSend.Load() {
+		t.cancelIfClientLeft()
 	}
 	if selection := t.Selection(); selection != nil {
 		selection.TouchSession()

@@ -65,6 +65,7 @@ func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*bala
 		unpaused := t.controller.pacer.NextUnpause()
 		exit, err := t.claimExit(selection, kind)
 		if err == nil {
+			turn.NoteTaken()
 			t.turn = turn
 			t.exit.Store(exit)
 			t.keepPoolAwake()
@@ -113,7 +114,8 @@ func (t *Ticket) tokenHasLost(exit *balancer.Candidate) bool {
 
 func (t *Ticket) pacingRequest(kind pacing.Kind) pacing.Request {
 	site := t.request.Site.Current()
-	r := site.request(pacing.Client{Token: t.request.Grant.Name, Addr: t.conn.Addr}, kind)
+	r := site.request(pacing.Client{Token: t.request.Grant.Name, Addr: t.conn.Addr, Run: t.conn.Run.ID()}, kind)
+	r.Arrived = t.arrival(kind)
 	if t.request.Asset && len(site.pace.assetRates) > 0 {
 		r.Limits.Rates = site.pace.assetRates
 	}
@@ -139,12 +141,14 @@ func (t *Ticket) awaitTurn(ctx context.Context, kind pacing.Kind, wait patience)
 		return nil, t.blameSlowdown(blameDelay(turnTimedOut(timeout), t.pacingRequest(kind).Limits))
 	}
 	if err != nil {
+		t.noteGiveUp(ctx, kind)
 		return nil, err
 	}
-	if turn.Waited() && t.waitsToSend.Load() && t.ClientLeft() {
-		t.Cancel()
+	if turn.Waited() && t.waitsToSend.Load() {
+		t.cancelIfClientLeft()
 	}
 	if ctx.Err() != nil {
+		t.noteGiveUp(ctx, kind)
 		turn.Cancel()
 		return nil, ctx.Err()
 	}

@@ -51,6 +51,7 @@ func (l Limits) Rate() Limit[float64] {
 type Client struct {
 	Token string
 	Addr  netip.Addr
+	Run   uint64 // tells apart the commands of "egressfleet run"; 0 for any other client
 }
 
 // ErrOutdated means that the turn must be requested again, with the current limits.
@@ -72,6 +73,8 @@ type Request struct {
 	Limits Limits
 	Client Client
 	Kind   Kind
+	// Arrived, if set, is when the client began to wait. The turn is then passed over if it is too late; see backlog.
+	Arrived time.Time
 	// MaxPause, if set, ends the wait as soon as the site is paused for longer.
 	MaxPause time.Duration
 	// GiveUpAt, if set, is the time from which the wait ends as soon as the site is paused beyond the deadline.
@@ -98,6 +101,7 @@ type Pacer struct {
 	queues   map[string]*queue // of the domains with a turn that is held or awaited
 	rates    table[limitKey, schedule]
 	delays   table[limitKey, schedule]
+	backlogs table[party, *backlog]
 	windows  table[windowKey, window]
 	pauses   table[pauseKey, pause]
 	unpaused table[string, unpausedAt] // by site

@@ -49,15 +49,38 @@ type party struct {
 type share struct {
 	party
 	waiting []*Turn
+	chosen  int // the position in waiting of the turn to grant next; valid only within dispatch
 	held    int
 	aside   bool // it keeps its place in line, but lets others pass; see standAside
-	stopped bool // by the obstacle of its own turn or of an earlier one; valid only within nextDue
+	stopped bool // by choose, or by the obstacle of its own turn or of an earlier one; valid only within nextDue
 }
 
 func (s *share) mayGo() bool { return !s.aside && !s.stopped }
 
-func (q *queue) add(t *Turn, client Client) {
-	owner := party{
+func (s *share) nextTurn() *Turn { return s.waiting[s.chosen] }
+
+// choose sets s.chosen to the oldest turn whose client will wait for the response. If there is none, it returns the
+// time after which to look again. The workers that give up until then will bring new requests.
+func (s *share) choose(now time.Time) (retryAfter time.Duration) {
+	retryAfter = never
+	for i, t := range s.waiting {
+		wait := t.passOverFor(now)
+		if wait == 0 {
+			s.chosen = i
+			return 0
+		}
+		retryAfter = min(retryAfter, wait)
+	}
+
+	s.chosen = 0
+	if !s.waiting[0].backlog.isConfirmed { // a guess must not leave the site idle
+		return 0
+	}
+	return retryAfter
+}
+
+func (t *Turn) party(client Client) party {
+	return party{
 		Client:   client,
 		site:     t.site,
 		rate:     t.strictestRate().limitKey,
@@ -66,6 +89,10 @@ func (q *queue) add(t *Turn, client Client) {
 		inTunnel: t.kind.inTunnel(),
 		first:    t.kind == FirstInTunnel,
 	}
+}
+
+func (q *queue) add(t *Turn, client Client) {
+	owner := t.party(client)
 	s := q.clients[owner]
 	if s == nil {
 		s = &share{party: owner}
@@ -76,6 +103,10 @@ func (q *queue) add(t *Turn, client Client) {
 	if t.delay.spacing > 0 || t.isShared() {
 		q.mayStandAside = true
 	}
+	if !t.arrived.IsZero() {
+		t.backlog = q.pacer.backlogOf(owner, len(s.waiting) > 0)
+	}
+	t.countWaiting(1)
 	s.waiting = append(s.waiting, t)
 	if len(s.waiting) == 1 {
 		q.line = append(q.line, s)
@@ -90,6 +121,7 @@ func (q *queue) remove(t *Turn) {
 		t.held = false
 		q.hold(t, -1)
 	} else {
+		t.countWaiting(-1)
 		s.waiting = slices.DeleteFunc(s.waiting, func(other *Turn) bool { return other == t })
 		if len(s.waiting) == 0 {
 			q.line = slices.DeleteFunc(q.line, func(other *share) bool { return other == s })
@@ -124,12 +156,18 @@ func (q *queue) dispatch() {
 // nextDue returns the position in line of the party that may start now. If there is none, it returns -1 and the time
 // after which to look again.
 func (q *queue) nextDue(now time.Time) (position int, retryAfter time.Duration) {
+	retryAfter = never
 	for _, s := range q.line {
-		s.stopped = false
+		wait := s.choose(now)
+		s.stopped = wait > 0
+		if s.stopped {
+			retryAfter = min(retryAfter, wait)
+		}
 	}
-	retryAfter = q.standAside(now)
+	retryAfter = min(retryAfter, q.standAside(now))
+
 	for i := q.next(); i >= 0; i = q.next() {
-		t := q.line[i].waiting[0]
+		t := q.line[i].nextTurn()
 		wait, cause := q.wait(t, now)
 		if t.isShared() {
 			if q.needsWindow(t, wait, now) {
@@ -174,7 +212,7 @@ func (q *queue) standAside(now time.Time) (firstReturn time.Duration) {
 		return firstReturn
 	}
 	for _, s := range q.line {
-		t := s.waiting[0]
+		t := s.nextTurn()
 		wait := t.delay.wait(&q.pacer.delays, t.kind, now)
 		if t.isShared() {
 			wait = max(wait, q.asideForWindow(t, now))
@@ -274,8 +312,11 @@ func (q *queue) hold(t *Turn, change int) {
 
 func (q *queue) grant(i int, now time.Time) {
 	s := q.line[i]
-	t := s.waiting[0]
+	t := s.nextTurn()
+	copy(s.waiting[1:], s.waiting[:s.chosen]) // which moves only the turns that were passed over
 	s.waiting = s.waiting[1:]
+	t.countWaiting(-1)
+	t.grantedAt = now
 	q.line = slices.Delete(q.line, i, i+1)
 	if len(s.waiting) > 0 {
 		q.line = append(q.line, s)

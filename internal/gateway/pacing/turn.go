@@ -22,6 +22,11 @@ type Turn struct {
 
 	timesOutAt time.Time
 
+	backlog   *backlog  // nil unless its client has had several requests waiting, or has given one up
+	arrived   time.Time // as in Request
+	grantedAt time.Time
+	isTaken   bool // see NoteTaken
+
 	site, domain    string
 	rates           []limit // as in Limits
 	places          []place // as in Limits, but never empty
@@ -35,6 +40,7 @@ type Turn struct {
 // newTurn clones the scopes, because the tables must not retain a request's head.
 func (p *Pacer) newTurn(r Request) *Turn {
 	t := &Turn{kind: r.Kind, maxPause: r.MaxPause, site: strings.Clone(r.Site), domain: strings.Clone(r.domain())}
+	t.arrived = r.Arrived
 	hasPeers := p.peers != nil
 	for _, rate := range r.Limits.Rates {
 		t.rates = append(t.rates, limit{
@@ -107,6 +113,55 @@ func (t *Turn) failIfPausedAt(deadline time.Time) {
 // Waited reports whether the turn was not granted at once.
 func (t *Turn) Waited() bool { return t != nil && t.granted != nil }
 
+// passOverFor is that of t's backlog. Like countWaiting, it needs the lock.
+func (t *Turn) passOverFor(now time.Time) time.Duration {
+	if t.backlog == nil {
+		return 0
+	}
+	return t.backlog.passOverFor(now.Sub(t.arrived))
+}
+
+func (t *Turn) countWaiting(change int) {
+	if t.backlog != nil {
+		t.backlog.countWaiting(change, t.queue.pacer.pauses.get(pauseKey{site: t.site}).until)
+	}
+}
+
+// IsMeasured reports whether the three methods below have any effect.
+func (t *Turn) IsMeasured() bool { return t != nil && t.backlog != nil }
+
+// NoteTaken records that the turn has found its client still waiting, and an exit for it.
+func (t *Turn) NoteTaken() {
+	if !t.IsMeasured() {
+		return
+	}
+	t.queue.pacer.mu.Lock()
+	defer t.queue.pacer.mu.Unlock()
+	t.isTaken = true
+	t.backlog.addTurn(t.grantedAt.Sub(t.arrived))
+}
+
+// NoteResponseEnd records when the client had its whole response, or left. It may be called after Release.
+func (t *Turn) NoteResponseEnd(at time.Time) {
+	if !t.IsMeasured() || at.Before(t.grantedAt) {
+		return
+	}
+	t.queue.pacer.mu.Lock()
+	defer t.queue.pacer.mu.Unlock()
+	t.backlog.addResponse(at.Sub(t.grantedAt))
+}
+
+// NoteWasted records that the client has left before the site answered. It ends the measuring.
+func (t *Turn) NoteWasted() {
+	if !t.IsMeasured() {
+		return
+	}
+	t.queue.pacer.mu.Lock()
+	defer t.queue.pacer.mu.Unlock()
+	t.backlog.addWaste(time.Since(t.grantedAt))
+	t.backlog = nil
+}
+
 // Release ends the turn. Call it or Cancel once.
 func (t *Turn) Release() {
 	if t == nil {
@@ -126,6 +181,9 @@ func (t *Turn) Cancel() {
 	q := t.queue
 	q.pacer.mu.Lock()
 	defer q.pacer.mu.Unlock()
+	if t.isTaken && t.backlog != nil {
+		t.backlog.withdrawTurn()
+	}
 	q.pacer.cancelBookings(t)
 	q.remove(t)
 }

@@ -30,10 +30,25 @@ type Port struct {
 
 	work  sitestats.Work
 	waits waits
+	id    atomic.Uint64 // 0 until ID is called
 
-	mu      sync.Mutex
-	traffic runlink.Traffic
-	served  *servedExits
+	mu       sync.Mutex
+	traffic  runlink.Traffic
+	served   *servedExits
+	overload string
+}
+
+var lastID atomic.Uint64
+
+// ID tells the run apart from the others of this process. It is 0 only if p is nil.
+func (p *Port) ID() uint64 {
+	if p == nil {
+		return 0
+	}
+	if p.id.Load() == 0 {
+		p.id.CompareAndSwap(0, lastID.Add(1))
+	}
+	return p.id.Load()
 }
 
 // Work returns the run's sitestats.Sample.Run, which is nil if p is.
@@ -50,6 +65,15 @@ func (p *Port) Take() runlink.Traffic {
 	defer p.mu.Unlock()
 	taken := p.traffic
 	p.traffic = runlink.Traffic{}
+	return taken
+}
+
+// TakeOverload returns the first warning of NoteOverload since the previous call, or "".
+func (p *Port) TakeOverload() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	taken := p.overload
+	p.overload = ""
 	return taken
 }
 
@@ -129,6 +153,16 @@ func (p *Port) NoteUnenforced(site string, limit v1.Limit) {
 // NoteUnsigned records that a request has gone without the signature that its site's rule asks for.
 func (p *Port) NoteUnsigned(site string, reason v1.UnsignedReason) {
 	p.update(site, func(s *runlink.Site) { s.NoteUnsigned(reason) })
+}
+
+// NoteOverload records the text of a runlink.Overloaded.
+func (p *Port) NoteOverload(warning string) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.overload = cmp.Or(p.overload, warning)
 }
 
 // CountRejection counts a request or a connection that was turned away without counting for a site.

@@ -126,6 +126,9 @@ func (r *Role) serveRun(ctx context.Context, conn *net.UnixConn) {
 	}()
 
 	sendTraffic := func() {
+		if warning := port.TakeOverload(); warning != "" {
+			link.Send(runlink.Message{Kind: runlink.Overloaded, Text: warning})
+		}
 		if traffic := port.Take(); !traffic.IsEmpty() {
 			link.Send(runlink.Message{Kind: runlink.Counted, Traffic: &traffic})
 		}

@@ -34,6 +34,8 @@ type attachment struct {
 
 	ready     chan struct{} // closed once the run has an exit
 	readyOnce sync.Once
+	// overloadOnce keeps a crawl of many sites, or through several workers, from repeating its warning.
+	overloadOnce sync.Once
 
 	mu         sync.Mutex
 	waitingFor string
@@ -111,6 +113,8 @@ func (a *attachment) follow(ctx context.Context, link *runlink.RunSide, released
 			release(errors.New(m.Text))
 		case runlink.Counted:
 			a.count(m.Traffic)
+		case runlink.Overloaded:
+			a.overloadOnce.Do(func() { _, _ = fmt.Fprintln(a.out, "warning: "+m.Text) })
 		case runlink.Released:
 			release(nil)
 		case runlink.Ended:

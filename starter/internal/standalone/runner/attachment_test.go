@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -83,4 +84,15 @@ func TestAttachment_DoesNotBlameTheQueueForWhatASignalHasEnded(t *testing.T) {
 	require.Equal(t, &runlink.Host{
 		Unsent: 8, Losses: []runlink.Loss{{Cause: runlink.LostToRate, Count: 8}, {Cause: runlink.LostToStatus, Count: 2}},
 	}, a.traffic.Hosts["shop.example"])
+}
+
+func TestAttachment_WarnsOfAnOverloadOnce(t *testing.T) {
+	var out strings.Builder
+	_, nextWorker, detach := attachToWorkers(t, &out)
+	first := nextWorker()
+	first.Send(runlink.Message{Kind: runlink.Overloaded, Text: "too many"})
+	first.Send(runlink.Message{Kind: runlink.Released})
+	nextWorker().Send(runlink.Message{Kind: runlink.Overloaded, Text: "still too many"})
+	detach()
+	require.Equal(t, "warning: too many\n", out.String())
 }
