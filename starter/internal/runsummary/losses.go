@@ -52,6 +52,13 @@ func (all hosts) results() v1.Losses {
 	return sum
 }
 
+func (all hosts) unsent() (requests int64) {
+	for _, host := range all {
+		requests += host.Unsent
+	}
+	return requests
+}
+
 func (all hosts) lost(matches lossFilter) (sum lost) {
 	counts := map[string]int64{}
 	for name, host := range all {

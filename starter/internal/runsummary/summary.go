@@ -32,6 +32,8 @@ type Summary struct {
 	// Served and Lost count the command's requests by their result. Unlike Total, they count no attempts.
 	Served int64 `json:"served"`
 	Lost   int64 `json:"lost"`
+	// Unsent counts the requests that ended while they waited in the gateway, after the command was asked to end.
+	Unsent int64 `json:"unsent,omitempty"`
 
 	Total runlink.Site `json:"total"`
 	// Sites has those with the most failures first, and then those with the most requests.
@@ -104,6 +106,7 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic) {
 	s.denials = traffic.Denials
 	s.Served = s.hosts.served()
 	s.Lost = s.hosts.lost(anyLoss).requests
+	s.Unsent = s.hosts.unsent()
 	s.FailingHosts = s.hosts.failing()
 	s.Exits = exitsOf(traffic)
 	s.Rejections = []Rejection{}

@@ -40,6 +40,9 @@ func (s *Summary) Text() string {
 	}
 	b.WriteString(s.failingHostsText())
 	b.WriteString(s.latestErrors())
+	if s.Unsent > 0 {
+		fmt.Fprintf(&b, "  Not sent, because the command was asked to end: %s\n", explain.Plural(int(s.Unsent), "request"))
+	}
 	b.WriteString(s.exitsLine())
 	fmt.Fprintf(&b, "  Cost: %s\n", s.Cost.text())
 	for _, warning := range s.Warnings {

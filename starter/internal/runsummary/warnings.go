@@ -36,7 +36,8 @@ func DirectWarning(c directwatch.Connection, noProxy clientenv.NoProxy) string {
 
 // isEmpty reports whether it is certain that the command has not used the proxy.
 func (s *Summary) isEmpty() bool {
-	return len(s.Sites) == 0 && len(s.Rejections) == 0 && s.CommandExitCode != nil && !s.Incomplete
+	hasRequests := len(s.Sites) > 0 || len(s.Rejections) > 0 || s.Unsent > 0
+	return !hasRequests && s.CommandExitCode != nil && !s.Incomplete
 }
 
 // warnings never returns nil, which JSON would show as null.
