@@ -131,7 +131,10 @@ func (l *connectionLab) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 func (l *connectionLab) startSquid() {
 	tlsPort := fmt.Sprintf("https_port %s:3129 tls-cert=%s tls-key=%s\n",
 		proxyIP, l.env.Path("lab.crt"), l.env.Path("lab.key"))
-	file := l.env.Write("squid.conf", squidRules(l.t, anyClient)+tlsPort)
+	// Squid 5.7 sometimes drops a plain upload that has filled this buffer, also without the gateway. The uploads in
+	// tunnels still stall.
+	const uploadBuffer = "client_request_buffer_max_size 16 MB\n"
+	file := l.env.Write("squid.conf", squidRules(l.t, anyClient)+tlsPort+uploadBuffer)
 	l.run(l.proxies, "chmod a+rx . .. lab.key") // Squid drops its privileges
 	squid := stock()["squid"]
 	args := squid.args(file, strings.ReplaceAll(string(l.proxies), "-", ""))
