@@ -19,7 +19,7 @@ SLOW_PACKAGES := $(addprefix ./starter/internal/,cli doctor folder inventory pro
 	./testsuite/compat ./testsuite/gcefake/...
 # These move megabytes, or simulate days or a very large fleet. Each is a regular expression for what follows "Test".
 SLOW_TESTS := Model Metering_AgreesWith Resend_ RobotsRefusal_ Robots_(Challenge|WebPage) Intercept_(LogsNo|CutResponse) \
-	SpentBudget_EndsAnEndless Subdomains_AStricter Slowdown_(FindsAny|RarelyMeets) Cache_(StaysWithin|MissesGradually) \
+	SpentBudget_EndsAnEndless Subdomains_AStricter Slowdown_(FindsAny|RarelyMeets|Costs|EndsSoonAfterASpell) Cache_(StaysWithin|MissesGradually) \
 	Table_StaysSmall History_OfEverySite Open_ServesSample Selection_ExaminesFew Follow_KeepsPollingDuringRepair \
 	Server_EnforcesEveryContract Budget_CoversAPool .*_SettlesWithAnotherCopy .*_PassesWithEvery
 SLOW_NAMES = Test($(shell echo '$(SLOW_TESTS)' | tr -s ' ' '|'))
