@@ -317,7 +317,7 @@ else
 endif
 
 # The trap removes this run's namespaces and their processes if it is interrupted.
-test-netns: tool-temporal build ## test open-proxy detection and your own servers as exits, in network namespaces (root)
+test-netns: tool-temporal build ## test open-proxy detection, lost connections and your own servers as exits, in network namespaces (root)
 	@$(need-root)
 	@$(call need,netns,ip squid tinyproxy sshd ssh nft curl openssl unshare)
 	@export NETNS_PREFIX=egf$$$$; ours() { ip netns list | awk -v p="$$NETNS_PREFIX-" 'index($$1, p) == 1 {print $$1}'; }; \
