@@ -191,7 +191,7 @@ func TestSlowdown_CostsLittleAtASiteWithErrors(t *testing.T) {
 	shares := []float64{0.02, 0.05, 0.1, 0.2}
 	targets := []float64{1.2, 1.5, 4, 4}
 	// A fast site with a limit refuses under 2% of the requests, so errors take longer to tell from one.
-	fastTargets := []float64{2, 2, 4, 4}
+	fastTargets := []float64{1.5, 1.5, 2, 2}
 	rule := func(fields string) string { return `[{match: "*", pauseStatus: [503], ` + fields + `}]` }
 	sites := map[string]func(float64, *rand.Rand) func(int) bool{"broken pages": brokenPages, "chance": byChance}
 
@@ -211,7 +211,7 @@ func TestSlowdown_CostsLittleAtASiteWithErrors(t *testing.T) {
 		for kind, newSite := range sites {
 			most := row.targets
 			if row.inTunnel && kind == "broken pages" { // a report has no URL, so each try counts
-				most = []float64{4, 4, 4, 4}
+				most = []float64{2, 3, 4, 4}
 			}
 			t.Run(name+" and "+kind, func(t *testing.T) {
 				t.Parallel()
@@ -278,6 +278,17 @@ func TestSlowdown_FindsAnyLimitWithLateRetries(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestSlowdown_FindsALimitThatTheSiteHasLowered(t *testing.T) {
+	simulate(t, ruleOfInit, func(t *testing.T, f *fixture) {
+		crawl{pages: 300, refuses: limitReq(2*time.Second, 0)}.run(f)
+
+		settled := crawl{pages: 500, refuses: limitReq(10*time.Second, 0)}.run(f)[150:]
+		sent := len(settled)
+		refused := len(slices.DeleteFunc(settled, func(v visit) bool { return !v.refused }))
+		require.Less(t, refused, sent/10)
+	})
 }
 
 func TestSlowdown_IsNeverGivenUpAfterA429(t *testing.T) {

@@ -17,10 +17,9 @@ const (
 	minMemory = 10 * time.Second
 	// A site recovers for as long as it was paused, up to maxRecovery.
 	maxRecovery = 10 * time.Second
-	// A series of refusals is remembered for seriesMemory times as long as it has lasted, up to MaxPause.
-	seriesMemory = 4
-	// A slowdown is remembered for so many of its spacings. A site's burst can outlast a first one.
-	spacingMemory = 30
+	// A slowdown is remembered for so many of its spacings. A site with a large burst or window serves requests for longer
+	// than a first slowdown lasts, so each of its refusals would otherwise be a first one.
+	spacingMemory = 60
 )
 
 // pauseKey has an empty exit for the whole site.
@@ -56,11 +55,8 @@ func (p pause) expiresAt() time.Time { return timing.Latest(p.overAt(), p.forgot
 
 // forgottenAt is the time from which a refusal is a first one again, if the slowdown is over.
 func (p pause) forgottenAt() time.Time {
-	memory := max(p.length, minMemory, spacingMemory*p.slowdown.spacing)
-	if began := p.slowdown.series.began; !began.IsZero() && began.Before(p.refusedAt()) {
-		memory = max(memory, seriesMemory*min(p.until.Sub(began), MaxPause/seriesMemory))
-	}
-	return p.until.Add(memory)
+	spacing := max(p.slowdown.spacing, firstSpacing)
+	return p.until.Add(max(p.length, spacingMemory*spacing))
 }
 
 // book records a turn that starts now. It returns 0 if the slowdown is over.

@@ -10,23 +10,23 @@ const (
 	// above a limit of one request a minute.
 	firstSpacing, minSpacing, maxSpacing = 500 * time.Millisecond, 10 * time.Millisecond, 80 * time.Second
 
-	// Each refusal that counts widens the spacing by step. Only maxSteps in a row count, or an outage would leave the
-	// longest spacing behind.
+	// Each refusal that counts widens the spacing by step. Only maxSteps in a row count, or an outage, or the rest of a
+	// long window, would leave the longest spacing behind.
 	step, maxSteps = 1.2, 6
-	// A site seems to count over a window if it serves at least minServed requests, and then refuses windowSteps in a row
-	// or asks for a pause of windowSpacings.
-	windowSteps, windowSpacings = 3, 10
-	// minServed is the fewest requests that tell something about a site's rate.
-	minServed = 5
+	// A site seems to count over a window if it serves windowServed requests, and then refuses windowSteps in a row.
+	windowServed, windowSteps = 5, 3
+	// minServed is the fewest requests that tell something about a site's rate. Errors by chance can mimic any limit for
+	// fewer.
+	minServed = 8
 
 	// So many served requests halve the spacing, after a first refusal and after a further one.
 	quickRequests, slowRequests = 4, 55
 	// That takes at least so long. Each refusal costs a pause, which a fast site can afford only rarely.
 	minQuickHalfLife, minSlowHalfLife = 5 * time.Second, 45 * time.Second
 
-	// A slowdown is futile at futileRatio times the spacing that the site has kept up. The search then starts again, at
-	// restartSpeedup times that rate, or at the usual rate if that is less.
-	futileRatio, restartSpeedup = 1.1, 16
+	// A slowdown is futile at futileRatio times the spacing that the site has kept up. An error then divides the spacing
+	// by futileSpeedup. The margin and the bound are for a site that has both errors and a limit.
+	futileRatio, futileSpeedup = 1.1, 16
 )
 
 // slowdown spaces the requests that follow a pause. Otherwise they would return at the rate that the site
@@ -45,13 +45,10 @@ type slowdown struct {
 	status int
 }
 
-// firstSlowdown passes quickly, so that a stray refusal costs seconds.
+// firstSlowdown is steep, so that a site with a low limit refuses few requests before that is found. It passes quickly,
+// so that a stray refusal costs seconds.
 func firstSlowdown(r Refusal) slowdown {
-	spacing := 2 * r.UsualSpacing
-	if r.MayBeError {
-		spacing = widen(r.UsualSpacing)
-	}
-	spacing = min(max(spacing, firstSpacing), maxSpacing)
+	spacing := min(max(2*r.UsualSpacing, firstSpacing), maxSpacing)
 	return slowdown{
 		spacing:  spacing,
 		usual:    r.UsualSpacing,
@@ -59,10 +56,6 @@ func firstSlowdown(r Refusal) slowdown {
 		since:    r.At,
 		status:   r.Status,
 	}
-}
-
-func widen(spacing time.Duration) time.Duration {
-	return min(time.Duration(step*float64(max(spacing, 2*minSpacing))), maxSpacing)
 }
 
 func slowHalfLife(spacing time.Duration) time.Duration {
@@ -98,7 +91,8 @@ type search struct {
 	hasServed bool
 	series    series
 	record    record
-	// demanded is the spacing after the latest refusal that cannot have been an error.
+	// demanded is the spacing after the latest refusal that cannot have been an error. At a site that limits by 429
+	// and also has broken pages, those must not undo the slowdown.
 	demanded time.Duration
 }
 
@@ -145,23 +139,17 @@ func (s *search) refuse(r Refusal, served int) {
 		s.series = series{servedBefore: served, began: r.At}
 		s.record.add(served, r.At)
 	}
-	if served > 0 && r.MayBeError && s.isFutile() {
-		s.spacing = min(s.at(0), max(s.record.spacing/restartSpeedup, s.demanded))
-		s.progress = 0
-		s.record = record{}
-	}
 
 	switch {
 	case !s.hasServed:
-	case r.earlier.refusals > 0:
+	case served > 0 && r.MayBeError && s.isFutile():
+		s.speedUp()
+	case r.earlier.refusals > 0: // a broken page fails on every try
 		s.series.repeats++
 	default:
 		s.usual = r.UsualSpacing
 		s.status = r.Status
 		s.stepBack(r.At)
-	}
-	if r.RetryAfter > windowSpacings*s.spacing && served >= minServed {
-		s.record.spacing = 0 // it may have been the pace of a part of the window
 	}
 	if !r.MayBeError {
 		s.demanded = s.at(0)
@@ -171,13 +159,22 @@ func (s *search) refuse(r Refusal, served int) {
 // isFutile reports whether requests are already below a rate that the site has kept up. A limit would not refuse
 // them, but errors come at any rate, and would drive the spacing to its maximum.
 func (s *search) isFutile() bool {
-	// A slowdown that is stuck at maxSpacing can never get below the site's average rate.
+	// A site with very many errors reaches maxSpacing before it has a record that a slowdown could exceed.
 	limit := min(time.Duration(futileRatio*float64(s.record.spacing)), maxSpacing-time.Second)
 	return limit > 0 && s.at(0) > limit
 }
 
+// speedUp takes back a futile slowdown. It also drops the record, because the site may instead have lowered its limit,
+// which the next refusals then find.
+func (s *search) speedUp() {
+	current := s.at(0)
+	s.spacing = min(current, max(current/futileSpeedup, s.usual, s.demanded))
+	s.progress = 0
+	s.record = record{}
+}
+
 // countRepeats is for a site that has served a URL which it had refused. The page is not broken, so the repeats have
-// met a limit.
+// met a limit. Otherwise a client that polls one URL would take one step for a whole window of refusals.
 func (s *search) countRepeats(now time.Time) {
 	for range min(s.series.repeats, maxSteps) {
 		s.stepBack(now)
@@ -193,12 +190,12 @@ func (s *search) stepBack(now time.Time) {
 		s.since = now
 	}
 	s.series.steps++
-	s.spacing = widen(max(current, s.usual))
+	refused := max(current, s.usual, 2*minSpacing)
+	s.spacing = min(time.Duration(step*float64(refused)), maxSpacing)
 	s.progress = 0
 	s.halfLife = slowHalfLife(s.spacing)
-	if s.series.steps >= windowSteps && s.series.servedBefore >= minServed {
-		// Each meeting with such a limit is costly, and the best pace may have been that of a part of the window.
+	if s.series.steps >= windowSteps && s.series.servedBefore >= windowServed {
+		// Such a site refuses the whole rest of its window, so its limit must be met less often.
 		s.halfLife = slowHalfLife(2 * s.spacing)
-		s.record.spacing = 0
 	}
 }
