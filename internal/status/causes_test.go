@@ -48,3 +48,21 @@ func TestOf_PointsToTheCrawlerForFailuresThatOnlyItSaw(t *testing.T) {
 	addSite(&in, failing("a.example", "siteError", 9, 9))
 	requireProblems(t, status.Of(in).Problems, `inside an HTTPS tunnel are listed only in the crawler's log`)
 }
+
+func TestOf_AdvisesByTheStatusesOfAFailingSite(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		cause    string
+		statuses map[string]int64
+		want     string
+	}{
+		{"denied", map[string]int64{"200": 9, "403": 9}, `--user session-1`},
+		{"denied", map[string]int64{"403": 9}, `only some exits are refused\.$`},
+		{"rateLimited", map[string]int64{"503": 9}, `pages are broken.*leave them out`},
+		{"rateLimited", map[string]int64{"429": 9}, `asks for fewer requests\. `},
+	} {
+		in := working()
+		addSite(&in, failing("a.example", row.cause, 9, 18)).Statuses = row.statuses
+		requireProblems(t, status.Of(in).Problems, row.want)
+	}
+}

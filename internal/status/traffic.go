@@ -255,6 +255,10 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 		p.Cause = "The site refuses them." + responses
 		p.Next = "Check the crawler's login, and that the site allows the crawl; slow it down or stop it if not. " +
 			fmt.Sprintf(`"egressfleet top %s" shows whether only some exits are refused.`, name)
+		if s.Statuses["200"] > 0 {
+			p.Next += ` If its links are tied to an address, keep to one exit with the user name session-1, ` +
+				`as in "egressfleet run --user session-1".`
+		}
 		if s.Signed {
 			p.Cause += " A refusal of a signed request is meant for the crawler, so no other exit is tried."
 			p.Next = signedRefusalFix
@@ -262,6 +266,10 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 	case "rateLimited":
 		p.Cause = "The site asks for fewer requests." + responses
 		p.Next = "Give the site a lower rate in gateway.sites."
+		if s.Statuses["503"] > 0 {
+			p.Cause = "The site asks for fewer requests, or some of its pages are broken." + responses
+			p.Next = capitalize(adviceForErrors) + ". Otherwise give the site a lower rate in gateway.sites."
+		}
 	case "exitError":
 		p.Cause = "The exits fail, so the site may be fine." + latest
 		p.Next = fmt.Sprintf(`Fix the proxies first. "egressfleet top %s" shows the state of each exit.`, name)
