@@ -360,3 +360,36 @@ func TestExitWait_IsNotEndedByTheSpentBudgetOfAnotherProvider(t *testing.T) {
 		assert.Equal(t, "a", answered(t, done).exit)
 	})
 }
+
+func TestExitWait_LosesNothingAndBlamesNoSiteWhileTheExitsAreOffline(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.opts.Limits.SiteWait = longSiteWait
+		l.useSites(`[{match: "*", rate: 1}]`)
+		exits := l.upstreams(working, "a", "b")
+		l.start(exits...)
+		require.NotEmpty(t, l.get("/", "").exit)
+		for _, u := range exits {
+			u.set(httpProxy(func(_ *testUpstream, c net.Conn, _ *http.Request) {
+				<-time.After(3 * time.Second) // so that some attempts fail after the network has returned
+				_, _ = fmt.Fprint(c, "HTTP/1.1 503 Error\r\nX-Squid-Error: ERR_CONNECT_FAIL 101\r\nConnection: close\r\n\r\n")
+			}))
+		}
+
+		var clients sync.WaitGroup
+		for range 8 {
+			clients.Go(func() { assert.NotEmpty(t, l.get("/", "").exit) })
+		}
+		advance(10 * time.Second)
+		clients.Go(func() { assert.NotEmpty(t, l.request(protocolHTTP, otherSite, "").exit, "a host that is new") })
+		advance(outageLength)
+		for _, u := range exits {
+			u.set(working)
+		}
+		clients.Wait()
+
+		failures := l.siteView().Failures
+		assert.NotZero(t, failures["exitError"])
+		assert.Zero(t, failures["siteError"])
+	})
+}

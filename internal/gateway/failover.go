@@ -8,6 +8,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
@@ -109,23 +110,14 @@ func (d *dispatcher) tryExits(
 			d.recorder.countAbandoned(r, waited)
 			return failure
 		}
-		// During an outage, a request can fail in the same way each second. That is listed and counted once.
-		isRepeat := r.hasStartedOver && r.hasFailedWith(failure.Phrase())
-		if !isRepeat {
+		if ctx.Err() != nil || failure.Fault == proxyerr.FaultNone {
 			r.noteFailure(failure.Phrase())
-		}
-		switch {
-		case ctx.Err() != nil, failure.Fault == proxyerr.FaultNone:
 			return failure
-		case failure.Fault == proxyerr.FaultUpstream && !failure.IsTimeout():
+		}
+		if failure.Fault == proxyerr.FaultUpstream && !failure.IsTimeout() {
 			r.ticket.NotSent()
 		}
-		ejected := selection.Failed(exit, failure, r.committed.Load())
-		if isRepeat {
-			r.isCounted = true
-		} else {
-			d.recorder.countFailedAttempt(r, outcomeOfFailure(failure, ejected))
-		}
+		d.recordFailure(r, selection, failure)
 
 		last = failureToReport(last, failure, exit)
 		if failure.Unreached == proxyerr.UnknownName {
@@ -148,6 +140,25 @@ func (d *dispatcher) tryExits(
 		}
 		d.recorder.metrics.failovers.Inc()
 	}
+}
+
+// recordFailure tells the balancer and the statistics that r's latest attempt has failed.
+func (d *dispatcher) recordFailure(r *request, selection *balancer.Selection, failure *proxyerr.Error) {
+	exit := r.ticket.Exit()
+	ejected := selection.Failed(exit, failure, r.committed.Load())
+	seemsOffline := selection.NoteOffline(exit, failure)
+	outcome := outcomeOfFailure(failure, ejected)
+	if seemsOffline {
+		outcome = sitestats.ExitError
+	}
+
+	// During an outage, a request can fail in the same way each second. That is listed and counted once.
+	if outcome == sitestats.ExitError && r.hasStartedOver && r.hasFailedWith(failure.Phrase()) {
+		r.isCounted = true
+		return
+	}
+	r.noteFailure(failure.Phrase())
+	d.recorder.countFailedAttempt(r, outcome)
 }
 
 // failureToReport returns the failure of an attempt through an exit, or the earlier one. What a working exit has found

@@ -198,7 +198,8 @@ func (g *Gateway) describePauses(grant *access.Grant) []string {
 	sites := slices.SortedFunc(maps.Keys(paused), func(a, b string) int { return paused[b].Compare(paused[a]) })
 	var lines []string
 	for _, site := range sites[:min(len(sites), maxLines)] {
-		lines = append(lines, site+" has asked for a pause, which ends in "+explain.Duration(time.Until(paused[site])))
+		left := max(time.Until(paused[site]), time.Second)
+		lines = append(lines, site+" has asked for a pause, which ends in "+explain.Duration(left))
 	}
 	return lines
 }

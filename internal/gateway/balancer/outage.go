@@ -17,7 +17,7 @@ const (
 	retrialAfter = time.Minute
 	// awaitedFor is how long after a call of Outage a group counts as having a request that waits.
 	awaitedFor = 2 * upkeepInterval
-	// maxOffline is how long after their last success exits can be taken to have lost their network; see seemsOffline.
+	// maxOffline is how long after their last success exits can be taken to have lost their network; see NoteOffline.
 	maxOffline = 10 * time.Minute
 )
 
@@ -150,7 +150,7 @@ func (sel *Selection) ExitsFailed(ctx context.Context) bool {
 		}
 		e := m.ejection.Load()
 		switch {
-		case isUnreachable(failure), e != nil && e.unreachable, t.find(m) == nil, sel.seemsOffline(failure):
+		case isUnreachable(failure), e != nil && e.unreachable, t.find(m) == nil, slices.Contains(sel.offline, m):
 			anyIsDown = true
 		case e == nil:
 			return false
@@ -159,18 +159,29 @@ func (sel *Selection) ExitsFailed(ctx context.Context) bool {
 	return anyIsDown
 }
 
-// seemsOffline reports whether a failure suggests that an exit which answers has lost its own network, as those on the
-// gateway's machine do when that is offline. Such an exit finds no name or no route. It says the same of a dead host,
-// so the host must have been reached before, and no other request may have been served since the failure.
-func (sel *Selection) seemsOffline(failure *proxyerr.Error) bool {
-	b := sel.balancer
-	if !failure.Unreached.IsBeforeNetwork() || !b.health.hasReachedHost(sel.Destination) {
+// NoteOffline follows Failed. It reports whether m, which answers, seems to have lost its own network, as exits on the
+// gateway's machine do when that is offline.
+//
+// Such an exit finds no name or no route. It says the same of a dead host, so it must have said so, since the group's
+// last success, of a host that was reached before. A success between the request's first failure and this attempt
+// shows that the network is there. A later one does not, because the network may have just returned.
+func (sel *Selection) NoteOffline(m *Candidate, failure *proxyerr.Error) (seemsOffline bool) {
+	isDisproved := sel.servedBeforeAttempt.After(sel.firstFailedAt)
+	isRecent := time.Since(sel.servedBeforeAttempt) < maxOffline
+	if !failure.Unreached.IsBeforeNetwork() || isDisproved || !isRecent {
 		return false
 	}
+
+	b := sel.balancer
+	wasReached := b.health.hasReachedHost(sel.Destination)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	servedAt := sel.group.servedAt
-	return !servedAt.After(sel.firstFailedAt) && time.Since(servedAt) < maxOffline
+	if !wasReached && !sel.group.seemsOffline {
+		return false
+	}
+	sel.group.seemsOffline = true
+	sel.offline = append(sel.offline, m)
+	return true
 }
 
 // StartOver forgets the request's attempts, so that it can wait for an exit and then try any. only replaces Query.Only.

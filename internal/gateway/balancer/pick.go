@@ -31,6 +31,7 @@ func (b *Balancer) pick(t *table, sel *Selection) (*Candidate, error) {
 		return nil, err
 	}
 	sel.group = g
+	sel.servedBeforeAttempt = g.servedAt
 	if g.allEjected() {
 		g.recordOutage(outageCount(b.outages.Add(1)))
 	}
@@ -226,6 +227,7 @@ func (b *Balancer) recordSuccess(sel *Selection, m *Candidate) (checks []SiteChe
 	defer b.mu.Unlock()
 	sel.group.lastServed = m
 	sel.group.servedAt = time.Now()
+	sel.group.seemsOffline = false
 	b.recordExit(sel, m)
 	hasRepeat := false
 	for _, other := range slices.Concat(sel.skipped, sel.tried) {

@@ -75,6 +75,10 @@ type attempts struct {
 	suspects []suspect         // failed the request, perhaps through the site's fault
 	skipped  []*Candidate      // passed over as ejected or avoided, and due for a check
 
+	// See NoteOffline.
+	offline             []*Candidate
+	servedBeforeAttempt time.Time
+
 	// These outlast StartOver.
 	hasStartedOver bool
 	firstFailedAt  time.Time
