@@ -167,11 +167,13 @@ func TestConcerns_BeginAtOneInTwentyLostByTheFleet(t *testing.T) {
 		"a handful":  {10, counts{runlink.LostWithoutExit: 5}, ""},
 		"the sites'": {100, counts{runlink.LostToError: 20, runlink.LostToStatus: 20}, ""},
 		"beside refusals": {
-			114, counts{runlink.LostWithoutExit: 6, runlink.LostToRule: 50},
+			114,
+			counts{runlink.LostWithoutExit: 6, runlink.LostToRule: 50},
 			"6 of 120 requests were lost for want of an exit",
 		},
 		"several causes": {
-			94, counts{runlink.LostToPause: 2, runlink.LostToCrawlDelay: 2, runlink.LostWithoutExit: 2},
+			94,
+			counts{runlink.LostToPause: 2, runlink.LostToCrawlDelay: 2, runlink.LostWithoutExit: 2},
 			"6 of 100 requests were lost: 4 in the gateway's queue, and 2 for want of an exit",
 		},
 	} {
