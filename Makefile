@@ -21,7 +21,7 @@ SLOW_PACKAGES := $(addprefix ./starter/internal/,cli doctor folder inventory pro
 SLOW_TESTS := Model Metering_AgreesWith Resend_ RobotsRefusal_ Robots_(Challenge|WebPage) Intercept_(LogsNo|CutResponse) \
 	SpentBudget_EndsAnEndless Subdomains_AStricter Slowdown_(FindsAny|RarelyMeets|Costs|EndsSoonAfterASpell) Cache_(StaysWithin|MissesGradually) \
 	Table_StaysSmall History_OfEverySite Open_ServesSample Selection_ExaminesFew Follow_KeepsPollingDuringRepair \
-	Server_EnforcesEveryContract Budget_CoversAPool .*_SettlesWithAnotherCopy .*_PassesWithEvery
+	Overload_Wastes Server_EnforcesEveryContract Budget_CoversAPool .*_SettlesWithAnotherCopy .*_PassesWithEvery
 SLOW_NAMES = Test($(shell echo '$(SLOW_TESTS)' | tr -s ' ' '|'))
 UNIT       = $(filter-out $(shell go list -e -find $(SYSTEM)),$(shell go list -e -find ./...))
 QUICK      = $(filter-out $(shell go list -e -find $(SLOW_PACKAGES)),$(UNIT))
@@ -126,7 +126,7 @@ test-scrapy: tool-temporal build ## run the Scrapy middleware's unit tests and o
 # By default, each program sleeps for a second at its exit.
 TEST_RACE = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(TEST) -race
 # These move megabytes or simulate days, which takes the race detector minutes. test-race-all runs them.
-LONG_UNDER_RACE := ^Test(Metering_AgreesWith|Model_|Resend_|RobotsRefusal_|Robots_Challenge|Robots_WebPage)
+LONG_UNDER_RACE := ^Test(Metering_AgreesWith|Model_|Resend_|RobotsRefusal_|Robots_Challenge|Robots_WebPage|Slowdown_Costs|Overload_Wastes)
 test-race: tool-temporal ## run the race detector on the concurrent packages, except the slowest (needs a C compiler)
 	@packages=$$(tools/racy.sh $(UNIT)) && $(TEST_RACE) -skip '$(LONG_UNDER_RACE)' $$packages
 
