@@ -301,6 +301,11 @@ func TestExitWait_KeepsADeadHostCheap(t *testing.T) {
 		l.start(a, l.upstream("down", nil))
 		require.Equal(t, "a", l.request(p, site, "").exit)
 
+		a.set(squidError(503, "ERR_DNS_FAIL"))
+		got, took := l.timed(p, "never-reached.invalid", "")
+		got.assertRefused(t, http.StatusBadGateway, "DNS")
+		assert.Zero(t, took)
+
 		a.set(squidError(503, "ERR_CONNECT_FAIL"))
 		answered(t, l.send(p, "")).assertRefused(t, http.StatusBadGateway, "default/a")
 

@@ -104,3 +104,16 @@ func TestSlowdown_IsNamedToARequestThatGetsNoTurn(t *testing.T) {
 		require.NotContains(t, fmt.Sprint(bodies), "raise its limits")
 	})
 }
+
+func TestSlowdown_IsHiddenFromATokenForOtherSites(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.useSites(`[{match: "*", rate: 1}]`)
+		l.useTokens("all: scopes: [gateway]", "other: scopes: [gateway], sites: [other.invalid]")
+		l.start(l.upstream("a", servesOneEvery(15*time.Second)))
+		defer l.attach(new(runport.Port))()
+		l.crawlNewPagesFor(10 * time.Minute)
+		require.NotEmpty(t, l.describeSlowdowns(l.opts.Tokens.Named("all")))
+		require.Empty(t, l.describeSlowdowns(l.opts.Tokens.Named("other")))
+	})
+}
