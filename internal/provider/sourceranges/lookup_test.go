@@ -119,6 +119,7 @@ func TestLookup_ReturnsWhenCancelled(t *testing.T) {
 	target, roots := serveTarget(t, func(_ http.ResponseWriter, r *http.Request) {
 		cancel()
 		<-r.Context().Done()
+		panic(http.ErrAbortHandler) // returning would send an empty 200, which the closing client can still read
 	})
 	_, err := Lookup(ctx, target, roots)
 	require.ErrorIs(t, err, context.Canceled)
