@@ -36,7 +36,7 @@ func DescribeLosses(l v1.Losses, token string) string {
 // lossProblems describes the tokens whose requests the fleet has lost, over all their sites.
 //
 // Unlike a run of failures, such a problem stays for as long as the losses are recent, and no other problem replaces
-// it. A short outage would otherwise be over before notify.after, and nobody would learn that pages are missing.
+// it. A short outage would otherwise be over before notify.after, and the owner would get no message.
 func (in Input) lossProblems() (problems []v1.FleetProblem) {
 	if in.Statistics == nil {
 		return nil

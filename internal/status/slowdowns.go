@@ -32,7 +32,7 @@ func SlowdownAdviceForRun(sites []string) string {
 		adviceForLimit, adviceForErrors, site)
 }
 
-// slowdownProblems leaves out a site that nobody crawls any more. It keeps one that is also paused or failing, since a
+// slowdownProblems leaves out a site without recent requests. It keeps one that is also paused or failing, since a
 // slowed site is paused every so often, and a problem that came and went would never last until notify.after.
 func (in Input) slowdownProblems() []v1.FleetProblem {
 	if in.Statistics == nil {

@@ -34,7 +34,7 @@ func (w *exitWait) extend(cause *proxyerr.Error, limit time.Duration) (left time
 
 // shortage is a lack of exits that may end by itself.
 type shortage struct {
-	cause *proxyerr.Error // for the client, if it does not
+	cause *proxyerr.Error // the client's error if the shortage outlasts limit
 	limit time.Duration   // of the wait
 }
 
@@ -202,8 +202,7 @@ func (p usablePool) isRepairing() bool {
 	return progress.Reason == v1.ReasonRollingOut || progress.Reason == v1.ReasonRotating
 }
 
-// The next two quote no condition's message, which is for tokens that may read the fleet.
-
+// statusAdvice stands in for a condition's message, which only tokens that may read the fleet are allowed to see.
 const statusAdvice = `; retry, or see what "egressfleet status" advises`
 
 func describeAbsent(p *v1.Proxy) string {

@@ -9,7 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
-// This file tells a request whose exits have failed, which should wait for one, from a request whose site has.
+// This file decides whether a request's exits have failed or its site has. Only in the first case does it wait.
 
 const (
 	// retrialAfter is how long a failed attempt spares new requests an unreachable upstream. Pings usually notice its

@@ -144,7 +144,7 @@ func (b *backlog) addTurn(age time.Duration) {
 	}
 }
 
-// withdrawTurn undoes the count of a turn that has served nobody.
+// withdrawTurn undoes the count of a turn whose client has got no response.
 func (b *backlog) withdrawTurn() {
 	if len(b.atTurns) > 0 {
 		b.atTurns = b.atTurns[:len(b.atTurns)-1]

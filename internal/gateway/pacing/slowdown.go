@@ -64,7 +64,7 @@ func slowHalfLife(spacing time.Duration) time.Duration {
 
 // at returns the spacing so long after the end of the pause, or 0 if the slowdown is over.
 //
-// A turn that nobody has used counts as served, or the slowdown of an idle site would never end.
+// An unused turn counts as served, or the slowdown of an idle site would never end.
 func (s slowdown) at(elapsed time.Duration) time.Duration {
 	progress := max(s.progress, elapsed)
 	if progress >= s.length() {
