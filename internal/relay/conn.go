@@ -70,3 +70,11 @@ func RawConn(c io.Closer) syscall.RawConn {
 	raw, _ := tcp.SyscallConn()
 	return raw
 }
+
+// Unread returns how many bytes have arrived on c and have not been read, or 0 if that is unknown.
+func Unread(c io.Closer) (bytes int) {
+	if raw := RawConn(c); raw != nil {
+		_ = raw.Control(func(fd uintptr) { bytes = unreadBytes(int(fd)) })
+	}
+	return bytes
+}

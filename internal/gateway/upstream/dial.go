@@ -81,7 +81,7 @@ func (d *Dialer) dial(ctx context.Context, u *Proxy, token string) (net.Conn, er
 		return nil, dialError(err)
 	}
 	socket := &meteredConn{Conn: conn, meter: d.Meter, proxy: u, token: token}
-	socket.liveness.start(conn)
+	socket.liveness.Start(conn)
 	if u.Scheme != SchemeHTTPS {
 		return socket, nil
 	}

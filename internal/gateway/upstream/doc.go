@@ -12,5 +12,5 @@
 // A new tunnel starts from a spare connection if there is one. spares.go decides how many are kept, greet.go uses
 // them, and crowding.go closes them at a proxy that is full.
 //
-// Every connection is closed soon after it has died silently, whatever it is used for (liveness.go).
+// Every connection is closed soon after it has died silently, whatever it is used for (relay.Liveness).
 package upstream

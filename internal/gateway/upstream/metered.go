@@ -26,7 +26,7 @@ type meteredConn struct {
 	token  string
 	closed atomic.Bool
 
-	liveness liveness
+	liveness relay.Liveness
 }
 
 func (c *meteredConn) Socket() net.Conn { return c.Conn }
@@ -40,13 +40,13 @@ func (c *meteredConn) Count(bytes int) {
 func (c *meteredConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.Count(n)
-	return n, c.liveness.explain(err)
+	return n, c.explain(err)
 }
 
 func (c *meteredConn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	c.Count(n)
-	return n, c.liveness.explain(err)
+	return n, c.explain(err)
 }
 
 // Close counts what has arrived and will never be read. The exit has sent it, and for a download that the client
@@ -54,17 +54,10 @@ func (c *meteredConn) Write(p []byte) (int, error) {
 func (c *meteredConn) Close() error {
 	wasClosed := c.closed.Swap(true)
 	if !wasClosed && c.meter != nil && c.meter.HasBudgets() {
-		c.Count(c.unread())
+		c.Count(relay.Unread(c.Conn))
 	}
-	c.liveness.stop()
+	c.liveness.Stop()
 	return c.Conn.Close()
-}
-
-func (c *meteredConn) unread() (bytes int) {
-	if raw := relay.RawConn(c.Conn); raw != nil {
-		_ = raw.Control(func(fd uintptr) { bytes = unreadBytes(int(fd)) })
-	}
-	return bytes
 }
 
 func (c *meteredConn) CloseWrite() error { return relay.CloseWrite(c.Conn) }

@@ -67,6 +67,16 @@ type connectionLab struct {
 }
 
 func newConnectionLab(t *testing.T) *connectionLab {
+	l := newLabWithoutExits(t)
+	l.startSquid()
+	l.startSOCKS()
+	l.startGateway("http", "http://"+proxyIP+":3128")
+	l.startGateway("https", "https://"+proxyIP+":3129")
+	l.startGateway("socks5", "socks5://"+proxyIP+":1080")
+	return l
+}
+
+func newLabWithoutExits(t *testing.T) *connectionLab {
 	l := &connectionLab{
 		ownServer: &ownServer{network: newNetwork(t), env: fleettest.New(t)},
 		release:   make(chan struct{}),
@@ -80,11 +90,6 @@ func newConnectionLab(t *testing.T) *connectionLab {
 		"-addext keyUsage=keyCertSign,digitalSignature -addext subjectAltName=IP:"+proxyIP+",IP:"+targetIP)
 	l.env.Setenv("SSL_CERT_FILE", l.env.Path("lab.crt"))
 	l.startSite()
-	l.startSquid()
-	l.startSOCKS()
-	l.startGateway("http", 3128)
-	l.startGateway("https", 3129)
-	l.startGateway("socks5", 1080)
 	t.Cleanup(l.requests.Wait)
 	return l
 }
@@ -171,13 +176,14 @@ func (l *connectionLab) startSOCKS() {
 	}()
 }
 
-// startGateway starts a gateway with one exit, whose port number it takes, and adds its routes.
-func (l *connectionLab) startGateway(scheme string, port int) {
-	l.env.Write(scheme+".txt", fmt.Sprintf("%s://%s:%d\n", scheme, proxyIP, port))
+// startGateway starts a gateway with one exit, and adds its routes.
+func (l *connectionLab) startGateway(name, exitURL string) {
+	l.env.Write(name+".txt", exitURL+"\n")
+	port := 8000 + len(l.gateways)
 	address := fmt.Sprint("127.0.0.1:", port)
 	l.start(l.shell(l.client, fmt.Sprintf("exec egressfleet-worker --role gateway --gateway-upstreams-file %s.txt "+
 		"--gateway-port %d --metrics-port %d --gateway-allow-private-targets --gateway-site-wait 1s "+
-		"--gateway-intercept-certificate lab.crt --gateway-intercept-key lab.key", scheme, port, port+100)), address)
+		"--gateway-intercept-certificate lab.crt --gateway-intercept-key lab.key", name, port, port+100)), address)
 	l.gateways = append(l.gateways, address)
 
 	roots := x509.NewCertPool()
@@ -192,7 +198,7 @@ func (l *connectionLab) startGateway(scheme string, port int) {
 		if !r.isRelayed {
 			proxy.User = url.UserPassword("tls-intercept", "x")
 		}
-		r.name += "-through-" + scheme
+		r.name += "-through-" + name
 		// This timeout is well below the gateway's idleTimeout.
 		r.Client = &http.Client{Timeout: fleettest.Timeout, Transport: &http.Transport{
 			Proxy: http.ProxyURL(proxy), DialContext: l.client.dial, ForceAttemptHTTP2: r.isHTTP2,
@@ -325,6 +331,7 @@ func TestLostConnections_BeyondTheExitAreNoticedInHTTP2(t *testing.T) {
 func TestSlowSitesAndClients_AreNotCutOff(t *testing.T) {
 	t.Parallel()
 	l := newConnectionLab(t)
+	l.startLocalExit()
 	for _, r := range l.routes {
 		l.expect(true, r, http.MethodPost, "head", 10)
 		l.expect(true, r, http.MethodPost, "upload", largeBody)

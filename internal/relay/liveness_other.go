@@ -1,6 +1,6 @@
 //go:build !linux && !darwin
 
-package upstream
+package relay
 
 func limitRetransmission(int) {}
 

@@ -1,5 +1,5 @@
 //go:build !linux && !darwin
 
-package upstream
+package relay
 
 func unreadBytes(int) int { return 0 }

@@ -1,22 +1,19 @@
-package upstream
+package relay
 
 import (
 	"errors"
-	"io"
 	"net"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
-
-	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
 const (
 	// A connection gets a keep-alive probe after keepAliveIdle of silence, and more until one is answered.
 	keepAliveIdle     = 5 * time.Second
 	keepAliveInterval = 2 * time.Second
-	// keepAliveCount lets the kernel end a connection soon after maxSilence, on systems where liveness cannot.
+	// keepAliveCount lets the kernel end a connection soon after maxSilence, on systems where Liveness cannot.
 	keepAliveCount = 8
 	// maxSilence is below the default time for fetching a robots.txt, whose end would count against the site.
 	maxSilence = 18 * time.Second
@@ -24,16 +21,15 @@ const (
 	suspectSilence = 4 * time.Second
 )
 
-// liveness closes a connection to a proxy that has died without a word: the proxy's machine is gone, a router has
-// forgotten the connection, or this machine has lost its address. The watchdog misses the last two, because it asks on
-// a new connection, and it stops once the response begins.
+// Liveness closes a connection that has died without a word: the peer's machine is gone, a router has forgotten the
+// connection, or this machine has lost its address. A check on a new connection would miss the last two.
 //
-// Only the acknowledgements of the proxy's kernel count, which go on however slow the site or the client is. Idle
+// Only the acknowledgements of the peer's kernel count, which go on however slow the site or the client is. Idle
 // connections are watched too, so those that have died together are closed together.
 //
 // The kernel's own limits do not suffice. Keep-alive stops while data is unacknowledged, as a request on a dead
 // connection is. TCP_USER_TIMEOUT covers that, but also ends an upload that a live peer has stopped reading.
-type liveness struct {
+type Liveness struct {
 	socket *net.TCPConn // nil if the connection is of another kind, and is not watched
 	lost   atomic.Bool
 
@@ -50,8 +46,8 @@ type peerState struct {
 	isOverdue bool
 }
 
-// start watches conn until stop. A connection that ends within keepAliveIdle costs no system call.
-func (l *liveness) start(conn net.Conn) {
+// Start watches conn until Stop. A connection that ends within keepAliveIdle costs no system call.
+func (l *Liveness) Start(conn net.Conn) {
 	socket, ok := conn.(*net.TCPConn)
 	if !ok {
 		return
@@ -62,7 +58,7 @@ func (l *liveness) start(conn net.Conn) {
 	l.timer = time.AfterFunc(keepAliveIdle, l.check)
 }
 
-func (l *liveness) check() {
+func (l *Liveness) check() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.timer == nil {
@@ -84,14 +80,14 @@ func (l *liveness) check() {
 	})
 	if peer.isOverdue && peer.silence >= maxSilence && unread == 0 {
 		l.lost.Store(true)
-		relay.Reset(l.socket) // after a plain close, the kernel would still deliver the request if the network came back
+		Reset(l.socket) // after a plain close, the kernel would still deliver the request if the network came back
 		return
 	}
 	l.timer.Reset(max(maxSilence-peer.silence, time.Second))
 }
 
-// stop must be called before the socket is closed, so that IsLost can still answer afterwards.
-func (l *liveness) stop() {
+// Stop must be called before the socket is closed, so that IsLost can still answer afterwards.
+func (l *Liveness) Stop() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.timer == nil {
@@ -105,15 +101,15 @@ func (l *liveness) stop() {
 	}
 }
 
-// IsLost reports whether the proxy has stopped answering on the connection. It is for one that has failed.
-func (l *liveness) IsLost() bool {
+// IsLost reports whether the peer has stopped answering on the connection. It is for one that has failed.
+func (l *Liveness) IsLost() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.lost.Load() || l.isSuspect()
 }
 
 // isSuspect needs the lock.
-func (l *liveness) isSuspect() bool {
+func (l *Liveness) isSuspect() bool {
 	if !l.isProbing {
 		return false
 	}
@@ -123,37 +119,19 @@ func (l *liveness) isSuspect() bool {
 }
 
 // control does nothing if the socket is closed.
-func (l *liveness) control(f func(fd int)) {
-	_ = relay.RawConn(l.socket).Control(func(fd uintptr) { f(int(fd)) })
+func (l *Liveness) control(f func(fd int)) {
+	_ = RawConn(l.socket).Control(func(fd uintptr) { f(int(fd)) })
 }
 
-// explain returns ErrLost in place of the error of a read or a write on a lost connection. If the kernel has given up,
-// it says so only once, and the next read would get a clean EOF.
-func (l *liveness) explain(err error) error {
+// Explains reports whether a read or a write has failed with err because the connection is lost. If the kernel has
+// given up, it says so only once, and the next read would get a clean EOF.
+func (l *Liveness) Explains(err error) bool {
 	if err == nil {
-		return nil
+		return false
 	}
 	hasNoRoute := errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.ENETUNREACH)
 	if hasNoRoute || errors.Is(err, syscall.ETIMEDOUT) || errors.Is(err, syscall.EADDRNOTAVAIL) {
 		l.lost.Store(true)
 	}
-	if l.lost.Load() {
-		return ErrLost
-	}
-	return err
-}
-
-// explainedBody is the body of a response. It fails with ErrLost if its connection is lost, whichever layer notices.
-type explainedBody struct {
-	io.ReadCloser
-	socket net.Conn
-}
-
-func (b *explainedBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	hasFailed := err != nil && !errors.Is(err, io.EOF)
-	if hasFailed && relay.IsLost(b.socket) {
-		return n, ErrLost
-	}
-	return n, err
+	return l.lost.Load()
 }

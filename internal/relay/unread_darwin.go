@@ -1,9 +1,9 @@
-package upstream
+package relay
 
 import "golang.org/x/sys/unix"
 
 // unreadBytes returns what a socket's receive buffer holds, or 0 if the kernel does not say.
 func unreadBytes(fd int) int {
-	n, _ := unix.IoctlGetUint32(fd, unix.SIOCINQ)
-	return int(n)
+	n, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_NREAD)
+	return n
 }
