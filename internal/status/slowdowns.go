@@ -11,7 +11,7 @@ import (
 // The gateway cannot always tell a site's limit from its errors. So the advice never is to stop obeying a status, and
 // ends a slowdown only once its cause is gone. If that was a mistake, the site's next refusals start another.
 const (
-	adviceForLimit  = "if that is the site's limit, give it a lower rate in gateway.sites, and allow the crawl more time"
+	adviceForLimit  = "if the site has a limit, give it a lower rate in gateway.sites, and allow the crawl more time"
 	adviceForErrors = "if the crawler's log shows that the same pages always fail, leave them out"
 )
 
@@ -27,9 +27,9 @@ func SlowdownAdviceForRun(sites []string) string {
 	if len(sites) == 1 {
 		site = sites[0]
 	}
-	return fmt.Sprintf(`a slowdown wears off as the site serves requests; %s; %s; once the cause is gone, `+
+	return fmt.Sprintf(`a slowdown wears off as the site serves requests. %s. %s. Once the cause is gone, `+
 		`"egressfleet unpause %s" in the fleet's folder ends it, but only while a run or "egressfleet up" is under way`,
-		adviceForLimit, adviceForErrors, site)
+		capitalize(adviceForLimit), capitalize(adviceForErrors), site)
 }
 
 // slowdownProblems leaves out a site without recent requests. It keeps one that is also paused or failing, since a

@@ -276,8 +276,8 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 	case "notSent":
 		p.Cause = "The gateway did not send them, because of a pause, a limit or the lack of an exit." + latest +
 			in.fewerExitsNote(s)
-		p.Next = "After a pause, give the site a lower rate in gateway.sites. For a limit, send fewer at once. " +
-			fmt.Sprintf(`Otherwise "egressfleet top %s" shows why each exit is not used.`, name)
+		p.Next = fmt.Sprintf(`"egressfleet top %s" shows why each exit is not used. `, name) +
+			"After a pause, give the site a lower rate in gateway.sites. For a limit, send fewer at once."
 		if in.waitedInQueue(s) {
 			p.Cause = "The crawler sends more than the site's limits allow, so they timed out in the gateway's queue." + latest
 			p.Next = "Send fewer requests at once, or give the crawler a longer timeout, and raise gateway.siteWait to match."
