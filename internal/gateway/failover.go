@@ -41,7 +41,6 @@ func (d *dispatcher) failover(
 				return err
 			}
 		}
-		r.hasStartedOver = true
 		selection.StartOver(r.robotsPass.Only)
 	}
 }
@@ -153,7 +152,7 @@ func (d *dispatcher) recordFailure(r *request, selection *balancer.Selection, fa
 	}
 
 	// During an outage, a request can fail in the same way each second. That is listed and counted once.
-	if outcome == sitestats.ExitError && r.hasStartedOver && r.hasFailedWith(failure.Phrase()) {
+	if outcome == sitestats.ExitError && selection.HasStartedOver() && r.hasFailedWith(failure.Phrase()) {
 		r.isCounted = true
 		return
 	}

@@ -66,9 +66,6 @@ type request struct {
 	// recheckRobots is set if robotsPass allows only some exits.
 	recheckRobots robotsCheck
 
-	// hasStartedOver is set once the request has lost its exits, and has gone back to wait for one.
-	hasStartedOver bool
-
 	// signed is set once an attempt has had a signature of Web Bot Auth; see signing.go.
 	signed bool
 	// committed is set once an upstream may have received a request that cannot be repeated.

@@ -98,10 +98,10 @@ func (h *Host) AddLoss(more Loss) {
 func (h *Host) ExcuseWaits() {
 	var kept []Loss
 	for _, loss := range h.Losses {
-		switch loss.Cause {
-		case LostToRate, LostToAssetRate, LostToCrawlDelay, LostToPause, LostToConnectionLimit, LostWithoutExit:
+		results := loss.Results()
+		if results.InQueue > 0 || results.WithoutExit > 0 {
 			h.Unsent += loss.Count
-		default:
+		} else {
 			kept = append(kept, loss)
 		}
 	}

@@ -61,7 +61,7 @@ func (t *Ticket) awaitExit(ctx context.Context, selection *balancer.Selection) (
 		return false, nil
 	}
 	if selection.IsRetry() {
-		if outage := selection.Outage(); outage != nil {
+		if outage := selection.WatchOutage(); outage != nil {
 			return false, outage
 		}
 		return false, unavailable
@@ -135,7 +135,7 @@ func (c *Controller) findShortage(selection *balancer.Selection) (shortage, erro
 	}
 
 	isStarting := c.wakePools(selection, unavailable)
-	cause := selection.Outage()
+	cause := selection.WatchOutage()
 	if cause == nil && unavailable != nil {
 		cause = c.explainAbsence(selection, unavailable)
 	}
@@ -156,7 +156,7 @@ func (c *Controller) findShortage(selection *balancer.Selection) (shortage, erro
 // explainAbsence returns the error for a selection whose proxies have failed or are being replaced, or else nil.
 func (c *Controller) explainAbsence(selection *balancer.Selection, unavailable error) *proxyerr.Error {
 	pools, _ := c.usablePools(selection)
-	selection.AwaitUnhealthy()
+	selection.WatchUnhealthy()
 	for _, p := range selection.Absent() {
 		if p.Metadata.Pool == "" || isUnderRepair(p, pools) {
 			return proxyerr.NoUpstream(describeAbsent(p))

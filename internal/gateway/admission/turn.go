@@ -57,7 +57,7 @@ func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*bala
 		if err != nil {
 			return nil, err
 		}
-		if turn.Waited() && selection.Outage() != nil {
+		if turn.Waited() && selection.WatchOutage() != nil {
 			turn.Cancel()
 			continue
 		}

@@ -15,7 +15,7 @@ const (
 	// retrialAfter is how long a failed attempt spares new requests an unreachable upstream. Pings usually notice its
 	// return much sooner, but a proxy need not answer them.
 	retrialAfter = time.Minute
-	// awaitedFor is how long after a call of Outage a group counts as having a request that waits.
+	// awaitedFor is how long after a call of WatchOutage a group counts as having a request that waits.
 	awaitedFor = 2 * upkeepInterval
 	// maxOffline is how long after their last success exits can be taken to have lost their network; see NoteOffline.
 	maxOffline = 10 * time.Minute
@@ -24,9 +24,10 @@ const (
 // IsRetry reports whether the request has a failure or a refusal to give its client, if it finds no other upstream.
 func (sel *Selection) IsRetry() bool { return len(sel.tried) > 0 || sel.RefusedBy != nil }
 
-// Outage returns the failure of an unreachable upstream, if sel has no upstream that is worth an attempt. Otherwise it
-// returns nil. While it is called each second, those upstreams are pinged each second, whatever their backoff.
-func (sel *Selection) Outage() *proxyerr.Error {
+// WatchOutage returns the failure of an unreachable upstream, if sel has no upstream that is worth an attempt.
+// Otherwise it returns nil. While it is called each second, those upstreams are pinged each second, whatever their
+// backoff.
+func (sel *Selection) WatchOutage() *proxyerr.Error {
 	b := sel.balancer
 	t := b.inventory.current()
 	banned := b.opts.Bans.For(sel.Destination.Host)
@@ -118,8 +119,8 @@ func isOnItsWay(p *v1.Proxy) bool {
 	return !p.Status.Held && p.Status.Phase != v1.PhaseBlocked && p.Status.Phase != v1.PhaseDeleting
 }
 
-// AwaitUnhealthy asks for the pings of Outage on behalf of a request that has no upstream at all; see pingUnhealthy.
-func (sel *Selection) AwaitUnhealthy() {
+// WatchUnhealthy asks for the pings of WatchOutage for a request that has no upstream at all; see pingUnhealthy.
+func (sel *Selection) WatchUnhealthy() {
 	b := sel.balancer
 	t := b.inventory.current()
 	wanted, refusal := sel.Wanted()
@@ -168,7 +169,7 @@ func (sel *Selection) ExitsFailed(ctx context.Context) bool {
 func (sel *Selection) NoteOffline(m *Candidate, failure *proxyerr.Error) (seemsOffline bool) {
 	isDisproved := sel.servedBeforeAttempt.After(sel.firstFailedAt)
 	isRecent := time.Since(sel.servedBeforeAttempt) < maxOffline
-	if !failure.Unreached.IsBeforeNetwork() || isDisproved || !isRecent {
+	if !failure.Unreached.MayMeanOffline() || isDisproved || !isRecent {
 		return false
 	}
 
@@ -191,6 +192,9 @@ func (sel *Selection) StartOver(only func(exitID string) bool) {
 	sel.Only = only
 	sel.attempts = &attempts{hasStartedOver: true, firstFailedAt: sel.firstFailedAt}
 }
+
+// HasStartedOver reports whether StartOver has been called.
+func (sel *Selection) HasStartedOver() bool { return sel.hasStartedOver }
 
 func isAwaited(m *Candidate, awaited []groupKey) bool {
 	return slices.ContainsFunc(awaited, func(key groupKey) bool { return key.matches(m) })

@@ -20,8 +20,8 @@ const (
 // IsInTLS reports whether the site has accepted the connection. A client that speaks TLS itself may then fare better.
 func (u Unreached) IsInTLS() bool { return u == BadCertificate || u == FailedHandshake }
 
-// IsBeforeNetwork reports whether an exit without a network would fail in this way for every site.
-func (u Unreached) IsBeforeNetwork() bool {
+// MayMeanOffline reports whether an exit without a network would fail in this way for every site.
+func (u Unreached) MayMeanOffline() bool {
 	return u == UnknownName || u == NoNameServer || u == NoRoute
 }
 
