@@ -31,7 +31,7 @@ const stuckText = "interrupted (9)"
 // ErrTemporalDown means that Replace has stopped Temporal, and could start neither the new server nor the old one.
 var ErrTemporalDown = errors.New("Temporal is down, and \"up\" keeps trying to start it") //nolint:staticcheck // a name
 
-// temporalService is the Temporal server of a run, as a keeper.Service.
+// temporalService is the Temporal server of a run, as a keeper's service.
 type temporalService struct {
 	logf         func(format string, args ...any)
 	server       temporal.Server // with which current was started

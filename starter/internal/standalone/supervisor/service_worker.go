@@ -23,7 +23,7 @@ const releaseTimeout = 10 * time.Second
 // slowRestart is when a restart says what it is waiting for.
 const slowRestart = 5 * time.Second
 
-// workerService is the worker of a run, as a keeper.Service.
+// workerService is the worker of a run, as a keeper's service.
 type workerService struct {
 	state   *statedir.Dir
 	logf    func(format string, args ...any)

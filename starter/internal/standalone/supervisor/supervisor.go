@@ -12,7 +12,6 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/supervision"
-	"github.com/egressfleet/egressfleet/starter/internal/keeper"
 	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 	"github.com/egressfleet/egressfleet/starter/internal/sockets"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
@@ -32,8 +31,8 @@ type Supervisor struct {
 
 	temporal       temporalService
 	worker         workerService
-	temporalKeeper *keeper.Keeper
-	workerKeeper   *keeper.Keeper
+	temporalKeeper *keeper
+	workerKeeper   *keeper
 	closeWebUI     func()
 }
 
@@ -57,8 +56,8 @@ func Open(ctx context.Context, cfg Config, logf func(format string, args ...any)
 		closeWebUI: closeWebUI,
 	}
 	s.worker.reports = make(chan supervision.Report, 1)
-	s.temporalKeeper = keeper.New("Temporal", &s.temporal, logf)
-	s.workerKeeper = keeper.New("the worker", &s.worker, logf)
+	s.temporalKeeper = newKeeper("Temporal", &s.temporal, logf)
+	s.workerKeeper = newKeeper("the worker", &s.worker, logf)
 	return s, nil
 }
 
@@ -111,10 +110,10 @@ func (s *Supervisor) Keep(ctx context.Context) {
 }
 
 // TemporalHistory returns the failures of Temporal that Keep has seen.
-func (s *Supervisor) TemporalHistory() keeper.History { return s.temporalKeeper.History() }
+func (s *Supervisor) TemporalHistory() History { return s.temporalKeeper.History() }
 
 // WorkerHistory returns the failures of the worker that Keep has seen.
-func (s *Supervisor) WorkerHistory() keeper.History { return s.workerKeeper.History() }
+func (s *Supervisor) WorkerHistory() History { return s.workerKeeper.History() }
 
 // Reports receives the fleet's status from whichever worker is serving.
 func (s *Supervisor) Reports() <-chan supervision.Report { return s.worker.reports }

@@ -11,7 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/starter/internal/audit"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
-	"github.com/egressfleet/egressfleet/starter/internal/keeper"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/starter/internal/trial"
 )
@@ -71,7 +71,7 @@ func (f *Fleet) storageProblems() (problems []v1.FleetProblem) {
 }
 
 // processProblems describes a process that is down, by completing the problem down, or one that has been restarted.
-func processProblems(h keeper.History, name, log string, down v1.FleetProblem, now time.Time) []v1.FleetProblem {
+func processProblems(h supervisor.History, name, log string, down v1.FleetProblem, now time.Time) []v1.FleetProblem {
 	switch {
 	case !h.DownSince.IsZero():
 		down.Since = h.DownSince

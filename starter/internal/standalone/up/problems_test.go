@@ -12,10 +12,10 @@ import (
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
-	"github.com/egressfleet/egressfleet/starter/internal/keeper"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/foldertest"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/temporal"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
@@ -74,12 +74,12 @@ func TestPoolFileWatch_ReportsAWithheldFileOnlyOnceItIsEdited(t *testing.T) {
 func TestProcessProblems_TellAnOutageFromARestart(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1e9, 0)
-	problems := func(h keeper.History) []v1.FleetProblem {
+	problems := func(h supervisor.History) []v1.FleetProblem {
 		return processProblems(h, "The worker", "worker.log", status.WorkerDown("", ""), now)
 	}
-	require.Empty(t, problems(keeper.History{}))
+	require.Empty(t, problems(supervisor.History{}))
 
-	h := keeper.History{Failures: []time.Time{now.Add(-time.Minute)}, Latest: "exited with status 1"}
+	h := supervisor.History{Failures: []time.Time{now.Add(-time.Minute)}, Latest: "exited with status 1"}
 	restarted := problems(h)
 	require.Len(t, restarted, 1)
 	require.Equal(t, v1.ProblemProcessRestarted, restarted[0].Kind)

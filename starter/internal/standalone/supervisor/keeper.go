@@ -1,5 +1,4 @@
-// Package keeper keeps one process running: it starts the process again when that exits or gets stuck.
-package keeper
+package supervisor
 
 import (
 	"context"
@@ -8,11 +7,13 @@ import (
 	"time"
 )
 
+// This file keeps one process running: it starts the process again when that exits or gets stuck.
+
 const (
-	// The delay before a start doubles from minDelay to maxDelay, until a process has run for stableAfter.
-	minDelay    = 250 * time.Millisecond
-	maxDelay    = 15 * time.Second
-	stableAfter = time.Minute
+	// The delay before a start doubles from minStartDelay to maxStartDelay, until a process has run for stableAfter.
+	minStartDelay = 250 * time.Millisecond
+	maxStartDelay = 15 * time.Second
+	stableAfter   = time.Minute
 
 	checkInterval = 5 * time.Second
 	checkTimeout  = 5 * time.Second
@@ -23,11 +24,11 @@ const (
 	startCheckInterval = time.Second
 	maxStartFailures   = 60
 
-	memory = time.Hour // of History.Failures
+	failureMemory = time.Hour // of History.Failures
 )
 
-// Service is a program with one current process, which is running when the Keeper starts.
-type Service interface {
+// service is a program with one current process, which is running when the keeper starts.
+type service interface {
 	// Start starts another process after the current one has exited. It need not wait until that works.
 	Start(context.Context) error
 	// Exited is closed when the current process has exited.
@@ -40,10 +41,10 @@ type Service interface {
 	Kill()
 }
 
-// Keeper calls the methods of its Service from one goroutine.
-type Keeper struct {
+// keeper calls the methods of its service from one goroutine.
+type keeper struct {
 	name    string
-	service Service
+	service service
 	logf    func(format string, args ...any)
 	jobs    chan func()
 
@@ -67,7 +68,7 @@ type History struct {
 }
 
 // History is safe to call from any goroutine.
-func (k *Keeper) History() History {
+func (k *keeper) History() History {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.forgetOldFailures()
@@ -76,11 +77,11 @@ func (k *Keeper) History() History {
 	return h
 }
 
-func (k *Keeper) forgetOldFailures() {
-	k.history.Failures = slices.DeleteFunc(k.history.Failures, func(at time.Time) bool { return time.Since(at) > memory })
+func (k *keeper) forgetOldFailures() {
+	k.history.Failures = slices.DeleteFunc(k.history.Failures, func(at time.Time) bool { return time.Since(at) > failureMemory })
 }
 
-func (k *Keeper) noteFailure(problem string) {
+func (k *keeper) noteFailure(problem string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.forgetOldFailures()
@@ -91,20 +92,20 @@ func (k *Keeper) noteFailure(problem string) {
 	k.history.Latest = problem
 }
 
-func (k *Keeper) noteRecovery() {
+func (k *keeper) noteRecovery() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.history.DownSince = time.Time{}
 }
 
-// New returns a Keeper that reports what it does to logf.
-func New(name string, service Service, logf func(format string, args ...any)) *Keeper {
-	return &Keeper{name: name, service: service, logf: logf, jobs: make(chan func())}
+// newKeeper returns a keeper that reports what it does to logf.
+func newKeeper(name string, service service, logf func(format string, args ...any)) *keeper {
+	return &keeper{name: name, service: service, logf: logf, jobs: make(chan func())}
 }
 
-// Do runs job on the Keeper's goroutine, so that job can replace the current process.
+// Do runs job on the keeper's goroutine, so that job can replace the current process.
 // That process may have exited already.
-func (k *Keeper) Do(ctx context.Context, job func() error) error {
+func (k *keeper) Do(ctx context.Context, job func() error) error {
 	result := make(chan error, 1)
 	select {
 	case k.jobs <- func() { result <- job() }:
@@ -115,7 +116,7 @@ func (k *Keeper) Do(ctx context.Context, job func() error) error {
 }
 
 // Run keeps the service running until ctx is done.
-func (k *Keeper) Run(ctx context.Context) {
+func (k *keeper) Run(ctx context.Context) {
 	k.startedAt = time.Now()
 	for {
 		problem := k.watch(ctx)
@@ -127,7 +128,7 @@ func (k *Keeper) Run(ctx context.Context) {
 }
 
 // watch returns when the process has exited or has been killed, and says which.
-func (k *Keeper) watch(ctx context.Context) (problem string) {
+func (k *keeper) watch(ctx context.Context) (problem string) {
 	for {
 		interval, allowed := checkInterval, maxFailures
 		if k.starting {
@@ -152,7 +153,7 @@ func (k *Keeper) watch(ctx context.Context) (problem string) {
 }
 
 // check does not wait for its timeout if the process exits.
-func (k *Keeper) check(ctx context.Context) error {
+func (k *keeper) check(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	exited := k.service.Exited()
@@ -177,12 +178,12 @@ func (k *Keeper) check(ctx context.Context) error {
 }
 
 // revive returns when there is a new process, or ctx is done.
-func (k *Keeper) revive(ctx context.Context, problem string) {
+func (k *keeper) revive(ctx context.Context, problem string) {
 	if !k.starting && time.Since(k.startedAt) >= stableAfter {
 		k.delay = 0
 	}
 	for {
-		k.delay = min(max(2*k.delay, minDelay), maxDelay)
+		k.delay = min(max(2*k.delay, minStartDelay), maxStartDelay)
 		k.noteFailure(problem)
 		k.logf("warning: %s %s; restarting it in %s", k.name, problem, k.delay)
 		err := k.startAfter(ctx, k.delay)
@@ -197,7 +198,7 @@ func (k *Keeper) revive(ctx context.Context, problem string) {
 }
 
 // startAfter lets jobs run during the delay, because a job may replace the dead process with a working one.
-func (k *Keeper) startAfter(ctx context.Context, delay time.Duration) error {
+func (k *keeper) startAfter(ctx context.Context, delay time.Duration) error {
 	due := time.After(delay)
 	dead := k.service.Exited()
 	for {

@@ -1,4 +1,4 @@
-package keeper
+package supervisor
 
 import (
 	"context"
@@ -71,10 +71,10 @@ func (s *fakeService) Kill() {
 	})
 }
 
-func withKeeper(t *testing.T, test func(*testing.T, *Keeper, *fakeService)) {
+func withKeeper(t *testing.T, test func(*testing.T, *keeper, *fakeService)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeService{exited: make(chan struct{})}
-		k := New("it", s, func(format string, args ...any) {
+		k := newKeeper("it", s, func(format string, args ...any) {
 			s.change(func() { s.lines = append(s.lines, fmt.Sprintf(format, args...)) })
 		})
 		go k.Run(t.Context())
@@ -88,7 +88,7 @@ func advance(d time.Duration) {
 }
 
 func TestKeeper_BacksOffUntilAProcessIsStable(t *testing.T) {
-	withKeeper(t, func(t *testing.T, _ *Keeper, s *fakeService) {
+	withKeeper(t, func(t *testing.T, _ *keeper, s *fakeService) {
 		for _, lifetime := range []time.Duration{20, 20, 20, 20, 20, 20, 20, 100, 20} {
 			s.Kill()
 			advance(lifetime * time.Second)
@@ -99,7 +99,7 @@ func TestKeeper_BacksOffUntilAProcessIsStable(t *testing.T) {
 }
 
 func TestKeeper_KillsOnlyAProcessThatStaysStuck(t *testing.T) {
-	withKeeper(t, func(t *testing.T, _ *Keeper, s *fakeService) {
+	withKeeper(t, func(t *testing.T, _ *keeper, s *fakeService) {
 		for range 5 {
 			s.change(func() { s.hangs = true })
 			advance(40 * time.Second)
@@ -116,7 +116,7 @@ func TestKeeper_KillsOnlyAProcessThatStaysStuck(t *testing.T) {
 
 func TestKeeper_WaitsForASlowStartButNotForever(t *testing.T) {
 	for warmUp, starts := range map[time.Duration]int{50 * time.Second: 1, time.Hour: 2} {
-		withKeeper(t, func(t *testing.T, _ *Keeper, s *fakeService) {
+		withKeeper(t, func(t *testing.T, _ *keeper, s *fakeService) {
 			s.change(func() { s.warmUp = warmUp })
 			s.Kill()
 			advance(90 * time.Second)
@@ -126,17 +126,17 @@ func TestKeeper_WaitsForASlowStartButNotForever(t *testing.T) {
 }
 
 func TestKeeper_NoticesAnExitDuringACheck(t *testing.T) {
-	withKeeper(t, func(t *testing.T, _ *Keeper, s *fakeService) {
+	withKeeper(t, func(t *testing.T, _ *keeper, s *fakeService) {
 		s.change(func() { s.hangs = true })
 		advance(checkInterval + time.Second)
 		s.Kill()
 		advance(time.Minute)
-		require.Equal(t, []time.Duration{minDelay}, s.starts)
+		require.Equal(t, []time.Duration{minStartDelay}, s.starts)
 	})
 }
 
 func TestKeeper_AcceptsAProcessFromAJobWhileStartsFail(t *testing.T) {
-	withKeeper(t, func(t *testing.T, k *Keeper, s *fakeService) {
+	withKeeper(t, func(t *testing.T, k *keeper, s *fakeService) {
 		s.change(func() { s.startErr = errors.New("no such file") })
 		s.Kill()
 		advance(time.Minute)
@@ -152,7 +152,7 @@ func TestKeeper_AcceptsAProcessFromAJobWhileStartsFail(t *testing.T) {
 }
 
 func TestKeeper_RemembersFailuresForAnHour(t *testing.T) {
-	withKeeper(t, func(t *testing.T, k *Keeper, s *fakeService) {
+	withKeeper(t, func(t *testing.T, k *keeper, s *fakeService) {
 		require.Zero(t, k.History())
 		s.change(func() { s.warmUp = 10 * time.Second })
 		crashed := time.Now()
