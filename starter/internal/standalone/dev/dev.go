@@ -17,7 +17,6 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/temporal"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
-	"github.com/egressfleet/egressfleet/starter/internal/webui"
 )
 
 // Run starts the fleet and blocks until ctx is done or a child exits. Cancellation after startup
@@ -83,7 +82,7 @@ func newRunner(
 	ctx context.Context, s Settings, state *statedir.Dir, keys *codec.Ring, out io.Writer,
 ) (_ *runner, err error) {
 	server := temporal.Server{
-		Program: s.programs.temporal, State: state, Port: s.Temporal.Number, Keys: keys, WebUI: new(webui.Backend),
+		Program: s.programs.temporal, State: state, Port: s.Temporal.Number, Keys: keys, WebUI: new(temporal.WebUI),
 	}
 	worker := supervisor.Worker{
 		Program: s.programs.worker, SettingsFile: state.Path(statedir.WorkerFile), Environ: workerEnv(os.Environ()),

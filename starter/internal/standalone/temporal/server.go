@@ -19,7 +19,6 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
-	"github.com/egressfleet/egressfleet/starter/internal/webui"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -35,9 +34,9 @@ type Server struct {
 	Program string // the Temporal CLI
 	State   *statedir.Dir
 	Port    int
-	Durable bool           // a machine crash must not lose commits
-	Keys    *codec.Ring    // that clients encrypt payloads with; may be empty
-	WebUI   *webui.Backend // nil for a server without its Web UI
+	Durable bool        // a machine crash must not lose commits
+	Keys    *codec.Ring // that clients encrypt payloads with; may be empty
+	WebUI   *WebUI      // nil for a server without its Web UI
 }
 
 // Address returns the host and port on which the server listens.

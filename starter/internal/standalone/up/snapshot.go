@@ -24,7 +24,6 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/temporal"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
-	"github.com/egressfleet/egressfleet/starter/internal/webui"
 )
 
 // snapshot has the settings of a folder as they were at a start or a restart. It does not change.
@@ -51,7 +50,7 @@ func firstSnapshot(
 	program, temporalErr := companion.TemporalFor(ctx, state.Path(statedir.DatabaseFile))
 	worker, workerErr := companion.Worker()
 	server := temporal.Server{
-		Program: program, State: state, Port: ports.Temporal.Number, Durable: true, Keys: keys, WebUI: new(webui.Backend),
+		Program: program, State: state, Port: ports.Temporal.Number, Durable: true, Keys: keys, WebUI: new(temporal.WebUI),
 	}
 	err := errors.Join(keysErr, ports.CheckFree(ctx), temporalErr, workerErr)
 	return &snapshot{folder: cfg, ports: ports, temporal: server, worker: worker}, err

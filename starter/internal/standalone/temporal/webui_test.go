@@ -1,4 +1,4 @@
-package webui
+package temporal
 
 import (
 	"testing"
@@ -9,7 +9,7 @@ import (
 // Nothing checks the Host on this address, so a web page must be unable to connect to it.
 func TestBackend_ChoosesALoopbackPortThatBrowsersRefuse(t *testing.T) {
 	t.Parallel()
-	address, err := new(Backend).Choose(t.Context())
+	address, err := new(WebUI).Choose(t.Context())
 	require.NoError(t, err)
 	require.True(t, address.Addr().IsLoopback(), address)
 	badPorts := []uint16{2049, 3659, 4045, 6000, 6665, 6666, 6667, 6668, 6669, 6697} // Fetch standard, section 2.9

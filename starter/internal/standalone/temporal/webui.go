@@ -1,9 +1,4 @@
-// Package webui serves Temporal's Web UI to this machine's user, but not to the web pages that they visit.
-//
-// The UI has no login and accepts any Host header, so a page could use it through DNS rebinding. Temporal has no
-// setting against that, and always opens a port for the UI. So that port is one to which browsers do not connect, and
-// the user's port has a reverse proxy that checks the Host.
-package webui
+package temporal
 
 import (
 	"context"
@@ -22,14 +17,20 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/localhost"
 )
 
+// This file serves Temporal's Web UI to this machine's user, but not to the web pages that they visit.
+//
+// The UI has no login and accepts any Host header, so a page could use it through DNS rebinding. Temporal has no
+// setting against that, and always opens a port for the UI. So that port is one to which browsers do not connect, and
+// the user's port has a reverse proxy that checks the Host.
+
 const readHeaderTimeout = 10 * time.Second
 
 // blockedPorts are the unprivileged ones among the "bad ports" of the Fetch standard, section 2.9, that browsers have
 // refused for longest.
 var blockedPorts = []uint16{6665, 6666, 6667, 6668, 6669, 6697, 4045, 3659, 6000, 2049}
 
-// Backend is the address on which Temporal serves the UI. It is safe for concurrent use.
-type Backend struct {
+// WebUI is the address on which Temporal serves the UI. It is safe for concurrent use.
+type WebUI struct {
 	address atomic.Pointer[netip.AddrPort]
 }
 
@@ -37,7 +38,7 @@ type Backend struct {
 //
 // Where all of 127.0.0.0/8 is local, as on Linux, the address is random. Any number of fleets then fit, and a page
 // would have to guess it too.
-func (b *Backend) Choose(ctx context.Context) (netip.AddrPort, error) {
+func (b *WebUI) Choose(ctx context.Context) (netip.AddrPort, error) {
 	random := [4]byte{127}
 	_, _ = rand.Read(random[1:])
 	random[1] = 128 + random[1]%127 // apart from the addresses of local proxies, and from the broadcast address
@@ -55,7 +56,7 @@ func (b *Backend) Choose(ctx context.Context) (netip.AddrPort, error) {
 }
 
 // Serve forwards the connections of l to b, until stop is called.
-func (b *Backend) Serve(l net.Listener) (stop func()) {
+func (b *WebUI) Serve(l net.Listener) (stop func()) {
 	transport := &http.Transport{DisableCompression: true, IdleConnTimeout: time.Minute}
 	discard := log.New(io.Discard, "", 0)
 	proxy := &httputil.ReverseProxy{
