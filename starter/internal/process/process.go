@@ -1,4 +1,5 @@
-// Package process finds the processes that a command has started, also those whose parent has exited.
+// Package process finds the processes that a command has started, also those whose parent has exited. It
+// also notices their connections that bypass the proxy.
 package process
 
 import (

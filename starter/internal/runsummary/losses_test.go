@@ -11,7 +11,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/starter/internal/clientenv"
-	"github.com/egressfleet/egressfleet/starter/internal/directwatch"
+	"github.com/egressfleet/egressfleet/starter/internal/process"
 )
 
 // crawlOf returns the summary of a run with --no-proxy localhost,own.example, whose command has exited with 0.
@@ -107,7 +107,7 @@ func TestWarnings_CountTheHostsThatTheyDoNotName(t *testing.T) {
 func TestWarnings_NameADirectProgramInPlaceOfTheGuess(t *testing.T) {
 	t.Parallel()
 	s := crawlOf(t, nil, func(s *Summary) {
-		s.Direct = []directwatch.Connection{{Program: "node", Address: netip.MustParseAddrPort("203.0.113.10:443")}}
+		s.Direct = []process.Connection{{Program: "node", Address: netip.MustParseAddrPort("203.0.113.10:443")}}
 	})
 	require.Len(t, s.Warnings, 1)
 	require.Regexp(t, `^node has connected directly to 203.0.113.10:443, .*own.example,203.0.113.10$`, s.Warnings[0])

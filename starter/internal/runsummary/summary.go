@@ -10,7 +10,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/starter/internal/clientenv"
-	"github.com/egressfleet/egressfleet/starter/internal/directwatch"
+	"github.com/egressfleet/egressfleet/starter/internal/process"
 )
 
 // Summary is the file of "egressfleet run --summary". Scripts read it, so its fields must keep their meaning.
@@ -27,7 +27,7 @@ type Summary struct {
 	// CutShortBy is TimedOut, or the name of a signal that has asked the command to end.
 	CutShortBy string `json:"cutShortBy,omitempty"`
 	// Direct has the first connection of each program that was seen to bypass the proxy.
-	Direct []directwatch.Connection `json:"direct,omitempty"`
+	Direct []process.Connection `json:"direct,omitempty"`
 
 	// Served and Lost count the command's requests by their result. Unlike Total, they count no attempts.
 	Served int64 `json:"served"`

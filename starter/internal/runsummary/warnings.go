@@ -11,7 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 	"github.com/egressfleet/egressfleet/starter/internal/clientenv"
-	"github.com/egressfleet/egressfleet/starter/internal/directwatch"
+	"github.com/egressfleet/egressfleet/starter/internal/process"
 )
 
 const (
@@ -28,7 +28,7 @@ const (
 )
 
 // DirectWarning is about a connection that has bypassed the proxy.
-func DirectWarning(c directwatch.Connection, noProxy clientenv.NoProxy) string {
+func DirectWarning(c process.Connection, noProxy clientenv.NoProxy) string {
 	return fmt.Sprintf("%s has connected directly to %s, past every rate and robots.txt; %s says what each client needs; "+
 		"if that address is your own service, add its full host name to --no-proxy, or use %s",
 		c.Program, c.Address, runlink.ClientsHelp, noProxy.FlagWith(c.Address.Addr().String()))

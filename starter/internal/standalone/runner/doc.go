@@ -6,7 +6,7 @@
 //     "egressfleet up" does (host.go).
 //  2. It opens a loopback port, lends it to the gateway, and waits for its exits (attachment.go).
 //  3. It runs the command with the variables of package clientenv, passes signals on (signals.go), and has package
-//     directwatch look for connections that bypass the port.
+//     process look for connections that bypass the port.
 //  4. It takes the port back, and leaves the fleet. The last run to leave a host's fleet calls cleanup.AfterRuns.
 //  5. It prints its summary, and tells the owner if that is bad (notify.go).
 //

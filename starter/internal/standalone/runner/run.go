@@ -22,7 +22,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/starter/internal/clientenv"
-	"github.com/egressfleet/egressfleet/starter/internal/directwatch"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/process"
@@ -295,14 +294,14 @@ func (r *run) watchForDirectCrawl(ctx context.Context, family *process.Family) (
 	exempt := clientenv.Addresses{List: r.noProxy, Lookup: func(ctx context.Context, name string) ([]netip.Addr, error) {
 		return net.DefaultResolver.LookupNetIP(ctx, "ip", name)
 	}}
-	found := func(c directwatch.Connection) {
+	found := func(c process.Connection) {
 		r.summary.Direct = append(r.summary.Direct, c)
 		r.warn(runsummary.DirectWarning(c, r.noProxy))
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		directwatch.Watch(ctx, directwatch.Options{Sample: directwatch.Sampler(family), IsExempt: exempt.Has, Found: found})
+		process.WatchDirect(ctx, process.WatchOptions{Sample: process.Sampler(family), IsExempt: exempt.Has, Found: found})
 	})
 	return func() {
 		cancel()

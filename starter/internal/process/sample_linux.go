@@ -1,15 +1,14 @@
-package directwatch
+package process
 
 import (
 	"net/netip"
 
 	"github.com/egressfleet/egressfleet/internal/base/sockdiag"
-	"github.com/egressfleet/egressfleet/starter/internal/process"
 )
 
-// Sampler returns an Options.Sample for the connections of a family to the web. Other ports, and the addresses of a
+// Sampler returns an WatchOptions.Sample for the connections of a family to the web. Other ports, and the addresses of a
 // private network, are those of the user's own services.
-func Sampler(family *process.Family) func() ([]Connection, error) {
+func Sampler(family *Family) func() ([]Connection, error) {
 	s := &sampler{family: family, ports: []uint16{80, 443}, isWatched: isOnInternet}
 	return s.sample
 }
@@ -20,7 +19,7 @@ func isOnInternet(ip netip.Addr) bool {
 }
 
 type sampler struct {
-	family    *process.Family
+	family    *Family
 	ports     []uint16
 	isWatched func(netip.Addr) bool
 

@@ -1,4 +1,4 @@
-package directwatch
+package process
 
 import (
 	"net"
@@ -8,8 +8,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/egressfleet/egressfleet/starter/internal/process"
 )
 
 func TestSample_HasOnlyTheNewConnectionsOfTheFamily(t *testing.T) {
@@ -35,7 +33,7 @@ func TestSample_HasOnlyTheNewConnectionsOfTheFamily(t *testing.T) {
 	crawler.ExtraFiles = []*os.File{connect(site), connect(database)}
 	require.NoError(t, crawler.Start())
 	t.Cleanup(func() { _ = crawler.Wait() })
-	family := process.Follow(crawler.Process.Pid, "NO=SUCH")
+	family := Follow(crawler.Process.Pid, "NO=SUCH")
 
 	ofWeb := sampler{family: family, ports: []uint16{site.Port()}, isWatched: isOnInternet}
 	found, err := ofWeb.sample()

@@ -1,8 +1,4 @@
-// Package directwatch notices that a command has connected to a site without its proxy.
-//
-// It samples the command's sockets, and captures no traffic. So it finds a crawl, but can miss a single short request.
-// Only Linux tells cheaply which process has a socket; elsewhere, it finds nothing.
-package directwatch
+package process
 
 import (
 	"context"
@@ -12,6 +8,11 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 )
+
+// This file notices that a command has connected to a site without its proxy.
+//
+// It samples the command's sockets, and captures no traffic. So it finds a crawl, but can miss a single short request.
+// Only Linux tells cheaply which process has a socket; elsewhere, it finds nothing.
 
 const (
 	// Most crawls that go direct do so from their start, so the samples are frequent at first.
@@ -31,8 +32,8 @@ type Connection struct {
 	Address netip.AddrPort `json:"address"`
 }
 
-// Options describes a command.
-type Options struct {
+// WatchOptions describes a command.
+type WatchOptions struct {
 	// Sample returns the connections that have appeared since its previous call.
 	Sample func() ([]Connection, error)
 	// IsExempt reports whether the user has allowed direct connections to an address. It may look names up.
@@ -41,8 +42,8 @@ type Options struct {
 	Found func(Connection)
 }
 
-// Watch returns when ctx is done, or a sample fails.
-func Watch(ctx context.Context, o Options) {
+// WatchDirect returns when ctx is done, or a sample fails.
+func WatchDirect(ctx context.Context, o WatchOptions) {
 	began := time.Now()
 	reported := map[string]bool{}
 	for len(reported) < maxPrograms {

@@ -1,4 +1,4 @@
-package directwatch
+package process
 
 import (
 	"context"
@@ -18,7 +18,7 @@ func TestWatch_NamesEachProgramOnceUntilASampleFails(t *testing.T) {
 		site := netip.MustParseAddrPort("203.0.113.2:443")
 		samples := [][]Connection{{{"node", own}}, {{"node", site}, {"node", site}}, {{"curl", site}, {"node", site}}}
 		var found []Connection
-		Watch(t.Context(), Options{
+		WatchDirect(t.Context(), WatchOptions{
 			Sample: func() (next []Connection, _ error) {
 				if len(samples) == 0 {
 					return nil, errors.ErrUnsupported
@@ -43,7 +43,7 @@ func TestWatch_TakesUnderAHundredthOfTheTimeAfterTheFirstMinute(t *testing.T) {
 			began := time.Now()
 			var early int
 			var spent time.Duration
-			Watch(ctx, Options{Sample: func() ([]Connection, error) {
+			WatchDirect(ctx, WatchOptions{Sample: func() ([]Connection, error) {
 				if time.Since(began) < time.Minute {
 					early++
 				} else {
