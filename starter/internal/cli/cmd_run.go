@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/internal/clientenv"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone/runner"
+	"github.com/egressfleet/egressfleet/starter/internal/run/clientenv"
+	"github.com/egressfleet/egressfleet/starter/internal/run/runner"
 )
 
 const runHelp = `Run a crawler through the fleet of the folder DIR, or of the working directory. The command runs in

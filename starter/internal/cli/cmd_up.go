@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/run/runner"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone/runner"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/up"
 	"github.com/egressfleet/egressfleet/starter/terminal"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone/runner"
+	"github.com/egressfleet/egressfleet/starter/internal/run/runner"
 )
 
 // The exit codes. Scripts rely on them: never renumber one.

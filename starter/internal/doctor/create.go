@@ -11,10 +11,10 @@ import (
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/local"
+	"github.com/egressfleet/egressfleet/starter/internal/backend/retry"
+	"github.com/egressfleet/egressfleet/starter/internal/backend/trial"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
-	"github.com/egressfleet/egressfleet/starter/internal/retry"
-	"github.com/egressfleet/egressfleet/starter/internal/trial"
 )
 
 // openTrials returns the folder's trials, reporting to d.

@@ -23,10 +23,10 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/starter/internal/backend/trial"
 	"github.com/egressfleet/egressfleet/starter/internal/doctor"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
-	"github.com/egressfleet/egressfleet/starter/internal/trial"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
 )
 

@@ -20,8 +20,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm"
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
 	"github.com/egressfleet/egressfleet/providers/local"
+	"github.com/egressfleet/egressfleet/starter/internal/backend/teardown"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
-	"github.com/egressfleet/egressfleet/starter/internal/teardown"
 )
 
 // checkTimeout bounds each question to a backend.

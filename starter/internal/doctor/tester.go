@@ -11,8 +11,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/starter/internal/retry"
-	"github.com/egressfleet/egressfleet/starter/internal/trial"
+	"github.com/egressfleet/egressfleet/starter/internal/backend/retry"
+	"github.com/egressfleet/egressfleet/starter/internal/backend/trial"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 

@@ -6,7 +6,7 @@
 //   - dev starts the demo fleet.
 //   - cleanup deletes either, for "egressfleet down" and "egressfleet dev clean".
 //
-// Package runner builds "egressfleet run" from up and cleanup.
+// Package run/runner builds "egressfleet run" from up and cleanup.
 //
 // Their parts:
 //

@@ -7,9 +7,9 @@ import (
 	"io"
 	"slices"
 
+	"github.com/egressfleet/egressfleet/starter/internal/backend/trial"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
-	"github.com/egressfleet/egressfleet/starter/internal/trial"
 )
 
 // deleteTrials deletes for Down what "doctor --create" has left. Its error wraps no cause, which

@@ -8,7 +8,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/internal/supervision"
-	"github.com/egressfleet/egressfleet/starter/internal/audit"
+	"github.com/egressfleet/egressfleet/starter/internal/backend/audit"
 	"github.com/egressfleet/egressfleet/starter/internal/notify"
 )
 

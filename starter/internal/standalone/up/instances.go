@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/starter/internal/audit"
-	"github.com/egressfleet/egressfleet/starter/internal/inventory"
-	"github.com/egressfleet/egressfleet/starter/internal/retry"
+	"github.com/egressfleet/egressfleet/starter/internal/backend/audit"
+	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
+	"github.com/egressfleet/egressfleet/starter/internal/backend/retry"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"

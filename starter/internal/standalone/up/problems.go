@@ -9,11 +9,11 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/status"
-	"github.com/egressfleet/egressfleet/starter/internal/audit"
+	"github.com/egressfleet/egressfleet/starter/internal/backend/audit"
+	"github.com/egressfleet/egressfleet/starter/internal/backend/trial"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
-	"github.com/egressfleet/egressfleet/starter/internal/trial"
 )
 
 // problems returns those that only "egressfleet up" can know, for the status.

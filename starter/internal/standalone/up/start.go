@@ -7,7 +7,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/internal/supervision"
-	"github.com/egressfleet/egressfleet/starter/internal/audit"
+	"github.com/egressfleet/egressfleet/starter/internal/backend/audit"
 	"github.com/egressfleet/egressfleet/starter/internal/control"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"

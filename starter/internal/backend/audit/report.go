@@ -1,0 +1,148 @@
+package audit
+
+import (
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
+	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/status"
+	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
+)
+
+// report prints the findings if they differ from those that it printed last.
+func (a *Auditor) report(l inventory.Listing, findings []finding) {
+	names := map[[2]string]bool{}
+	for _, f := range findings {
+		names[[2]string{f.Provider.Name, f.ID}] = true
+	}
+	hasNews := slices.ContainsFunc(findings, func(f finding) bool { return !a.named[[2]string{f.Provider.Name, f.ID}] })
+	// If a backend has not answered, its instances are missing from the findings but may still exist.
+	hasChanged := l.CurrentErr() == nil && !maps.Equal(names, a.named)
+	if !hasNews && !hasChanged {
+		return
+	}
+	a.named = names
+	a.problems.Store(new(a.problemsOf(findings)))
+	if len(findings) == 0 {
+		a.Logf("every listed instance belongs to a proxy again")
+		return
+	}
+	a.Logf("%s", a.describe(findings))
+}
+
+// describe groups the findings by their cause, each group with its cost and its fix.
+func (a *Auditor) describe(findings []finding) string {
+	var groups []string
+	for c, resources := range byCause(findings) {
+		why, fix := a.explain(c, a.Command, "press Ctrl-C")
+		groups = append(groups, fmt.Sprintf("warning: %s. They are running%s:\n%s\n  %s",
+			why, inventory.Billing(resources), table(resources), fix))
+	}
+	return strings.Join(groups, "\n")
+}
+
+// Problems returns the findings that were printed last.
+func (a *Auditor) Problems() []v1.FleetProblem {
+	if problems := a.problems.Load(); problems != nil {
+		return *problems
+	}
+	return nil
+}
+
+func (a *Auditor) problemsOf(findings []finding) (problems []v1.FleetProblem) {
+	for c, resources := range byCause(findings) {
+		why, fix := a.explain(c, "egressfleet", `stop "egressfleet up"`)
+		fix = plaintext.CollapseSpace(fix)
+		first := resources[0]
+		p := status.Unowned(len(resources), fmt.Sprintf("%s%s. They are running%s. One is %s on %s.",
+			strings.ToUpper(why[:1]), why[1:], inventory.Billing(resources), first.ID, first.Provider.Name), fix)
+		p.Provider = first.Provider.Name
+		if c == ofSecondCopy {
+			p.Kind = v1.ProblemSecondCopy
+			p.Summary = "Another copy of this folder seems to have created " + explain.Plural(len(resources), "instance")
+		}
+		p.Key = status.Key(p.Kind, string(c))
+		problems = append(problems, p)
+	}
+	return problems
+}
+
+// byCause yields each cause that occurs, with its resources.
+func byCause(findings []finding) iter.Seq2[cause, []inventory.Resource] {
+	return func(yield func(cause, []inventory.Resource) bool) {
+		for _, c := range []cause{ofSecondCopy, unrecorded, abandoned, unmarked, unmanaged} {
+			var resources []inventory.Resource
+			for _, f := range findings {
+				if f.cause == c {
+					resources = append(resources, f.Resource)
+				}
+			}
+			if len(resources) > 0 && !yield(c, resources) {
+				return
+			}
+		}
+	}
+}
+
+// explain describes a cause and its fix. command is the CLI, and stop says how the reader can end "egressfleet up".
+func (a *Auditor) explain(c cause, command, stop string) (why, fix string) {
+	if a.Restored && (c == unrecorded || c == abandoned) {
+		return "these instances cannot be taken back", "They are deleted as soon as every provider answers."
+	}
+	switch c {
+	case unrecorded:
+		why = "the database does not know these instances"
+		if isStillEmpty := a.NewDatabase && len(a.seen.proxies) == 0; isStillEmpty {
+			return why, fmt.Sprintf(
+				`If another copy of this folder runs them, %[2]s now. If the state was lost, take them back with
+  "%[1]s adopt --yes" and then "%[1]s apply -f pool.yaml", or delete them with "%[1]s down".`, command, stop)
+		}
+		return why, fmt.Sprintf(
+			`If another copy of this folder runs them, %[2]s now. Otherwise take them back with
+  "%[1]s adopt --orphans --yes", or delete those older than ten minutes with
+  "%[1]s gc run --force --include-unproven".`, command, stop)
+	case ofSecondCopy:
+		return "these instances are not this fleet's, and some have appeared while it ran, as if from another copy",
+			fmt.Sprintf(`Orphan collection keeps them. Stop the other copy with Ctrl-C, and never start it again; its
+  "%[1]s down" would delete this fleet's VMs too. Then delete those older than ten minutes with
+  "%[1]s gc run --force --include-unproven".`, command)
+	case abandoned:
+		return "no proxy uses these instances any more",
+			fmt.Sprintf(`Orphan collection deletes them when they are ten minutes old. If they are too many for it, run
+  "%[1]s gc run --force". If their workflows were terminated by mistake, take them back with
+  "%[1]s adopt --orphans --yes".`, command)
+	case unmarked:
+		return "these instances have lost the marks that name their proxy",
+			fmt.Sprintf(`Orphan collection keeps them. Delete them at the provider, or with the whole fleet by "%[1]s down".`,
+				command)
+	default:
+		return "the providers file no longer leads to these instances",
+			fmt.Sprintf(`Put their provider back to manage them, or delete them with the whole fleet by "%[1]s down".`,
+				command)
+	}
+}
+
+// reportFailures prints which backends have stopped answering since the last listing.
+func (a *Auditor) reportFailures(l inventory.Listing) {
+	for _, b := range l.Backends {
+		key := [2]string{b.Name, b.Location}
+		failing := b.Err != nil
+		switch {
+		case failing && !a.failing[key]:
+			a.Logf("warning: %v; it may have instances that the database does not know", b.Failure())
+		case !failing && a.failing[key]:
+			a.Logf("provider %q can be listed again", b.Name)
+		}
+		a.failing[key] = failing
+	}
+}
+
+// table is inventory.Table without the last newline.
+func table(resources []inventory.Resource) string {
+	return strings.TrimSuffix(inventory.Table(resources), "\n")
+}

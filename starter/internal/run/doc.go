@@ -1,0 +1,7 @@
+// Package run has no code. The packages below it are "egressfleet run":
+//
+//   - runner has its steps, and uses the packages of standalone to start and delete the fleet.
+//   - clientenv makes the command's environment.
+//   - process follows the command's processes, and notices connections that bypass the proxy.
+//   - runsummary says what became of the run.
+package run

@@ -1,0 +1,179 @@
+package runner
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/runlink"
+	"github.com/egressfleet/egressfleet/starter/internal/run/process"
+	"github.com/egressfleet/egressfleet/starter/internal/run/runsummary"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
+)
+
+const (
+	// familyPollInterval is how often the command's processes are looked at after a signal.
+	familyPollInterval = 250 * time.Millisecond
+	// signalLag is how long a signal may take to reach this process after it has ended the command.
+	signalLag = time.Second
+)
+
+// execution is a command that has been started, with the processes that it starts in turn.
+//
+// The crawler is often not the command itself, but inside a script. A signal ends the script's shell at once, while the
+// crawler needs the gateway for some time yet. So after a signal, the execution lasts until all of them have exited.
+type execution struct {
+	signaller
+	cmd    *exec.Cmd
+	exited <-chan struct{} // closed when the command itself has
+	out    io.Writer
+}
+
+// limits bound an execution.
+type limits struct {
+	timeout   time.Duration // until SIGTERM; 0 is none
+	grace     time.Duration // from then until SIGKILL
+	afterKill time.Duration // from then until the wait is given up
+}
+
+// ending is how an execution has ended.
+type ending struct {
+	exitCode *int // as a shell would give it; nil if the command has not exited
+	took     time.Duration
+	timedOut bool
+	signal   syscall.Signal // the first that has asked this process for an end, or 0
+	// leftBehind names a process that was still running after the command's regular end, if any.
+	leftBehind string
+}
+
+func (e ending) cutShortBy() string {
+	switch {
+	case e.timedOut:
+		return runsummary.TimedOut
+	case e.signal != 0:
+		return unix.SignalName(e.signal)
+	default:
+		return ""
+	}
+}
+
+// start starts cmd. ownVariable is as for process.Follow.
+func start(cmd *exec.Cmd, ownVariable string, out io.Writer) (*execution, error) {
+	_, hasTerminal := foregroundGroup()
+	e := &execution{cmd: cmd, out: out}
+	e.signaller = signaller{
+		hasOwnGroup: !hasTerminal, asked: map[process.ID]bool{}, readers: map[process.ID]*sparedReader{},
+	}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: e.hasOwnGroup}
+
+	// The command of a killed run has lost its proxy, so it ends too.
+	var err error
+	e.exited, err = child.StartTied(cmd, func() {
+		e.command = cmd.Process.Pid
+		e.family = process.Follow(cmd.Process.Pid, ownVariable)
+	})
+	if err != nil {
+		return nil, commandError{fmt.Errorf("cannot run %q: %w", cmd.Args[0], err)}
+	}
+	return e, nil
+}
+
+// wait returns once the execution is over. It passes signals on, and sends SIGTERM once abort is closed. It calls
+// windDown whenever a signal or the timeout asks the command to end.
+func (e *execution) wait(
+	signals chan os.Signal, abort <-chan struct{}, l limits, windDown func(runlink.WindDown),
+) (end ending) {
+	signal.Notify(signals, syscall.SIGQUIT) // which a JVM answers with a thread dump, and survives
+	began := time.Now()
+	defer func() { end.took = time.Since(began) }()
+	var timeout, kill, giveUp, poll <-chan time.Time
+	if l.timeout > 0 {
+		timeout = time.After(l.timeout)
+	}
+	isEnding := false // a signal has been passed on
+	send := func(o order) {
+		e.send(o)
+		isEnding = true
+		poll = time.After(familyPollInterval)
+	}
+	announce := sync.OnceFunc(func() { e.say("waiting for the processes that the command has started …") })
+	exited := e.exited
+	for {
+		select {
+		case received := <-signals:
+			number, _ := received.(syscall.Signal)
+			if asksForEnd(number) {
+				end.signal = cmp.Or(end.signal, number)
+				windDown(runlink.WindDown{Until: time.Now().Add(l.grace), EndsInKill: end.timedOut})
+			}
+			isKey := number == syscall.SIGINT || number == syscall.SIGQUIT
+			send(order{signal: number, isFromTerminal: isKey && isInForeground()})
+		case <-abort:
+			abort = nil
+			send(order{signal: syscall.SIGTERM, isOwn: true})
+		case <-timeout:
+			e.say("the --timeout has passed; the command has %s to finish", explain.Duration(l.grace))
+			windDown(runlink.WindDown{Until: time.Now().Add(l.grace), EndsInKill: true})
+			send(order{signal: syscall.SIGTERM, isOwn: true})
+			send(order{signal: syscall.SIGCONT}) // a process that has been stopped could not finish
+			end.timedOut = true
+			kill = time.After(l.grace)
+		case <-kill:
+			e.say("killing the command")
+			e.kill()
+			giveUp = time.After(l.afterKill)
+		case <-giveUp:
+			return end
+		case <-exited:
+			exited = nil
+			end.exitCode = new(exitCodeOf(e.cmd.ProcessState))
+			if !isEnding && !e.awaitLateSignal(signals) {
+				end.leftBehind = e.firstProgram()
+				return end
+			}
+			poll = time.After(familyPollInterval)
+		case <-poll:
+			hasExited := end.exitCode != nil
+			running := e.review(hasExited)
+			if hasExited && len(running) == 0 {
+				return end
+			}
+			if hasExited {
+				announce()
+			}
+			poll = time.After(familyPollInterval)
+		}
+	}
+}
+
+// awaitLateSignal reports whether a signal is in signals. Ctrl-C can end a script's shell before this process has
+// noticed it, which matters only if the shell has left other processes.
+func (e *execution) awaitLateSignal(signals chan os.Signal) bool {
+	const step = 50 * time.Millisecond
+	for waited := time.Duration(0); waited < signalLag && len(signals) == 0; waited += step {
+		if len(e.family.Members()) == 0 {
+			break
+		}
+		<-time.After(step)
+	}
+	return len(signals) > 0
+}
+
+// firstProgram returns the name of a process of the command that is running, or "".
+func (e *execution) firstProgram() string {
+	for _, p := range e.family.Members() {
+		return p.Program()
+	}
+	return ""
+}
+
+func (e *execution) say(format string, args ...any) { _, _ = fmt.Fprintf(e.out, format+"\n", args...) }

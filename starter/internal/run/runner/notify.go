@@ -1,0 +1,70 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/egressfleet/egressfleet/starter/internal/notify"
+	"github.com/egressfleet/egressfleet/starter/internal/run/runsummary"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
+	"github.com/egressfleet/egressfleet/starter/terminal"
+)
+
+// shortestCrawl tells a crawler that has sent no request from a command such as true, with which a folder is tried.
+const shortestCrawl = time.Second
+
+// notifyIfNeeded tells the owner of a run that has not succeeded.
+func (r *run) notifyIfNeeded(ctx context.Context) {
+	_, hasTerminal := foregroundGroup()
+	if text := r.message(hasTerminal); text != "" {
+		notifyOwner(ctx, r.settings, text, r.out)
+	}
+}
+
+// message returns "" if all is well, or if someone has pressed Ctrl-C and so knows. It has the program's name, but not
+// its arguments, which may be secret.
+func (r *run) message(hasTerminal bool) string {
+	s := &r.summary
+	isInterrupted := r.ending.signal == syscall.SIGINT || s.ExitCode == exitSignalBase+int(syscall.SIGINT)
+	if hasTerminal && isInterrupted && s.ExitCode != ExitFailure {
+		return ""
+	}
+	concerns := s.Concerns(r.ending.took >= shortestCrawl)
+	if s.ExitCode == 0 && len(concerns) == 0 {
+		return ""
+	}
+
+	subject := "the run"
+	if name := r.Command.name(); name != "" {
+		subject += " of " + name
+	}
+	heading := fmt.Sprintf("FAILED: %s exited with %d", subject, s.ExitCode)
+	if s.ExitCode == 0 {
+		heading = fmt.Sprintf("WARNING: %s exited with 0, but needs a look", subject)
+	}
+	// The reasons come first, because a long message is cut.
+	lines := append([]string{heading}, concerns...)
+	if s.Error != "" {
+		lines = append(lines, cmp.Or(r.discreetError, s.Error))
+	}
+	return strings.Join(append(lines, s.Text()), "\n")
+}
+
+// notifyOwner sends text to notify.url, if that is set.
+func notifyOwner(ctx context.Context, cfg settings.Folder, text string, out io.Writer) {
+	if !cfg.Notify.URL.IsSet() {
+		return
+	}
+	var lines []string
+	for line := range strings.Lines(strings.TrimSpace(text)) {
+		lines = append(lines, terminal.Clean(strings.TrimPrefix(strings.TrimRight(line, "\n"), runsummary.Prefix)))
+	}
+	if err := notify.Send(context.WithoutCancel(ctx), cfg.Config, strings.Join(lines, "\n")); err != nil {
+		_, _ = fmt.Fprintf(out, "warning: the failure could not be reported: %v\n", err)
+	}
+}

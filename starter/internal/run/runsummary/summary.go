@@ -1,0 +1,132 @@
+// Package runsummary says what became of one "egressfleet run": its traffic, its cost and its end.
+package runsummary
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/runlink"
+	"github.com/egressfleet/egressfleet/starter/internal/run/clientenv"
+	"github.com/egressfleet/egressfleet/starter/internal/run/process"
+)
+
+// Summary is the file of "egressfleet run --summary". Scripts read it, so its fields must keep their meaning.
+type Summary struct {
+	StartedAt time.Time `json:"startedAt"`
+	EndedAt   time.Time `json:"endedAt"`
+	// ExitCode is that of "egressfleet run".
+	ExitCode int `json:"exitCode"`
+	// CommandExitCode is nil if the command has not run.
+	CommandExitCode *int `json:"commandExitCode"`
+	// Error is the failure of egressfleet itself, if any.
+	Error string `json:"error,omitempty"`
+
+	// CutShortBy is TimedOut, or the name of a signal that has asked the command to end.
+	CutShortBy string `json:"cutShortBy,omitempty"`
+	// Direct has the first connection of each program that was seen to bypass the proxy.
+	Direct []process.Connection `json:"direct,omitempty"`
+
+	// Served and Lost count the command's requests by their result. Unlike Total, they count no attempts.
+	Served int64 `json:"served"`
+	Lost   int64 `json:"lost"`
+	// Unsent counts the requests that ended while they waited in the gateway, after the command was asked to end.
+	Unsent int64 `json:"unsent,omitempty"`
+
+	Total runlink.Site `json:"total"`
+	// Sites has those with the most failures first, and then those with the most requests.
+	Sites []Site `json:"sites"`
+	// FailingHosts groups the hosts that have served no request, the largest group first.
+	FailingHosts []FailingHosts `json:"failingHosts,omitempty"`
+	// Exits has those with the most requests first.
+	Exits []Exit `json:"exits"`
+	// Rejections has the most frequent reason first.
+	Rejections []Rejection `json:"rejections"`
+	// Incomplete is set if a worker has died, and may have taken its last counts with it.
+	Incomplete bool `json:"incomplete,omitempty"`
+
+	Cost     Cost     `json:"cost"`
+	Warnings []string `json:"warnings"`
+
+	// These are only for the warnings.
+	NoProxy       clientenv.NoProxy `json:"-"`
+	SetUpWarnings []string          `json:"-"`
+	LeftBehind    string            `json:"-"` // a program that has outlived the command
+
+	hosts   hosts
+	denials map[string]runlink.Denials
+}
+
+// TimedOut is the Summary.CutShortBy of a command that has outlasted its --timeout.
+const TimedOut = "--timeout"
+
+// Site is the traffic to one site.
+type Site struct {
+	Name string `json:"name"`
+	runlink.Site
+	// Slowdown is the slowest pace of a lasting slowdown during the run.
+	Slowdown *v1.Slowdown `json:"slowdown,omitempty"`
+}
+
+// Rejection counts the requests that the gateway has turned away for one reason, without counting them for a site.
+type Rejection struct {
+	Reason string `json:"reason"`
+	Count  int64  `json:"count"`
+}
+
+// SetTraffic fills in the traffic, and the warnings that follow from it and from the fields before it.
+func (s *Summary) SetTraffic(traffic runlink.Traffic) {
+	s.Total = *runlink.NewSite()
+	s.Sites = []Site{}
+	for name, counted := range traffic.Sites {
+		site := Site{Name: name, Site: *counted, Slowdown: traffic.Slowdowns[name]}
+		// A client can report more failures than the gateway has seen requests in its tunnels.
+		site.Requests = max(site.Requests, sum(site.Failures))
+		s.Sites = append(s.Sites, site)
+		s.Total.Add(&site.Site)
+	}
+	s.Total.LatestError = "" // the order of errors is known only within a site
+	slices.SortFunc(s.Sites, func(a, b Site) int {
+		if isOthers(a) != isOthers(b) { // it comes last, although its counts are the largest
+			if isOthers(a) {
+				return 1
+			}
+			return -1
+		}
+		return cmp.Or(
+			cmp.Compare(sum(b.Failures), sum(a.Failures)),
+			cmp.Compare(b.Requests, a.Requests),
+			cmp.Compare(sum(b.Refusals), sum(a.Refusals)),
+			cmp.Compare(a.Name, b.Name),
+		)
+	})
+	s.hosts = traffic.Hosts
+	s.denials = traffic.Denials
+	s.Served = s.hosts.served()
+	s.Lost = s.hosts.lost(anyLoss).requests
+	s.Unsent = s.hosts.unsent()
+	s.FailingHosts = s.hosts.failing()
+	s.Exits = exitsOf(traffic)
+	s.Rejections = []Rejection{}
+	for _, reason := range mostFrequentFirst(traffic.Rejections) {
+		s.Rejections = append(s.Rejections, Rejection{Reason: reason, Count: traffic.Rejections[reason]})
+	}
+	s.Warnings = s.warnings()
+}
+
+func isOthers(site Site) bool { return site.Name == runlink.Others }
+
+func sum[K comparable](counts map[K]int64) (total int64) {
+	for _, n := range counts {
+		total += n
+	}
+	return total
+}
+
+func mostFrequentFirst[K cmp.Ordered](counts map[K]int64) []K {
+	return slices.SortedFunc(maps.Keys(counts), func(a, b K) int {
+		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b))
+	})
+}
