@@ -192,6 +192,18 @@ linters:
           deny:
             - pkg: github.com/egressfleet/egressfleet/providers/all$
               desc: take the factories as a parameter
+        # The clouds' SDKs take seconds to link into each test, so only climain brings them to the CLI.
+        no-cloud-sdks:
+          list-mode: lax
+          files: ["${base-path}/starter/internal/**", "!${base-path}/starter/internal/providertype/builtin/*", "!$test"]
+          deny:
+            - pkg: github.com/egressfleet/egressfleet/starter/internal/providertype/builtin
+              desc: take a providertype.Table as a parameter
+            - pkg: github.com/egressfleet/egressfleet/providers/aws
+            - pkg: github.com/egressfleet/egressfleet/providers/digitalocean
+            - pkg: github.com/egressfleet/egressfleet/providers/gcp
+            - pkg: github.com/egressfleet/egressfleet/providers/hetzner
+            - pkg: github.com/egressfleet/egressfleet/providers/kubernetes
         # Test code stays out of the binaries.
         product:
           list-mode: lax

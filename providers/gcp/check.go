@@ -16,11 +16,12 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"google.golang.org/api/googleapi"
 
+	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
 // ReasonZoneDown means that Compute Engine reports the zone as not UP.
-const ReasonZoneDown = "ZoneDown"
+const ReasonZoneDown = diagnosis.ReasonZoneDown
 
 // Check tests the project and each configured zone concurrently.
 func (p *Provider) Check(ctx context.Context) []providers.TargetStatus {

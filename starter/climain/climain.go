@@ -9,8 +9,9 @@ package climain
 import (
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/cli"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
 )
 
 // Main runs the command in os.Args and returns its exit code. factories must have one factory for each type of provider
 // that the fleet uses or has used. Main handles the process's signals, and may change its working directory.
-func Main(factories []registry.Factory) int { return cli.Main(factories) }
+func Main(factories []registry.Factory) int { return cli.Main(builtin.Table(factories)) }

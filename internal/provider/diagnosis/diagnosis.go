@@ -6,6 +6,9 @@ import (
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
+// ReasonZoneDown is gcp.ReasonZoneDown, for packages that must not link Google's SDK.
+const ReasonZoneDown = "ZoneDown"
+
 // Pass returns the Finding of a check that found nothing wrong.
 func Pass(subject, message string) providers.Finding {
 	return providers.Finding{Subject: subject, Result: providers.FindingOK, Message: message}

@@ -50,7 +50,7 @@ func (a *app) backupCommand() *cobra.Command {
 			if err := folder.Enter(folderArg(args[1:])); err != nil {
 				return usagef("%s: %w", cmd.CommandPath(), err)
 			}
-			summary, err := backup.Write(cmd.Context(), path, a.providerTypes())
+			summary, err := backup.Write(cmd.Context(), path, a.Types)
 			if err != nil {
 				return fmt.Errorf("backup: %w", err)
 			}
@@ -93,7 +93,7 @@ func (a *app) restoreCommand() *cobra.Command {
 			if err := os.Chdir(dir); err != nil {
 				return err
 			}
-			result, err := backup.Restore(cmd.Context(), path, a.providerTypes())
+			result, err := backup.Restore(cmd.Context(), path, a.Types)
 			if err != nil {
 				return fmt.Errorf("restore: %w", err)
 			}

@@ -32,7 +32,7 @@ func (a *app) devCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "dev", Short: "Run a fleet with sample proxies on this machine", Long: devHelp, Args: onlySubcommands,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			settings, err := dev.RunSettings(a.providerTypes(), providers, proxies, strings.Fields(beside))
+			settings, err := dev.RunSettings(a.Types, providers, proxies, strings.Fields(beside))
 			if err != nil {
 				return usageError{err}
 			}
@@ -65,7 +65,7 @@ func (a *app) devCleanCommand() *cobra.Command {
 			if err != nil {
 				return usageError{err}
 			}
-			opts := cleanup.CleanOptions{Types: a.providerTypes(), Dir: dir, Providers: file, Forget: forget}
+			opts := cleanup.CleanOptions{Types: a.Types, Dir: dir, Providers: file, Forget: forget}
 			return forgetUsage(cmd, cleanup.Clean(cmd.Context(), opts, a.Out))
 		},
 	}

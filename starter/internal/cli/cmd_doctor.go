@@ -30,9 +30,9 @@ up stays until the next doctor or down, and doctor says how to read its cloud-in
 func (a *app) doctorCommand() *cobra.Command {
 	var yes bool
 	opts := doctor.Options{
-		Factories: a.Factories,
-		Progress:  func(text string) { a.setProgress("%s", text) },
-		OnStep:    a.printStep,
+		Types:    a.Types,
+		Progress: func(text string) { a.setProgress("%s", text) },
+		OnStep:   a.printStep,
 	}
 	cmd := &cobra.Command{
 		Use: "doctor [DIR]", Short: "Check a fleet folder and its providers", Long: doctorHelp,

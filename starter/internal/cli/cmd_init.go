@@ -73,7 +73,7 @@ func (a *app) initCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("init: %w", err)
 			}
-			return a.print(initText(dir, o, result))
+			return a.print(a.initText(dir, o, result))
 		},
 	}
 	cmd.Flags().StringVar(&o.Provider, "provider", "", "type of provider: "+types)
@@ -115,7 +115,7 @@ func (a *app) readList(path, format string) ([]byte, error) {
 	return list.Text, err
 }
 
-func initText(dir string, o folder.Options, r folder.Result) string {
+func (a *app) initText(dir string, o folder.Options, r folder.Result) string {
 	providerType := o.Provider
 	var b strings.Builder
 	fmt.Fprintf(&b, "Created the fleet %s:\n", r.Installation)
@@ -140,7 +140,7 @@ func initText(dir string, o folder.Options, r folder.Result) string {
 			o.Agent, folder.SettingsFile)
 	}
 	if o.List == nil {
-		b.WriteString("\n" + initCost(dir, providerType))
+		b.WriteString("\n" + initCost(a.Types, dir, providerType))
 	}
 	if len(r.ToIgnore) > 0 {
 		b.WriteString("\nAdd these to your .gitignore: " + strings.Join(r.ToIgnore, " ") + "\n")

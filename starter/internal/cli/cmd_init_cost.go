@@ -7,22 +7,20 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/document"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
-	"github.com/egressfleet/egressfleet/providers/digitalocean"
-	"github.com/egressfleet/egressfleet/providers/hetzner"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 )
 
 // initCost describes what the Pool of a new folder will cost.
-func initCost(dir, providerType string) string {
-	switch providerType {
-	case local.Type:
+func initCost(types providertype.Table, dir, providerType string) string {
+	if providerType == local.Type {
 		return "Cost: nothing is billed, since local proxies run on this machine.\n"
-	case digitalocean.Type:
-		return "Cost: \"egressfleet doctor\" will show DigitalOcean's prices once it has your token.\n"
-	case hetzner.Type:
-		return "Cost: \"egressfleet doctor\" will show Hetzner's prices once it has your token.\n"
 	}
+	if cloud := types.BuiltIn[providerType].PricesFrom; cloud != "" {
+		return fmt.Sprintf("Cost: \"egressfleet doctor\" will show %s's prices once it has your token.\n", cloud)
+	}
+
 	e, err := estimateFolder(dir, providerType)
 	switch {
 	case err != nil:

@@ -35,7 +35,7 @@ own, such as instances that it could not delete.`
 const defaultStartTimeout = v1.DefaultFirstHealthy + 10*time.Minute
 
 func (a *app) runCommand() *cobra.Command {
-	opts := runner.Options{Types: a.providerTypes(), Out: a.Err}
+	opts := runner.Options{Types: a.Types, Out: a.Err}
 	// A wrong command line is a failure of the run like any other. In a crontab, only its message would reveal it, and
 	// the usual exit code could be taken for the command's own.
 	run := func(cmd *cobra.Command) error {

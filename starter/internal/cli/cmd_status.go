@@ -156,7 +156,7 @@ func (a *app) fleetStopped() v1.FleetProblem {
 
 // mayHaveInstances is false for a folder that has no provider and is not known to have had one, as with only a list.
 func (a *app) mayHaveInstances() bool {
-	record, err := statedir.At(folder.StateDir).LoadRecord(a.providerTypes())
+	record, err := statedir.At(folder.StateDir).LoadRecord(a.Types)
 	if err != nil || record.Partial || len(record.Backends()) > 0 {
 		return true
 	}

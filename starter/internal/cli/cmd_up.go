@@ -53,9 +53,9 @@ func (a *app) upCommand() *cobra.Command {
 				return usagef("%s: %w", cmd.CommandPath(), err)
 			}
 			if isHost {
-				return runner.Host(cmd.Context(), a.providerTypes(), a.rawOut, a.Err)
+				return runner.Host(cmd.Context(), a.Types, a.rawOut, a.Err)
 			}
-			return up.Run(cmd.Context(), a.providerTypes(), a.Out)
+			return up.Run(cmd.Context(), a.Types, a.Out)
 		},
 	}
 	cmd.Flags().BoolVar(&isHost, runner.HostFlag, false, `only for "egressfleet run"`)
@@ -78,7 +78,7 @@ func (a *app) restartCommand() *cobra.Command {
 
 func (a *app) downCommand() *cobra.Command {
 	var yes bool
-	opts := cleanup.DownOptions{Types: a.providerTypes()}
+	opts := cleanup.DownOptions{Types: a.Types}
 	cmd := &cobra.Command{
 		Use: "down [DIR]", Short: "Delete all instances of a fleet folder", Long: downHelp,
 		Args: usage(cobra.MaximumNArgs(1)),

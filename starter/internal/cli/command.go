@@ -13,9 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
-	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
-	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
@@ -30,8 +28,8 @@ type Streams struct {
 
 // Deps are the dependencies that tests replace.
 type Deps struct {
-	// Factories has one factory for each type of provider.
-	Factories []registry.Factory
+	// Types has the types of provider that the program was built with.
+	Types providertype.Table
 	// Connect returns a fleet client and a function that closes it.
 	Connect func(context.Context, Temporal) (Fleet, func(), error)
 	Now     func() time.Time
@@ -130,8 +128,6 @@ func NewCommand(streams Streams, deps Deps) *cobra.Command {
 	addHelpCommand(root)
 	return root
 }
-
-func (a *app) providerTypes() providertype.Table { return builtin.Table(a.Factories) }
 
 // atLeast and exactly wrap cobra's argument checks to return usage errors.
 func atLeast(n int) cobra.PositionalArgs { return usage(cobra.MinimumNArgs(n)) }

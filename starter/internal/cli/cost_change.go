@@ -32,7 +32,7 @@ func (a *app) providersOfFolder(ctx context.Context, changes []plancost.Change) 
 	if !isRunning || a.temporal.Address != "" {
 		return nil, false
 	}
-	return plancost.OfFolder(ctx, a.providerTypes(), settings.InForce(), changes)
+	return plancost.OfFolder(ctx, a.Types, settings.InForce(), changes)
 }
 
 // plannedChanges returns the changes of a dry run.

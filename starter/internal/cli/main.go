@@ -8,12 +8,12 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
 // Main runs the command in os.Args and returns the exit code.
-func Main(factories []registry.Factory) int {
+func Main(types providertype.Table) int {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
 		signals = append(signals, syscall.SIGHUP)
@@ -25,8 +25,8 @@ func Main(factories []registry.Factory) int {
 		OutScreen: func() terminal.Screen { return terminal.Of(os.Stdout, os.Getenv) },
 		ErrScreen: func() terminal.Screen { return terminal.Of(os.Stderr, os.Getenv) },
 	}, Deps{
-		Factories: factories,
-		Connect:   connect, CheckDisk: checkDisk, Now: time.Now, Every: newTicker, After: time.After,
+		Types:   types,
+		Connect: connect, CheckDisk: checkDisk, Now: time.Now, Every: newTicker, After: time.After,
 		CalledAs: os.Args[0], Args: os.Args[1:],
 		Interactive: func() bool { return terminal.Is(os.Stdin) && terminal.Is(os.Stderr) },
 	})

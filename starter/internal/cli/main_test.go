@@ -6,6 +6,10 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/egressfleet/egressfleet/providers/local"
+	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 )
 
 // runCLIVar makes the test binary act as the CLI, on a fake fleet, for the shell tests.
@@ -19,9 +23,22 @@ func TestMain(m *testing.M) {
 	os.Exit(ExitCode(os.Stderr, cmd.ExecuteContext(context.Background())))
 }
 
+// fewTypes stands in for package builtin, which would link every cloud's SDK into these tests.
+func fewTypes() providertype.Table {
+	inspect := func(e registry.Entry, _ string) (providertype.Settings, error) {
+		return providertype.Settings{Location: e.Name, WithoutSecrets: e}, nil
+	}
+	return providertype.Table{BuiltIn: map[string]providertype.Type{
+		local.Type:     {Inspect: inspect},
+		"digitalocean": {Inspect: inspect, PricesFrom: "DigitalOcean"},
+		"hetzner":      {Inspect: inspect, PricesFrom: "Hetzner"},
+	}}
+}
+
 // fakeDeps connects commands to f and stops the clock at noon.
 func fakeDeps(f Fleet) Deps {
 	return Deps{
+		Types:   fewTypes(),
 		Connect: func(context.Context, Temporal) (Fleet, func(), error) { return f, func() {}, nil },
 		Now:     func() time.Time { return noon }, Every: noTicks, After: time.After,
 	}

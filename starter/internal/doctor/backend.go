@@ -20,7 +20,6 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
-	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
 )
 
 // ErrUnknownProvider means that Options.Providers names a provider that the Pool file does not use.
@@ -106,15 +105,15 @@ func (d *Doctor) checkProvidersFile(ctx context.Context) {
 	}
 }
 
-// typesOf returns a table that builds providers as the worker would.
-func typesOf(factories []registry.Factory) providertype.Table {
-	factories = slices.Clone(factories)
-	for i, f := range factories {
+// asInWorker returns a table that builds providers as the worker would.
+func asInWorker(types providertype.Table) providertype.Table {
+	types.Factories = slices.Clone(types.Factories)
+	for i, f := range types.Factories {
 		if f.Type() == local.Type {
-			factories[i] = registry.NewFactory(local.Type, newLocal)
+			types.Factories[i] = registry.NewFactory(local.Type, newLocal)
 		}
 	}
-	return builtin.Table(factories)
+	return types
 }
 
 // newLocal runs the proxies with the worker. The default is the current program, and the CLI is no proxy.

@@ -160,8 +160,8 @@ func TestDoctor_FinishesAlthoughItsOutputIsClosed(t *testing.T) {
 func (f *fixture) run(answer string, args ...string) (stdout, stderr string, code int) {
 	var out, errOut strings.Builder
 	cmd := cli.NewCommand(cli.Streams{In: strings.NewReader(answer), Out: &out, Err: &errOut}, cli.Deps{
-		Factories: allTypes().Factories,
-		Now:       time.Now, Interactive: func() bool { return answer != "" },
+		Types: allTypes(),
+		Now:   time.Now, Interactive: func() bool { return answer != "" },
 		Every: func(time.Duration) (<-chan time.Time, func()) { return nil, func() {} },
 	})
 	cmd.SetArgs(args)

@@ -16,12 +16,11 @@ import (
 	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/providers/gcp"
 	"github.com/egressfleet/egressfleet/providers/kvm"
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/teardown"
-	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 )
 
 // checkTimeout bounds each question to a backend.
@@ -65,7 +64,8 @@ func (d *Doctor) checkBackend(ctx context.Context, b *backend, address func() (n
 	if ready {
 		diagnosed = append(diagnosed, b.readPrices(ctx)...)
 	}
-	return slices.Concat(statusFindings(statuses, diagnosed, b.entry.Type), diagnosed, ranges)
+	guide := providerGuide(d.types, b.entry.Type)
+	return slices.Concat(statusFindings(statuses, diagnosed, b.entry.Type, guide), diagnosed, ranges)
 }
 
 // checkTargets runs the provider's check. Before a Create, it does not let a passing error decide.
@@ -114,7 +114,8 @@ func (d *Doctor) diagnose(ctx context.Context, b *backend) (findings []providers
 	}
 	asked := map[providers.Plan]bool{}
 	for _, u := range d.uses {
-		if plan := planFor(u, b.entry.Type, d.uses); u.spec.Provider == b.entry.Name && !asked[plan] {
+		plan := planFor(u, d.types.BuiltIn[b.entry.Type], d.uses)
+		if u.spec.Provider == b.entry.Name && !asked[plan] {
 			asked[plan] = true
 			ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 			findings = append(findings, diagnoser.Diagnose(ctx, plan)...)
@@ -136,7 +137,9 @@ func (b *backend) readPrices(ctx context.Context) []providers.Finding {
 
 // statusFindings converts the results of Check. It merges targets that fail alike, and leaves out a
 // failure that Diagnose has explained.
-func statusFindings(statuses []providers.TargetStatus, diagnosed []providers.Finding, typ string) []providers.Finding {
+func statusFindings(
+	statuses []providers.TargetStatus, diagnosed []providers.Finding, typ, guide string,
+) []providers.Finding {
 	var findings []providers.Finding
 	for _, s := range statuses {
 		if s.Ready {
@@ -146,8 +149,8 @@ func statusFindings(statuses []providers.TargetStatus, diagnosed []providers.Fin
 		if slices.ContainsFunc(diagnosed, func(f providers.Finding) bool { return explains(f, s) }) {
 			continue
 		}
-		f := failed(s.Target, strings.TrimSuffix(s.Reason+": "+s.Message, ": "), fixFor(s.Reason, typ))
-		if s.Reason == gcp.ReasonZoneDown || s.Reason == reasonRateLimited {
+		f := failed(s.Target, strings.TrimSuffix(s.Reason+": "+s.Message, ": "), fixFor(s.Reason, guide))
+		if s.Reason == diagnosis.ReasonZoneDown || s.Reason == reasonRateLimited {
 			f.Result = providers.FindingWarning
 		}
 		alike := slices.IndexFunc(findings, func(other providers.Finding) bool {
@@ -200,16 +203,15 @@ const (
 )
 
 // providerGuide returns the quoted command that prints the guide to a type of provider, if there is one.
-func providerGuide(providerType string) string {
-	if _, ok := builtin.Types()[providerType]; !ok {
+func providerGuide(types providertype.Table, providerType string) string {
+	if _, ok := types.BuiltIn[providerType]; !ok {
 		return "the documentation of " + providerType
 	}
 	return `"egressfleet help providers ` + providerType + `"`
 }
 
-// fixFor returns the advice for a reason of providers.TargetStatus.
-func fixFor(reason, providerType string) string {
-	guide := providerGuide(providerType)
+// fixFor returns the advice for a reason of providers.TargetStatus. guide is from providerGuide.
+func fixFor(reason, guide string) string {
 	const network = "check this machine's network and the provider's address or endpoint"
 	return cmp.Or(map[string]string{
 		providers.ReasonUnauthorized: "renew or correct the credentials, as " + guide + " describes",
@@ -220,7 +222,7 @@ func fixFor(reason, providerType string) string {
 
 		reasonMisconfigured:           "correct the subnet, image, machine type or security group that is named",
 		reasonRateLimited:             "wait for the limit to recover, and give this fleet a project of its own",
-		gcp.ReasonZoneDown:            "wait, or list another zone",
+		diagnosis.ReasonZoneDown:      "wait, or list another zone",
 		local.ReasonExecutableMissing: "correct the setting executable, or remove it",
 
 		kvm.ReasonPoolNotFound:          `correct the host's pool, or create it with "virsh pool-define-as"`,

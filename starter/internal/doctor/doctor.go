@@ -16,7 +16,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
@@ -25,8 +24,8 @@ import (
 
 // Options configures a Doctor.
 type Options struct {
-	// Factories has one factory for each type of provider.
-	Factories []registry.Factory
+	// Types has the types of provider that the program was built with.
+	Types providertype.Table
 	// Providers limits the backends that are contacted. Empty means all.
 	Providers []string
 	// Notify posts a test to the URLs of the setting notify.
@@ -73,7 +72,7 @@ func New(opts Options) *Doctor {
 		opts.OnStep = func(string, Step) {}
 	}
 	opts.interval = cmp.Or(opts.interval, defaultInterval)
-	return &Doctor{opts: opts, types: typesOf(opts.Factories), report: newReport()}
+	return &Doctor{opts: opts, types: asInWorker(opts.Types), report: newReport()}
 }
 
 // Close releases the providers.

@@ -42,7 +42,7 @@ import (
 func TestMain(m *testing.M) {
 	switch {
 	case filepath.Base(os.Args[0]) == "egressfleet":
-		os.Exit(cli.Main(all.Factories()))
+		os.Exit(cli.Main(allTypes()))
 	case len(os.Args) > 1 && os.Args[1] == local.Command:
 		os.Exit(local.Main(os.Args[2:]))
 	}
@@ -207,7 +207,7 @@ func (f *fixture) files() map[string]string {
 
 func (f *fixture) check() *doctor.Doctor {
 	f.Helper()
-	f.options.Factories = all.Factories()
+	f.options.Types = allTypes()
 	d := doctor.New(f.options.ForTest(f.roots, f.patience, f.decorate))
 	f.Cleanup(d.Close)
 	require.NoError(f, d.Check(f.Context()))

@@ -13,7 +13,7 @@ func (t *tester) keep(context.Context) providers.Finding {
 	if err := t.trials.Save(t.trial); err != nil {
 		return failed("", "it cannot be recorded as kept: "+err.Error(), "make "+folder.StateDir+" writable, and try again")
 	}
-	way := "see " + providerGuide(t.test.Type)
+	way := "see " + providerGuide(t.types, t.test.Type)
 	if bootLog := t.types.BuiltIn[t.test.Type].BootLog; bootLog != nil {
 		way = bootLog(t.trial.ID)
 	}

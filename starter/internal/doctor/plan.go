@@ -9,7 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/plancost"
-	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 )
 
@@ -72,9 +72,9 @@ func usesOf(e manifest.Entry) (uses []*use) {
 
 // planFor returns what u asks of a backend, counting every use that draws on the same quota. Each
 // Pool's surge counts in full, because all of it may land there.
-func planFor(u *use, providerType string, all []*use) providers.Plan {
+func planFor(u *use, typ providertype.Type, all []*use) providers.Plan {
 	plan := providers.Plan{Placement: providers.Placement(u.spec.Placement), Port: u.spec.Port}
-	quotaIsRegional := !builtin.Types()[providerType].AccountQuota
+	quotaIsRegional := !typ.AccountQuota
 	counted := map[string]int{}
 	for _, other := range all {
 		here, there := u.spec.Placement.Region, other.spec.Placement.Region

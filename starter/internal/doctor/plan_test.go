@@ -8,6 +8,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype/builtin"
 )
 
 func TestPlanFor_CountsWhatSharesAQuota(t *testing.T) {
@@ -36,7 +37,7 @@ func TestPlanFor_CountsWhatSharesAQuota(t *testing.T) {
 		}
 		var got []int
 		for _, u := range uses {
-			got = append(got, planFor(u, c.typ, uses).Instances)
+			got = append(got, planFor(u, builtin.Types()[c.typ], uses).Instances)
 		}
 		require.Equal(t, c.want, got, c.rest)
 	}
@@ -49,7 +50,7 @@ func TestStatusFindings_SaysEachFailureOnce(t *testing.T) {
 		{Target: "c", Reason: "Novel"},
 	}
 	subjects := func(typ string, diagnosed ...providers.Finding) (all []string) {
-		for _, f := range statusFindings(statuses, diagnosed, typ) {
+		for _, f := range statusFindings(statuses, diagnosed, typ, "the guide") {
 			require.Contains(t, f.Fix, `"egressfleet help providers `+typ+`"`)
 			all = append(all, f.Subject)
 		}

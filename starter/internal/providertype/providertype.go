@@ -31,6 +31,8 @@ type Type struct {
 	AccountQuota bool
 	// OneInstallation is true if its permissions allow only the fleet's own installation.
 	OneInstallation bool
+	// PricesFrom is the name of the cloud, if its API has the prices.
+	PricesFrom string
 	// BootLog, if set, completes the sentence "to read its log, …" for the instance with an ID.
 	BootLog func(id string) string
 	// Inspect decodes an entry, whose relative paths start at workDir. It reads neither files nor the environment.

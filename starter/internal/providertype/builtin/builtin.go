@@ -30,11 +30,12 @@ func Types() map[string]providertype.Type {
 		aws.Type: {Inspect: decoding(inspectAWS), BootLog: bootLogOnAWS, Cloud: true, CloudInit: true},
 		digitalocean.Type: {
 			Inspect: decoding(inspectDigitalOcean), BootLog: bootLogOnDigitalOcean,
-			Cloud: true, CloudInit: true, AccountQuota: true,
+			Cloud: true, CloudInit: true, AccountQuota: true, PricesFrom: "DigitalOcean",
 		},
 		gcp.Type: {Inspect: decoding(inspectGCP), BootLog: bootLogOnGCP, Cloud: true, CloudInit: true, FixedLocation: true},
 		hetzner.Type: {
-			Inspect: decoding(inspectHetzner), BootLog: bootLogOnHetzner, Cloud: true, CloudInit: true, AccountQuota: true,
+			Inspect: decoding(inspectHetzner), BootLog: bootLogOnHetzner,
+			Cloud: true, CloudInit: true, AccountQuota: true, PricesFrom: "Hetzner",
 		},
 		kubernetes.Type: {Inspect: decoding(inspectKubernetes), BootLog: bootLogOnKubernetes, OneInstallation: true},
 		kvm.Type:        {Inspect: decoding(inspectKVM), BootLog: bootLogOnKVM, CloudInit: true, FixedLocation: true},

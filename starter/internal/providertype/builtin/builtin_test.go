@@ -61,3 +61,10 @@ func TestLocation_Text(t *testing.T) {
 		require.Equal(t, want, Table(nil).Location(registry.Entry{Name: "mine", Type: typ, Block: []byte(block)}, "/fleet"))
 	}
 }
+
+func TestTypes_NameTheCloudsWhoseAPIHasPrices(t *testing.T) {
+	want := map[string]string{"digitalocean": "DigitalOcean", "hetzner": "Hetzner"}
+	for name, typ := range Types() {
+		require.Equal(t, want[name], typ.PricesFrom, name)
+	}
+}
