@@ -54,6 +54,7 @@ func (d *dispatcher) begin(ctx context.Context, p protocol, c *clientconn.Conn) 
 func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) error {
 	d.lastRequest.Touch()
 	r.requested = ""
+
 	var defaultPort uint16
 	if r.protocol == protocolHTTP {
 		defaultPort = httpPort
@@ -63,6 +64,7 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 		return proxyerr.BadRequest(err.Error())
 	}
 	r.destination = balancer.DestinationOf(to, !r.protocol.isTunnel() && !r.overTLS())
+
 	if r.client.OverLimit {
 		return proxyerr.ErrOverloaded
 	}
@@ -75,6 +77,7 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 	if err := r.checkNamespace(); err != nil {
 		return err
 	}
+
 	r.site = d.admission.Site(to.Host, r.destination.Site)
 	defer r.addWait(time.Now())
 	err = r.ticket.Admit(ctx, admission.Request{
@@ -92,6 +95,7 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 	if err != nil {
 		return err
 	}
+
 	r.isAdmitted = true
 	return r.checkSelector()
 }

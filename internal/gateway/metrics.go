@@ -32,6 +32,7 @@ func newMetrics(opts Options) *metrics {
 		Name: "egressfleet_gateway_spares_total",
 		Help: "Spare connections to exits, by how they ended: used, dead because the exit closed them, or unused.",
 	}, []string{"result"})
+
 	m := &metrics{
 		spares: upstream.SpareMetrics{
 			Open: factory.NewGauge(prometheus.GaugeOpts{
@@ -79,6 +80,7 @@ func newMetrics(opts Options) *metrics {
 			Buckets: []float64{.005, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30},
 		}),
 	}
+
 	for _, p := range []protocol{protocolConnect, protocolHTTP, protocolSOCKS, protocolIntercepted} {
 		for _, r := range []proxyerr.Result{
 			proxyerr.ResultOK, proxyerr.ResultBadRequest, proxyerr.ResultUnauthorized, proxyerr.ResultForbidden,
@@ -91,6 +93,7 @@ func newMetrics(opts Options) *metrics {
 	for _, rule := range []v1.Rule{v1.RuleDeny, v1.RuleSites, v1.RuleExits, v1.RuleRobots, v1.RuleBudget} {
 		m.refusals.WithLabelValues(string(rule))
 	}
+
 	if opts.List != nil && opts.Metrics != nil {
 		opts.Metrics.MustRegister(opts.List)
 	}

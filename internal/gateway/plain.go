@@ -54,6 +54,7 @@ func (h *plainHandler) serveProxyRequest(w http.ResponseWriter, req *http.Reques
 	defer h.finish(ctx, r)
 	r.requested = req.URL.Host
 	req = withRequest(ctx, req, r)
+
 	// Some clients leave TLS to their proxy, as wget2 does if it is built with libproxy. Elsewhere that would put an
 	// HTTPS request on the network in the clear, but the port of a run is on loopback.
 	leavesTLSToUs := req.URL.Scheme == upstream.SchemeHTTPS && r.client.Run != nil
@@ -62,6 +63,7 @@ func (h *plainHandler) serveProxyRequest(w http.ResponseWriter, req *http.Reques
 			"this is a forward proxy: send CONNECT host:port, or a request for an absolute http:// URL"))
 		return
 	}
+
 	var err error
 	r.identity, err = h.auth.fromHeader(r.client, req.Header.Get("Proxy-Authorization"))
 	h.recorder.noteLogin(r, req, err)
@@ -69,11 +71,13 @@ func (h *plainHandler) serveProxyRequest(w http.ResponseWriter, req *http.Reques
 		h.refuse(w, req, err)
 		return
 	}
+
 	r.failOnPause = asksToFailOnPause(req)
 	if !leavesTLSToUs {
 		h.forward(w, req, req.URL.Host)
 		return
 	}
+
 	to, err := target.Parse(req.URL.Host, httpsPort)
 	if err != nil {
 		h.refuse(w, req, proxyerr.BadRequest(err.Error()))

@@ -83,6 +83,7 @@ func (g *Gateway) pingExits(ctx context.Context, want supervision.Exits) exitSea
 	if lacksPool || len(exits) < want.Count {
 		return exitSearch{}
 	}
+
 	failures := make([]error, len(exits))
 	var pings errgroup.Group
 	pings.SetLimit(maxPings)
@@ -99,6 +100,7 @@ func (g *Gateway) pingExits(ctx context.Context, want supervision.Exits) exitSea
 		})
 	}
 	_ = pings.Wait()
+
 	failures = slices.DeleteFunc(failures, func(err error) bool { return err == nil })
 	answered := len(exits) - len(failures)
 	if answered >= want.Count {

@@ -75,6 +75,7 @@ func (rec *recorder) countResult(r *request, e *proxyerr.Error) {
 	if r.result != "" {
 		return
 	}
+
 	r.result = proxyerr.ResultOK
 	r.status = cmp.Or(r.status, http.StatusOK) // a tunnel has no response of the site
 	if e != nil {
@@ -87,16 +88,19 @@ func (rec *recorder) countResult(r *request, e *proxyerr.Error) {
 	if r.result == proxyerr.ResultCanceled {
 		r.status = 0
 	}
+
 	if r.result != proxyerr.ResultChallenged { // which precedes a normal login
 		rec.listRequest(r, e)
 	}
 	rec.metrics.requests.WithLabelValues(string(r.protocol), string(r.result)).Inc()
+
 	wasWaiting := r.wasQueued() || r.ticket.LackOfExit() != nil
 	diedWithCommand := r.result == proxyerr.ResultCanceled && wasWaiting && r.client.Run.IsWindingDown()
 	if e == admission.ErrWindingDown || diedWithCommand { // neither the site nor the fleet has failed
 		r.client.Run.CountUnsent(r.host())
 		return
 	}
+
 	if e != nil {
 		rec.countFailure(r, e)
 	}

@@ -77,6 +77,7 @@ func (g *Gateway) addAddresses(report *v1.Statistics) {
 	if report.ListEntryCount == 0 {
 		return
 	}
+
 	fields := map[string][]*string{} // by exit
 	addRows := func(rows []v1.Traffic) {
 		for i, row := range rows {
@@ -88,6 +89,7 @@ func (g *Gateway) addAddresses(report *v1.Statistics) {
 			fields[state.Name] = append(fields[state.Name], &states[i].Address)
 		}
 	}
+
 	addRows(report.Exits)
 	addStates(report.Ejected)
 	addStates(report.ListEntries)
@@ -95,6 +97,7 @@ func (g *Gateway) addAddresses(report *v1.Statistics) {
 		addRows(site.Exits)
 		addStates(site.ExitStates)
 	}
+
 	for _, m := range g.balancer.Candidates() {
 		if m.Resource != nil {
 			continue

@@ -93,17 +93,20 @@ func (h *tunnelHandler) openIntercepted(ctx context.Context, r *request, hostpor
 		h.refuse(ctx, r, r.client, err)
 		return
 	}
+
 	tunnel := &intercept.Tunnel{Client: r.client, Login: l, Target: r.destination.Target, FailOnPause: r.failOnPause}
 	var exit *balancer.Candidate
 	if r.namesExit && r.staysOnExit {
 		exit, _ = h.selection(r, "").Next() // the first request reports any failure
 	}
 	accept := func() error { return r.reply(r.client, exit, nil) }
+
 	run := r.client.Run
 	if run != nil {
 		run.UnderWay.Add(1) // beyond the end of r
 		defer run.UnderWay.Add(-1)
 	}
+
 	h.interceptor.Open(ctx, tunnel, accept, func(failure *proxyerr.Error) {
 		if failure == intercept.ErrAbandoned {
 			run.CountAbandoned(r.site.Current().Name)
@@ -139,12 +142,14 @@ func (h *tunnelHandler) dial(
 	if err := h.admit(ctx, r, hostport); err != nil {
 		return nil, nil, err
 	}
+
 	r.ticket.BeginWait()
 	err = h.checkRobotsTunnel(ctx, r)
 	r.ticket.EndWait()
 	if err != nil {
 		return nil, nil, err
 	}
+
 	start := time.Now()
 	var dialed time.Time
 	selection := h.selection(r, "")
@@ -157,6 +162,7 @@ func (h *tunnelHandler) dial(
 	if err != nil {
 		return nil, nil, err
 	}
+
 	r.ticket.Answered()
 	if r.site.Rule.Sign {
 		h.noteUnsigned(r, v1.UnsignedTunnel)

@@ -145,6 +145,7 @@ func (e *entity) evaluate(ctx workflow.Context) {
 	if len(candidates) == 0 {
 		return
 	}
+
 	in := feedbackact.CapacityInput{Leaving: e.state.recentlyActedOn(now)}
 	for _, s := range candidates {
 		in.Accused = append(in.Accused, s.Accused)
@@ -155,12 +156,14 @@ func (e *entity) evaluate(ctx workflow.Context) {
 		workflow.GetLogger(ctx).Warn("failed to count usable proxies; will retry", "error", err)
 		return
 	}
+
 	if e.version < versionFair {
 		capacity.Slots = nil // a released worker must be able to replay this run
 	}
 	if e.version < versionPools {
 		capacity.Members = nil
 	}
+
 	e.state.Looks++
 	decisions := e.state.decideAll(workflow.Now(ctx), candidates, capacity)
 	if len(decisions) == 0 {

@@ -108,12 +108,14 @@ func (s *State) addReport(now time.Time, r Report) {
 	if at.After(now) {
 		at = now
 	}
+
 	if r.Kind.Bans() {
 		s.addBan(now, Ban{Owner: r.Namespace, Domain: r.Domain, Key: r.EgressIP, At: r.At})
 		if !s.liftsKeepCases && s.lifted(r.Domain, r.EgressIP, r.At) {
 			return
 		}
 	}
+
 	if s.Cases == nil {
 		s.Cases = map[string]Case{}
 	}
@@ -130,6 +132,7 @@ func (s *State) addReport(now time.Time, r Report) {
 	if !known {
 		c = Case{Accused: id, Bans: map[string]int64{}, Slow: map[string]int64{}}
 	}
+
 	c.addDomain(r, at)
 	s.Cases[id.Key()] = c
 }

@@ -97,11 +97,13 @@ func (c *Controller) carryPauses(saved SavedPauses, l *limitsInForce) {
 		}
 		return hosts
 	}
+
 	for _, unpause := range saved.Unpauses {
 		for _, site := range withNewScopes(unpause.Site) {
 			c.pacer.Unpause(site, notAfterNow(unpause.At), 0)
 		}
 	}
+
 	for _, pause := range saved.Pauses {
 		for _, host := range withNewScopes(pause.Site) {
 			s, valid := c.parseSite(host, l)

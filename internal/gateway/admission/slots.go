@@ -108,6 +108,7 @@ func (c *Controller) enqueue(t *Ticket) (s *slot, waiting bool) {
 	if t.conn.IsClosed() {
 		return nil, false
 	}
+
 	grant := t.request.Grant
 	c.tickets[t] = grant
 	a := c.accounts[grant.Name]
@@ -115,6 +116,7 @@ func (c *Controller) enqueue(t *Ticket) (s *slot, waiting bool) {
 		a = &account{counted: map[*slot]struct{}{}}
 		c.accounts[grant.Name] = a
 	}
+
 	if old := c.slots[t.conn]; old != nil {
 		if _, held := a.counted[old]; held {
 			old.grant = grant
@@ -123,6 +125,7 @@ func (c *Controller) enqueue(t *Ticket) (s *slot, waiting bool) {
 		}
 		c.freeSlot(old)
 	}
+
 	s = &slot{account: a, conn: t.conn, grant: grant}
 	c.slots[t.conn] = s
 	s.take(t)
@@ -130,6 +133,7 @@ func (c *Controller) enqueue(t *Ticket) (s *slot, waiting bool) {
 		a.counted[s] = struct{}{}
 		return s, false
 	}
+
 	s.granted = make(chan struct{})
 	a.waiting = append(a.waiting, s)
 	return s, true

@@ -141,6 +141,7 @@ func (inv *inventory) rebuild(listed []*Candidate) {
 			unhealthy = append(unhealthy, m)
 		}
 	}
+
 	fleet = slices.DeleteFunc(fleet, func(m *Candidate) bool { return m.withheld })
 	sortAndHash(fleet)
 	markOlderMembers(fleet)
@@ -148,6 +149,7 @@ func (inv *inventory) rebuild(listed []*Candidate) {
 	for _, m := range fleet {
 		byKey[m.Key] = m
 	}
+
 	candidates := slices.Concat(fleet, listed)
 	inv.table = &table{
 		candidates:   candidates,
@@ -221,16 +223,19 @@ func (inv *inventory) fleetCandidates() (candidates []*Candidate) {
 	if inv.source == nil {
 		return nil
 	}
+
 	type version struct {
 		ref    v1.SecretRef
 		digest string
 	}
 	logins := map[version]*basicauth.Login{}
+
 	for _, p := range inv.source.Proxies {
 		e, usable := v1.EndpointOf(*p)
 		if !p.Status.Serving() {
 			continue
 		}
+
 		key := upstream.Key{
 			Name: e.Namespace + "/" + e.Name, Scheme: upstream.SchemeHTTP, Addr: net.JoinHostPort(e.IP, strconv.Itoa(e.Port)),
 			CreatedAt: p.Status.InstanceCreatedAt.UnixMilli(),
@@ -242,6 +247,7 @@ func (inv *inventory) fleetCandidates() (candidates []*Candidate) {
 		if ref := p.LoginRef(); ref != nil {
 			key.LoginRef = *ref
 		}
+
 		u := inv.upstream(key, e.Provider, func() *basicauth.Login {
 			if key.LoginRef == (v1.SecretRef{}) {
 				return new(basicauth.Login)
@@ -252,6 +258,7 @@ func (inv *inventory) fleetCandidates() (candidates []*Candidate) {
 			}
 			return logins[v]
 		})
+
 		candidates = append(candidates, &Candidate{
 			proxyHealth: u, Resource: p, labels: e.Labels, ExitID: exitIDOf(e), withheld: !usable,
 			Attrs: attributesOf(e),

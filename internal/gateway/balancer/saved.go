@@ -99,6 +99,7 @@ func (u savedUpstream) restore(t *table) *Candidate {
 func (b *Balancer) SaveSessions(since time.Time) (saved SavedSessions) {
 	upstreams := indexer[savedUpstream]{indexes: map[savedUpstream]int{}}
 	selectors := indexer[savedSelector]{indexes: map[savedSelector]int{}}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, token := range slices.Sorted(maps.Keys(b.sessions.byToken)) {
@@ -108,6 +109,7 @@ func (b *Balancer) SaveSessions(since time.Time) (saved SavedSessions) {
 			if s.usedAt.Before(since) {
 				continue
 			}
+
 			next := savedSession{Token: token, ID: ids[i], UsedAt: s.usedAt.Unix()}
 			for _, p := range s.pins {
 				if p.candidate != nil {
@@ -118,6 +120,7 @@ func (b *Balancer) SaveSessions(since time.Time) (saved SavedSessions) {
 			if len(next.Pins) == 0 {
 				continue
 			}
+
 			next.Exit = next.Pins[len(next.Pins)-1].Upstream
 			if s.exit != nil {
 				next.Exit = upstreams.index(saveUpstream(s.exit))
@@ -125,6 +128,7 @@ func (b *Balancer) SaveSessions(since time.Time) (saved SavedSessions) {
 			saved.Sessions = append(saved.Sessions, next)
 		}
 	}
+
 	saved.Upstreams = upstreams.values
 	saved.Selectors = selectors.values
 	return saved
@@ -153,6 +157,7 @@ func (b *Balancer) RestoreSessions(saved SavedSessions) {
 	for i, u := range saved.Upstreams {
 		candidates[i] = u.restore(t)
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, old := range saved.Sessions {
@@ -160,6 +165,7 @@ func (b *Balancer) RestoreSessions(saved SavedSessions) {
 		if time.Since(usedAt) >= b.sessions.timeout {
 			continue
 		}
+
 		key := sessionKey{old.Token, old.ID}
 		s := b.sessions.peek(key)
 		if s == nil {
@@ -167,11 +173,13 @@ func (b *Balancer) RestoreSessions(saved SavedSessions) {
 			s.usedAt = usedAt
 			s.since = usedAt
 		}
+
 		// A report against a placeholder for a fleet proxy would lack that proxy's identity.
 		exit := candidates[old.Exit]
 		if s.exit == nil && (exit.Listed || !exit.isPlaceholder) {
 			s.exit = exit
 		}
+
 		for _, savedPin := range old.Pins {
 			p := s.pinFor(proxyselector.Selector(saved.Selectors[savedPin.Selector]), savedPin.Narrowed)
 			if p.candidate == nil {

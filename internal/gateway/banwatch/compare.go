@@ -87,6 +87,7 @@ func (i *investigation) run(ctx context.Context) {
 		if round == 0 && i.Peers.Suspected(peer.ExitID) {
 			return // the site refuses every exit, and should get no further requests for it
 		}
+
 		// The two take turns to go first, or a site that refuses every second request would always hit the same.
 		peerServed, goOn := i.compare(ctx, peer, round%2 == 1)
 		if !goOn {
@@ -99,6 +100,7 @@ func (i *investigation) run(ctx context.Context) {
 			}
 			continue
 		}
+
 		losses++
 		i.mark.rounds++ // each of these comparisons starts after the previous one has ended
 		if settled := i.PeerServed(); settled {

@@ -77,6 +77,7 @@ func (f *File) read(dir string) {
 	if !f.loaded {
 		paths = append(paths, statestore.MainFile(dir, partName))
 	}
+
 	l := f.ledger
 	foundMain := false
 	problem := ""
@@ -96,6 +97,7 @@ func (f *File) read(dir string) {
 			f.lateFiles = append(f.lateFiles, path)
 		}
 	}
+
 	f.loaded = f.loaded || problem == ""
 	l.update(func() {
 		l.readProblem = problem

@@ -81,6 +81,7 @@ func open(files keypair.Files, log *slog.Logger, memory reload.Memory, anyDate b
 	if err != nil {
 		return nil, err
 	}
+
 	i.current, err = reload.Open(reload.Source[*authority]{
 		Name:  "CA for tls-intercept",
 		Paths: []string{files.Certificate, files.Key},
@@ -103,6 +104,7 @@ func open(files keypair.Files, log *slog.Logger, memory reload.Memory, anyDate b
 	if err != nil {
 		return nil, err
 	}
+
 	anyDate = false // an edit must not replace the CA with one that is out of date
 	return i, nil
 }

@@ -36,6 +36,7 @@ func (c *httpConn) Read(p []byte) (int, error) {
 	if c.socks.Load() {
 		return 0, io.EOF
 	}
+
 	n, err := c.Conn.Read(p)
 	if n > 0 {
 		c.SetIdle(false)
@@ -47,6 +48,7 @@ func (c *httpConn) Read(p []byte) (int, error) {
 		c.checkHandshake(err)
 		return n, err
 	}
+
 	c.detected = true
 	switch {
 	case p[0] == socks5.Version:

@@ -46,6 +46,7 @@ func (c causes) goal() (relay.Goal, reason) {
 	stopping := !c.shutdownAt.IsZero()
 	goal.KeepSilent = (c.replaced || c.crowded) && !c.mustLeave() && !c.limited
 	goal.CloseIdle = stopping && !c.replaced
+
 	drainEndsFirst := !stopping || c.drainEnd.Before(c.shutdownAt)
 	switch {
 	case draining && !c.overdue && drainEndsFirst:

@@ -49,6 +49,7 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 	if !relay.StartsTLS(outer.Pending[0]) {
 		return outer, outer.expectRequest(s.limits.Load().MaxHeaderBytes)
 	}
+
 	secure := tls.Server(outer, s.configFor(t.Client))
 	if err := secure.HandshakeContext(ctx); err != nil {
 		if refusal, ok := errors.AsType[*proxyerr.Error](err); ok {
@@ -63,11 +64,13 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 		}
 		return nil, errClientHandshake.WithHint(t.trustAdvice())
 	}
+
 	state := secure.ConnectionState()
 	t.TLSName = t.siteName(state.ServerName)
 	if state.NegotiatedProtocol == http2.NextProtoTLS {
 		return secure, nil // net/http serves HTTP/2 only on a bare *tls.Conn
 	}
+
 	inner := &tunnelConn{PrefixedConn: relay.PrefixedConn{Conn: secure}, tunnel: t}
 	failure := inner.expectRequest(s.limits.Load().MaxHeaderBytes)
 	if failure != nil && errors.Is(failure, proxyerr.ErrCanceled) && ctx.Err() == nil {

@@ -129,16 +129,19 @@ func (p *Pacer) Acquire(ctx context.Context, r Request, deadline time.Time) (*Tu
 	if !r.isLimited() && p.allPausesOver() {
 		return nil, nil //nolint:nilnil // see Turn
 	}
+
 	t, granted := p.enqueue(r, deadline)
 	if granted {
 		return t, nil
 	}
+
 	timeout := time.NewTimer(time.Until(deadline))
 	defer timeout.Stop()
 	if !r.GiveUpAt.IsZero() {
 		giveUp := time.AfterFunc(time.Until(r.GiveUpAt), func() { t.failIfPausedAt(deadline) })
 		defer giveUp.Stop()
 	}
+
 	select {
 	case <-t.granted:
 		return t, nil

@@ -264,19 +264,23 @@ func (t *Turn) timeoutError() *TimeoutError {
 	q := t.queue
 	q.pacer.mu.Lock()
 	defer q.pacer.mu.Unlock()
+
 	now := time.Now()
 	last := q.pacer.pauses.get(pauseKey{site: t.site})
 	if left := last.until.Sub(now); left > 0 {
 		return &TimeoutError{Paused: true, RetryAfter: left}
 	}
+
 	wait, _ := q.pacer.wait(t, now)
 	if t.isShared() {
 		wait = max(wait, q.pacer.windows.get(t.windowKey()).Opens.Sub(now))
 	}
+
 	forRate := q.othersAt(obstacle{site: t.site}) * last.spacing(now)
 	for _, rate := range t.rates {
 		forRate = max(forRate, q.othersAt(obstacle{rate: rate.limitKey})*q.pacer.spacing(rate))
 	}
+
 	var atHost time.Duration // the number of turns in line, among which t still is
 	lastTimeout := now
 	for _, s := range q.line {
@@ -290,6 +294,7 @@ func (t *Turn) timeoutError() *TimeoutError {
 	forDelay := max(atHost-1, 0) * q.pacer.spacing(t.delay)
 	// Under a long delay, most of the others time out too. A client that waited for them all would leave the site idle.
 	forDelay = min(forDelay, lastTimeout.Sub(now))
+
 	retryAfter := wait + max(forRate, forDelay)
 	if t.delay.spacing > 0 {
 		retryAfter = max(retryAfter, time.Second) // a turn may time out just as it is due, and 0 would mean unknown

@@ -48,6 +48,7 @@ func (e *Error) header() http.Header {
 	if e.Rule != "" && e.Status == http.StatusForbidden { // clients take it as final
 		status += "; rule=" + string(e.Rule)
 	}
+
 	h := http.Header{
 		"Proxy-Status":           {status + "; details=" + Quote(e.Details)},
 		"Content-Type":           {"text/plain; charset=utf-8"},

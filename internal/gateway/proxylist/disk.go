@@ -30,11 +30,13 @@ func (s *diskSource) load(_ context.Context, p parser, _ int) (*list, error) {
 	s.tried = true
 	previous := s.lastRead
 	s.lastRead = 0
+
 	file, err := s.open()
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
+
 	digest := xxhash.New()
 	if _, err := io.Copy(digest, io.NewSectionReader(file, 0, maxFileBytes+1)); err != nil {
 		return nil, err
@@ -46,6 +48,7 @@ func (s *diskSource) load(_ context.Context, p parser, _ int) (*list, error) {
 	case s.lastRead == s.parsed:
 		return nil, s.parseErr
 	}
+
 	content, err := limitfile.ReadAll(file, "the file", maxFileBytes)
 	if err != nil {
 		return nil, err
@@ -54,6 +57,7 @@ func (s *diskSource) load(_ context.Context, p parser, _ int) (*list, error) {
 	if isReload && s.lastRead != previous {
 		return nil, errNotDue
 	}
+
 	l, err := p.parse(content)
 	s.parsed = s.lastRead
 	s.parseErr = err

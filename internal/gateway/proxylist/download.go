@@ -58,6 +58,7 @@ func download(
 ) (content []byte, retryAfter time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, downloadTimeout)
 	defer cancel()
+
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, 0, withoutURL(err)
@@ -67,6 +68,7 @@ func download(
 		return nil, 0, withoutURL(err)
 	}
 	defer response.Body.Close()
+
 	if code := response.StatusCode; code != http.StatusOK {
 		// The server's own status text may quote the URL.
 		cause := fmt.Sprint("the server answered with status ", code)
@@ -79,6 +81,7 @@ func download(
 		return nil, retryafter.Delay(response.Header, time.Now()),
 			errors.New(plaintext.JoinFix(cause, "check the URL and the account with the vendor"))
 	}
+
 	if content, err = limitfile.ReadAll(response.Body, "the response", maxFileBytes); err != nil {
 		return nil, 0, withoutURL(err)
 	}

@@ -30,6 +30,7 @@ func (p parser) parseLine(line string) (Entry, error) {
 		}
 		line, split = line[len(prefix[0]):], p.splitAfterScheme
 	}
+
 	if err := checkLoginText(line); err != nil {
 		return Entry{}, err
 	}
@@ -37,6 +38,7 @@ func (p parser) parseLine(line string) (Entry, error) {
 	if err == nil {
 		f, err = split(line)
 	}
+
 	// The comma layout takes the rest of the line as the password, which is safe only on request.
 	guessedCommas := err == nil && f.layout == commaLayout.name && p.format == formatAuto
 	if err != nil || guessedCommas {
@@ -47,6 +49,7 @@ func (p parser) parseLine(line string) (Entry, error) {
 	if err != nil {
 		return Entry{}, err
 	}
+
 	if p.format == formatAuto && nextProxy.MatchString(f.password) {
 		return Entry{}, errors.New("the password runs into another proxy or an HTML tag; put one proxy on each line")
 	}

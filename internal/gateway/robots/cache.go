@@ -328,6 +328,7 @@ func (c *Cache) store(key loadKey, who Requester, file *File, failure *Failure) 
 	e := &entry{origin: key.origin, agent: key.agent, file: file, fetchedAt: now, nextFetch: now.Add(maxAge), usedAt: now}
 	e.origin.Host = strings.Clone(e.origin.Host) // or it would keep the head of a request in memory
 	e.domain = e.origin.Site()
+
 	old := c.find(key.origin)
 	evicted, wasEvicted := c.traceOf(key.origin.Host)
 	lacksCopy := old == nil || old.file == nil
@@ -335,6 +336,7 @@ func (c *Cache) store(key loadKey, who Requester, file *File, failure *Failure) 
 		// The copy would have gone on applying. Without it, a refusal would allow every page.
 		failure = &Failure{Reason: failure.Reason + ", and the rules that it has given before had to make room"}
 	}
+
 	if file != nil && !file.fetchedAt.IsZero() {
 		e.fetchedAt = file.fetchedAt
 		e.nextFetch = file.fetchedAt.Add(maxAge)
@@ -342,6 +344,7 @@ func (c *Cache) store(key loadKey, who Requester, file *File, failure *Failure) 
 	if failure != nil {
 		e.fail(cmp.Or(old, new(entry)), who, failure, now)
 	}
+
 	if key.agent == c.agent { // otherwise it was edited during the fetch
 		if old != nil {
 			c.remove(old)

@@ -40,10 +40,12 @@ func decode(body io.Reader, encoding string) (io.Reader, error) {
 		default:
 			continue
 		}
+
 		codings++
 		if codings > maxCodings {
 			return nil, ErrEncoding
 		}
+
 		compressed := bufio.NewReader(io.LimitReader(body, maxCompressedBytes))
 		if _, err := compressed.Peek(1); errors.Is(err, io.EOF) {
 			return strings.NewReader(""), nil
@@ -54,6 +56,7 @@ func decode(body io.Reader, encoding string) (io.Reader, error) {
 			return nil, err
 		}
 	}
+
 	return transform.NewReader(body, unicode.BOMOverride(transform.Nop)), nil
 }
 

@@ -159,6 +159,7 @@ func (r *row) save(origin time.Time) savedRow {
 	for _, p := range r.providers {
 		saved.ProviderBytes[p.provider] = p.bytes
 	}
+
 	for step := max(r.lastStep-Steps+1, 0); step <= r.lastStep; step++ {
 		if p := r.points[step%Steps]; p.Requests > 0 || r.bytesIn(step) > 0 {
 			middle := origin.Add(time.Duration(step)*Step + Step/2)
@@ -169,11 +170,13 @@ func (r *row) save(origin time.Time) savedRow {
 			saved.Points = append(saved.Points, point)
 		}
 	}
+
 	now := time.Since(origin)
 	saved.Work = r.work.amountAt(now)
 	for _, p := range r.recentRuns(now) {
 		saved.Runs = append(saved.Runs, savedRun{Own: float32(p.own.amountAt(now)), Whole: float32(p.whole.amountAt(now))})
 	}
+
 	if r.runLength > 0 {
 		saved.LastFailure = origin.Add(r.lastFailure)
 	}

@@ -61,6 +61,7 @@ func (p *spares) take(key spareKey, u *Proxy, open openFunc) (taken *spare) {
 		p.mu.Unlock()
 		return nil
 	}
+
 	wanted := 1
 	if i := slices.IndexFunc(p.shares[key.shareKey], func(s *spare) bool { return s.key == key }); i >= 0 {
 		taken = p.shares[key.shareKey][i]
@@ -69,6 +70,7 @@ func (p *spares) take(key spareKey, u *Proxy, open openFunc) (taken *spare) {
 			wanted++
 		}
 	}
+
 	now := time.Now()
 	last, _ := p.lastUse.Get(key)
 	p.lastUse.Add(key, now)
@@ -79,6 +81,7 @@ func (p *spares) take(key spareKey, u *Proxy, open openFunc) (taken *spare) {
 			p.start(key, u, open)
 		}
 	}
+
 	surplus := p.removeSurplus(key.shareKey, allowed)
 	p.mu.Unlock()
 	p.discard(surplus)
