@@ -18,11 +18,11 @@ import (
 // The workflow's change ID and its versions.
 const (
 	changeRun        = "run"
-	versionFirst     = 1 // 2026-11-30
-	versionPruneOnce = 2 // 2026-11-30: prune once per workflow task instead of once per batch
-	versionFair      = 3 // 2026-12-25: equal shares for namespaces; the disruption budget applies
-	versionPools     = 4 // 2026-12-25: a Pool's own budget applies to its members
-	versionPoolHolds = 5 // 2026-12-26: and also to holds of its members; a lifted ban stops counting
+	versionFirst     = 1
+	versionPruneOnce = 2 // prune once per workflow task instead of once per batch
+	versionFair      = 3 // equal shares for namespaces; the disruption budget applies
+	versionPools     = 4 // a Pool's own budget applies to its members
+	versionPoolHolds = 5 // and also to holds of its members; a lifted ban stops counting
 	versionNewest    = versionPoolHolds
 )
 
