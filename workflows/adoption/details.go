@@ -21,6 +21,7 @@ func (r *Result) Markdown() string {
 		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %d | %d | %s |\n",
 			p.Provider, p.Listed, p.Living, p.Adoptable, p.Adopted, p.Left, p.Orphans, note)
 	}
+
 	left := maxShown
 	for _, p := range r.Providers {
 		shown := p.Claims[:min(left, len(p.Claims))]

@@ -39,6 +39,7 @@ func (e *entity) watch(ctx workflow.Context, within time.Duration) (seen members
 	if e.woken {
 		e.woken, within = false, 0
 	}
+
 	in := e.watchInput(workflow.Now(ctx), within)
 	ctx, cancel := workflow.WithCancel(workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
 		StartToCloseTimeout: in.Hold + pollTimeout, Summary: watchSummary(e.state.Status),
@@ -46,6 +47,7 @@ func (e *entity) watch(ctx workflow.Context, within time.Duration) (seen members
 		RetryPolicy: &temporal.RetryPolicy{BackoffCoefficient: 1, InitialInterval: 2 * time.Second},
 	}))
 	defer cancel()
+
 	f := workflow.ExecuteActivity(ctx, acts.WatchMembers, in)
 	e.await(ctx, func() bool {
 		// A single poll must finish, or a run that is always due to continue as new would never plan.
@@ -57,6 +59,7 @@ func (e *entity) watch(ctx workflow.Context, within time.Duration) (seen members
 		}
 		return interruptible && e.shouldContinueAsNew(ctx)
 	})
+
 	if e.woken || !f.IsReady() {
 		return seen, false
 	}

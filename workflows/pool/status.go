@@ -85,6 +85,7 @@ func (s *State) setConditions(now time.Time, previous, conditions []v1.Condition
 			Message: s.deletingMessage(),
 		})
 	}
+
 	before := v1.PoolStatus{Conditions: previous}
 	for i, c := range conditions {
 		conditions[i].LastTransitionTime = now
@@ -92,6 +93,7 @@ func (s *State) setConditions(now time.Time, previous, conditions []v1.Condition
 			conditions[i].LastTransitionTime = old.LastTransitionTime
 		}
 	}
+
 	s.Status.Conditions = conditions
 	s.Status.Phase = s.phase()
 }

@@ -115,6 +115,7 @@ func planSummary(state *State, request string, seen members.WatchResult) string 
 	if request != "" {
 		s.note(describeRequest(request, state.replicas()))
 	}
+
 	known := make(map[string]planner.Observation, len(state.Planner.Members))
 	for _, m := range state.Planner.Members {
 		known[m.Name] = m.Observation
@@ -125,6 +126,7 @@ func planSummary(state *State, request string, seen members.WatchResult) string 
 	for _, name := range seen.Gone {
 		s.add("", name, " gone")
 	}
+
 	// The first reading of the bans or the secrets is not a change.
 	knownBans := state.Planner.Bans.Digest
 	if seen.Bans != nil && knownBans != "" && seen.Bans.Digest() != knownBans {
@@ -142,6 +144,7 @@ func planSummary(state *State, request string, seen members.WatchResult) string 
 	case state.ListingDown:
 		s.note("Visibility is back")
 	}
+
 	if len(s) == 0 {
 		s.note("check times such as minReady and maxAge")
 	}

@@ -46,6 +46,7 @@ func Run(ctx workflow.Context, in *Input) error {
 	if err := e.register(ctx); err != nil {
 		return err
 	}
+
 	// A cancel request means delete, so it must not cancel the activities.
 	ctx, _ = workflow.NewDisconnectedContext(ctx)
 	e.publish(ctx)
@@ -58,10 +59,12 @@ func Run(ctx workflow.Context, in *Input) error {
 			e.flush(ctx)
 			return nil
 		}
+
 		within = 0
 		if ok {
 			within = e.round(ctx, seen)
 		}
+
 		e.sendDeletes(ctx)
 		e.publish(ctx)
 		if e.shouldContinueAsNew(ctx) {
@@ -108,12 +111,14 @@ func (e *entity) round(ctx workflow.Context, seen members.WatchResult) time.Dura
 	s.Secrets = seen.Secrets
 	s.FallbackSecrets = seen.FallbackSecrets
 	s.ListingDown = seen.ListingDown
+
 	idleCheck, fellAsleep := s.checkIdle(now)
 	if fellAsleep {
 		s.Planner.Retarget()
 		e.addEvent(ctx, v1.ConditionIdle, "unused for "+string(s.Spec.Idle.After))
 		news = "plan: the Pool is idle"
 	}
+
 	plan := e.plan(ctx, seen.Changes, news)
 	if plan.Proven {
 		s.keepAsFallback()
@@ -124,10 +129,12 @@ func (e *entity) round(ctx workflow.Context, seen members.WatchResult) time.Dura
 	if !seen.Incomplete {
 		e.setStatus(ctx, plan.Status)
 	}
+
 	e.execute(ctx, plan)
 	if plan.More {
 		return 0
 	}
+
 	within := watchLease
 	for _, at := range []time.Time{plan.WakeAt, idleCheck} {
 		if !at.IsZero() {

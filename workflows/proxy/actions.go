@@ -37,6 +37,7 @@ func (e *entity) createInstance(ctx workflow.Context) *failure {
 		Limits: e.timing.Create, Summary: "create the instance on " + e.state.Spec.Provider,
 		Priority: activities.PriorityCreate,
 	})
+
 	var created instance.CreateResult
 	if err := e.runActivityInto(ctx, instances.CreateInstance, e.createInput(), &created); err != nil {
 		f := &failure{Fault: providererr.Decode(err)}
@@ -61,6 +62,7 @@ func (e *entity) createInstance(ctx workflow.Context) *failure {
 		}
 		return f
 	}
+
 	e.state.Status.ProviderID = created.ID
 	e.state.Creating = false
 	e.state.AnswerAt = workflow.Now(ctx)

@@ -54,10 +54,12 @@ func (e *entity) handleApply(ctx workflow.Context, in ApplyInput) {
 		spec.TLS = nil
 	}
 	spec = e.upgradeFor(ctx, spec)
+
 	e.clearAdopted(spec)
 	if usesSecrets(spec) && !e.leavesSecretsToPool(ctx) {
 		s.SecretStale = true
 	}
+
 	relabelled := !maps.Equal(in.Labels, s.Labels)
 	if relabelled {
 		s.Labels = in.Labels
@@ -70,6 +72,7 @@ func (e *entity) handleApply(ctx workflow.Context, in ApplyInput) {
 		e.wake(ctx, v1.ReasonSpecChanged, fmt.Sprintf("generation %d", s.Generation))
 		return
 	}
+
 	if relabelled {
 		s.countLabelEdit()
 	}

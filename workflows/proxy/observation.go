@@ -72,6 +72,7 @@ func (s State) withObservation(o observation) State {
 	if o.Failure == nil {
 		s.Known.Failure = ""
 	}
+
 	switch {
 	case o.Failure != nil:
 		s.Known.Failure = o.Failure.Class

@@ -43,6 +43,7 @@ func (e *entity) publish(ctx workflow.Context) {
 	e.state.noteServed()
 	p := e.proxy()
 	workflow.SetCurrentDetails(ctx, details(p))
+
 	digest, err := digestOf(p)
 	if err != nil {
 		return
@@ -51,12 +52,14 @@ func (e *entity) publish(ctx workflow.Context) {
 	if !changed && !e.needsTimestamp() {
 		return
 	}
+
 	if changed {
 		e.state.Published = digest
 		if err := workflow.UpsertMemo(ctx, map[string]any{MemoProxy: p}); err != nil {
 			workflow.GetLogger(ctx).Error("publishing the memo", "error", err)
 		}
 	}
+
 	attrs := searchable(p, e.state.reason())
 	if e.state.beforeV9 { // whether an upsert happens depends on this value, so replay needs the old rule
 		attrs.Healthy = attrs.Healthy && p.Status.Phase == v1.PhaseRunning

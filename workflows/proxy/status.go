@@ -18,12 +18,14 @@ func (e *entity) updateStatus(ctx workflow.Context, p plan, o observation) {
 		p.Phase = v1.PhaseDeleting
 		p.Reason = v1.ReasonInProgress
 	}
+
 	previous, previousReason := s.Status, s.reason()
 	s.countFailure(f, p)
 	s.Status.NextAttemptAt = time.Time{}
 	if p.Next.hasTimer() {
 		s.Status.NextAttemptAt = now.Add(e.backoff(p.Next.interval))
 	}
+
 	s.Status.Phase = p.Phase
 	s.Status.SpecHash = s.MadeFrom
 	if previous.Phase != p.Phase {
@@ -36,6 +38,7 @@ func (e *entity) updateStatus(ctx workflow.Context, p plan, o observation) {
 	overdue := e.updateOverdue(now)
 	s.setConditions(now, p, f)
 	s.setReplacementConditions(now)
+
 	changed := previous.Phase != p.Phase || previousReason != s.reason()
 	acted := f == nil && p.needsEvent(previous.Phase)
 	if changed || acted {
@@ -44,6 +47,7 @@ func (e *entity) updateStatus(ctx workflow.Context, p plan, o observation) {
 	if overdue {
 		e.addDeadlineEvent(ctx)
 	}
+
 	e.publish(ctx)
 }
 

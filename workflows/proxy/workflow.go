@@ -78,6 +78,7 @@ func newEntity(ctx workflow.Context, t *Timing, in *Input) (*entity, error) {
 	if in == nil {
 		in = &Input{}
 	}
+
 	info := workflow.GetInfo(ctx)
 	namespace, name, err := NamesOf(info.WorkflowExecution.ID)
 	if err == nil {
@@ -92,6 +93,7 @@ func newEntity(ctx workflow.Context, t *Timing, in *Input) (*entity, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	e := &entity{
 		// The SDK's test environment has no first run ID.
 		uid:       cmp.Or(in.UID, info.FirstRunID, info.WorkflowExecution.RunID),
@@ -101,6 +103,7 @@ func newEntity(ctx workflow.Context, t *Timing, in *Input) (*entity, error) {
 		e.state = *in.State
 		return e, nil
 	}
+
 	e.state = State{
 		Spec: in.Spec, Labels: in.Labels, Generation: 1,
 		CreatedAt: info.WorkflowStartTime, BornOf: in.RequestID, Pool: in.Pool,
@@ -108,6 +111,7 @@ func newEntity(ctx workflow.Context, t *Timing, in *Input) (*entity, error) {
 	e.state.Status.Phase = v1.PhasePending
 	e.state.Status.Since = info.WorkflowStartTime
 	e.state.Wanted = info.WorkflowStartTime
+
 	switch {
 	case in.Adopt != nil:
 		e.state.adopt(*in.Adopt, info.WorkflowStartTime)
