@@ -122,6 +122,7 @@ func (a *Activities) SweepDrift(ctx context.Context, in Input) (DriftReport, err
 	sweep := func(ctx context.Context, p providers.Provider) (DriftReport, error) {
 		endTurn := sweepturn.Await(ctx, a.Instances, in.Provider)
 		defer endTurn()
+
 		proxies, err := a.proxies(ctx, in.Provider)
 		if err != nil {
 			return DriftReport{}, err
@@ -133,6 +134,7 @@ func (a *Activities) SweepDrift(ctx context.Context, in Input) (DriftReport, err
 			a.recheck(ctx, in, unverified(proxies, providers.Inventory{}, nil))
 			return DriftReport{}, err
 		}
+
 		r := DriftReport{Provider: in.Provider, Running: countRunning(proxies), Listed: len(listing.Instances)}
 		r.Omitted = payload.SummarizeOmitted(listing.Omitted)
 		var hints []Hint
@@ -142,6 +144,7 @@ func (a *Activities) SweepDrift(ctx context.Context, in Input) (DriftReport, err
 			hints = append(hints, a.sendHint(ctx, d.to, d.hint, in.Plan))
 		}
 		r.Rechecked = a.recheck(ctx, in, unverified(proxies, listing, drifting))
+
 		changed, err := a.secretHints(ctx, in.Provider, proxies, drifting)
 		if err != nil {
 			return DriftReport{}, err
@@ -150,6 +153,7 @@ func (a *Activities) SweepDrift(ctx context.Context, in Input) (DriftReport, err
 			hints = append(hints, a.sendHint(ctx, c.to, c.hint, in.Plan))
 		}
 		r.setHints(hints)
+
 		if a.Owners != nil {
 			r.Unowned = a.census(in.Provider, proxies).Unowned(listCtx, p, listing.Instances)
 		}

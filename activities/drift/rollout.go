@@ -58,6 +58,7 @@ func (v secretVersions) plan(
 			}
 		}
 	}
+
 	for _, step := range disruption.New(size, members, now).Roll(targets, now) {
 		h := pending[step.Key]
 		h.hint.Deferred = step.Deferred

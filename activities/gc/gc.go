@@ -89,6 +89,7 @@ func (a *Activities) SweepOrphans(ctx context.Context, in Input) (SweepReport, e
 		defer cancel()
 		endTurn := sweepturn.Await(ctx, a.Instances, in.Provider)
 		defer endTurn()
+
 		all, err := invoke.List(ctx, in.Provider, p)
 		if err != nil {
 			return SweepReport{}, err
@@ -97,6 +98,7 @@ func (a *Activities) SweepOrphans(ctx context.Context, in Input) (SweepReport, e
 		if err != nil {
 			return SweepReport{}, err
 		}
+
 		s := &sweeper{Activities: a, in: in, provider: p, resources: resourcesOf(all), policy: policy{
 			Snapshot: owners, now: time.Now(), provider: in.Provider, unproven: in.Unproven,
 			duplicates: duplicatesOf(all.Instances, owners.Installation),
@@ -104,6 +106,7 @@ func (a *Activities) SweepOrphans(ctx context.Context, in Input) (SweepReport, e
 		s.decideAll(ctx)
 		s.spareSecondCopy(ctx)
 		endTurn() // deletes may take minutes
+
 		report := s.collect(ctx, all.Instances)
 		report.Omitted = payload.SummarizeOmitted(all.Omitted)
 		if !in.Plan {

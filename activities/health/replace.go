@@ -53,6 +53,7 @@ func (a *Activities) ReplaceFailing(ctx context.Context, in ReplaceInput) (out R
 		return out, err
 	}
 	out.Busy = budget.Used()
+
 	var errs []error
 	for _, f := range in.Failing {
 		key := f.Namespace + "/" + f.Name
@@ -72,6 +73,7 @@ func (a *Activities) ReplaceFailing(ctx context.Context, in ReplaceInput) (out R
 			budget.Take(key)
 		}
 	}
+
 	if len(out.Asked) > 0 {
 		return out, nil // the next round retries the failed ones
 	}

@@ -45,6 +45,7 @@ func (a *Activities) readSecrets(refs SecretRefs) (s Secrets) {
 		}
 		s.CloudInit = v1.Digest(content)
 	}
+
 	if ref := refs.Login; ref != nil {
 		login, digest, err := store.InstanceLogin(a.Instances.Installation, *ref)
 		if err != nil {
@@ -55,6 +56,7 @@ func (a *Activities) readSecrets(refs SecretRefs) (s Secrets) {
 		}
 		s.Login = digest
 	}
+
 	if ref := refs.TLS; ref != nil {
 		certificate, err := store.Certificate(*ref)
 		if err != nil {

@@ -73,6 +73,7 @@ func (a *Activities) WatchMembers(ctx context.Context, in WatchInput) (WatchResu
 	} else {
 		release()
 	}
+
 	// Bans from before this watch could be older than those of the last plan, and seem to be lifted.
 	scheduled := start.Add(-invoke.Elapsed(ctx))
 	// A listing from before this attempt could be older than the one that another worker reported.
@@ -90,6 +91,7 @@ func (a *Activities) WatchMembers(ctx context.Context, in WatchInput) (WatchResu
 		case !hasSlot || out.ListingDown:
 			return WatchResult{}, invoke.RetryAfter(in.delay(elapsed, maxRetryInterval), unchanged)
 		}
+
 		since = time.Now()
 		delay := in.delay(elapsed, maxPollInterval)
 		if time.Since(start)+delay > in.Hold {

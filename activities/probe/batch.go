@@ -196,12 +196,14 @@ func (b *batch) recheck(ctx context.Context, results []Ruling, targets []Target)
 			recheckJobs = append(recheckJobs, Job{Target: targets[i]})
 		}
 	}
+
 	finalControls := b.prober.startControls(ctx, recheckJobs)
 	for _, i := range reliedOnTarget {
 		if control := finalControls[targets[i]](); !control.Reached {
 			results[i] = withdraw(b.jobs[i].Before, results[i], "but it was down at the end of the round: "+control.Text)
 		}
 	}
+
 	if len(reliedOnNetwork) == 0 {
 		return
 	}

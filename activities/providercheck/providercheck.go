@@ -114,12 +114,14 @@ func (a *Activities) check(ctx context.Context, name string) (res Result) {
 		res.Targets = notReady(name, providers.ReasonAPIError, providererr.ErrNotConfigured.Error())
 		return res
 	}
+
 	if a.TypeOf != nil {
 		res.Type = a.TypeOf(name)
 	}
 	res.MaxInstances = ceiling.Of(p)
 	release, addPrices := startPricing(ctx, name, p, release)
 	defer addPrices(&res)
+
 	start := time.Now()
 	ctx = providers.WithLogger(ctx, providers.Logger(ctx).With(slog.String("provider", name)))
 	var increment atomic.Int64 // still reported if Check then hangs or panics
@@ -134,6 +136,7 @@ func (a *Activities) check(ctx context.Context, name string) (res Result) {
 		}
 		return checker.Check(ctx), nil
 	})
+
 	res.BillingIncrement = time.Duration(increment.Load())
 	if !supported && r.Err == nil {
 		return res
@@ -147,6 +150,7 @@ func (a *Activities) check(ctx context.Context, name string) (res Result) {
 	case r.Err != nil:
 		res.Targets = notReady(name, providers.ReasonTimeout, r.Err.Error())
 	}
+
 	res.Targets = slices.Clone(res.Targets) // the provider may retain the slice
 	for i := range res.Targets {
 		res.Targets[i].Message = payload.Truncate(res.Targets[i].Message, payload.MaxMessage)
@@ -181,6 +185,7 @@ func truncateResults(results []Result) {
 			return
 		}
 	}
+
 	budget := payload.Budget{Lines: maxResultBytes, Bytes: maxResultBytes}
 	for i := range results {
 		res := &results[i]

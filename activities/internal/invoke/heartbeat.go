@@ -24,6 +24,7 @@ func Heartbeat(ctx context.Context) (context.Context, func()) {
 	if activity.GetInfo(ctx).HeartbeatTimeout == 0 {
 		return ctx, func() {}
 	}
+
 	var mu sync.Mutex
 	last, queued := "", lastQueued(ctx)
 	progressCtx := providers.WithProgress(ctx, func(done, total int64, label string) {
@@ -32,6 +33,7 @@ func Heartbeat(ctx context.Context) (context.Context, func()) {
 		last = fmt.Sprintf("%s: %d of %d", label, done, total)
 		recordHeartbeat(ctx, last, queued)
 	})
+
 	stopped := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() {

@@ -74,11 +74,13 @@ func Guard[T any](ctx context.Context, name string, fn func(context.Context) (T,
 		r.Value, r.Err = fn(ctx)
 		returned = true
 	}()
+
 	select {
 	case r := <-done:
 		return r
 	case <-ctx.Done():
 	}
+
 	select {
 	case r := <-done:
 		return r
