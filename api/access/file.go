@@ -69,6 +69,7 @@ func open(path string, log *slog.Logger, now func() time.Time, memory reload.Mem
 	if err != nil {
 		return nil, fmt.Errorf("api.tokensFile: %w", err)
 	}
+
 	f.tokens.Store(f.settled.Current())
 	f.warnNoTokens()
 	f.warnSharedSecrets()

@@ -114,6 +114,7 @@ func parseEntry(v document.Value) (tokenEntry, error) {
 	if err := refusePlainToken(v); err != nil {
 		return tokenEntry{}, err
 	}
+
 	c := tokenConfig{PerSecond: defaultRate}
 	if err := v.Decode(&c); err != nil {
 		return tokenEntry{}, err
@@ -130,6 +131,7 @@ func parseEntry(v document.Value) (tokenEntry, error) {
 	case c.PerSecond <= 0 || c.PerSecond > maxRate:
 		return tokenEntry{}, v.Get("requestsPerSecond").Errorf("is out of range; use a rate above 0, up to %d", maxRate)
 	}
+
 	sign := slices.Contains(c.Scopes, ScopeSign)
 	g := &Grant{
 		Name: c.Name, gateway: sign || slices.Contains(c.Scopes, ScopeGateway), sign: sign, done: make(chan struct{}),

@@ -72,6 +72,7 @@ func costRows(
 		unownedOf[u.Provider] = append(unownedOf[u.Provider], u)
 		names = append(names, u.Provider)
 	}
+
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		e := prices.Proxies(proxiesOf[name]...)
@@ -80,6 +81,7 @@ func costRows(
 		if instances == 0 { // traffic has a price even so
 			e.Add(price.FromAPI(prices[name]), "", 0)
 		}
+
 		row := costRow{
 			Provider: cmp.Or(name, "proxy list"), Instances: instances, Monthly: e.Total(), TrafficPrice: e.Traffic(),
 		}

@@ -103,6 +103,7 @@ func NewFleet(in FleetInput) Fleet {
 	f.Problems = problemsOf(in)
 	f.Notice = unpauseNotices[in.Done]
 	f.NoProxies = in.NoProxies
+
 	f.Sites = sitesPanelOf(SitesInput{
 		Viewer: in.Viewer, Now: in.Now, Statistics: in.Traffic, Limit: traffictext.DefaultLimit,
 	}, topSites)
@@ -111,6 +112,7 @@ func NewFleet(in FleetInput) Fleet {
 	if hasStatistics {
 		f.Charts = chartsOf(in.Now, in.Traffic.Total, in.Traffic.History)
 	}
+
 	f.Turn = urlWith(in.Query, "live", "off")
 	if f.Paused {
 		f.Turn = urlWith(in.Query, "live", "")
@@ -118,6 +120,7 @@ func NewFleet(in FleetInput) Fleet {
 	}
 	f.setPagination(in)
 	f.setFilterForm(in)
+
 	f.Table = tableOf(in.Now, in.Items, in.Workflow)
 	f.Rows = f.Table.Rows
 	f.Gateway = gatewayOf(in.Gateway, in.Viewer)
@@ -125,6 +128,7 @@ func NewFleet(in FleetInput) Fleet {
 	f.Count = countText(in.Found, len(in.All), f.Filtered)
 	f.List = listPanelOf(in.Now, in.Traffic)
 	f.OnlyList = len(f.List.Rows) > 0 && len(in.All) == 0 && in.NoProxies == "" && !f.Filtered
+
 	f.Cost = fleetCost(in.Prices, in.All, in.Orphans.Unowned)
 	if in.NoProxies == "" {
 		f.Costs = costTable{f.Cost, costRows(in.Prices, in.All, in.Orphans.Unowned, in.Traffic.ProviderBytes), hasStatistics}

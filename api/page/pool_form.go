@@ -152,6 +152,7 @@ func ParsePool(form url.Values) (v1.Pool, error) {
 	login, loginErr := parseSecretRef(templatePath+"authRef", get("authRef"))
 	certificate, tlsErr := parseSecretRef(templatePath+"tls", get("tls"))
 	probeLogin, probeLoginErr := parseSecretRef(healthPath+"proxyAuthRef", get("healthAuthRef"))
+
 	return v1.Pool{
 		Kind: v1.KindPool, Metadata: v1.Metadata{Namespace: get("namespace"), Name: get("name")},
 		Spec: v1.PoolSpec{

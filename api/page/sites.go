@@ -70,10 +70,12 @@ func NewSites(in SitesInput) Sites {
 	if s.Live {
 		s.Turn = in.urlWith("live", "off")
 	}
+
 	chosen := cmp.Or(in.Query.Get("order"), traffictext.Orders()[0])
 	for _, order := range traffictext.Orders() {
 		s.Orders = append(s.Orders, orderLink{order, in.urlWith("order", order), order == chosen})
 	}
+
 	s.Limits = limitsPanelOf(in.Now, stats)
 	total := stats.Total
 	s.Total = trafficRowOf(in.Now, total)
@@ -94,6 +96,7 @@ func NewSites(in SitesInput) Sites {
 			in.siteTable(in.Limit, "/sites"), in.table("Exit", stats.Exits), in.table("Token", stats.Tokens),
 		}
 	}
+
 	s.Charts = chartsOf(in.Now, total, stats.History)
 	s.Statuses = traffictext.Statuses(total, len(total.Statuses))
 	for _, cause := range traffictext.Causes(total) {

@@ -31,11 +31,13 @@ func (h *Handler) ReportProxy(
 	if err != nil {
 		return nil, err
 	}
+
 	grant := access.Of(ctx)
 	if !grant.AllowsSite(domain) { // bans and pauses hold back every token
 		return nil, problem.Forbidden.ForField("domain", report.Domain,
 			"is not among the sites of the token "+grant.Name+"; add it to the token's sites, or use another token")
 	}
+
 	f := filters{p.Namespace, p.Pool, p.Provider, p.Region, p.Zone, p.Labels, string(p.Healthy), domain}
 	q, err := h.newQuery(ctx, queryKey{filters: f})
 	if err != nil {
@@ -45,17 +47,20 @@ func (h *Handler) ReportProxy(
 	if err != nil {
 		return nil, err
 	}
+
 	report.Domain = domain
 	// A site that refuses a signed request means the crawler, not the exit.
 	isSigned := h.isSigned(grant, report)
 	if isSigned && report.Kind.Bans() {
 		report.Kind = v1.ReportDenied
 	}
+
 	resolver := exitResolver{handler: h, grant: grant, state: state, report: report, now: h.Clock.Now().UTC()}
 	exit, err := resolver.resolve()
 	if err != nil {
 		return nil, err
 	}
+
 	blamed := exit
 	if isSigned && report.Kind == v1.ReportRateLimited {
 		blamed.EgressIP = "" // which pauses the whole site
@@ -65,10 +70,12 @@ func (h *Handler) ReportProxy(
 		return nil, err
 	}
 	h.count(grant, report, exit)
+
 	result.Version = v1.DiscoveryVersion
 	result.GeneratedAt = state.At.UTC()
 	result.Stale = state.Stale
 	result.AgeSeconds = staleSeconds(state)
+
 	// With an unknown exit, the pick could be the very proxy that was reported.
 	// After a rate limit, another proxy would only bring the site the same load.
 	offersAnother := !exit.unknown && report.Kind != v1.ReportRateLimited && !isSigned

@@ -37,6 +37,7 @@ func Trace(provider trace.TracerProvider) echo.MiddlewareFunc {
 			if isRead && !trace.SpanContextFromContext(ctx).IsValid() {
 				return next(c)
 			}
+
 			method, route := problem.Truncate(r.Method, problem.MaxValueRunes), cmp.Or(c.Path(), noRoute)
 			ctx, span := tracer.Start(ctx, method+" "+route, trace.WithSpanKind(trace.SpanKindServer),
 				trace.WithAttributes(attribute.String("http.request.method", method), attribute.String("http.route", route)))
@@ -44,6 +45,7 @@ func Trace(provider trace.TracerProvider) echo.MiddlewareFunc {
 			for _, a := range proxyAttrs(c) {
 				span.SetAttributes(attribute.String("proxy."+a.Key, a.Value.String()))
 			}
+
 			c.SetRequest(r.WithContext(ctx))
 			err := next(c)
 			status := c.Response().Status

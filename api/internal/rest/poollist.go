@@ -48,6 +48,7 @@ func (h *Handler) listPools(
 	if err != nil {
 		return list, err
 	}
+
 	if _, none := h.poolFleet.(noPools); none {
 		return list, errNoPools
 	}
@@ -55,6 +56,7 @@ func (h *Handler) listPools(
 	if err != nil {
 		return list, err
 	}
+
 	items := []v1.Pool{} // encode as [], not null
 	for _, p := range pools {
 		if emptyOrEqual(namespace, p.Metadata.Namespace) && h.pools.visible(ctx, p) && match(p) {

@@ -23,11 +23,13 @@ func awaitSettled[T object](ctx context.Context, h *Handler, waitParam string, r
 	if err != nil || timeout == 0 {
 		return r, err
 	}
+
 	release, full := h.waitSlots.Acquire(ctx)
 	if full != nil {
 		return r, nil
 	}
 	defer release()
+
 	deadline, stop := h.clock.Ticker(timeout)
 	defer stop()
 	ticks, stopTicks := h.clock.Ticker(PollInterval)
@@ -46,6 +48,7 @@ func awaitSettled[T object](ctx context.Context, h *Handler, waitParam string, r
 		}
 		return true
 	}
+
 	if until(func() bool { return r.poll(ctx) }) && r.resource.changesOthers {
 		h.awaitRefresh(until)
 	}

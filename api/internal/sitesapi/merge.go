@@ -91,6 +91,7 @@ func mergeSite(parts []v1.SiteTraffic, order sitestats.Order, limit int) v1.Site
 		files = append(files, part.Robots...)
 		merged.Unenforced = append(merged.Unenforced, part.Unenforced...)
 	}
+
 	slices.Sort(merged.Unenforced)
 	merged.Unenforced = slices.Compact(merged.Unenforced)
 	merged.RateLimit, merged.RateLimitShared = mergeRateLimits(parts)

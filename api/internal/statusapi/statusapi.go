@@ -149,10 +149,12 @@ func (h *Handler) addFleet(grant *access.Grant, process status.Process, in *stat
 	if h.View == nil {
 		return
 	}
+
 	state, loaded := h.View.Current()
 	pools, poolsLoaded := h.View.Pools()
 	current := loaded && !state.Stale && !state.Restored
 	in.Stale = !current || !poolsLoaded
+
 	starting := !h.View.Loaded() && in.Now.Sub(h.Started) < startTime
 	switch {
 	case !in.Stale, process.Has(v1.ProblemTemporalDown):
@@ -169,6 +171,7 @@ func (h *Handler) addFleet(grant *access.Grant, process status.Process, in *stat
 		}
 		in.Known = append(in.Known, status.TemporalDown(failure, since, process.TemporalFix()))
 	}
+
 	if !loaded || state.Restored { // a restored view has only what a gateway needs
 		return
 	}

@@ -84,6 +84,7 @@ func (h *Handler) table(c echo.Context, query url.Values) (in page.FleetInput, e
 	if err != nil {
 		return in, err
 	}
+
 	in = page.FleetInput{Now: h.Clock.Now(), Query: query}
 	state, err := h.Current()
 	if err != nil { // the problems and the traffic matter most during an outage
@@ -92,6 +93,7 @@ func (h *Handler) table(c echo.Context, query url.Values) (in page.FleetInput, e
 	}
 	in.AsOf = state.At
 	in.Stale = state.Stale
+
 	var matching []v1.Proxy
 	grant, namespace := access.Of(c.Request().Context()), query.Get("namespace")
 	for _, shared := range state.Proxies {
@@ -105,6 +107,7 @@ func (h *Handler) table(c echo.Context, query url.Values) (in page.FleetInput, e
 			matching = append(matching, p)
 		}
 	}
+
 	list := q.Page(matching, after)
 	in.Found, in.Items, in.Continue = len(matching), list.Items, list.Continue
 	return in, nil

@@ -62,6 +62,7 @@ func (h *Handler) submitUnpause(c echo.Context) error {
 	if err != nil {
 		return err
 	}
+
 	wasPaused := !result.PausedUntil.IsZero() || result.Exits > 0
 	wasSlowed := result.SpacingSeconds > 0 || result.SlowedExits > 0
 	query := url.Values{"done": {"unpause"}}
@@ -75,6 +76,7 @@ func (h *Handler) submitUnpause(c echo.Context) error {
 	case !wasPaused:
 		query.Set("done", "unpause-nothing")
 	}
+
 	// The form only chooses among our own pages, so it cannot redirect elsewhere.
 	path := sitesRoute
 	switch form.Get("back") {

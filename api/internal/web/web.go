@@ -62,6 +62,7 @@ type Handler struct {
 func (h *Handler) Register(e *echo.Echo) {
 	anyToken := auth.Require(access.ScopeDiscovery)
 	read, write := auth.Require(access.ScopeRead), auth.Require(access.ScopeWrite)
+
 	e.GET("/openapi.yaml", showOpenAPI, anyToken)
 	e.GET("/docs", showDocs, anyToken)
 	e.GET(assetRoute, showAsset, anyToken)
@@ -73,12 +74,14 @@ func (h *Handler) Register(e *echo.Echo) {
 	e.GET(proxyRoute+"/:action", h.confirmAction, write, request.CheckParameters(nil))
 	e.POST(proxyRoute+"/:action", h.submitAction, write, auth.RequireSameOrigin, request.CheckParameters(nil))
 	e.POST(page.LiftPath, h.submitLift, write, auth.RequireSameOrigin, request.CheckParameters(nil))
+
 	if h.Pools == nil {
 		return
 	}
 	e.GET(poolRoute, h.showPool, read, request.CheckParameters([]string{"done"}))
 	e.GET(newPoolRoute, h.showPoolForm, write, request.CheckParameters([]string{"from"}))
 	e.POST(newPoolRoute, h.submitPool, write, auth.RequireSameOrigin, request.CheckParameters(nil))
+
 	// Each form has its own route, so that the audit log names the action.
 	for route, form := range map[string]struct{ show, submit echo.HandlerFunc }{
 		poolRoute + "/scale":  {func(c echo.Context) error { return redirectToPool(c, "") }, h.submitScale},

@@ -72,6 +72,7 @@ func (w *walker) object(path string, t reflect.Type) (any, error) {
 				"is not a known field; use one of " + strings.Join(memberNames(t), ", "),
 			}
 		}
+
 		seen[key] = true
 		ignored := w.rules.ignored(memberPath)
 		if ignored {
@@ -85,6 +86,7 @@ func (w *walker) object(path string, t reflect.Type) (any, error) {
 			out[key] = value
 		}
 	}
+
 	_, _ = w.dec.Token() // closing brace
 	return out, nil
 }
