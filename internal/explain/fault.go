@@ -33,6 +33,7 @@ func ProxyFaults(p v1.Proxy) (faults []Fault) {
 			Condition: c, Cause: causeOf(c, text), Fix: fix, SuggestsRetry: strings.Contains(text.help, retryCommand),
 		})
 	}
+
 	provisioned, _ := p.Status.Condition(v1.ConditionProvisioned)
 	health, _ := p.Status.Condition(v1.ConditionHealthy)
 	open, _ := p.Status.Condition(v1.ConditionOpenProxy)
@@ -48,6 +49,7 @@ func ProxyFaults(p v1.Proxy) (faults []Fault) {
 	case isDown(p) && health.Status != v1.ConditionTrue, isMisconfigured(p):
 		add(v1.ConditionHealthy)
 	}
+
 	if open.Status == v1.ConditionTrue && p.Status.Serving() {
 		add(v1.ConditionOpenProxy)
 	}

@@ -68,6 +68,7 @@ func (c *Client) refreshBans(ctx context.Context, id string) error {
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return err
 	}
+
 	run := described.GetWorkflowExecutionInfo()
 	isSameRun := run.GetExecution().GetRunId() == cache.run.GetExecution().GetRunId()
 	// A signal that arrives during a workflow task enters the history only when that task ends.
@@ -75,6 +76,7 @@ func (c *Client) refreshBans(ctx context.Context, id string) error {
 	if isSameRun && !hasNews {
 		return nil
 	}
+
 	if !isSameRun && cache.run != nil {
 		if err := c.leaveFeedbackRun(ctx, id, run); err != nil {
 			return err
@@ -83,6 +85,7 @@ func (c *Client) refreshBans(ctx context.Context, id string) error {
 	if run == nil {
 		return nil
 	}
+
 	answer, err := c.queryBans(ctx, run, cache.answer.Revision)
 	if err != nil {
 		return err

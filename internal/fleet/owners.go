@@ -50,6 +50,7 @@ func (c *Client) Owner(ctx context.Context, owner, uid string) (OwnerState, erro
 	if _, _, err := proxy.NamesOf(id); err != nil {
 		return OwnerState{}, fmt.Errorf("owner mark: %w", err)
 	}
+
 	latest, err := c.describeLatest(ctx, id)
 	if errors.Is(err, ErrNotFound) {
 		return OwnerState{}, nil
@@ -57,6 +58,7 @@ func (c *Client) Owner(ctx context.Context, owner, uid string) (OwnerState, erro
 	if err != nil {
 		return OwnerState{}, err
 	}
+
 	info := latest.GetWorkflowExecutionInfo()
 	open := isOpen(info)
 	state := OwnerState{Found: true, Running: open, UID: c.publishedUID(info), Status: info.GetStatus().String()}

@@ -47,6 +47,7 @@ func (c *Client) release(ctx context.Context, provider, reason, why string) (Rel
 	if err := checkName("provider", provider); err != nil {
 		return Released{}, err
 	}
+
 	var ids []string // list first, because signalled proxies drop out of the query
 	for info, err := range c.reader.Scan(ctx, proxy.LatchedOn(provider, reason)) {
 		if err != nil {
@@ -54,6 +55,7 @@ func (c *Client) release(ctx context.Context, provider, reason, why string) (Rel
 		}
 		ids = append(ids, info.GetExecution().GetWorkflowId())
 	}
+
 	hint := proxy.Hint{ProviderChanged: true, Reason: why}
 	var signalled atomic.Int64
 	var group errgroup.Group

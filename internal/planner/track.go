@@ -33,6 +33,7 @@ func (r *round) trackMembers() {
 			}
 		}
 	}
+
 	var names []string
 	for _, m := range lost {
 		if r.isLost(m) {
@@ -40,6 +41,7 @@ func (r *round) trackMembers() {
 			r.checkShortLived(m)
 		}
 	}
+
 	r.addEvent("MembersDown", names, "they stay until their replacements are ready")
 	r.checkOutages()
 }

@@ -56,6 +56,7 @@ func (f *requestFinder) classify(h *history, data []byte, n int) DataKind {
 		f.readStart(data)
 		h.http2 = f.http2
 	}
+
 	sentBefore := f.sent
 	mayBeRequest := !f.tls || n > maxAlertSize
 	if f.tls && f.needsData() {
@@ -66,6 +67,7 @@ func (f *requestFinder) classify(h *history, data []byte, n int) DataKind {
 			return controlFrames
 		}
 	}
+
 	if !f.sawRequest {
 		isPreface := f.http2 && f.sent <= maxPrefaceSize
 		if !mayBeRequest || isPreface {
@@ -74,12 +76,14 @@ func (f *requestFinder) classify(h *history, data []byte, n int) DataKind {
 		f.sawRequest = true
 		return FirstRequest
 	}
+
 	if !h.requesting && !h.isHandshake() && !h.isControl() {
 		f.replied = true
 	}
 	if !f.replied || !mayBeRequest {
 		return otherData
 	}
+
 	f.replied = false
 	f.sent -= sentBefore
 	h.laterRequest = true

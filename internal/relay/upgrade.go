@@ -21,6 +21,7 @@ func (x *exchange) upgrade(ctx context.Context, res *http.Response) error {
 	if !x.upload.complete.Load() {
 		return errors.New("the site switched protocols before the end of the request")
 	}
+
 	client, early, err := Hijack(x.w)
 	if err != nil {
 		return err
@@ -29,6 +30,7 @@ func (x *exchange) upgrade(ctx context.Context, res *http.Response) error {
 		_ = client.Close()
 		_ = server.Close()
 	})()
+
 	// If either write fails, the tunnel finds that connection broken and ends.
 	out := bufio.NewWriter(client)
 	http1.WriteResponseHead(out, x.r, res.Status, x.responseHeader(res.Header))
@@ -37,6 +39,7 @@ func (x *exchange) upgrade(ctx context.Context, res *http.Response) error {
 		n, _ := server.Write(early)
 		x.progress(int64(n), 0)
 	}
+
 	x.idle.stop()
 	done := make(chan struct{})
 	tunnel := Tunnel{IdleTimeout: x.IdleTimeout, HalfCloseTimeout: x.HalfCloseTimeout, Count: x.progress}

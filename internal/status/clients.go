@@ -111,11 +111,13 @@ func (in Input) refusedTokenProblems() (problems []v1.FleetProblem) {
 	if in.Statistics == nil {
 		return nil
 	}
+
 	for _, t := range in.Statistics.Tokens {
 		if requests, _ := traffictext.Recent(t); requests > 0 || len(problems) == maxAlike {
 			continue
 		}
 		keepsBeingRefused := func(rule v1.Rule) bool { return t.Refusals[rule] >= minFailures && in.isStillRefused(t, rule) }
+
 		p := v1.FleetProblem{
 			Severity: v1.SeverityWarning, Kind: v1.ProblemRequestsRejected, Token: t.Name,
 			Summary: "Every recent request" + withToken(t.Name) + " was refused",

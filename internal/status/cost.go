@@ -56,6 +56,7 @@ func (in Input) limitsOf(provider v1.Provider) price.Limits {
 		Provider: provider.Name, Type: provider.Type, MaxInstances: provider.MaxInstances,
 		Prices: price.FromAPI(in.Prices[provider.Name]),
 	}
+
 	types := map[string]bool{}
 	for _, pool := range in.Pools {
 		for _, entry := range pool.Spec.Entries() {
@@ -79,6 +80,7 @@ func (in Input) limitsOf(provider v1.Provider) price.Limits {
 			l.Instances += u.Count
 		}
 	}
+
 	l.MachineTypes = slices.Sorted(maps.Keys(types))
 	return l
 }

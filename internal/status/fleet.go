@@ -186,6 +186,7 @@ func (g *group) notReady(now time.Time) v1.FleetProblem {
 	if available.Status == v1.ConditionFalse {
 		p.Since = available.LastTransitionTime
 	}
+
 	for _, m := range g.proxies {
 		health, _ := m.Status.Condition(v1.ConditionHealthy)
 		switch {
@@ -200,6 +201,7 @@ func (g *group) notReady(now time.Time) v1.FleetProblem {
 				"on port %d, and that the cloud-init starts a proxy there.", m.InstanceSpec().Port)
 		}
 	}
+
 	if g.mayStillBoot(p.Since, now) {
 		p.Severity = v1.SeverityWarning
 		p.Kind = v1.ProblemPoolStarting
@@ -264,6 +266,7 @@ func (g *group) proxyProblem(s *sharedFault, now time.Time) v1.FleetProblem {
 		Pool: g.poolName(), Provider: first.Spec.Provider, Since: s.LastTransitionTime, Cause: s.Cause,
 		Next: cmp.Or(s.Fix, fmt.Sprintf(`"egressfleet explain %s" has the details.`, argument(first.Metadata))),
 	}
+
 	subject := fmt.Sprintf("%d proxies", n)
 	if n == 1 {
 		subject = "Proxy " + shortName(first.Metadata)
@@ -274,6 +277,7 @@ func (g *group) proxyProblem(s *sharedFault, now time.Time) v1.FleetProblem {
 	if g.name != "" {
 		subject += " of pool " + shortName(g.metadata())
 	}
+
 	condition := s.Type
 	switch s.Type {
 	case v1.ConditionDeleting:
@@ -296,6 +300,7 @@ func (g *group) proxyProblem(s *sharedFault, now time.Time) v1.FleetProblem {
 			p.Next = g.unresponsiveFix(s, now)
 		}
 	}
+
 	p.Key = Key(p.Kind, g.namespace, g.name, p.Provider, condition)
 	return p
 }

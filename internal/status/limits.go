@@ -112,12 +112,14 @@ func (in Input) unreachableRobots(s v1.SiteTraffic) (_ v1.FleetProblem, found bo
 	if i < 0 {
 		i = slices.IndexFunc(s.Robots, func(f v1.RobotsFile) bool { return f.Error != "" })
 	}
+
 	requests, _ := traffictext.Recent(s.Traffic)
 	isRefused := lacksRobots(s) || in.isStillRefused(s.Traffic, v1.RuleRobots)
 	isWanted := isRefused || requests > 0
 	if i < 0 || !isWanted {
 		return v1.FleetProblem{}, false
 	}
+
 	file := s.Robots[i]
 	origin := explain.Clean(file.Origin)
 	p := v1.FleetProblem{
@@ -128,6 +130,7 @@ func (in Input) unreachableRobots(s v1.SiteTraffic) (_ v1.FleetProblem, found bo
 			"The gateway tries again at a later request. " +
 			fmt.Sprintf(`"egressfleet top %s" shows the state of each exit.`, explain.Clean(s.Name)),
 	}
+
 	if file.DisallowsAll {
 		p.Severity = criticalIf(isRefused && !succeededWithin(s.Traffic, recovery))
 		p.Summary += ", so its pages are refused"
@@ -136,6 +139,7 @@ func (in Input) unreachableRobots(s v1.SiteTraffic) (_ v1.FleetProblem, found bo
 	failure, fix := plaintext.SplitFix(file.Error)
 	p.Cause += explain.Quoted("Error", failure)
 	p.Next = cmp.Or(stepOf(fix), p.Next)
+
 	if file.RulesUnknown {
 		p.Summary = "The robots.txt of " + origin + " is refused, so no path is checked"
 		p.Cause = "The gateway crawls the site only through the exits that were refused, and keeps asking for the file." +
@@ -237,6 +241,7 @@ func (in Input) unenforcedProblems() []v1.FleetProblem {
 	if in.Statistics == nil || len(in.Statistics.Unenforced) == 0 {
 		return nil
 	}
+
 	var hosts, tokens []string
 	var limits []v1.Limit
 	for _, t := range in.Statistics.Unenforced {
@@ -250,6 +255,7 @@ func (in Input) unenforcedProblems() []v1.FleetProblem {
 	if len(in.Statistics.Unenforced) >= traffictext.DefaultLimit {
 		names += " or more"
 	}
+
 	p := v1.FleetProblem{
 		Severity: v1.SeverityWarning, Kind: v1.ProblemLimitUnenforced,
 		Key:     v1.ProblemLimitUnenforced,

@@ -231,6 +231,7 @@ func Schedules(all []Schedule) (problems []v1.FleetProblem) {
 			overdue = append(overdue, s)
 		}
 	}
+
 	if len(overdue) == 0 {
 		return problems
 	}

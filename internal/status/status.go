@@ -57,6 +57,7 @@ func Of(in Input) v1.FleetStatus {
 		At: in.Now.UTC(), ProxyURL: in.ProxyURL, Pools: []v1.PoolSummary{}, Stale: in.Stale,
 		MonthlyCost: in.monthlyCost(), CostBound: in.costBound(), Problems: in.problems(),
 	}
+
 	for _, g := range in.groups() {
 		if g.pool == nil {
 			continue
@@ -67,6 +68,7 @@ func Of(in Input) v1.FleetStatus {
 			ReadyReplicas: g.ready, DesiredReplicas: g.pool.Status.DesiredReplicas,
 		})
 	}
+
 	for _, p := range in.Proxies {
 		if p.Status.Phase != v1.PhaseDeleting {
 			s.Proxies++
@@ -75,6 +77,7 @@ func Of(in Input) v1.FleetStatus {
 			s.ReadyProxies++
 		}
 	}
+
 	if in.Statistics != nil {
 		s.Gateways = in.Statistics.Gateways
 		s.Budgets = in.Statistics.Budgets

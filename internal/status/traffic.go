@@ -82,6 +82,7 @@ func (in Input) exitProblems() []v1.FleetProblem {
 	if in.Statistics == nil {
 		return nil
 	}
+
 	ready := map[string]bool{}
 	providers := map[string]string{"": v1.ListProvider} // by ExitState.Proxy
 	for _, p := range in.Proxies {
@@ -96,6 +97,7 @@ func (in Input) exitProblems() []v1.FleetProblem {
 	if len(ejected) == 0 {
 		return nil
 	}
+
 	first := ejected[0]
 	names := listOf(ejected, exitName)
 	if len(in.Statistics.Ejected) >= traffictext.DefaultLimit {
@@ -109,6 +111,7 @@ func (in Input) exitProblems() []v1.FleetProblem {
 			explain.Quoted("Error", first.Message),
 		Next: "Correct the entry in the list of upstreams, or remove it.",
 	}
+
 	if first.Address == "" {
 		p.Next += ` Its address is in the gateway's log, in the line "ejected an upstream".`
 	}
@@ -244,12 +247,14 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 		Severity: criticalIf(r.isCritical()), Kind: v1.ProblemSiteFailing, Site: s.Name, Since: s.FailingSince,
 		Summary: fmt.Sprintf("%s requests to %s failed", r, explain.Clean(s.Name)),
 	}
+
 	name := explain.Clean(s.Name)
 	latest := explain.Quoted("Latest error", in.latestError(name))
 	responses := ""
 	if statuses := traffictext.Statuses(s.Traffic, maxAlike); statuses != "" {
 		responses = " Its responses so far: " + explain.Clean(statuses) + "."
 	}
+
 	switch s.Cause {
 	case "denied":
 		p.Cause = "The site refuses them." + responses
@@ -310,6 +315,7 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 			p.Next = fmt.Sprintf(`"egressfleet requests --failed --site %s" lists the failures. `, name) + signedRefusalFix
 		}
 	}
+
 	if in.waitedForRobots(s) {
 		p.Cause = "The site's robots.txt does not arrive in time, and the gateway sends no request without it." + latest
 		p.Next = "Try the site's /robots.txt without the proxy. If it is only slow, give the crawler a longer timeout."
@@ -345,6 +351,7 @@ func (in Input) banProblem(domain string, bans []v1.Ban) v1.FleetProblem {
 		return !banned[p.Metadata.Namespace+"/"+p.Metadata.Name] && isReady(p)
 	})
 	all := in.NeedsProxies && !oneIsLeft
+
 	count := explain.Plural(len(bans), "exit")
 	if all {
 		count = "every exit"
@@ -355,6 +362,7 @@ func (in Input) banProblem(domain string, bans []v1.Ban) v1.FleetProblem {
 		}
 		return fmt.Sprintf("%s (%s)", b.Exit, strings.TrimPrefix(b.Proxies[0], "default/"))
 	})
+
 	last := slices.MaxFunc(bans, func(a, b v1.Ban) int { return a.Until.Compare(b.Until) })
 	return v1.FleetProblem{
 		Severity: criticalIf(all), Kind: v1.ProblemExitsBanned, Site: domain,

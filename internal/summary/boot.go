@@ -38,6 +38,7 @@ func BootOf(pools []*v1.Pool, usable, fleet []*v1.Proxy, overdue time.Time) (b B
 			b.Awaited = true
 		}
 	}
+
 	for _, p := range usable {
 		m := p.Metadata
 		_, isReady := v1.EndpointOf(*p)

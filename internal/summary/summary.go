@@ -26,6 +26,7 @@ func Reason(p v1.Proxy) string {
 	if c, ok := p.Status.Condition(v1.ConditionProvisioned); ok && c.Status != v1.ConditionTrue {
 		return c.Reason
 	}
+
 	health, _ := p.Status.Condition(v1.ConditionHealthy)
 	_, stopped := p.Status.Condition(v1.ConditionReplacementStopped)
 	_, pending := p.Status.Condition(v1.ConditionReplacementPending)

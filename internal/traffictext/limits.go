@@ -57,12 +57,14 @@ func SiteRules(s v1.SiteTraffic) (terms []string) {
 	if s.Denied {
 		return []string{"denied"}
 	}
+
 	if len(s.Unenforced) > 0 {
 		terms = append(terms, "not enforced")
 	}
 	if s.Slowdown != nil {
 		terms = append(terms, "slowed")
 	}
+
 	if delay := CrawlDelay(s); delay > 0 {
 		terms = append(terms, "delay "+Delay(delay))
 	}
@@ -77,6 +79,7 @@ func SiteRules(s v1.SiteTraffic) (terms []string) {
 	if len(terms) == 0 && len(s.Robots) > 0 {
 		terms = append(terms, "robots.txt")
 	}
+
 	if s.Signed {
 		terms = append(terms, "sign")
 	}
@@ -125,6 +128,7 @@ func Limits(l v1.SiteLimits, hasLapses bool) string {
 	if l.ExitRules > 0 {
 		terms = append(terms, explain.Plural(l.ExitRules, "rule")+" with exits")
 	}
+
 	robots := "robots.txt obeyed"
 	if hasLapses {
 		robots = "robots.txt read"
@@ -136,6 +140,7 @@ func Limits(l v1.SiteLimits, hasLapses bool) string {
 	default:
 		terms = append(terms, robots+" as "+l.RobotsAgent)
 	}
+
 	if l.SignedAs != "" {
 		terms = append(terms, "requests signed as "+l.SignedAs)
 	}

@@ -66,6 +66,7 @@ func (x *exchange) roundTrip(target string, trace *httptrace.ClientTrace) (*http
 	if x.req.ContentLength != 0 {
 		x.upload = startUpload(c, x.req)
 	}
+
 	if err := c.awaitFirstByte(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoResponse, c.fail(err))
 	}

@@ -146,11 +146,13 @@ func (l *Limit) refresh(ctx context.Context) (omitted []string, _ error) {
 	case <-ctx.Done():
 		return nil, l.failure(providers.ErrTransient, ctx.Err())
 	}
+
 	changedAt := l.changedAt.Load()
 	isOutdated := changedAt != nil && !l.listedAt.After(*changedAt)
 	if time.Since(l.listedAt) < listingLife && !isOutdated {
 		return l.omitted, nil
 	}
+
 	start := time.Now()
 	listing, err := l.list(ctx)
 	if err != nil {
@@ -159,6 +161,7 @@ func (l *Limit) refresh(ctx context.Context) (omitted []string, _ error) {
 	unread := slices.DeleteFunc(slices.Clone(listing.Omitted), func(entry string) bool {
 		return slices.Contains(listing.Pending, entry) || !cloudapi.MayCreateIn(l.Provider, entry)
 	})
+
 	err = l.update(ctx, func(s *slots, _ time.Duration) {
 		s.merge(listing, start)
 		s.Counted = s.Counted || len(unread) == 0
@@ -166,6 +169,7 @@ func (l *Limit) refresh(ctx context.Context) (omitted []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
+
 	l.listedAt = start
 	l.omitted = unread
 	return l.omitted, nil

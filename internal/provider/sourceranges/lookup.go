@@ -45,6 +45,7 @@ func Lookup(ctx context.Context, hostPort string, roots *x509.CertPool) (netip.A
 func fetch(ctx context.Context, hostPort string, roots *x509.CertPool) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
+
 	target := url.URL{Scheme: "https", Host: strings.TrimSuffix(hostPort, ":443"), Path: "/"}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String(), http.NoBody)
 	if err != nil {
@@ -52,6 +53,7 @@ func fetch(ctx context.Context, hostPort string, roots *x509.CertPool) ([]byte, 
 	}
 	request.Header.Set("User-Agent", "egressfleet-probe")
 	request.Header.Set("Accept", "application/json, text/plain, */*")
+
 	transport := &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 			return (&net.Dialer{Timeout: lookupTimeout}).DialContext(ctx, "tcp4", address)
@@ -65,6 +67,7 @@ func fetch(ctx context.Context, hostPort string, roots *x509.CertPool) ([]byte, 
 		return nil, err
 	}
 	defer func() { _ = response.Body.Close() }()
+
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("it returned status %d", response.StatusCode)
 	}
