@@ -52,12 +52,14 @@ func newEC2API(s settings, credentials *credentialSource, transport http.RoundTr
 	if s.Endpoint != "" {
 		options.BaseEndpoint = &s.Endpoint
 	}
+
 	client, c := ec2.New(options), caller{s.callTimeout, credentials}
 	quotas := servicequotas.New(servicequotas.Options{
 		Credentials: credentials, Retryer: options.Retryer, HTTPClient: options.HTTPClient,
 		APIOptions:   apiOptions(),
 		BaseEndpoint: options.BaseEndpoint, // with one set, no request may go elsewhere
 	})
+
 	return ec2API{
 		runInstances:          bind(c, client.RunInstances),
 		describeInstances:     bind(c, client.DescribeInstances),

@@ -42,6 +42,7 @@ func (p *Provider) Diagnose(ctx context.Context, plan providers.Plan) []provider
 			diagnosis.New(subjectPlacement, providers.FindingFailed, err.Error(), "correct it in the Pool or Proxy"),
 		}
 	}
+
 	slices.Sort(c.regions)
 	reports, errs := inRegions(c.regions, func(region string) (regionReport, error) {
 		if err := p.checkListing(ctx, region); err != nil {
@@ -49,10 +50,12 @@ func (p *Provider) Diagnose(ctx context.Context, plan providers.Plan) []provider
 		}
 		return c.diagnoseRegion(ctx, region), nil
 	})
+
 	findings := []providers.Finding{credentialsFinding(errs)}
 	if findings[0].Result == providers.FindingFailed {
 		return findings
 	}
+
 	var quotas []regionQuota
 	for i, report := range reports {
 		if errs[i] != nil {

@@ -50,6 +50,7 @@ func (p *Provider) ensureGroup(ctx context.Context, region, vpc string, port int
 		return "", err
 	}
 	defer state.lock.Release(shared)
+
 	name := p.groupName(port)
 	found, err := p.ec2.describeGroups(ctx, region, &ec2.DescribeSecurityGroupsInput{
 		Filters: []types.Filter{filter("vpc-id", vpc), filter("group-name", name)},
@@ -57,6 +58,7 @@ func (p *Provider) ensureGroup(ctx context.Context, region, vpc string, port int
 	if err != nil {
 		return "", err
 	}
+
 	if len(found.SecurityGroups) > 0 {
 		group := found.SecurityGroups[0]
 		existing := tagMap(group.Tags)
@@ -67,6 +69,7 @@ func (p *Provider) ensureGroup(ctx context.Context, region, vpc string, port int
 		}
 		return sdk.ToString(group.GroupId), p.openGroup(ctx, region, group, port)
 	}
+
 	created, err := p.ec2.createGroup(ctx, region, p.groupInput(vpc, port))
 	if err != nil {
 		return "", err

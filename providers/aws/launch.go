@@ -153,6 +153,7 @@ func (c *creation) runInput(region string, subnet types.Subnet, image types.Imag
 			tagSpecification(types.ResourceTypeInstance, tags), tagSpecification(types.ResourceTypeVolume, tags),
 		},
 	}
+
 	if len(c.req.CloudInit) > 0 {
 		in.UserData = new(base64.StdEncoding.EncodeToString(c.req.CloudInit))
 	}

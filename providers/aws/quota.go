@@ -82,6 +82,7 @@ func (c *creation) quotaFinding(quotas []regionQuota, instances int) providers.F
 		f.Fix = "look up the quota of that instance family under Amazon EC2 in the Service Quotas console"
 		return f
 	}
+
 	var room int
 	var regions []string
 	var unknown error
@@ -94,6 +95,7 @@ func (c *creation) quotaFinding(quotas []regionQuota, instances int) providers.F
 		room += max(q.limit-q.others, 0) / q.perInstance
 		f.Message += fmt.Sprintf("; %s allows %d, of which other instances use %d", q.region, q.limit, q.others)
 	}
+
 	where := strings.Join(regions, " or ")
 	switch {
 	case room >= instances:

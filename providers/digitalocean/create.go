@@ -182,12 +182,14 @@ func (c *creation) submit(ctx context.Context) (id int, err error) {
 	if _, err := cloudapi.IPv4Ranges(c.settings.ranges); err != nil {
 		return 0, err
 	}
+
 	keys, err := c.keys.Load(ctx, c.now, struct{}{}, keysTTL, func() ([]godo.DropletCreateSSHKey, error) {
 		return c.ensureKeys(ctx)
 	})
 	if err != nil {
 		return 0, err
 	}
+
 	if err := c.writeIntent(ctx); err != nil {
 		return 0, err
 	}
@@ -196,11 +198,13 @@ func (c *creation) submit(ctx context.Context) (id int, err error) {
 		c.dropIntent(ctx)
 		return 0, err
 	}
+
 	for _, region := range cloudapi.Spread(c.req.Name, c.at.regions) {
 		if id, err = c.post(ctx, region, keys); !says(err, unavailableRE) {
 			break
 		}
 	}
+
 	if hadNoEffect(err) {
 		c.dropIntent(ctx)
 	}

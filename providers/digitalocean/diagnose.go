@@ -66,6 +66,7 @@ func (p *Provider) diagnosePlacement(ctx context.Context, want providers.Placeme
 				"Change the Pool's placement or the provider's regions."),
 		}
 	}
+
 	subject := "machine type " + at.size
 	sizes, err := p.allSizes(ctx)
 	i := slices.IndexFunc(sizes, func(s godo.Size) bool { return s.Slug == at.size && s.Available })
@@ -75,6 +76,7 @@ func (p *Provider) diagnosePlacement(ctx context.Context, want providers.Placeme
 	case i < 0:
 		return []providers.Finding{diagnosis.New(subject, providers.FindingFailed, "is not offered to this team", replace)}
 	}
+
 	offers := func(region string) bool { return slices.Contains(sizes[i].Regions, region) }
 	result := providers.FindingFailed
 	if slices.ContainsFunc(at.regions, offers) {

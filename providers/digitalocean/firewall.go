@@ -98,10 +98,12 @@ func (p *Provider) syncIfOwn(ctx context.Context, firewalls []godo.Firewall, nam
 	if provider != p.reporter.Name || p.SourceRanges() == nil {
 		return nil
 	}
+
 	named := slices.DeleteFunc(slices.Clone(firewalls), func(f godo.Firewall) bool { return f.Name != name })
 	for _, f := range named {
 		p.settings.ranges.Saw(f.ID, sourcesOf(f.InboundRules))
 	}
+
 	want, err := p.firewallRequest(name, port)
 	if err != nil {
 		return err
@@ -110,6 +112,7 @@ func (p *Provider) syncIfOwn(ctx context.Context, firewalls []godo.Firewall, nam
 		return slices.Equal(f.Tags, want.Tags) &&
 			slices.Equal(flatten(f.InboundRules, f.OutboundRules), flatten(want.InboundRules, want.OutboundRules))
 	})
+
 	if len(named) == 0 || len(outdated) > 0 {
 		_, _, err = p.client.Tags.Create(ctx, &godo.TagCreateRequest{Name: name}) // a firewall's tags must exist
 	}
@@ -124,6 +127,7 @@ func (p *Provider) syncIfOwn(ctx context.Context, firewalls []godo.Firewall, nam
 	if err != nil {
 		return fmt.Errorf("firewall %s: %w", name, sanitize(err, nil))
 	}
+
 	for _, f := range outdated {
 		p.settings.ranges.Saw(f.ID, sourcesOf(want.InboundRules))
 	}

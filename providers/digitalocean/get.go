@@ -46,12 +46,14 @@ func (p *Provider) get(ctx context.Context, id string) (inst providers.Instance,
 	if err != nil {
 		return inst, err
 	}
+
 	switch d, err := p.getInBatch(ctx, int(number)); {
 	case err != nil:
 		return inst, err
 	case d != nil:
 		return instanceOf(d), nil
 	}
+
 	d, err := p.booting.Lookup(ctx, p.now, number, func() (map[int64]*godo.Droplet, error) { return p.listBooting(ctx) })
 	switch {
 	case err != nil:
@@ -59,6 +61,7 @@ func (p *Provider) get(ctx context.Context, id string) (inst providers.Instance,
 	case d != nil:
 		return instanceOf(d), nil
 	}
+
 	d, err = p.read(ctx, int(number))
 	switch {
 	case err != nil:
@@ -66,6 +69,7 @@ func (p *Provider) get(ctx context.Context, id string) (inst providers.Instance,
 	case d == nil:
 		return inst, p.explainAbsence(ctx, int(number))
 	}
+
 	if inst = instanceOf(d); inst.State == providers.StateRunning {
 		if inst, err = p.checkProtection(ctx, d, inst); err == nil && inst.State == providers.StateRunning {
 			p.protected.Put(p.now(), d.ID, struct{}{}, protectedTTL)

@@ -82,6 +82,7 @@ func New(_ context.Context, name, installation string, cfg Config) (*Provider, e
 	if err := cloudapi.CheckTokenFile(s.CredentialsFile); err != nil {
 		return nil, err
 	}
+
 	p := &Provider{
 		settings: s, installation: installation, reporter: providerkit.Reporter{Type: Type, Name: name},
 		now: time.Now, sleep: sleep.For, pool: providerkit.NewTransport(),
@@ -92,6 +93,7 @@ func New(_ context.Context, name, installation string, cfg Config) (*Provider, e
 		TokenFile: s.CredentialsFile, Timeout: s.callTimeout, Budget: p.budget,
 		Next: providerkit.Instrument(Type, operation, p.pool),
 	}
+
 	// Unlike NewFromToken, New does not retry. A repeated POST would create a second Droplet.
 	p.client, err = godo.New(&http.Client{Transport: p.transport},
 		godo.SetBaseURL(s.Endpoint), godo.SetUserAgent("egressfleet"))

@@ -32,6 +32,7 @@ func (p *Provider) scopeProbes() []scopeProbe {
 		{"ssh_key:read", http.MethodGet, "v2/account/keys", ""},
 		{"droplet:delete", http.MethodDelete, "v2/droplets/1", ""},
 	}
+
 	if p.SourceRanges() != nil {
 		probes = append(probes,
 			scopeProbe{"firewall:create", http.MethodPost, "v2/firewalls", badFirewall},

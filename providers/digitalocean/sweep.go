@@ -189,6 +189,7 @@ func (p *Provider) PruneShared(ctx context.Context) (names []string, _ error) {
 			return nil, err
 		}
 	}
+
 	tags, tagsErr := p.listTags(ctx)
 	for _, tag := range tags {
 		t, _ := parseTag(tag)
@@ -197,12 +198,14 @@ func (p *Provider) PruneShared(ctx context.Context) (names []string, _ error) {
 			names = append(names, "tag "+tag)
 		}
 	}
+
 	firewalls, _, firewallsErr := allPages(ctx, p.client.Firewalls.List)
 	for _, f := range firewalls {
 		if p.ownsFirewall(f.Name) {
 			names = append(names, "firewall "+f.Name)
 		}
 	}
+
 	keys, keysErr := p.listKeys(ctx)
 	keys = keysNamed(keys, p.keyName())
 	if keysErr == nil && keyUnused {

@@ -116,6 +116,7 @@ func (p *Provider) checkPermissions(ctx context.Context, s providers.TargetStatu
 	for _, perm := range p.settings.requiredPermissions() {
 		byProject[perm.project] = append(byProject[perm.project], perm)
 	}
+
 	var problems, notes []string
 	for _, project := range slices.Sorted(maps.Keys(byProject)) {
 		where := "project " + project
@@ -134,6 +135,7 @@ func (p *Provider) checkPermissions(ctx context.Context, s providers.TargetStatu
 			problems = append(problems, fmt.Sprintf("missing permissions on %s: %s", where, strings.Join(missing, ", ")))
 		}
 	}
+
 	if len(notes) > 0 {
 		s.Details["permissions"] = strings.Join(notes, "; ")
 	}

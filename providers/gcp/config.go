@@ -103,6 +103,7 @@ func (c Config) resolve() (settings, error) {
 	c.DiskType = cmp.Or(c.DiskType, defaultDiskType)
 	c.Addressing = cmp.Or(c.Addressing, addressingExternal)
 	c.Firewall = cmp.Or(c.Firewall, firewallManual)
+
 	s := settings{Config: c}
 	for _, check := range []func() error{
 		c.checkNames, c.checkZones, c.checkChoices, c.checkLabels, c.checkRanges, c.checkInsecure, c.checkEndpoint,

@@ -161,6 +161,7 @@ func (c *creation) observeZones(ctx context.Context) ([]observation, error) {
 			instances[zone] = instance
 		}
 	}
+
 	observed := map[string]observation{}
 	for _, zone := range c.zones {
 		o := observation{ref: instanceRef{zone, c.req.Name}, instance: instances[zone]}
@@ -173,6 +174,7 @@ func (c *creation) observeZones(ctx context.Context) ([]observation, error) {
 		c.recordStockout(zone, o.history)
 		observed[zone] = o
 	}
+
 	var inOrder []observation
 	soldOut := func(zone string) bool { return c.stockouts.soldOut(zone, c.now()) }
 	for _, zone := range orderZones(c.req.Name, c.zones, soldOut) {

@@ -96,6 +96,7 @@ func (p *Provider) diagnoseMachine(
 		return nil, nil, failed(subjectMachine, fmt.Sprintf("placement.machineType: %q is not a machine type", name),
 			"use a name such as "+defaultMachineType)
 	}
+
 	var missing []string
 	var readErr error
 	for _, zone := range zones {
@@ -111,6 +112,7 @@ func (p *Provider) diagnoseMachine(
 			readErr = err
 		}
 	}
+
 	switch {
 	case len(missing) > 0:
 		return machine, offered, failed(subjectMachine, name+" is not offered in "+strings.Join(missing, ", "), fix)

@@ -92,6 +92,7 @@ func (p *Provider) diagnoseQuota(
 	if err != nil {
 		return []providers.Finding{unread(subjectQuota, err, "compute.instances.list", "instances list")}
 	}
+
 	var regions []string
 	for _, zone := range zones {
 		regions = appendNew(regions, regionOf(zone))
@@ -108,12 +109,14 @@ func (p *Provider) diagnoseQuota(
 		needs := p.settings.instanceNeeds(metric, quotaCPUs(machine))
 		rooms = append(rooms, roomIn(name, region.GetQuotas(), needs, own[name]))
 	}
+
 	project, err := p.api.getProject(ctx)
 	if err != nil {
 		return []providers.Finding{unread(subjectQuota, err, "compute.projects.get", "project-info describe")}
 	}
 	global := roomIn("the project", project.GetQuotas(),
 		map[string]float64{"CPUS_ALL_REGIONS": float64(quotaCPUs(machine))}, ownInRegions)
+
 	findings := []providers.Finding{judgeQuota(want, rooms, global)}
 	if !cpusKnown {
 		findings = append(findings, providers.Finding{

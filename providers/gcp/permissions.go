@@ -28,6 +28,7 @@ func (s settings) requiredPermissions() (required []permission) {
 			required = append(required, permission{project, name, shareable && project != s.Project})
 		}
 	}
+
 	need(s.Project, false,
 		"compute.disks.create", "compute.disks.delete", "compute.disks.get", "compute.disks.list",
 		"compute.disks.setLabels", "compute.instances.create", "compute.instances.delete", "compute.instances.get",
@@ -45,11 +46,13 @@ func (s settings) requiredPermissions() (required []permission) {
 		need(s.networkProject(), false, "compute.firewalls.create", "compute.firewalls.delete", "compute.firewalls.get",
 			"compute.firewalls.update", "compute.networks.updatePolicy")
 	}
+
 	image, _ := imagePath(s.Project, s.Image) // validated by checkNames
 	// Google's public images are in projects such as debian-cloud.
 	if project := projectOf(image, s.Project); project == s.Project || !strings.HasSuffix(project, "-cloud") {
 		need(project, true, "compute.images.useReadOnly")
 	}
+
 	slices.SortFunc(required, func(a, b permission) int { return cmp.Compare(a.name, b.name) })
 	return required
 }
@@ -98,6 +101,7 @@ func (r *restAPI) testPermissions(ctx context.Context, project string, permissio
 			return nil, err
 		}
 		request.Header.Set("Content-Type", "application/json")
+
 		resp, err := r.roundTripper.RoundTrip(request)
 		if err != nil {
 			return nil, err
@@ -110,6 +114,7 @@ func (r *restAPI) testPermissions(ctx context.Context, project string, permissio
 		if err := googleapi.CheckResponseWithBody(resp, text); err != nil {
 			return nil, err
 		}
+
 		var granted struct {
 			Permissions []string `json:"permissions"`
 		}

@@ -67,6 +67,7 @@ func (p *Provider) buildInstance(req providers.CreateRequest, zone string) (*com
 	if err != nil {
 		return nil, err
 	}
+
 	marks := markLabels(p.name, req)
 	zonePrefix := "zones/" + zone + "/"
 	return &computepb.Instance{

@@ -44,6 +44,7 @@ func (p *Provider) create(ctx context.Context, req providers.CreateRequest) (*hc
 	if err := providerkit.CheckUserData(req.CloudInit, maxUserData, providers.UserDataText); err != nil {
 		return nil, err
 	}
+
 	if err := p.creates.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
@@ -52,6 +53,7 @@ func (p *Provider) create(ctx context.Context, req providers.CreateRequest) (*hc
 	if createErr == nil {
 		return server, nil
 	}
+
 	unanswered := classify(createErr) == providers.ErrTransient && codeOf(createErr) == ""
 	if unanswered {
 		return server, createErr

@@ -20,6 +20,7 @@ func (p *Provider) diagnosePlacement(ctx context.Context, requested providers.Pl
 	if err != nil {
 		return []providers.Finding{unchecked(subject, err)}
 	}
+
 	var locations []string
 	want, err := p.settings.resolvePlacement(requested)
 	if err == nil {
@@ -29,6 +30,7 @@ func (p *Provider) diagnosePlacement(ctx context.Context, requested providers.Pl
 		return []providers.Finding{diagnosis.New(subject, providers.FindingFailed, err.Error(),
 			"Change the Pool's placement or the provider's locations.")}
 	}
+
 	types := make([]*hcloud.ServerType, len(want.machineTypes))
 	for i, name := range want.machineTypes {
 		if types[i], err = p.serverType(ctx, name); err != nil {
@@ -37,6 +39,7 @@ func (p *Provider) diagnosePlacement(ctx context.Context, requested providers.Pl
 	}
 	existing := slices.DeleteFunc(slices.Clone(types), func(t *hcloud.ServerType) bool { return t == nil })
 	offered := slices.DeleteFunc(existing, func(t *hcloud.ServerType) bool { return len(p.listings(t, locations)) == 0 })
+
 	findings := p.diagnoseLocations(known, locations, offered)
 	for i, name := range want.machineTypes {
 		f := p.diagnoseType(name, types[i], locations)
@@ -91,6 +94,7 @@ func (p *Provider) diagnoseType(name string, t *hcloud.ServerType, locations []s
 	if t == nil {
 		return diagnosis.New(subject, providers.FindingFailed, "does not exist", replace)
 	}
+
 	listings := p.listings(t, locations)
 	var sold, deprecated []string
 	for _, l := range listings {
@@ -99,6 +103,7 @@ func (p *Provider) diagnoseType(name string, t *hcloud.ServerType, locations []s
 			deprecated = append(deprecated, l.Location.Name+" on "+l.UnavailableAfter().Format(time.DateOnly))
 		}
 	}
+
 	switch {
 	case len(listings) == 0:
 		return diagnosis.New(subject, providers.FindingFailed,
@@ -129,6 +134,7 @@ func (p *Provider) diagnoseImage(
 	if len(variants) == 0 {
 		return diagnosis.New(subject, providers.FindingFailed, "does not exist", replace)
 	}
+
 	var problems []string
 	result := providers.FindingFailed
 	for _, t := range offered {
@@ -143,6 +149,7 @@ func (p *Provider) diagnoseImage(
 			problems = append(problems, problem)
 		}
 	}
+
 	if len(problems) > 0 {
 		return diagnosis.New(subject, result, strings.Join(problems, "; "), replace)
 	}

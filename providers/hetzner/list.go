@@ -65,6 +65,7 @@ func (p *Provider) listServers(ctx context.Context) (map[int64]*hcloud.Server, e
 		}
 		return response.Meta.Pagination, nil
 	}
+
 	last := 1
 	for {
 		pagination, err := read(last)
@@ -76,6 +77,7 @@ func (p *Provider) listServers(ctx context.Context) (map[int64]*hcloud.Server, e
 		}
 		last = max(pagination.NextPage, pagination.LastPage) // last_page may be null
 	}
+
 	for number := last - 1; number > 0; number-- {
 		if _, err := read(number); err != nil {
 			return nil, err

@@ -40,12 +40,14 @@ func (p *Provider) Quotes(ctx context.Context) ([]providers.Price, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	usual := p.settings.Locations
 	if len(usual) == 0 {
 		if usual, err = p.locationsIn(ctx, defaultRegion); err != nil {
 			return nil, err
 		}
 	}
+
 	own := p.settings.machineTypes()
 	quotes := make([]providers.Price, len(own))
 	for i, name := range own {

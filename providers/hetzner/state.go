@@ -34,6 +34,7 @@ func (p *Provider) instance(server *hcloud.Server) providers.Instance {
 	if ipv4 := server.PublicNet.IPv4; !ipv4.IsUnspecified() {
 		inst.IP, inst.EgressIP = ipv4.IP.String(), ipv4.IP.String()
 	}
+
 	inst.State = providers.StateStopped
 	inst.Deleting = server.Status == hcloud.ServerStatusDeleting
 	switch server.Status {
@@ -50,6 +51,7 @@ func (p *Provider) instance(server *hcloud.Server) providers.Instance {
 		}
 	default:
 	}
+
 	if server.PublicNet.IPv4.Blocked {
 		inst.State = providers.StateStopped
 		inst.Reason = "Hetzner has blocked the address"

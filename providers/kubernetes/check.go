@@ -94,12 +94,14 @@ func (p *Provider) checkNamespace(ctx context.Context, namespace string) provide
 		}
 		details[perm.String()] = result
 	}
+
 	if len(denied) > 0 {
 		return providers.TargetStatus{
 			Target: namespace, Reason: providers.ReasonForbidden, Details: details,
 			Message: "not allowed: " + strings.Join(denied, ", ") + "; apply the Role in deploy/kubernetes/rbac.yaml",
 		}
 	}
+
 	if err := p.listOne(ctx, namespace); err != nil {
 		return failedStatus(namespace, err)
 	}

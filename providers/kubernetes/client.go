@@ -90,6 +90,7 @@ func newClient(cfg *rest.Config, limiter flowcontrol.RateLimiter) (api, func(), 
 	if err != nil {
 		return nil, nil, err
 	}
+
 	proxy := cfg.Proxy
 	if proxy == nil {
 		proxy = noProxy // ignore HTTPS_PROXY
@@ -100,6 +101,7 @@ func newClient(cfg *rest.Config, limiter flowcontrol.RateLimiter) (api, func(), 
 		DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, ForceAttemptHTTP2: true,
 		HTTP2: &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
 	}
+
 	cfg.UserAgent = userAgent
 	cfg.RateLimiter = limiter
 	cfg.ContentType = runtime.ContentTypeJSON // readable in audit logs and captures
@@ -109,6 +111,7 @@ func newClient(cfg *rest.Config, limiter flowcontrol.RateLimiter) (api, func(), 
 	if err != nil {
 		return nil, nil, err
 	}
+
 	client, err := newRESTAPI(cfg, &http.Client{Transport: wrapped})
 	if err != nil {
 		return nil, nil, err

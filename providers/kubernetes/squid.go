@@ -36,6 +36,7 @@ func squidConf(port int, r ranges, login bool) string {
 	// Separate ACLs, so that a configured range cannot conflict with one that is always denied.
 	writeACL(&b, "denied_targets dst", alwaysDenied())
 	writeACL(&b, "denied_by_config dst", r.denied)
+
 	b.WriteString(`acl tunnel method CONNECT
 acl tunnel_ports port 443 80
 acl plain_ports port 80 443 1025-65535
@@ -52,6 +53,7 @@ http_access deny denied_targets
 	if len(r.denied) > 0 {
 		b.WriteString("http_access deny denied_by_config\n")
 	}
+
 	b.WriteString(`http_access allow clients
 http_access deny all
 ` + privacyConf + `cache deny all

@@ -92,6 +92,7 @@ func (f addressFinder) find(a domainAPI, dom libvirt.Domain, newest func([]netip
 			reasons = append(reasons, s.name+": "+sourceError(err))
 			continue
 		}
+
 		addrs := f.candidates(interfaces)
 		if len(addrs) > 1 && s.id == libvirt.DomainInterfaceAddressesSrcLease {
 			addrs = newest(addrs)
@@ -108,6 +109,7 @@ func (f addressFinder) find(a domainAPI, dom libvirt.Domain, newest func([]netip
 			ambiguous = append(ambiguous, addrs...)
 		}
 	}
+
 	if len(ambiguous) > 0 {
 		return addressResult{addr: ambiguous[0]}, nil
 	}

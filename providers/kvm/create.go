@@ -51,12 +51,14 @@ func (p *Provider) create(ctx context.Context, req providers.CreateRequest) (*ho
 	if err != nil {
 		return nil, err
 	}
+
 	ctx = withNameAttr(ctx, req.Name)
 	release, err := p.lockName(ctx, req.Name)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
+
 	existing, err := p.findDomains(ctx, plan.hosts, plan.Name)
 	if err != nil {
 		return nil, err
@@ -64,6 +66,7 @@ func (p *Provider) create(ctx context.Context, req providers.CreateRequest) (*ho
 	if len(existing) > 0 {
 		return p.adopt(ctx, plan, existing)
 	}
+
 	if req.Installation != p.installation {
 		return nil, providerkit.Permanentf("installation: %q does not match the provider's installation %q",
 			req.Installation, p.installation)

@@ -189,6 +189,7 @@ func (p *Provider) listDomains(ctx context.Context, h *host, doms []libvirt.Doma
 		})
 	}
 	wg.Wait()
+
 	connFailures := 0
 	for i, dom := range doms {
 		id := formatID(h.Name, dom.Name)
@@ -204,6 +205,7 @@ func (p *Provider) listDomains(ctx context.Context, h *host, doms []libvirt.Doma
 			p.logOmitted(ctx, id, h.Name, errs[i])
 		}
 	}
+
 	if connFailures > 0 && connFailures == len(doms) {
 		return providers.Inventory{}, errs[0]
 	}
@@ -239,6 +241,7 @@ func (p *Provider) leftovers(c rpcClient, h *host, hasDomain map[string]bool) (
 	if err != nil {
 		return nil, err
 	}
+
 	for _, vol := range vols {
 		volMarks, ok := parseVolumeMarks(vol.Name)
 		if !ok || volMarks.installation != p.installation || hasDomain[volMarks.name] {

@@ -79,6 +79,7 @@ func (c *creator) ensureOverlay(base baseVolume) (string, error) {
 	} else if !isNoVolume(err) {
 		return "", err
 	}
+
 	text, err := overlayXML(name, size, base.backing)
 	if err != nil {
 		return "", err

@@ -64,12 +64,14 @@ func runInstance(ctx context.Context, dir string, requireLogin bool, log *slog.L
 	if err := writePID(alive, os.Getpid()); err != nil {
 		return err
 	}
+
 	var login loginHash
 	if requireLogin {
 		if login, err = readLogin(dir); err != nil {
 			return err
 		}
 	}
+
 	server := newProxyServer(listener, login, log)
 	serveErr := make(chan error, 1)
 	go func() { serveErr <- server.serve(ctx) }()
@@ -77,6 +79,7 @@ func runInstance(ctx context.Context, dir string, requireLogin bool, log *slog.L
 		return err
 	}
 	log.Info("serving", slog.String("endpoint", listener.Addr().String()))
+
 	removed := make(chan error, 1)
 	go func() { removed <- watchAliveFile(ctx, alive, filepath.Join(dir, aliveFile)) }()
 	select {

@@ -26,6 +26,7 @@ func (s system) stop(ctx context.Context, dir string) error {
 	if state.pid == 0 {
 		return providerkit.Transientf("a process holds %s/%s but has not written its PID", dir, aliveFile)
 	}
+
 	process, err := os.FindProcess(state.pid)
 	if err != nil {
 		return err
@@ -41,6 +42,7 @@ func (s system) stop(ctx context.Context, dir string) error {
 		return providerkit.Transientf("the holder of %s/%s changed from process %d to %d",
 			dir, aliveFile, state.pid, current.pid)
 	}
+
 	for _, signal := range []os.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		if exited, err := s.signal(ctx, dir, process, signal); exited || err != nil {
 			return err

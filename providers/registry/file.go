@@ -108,6 +108,7 @@ func (e *Entry) read() (err error) {
 	if _, err := e.source.Members(); err != nil {
 		return err
 	}
+
 	if e.Type, err = requiredText(e.source, keyType); err != nil {
 		return err
 	}
@@ -115,6 +116,7 @@ func (e *Entry) read() (err error) {
 	if !providerkit.IsDNSLabel(e.Type) {
 		return e.source.Get(keyType).Errorf("%s is not a provider type, such as local", document.Quote(e.Type))
 	}
+
 	keys := slices.Compact([]string{keyName, keyType, e.Type, keyPrice, keyMaxInstances})
 	if _, err := e.source.Fields(keys...); err != nil {
 		return err
@@ -128,6 +130,7 @@ func (e *Entry) read() (err error) {
 	if err := e.readMaxInstances(); err != nil {
 		return err
 	}
+
 	block := e.source.Get(e.Type)
 	if !block.Exists() {
 		return nil

@@ -75,10 +75,12 @@ func (o Options) buildEntry(ctx context.Context, i int, prev *handle) (*handle, 
 		return nil, fmt.Errorf("%s: %q is not a provider type; known types: %s",
 			entry.keyPosition(i, keyType), entry.Type, strings.Join(types(o.Factories), ", "))
 	}
+
 	h, err := construct(ctx, o.Factories[index], Env{Name: entry.Name, Installation: o.Installation}, entry, prev)
 	if err != nil {
 		return nil, entry.buildError(i, err)
 	}
+
 	if o.Decorate != nil {
 		h.provider = o.Decorate(entry.Name, entry.Type, h.inner)
 	}
