@@ -31,6 +31,7 @@ func (k *Keeper) startUpdates(ctx context.Context, all Providers, group *sync.Wa
 	reloaded := k.reloaded
 	k.reloaded = map[string]bool{}
 	k.mu.Unlock()
+
 	managed := managedRanges(all)
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -40,12 +41,14 @@ func (k *Keeper) startUpdates(ctx context.Context, all Providers, group *sync.Wa
 			delete(k.updates, name)
 		}
 	}
+
 	for name, ranges := range managed {
 		changed := k.known.address.IsValid() && ranges.Learn(k.known.address)
 		upToDate := !changed && !reloaded[name]
 		if _, err := ranges.Current(); err != nil || upToDate {
 			continue
 		}
+
 		if previous := k.updates[name]; previous != nil {
 			previous.cancel()
 		}

@@ -45,9 +45,11 @@ func gatewayLimits(cfg config.Config, hasInterceptingRun bool, heap int64, descr
 		connections, sessions = min(connections, int(heap/heapEach)), min(sessions, int(heap/heapPerSession))
 		l.MaxSites = min(l.MaxSites, int(heap/heapPerSite))
 	}
+
 	l.MaxSites = cmp.Or(g.MaxSites, l.MaxSites)
 	l.MaxConnections = cmp.Or(g.MaxConnections, max(minGatewayLimit, connections))
 	l.MaxSessions = cmp.Or(g.MaxSessions, max(minGatewayLimit, sessions))
+
 	l.MaxConnectionsPerToken = g.MaxConnectionsPerToken
 	l.MaxHeaderBytes = g.MaxHeaderBytes
 	l.SiteRate = g.SiteRate

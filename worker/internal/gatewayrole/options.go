@@ -26,6 +26,7 @@ func fixedOptions(cfg config.Config, deps Deps, secret peerlist.Secret) (options
 		Logger: deps.Log, Metrics: deps.Metrics,
 		Alert: func(text string) { deps.Life.Show(slog.LevelError, text) },
 	})
+
 	options = gateway.Options{
 		Bans:                deps.View.Bans,
 		Ledger:              ledger,
@@ -39,6 +40,7 @@ func fixedOptions(cfg config.Config, deps Deps, secret peerlist.Secret) (options
 		Logger:              deps.Log,
 		Metrics:             deps.Metrics,
 	}
+
 	if stateDir != "" {
 		options.EarlierLogin = func(ref v1.SecretRef, digest string) (user, password string, known bool) {
 			login, known, _ := logins.LoginOf(cfg.Installation, ref, digest) // ReadLogin reports the error
@@ -64,6 +66,7 @@ func fixedOptions(cfg config.Config, deps Deps, secret peerlist.Secret) (options
 	if !deps.HealthTarget.IsZero() {
 		options.HealthTarget = deps.HealthTarget.Address()
 	}
+
 	options.List, err = openList(g, deps.Files.Fallback(), deps.Log)
 	if err != nil {
 		return options, err

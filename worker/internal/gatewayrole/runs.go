@@ -78,6 +78,7 @@ func acceptLinks(ctx context.Context, path string, links chan<- *net.UnixConn) e
 		return err
 	}
 	l.SetUnlinkOnClose(false) // the path may be the successor's by then
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	context.AfterFunc(ctx, func() { _ = l.Close() })
@@ -86,6 +87,7 @@ func acceptLinks(ctx context.Context, path string, links chan<- *net.UnixConn) e
 			cancel()
 		}
 	})
+
 	for {
 		conn, err := l.AcceptUnix()
 		if errors.Is(err, net.ErrClosed) {

@@ -91,6 +91,7 @@ func (r *Role) Start(ctx context.Context) error {
 	}
 	sweeps := r.sweepActivities(instances) // only once, because it registers their metrics
 	r.recallLastCheck(ctx)
+
 	err := r.Temporal.Retry(ctx, func(ctx context.Context) error {
 		w := worker.New(r.Temporal.Client, proxy.TaskQueue, r.workerOptions(ctx))
 		workflows.Register(w, proxy.DefaultTiming().WithSteadyPoll(r.cfg.SteadyPoll))
@@ -104,6 +105,7 @@ func (r *Role) Start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	r.Life.Go(ctx, lifecycle.UntilHandOver, r.releaseBlocked)
 	r.Life.Go(ctx, lifecycle.UntilHandOver, r.fillRoom)
 	r.Life.Go(ctx, lifecycle.UntilHandOver, r.keepRecords)

@@ -61,6 +61,7 @@ func (f roomFiller) retryRefused(ctx context.Context, provider string, p provide
 	if f.wasClear[provider] && !limit.HasRefused(time.Now().Add(-longestWait)) {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	proxies, err := f.client.Shared(ctx, provider)
@@ -72,6 +73,7 @@ func (f roomFiller) retryRefused(ctx context.Context, provider string, p provide
 		f.wasClear[provider] = true
 		return nil
 	}
+
 	room, err := limit.Room(ctx)
 	if err != nil {
 		return err

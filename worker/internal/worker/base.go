@@ -36,6 +36,7 @@ func openBase(
 	if err != nil {
 		return base{}, lifecycle.Usage(err)
 	}
+
 	l, err := life.Listen(ctx, cfg.Metrics, "metrics", config.EnvMetricsPort)
 	if err != nil {
 		return base{}, err
@@ -49,6 +50,7 @@ func openBase(
 	life.Serve(ctx, "metrics", lifecycle.UntilHandOver, func(ctx context.Context) error {
 		return telemetry.ServeMetrics(ctx, l, handler, log)
 	})
+
 	list := problems.NewList(life.Instructions().ProblemsSocket)
 	files := followed.New(life, followed.MemoryFile(cfg, life.Instructions()), log)
 	list.Add(files)

@@ -25,6 +25,7 @@ func newCheckCommand() *cobra.Command {
 			if err != nil {
 				return lifecycle.Usage(err)
 			}
+
 			var faults []error
 			for _, err := range checkFiles(cfg) {
 				if isOutOfReach(err) {
@@ -39,12 +40,14 @@ func newCheckCommand() *cobra.Command {
 			if err := gatewayrole.CheckBudgets(cfg); err != nil && !isOutOfReach(err) {
 				return lifecycle.Usage(err)
 			}
+
 			for _, warning := range cfg.Warnings {
 				cmd.PrintErrln("warning:", warning)
 			}
 			return nil
 		},
 	}
+
 	cmd.Flags().StringVar(&file, "config", "", "configuration file, in YAML")
 	config.AddFlags(cmd.Flags())
 	return cmd

@@ -38,6 +38,7 @@ func NewCommand(run RunFunc) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			opts := Options{
 				Log:        cmd.ErrOrStderr(),
 				Sources:    config.Sources{File: file, Environ: os.Environ(), Flags: cmd.Flags()},
@@ -50,6 +51,7 @@ func NewCommand(run RunFunc) *cobra.Command {
 			return err
 		},
 	}
+
 	root.Flags().StringVar(&file, "config", "", "configuration file, in YAML")
 	root.Flags().Bool("version", false, "print the version") // cobra's own would also take -v
 	config.AddFlags(root.Flags())

@@ -56,6 +56,7 @@ func Run(ctx context.Context, cfg config.Config, opts Options) error {
 	for _, warning := range cfg.Warnings {
 		life.Notify(ctx, slog.LevelWarn, warning)
 	}
+
 	return life.Run(ctx, func(ctx context.Context) error {
 		b, err := openBase(ctx, cfg, opts, life, log)
 		if err != nil {
@@ -69,10 +70,12 @@ func Run(ctx context.Context, cfg config.Config, opts Options) error {
 		if err != nil {
 			return err
 		}
+
 		life.ReadyWhen(readiness(cfg, s, r))
 		if err := start(ctx, s, r); err != nil {
 			return err
 		}
+
 		life.MarkUp()
 		logStartup(cfg, s, r.addresses)
 		if opts.Up != nil {
@@ -95,6 +98,7 @@ func start(ctx context.Context, s shared, r roles) error {
 			return err
 		}
 	}
+
 	if s.temporal != nil {
 		s.life.Tell(supervision.Message{Kind: supervision.Waiting, Text: "Temporal"})
 		if err := s.temporal.Await(ctx); err != nil {
@@ -106,11 +110,13 @@ func start(ctx context.Context, s shared, r roles) error {
 			return err
 		}
 	}
+
 	if isStandby {
 		if err := takeOver(ctx, s, r); err != nil {
 			return err
 		}
 	}
+
 	if s.temporal != nil {
 		s.temporal.Open()
 	}
