@@ -140,6 +140,7 @@ func (r *restore) check(ctx context.Context, types providertype.Table) error {
 			return fmt.Errorf("its database is damaged (%w); use another backup", err)
 		}
 	}
+
 	saved, err := r.saved.LoadRecord(types)
 	if err != nil {
 		return err
@@ -150,6 +151,7 @@ func (r *restore) check(ctx context.Context, types providertype.Table) error {
 		r.record.Version = saved.Version
 		r.record.Partial = true
 	}
+
 	theirs := cmp.Or(saved.Installation, installationIn(r.unpacked))
 	configured := settings.InForce().Installation
 	// A later "down" would delete the instances of whichever fleet the backup is of.
@@ -163,6 +165,7 @@ func (r *restore) check(ctx context.Context, types providertype.Table) error {
 				theirs, ours)
 		}
 	}
+
 	if saved.Installation != "" {
 		r.record.Installation = saved.Installation
 		r.record.Partial = r.record.Partial || saved.Partial
@@ -238,6 +241,7 @@ func (r *restore) replaceDatabase() error {
 	if err := r.state.ForgetRuns(); err != nil {
 		return err
 	}
+
 	var all, records []string
 	for _, file := range statedir.Files() {
 		if file.Lifetime != statedir.WithDatabase {
@@ -248,6 +252,7 @@ func (r *restore) replaceDatabase() error {
 			records = append(records, file.Pattern)
 		}
 	}
+
 	// The database of an unfinished restore is only a copy of a backup, and must not displace the folder's own.
 	r.Replaced = r.state.Has(statedir.DatabaseFile) && !r.state.Has(statedir.RestoredFile)
 	if r.Replaced {
@@ -259,6 +264,7 @@ func (r *restore) replaceDatabase() error {
 			return err
 		}
 	}
+
 	if err := r.state.Clear(statedir.WithDatabase); err != nil {
 		return err
 	}
@@ -268,6 +274,7 @@ func (r *restore) replaceDatabase() error {
 	if err := atomicfile.SyncDir(r.state.Root()); err != nil {
 		return err
 	}
+
 	err := move(r.saved, r.state, append(records, statedir.DatabaseFile)...)
 	return errors.Join(err, atomicfile.SyncDir(r.state.Root()))
 }

@@ -139,11 +139,13 @@ func (a *apiOptions) decodeResponse(res *http.Response, result any) error {
 	if res.StatusCode == http.StatusOK {
 		return json.Unmarshal(body, result)
 	}
+
 	err = fmt.Errorf("the API at %s returned %s: %w", a.addr, res.Status, client.ProblemOf(res.StatusCode, body))
 	problem, isProblem := errors.AsType[*client.Problem](err)
 	if isProblem {
 		err = fmt.Errorf("the API at %s returned %s: %s", a.addr, res.Status, problem.Detail)
 	}
+
 	switch res.StatusCode {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		err = fmt.Errorf("%w; set %s or --api-token-file to a token with the %s scope",

@@ -35,6 +35,7 @@ func (a *app) getBans(cmd *cobra.Command, word string, o getOptions) error {
 	if !o.allNamespaces && (o.pool != "" || cmd.Flags().Changed("namespace")) {
 		s.Namespace = a.namespace
 	}
+
 	if o.api != (apiOptions{}) {
 		if err := a.checkBanFlags(o); err != nil {
 			return err
@@ -45,6 +46,7 @@ func (a *app) getBans(cmd *cobra.Command, word string, o getOptions) error {
 		}
 		return a.printBans(list)
 	}
+
 	return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
 		switch shadowed, err := a.proxyShadowsBans(ctx, f, word, o); {
 		case err != nil:

@@ -134,6 +134,7 @@ func adoptTable(v view, r adoption.Result, plan bool) string {
 			notef(&notes, "\n%s: %d more are not listed\n", p.Provider, p.Unlisted)
 		}
 	}
+
 	text := v.Table("", rows)
 	if len(claims) > 0 {
 		header := []string{"", "PROXY", "ID", "AGE", "CLOUD-INIT", "REASON", "DETAIL"}

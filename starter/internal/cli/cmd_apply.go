@@ -55,6 +55,7 @@ func (a *app) applyCommand() *cobra.Command {
 			if err := o.check(cmd); err != nil {
 				return err
 			}
+
 			entries, err := a.readFiles(o.fileOptions, cmd.Flags().Changed("namespace"))
 			if err != nil {
 				return err
@@ -62,6 +63,7 @@ func (a *app) applyCommand() *cobra.Command {
 			if err := a.checkPrintable(entries); err != nil {
 				return err
 			}
+
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
 				known := a.lookUpProviders(ctx, f, entries)
 				a.warnAboutProviders(known, entries)
@@ -80,6 +82,7 @@ func (a *app) applyCommand() *cobra.Command {
 			})
 		},
 	}
+
 	o.addFileFlags(cmd)
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "print a diff and change nothing")
 	o.addFlags(cmd, "wait until the proxies and pools are ready")

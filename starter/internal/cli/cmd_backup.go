@@ -50,10 +50,12 @@ func (a *app) backupCommand() *cobra.Command {
 			if err := folder.Enter(folderArg(args[1:])); err != nil {
 				return usagef("%s: %w", cmd.CommandPath(), err)
 			}
+
 			summary, err := backup.Write(cmd.Context(), path, a.Types)
 			if err != nil {
 				return fmt.Errorf("backup: %w", err)
 			}
+
 			for _, link := range summary.Outside {
 				a.warn("%s is a link that leaves the folder; back up its target yourself", link)
 			}
@@ -63,6 +65,7 @@ func (a *app) backupCommand() *cobra.Command {
 			if summary.IgnoreFile != "" {
 				a.warn("added %s to %s", args[0], summary.IgnoreFile)
 			}
+
 			content := fmt.Sprintf("the database and %d files", summary.Files)
 			if !summary.HasDatabase {
 				content = fmt.Sprintf("%d files, and no database, because the folder has none", summary.Files)
@@ -112,6 +115,7 @@ func restoreText(r backup.Result) string {
 	if r.Replaced {
 		text += "the previous one is in " + filepath.Join(folder.StateDir, statedir.ReplacedDir) + "\n"
 	}
+
 	if len(r.Added) > 0 {
 		text += "added " + explain.Plural(len(r.Added), "missing file") +
 			"; if you have revoked a token or lowered a limit since the backup, do that again\n"
@@ -127,6 +131,7 @@ func restoreText(r backup.Result) string {
 		text += "kept these files, which have changed since; \"tar -xzf FILE NAME\" brings back the backup's version:\n" +
 			"  " + strings.Join(r.Kept, "\n  ") + "\n"
 	}
+
 	if r.HasDatabase {
 		text += `Make sure that no other copy of this folder is running, and run "egressfleet up". ` +
 			"It takes back the newer instances.\n"

@@ -51,12 +51,14 @@ func (a *app) deleteCommand() *cobra.Command {
 				return err
 			}
 			o.allowForDrain = !o.force && !o.skipCleanup && !cmd.Flags().Changed("timeout")
+
 			var entries []manifest.Entry
 			if len(o.files) > 0 {
 				if entries, err = a.readFiles(o.fileOptions, cmd.Flags().Changed("namespace")); err != nil {
 					return err
 				}
 			}
+
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
 				if len(args) > 0 {
 					t, err := a.resolveChange(ctx, f, "delete", args)
@@ -69,6 +71,7 @@ func (a *app) deleteCommand() *cobra.Command {
 			})
 		},
 	}
+
 	o.addFileFlags(cmd)
 	flags := cmd.Flags()
 	flags.BoolVar(&o.wait, "wait", false, "wait until the proxies or pools are gone")
@@ -245,6 +248,7 @@ func (a *app) waitSkipCleanup(
 			errs = append(errs, a.print(line))
 		}
 	}
+
 	if !a.isTableOutput() {
 		errs = append(errs, a.printDocuments(deleting))
 	}

@@ -76,6 +76,7 @@ func (d poolDescription) fields(now time.Time) [][2]string {
 	if n := spec.Rotation.MaxBans; n > 0 {
 		maxBans = strconv.Itoa(n)
 	}
+
 	return [][2]string{
 		{"Name", fullName(m)},
 		{"UID", m.UID},

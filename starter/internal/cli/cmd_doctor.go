@@ -47,6 +47,7 @@ func (a *app) doctorCommand() *cobra.Command {
 			if err := folder.Enter(folderArg(args)); err != nil {
 				return usagef("%s: %w", cmd.CommandPath(), err)
 			}
+
 			d := doctor.New(opts)
 			defer d.Close()
 			err := a.runDoctor(cmd.Context(), d, opts.Create, yes)
@@ -56,6 +57,7 @@ func (a *app) doctorCommand() *cobra.Command {
 			return err
 		},
 	}
+
 	cmd.Flags().BoolVar(&opts.Create, "create", false, "also create, use and delete one instance on each provider")
 	cmd.Flags().BoolVar(&opts.Keep, "keep", false, "keep an instance whose proxy fails, until the next doctor or down")
 	cmd.Flags().BoolVar(&opts.Notify, "notify", false, "also send a test to notify.url and notify.heartbeat")
@@ -69,6 +71,7 @@ var errNoTerminal = errors.New("--create needs a terminal to ask on, or --yes; n
 func (a *app) runDoctor(ctx context.Context, d *doctor.Doctor, create, yes bool) error {
 	cleanup, stopWatching := untilSecondInterrupt(ctx)
 	defer stopWatching()
+
 	stopProgress := a.startProgress("checking")
 	err := d.Check(ctx)
 	stopProgress()
@@ -78,6 +81,7 @@ func (a *app) runDoctor(ctx context.Context, d *doctor.Doctor, create, yes bool)
 	if err != nil {
 		return fmt.Errorf("doctor: %w", err)
 	}
+
 	if a.isTableOutput() {
 		var text strings.Builder
 		for _, f := range d.Report().Findings {
@@ -87,9 +91,11 @@ func (a *app) runDoctor(ctx context.Context, d *doctor.Doctor, create, yes bool)
 			return err
 		}
 	}
+
 	if create {
 		err = a.createTestInstances(ctx, cleanup, d, yes)
 	}
+
 	report := d.Report()
 	failures := report.Count(providers.FindingFailed)
 	summary := fmt.Sprintf("%d ok, %d unknown, %d with a warning, %d failed\n",

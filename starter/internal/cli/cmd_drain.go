@@ -118,6 +118,7 @@ func (a *app) drain(ctx context.Context, d *drainer) error {
 	}
 	timeoutCtx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
+
 	if !d.yes {
 		return d.dryRun(timeoutCtx)
 	}
@@ -133,6 +134,7 @@ func (a *app) drain(ctx context.Context, d *drainer) error {
 			return d.finish(d.remaining.text(a.view()), fmt.Errorf("drain: --provider: %q is not configured, "+
 				"so its instances cannot be listed", name))
 		}
+
 		d.setProgress("%s", d.remaining.progressText())
 		select {
 		case <-timeoutCtx.Done():

@@ -46,6 +46,7 @@ func planPool(p v1.Pool, drained func(provider string) bool, hasMembers bool) (p
 			room += cmp.Or(e.Max, v1.MaxReplicas)
 		}
 	}
+
 	names := strings.Join(slices.Compact(slices.Sorted(slices.Values(removed))), ", ")
 	switch {
 	case len(removed) == len(entries):

@@ -78,6 +78,7 @@ func driftTable(v view, r drift.Result) string {
 			}
 			hints = append(hints, []string{h.Proxy, h.ID, oneLine(h.Reason), oneLine(h.Error)})
 		}
+
 		if s.Fault != nil {
 			notef(&notes, "\n%s was skipped: %s\n", s.Provider, oneLine(s.Fault.Text))
 		}
@@ -91,6 +92,7 @@ func driftTable(v view, r drift.Result) string {
 			notef(&notes, "\n%s: could not be listed: %s\n", s.Provider, strings.Join(s.Omitted, ", "))
 		}
 	}
+
 	text := v.Table("", rows)
 	if len(hints) > 0 {
 		text += "\n" + v.Table("", append([][]string{{"PROXY", "ID", "DETAIL", "ERROR"}}, hints...))

@@ -51,12 +51,14 @@ func (a *app) getCommand() *cobra.Command {
 			if err := a.checkGet(cmd, args, &o); err != nil {
 				return err
 			}
+
 			if o.allNamespaces {
 				a.namespace = ""
 			}
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error { return a.get(ctx, f, args, o) })
 		},
 	}
+
 	cmd.Flags().BoolVarP(&o.allNamespaces, "all-namespaces", "A", false, "list every namespace")
 	cmd.Flags().BoolVarP(&o.watch, "watch", "w", false, "refresh every two seconds; a pipe gets one line per change")
 	cmd.Flags().StringVar(&o.pool, "pool", "", "list only the members of this pool")

@@ -120,6 +120,7 @@ func (a *app) identityDirectoryCommand() *cobra.Command {
 			if o.valid < time.Second {
 				return usagef("%s: --valid: %s is too short; use a time such as 30d", cmd.CommandPath(), o.valid)
 			}
+
 			id, err := o.identity(folderArg(args))
 			if err != nil {
 				return usagef("%s: %w", cmd.CommandPath(), err)
@@ -129,6 +130,7 @@ func (a *app) identityDirectoryCommand() *cobra.Command {
 			return a.print(directoryText(o.format, header, body))
 		},
 	}
+
 	flags := cmd.Flags()
 	flags.StringArrayVar(&o.keys, "key", nil, "a key's file, instead of gateway.identity.keys; repeatable")
 	flags.StringVar(&o.origin, "directory", "", "the HTTPS origin, instead of gateway.identity.directory")

@@ -56,6 +56,7 @@ func (a *app) initCommand() *cobra.Command {
 			case !slices.Contains(folder.Types(), o.Provider):
 				return usagef("%s: --provider: %q is unknown; use one of %s", cmd.CommandPath(), o.Provider, types)
 			}
+
 			if err := checkMaxInstances(cmd, o); err != nil {
 				return usagef("%s: --max-instances: %w", cmd.CommandPath(), err)
 			}
@@ -68,6 +69,7 @@ func (a *app) initCommand() *cobra.Command {
 			if _, err := probe.ParseTarget(o.HealthTarget); err != nil {
 				return usagef("%s: --health-target: %w", cmd.CommandPath(), err)
 			}
+
 			dir := folderArg(args)
 			result, err := folder.Init(dir, o)
 			if err != nil {
@@ -76,6 +78,7 @@ func (a *app) initCommand() *cobra.Command {
 			return a.print(a.initText(dir, o, result))
 		},
 	}
+
 	cmd.Flags().StringVar(&o.Provider, "provider", "", "type of provider: "+types)
 	cmd.Flags().StringVar(&listFile, "list", "", "file with a list of proxies, to use in place of a provider")
 	cmd.Flags().StringVar(&o.Agent, "agent", "", "your crawler's name in robots.txt; also writes polite rules")
@@ -122,6 +125,7 @@ func (a *app) initText(dir string, o folder.Options, r folder.Result) string {
 	for _, f := range r.Files {
 		fmt.Fprintf(&b, "  %-26s%s\n", f.Path, f.Purpose)
 	}
+
 	switch {
 	case r.HealthTarget == "", o.List != nil:
 	case providerType == local.Type:
@@ -134,6 +138,7 @@ func (a *app) initText(dir string, o folder.Options, r folder.Result) string {
 	if r.FallbackTarget != "" {
 		fmt.Fprintf(&b, "While that is down, they fetch health.fallbackTarget, %s.\n", r.FallbackTarget)
 	}
+
 	if o.Agent != "" {
 		fmt.Fprintf(&b, "\nThe gateway obeys robots.txt as %s, and sends each site one request a second; gateway.sites\n"+
 			"in %s changes that. Put %[1]s and a way to reach you into your crawler's User-Agent.\n",
@@ -142,12 +147,14 @@ func (a *app) initText(dir string, o folder.Options, r folder.Result) string {
 	if o.List == nil {
 		b.WriteString("\n" + initCost(a.Types, dir, providerType))
 	}
+
 	if len(r.ToIgnore) > 0 {
 		b.WriteString("\nAdd these to your .gitignore: " + strings.Join(r.ToIgnore, " ") + "\n")
 	}
 	if len(r.ToEdit) > 0 {
 		b.WriteString("\nFill in these lines:\n  " + strings.Join(r.ToEdit, "\n  ") + "\n")
 	}
+
 	b.WriteString("\nCheck it, then start it:\n")
 	if dir != "." {
 		b.WriteString("  cd " + shellquote.Word(dir) + "\n")

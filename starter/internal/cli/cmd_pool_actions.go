@@ -90,18 +90,21 @@ func (a *app) runPoolAction(cmd *cobra.Command, args []string, o waitOptions, ac
 		return usagef("%s: takes a pool, not a proxy; %s lists the pools",
 			cmd.CommandPath(), suggest(a.namespace, "get pools"))
 	}
+
 	return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
 		var before manifest.Entry
 		if act.changesCost {
 			wanted := v1.Pool{Metadata: v1.Metadata{Namespace: a.namespace, Name: name}}
 			before = currentOrZero(ctx, f, manifest.Entry{Pool: &wanted})
 		}
+
 		callCtx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
 		p, err := act.send(callCtx, f, name, fleet.Request{ID: rand.Text()})
 		if err != nil {
 			return a.poolError(ctx, f, cmd.Name(), name, err)
 		}
+
 		e := manifest.Entry{Pool: &p}
 		if a.isTableOutput() {
 			err = a.print(e.Name() + " " + act.confirmation + "\n")

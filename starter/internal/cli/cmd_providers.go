@@ -72,6 +72,7 @@ func providerTable(v view, list v1.ProviderList) string {
 			targets = append(targets, targetRows(p.Name, *p.Check, v.now)...)
 		}
 	}
+
 	text := "no providers\n"
 	if len(list.Items) > 0 {
 		text = v.Table("", rows)
@@ -83,6 +84,7 @@ func providerTable(v view, list v1.ProviderList) string {
 	if list.Checks.Error != "" {
 		text += "\nchecks: " + oneLine(list.Checks.Error) + "\n"
 	}
+
 	switch c := list.Configuration; c.State {
 	case v1.ConfigurationLoaded:
 		return text

@@ -51,6 +51,7 @@ func (a *app) requestsCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			defer a.startProgress("waiting for the API")()
 			if o.follow {
 				return a.followRequests(cmd.Context(), api, o)
@@ -58,6 +59,7 @@ func (a *app) requestsCommand() *cobra.Command {
 			return a.printRequests(cmd.Context(), api, o)
 		},
 	}
+
 	cmd.Flags().BoolVarP(&o.follow, "follow", "f", false, "keep printing new requests")
 	cmd.Flags().StringVar(&o.site, "site", "", "list only the requests to the site of this host")
 	cmd.Flags().BoolVar(&o.failed, "failed", false, "list only the requests that failed")

@@ -44,6 +44,7 @@ func (a *app) runCommand() *cobra.Command {
 		runner.DieIfInterrupted(exitCode)
 		return reportedError{exitCode}
 	}
+
 	cmd := &cobra.Command{
 		Use: "run [DIR] -- COMMAND [ARG...]", Short: "Run a crawler through the fleet, and leave no instance behind",
 		Long: runHelp, Example: "  egressfleet run -- scrapy crawl shop",
@@ -62,12 +63,14 @@ func (a *app) runCommand() *cobra.Command {
 			return run(cmd)
 		},
 	}
+
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		opts.UsageErr = usagef(`%s: %w; the command and its flags go after "--"`, cmd.CommandPath(), err)
 		// The parser has stopped at the wrong flag, and the folder may follow that.
 		opts.Dir = folderAmong(slices.Concat(cmd.Flags().Args(), a.Args))
 		return run(cmd)
 	})
+
 	flags := cmd.Flags()
 	flags.StringVar(&opts.Token, "token", "", "name of the token whose budget, sites and right to sign apply")
 	flags.StringVar(&opts.User, "user", "", "proxy user name that selects the exits, such as pool-shop,session-1")

@@ -55,12 +55,14 @@ func (a *app) fleetStatusCommand() *cobra.Command {
 			case a.temporal != (Temporal{}) && api.addr == "":
 				return usagef("status: calls the API first; name that fleet's API with --api")
 			}
+
 			stopProgress := a.startProgress("waiting for the API")
 			s, answered, err := a.fleetStatus(cmd.Context(), api)
 			stopProgress()
 			if err != nil {
 				return err
 			}
+
 			if err := a.printResult(s, statusText(a.view(), s)); err != nil {
 				return err
 			}
@@ -74,6 +76,7 @@ func (a *app) fleetStatusCommand() *cobra.Command {
 			}
 		},
 	}
+
 	api.addFlags(cmd.Flags())
 	return cmd
 }
@@ -88,6 +91,7 @@ func (a *app) fleetStatus(ctx context.Context, o apiOptions) (_ v1.FleetStatus, 
 	if err != nil {
 		return v1.FleetStatus{}, false, err
 	}
+
 	callCtx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	res, err := api.GetStatus(callCtx)
@@ -98,6 +102,7 @@ func (a *app) fleetStatus(ctx context.Context, o apiOptions) (_ v1.FleetStatus, 
 		return a.statusWithoutAPI(ctx, o.addr, namesAPI, err), false, ctx.Err()
 	}
 	defer func() { _ = res.Body.Close() }()
+
 	var s v1.FleetStatus
 	err = o.decodeResponse(res, &s)
 	if res.StatusCode == http.StatusUnauthorized && !namesAPI {

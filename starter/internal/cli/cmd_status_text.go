@@ -50,6 +50,7 @@ func statusSummary(v view, s v1.FleetStatus) string {
 	if s.ProxyURL != "" {
 		b.WriteString(statusLine(v, "Proxy URL", s.ProxyURL))
 	}
+
 	asOf := ""
 	if s.Stale {
 		asOf = " (last known)"
@@ -59,6 +60,7 @@ func statusSummary(v view, s v1.FleetStatus) string {
 		b.WriteString(statusLine(v, head, line+asOf))
 		head = ""
 	}
+
 	members := 0
 	for _, p := range s.Pools {
 		members += p.DesiredReplicas
@@ -66,6 +68,7 @@ func statusSummary(v view, s v1.FleetStatus) string {
 	if s.Proxies > members {
 		b.WriteString(statusLine(v, "Proxies", fmt.Sprintf("%d of %d ready%s", s.ReadyProxies, s.Proxies, asOf)))
 	}
+
 	if s.Traffic != nil {
 		b.WriteString(statusLine(v, "Traffic", trafficSummary(v, *s.Traffic, s.Gateways)))
 	}
@@ -75,6 +78,7 @@ func statusSummary(v view, s v1.FleetStatus) string {
 	if s.CostBound != "" {
 		b.WriteString(statusLine(v, "Worst case", s.CostBound))
 	}
+
 	head = "Budgets"
 	for _, line := range budgetLines(v, s.Budgets) {
 		b.WriteString(statusLine(v, head, line))
@@ -89,6 +93,7 @@ func statusSummary(v view, s v1.FleetStatus) string {
 	if s.Traffic != nil && len(s.Traffic.Refusals) > 0 {
 		b.WriteString(statusLine(v, "Refused", traffictext.Refusals(*s.Traffic)+" in all"))
 	}
+
 	if b.Len() > 0 {
 		b.WriteString("\n")
 	}

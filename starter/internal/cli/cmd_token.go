@@ -68,6 +68,7 @@ func (a *app) tokenCreateCommand() *cobra.Command {
 			return a.createToken(o)
 		},
 	}
+
 	flags := cmd.Flags()
 	flags.StringSliceVar(&o.scopes, "scope", nil, scopeChoices+"; required, repeatable or comma-separated")
 	// It hides the global flag, which would otherwise be accepted and restrict nothing.

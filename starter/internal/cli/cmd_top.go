@@ -51,6 +51,7 @@ func (a *app) topCommand() *cobra.Command {
 			if err := a.checkTop(cmd, o); err != nil {
 				return err
 			}
+
 			api, err := o.api.newClient()
 			if err != nil {
 				return err
@@ -62,6 +63,7 @@ func (a *app) topCommand() *cobra.Command {
 			return a.printTop(cmd.Context(), api, o)
 		},
 	}
+
 	cmd.Flags().StringVar(&o.by, "by", bySite, "one row per site, exit or token")
 	cmd.Flags().StringVar(&o.order, "sort", traffictext.Orders()[0], "put the most failures, requests or bytes first")
 	cmd.Flags().IntVar(&o.limit, "limit", traffictext.DefaultLimit,
@@ -159,6 +161,7 @@ func (a *app) watchTop(ctx context.Context, api *client.Client, o topOptions) er
 			if err != nil {
 				return nil, err
 			}
+
 			v := a.view()
 			rows := o.rows(v, s)
 			if first := latest.Since.IsZero(); first && len(rows) == 0 && v.Width == 0 {
@@ -181,6 +184,7 @@ func (a *app) watchTop(ctx context.Context, api *client.Client, o topOptions) er
 			return warnings.String() + o.report(v, latest)
 		},
 	}
+
 	return w.run(ctx)
 }
 

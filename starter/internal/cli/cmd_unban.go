@@ -33,10 +33,12 @@ func (a *app) unbanCommand() *cobra.Command {
 			if a.temporal != (Temporal{}) && api.addr == "" {
 				return usagef("unban: calls the API, not Temporal; name that fleet's API with --api")
 			}
+
 			s.Domain = args[0]
 			if s.Pool != "" || s.Proxy != "" || cmd.Flags().Changed("namespace") {
 				s.Namespace = a.namespace
 			}
+
 			defer a.startProgress("waiting for the API")()
 			lifted, err := api.liftBans(cmd.Context(), s)
 			if err != nil {
@@ -45,6 +47,7 @@ func (a *app) unbanCommand() *cobra.Command {
 			return a.printLifted(s, lifted)
 		},
 	}
+
 	cmd.Flags().StringVar(&s.Exit, "exit", "", "lift only the ban of this egress IP or list entry")
 	cmd.Flags().StringVar(&s.Pool, "pool", "", "lift only the bans of this pool's members")
 	cmd.Flags().StringVar(&s.Proxy, "proxy", "", "lift only the ban of this proxy")

@@ -42,6 +42,7 @@ func (a *app) unpauseCommand() *cobra.Command {
 			case a.temporal != (Temporal{}) && api.addr == "":
 				return usagef("unpause: calls the API, not Temporal; name that fleet's API or gateway with --api")
 			}
+
 			defer a.startProgress("waiting for the API")()
 			result, err := api.unpause(cmd.Context(), site)
 			if err != nil {
@@ -50,6 +51,7 @@ func (a *app) unpauseCommand() *cobra.Command {
 			return a.printUnpaused(result)
 		},
 	}
+
 	api.addFlags(cmd.Flags())
 	return cmd
 }

@@ -101,6 +101,7 @@ func NewCommand(streams Streams, deps Deps) *cobra.Command {
 	a.rawErr = streams.Err
 	a.Out = plaintext.Writer{W: streams.Out}
 	a.Err = plaintext.Writer{W: streams.Err}
+
 	root := &cobra.Command{
 		Use: "egressfleet", Short: "Manage a fleet of egress proxies",
 		Version: telemetry.Version(), SilenceUsage: true, SilenceErrors: true,
@@ -108,6 +109,7 @@ func NewCommand(streams Streams, deps Deps) *cobra.Command {
 		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return checkOutput(cmd, a.output) },
 	}
+
 	flags := root.PersistentFlags()
 	flags.StringVarP(&a.namespace, "namespace", "n", "default", "namespace of the proxies and pools")
 	flags.StringVarP(&a.output, "output", "o", outputTable, "output format: table, wide, json, yaml or name")
@@ -115,10 +117,12 @@ func NewCommand(streams Streams, deps Deps) *cobra.Command {
 	flags.StringVar(&a.temporal.Namespace, "temporal-namespace", "", "Temporal namespace (TEMPORAL_NAMESPACE)")
 	root.Flags().Bool("version", false, "print the version") // cobra's own would also take -v
 	root.SetFlagErrorFunc(flagError)
+
 	root.CompletionOptions.DisableDefaultCmd = true
 	root.SetIn(streams.In)
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
+
 	addGroups(root, a.commandGroups())
 	root.AddCommand(a.exitCodesTopic())
 	addHelpTopics(root)

@@ -87,11 +87,13 @@ func compare(current *v1.Proxy, desired v1.Proxy) (dryRunResult, error) {
 	if _, err := desired.Spec.Restored(currentSpec); err != nil {
 		return r, err
 	}
+
 	desired.Spec = desired.Spec.Redacted()
 	if current == nil {
 		r.Diff = unifiedDiff(r, nil, editableYAML(desired.Metadata, desired.Spec))
 		return r, nil
 	}
+
 	old := *current
 	old.Spec = old.Spec.Redacted()
 	switch {
@@ -105,6 +107,7 @@ func compare(current *v1.Proxy, desired v1.Proxy) (dryRunResult, error) {
 		r.Outcome = unchanged
 		return r, nil
 	}
+
 	r.Outcome = wouldChange
 	r.ReplacesInstance = replacesInstance(old.Spec, desired.Spec)
 	r.Diff = unifiedDiff(r, editableYAML(old.Metadata, old.Spec), editableYAML(desired.Metadata, desired.Spec))

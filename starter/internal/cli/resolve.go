@@ -82,6 +82,7 @@ func (a *app) checkShadowingProxyIsMeant(ctx context.Context, f Fleet, verb stri
 	}
 	others := suggest(a.namespace, verb+prefix+strings.Join(args[1:], prefix))
 	choices := fmt.Sprintf("run %s or %s", others, suggest(a.namespace, verb+" "+word))
+
 	for _, name := range args[1:] {
 		exists, err := proxyExists(ctx, f, a.namespace, name)
 		if err != nil {
@@ -91,11 +92,13 @@ func (a *app) checkShadowingProxyIsMeant(ctx context.Context, f Fleet, verb stri
 			return usagef("%s: %q is the name of a proxy and %q is not, so nothing was changed; %s", verb, word, name, choices)
 		}
 	}
+
 	question, destroys := map[string]string{"delete": "Delete", "replace": "Replace"}[verb]
 	if !destroys || a.Interactive == nil || !a.Interactive() {
 		a.warn("%q is the name of a proxy, so it is included; %s leaves it out", word, others)
 		return nil
 	}
+
 	confirmed := false
 	a.progress.clearAndRun(func() {
 		confirmed = a.confirm(ctx, fmt.Sprintf("A proxy is named %q. %s the proxies %[1]q and %[3]q?",

@@ -107,6 +107,7 @@ func (r Restart) Send(ctx context.Context, out io.Writer) error {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+
 	if err := json.NewEncoder(conn).Encode(r); err != nil {
 		return err
 	}
@@ -114,6 +115,7 @@ func (r Restart) Send(ctx context.Context, out io.Writer) error {
 		_, _ = fmt.Fprintln(out, `waiting for "egressfleet up", which is starting or busy with another restart …`)
 	})
 	defer queued.Stop()
+
 	replies := json.NewDecoder(conn)
 	for {
 		var next reply

@@ -72,6 +72,7 @@ func watch(ctx context.Context, dir string, logf func(string, ...any), check fun
 			}
 		}
 	})
+
 	return func() {
 		cancel()
 		running.Wait()

@@ -80,10 +80,12 @@ func (d *Doctor) checkProvidersFile(ctx context.Context) {
 		return
 	}
 	d.providersLoaded = true
+
 	before := len(d.report.Findings)
 	if err := folder.CheckEdited(path); err != nil {
 		d.add("", failed("providers", d.redactor.redact(err.Error()), "fill in your own values"))
 	}
+
 	for _, e := range entries {
 		if d.backend(e.Name) != nil {
 			d.add("", failed("providers", fmt.Sprintf("%s has two providers named %q", path, e.Name), "rename one"))
@@ -100,6 +102,7 @@ func (d *Doctor) checkProvidersFile(ctx context.Context) {
 		}
 		d.readCredentials(b)
 	}
+
 	if !slices.ContainsFunc(d.report.Findings[before:], func(f Finding) bool { return hasFailed(f.Finding) }) {
 		d.add("", diagnosis.Pass("providers", path+" is valid"))
 	}

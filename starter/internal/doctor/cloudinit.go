@@ -41,11 +41,13 @@ func (d *Doctor) checkCloudInit(u *use, b *backend) []providers.Finding {
 		}
 		return []providers.Finding{failed("cloud-init", err.Error(), "edit "+source)}
 	}
+
 	text := string(u.userData)
 	if text == "" {
 		return []providers.Finding{warning("cloud-init", "there is none, so the image must run the proxy and set its login",
 			"set spec.cloudInit; "+tryCreate)}
 	}
+
 	findings := []providers.Finding{checkListener(text, u.spec.Port, u.spec.TLS != nil)}
 	if u.spec.AuthRef != nil {
 		findings = append(findings, checkLogin(text, u.login.User+":"+u.login.Password, d.secretPath(*u.spec.AuthRef)))
@@ -57,6 +59,7 @@ func (d *Doctor) checkCloudInit(u *use, b *backend) []providers.Finding {
 	if u.spec.TLS != nil && !hasFailed(findings[0]) {
 		findings = append(findings, checkCertificate(text, u.certificate.SHA256, d.secretPath(*u.spec.TLS)))
 	}
+
 	findings = slices.DeleteFunc(findings, func(f providers.Finding) bool { return f.Result == providers.FindingOK })
 	if len(findings) == 0 {
 		return []providers.Finding{diagnosis.Pass("cloud-init", "it matches the spec")}

@@ -63,6 +63,7 @@ func (t *tester) run(ctx, cleanup context.Context) {
 		Labels: t.use.labels, SpecMark: proxy.SpecMark(v1.ProxySpec{Placement: spec.Placement, Port: spec.Port}, ""),
 		Placement: providers.Placement(spec.Placement), Port: spec.Port, CloudInit: t.use.userData, Login: t.use.login,
 	}
+
 	release := func() {}
 	defer func() { release() }()
 	isPrepared := t.step(ctx, "prepare", func(ctx context.Context) providers.Finding {
@@ -78,6 +79,7 @@ func (t *tester) run(ctx, cleanup context.Context) {
 	if !isPrepared {
 		return
 	}
+
 	works := t.boot(ctx, request)
 	if works {
 		works = t.step(ctx, "request", t.request)
@@ -91,6 +93,7 @@ func (t *tester) run(ctx, cleanup context.Context) {
 			return
 		}
 	}
+
 	if t.recorded && t.step(cleanup, "delete", t.delete) {
 		t.step(cleanup, "nothing remains", t.verify)
 	}
@@ -266,6 +269,7 @@ func (t *tester) createAgain(ctx context.Context, request providers.CreateReques
 	}); err != nil {
 		return t.failure(err)
 	}
+
 	listed, err := t.listOwn(ctx)
 	// A listing may lag behind a create. Get tells if the create has failed instead.
 	deadline := time.Now().Add(t.trials.Patience)
@@ -279,6 +283,7 @@ func (t *tester) createAgain(ctx context.Context, request providers.CreateReques
 	if err != nil {
 		return t.failure(err)
 	}
+
 	if id != t.trial.ID || len(listed) != 1 || listed[0] != id {
 		// An accepted create can fail later, for example in a zone that is sold out.
 		if err := t.get(ctx); err != nil {

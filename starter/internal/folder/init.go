@@ -133,6 +133,7 @@ func render(o Options, r Result) ([]File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	token := tokens.Generate()
 	values := struct {
 		Result
@@ -155,12 +156,14 @@ func render(o Options, r Result) ([]File, error) {
 		values.MaxInstances = o.MaxInstances
 		values.Replicas = min(values.Replicas, o.MaxInstances-1) // leaves room to rotate
 	}
+
 	var errs []error
 	execute := func(name string) string {
 		var b strings.Builder
 		errs = append(errs, t.ExecuteTemplate(&b, name, values))
 		return b.String()
 	}
+
 	login := "crawler:" + strings.ToLower(rand.Text())
 	files := []File{
 		{IgnoreFile, "keeps the secrets and the state out of git", execute("ignore")},

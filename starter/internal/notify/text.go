@@ -38,6 +38,7 @@ func messageOf(installation string, events []Event, dropped int) string {
 		byUrgency[i] = i
 	}
 	slices.SortStableFunc(byUrgency, func(a, b int) int { return urgency(events[b]) - urgency(events[a]) })
+
 	whole := len(events)
 	shown := len(events)
 	for {
@@ -53,6 +54,7 @@ func messageOf(installation string, events []Event, dropped int) string {
 		if more := len(events) - shown + dropped; more > 0 {
 			lines = append(lines, fmt.Sprintf(`… and %d more; see "egressfleet status"`, more))
 		}
+
 		text := strings.Join(lines, "\n")
 		switch {
 		case len(encode(text)) <= maxBodyBytes:

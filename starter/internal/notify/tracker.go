@@ -55,6 +55,7 @@ func (t *Tracker) Update(problems []v1.FleetProblem, complete bool, now time.Tim
 			t.episodes = append(t.episodes, &episode{key: key, latest: p, began: now})
 		}
 	}
+
 	var open []*episode
 	for _, e := range t.episodes {
 		p, lasts := current[e.key]
@@ -75,12 +76,14 @@ func (t *Tracker) Update(problems []v1.FleetProblem, complete bool, now time.Tim
 			e.absentSince = cmp.Or(e.absentSince, now)
 			isOver = now.Sub(e.absentSince) >= delays.End
 		}
+
 		if !isOver {
 			open = append(open, e)
 		} else if e.told != nil {
 			events = append(events, Event{FleetProblem: e.latest, Ended: true})
 		}
 	}
+
 	t.episodes = open
 	return events
 }

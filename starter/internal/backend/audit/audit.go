@@ -163,9 +163,11 @@ func (a *Auditor) audit(ctx context.Context, l inventory.Listing) (findings []fi
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
+
 	a.adoptable = nil
 	a.reportFailures(l)
 	a.recordTrials(ctx, l)
+
 	compareCtx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	err := a.Connect(compareCtx, func(db Database) (err error) {
@@ -180,6 +182,7 @@ func (a *Auditor) audit(ctx context.Context, l inventory.Listing) (findings []fi
 		a.warn(ctx, "cannot compare the providers with the database", err)
 		return nil, err
 	}
+
 	if len(findings) > 0 {
 		findings = confirm(findings, a.List(ctx, true))
 	}
@@ -188,6 +191,7 @@ func (a *Auditor) audit(ctx context.Context, l inventory.Listing) (findings []fi
 			a.adoptable = append(a.adoptable, f.UID)
 		}
 	}
+
 	a.noteSecondCopy(l, findings)
 	a.spare(l, a.SecondCopy)
 	a.seen.add(l)

@@ -33,6 +33,7 @@ func compare(ctx context.Context, db Database, l inventory.Listing) (findings []
 	if len(l.Resources) == 0 {
 		return nil, nil
 	}
+
 	living, err := db.LivingUIDs(ctx)
 	if err != nil {
 		return nil, err
@@ -43,6 +44,7 @@ func compare(ctx context.Context, db Database, l inventory.Listing) (findings []
 			instances[r.UID]++
 		}
 	}
+
 	for _, r := range l.Resources {
 		_, _, named := v1.NamesOf(r.Owner)
 		hasTwin := !r.Leftover && instances[r.UID] > 1

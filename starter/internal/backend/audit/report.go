@@ -94,6 +94,7 @@ func (a *Auditor) explain(c cause, command, stop string) (why, fix string) {
 	if a.Restored && (c == unrecorded || c == abandoned) {
 		return "these instances cannot be taken back", "They are deleted as soon as every provider answers."
 	}
+
 	switch c {
 	case unrecorded:
 		why = "the database does not know these instances"

@@ -38,17 +38,20 @@ func (a *Auditor) takeBack(
 		taken = append(taken, f.Resource)
 		proxies = append(proxies, p.Metadata)
 	}
+
 	mayHavePredecessors := len(proxies) > 0 || a.Restored
 	if mayHavePredecessors && !a.hasWorker {
 		if err := a.closePredecessors(ctx, db, l, proxies); err != nil {
 			return nil, err
 		}
 	}
+
 	for _, b := range l.Backends {
 		if l.Covers(b.Name) {
 			a.takenBack[b.Name] = true
 		}
 	}
+
 	// A disk shares the UID of its instance.
 	return slices.DeleteFunc(rest, func(f finding) bool {
 		return f.Leftover && slices.ContainsFunc(taken, func(r inventory.Resource) bool { return r.UID == f.UID })
@@ -126,12 +129,14 @@ func (a *Auditor) closePredecessors(
 			listed[r.UID] = true
 		}
 	}
+
 	successors := map[poolName]int{}
 	wantOpen := map[string]bool{} // by namespace/name
 	for _, m := range adopted {
 		successors[poolOf(m)]++
 		wantOpen[providers.Owner(m.Namespace, m.Name)] = true
 	}
+
 	proxies, err := db.List(ctx, "")
 	if err != nil {
 		return err
@@ -150,6 +155,7 @@ func (a *Auditor) closePredecessors(
 			return fmt.Errorf("closing %s/%s: %w", m.Namespace, m.Name, err)
 		}
 	}
+
 	awaitList(ctx, db, wantOpen)
 	return nil
 }

@@ -83,6 +83,7 @@ func (a *Auditor) deleteTrials(ctx context.Context, providersFile string, isRetr
 	if err != nil || !slices.ContainsFunc(recorded, func(t *trial.Trial) bool { return !t.Kept }) {
 		return err
 	}
+
 	trials, err := trial.Open(a.Types)
 	if errors.Is(err, trial.ErrRunning) { // that doctor deletes its own
 		return nil
@@ -91,6 +92,7 @@ func (a *Auditor) deleteTrials(ctx context.Context, providersFile string, isRetr
 		return err
 	}
 	defer trials.Close()
+
 	var errs []error
 	trials.RetryLimit = retry.BriefLimit
 	for _, t := range trials.All() {

@@ -29,6 +29,7 @@ func (ts *Trials) Delete(ctx context.Context, t *Trial, p providers.Provider) (f
 	if now := time.Now(); t.CreatingUntil.After(now) {
 		t.CreatingUntil = now
 	}
+
 	s := teardown.Sweep{
 		Provider: p, Retries: retry.Begin(ts.RetryLimit, ts.Progress), Interval: ts.Interval,
 		MayHaveUsed: func(location string) bool { return cloudapi.MayCreateIn(p, location) },
@@ -42,6 +43,7 @@ func (ts *Trials) Delete(ctx context.Context, t *Trial, p providers.Provider) (f
 			return own, err
 		},
 	}
+
 	for delay := ts.Interval; ; delay = min(2*delay, teardown.MaxPollInterval) {
 		if err := s.Run(ctx); err != nil {
 			return found, errors.Join(err, t.deleteUnlisted(ctx, p, found))

@@ -95,10 +95,12 @@ func (e *execution) wait(
 	signal.Notify(signals, syscall.SIGQUIT) // which a JVM answers with a thread dump, and survives
 	began := time.Now()
 	defer func() { end.took = time.Since(began) }()
+
 	var timeout, kill, giveUp, poll <-chan time.Time
 	if l.timeout > 0 {
 		timeout = time.After(l.timeout)
 	}
+
 	isEnding := false // a signal has been passed on
 	send := func(o order) {
 		e.send(o)
@@ -106,6 +108,7 @@ func (e *execution) wait(
 		poll = time.After(familyPollInterval)
 	}
 	announce := sync.OnceFunc(func() { e.say("waiting for the processes that the command has started …") })
+
 	exited := e.exited
 	for {
 		select {

@@ -330,6 +330,7 @@ func (r *run) startMeter(ctx context.Context, state *statedir.Dir) (stop func())
 		r.meter.Add(listing, time.Now())
 		return listing.CurrentErr()
 	}
+
 	periodic, cancel := context.WithCancel(ctx)
 	var listing sync.WaitGroup
 	listing.Go(func() {
@@ -345,6 +346,7 @@ func (r *run) startMeter(ctx context.Context, state *statedir.Dir) (stop func())
 			_ = retry.Begin(retry.BriefLimit, func(string) {}).Do(periodic, func() error { return list(periodic) })
 		}
 	})
+
 	return func() {
 		cancel()
 		listing.Wait()

@@ -88,6 +88,7 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic) {
 		s.Total.Add(&site.Site)
 	}
 	s.Total.LatestError = "" // the order of errors is known only within a site
+
 	slices.SortFunc(s.Sites, func(a, b Site) int {
 		if isOthers(a) != isOthers(b) { // it comes last, although its counts are the largest
 			if isOthers(a) {
@@ -102,6 +103,7 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic) {
 			cmp.Compare(a.Name, b.Name),
 		)
 	})
+
 	s.hosts = traffic.Hosts
 	s.denials = traffic.Denials
 	s.Served = s.hosts.served()
@@ -109,6 +111,7 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic) {
 	s.Unsent = s.hosts.unsent()
 	s.FailingHosts = s.hosts.failing()
 	s.Exits = exitsOf(traffic)
+
 	s.Rejections = []Rejection{}
 	for _, reason := range mostFrequentFirst(traffic.Rejections) {
 		s.Rejections = append(s.Rejections, Rejection{Reason: reason, Count: traffic.Rejections[reason]})

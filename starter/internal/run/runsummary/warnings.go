@@ -49,6 +49,7 @@ func (s *Summary) warnings() []string {
 	if s.CutShortBy != "" {
 		warnings = append(warnings, s.cutShort())
 	}
+
 	for _, c := range s.Direct {
 		warnings = append(warnings, DirectWarning(c, s.NoProxy))
 	}
@@ -62,6 +63,7 @@ func (s *Summary) warnings() []string {
 	default:
 		warnings = append(warnings, failedOrDirect)
 	}
+
 	warnings = append(warnings, s.SetUpWarnings...)
 	warnings = append(warnings, s.lossWarnings()...)
 	warnings = append(warnings, s.slowdownWarnings()...)
@@ -72,6 +74,7 @@ func (s *Summary) warnings() []string {
 	for _, r := range rejections[:min(len(rejections), maxWarnedReasons)] {
 		warnings = append(warnings, fmt.Sprintf("turned away %s: %s", explain.Plural(int(r.Count), "request"), r.Reason))
 	}
+
 	if sites := s.sitesWhere(isDistrusted); sites != "" {
 		warnings = append(warnings, "the command has closed every tunnel to "+sites+" without a request; "+
 			"if its client has refused the certificate, "+runlink.TrustAdvice)

@@ -41,6 +41,7 @@ func Clean(ctx context.Context, opts CleanOptions, out io.Writer) error {
 	}
 	defer state.Close()
 	defer child.CatchSIGPIPE()()
+
 	c, err := devCleaner(opts, state, out)
 	if err == nil {
 		err = c.checkForget()
@@ -51,10 +52,12 @@ func Clean(ctx context.Context, opts CleanOptions, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	left, err := state.Remove()
 	if err != nil {
 		return err
 	}
+
 	text := fmt.Sprintf("removed %d instances and the state in %s\n", len(c.deleted), opts.Dir)
 	if left {
 		text += "the directory was kept because it contains unrelated files\n"

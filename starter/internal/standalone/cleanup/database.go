@@ -54,6 +54,7 @@ func tryOpenDatabase(
 	if errors.Is(err, fs.ErrNotExist) || empty {
 		return noDatabase{}, stop, nil
 	}
+
 	server := temporal.Server{State: state}
 	var errs [3]error
 	server.Keys, errs[0] = codec.Open(keys)
@@ -62,6 +63,7 @@ func tryOpenDatabase(
 	if err := errors.Join(errs[:]...); err != nil {
 		return nil, stop, err
 	}
+
 	migrateIfPossible(ctx, server)
 	process, err := server.Start(ctx)
 	if process != nil {
@@ -70,6 +72,7 @@ func tryOpenDatabase(
 	if err != nil {
 		return nil, stop, err
 	}
+
 	c, err := server.Dial(ctx)
 	if err != nil {
 		return nil, stop, err

@@ -190,6 +190,7 @@ func (c *cleaner) sweepInstallation(
 		return err
 	}
 	defer release()
+
 	onlyTests := installation != c.installation
 	partial := false // the last listing omitted a location
 	found := false
@@ -221,10 +222,12 @@ func (c *cleaner) sweepInstallation(
 			return listed, cmp.Or(err, c.checkUnlisted(t))
 		},
 	}
+
 	if err = s.Run(ctx); err != nil && partial {
 		return fmt.Errorf("%w\nif the account was never allowed to use that location, it has no instances there; "+
 			"remove it from the providers file, and use --forget %s", err, t.Name)
 	}
+
 	mayHaveFirewall := found || !onlyTests
 	if err == nil && !c.shared && mayHaveFirewall {
 		c.pruneShared(ctx, t.Name, p)

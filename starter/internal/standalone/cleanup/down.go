@@ -67,6 +67,7 @@ func deleteFleet(ctx context.Context, state *statedir.Dir, opts DownOptions, tri
 		return err
 	}
 	c.sweepsTrials = trialsDone
+
 	hasProviders := len(c.record.Backends()) > 0 // a folder may have only a list
 	if hasProviders {
 		c.logf("deleting the instances of %s …", c.installation)
@@ -77,6 +78,7 @@ func deleteFleet(ctx context.Context, state *statedir.Dir, opts DownOptions, tri
 	if err := state.Clear(statedir.UntilDown); err != nil {
 		return err
 	}
+
 	deleted := "the database"
 	if hasProviders {
 		deleted = explain.Plural(len(c.deleted), "instance") + " and the database"
@@ -113,6 +115,7 @@ func stopFleet(
 	workerTimeout := supervisor.WorkerStopTimeout(statedir.At(folder.StateDir), cfg.Gateway.ShutdownGrace)
 	ctx, cancel := wait.WithTimeout(ctx, workerTimeout+afterWorkerTimeout)
 	defer cancel()
+
 	stopped := false
 	announced := false
 	for {
@@ -120,6 +123,7 @@ func stopFleet(
 		if !errors.Is(err, statedir.ErrFolderInUse) && !errors.Is(err, statedir.ErrLocked) {
 			return state, err
 		}
+
 		running, isFolder, currentErr := folder.Current()
 		isRunning := isFolder && currentErr == nil
 		switch {
@@ -136,6 +140,7 @@ func stopFleet(
 			announced = true
 			_, _ = fmt.Fprintf(out, "waiting, because %v …\n", statedir.ErrFolderInUse)
 		}
+
 		if sleep.For(ctx, wait.Interval) != nil {
 			return nil, fmt.Errorf(`%w; nothing was deleted; find that process with "lsof .", stop it and try again (%w)`,
 				err, context.Cause(ctx))
@@ -160,6 +165,7 @@ func folderCleaner(state *statedir.Dir, opts DownOptions, out io.Writer) (*clean
 	if err != nil {
 		return nil, err
 	}
+
 	recorded := record.Installation != ""
 	f := opts.Settings
 	if !f.IsLastGood() {
@@ -172,6 +178,7 @@ func folderCleaner(state *statedir.Dir, opts DownOptions, out io.Writer) (*clean
 		err = errors.Join(record.Add(f.ProvidersFile, ""))
 	}
 	record.Installation = cmp.Or(record.Installation, f.Installation)
+
 	c := newCleaner(state, record, opts.Types, out)
 	c.installation = record.Installation
 	c.forget = opts.Forget
@@ -180,6 +187,7 @@ func folderCleaner(state *statedir.Dir, opts DownOptions, out io.Writer) (*clean
 	if opts.Dir != "" {
 		c.command = append(c.command, opts.Dir)
 	}
+
 	if err != nil {
 		c.logf("using the recorded providers, because the folder's files cannot be loaded: %v", err)
 	}

@@ -18,6 +18,7 @@ func deleteTrials(ctx context.Context, opts DownOptions, out io.Writer) error {
 	if !trial.AnyRecorded() {
 		return nil
 	}
+
 	ts, err := trial.Open(opts.Types)
 	if errors.Is(err, trial.ErrRunning) {
 		return fmt.Errorf("%w; press Ctrl-C there, and it deletes the instance", err)
@@ -26,6 +27,7 @@ func deleteTrials(ctx context.Context, opts DownOptions, out io.Writer) error {
 		return err
 	}
 	defer ts.Close()
+
 	printed := ""
 	ts.Progress = func(text string) {
 		if text != printed {
@@ -33,6 +35,7 @@ func deleteTrials(ctx context.Context, opts DownOptions, out io.Writer) error {
 			_, _ = fmt.Fprintln(out, text)
 		}
 	}
+
 	var errs []error
 	for _, t := range ts.All() {
 		_, _ = fmt.Fprintf(out, "looking for %s …\n", t)

@@ -107,6 +107,7 @@ func (c *cleaner) conclude(targets []*target) error {
 	for _, name := range names {
 		report += c.describe(name, reasons[name])
 	}
+
 	blockers := c.blockers()
 	if blockers == "" && !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(c.forget, name) }) {
 		c.forgotten = names
@@ -120,6 +121,7 @@ func (c *cleaner) conclude(targets []*target) error {
 		}
 		return nil
 	}
+
 	text := fmt.Sprintf("instances may still be running and billed, so the state in %s was kept\n%s%s",
 		c.state.Root(), report, blockers)
 	if c.saveErr != nil {

@@ -78,6 +78,7 @@ func (r *runner) printBanner(ctx context.Context) error {
 		Dir: s.dir, Command: s.command, Starter: s.starterCommand(), CurlFlags: settings.NoProxyFlags(os.Getenv),
 		Ephemeral: s.ephemeral(), Gateway: s.Gateway.URL(), GatewayFlags: s.Gateway.CurlFlags(),
 	}
+
 	samples, pools := manifest.Split(r.applied)
 	for _, sample := range samples {
 		object, err := apply.Read(ctx, r.temporal, manifest.Entry{Proxy: &sample})
@@ -96,6 +97,7 @@ func (r *runner) printBanner(ctx context.Context) error {
 	for _, pool := range pools {
 		p.Pools = append(p.Pools, s.Gateway.PoolURL(pool.Metadata, "x")) // any password is accepted
 	}
+
 	text, err := p.text()
 	if err != nil {
 		return err

@@ -32,16 +32,19 @@ func runSamples(ctx context.Context, s Settings, keys *codec.Ring, out io.Writer
 		return err
 	}
 	defer state.Close()
+
 	if err := errors.Join(s.CheckFree(ctx), s.findPrograms(ctx, state), s.checkSamples(ctx), s.check()); err != nil {
 		return err
 	}
 	if err := s.removeStaleState(state, s.types); err != nil {
 		return err
 	}
+
 	record := func() error { return s.record(state, s.types) }
 	if err := record(); err != nil {
 		return err
 	}
+
 	r, err := newRunner(ctx, s, state, keys, out)
 	if err != nil {
 		return err
@@ -49,6 +52,7 @@ func runSamples(ctx context.Context, s Settings, keys *codec.Ring, out io.Writer
 	defer disk.Watch(ctx, state.Root(), r.logf)()
 	stopRecording := recorder.Follow(s.providersPath(state), record, r.logf)
 	err = supervisor.Explain(ctx, r.run(ctx))
+
 	r.stop(ctx)
 	stopRecording()
 	left := r.removeEphemeralState(ctx)

@@ -23,6 +23,7 @@ func Follow(path string, record func() error, logf func(format string, args ...a
 		text, _ := limitfile.Read(path, statedir.MaxFileBytes) // the worker reports a file that cannot be read
 		return text
 	}
+
 	check := func() {
 		text := read()
 		if len(text) == 0 || bytes.Equal(text, recorded) {
@@ -42,6 +43,7 @@ func Follow(path string, record func() error, logf func(format string, args ...a
 			recorded, lastErr = text, ""
 		}
 	}
+
 	done := make(chan struct{})
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -57,6 +59,7 @@ func Follow(path string, record func() error, logf func(format string, args ...a
 			}
 		}
 	})
+
 	return func() {
 		close(done)
 		running.Wait()

@@ -150,6 +150,7 @@ func (f Folder) Ports(getenv func(string) string) (Ports, error) {
 		}
 		return Port{variable, name, number}
 	}
+
 	s := Ports{
 		API:      port("api.port", config.EnvAPIPort, "the API", f.API.Port),
 		Metrics:  port("metrics.port", config.EnvMetricsPort, "metrics", f.Metrics.Port),
@@ -161,6 +162,7 @@ func (f Folder) Ports(getenv func(string) string) (Ports, error) {
 			Explicit: true, Host: dialHost(f.Gateway.Host), Certificate: f.Gateway.TLS.Certificate,
 		},
 	}
+
 	if f.Temporal.Port+uiPortOffset <= math.MaxUint16 {
 		s.UI.Number = f.Temporal.Port + uiPortOffset
 	}

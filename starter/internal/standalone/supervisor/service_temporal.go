@@ -139,6 +139,7 @@ func (s *temporalService) replace(ctx context.Context, next temporal.Server) err
 			return err
 		}
 	}
+
 	previous := s.server
 	s.stopFor(ctx, next)
 	err = s.migrateFor(ctx, admitted)
@@ -148,6 +149,7 @@ func (s *temporalService) replace(ctx context.Context, next temporal.Server) err
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
+
 	s.stopFor(ctx, previous)
 	if backErr := s.startAndAwait(ctx); backErr != nil {
 		return fmt.Errorf("%w: %w", ErrTemporalDown, err)

@@ -49,6 +49,7 @@ func (s *workerService) spawn(opts workerOptions) (*workerProcess, error) {
 		return nil, err
 	}
 	defer workerEnd.Close()
+
 	worker := opts.config.Worker
 	opts.start.Settings = worker.Settings
 	opts.start.Failed = worker.Failed
@@ -57,6 +58,7 @@ func (s *workerService) spawn(opts workerOptions) (*workerProcess, error) {
 	opts.start.MemoryFile = worker.MemoryFile
 	noteSettings := func(text []byte) { s.grace.note(s.state, worker, text) }
 	noteSettings(worker.Settings)
+
 	files := []*os.File{workerEnd}
 	for addr, socket := range opts.sockets {
 		opts.start.Sockets = append(opts.start.Sockets, addr.Address())
@@ -66,6 +68,7 @@ func (s *workerService) spawn(opts workerOptions) (*workerProcess, error) {
 		opts.start.Lock = true
 		files = append(files, lock)
 	}
+
 	c, err := child.Start(child.Program{
 		Name:         "the worker",
 		Path:         worker.Program,
@@ -81,6 +84,7 @@ func (s *workerService) spawn(opts workerOptions) (*workerProcess, error) {
 		link.Close()
 		return nil, err
 	}
+
 	w := &workerProcess{
 		Process: c, link: link, prepared: make(chan struct{}), released: make(chan struct{}),
 		ready: make(chan struct{}), heardAll: make(chan struct{}), exitsChecked: make(chan string, 1),
@@ -90,6 +94,7 @@ func (s *workerService) spawn(opts workerOptions) (*workerProcess, error) {
 		w.edited.Store(&opts.start.Edited)
 	}
 	w.waitingFor.Store(new("its own startup"))
+
 	go func() {
 		link.SendStart(opts.start)
 		w.listen(func(notice string) { s.logf("%s", notice) }, noteSettings, s.reports)
@@ -103,6 +108,7 @@ func (w *workerProcess) listen(show func(notice string), noteSettings func([]byt
 	prepared := sync.OnceFunc(func() { close(w.prepared) })
 	released := sync.OnceFunc(func() { close(w.released) })
 	ready := sync.OnceFunc(func() { close(w.ready) })
+
 	for m, ok := w.link.Receive(); ok; m, ok = w.link.Receive() {
 		switch m.Kind {
 		case supervision.Waiting:

@@ -48,6 +48,7 @@ func (s Server) Start(ctx context.Context) (*child.Process, error) {
 	if err := os.MkdirAll(s.State.Path(statedir.LogDir), statedir.DirMode); err != nil {
 		return nil, err
 	}
+
 	// The server of a killed run frees its ports before its last writes, and a new one exits at once if it finds the
 	// database locked.
 	log := s.State.Path(statedir.LogDir, statedir.ServerLog)
@@ -55,12 +56,14 @@ func (s Server) Start(ctx context.Context) (*child.Process, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+
 	isNew := s.LacksDatabase(ctx)
 	if isNew {
 		if err := s.State.Clear(statedir.WithDatabase); err != nil {
 			return nil, err
 		}
 	}
+
 	program, err := s.program(ctx)
 	if err != nil {
 		return nil, err
@@ -69,6 +72,7 @@ func (s Server) Start(ctx context.Context) (*child.Process, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, stop := process.Watch(ctx)
 	defer stop()
 	err = s.Await(ctx)

@@ -125,6 +125,7 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 			return err
 		}
 	}
+
 	hasFleet := f.state.HasFleet()
 	entries, poolErr := settings.LoadPoolFile()
 	first, err := firstSnapshot(ctx, f.state, cfg, ports)
@@ -134,6 +135,7 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 	if err != nil {
 		return err
 	}
+
 	existing, err := f.listExisting(ctx, cfg, hasFleet)
 	if err != nil {
 		return err
@@ -142,6 +144,7 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 	if f.decidesOwnership() && f.found.hasInstances() && !f.state.Has(statedir.DatabaseFile) {
 		return f.found.unaccountedError()
 	}
+
 	// A run is unattended. If it created instances from the last good files, it would ignore the owner's edit, such as a
 	// lower maxInstances, every night. So it fails on a faulty file, and its worker gets no last good versions either.
 	if f.owner == ownedByRuns && f.wouldCreateInstances() {
@@ -150,6 +153,7 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 		}
 		first.folder.Memory = nil
 	}
+
 	if err := f.state.CarryUsage(cfg.Gateway.StateDir); err != nil {
 		return err
 	}

@@ -31,6 +31,7 @@ func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, hasFleet 
 	if err != nil {
 		return inventory.Listing{}, err
 	}
+
 	timeout := listTimeout
 	if hasFleet && !f.decidesOwnership() {
 		timeout = startListTimeout
@@ -38,6 +39,7 @@ func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, hasFleet 
 	if len(record.Backends()) > 0 { // a folder may have only a list
 		f.logf("checking the providers …")
 	}
+
 	query := inventory.Query{Types: f.types, Installation: cfg.Installation, Backends: record.Backends()}
 	found := findings{hasFleet: hasFleet}
 	err = retry.Begin(retry.Limit, func(text string) { f.logf("%s", text) }).Do(ctx, func() error {
@@ -55,6 +57,7 @@ func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, hasFleet 
 	if err == nil {
 		return found.existing, nil
 	}
+
 	fix := "check " + cfg.ProvidersFile + " and the credentials"
 	switch onlyFormerFails := found.existing.Err() != nil && found.existing.CurrentErr() == nil; {
 	case onlyFormerFails:

@@ -28,6 +28,7 @@ func (w *poolFileWatch) leftInFleet(ctx context.Context, server temporal.Server)
 	if len(removed) == 0 {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, poolFileTimeout)
 	defer cancel()
 	err = server.WithFleet(ctx, func(client *fleet.Client) error {
@@ -44,6 +45,7 @@ func (w *poolFileWatch) leftInFleet(ctx context.Context, server temporal.Server)
 		}
 		return nil
 	})
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err == nil { // otherwise the earlier problems stay, or they would be announced as resolved
