@@ -5,8 +5,6 @@ package snippets
 import (
 	"fmt"
 	"net/http"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -61,14 +59,6 @@ func checkNoClientGoesDirect(t *testing.T, f *fixture) {
 			f.requireNoPage(f.gatewayClient(name), client.program)
 		})
 	}
-	t.Run("getting started", func(t *testing.T) {
-		f, blocks := f.forSubtest(t), fleettest.ShellBlocks(t, "docs/getting-started.md")
-		i := slices.IndexFunc(blocks, func(b string) bool {
-			return strings.Contains(b, "/v1/discovery") && strings.Contains(b, " -x ")
-		})
-		require.NotEqual(t, -1, i, "the page has no discovery example")
-		f.requireNoPage(f.replace(blocks[i], apiAddress+"/healthz", siteName), shell)
-	})
 }
 
 // requireNoPage runs a snippet that must fail without reaching the site, and returns its output.

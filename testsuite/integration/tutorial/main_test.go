@@ -1,6 +1,6 @@
 //go:build tools
 
-// Package tutorial runs the commands of the manual's first pages.
+// Package tutorial runs the commands of docs/tutorial.md.
 // Run it with `.ci/full sites`.
 package tutorial
 

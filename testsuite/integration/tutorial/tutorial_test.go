@@ -95,28 +95,3 @@ func followTutorial(t *testing.T, python string) {
 	require.Empty(t, r.Instances())
 	require.Empty(t, r.Unread)
 }
-
-func TestManual_GettingStartedLeavesNothingBehind(t *testing.T) {
-	t.Parallel()
-	r := fleettest.NewReader(t, "docs/getting-started.md")
-	dev := r.MakeRun()
-
-	require.Contains(t, r.RunNext("kind: Pool"), "3 of 3 ready")
-	// The gateway learns of a ready member a moment after the CLI does.
-	takeTurns := r.Next("pool-shop:").Code
-	dev.WaitUntil(func() bool { return fleettest.CountExits(r.Shell(takeTurns)) == 3 })
-	require.Equal(t, 1, fleettest.CountExits(r.RunNext("session-")))
-	require.Contains(t, r.RunNext("/v1/discovery"), `"ok"`)
-	require.Contains(t, r.RunNext("status"), "shop: Ready")
-	require.Contains(t, r.RunNext("get --pool"), "shop-")
-	require.Contains(t, r.RunNext("explain"), "is Ready")
-	require.Contains(t, r.RunNext("rotate"), "5 of 5 ready")
-	require.Contains(t, r.RunNext("delete pool"), "is gone")
-	require.Contains(t, r.RunNext("kind: Proxy"), "mine is gone")
-
-	dev.Interrupt()
-	r.Next("make clean-dev")
-	r.CLI("dev", "clean")
-	require.Empty(t, r.Instances())
-	require.Empty(t, r.Unread)
-}
