@@ -47,7 +47,7 @@ var printedConstants = []struct {
 	{dir: "internal/provider/cloudapi", match: `^\.Reason`, headings: "Checks of a provider"},
 	{dir: "internal/provider/sourceranges/rangecheck", match: `^\.Reason`, headings: "Checks of a firewall"},
 	{dir: "providers", match: `^Class\.`, headings: "Error classes"},
-	{dir: "providers", match: `^FindingResult\.`, page: "docs/guides/first-run.md", noFix: true},
+	{dir: "providers", match: `^FindingResult\.`, page: "docs/guides/doctor.md", noFix: true},
 	{dir: "providers", match: `^\.Reason`, headings: "Checks of a provider"},
 	{dir: "providers/aws", match: `^\.reason`, headings: "Checks of a provider"},
 	{dir: "providers/gcp", match: `^\.Reason`, headings: "Checks of a provider"},
