@@ -4,6 +4,9 @@
 //
 // The last output line is the summary. A run fails if an invariant is violated or a planned
 // fault never occurred.
+//
+// A failed run keeps its logs and its database, which "bin/temporal server start-dev --db-filename" opens. The
+// scenarios "gateway" and "pool" need Linux. On macOS, "fleet" needs an "ifconfig lo0 alias" for each proxy.
 package main
 
 import (

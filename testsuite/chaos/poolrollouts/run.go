@@ -2,6 +2,9 @@
 // grow or shrink. Three more lose one of their two providers, which later returns. All are then
 // deleted, and the workers and Temporal are killed in each of these phases. The backend's record must
 // show no duplicate, no leak, no breach of a rollout budget and no Pool that stayed short.
+//
+// An instance counts as ready from the first connection to its port until one drainTimeout before its delete call. An
+// instance that died with its provider counts against the surge on that provider only.
 package poolrollouts
 
 import (

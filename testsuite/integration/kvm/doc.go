@@ -1,3 +1,6 @@
 // Package kvm tests the kvm provider against the two real libvirt hosts of package kvmlab. Run
 // it with `make test-integration-kvm`, as root on Linux.
+//
+// The suite needs x86-64, but not /dev/kvm. It boots Debian 12 with the Pool that "init" writes, captures its
+// traffic, runs "doctor --create" and "run", and partitions the hosts.
 package kvm

@@ -2,6 +2,9 @@
 
 // Package limits compares deny, robots.txt and budgets with the logs of nginx and Squid.
 // Run it with `.ci/full limits`.
+//
+// curl and Scrapy crawl through one gateway and through two. A budget's count may differ from Squid's by 2%, for
+// small and large bodies in each protocol. The suite also measures how far two gateways on one machine overshoot.
 package limits
 
 import (

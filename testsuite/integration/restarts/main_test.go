@@ -2,6 +2,10 @@
 
 // Package restarts crawls with real clients through edits, restarts and kills under "up".
 // Run it with `.ci/full restarts`.
+//
+// The clients have sticky ids and no retries, and use both tunnels and interception. None may lose a page or change
+// its exit, and the statistics must match the site's own record. The one exception is a request that Chromium drops
+// without sending it; see docs/reference/tunnels.md#intercepted-tunnels.
 package restarts
 
 import (
