@@ -45,12 +45,12 @@ var printedConstants = []struct {
 	{dir: "activities/providercheck", match: `^\.reason`, headings: "Checks of a provider"},
 	{dir: "internal/gateway/proxyerr", match: `^Result\.`, headings: "Request results", noFix: true},
 	{dir: "internal/provider/cloudapi", match: `^\.Reason`, headings: "Checks of a provider"},
+	{dir: "internal/provider/diagnosis", match: `^\.Reason`, headings: "Checks of a provider"},
 	{dir: "internal/provider/sourceranges/rangecheck", match: `^\.Reason`, headings: "Checks of a firewall"},
 	{dir: "providers", match: `^Class\.`, headings: "Error classes"},
 	{dir: "providers", match: `^FindingResult\.`, page: "docs/guides/doctor.md", noFix: true},
 	{dir: "providers", match: `^\.Reason`, headings: "Checks of a provider"},
 	{dir: "providers/aws", match: `^\.reason`, headings: "Checks of a provider"},
-	{dir: "providers/gcp", match: `^\.Reason`, headings: "Checks of a provider"},
 	{dir: "providers/local", match: `^\.Reason`, headings: "Checks of a provider"},
 	{dir: "providers/kvm", match: `^\.Reason`, page: "docs/providers/kvm.md"},
 }
