@@ -1,5 +1,6 @@
-// Command vulncheck wraps govulncheck so that a failed scan is not mistaken for a result. It
-// exits with 0 if there are no vulnerabilities, 3 if there are, and 4 if the scan did not run.
+// Command vulncheck runs govulncheck on the three programs that a release ships, so that a failed scan is not mistaken
+// for a result. It exits with 0 if there are no vulnerabilities, 3 if there are, and 4 if any scan did not run.
+// Its flags, such as -db, are those of govulncheck, and apply to every scan.
 package main
 
 import (
@@ -24,21 +25,58 @@ const (
 	govulncheckFailed = 1
 )
 
+// module is a Go module that govulncheck scans in one run.
+type module struct {
+	programs string // for messages
+	dir      string
+	tags     string // those of the released build
+	pattern  string
+}
+
+func shippedModules() []module {
+	return []module{
+		// The whole module, because other programs import its packages too.
+		{programs: "egressfleet and egressfleet-worker", dir: ".", pattern: "./..."},
+		{
+			programs: "the bundled Temporal",
+			dir:      "tools/temporal",
+			tags:     "disable_grpc_modules",
+			pattern:  "github.com/temporalio/cli/cmd/temporal",
+		},
+	}
+}
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// run passes args to govulncheck. By default it scans the whole module, excluding tests.
-func run(ctx context.Context, args []string, out, errs io.Writer) int {
-	if len(args) == 0 {
-		args = []string{"-test=false", "./..."}
+// run scans every module, whatever the earlier ones showed, and returns the highest exit code.
+func run(ctx context.Context, flags []string, out, errs io.Writer) int {
+	highest := exitClean
+	for _, m := range shippedModules() {
+		_, _ = fmt.Fprintln(out, "vulncheck: scanning", m.programs)
+		exit := scan(ctx, m, flags, out, errs)
+		highest = max(highest, exit)
 	}
+	return highest
+}
+
+// scan runs govulncheck on m, excluding tests. It prints a verdict and returns its exit code.
+func scan(ctx context.Context, m module, flags []string, out, errs io.Writer) int {
+	args := []string{"-C", m.dir, "-test=false", "-tags=" + m.tags}
+	args = append(args, flags...)
+	args = append(args, m.pattern)
+
 	var output bytes.Buffer
 	check := exec.CommandContext(ctx, "bin/govulncheck", args...) //nolint:gosec // pinned in tools/vuln
-	check.Stdout, check.Stderr = io.MultiWriter(out, &output), io.MultiWriter(errs, &output)
+	// Select the files and the versions that a release is built from.
+	check.Env = append(check.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+	check.Stdout = out
+	check.Stderr = io.MultiWriter(errs, &output)
 	err := check.Run()
+
 	code := 0
 	if err != nil {
 		code = govulncheckFailed
@@ -46,8 +84,9 @@ func run(ctx context.Context, args []string, out, errs io.Writer) int {
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		code = exit.ExitCode()
 	} else if err != nil {
-		_, _ = fmt.Fprintln(&output, err)
+		_, _ = fmt.Fprintln(errs, err)
 	}
+
 	exit, verdict := classify(code, output.String())
 	_, _ = fmt.Fprintln(out, verdict)
 	return exit
@@ -63,7 +102,7 @@ func classify(code int, output string) (exit int, verdict string) {
 	case isUnreachable(output):
 		return exitNotChecked, "vulncheck: NOT CHECKED: the database at https://vuln.go.dev is unreachable.\n" +
 			"To use a mirror or a local copy, run: " +
-			"go run ./tools/vulncheck -db file:///COPY ./..."
+			"go run ./tools/vulncheck -db file:///COPY"
 	default:
 		return exitNotChecked, "vulncheck: NOT CHECKED: govulncheck failed, see above"
 	}

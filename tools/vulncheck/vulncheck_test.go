@@ -1,6 +1,10 @@
 package main
 
 import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -32,4 +36,46 @@ func TestClassify_SeparatesCleanFromNotChecked(t *testing.T) {
 			require.Contains(t, verdict, tt.want)
 		})
 	}
+}
+
+// installGovulncheck changes to a new directory whose bin/govulncheck runs script.
+func installGovulncheck(t *testing.T, script string) {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.Mkdir("bin", 0o700))
+	require.NoError(t, os.WriteFile("bin/govulncheck", []byte("#!/bin/sh\n"+script), 0o700))
+}
+
+func TestRun_ScansEveryModuleWithTheGivenFlags(t *testing.T) {
+	t.Setenv("CGO_ENABLED", "1")
+	installGovulncheck(t, `echo "cgo=$CGO_ENABLED $*"; exit 3`)
+
+	var out strings.Builder
+	run(t.Context(), []string{"-db", "file:///copy"}, &out, io.Discard)
+
+	require.Contains(t, out.String(), "cgo=0 -C . -test=false -tags= -db file:///copy ./...\n")
+	require.Contains(t, out.String(), "cgo=0 -C tools/temporal -test=false -tags=disable_grpc_modules "+
+		"-db file:///copy github.com/temporalio/cli/cmd/temporal\n")
+}
+
+func TestRun_IsCleanOnlyIfEveryScanIs(t *testing.T) {
+	for name, tt := range map[string]struct{ ours, temporal, want int }{
+		"both clean":           {0, 0, exitClean},
+		"found in ours":        {govulncheckFound, 0, exitFound},
+		"found in Temporal":    {0, govulncheckFound, exitFound},
+		"ours not scanned":     {govulncheckFailed, govulncheckFound, exitNotChecked},
+		"Temporal not scanned": {0, govulncheckFailed, exitNotChecked},
+	} {
+		t.Run(name, func(t *testing.T) {
+			installGovulncheck(t, fmt.Sprintf(`[ "$2" = . ] && exit %d; exit %d`, tt.ours, tt.temporal))
+			require.Equal(t, tt.want, run(t.Context(), nil, io.Discard, io.Discard))
+		})
+	}
+}
+
+func TestRun_SaysThatGovulncheckIsMissing(t *testing.T) {
+	t.Chdir(t.TempDir())
+	var errs strings.Builder
+	require.Equal(t, exitNotChecked, run(t.Context(), nil, io.Discard, &errs))
+	require.Contains(t, errs.String(), "bin/govulncheck")
 }
