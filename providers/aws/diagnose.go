@@ -29,6 +29,7 @@ const (
 const (
 	fixCredentials = "sign in again with the aws command, or correct profile or credentialsFile in the providers file"
 	fixRole        = "allow sts:AssumeRole on the profile's role, and name this user in the role's trust policy"
+	fixWebIdentity = "in the role's trust policy, allow sts:AssumeRoleWithWebIdentity for the token's issuer and subject"
 	fixPermissions = `attach the policy that "egressfleet help providers aws-policy" prints to this user or role`
 	fixSpotRole    = `run "aws iam create-service-linked-role --aws-service-name spot.amazonaws.com"`
 	fixRetry       = "run this again; if it persists, check the network, and regions and endpoint in the providers file"
@@ -84,7 +85,7 @@ func credentialsFinding(errs []error) providers.Finding {
 	}
 	for _, err := range errs {
 		if hasCode(err, "AccessDenied") { // by STS
-			return diagnosis.New(subjectCredentials, providers.FindingFailed, err.Error(), fixRole)
+			return diagnosis.New(subjectCredentials, providers.FindingFailed, err.Error(), fixDeniedRole(err))
 		}
 		if checkReason(err) == providers.ReasonUnauthorized {
 			return diagnosis.New(subjectCredentials, providers.FindingFailed, err.Error(),

@@ -141,9 +141,8 @@ func TestDiagnose_NamesTheFixForTheSettings(t *testing.T) {
 	runDiagnosisCases(t, map[string]diagnosisCase{
 		"other region": {placement: providers.Placement{Region: otherRegion}, want: []string{"failed placement: .*outside"}},
 		"no default VPC and no such type": {
-			fault: failing(calls("DescribeSubnets"), func(w http.ResponseWriter, _ *http.Request) {
-				_, _ = w.Write([]byte("<DescribeSubnetsResponse><subnetSet/></DescribeSubnetsResponse>"))
-			}),
+			fault: failing(calls("DescribeSubnets"),
+				answer(http.StatusOK, "<DescribeSubnetsResponse><subnetSet/></DescribeSubnetsResponse>")),
 			placement: providers.Placement{MachineType: "z9.huge"},
 			want:      []string{"failed region us-east-1: .*create-default-vpc", "failed machine type: .*z9.huge.*offerings"},
 		},
@@ -223,10 +222,8 @@ func TestDiagnose_QuotaIsUnknownIfItCannotBeRead(t *testing.T) {
 	t.Parallel()
 	want := []string{"unknown quota: .*=> .*L-1216C47A leaves 6 vCPUs in us-east-1.*servicequotas:GetServiceQuota"}
 	runDiagnosisCases(t, map[string]diagnosisCase{
-		"denied": {fault: func(f *fixture) { f.cloud.Deny("servicequotas:GetServiceQuota") }, want: want},
-		"no value": {want: want, fault: failing(calls("GetServiceQuota"), func(w http.ResponseWriter, _ *http.Request) {
-			_, _ = w.Write([]byte(`{"Quota": {}}`))
-		})},
+		"denied":                   {fault: func(f *fixture) { f.cloud.Deny("servicequotas:GetServiceQuota") }, want: want},
+		"no value":                 {want: want, fault: failing(calls("GetServiceQuota"), answer(http.StatusOK, `{"Quota": {}}`))},
 		"an endpoint for EC2 only": {fault: failing(calls("GetServiceQuota"), respond(400, "InvalidAction", "")), want: want},
 	})
 }

@@ -137,9 +137,8 @@ func TestSyncFirewall_WaitsForANewGroupToBeListed(t *testing.T) {
 	f := newAutoFixture(t)
 	id := f.createIn(region)
 	f.learn(newAddress)
-	restore := f.intercept(calls("DescribeSecurityGroups"), func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = w.Write([]byte("<DescribeSecurityGroupsResponse><securityGroupInfo/></DescribeSecurityGroupsResponse>"))
-	})
+	restore := f.intercept(calls("DescribeSecurityGroups"),
+		answer(http.StatusOK, "<DescribeSecurityGroupsResponse><securityGroupInfo/></DescribeSecurityGroupsResponse>"))
 	require.ErrorContains(t, f.SyncFirewall(t.Context()), "does not list a new security group")
 	restore()
 	require.NoError(t, f.SyncFirewall(t.Context()))

@@ -2,6 +2,7 @@ package aws_test
 
 import (
 	"crypto/rand"
+	"io"
 	"net/http"
 	"os"
 	"strings"
@@ -148,3 +149,10 @@ func respond(status int, code, message string) http.HandlerFunc {
 
 // instanceID returns EC2's part of a provider ID.
 func instanceID(id string) string { return id[strings.LastIndex(id, ".")+1:] }
+
+func answer(status int, body string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(status)
+		_, _ = io.WriteString(w, body)
+	}
+}

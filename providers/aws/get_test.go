@@ -1,7 +1,6 @@
 package aws_test
 
 import (
-	"io"
 	"net/http"
 	"testing"
 	"time"
@@ -50,10 +49,7 @@ func TestGet_ResponseOfAnotherServerIsNotAbsence(t *testing.T) {
 	id := f.create(newRequest())
 	for _, status := range []int{http.StatusOK, http.StatusFound, http.StatusNotFound} {
 		for _, body := range []string{"", "<html><body>Sign in</body></html>"} {
-			f.cloud.Faults.Intercept(func(w http.ResponseWriter, _ *http.Request) {
-				w.WriteHeader(status)
-				_, _ = io.WriteString(w, body)
-			})
+			f.cloud.Faults.Intercept(answer(status, body))
 			_, err := f.Get(t.Context(), id)
 			require.ErrorIs(t, err, providers.ErrTransient, "%d %q", status, body)
 			_, err = f.ListByTag(t.Context())

@@ -19,6 +19,8 @@ type credentialError struct {
 	error
 	// isOutage means that the issuer has failed or not answered, which says nothing against the user's credentials.
 	isOutage bool
+	// operation is the issuer's call that has failed, if any.
+	operation string
 }
 
 func (e *credentialError) Unwrap() error { return e.error }
@@ -29,20 +31,29 @@ func lacksCredentials(err error) bool {
 	return ok && !e.isOutage
 }
 
+// fixDeniedRole returns the advice for a role that STS has denied.
+func fixDeniedRole(err error) string {
+	e, ok := errors.AsType[*credentialError](err)
+	if ok && e.operation == "AssumeRoleWithWebIdentity" {
+		return fixWebIdentity
+	}
+	return fixRole
+}
+
 // newCredentialError judges an error of the chain, and removes what may be secret.
 func newCredentialError(err error) *credentialError {
 	call := innermostCall(err)
 	if call == nil {
 		// The SDK's cache of credentials stops waiting when the context ends, and does not say for what.
 		hasGivenUp := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
-		return &credentialError{err, hasGivenUp}
+		return &credentialError{error: err, isOutage: hasGivenUp}
 	}
 	if call.ServiceID == imds.ServiceID {
 		// The chain asks for instance metadata on any machine that has no other credentials, so a failure is no outage.
-		return &credentialError{err, false}
+		return &credentialError{error: err, isOutage: false}
 	}
 	described := fmt.Errorf("%s of %s: %w", call.OperationName, call.ServiceID, causeOf(call))
-	return &credentialError{described, isOutage(call)}
+	return &credentialError{error: described, isOutage: isOutage(call), operation: call.OperationName}
 }
 
 // innermostCall returns the call that has failed first, or nil. A call for a role wraps the one for its source.

@@ -3,7 +3,6 @@ package aws_test
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -43,13 +42,6 @@ func serveIssuer(t *testing.T, issuer http.HandlerFunc) {
 func stsError(status int, code, message string) http.HandlerFunc {
 	return answer(status, fmt.Sprintf(
 		"<ErrorResponse><Error><Code>%s</Code><Message>%s</Message></Error></ErrorResponse>", code, message))
-}
-
-func answer(status int, body string) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(status)
-		_, _ = io.WriteString(w, body)
-	}
 }
 
 func TestRole_IsAssumed(t *testing.T) {
@@ -100,7 +92,7 @@ func TestRole_RefusalBySTSNamesTheFix(t *testing.T) {
 		sts  http.HandlerFunc
 		want string
 	}{
-		"denied":      {stsError(403, "AccessDenied", ""), "AccessDenied.*=> .*trust policy"},
+		"denied":      {stsError(403, "AccessDenied", ""), "AccessDenied.*=> .*this user.*trust policy"},
 		"unknown key": {stsError(403, "InvalidClientTokenId", ""), "InvalidClientTokenId.*=> sign in"},
 		"wrong key":   {stsError(403, "SignatureDoesNotMatch", quotedRequest), "no match.*=> sign in"},
 	} {
@@ -113,6 +105,14 @@ func TestRole_RefusalBySTSNamesTheFix(t *testing.T) {
 			requireLines(t, []string{"failed credentials: .*AssumeRole.*" + c.want}, problems)
 		})
 	}
+}
+
+func TestRole_DeniedToAWebIdentityNamesItsOwnFix(t *testing.T) {
+	token := filepath.Join(t.TempDir(), "token")
+	require.NoError(t, os.WriteFile(token, []byte("a.b.c"), 0o600))
+	f := newRoleFixture(t, "web_identity_token_file = "+token+"\n", stsError(403, "AccessDenied", ""))
+	_, problems := f.diagnose(t.Context(), providers.Plan{})
+	requireLines(t, []string{"failed credentials: .*=> .*allow sts:AssumeRoleWithWebIdentity"}, problems)
 }
 
 func TestChain_WithoutInstanceMetadataHasNoCredentials(t *testing.T) {

@@ -91,9 +91,8 @@ func TestCheck_ReportsEachRegionAndCreatesNothing(t *testing.T) {
 func TestCheck_NamesTheFixWhenThereIsNoDefaultVPC(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.intercept(calls("DescribeSubnets"), func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = w.Write([]byte("<DescribeSubnetsResponse><subnetSet/></DescribeSubnetsResponse>"))
-	})
+	f.intercept(calls("DescribeSubnets"),
+		answer(http.StatusOK, "<DescribeSubnetsResponse><subnetSet/></DescribeSubnetsResponse>"))
 	status := f.Check(t.Context())[0]
 	require.Equal(t, "Misconfigured", status.Reason)
 	require.Contains(t, status.Message, "subnets.us-east-1: is empty and the region has no default VPC")
