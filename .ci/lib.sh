@@ -2,7 +2,7 @@
 
 # Reuse compiled packages, but never cached test results. The gate runs all of go vet's checks,
 # so go test need not analyse every dependency again.
-export GOFLAGS='-count=1 -vet=off'
+ci_goflags='-count=1 -vet=off'
 
 # apt_install installs the Debian packages that are missing. It keeps them from starting
 # their services, because the tests start their own.
@@ -41,6 +41,17 @@ conda_install() {
 	fi
 	# Only the program goes on PATH: the environment's Python would hide Debian's from other suites.
 	mkdir -p "$prefix/path" && ln -sf "../bin/$2" "$prefix/path/$name" && PATH=$PATH:$prefix/path
+}
+
+# conda_program NAME installs a program if it is one of those that come from conda-forge.
+conda_program() {
+	case $1 in
+	coredns | docker-compose | ntfy) conda_install "$1" "$1" ;;
+	moto_server) conda_install moto "$1" ;;
+	conda-node) conda_install nodejs node "$1" ;;
+	conda-scrapy-python) conda_install scrapy python "$1" ;;
+	conda-temporal) conda_install temporalio-cli temporal "$1" ;;
+	esac
 }
 
 # duration formats a number of seconds.
