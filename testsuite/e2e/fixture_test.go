@@ -1,6 +1,9 @@
 package e2e
 
 import (
+	"flag"
+	"runtime"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -9,7 +12,16 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
-func TestMain(m *testing.M) { fleettest.Main(m, "./testsuite/gcefake/gcefaked") }
+func TestMain(m *testing.M) {
+	// These tests mostly wait. Two at a time would come close to the default time limit of go test.
+	_ = flag.Set("test.parallel", strconv.Itoa(runtime.GOMAXPROCS(0)+2))
+	flag.Parse()
+	if testing.Short() {
+		fleettest.Skip(m, "slow: runs the real programs")
+		return
+	}
+	fleettest.Main(m, "./testsuite/gcefake/gcefaked")
+}
 
 // listProviders returns an empty list if the request fails.
 func listProviders(f *fleettest.Env) (list v1.ProviderList) {

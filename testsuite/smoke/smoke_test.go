@@ -10,11 +10,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
 )
 
 func TestFleet_CarriesRequestsFromInitToDown(t *testing.T) {
+	devserver.Need(t)
 	site := testsite.Start(t, testsite.Options{}).Plain
 
 	env := fleettest.New(t)

@@ -12,6 +12,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 )
@@ -27,6 +28,10 @@ func timerAndActivity(ctx workflow.Context) error {
 
 // The workflow has no schedule, memo or version marker, so both counts must agree.
 func TestMeter_HistoryAgreesWithServerMetric(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs a real Temporal")
+	}
+	devserver.Need(t)
 	t.Parallel()
 	port, err := ports.Take()
 	require.NoError(t, err)

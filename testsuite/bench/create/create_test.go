@@ -7,10 +7,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 )
 
 // This catches an outdated baseline workflow without a full benchmark run.
 func TestPart_RunsAtSmallSize(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs a real Temporal")
+	}
+	devserver.Need(t)
 	t.Parallel()
 	results, err := runner.Measure(t.Context(), Part(), runner.Options{Sizes: []int{3}, Runs: 1, Progress: io.Discard})
 	require.NoError(t, err)

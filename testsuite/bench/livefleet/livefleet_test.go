@@ -8,10 +8,15 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 func TestFleet_CreatesProxies(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs a real Temporal")
+	}
+	devserver.Need(t)
 	t.Parallel()
 	backend := fake.New(Provider, fake.WithInstallation(Installation))
 	f, err := Open(t.Context(), Options{

@@ -73,19 +73,6 @@ func address(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Ito
 // Stop stops the server.
 func (s *Server) Stop() error { return s.dev.Stop() }
 
-// CLI returns the path of bin/temporal.
-func CLI() (string, error) {
-	root, err := Root()
-	if err != nil {
-		return "", err
-	}
-	cli := filepath.Join(root, "bin", "temporal")
-	if _, err := os.Stat(cli); err != nil {
-		return "", fmt.Errorf("%w: build it with `go run ./tools/build temporal`, as `make test` does", err)
-	}
-	return cli, nil
-}
-
 // Root returns the module's root directory.
 //
 // Every suite finds its programs and their sources from here, so Root also ties the test's cached result to them.

@@ -22,11 +22,19 @@ const (
 // formerNames maps a main package to the name of its program in release 0.1.0.
 var formerNames = map[string]string{CLIPackage: "starter", WorkerPackage: "worker"}
 
-var builtPrograms string
+var (
+	builtPrograms string
+	skipReason    string // see Skip
+)
 
 // Main is the body of a suite's TestMain. It installs the programs and any further main packages in a temporary
-// directory, where each Env then finds them, and runs the tests.
+// directory, where each Env then finds them, and runs the tests. Without Temporal, it does as devserver.Need does.
 func Main(m *testing.M, packages ...string) {
+	if _, err := devserver.CLI(); errors.Is(err, devserver.ErrNoTemporal) {
+		Skip(m, err.Error())
+		return
+	}
+
 	dir, err := os.MkdirTemp("", "egressfleet-programs-")
 	if err != nil {
 		log.Fatal(err)
@@ -37,6 +45,12 @@ func Main(m *testing.M, packages ...string) {
 	builtPrograms = dir
 	m.Run()
 	_ = os.RemoveAll(dir)
+}
+
+// Skip replaces Main. It builds nothing, and skips each test that asks for an Env.
+func Skip(m *testing.M, reason string) {
+	skipReason = reason
+	m.Run()
 }
 
 // Programs returns the directory of Main.

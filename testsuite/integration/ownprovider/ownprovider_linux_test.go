@@ -19,6 +19,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
+	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
@@ -69,6 +70,10 @@ func instancesIn(t *testing.T, dir string) (instances []providers.Instance) {
 }
 
 func TestOwnProvider_RunsAFleetAndLeavesNoInstance(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs a real Temporal")
+	}
+	devserver.Need(t)
 	e := fleettest.New(t)
 	e.Bin = buildPrograms(t)
 	e.ConfigureDev()

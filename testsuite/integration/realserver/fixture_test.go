@@ -4,6 +4,7 @@ package realserver
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -35,7 +36,6 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/testsuite/harness/inprocess"
-	"github.com/egressfleet/egressfleet/testsuite/harness/testcache"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -61,7 +61,10 @@ func TestMain(m *testing.M) {
 	_ = flag.Set("test.parallel", strconv.Itoa(runtime.GOMAXPROCS(0)+2))
 	flag.Parse()
 	os.Exit(func() int {
-		var err error
+		_, err := devserver.CLI()
+		if testing.Short() || errors.Is(err, devserver.ErrNoTemporal) {
+			return m.Run() // needServer skips the tests
+		}
 		limit := "history.maxTotalUpdates=" + strconv.Itoa(maxUpdates)
 		if server, err = devserver.Start(context.Background(), "--dynamic-config-value", limit); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -70,6 +73,15 @@ func TestMain(m *testing.M) {
 		defer func() { _ = server.Stop() }()
 		return m.Run()
 	}())
+}
+
+// needServer skips a test unless TestMain has started the server.
+func needServer(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("slow: runs a real Temporal")
+	}
+	devserver.Need(t)
 }
 
 // fixture gives a test its own task queue, backend and proxy name on the shared server.
@@ -110,7 +122,7 @@ func fastTiming() proxy.Timing {
 func newFixture(t *testing.T, timing proxy.Timing) *fixture {
 	t.Helper()
 	t.Parallel()
-	testcache.Depend("../../..") // TestMain has started bin/temporal
+	needServer(t)
 	name := "p" + strings.ToLower(rand.Text())
 	fx := &fixture{
 		t: t, timing: timing, backend: fake.WithFaults(fake.New("fake")), name: name, queue: "queue-" + name,
