@@ -36,6 +36,9 @@ type constraintCase struct {
 
 // The cases are generated from openapi.yaml, so a new constraint fails until it is enforced.
 func TestServer_EnforcesEveryContractConstraint(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: tries every case")
+	}
 	t.Parallel()
 	router, count := contractRouter(t), 0
 	validate := func(t *testing.T, o operationCall) error {

@@ -180,6 +180,9 @@ func TestIntercept_RefusesOtherProtocols(t *testing.T) {
 }
 
 func TestIntercept_LogsNoContent(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: moves megabytes")
+	}
 	eachVersion(t, func(t *testing.T, l *tlsLab) {
 		l.opts.AccessLog = true
 		l.useTokens("one: scopes: [gateway]")
@@ -378,6 +381,9 @@ func TestIntercept_HTTP2ClientGetsNoLengthWith204(t *testing.T) {
 }
 
 func TestIntercept_CutResponseIsAnError(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: moves megabytes")
+	}
 	eachVersion(t, func(t *testing.T, l *tlsLab) {
 		l.handler = func(w http.ResponseWriter, req *http.Request) {
 			fmt.Fprint(w, "part")

@@ -130,6 +130,9 @@ func (l *tlsLab) meteredExit(scheme string, atExit *atomic.Int64) usage.Subject 
 }
 
 func TestMetering_AgreesWithTheExitsSocket(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: moves megabytes")
+	}
 	clients := map[string]struct {
 		proxy, siteScheme string
 		http2             bool

@@ -38,6 +38,9 @@ type crawlModel struct {
 
 // TestModel_AllFeaturesTogether checks the first four invariants of the package after each random step.
 func TestModel_AllFeaturesTogether(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs many seeded scenarios")
+	}
 	t.Parallel()
 	for seed := range *modelSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

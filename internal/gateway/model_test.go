@@ -45,6 +45,9 @@ type model struct {
 
 // TestModel checks selection, stickiness and ejection. Run more seeds with -args -seeds N.
 func TestModel(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs many seeded scenarios")
+	}
 	t.Parallel()
 	for seed := range *modelSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -63,6 +63,9 @@ type fetchedPage struct {
 // TestModel_StatusAgreesWithTheLogs runs each way of crawling with each fault. The seed chooses the site's limit, the
 // pages and their timing.
 func TestModel_StatusAgreesWithTheLogs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs many seeded scenarios")
+	}
 	t.Parallel()
 	limits := []string{"rate", "delay", "paths", "concurrency"}
 	for i, way := range truthWays {

@@ -130,6 +130,9 @@ func crowd(change func(*threadPool)) threadPool {
 }
 
 func TestOverload_WastesFewTurnsAndGivesAdviceThatWorks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates long crawls")
+	}
 	t.Parallel()
 	for name, row := range map[string]struct {
 		// byArrival is the most pages that the pool gets, by any carriage, if every turn goes to its oldest request.

@@ -208,6 +208,9 @@ func TestSpentBudget_CutsTransfersWithinASecond(t *testing.T) {
 
 // Real sockets let a tunnel use splice, and the gateway's own count spends the budget.
 func TestSpentBudget_EndsAnEndlessDownloadOnSockets(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: moves megabytes")
+	}
 	for _, p := range []protocol{protocolConnect, protocolHTTP} {
 		t.Run(string(p), func(t *testing.T) {
 			l := newLab(t)

@@ -48,6 +48,9 @@ func (m *crawlModel) restrictions(rules string) []restriction {
 // TestModel_RulesAmongAllFeatures sets each restriction during the random steps of TestModel_AllFeaturesTogether.
 // Nothing that it forbids may start or go on at a site, and the gateway must end up holding nothing.
 func TestModel_RulesAmongAllFeatures(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs many seeded scenarios")
+	}
 	t.Parallel()
 	for seed := range max(*modelSeeds/3, 1) { // each is slow
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -192,6 +192,9 @@ func (r ruleSet) requireKept(t *testing.T, log *siteLog, gateways int) {
 }
 
 func TestSubdomains_AStricterRuleNeverRaisesTheTraffic(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs many seeded scenarios")
+	}
 	t.Parallel()
 	const latency, length = 700 * time.Millisecond, 10 * time.Second
 	for seed := range uint64(40) {

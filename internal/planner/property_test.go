@@ -21,6 +21,9 @@ var seeds = flag.Uint64("seeds", 100, "how many random histories to simulate")
 const recoveryTime = 4 * time.Hour
 
 func TestSimulation_KeepsTheRulesUnderRandomFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs many seeded scenarios")
+	}
 	t.Parallel()
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

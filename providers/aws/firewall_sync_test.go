@@ -172,6 +172,9 @@ func TestSyncFirewall_LeavesAManualFirewallAlone(t *testing.T) {
 }
 
 func TestAuto_SettlesWithAnotherCopy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates a long time")
+	}
 	t.Parallel()
 	f := newAutoFixture(t)
 	f.createIn(region)

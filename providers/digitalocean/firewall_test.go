@@ -140,6 +140,9 @@ func TestFirewall_AllowsAllPortsWithoutSayingZero(t *testing.T) {
 }
 
 func TestSyncFirewall_SettlesWithAnotherCopy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates a long time")
+	}
 	t.Parallel()
 	f := newFixture(t, dofake.Options{})
 	f.configure(func(c *digitalocean.Config) { c.SourceRanges = []string{"auto"} })

@@ -104,6 +104,9 @@ func TestCreate_DoesNotWriteAnAddressThatChangedMeanwhile(t *testing.T) {
 }
 
 func TestFirewall_SettlesWithAnotherCopy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates a long time")
+	}
 	t.Parallel()
 	f := newFixture(t, autoFirewall)
 	f.learn(twocopies.First)

@@ -51,6 +51,9 @@ func TestThrottle_WorksWithoutHeaders(t *testing.T) {
 // TestBudget_CoversAPoolOf100 makes the workflows' calls. Nothing shares the listing that follows
 // each NotFound, as the activities would.
 func TestBudget_CoversAPoolOf100(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: works on a large data set")
+	}
 	t.Parallel()
 	const size, surge = 100, 10
 	f := newFixture(t, hcloudfake.Options{BootTime: 30 * time.Second})

@@ -167,6 +167,9 @@ func TestSyncFirewall_IsNotUndoneByARequestInFlight(t *testing.T) {
 }
 
 func TestAuto_SettlesWithAnotherCopy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates a long time")
+	}
 	t.Parallel()
 	f := newAutoFixture(t)
 	f.learn(twocopies.First)

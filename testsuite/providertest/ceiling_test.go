@@ -32,6 +32,9 @@ func TestCeiling_MeetsContract(t *testing.T) {
 }
 
 func TestCeiling_PassesWithEveryPairOfChoices(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: tries every case")
+	}
 	t.Parallel()
 	withCeiling := func(f *fake.Faults) providers.Provider {
 		return ceiling.Attach(f, "lab", roomyCeiling, ceiling.NewLedger("", "lab", false))

@@ -45,6 +45,9 @@ func withChoice(p providers.Profile, n int, choice string) providers.Profile {
 }
 
 func TestFake_PassesWithEveryChoice(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: tries every case")
+	}
 	t.Parallel()
 	var ran sync.Map
 	t.Run("axis", func(t *testing.T) {
@@ -76,6 +79,9 @@ func TestFake_PassesWithEveryChoice(t *testing.T) {
 }
 
 func TestFake_PassesWithEveryPairOfChoices(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: tries every case")
+	}
 	t.Parallel()
 	for n, p := range pairwise() {
 		t.Run(strconv.Itoa(n), func(t *testing.T) {

@@ -75,6 +75,9 @@ func TestFollow_RestartsFirstScanOnExpiredToken(t *testing.T) {
 }
 
 func TestFollow_KeepsPollingDuringRepairOfLargeFleet(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: works on a large data set")
+	}
 	t.Parallel()
 	for name, fault := range map[string]func(*record){
 		"a deleted workflow": func(r *record) { r.hidden = true },

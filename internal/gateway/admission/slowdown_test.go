@@ -187,6 +187,9 @@ func perWindow(gap time.Duration, requests int) func(int) bool {
 func never(int) bool { return false }
 
 func TestSlowdown_CostsLittleAtASiteWithErrors(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates long crawls")
+	}
 	t.Parallel()
 	shares := []float64{0.02, 0.05, 0.1, 0.2}
 	targets := []float64{1.2, 1.5, 4, 4}
@@ -233,6 +236,9 @@ func TestSlowdown_CostsLittleAtASiteWithErrors(t *testing.T) {
 }
 
 func TestSlowdown_EndsSoonAfterASpellOfErrors(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates long crawls")
+	}
 	t.Parallel()
 	for name, c := range map[string]crawl{"one worker": {}, "16 workers": {workers: 16}, "tunnel": {inTunnel: true}} {
 		// The result varies widely with the last few errors, so it needs many seeds.
@@ -257,6 +263,9 @@ func fullRateAt(log []visit) time.Time {
 }
 
 func TestSlowdown_FindsAnyLimitWithLateRetries(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates long crawls")
+	}
 	t.Parallel()
 	for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable} {
 		for _, gap := range []time.Duration{2 * time.Second, 10 * time.Second, time.Minute} {

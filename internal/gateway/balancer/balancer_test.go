@@ -83,6 +83,9 @@ func TestSiteHealth_IsBounded(t *testing.T) {
 }
 
 func TestSelection_ExaminesFewOfManyUpstreams(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: works on a large data set")
+	}
 	lines := make([]string, 10_000)
 	for i := range lines {
 		lines[i] = fmt.Sprintf("http://user%d:password@127.0.0.1:1", i)

@@ -124,6 +124,9 @@ func (c limitedCrawl) run(t *testing.T, p *Pacer, length time.Duration) (served,
 }
 
 func TestSlowdown_FindsAnySteadyLimit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates long crawls")
+	}
 	t.Parallel()
 	for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable} {
 		t.Run(strconv.Itoa(status), func(t *testing.T) {
@@ -135,6 +138,9 @@ func TestSlowdown_FindsAnySteadyLimit(t *testing.T) {
 
 // Windows of 30 are left out. Without a true Retry-After, a client that repeats a URL misses the figures at a few.
 func TestSlowdown_FindsAnyLimitWithoutNewURLs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates long crawls")
+	}
 	t.Parallel()
 	for name, client := range map[string]limitedCrawl{
 		"three tries":     {status: http.StatusServiceUnavailable, tries: 3},
@@ -185,6 +191,9 @@ func testSteadyLimits(t *testing.T, client limitedCrawl, gaps []float64, bursts 
 }
 
 func TestSlowdown_RarelyMeetsTheLimitOfAFastSite(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates long crawls")
+	}
 	t.Parallel()
 	for name, row := range map[string]struct {
 		requests           int

@@ -193,6 +193,9 @@ func TestReload_DoesNotParseUnchangedFile(t *testing.T) {
 }
 
 func TestOpen_ServesSampleOfLargeListUntilReloaded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: works on a large data set")
+	}
 	f, _ := open(t, tenThousand(":ann:plum")+ip+":ann:plum")
 	sample := f.Entries()
 	require.False(t, f.Loaded())

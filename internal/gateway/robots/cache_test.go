@@ -52,6 +52,9 @@ func numberedRules(n int) string {
 }
 
 func TestCache_StaysWithinItsBytes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: works on a large data set")
+	}
 	for name, c := range map[string]struct {
 		hosts int
 		text  string

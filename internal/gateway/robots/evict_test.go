@@ -12,6 +12,9 @@ import (
 )
 
 func TestCache_MissesGraduallyMoreInACrawlThatVisitsItsHostsInTurn(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: works on a large data set")
+	}
 	t.Parallel()
 	const fit = minCacheBytes / (entryBytes + len("host-0000.example"))
 	for percent, mostMissed := range map[int]float64{95: 0, 110: 0.3, 150: 0.8, 300: 0.99} {

@@ -78,6 +78,9 @@ func TestSeries_StaysBoundedWhenTheClockJumps(t *testing.T) {
 
 //nolint:paralleltest // it measures the heap
 func TestHistory_OfEverySiteAndProxyTakesAFewMiB(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: works on a large data set")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		table := New()
 		crawl := func() {

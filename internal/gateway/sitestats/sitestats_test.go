@@ -248,6 +248,9 @@ func heapBytes() int64 {
 
 //nolint:paralleltest // it measures the heap
 func TestTable_StaysSmallAndExactAtAMillionSites(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: works on a large data set")
+	}
 	const sites = 1_000_000
 	before, table, padding := heapBytes(), New(), strings.Repeat("a", 240)
 	for i := range sites {
