@@ -50,7 +50,7 @@ func TestStatusFindings_SaysEachFailureOnce(t *testing.T) {
 		{Target: "c", Reason: "Novel"},
 	}
 	subjects := func(typ string, diagnosed ...providers.Finding) (all []string) {
-		for _, f := range statusFindings(statuses, diagnosed, typ, "the guide") {
+		for _, f := range statusFindings(statuses, diagnosed, typ, providerGuide(builtin.Table(nil), typ)) {
 			require.Contains(t, f.Fix, `"egressfleet help providers `+typ+`"`)
 			all = append(all, f.Subject)
 		}
