@@ -45,6 +45,10 @@ func TestTemporal_HasOurVersionsOfSharedModules(t *testing.T) {
 // goFlagsOfMake returns the GOFLAGS of the Makefile's recipes.
 func goFlagsOfMake(t *testing.T, inherited string, args ...string) string {
 	t.Helper()
+	if _, err := exec.LookPath("make"); err != nil {
+		t.Skip("this tests the Makefile, and make is not installed")
+	}
+
 	args = append(args, "-s", "-C", "../..", "-f", "Makefile", "-f", "-", "print")
 	cmd := exec.CommandContext(t.Context(), "make", args...)
 	cmd.Stdin = strings.NewReader(`print: ; @echo "$$GOFLAGS"`)
