@@ -15,6 +15,9 @@ import (
 const webPage = "\n<!doctype html><p>Prove that you are human"
 
 func TestRobots_ChallengeNeitherOpensTheSiteNorReplacesACopy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates a day or more")
+	}
 	t.Parallel()
 	for name, challenge := range map[string]http.HandlerFunc{
 		"202": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusAccepted) },
@@ -47,6 +50,9 @@ func TestRobots_ChallengeNeitherOpensTheSiteNorReplacesACopy(t *testing.T) {
 }
 
 func TestRobots_WebPageMeansNoFileUnlessItReplacesRules(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates a day or more")
+	}
 	t.Parallel()
 	for first, want := range map[string]int{webPage: http.StatusOK, privateRules: http.StatusForbidden} {
 		simulateRobots(t, func(t *testing.T, l *robotsLab) {

@@ -159,6 +159,9 @@ func TestRobotsRefusal_IsAnyAnswerThatHasNoFileAndDoesNotSaySo(t *testing.T) {
 }
 
 func TestRobotsRefusal_KeepsAGoodCopy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates a day or more")
+	}
 	t.Parallel()
 	for status, want := range map[int]int{200: 403, 404: 200} {
 		simulateRobots(t, func(t *testing.T, l *robotsLab) {

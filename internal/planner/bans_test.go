@@ -159,6 +159,9 @@ func TestMaxBans_StopsForGoodWhileTheSiteRefuses(t *testing.T) {
 }
 
 func TestMaxBans_AfterARefusal(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates days")
+	}
 	t.Parallel()
 	for name, test := range map[string]func(*simulator){
 		"another site counts": func(s *simulator) {

@@ -569,6 +569,9 @@ func TestNext_IsPure(t *testing.T) {
 }
 
 func TestState_StaysBelowPayloadLimitAtFullSurge(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates a very large Pool")
+	}
 	t.Parallel()
 	spec := poolSpec(v1.MaxReplicas)
 	spec.Rollout.MaxSurge = "100%"

@@ -27,6 +27,9 @@ func (brokenRules) FailNow() {}
 // The planner of 0.2.0 is known to break the rules, so the simulation must notice. Rule 4 is kept
 // outside the planner.
 func TestSimulation_FindsTheFaultsOfVersion1(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs many seeded scenarios")
+	}
 	t.Parallel()
 	want, broken := brokenRules{"rule 1": true, "rule 2": true, "rule 3": true, "rule 5": true}, brokenRules{}
 	for seed := uint64(0); seed < 100 && len(broken) < len(want); seed++ {

@@ -48,6 +48,9 @@ func publicPackages(t *testing.T) []*packages.Package {
 }
 
 func TestCompat_GoAPI(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: loads every public package")
+	}
 	t.Parallel()
 	current := publicPackages(t)
 	if recording() {

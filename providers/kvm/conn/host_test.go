@@ -487,6 +487,9 @@ func TestDo_SurvivesRejectedUploads(t *testing.T) {
 }
 
 func TestHost_DoesNotLeakGoroutines(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: makes many SSH connections")
+	}
 	// Not parallel: it counts the goroutines of the process.
 	synctest.Test(t, func(t *testing.T) {
 		s := newSSHD(t)

@@ -57,6 +57,9 @@ func (p *discardPool) StorageVolDownload(_ libvirt.StorageVol, to io.Writer, _, 
 
 // Not parallel: it measures the allocations of the whole process.
 func TestFetch_StreamsWithBoundedMemory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: moves a large image")
+	}
 	const size = 256 * megabyte
 	p := &discardPool{fakePool: newPool()}
 	sum := sha256.New()
