@@ -53,6 +53,14 @@ func Skip(m *testing.M, reason string) {
 	m.Run()
 }
 
+func skipIfNotBuilt(t *testing.T) {
+	t.Helper()
+	if skipReason != "" {
+		_, _ = devserver.CLI() // so that a cached result ends when Temporal appears
+		t.Skip(skipReason)
+	}
+}
+
 // Programs returns the directory of Main.
 func Programs() string {
 	if builtPrograms == "" {

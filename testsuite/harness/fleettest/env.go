@@ -49,10 +49,7 @@ type Env struct {
 // New returns an Env with a temporary directory and free ports. It starts nothing.
 func New(t *testing.T) *Env {
 	t.Helper()
-	if skipReason != "" {
-		_, _ = devserver.CLI() // so that a cached result ends when Temporal appears
-		t.Skip(skipReason)
-	}
+	skipIfNotBuilt(t)
 
 	// The programs see their directory without symbolic links, and macOS has one in the temporary directory's path.
 	dir, err := filepath.EvalSymlinks(t.TempDir())

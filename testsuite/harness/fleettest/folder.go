@@ -27,6 +27,7 @@ type Folder struct {
 // NewFolder runs "init" with initArgs. It starts nothing.
 func NewFolder(t *testing.T, initArgs ...string) Folder {
 	t.Helper()
+	skipIfNotBuilt(t)
 	return NewFolderOf(t, Programs(), initArgs...)
 }
 

@@ -118,6 +118,7 @@ func TestFleet_GetsAndDeletesWithoutWorker(t *testing.T) {
 
 // Temporal Cloud denies the health service to an API key that is limited to a namespace.
 func TestFleet_ReadyWithoutHealthService(t *testing.T) {
+	needServer(t)
 	t.Parallel()
 	deny := func(
 		ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker,

@@ -32,6 +32,7 @@ func ceilDiv(a, b int) int { return (a + b - 1) / b }
 
 // The test shortens leases, which does not affect their cost.
 func TestHistory_GrowsUnderFiftyEventsPerDay(t *testing.T) {
+	needServer(t)
 	t.Parallel()
 	var g growth
 	t.Run("measured", func(t *testing.T) {
