@@ -145,7 +145,8 @@ func (s *Server) externalIP(serial uint64, nic int) string {
 	if s.addresses != nil {
 		return s.addresses(serial)
 	}
-	return fmt.Sprintf("198.%d.%d.%d", 18+nic%2, serial/250%250, 2+serial%250)
+	// A worker connects to its proxies, and a test must not leave the machine.
+	return fmt.Sprintf("127.%d.%d.%d", 18+nic%2, serial/250%250, 2+serial%250)
 }
 
 func fingerprint(id *uint64) *string {

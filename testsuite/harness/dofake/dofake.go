@@ -27,7 +27,7 @@ type Options struct {
 	FirewallDelay time.Duration
 	// DeleteTime is how long a Droplet stays visible after its DELETE.
 	DeleteTime time.Duration
-	// Address returns the public IPv4 address of the nth Droplet, from 0. Default: documentation ranges.
+	// Address returns the public IPv4 address of the nth Droplet, from 0. Default: on loopback.
 	Address func(n int) netip.Addr
 	// RequestsPerHour and RequestsPerMinute are the rate limits. Default 5000 and 250.
 	RequestsPerHour, RequestsPerMinute int
@@ -80,7 +80,7 @@ func New(t testing.TB, opts Options) *Server {
 		opts.Now = time.Now
 	}
 	if opts.Address == nil {
-		opts.Address = restfake.DocumentationAddress
+		opts.Address = restfake.LoopbackAddress
 	}
 	s := &Server{opts: opts, lastID: 1000, limit: noLimit, status: "active", soldOut: map[string]bool{}}
 	s.token = cmp.Or(opts.Token, s.RotateToken())

@@ -41,7 +41,7 @@ type Options struct {
 	// DeleteTime is the least time that an instance is shutting down.
 	DeleteTime time.Duration
 	// Address returns the public address of the nth instance, counted from 1. The default is in
-	// 198.51.100.0/24.
+	// 127.51.100.0/24.
 	Address func(n int) netip.Addr
 	// NoRateLimit turns off the documented request limits.
 	NoRateLimit bool
@@ -91,7 +91,7 @@ func New(t testing.TB, opts Options) *Server {
 	t.Helper()
 	if opts.Address == nil {
 		opts.Address = func(n int) netip.Addr {
-			return netip.MustParseAddr(fmt.Sprintf("198.51.100.%d", 1+(n-1)%254))
+			return netip.MustParseAddr(fmt.Sprintf("127.51.100.%d", 1+(n-1)%254))
 		}
 	}
 	s := &Server{

@@ -30,7 +30,7 @@ type Options struct {
 	LocksWhileBooting bool
 	// DetachTime is how long a deleted server keeps its Primary IPs and firewalls.
 	DetachTime time.Duration
-	// Address returns the IPv4 address of the nth server, from 0. Default: documentation ranges.
+	// Address returns the IPv4 address of the nth server, from 0. Default: on loopback.
 	Address func(n int) netip.Addr
 	// RequestsPerHour is the rate limit. Default 3600.
 	RequestsPerHour int
@@ -89,7 +89,7 @@ func New(t testing.TB, opts Options) *Server {
 		opts.Now = time.Now
 	}
 	if opts.Address == nil {
-		opts.Address = restfake.DocumentationAddress
+		opts.Address = restfake.LoopbackAddress
 	}
 	s := &Server{
 		opts: opts, tokens: float64(opts.RequestsPerHour),

@@ -56,7 +56,7 @@ func (s *Server) start(pod *corev1.Pod) {
 		return
 	}
 	s.version++
-	ip := fmt.Sprintf("10.244.%d.%d", s.version/250%250, 1+s.version%250)
+	ip := fmt.Sprintf("127.244.%d.%d", s.version/250%250, 1+s.version%250)
 	pod.Status.PodIP, pod.Status.PodIPs = ip, []corev1.PodIP{{IP: ip}}
 	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 }

@@ -140,10 +140,10 @@ func TokenFile(t testing.TB, token string) string {
 	return path
 }
 
-// DocumentationAddress cycles through the ranges of RFC 5737.
-func DocumentationAddress(n int) netip.Addr {
-	ranges := []string{"198.51.100", "203.0.113", "192.0.2"}
-	return netip.MustParseAddr(fmt.Sprintf("%s.%d", ranges[n/254%len(ranges)], n%254+1))
+// LoopbackAddress returns the nth address of a loopback range in which nothing listens. A worker connects to its
+// proxies, and a test must not leave the machine.
+func LoopbackAddress(n int) netip.Addr {
+	return netip.MustParseAddr(fmt.Sprintf("127.51.%d.%d", 100+n/254%100, n%254+1))
 }
 
 // Timestamp formats t as in RFC 3339.
