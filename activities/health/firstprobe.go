@@ -31,10 +31,11 @@ func (a *Activities) AwaitFirstProbe(ctx context.Context, in FirstProbeInput) (R
 	defer stop()
 	job, err := a.job(in.Proxy)
 	job.Before = probe.HealthUnknown // one pass is enough, even if a round failed it while it booted
+	job.PingWithoutTarget = false    // see checkPort
 	res := withSetupError(a.Prober.Batch(ctx, []probe.Job{job}, nil)[0], err)
 	report, _ := reportFor(in.Proxy, res, time.Now())
 	if report.Reason == v1.ReasonNoTarget && in.Proxy.Metadata.Pool != "" {
-		report = a.checkPort(ctx, job.Proxy.Address, report)
+		report = a.checkPort(ctx, job.Proxy, report)
 	}
 	if report.Healthy || report.Reason == v1.ReasonNoTarget || invoke.Elapsed(ctx) >= in.Timeout {
 		return report, nil

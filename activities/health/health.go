@@ -136,6 +136,7 @@ func (a *Activities) probeAll(ctx context.Context, page []v1.Proxy, attempted fu
 		attempted()
 		heartbeat(done, total)
 	})
+	healthrule.SpareUnreached(proxies, jobs, results)
 	for i, p := range proxies {
 		a.record(ctx, &report, *p, withSetupError(results[i], errs[i]))
 	}
@@ -167,7 +168,9 @@ func (a *Activities) jobs(page []v1.Proxy) (proxies []*v1.Proxy, jobs []probe.Jo
 }
 
 func (a *Activities) job(p v1.Proxy) (probe.Job, error) {
-	job := probe.Job{Proxy: probe.ProxyOf(p), Target: a.TargetOf(p.Spec.Provider), Before: healthOf(p)}
+	job := probe.Job{
+		Proxy: probe.ProxyOf(p), Target: a.TargetOf(p.Spec.Provider), Before: healthOf(p), PingWithoutTarget: true,
+	}
 	if override := p.Spec.HealthCheck.Target; override != "" {
 		target, err := probe.ParseTarget(override)
 		if err != nil {

@@ -25,12 +25,12 @@ func reportFor(p v1.Proxy, r probe.Ruling, now time.Time) (Report, bool) {
 		}
 		report.Healthy = false
 		report.Undecided = true
-		// Removing the target clears an unhealthy status, which no probe could clear any more.
+		// Without a target, an unhealthy status lasts only while a ping confirms it. The worker may have no route.
 		clears := report.Reason == v1.ReasonNoTarget && healthOf(p) == probe.HealthUnhealthy
 		newReason := p.Status.Healthy == nil && current.Reason != report.Reason
 		return report, clears || newReason
 	}
-	if r.Health == probe.HealthHealthy {
+	if r.Health == probe.HealthHealthy && !r.Verdict.Passed() {
 		report.Reason = v1.ReasonHealthy // even if one attempt failed
 	}
 	newEgressIP := report.EgressIP != "" && report.EgressIP != p.Status.EgressIP &&

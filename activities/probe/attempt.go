@@ -46,7 +46,7 @@ func (p *Prober) direct(ctx context.Context, target Target) outcome {
 // withSession runs fn under the total timeout. A failure after ctx is done is attributed to the
 // prober, not the proxy.
 func (p *Prober) withSession(ctx context.Context, target Target, fn func(*session) outcome) outcome {
-	if err := target.validate(); err != nil {
+	if err := target.validate(); err != nil && !target.IsZero() { // a ping needs no target
 		return outcome{cause: CauseOurs, detail: err.Error()}
 	}
 	start := time.Now()

@@ -23,7 +23,11 @@ type Job struct {
 	// LoginUnknown means that the proxy requires a login that the prober no longer has. A demand
 	// for credentials is then inconclusive, while other failures still count.
 	LoginUnknown bool
+	// PingWithoutTarget checks that the proxy responds if Target is zero. Otherwise such a job sends nothing.
+	PingWithoutTarget bool
 }
+
+func (j Job) onlyPings() bool { return j.Target.IsZero() && j.PingWithoutTarget }
 
 // Batch probes the jobs concurrently, retrying as Judge requires, and returns their results in
 // order. It runs a control probe of each distinct target at the start, and again at the end if a
@@ -42,12 +46,7 @@ func (p *Prober) Batch(ctx context.Context, jobs []Job, progress func(done, tota
 	targets := make([]Target, len(jobs))
 	var group sync.WaitGroup
 	for i := range jobs {
-		run := func() { results[i], targets[i] = b.runJob(ctx, jobs[i]) }
-		if jobs[i].Target.IsZero() { // it sends nothing, and hundreds of goroutines would take megabytes of stack
-			run()
-			continue
-		}
-		group.Go(run)
+		group.Go(func() { results[i], targets[i] = b.runJob(ctx, jobs[i]) })
 	}
 	group.Wait()
 	b.recheck(ctx, results, targets)
@@ -159,6 +158,13 @@ func (b *batch) try(ctx context.Context, j Job) Verdict {
 	case <-ctx.Done():
 		return verdictOf(outcome{cause: CauseOurs, detail: "the probe was cancelled"}, Control{})
 	}
+
+	if j.onlyPings() {
+		out := b.prober.ping(ctx, j)
+		<-b.slots
+		return b.verdictOfPing(j, out)
+	}
+
 	out := b.prober.attempt(ctx, j.Target, j.Proxy)
 	<-b.slots
 	if j.LoginUnknown && out.cause == CauseAuthRequired {
@@ -174,7 +180,7 @@ func (b *batch) try(ctx context.Context, j Job) Verdict {
 	if control.Reached {
 		return verdictOf(out, control)
 	}
-	return b.verdictWithoutTarget(ctx, j, out, control)
+	return b.verdictInOutage(ctx, j, out, control)
 }
 
 // recheck sets TargetDown on unhealthy results, and repeats the check that each of them relied on. A
@@ -187,11 +193,13 @@ func (b *batch) recheck(ctx context.Context, results []Ruling, targets []Target)
 		if r.Health != HealthUnhealthy || !r.Verdict.Failed() {
 			continue
 		}
-		r.TargetDown = !b.initialControls[targets[i]]().Reached
+		hasTarget := !targets[i].IsZero()
+		targetWasUp := hasTarget && b.initialControls[targets[i]]().Reached
+		r.TargetDown = hasTarget && !targetWasUp
 		switch {
-		case r.TargetDown && r.Verdict.Cause == CauseNotReachable:
+		case !targetWasUp && r.Verdict.Cause == CauseNotReachable:
 			reliedOnNetwork = append(reliedOnNetwork, i)
-		case !r.TargetDown && r.Verdict.Cause.Excused():
+		case targetWasUp && r.Verdict.Cause.Excused():
 			reliedOnTarget = append(reliedOnTarget, i)
 			recheckJobs = append(recheckJobs, Job{Target: targets[i]})
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 // This file gathers the evidence for package outage, which decides what a failure means while the
-// target is down.
+// target is down, or if there is none.
 
 // pingRequest is addressed to the server that receives it (RFC 9110, section 9.3.7), so a proxy
 // answers without contacting another host. Most proxies reject the request, but any response shows that the
@@ -28,8 +28,8 @@ func (p *Prober) ping(ctx context.Context, j Job) outcome {
 	})
 }
 
-// verdictWithoutTarget interprets a failed attempt whose target the worker cannot reach either.
-func (b *batch) verdictWithoutTarget(ctx context.Context, j Job, out outcome, control Control) Verdict {
+// verdictInOutage interprets a failed attempt whose target the worker cannot reach either.
+func (b *batch) verdictInOutage(ctx context.Context, j Job, out outcome, control Control) Verdict {
 	// A working proxy can stay silent for as long as it waits for the target.
 	if out.cause == CauseTimeout || out.cause == CauseNoResponse {
 		ping := b.prober.ping(ctx, j)
@@ -57,14 +57,18 @@ func contactOf(c Cause) outage.Contact {
 	}
 }
 
-func (b *batch) verdictOfContact(j Job, out outcome, contact outage.Contact, control Control) Verdict {
+func (b *batch) findingOf(j Job, contact outage.Contact) outage.Finding {
 	evidence := outage.Evidence{Contact: contact, Proxy: distanceOf(j.Proxy.Address)}
 	if contact == outage.NoReply {
 		evidence.Reached = b.initialReach()
 	}
+	return outage.Decide(evidence)
+}
+
+func (b *batch) verdictOfContact(j Job, out outcome, contact outage.Contact, control Control) Verdict {
 	v := Verdict{Reason: v1.ReasonInconclusive, Cause: out.cause, Took: out.took}
 	targetText := "the target cannot be reached directly either: " + control.Text
-	switch finding := outage.Decide(evidence); {
+	switch finding := b.findingOf(j, contact); {
 	case finding == outage.Down:
 		v.Reason = v1.ReasonUnreachable
 		v.Text = join(out.text(), "the target is down too, which does not explain this")
@@ -75,6 +79,28 @@ func (b *batch) verdictOfContact(j Job, out outcome, contact outage.Contact, con
 		v.Text = join(out.summary(), nothingReplies, targetText)
 	default:
 		v.Text = join(out.summary(), targetText)
+	}
+	return v
+}
+
+// verdictOfPing judges a proxy that has no target. A response is all that can be asked of it, and so counts as a pass.
+func (b *batch) verdictOfPing(j Job, out outcome) Verdict {
+	v := Verdict{Reason: v1.ReasonNoTarget, Cause: out.cause, Took: out.took}
+	contact := contactOf(out.cause)
+	switch {
+	case out.cause == CauseNone:
+		v.Responding = true
+		v.Text = "the proxy responds; to check that it carries traffic, set health.target"
+	case out.cause == CauseOurs, out.cause == CauseProxyTLS:
+		return verdictOf(out, Control{})
+	case b.findingOf(j, contact) == outage.Down:
+		v.Reason = v1.ReasonUnreachable
+		v.Text = out.text()
+	case contact == outage.NoReply && j.Before == HealthHealthy: // it must not go on claiming that it responds
+		v.Reason = v1.ReasonInconclusive
+		v.Text = join(out.summary(), nothingReplies)
+	default:
+		v.Text = join(out.summary(), "without health.target, that does not show whether the proxy works")
 	}
 	return v
 }

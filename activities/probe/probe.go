@@ -54,12 +54,17 @@ type Verdict struct {
 	// EgressIP is the client address that the target reported, if any.
 	EgressIP string        `json:"egressIP,omitempty"`
 	Took     time.Duration `json:"took"`
-	// Responding qualifies Inconclusive: the target is down, and the proxy itself responds.
+	// Responding qualifies Inconclusive and NoTarget: no target is up, and the proxy itself responds.
 	Responding bool `json:"responding,omitempty"`
 }
 
-// Passed reports whether the probe succeeded.
-func (v Verdict) Passed() bool { return v.Reason == v1.ReasonHealthy }
+// Passed reports whether the probe succeeded. A proxy that has no target passes if it responds.
+func (v Verdict) Passed() bool {
+	if v.Reason == v1.ReasonNoTarget {
+		return v.Responding
+	}
+	return v.Reason == v1.ReasonHealthy
+}
 
 // Failed reports whether the proxy failed. An inconclusive verdict neither passes nor fails.
 func (v Verdict) Failed() bool { return BlameOf(v.Reason) != BlameNobody }

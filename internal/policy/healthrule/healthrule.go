@@ -11,7 +11,34 @@ import (
 
 // Undecided reports whether a probe says nothing about the proxy.
 func Undecided(r probe.Ruling) bool {
-	return r.Verdict.Reason == v1.ReasonInconclusive || r.Verdict.Reason == v1.ReasonNoTarget
+	return !r.Verdict.Passed() && !r.Verdict.Failed()
+}
+
+// SpareUnreached takes back the failures that may only mean that the worker has no route to the proxies. The slices are
+// parallel, and results is changed in place.
+//
+// A worker without a target needs no such route: the firewall may admit only the crawlers. It may then drop the
+// worker's connections, or refuse them as a dead proxy would. So the failure of a proxy that has no target and no
+// verdict yet counts only if another proxy of its provider has passed.
+func SpareUnreached(proxies []*v1.Proxy, jobs []probe.Job, results []probe.Ruling) {
+	reached := map[string]bool{}
+	for i, r := range results {
+		if r.Verdict.Passed() {
+			reached[proxies[i].Spec.Provider] = true
+		}
+	}
+
+	for i, j := range jobs {
+		r := &results[i]
+		mayLackRoute := j.Target.IsZero() && j.Before == probe.HealthUnknown && !reached[proxies[i].Spec.Provider]
+		if !mayLackRoute || !j.PingWithoutTarget || r.Verdict.Reason == v1.ReasonNoTarget {
+			continue
+		}
+		r.Health = probe.HealthUnknown
+		r.Changed = false
+		r.Verdict.Reason = v1.ReasonNoTarget
+		r.Verdict.Text = "no proxy of its provider responds, so the worker may have no route to them: " + r.Verdict.Text
+	}
 }
 
 // UsableUnverified reports whether p belongs in discovery after an undecided probe. If so, its Healthy

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -212,14 +213,28 @@ func TestHealth_ReplacesUnhealthyProxy(t *testing.T) {
 	h.deleteAndVerify()
 }
 
-func TestHealth_UnknownWithoutTarget(t *testing.T) {
+func TestHealth_WithoutTargetFollowsTheProxysResponse(t *testing.T) {
 	h := newHealthFixture(t)
 	h.target = probe.Target{}
+	var refuses atomic.Bool
+	h.acts.Prober.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if refuses.Load() {
+			return nil, syscall.ECONNREFUSED
+		}
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
 	h.startProxy(v1.HealthCheck{})
 	require.Equal(t, 1, h.runRound().Reasons[v1.ReasonNoTarget])
 	c := h.awaitHealth(v1.ReasonNoTarget)
-	require.Equal(t, v1.ConditionUnknown, c.Status)
+	require.Equal(t, v1.ConditionTrue, c.Status)
 	require.Empty(t, h.runRound().Changed, "signalled only once")
+
+	refuses.Store(true)
+	h.runRound()
+	require.Equal(t, v1.ConditionFalse, h.awaitHealth(v1.ReasonUnreachable).Status)
+	refuses.Store(false)
+	h.runRound()
+	require.Equal(t, v1.ConditionTrue, h.awaitHealth(v1.ReasonNoTarget).Status)
 	h.deleteAndVerify()
 }
 

@@ -91,8 +91,8 @@ func (p *poolFixture) dial(_ context.Context, _, address string) (net.Conn, erro
 	if p.portsClosed.Load() || strings.HasSuffix(address, ":"+strconv.Itoa(closedPort)) {
 		return nil, errors.New("connection refused")
 	}
-	conn, _ := net.Pipe()
-	return conn, nil
+	conn, peer := net.Pipe()
+	return conn, peer.Close()
 }
 
 func (p *poolFixture) poolID() string { return pool.WorkflowID("default", p.name) }

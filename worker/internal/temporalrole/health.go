@@ -61,7 +61,20 @@ func (r *Role) probeTarget(provider string) probe.Target {
 	if r.isLocal(provider) {
 		return r.echoTarget()
 	}
+	r.warnIfNoTarget()
 	return r.Targets.Main
+}
+
+// warnIfNoTarget is called for a provider that would use health.target. It warns only once.
+func (r *Role) warnIfNoTarget() {
+	if !r.Targets.Main.IsZero() {
+		return
+	}
+	r.noTargetWarning.Do(func() {
+		r.Log.Warn("health.target is not set, so health checks show only that a proxy responds, and not that it "+
+			"carries traffic; set it to a TLS server, or give each proxy a spec.healthCheck.target",
+			slog.String("setting", "EGRESSFLEET_HEALTH_TARGET"))
+	})
 }
 
 // probeFallback returns the fallback for a provider's proxies. Local ones have none.

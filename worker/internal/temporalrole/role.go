@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -53,6 +55,8 @@ type Role struct {
 	cfg      config.Config
 	fleet    *fleet.Client
 	capacity Capacity
+
+	noTargetWarning sync.Once
 }
 
 // New returns a Role that keeps the firewalls from now on, because the gateway needs them even without Temporal.
@@ -91,6 +95,9 @@ func (r *Role) Start(ctx context.Context) error {
 	}
 	sweeps := r.sweepActivities(instances) // only once, because it registers their metrics
 	r.recallLastCheck(ctx)
+	if slices.ContainsFunc(r.Providers.Names(), func(name string) bool { return !r.isLocal(name) }) {
+		r.warnIfNoTarget()
+	}
 
 	err := r.Temporal.Retry(ctx, func(ctx context.Context) error {
 		w := worker.New(r.Temporal.Client, proxy.TaskQueue, r.workerOptions(ctx))
