@@ -37,6 +37,7 @@ type Activities struct {
 	Recheck time.Duration
 
 	recheckedUntil sync.Map // by provider, the time up to which recheck has served every turn
+	released       releases
 }
 
 // Fleet is the part of the fleet client that a drift sweep needs.
@@ -72,8 +73,13 @@ type Expected struct {
 	Certificate string
 	// SpecHash is status.specHash.
 	SpecHash string
-	// NotRunning is true in every phase but Running. Such a proxy is not compared with the listing.
+	// NotRunning is true in every phase but Running. Such a proxy cannot drift.
 	NotRunning bool
+	// Latched is true if the proxy has stopped retrying after a permanent error of its provider.
+	Latched bool
+	// Generation is metadata.generation, and CreatedAt is status.instanceCreatedAt.
+	Generation int64
+	CreatedAt  time.Time
 	// Member is the proxy's part in the disruption budget.
 	Member disruption.Member
 }
@@ -87,6 +93,8 @@ type Hint struct {
 	Reason string `json:"reason"`
 	Secret bool   `json:"secret,omitempty"` // the cloud-init or login secret has changed
 	Error  string `json:"error,omitempty"`  // why the signal failed
+	// Release ends the wait of a latched proxy.
+	Release bool `json:"release,omitempty"`
 	// Deferred is why the hint was left to a later sweep.
 	Deferred string `json:"deferred,omitempty"`
 }
@@ -131,6 +139,7 @@ func (a *Activities) SweepDrift(ctx context.Context, in Input) (DriftReport, err
 		defer cancel()
 		listing, err := invoke.List(listCtx, in.Provider, p)
 		if err != nil {
+			a.released.listingFailed(in.Provider, err)
 			a.recheck(ctx, in, unverified(proxies, providers.Inventory{}, nil))
 			return DriftReport{}, err
 		}
@@ -143,6 +152,7 @@ func (a *Activities) SweepDrift(ctx context.Context, in Input) (DriftReport, err
 			drifting[d.hint.Proxy] = true
 			hints = append(hints, a.sendHint(ctx, d.to, d.hint, in.Plan))
 		}
+		hints = append(hints, a.release(ctx, in, proxies, listing)...)
 		r.Rechecked = a.recheck(ctx, in, unverified(proxies, listing, drifting))
 
 		changed, err := a.secretHints(ctx, in.Provider, proxies, drifting)

@@ -33,6 +33,13 @@ func (c *Client) ReleaseRecovered(ctx context.Context, provider string) (Release
 	return c.release(ctx, provider, "", fmt.Sprintf("the check of provider %q passes again", provider))
 }
 
+// ReleaseAtStart is like Release, for a worker that has just started. It cannot know which providers file,
+// credentials and environment the proxies were blocked by.
+func (c *Client) ReleaseAtStart(ctx context.Context, provider string) (Released, error) {
+	why := fmt.Sprintf("a worker has started, so the configuration of provider %q may have changed", provider)
+	return c.release(ctx, provider, "", why)
+}
+
 // ReleaseUnconfigured is like Release, but only for proxies blocked with ProviderNotConfigured.
 func (c *Client) ReleaseUnconfigured(ctx context.Context, provider string) (Released, error) {
 	return c.release(ctx, provider, v1.ReasonProviderNotConfigured, configurationChanged(provider))

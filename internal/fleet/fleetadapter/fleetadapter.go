@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/egressfleet/egressfleet/activities/adoption"
 	"github.com/egressfleet/egressfleet/activities/drift"
@@ -90,6 +91,7 @@ func expected(p v1.Proxy) drift.Expected {
 		Namespace: p.Metadata.Namespace, Name: p.Metadata.Name, UID: p.Metadata.UID,
 		ID: p.Status.ProviderID, IP: p.Status.IP, SpecHash: p.Status.SpecHash,
 		NotRunning: p.Status.Phase != v1.PhaseRunning, Member: disruption.MemberOf(p),
+		Latched: isLatched(p.Status), Generation: p.Metadata.Generation, CreatedAt: p.Status.InstanceCreatedAt,
 	}
 	if p.Metadata.Pool != "" { // its Pool rolls out changed secrets
 		return e
@@ -112,10 +114,25 @@ func expected(p v1.Proxy) drift.Expected {
 	return e
 }
 
+// isLatched leaves out the proxies that are blocked by their instances' failures. No listing disproves those, and each
+// new attempt would be billed.
+func isLatched(s v1.ProxyStatus) bool {
+	switch s.Phase {
+	case v1.PhaseBlocked:
+		c, _ := s.Condition(v1.ConditionProvisioned)
+		return slices.Contains(proxy.LatchedReasons(), c.Reason)
+	case v1.PhaseDeleting:
+		c, _ := s.Condition(v1.ConditionDeleting)
+		return slices.Contains(proxy.LatchedReasons(), c.Reason)
+	default:
+		return false
+	}
+}
+
 // Hint signals a proxy to recheck its instance.
 func (d Drift) Hint(ctx context.Context, e drift.Expected, h drift.Hint) error {
 	p := v1.Proxy{Metadata: v1.Metadata{Namespace: e.Namespace, Name: e.Name}}
-	return d.Client.Hint(ctx, p, proxy.Hint{Reason: "drift: " + h.Reason, Secret: h.Secret})
+	return d.Client.Hint(ctx, p, proxy.Hint{Reason: "drift: " + h.Reason, Secret: h.Secret, ProviderChanged: h.Release})
 }
 
 // Health implements health.Fleet and openproxy.Fleet.

@@ -7,10 +7,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	driftact "github.com/egressfleet/egressfleet/activities/drift"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
+	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
+	"github.com/egressfleet/egressfleet/workflows/drift"
 )
 
 // releaseFixture has a provider that starts out unconfigured. Its name is unique, because a
@@ -73,7 +77,7 @@ func TestRelease_RetriesPermanentError(t *testing.T) {
 	r, err := fx.ReleaseUnconfigured(t.Context(), fx.name)
 	require.NoError(t, err)
 	require.Zero(t, r.Told, "the provider was already configured")
-	fx.awaitRelease(fx.Release)
+	fx.awaitRelease(fx.ReleaseAtStart)
 	fx.awaitRunning()
 	fx.deleteAndVerify()
 }
@@ -95,4 +99,36 @@ func TestRelease_ResumesDeletion(t *testing.T) {
 	fx.configured.Store(true)
 	fx.awaitRelease(fx.Release)
 	fx.awaitDeleted()
+}
+
+func TestRelease_ByAListingEndsAPassingRefusalButNotALastingOne(t *testing.T) {
+	fx := newReleaseFixture(t)
+	fx.configured.Store(true)
+	fx.activities = []any{&driftact.Activities{Instances: fx.instances(), Fleet: fleetadapter.Drift{Client: fx.Client}}}
+	hints := func() int {
+		var r drift.Result
+		sweep := schedules.DriftSweep()
+		sweep.ID += "/" + fx.name
+		require.NoError(t, fx.RunSweep(t.Context(), sweep, drift.Input{Providers: []string{fx.name}}, &r))
+		return r.Sweeps[0].Hinted
+	}
+	refuse := fake.FailingWith(providers.ErrPermanent, "credential refused")
+	fx.backend.Before(providers.OpCreate, refuse)
+	fx.startWorker()
+	fx.apply("apply", fx.spec())
+	fx.awaitBlocked(v1.ReasonPermanentError)
+
+	require.Eventually(t, func() bool { return hints() == 1 }, waitFor, tick)
+	require.Eventually(t, func() bool { return fx.backend.Calls(providers.OpCreate) == 2 }, waitFor, tick)
+	for range 3 {
+		require.Zero(t, hints())
+	}
+
+	fx.backend.Before(providers.OpList, refuse)
+	require.Zero(t, hints())
+	fx.backend.Heal()
+	require.Equal(t, 1, hints())
+	fx.awaitRunning()
+	require.Equal(t, 3, fx.backend.Calls(providers.OpCreate))
+	fx.deleteAndVerify()
 }

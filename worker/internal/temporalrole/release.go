@@ -34,11 +34,11 @@ type releaseFunc func(ctx context.Context, provider string) (fleet.Released, err
 
 type releaseClient interface {
 	Release(ctx context.Context, provider string) (fleet.Released, error)
-	ReleaseUnconfigured(ctx context.Context, provider string) (fleet.Released, error)
+	ReleaseAtStart(ctx context.Context, provider string) (fleet.Released, error)
 	ReleaseRecovered(ctx context.Context, provider string) (fleet.Released, error)
 }
 
-// releaser unblocks proxies when their provider's configuration changes, or its check passes again.
+// releaser unblocks proxies when their provider's configuration may have changed, or its check passes again.
 type releaser struct {
 	log  *slog.Logger
 	work sync.WaitGroup
@@ -64,11 +64,9 @@ func newReleaser(log *slog.Logger) *releaser {
 func (r *releaser) reloaded(o registry.Outcome) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	// The first load cannot detect changes, so it releases only proxies that were blocked by
-	// an unconfigured provider.
 	method := releaseClient.Release
 	if o.First {
-		method = releaseClient.ReleaseUnconfigured
+		method = releaseClient.ReleaseAtStart
 	}
 	for _, name := range o.Touched() {
 		r.request(releaseRequest{name, method})

@@ -43,8 +43,8 @@ func (w *fakeReleaseClient) Release(_ context.Context, provider string) (fleet.R
 	return w.record("all", provider)
 }
 
-func (w *fakeReleaseClient) ReleaseUnconfigured(_ context.Context, provider string) (fleet.Released, error) {
-	return w.record("unconfigured", provider)
+func (w *fakeReleaseClient) ReleaseAtStart(_ context.Context, provider string) (fleet.Released, error) {
+	return w.record("start", provider)
 }
 
 func (w *fakeReleaseClient) ReleaseRecovered(_ context.Context, provider string) (fleet.Released, error) {
@@ -82,7 +82,7 @@ func TestReleaser_ReleasesChangedProvidersTwice(t *testing.T) {
 	require.Contains(t, log, "provider=a found=2 told=2")
 }
 
-func TestReleaser_FirstLoadReleasesOnlyUnconfigured(t *testing.T) {
+func TestReleaser_FirstLoadReleasesOnceTemporalIsReached(t *testing.T) {
 	t.Parallel()
 	first := registry.Outcome{First: true, Change: registry.Change{Added: []string{"a"}}}
 	calls, _ := runReleaser(t, 0, func(r *releaser, open func()) {
@@ -90,7 +90,7 @@ func TestReleaser_FirstLoadReleasesOnlyUnconfigured(t *testing.T) {
 		<-time.After(7 * time.Second) // until Temporal is reached
 		open()
 	})
-	require.Equal(t, []string{"unconfigured a at 37", "unconfigured a at 7"}, calls)
+	require.Equal(t, []string{"start a at 37", "start a at 7"}, calls)
 }
 
 func TestReleaser_IgnoresFailedLoad(t *testing.T) {
