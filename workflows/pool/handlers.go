@@ -41,7 +41,7 @@ func update[In resource.Request](
 	e *entity, name, description string, validate func(In) error, apply func(workflow.Context, In),
 ) error {
 	owner := resource.Owner[Receipt]{
-		UID: e.uid, Generation: &e.state.Generation, Applied: &e.state.Handled, AfterApply: e.publish,
+		UID: e.uid, Generation: &e.state.Generation, Applied: &e.state.Handled, AfterApply: e.publish, Reject: asRejection,
 		Receipt: func() Receipt { return Receipt{Pool: e.pool(), CreatedBy: e.state.CreatedBy} },
 	}
 	return resource.Register(e.root, owner, resource.Update[In]{
@@ -184,17 +184,24 @@ func (e *entity) handleSignals() {
 	for workflow.GetSignalChannel(ctx, SignalRenew).ReceiveAsync(nil) {
 		e.renew = true
 	}
-	for in := (DeleteInput{}); e.deletes.ReceiveAsync(&in); in = (DeleteInput{}) {
-		// A signal cannot be rejected, so an invalid skipCleanup is ignored.
-		if validateDelete(in) != nil {
-			in.Reason = ""
-			in.SkipCleanup = false
-		}
-		if in.Check(e.uid, e.state.Generation) == nil {
-			e.requestDelete(ctx, in)
-		}
-	}
+	resource.ReceiveAll(e.deletes, e.onDelete, e.onInvalidSignal)
+	resource.DiscardUnknownSignals(ctx, e.onInvalidSignal)
 	if ctx.Err() != nil {
 		e.requestDelete(ctx, DeleteInput{Reason: "cancelled"})
 	}
+}
+
+// onDelete handles the delete signal. A signal cannot be rejected, so an invalid skipCleanup is ignored.
+func (e *entity) onDelete(in DeleteInput) {
+	if validateDelete(in) != nil {
+		in.Reason = ""
+		in.SkipCleanup = false
+	}
+	if in.Check(e.uid, e.state.Generation) == nil {
+		e.requestDelete(e.root, in)
+	}
+}
+
+func (e *entity) onInvalidSignal(detail string) {
+	e.addEvent(e.root, resource.EventInvalidSignal, detail)
 }

@@ -26,7 +26,7 @@ func (e *entity) runActivity(ctx workflow.Context, activity, arg any) (workflow.
 	for {
 		_ = workflow.Await(ctx, func() bool {
 			if e.version >= versionDeadlines {
-				e.state.Messages += receiveAll(e.signals.delete, e.onDelete) // skipCleanup can arrive as a signal
+				receiveAll(e, e.signals.delete, e.onDelete) // skipCleanup can arrive as a signal
 			}
 			return over() || e.needsPublish() || hasNewVerdict()
 		})
@@ -47,7 +47,7 @@ func (e *entity) runActivity(ctx workflow.Context, activity, arg any) (workflow.
 // meanwhile. It returns how many signals stay until the call ends, as they did on an older worker.
 func (e *entity) takeVerdicts(ctx workflow.Context) (deferred int) {
 	if e.promptVerdicts.Applies(ctx, "prompt-verdicts") {
-		e.state.Messages += receiveAll(e.signals.health, e.onHealth)
+		receiveAll(e, e.signals.health, e.onHealth)
 	}
 	return e.signals.health.Len()
 }

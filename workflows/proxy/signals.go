@@ -6,11 +6,12 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 )
 
 // Hint is the payload of the hint signal, which makes the workflow check its instance. Renew
 // requests continue-as-new, which moves the run to the newest version. ProviderChanged reports a
-// new provider configuration and retries a proxy blocked by a permanent error.
+// new provider configuration, or other evidence against a permanent error, and retries a blocked proxy.
 type Hint struct {
 	Reason          string `json:"reason,omitempty"`
 	Renew           bool   `json:"renew,omitempty"`
@@ -47,24 +48,23 @@ func (s signals) deletePending() bool { return s.delete.Len() > 0 || s.ctx.Err()
 
 // handleSignals handles pending signals without blocking. Await conditions call it.
 func (e *entity) handleSignals() {
-	n := receiveAll(e.signals.delete, e.onDelete) + receiveAll(e.signals.health, e.onHealth) +
-		receiveAll(e.signals.hint, e.onHint) + receiveAll(e.signals.openProxy, e.onOpenProxy)
-	e.state.Messages += n
+	receiveAll(e, e.signals.delete, e.onDelete)
+	receiveAll(e, e.signals.health, e.onHealth)
+	receiveAll(e, e.signals.hint, e.onHint)
+	receiveAll(e, e.signals.openProxy, e.onOpenProxy)
+	resource.DiscardUnknownSignals(e.signals.ctx, e.onInvalidSignal)
 	if e.signals.ctx.Err() != nil {
 		e.requestDelete(e.signals.ctx, DeleteInput{Reason: "cancelled"})
 	}
 }
 
-// receiveAll drains ch and returns the count. The SDK drops payloads that do not decode.
-func receiveAll[T any](ch workflow.ReceiveChannel, handle func(T)) (n int64) {
-	for {
-		var m T
-		if !ch.ReceiveAsync(&m) {
-			return n
-		}
-		handle(m)
-		n++
-	}
+// receiveAll handles and counts the pending signals of ch.
+func receiveAll[T any](e *entity, ch workflow.ReceiveChannel, handle func(T)) {
+	e.state.Messages += resource.ReceiveAll(ch, handle, e.onInvalidSignal)
+}
+
+func (e *entity) onInvalidSignal(detail string) {
+	e.addEvent(e.signals.ctx, resource.EventInvalidSignal, "", detail)
 }
 
 // onHint starts a round, unless the workflow is backing off.

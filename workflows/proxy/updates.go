@@ -35,7 +35,7 @@ func update[In resource.Request](
 	e *entity, name, description string, validate func(In) error, apply func(workflow.Context, In),
 ) error {
 	owner := resource.Owner[Receipt]{
-		UID: e.uid, Generation: &e.state.Generation, Applied: &e.state.Handled,
+		UID: e.uid, Generation: &e.state.Generation, Applied: &e.state.Handled, Reject: rejectInvalid,
 		AfterApply: func(ctx workflow.Context) { e.state.setReplacementConditions(workflow.Now(ctx)) },
 		Receipt:    func() Receipt { return Receipt{Proxy: e.proxy(), BornOf: e.state.BornOf} },
 	}

@@ -3,8 +3,6 @@
 package resource
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,21 +18,6 @@ func NamesOf(prefix, workflowID string) (namespace, name string, err error) {
 		return "", "", fmt.Errorf("workflow ID: %q is not %s<namespace>/<name> with two DNS labels", workflowID, prefix)
 	}
 	return namespace, name, nil
-}
-
-// DecodeInput decodes a workflow's input. An unknown field is an error in a caller's input, where it
-// is probably a typo. It is ignored in the input of continue-as-new, which a newer worker may have
-// written. continued tells the two apart, and is called once in has been filled.
-//
-// An UnmarshalJSON method must keep the error for the workflow to report, rather than return it:
-// the SDK treats a failure to decode as retryable.
-func DecodeInput[Input any](raw []byte, in *Input, continued func() bool) error {
-	if err := json.Unmarshal(raw, in); err != nil || continued() {
-		return err
-	}
-	strict := json.NewDecoder(bytes.NewReader(raw))
-	strict.DisallowUnknownFields()
-	return strict.Decode(in)
 }
 
 // AppendLatest returns a copy of list with item appended, less the oldest items beyond limit.

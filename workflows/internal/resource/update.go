@@ -22,6 +22,8 @@ type Owner[Receipt any] struct {
 	Applied *[]string
 	// AfterApply runs after each update that was applied.
 	AfterApply func(workflow.Context)
+	// Reject turns a *v1.FieldError into the rejection of an update.
+	Reject func(error) error
 	// Receipt returns the result of every update.
 	Receipt func() Receipt
 }
@@ -36,7 +38,7 @@ type Update[In Request] struct {
 	Apply func(workflow.Context, In)
 }
 
-// Register installs an update that takes effect at most once.
+// Register installs an update that takes effect at most once, and is rejected if its input has an unknown field.
 //
 // A caller that got no response sends the update again under the same ID. Temporal recognises the
 // ID only within a run, so after continue-as-new a repeated replace would replace a second instance.
@@ -46,19 +48,22 @@ func Register[In Request, Receipt any](ctx workflow.Context, owner Owner[Receipt
 	isRepeat := func(ctx workflow.Context) bool {
 		return slices.Contains(*owner.Applied, workflow.GetCurrentUpdateInfo(ctx).ID)
 	}
-	validator := func(ctx workflow.Context, in In) error {
+	validator := func(ctx workflow.Context, in message[In]) error {
 		if isRepeat(ctx) {
 			return nil
 		}
-		if err := in.Check(owner.UID, *owner.Generation); err != nil {
+		if in.unknownField != nil {
+			return owner.Reject(in.unknownField)
+		}
+		if err := in.value.Check(owner.UID, *owner.Generation); err != nil {
 			return err
 		}
-		return u.Validate(in)
+		return u.Validate(in.value)
 	}
-	handler := func(ctx workflow.Context, in In) (Receipt, error) {
+	handler := func(ctx workflow.Context, in message[In]) (Receipt, error) {
 		if !isRepeat(ctx) {
 			*owner.Applied = AppendLatest(*owner.Applied, workflow.GetCurrentUpdateInfo(ctx).ID, maxApplied)
-			u.Apply(ctx, in)
+			u.Apply(ctx, in.value)
 			owner.AfterApply(ctx)
 		}
 		return owner.Receipt(), nil
