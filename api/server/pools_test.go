@@ -89,6 +89,16 @@ func TestApply_ChecksKind(t *testing.T) {
 	require.Equal(t, apiError{422, "invalid-field", "kind", "Proxy"}, parseError(t, resp))
 }
 
+func TestApply_TakesTheAPIVersionOfAManifest(t *testing.T) {
+	t.Parallel()
+	s := newFixture()
+	for path, body := range map[string]string{proxyA: minimalBody, shopPath: poolBody} {
+		resp := s.do(t, "PUT", path, `{"apiVersion": "apps/v1", `+body[1:])
+		require.Equal(t, apiError{422, "invalid-field", "apiVersion", "apps/v1"}, parseError(t, resp))
+		require.Equal(t, 201, s.do(t, "PUT", path, `{"apiVersion": "egressfleet.io/v1", `+body[1:]).Code)
+	}
+}
+
 func TestApplyPool_AcceptsEditedResponse(t *testing.T) {
 	t.Parallel()
 	s, stored := newFixture(), readyPool("default", "shop")

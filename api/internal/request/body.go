@@ -17,6 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	"github.com/egressfleet/egressfleet/api/server/strictjson"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
 )
 
 // Binder is an echo.Binder that decodes request bodies as strict JSON.
@@ -41,7 +42,7 @@ func (b Binder) Bind(target any, c echo.Context) error {
 	case *v1.Proxy:
 		return decodeProxy(body, target)
 	case *v1.Pool:
-		return cmp.Or(checkKind(body, v1.KindPool), strictjson.Decode(body, target, bodyRules))
+		return decodePool(body, target)
 	default:
 		return strictjson.Decode(body, target, bodyRules)
 	}
@@ -56,18 +57,40 @@ func isOptional(body any) bool {
 	}
 }
 
-// decodeProxy also accepts the kind, which a v1.Proxy does not store.
+// decodeProxy also accepts the apiVersion and the kind, which a v1.Proxy does not store.
 func decodeProxy(body []byte, into *v1.Proxy) error {
 	if err := checkKind(body, v1.KindProxy); err != nil {
 		return err
 	}
 	var document struct {
-		Kind string `json:"kind"`
+		APIVersion string `json:"apiVersion"`
+		Kind       string `json:"kind"`
 		v1.Proxy
 	}
 	err := strictjson.Decode(body, &document, bodyRules)
 	*into = document.Proxy
-	return err
+	return cmp.Or(err, checkAPIVersion(document.APIVersion))
+}
+
+// decodePool also accepts the apiVersion, which a v1.Pool does not store.
+func decodePool(body []byte, into *v1.Pool) error {
+	if err := checkKind(body, v1.KindPool); err != nil {
+		return err
+	}
+	var document struct {
+		APIVersion string `json:"apiVersion"`
+		v1.Pool
+	}
+	err := strictjson.Decode(body, &document, bodyRules)
+	*into = document.Pool
+	return cmp.Or(err, checkAPIVersion(document.APIVersion))
+}
+
+func checkAPIVersion(version string) error {
+	if text := speccheck.APIVersionProblem(version); text != "" {
+		return &v1.FieldError{Field: "apiVersion", Value: version, Problem: text}
+	}
+	return nil
 }
 
 // checkKind rejects a document of another kind, before its fields are reported as unknown. It

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -48,8 +47,6 @@ type list struct {
 		SelfLink        document.Value `json:"selfLink"`
 	} `json:"metadata" document:"unlisted"`
 }
-
-var apiVersion = regexp.MustCompile(`(?i)^(egressfleet(\.[a-z.]+)?/)?v1$`)
 
 // maxItems is above the number of objects that fit into a file. It bounds the time spent on
 // empty and aliased items.
@@ -144,8 +141,8 @@ func inferKind(v document.Value) (string, error) {
 
 func checkAPIVersion(v document.Value) error {
 	version, err := v.Text()
-	if version != "" && !apiVersion.MatchString(version) {
-		return v.Invalid("is not supported; use egressfleet.io/v1, or remove the key")
+	if problem := speccheck.APIVersionProblem(version); problem != "" {
+		return v.Invalid(problem)
 	}
 	return err
 }
