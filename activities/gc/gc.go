@@ -59,7 +59,7 @@ type SweepReport struct {
 	// Unowned counts the instances that keep running without a proxy, by machine type. An empty type is the
 	// provider's default.
 	Unowned map[string]int `json:"unowned,omitempty"`
-	// Refused is set if nothing was deleted because the delete limit was exceeded.
+	// Refused is set if orphans were kept because the delete limit was exceeded.
 	Refused string `json:"refused,omitempty"`
 }
 

@@ -182,3 +182,33 @@ func TestGC_CountsInstancesThatItLeavesWithoutProxy(t *testing.T) {
 		require.Equal(t, tc.want, report.Unowned, name)
 	}
 }
+
+func TestGC_OverTheLimitDeletesOnlyThoseWhoseOwnRunHasClosed(t *testing.T) {
+	t.Parallel()
+	closed := ownership.State{Found: true, Ended: true}
+	for name, tc := range map[string]struct {
+		owner ownership.State
+		n     int // of the 13 instances; the owners of the others are missing
+		in    gc.Input
+		left  []int // after each sweep
+	}{
+		"terminated":          {closed, 13, gc.Input{}, []int{8, 3, 0}},
+		"applied again":       {ownership.State{Found: true, Running: true, UID: "b", Ended: true}, 13, gc.Input{}, []int{8}},
+		"in another database": {ownership.State{Found: true, Running: true, UID: "b"}, 13, gc.Input{}, []int{13}},
+		"unproven":            {ownership.State{Found: true, UID: "b"}, 13, gc.Input{Unproven: true}, []int{13}},
+		"mostly missing":      {closed, 2, gc.Input{}, []int{11, 11}},
+		"a dry run":           {closed, 13, gc.Input{Plan: true}, []int{13}},
+	} {
+		backend := activitytest.Backend(13)
+		owners := &activitytest.Owners{InstalledAt: yesterday(), States: map[string]ownership.State{}}
+		for i := range tc.n {
+			owners.States[fmt.Sprint("default/p", i)] = tc.owner
+		}
+		for _, left := range tc.left {
+			report, err := sweepProvider(t, backend, owners, tc.in)
+			require.NoError(t, err)
+			require.Len(t, backend.Instances(), left, name)
+			require.Equal(t, left > 0, report.Refused != "", name)
+		}
+	}
+}

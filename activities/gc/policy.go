@@ -78,31 +78,54 @@ const (
 // more likely to come from a fault than from real orphans.
 func deleteLimit(listed int) int { return max(minDeleteLimit, listed*deleteLimitPercent/100) }
 
-// checkDeleteLimit returns why the sweep must be refused, or "". Instances are also checked on
-// their own, so that many leftovers cannot raise their limit.
-func checkDeleteLimit(resources []ownership.Resource, decisions []ownership.Decision) string {
-	var instances, orphanInstances, all, orphans int
+// tally counts resources. Instances also count on their own, so that many leftovers cannot raise their limit.
+type tally struct{ all, instances int }
+
+func (t *tally) add(kind string) {
+	t.all++
+	if kind == ownership.KindInstance {
+		t.instances++
+	}
+}
+
+// tallyOf counts this installation's resources, and the orphans among them.
+func tallyOf(resources []ownership.Resource, decisions []ownership.Decision) (listed, orphans tally) {
 	for i, d := range decisions {
-		if d.Reason == ownership.ReasonForeign {
-			continue
+		if d.Reason != ownership.ReasonForeign {
+			listed.add(resources[i].Kind)
 		}
-		orphan := 0
 		if d.Orphan {
-			orphan = 1
-		}
-		all, orphans = all+1, orphans+orphan
-		if resources[i].Kind == ownership.KindInstance {
-			instances, orphanInstances = instances+1, orphanInstances+orphan
+			orphans.add(resources[i].Kind)
 		}
 	}
+	return listed, orphans
+}
+
+// checkDeleteLimit returns why one sweep may not delete so many orphans, or "".
+func checkDeleteLimit(listed, orphans tally) string {
 	const text = "%d of %d %s would be deleted, but the limit per sweep is %d; " +
 		"review the findings, then delete them with `egressfleet gc run --force`"
 	switch {
-	case orphanInstances > deleteLimit(instances):
-		return fmt.Sprintf(text, orphanInstances, instances, "listed instances", deleteLimit(instances))
-	case orphans > deleteLimit(all):
-		return fmt.Sprintf(text, orphans, all, "listed", deleteLimit(all))
+	case orphans.instances > deleteLimit(listed.instances):
+		return fmt.Sprintf(text, orphans.instances, listed.instances, "listed instances", deleteLimit(listed.instances))
+	case orphans.all > deleteLimit(listed.all):
+		return fmt.Sprintf(text, orphans.all, listed.all, "listed", deleteLimit(listed.all))
 	default:
 		return ""
 	}
+}
+
+// endedWithinLimit returns the orphans that a sweep deletes although there are too many: the first ones whose own run
+// has closed. A wrong namespace or a lost database can make an owner look missing or replaced, but cannot show that.
+func endedWithinLimit(listed tally, orphans []*entry) (chosen []*entry) {
+	var taken tally
+	for _, f := range orphans {
+		next := taken
+		next.add(f.Kind)
+		if f.ended && checkDeleteLimit(listed, next) == "" {
+			taken = next
+			chosen = append(chosen, f)
+		}
+	}
+	return chosen
 }

@@ -170,7 +170,7 @@ func TestCheckDeleteLimit_RefusesMassDeletion(t *testing.T) {
 					resources, decisions = append(resources, resource{Kind: p.kind}), append(decisions, r)
 				}
 			}
-			got := checkDeleteLimit(resources, decisions)
+			got := checkDeleteLimit(tallyOf(resources, decisions))
 			require.Contains(t, got, tc.want)
 			require.Equal(t, tc.want == "", got == "")
 		})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -56,17 +57,29 @@ func (s *sweeper) suspectsSecondCopy(ctx context.Context) bool {
 	return s.MayHaveSecondCopy != nil && s.MayHaveSecondCopy(ctx, s.in.Provider)
 }
 
-// collect deletes the orphans, unless this is a dry run or there are too many.
+// collect deletes the orphans, unless this is a dry run. If there are too many, it deletes only some.
 func (s *sweeper) collect(ctx context.Context, instances []providers.Instance) SweepReport {
 	r := SweepReport{Provider: s.in.Provider}
 	r.count(s.decisions)
+	listed, orphaned := tallyOf(s.resources, s.decisions)
 	if !s.in.Force {
-		r.Refused = checkDeleteLimit(s.resources, s.decisions)
+		r.Refused = checkDeleteLimit(listed, orphaned)
 	}
+
 	findings := s.findings()
-	if !s.in.Plan && r.Refused == "" {
-		r.Deleted = s.deleteAll(ctx, findings)
+	orphans := orphansIn(findings)
+	if r.Refused != "" {
+		// In a fixed order, a few orphans that cannot be deleted would use up the limit of every sweep.
+		rand.Shuffle(len(orphans), func(i, j int) { orphans[i], orphans[j] = orphans[j], orphans[i] })
+		orphans = endedWithinLimit(listed, orphans)
+		if len(orphans) > 0 {
+			r.Refused += "; meanwhile, each sweep deletes up to the limit of those whose own workflow has closed"
+		}
 	}
+	if !s.in.Plan {
+		r.Deleted = s.deleteAll(ctx, orphans)
+	}
+
 	r.Unowned = countUnowned(findings, instances)
 	budget, items := payload.NewBudget(), make([]Finding, len(findings))
 	for i, f := range findings {
@@ -124,6 +137,16 @@ func (r *SweepReport) count(decisions []ownership.Decision) {
 type entry struct {
 	Finding
 	resource ownership.Resource
+	ended    bool // see ownership.Decision
+}
+
+func orphansIn(findings []entry) (orphans []*entry) {
+	for i, f := range findings {
+		if f.Convict {
+			orphans = append(orphans, &findings[i])
+		}
+	}
+	return orphans
 }
 
 // findings returns the orphans, then the uncertain resources and, if Everything is set, the
@@ -132,7 +155,7 @@ func (s *sweeper) findings() (all []entry) {
 	var uncertain, others []entry
 	for i, d := range s.decisions {
 		res := s.resources[i]
-		f := entry{resource: res, Finding: Finding{
+		f := entry{resource: res, ended: d.Ended, Finding: Finding{
 			ID: res.ID, Kind: res.Kind, UID: res.UID, Owner: res.Owner, CreatedAt: res.CreatedAt,
 			Why: d.Reason, Proof: payload.Truncate(d.Detail, payload.MaxDetail), Convict: d.Orphan,
 		}}
@@ -149,21 +172,17 @@ func (s *sweeper) findings() (all []entry) {
 }
 
 // deleteAll deletes the orphans and returns how many deletes the backend accepted.
-func (s *sweeper) deleteAll(ctx context.Context, findings []entry) int {
+func (s *sweeper) deleteAll(ctx context.Context, orphans []*entry) int {
 	var deleted atomic.Int64
 	var group errgroup.Group
 	group.SetLimit(maxConcurrentDeletes)
-	for i := range findings {
-		f := &findings[i]
-		if !f.Convict {
-			break // orphans are sorted first
-		}
+	for _, f := range orphans {
 		group.Go(func() error {
 			s.delete(ctx, f)
 			if f.Deleted {
 				deleted.Add(1)
 			}
-			providers.Progress(ctx, deleted.Load(), int64(len(findings)), "orphans deleted")
+			providers.Progress(ctx, deleted.Load(), int64(len(orphans)), "orphans deleted")
 			return nil
 		})
 	}

@@ -46,6 +46,8 @@ type Decision struct {
 	Orphan    bool
 	Uncertain bool // keep the resource, but report it
 	Detail    string
+	// Ended is true if Temporal has the closed run of the very proxy that created the resource.
+	Ended bool
 }
 
 // Classify decides whether res is an orphan, given the state of its owner.
@@ -59,12 +61,12 @@ func (s Snapshot) Classify(res Resource, o State) Decision {
 		return Decision{Reason: ReasonNotPublished, Uncertain: true, Detail: "no worker has started its owner's workflow yet"}
 	case o.Running:
 		return Decision{
-			Reason: ReasonOwnerReplaced, Orphan: true,
+			Reason: ReasonOwnerReplaced, Orphan: true, Ended: o.Ended,
 			Detail: fmt.Sprintf("the workflow of %s runs with UID %s", res.Owner, o.UID),
 		}
 	case o.Ended:
 		return Decision{
-			Reason: ReasonOwnerClosed, Orphan: true,
+			Reason: ReasonOwnerClosed, Orphan: true, Ended: true,
 			Detail: fmt.Sprintf("the workflow of %s with this UID is %s", res.Owner, o.Status),
 		}
 	default:

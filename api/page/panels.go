@@ -83,7 +83,7 @@ type Orphans struct {
 // maxRunTime is how long after its start an unfinished run counts as timed out.
 const maxRunTime = 30 * time.Minute
 
-const refusedHelp = "Too many instances look orphaned, so nothing was deleted at the providers noted below. " +
+const refusedHelp = "Too many instances look orphaned, so orphans remain at the providers noted below. " +
 	"Review them with “egressfleet gc plan”. If they are orphans, delete them with “egressfleet gc run --force”. " +
 	"If not, run “egressfleet gc pause” and check that the worker uses the right Temporal namespace."
 

@@ -11,7 +11,7 @@ type Collection struct {
 	// FailedAt and Failure describe the last run if it failed.
 	FailedAt time.Time
 	Failure  string
-	// Refused reports that the run found implausibly many orphans. It deleted nothing at the
+	// Refused reports that the run found implausibly many orphans. It kept some or all at the
 	// providers whose Note says so.
 	Refused bool
 	// Providers holds the results of the last successful or refused run, sorted by name.

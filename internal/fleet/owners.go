@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/google/uuid"
 	"go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/workflow/v1"
 
@@ -65,19 +66,32 @@ func (c *Client) Owner(ctx context.Context, owner, uid string) (OwnerState, erro
 	switch {
 	case open:
 		state.Provider, state.InstanceID = c.instanceInUse(info)
+		if isAnother := state.UID != "" && state.UID != uid; isAnother {
+			state.Ended, err = c.hasFirstRun(ctx, id, uid)
+		}
 	case info.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW: // another run follows
 	case state.UID == uid || info.GetFirstRunId() == uid:
 		state.Ended = true
 	default:
-		// The name was reused. The UID has ended if its first run exists, because no workflow
-		// with this name is open.
-		first, err := c.describe(ctx, id, uid)
-		if err != nil && !errors.Is(err, ErrNotFound) {
-			return OwnerState{}, err
-		}
-		state.Ended = err == nil && first.GetFirstRunId() == uid
+		state.Ended, err = c.hasFirstRun(ctx, id, uid)
+	}
+	if err != nil {
+		return OwnerState{}, err
 	}
 	return state, nil
+}
+
+// hasFirstRun reports whether Temporal has the run that gave a proxy its UID. If another proxy has taken the name
+// since, that proves that this one has ended.
+func (c *Client) hasFirstRun(ctx context.Context, id, uid string) (bool, error) {
+	if isRunID := uuid.Validate(uid) == nil; !isRunID { // a start may name any UID
+		return false, nil
+	}
+	first, err := c.describe(ctx, id, uid)
+	if errors.Is(err, ErrNotFound) {
+		return false, nil
+	}
+	return first.GetFirstRunId() == uid, err
 }
 
 // instanceInUse returns the instance of a settled proxy, and empty strings for any other.

@@ -40,7 +40,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Garbage collection for {{ $labels.provider }} refused to delete orphans
-          description: The number of orphans exceeded the safety limit, so nothing was deleted.
+          description: The number of orphans exceeded the safety limit, so some or all of them remain.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetgcrefused
 
       - alert: EgressfleetBreakerOpen

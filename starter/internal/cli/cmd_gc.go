@@ -62,7 +62,7 @@ func (a *app) sweepOrphans(ctx context.Context, f Fleet, in gc.Input) error {
 		return err
 	}
 	if runErr != nil {
-		return errors.New("gc: too many orphans; nothing was deleted on the providers marked above")
+		return errors.New("gc: too many orphans for one sweep; they are not all deleted on the providers marked above")
 	}
 	skipped := map[string]*providererr.Fault{}
 	for _, s := range r.Sweeps {

@@ -477,3 +477,24 @@ func TestGC_LargeFleetFitsPayloadLimit(t *testing.T) {
 		require.Less(t, proto.Size(event), maxEventBytes, event.GetEventType())
 	}
 }
+
+func TestOwner_KnowsThatAProxyHasEndedAfterItsNameIsReused(t *testing.T) {
+	g := newGCFixture(t)
+	g.startRunning()
+	first := g.get().Metadata.UID
+	hasEnded := func(uid string) bool {
+		state, err := g.Owner(t.Context(), "default/"+g.name, uid)
+		require.NoError(t, err)
+		return state.Ended
+	}
+	g.terminate()
+	g.apply("again", spec)
+	g.awaitRunning()
+
+	require.True(t, hasEnded(first))
+	require.False(t, hasEnded(g.get().Metadata.UID))
+	require.False(t, hasEnded(fakeUID("of another database")))
+	require.False(t, hasEnded("no-run-id"))
+	g.terminate()
+	require.True(t, hasEnded(first))
+}
