@@ -16,6 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/payload"
 	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/providers"
 )
@@ -134,7 +135,7 @@ func (a *Activities) check(ctx context.Context, name string) (res Result) {
 		if !supported {
 			return nil, nil
 		}
-		return checker.Check(ctx), nil
+		return checkWithRetry(ctx, checker), nil
 	})
 
 	res.BillingIncrement = time.Duration(increment.Load())
@@ -156,6 +157,34 @@ func (a *Activities) check(ctx context.Context, name string) (res Result) {
 		res.Targets[i].Message = payload.Truncate(res.Targets[i].Message, payload.MaxMessage)
 	}
 	return res
+}
+
+// retryDelay is the pause before a check is repeated.
+const retryDelay = 2 * time.Second
+
+// checkWithRetry gives a target a second chance after an error that often passes, such as one 500. The result stands
+// until the next check, and a failure is reported as critical for all that time.
+func checkWithRetry(ctx context.Context, checker providers.Checker) []providers.TargetStatus {
+	first := checker.Check(ctx)
+	if !slices.ContainsFunc(first, mayPass) {
+		return first
+	}
+	if err := sleep.For(ctx, retryDelay); err != nil {
+		return first
+	}
+
+	second := slices.Clone(checker.Check(ctx))
+	for i, target := range second {
+		j := slices.IndexFunc(first, func(t providers.TargetStatus) bool { return t.Target == target.Target })
+		if !target.Ready && j >= 0 {
+			second[i] = first[j] // it has either passed, or failed with more time to say why
+		}
+	}
+	return second
+}
+
+func mayPass(t providers.TargetStatus) bool {
+	return t.Reason == providers.ReasonAPIError || t.Reason == providers.ReasonUnreachable
 }
 
 // maxResultBytes is conservative because the schedule also passes the results to its next run.

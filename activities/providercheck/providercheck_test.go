@@ -246,3 +246,36 @@ func TestCheck_AddsWorkerTargetsEvenIfTheBackendHangs(t *testing.T) {
 		require.Equal(t, providers.TargetStatus{Target: "slow", Ready: true}, results[0].Targets[1])
 	})
 }
+
+func TestCheck_ReportsAPassingErrorOnlyIfItRepeats(t *testing.T) {
+	t.Parallel()
+	// Each answer has the reasons of the targets. Every answer must be used.
+	for answers, want := range map[string]string{
+		"Reachable":                              "Reachable",
+		"Unauthorized":                           "Unauthorized",
+		"APIError, Reachable":                    "Reachable",
+		"Unreachable, Reachable":                 "Reachable",
+		"APIError, Timeout":                      "APIError",
+		"APIError Reachable, Reachable APIError": "Reachable Reachable",
+	} {
+		left := strings.Split(answers, ", ")
+		p := checker{fake.New("f"), func(context.Context) (all []providers.TargetStatus) {
+			for i, reason := range strings.Fields(left[0]) {
+				all = append(all, providers.TargetStatus{Target: fmt.Sprint("t", i), Reason: reason, Ready: reason == "Reachable"})
+			}
+			left = left[1:]
+			return all
+		}}
+		acts := &providercheck.Activities{Lookup: activitytest.Instances(p, func() {}).Lookup}
+		synctest.Test(t, func(t *testing.T) {
+			results, err := activitytest.Run[[]providercheck.Result](t, acts.CheckProviders, []string{"f"})
+			require.NoError(t, err)
+			var got []string
+			for _, target := range results[0].Targets {
+				got = append(got, target.Reason)
+			}
+			require.Equal(t, want, strings.Join(got, " "), answers)
+			require.Empty(t, left, answers)
+		})
+	}
+}
