@@ -16,7 +16,7 @@ import (
 )
 
 func (a *app) checkCommand() *cobra.Command {
-	return a.sweepCommand(sweep{
+	cmd := a.sweepCommand(sweep{
 		use: "check", short: "Check that provider backends are usable", schedule: schedules.ProviderCheck(),
 		plan: a.checkPlanCommand,
 		run:  a.checkRunCommand,
@@ -25,6 +25,9 @@ func (a *app) checkCommand() *cobra.Command {
 			return &r, func(time.Time) string { return checkTable(a.view(), r) }
 		},
 	})
+	cmd.Long = `Check that provider backends are usable. A running worker does that on a schedule, with a few reads.
+In a fleet folder, "egressfleet doctor" needs no worker, and also tests the files, the permissions and the quotas.`
+	return cmd
 }
 
 func (a *app) checkRunCommand() *cobra.Command {

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"log/slog"
@@ -10,16 +11,20 @@ import (
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/worker/internal/followed"
 	"github.com/egressfleet/egressfleet/worker/internal/gatewayrole"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
+	"github.com/egressfleet/egressfleet/worker/internal/temporalrole"
 )
 
-func newCheckCommand() *cobra.Command {
+func newCheckCommand(factories []registry.Factory) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use: "check", Short: "Exit 0 if the settings and their files are valid, and 2 otherwise", Args: cobra.NoArgs,
+		Long: "Check exits with 0 if the settings and their files are valid, and with 2 otherwise. It uses no network.\n" +
+			`In a fleet folder, "egressfleet doctor" also tests the credentials, permissions and quotas at each provider.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := config.Load(cmd.Flags(), file)
 			if err != nil {
@@ -27,7 +32,7 @@ func newCheckCommand() *cobra.Command {
 			}
 
 			var faults []error
-			for _, err := range checkFiles(cfg) {
+			for _, err := range checkFiles(cmd.Context(), cfg, factories) {
 				if isOutOfReach(err) {
 					cmd.PrintErrln("warning: not checked:", err)
 				} else if err != nil {
@@ -60,14 +65,17 @@ func isOutOfReach(err error) bool {
 }
 
 // checkFiles reads the files that cfg's roles need for their first start. A result is nil for a file that is valid.
-func checkFiles(cfg config.Config) []error {
+func checkFiles(ctx context.Context, cfg config.Config, factories []registry.Factory) []error {
 	results := []error{checkCodec(cfg)}
 	if cfg.Temporal.APIKeyFile != "" && !cfg.Standalone() {
 		_, err := cfg.Temporal.Server(nil, slog.New(slog.DiscardHandler))
 		results = append(results, err)
 	}
 	if cfg.HasRole(config.RoleWorker) {
-		_, err := registry.LoadFile(cfg.ProvidersFile)
+		results = append(results, checkProviders(ctx, cfg, factories))
+	}
+	if cfg.HasRole(config.RoleWorker) || cfg.HasRole(config.RoleGateway) {
+		_, err := temporalrole.ParseTargets(cfg.Health)
 		results = append(results, err)
 	}
 	hasClients := cfg.HasRole(config.RoleAPI) || cfg.HasRole(config.RoleGateway)
@@ -82,6 +90,19 @@ func checkFiles(cfg config.Config) []error {
 		results = append(results, gatewayrole.CheckFiles(cfg)...)
 	}
 	return results
+}
+
+// checkProviders builds the providers as a start does. Their constructors contact no backend.
+func checkProviders(ctx context.Context, cfg config.Config, factories []registry.Factory) error {
+	discard := slog.New(slog.DiscardHandler)
+	live := registry.NewLive(registry.LiveOptions{
+		File: cfg.ProvidersFile, Logger: discard,
+		Options: registry.Options{Installation: cfg.Installation, Factories: factories},
+	})
+	if err := live.Load(providers.WithLogger(ctx, discard)); err != nil {
+		return err
+	}
+	return live.Close()
 }
 
 func checkCodec(cfg config.Config) error {

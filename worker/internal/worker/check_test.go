@@ -1,6 +1,7 @@
 package worker_test
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/base64"
 	"os"
@@ -10,6 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/local"
+	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 	"github.com/egressfleet/egressfleet/worker/internal/worker"
 )
@@ -75,5 +79,33 @@ func TestCheck_IgnoresTheFilesThatItsRolesDoNotRead(t *testing.T) {
 			require.NoError(t, cmd.ExecuteContext(t.Context()))
 			require.NotContains(t, stderr.String(), "not checked")
 		})
+	}
+}
+
+func TestCheck_RefusesProvidersThatWouldStopTheWorker(t *testing.T) {
+	t.Parallel()
+	factory := registry.NewFactory(local.Type,
+		func(ctx context.Context, env registry.Env, cfg local.Config) (providers.Provider, error) {
+			return local.New(ctx, env.Name, env.Installation, cfg)
+		})
+	check := func(entry string, flags ...string) error {
+		file := filepath.Join(t.TempDir(), "providers.yaml")
+		require.NoError(t, os.WriteFile(file, []byte("providers: [{name: a, "+entry+"}]"), 0o600))
+		cmd := worker.NewCommand(nil, factory)
+		cmd.SetArgs(append([]string{"check", "--installation=a", "--providers-file=" + file}, flags...))
+		return cmd.ExecuteContext(t.Context())
+	}
+
+	require.NoError(t, check("type: local, local: {dir: unused}"))
+	require.NoDirExists(t, "unused")
+	require.ErrorContains(t, check("type: local, local: {dir: unused}", "--health-target=a:0"), "health.target")
+	for entry, want := range map[string]string{
+		"type: lokal":                                   "is not a provider type",
+		"type: local, local: {dirr: a}":                 `did you mean "dir"?`,
+		"type: local, local: {dir: a, addressRange: b}": "addressRange",
+	} {
+		err := check(entry)
+		require.ErrorAs(t, err, new(lifecycle.UsageError))
+		require.ErrorContains(t, err, want)
 	}
 }

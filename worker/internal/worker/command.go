@@ -10,6 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
+	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 )
 
@@ -17,7 +18,7 @@ import (
 type RunFunc func(ctx context.Context, cfg config.Config, opts Options) error
 
 // NewCommand returns the worker's root command.
-func NewCommand(run RunFunc) *cobra.Command {
+func NewCommand(run RunFunc, factories ...registry.Factory) *cobra.Command {
 	var file string
 	root := &cobra.Command{
 		Use:   "egressfleet-worker",
@@ -43,6 +44,7 @@ func NewCommand(run RunFunc) *cobra.Command {
 				Log:        cmd.ErrOrStderr(),
 				Sources:    config.Sources{File: file, Environ: os.Environ(), Flags: cmd.Flags()},
 				Supervisor: supervisor,
+				Factories:  factories,
 			}
 			err = loadAndRun(cmd.Context(), run, opts)
 			if err != nil && supervisor != nil {
@@ -57,7 +59,7 @@ func NewCommand(run RunFunc) *cobra.Command {
 	config.AddFlags(root.Flags())
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return lifecycle.Usage(err) })
 	root.CompletionOptions.DisableDefaultCmd = true
-	root.AddCommand(newVersionCommand(), newConfigCommand(), newCheckCommand(), newReadyCommand())
+	root.AddCommand(newVersionCommand(), newConfigCommand(), newCheckCommand(factories), newReadyCommand())
 	return root
 }
 

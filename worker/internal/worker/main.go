@@ -15,7 +15,6 @@ import (
 	"syscall"
 
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
-	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/worker/internal/heaplimit"
@@ -40,10 +39,7 @@ func Main(factories []registry.Factory) int {
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal kills the process
 	go heaplimit.BoundGrowth(ctx)
-	cmd := NewCommand(func(ctx context.Context, cfg config.Config, opts Options) error {
-		opts.Factories = factories
-		return Run(ctx, cfg, opts)
-	})
+	cmd := NewCommand(Run, factories...)
 	return ExitCode(os.Stderr, cmd.ExecuteContext(ctx))
 }
 
