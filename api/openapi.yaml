@@ -1681,6 +1681,7 @@ components:
       required: [spec]
       additionalProperties: false
       properties:
+        apiVersion: { type: string, description: 'As in a manifest: `egressfleet.io/v1`. It is not stored.' }
         kind: { type: string, enum: [Proxy] }
         metadata: { $ref: '#/components/schemas/MetadataInput' }
         spec: { $ref: '#/components/schemas/ProxySpec' }
@@ -2076,6 +2077,7 @@ components:
       required: [spec]
       additionalProperties: false
       properties:
+        apiVersion: { type: string, description: 'As in a manifest: `egressfleet.io/v1`. It is not stored.' }
         kind: { type: string, enum: [Pool] }
         metadata: { $ref: '#/components/schemas/MetadataInput' }
         spec: { $ref: '#/components/schemas/PoolSpec' }
@@ -2526,6 +2528,11 @@ components:
           description: |
             The most that a month can cost under the providers' `maxInstances` and budgets, or why there is no bound,
             in words. Absent if nothing is billed, and for a restricted token.
+        unchecked:
+          type: string
+          description: |
+            What the health checks cannot show for want of a target, and how to change that, in words. It is not a
+            problem, because the proxies may work.
         budgets:
           type: array
           items: { $ref: '#/components/schemas/Budget' }

@@ -35,6 +35,7 @@ type FleetInput struct {
 	Problems []v1.FleetProblem // worst first
 	// ProblemsChecked is true if an empty list of Problems means that all is well.
 	ProblemsChecked bool
+	Unchecked       string // as in v1.FleetStatus
 }
 
 // Fleet is the view model of the overview page.

@@ -13,6 +13,7 @@ const unfoldedProblems = 4
 // problemsPanel is the top of the overview.
 type problemsPanel struct {
 	Checked       bool // false hides the list, because an empty one would say that all is well
+	Unchecked     string
 	Count         int
 	First, Folded []problemRow
 	Health        []Choice // the proxies by health, without the states that none has
@@ -36,7 +37,7 @@ type textPart struct {
 }
 
 func problemsOf(in FleetInput) problemsPanel {
-	panel := problemsPanel{Checked: in.ProblemsChecked, Count: len(in.Problems)}
+	panel := problemsPanel{Checked: in.ProblemsChecked, Unchecked: in.Unchecked, Count: len(in.Problems)}
 	for i, p := range in.Problems {
 		row := problemRow{
 			Severity: Badge{string(p.Severity), Warn}, Summary: p.Summary, Since: momentOf(in.Now, p.Since),

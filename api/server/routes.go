@@ -119,7 +119,7 @@ func (s *Server) registerRoutes(fleet Fleet, opts Options) {
 	pages := &web.Handler{
 		Fleet: fleet, REST: proxies, Bans: discovery, Current: discovery.Current, Clock: opts.Clock,
 		LoginRequired: s.auth.Enabled(), WorkflowURL: opts.WorkflowURL, PoolWorkflowURL: opts.PoolWorkflowURL,
-		GatewayURL: opts.GatewayURL, Sites: sites, Problems: status.Problems, Collection: status.Collection,
+		GatewayURL: opts.GatewayURL, Sites: sites, Status: status.Status, Collection: status.Collection,
 	}
 	if _, ok := fleet.(PoolFleet); ok {
 		pages.Pools = s.view.Pools

@@ -186,7 +186,8 @@ func healthy() map[string]reasonText {
 			help: "Check that the workers can reach the probe target, and set health.fallbackTarget.",
 		},
 		v1.ReasonNoTarget: {
-			why: "No probe target is configured", help: "Set the worker's health.target, or spec.healthCheck.target.",
+			why:       "It has no probe target, so nothing shows that it carries traffic",
+			help:      "Set the worker's health.target, or spec.healthCheck.target.",
 			editsSpec: true,
 		},
 		v1.ReasonNotProbed: {why: "This instance has not been probed yet"},

@@ -55,7 +55,7 @@ type Input struct {
 func Of(in Input) v1.FleetStatus {
 	s := v1.FleetStatus{
 		At: in.Now.UTC(), ProxyURL: in.ProxyURL, Pools: []v1.PoolSummary{}, Stale: in.Stale,
-		MonthlyCost: in.monthlyCost(), CostBound: in.costBound(), Problems: in.problems(),
+		MonthlyCost: in.monthlyCost(), CostBound: in.costBound(), Unchecked: in.unchecked(), Problems: in.problems(),
 	}
 
 	for _, g := range in.groups() {

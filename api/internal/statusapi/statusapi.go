@@ -66,14 +66,11 @@ func (h *Handler) currentStatus(ctx context.Context) v1.FleetStatus {
 		defer cancel()
 		_, _ = h.View.ListPools(catchUpCtx) // which refreshes the proxies too; a failure leaves the view stale
 	}
-	return h.status(ctx)
+	return h.Status(ctx)
 }
 
-// Problems returns those of GetStatus, for the page.
-func (h *Handler) Problems(ctx context.Context) []v1.FleetProblem { return h.status(ctx).Problems }
-
-// status asks its slow sources at once, so that their timeouts do not add up. Each sets fields of its own.
-func (h *Handler) status(ctx context.Context) v1.FleetStatus {
+// Status asks its slow sources at once, so that their timeouts do not add up. Each sets fields of its own.
+func (h *Handler) Status(ctx context.Context) v1.FleetStatus {
 	grant := access.Of(ctx)
 	in := status.Input{NeedsProxies: h.NeedsProxies && !grant.Restricted()}
 	if h.GatewayURL != nil {

@@ -60,9 +60,13 @@ func (h *Handler) showFleet(c echo.Context) error {
 		in.Providers = h.providersPanel(ctx, in.Now)
 		in.Prices = h.REST.Prices(ctx)
 	})
-	if h.Problems != nil {
+	if h.Status != nil {
 		in.ProblemsChecked = true
-		wg.Go(func() { in.Problems = h.Problems(ctx) })
+		wg.Go(func() {
+			status := h.Status(ctx)
+			in.Problems = status.Problems
+			in.Unchecked = status.Unchecked
+		})
 	}
 	in.Traffic, in.Gateway.Note = h.trafficPanel(c, openapi.ListSitesParams{})
 	wg.Wait()

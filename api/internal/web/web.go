@@ -54,8 +54,8 @@ type Handler struct {
 	WorkflowURL, PoolWorkflowURL func(namespace, name string) string
 	Pools                        func() ([]v1.Pool, bool) // see fleetview.View.Pools
 	GatewayURL                   *url.URL
-	// Problems returns what is wrong, worst first, as far as the request's token may see it.
-	Problems func(ctx context.Context) []v1.FleetProblem
+	// Status returns the fleet's status, as far as the request's token may see it.
+	Status func(ctx context.Context) v1.FleetStatus
 }
 
 // Register adds the routes of the pages and of the API documentation.

@@ -22,6 +22,10 @@ const (
 // first problem is always whole.
 func statusText(v view, s v1.FleetStatus) string {
 	summary := statusSummary(v, s)
+	if len(s.Problems) == 0 && s.Unchecked != "" {
+		return summary + "All is well, as far as it is checked.\n"
+	}
+
 	whole := len(s.Problems)
 	shown := len(s.Problems)
 	for {
@@ -67,6 +71,9 @@ func statusSummary(v view, s v1.FleetStatus) string {
 	}
 	if s.Proxies > members {
 		b.WriteString(statusLine(v, "Proxies", fmt.Sprintf("%d of %d ready%s", s.ReadyProxies, s.Proxies, asOf)))
+	}
+	if s.Unchecked != "" {
+		b.WriteString(statusLine(v, "Unchecked", s.Unchecked))
 	}
 
 	if s.Traffic != nil {
