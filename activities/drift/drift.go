@@ -77,9 +77,10 @@ type Expected struct {
 	NotRunning bool
 	// Latched is true if the proxy has stopped retrying after a permanent error of its provider.
 	Latched bool
-	// Generation is metadata.generation, and CreatedAt is status.instanceCreatedAt.
+	// Generation is metadata.generation.
 	Generation int64
-	CreatedAt  time.Time
+	// LastWorked is a time at which calls still succeeded. Failing again must not change it.
+	LastWorked time.Time
 	// Member is the proxy's part in the disruption budget.
 	Member disruption.Member
 }

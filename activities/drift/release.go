@@ -21,7 +21,7 @@ type evidence struct {
 	reason     string
 	generation int64
 	id         string
-	createdAt  int64
+	lastWorked int64
 }
 
 // releases remembers the evidence on which this worker has released proxies.
@@ -67,7 +67,7 @@ func (a *Activities) release(ctx context.Context, in Input, proxies []Expected, 
 			continue
 		}
 
-		found := evidence{releaseReason(e, listing, omitted), e.Generation, e.ID, e.CreatedAt.Unix()}
+		found := evidence{releaseReason(e, listing, omitted), e.Generation, e.ID, e.LastWorked.UnixMilli()}
 		if found.reason == "" || found == before[e.UID] {
 			continue
 		}
@@ -87,7 +87,7 @@ func (a *Activities) release(ctx context.Context, in Input, proxies []Expected, 
 // releaseReason returns what the listing says about a latched proxy, or "" if it may have skipped the instance.
 func releaseReason(e Expected, listing providers.Inventory, omitted func(id string) bool) string {
 	if e.ID == "" {
-		return "has no instance, and the provider accepts calls"
+		return "the provider has answered a listing since the error"
 	}
 	i := slices.IndexFunc(listing.Instances, func(inst providers.Instance) bool { return inst.ID == e.ID })
 	if i < 0 && omitted(e.ID) {
@@ -104,5 +104,5 @@ func releaseReason(e Expected, listing providers.Inventory, omitted func(id stri
 	if reason := driftReason(e, inst); reason != "" {
 		return reason
 	}
-	return "is listed, so the provider accepts calls"
+	return "the provider has listed the instance since the error"
 }

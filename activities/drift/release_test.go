@@ -44,6 +44,7 @@ func TestSweepDrift_ReleasesALatchedProxyOnceForEachEvidence(t *testing.T) {
 		"same lost lost":       2,
 		"same stopped stopped": 2,
 		"same edited edited":   2,
+		"same again again":     2,
 		"refused refused":      0,
 		"retrying running":     0,
 		"plan":                 0,
@@ -74,6 +75,8 @@ func (f *latchedFleet) arrange(sweep string, backend *fake.Faults) {
 		f.proxy.NotRunning = sweep == "retrying"
 	case "edited":
 		f.proxy.Generation++
+	case "again":
+		f.proxy.LastWorked = activitytest.CreatedAt
 	case "lost":
 		backend.Lose(f.proxy.ID)
 	case "stopped":
@@ -91,7 +94,7 @@ func TestReleaseReason_ClaimsOnlyWhatTheListingShows(t *testing.T) {
 	t.Parallel()
 	all := func(string) bool { return true }
 	require.Empty(t, releaseReason(Expected{ID: "a"}, providers.Inventory{}, all))
-	require.Contains(t, releaseReason(Expected{}, providers.Inventory{}, all), "has no instance")
+	require.Contains(t, releaseReason(Expected{}, providers.Inventory{}, all), "answered a listing")
 	listing := providers.Inventory{Instances: []providers.Instance{{ID: "a", IP: "192.0.2.1", State: "Running"}}}
-	require.Contains(t, releaseReason(Expected{ID: "a"}, listing, all), "is listed")
+	require.Contains(t, releaseReason(Expected{ID: "a"}, listing, all), "listed the instance")
 }

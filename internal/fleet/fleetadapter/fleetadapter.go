@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/egressfleet/egressfleet/activities/adoption"
 	"github.com/egressfleet/egressfleet/activities/drift"
@@ -91,7 +92,7 @@ func expected(p v1.Proxy) drift.Expected {
 		Namespace: p.Metadata.Namespace, Name: p.Metadata.Name, UID: p.Metadata.UID,
 		ID: p.Status.ProviderID, IP: p.Status.IP, SpecHash: p.Status.SpecHash,
 		NotRunning: p.Status.Phase != v1.PhaseRunning, Member: disruption.MemberOf(p),
-		Latched: isLatched(p.Status), Generation: p.Metadata.Generation, CreatedAt: p.Status.InstanceCreatedAt,
+		Latched: isLatched(p.Status), Generation: p.Metadata.Generation, LastWorked: lastWorked(p.Status),
 	}
 	if p.Metadata.Pool != "" { // its Pool rolls out changed secrets
 		return e
@@ -127,6 +128,16 @@ func isLatched(s v1.ProxyStatus) bool {
 	default:
 		return false
 	}
+}
+
+// lastWorked tells a new error from an old one. A proxy whose reads fail stays Blocked until one succeeds. One whose
+// writes fail passes through other phases with each attempt, so only a new instance shows that it has succeeded.
+func lastWorked(s v1.ProxyStatus) time.Time {
+	provisioned, _ := s.Condition(v1.ConditionProvisioned)
+	if readFails := provisioned.Status == v1.ConditionUnknown; readFails {
+		return s.Since
+	}
+	return s.InstanceCreatedAt
 }
 
 // Hint signals a proxy to recheck its instance.
