@@ -13,8 +13,8 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// requireUnknownField sends an update as the Temporal CLI does.
-func (fx *fixture) requireUnknownField(id, name, input, want string) {
+// requireInvalid sends an update as the Temporal CLI does.
+func (fx *fixture) requireInvalid(id, name, input, want string) {
 	fx.t.Helper()
 	handle, err := fx.temporal.UpdateWorkflow(fx.t.Context(), client.UpdateWorkflowOptions{
 		WorkflowID: id, UpdateName: name, Args: []any{json.RawMessage(input)},
@@ -36,13 +36,14 @@ func TestUpdate_RefusesAnUnknownField(t *testing.T) {
 
 	const typo = `{"spec": {"provider": "fake", "port": 3128, "cloudIint": {"inline": "x"}}}`
 	const advice = `spec: "cloudIint" is an unknown field; did you mean "cloudInit"?`
-	p.requireUnknownField(p.id(), "apply", typo, advice)
-	p.requireUnknownField(p.poolID(), "apply", `{"spec": {"replicas": 0, "template": `+typo+`}}`, "template."+advice)
+	p.requireInvalid(p.id(), "apply", typo, advice)
+	p.requireInvalid(p.poolID(), "apply", `{"spec": {"replicas": 0, "template": `+typo+`}}`, "template."+advice)
+	p.requireInvalid(p.id(), "apply", `{"spec": {"port": "1"}}`, `"spec.port" has the wrong type; write a whole`)
 	for _, name := range []string{"delete", "replace", "retry", "hold", "resume"} {
-		p.requireUnknownField(p.id(), name, `{"if_uid": "a"}`, `did you mean "ifUID"?`)
+		p.requireInvalid(p.id(), name, `{"if_uid": "a"}`, `did you mean "ifUID"?`)
 	}
 	for _, name := range []string{"delete", "scale", "rotate"} {
-		p.requireUnknownField(p.poolID(), name, `{"if_uid": "a"}`, `did you mean "ifUID"?`)
+		p.requireInvalid(p.poolID(), name, `{"if_uid": "a"}`, `did you mean "ifUID"?`)
 	}
 
 	require.EqualValues(t, 1, p.get().Metadata.Generation)
@@ -65,7 +66,7 @@ func TestSignal_LeavesAnEventIfItCannotBeRead(t *testing.T) {
 			require.NoError(t, p.temporal.SignalWorkflow(t.Context(), id, "", name, json.RawMessage(input)))
 		}
 		signal("delete", `{"force": "yes"}`)
-		awaitEvent(`its field "force" has the wrong type`)
+		awaitEvent(`"force" has the wrong type; write true or false`)
 		require.NoError(t, p.temporal.SignalWorkflow(t.Context(), id, "", "delete", []byte("binary")))
 		awaitEvent("send a JSON object")
 		signal("__temporal_reserved", `{}`)

@@ -3,6 +3,7 @@ package resource
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -42,6 +43,46 @@ func (m *message[T]) UnmarshalJSON(raw []byte) error {
 	}
 	m.unknownField = checkFields[T](raw)
 	return nil
+}
+
+// request is the input of an update. It leaves every error to the validator, which words it better than the SDK.
+type request[T any] struct{ message[T] }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (r *request[T]) UnmarshalJSON(raw []byte) error {
+	_ = r.message.UnmarshalJSON(raw)
+	return nil
+}
+
+func (r *request[T]) check() error {
+	if r.unreadable != nil {
+		return describeUnreadable(r.unreadable)
+	}
+	return r.unknownField
+}
+
+// describeUnreadable quotes no value of the input. err is nil if the input was no JSON at all.
+func describeUnreadable(err error) error {
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
+		problem := "has the wrong type; write " + typeName(wrong.Type)
+		return &v1.FieldError{Field: "input", Value: wrong.Field, Problem: problem}
+	}
+	return &v1.FieldError{Field: "input", Value: "…", Problem: "cannot be read; send a JSON object, or no input"}
+}
+
+func typeName(t reflect.Type) string {
+	switch t.Kind() {
+	case reflect.Bool:
+		return "true or false"
+	case reflect.Int, reflect.Int64:
+		return "a whole number"
+	case reflect.Struct, reflect.Map:
+		return "an object"
+	case reflect.Slice:
+		return "a list"
+	default:
+		return "a string"
+	}
 }
 
 // checkFields returns an error if encoding/json would ignore a field of raw.

@@ -1,8 +1,6 @@
 package resource
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,7 +22,7 @@ func ReceiveAll[T any](ch workflow.ReceiveChannel, handle func(T), report func(d
 		pending := ch.Len()
 		received := ch.ReceiveAsync(&m) // passes over the signals that do not decode
 		if !received || ch.Len() < pending-1 {
-			report(fmt.Sprintf("the signal %q was ignored: %s", ch.Name(), whyUnreadable(m.unreadable)))
+			report(fmt.Sprintf("the signal %q was ignored: %v", ch.Name(), describeUnreadable(m.unreadable)))
 		}
 		if !received {
 			break
@@ -37,14 +35,6 @@ func ReceiveAll[T any](ch workflow.ReceiveChannel, handle func(T), report func(d
 		n++
 	}
 	return n
-}
-
-// whyUnreadable quotes nothing of the input. err is nil if the input was no JSON at all.
-func whyUnreadable(err error) string {
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
-		return fmt.Sprintf("its field %q has the wrong type; correct it, and send the signal again", wrong.Field)
-	}
-	return "its input cannot be read; send a JSON object, or no input"
 }
 
 // DiscardUnknownSignals reports and drops every pending signal, so the known ones must have been received before.

@@ -48,19 +48,19 @@ func Register[In Request, Receipt any](ctx workflow.Context, owner Owner[Receipt
 	isRepeat := func(ctx workflow.Context) bool {
 		return slices.Contains(*owner.Applied, workflow.GetCurrentUpdateInfo(ctx).ID)
 	}
-	validator := func(ctx workflow.Context, in message[In]) error {
+	validator := func(ctx workflow.Context, in request[In]) error {
 		if isRepeat(ctx) {
 			return nil
 		}
-		if in.unknownField != nil {
-			return owner.Reject(in.unknownField)
+		if err := in.check(); err != nil {
+			return owner.Reject(err)
 		}
 		if err := in.value.Check(owner.UID, *owner.Generation); err != nil {
 			return err
 		}
 		return u.Validate(in.value)
 	}
-	handler := func(ctx workflow.Context, in message[In]) (Receipt, error) {
+	handler := func(ctx workflow.Context, in request[In]) (Receipt, error) {
 		if !isRepeat(ctx) {
 			*owner.Applied = AppendLatest(*owner.Applied, workflow.GetCurrentUpdateInfo(ctx).ID, maxApplied)
 			u.Apply(ctx, in.value)
