@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -72,7 +73,7 @@ func checkFiles(ctx context.Context, cfg config.Config, factories []registry.Fac
 		results = append(results, err)
 	}
 	if cfg.HasRole(config.RoleWorker) {
-		results = append(results, checkProviders(ctx, cfg, factories))
+		results = append(results, checkProviders(ctx, cfg, factories)...)
 	}
 	if cfg.HasRole(config.RoleWorker) || cfg.HasRole(config.RoleGateway) {
 		_, err := temporalrole.ParseTargets(cfg.Health)
@@ -93,16 +94,29 @@ func checkFiles(ctx context.Context, cfg config.Config, factories []registry.Fac
 }
 
 // checkProviders builds the providers as a start does. Their constructors contact no backend.
-func checkProviders(ctx context.Context, cfg config.Config, factories []registry.Factory) error {
+func checkProviders(ctx context.Context, cfg config.Config, factories []registry.Factory) (results []error) {
 	discard := slog.New(slog.DiscardHandler)
 	live := registry.NewLive(registry.LiveOptions{
 		File: cfg.ProvidersFile, Logger: discard,
 		Options: registry.Options{Installation: cfg.Installation, Factories: factories},
 	})
 	if err := live.Load(providers.WithLogger(ctx, discard)); err != nil {
-		return err
+		return []error{err}
 	}
-	return live.Close()
+
+	// A constructor accepts a credentials file that is missing, so say that it was not checked.
+	for _, name := range live.Names() {
+		p, release, _ := live.Lookup(name)
+		if credentialed, ok := providers.As[providers.Credentialed](p); ok {
+			for _, path := range credentialed.CredentialFiles() {
+				if _, err := os.Stat(path); isOutOfReach(err) {
+					results = append(results, err)
+				}
+			}
+		}
+		release()
+	}
+	return append(results, live.Close())
 }
 
 func checkCodec(cfg config.Config) error {
