@@ -115,7 +115,7 @@ func checkDeleteLimit(listed, orphans tally) string {
 	}
 }
 
-// endedWithinLimit returns the orphans that a sweep deletes although there are too many: the first ones whose own run
+// endedWithinLimit returns the orphans that a sweep deletes although there are too many: some of those whose own run
 // has closed. A wrong namespace or a lost database can make an owner look missing or replaced, but cannot show that.
 func endedWithinLimit(listed tally, orphans []*entry) (chosen []*entry) {
 	var taken tally

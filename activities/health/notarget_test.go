@@ -1,12 +1,10 @@
 package health
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"net/netip"
 	"strings"
 	"syscall"
@@ -77,7 +75,7 @@ func (f *targetlessFleet) dial(_ context.Context, _, address string) (net.Conn, 
 	client, server := net.Pipe()
 	go func() {
 		defer func() { _ = server.Close() }()
-		_, _ = http.ReadRequest(bufio.NewReader(server))
+		_, _ = server.Read(make([]byte, 1<<16))
 		switch f.behaviour[address] {
 		case "responds":
 			_, _ = io.WriteString(server, "HTTP/1.1 400 Bad Request\r\n\r\n")
@@ -165,6 +163,15 @@ func TestProbeBatch_WithoutATargetReplacesTheFewThatAreDead(t *testing.T) {
 	report := f.runRound(t)
 	require.Len(t, report.Failing, 2)
 	require.Equal(t, map[string]Tally{"a": {Passed: 2, Failed: 2}, "b": {Undecided: 1}}, report.Tallies)
+}
+
+func TestProbeBatch_WithoutATargetWithdrawsAProxyThatLacksItsTLS(t *testing.T) {
+	t.Parallel()
+	f := newTargetlessFleet("a new responds")
+	f.proxies[0].Spec.TLS = &v1.SecretRef{Name: "tls", Key: "pem"}
+	f.proxies[0].Status.Certificate.SHA256 = strings.Repeat("0", 64)
+	f.runRound(t)
+	require.Equal(t, "out ProxyTLSFailed", summarize(f.reports["p0"]))
 }
 
 func TestAwaitFirstProbe_WithoutATargetRecordsAMembersResponse(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 // accepts connections.
 func (a *Activities) checkPort(ctx context.Context, proxy probe.Proxy, r Report) Report {
 	if err := a.Prober.Connect(ctx, proxy.Address); err != nil {
-		r.Reason = v1.ReasonUnreachable // still undecided: a round could not lift a failure
+		r.Reason = v1.ReasonUnreachable // still undecided: the worker may have no route
 		r.Message = payload.Truncate("the port does not accept connections: "+err.Error(), payload.MaxMessage)
 		return r
 	}

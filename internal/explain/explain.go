@@ -87,7 +87,7 @@ func (x explainer) discovery() string {
 	e, reachable := v1.ReachableOf(x.Proxy)
 	switch {
 	case e.Healthy && e.Unprobed:
-		return "It is listed in discovery as " + e.URL + ", although it has not been probed yet."
+		return "It is listed in discovery as " + e.URL + ", although it has not passed a probe yet."
 	case e.Healthy:
 		return "It is listed in discovery as " + e.URL + "."
 	case reachable && x.Status.AwaitingProbe:

@@ -37,7 +37,8 @@ func (x explainer) nextAction() string {
 	case s.Phase == v1.PhaseBlocked && c.Reason == v1.ReasonNeverHealthy:
 		return "It tries one more instance" + x.due(s.NextAttemptAt) + "."
 	case s.Phase == v1.PhaseBlocked:
-		return "It stays blocked until the spec or the provider's configuration changes, or you run \"egressfleet retry " +
+		return "It stays blocked until the spec or the provider's configuration changes, a worker starts, " +
+			"a sweep finds that the error may be over, or you run \"egressfleet retry " +
 			x.Metadata.Name + "\". It also rechecks automatically" + x.due(s.NextAttemptAt) + "."
 	case !s.NextAttemptAt.IsZero():
 		return x.attempt() + x.due(s.NextAttemptAt) + "." + x.overdue(s.NextAttemptAt)

@@ -179,14 +179,14 @@ func healthy() map[string]reasonText {
 			help: "Check its routes, DNS and firewall.",
 		},
 		v1.ReasonInconclusive: {
-			why: "The last probe was inconclusive because the target or the prober failed", quoteMessage: true,
+			why: "The last probe was inconclusive because of the target, the network or the prober", quoteMessage: true,
 		},
 		v1.ReasonResponding: {
 			why: "It responds, but no probe target is up to show that it carries traffic", quoteMessage: true,
 			help: "Check that the workers can reach the probe target, and set health.fallbackTarget.",
 		},
 		v1.ReasonNoTarget: {
-			why:       "It has no probe target, so nothing shows that it carries traffic",
+			why: "It has no probe target, so nothing shows that it carries traffic", quoteMessage: true,
 			help:      "Set the worker's health.target, or spec.healthCheck.target.",
 			editsSpec: true,
 		},

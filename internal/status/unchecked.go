@@ -8,8 +8,31 @@ import (
 	"github.com/egressfleet/egressfleet/internal/explain"
 )
 
-// unchecked describes the proxies that have no probe target. They are no problem, because a fleet can run like that.
+// unchecked describes the proxies in service that may or may not work. That is no problem by itself.
 func (in Input) unchecked() string {
+	return explain.Sentences(in.withoutTarget(), in.inconclusive())
+}
+
+// inconclusive leaves out the members of Pools, which report that as a problem.
+func (in Input) inconclusive() string {
+	var found []*v1.Proxy
+	for _, p := range in.Proxies {
+		if p.Metadata.Pool == "" && p.Status.Unverified() && isReady(p) {
+			found = append(found, p)
+		}
+	}
+	if len(found) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(`The latest probe of %s was inconclusive; "egressfleet explain %s" says why.`,
+		proxyNames(found), argument(found[0].Metadata))
+}
+
+func proxyNames(proxies []*v1.Proxy) string {
+	return listOf(proxies, func(p *v1.Proxy) string { return shortName(p.Metadata) })
+}
+
+func (in Input) withoutTarget() string {
 	var all int
 	var silent []*v1.Proxy
 	var remoteFix, localFix string
@@ -34,8 +57,7 @@ func (in Input) unchecked() string {
 
 	text := fmt.Sprintf("Nothing checks that %d %s traffic.", all, agree(all, "proxy carries", "proxies carry"))
 	if len(silent) > 0 {
-		names := listOf(silent, func(p *v1.Proxy) string { return shortName(p.Metadata) })
-		text += fmt.Sprintf(" The worker gets no response from %s, which may be dead or only out of its reach.", names)
+		text += " The worker has no response from " + proxyNames(silent) + ", which may be dead or only out of its reach."
 	}
 	return explain.Sentences(text, remoteFix, localFix)
 }

@@ -24,6 +24,7 @@ func TestOf_SaysWhatIsUncheckedWithoutAProblem(t *testing.T) {
 	}
 
 	require.Empty(t, statusOf("gcp", v1.ConditionTrue, v1.ReasonHealthy).Unchecked)
+	require.Contains(t, statusOf("gcp", v1.ConditionTrue, v1.ReasonInconclusive).Unchecked, "explain one")
 	responding := statusOf("gcp", v1.ConditionTrue, v1.ReasonNoTarget).Unchecked
 	require.Contains(t, responding, "health.target")
 	require.NotContains(t, responding, "no response")

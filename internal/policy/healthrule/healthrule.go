@@ -31,7 +31,7 @@ func SpareUnreached(proxies []*v1.Proxy, jobs []probe.Job, results []probe.Rulin
 	for i, j := range jobs {
 		r := &results[i]
 		mayLackRoute := j.Target.IsZero() && j.Before == probe.HealthUnknown && !reached[proxies[i].Spec.Provider]
-		if !mayLackRoute || !j.PingWithoutTarget || r.Verdict.Reason == v1.ReasonNoTarget {
+		if !mayLackRoute || r.Verdict.Reason != v1.ReasonUnreachable {
 			continue
 		}
 		r.Health = probe.HealthUnknown
