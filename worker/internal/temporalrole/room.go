@@ -27,11 +27,16 @@ type roomClient interface {
 	Retry(ctx context.Context, namespace, name, reason string, r fleet.Request) (v1.Proxy, error)
 }
 
-// fillRoom retries the proxies that maxInstances has refused, once it is raised or an instance is gone. They would
-// otherwise wait five minutes, as for a quota.
+// fillRoom retries the proxies that maxInstances has refused, once it is raised or removed, or an instance is gone.
+// They would otherwise wait five minutes, as for a quota.
 func (r *Role) fillRoom(ctx context.Context) {
 	filler := roomFiller{client: r.fleet, wasClear: map[string]bool{}}
+	var loadedAt time.Time
 	timing.Every(ctx, roomInterval, func() {
+		if latest := r.Providers.Status().LoadedAt; !latest.Equal(loadedAt) {
+			loadedAt = latest
+			clear(filler.wasClear) // a ceiling that was removed has taken its record of refusals with it
+		}
 		for _, name := range r.Providers.Names() {
 			p, release, _ := r.Providers.Lookup(name)
 			err := filler.retryRefused(providers.WithLogger(ctx, r.Log), name, p)
@@ -55,10 +60,8 @@ type roomFiller struct {
 // retryRefused retries as many proxies as there is room for, the oldest first.
 func (f roomFiller) retryRefused(ctx context.Context, provider string, p providers.Provider) error {
 	limit, hasCeiling := providers.As[*ceiling.Limit](p)
-	if !hasCeiling {
-		return nil
-	}
-	if f.wasClear[provider] && !limit.HasRefused(time.Now().Add(-longestWait)) {
+	hasRefused := hasCeiling && limit.HasRefused(time.Now().Add(-longestWait))
+	if f.wasClear[provider] && !hasRefused {
 		return nil
 	}
 
@@ -74,9 +77,12 @@ func (f roomFiller) retryRefused(ctx context.Context, provider string, p provide
 		return nil
 	}
 
-	room, err := limit.Room(ctx)
-	if err != nil {
-		return err
+	room := len(waiting)
+	if hasCeiling {
+		room, err = limit.Room(ctx)
+		if err != nil {
+			return err
+		}
 	}
 	slices.SortStableFunc(waiting, func(a, b *v1.Proxy) int { return a.Metadata.CreatedAt.Compare(b.Metadata.CreatedAt) })
 	for _, next := range waiting[:min(room, len(waiting))] {

@@ -52,9 +52,8 @@ func TestRetryRefused_WakesTheOldestProxiesThatFit(t *testing.T) {
 	ledger := ceiling.NewLedger("", "cloud", false)
 	full := ceiling.Attach(emptyBackend{}, "cloud", 0, ledger)
 
-	require.NoError(t, filler.retryRefused(t.Context(), "cloud", emptyBackend{}))
-	require.Zero(t, f.listed, "there is no ceiling")
 	for range 3 {
+		require.NoError(t, filler.retryRefused(t.Context(), "cloud", emptyBackend{}))
 		require.NoError(t, filler.retryRefused(t.Context(), "cloud", full))
 	}
 	require.Equal(t, 1, f.listed, "nothing was refused, so Temporal is asked only at the start")
@@ -84,4 +83,14 @@ func TestRetryRefused_WakesAProxyThatThePreviousWorkerHasRefused(t *testing.T) {
 		require.NoError(t, filler.retryRefused(t.Context(), "cloud", limit))
 	}
 	require.Equal(t, []string{"refused"}, f.retried)
+}
+
+func TestRetryRefused_WakesEveryProxyOnceTheCeilingIsRemoved(t *testing.T) {
+	t.Parallel()
+	f := new(waitingFleet)
+	f.add("a", v1.ReasonMaxInstancesReached, time.Hour)
+	f.add("b", v1.ReasonMaxInstancesReached, time.Minute)
+	filler := roomFiller{client: f, wasClear: map[string]bool{}}
+	require.NoError(t, filler.retryRefused(t.Context(), "cloud", emptyBackend{}))
+	require.Equal(t, []string{"a", "b"}, f.retried)
 }
