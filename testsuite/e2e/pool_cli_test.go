@@ -52,7 +52,7 @@ spec:
 	f.WaitMembers(2)
 	require.Len(t, f.Instances(), 2, "both members are on local")
 	var p v1.Pool
-	require.NoError(t, json.Unmarshal([]byte(f.CLI("get", "pool/shop", "-o", "json")), &p))
+	require.NoError(t, json.Unmarshal(f.CLIJSON("get", "pool/shop"), &p))
 	require.Equal(t, []v1.SpreadEntry{{Provider: "local"}}, p.Spec.Spread)
 
 	require.Contains(t, f.CLI("delete", "pool", "shop", "--wait"), "pool default/shop is gone")

@@ -18,7 +18,7 @@ import (
 func runGC(f *fleettest.Env, args ...string) gc.Sweep {
 	f.T.Helper()
 	var r gc.Result
-	require.NoError(f.T, json.Unmarshal([]byte(f.CLI(append([]string{"gc", "-o", "json"}, args...)...)), &r))
+	require.NoError(f.T, json.Unmarshal(f.CLIJSON(append([]string{"gc"}, args...)...), &r))
 	require.Len(f.T, r.Sweeps, 1)
 	return r.Sweeps[0]
 }

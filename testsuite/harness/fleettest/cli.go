@@ -27,6 +27,17 @@ func (e *Env) CLI(args ...string) string {
 	return e.Run("starter", args...)
 }
 
+// CLIJSON runs the CLI with "-o json", and returns only its standard output. A slow command also reports its progress.
+func (e *Env) CLIJSON(args ...string) []byte {
+	e.T.Helper()
+	var stderr strings.Builder
+	cmd := e.Command("starter", append(args, "-o", "json")...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	require.NoError(e.T, err, "%v\n%s", args, &stderr)
+	return out
+}
+
 // CLIFails runs the CLI, expects it to fail and returns its output.
 func (e *Env) CLIFails(args ...string) string {
 	e.T.Helper()
