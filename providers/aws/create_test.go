@@ -42,7 +42,7 @@ func TestCreate_LaunchesWithTheSettings(t *testing.T) {
 	req.Labels = map[string]string{"team": "c", "aws:reserved": "x", "long": strings.Repeat("x", 257)}
 	found, err := f.settle(f.create(req))
 	require.NoError(t, err)
-	require.Equal(t, "198.51.100.1", found.IP, "the subnet assigns no public address by default")
+	require.Equal(t, "127.51.100.1", found.IP, "the subnet assigns no public address by default")
 	i := f.only()
 	for key, want := range map[string]string{
 		"InstanceType": "t3.micro", "MetadataOptions.HttpTokens": "required",

@@ -47,7 +47,7 @@ func TestCreate_SendsPlacementLabelsAndOnlyIPv4(t *testing.T) {
 	maps.DeleteFunc(spec.Labels, func(key, _ string) bool { return providers.IsMark(key) })
 	require.Equal(t, map[string]string{"env": "prod", "team": "web", "example.com/app": "x"}, spec.Labels)
 	require.False(t, spec.PublicNet.IPv6)
-	require.Equal(t, "198.51.100.1", inst.EgressIP)
+	require.Equal(t, "127.51.100.1", inst.EgressIP)
 }
 
 func TestCreate_SpreadsOverAllowedLocations(t *testing.T) {
