@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/policy/usage"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ownhttp"
 	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
@@ -68,6 +69,7 @@ func TestUpgrade_RestoresBackupWithUsage(t *testing.T) {
 	forReleasesSince(t, firstWithState, func(t *testing.T, from release) {
 		f := startUsedFleet(t, from)
 		backup := filepath.Join(t.TempDir(), "fleet.tar.gz")
+		f.waitUsageSaved()
 		f.CLI("backup", backup)
 		f.Up.Interrupt()
 		instances := f.Instances()
@@ -148,6 +150,22 @@ gateway:
 	f.traffic = f.readStatistics(t, "").Total
 	require.GreaterOrEqual(t, f.traffic.Requests, int64(fleettest.StickyIDs))
 	return f
+}
+
+// waitUsageSaved waits until the gateway's file, which a backup copies, has the pings of the last start too.
+func (f *usedFleet) waitUsageSaved() {
+	f.T.Helper()
+	require.EventuallyWithT(f.T, func(c *assert.CollectT) {
+		var file struct{ State struct{ Counts usage.Record } }
+		require.NoError(c, json.Unmarshal([]byte(f.Read("state/gateway/budgets.json")), &file))
+		var saved int64
+		for _, count := range file.State.Counts {
+			if count.Provider != "" {
+				saved += count.Bytes
+			}
+		}
+		require.GreaterOrEqual(c, saved, f.limits.providerBytes)
+	}, fleettest.Timeout, fleettest.Tick)
 }
 
 func (f *usedFleet) report(body string) {
