@@ -81,7 +81,7 @@ func (c *creation) run(ctx context.Context) (instanceRef, error) {
 			slog.String("zone", ref.zone), slog.Int("zones", len(observed)))
 		switch next.state {
 		case nameFree:
-			err = c.insert(ctx, ref)
+			err = c.insert(ctx, ref, c.intent(next.target).requestID)
 		case namePending:
 			err = c.waitForInsert(ctx, ref, next.target.insert)
 		case nameOwned, nameForeign, nameDeleting, nameFailed, nameSpent:
@@ -139,14 +139,20 @@ func observedZones(all []observation) (zones []string) {
 	return zones
 }
 
-func (c *creation) intent(zone string) intent {
-	return intent{
-		holder:    providers.Holder{UID: c.req.UID, Installation: c.req.Installation},
-		requestID: requestID(c.req.UID, zone, c.req.Attempt),
+// intent returns this attempt's request ID in the observed zone.
+//
+// A reset of the workflow takes its count of attempts back, so an older insert than the latest may have had that ID.
+// The API would answer every retry with that old operation. The ID that replaces it depends only on the zone's history,
+// so that the retries agree on it.
+func (c *creation) intent(o observation) intent {
+	id := requestID(c.req.UID, o.ref.zone, c.req.Attempt)
+	for o.isSuperseded(id) {
+		id = requestID(id, o.ref.zone, c.req.Attempt)
 	}
+	return intent{holder: providers.Holder{UID: c.req.UID, Installation: c.req.Installation}, requestID: id}
 }
 
-func (c *creation) stateOf(o observation) nameState { return o.state(c.intent(o.ref.zone), c.now()) }
+func (c *creation) stateOf(o observation) nameState { return o.state(c.intent(o), c.now()) }
 
 // observeZones observes the name in every zone, and returns the results in order of preference.
 // Stockouts that other workers hit appear in the operations and affect that order too.

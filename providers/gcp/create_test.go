@@ -414,3 +414,19 @@ func TestCreate_ClassifiesWholeFailedOperation(t *testing.T) {
 		})
 	}
 }
+
+// A reset of the workflow takes its count of attempts back.
+func TestCreate_SucceedsWithAnAttemptThatALaterOneHasFollowed(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	req := request()
+	for i, attempt := range []int{1, 2, 1, 2, 1} {
+		req.Attempt = attempt
+		id := f.create(req)
+		require.Equal(t, id, f.create(req))
+		f.waitRunning(id)
+		require.Equal(t, i+1, f.cloud.Count("instances.insert"))
+		require.NoError(t, f.Delete(t.Context(), id))
+		f.waitGone(id)
+	}
+}

@@ -12,7 +12,7 @@ import (
 
 // insert submits the instance and waits until it is visible or has failed. A stockout is
 // recorded rather than returned, so that the next zone is tried.
-func (c *creation) insert(ctx context.Context, ref instanceRef) error {
+func (c *creation) insert(ctx context.Context, ref instanceRef, requestID string) error {
 	resource, err := c.buildInstance(c.req, ref.zone)
 	if err != nil {
 		return err
@@ -20,7 +20,7 @@ func (c *creation) insert(ctx context.Context, ref instanceRef) error {
 	if err := c.openPort(ctx, c.req.Port); err != nil {
 		return err
 	}
-	op, err := c.api.insertInstance(ctx, ref.zone, c.intent(ref.zone).requestID, resource)
+	op, err := c.api.insertInstance(ctx, ref.zone, requestID, resource)
 	switch {
 	case err == nil:
 		c.logDetail(ctx, "insert accepted", slog.String("providerID", ref.id()), slog.String("operation", op.GetName()))

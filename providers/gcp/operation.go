@@ -3,6 +3,7 @@ package gcp
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +24,7 @@ const (
 // history summarises the operations on one instance name.
 type history struct {
 	insert        *computepb.Operation // latest insert
+	requestIDs    []string             // of all inserts
 	deleted       *computepb.Operation // latest successful delete
 	failedDeletes int
 	deleting      bool // a delete is running
@@ -40,6 +42,7 @@ func parseHistory(ref instanceRef, ops []*computepb.Operation) (h history) {
 		switch op.GetOperationType() {
 		case typeInsert:
 			h.insert = newer(h.insert, op)
+			h.requestIDs = append(h.requestIDs, op.GetClientOperationId())
 		case typeDelete:
 			h.addDelete(op)
 		case typePreempted:
@@ -97,6 +100,11 @@ func (h history) inserting(now time.Time) bool {
 		return false
 	}
 	return now.Sub(parseTime(h.insert.GetEndTime())) < visibilityWindow
+}
+
+// isSuperseded reports whether an insert before the latest had this request ID.
+func (h history) isSuperseded(requestID string) bool {
+	return slices.Contains(h.requestIDs, requestID) && h.insert.GetClientOperationId() != requestID
 }
 
 func (h history) deletedSinceInsert() bool {
