@@ -222,8 +222,10 @@ func TestDiagnose_QuotaIsUnknownIfItCannotBeRead(t *testing.T) {
 	t.Parallel()
 	want := []string{"unknown quota: .*=> .*L-1216C47A leaves 6 vCPUs in us-east-1.*servicequotas:GetServiceQuota"}
 	runDiagnosisCases(t, map[string]diagnosisCase{
-		"denied":                   {fault: func(f *fixture) { f.cloud.Deny("servicequotas:GetServiceQuota") }, want: want},
-		"no value":                 {want: want, fault: failing(calls("GetServiceQuota"), answer(http.StatusOK, `{"Quota": {}}`))},
+		"denied": {fault: func(f *fixture) { f.cloud.Deny("servicequotas:GetServiceQuota") }, want: want},
+		"no value": {
+			want: want, fault: failing(calls("GetServiceQuota"), answer(http.StatusOK, `{"Quota": {}}`)),
+		},
 		"an endpoint for EC2 only": {fault: failing(calls("GetServiceQuota"), respond(400, "InvalidAction", "")), want: want},
 	})
 }

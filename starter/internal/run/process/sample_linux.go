@@ -6,7 +6,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/sockdiag"
 )
 
-// Sampler returns an WatchOptions.Sample for the connections of a family to the web. Other ports, and the addresses of a
+// Sampler returns a WatchOptions.Sample for the connections of a family to the web. Other ports, and the addresses of a
 // private network, are those of the user's own services.
 func Sampler(family *Family) func() ([]Connection, error) {
 	s := &sampler{family: family, ports: []uint16{80, 443}, isWatched: isOnInternet}

@@ -78,7 +78,8 @@ func (k *keeper) History() History {
 }
 
 func (k *keeper) forgetOldFailures() {
-	k.history.Failures = slices.DeleteFunc(k.history.Failures, func(at time.Time) bool { return time.Since(at) > failureMemory })
+	isOld := func(at time.Time) bool { return time.Since(at) > failureMemory }
+	k.history.Failures = slices.DeleteFunc(k.history.Failures, isOld)
 }
 
 func (k *keeper) noteFailure(problem string) {
