@@ -26,3 +26,11 @@ func TestUsableUnverified_ResponseDisprovesOnlyFailuresBeforeTheTunnel(t *testin
 		require.Equal(t, want, usable, failure)
 	}
 }
+
+func TestReplaceable_LeavesANewMemberToItsPool(t *testing.T) {
+	t.Parallel()
+	p := v1.Proxy{Status: v1.ProxyStatus{Phase: v1.PhaseRunning, AwaitingProbe: true}}
+	require.True(t, Replaceable(p))
+	p.Metadata.Pool = "shop"
+	require.False(t, Replaceable(p))
+}
