@@ -15,9 +15,9 @@ DEST      = $(DESTDIR)$(patsubst ~%,$(HOME)%,$(PREFIX))
 # lists of packages, which are slow to link. `make test-system` runs all that it has left out.
 SHORT    := -short
 SYSTEM   := ./testsuite/e2e/... $(SUITES)/... ./testsuite/harness/... ./testsuite/bench/... ./testsuite/chaos/... ./tools/...
-# The tests of these link the clouds' SDKs.
-SLOW_PACKAGES := ./providers/all ./testsuite/gcefake/... \
-	$(addprefix ./starter/internal/,backend/inventory doctor folder providertype/builtin standalone/cleanup standalone/dev)
+# The tests of these link the clouds' SDKs or a whole program, or would lengthen the first run for little gain.
+SLOW_PACKAGES := ./providers/all ./providers/kvm/conn ./providers/kvm/image ./testsuite/compat ./testsuite/gcefake/... \
+	./worker/internal/worker $(addprefix ./starter/internal/,backend/inventory doctor folder providertype/builtin standalone/...)
 UNIT      = $(filter-out $(shell go list -e -find $(SYSTEM)),$(shell go list -e -find ./...))
 QUICK     = $(filter-out $(shell go list -e -find $(SLOW_PACKAGES)),$(UNIT))
 # The slowest packages mostly wait, so they start first and get an extra job.
