@@ -63,7 +63,11 @@ func TestFull_RunsNoTestOfASuiteThatIsNotReady(t *testing.T) {
 
 	out, err = dryRun(t, "crawl", "")
 	require.Error(t, err)
-	require.Contains(t, out, `unknown suite "crawl"`)
+	require.Contains(t, out, "crawl is a group")
+
+	out, err = dryRun(t, "limit", "")
+	require.Error(t, err)
+	require.Contains(t, out, `unknown suite "limit"`)
 }
 
 // Without its build tag, a package passes with no tests, so nothing else would notice one that no target names.
