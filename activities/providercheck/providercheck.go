@@ -162,11 +162,11 @@ func (a *Activities) check(ctx context.Context, name string) (res Result) {
 // retryDelay is the pause before a check is repeated.
 const retryDelay = 2 * time.Second
 
-// checkWithRetry gives a target a second chance after an error that often passes, such as one 500. The result stands
+// checkWithRetry gives a target a second chance after an error that is often brief, such as one 500. The result stands
 // until the next check, and a failure is reported as critical for all that time.
 func checkWithRetry(ctx context.Context, checker providers.Checker) []providers.TargetStatus {
 	first := checker.Check(ctx)
-	if !slices.ContainsFunc(first, mayPass) {
+	if !slices.ContainsFunc(first, mayBeTemporary) {
 		return first
 	}
 	if err := sleep.For(ctx, retryDelay); err != nil {
@@ -183,7 +183,7 @@ func checkWithRetry(ctx context.Context, checker providers.Checker) []providers.
 	return second
 }
 
-func mayPass(t providers.TargetStatus) bool {
+func mayBeTemporary(t providers.TargetStatus) bool {
 	return t.Reason == providers.ReasonAPIError || t.Reason == providers.ReasonUnreachable
 }
 
