@@ -3,8 +3,10 @@ package temporalrole
 import (
 	"crypto/x509"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -52,4 +54,17 @@ func TestAddressLookup_AsksTheFallbackOnlyIfTheTargetFails(t *testing.T) {
 	_, err = Targets{Main: broken, Fallback: broken}.addressLookup()(t.Context())
 	problem := broken.Address() + ": its response is not one IP address"
 	require.EqualError(t, err, "health.target "+problem+"; health.fallbackTarget "+problem)
+}
+
+func TestRole_WarnsOnceOfAMissingTarget(t *testing.T) {
+	t.Parallel()
+	for target, warnings := range map[string]int{"": 1, "127.0.0.1:1": 0} {
+		targets, err := ParseTargets(config.Health{Target: target})
+		require.NoError(t, err)
+		var log strings.Builder
+		r := &Role{Deps: Deps{Targets: targets, Log: slog.New(slog.NewTextHandler(&log, nil))}}
+		r.warnIfNoTarget()
+		r.warnIfNoTarget()
+		require.Equal(t, warnings, strings.Count(log.String(), "EGRESSFLEET_HEALTH_TARGET"))
+	}
 }

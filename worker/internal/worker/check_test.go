@@ -109,3 +109,34 @@ func TestCheck_RefusesProvidersThatWouldStopTheWorker(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+type providerWithToken struct {
+	providers.Provider
+	file string
+}
+
+func (p providerWithToken) CredentialFiles() []string { return []string{p.file} }
+
+func TestCheck_WarnsOfMissingCredentials(t *testing.T) {
+	t.Parallel()
+	token := filepath.Join(t.TempDir(), "token")
+	factory := registry.NewFactory(local.Type,
+		func(ctx context.Context, env registry.Env, cfg local.Config) (providers.Provider, error) {
+			p, err := local.New(ctx, env.Name, env.Installation, cfg)
+			return providerWithToken{p, token}, err
+		})
+	file := filepath.Join(t.TempDir(), "providers.yaml")
+	require.NoError(t, os.WriteFile(file, []byte("providers: [{name: a, type: local, local: {dir: unused}}]"), 0o600))
+	warnings := func() string {
+		var out strings.Builder
+		cmd := worker.NewCommand(nil, factory)
+		cmd.SetErr(&out)
+		cmd.SetArgs([]string{"check", "--installation=a", "--providers-file=" + file})
+		require.NoError(t, cmd.ExecuteContext(t.Context()))
+		return out.String()
+	}
+
+	require.Contains(t, warnings(), token)
+	require.NoError(t, os.WriteFile(token, []byte("secret"), 0o600))
+	require.NotContains(t, warnings(), token)
+}
