@@ -2531,7 +2531,7 @@ components:
         unchecked:
           type: string
           description: |
-            What the health checks cannot show for want of a target, and how to change that, in words. It is not a
+            What the health checks cannot show, as without a target, and how to change that, in words. It is not a
             problem, because the proxies may work.
         budgets:
           type: array

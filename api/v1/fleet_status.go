@@ -23,7 +23,7 @@ type FleetStatus struct {
 	// Budgets and Limits are as in Statistics.
 	Budgets []Budget   `json:"budgets,omitempty"`
 	Limits  SiteLimits `json:"limits,omitzero"`
-	// Unchecked says in words what the health checks cannot show for want of a target, and how to change that.
+	// Unchecked says in words what the health checks cannot show, as without a target, and how to change that.
 	Unchecked string `json:"unchecked,omitempty"`
 	// Problems come worst first. All is well if there is none.
 	Problems []FleetProblem `json:"problems"`

@@ -25,38 +25,44 @@ type Released struct {
 // retries now. Visibility lags, so a proxy that has just become blocked may be missed. It is
 // safe to repeat after a partial failure. Errors: *v1.FieldError, ErrUnavailable.
 func (c *Client) Release(ctx context.Context, provider string) (Released, error) {
-	return c.release(ctx, provider, "", configurationChanged(provider))
+	return c.release(ctx, provider, proxy.LatchedOn(provider, ""), configurationChanged(provider))
 }
 
 // ReleaseRecovered is like Release, for a provider whose check passes after it has failed.
 func (c *Client) ReleaseRecovered(ctx context.Context, provider string) (Released, error) {
-	return c.release(ctx, provider, "", fmt.Sprintf("the check of provider %q passes again", provider))
+	why := fmt.Sprintf("the check of provider %q passes again", provider)
+	return c.release(ctx, provider, proxy.LatchedOn(provider, ""), why)
 }
 
 // ReleaseAtStart is like Release, for a worker that has just started. It cannot know which providers file,
 // credentials and environment the proxies were blocked by.
+//
+// It leaves a proxy whose instances keep failing. A release gives that one ten more instances, so a worker that
+// restarts often would run up a bill.
 func (c *Client) ReleaseAtStart(ctx context.Context, provider string) (Released, error) {
 	why := fmt.Sprintf("a worker has started, so the configuration of provider %q may have changed", provider)
-	return c.release(ctx, provider, "", why)
+	query := fmt.Sprintf("%s AND ProxyReason != '%s'", proxy.LatchedOn(provider, ""), v1.ReasonNeverHealthy)
+	return c.release(ctx, provider, query, why)
 }
 
 // ReleaseUnconfigured is like Release, but only for proxies blocked with ProviderNotConfigured.
 func (c *Client) ReleaseUnconfigured(ctx context.Context, provider string) (Released, error) {
-	return c.release(ctx, provider, v1.ReasonProviderNotConfigured, configurationChanged(provider))
+	query := proxy.LatchedOn(provider, v1.ReasonProviderNotConfigured)
+	return c.release(ctx, provider, query, configurationChanged(provider))
 }
 
 func configurationChanged(provider string) string {
 	return fmt.Sprintf("the configuration of provider %q changed", provider)
 }
 
-// release signals the proxies that are blocked for a reason, or for any if it is empty. why goes into their timelines.
-func (c *Client) release(ctx context.Context, provider, reason, why string) (Released, error) {
+// release signals the proxies that a Visibility query finds. why goes into their timelines.
+func (c *Client) release(ctx context.Context, provider, query, why string) (Released, error) {
 	if err := checkName("provider", provider); err != nil {
 		return Released{}, err
 	}
 
 	var ids []string // list first, because signalled proxies drop out of the query
-	for info, err := range c.reader.Scan(ctx, proxy.LatchedOn(provider, reason)) {
+	for info, err := range c.reader.Scan(ctx, query) {
 		if err != nil {
 			return Released{}, err
 		}

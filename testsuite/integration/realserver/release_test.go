@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/temporal"
 
 	driftact "github.com/egressfleet/egressfleet/activities/drift"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -15,6 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/workflows/drift"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 // releaseFixture has a provider that starts out unconfigured. Its name is unique, because a
@@ -80,6 +83,27 @@ func TestRelease_RetriesPermanentError(t *testing.T) {
 	fx.awaitRelease(fx.ReleaseAtStart)
 	fx.awaitRunning()
 	fx.deleteAndVerify()
+}
+
+func TestRelease_AtStartLeavesAProxyWhoseInstancesKeepFailing(t *testing.T) {
+	fx := newReleaseFixture(t)
+	// Ten failed instances take half an hour, so the workflow starts with the attributes that it would have by then.
+	keyword := temporal.NewSearchAttributeKeyKeyword
+	run, err := fx.temporal.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{
+		ID: proxy.WorkflowID("default", fx.name), TaskQueue: fx.queue,
+		TypedSearchAttributes: temporal.NewSearchAttributes(
+			keyword("ProxyProvider").ValueSet(fx.name),
+			keyword("ProxyPhase").ValueSet(string(v1.PhaseBlocked)),
+			keyword("ProxyReason").ValueSet(v1.ReasonNeverHealthy),
+		),
+	}, proxy.WorkflowType)
+	require.NoError(t, err)
+	fx.awaitRelease(fx.Release)
+
+	r, err := fx.ReleaseAtStart(t.Context(), fx.name)
+	require.NoError(t, err)
+	require.Zero(t, r)
+	require.NoError(t, fx.temporal.TerminateWorkflow(t.Context(), run.GetID(), "", "test"))
 }
 
 func TestRelease_ResumesDeletion(t *testing.T) {
