@@ -282,7 +282,7 @@ type Discovery = v1.Discovery
 // DiscoveryFormat defines model for DiscoveryFormat.
 type DiscoveryFormat string
 
-// Duration A non-negative Go duration. The server also accepts leading days, as in `1d12h`, and stores hours.
+// Duration A non-negative Go duration, which may begin with days, as in `1d12h`. The server stores days as hours.
 //
 // Example: 1h30m
 type Duration = v1.Duration
