@@ -35,6 +35,9 @@ func (a *app) adoptCommand() *cobra.Command {
 		Example: "  egressfleet adopt\n  egressfleet adopt --provider gcp --yes",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			in.Plan = !yes
+			if err := refuseEmpty(cmd, "provider"); err != nil && yes {
+				return err
+			}
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error { return a.adopt(ctx, f, in) })
 		},
 	}

@@ -44,7 +44,7 @@ func (a *app) applyCommand() *cobra.Command {
 		Use: "apply -f FILE", Short: "Create or update proxies and pools from files", Long: applyHelp,
 		Example: "  egressfleet apply -f pool.yaml --wait\n  egressfleet apply -f proxies/ -R --dry-run\n" +
 			"  egressfleet apply -n crawl -f - < proxies.json",
-		Args: exactly(0), Annotations: printsNames(),
+		Args: exactly(0), Annotations: printsNames(), SuggestFor: []string{"create", "add", "edit", "update"},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(o.files) == 0 {
 				return usagef("%s: -f FILE is required", cmd.CommandPath())

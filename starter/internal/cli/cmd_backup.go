@@ -38,7 +38,7 @@ the backup, deletes any that it cannot take back, and applies what has changed i
 func (a *app) backupCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "backup FILE [DIR]", Short: "Write a fleet folder and its database to one file", Long: backupHelp,
-		Args: usage(cobra.RangeArgs(1, 2)),
+		Args: between(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "-" {
 				return usagef("%s: a backup cannot go to standard output; name a file", cmd.CommandPath())
@@ -47,8 +47,8 @@ func (a *app) backupCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := folder.Enter(folderArg(args[1:])); err != nil {
-				return usagef("%s: %w", cmd.CommandPath(), err)
+			if err := a.enterFolder(cmd, folderArg(args[1:])); err != nil {
+				return err
 			}
 
 			summary, err := backup.Write(cmd.Context(), path, a.Types)
@@ -80,7 +80,7 @@ func (a *app) backupCommand() *cobra.Command {
 func (a *app) restoreCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "restore FILE [DIR]", Short: "Restore a fleet folder from a backup", Long: restoreHelp,
-		Args: usage(cobra.RangeArgs(1, 2)),
+		Args: between(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path, err := filepath.Abs(args[0])
 			if err != nil {

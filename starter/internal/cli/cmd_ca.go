@@ -34,7 +34,7 @@ func (a *app) caCreateCommand() *cobra.Command {
 	var lists []string
 	cmd := &cobra.Command{
 		Use: "create [DIR]", Short: "Write a new CA for clients that ask for tls-intercept", Long: caCreateHelp,
-		Args:    usage(cobra.MaximumNArgs(1)),
+		Args:    between(0, 1),
 		Example: "  egressfleet ca create\n  egressfleet ca create /etc/egressfleet --domain shop.example",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir := folderArg(args)

@@ -31,7 +31,7 @@ func (a *app) certificateCommand() *cobra.Command {
 	}
 	cmd.AddCommand(&cobra.Command{
 		Use: "create [DIR]", Short: "Write a new certificate and a cloud-init that serves it",
-		Long: certificateCreateHelp, Args: usage(cobra.MaximumNArgs(1)),
+		Long: certificateCreateHelp, Args: between(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir := folderArg(args)
 			if err := folder.Enter(dir); err != nil {

@@ -88,6 +88,8 @@ func (o deleteOptions) checkArgs(cmd *cobra.Command, args []string) error {
 		return usagef("%s: -f cannot be combined with names; repeat -f for each file", cmd.CommandPath())
 	case len(o.files) > 0:
 		return nil
+	case len(args) > 0 && isManifestName(args[0]):
+		return slip(cmd, "takes names, and files only with -f", withArgsAs(cmd, "-f", args))
 	case o.recursive:
 		return usagef("%s: -R requires -f", cmd.CommandPath())
 	default:

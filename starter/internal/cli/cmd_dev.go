@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/starter/internal/env"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/dev"
@@ -58,6 +59,11 @@ func (a *app) devCleanCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "clean", Short: "Delete the dev fleet's instances and state", Long: devCleanHelp, Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			port, _ := env.Port(os.Getenv, config.EnvTemporalPort, env.DefaultTemporalPort) // cleaning needs no valid port
+			if err := a.checkOwnTemporal(cmd, port); err != nil {
+				return err
+			}
+
 			dir, err := statedir.DevPath(os.Getenv)
 			if err == nil && file != "" {
 				file, err = filepath.Abs(file)

@@ -36,7 +36,7 @@ func (a *app) doctorCommand() *cobra.Command {
 	}
 	cmd := &cobra.Command{
 		Use: "doctor [DIR]", Short: "Check a fleet folder and its providers", Long: doctorHelp,
-		Example: "  egressfleet doctor\n  egressfleet doctor --create", Args: usage(cobra.MaximumNArgs(1)),
+		Example: "  egressfleet doctor\n  egressfleet doctor --create", Args: between(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if opts.Keep && !opts.Create {
 				return usagef("%s: --keep needs --create", cmd.CommandPath())

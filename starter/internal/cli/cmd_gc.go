@@ -37,6 +37,9 @@ func (a *app) sweepOrphansCommand(use, short string, plan bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: use, Short: short, Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := refuseEmpty(cmd, "provider"); err != nil && !plan {
+				return err
+			}
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error { return a.sweepOrphans(ctx, f, in) })
 		},
 	}

@@ -38,7 +38,7 @@ func (a *app) getCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "get [KIND] [NAME…]", Short: "List proxies, pools or bans", Long: getHelp, Args: cobra.ArbitraryArgs,
 		ValidArgsFunction: a.completeTargets(listOrNames(), kindProxy, kindPool),
-		Annotations:       printsNames(), SuggestFor: []string{"list", "ls"},
+		Annotations:       printsNames(), SuggestFor: []string{"list", "ls", "ps", "pools", "proxies"},
 		Example: "  egressfleet get\n  egressfleet get -A -o wide --watch\n  egressfleet get a b -o yaml\n" +
 			"  egressfleet get pools\n  egressfleet get --pool shop\n  egressfleet get -l team=shop\n  egressfleet get bans",
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -56,7 +56,7 @@ func (a *app) identityCommand() *cobra.Command {
 func (a *app) identityCreateCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "create [FILE]", Short: "Write a new key for signed requests", Long: identityCreateHelp,
-		Args:    usage(cobra.MaximumNArgs(1)),
+		Args:    between(0, 1),
 		Example: "  egressfleet identity create\n  egressfleet identity create identity-2.key",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path := folderArg(args)
@@ -107,7 +107,7 @@ func (a *app) identityDirectoryCommand() *cobra.Command {
 	formats := []string{directoryAsHTTP, directoryAsBody, directoryAsNginx}
 	cmd := &cobra.Command{
 		Use: "directory [DIR]", Short: "Print the signed key directory to publish", Long: identityDirectoryHelp,
-		Args: usage(cobra.MaximumNArgs(1)),
+		Args: between(0, 1),
 		Example: "  egressfleet identity directory\n  egressfleet identity directory --format nginx > key-directory.conf\n" +
 			"  egressfleet identity directory --key identity.key --directory https://bot.example",
 		RunE: func(cmd *cobra.Command, args []string) error {

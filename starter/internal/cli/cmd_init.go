@@ -38,7 +38,7 @@ func (a *app) initCommand() *cobra.Command {
 		Use: "init [DIR] --provider TYPE", Short: "Write the files of a new fleet", Long: initHelp,
 		Example: "  egressfleet init crawl --provider hetzner --agent ShopBot --max-instances 5\n" +
 			"  egressfleet init crawl --list proxies.txt --agent ShopBot",
-		Args: usage(cobra.MaximumNArgs(1)),
+		Args: between(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			o.Provider = strings.ToLower(o.Provider)
 			hasList := cmd.Flags().Changed("list")

@@ -82,8 +82,6 @@ func (a *app) completeRequestsOptions(cmd *cobra.Command, o *requestsOptions) (e
 		return usagef("requests: --limit: %d is out of range; use 1 to %d", o.limit, keptRequests)
 	case o.follow && a.output == outputYAML:
 		return usagef("requests: --follow requires -o table, wide or json, not %q", a.output)
-	case cmd.Flags().Changed("namespace"):
-		return usagef("requests: requests are not kept by namespace; omit -n")
 	case a.temporal != (Temporal{}) && o.api.addr == "":
 		return usagef("requests: calls the API, not Temporal; name that fleet's API or gateway with --api")
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -65,7 +66,8 @@ func (a *app) runCommand() *cobra.Command {
 	}
 
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		opts.UsageErr = usagef(`%s: %w; the command and its flags go after "--"`, cmd.CommandPath(), err)
+		hint := cmp.Or(flagHint(cmd, err), `; the command and its flags go after "--"`)
+		opts.UsageErr = usagef("%s: %w%s", cmd.CommandPath(), err, hint)
 		// The parser has stopped at the wrong flag, and the folder may follow that.
 		opts.Dir = folderAmong(slices.Concat(cmd.Flags().Args(), a.Args))
 		return run(cmd)
@@ -87,10 +89,7 @@ func (a *app) checkRunArgs(cmd *cobra.Command, args []string) error {
 	if dash < 0 || dash > 1 || dash == len(args) {
 		return usagef(`%s: put the command after "--", as in: %[1]s -- scrapy crawl shop`, cmd.CommandPath())
 	}
-	if cmd.Flags().Changed("namespace") {
-		return usagef("%s: --namespace selects no exits; use --user namespace-NAME", cmd.CommandPath())
-	}
-	return checkOutput(cmd, a.output)
+	return a.checkSharedFlags(cmd)
 }
 
 // folderAmong returns the first word of a wrong command line that names a fleet folder, or "".

@@ -49,10 +49,7 @@ func (a *app) fleetStatusCommand() *cobra.Command {
 		Args: exactly(0), ValidArgsFunction: cobra.NoFileCompletions,
 		Example: "  egressfleet status\n  egressfleet status -o json\n  egressfleet status --api 127.0.0.1:8888",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			switch {
-			case cmd.Flags().Changed("namespace"):
-				return usagef("status: covers every namespace that the token may see; omit -n")
-			case a.temporal != (Temporal{}) && api.addr == "":
+			if a.temporal != (Temporal{}) && api.addr == "" {
 				return usagef("status: calls the API first; name that fleet's API with --api")
 			}
 

@@ -33,9 +33,6 @@ func (f *existingFile) path(cmd *cobra.Command) (string, error) {
 	if cmd.Flags().Changed("file") && f.flag == "" {
 		return "", usagef("%s: --file is empty; give it a value or omit it", cmd.CommandPath())
 	}
-	if cmd.Flags().Changed("namespace") { // it would look like a filter
-		return "", usagef("%s: tokens belong to no namespace; omit -n", cmd.CommandPath())
-	}
 	path := cmp.Or(f.flag, os.Getenv(envTokensFile), folderTokensFile())
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) { //nolint:gosec // the operator names the file
 		return "", usagef("%s: %s does not exist; change to the directory that \"egressfleet init\" wrote, "+

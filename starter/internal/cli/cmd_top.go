@@ -41,7 +41,7 @@ func (a *app) topCommand() *cobra.Command {
 	var o topOptions
 	cmd := &cobra.Command{
 		Use: "top [SITE]", Short: "Show the traffic, failures, pauses and cost of each site", Long: topHelp,
-		Args: usage(cobra.MaximumNArgs(1)), ValidArgsFunction: cobra.NoFileCompletions,
+		Args: between(0, 1), ValidArgsFunction: cobra.NoFileCompletions,
 		Example: "  egressfleet top --watch\n  egressfleet top shop.example\n  egressfleet top --by token --sort bytes\n" +
 			"  egressfleet top --api 127.0.0.1:8888 -o json",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -103,8 +103,6 @@ func (a *app) checkTop(cmd *cobra.Command, o topOptions) error {
 		return usagef("top: --limit: %d is out of range; use 1 to %d", o.limit, traffictext.MaxLimit)
 	case o.watch && !a.isTableOutput():
 		return usagef("top: --watch requires -o table or -o wide, not %q", a.output)
-	case cmd.Flags().Changed("namespace"):
-		return usagef("top: traffic is not counted by namespace; omit -n, or use --by token")
 	case a.temporal != (Temporal{}) && o.api.addr == "":
 		return usagef("top: calls the API, not Temporal; name that fleet's API or gateway with --api")
 	default:

@@ -25,10 +25,8 @@ func (a *app) unbanCommand() *cobra.Command {
 		Example: "  egressfleet unban shop.example\n  egressfleet unban shop.example --pool shop\n" +
 			"  egressfleet unban shop.example --exit 203.0.113.7",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			for _, name := range []string{"exit", "pool", "proxy"} {
-				if f := cmd.Flag(name); f.Changed && f.Value.String() == "" { // an unset variable must not lift every ban
-					return usagef("unban: --%s is empty; give it a value, or omit it", name)
-				}
+			if err := refuseEmpty(cmd, "exit", "pool", "proxy", "namespace"); err != nil {
+				return err
 			}
 			if a.temporal != (Temporal{}) && api.addr == "" {
 				return usagef("unban: calls the API, not Temporal; name that fleet's API with --api")

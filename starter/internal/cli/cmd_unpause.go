@@ -37,8 +37,6 @@ func (a *app) unpauseCommand() *cobra.Command {
 			switch {
 			case err != nil:
 				return err
-			case cmd.Flags().Changed("namespace"):
-				return usagef("unpause: a pause applies to every namespace; omit -n")
 			case a.temporal != (Temporal{}) && api.addr == "":
 				return usagef("unpause: calls the API, not Temporal; name that fleet's API or gateway with --api")
 			}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"net/netip"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -47,7 +48,8 @@ const forgetHelp = "finish even if this provider stays unverified, and lose trac
 func (a *app) upCommand() *cobra.Command {
 	var isHost bool
 	cmd := &cobra.Command{
-		Use: "up [DIR]", Short: "Run a fleet folder on this machine", Long: upHelp, Args: usage(cobra.MaximumNArgs(1)),
+		Use: "up [DIR]", Short: "Run a fleet folder on this machine", Long: upHelp,
+		Args: between(0, 1), SuggestFor: []string{"start", "serve"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := folder.Enter(folderArg(args)); err != nil {
 				return usagef("%s: %w", cmd.CommandPath(), err)
@@ -66,10 +68,10 @@ func (a *app) upCommand() *cobra.Command {
 func (a *app) restartCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "restart [DIR]", Short: "Apply new settings or a new release without losing a request", Long: restartHelp,
-		Args: usage(cobra.MaximumNArgs(1)),
+		Args: between(0, 1), SuggestFor: []string{"reload"},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := folder.Enter(folderArg(args)); err != nil {
-				return usagef("%s: %w", cmd.CommandPath(), err)
+			if err := a.enterFolder(cmd, folderArg(args)); err != nil {
+				return err
 			}
 			return up.Restart(cmd.Context(), a.Out)
 		},
@@ -81,10 +83,10 @@ func (a *app) downCommand() *cobra.Command {
 	opts := cleanup.DownOptions{Types: a.Types}
 	cmd := &cobra.Command{
 		Use: "down [DIR]", Short: "Delete all instances of a fleet folder", Long: downHelp,
-		Args: usage(cobra.MaximumNArgs(1)),
+		Args: between(0, 1), SuggestFor: []string{"stop", "shutdown", "destroy"},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := folder.Enter(folderArg(args)); err != nil {
-				return usagef("%s: %w", cmd.CommandPath(), err)
+			if err := a.enterFolder(cmd, folderArg(args)); err != nil {
+				return err
 			}
 			if in, ok := a.In.(*os.File); ok && terminal.Is(in) && !yes {
 				here, _ := os.Getwd()
@@ -102,6 +104,21 @@ func (a *app) downCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
 	cmd.Flags().StringArrayVar(&opts.Forget, "forget", nil, forgetHelp)
 	return cmd
+}
+
+// enterFolder enters the fleet folder on which cmd acts, and fails if the shared flags name another fleet.
+func (a *app) enterFolder(cmd *cobra.Command, dir string) error {
+	if err := folder.Enter(dir); err != nil {
+		return usagef("%s: %w", cmd.CommandPath(), err)
+	}
+	if a.temporal == (Temporal{}) {
+		return nil
+	}
+	running, _, _ := folder.Current() // empty if the fleet is stopped
+	if address, err := netip.ParseAddrPort(running.Temporal); err == nil {
+		return a.checkOwnTemporal(cmd, int(address.Port()))
+	}
+	return a.checkOwnTemporal(cmd, settings.InForce().Temporal.Port)
 }
 
 // forgetUsage turns an unknown name in --forget into a usage error.

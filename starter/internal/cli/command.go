@@ -105,16 +105,11 @@ func NewCommand(streams Streams, deps Deps) *cobra.Command {
 	root := &cobra.Command{
 		Use: "egressfleet", Short: "Manage a fleet of egress proxies",
 		Version: telemetry.Version(), SilenceUsage: true, SilenceErrors: true,
-		Args:              onlySubcommands,
-		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return checkOutput(cmd, a.output) },
+		Args: onlySubcommands,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 
-	flags := root.PersistentFlags()
-	flags.StringVarP(&a.namespace, "namespace", "n", "default", "namespace of the proxies and pools")
-	flags.StringVarP(&a.output, "output", "o", outputTable, "output format: table, wide, json, yaml or name")
-	flags.StringVar(&a.temporal.Address, "temporal-address", "", "host:port of Temporal (TEMPORAL_ADDRESS)")
-	flags.StringVar(&a.temporal.Namespace, "temporal-namespace", "", "Temporal namespace (TEMPORAL_NAMESPACE)")
+	a.addSharedFlags(root)
 	root.Flags().Bool("version", false, "print the version") // cobra's own would also take -v
 	root.SetFlagErrorFunc(flagError)
 
@@ -131,19 +126,6 @@ func NewCommand(streams Streams, deps Deps) *cobra.Command {
 	}
 	addHelpCommand(root)
 	return root
-}
-
-// atLeast and exactly wrap cobra's argument checks to return usage errors.
-func atLeast(n int) cobra.PositionalArgs { return usage(cobra.MinimumNArgs(n)) }
-func exactly(n int) cobra.PositionalArgs { return usage(cobra.ExactArgs(n)) }
-
-func usage(check cobra.PositionalArgs) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if err := check(cmd, args); err != nil {
-			return usagef("%s: %w", cmd.CommandPath(), err)
-		}
-		return nil
-	}
 }
 
 // withFleet connects, calls fn, and closes the connection.

@@ -82,7 +82,7 @@ func TestGatewayCommands_RejectBadInput(t *testing.T) {
 	for line, want := range map[string]string{
 		"requests --limit 0": "1 to 1000", "requests --limit 1001": "1 to 1000", "requests --site=": "not a host name",
 		"requests --site a/b": "--site", "requests -f -o yaml": "requires -o table", "requests -n shop": "omit -n",
-		"requests --temporal-address 127.0.0.1:1": "with --api", "unpause": "1 arg", "unpause a/b": "not a host name",
+		"requests --temporal-address 127.0.0.1:1": "with --api", "unpause": "SITE", "unpause a/b": "not a host name",
 		"unpause a.test -n shop": "omit -n", "unpause a.test --temporal-address 127.0.0.1:1": "with --api",
 	} {
 		_, errOut, code := runLine(t, nil, line)

@@ -2,12 +2,16 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/document"
 )
 
@@ -18,7 +22,9 @@ func onlySubcommands(cmd *cobra.Command, args []string) error {
 	}
 	switch name := nearestSubcommand(cmd, args[0]); {
 	case name != "":
-		return usagef("unknown command %q; did you mean %q?", args[0], cmd.CommandPath()+" "+name)
+		// The summary matters where the nearest command does more than the word says, as "down" does for "stop".
+		meant, _, _ := cmd.Find([]string{name})
+		return usagef("unknown command %q; did you mean %q?\n  %s: %s", args[0], meant.CommandPath(), name, meant.Short)
 	case cmd.HasParent(): // the word is not quoted, because after "token" it may be a token
 		return usagef("%s: unknown subcommand; see %[1]s --help", cmd.CommandPath())
 	default:
@@ -32,7 +38,86 @@ func flagError(cmd *cobra.Command, err error) error {
 	if before := cmd.Flags().Args(); cmd.HasSubCommands() && len(before) > 0 {
 		return onlySubcommands(cmd, before)
 	}
-	return usageError{err}
+	return slip(cmd, err.Error()+flagHint(cmd, err), "")
+}
+
+// flagHint returns a suffix for err if that is about a mistyped flag, and otherwise "".
+func flagHint(cmd *cobra.Command, err error) string {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok {
+		return ""
+	}
+
+	hideUnusedFlags(cmd)
+	var names []string
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			names = append(names, f.Name)
+		}
+	})
+	typed := cmp.Or(unknown.GetSpecifiedShortnames(), unknown.GetSpecifiedName()) // the first is for -replicas
+	if near := document.Suggest(typed, names); near != "" {
+		return "; did you mean --" + near + "?"
+	}
+	return ""
+}
+
+// slip returns the error for a wrong command line. meant is the line that the user probably wanted, or "".
+func slip(cmd *cobra.Command, problem, meant string) error {
+	next := fmt.Sprintf("See %s --help", cmd.CommandPath())
+	if meant != "" {
+		next = "Did you mean: " + meant
+	}
+	return usagef("%s: %s\nUsage: %s\n%s", cmd.CommandPath(), problem, cmd.UseLine(), next)
+}
+
+// probablyMeant returns a command line that has a place for the arguments of a command that takes none, or "".
+func probablyMeant(cmd *cobra.Command, args []string) string {
+	flags := cmd.Flags()
+	switch {
+	case args[0] == "true", args[0] == "false": // as in --yes false
+		return ""
+	case flags.Lookup("filename") != nil:
+		return withArgsAs(cmd, "-f", args)
+	case flags.Lookup("provider") != nil:
+		return withArgsAs(cmd, "--provider", args)
+	case len(args) > 1, flags.Lookup("api") == nil:
+		return ""
+	case folderAmong(args) != "":
+		return "cd " + shellquote.Word(args[0]) + " && " + withArgsAs(cmd, "", nil)
+	case flags.Lookup("site") != nil:
+		return withArgsAs(cmd, "--site", args)
+	case cmd.Name() != "status":
+		return ""
+	case strings.Contains(args[0], "."):
+		return shellquote.Join(cmd.Root().Name(), "top", args[0])
+	default:
+		return shellquote.Join(cmd.Root().Name(), "explain", args[0])
+	}
+}
+
+// withArgsAs returns the command line with each argument as a value of flag. It keeps the other flags, because a
+// suggestion without its -n or --dry-run would do more than the user has asked for.
+func withArgsAs(cmd *cobra.Command, flag string, args []string) string {
+	words := strings.Fields(cmd.CommandPath())
+	for _, arg := range args {
+		words = append(words, flag, arg)
+	}
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		for _, value := range valuesOf(f) {
+			word := "--" + f.Name
+			if f.NoOptDefVal == "" || value != f.NoOptDefVal {
+				word += "=" + value
+			}
+			words = append(words, word)
+		}
+	})
+	return shellquote.Join(words...)
+}
+
+// isManifestName tells a file from the name of a proxy or pool, which has no dot.
+func isManifestName(word string) bool {
+	return slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(word))
 }
 
 // nearestSubcommand prefers a subcommand that lists word in SuggestFor to one with a similar name.

@@ -58,6 +58,11 @@ func NewCommand(run RunFunc, factories ...registry.Factory) *cobra.Command {
 	root.Flags().Bool("version", false, "print the version") // cobra's own would also take -v
 	config.AddFlags(root.Flags())
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return lifecycle.Usage(err) })
+	printUsage := root.UsageFunc()
+	root.SetUsageFunc(func(cmd *cobra.Command) error {
+		config.PlainBooleans(cmd.Flags())
+		return printUsage(cmd)
+	})
 	root.CompletionOptions.DisableDefaultCmd = true
 	root.AddCommand(newVersionCommand(), newConfigCommand(), newCheckCommand(factories), newReadyCommand())
 	return root
