@@ -108,6 +108,7 @@ func New(opts Options) *Gateway {
 		Avoidances:   g.metrics.avoidances,
 	}, opts.Limits.balancerLimits())
 	registerSelectionGauges(promauto.With(opts.Metrics), g.balancer)
+	g.registerCrawlMetrics(promauto.With(opts.Metrics))
 	g.banWatch = banwatch.New(banwatch.Options{Balancer: g.balancer, Bans: g.metrics.bans, Logger: opts.Logger})
 	g.closing = closing.New(closing.Options{
 		View:   opts.View,

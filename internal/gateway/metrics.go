@@ -4,9 +4,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
@@ -120,6 +122,20 @@ func registerSelectionGauges(factory promauto.Factory, b *balancer.Balancer) {
 			return n
 		})
 	}
+}
+
+// registerCrawlMetrics reads the sources of Statistics, so that Prometheus and "egressfleet top" agree.
+func (g *Gateway) registerCrawlMetrics(factory promauto.Factory) {
+	for _, outcome := range sitestats.Failures() {
+		factory.NewCounterFunc(prometheus.CounterOpts{
+			Name:        "egressfleet_gateway_failures_total",
+			Help:        "Failed attempts by cause, as in the statistics. A site's 403, 429 or 5xx is a failure.",
+			ConstLabels: prometheus.Labels{"cause": outcome.Cause()},
+		}, func() float64 { return float64(g.stats.Added(outcome)) })
+	}
+	factory.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "egressfleet_gateway_paused_sites", Help: "Sites that are paused because they asked for fewer requests.",
+	}, func() float64 { return float64(len(g.pausedSites(access.Everything()))) })
 }
 
 func registerViewGauges(factory promauto.Factory, view balancer.View) {

@@ -69,3 +69,21 @@ func TestTable_RevisionFollowsEveryChange(t *testing.T) {
 		require.NotEqual(t, before, table.Revision(), name)
 	}
 }
+
+func TestTable_AddedCountsOnlyThisProcessAndNeverFalls(t *testing.T) {
+	t.Parallel()
+	earlier := New()
+	for _, outcome := range Failures() {
+		earlier.Add(Sample{Site: "example.com", Outcome: outcome})
+		earlier.Add(Sample{Site: "example.com", Outcome: outcome, Reported: true})
+	}
+	later := New()
+	later.Restore(earlier.Take())
+
+	added := map[string]int64{}
+	for _, outcome := range Failures() {
+		added[outcome.Cause()] = earlier.Added(outcome)
+		require.Zero(t, later.Added(outcome))
+	}
+	require.Equal(t, later.Report(Query{}).Total.Failures, added)
+}

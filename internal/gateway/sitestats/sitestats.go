@@ -4,6 +4,7 @@ package sitestats
 import (
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/lru"
@@ -33,6 +34,14 @@ const (
 	Canceled                   // the request was sent, but ended before the site had had time to respond
 	outcomes
 )
+
+// Failures returns the outcomes that have a Cause.
+func Failures() (all []Outcome) {
+	for o := OK + 1; o < outcomes; o++ {
+		all = append(all, o)
+	}
+	return all
+}
 
 // Exit identifies an upstream.
 type Exit struct {
@@ -79,6 +88,8 @@ func (k key) historyStep() time.Duration {
 type Table struct {
 	// origin is where the times of rows count from. It precedes every Point that is recent, also a restored one.
 	origin time.Time
+	// added has the samples of each outcome; see Added.
+	added [outcomes]atomic.Int64
 
 	mu                              sync.Mutex
 	revision                        uint64    // counts the changes; every method that makes one must increment it
@@ -116,6 +127,7 @@ func (t *Table) Add(s Sample) {
 	site.add(&s, now, unix)
 	if s.Outcome != NoOutcome {
 		addWork(token, site, s.Run, now)
+		t.added[s.Outcome].Add(1)
 	}
 	if s.Exit.ID == "" {
 		return
@@ -129,6 +141,10 @@ func (t *Table) Add(s Sample) {
 	rowOf(t.exits, key{token: s.Token, exit: s.Exit.ID, proxy: proxy}).add(&s, now, unix)
 	rowOf(t.siteExits, key{s.Token, s.Site, s.Exit.ID, proxy}).add(&s, now, unix)
 }
+
+// Added returns how often Add has counted an outcome. Unlike the sums of a report, it suits a Prometheus counter: it
+// does not fall when a row is forgotten, and does not jump when the counts of an earlier process are restored.
+func (t *Table) Added(o Outcome) int64 { return t.added[o].Load() }
 
 // HasSeenFailure reports whether the gateway itself has just counted a failed response of a site to a token, which has
 // had no tunnel to it recently. A client's report of a status is then about that response.
