@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"net/http"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/rest"
 	"github.com/egressfleet/egressfleet/api/internal/sitesapi"
 	"github.com/egressfleet/egressfleet/api/server/openapi"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
 // NewReportHandler returns a handler of only /v1/discovery/report, /v1/bans, /v1/sites and /v1/requests, for a
@@ -28,9 +30,10 @@ func NewReportHandler(bans *feedback.Box, opts Options) http.Handler {
 	sites := &sitesapi.Handler{
 		Gateway: opts.Statistics, Prices: catalog.PromptPrices, Name: opts.GatewayAddress, ID: opts.GatewayID,
 	}
+	status := newStatusHandler(opts, catalog, discovery, sites)
 	api := openapi.ServerInterfaceWrapper{
 		Handler: openapi.NewStrictHandler(handlers{
-			discoveryHandler: discovery, sitesHandler: sites, statusHandler: newStatusHandler(opts, catalog, discovery, sites),
+			discoveryHandler: discovery, sitesHandler: sites, statusHandler: status,
 		}, nil),
 	}
 	router := newRouter(opts)
@@ -44,11 +47,21 @@ func NewReportHandler(bans *feedback.Box, opts Options) http.Handler {
 	router.GET(request.RequestsPath, api.ListRequests, checksOf("listRequests")...)
 	routes := peers.Greet(opts.GatewayID, router)
 
-	return middleware.Normalize(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	handler := middleware.Normalize(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// A gateway's server sets no deadlines for bodies, because it relays long transfers.
 		controller, now := http.NewResponseController(w), time.Now()
 		_ = controller.SetReadDeadline(now.Add(opts.Limits.Read)) // not every writer has deadlines
 		_ = controller.SetWriteDeadline(now.Add(opts.Limits.Write))
 		routes.ServeHTTP(w, r)
 	}))
+	return reportHandler{Handler: handler, status: status}
 }
+
+// reportHandler is also a status.Reporter, for a worker that has a gateway and no Server.
+type reportHandler struct {
+	http.Handler
+	status *statusHandler
+}
+
+// Status is like Server.Status.
+func (h reportHandler) Status(ctx context.Context) v1.FleetStatus { return h.status.OwnStatus(ctx) }

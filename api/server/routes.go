@@ -147,6 +147,6 @@ func newStatusHandler(
 		Clock: opts.Clock, Started: opts.Clock.Now(), Catalog: catalog, Sites: sites,
 		Bans: discovery.VisibleBans, View: discovery.View,
 		Process: opts.Process, GatewayURL: opts.GatewayURL, NeedsProxies: opts.Statistics != nil && opts.List == nil,
-		HasList: opts.List != nil,
+		HasList: opts.List != nil, HasPeers: len(opts.GatewayPeers) > 0,
 	}
 }

@@ -142,3 +142,28 @@ func TestStatus_CoversOtherGateways(t *testing.T) {
 	}, summaries)
 	require.EqualValues(t, 5, got.Traffic.Requests)
 }
+
+func TestServerStatus_FindsDeadGatewaysWithoutAToken(t *testing.T) {
+	t.Parallel()
+	s := newFixture()
+	bans := feedback.New(nil, feedback.Options{Clock: s.clock})
+	live := httptest.NewServer(server.NewReportHandler(bans, server.Options{Keys: replicaKeys()}))
+	t.Cleanup(live.Close)
+	dead := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(dead.Close)
+	problemsWith := func(gateways ...*httptest.Server) (problems []string) {
+		opts := server.Options{Clock: s.clock, Keys: replicaKeys()}
+		for _, g := range gateways {
+			opts.GatewayPeers = append(opts.GatewayPeers, g.Listener.Addr().String())
+		}
+		for _, p := range server.New(s.fleet, opts).Status(t.Context()).Problems {
+			problems = append(problems, string(p.Severity)+" "+p.Kind)
+		}
+		return problems
+	}
+
+	require.Empty(t, problemsWith())
+	require.Empty(t, problemsWith(live))
+	require.Equal(t, []string{"warning GatewayDown"}, problemsWith(live, dead))
+	require.Equal(t, []string{"critical GatewayDown"}, problemsWith(dead))
+}

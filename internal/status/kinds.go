@@ -73,6 +73,14 @@ var kinds = []kind{
 	{name: v1.ProblemProcessRestarted, scope: OfFleet},
 }
 
+// Kinds returns every kind of problem.
+func Kinds() (names []string) {
+	for _, k := range kinds {
+		names = append(names, k.name)
+	}
+	return names
+}
+
 // kindRank puts a kind from a newer process first.
 func kindRank(name string) int {
 	return slices.IndexFunc(kinds, func(k kind) bool { return k.name == name })

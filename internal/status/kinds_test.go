@@ -15,14 +15,11 @@ func TestKinds_HasEveryKindOfTheAPIOnce(t *testing.T) {
 	t.Parallel()
 	source, err := os.ReadFile("../../api/v1/fleet_status.go")
 	require.NoError(t, err)
-	var declared, described []string
+	var declared []string
 	for _, match := range regexp.MustCompile(`\tProblem\w+ += "(\w+)"`).FindAllStringSubmatch(string(source), -1) {
 		declared = append(declared, match[1])
 	}
-	for _, k := range kinds {
-		described = append(described, k.name)
-	}
-	require.ElementsMatch(t, declared, described)
+	require.ElementsMatch(t, declared, Kinds())
 }
 
 func TestScopeOf_GoesByTheSubjectAndThenTheKind(t *testing.T) {

@@ -14,10 +14,18 @@ import (
 const pausedShare = 0.25
 
 // shareOf returns the share that the site of a host has in a crawl, or 1 if that is not known.
+//
+// Every process hears of each pause and ban, but only a gateway that has had requests for the site knows its share. The
+// others leave the site to that gateway. They would otherwise take each small site of a broad crawl for the main one.
 func (in Input) shareOf(host string) float64 {
-	if in.Statistics == nil {
-		return 1
+	withoutTraffic := 1.0
+	if in.OmitsPeers {
+		withoutTraffic = 0
 	}
+	if in.Statistics == nil {
+		return withoutTraffic
+	}
+
 	var found *v1.SiteTraffic
 	for i, s := range in.Statistics.Sites {
 		hasHost := host == s.Name || strings.HasSuffix(host, "."+s.Name)
@@ -26,12 +34,14 @@ func (in Input) shareOf(host string) float64 {
 		}
 	}
 	switch {
+	case found != nil && found.Requests == 0 && len(found.Refusals) == 0:
+		return cmp.Or(found.Share, withoutTraffic)
 	case found != nil:
 		return cmp.Or(found.Share, 1)
 	case in.hasUnlistedSites(): // the list begins with the notable sites that have trouble
 		return 0
 	default:
-		return 1
+		return withoutTraffic
 	}
 }
 

@@ -65,3 +65,27 @@ func TestOf_WeighsASiteByItsShareOfTheCrawl(t *testing.T) {
 		},
 	})
 }
+
+func TestOf_LeavesASiteToThePeerThatCrawlsIt(t *testing.T) {
+	t.Parallel()
+	paused := func(omitsPeers bool, requests int64) func(*status.Input) {
+		return func(in *status.Input) {
+			in.OmitsPeers = omitsPeers
+			addSite(in, v1.Traffic{Name: "a.example", Requests: requests}).PausedUntil = now.Add(time.Minute)
+		}
+	}
+	bannedElsewhere := func(statistics *v1.Statistics) func(*status.Input) {
+		return func(in *status.Input) {
+			in.OmitsPeers = true
+			in.Statistics = statistics
+			ban(in, "a.example", in.Proxies...)
+		}
+	}
+	run(t, map[string]scenario{
+		"a peer's pause":          {paused(true, 0), nil},
+		"its own pause":           {paused(true, 1), []string{`^critical SitePaused`}},
+		"a pause without peers":   {paused(false, 0), []string{`^critical SitePaused`}},
+		"a peer's ban":            {bannedElsewhere(&v1.Statistics{}), nil},
+		"a ban without a gateway": {bannedElsewhere(nil), nil},
+	})
+}

@@ -8,6 +8,7 @@ package status
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 	"time"
@@ -46,9 +47,16 @@ type Input struct {
 	Bans       []v1.Ban
 	Statistics *v1.Statistics      // in the order "failures"
 	Requests   []v1.GatewayRequest // the latest, for the errors of their attempts
+	// OmitsPeers is true if there are other gateways, whose traffic Statistics lacks.
+	OmitsPeers bool
 
 	// Known are the problems that processes have reported about themselves.
 	Known []v1.FleetProblem
+}
+
+// Reporter is a part of a process that collects an Input by itself, and returns the status that follows from it.
+type Reporter interface {
+	Status(ctx context.Context) v1.FleetStatus
 }
 
 // Of returns the status of a fleet.

@@ -53,12 +53,17 @@ func (r run) isCritical() bool { return r.failures*criticalShare >= r.requests }
 
 func (r run) String() string { return fmt.Sprintf("%d of %d", r.failures, r.requests) }
 
-func (in Input) gatewayProblems() (problems []v1.FleetProblem) {
+func (in Input) gatewayProblems() []v1.FleetProblem {
 	if in.Statistics == nil {
 		return nil
 	}
-	anyAnswers := slices.ContainsFunc(in.Statistics.Gateways, hasAnswered)
-	for _, g := range in.Statistics.Gateways {
+	return GatewaysDown(in.Statistics.Gateways)
+}
+
+// GatewaysDown describes those of an installation's gateways that have not answered.
+func GatewaysDown(all []v1.Gateway) (problems []v1.FleetProblem) {
+	anyAnswers := slices.ContainsFunc(all, hasAnswered)
+	for _, g := range all {
 		if hasAnswered(g) {
 			continue
 		}

@@ -44,35 +44,58 @@ type Handler struct {
 	NeedsProxies bool
 	// HasList is true if that gateway has one.
 	HasList bool
+	// HasPeers is true if gateway.peers is set, even if Sites does not ask them.
+	HasPeers bool
 }
 
 // GetStatus refreshes the view first, so that a user who has just made a change sees its effect.
 func (h *Handler) GetStatus(
 	ctx context.Context, _ openapi.GetStatusRequestObject,
 ) (openapi.GetStatusResponseObject, error) {
-	return openapi.GetStatus200JSONResponse(h.currentStatus(ctx)), nil
+	h.catchUp(ctx)
+	return openapi.GetStatus200JSONResponse(h.Status(ctx)), nil
 }
 
-// OwnStatus is GetStatus for the process itself. It asks no other gateway, for which it has no token.
+// OwnStatus is GetStatus for the process itself. It lacks the traffic and the problems of other gateways, for which
+// the process has no token.
+//
+// Every process calls it at intervals, and they share Temporal's limit on listings. So it leaves a current view alone.
 func (h *Handler) OwnStatus(ctx context.Context) v1.FleetStatus {
+	if h.View != nil {
+		state, loaded := h.View.Current()
+		if !loaded || state.Stale || state.Restored {
+			h.catchUp(ctx)
+		}
+	}
+
+	in := status.Input{OmitsPeers: h.HasPeers}
+	if h.Sites.Gateway == nil { // a gateway reports its peers as PeerUnreachable
+		in.Known = status.GatewaysDown(h.Sites.Peers.Ping(ctx))
+	}
 	alone := *h
 	alone.Sites = &sitesapi.Handler{Gateway: h.Sites.Gateway, Prices: h.Sites.Prices, Name: h.Sites.Name, ID: h.Sites.ID}
-	return alone.currentStatus(access.With(ctx, access.Everything()))
+	return alone.statusWith(access.With(ctx, access.Everything()), in)
 }
 
-func (h *Handler) currentStatus(ctx context.Context) v1.FleetStatus {
-	if h.View != nil {
-		catchUpCtx, cancel := context.WithTimeout(ctx, catchUpTimeout)
-		defer cancel()
-		_, _ = h.View.ListPools(catchUpCtx) // which refreshes the proxies too; a failure leaves the view stale
+func (h *Handler) catchUp(ctx context.Context) {
+	if h.View == nil {
+		return
 	}
-	return h.Status(ctx)
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	_, _ = h.View.ListPools(ctx) // which refreshes the proxies too; a failure leaves the view stale
 }
 
-// Status asks its slow sources at once, so that their timeouts do not add up. Each sets fields of its own.
+// Status is GetStatus without the refresh.
 func (h *Handler) Status(ctx context.Context) v1.FleetStatus {
+	return h.statusWith(ctx, status.Input{})
+}
+
+// statusWith completes in and judges it. It asks its slow sources at once, so that their timeouts do not add up. Each
+// sets fields of its own.
+func (h *Handler) statusWith(ctx context.Context, in status.Input) v1.FleetStatus {
 	grant := access.Of(ctx)
-	in := status.Input{NeedsProxies: h.NeedsProxies && !grant.Restricted()}
+	in.NeedsProxies = h.NeedsProxies && !grant.Restricted()
 	if h.GatewayURL != nil {
 		in.ProxyURL = h.GatewayURL.String()
 	}
@@ -96,7 +119,7 @@ func (h *Handler) Status(ctx context.Context) v1.FleetStatus {
 	sources.Wait()
 
 	in.Now = h.Clock.Now()
-	in.Known = process.Problems
+	in.Known = append(in.Known, process.Problems...)
 	in.Audited = process.Supervised
 	h.addFleet(grant, process, &in)
 	in.Known = addDistinct(in.Known, ofPeers)

@@ -5,14 +5,13 @@ package apirole
 import (
 	"context"
 	"log/slog"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/egressfleet/egressfleet/api/server"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/supervision"
+	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/worker/internal/followed"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 	"github.com/egressfleet/egressfleet/worker/internal/problems"
@@ -103,26 +102,5 @@ func (r *Role) WatchTemporal(ctx context.Context) {
 	r.life.Go(ctx, lifecycle.UntilHandOver, r.pauses.run)
 }
 
-// ReportStatus begins to send the fleet's status to "egressfleet up", which announces its problems.
-func (r *Role) ReportStatus(ctx context.Context) {
-	if isFolder := r.life.Instructions().ProblemsSocket != ""; !isFolder {
-		return
-	}
-	r.life.Go(ctx, lifecycle.UntilHandOver, func(ctx context.Context) {
-		ticker := time.NewTicker(supervision.StatusInterval)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-ticker.C:
-			case <-r.life.StatusChanged():
-			}
-			s := r.server.Status(ctx)
-			if ctx.Err() == nil {
-				report := supervision.Report{Problems: s.Problems, Stale: s.Stale}
-				r.life.Tell(supervision.Message{Kind: supervision.Status, Report: report})
-			}
-		}
-	})
-}
+// Reporter returns the source of the status that the API serves.
+func (r *Role) Reporter() status.Reporter { return r.server }

@@ -23,6 +23,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/gateway/statestore"
+	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/worker/internal/followed"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 	"github.com/egressfleet/egressfleet/worker/internal/problems"
@@ -58,6 +59,7 @@ type Role struct {
 	ended   chan struct{}
 	state   atomic.Pointer[statestore.Store] // nil before RestoreState, and without gateway.stateDir
 	budgets budgetNames
+	status  status.Reporter
 
 	mu       sync.Mutex
 	settings liveSettings
@@ -133,6 +135,7 @@ func New(ctx context.Context, cfg, live config.Config, deps Deps) (*Role, error)
 
 func (r *Role) serve(ctx context.Context, l net.Listener, peers *peering.Group) {
 	routes := server.NewReportHandler(r.deps.View.Bans, r.Routes()) //nolint:contextcheck // uses the request's
+	r.status = routes.(status.Reporter)                             //nolint:forcetypeassert // it always is one
 	life := r.deps.Life
 	life.LingerFor(r)
 	life.ServeClients(ctx, "gateway", lifecycle.UntilExit, func(ctx context.Context) error {
@@ -151,6 +154,9 @@ func (r *Role) Address() string { return r.address }
 
 // Ready reports whether the gateway accepts clients and knows its upstreams.
 func (r *Role) Ready() bool { return r.gateway.Ready() }
+
+// Reporter returns the source of the status that the gateway's port serves.
+func (r *Role) Reporter() status.Reporter { return r.status }
 
 // Busy reports whether a request has arrived lately.
 func (r *Role) Busy() bool { return r.gateway.Busy() }
@@ -173,5 +179,6 @@ func (r *Role) Routes() server.Options {
 	options.Statistics = savingGateway{Gateway: r.gateway, saveState: r.saveState}
 	options.GatewayAddress = gatewayName(r.address)
 	options.GatewayID = r.id
+	options.GatewayPeers = r.cfg.Gateway.Peers
 	return options
 }

@@ -1,10 +1,11 @@
-// Package problems collects what is wrong with the parts of a worker, for "egressfleet status".
+// Package problems collects what is wrong with the parts of a worker, for "egressfleet status" and the metrics.
 package problems
 
 import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/status"
@@ -39,6 +40,11 @@ func (l *List) Add(s Source) {
 func (l *List) Collect(ctx context.Context) status.Process {
 	result, _ := l.collect(ctx)
 	return result
+}
+
+// Status implements status.Reporter for a process that has no view of the fleet.
+func (l *List) Status(ctx context.Context) v1.FleetStatus {
+	return status.Of(status.Input{Now: time.Now(), Known: l.Collect(ctx).Problems})
 }
 
 // MayHaveSecondCopy is false only if no other copy of the folder is known to use a provider, and the supervisor, whose

@@ -29,6 +29,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/providers/decorators"
 	"github.com/egressfleet/egressfleet/worker/internal/apirole"
+	"github.com/egressfleet/egressfleet/worker/internal/problems"
 	"github.com/egressfleet/egressfleet/worker/internal/providerset"
 	"github.com/egressfleet/egressfleet/worker/internal/settingsfile"
 	"github.com/egressfleet/egressfleet/worker/internal/temporalconn"
@@ -61,7 +62,9 @@ func labelValues() map[string]string {
 		"rule":  "`deny`, `sites`, `exits`, `robots`, `budget`",
 		"sweep": "`orphan-gc`, `drift-sweep`",
 		"kind": "GC: `listed`, `living`, `young`, `doubts`, `orphans`; feedback: `banned`, `captcha`, `timeout`, " +
-			"`slow`, `rateLimited`, `denied`, `siteError`",
+			"`slow`, `rateLimited`, `denied`, `siteError`; problems: [their kinds](states.md#problems)",
+		"severity": "`critical`, `warning`",
+		"cause":    "`denied`, `rateLimited`, `siteError`, `exitError`, `notSent`, `canceled`",
 		"schedule": "schedule IDs",
 		"verdict":  "`hold`, `replace`",
 		"why":      "`budget`, `disruption`, `floor`, `gone`, `pool`",
@@ -167,6 +170,7 @@ func registered(t *testing.T) *catalogue {
 		Settings: gateway.Settings{Limits: gateway.DefaultLimits()},
 	})
 	settingsfile.NewGauges(c)
+	c.MustRegister(new(problems.Metrics))
 	c.MustRegister(apirole.NewScheduleMetrics(nil, nil))
 	c.MustRegister(telemetry.NewBuildInfo())
 	return c

@@ -159,9 +159,7 @@ func beginServing(ctx context.Context, s shared, r roles) error {
 	s.files.Start(ctx)
 	s.life.BeginServing()
 	s.life.Tell(supervision.Message{Kind: supervision.Faults, Report: supervision.Report{Problems: s.files.Problems()}})
-	if r.api != nil {
-		r.api.ReportStatus(ctx)
-	}
+	reportStatus(ctx, s, r)
 	return nil
 }
 
