@@ -246,3 +246,46 @@ groups:
           summary: Pool {{ $labels.pool }} has {{ $value }} members but no workflow
           description: The members keep running and incurring costs, but no Pool rotates, replaces or deletes them.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetpoolmissing
+
+      # Every critical problem of "egressfleet status", once for each kind, however many processes see it.
+      #
+      # A kind is left to a more specific critical alert only while that alert fires. Their conditions differ in
+      # details, so a fixed list of exceptions would leave gaps. This rule follows the others in order to see their
+      # latest state. The window bridges short breaks, such as that between two pauses of a site.
+      - alert: EgressfleetCriticalProblem
+        expr: |
+          max by (kind) (
+            max_over_time(egressfleet_problems{severity="critical"}[1m])
+            unless (egressfleet_problems{kind="TemporalDown"} and on (job, instance)
+              ALERTS{alertstate="firing", alertname=~"EgressfleetSnapshotStale|EgressfleetGatewayViewStale"})
+            unless (egressfleet_problems{kind="ScheduleStopped"} and on ()
+              ALERTS{alertstate="firing", alertname="EgressfleetNoWorkers"})
+            unless (egressfleet_problems{kind=~"ProviderFailing|FirewallClosed"} and on ()
+              ALERTS{alertstate="firing", alertname="EgressfleetTargetDown"})
+            unless (egressfleet_problems{kind=~"NoExits|ExitFailing"} and on (job, instance)
+              ALERTS{alertstate="firing", alertname="EgressfleetGatewayFailing"})
+            unless (egressfleet_problems{kind="BudgetSpent"} and on ()
+              ALERTS{alertstate="firing", alertname="EgressfleetGatewayBudgetSpent"})
+            unless (egressfleet_problems{kind="BudgetFailing"} and on (job, instance)
+              ALERTS{alertstate="firing", alertname="EgressfleetGatewayBudgetUnknown"})
+          ) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The fleet has a critical problem of the kind {{ $labels.kind }}
+          description: >-
+            Requests fail or wait, or the fleet cannot repair itself. "egressfleet status" gives the cause and the
+            next step.
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetcriticalproblem
+
+      # The name of the job is not known here, so a target that is down is recognised by what it has exported.
+      - alert: EgressfleetProblemsUnknown
+        expr: |
+          (egressfleet_problems_stale == 1 unless on (job, instance) egressfleet_problems{kind="TemporalDown"})
+            or (up == 0 and on (job, instance) last_over_time(egressfleet_problems_stale[1d]))
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The process on {{ $labels.instance }} does not report its problems
+          description: It is down, hangs, or cannot be scraped. Alerts that depend on it cannot fire.
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetproblemsunknown

@@ -29,14 +29,27 @@ func (f *fixture) startGateway() {
 	}
 	f.T.Cleanup(g.upstream.Close)
 	f.T.Cleanup(g.site.Close)
-	f.gateway, f.metricsPorts = g, append(f.metricsPorts, g.metricsPort)
+	f.gateway = g
 	f.Write("proxies.txt", g.upstream.URL)
-	f.Write("gateway.yaml", fmt.Sprintf(`installation: %s
+	f.launchGateway(g.port, g.metricsPort)
+}
+
+// launchGateway starts a gateway with the list proxies.txt, and waits until it is ready.
+func (f *fixture) launchGateway(port, metricsPort int) *fleettest.Process {
+	f.metricsPorts = append(f.metricsPorts, metricsPort)
+	file := fmt.Sprintf("gateway-%d.yaml", port)
+	f.Write(file, fmt.Sprintf(`installation: %s
 roles: [gateway]
 metrics: {port: %d}
-gateway: {port: %d, upstreamsFile: %s, allowPrivateTargets: true}
-`, installation, g.metricsPort, g.port, f.Path("proxies.txt")))
-	f.LaunchWorker("gateway.yaml").WaitUntil(fleettest.NewAPI(f.T, fleettest.LocalURL(g.metricsPort)).Ready)
+gateway:
+  port: %d
+  upstreamsFile: %s
+  allowPrivateTargets: true
+  budgets: [{provider: static, bytes: 1GB, per: day}]
+`, installation, metricsPort, port, f.Path("proxies.txt")))
+	process := f.LaunchWorker(file)
+	process.WaitUntil(fleettest.NewAPI(f.T, fleettest.LocalURL(metricsPort)).Ready)
+	return process
 }
 
 // requestThroughGateway reports whether a new tunnel reaches the site.

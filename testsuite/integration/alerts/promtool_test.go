@@ -3,6 +3,7 @@
 package alerts_test
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
+
+	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 func promtool(t *testing.T, args ...string) (string, error) {
@@ -24,6 +27,30 @@ func TestRules_PassPromtool(t *testing.T) {
 	out, err := promtool(t, "check", "rules", "--lint-fatal", rulesFile)
 	require.NoError(t, err, out)
 	out, err = promtool(t, "test", "rules", casesFile)
+	require.NoError(t, err, out)
+}
+
+// Only the problems are exported here, so an exception that merely trusts another rule to fire fails this test.
+func TestRules_AlertOnEveryKindOfCriticalProblem(t *testing.T) {
+	t.Parallel()
+	rulesPath, err := filepath.Abs(rulesFile)
+	require.NoError(t, err)
+	var cases strings.Builder
+	fmt.Fprintf(&cases, "rule_files: [%q]\ntests:", rulesPath)
+	for _, kind := range append(status.Kinds(), "OfALaterRelease") {
+		fmt.Fprintf(&cases, `
+  - interval: 1m
+    input_series:
+      - {series: 'temporal_num_pollers{task_queue="egressfleet", poller_type="workflow_task"}', values: 1x6}
+      - {series: 'egressfleet_problems{kind="%[1]s", severity="critical"}', values: 1x6}
+    promql_expr_test:
+      - expr: count by (kind) (ALERTS{alertstate="firing", severity="critical"})
+        eval_time: 6m
+        exp_samples: [{labels: '{kind="%[1]s"}', value: 1}]`, kind)
+	}
+	file := filepath.Join(t.TempDir(), "cases.yaml")
+	require.NoError(t, os.WriteFile(file, []byte(cases.String()), 0o600))
+	out, err := promtool(t, "test", "rules", file)
 	require.NoError(t, err, out)
 }
 

@@ -432,3 +432,83 @@ tests:
       - {series: 'egressfleet_pool_missing_members{pool="default/shop"}', values: '3x5 stale'}
     promql_expr_test:
       - {expr: 'ALERTS{alertname="EgressfleetPoolMissing"}', eval_time: 10m, exp_samples: []}
+
+  - name: two gateways see a site fail
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_problems{kind="SiteFailing", severity="critical", instance="a"}', values: '1x10 stale'}
+      - {series: 'egressfleet_problems{kind="SiteFailing", severity="critical", instance="b"}', values: '2x10 stale'}
+      - {series: 'egressfleet_problems{kind="SitePaused", severity="warning", instance="a"}', values: '1x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetCriticalProblem", alertstate="firing"}', eval_time: 4m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetCriticalProblem", alertstate="firing"}
+        eval_time: 6m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetCriticalProblem", alertstate="firing", severity="critical", kind="SiteFailing"}', value: 1}]
+      - {expr: 'ALERTS{alertname="EgressfleetCriticalProblem"}', eval_time: 13m, exp_samples: []}
+  - name: a site is paused again and again
+    interval: 15s
+    input_series:
+      - {series: 'egressfleet_problems{kind="SitePaused", severity="critical", instance="a"}', values: '1x7 stale 1x6 stale 1x10'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="EgressfleetCriticalProblem", alertstate="firing"}
+        eval_time: 6m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetCriticalProblem", alertstate="firing", severity="critical", kind="SitePaused"}', value: 1}]
+  - name: more specific alerts fire
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_problems{kind="TemporalDown", severity="critical", instance="a"}', values: '1x20'}
+      - {series: 'egressfleet_problems{kind="ScheduleStopped", severity="critical", instance="a"}', values: '1x20'}
+      - {series: 'egressfleet_problems{kind="ProviderFailing", severity="critical", instance="a"}', values: '1x20'}
+      - {series: 'egressfleet_problems{kind="FirewallClosed", severity="critical", instance="a"}', values: '1x20'}
+      - {series: 'egressfleet_problems{kind="NoExits", severity="critical", instance="a"}', values: '1x20'}
+      - {series: 'egressfleet_problems{kind="ExitFailing", severity="critical", instance="a"}', values: '1x20'}
+      - {series: 'egressfleet_problems{kind="BudgetSpent", severity="critical", instance="a"}', values: '1x20'}
+      - {series: 'egressfleet_problems{kind="BudgetFailing", severity="critical", instance="a"}', values: '1x20'}
+      - {series: 'egressfleet_problems{kind="TemporalDown", severity="critical", instance="b"}', values: '1x20'}
+      - {series: 'egressfleet_gateway_view_stale{instance="a"}', values: '1x20'}
+      - {series: 'egressfleet_discovery_snapshot_age_seconds{instance="b"}', values: '99x20'}
+      - {series: 'egressfleet_provider_target_up{provider="gcp", target="zone", instance="c"}', values: '0x20'}
+      - {series: 'egressfleet_provider_check_timestamp_seconds{provider="gcp", instance="c"}', values: '1x20'}
+      - {series: 'egressfleet_gateway_requests_total{result="no_upstream", instance="a"}', values: '0+9x20'}
+      - {series: 'egressfleet_gateway_budget_state{state="spent", instance="a"}', values: '1x20'}
+      - {series: 'egressfleet_gateway_budget_state{state="unknown", instance="a"}', values: '1x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetCriticalProblem"}', eval_time: 10m, exp_samples: []}
+  - name: a more specific alert fires for another process
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_problems{kind="TemporalDown", severity="critical", instance="a"}', values: '1x20'}
+      - {series: 'egressfleet_gateway_view_stale{instance="b"}', values: '1x20'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="EgressfleetCriticalProblem", alertstate="firing"}
+        eval_time: 6m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetCriticalProblem", alertstate="firing", severity="critical", kind="TemporalDown"}', value: 1}]
+
+  - name: a status hangs
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_problems_stale{instance="a"}', values: '1x10 0x10'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetProblemsUnknown", alertstate="firing"}', eval_time: 4m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetProblemsUnknown", alertstate="firing"}
+        eval_time: 6m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetProblemsUnknown", alertstate="firing", severity="critical", instance="a"}', value: 1}]
+      - {expr: 'ALERTS{alertname="EgressfleetProblemsUnknown"}', eval_time: 12m, exp_samples: []}
+  - name: a process and a foreign target are down
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_problems_stale{instance="a"}', values: '0x2 stale'}
+      - {series: 'up{instance="a"}', values: '1x2 0x30'}
+      - {series: 'up{instance="b"}', values: '0x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetProblemsUnknown"}', eval_time: 2m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetProblemsUnknown", alertstate="firing"}
+        eval_time: 20m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetProblemsUnknown", alertstate="firing", severity="critical", instance="a"}', value: 1}]
+  - name: an outage of Temporal explains a stale status
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_problems_stale{instance="a"}', values: '1x10'}
+      - {series: 'egressfleet_problems{kind="TemporalDown", severity="critical", instance="a"}', values: '1x10'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetProblemsUnknown"}', eval_time: 8m, exp_samples: []}
