@@ -40,6 +40,16 @@ func (in Input) groups() []*group {
 	for i, p := range in.Pools {
 		groupOf(p.Metadata.Namespace, p.Metadata.Name).pool = &in.Pools[i]
 	}
+
+	// A Proxy is large, and every process does this at intervals. Growing the slices would allocate five times as much.
+	sizes := map[*group]int{}
+	for _, p := range in.Proxies {
+		sizes[groupOf(p.Metadata.Namespace, p.Metadata.Pool)]++
+	}
+	for g, size := range sizes {
+		g.proxies = make([]v1.Proxy, 0, size)
+	}
+
 	for _, p := range in.Proxies {
 		g := groupOf(p.Metadata.Namespace, p.Metadata.Pool)
 		g.proxies = append(g.proxies, *p)
