@@ -46,6 +46,7 @@ gateway:
   upstreamsFile: %s
   allowPrivateTargets: true
   budgets: [{provider: static, bytes: 1GB, per: day}]
+  sites: [{match: limits.test, backoff: site}]
 `, installation, metricsPort, port, f.Path("proxies.txt")))
 	process := f.LaunchWorker(file)
 	process.WaitUntil(fleettest.NewAPI(f.T, fleettest.LocalURL(metricsPort)).Ready)
