@@ -80,6 +80,8 @@ type Fleet struct {
 	List      listPanel
 	// OnlyList is true if every exit is a list entry, so that there are no proxies of the fleet to filter and count.
 	OnlyList bool
+	// StaleSeconds is the age of the proxies if they are Stale, and otherwise 0.
+	StaleSeconds int
 }
 
 // Control is a drop-down in the filter form.
@@ -104,6 +106,9 @@ func NewFleet(in FleetInput) Fleet {
 	f.Problems = problemsOf(in)
 	f.Notice = unpauseNotices[in.Done]
 	f.NoProxies = in.NoProxies
+	if in.Stale {
+		f.StaleSeconds = staleSeconds(in.Now, in.AsOf)
+	}
 
 	f.Sites = sitesPanelOf(SitesInput{
 		Viewer: in.Viewer, Now: in.Now, Statistics: in.Traffic, Limit: traffictext.DefaultLimit,

@@ -28,6 +28,9 @@ func momentOf(now, at time.Time) Moment {
 	return m
 }
 
+// staleSeconds returns the age of stale data. It is at least 1, because 0 stands for current data.
+func staleSeconds(now, asOf time.Time) int { return max(1, int(now.Sub(asOf).Seconds())) }
+
 const day = 24 * time.Hour
 
 // formatDuration rounds d down to its largest unit.

@@ -34,6 +34,8 @@ type PoolInput struct {
 	Bans        Bans
 	Prices      map[string]*v1.ProviderPrices // by provider
 	Providers   []v1.Provider                 // with their checks
+	// StaleSince is when the Members were read, if they could not be refreshed since.
+	StaleSince time.Time
 }
 
 // Pool is the view model of a Pool's page.
@@ -57,6 +59,8 @@ type Pool struct {
 	Bans        Bans
 	Gone        bool // being deleted, so no action is offered
 	Costs       costTable
+	// StaleSeconds is the age of the members if they could not be refreshed, and otherwise 0.
+	StaleSeconds int
 }
 
 // Spread is a row of the spread table.
@@ -82,6 +86,9 @@ func NewPool(in PoolInput) Pool {
 	p.Cost = costOf(price.ByProvider(in.Prices).Pool(in.Pool, in.Members))
 	p.Costs = costTable{Cost: p.Cost, Rows: costRows(in.Prices, in.Members, nil, nil)}
 	p.Firewalls = firewallProblems(in.Providers, in.Pool.Spec.Entries())
+	if !in.StaleSince.IsZero() {
+		p.StaleSeconds = staleSeconds(in.Now, in.StaleSince)
+	}
 	// The same in every row.
 	p.Table.Pools = false
 	p.Table.Labels = false

@@ -91,12 +91,14 @@ func (h *Handler) table(c echo.Context, query url.Values) (in page.FleetInput, e
 
 	in = page.FleetInput{Now: h.Clock.Now(), Query: query}
 	state, err := h.Current()
+	if state.Snapshot != nil { // also if the proxies are too old to show, because the Pools still are shown
+		in.AsOf = state.At
+		in.Stale = state.Stale
+	}
 	if err != nil { // the problems and the traffic matter most during an outage
 		in.NoProxies = "The proxies cannot be shown: " + problem.From(c, err).Detail() + "."
 		return in, nil
 	}
-	in.AsOf = state.At
-	in.Stale = state.Stale
 
 	var matching []v1.Proxy
 	grant, namespace := access.Of(c.Request().Context()), query.Get("namespace")

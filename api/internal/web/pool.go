@@ -3,7 +3,6 @@ package web
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -14,7 +13,6 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	"github.com/egressfleet/egressfleet/api/page"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 // poolsPanel reads the fleet view.
@@ -38,11 +36,7 @@ func (h *Handler) visiblePools(ctx context.Context) (visible []v1.Pool) {
 }
 
 func (h *Handler) showPool(c echo.Context) error {
-	err := h.renderPool(c, http.StatusOK, page.Submission{})
-	if errors.Is(err, fleet.ErrNotFound) {
-		c.Response().Header().Set("HX-Redirect", fleetRoute) // an open page leaves a Pool that is gone
-	}
-	return err
+	return h.renderPool(c, http.StatusOK, page.Submission{})
 }
 
 func (h *Handler) renderPool(c echo.Context, status int, scale page.Submission) error {
@@ -62,8 +56,13 @@ func (h *Handler) renderPool(c echo.Context, status int, scale page.Submission) 
 	if h.PoolWorkflowURL != nil {
 		in.WorkflowURL = h.PoolWorkflowURL(namespace, name)
 	}
-	if in.Members, err = h.members(ctx, namespace, name); err != nil {
+	if state, err := h.Current(); err != nil {
 		in.NoMembers = "The members could not be loaded: " + problem.From(c, err).Detail() + "."
+	} else {
+		in.Members = visibleMembers(ctx, state.Proxies, namespace, name)
+		if state.Stale {
+			in.StaleSince = state.At
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, timelineTimeout)
 	defer cancel()
@@ -73,17 +72,13 @@ func (h *Handler) renderPool(c echo.Context, status int, scale page.Submission) 
 	return render(c, status, page.NewPool(in))
 }
 
-// members returns the members that the token may see, sorted by name.
-func (h *Handler) members(ctx context.Context, namespace, pool string) (members []v1.Proxy, err error) {
-	state, err := h.Current()
-	if err != nil {
-		return nil, err
-	}
-	for _, p := range state.Proxies {
+// visibleMembers returns the members that the token may see, sorted by name.
+func visibleMembers(ctx context.Context, proxies []*v1.Proxy, namespace, pool string) (members []v1.Proxy) {
+	for _, p := range proxies {
 		if m := p.Metadata; m.Namespace == namespace && m.Pool == pool && access.Of(ctx).Sees(namespace, m.Labels) {
 			members = append(members, *p)
 		}
 	}
 	slices.SortFunc(members, func(a, b v1.Proxy) int { return strings.Compare(a.Metadata.Name, b.Metadata.Name) })
-	return members, nil
+	return members
 }

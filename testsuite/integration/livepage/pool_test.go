@@ -61,6 +61,8 @@ func TestPage_ManagesPoolUnderDev(t *testing.T) {
 
 	visit("/pools/default/sample/delete")
 	press("button.danger", kb.Enter)
-	waitText("#pools", "shop") // the page returns to the overview once the Pool is gone
+	waitText("#stale", "This Pool no longer exists")
+	press("#stale a", kb.Enter)
+	waitText("#pools", "shop")
 	require.NoError(t, b.WaitFor("document.querySelector(\"[id='pool-default.sample']\") === null"))
 }

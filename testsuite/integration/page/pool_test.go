@@ -97,7 +97,7 @@ func TestPoolPage_CreatesFromAnotherPool(t *testing.T) {
 	require.Equal(t, source.Spec.Template.Spec, created.Spec.Template.Spec)
 }
 
-func TestPoolPage_RefreshKeepsTypedTextAndLeavesDeletedPool(t *testing.T) {
+func TestPoolPage_RefreshKeepsTypedText(t *testing.T) {
 	f := newFakeFleet(time.Now(), 15).withPools()
 	w := open(t, browser.Options{})
 	visit(t, w, serve(t, f, nil)+"/pools/crawl/shop")
@@ -108,11 +108,6 @@ func TestPoolPage_RefreshKeepsTypedTextAndLeavesDeletedPool(t *testing.T) {
 	waitText(t, w, "dl", "9")
 	require.Equal(t, "replicas=12", eval[string](t, w, "document.activeElement.id + '=' + document.activeElement.value"))
 	require.Empty(t, w.ConsoleErrors())
-
-	_, err = f.changePool("crawl", "shop", func(p *v1.Pool) { p.Metadata.Name = "gone" })
-	require.NoError(t, err)
-	require.NoError(t, w.WaitFor(
-		"document.querySelector('#problems')?.textContent.includes('Pool crawl/shop is missing')"))
 }
 
 func TestPage_CopiesGatewayURLs(t *testing.T) {

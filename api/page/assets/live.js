@@ -1,0 +1,144 @@
+// Tells the reader of a live page when its data is not current. htmx refreshes the element #live, and keeps the old
+// content when that fails. This script watches those requests, and fills in the template "stale".
+//
+// Ages come from the browser's wall clock. The server's clock may differ from it, and performance.now() stands
+// still while a laptop sleeps.
+
+// overdueMs is the age at which the data has missed two refreshes.
+const overdueMs = 15_000;
+// catchUpMs is how long an overdue page may take to refresh before it warns. Browsers stop or slow the timers of a
+// hidden tab, so without this wait the notice would flash whenever the reader returns to a healthy page.
+const catchUpMs = 2_000;
+
+const title = document.title;
+const byID = (id) => document.getElementById(id);
+
+let loadedAt = Date.now(); // when the data on the page was requested
+let catchUpAt = null; // when the data was found to be overdue
+let failure = null; // of the latest refresh: {reason, isGone}
+
+document.addEventListener("htmx:before:request", ({ detail: { ctx } }) => {
+  ctx.requestedAt = Date.now();
+});
+
+document.addEventListener("htmx:after:request", (event) => {
+  const { ctx } = event.detail;
+  if (ctx.hx.refresh) return; // the login has expired, and htmx loads the form
+
+  const found = failureOf(ctx);
+  if (found) {
+    event.preventDefault();
+    recordFailure(ctx, found);
+  }
+});
+
+document.addEventListener("htmx:error", ({ detail: { ctx } }) => {
+  if (ctx) recordFailure(ctx, { reason: "The server does not answer." });
+});
+
+document.addEventListener("htmx:after:swap", ({ detail: { ctx } }) => {
+  if (failure?.isGone) {
+    // The name belongs to a new object, and the forms and notices outside #live belong to the old one.
+    location.replace(byID("live").getAttribute("hx-get"));
+    return;
+  }
+  if (isFilter(ctx)) setText("filter-error", "");
+  loadedAt = ctx.requestedAt;
+  catchUpAt = null;
+  failure = null;
+});
+
+document.addEventListener("htmx:finally:request", render);
+document.addEventListener("visibilitychange", tick);
+setInterval(tick, 1000);
+render();
+
+// failureOf returns null for a response with fresh data. The status alone does not tell: a proxy in front of the
+// server may answer 200 with its login page, which would replace #live with nothing, or 404 while the server is away.
+function failureOf(ctx) {
+  const { status } = ctx.response;
+  const page = new DOMParser().parseFromString(ctx.text, "text/html");
+  if (status === 200 && page.getElementById("live")) return null;
+
+  const detail = page.getElementById("error-detail");
+  if (!detail) return { reason: `The answer (HTTP ${status}) is not a page of egressfleet.` };
+  return { reason: detail.textContent, isGone: status === 404 && "kind" in byID("live").dataset };
+}
+
+function isFilter(ctx) {
+  return ctx.sourceElement.matches("form");
+}
+
+// recordFailure keeps a filter's error beside its form, because a mistyped filter says nothing about the data.
+function recordFailure(ctx, found) {
+  if (isFilter(ctx)) {
+    setText("filter-error", `The filter was not applied. ${found.reason}`);
+  } else if (!failure?.isGone) { // an outage must not bring a deleted object back
+    failure = found;
+  }
+}
+
+function tick() {
+  const isOverdue = Date.now() - loadedAt > overdueMs;
+  if (isOverdue && catchUpAt === null) {
+    catchUpAt = Date.now();
+    htmx.trigger(byID("live"), "overdue");
+  }
+  render();
+}
+
+// currentNotice returns null while the data is current.
+function currentNotice() {
+  const live = byID("live");
+  if (!live.hasAttribute("hx-get")) {
+    return { state: "paused", heading: "Updates are paused", reason: "" };
+  }
+  if (failure?.isGone) {
+    const reason = `This ${live.dataset.kind} no longer exists. It will appear here if it is created again.`;
+    return { state: "gone", heading: "Gone", reason };
+  }
+
+  const outOfDate = (reason) => ({ state: "failing", heading: "Out of date", reason });
+  if (failure) {
+    return outOfDate(failure.reason);
+  }
+  if (catchUpAt !== null && Date.now() - catchUpAt >= catchUpMs) {
+    return outOfDate("The server has not answered yet.");
+  }
+  if (live.dataset.staleSeconds) {
+    return outOfDate("The server cannot read the list of proxies from Temporal.");
+  }
+  return null;
+}
+
+function render() {
+  const notice = currentNotice();
+  if (!notice) {
+    delete document.documentElement.dataset.stale;
+    document.title = title;
+    for (const id of ["stale-heading", "stale-reason", "stale-age"]) setText(id, "");
+    return;
+  }
+
+  const secondsOnServer = Number(byID("live").dataset.staleSeconds ?? 0);
+  const age = formatDuration(secondsOnServer + (Date.now() - loadedAt) / 1000);
+  document.documentElement.dataset.stale = notice.state;
+  document.title = `${notice.heading} · ${title}`;
+  setText("stale-heading", `${notice.heading}.`);
+  setText("stale-reason", notice.reason);
+  setText("stale-age", notice.state === "gone" ? `Last seen ${age} ago.` : `Last updated ${age} ago.`);
+}
+
+// setText leaves an unchanged text alone, because a screen reader would announce it again.
+function setText(id, text) {
+  const element = byID(id);
+  if (element.textContent !== text) element.textContent = text;
+}
+
+// formatDuration matches the Go function of that name.
+function formatDuration(seconds) {
+  for (const [size, unit] of [[86400, "d"], [3600, "h"], [60, "min"]]) {
+    if (seconds >= size) return `${Math.floor(seconds / size)} ${unit}`;
+  }
+  return `${Math.max(1, Math.floor(seconds))} s`;
+}
