@@ -318,7 +318,7 @@ func TestPage_ReportsOutages(t *testing.T) {
 	t.Parallel()
 	s := newFixture(sampleProxies()...)
 	resp := s.do(t, "GET", "/", "")
-	require.Equal(t, http.StatusOK, resp.Code, "an open page ignores an error, and would never show the outage")
+	require.Equal(t, http.StatusOK, resp.Code, "the problems matter most during an outage")
 	require.Regexp(t, `(?s)id="problems".*Temporal.*the proxy list has not loaded yet`, resp.Body.String())
 	require.NotRegexp(t, "All is well|0 proxies|No proxies yet", resp.Body.String())
 
@@ -331,6 +331,10 @@ func TestPage_ReportsOutages(t *testing.T) {
 	require.Contains(t, body, "The last run could not be loaded")
 	require.Contains(t, body, `p-default.a`)
 	require.Equal(t, http.StatusServiceUnavailable, s.do(t, "GET", pageA, "").Code)
+	require.Contains(t, body, `data-stale-seconds="10"`)
+
+	s.clock.advance(time.Hour)
+	require.Regexp(t, `(?s)data-stale-seconds="3610".*too old`, s.do(t, "GET", "/", "").Body.String())
 
 	s.fleet.set(func(f *fakeFleet) { f.fail = errors.New("a secret error") })
 	resp = s.do(t, "GET", pageA, "")
@@ -344,7 +348,7 @@ func TestPage_AssetsAreCacheable(t *testing.T) {
 	s := newLoadedFixture(t)
 	body := s.do(t, "GET", "/", "").Body.String()
 	loaded := regexp.MustCompile(`(?:src|href)="(/assets/[^"]+)"`).FindAllStringSubmatch(body, -1)
-	require.Len(t, loaded, 4)
+	require.Len(t, loaded, 5)
 	for _, l := range loaded {
 		u, err := url.Parse(l[1])
 		require.NoError(t, err)

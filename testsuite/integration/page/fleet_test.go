@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -15,6 +16,8 @@ import (
 // fakeFleet is an in-memory server.Fleet with canned results.
 type fakeFleet struct {
 	now time.Time
+	// While isDown is set, proxies can be neither read nor listed.
+	isDown atomic.Bool
 
 	mu      sync.Mutex
 	proxies []v1.Proxy
@@ -42,10 +45,16 @@ func (f *fakeFleet) change(namespace, name string, change func(*v1.Proxy)) (v1.P
 }
 
 func (f *fakeFleet) Get(_ context.Context, namespace, name string) (v1.Proxy, error) {
+	if f.isDown.Load() {
+		return v1.Proxy{}, fleet.ErrUnavailable
+	}
 	return f.change(namespace, name, func(*v1.Proxy) {})
 }
 
 func (f *fakeFleet) List(context.Context, string) ([]v1.Proxy, error) {
+	if f.isDown.Load() {
+		return nil, fleet.ErrUnavailable
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return append([]v1.Proxy{}, f.proxies...), nil
