@@ -45,8 +45,13 @@ func NewPoolForm(viewer Viewer, providers []string, key string, s Submission) Po
 	f.Inputs = all[:len(common)]
 	f.Secrets = all[len(common):][:len(secrets)]
 	f.More = all[len(common)+len(secrets):]
-	f.Open = slices.ContainsFunc(f.More, func(in Input) bool { return in.Value != "" || in.Error != "" })
+	f.Open = needsAttention(f.More)
 	return f
+}
+
+// needsAttention reports whether folding the inputs away would hide a value or an error.
+func needsAttention(inputs []Input) bool {
+	return slices.ContainsFunc(inputs, func(in Input) bool { return in.Value != "" || in.Error != "" })
 }
 
 // Write renders the page as HTML.

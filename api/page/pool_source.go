@@ -16,8 +16,8 @@ type poolSources struct {
 	InlineOf string
 }
 
-// StartFrom returns the form with the provider, port, secrets and health check of one of the pools: the
-// one that from names as namespace/name, or else the best source. The values of a submitted form stay.
+// StartFrom returns the form with the provider, port, secrets, health check and rotation of one of the pools:
+// the one that from names as namespace/name, or else the best source. The values of a submitted form stay.
 func (f PoolForm) StartFrom(pools []v1.Pool, from string) PoolForm {
 	if len(pools) == 0 {
 		return f
@@ -38,6 +38,8 @@ func (f PoolForm) StartFrom(pools []v1.Pool, from string) PoolForm {
 		values := copiedValues(source)
 		f.Inputs = withValues(f.Inputs, values)
 		f.Secrets = withValues(f.Secrets, values)
+		f.More = withValues(f.More, values)
+		f.Open = needsAttention(f.More)
 	}
 	return f
 }
@@ -71,7 +73,10 @@ func copiedValues(p v1.Pool) url.Values {
 		"namespace": {p.Metadata.Namespace}, "provider": {firstProvider(p)}, "port": {strconv.Itoa(spec.Port)},
 		"cloudInit": {refText(spec.CloudInit.SecretRef)}, "authRef": {refText(spec.AuthRef)}, "tls": {refText(spec.TLS)},
 		"healthTarget": {spec.HealthCheck.Target}, "replaceAfter": {string(spec.HealthCheck.ReplaceAfter)},
-		"healthAuthRef": {refText(spec.HealthCheck.ProxyAuthRef)},
+		"healthAuthRef": {refText(spec.HealthCheck.ProxyAuthRef)}, "maxAge": {string(p.Spec.Rotation.MaxAge)},
+	}
+	if maxBans := p.Spec.Rotation.MaxBans; maxBans > 0 {
+		values.Set("maxBans", strconv.Itoa(maxBans))
 	}
 	if spec.HealthCheck.Disabled {
 		values.Set("healthDisabled", "yes")

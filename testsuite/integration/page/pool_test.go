@@ -80,6 +80,7 @@ func TestPoolPage_CreatesScalesRotatesAndDeletes(t *testing.T) {
 func TestPoolPage_CreatesFromAnotherPool(t *testing.T) {
 	f := newFakeFleet(time.Now(), 15).withPools()
 	source, err := f.changePool("default", "search", func(p *v1.Pool) {
+		p.Spec.Rotation = v1.Rotation{MaxAge: "168h", MaxBans: 2}
 		p.Spec.Template.Spec = v1.ProxySpec{
 			Provider: "gcp-eu", Port: 8443, CloudInit: v1.CloudInit{SecretRef: &v1.SecretRef{Name: "proxy", Key: "init"}},
 			AuthRef: &v1.SecretRef{Name: "proxy", Key: "login"}, TLS: &v1.SecretRef{Name: "proxy", Key: "tls"},
@@ -90,11 +91,13 @@ func TestPoolPage_CreatesFromAnotherPool(t *testing.T) {
 	w := open(t, browser.Options{NoScripts: true})
 	visit(t, w, serve(t, f, nil)+"/pools/new")
 	require.True(t, eval[bool](t, w, "document.querySelector('#authRef').checkVisibility()"))
+	require.True(t, eval[bool](t, w, "document.querySelector('#maxBans').checkVisibility()"))
 	press(t, w, "#name", "news"+kb.Enter)
 	waitText(t, w, ".notice", "Created")
 	created, err := f.GetPool(t.Context(), "default", "news")
 	require.NoError(t, err)
 	require.Equal(t, source.Spec.Template.Spec, created.Spec.Template.Spec)
+	require.Equal(t, source.Spec.Rotation, created.Spec.Rotation)
 }
 
 func TestPoolPage_RefreshKeepsTypedText(t *testing.T) {
