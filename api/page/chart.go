@@ -28,6 +28,7 @@ type chart struct {
 	Width        int    // of the viewBox
 	// Bars and FailedBars are SVG paths on one scale.
 	Bars, FailedBars string
+	Values           barValues
 }
 
 // chartsOf returns the charts of requests and bytes.
@@ -60,6 +61,7 @@ func chartsOf(now time.Time, total v1.Traffic, history v1.TrafficHistory) []char
 	counts := b.column(func(p v1.TrafficPoint) int64 { return p.Requests })
 	peak := slices.Max(counts)
 	requests.Peak = thousands(int(peak)) + perBar
+	requests.Values = b.values(counts, requestsText)
 	requests.Bars = barsPath(counts, peak, barWidth, barHeight)
 	counts = b.column(func(p v1.TrafficPoint) int64 { return p.Failures })
 	requests.FailedBars = barsPath(counts, peak, barWidth, barHeight)
@@ -70,6 +72,7 @@ func chartsOf(now time.Time, total v1.Traffic, history v1.TrafficHistory) []char
 	counts = b.column(func(p v1.TrafficPoint) int64 { return p.Bytes })
 	peak = slices.Max(counts)
 	bytes.Peak = traffictext.Bytes(float64(peak)) + perBar
+	bytes.Values = b.values(counts, bytesText)
 	bytes.Bars = barsPath(counts, peak, barWidth, barHeight)
 	return []chart{requests, bytes}
 }

@@ -10,7 +10,7 @@ import (
 // limitsPanel shows the budgets and sums up the site rules. It is not shown if all of it is empty.
 type limitsPanel struct {
 	Summary    string
-	Refusals   string
+	Refusals   countBadges
 	Rejections string
 	Budgets    []budgetCard
 }
@@ -24,7 +24,7 @@ type budgetCard struct {
 func limitsPanelOf(now time.Time, s v1.Statistics) limitsPanel {
 	panel := limitsPanel{
 		Summary:    traffictext.Limits(s.Limits, len(s.Unenforced) > 0),
-		Refusals:   traffictext.Refusals(s.Total),
+		Refusals:   refusalBadges(s.Total),
 		Rejections: traffictext.Rejections(s.Rejections),
 	}
 	for _, b := range traffictext.FullestFirst(s.Budgets) {

@@ -36,11 +36,11 @@ func TestOverview_ShowsBudgetsRefusalsAndRules(t *testing.T) {
 	t.Parallel()
 	v := overview(page.FleetInput{Now: now, Traffic: limitedSites()})
 	text := textOf(t, v)
-	require.Contains(t, text, "Limits 1 site denied; robots.txt obeyed as ShopBot Refused robots×12 "+
+	require.Contains(t, text, "Limits 1 site denied; robots.txt obeyed as ShopBot Refused robots : 12 "+
 		"Budget of token <i>shop usage unknown 20 GB a day resets in 1 h "+
 		"Budget of provider aws 82% 412 GB of 500 GB a month 37.08 USD so far · resets in 3 d")
-	require.Contains(t, text, "delay 2s robots.txt unreachable exits pool-fixed refused: robots×12")
-	require.Contains(t, text, "denied refused: deny×3")
+	require.Contains(t, text, "delay 2s robots.txt unreachable exits pool-fixed refused: robots : 12")
+	require.Contains(t, text, "denied refused: deny : 3")
 	require.Contains(t, htmlOf(t, v), `<rect class="warn" width="82"`)
 	require.NotContains(t, htmlOf(t, v), "<i>")
 
@@ -54,7 +54,7 @@ func TestSitePage_ShowsItsRulesAndTheBudgetsThatStopTraffic(t *testing.T) {
 	require.Contains(t, text, "allows only the exits pool-fixed")
 	require.Contains(t, text, "cannot be fetched, so every page is refused. <i>the site answered 503")
 	require.Contains(t, text, "obeyed, with a Crawl-delay of 2s. Fetched 1 h ago")
-	require.Contains(t, text, "Refused, by rule robots×12")
+	require.Contains(t, text, "Refused, by rule robots : 12")
 	require.Contains(t, text, "usage unknown")
 	require.NotContains(t, text, "provider aws")
 

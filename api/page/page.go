@@ -26,11 +26,18 @@ type Viewer struct {
 	Restricted bool
 }
 
+// sections lists the pages, each with the entry of the navigation that it belongs to.
+var sections = map[string]string{
+	"fleet": "Fleet", "proxy": "Fleet", "pool": "Fleet", "pool_form": "Fleet", "confirm": "Fleet",
+	"sites": "Sites", "requests": "Requests", "error": "",
+}
+
 // parsed returns the templates by page name.
 var parsed = sync.OnceValues(func() (map[string]*template.Template, error) {
 	all := map[string]*template.Template{}
-	for _, name := range []string{"fleet", "proxy", "pool", "pool_form", "sites", "requests", "confirm", "error"} {
-		t, err := template.New("layout.html").Funcs(template.FuncMap{"asset": AssetPath}).
+	for name, section := range sections {
+		funcs := template.FuncMap{"asset": AssetPath, "section": func() string { return section }}
+		t, err := template.New("layout.html").Funcs(funcs).
 			ParseFS(templates, "templates/layout.html", "templates/parts.html", "templates/"+name+".html")
 		if err != nil {
 			return nil, err

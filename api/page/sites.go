@@ -42,7 +42,7 @@ type Sites struct {
 	Address, Turn string // the URL of this page, and that with updates turned on or off
 	Notice        Badge
 	Charts        []chart
-	Statuses      string // all of Total's
+	Statuses      string // all of Total's, as text
 	Silent        []v1.Gateway
 	Requests      string // the URL of the requests that this page counts
 	Limits        limitsPanel
@@ -98,6 +98,7 @@ func NewSites(in SitesInput) Sites {
 	}
 
 	s.Charts = chartsOf(in.Now, total, stats.History)
+	s.Total.Statuses = statusBadges(total, len(total.Statuses))
 	s.Statuses = traffictext.Statuses(total, len(total.Statuses))
 	for _, cause := range traffictext.Causes(total) {
 		s.Causes = append(s.Causes, failureCount{traffictext.Cause(cause), thousands(int(total.Failures[cause]))})
@@ -154,7 +155,9 @@ func (t trafficTable) IsPriced() bool {
 
 // HasLimits reports whether the table needs a column for rules and refusals.
 func (t trafficTable) HasLimits() bool {
-	return slices.ContainsFunc(t.Rows, func(row trafficRow) bool { return row.Refusals != "" || len(row.Rules) > 0 })
+	return slices.ContainsFunc(t.Rows, func(row trafficRow) bool {
+		return len(row.Refusals.Items) > 0 || len(row.Rules) > 0
+	})
 }
 
 func (in SitesInput) table(kind string, list []v1.Traffic) trafficTable {

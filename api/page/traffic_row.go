@@ -34,7 +34,7 @@ type trafficRow struct {
 	Bytes, Sent, Received  string
 	Cost                   string
 	IsPriced               bool // Cost has an amount
-	Statuses, Refusals     string
+	Statuses, Refusals     countBadges
 	State                  exitState // set for the exits of a site
 	// Steps and FailedSteps are the SVG paths of the recent requests and failures, on one scale.
 	Steps, FailedSteps string
@@ -64,8 +64,8 @@ func trafficRowOf(now time.Time, t v1.Traffic) trafficRow {
 		Sent: traffictext.Bytes(float64(t.SentBytes)), Received: traffictext.Bytes(float64(t.ReceivedBytes)),
 	}
 	row.ProxyPath = proxyPathOf(t.Proxy)
-	row.Statuses = traffictext.Statuses(t, namedStatuses)
-	row.Refusals = traffictext.Refusals(t)
+	row.Statuses = statusBadges(t, namedStatuses)
+	row.Refusals = refusalBadges(t)
 	row.IsPriced = len(t.Cost) > 0
 	if len(t.RecentRequests) > 0 {
 		peak := slices.Max(t.RecentRequests)

@@ -102,7 +102,9 @@ func TestSites_ShowPauseRateAndStatuses(t *testing.T) {
 	t.Parallel()
 	for _, v := range []view{overview(page.FleetInput{Traffic: pausedSite()}), sitePage(page.Viewer{}, pausedSite())} {
 		text := textOf(t, v)
-		for _, want := range []string{"9 min left", "0.5/s of 2/s", "200×900 401×50", "Requests 950 7 failed", "two:8888"} {
+		for _, want := range []string{
+			"9 min left", "0.5/s of 2/s", "200 : 900 401 : 50", "Requests 950 7 failed", "two:8888",
+		} {
 			require.Contains(t, text, want)
 		}
 		require.NotContains(t, text, "one:8888")
@@ -140,6 +142,8 @@ func TestCharts_CoverTheHistory(t *testing.T) {
 		}}
 		chart := overview(page.FleetInput{Traffic: s}).Charts[0]
 		require.Equal(t, []string{c.from, c.peak, c.bars}, []string{chart.From, chart.Peak, chart.Bars}, c.age)
+		require.Len(t, chart.Values.Items, 2, "an empty bar has no value")
+		require.Equal(t, c.age > time.Hour, chart.Values.IsCrowded, c.age)
 	}
 	require.Contains(t, textOf(t, overview(page.FleetInput{Traffic: pausedSite()})), "No traffic in the last 24 hours")
 }
@@ -158,6 +162,11 @@ func TestCharts_AreFilledByAShortCrawl(t *testing.T) {
 	require.Equal(t, "M0 50v-25h8v25zM10 50v-50h8v50zM20 50v-25h8v25z", charts[0].Bars)
 	require.Equal(t, "M0 50v-25h8v25zM10 50v-25h8v25zM20 50v-50h8v50z", charts[1].Bars)
 	require.Equal(t, 30, charts[0].Width)
+	require.False(t, charts[0].Values.IsCrowded)
+	last := charts[0].Values.Items[2]
+	require.Equal(t, []string{"10", "10 in 30 s, about 1 min ago", "80.0%", "50.0%"},
+		[]string{last.Text, last.Description, last.Middle, last.Top})
+	require.Equal(t, "2 B", charts[1].Values.Items[2].Text)
 
 	s.History.Points[0].Requests++ // which is older than the recent steps
 	require.Equal(t, "41 in 30 min", overview(page.FleetInput{Traffic: s}).Charts[0].Peak)
@@ -264,5 +273,25 @@ func TestSite_ShowsASlowdownWithOneButton(t *testing.T) {
 		v := sitePage(page.Viewer{MayWrite: true}, s)
 		require.Regexp(t, "Slowed to one request every 12s, from 1/s. .* with 503", textOf(t, v))
 		require.Equal(t, 1, strings.Count(htmlOf(t, v), `action="/sites/unpause"`))
+	}
+}
+
+func TestStatuses_AreBadgesInTheToneOfTheirClass(t *testing.T) {
+	t.Parallel()
+	s := pausedSite()
+	s.Sites[0].Statuses = map[string]int64{"503": 9, "200": 8, "404": 7, "301": 6}
+	const firstThree = `badge bad">503<.*badge good">200<.*badge warn">404<.*`
+	require.Regexp(t, firstThree+`\+1 more`, htmlOf(t, overview(page.FleetInput{Traffic: s})))
+	require.Regexp(t, firstThree+`badge off">301<`, htmlOf(t, sitePage(page.Viewer{}, s)))
+}
+
+func TestNavigation_MarksTheCurrentSection(t *testing.T) {
+	t.Parallel()
+	current := regexp.MustCompile(`aria-current="true">\w+`)
+	for want, v := range map[string]view{
+		"Fleet": overview(page.FleetInput{}), "Sites": sitePage(page.Viewer{}, pausedSite()), "Requests": page.Requests{},
+	} {
+		header, _, _ := strings.Cut(htmlOf(t, v), "</header>")
+		require.Equal(t, []string{`aria-current="true">` + want}, current.FindAllString(header, -1))
 	}
 }

@@ -57,6 +57,7 @@ func Open(ctx context.Context, o Options) (w *Window, closeBrowser func(), err e
 		chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.WindowSize(int(o.Width), int(o.Height)),
 		chromedp.Flag("force-color-profile", "srgb"), chromedp.Flag("hide-scrollbars", true),
 		chromedp.Flag("disable-dev-shm-usage", true),
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"),
 	)
 	ctx, cancel := context.WithTimeout(ctx, sessionTimeout)
 	ctx, cancelAllocator := chromedp.NewExecAllocator(ctx, options...)
@@ -169,6 +170,9 @@ func (w *Window) TabTo(selector string) error {
 
 // Press sends key events.
 func (w *Window) Press(keys string) error { return chromedp.Do(w.ctx, chromedp.KeyEvent(keys)) }
+
+// Click moves the mouse to an element, and clicks it.
+func (w *Window) Click(selector string) error { return chromedp.Do(w.ctx, chromedp.Click(selector)) }
 
 // Screenshot saves the viewport, or the full page, as name.png in dir.
 func (w *Window) Screenshot(dir, name string, fullPage bool) error {

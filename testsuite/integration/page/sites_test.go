@@ -167,11 +167,9 @@ func TestSites_LeadFromFleetToFailingExit(t *testing.T) {
 	w := open(t, browser.Options{Width: 1200, Height: 900})
 	visit(t, w, serve(t, newFakeFleet(time.Now(), 8), nil)+"/")
 	require.Equal(t, 5, eval[int](t, w, "document.querySelectorAll('#sites tbody tr').length"))
-	require.Regexp(t, `(?s)^shop.example.*denied.*began \d+ min ago.*34.76.10.8.\d+%.*403×.* USD`,
+	require.Regexp(t, `(?s)^shop.example.*denied.*began \d+ min ago.*34.76.10.8.\d+%.*403\s*:\s*\d+.* USD`,
 		eval[string](t, w, "document.querySelector('#sites tbody tr:nth-child(2)').innerText"))
-	require.Empty(t, eval[[]string](t, w,
-		"[...document.querySelectorAll('a')].map(a => a.innerText).filter(text => text.includes('.example'))"))
-	press(t, w, "a[aria-label='Exits of shop.example']", kb.Enter)
+	press(t, w, "#sites th a[href='/sites?site=shop.example']", kb.Enter)
 	waitText(t, w, "h1", "shop.example")
 	require.Regexp(t, `(?s)^34.76.10.8.*crawl/exit-005.*banned.*1 h left.*denied`,
 		eval[string](t, w, "document.querySelector('#Exit-traffic tbody tr').innerText"))
@@ -237,4 +235,14 @@ func TestSites_ShowEveryColumnWithoutScrolling(t *testing.T) {
 				".map(e => e.scrollWidth - e.clientWidth))"), name)
 		}
 	}
+}
+
+func TestCharts_ShowTheValueOfTheHoveredBar(t *testing.T) {
+	w := open(t, browser.Options{})
+	visit(t, w, serve(t, newFakeFleet(time.Now(), 8), nil)+"/sites")
+	const shown = "[...document.querySelectorAll('.values text')].filter(e => e.checkVisibility()).length"
+	require.Zero(t, eval[int](t, w, shown), "the values of 30 bars would overlap")
+	require.NoError(t, w.Click(".values g:nth-child(9) rect"))
+	require.NoError(t, w.WaitFor(shown+" === 1"))
+	require.NoError(t, w.Screenshot(screenshotDir, "chart-value", false))
 }
