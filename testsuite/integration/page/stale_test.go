@@ -174,6 +174,10 @@ func TestStale_PausedPageGivesItsAge(t *testing.T) {
 		press(t, w, "#stale a", kb.Enter)
 		require.NoError(t, w.WaitFor(noBanner))
 	}
+
+	visit(t, w, address+"/?live=off")
+	press(t, w, "#q", "002")
+	require.NoError(t, w.WaitFor("document.querySelector('#resume').search === '?q=002'"), "resuming keeps the filter")
 	require.Empty(t, w.ConsoleErrors())
 }
 
