@@ -16,12 +16,8 @@ import (
 
 // purposeOf returns what a request is for, as far as its head shows that.
 func purposeOf(req *http.Request) runlink.Purpose {
-	// A browser says Sec-Fetch-Site: none if no page has caused the request. Unless it is a navigation, it is then one of
-	// the browser's own, such as a check for updates.
-	hasNoPage := req.Header.Get("Sec-Fetch-Site") == "none"
-	isUpdateCheck := req.Header.Get("X-Goog-Update-Updater") != "" // which Chromium also sends over plain HTTP
 	switch {
-	case hasNoPage && req.Header.Get("Sec-Fetch-Mode") != "navigate", isUpdateCheck:
+	case isBrowsersOwn(req.Header):
 		return runlink.ForBrowser
 	case req.Header.Get("Sec-Fetch-Dest") == "script":
 		return runlink.ForScript
@@ -32,6 +28,18 @@ func purposeOf(req *http.Request) runlink.Purpose {
 	default:
 		return runlink.ForPage
 	}
+}
+
+// isBrowsersOwn reports whether a browser has sent a request for itself, such as a check for updates.
+//
+// Sec-Fetch-Site: none says that no page has caused the request, but that is not enough. Scrapers copy it from a
+// navigation, with or without the other headers, and Node's fetch then replaces the mode with its own. A request that
+// is wrongly left out hides a lost page, so all three headers must be those of Chromium's own requests.
+func isBrowsersOwn(h http.Header) bool {
+	if h.Get("X-Goog-Update-Updater") != "" { // Chromium also sends this over plain HTTP, unlike Sec-Fetch-*
+		return true
+	}
+	return h.Get("Sec-Fetch-Site") == "none" && h.Get("Sec-Fetch-Mode") == "no-cors" && h.Get("Sec-Fetch-Dest") == "empty"
 }
 
 // countForCrawl counts the outcome of a request for its token, and for its run if it has one. e is nil unless the

@@ -35,7 +35,8 @@ func TestRun_CountsWhatEachRequestHasGotByHost(t *testing.T) {
 			plainRequest("GET", wwwHost, "/private/logo", "Sec-Fetch-Dest: image"),
 			plainRequest("POST", apiHost, "/private", "Content-Length: 0"),
 			plainRequest("PUT", apiHost, "/private", "Content-Length: 0"),
-			plainRequest("POST", "updates.invalid", "/private", "Sec-Fetch-Site: none", "Sec-Fetch-Mode: no-cors"),
+			plainRequest("POST", "updates.invalid", "/private",
+				"Sec-Fetch-Site: none", "Sec-Fetch-Mode: no-cors", "Sec-Fetch-Dest: empty"),
 			plainRequest("POST", "updates.invalid", "/private", "X-Goog-Update-Updater: chrome"),
 			plainRequest("GET", "10.1.2.3", "/"),
 			"CONNECT ads.invalid:443 HTTP/1.1\r\n\r\n",
@@ -55,6 +56,21 @@ func TestRun_CountsWhatEachRequestHasGotByHost(t *testing.T) {
 			"ads.invalid": {Losses: []runlink.Loss{{Cause: runlink.LostToRule, Rule: v1.RuleDeny, Count: 1}}},
 		}, end().Hosts)
 	})
+}
+
+func TestPurposeOf_TakesCopiedHeadersForAPage(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct{ mode, destination string }{
+		{"navigate", "document"},
+		{"cors", "document"},
+		{"no-cors", "document"},
+		{"cors", "empty"},
+		{"", "document"},
+		{"", ""},
+	} {
+		header := http.Header{"Sec-Fetch-Site": {"none"}, "Sec-Fetch-Mode": {row.mode}, "Sec-Fetch-Dest": {row.destination}}
+		require.Equal(t, runlink.ForPage, purposeOf(&http.Request{Method: http.MethodGet, Header: header}), row)
+	}
 }
 
 func TestRun_SaysForWhatARequestWasWaitingWhenItWasGivenUp(t *testing.T) {

@@ -48,6 +48,7 @@ type summary struct {
 	ExitCode        int
 	CommandExitCode *int
 	Error           string
+	Served, Lost    int
 	Total           traffic
 	Sites           []traffic
 	Incomplete      bool

@@ -53,3 +53,19 @@ func TestLosses_InTheQueueAreExplained(t *testing.T) {
 		summary.Warnings[0])
 	require.Regexp(t, `exited with 0, .*\d+ of 30 requests have failed`, inbox.take())
 }
+
+func TestLosses_OfAScraperWithABrowsersHeadersAreCounted(t *testing.T) {
+	t.Parallel()
+	const host = "copied.invalid"
+	s := startSites(t, host)
+	f := s.newFolder()
+	copyClients(f)
+	inbox := f.newInbox()
+	urls := s.urls(host, 1)
+	disallowed, page := urls[0], urls[1]
+
+	summary := f.start("--", "conda-node", "clients/clients.js", "copied", page, disallowed, disallowed).awaitExit(0)
+	require.Equal(t, 1, summary.Served)
+	require.Equal(t, 2, summary.Lost)
+	require.Contains(t, inbox.take(), "2 of 3 requests have failed or were refused")
+}

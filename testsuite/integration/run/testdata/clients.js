@@ -6,6 +6,14 @@ const clients = {
     await Promise.all(urls.map(async (url) => console.log(await (await fetch(url)).text())))
   },
 
+  // The headers are those of a browser's navigation. Node replaces the mode with "cors".
+  async copied() {
+    const headers = { 'Sec-Fetch-Dest': 'document', 'Sec-Fetch-Mode': 'navigate', 'Sec-Fetch-Site': 'none' }
+    for (const url of urls) {
+      console.log(await (await fetch(url, { headers })).text())
+    }
+  },
+
   async crawlee() {
     const { HttpCrawler, ProxyConfiguration } = await import('@crawlee/http')
     const crawler = new HttpCrawler({
@@ -16,11 +24,11 @@ const clients = {
   },
 
   async agent() {
-    const https = await import('node:https')
+    const { Agent, get } = await import(urls[0].startsWith('https:') ? 'node:https' : 'node:http')
     const { text } = await import('node:stream/consumers')
-    const agent = new https.Agent({ keepAlive: true, proxyEnv: process.env })
+    const agent = new Agent({ keepAlive: true, proxyEnv: process.env })
     for (const url of urls) {
-      console.log(await text(await new Promise((resolve) => https.get(url, { agent }, resolve))))
+      console.log(await text(await new Promise((resolve) => get(url, { agent }, resolve))))
     }
   },
 
