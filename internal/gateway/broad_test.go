@@ -42,6 +42,7 @@ func TestDeadHost_FailsWithinOneTurnWithItsCause(t *testing.T) {
 		"X-Squid-Error: ERR_CONNECT_FAIL 111":           {proxyerr.ConnectionRefused, "refused the connection"},
 		"X-Squid-Error: ERR_CONNECT_FAIL 110":           {proxyerr.NoAnswer, "did not answer"},
 		"X-Squid-Error: ERR_CONNECT_FAIL 113":           {proxyerr.NoRoute, "no route"},
+		"X-Squid-Error: ERR_CONNECT_FAIL 101":           {proxyerr.NoConnection, "refused the connection, or"},
 		"X-Squid-Error: ERR_CONNECT_FAIL 104":           {proxyerr.NoConnection, ""},
 		"Proxy-Status: vendor; error=dns_error":         {proxyerr.UnknownName, "name was not found"},
 		"Proxy-Status: vendor;error=connection_refused": {proxyerr.ConnectionRefused, "refused the connection"},

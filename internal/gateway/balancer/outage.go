@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -169,7 +170,7 @@ func (sel *Selection) ExitsFailed(ctx context.Context) bool {
 func (sel *Selection) NoteOffline(m *Candidate, failure *proxyerr.Error) (seemsOffline bool) {
 	isDisproved := sel.servedBeforeAttempt.After(sel.firstFailedAt)
 	isRecent := time.Since(sel.servedBeforeAttempt) < maxOffline
-	if !failure.Unreached.MayMeanOffline() || isDisproved || !isRecent {
+	if !mayBeOffline(m.Addr, failure) || isDisproved || !isRecent {
 		return false
 	}
 
@@ -183,6 +184,17 @@ func (sel *Selection) NoteOffline(m *Candidate, failure *proxyerr.Error) (seemsO
 	sel.group.seemsOffline = true
 	sel.offline = append(sel.offline, m)
 	return true
+}
+
+// mayBeOffline reports whether the exit at a host and port could fail in this way because it has lost its network.
+func mayBeOffline(exitAddr string, failure *proxyerr.Error) bool {
+	if !failure.LacksNetwork {
+		return failure.Unreached.MayMeanOffline()
+	}
+	// An exit that has answered from a public address has a route to the internet, so it lacks only IPv6.
+	address, err := netip.ParseAddrPort(exitAddr)
+	isPublic := err == nil && address.Addr().IsGlobalUnicast() && !address.Addr().IsPrivate()
+	return !isPublic
 }
 
 // StartOver forgets the request's attempts, so that it can wait for an exit and then try any. only replaces Query.Only.

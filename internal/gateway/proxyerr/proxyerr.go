@@ -64,6 +64,9 @@ type Error struct {
 	EmptyTunnel  bool // the tunnel opened, but carried nothing from the site
 	Blameless    bool // another upstream may succeed, but that does not count against this one
 	ExitsDown    bool // the request has no working exit, but one may return
+	// LacksNetwork is set if the exit has no route to the last address that it has tried. Either it is offline, or it
+	// has no IPv6, and has not said why the site's IPv4 addresses failed.
+	LacksNetwork bool
 }
 
 // KindTerminated is the Kind of a connection that ended without a valid response.

@@ -52,7 +52,8 @@ func fromSOCKS(reply socks5.Reply) *Error {
 	case socks5.TTLExpired:
 		e.Unreached = NoAnswer
 	case socks5.NetworkUnreachable:
-		e.Unreached = NoRoute
+		e.Unreached = NoConnection
+		e.LacksNetwork = true
 	case socks5.NotAllowed: // the proxy's own choice
 	default: // SOCKS5 has no reply for an unknown name
 		e.Unreached = NoConnection

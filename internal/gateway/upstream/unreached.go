@@ -8,6 +8,11 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
+// squidLacksNetwork is Squid's page for ENETUNREACH, which does not show that the site has no route. Squid tries each of
+// a site's addresses, and reports only the last failure. On an exit without IPv6, that can be this one, although the
+// site has refused the connection over IPv4.
+const squidLacksNetwork = "ERR_CONNECT_FAIL 101"
+
 // proxyStatusError finds the type of error in a Proxy-Status (RFC 9209, section 2.3).
 var proxyStatusError = regexp.MustCompile(`;\s*error=([a-z_]+)`)
 
@@ -33,7 +38,7 @@ func unreachedBy(h http.Header) proxyerr.Unreached {
 		return proxyerr.ConnectionRefused
 	case "ERR_CONNECT_FAIL 110":
 		return proxyerr.NoAnswer
-	case "ERR_CONNECT_FAIL 101", "ERR_CONNECT_FAIL 113":
+	case "ERR_CONNECT_FAIL 113":
 		return proxyerr.NoRoute
 	}
 	switch page, _, _ := strings.Cut(squidError, " "); page {
@@ -56,6 +61,11 @@ func withCause(e *proxyerr.Error, h http.Header) *proxyerr.Error {
 	e.Unreached = unreachedBy(h)
 	if details := e.Unreached.Details(); details != "" {
 		e.Details = details
+	}
+	if h.Get("X-Squid-Error") == squidLacksNetwork {
+		e.LacksNetwork = true
+		e.Details = "the site refused the connection, or the exit cannot reach its network; " +
+			"check its port and scheme, or try later"
 	}
 	return e
 }
