@@ -73,6 +73,10 @@ func installClients(f *folder) {
 		out, err := cmd.CombinedOutput()
 		require.NoError(f.T, err, "%s", out)
 	}
+	configureClients(f)
+}
+
+func configureClients(f *folder) {
 	useMiddleware(f)
 	chromium, err := exec.LookPath("chromium")
 	require.NoError(f.T, err)

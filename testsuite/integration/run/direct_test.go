@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -24,14 +25,14 @@ const publicSite, publicStore = "203.0.113.10", "203.0.113.11"
 const ownNetworkVariable = "EGRESSFLEET_TEST_OWN_NETWORK"
 
 // inOwnNetwork reports whether the test may go on. If not, it has been run again in a network namespace without a route
-// out.
+// out, and with mounts of its own.
 func inOwnNetwork(t *testing.T) bool {
 	if os.Getenv(ownNetworkVariable) != "" {
 		return true
 	}
 	const script = `ip link set lo up && ip address add ` + publicSite + `/32 dev lo &&
 		ip address add ` + publicStore + `/32 dev lo && exec "$@"`
-	cmd := exec.CommandContext(t.Context(), "unshare", "--net", "sh", "-c", script, "sh",
+	cmd := exec.CommandContext(t.Context(), "unshare", "--net", "--mount", "sh", "-c", script, "sh",
 		os.Args[0], "-test.v", "-test.run", "^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), ownNetworkVariable+"=1")
 	out, err := cmd.CombinedOutput()
@@ -39,6 +40,16 @@ func inOwnNetwork(t *testing.T) bool {
 	require.NoError(t, err)
 	require.Contains(t, string(out), "--- PASS: "+t.Name())
 	return false
+}
+
+// resolveTo gives hosts an address for all programs, in a test that is inOwnNetwork.
+func resolveTo(t *testing.T, address string, hosts ...string) {
+	require.NotEmpty(t, os.Getenv(ownNetworkVariable), "this would hide the machine's own file")
+	file := filepath.Join(t.TempDir(), "hosts")
+	text := "127.0.0.1 localhost\n" + address + " " + strings.Join(hosts, " ") + "\n"
+	require.NoError(t, os.WriteFile(file, []byte(text), 0o644))
+	out, err := exec.CommandContext(t.Context(), "mount", "--bind", file, "/etc/hosts").CombinedOutput()
+	require.NoError(t, err, "%s", out)
 }
 
 // inbox receives a folder's messages.
@@ -116,4 +127,26 @@ func TestDirect_PartOfACrawlIsNamedWhileItHappens(t *testing.T) {
 	require.Contains(t, summary.Warnings[0], warning)
 	require.Contains(t, inbox.take(), warning)
 	require.False(t, slices.ContainsFunc(s.visits(host), func(v visit) bool { return v.exit == "127.0.0.1" }))
+}
+
+func TestDirect_ToASubdomainOfNoProxySendsNoMessage(t *testing.T) {
+	t.Parallel()
+	if !inOwnNetwork(t) {
+		return
+	}
+	const host, store = "shop.invalid", "store.corp.invalid"
+	resolveTo(t, publicStore, store)
+	s := startSites(t, host)
+	f := s.newFolder()
+	inbox := f.newInbox()
+	respond := make(chan struct{})
+	serveAt(t, ":80", func(http.ResponseWriter, *http.Request) { <-respond })
+	defer close(respond)
+
+	r := f.start("--no-proxy", ".corp.invalid", "--", "curl", "-sS", s.urls(host, 1)[1], "http://"+store)
+	r.awaitOutput(publicStore + ":80")
+	respond <- struct{}{}
+	require.Empty(t, r.awaitExit(0).Warnings)
+	require.NotContains(t, r.Log.String(), "warning")
+	require.Empty(t, inbox.take())
 }

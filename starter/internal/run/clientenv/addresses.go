@@ -3,6 +3,7 @@ package clientenv
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -39,6 +40,17 @@ func (a *Addresses) Has(ctx context.Context, address netip.AddrPort) bool {
 		}
 	}
 	return isFound()
+}
+
+// MayMiss reports whether the list may have public addresses with a port that Has cannot find. Any domain may: a socket
+// does not show the name that a client has looked up, which may be a subdomain, or get another answer each time. The
+// exception is localhost, all of whose subdomains are on loopback (RFC 6761, section 6.3).
+func (a *Addresses) MayMiss(port uint16) bool {
+	localhost := Exemption{Domain: "localhost"}
+	return slices.ContainsFunc(a.List, func(e Exemption) bool {
+		hasPort := e.Port == 0 || e.Port == port
+		return hasPort && e.Domain != "" && !localhost.includes(e)
+	})
 }
 
 func exemptionOf(ip netip.Addr, port uint16) Exemption {

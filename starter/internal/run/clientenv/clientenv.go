@@ -45,7 +45,7 @@ func New(environ []string, o Options) ([]string, error) {
 	for _, name := range []string{"http_proxy", "https_proxy", "all_proxy"} {
 		env.setInBothCases(name, url)
 	}
-	env.setInBothCases("no_proxy", o.NoProxy.String())
+	env.setInBothCases("no_proxy", o.NoProxy.variable())
 	env["NODE_USE_ENV_PROXY"] = "1"
 	env["PERL_LWP_ENV_PROXY"] = "1"
 	env[config.EnvRunGateway] = url

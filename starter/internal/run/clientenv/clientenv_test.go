@@ -57,7 +57,7 @@ func TestNew_LeavesNoSettingThatWouldBypassTheProxy(t *testing.T) {
 	for _, name := range []string{"http_proxy", "https_proxy", "all_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"} {
 		require.Equal(t, url, env[name], name)
 	}
-	require.Equal(t, "store.example,::1,192.0.2.1", env["no_proxy"])
+	require.Equal(t, "store.example,*.store.example,::1,192.0.2.1", env["no_proxy"])
 	require.Equal(t, env["no_proxy"], env["NO_PROXY"])
 	require.Equal(t, "-Xmx1g -Dhttp.nonProxyHosts=* -Dhttp.proxyHost=127.0.0.1 -Dhttp.proxyPort=4000 "+
 		"-Dhttps.proxyHost=127.0.0.1 -Dhttps.proxyPort=4000 "+

@@ -82,7 +82,7 @@ func (env variables) setChromium(o Options) {
 func chromiumPatterns(e Exemption) []string {
 	switch {
 	case e.Domain != "":
-		return []string{e.String(), "*." + e.String()}
+		return []string{e.withoutDot(), "*." + e.withoutDot()}
 	case e.Network.IsSingleIP() && e.Port == 0:
 		return []string{strings.TrimSuffix(net.JoinHostPort(e.String(), ""), ":")} // IPv6 needs its brackets
 	default:
@@ -110,7 +110,8 @@ func (env variables) setPHP(o Options) error {
 
 // setWget gives wget and wget2 copies of the user's own files, with further lines. No variable names their roots.
 func (env variables) setWget(o Options, files trustFiles) error {
-	wget := fmt.Sprintf("use_proxy = on\nhttp_proxy = %[1]s\nhttps_proxy = %[1]s\nno_proxy = %s\n", o.url(), o.NoProxy)
+	wget := fmt.Sprintf("use_proxy = on\nhttp_proxy = %[1]s\nhttps_proxy = %[1]s\nno_proxy = %s\n",
+		o.url(), o.NoProxy.variable())
 	wget2 := fmt.Sprintf("proxy = on\nhttp-proxy = %[1]s\nhttps-proxy = %[1]s\n", o.url())
 	if o.CA != nil {
 		wget += "ca_certificate = " + files.bundle + "\n"

@@ -24,6 +24,7 @@ type Exemption struct {
 	Domain  string       // empty for an address or a network
 	Network netip.Prefix // an address has all its bits
 	Port    uint16       // 0 is every port
+	HasDot  bool         // the domain was written as .corp.example or *.corp.example
 }
 
 func splitNoProxy(text string) []string {
@@ -59,7 +60,6 @@ func parseExemption(item string) (e Exemption, ok bool) {
 		item = host
 		e.Port = uint16(port)
 	}
-	// Clients disagree on whether .corp.example includes corp.example, and most do not know *.corp.example.
 	name, hasWildcard := strings.CutPrefix(item, "*.")
 	if !hasWildcard {
 		name, hasWildcard = strings.CutPrefix(item, ".")
@@ -70,14 +70,44 @@ func parseExemption(item string) (e Exemption, ok bool) {
 	}
 	if !host.IP.IsValid() {
 		e.Domain = host.Name
+		e.HasDot = hasWildcard
 		return e, true
 	}
 	e.Network = netip.PrefixFrom(host.IP, host.IP.BitLen())
 	return e, !hasWildcard
 }
 
-// String returns the spelling that most clients read.
+// String returns the entry of --no-proxy.
 func (e Exemption) String() string {
+	if e.HasDot {
+		return "." + e.withoutDot()
+	}
+	return e.withoutDot()
+}
+
+// spellings returns the entries of the variable no_proxy.
+//
+// A domain needs two. To Node's http and aria2, corp.example has no subdomains. To wget and httpx, .corp.example lacks
+// the domain itself. Node knows *.corp.example, which most others ignore.
+//
+// LWP and older versions of requests compare only the ends of names, so corp.example would send megacorp.example past
+// the fleet. Those comparisons are case-sensitive, and never match CORP.EXAMPLE, while nearly all correct ones ignore
+// the case. The price is that LWP and aria2 send the domain itself to the gateway. So a name without a dot in front,
+// which is usually the very host that the user needs, stays in lower case. It also gets no .corp.example, with which
+// the http of Node 22 compares only the ends of names.
+func (e Exemption) spellings() []string {
+	name := e.withoutDot()
+	switch {
+	case e.Domain == "":
+		return []string{name}
+	case e.HasDot:
+		return []string{strings.ToUpper(name), "." + name}
+	default:
+		return []string{name, "*." + name}
+	}
+}
+
+func (e Exemption) withoutDot() string {
 	host := e.Domain
 	switch {
 	case e.Network.IsSingleIP():
@@ -106,7 +136,16 @@ func (list NoProxy) includes(other Exemption) bool {
 	return slices.ContainsFunc(list, func(e Exemption) bool { return e.includes(other) })
 }
 
-// String returns the value of the variable no_proxy.
+// variable returns the value of the variable no_proxy.
+func (list NoProxy) variable() string {
+	var items []string
+	for _, e := range list {
+		items = append(items, e.spellings()...)
+	}
+	return strings.Join(items, ",")
+}
+
+// String returns the value of --no-proxy.
 func (list NoProxy) String() string {
 	var items []string
 	for _, e := range list {
@@ -121,7 +160,8 @@ func (list NoProxy) Names(host string) bool {
 	wanted, _ := parseExemption(host)
 	return slices.ContainsFunc(list, func(e Exemption) bool {
 		isNetwork := e.Network.IsValid() && !e.Network.IsSingleIP()
-		return !isNetwork && e.includes(wanted)
+		isInUpperCase := e.HasDot && e.Domain == wanted.Domain // see spellings
+		return !isNetwork && !isInUpperCase && e.includes(wanted)
 	})
 }
 

@@ -20,9 +20,9 @@ func TestParseNoProxy_TakesTheUsualForms(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                  "",
 		" localhost, Store.Example.,,\t::1": "localhost,store.example,::1",
-		".corp.example,*.svc":               "corp.example,svc",
+		".corp.example,*.svc":               ".corp.example,.svc",
 		"10.1.2.3/8,fd00::/8,192.0.2.1/32":  "10.0.0.0/8,fd00::/8,192.0.2.1",
-		".es.example:9200,[::1]:80,[::2]":   "es.example:9200,[::1]:80,::2",
+		".es.example:9200,[::1]:80,[::2]":   ".es.example:9200,[::1]:80,::2",
 	} {
 		require.Equal(t, want, mustParse(t, text).String(), text)
 	}
@@ -34,12 +34,25 @@ func TestParseNoProxy_TakesTheUsualForms(t *testing.T) {
 	}
 }
 
+func TestVariable_SpellsADomainForEveryClient(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"corp.example":      "corp.example,*.corp.example",
+		".corp.example":     "CORP.EXAMPLE,.corp.example",
+		"*.corp.example:80": "CORP.EXAMPLE:80,.corp.example:80",
+		"::1,10.0.0.0/8":    "::1,10.0.0.0/8",
+	} {
+		require.Equal(t, want, mustParse(t, text).variable(), text)
+	}
+}
+
 func TestNames_IgnoresTheFormsThatSomeClientsDoNotKnow(t *testing.T) {
 	t.Parallel()
-	list := mustParse(t, "corp.example,192.0.2.1,10.0.0.0/8,es.example:9200")
+	list := mustParse(t, "corp.example,192.0.2.1,10.0.0.0/8,es.example:9200,.dot.example")
 	for host, want := range map[string]bool{
 		"corp.example": true, "db.corp.example": true, "192.0.2.1": true,
 		"mycorp.example": false, "192.0.2.2": false, "10.1.2.3": false, "es.example": false,
+		"db.dot.example": true, "dot.example": false,
 	} {
 		require.Equal(t, want, list.Names(host), host)
 	}
@@ -52,8 +65,8 @@ func TestReplaced_NamesWhatTheListLacks(t *testing.T) {
 		"":                                       "^$",
 		"localhost,.db.corp.example,10.1.0.0/16": "^$",
 		"*":                                      "^the inherited no_proxy was replaced, so only the hosts of --no-proxy",
-		"localhost,.store.test,10.0.0.0/7": "requests to store.test, 10.0.0.0/7 go .* " +
-			"use --no-proxy localhost,corp.example,10.0.0.0/8,store.test,10.0.0.0/7$",
+		"localhost,.store.test,10.0.0.0/7": "requests to .store.test, 10.0.0.0/7 go .* " +
+			"use --no-proxy localhost,corp.example,10.0.0.0/8,.store.test,10.0.0.0/7$",
 	} {
 		require.Regexp(t, want, list.Replaced(func(string) string { return inherited }), inherited)
 	}
@@ -84,4 +97,20 @@ func TestAddresses_RemembersEveryAnswer(t *testing.T) {
 	require.True(t, has("192.0.2.9:80"))
 	require.Equal(t, 4, lookups)
 	require.False(t, has("192.0.2.9:443"))
+}
+
+func TestAddresses_MayMissOnlyThoseOfADomain(t *testing.T) {
+	t.Parallel()
+	for list, want := range map[string]bool{
+		"":                          false,
+		DefaultNoProxy:              false,
+		"db.localhost,192.0.2.0/24": false,
+		"store.example:9200":        false,
+		"store.example:443":         true,
+		"localhost,.corp.example":   true,
+		"corp.example":              true,
+	} {
+		a := Addresses{List: mustParse(t, list)}
+		require.Equal(t, want, a.MayMiss(443), list)
+	}
 }

@@ -38,14 +38,19 @@ type WatchOptions struct {
 	Sample func() ([]Connection, error)
 	// IsExempt reports whether the user has allowed direct connections to an address. It may look names up.
 	IsExempt func(context.Context, netip.AddrPort) bool
-	// Found is called for the first connection of each program.
+	// MayBeExempt reports whether IsExempt can miss an allowed address with this port.
+	MayBeExempt func(port uint16) bool
+	// Found is called for the first connection of each program that is certainly not exempt.
 	Found func(Connection)
+	// Unsure is called for the first connection that may be exempt.
+	Unsure func(Connection)
 }
 
 // WatchDirect returns when ctx is done, or a sample fails.
 func WatchDirect(ctx context.Context, o WatchOptions) {
 	began := time.Now()
 	reported := map[string]bool{}
+	hasBeenUnsure := false
 	for len(reported) < maxPrograms {
 		sampledAt := time.Now()
 		connections, err := o.Sample()
@@ -54,8 +59,17 @@ func WatchDirect(ctx context.Context, o WatchOptions) {
 		}
 		took := time.Since(sampledAt)
 		for _, c := range connections {
+			isUnsure := o.MayBeExempt(c.Address.Port())
+			if isUnsure && hasBeenUnsure {
+				continue
+			}
 			// A connection that was seen just before the end is judged all the same.
 			if reported[c.Program] || o.IsExempt(context.WithoutCancel(ctx), c.Address) {
+				continue
+			}
+			if isUnsure {
+				hasBeenUnsure = true
+				o.Unsure(c)
 				continue
 			}
 			reported[c.Program] = true

@@ -16,8 +16,13 @@ func TestWatch_NamesEachProgramOnceUntilASampleFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own := netip.MustParseAddrPort("203.0.113.1:443")
 		site := netip.MustParseAddrPort("203.0.113.2:443")
-		samples := [][]Connection{{{"node", own}}, {{"node", site}, {"node", site}}, {{"curl", site}, {"node", site}}}
-		var found []Connection
+		unknown := netip.MustParseAddrPort("203.0.113.3:80")
+		samples := [][]Connection{
+			{{"node", own}, {"node", unknown}, {"curl", unknown}},
+			{{"node", site}, {"node", site}},
+			{{"curl", site}, {"node", site}},
+		}
+		var found, unsure []Connection
 		WatchDirect(t.Context(), WatchOptions{
 			Sample: func() (next []Connection, _ error) {
 				if len(samples) == 0 {
@@ -26,9 +31,12 @@ func TestWatch_NamesEachProgramOnceUntilASampleFails(t *testing.T) {
 				next, samples = samples[0], samples[1:]
 				return next, nil
 			},
-			IsExempt: func(_ context.Context, address netip.AddrPort) bool { return address == own },
-			Found:    func(c Connection) { found = append(found, c) },
+			IsExempt:    func(_ context.Context, address netip.AddrPort) bool { return address == own },
+			Found:       func(c Connection) { found = append(found, c) },
+			MayBeExempt: func(port uint16) bool { return port == 80 },
+			Unsure:      func(c Connection) { unsure = append(unsure, c) },
 		})
+		require.Equal(t, []Connection{{"node", unknown}}, unsure)
 		require.Equal(t, []Connection{{"node", site}, {"curl", site}}, found)
 	})
 }

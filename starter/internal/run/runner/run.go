@@ -298,10 +298,19 @@ func (r *run) watchForDirectCrawl(ctx context.Context, family *process.Family) (
 		r.summary.Direct = append(r.summary.Direct, c)
 		r.warn(runsummary.DirectWarning(c, r.noProxy))
 	}
+	unsure := func(c process.Connection) {
+		_, _ = fmt.Fprintln(r.out, terminal.Clean(runsummary.UnsureNote(c)))
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		process.WatchDirect(ctx, process.WatchOptions{Sample: process.Sampler(family), IsExempt: exempt.Has, Found: found})
+		process.WatchDirect(ctx, process.WatchOptions{
+			Sample:      process.Sampler(family),
+			IsExempt:    exempt.Has,
+			MayBeExempt: exempt.MayMiss,
+			Found:       found,
+			Unsure:      unsure,
+		})
 	})
 	return func() {
 		cancel()

@@ -34,6 +34,12 @@ func DirectWarning(c process.Connection, noProxy clientenv.NoProxy) string {
 		c.Program, c.Address, runlink.ClientsHelp, noProxy.FlagWith(c.Address.Addr().String()))
 }
 
+// UnsureNote is about a direct connection that the user may have asked for. It is no warning, and sends no message.
+func UnsureNote(c process.Connection) string {
+	return fmt.Sprintf("%s has reached %s without the proxy; that is as intended if the address belongs to a domain of "+
+		"--no-proxy, which run cannot tell", c.Program, c.Address)
+}
+
 // isEmpty reports whether it is certain that the command has not used the proxy.
 func (s *Summary) isEmpty() bool {
 	hasRequests := len(s.Sites) > 0 || len(s.Rejections) > 0 || s.Unsent > 0

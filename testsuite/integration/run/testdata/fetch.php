@@ -7,6 +7,7 @@ foreach (array_slice($argv, 2) as $url) {
         echo (new GuzzleHttp\Client(['http_errors' => false]))->get($url)->getBody();
     } else {
         stream_context_set_default(['http' => ['proxy' => str_replace('http:', 'tcp:', getenv('https_proxy'))]]);
+        stream_context_set_default(['http' => ['request_fulluri' => str_starts_with($url, 'http:')]]);
         echo file_get_contents($url);
     }
 }
