@@ -8,8 +8,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
-// squidLacksNetwork is Squid's page for ENETUNREACH, which does not show that the site has no route. Squid tries each of
-// a site's addresses, and reports only the last failure. On an exit without IPv6, that can be this one, although the
+// squidLacksNetwork is Squid's page for ENETUNREACH, which does not show that the site has no route. Squid tries each
+// of a site's addresses, and reports only the last failure. On an exit without IPv6, that can be this one, although the
 // site has refused the connection over IPv4.
 const squidLacksNetwork = "ERR_CONNECT_FAIL 101"
 
