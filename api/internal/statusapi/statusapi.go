@@ -2,6 +2,7 @@
 package statusapi
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/url"
@@ -173,7 +174,8 @@ func (h *Handler) addFleet(grant *access.Grant, process status.Process, in *stat
 	state, loaded := h.View.Current()
 	pools, poolsLoaded := h.View.Pools()
 	current := loaded && !state.Stale && !state.Restored
-	in.Stale = !current || !poolsLoaded
+	poolsFailure := h.View.PoolsFailure()
+	in.Stale = !current || !poolsLoaded || poolsFailure != nil
 
 	starting := !h.View.Loaded() && in.Now.Sub(h.Started) < startTime
 	switch {
@@ -182,7 +184,7 @@ func (h *Handler) addFleet(grant *access.Grant, process status.Process, in *stat
 		in.Known = append(in.Known, status.WorkerStarting())
 	default:
 		failure := ""
-		if err := h.View.Failure(); err != nil && grant.SeesEverything() {
+		if err := cmp.Or(h.View.Failure(), poolsFailure); err != nil && grant.SeesEverything() {
 			failure = err.Error()
 		}
 		var since time.Time

@@ -62,6 +62,15 @@ func (v *View) Pools() ([]v1.Pool, bool) {
 	return *pools, true
 }
 
+// PoolsFailure returns why the Pools are stale, or nil. Their listing can fail while that of the proxies works.
+func (v *View) PoolsFailure() error {
+	listedAt, err := v.pools.status()
+	if v.clock.Now().Sub(listedAt) <= staleAfter {
+		return nil
+	}
+	return err
+}
+
 // SetPoolsAwaited lets a watched view list the Pools only every five seconds, unless awaited reports
 // that a client is waiting for one. Call it before Run.
 func (v *View) SetPoolsAwaited(awaited func() bool) { v.pools.awaited = awaited }

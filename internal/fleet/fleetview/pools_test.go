@@ -56,6 +56,12 @@ func TestPools_ShowWritesUntilTheListingCatchesUp(t *testing.T) {
 		require.Equal(t, source.listed, after(poolFollowFor))
 		source.listed, source.listErr = nil, fleet.ErrUnavailable
 		require.Equal(t, []v1.Pool{generation(4)}, after(poolInterval), "a failed listing keeps the last one")
+		require.NoError(t, v.PoolsFailure())
+		after(staleAfter)
+		require.ErrorIs(t, v.PoolsFailure(), fleet.ErrUnavailable)
+		source.listErr = nil
+		after(poolInterval)
+		require.NoError(t, v.PoolsFailure())
 	})
 }
 
