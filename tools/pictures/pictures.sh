@@ -107,7 +107,7 @@ picture_of_ban() {
 		http://news.example/)
 	touch "sites/banned-$address"
 	wait_for prints banned egressfleet top news.example
-	screenshot site-page 1280,730 "$page/sites?site=news.example"
+	screenshot site-page 1280,738 "$page/sites?site=news.example"
 }
 
 picture_of_history() {
@@ -129,7 +129,7 @@ echo "pictures: crawling for $crawl_seconds seconds"
 sleep "$crawl_seconds"
 
 egressfleet status >status.log # fails unless the fleet is healthy
-screenshot page 1280,668 "$page/"
+screenshot page 1280,676 "$page/"
 echo "pictures: session.svg"
 record tour 104x28 "$images/session.svg" --min-frame-duration 60 --max-frame-duration 3000 --loop-delay 6000
 picture_of_cli
