@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/docs/samples"
 	"github.com/egressfleet/egressfleet/starter/internal/tokens"
 )
 
@@ -185,24 +184,11 @@ func render(o Options, r Result) ([]File, error) {
 		files = append(files, File{loginFile, "the proxies' login, which the gateway uses", login + "\n"})
 	}
 	if values.HasCloudInit {
-		secrets, err := squidSecrets(login)
+		secrets, err := squidSecrets(provider, login)
 		files, errs = append(files, secrets...), append(errs, err)
 	}
 	files = append(files, File{SettingsFile, "ports and other settings", execute("settings")})
 	return files, errors.Join(errs...)
-}
-
-// squidSecrets returns a new certificate and the cloud-init that holds its key.
-func squidSecrets(login string) ([]File, error) {
-	pair, err := newKeyPair(time.Now())
-	if err != nil {
-		return nil, err
-	}
-	cloudInit, err := withKeyPair(samples.CloudInit(login), pair)
-	return []File{
-		certificateAt(certificateFile, pair),
-		{cloudInitFile, "installs Squid with that login and the certificate's key", cloudInit},
-	}, err
 }
 
 func certificateAt(path string, pair keyPair) File {
