@@ -54,10 +54,13 @@ var unknownForms = map[string][]string{
 	"pycurl":  {"port"},
 	"scrapy":  {"network", "port"},
 	"wget":    {"network", "port"},
+
+	"newest-scrapy":     {"network", "port"},
+	"scrapy-middleware": {"network", "port"},
 }
 
 // withOwnProxy has the clients that are given the proxy in their code, and so read no list of exceptions.
-var withOwnProxy = []string{"crawlee", "mechanize", "newest-scrapy", "php", "scrapy-middleware", "urllib3"}
+var withOwnProxy = []string{"crawlee", "mechanize", "php", "urllib3"}
 
 // Without a dot in front, a domain also matches longer names in these clients.
 var (

@@ -9,6 +9,7 @@ from base64 import b64encode
 from io import BytesIO
 from time import monotonic
 from urllib.parse import unquote, urlsplit
+from urllib.request import proxy_bypass
 
 from scrapy import Request
 from scrapy.utils.defer import maybe_deferred_to_future
@@ -52,9 +53,22 @@ class Gateway:
         self._token = unquote(parts.password or "")
         self.intercepts = run == "intercept" or "tls-intercept" in map(str.strip, self._user.split(","))
         self.tunnels_stay = bool(run) or not self.intercepts  # on one exit
+        self._is_run = bool(run)
         self._warned: set[str] = set()
         self._down_since: float | None = None
         self._reconnect_at = 0.0
+
+    def carries(self, request: Request) -> bool:
+        """Reports whether request goes through the gateway.
+
+        Only "egressfleet run" is known to have set no_proxy for this gateway. Scrapy's own HttpProxyMiddleware makes
+        the same test, and so sends such a request directly.
+        """
+        url = urlparse_cached(request)
+        if "proxy" in request.meta or url.scheme not in ("http", "https"):
+            return False
+        is_exempt = self._is_run and proxy_bypass(url.hostname or "")
+        return not is_exempt
 
     def reads(self, request: Request) -> bool:
         """Reports whether the gateway sees the response to request, and so writes its Proxy-Status."""

@@ -126,7 +126,7 @@ class GatewayMiddleware:
         request.meta.pop(EXIT, None)
         scheduled = request.meta.pop(_SCHEDULED, None) == request.url
         attempt = _Attempt(skips_cache=_REFETCH in request.meta)
-        uses_gateway = "proxy" not in request.meta and urlparse_cached(request).scheme in ("http", "https")
+        uses_gateway = self._gateway.carries(request)
         if uses_gateway:
             self._attempts[request] = attempt
         allowed = await self._admission.obey_postponed_robots(request, scheduled=scheduled)
