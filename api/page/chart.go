@@ -28,7 +28,7 @@ type chart struct {
 	Width        int    // of the viewBox
 	// Bars and FailedBars are SVG paths on one scale.
 	Bars, FailedBars string
-	Values           barValues
+	Values           *barValues
 }
 
 // chartsOf returns the charts of requests and bytes.

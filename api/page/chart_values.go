@@ -44,12 +44,12 @@ func bytesText(p v1.TrafficPoint) (value, description string) {
 }
 
 // values labels the bars whose heights are counts.
-func (b *bars) values(counts []int64, text pointText) barValues {
+func (b *bars) values(counts []int64, text pointText) *barValues {
 	percent := func(share float64) string { return fmt.Sprintf("%.1f%%", 100*share) }
 	width := 1 / float64(len(counts))
 	peak := float64(slices.Max(counts))
 
-	values := barValues{Width: percent(width)}
+	values := &barValues{Width: percent(width)}
 	for i, count := range counts {
 		if count <= 0 {
 			continue

@@ -9,10 +9,11 @@ import (
 
 // limitsPanel shows the budgets and sums up the site rules. It is not shown if all of it is empty.
 type limitsPanel struct {
-	Summary    string
-	Refusals   countBadges
-	Rejections string
-	Budgets    []budgetCard
+	Summary       string
+	Refusals      string
+	RefusalBadges countBadges
+	Rejections    string
+	Budgets       []budgetCard
 }
 
 type budgetCard struct {
@@ -23,9 +24,10 @@ type budgetCard struct {
 
 func limitsPanelOf(now time.Time, s v1.Statistics) limitsPanel {
 	panel := limitsPanel{
-		Summary:    traffictext.Limits(s.Limits, len(s.Unenforced) > 0),
-		Refusals:   refusalBadges(s.Total),
-		Rejections: traffictext.Rejections(s.Rejections),
+		Summary:       traffictext.Limits(s.Limits, len(s.Unenforced) > 0),
+		Refusals:      traffictext.Refusals(s.Total),
+		RefusalBadges: refusalBadges(s.Total),
+		Rejections:    traffictext.Rejections(s.Rejections),
 	}
 	for _, b := range traffictext.FullestFirst(s.Budgets) {
 		panel.Budgets = append(panel.Budgets, budgetCardOf(now, b))

@@ -98,7 +98,7 @@ func NewSites(in SitesInput) Sites {
 	}
 
 	s.Charts = chartsOf(in.Now, total, stats.History)
-	s.Total.Statuses = statusBadges(total, len(total.Statuses))
+	s.Total.StatusBadges = statusBadges(total, len(total.Statuses))
 	s.Statuses = traffictext.Statuses(total, len(total.Statuses))
 	for _, cause := range traffictext.Causes(total) {
 		s.Causes = append(s.Causes, failureCount{traffictext.Cause(cause), thousands(int(total.Failures[cause]))})
@@ -156,7 +156,7 @@ func (t trafficTable) IsPriced() bool {
 // HasLimits reports whether the table needs a column for rules and refusals.
 func (t trafficTable) HasLimits() bool {
 	return slices.ContainsFunc(t.Rows, func(row trafficRow) bool {
-		return len(row.Refusals.Items) > 0 || len(row.Rules) > 0
+		return row.Refusals != "" || len(row.Rules) > 0
 	})
 }
 

@@ -33,8 +33,10 @@ type trafficRow struct {
 	Latency, P95           string
 	Bytes, Sent, Received  string
 	Cost                   string
-	IsPriced               bool // Cost has an amount
-	Statuses, Refusals     countBadges
+	IsPriced               bool   // Cost has an amount
+	Statuses, Refusals     string // as text
+	StatusBadges           countBadges
+	RefusalBadges          countBadges
 	State                  exitState // set for the exits of a site
 	// Steps and FailedSteps are the SVG paths of the recent requests and failures, on one scale.
 	Steps, FailedSteps string
@@ -64,8 +66,10 @@ func trafficRowOf(now time.Time, t v1.Traffic) trafficRow {
 		Sent: traffictext.Bytes(float64(t.SentBytes)), Received: traffictext.Bytes(float64(t.ReceivedBytes)),
 	}
 	row.ProxyPath = proxyPathOf(t.Proxy)
-	row.Statuses = statusBadges(t, namedStatuses)
-	row.Refusals = refusalBadges(t)
+	row.Statuses = traffictext.Statuses(t, namedStatuses)
+	row.Refusals = traffictext.Refusals(t)
+	row.StatusBadges = statusBadges(t, namedStatuses)
+	row.RefusalBadges = refusalBadges(t)
 	row.IsPriced = len(t.Cost) > 0
 	if len(t.RecentRequests) > 0 {
 		peak := slices.Max(t.RecentRequests)
