@@ -69,6 +69,9 @@ func TestRuleCases_CatchBrokenRules(t *testing.T) {
 			"always fires": func(r *rule) { r.Expr = "(" + r.Expr + ") or on () vector(1)" },
 			"no delay":     func(r *rule) { r.For = "0s" },
 		} {
+			if name == unmodified && n > 0 { // the control is the same for every rule
+				continue
+			}
 			t.Run(r.Alert+"/"+name, func(t *testing.T) {
 				t.Parallel()
 				var all rules
