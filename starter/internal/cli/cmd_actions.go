@@ -60,6 +60,7 @@ func (a *app) holdCommand() *cobra.Command {
 	var h v1.Hold
 	cmd := &cobra.Command{
 		Use: "hold NAME…", Short: "Remove proxies from discovery but keep their instances", Args: atLeast(1),
+		SuggestFor:        []string{"pause"},
 		ValidArgsFunction: a.completeTargets(severalNames(), kindProxy), Annotations: printsNames(),
 		Example: "  egressfleet hold a --for 1h --reason billing",
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -5,10 +5,12 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/plancost"
@@ -41,6 +43,9 @@ func (a *app) scaleCommand() *cobra.Command {
 			var scale v1.Scale
 			if cmd.Flags().Changed("replicas") {
 				scale.Replicas = &replicas
+			} else if last := len(args) - 1; last > 0 && strings.Trim(args[last], "0123456789") == "" {
+				meant := withArgsAs(cmd, "--replicas", args[last:]) + " " + shellquote.Join(args[:last]...)
+				return slip(cmd, "--replicas is required", meant)
 			}
 			return a.runPoolAction(cmd, args, o, poolAction{
 				confirmation: fmt.Sprintf("is being scaled to %d", replicas), invalid: scale.Validate(), changesCost: true,

@@ -83,7 +83,7 @@ func (a *app) downCommand() *cobra.Command {
 	opts := cleanup.DownOptions{Types: a.Types}
 	cmd := &cobra.Command{
 		Use: "down [DIR]", Short: "Delete all instances of a fleet folder", Long: downHelp,
-		Args: between(0, 1), SuggestFor: []string{"stop", "shutdown", "destroy"},
+		Args: between(0, 1), SuggestFor: []string{"shutdown", "destroy"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := a.enterFolder(cmd, folderArg(args)); err != nil {
 				return err

@@ -49,7 +49,7 @@ func flagRulesOf(cmd *cobra.Command) (_ flagRules, isDeclared bool) {
 		onlyFiles    = flagRule{warning: "it works on this machine's files"}
 		noNamespaces = flagRule{refusal: "tokens belong to no namespace; omit -n"}
 		deletesAll   = flagRule{
-			refusal: `deletes in every namespace; omit -n, or use "egressfleet delete -n NAMESPACE" for a part`,
+			refusal: `deletes in every namespace; omit -n, or use "egressfleet delete -n NAMESPACE [KIND] NAME…"`,
 		}
 	)
 	refused := func(why string) flagRule { return flagRule{refusal: why} }

@@ -21,8 +21,10 @@ func onlySubcommands(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	switch name := nearestSubcommand(cmd, args[0]); {
+	case args[0] == "stop" && !cmd.HasParent(): // which can mean two very different things
+		return usagef(`unknown command "stop"; Ctrl-C stops "egressfleet up" and keeps the instances, ` +
+			`and "egressfleet down [DIR]" deletes them all`)
 	case name != "":
-		// The summary matters where the nearest command does more than the word says, as "down" does for "stop".
 		meant, _, _ := cmd.Find([]string{name})
 		return usagef("unknown command %q; did you mean %q?\n  %s: %s", args[0], meant.CommandPath(), name, meant.Short)
 	case cmd.HasParent(): // the word is not quoted, because after "token" it may be a token
@@ -46,6 +48,9 @@ func flagHint(cmd *cobra.Command, err error) string {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
 		return ""
+	}
+	if !cmd.HasParent() {
+		return "; a command's own flags go after its name"
 	}
 
 	hideUnusedFlags(cmd)
@@ -79,7 +84,7 @@ func probablyMeant(cmd *cobra.Command, args []string) string {
 		return ""
 	case flags.Lookup("filename") != nil:
 		return withArgsAs(cmd, "-f", args)
-	case flags.Lookup("provider") != nil:
+	case flags.Lookup("provider") != nil && !flags.Changed("all"):
 		return withArgsAs(cmd, "--provider", args)
 	case len(args) > 1, flags.Lookup("api") == nil:
 		return ""
@@ -92,7 +97,7 @@ func probablyMeant(cmd *cobra.Command, args []string) string {
 	case strings.Contains(args[0], "."):
 		return shellquote.Join(cmd.Root().Name(), "top", args[0])
 	default:
-		return shellquote.Join(cmd.Root().Name(), "explain", args[0])
+		return shellquote.Join(cmd.Root().Name(), "explain", "pool/"+args[0])
 	}
 }
 

@@ -23,7 +23,13 @@ import (
 func newCheckCommand(factories []registry.Factory) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
-		Use: "check", Short: "Exit 0 if the settings and their files are valid, and 2 otherwise", Args: cobra.NoArgs,
+		Use: "check", Short: "Exit 0 if the settings and their files are valid, and 2 otherwise",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return slip(cmd, errors.New("check takes no arguments; name the settings with --config FILE"))
+			}
+			return nil
+		},
 		Long: "Check exits with 0 if the settings and their files are valid, and with 2 otherwise. It uses no network.\n" +
 			`In a fleet folder, "egressfleet doctor" also tests the credentials, permissions and quotas at each provider.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

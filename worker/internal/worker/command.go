@@ -57,7 +57,7 @@ func NewCommand(run RunFunc, factories ...registry.Factory) *cobra.Command {
 	root.Flags().StringVar(&file, "config", "", "configuration file, in YAML")
 	root.Flags().Bool("version", false, "print the version") // cobra's own would also take -v
 	config.AddFlags(root.Flags())
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return lifecycle.Usage(err) })
+	root.SetFlagErrorFunc(slip)
 	printUsage := root.UsageFunc()
 	root.SetUsageFunc(func(cmd *cobra.Command) error {
 		config.PlainBooleans(cmd.Flags())
@@ -66,6 +66,11 @@ func NewCommand(run RunFunc, factories ...registry.Factory) *cobra.Command {
 	root.CompletionOptions.DisableDefaultCmd = true
 	root.AddCommand(newVersionCommand(), newConfigCommand(), newCheckCommand(factories), newReadyCommand())
 	return root
+}
+
+// slip adds the usage to the error of a wrong command line.
+func slip(cmd *cobra.Command, err error) error {
+	return lifecycle.Usage(fmt.Errorf("%w\nUsage: %s\nSee %s --help", err, cmd.UseLine(), cmd.CommandPath()))
 }
 
 func newVersionCommand() *cobra.Command {

@@ -363,6 +363,7 @@ func TestCommand_UsageErrors(t *testing.T) {
 	for want, args := range map[string][]string{
 		`installation: "A" is not a DNS label`:           {"--installation", "A"},
 		"/nowhere.yaml":                                  {"--config", "/nowhere.yaml"},
+		"--config FILE\nUsage: ":                         {"check", "a.yaml"},
 		"unknown flag: --frob":                           {"--frob"},
 		`unknown command "serve" for egressfleet-worker`: {"serve"},
 	} {

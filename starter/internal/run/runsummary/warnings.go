@@ -30,7 +30,7 @@ const (
 // DirectWarning is about a connection that has bypassed the proxy.
 func DirectWarning(c process.Connection, noProxy clientenv.NoProxy) string {
 	return fmt.Sprintf("%s has connected directly to %s, past every rate and robots.txt; %s says what each client needs; "+
-		"if that address is your own service, add its full host name to --no-proxy, or use %s",
+		"if that address is your own service, use %s",
 		c.Program, c.Address, runlink.ClientsHelp, noProxy.FlagWith(c.Address.Addr().String()))
 }
 
