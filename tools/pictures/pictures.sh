@@ -72,7 +72,7 @@ crawl() {
 # screenshot NAME WIDTH,HEIGHT URL
 screenshot() {
 	echo "pictures: $1.png"
-	chromium --headless --no-sandbox --disable-dev-shm-usage --hide-scrollbars --user-data-dir="$work/browser" \
+	timeout --verbose 120 chromium --headless --no-sandbox --disable-dev-shm-usage --hide-scrollbars --user-data-dir="$work/browser" \
 		--no-first-run --disable-background-networking --disable-component-update --disable-sync \
 		--window-size="$2" --virtual-time-budget=4000 --screenshot="$1.png" "$3" >>chromium.log 2>&1
 	pngquant --force --strip --nofs --output "$images/$1.png" "$1.png"
@@ -133,7 +133,7 @@ screenshot page 1280,676 "$page/"
 echo "pictures: session.svg"
 record tour 104x28 "$images/session.svg" --min-frame-duration 60 --max-frame-duration 3000 --loop-delay 6000
 picture_of_cli
-picture_of_history
 picture_of_ban
 picture_of_rollout
+picture_of_history
 rm -rf "$work"
