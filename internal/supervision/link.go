@@ -104,6 +104,8 @@ type Start struct {
 	ProblemsSocket string `json:"problemsSocket,omitempty"`
 	// RunsSocket, if set, is the path at which the gateway listens for package runlink.
 	RunsSocket string `json:"runsSocket,omitempty"`
+	// ProviderFlagsDir, if set, is the directory of the ProviderFlags that the worker must obey.
+	ProviderFlagsDir string `json:"providerFlagsDir,omitempty"`
 }
 
 // StateDir returns a directory that outlasts the worker, or "". Only the supervisor's workers use it.

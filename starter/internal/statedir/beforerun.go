@@ -5,6 +5,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/supervision"
 )
 
 // BeforeRun is what a folder had when "egressfleet run" started its fleet, and so what the last run must leave. It is
@@ -36,13 +37,24 @@ func (d *Dir) SaveBeforeRun(before BeforeRun) error {
 	return atomicfile.Write(d.Path(BeforeRunFile), []byte(before), FileMode)
 }
 
+// ProviderFlags returns the flags of a fleet that runs have started.
+func (d *Dir) ProviderFlags() supervision.ProviderFlags {
+	return supervision.ProviderFlags{Dir: d.Path(ProviderFlagsDir)}
+}
+
+// ClearProviderFlags clears the flags of all providers.
+func (d *Dir) ClearProviderFlags() error { return os.RemoveAll(d.Path(ProviderFlagsDir)) }
+
 // ForgetRuns undoes SaveBeforeRun for good, also across a crash of the machine.
 func (d *Dir) ForgetRuns() error {
 	if !d.Has(BeforeRunFile) {
-		return nil
+		return d.ClearProviderFlags()
 	}
 	if err := os.Remove(d.Path(BeforeRunFile)); err != nil {
 		return err
 	}
-	return atomicfile.SyncDir(d.Root())
+	if err := atomicfile.SyncDir(d.Root()); err != nil {
+		return err
+	}
+	return d.ClearProviderFlags()
 }

@@ -37,6 +37,8 @@ const (
 	LoginsDir      = "gateway/logins"
 	UsageFiles     = "gateway/budgets.*"
 
+	ProviderFlagsDir = "run-providers"
+
 	// In LogDir.
 	BackendLog = "backend.log"
 	FleetLog   = "fleet.log" // what "up" would print, for a fleet that "egressfleet run" has started
@@ -75,6 +77,7 @@ type File struct {
 //   - AppliedFile precedes the database. If it were newer, a Pool that the database lacks would count as deleted.
 //   - RecordFile follows the database. A database without it counts as a lost record, and an older one lacks backends.
 //   - BeforeRunFile follows the fleet's other files, so that the next run finishes an interrupted cleanup.
+//     Only ProviderFlagsDir is later, because that cleanup needs it.
 func Files() []File {
 	const inBackup, leftOut = true, false
 	return []File{
@@ -98,6 +101,7 @@ func Files() []File {
 		{GraceFile, WithFleet, leftOut, "The longest `gateway.shutdownGrace` of a worker, if it exceeds the default"},
 		{RecordFile, WithFleet, inBackup, "Each version of the providers file that has been used, without credentials"},
 		{BeforeRunFile, WithFleet, leftOut, "While `run` has started the fleet, what the folder had before"},
+		{ProviderFlagsDir, WithFleet, leftOut, "The providers that `run` has not listed or not used yet"},
 
 		{"gateway/last-good.json", UntilDown, leftOut, "The last good versions of your files"},
 

@@ -81,7 +81,7 @@ func TestFiles_AreInAnOrderThatSurvivesACrash(t *testing.T) {
 		}
 	}
 	require.Less(t, slices.Index(order, AppliedFile), slices.Index(order, DatabaseFile))
-	require.Equal(t, []string{RecordFile, BeforeRunFile}, order[len(order)-2:])
+	require.Equal(t, []string{RecordFile, BeforeRunFile, ProviderFlagsDir}, order[len(order)-3:])
 }
 
 func TestClear_KeepsTheRecordIfADirectoryCannotBeRead(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"sigs.k8s.io/yaml"
 
@@ -41,6 +42,9 @@ type Record struct {
 	Found map[string]bool `json:"found,omitempty"`
 	// Left holds the instances that a clean has learned of and has not seen disappear.
 	Left []KnownInstance `json:"left,omitempty"`
+	// Deleted holds, by UID, the creation time of each instance that a clean has seen disappear while the database still
+	// had it. Unlike Found, it outlasts a start of the fleet, which may stop again before it has noticed the loss.
+	Deleted map[string]time.Time `json:"deleted,omitempty"`
 
 	// read is the newest file as Add has read it. Unlike the copy, its entries have their prices.
 	read  []registry.Entry

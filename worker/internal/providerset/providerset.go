@@ -12,6 +12,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/internal/telemetry/tracing"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/decorators"
@@ -59,13 +60,14 @@ func Open(ctx context.Context, cfg config.Config, deps Deps) (*Set, error) {
 	reloads := NewReloadMetrics(deps.Metrics)
 	calls := decorators.NewMetrics(deps.Metrics)
 	tracer := deps.Traces.Work().Tracer(tracerName)
+	flags := supervision.ProviderFlags{Dir: deps.Life.Instructions().ProviderFlagsDir}
 	live := registry.NewLive(registry.LiveOptions{
 		File: cfg.ProvidersFile, Logger: deps.Log, StateDir: deps.Life.Instructions().StateDir(),
 		Options: registry.Options{
 			Installation: cfg.Installation, Factories: deps.Factories,
 			Instrument: func(name string, inner providers.Provider) providers.Provider {
 				deps.Observer.Prepare(inner)
-				return decorators.Stack(inner, name, tracer, calls)
+				return decorators.Stack(guard(inner, name, flags), name, tracer, calls)
 			},
 		},
 		Reloaded: func(o registry.Outcome) {

@@ -66,6 +66,8 @@ type Options struct {
 	// called with each change.
 	SecondCopy       bool
 	RecordSecondCopy func(bool) error
+	// IsWithheld reports whether nothing may be taken back on a provider. It may be nil.
+	IsWithheld func(provider string) bool
 	// Changed receives when the providers file has changed. It may be nil.
 	Changed <-chan struct{}
 }

@@ -82,6 +82,9 @@ func (a *Auditor) adopt(ctx context.Context, db Database, f finding) (_ v1.Proxy
 	if f.cause != unrecorded || f.Leftover || a.takenBack[f.Provider.Name] || a.SecondCopy {
 		return v1.Proxy{}, false, nil
 	}
+	if a.IsWithheld != nil && a.IsWithheld(f.Provider.Name) {
+		return v1.Proxy{}, false, nil
+	}
 	marks := fleet.Marked{
 		Provider: f.Provider.Name, ID: f.ID, UID: f.UID, Owner: f.Owner, SpecMark: f.SpecMark, Orphan: true,
 	}

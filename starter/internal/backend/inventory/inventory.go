@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
@@ -43,6 +44,8 @@ type Backend struct {
 	Err error // nil if it could be read completely
 	// Pending names the creates whose outcome is not known yet. They are normal while a worker runs.
 	Pending []string
+	// CreatesNothing is true with "maxInstances: 0".
+	CreatesNothing bool
 }
 
 // Query describes a listing.
@@ -66,7 +69,7 @@ func (q Query) List(ctx context.Context) Listing {
 		lists.Go(func() {
 			a, err := q.listBackend(ctx, b)
 			found[n] = a.resources
-			l.Backends[n] = Backend{Backend: b, Err: err, Pending: a.pending}
+			l.Backends[n] = Backend{Backend: b, Err: err, Pending: a.pending, CreatesNothing: a.createsNothing}
 		})
 	}
 	lists.Wait()
@@ -98,8 +101,9 @@ func OfFolder(ctx context.Context, state *statedir.Dir, types providertype.Table
 
 // answer is what one backend has listed.
 type answer struct {
-	resources []Resource
-	pending   []string
+	resources      []Resource
+	pending        []string
+	createsNothing bool
 }
 
 // listBackend tries each version of a former provider's settings, because an earlier one may have the credentials that
@@ -125,7 +129,9 @@ func (q Query) listEntry(ctx context.Context, b statedir.Backend, e registry.Ent
 	}
 	tests, err := q.listInstallation(ctx, b, e, installation)
 	tests.resources = slices.DeleteFunc(tests.resources, func(r Resource) bool { return !trial.IsTest(r.Instance) })
-	return answer{append(own.resources, tests.resources...), append(own.pending, tests.pending...)}, err
+	own.resources = append(own.resources, tests.resources...)
+	own.pending = append(own.pending, tests.pending...)
+	return own, err
 }
 
 func (q Query) listInstallation(
@@ -144,6 +150,9 @@ func (q Query) listInstallation(
 		prices, _ = price.Of(ctx, p) // falls back to the stated prices
 	}
 	a := answer{pending: listed.Pending}
+	if limit := ceiling.Of(p); limit != nil {
+		a.createsNothing = *limit == 0
+	}
 	for _, i := range listed.Instances {
 		a.resources = append(a.resources, Resource{Instance: i, Provider: e, Prices: prices})
 	}
@@ -189,9 +198,21 @@ func (l Listing) PendingErr() error {
 	return errors.Join(errs...)
 }
 
+// Instances returns the resources that are a reason to keep a fleet, unlike a stray disk or a test instance.
+func (l Listing) Instances() []Resource {
+	return slices.DeleteFunc(slices.Clone(l.Resources), func(r Resource) bool {
+		return trial.IsTest(r.Instance) || r.Leftover || r.Deleting
+	})
+}
+
+// Current returns the backends that the providers file has.
+func (l Listing) Current() []Backend {
+	return slices.DeleteFunc(slices.Clone(l.Backends), func(b Backend) bool { return !b.Current })
+}
+
 // CurrentErr is like Err, but ignores the backends that the providers file no longer has.
 func (l Listing) CurrentErr() error {
-	l.Backends = slices.DeleteFunc(slices.Clone(l.Backends), func(b Backend) bool { return !b.Current })
+	l.Backends = l.Current()
 	return l.Err()
 }
 

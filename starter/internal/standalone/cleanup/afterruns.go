@@ -57,6 +57,8 @@ func AfterRuns(ctx context.Context, opts DownOptions, out io.Writer) (err error)
 		return err
 	}
 	c.sparesUnknown = true
+	c.flags = state.ProviderFlags()
+	c.hadDatabase = before == statedir.HadDatabase
 	hasProviders := len(c.record.Backends()) > 0 // a folder may have only a list
 	if hasProviders {
 		c.logf("deleting the instances of %s …", c.installation)
@@ -64,7 +66,7 @@ func AfterRuns(ctx context.Context, opts DownOptions, out io.Writer) (err error)
 	if err := c.run(ctx); err != nil {
 		return err
 	}
-	if hasProviders {
+	if len(c.verified()) > 0 {
 		left := inventory.NoneLeft(c.verified())
 		if trial.AnyRecorded() {
 			left += `, except for the test instance of "doctor --create"`

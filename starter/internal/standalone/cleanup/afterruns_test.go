@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/foldertest"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
@@ -75,6 +76,47 @@ func TestAfterRuns_DoesNothingToAFleetThatIsTakenOverWhileItWaits(t *testing.T) 
 			require.NoError(t, AfterRuns(t.Context(), downOptions(), takeOver))
 			require.NotEmpty(t, cloud.Resources())
 			require.FileExists(t, f.state.Path(statedir.DatabaseFile))
+		})
+	}
+}
+
+func TestAfterRuns_NeedsAnAnswerOnlyFromTheProvidersThatWereUsed(t *testing.T) {
+	unused := []supervision.ProviderFlag{supervision.Unused}
+	withheld := []supervision.ProviderFlag{supervision.Unused, supervision.Withheld}
+	for name, row := range map[string]struct {
+		flags   []supervision.ProviderFlag
+		answers bool
+		wantErr string
+	}{
+		"used":                   {wantErr: `provider "spare" is unverified`},
+		"used by an earlier run": {flags: withheld[1:], wantErr: `provider "spare" is unverified`},
+		"lost during the run":    {flags: unused},
+		"never listed":           {flags: withheld},
+		"back with an instance":  {flags: withheld, answers: true, wantErr: "does not account for some instances"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newDownFixture(t)
+			cloud := f.startByRun(statedir.HadNothing)
+			spare := f.cloud("b")
+			f.up(cloud.Provider("cloud"), spare.Provider("spare"))
+			for _, flag := range row.flags {
+				require.NoError(t, f.state.ProviderFlags().Set("spare", flag))
+			}
+			if !row.answers {
+				expire(spare)
+			}
+
+			var out strings.Builder
+			err := AfterRuns(t.Context(), downOptions(), &out)
+			require.Empty(t, cloud.Resources())
+			require.NotEmpty(t, spare.Resources())
+			if row.wantErr != "" {
+				require.ErrorContains(t, err, row.wantErr)
+				return
+			}
+			require.NoError(t, err)
+			require.Contains(t, out.String(), "no instance is left on cloud\n")
+			require.False(t, f.state.Has(statedir.ProviderFlagsDir))
 		})
 	}
 }

@@ -16,6 +16,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
+	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/retry"
@@ -38,6 +39,9 @@ type cleaner struct {
 	shared bool
 	// sparesUnknown keeps the instances that a readable database has no record of. They fail the cleanup.
 	sparesUnknown bool
+	// flags and hadDatabase are set only after runs, for settleUnused.
+	flags       supervision.ProviderFlags
+	hadDatabase bool
 	// sweepsTrials also deletes the test instances of "doctor --create" that only their marks show.
 	sweepsTrials bool
 	keys         codec.Options // of the database
@@ -57,6 +61,7 @@ type cleaner struct {
 	record    *statedir.Record
 	saveErr   error
 	hasSpared bool
+	unswept   []string           // the providers that settleUnused has left alone
 	deleted   map[[2]string]bool // by ID and UID, because several versions of an entry may list one instance
 	printed   map[string]bool
 }
@@ -102,12 +107,20 @@ func (c *cleaner) waitForWorker(ctx context.Context) {
 }
 
 // readDatabase notes the instances that the proxies had when the worker stopped.
-func (c *cleaner) readDatabase(ctx context.Context, database proxyDatabase) (err error) {
-	if c.proxies, err = database.List(ctx, ""); err != nil {
+func (c *cleaner) readDatabase(ctx context.Context, database proxyDatabase) error {
+	proxies, err := database.List(ctx, "")
+	if err != nil {
 		return err
 	}
+	c.proxies = proxies
 	c.database = database
+	deletedBefore := c.record.Deleted
+	c.record.Deleted = map[string]time.Time{} // drops those that the database no longer has
 	for _, p := range c.proxies {
+		if createdAt, ok := deletedBefore[p.Metadata.UID]; ok && createdAt.Equal(p.Status.InstanceCreatedAt) {
+			c.record.Deleted[p.Metadata.UID] = createdAt
+			continue
+		}
 		if m := p.Metadata; p.Status.ProviderID != "" && !c.record.Found[m.UID] {
 			c.record.AddLeft(statedir.KnownInstance{
 				Provider: p.Spec.Provider, ID: p.Status.ProviderID, UID: m.UID, Owner: m.Namespace + "/" + m.Name,
@@ -152,6 +165,9 @@ func (c *cleaner) sweepIn(ctx context.Context, workDir string, targets []*target
 	var sweeps sync.WaitGroup
 	for _, t := range targets {
 		sweeps.Go(func() {
+			if isSettled := c.settleUnused(ctx, t); isSettled {
+				return
+			}
 			t.err = c.sweepEntry(ctx, t, t.Entries[0], retryLimit(t.Name, c.forget))
 			// An earlier version may have the credentials that work, or a firewall of its own to remove.
 			for _, e := range t.Entries[1:] {
@@ -323,8 +339,19 @@ func (c *cleaner) noteListing(t *target, own []providers.Instance, complete bool
 				c.deleted[[2]string{id, uid}] = true
 			}
 		}
+		c.noteDeleted()
 	}
 	c.saveErr = c.state.SaveRecord(c.record)
+}
+
+// noteDeleted updates Record.Deleted. The caller must hold mu.
+func (c *cleaner) noteDeleted() {
+	for _, p := range c.proxies {
+		isDeleted := c.deleted[[2]string{p.Status.ProviderID, p.Metadata.UID}]
+		if isDeleted && !p.Status.InstanceCreatedAt.IsZero() {
+			c.record.Deleted[p.Metadata.UID] = p.Status.InstanceCreatedAt
+		}
+	}
 }
 
 // logf prints a line once.

@@ -6,5 +6,6 @@
 // worker, so that the listings can be checked against the instances that its database knows (database.go).
 //
 // The database and the record are removed only when every backend is verified to be empty, or the user has named it in
-// --forget (unverified.go). A run that fails or is killed can therefore be repeated.
+// --forget (unverified.go). A run that fails or is killed can therefore be repeated. AfterRuns also does without
+// the answer of a provider to which no create was sent (unused.go).
 package cleanup

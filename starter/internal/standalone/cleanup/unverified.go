@@ -19,6 +19,12 @@ import (
 // ErrUnknownProvider means that --forget names a provider that the directory has no record of.
 var ErrUnknownProvider = errors.New("is not a recorded provider")
 
+// PartialError means that only some providers have kept a cleanup from finishing, and that another one works.
+type PartialError struct{ text string }
+
+// Error names those providers, and their known instances.
+func (e *PartialError) Error() string { return e.text }
+
 // checkForget verifies the names in --forget. A file of unknown content is named by its path.
 func (c *cleaner) checkForget() error {
 	known := map[string]bool{}
@@ -79,7 +85,7 @@ func (c *cleaner) needsDatabase() bool { return c.shared || c.record.Partial }
 // Instances also vanish because they are preempted or deleted by hand, which must not block
 // "down". So an empty listing is believed if something shows that it came from the right place.
 func (c *cleaner) mayBeElsewhere(i statedir.KnownInstance, targets []*target) bool {
-	if c.record.Found[i.UID] {
+	if c.record.Found[i.UID] || slices.Contains(c.unswept, i.Provider) {
 		return false
 	}
 	recorded, fixed := false, true
@@ -132,13 +138,19 @@ func (c *cleaner) conclude(targets []*target) error {
 	if len(names) > 0 {
 		text += "\nOr delete any instances there yourself, and drop the records with:\n  " + c.commandLine(names)
 	}
+	hasEmptyProvider := slices.ContainsFunc(c.verified(), func(b statedir.Backend) bool {
+		return b.Current && reasons[b.Name] == nil
+	})
+	if hasEmptyProvider && blockers == "" && c.databaseErr == nil {
+		return &PartialError{text}
+	}
 	return errors.New(text)
 }
 
 // verified returns the backends that a successful run has shown to be empty.
 func (c *cleaner) verified() []statedir.Backend {
 	return slices.DeleteFunc(c.record.Backends(), func(b statedir.Backend) bool {
-		return slices.Contains(c.forgotten, b.Name)
+		return slices.Contains(c.forgotten, b.Name) || slices.Contains(c.unswept, b.Name)
 	})
 }
 

@@ -56,6 +56,9 @@ func (s *workerService) spawn(opts workerOptions) (*workerProcess, error) {
 	opts.start.ProblemsSocket = worker.ProblemsSocket
 	opts.start.RunsSocket = worker.RunsSocket
 	opts.start.MemoryFile = worker.MemoryFile
+	if s.state.Has(statedir.ProviderFlagsDir) {
+		opts.start.ProviderFlagsDir = s.state.ProviderFlags().Dir
+	}
 	noteSettings := func(text []byte) { s.grace.note(s.state, worker, text) }
 	noteSettings(worker.Settings)
 

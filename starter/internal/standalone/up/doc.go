@@ -8,7 +8,8 @@
 //  3. Fleet.Stop stops the processes, and leaves the instances running.
 //  4. Fleet.Close unlocks the folder. Package cleanup can then delete the instances.
 //
-// ForRuns makes the same calls for the fleet that "egressfleet run" starts (forruns.go).
+// ForRuns makes the same calls for the fleet that "egressfleet run" starts (forruns.go). That fleet can start without
+// some of its providers (withheld.go).
 //
 // While the fleet runs, the problems of its status are printed, and sent to the owner (announce.go).
 //

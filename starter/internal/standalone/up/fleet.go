@@ -136,7 +136,7 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 		return err
 	}
 
-	existing, err := f.listExisting(ctx, cfg, hasFleet)
+	existing, err := f.listExisting(ctx, cfg, findings{hasFleet: hasFleet, entries: entries})
 	if err != nil {
 		return err
 	}
@@ -152,6 +152,12 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 			return err
 		}
 		first.folder.Memory = nil
+	}
+	hasList := cfg.Gateway.UpstreamsFile != "" || cfg.Gateway.UpstreamsURL != ""
+	if f.decidesOwnership() && !f.found.hasInstances() && !hasList {
+		if err := f.found.checkCeilings(cfg.ProvidersFile); err != nil {
+			return err
+		}
 	}
 
 	if err := f.state.CarryUsage(cfg.Gateway.StateDir); err != nil {

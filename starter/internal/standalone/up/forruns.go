@@ -11,7 +11,6 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
-	"github.com/egressfleet/egressfleet/starter/internal/backend/trial"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
@@ -74,6 +73,9 @@ func (f *Fleet) recordOwner() error {
 	if f.decidesOwnership() {
 		before = f.found.beforeRun()
 	}
+	if err := f.flagProviders(before); err != nil {
+		return err
+	}
 	f.beforeRun = before
 	return f.state.SaveBeforeRun(before)
 }
@@ -106,19 +108,12 @@ func (f *Fleet) wouldCreateInstances() bool {
 	})
 }
 
-func (found findings) hasInstances() bool { return len(found.instances()) > 0 }
-
-// instances leaves out what is no reason to keep a fleet, such as a stray disk.
-func (found findings) instances() []inventory.Resource {
-	return slices.DeleteFunc(slices.Clone(found.existing.Resources), func(r inventory.Resource) bool {
-		return trial.IsTest(r.Instance) || r.Leftover || r.Deleting
-	})
-}
+func (found findings) hasInstances() bool { return len(found.existing.Instances()) > 0 }
 
 // unaccountedError ends a run in a folder that has instances but no record of them. Nothing tells those of a killed job
 // from those of one that is still crawling. The advice precedes the list, which an alert may cut off.
 func (found findings) unaccountedError() error {
-	instances := found.instances()
+	instances := found.existing.Instances()
 	return fmt.Errorf("this folder's state does not account for %s, so nothing was created or deleted\n"+
 		`If no other copy of the folder is in use, a killed run has left them; delete them with "egressfleet down".`+
 		"\n"+`To keep them instead, start "egressfleet up", and run "egressfleet adopt --yes".`+

@@ -1,7 +1,6 @@
 package up
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/audit"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/retry"
@@ -25,15 +25,15 @@ const (
 )
 
 // listExisting lists the backends before the start, until checkListing passes. The providers are not recorded yet,
-// so a mistyped one never has to be verified.
-func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, hasFleet bool) (inventory.Listing, error) {
+// so a mistyped one never has to be verified. found has all but the listing.
+func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, found findings) (inventory.Listing, error) {
 	record, rejected, err := f.record.Preview(cfg)
 	if err != nil {
 		return inventory.Listing{}, err
 	}
 
 	timeout := listTimeout
-	if hasFleet && !f.decidesOwnership() {
+	if found.hasFleet && !f.decidesOwnership() {
 		timeout = startListTimeout
 	}
 	if len(record.Backends()) > 0 { // a folder may have only a list
@@ -41,9 +41,9 @@ func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, hasFleet 
 	}
 
 	query := inventory.Query{Types: f.types, Installation: cfg.Installation, Backends: record.Backends()}
-	found := findings{hasFleet: hasFleet}
+	began := time.Now()
 	err = retry.Begin(retry.Limit, func(text string) { f.logf("%s", text) }).Do(ctx, func() error {
-		if rejected != nil && !hasFleet {
+		if rejected != nil && !found.hasFleet {
 			return retry.Final(rejected)
 		}
 		listCtx, cancel := context.WithTimeout(ctx, timeout)
@@ -52,7 +52,15 @@ func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, hasFleet 
 		if ctx.Err() != nil { // the listing's error is then our own signal
 			return errors.New("the providers have not answered yet")
 		}
-		return found.checkListing(f.decidesOwnership())
+		if err := found.checkListing(f.decidesOwnership()); err != nil {
+			return err
+		}
+		// One failed call should not move a new fleet to its standby, which may cost more.
+		isPatient := !found.hasFleet && !found.hasInstances() && time.Since(began) < retry.BriefLimit
+		if err := found.primaryErr(); isPatient && retry.MayPass(err) && providers.RetryAfter(err) < retry.BriefLimit {
+			return err
+		}
+		return nil
 	})
 	if err == nil {
 		return found.existing, nil
@@ -72,14 +80,14 @@ func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, hasFleet 
 // checkListing returns why the start needs a better listing, or nil.
 //
 // A new database needs the answer of every provider, or it could create a second set of instances beside those of a
-// lost one. A run must also know whether the folder has any instance. If it guessed, it would either delete the user's,
-// or keep its own for good.
+// lost one. A run can do with fewer, because it leaves the others alone (withheld.go). If it guessed what they have, it
+// would either delete the user's instances, or keep its own for good.
 func (found findings) checkListing(decidesOwnership bool) error {
 	switch {
 	case decidesOwnership && found.hasInstances():
 		return nil
 	case decidesOwnership:
-		return cmp.Or(found.existing.Err(), found.existing.PendingErr())
+		return found.checkEnoughForRun()
 	case found.hasFleet:
 		return nil
 	default:
@@ -107,7 +115,12 @@ func (f *Fleet) newAuditor() *audit.Auditor {
 	return audit.New(audit.Options{
 		Types:        f.types,
 		Installation: f.current.Load().folder.Installation,
-		List:         f.list,
+		List: func(ctx context.Context, quotes bool) inventory.Listing {
+			listing := f.list(ctx, quotes)
+			f.releaseProviders(listing)
+			return listing
+		},
+		IsWithheld: f.isWithheld,
 		Connect: func(ctx context.Context, use func(audit.Database) error) error {
 			return f.current.Load().temporal.WithFleet(ctx, func(client *fleet.Client) error {
 				return use(auditedFleet{client, fleet.MembersOf(client)})
