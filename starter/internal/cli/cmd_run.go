@@ -19,7 +19,8 @@ const runHelp = `Run a crawler through the fleet of the folder DIR, or of the wo
 the working directory once its exits are ready, and keeps its terminal. A summary follows on stderr.
 
 run uses a running fleet, and leaves it running. Otherwise it starts the fleet, and afterwards
-deletes its instances, unless it had some before. Overlapping runs share the fleet.
+deletes its instances, unless it had some before. Overlapping runs share the fleet, and the one that
+has started it waits for the others.
 
 The command gets a proxy URL without a login, and a CA that only it trusts, in the variables that most
 clients read. "egressfleet help clients" says which need a change. Hosts in --no-proxy, by default

@@ -98,6 +98,11 @@ func TestPackages(t *testing.T) {
 		m.run(formats()[0].installing(newRelease))
 		timerStopsTheCrawlCleanly(m)
 	})
+	t.Run("two units in one folder", func(t *testing.T) {
+		m := boot(t, packages)
+		m.run(formats()[0].installing(newRelease))
+		secondUnitOutlivesTheFirst(m)
+	})
 	t.Run("service without a package", func(t *testing.T) {
 		m := boot(t, packages)
 		// The package has what `make install DESTDIR=bin/stage` and a checkout would provide.

@@ -16,6 +16,8 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
 )
 
+const waitsForOthers = "waiting for the other runs"
+
 func TestOverlappingRuns_ShareTheFleetUntilTheLastEnds(t *testing.T) {
 	t.Parallel()
 	f := newCloudFolder(t, hcloudfake.Options{})
@@ -31,13 +33,44 @@ func TestOverlappingRuns_ShareTheFleetUntilTheLastEnds(t *testing.T) {
 			runs[0], runs[i] = runs[i], runs[0]
 		}
 	}
-	require.Equal(t, 1, runs[0].end(0).Total.Requests)
+	_ = runs[0].stdin.Close()
+	runs[0].awaitOutput(waitsForOthers)
+	require.Contains(t, f.Read(runs[0].summaryFile), `"exitCode": 0`)
+	require.NoError(t, syscall.Kill(runs[0].pid, syscall.SIGTERM))
+	runs[0].WaitUntil(func() bool { return strings.Count(runs[0].Log.String(), waitsForOthers) == 2 })
 	f.requireProxied(runs[1])
 	_ = runs[2].stdin.Close()
 	require.Equal(t, 2, runs[1].end(0).Total.Requests)
 	require.Equal(t, 1, runs[2].awaitExit(0).Total.Requests)
+	require.Equal(t, 1, runs[0].awaitExit(0).Total.Requests)
 	f.requireNothingLeft()
 	require.Equal(t, 2, f.serversCreated())
+}
+
+func TestOverlappingRuns_GoOnAfterCtrlCHasEndedTheWaitOfTheFirst(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, hcloudfake.Options{})
+	first := f.startShell()
+	second := f.startShell()
+	_ = first.stdin.Close()
+	first.awaitOutput(waitsForOthers)
+	require.NoError(t, syscall.Kill(-first.pid, syscall.SIGINT))
+	first.awaitExit(0)
+	f.requireProxied(second)
+	second.end(0)
+	f.requireNothingLeft()
+}
+
+func TestOverlappingRuns_FailTheFirstTooIfVMsAreLeft(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, hcloudfake.Options{})
+	first := f.startShell()
+	second := f.startShell()
+	_ = first.stdin.Close()
+	first.awaitOutput(waitsForOthers)
+	defer refuseLogin(f.cloud)()
+	second.end(125)
+	require.Contains(t, first.awaitExit(125).Error, "instances may still be running and billed")
 }
 
 func TestRunningFleet_IsUsedThroughRestartsAndLeftRunning(t *testing.T) {

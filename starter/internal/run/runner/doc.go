@@ -9,8 +9,9 @@
 //     process look for connections that bypass the port.
 //  4. It takes the port back, and leaves the fleet. The last run to leave a host's fleet calls cleanup.AfterRuns.
 //  5. It prints its summary, and tells the owner if that is bad (notify.go).
+//  6. If it has started the host, it waits for the runs that are still using that (outlast.go).
 //
-// The fleet is not in the first run's own process, because that run must be able to exit while others go on.
+// The fleet is not in the first run's own process, because it must outlive a kill of that run.
 //
 // # Invariants
 //

@@ -32,6 +32,10 @@ type membership struct {
 
 	// hasJoined is set once the fleet may have been started or used for this run.
 	hasJoined bool
+	// hostExited is nil unless this run has started the host.
+	hostExited <-chan struct{}
+	// hasLeftOthers is set if other runs were using the fleet when this one left.
+	hasLeftOthers bool
 }
 
 // isRunning reports whether a process is supervising the folder's fleet.
@@ -54,9 +58,7 @@ func (m *membership) join(ctx context.Context) error {
 	_, running := isRunning()
 	before, _ := m.state.BeforeRun()
 	if before != statedir.HadInstances && isAlone && !running {
-		// What is left may be half deleted, and would take longer to repair than to replace.
-		_, _ = fmt.Fprintln(m.out, "cleaning up after an earlier run …")
-		if err := m.cleanUp(context.WithoutCancel(ctx)); err != nil {
+		if err := m.cleanUpEarlierRun(ctx); err != nil {
 			return err
 		}
 	}
@@ -66,7 +68,8 @@ func (m *membership) join(ctx context.Context) error {
 		if fleet, running := isRunning(); running {
 			return checkTakesRuns(fleet)
 		}
-		if err := startHost(ctx, m.state, m.out); !errors.Is(err, errInUse) {
+		m.hostExited, err = startHost(ctx, m.state, m.out)
+		if !errors.Is(err, errInUse) {
 			return err
 		}
 		if attempt == 0 {
@@ -75,6 +78,22 @@ func (m *membership) join(ctx context.Context) error {
 		_ = sleep.For(ctx, inUseRetryDelay)
 	}
 	return context.Cause(ctx)
+}
+
+// cleanUpEarlierRun deletes what is left, which may be half deleted, and would take longer to repair than to replace.
+//
+// If that fails on only some providers, this run goes on with the earlier one's database. It thereby inherits the
+// instances that are left, and fails at its end unless it can delete them then.
+func (m *membership) cleanUpEarlierRun(ctx context.Context) error {
+	_, _ = fmt.Fprintln(m.out, "cleaning up after an earlier run …")
+	err := m.cleanUp(context.WithoutCancel(ctx))
+	_, isPartial := errors.AsType[*cleanup.PartialError](err)
+	if !isPartial || !m.state.HasFleet() || ctx.Err() != nil {
+		return err
+	}
+	_, _ = fmt.Fprintf(m.out, "warning: %v\n", err)
+	_, _ = fmt.Fprintln(m.out, "going on with the providers that work; the deletion is tried again after the command")
+	return nil
 }
 
 func checkTakesRuns(fleet folder.Running) error {
@@ -98,6 +117,7 @@ func (m *membership) leave(ctx context.Context) error {
 	}
 	defer m.locks.unlockDoor()
 	if noneLeft := m.locks.dropLease(); !noneLeft {
+		m.hasLeftOthers = true
 		if _, startedByRun := m.state.BeforeRun(); startedByRun {
 			_, _ = fmt.Fprintln(m.out, "another run is still using the fleet, and will stop it")
 		}

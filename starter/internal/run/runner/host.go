@@ -117,17 +117,17 @@ func Host(ctx context.Context, types providertype.Table, toRun, log io.Writer) e
 }
 
 // startHost returns once a new host has started the fleet. After an error, the host has exited. Its text goes to out,
-// also after the start.
-func startHost(ctx context.Context, state *statedir.Dir, out io.Writer) error {
+// also after the start. gone is closed when it has exited.
+func startHost(ctx context.Context, state *statedir.Dir, out io.Writer) (gone <-chan struct{}, _ error) {
 	logPath := state.Path(statedir.LogDir, statedir.FleetLog)
 	host, news, err := spawnHost(logPath)
 	if err != nil {
-		return fmt.Errorf("cannot start the fleet's process: %w", err)
+		return nil, fmt.Errorf("cannot start the fleet's process: %w", err)
 	}
 	started := make(chan struct{})
-	exited := make(chan hostNews, 1)
+	exited := make(chan struct{})
+	var last hostNews // valid after exited
 	go func() {
-		var last hostNews
 		for decoder := json.NewDecoder(news); ; {
 			var next hostNews
 			if err := decoder.Decode(&next); err != nil {
@@ -142,27 +142,29 @@ func startHost(ctx context.Context, state *statedir.Dir, out io.Writer) error {
 			}
 		}
 		_ = host.Wait()
-		exited <- last
+		close(exited)
 	}()
 
 	select {
 	case <-started:
-		return nil
+		return exited, nil
 	case <-ctx.Done():
 		_ = host.Process.Signal(syscall.SIGTERM)
-		if last := <-exited; last.Error != "" {
-			return fmt.Errorf("%w: %s", context.Cause(ctx), last.Error)
+		<-exited
+		if last.Error != "" {
+			return nil, fmt.Errorf("%w: %s", context.Cause(ctx), last.Error)
 		}
-		return context.Cause(ctx)
-	case last := <-exited:
+		return nil, context.Cause(ctx)
+	case <-exited:
 		if last.InUse {
-			return errInUse
+			return nil, errInUse
 		}
 		if last.Error != "" {
-			return errors.New(last.Error)
+			return nil, errors.New(last.Error)
 		}
 		tail := strings.TrimRight(logfile.Tail(logPath, 0), "\n")
-		return fmt.Errorf("the fleet's process has ended (%s); last lines of %s:\n%s", host.ProcessState, logPath, tail)
+		return nil, fmt.Errorf("the fleet's process has ended (%s); last lines of %s:\n%s",
+			host.ProcessState, logPath, tail)
 	}
 }
 

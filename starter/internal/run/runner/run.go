@@ -62,6 +62,7 @@ type run struct {
 	discreetError string
 
 	settings settings.Folder // zero until the folder has been entered
+	fleet    *membership     // nil until its locks are open
 
 	summary runsummary.Summary
 	traffic runlink.Traffic
@@ -88,17 +89,36 @@ func Run(ctx context.Context, opts Options) (exitCode int, err error) {
 	err, cleanupErr := r.carryOut(ctx, summaryErr)
 	err = r.finishSummary(ctx, err, cleanupErr)
 	_, _ = io.WriteString(opts.Out, r.summary.Text())
-	if writeErr := r.writeSummary(summaryFile); writeErr != nil {
-		err = errors.Join(err, writeErr)
+	fail := func(cause error) {
+		err = errors.Join(err, cause)
 		r.summary.ExitCode = ExitFailure
 		r.summary.Error = err.Error()
 	}
+	if writeErr := r.writeSummary(summaryFile); writeErr != nil {
+		fail(writeErr)
+	}
 	r.notifyIfNeeded(ctx)
+
+	// The other runs may take hours, so the summary and the message have not waited for them.
+	if leftErr := r.outlastHost(context.WithoutCancel(ctx)); leftErr != nil {
+		fail(leftErr)
+		if summaryFile != nil {
+			rewritten, createErr := createSummary(summaryFile.Name())
+			err = errors.Join(err, createErr, r.writeSummary(rewritten))
+		}
+		r.notifyIfNeeded(ctx)
+	}
+	if r.fleet != nil {
+		r.fleet.locks.close()
+	}
 	return r.summary.ExitCode, err
 }
 
 // createSummary returns nil if there is no path.
 func createSummary(path string) (file *os.File, err error) {
+	if path != "" {
+		path, err = filepath.Abs(path) // the file's name must stay valid in the folder
+	}
 	if path != "" {
 		file, err = os.Create(path) //nolint:gosec // the user's own choice
 	}
@@ -165,21 +185,20 @@ func (r *run) carryOut(ctx context.Context, summaryErr error) (err, cleanupErr e
 	if err != nil {
 		return err, nil
 	}
-	defer locks.close()
 
 	timeout := fmt.Errorf("no exit was ready within the --start-timeout of %s", r.StartTimeout)
 	starting, cancel := context.WithTimeoutCause(ctx, r.StartTimeout, timeout)
 	defer cancel()
 	lasting := context.WithoutCancel(ctx)
 	down := cleanup.DownOptions{Types: r.Types, Settings: r.settings, Dir: r.Dir}
-	fleet := &membership{state: state, locks: locks, cleanup: down, out: r.out}
-	err = fleet.join(starting)
+	r.fleet = &membership{state: state, locks: locks, cleanup: down, out: r.out}
+	err = r.fleet.join(starting)
 	stopMeter := r.startMeter(lasting, state)
 	if err == nil {
 		err = r.runAttached(starting, cmd, state)
 	}
 	stopMeter()
-	return err, fleet.leave(lasting)
+	return err, r.fleet.leave(lasting)
 }
 
 // runAttached runs cmd through the fleet, unless starting ends before there is an exit.
