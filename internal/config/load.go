@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/spf13/viper"
 
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/document"
 )
 
@@ -145,12 +146,23 @@ func (l *layers) applyFlags(flags *pflag.FlagSet) {
 	}
 }
 
+// apply is set, but first refuses a secret in place of a file's name.
+func (s setting) apply(c *Config, text string) error {
+	namesFile := strings.HasSuffix(s.key, "File") || strings.HasSuffix(s.key, ".key") || s.key == "codec.keys"
+	if namesFile {
+		if err := limitfile.CheckName(text); err != nil {
+			return err
+		}
+	}
+	return s.set(c, text)
+}
+
 // config parses and validates the values.
 func (l *layers) config() (Config, error) {
 	var c Config
 	var errs []error
 	for _, s := range settings() {
-		if err := s.set(&c, l.values.GetString(s.key)); err != nil {
+		if err := s.apply(&c, l.values.GetString(s.key)); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w (%s)", s.key, err, l.source(s)))
 		}
 	}

@@ -138,8 +138,38 @@ func (e *Entry) read() (err error) {
 	if e.Block, err = block.JSON(); err != nil {
 		return err
 	}
+	if err := checkFileNames(block); err != nil {
+		return err
+	}
 	e.Verbatim, err = block.Verbatim()
 	return err
+}
+
+// checkFileNames refuses a secret in place of a file's name, at any depth of a block. It leaves other faults to the
+// block's decoder.
+func checkFileNames(v document.Value) error {
+	var children []document.Value
+	if v.IsList() {
+		children, _ = v.Items()
+	}
+	members, _ := v.Members()
+	for _, m := range members {
+		children = append(children, m.Value)
+		key := strings.ToLower(m.Key)
+		if key != "credentialsfile" && key != "keyfile" && key != "kubeconfig" {
+			continue
+		}
+		name, _ := m.Text()
+		if err := limitfile.CheckName(name); err != nil {
+			return m.Errorf("%v", err)
+		}
+	}
+	for _, child := range children {
+		if err := checkFileNames(child); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readPrices reads the price block. A provider type named "price" is older than that block and

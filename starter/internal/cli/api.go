@@ -99,6 +99,9 @@ func parseBaseURL(addr string) (string, error) {
 // token.
 func readToken(file string, getenv func(string) string) (string, error) {
 	token, from := getenv(config.EnvAPIToken), config.EnvAPIToken
+	if err := limitfile.CheckName(file); err != nil {
+		return "", usagef("--api-token-file: %w", err)
+	}
 	if file != "" {
 		text, err := limitfile.Read(file, limitfile.MaxToken)
 		if err != nil {
