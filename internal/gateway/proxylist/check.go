@@ -2,6 +2,7 @@ package proxylist
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 )
@@ -11,6 +12,8 @@ type Checked struct {
 	Text []byte
 	// Problems describes the lines that it will skip, without their text.
 	Problems []string
+	// HasLogins is true if the text is secret.
+	HasLogins bool
 }
 
 // Check reads a list once, so path may be a pipe. It fails unless the list has at least one valid line.
@@ -28,6 +31,7 @@ func Check(path string, opts Options) (Checked, error) {
 		return Checked{}, fmt.Errorf("%s: %w", path, err)
 	}
 	checked := Checked{Text: text}
+	checked.HasLogins = slices.ContainsFunc(l.entries, func(e Entry) bool { return e.User != "" || e.Password != "" })
 	for _, bad := range l.reported {
 		checked.Problems = append(checked.Problems, fmt.Sprintf("line %d will be skipped: %v", bad.number, bad.err))
 	}

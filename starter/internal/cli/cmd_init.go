@@ -21,6 +21,8 @@ const initHelp = `Write a fleet folder into DIR, or into the working directory: 
 a token, a random proxy login and, for VMs, cloud-init that installs Squid. The files are yours
 to edit, and init never overwrites one. "egressfleet run" or "up" starts the fleet.
 
+In a clone of a fleet folder, init without flags makes the secrets that git does not have.
+
 With --agent, the folder has polite rules for every site: it obeys robots.txt under that name, sends
 one request a second, and pauses after a 429 or a 503. With --list in place of --provider, it has no
 Pool, and uses only the proxies of that file. --max-instances bounds the bill, whatever a later edit
@@ -51,6 +53,8 @@ func (a *app) initCommand() *cobra.Command {
 				if err != nil {
 					return usagef("%s: --list: %w", cmd.CommandPath(), err)
 				}
+			case !cmd.Flags().Changed("provider") && folderAmong([]string{folderArg(args)}) != "":
+				return a.completeClone(cmd, folderArg(args))
 			case o.Provider == "":
 				return usagef("%s: --provider is required; use one of %s, or give --list", cmd.CommandPath(), types)
 			case !slices.Contains(folder.Types(), o.Provider):
@@ -74,6 +78,9 @@ func (a *app) initCommand() *cobra.Command {
 			result, err := folder.Init(dir, o)
 			if err != nil {
 				return fmt.Errorf("init: %w", err)
+			}
+			if hasList {
+				a.keepListOutOfGit(listFile)
 			}
 			return a.print(a.initText(dir, o, result))
 		},
@@ -100,6 +107,17 @@ func checkMaxInstances(cmd *cobra.Command, o folder.Options) error {
 			o.MaxInstances, folder.MinMaxInstances)
 	default:
 		return nil
+	}
+}
+
+// keepListOutOfGit is for the file that init has copied.
+func (a *app) keepListOutOfGit(path string) {
+	ignoreFile, err := folder.KeepOutOfRepository(path)
+	switch {
+	case err != nil:
+		a.warn("warning: keep %s out of git yourself: %v", path, err)
+	case ignoreFile != "":
+		a.warn("added %s to %s, because a list can hold passwords", path, ignoreFile)
 	}
 }
 
@@ -148,9 +166,6 @@ func (a *app) initText(dir string, o folder.Options, r folder.Result) string {
 		b.WriteString("\n" + initCost(a.Types, dir, providerType))
 	}
 
-	if len(r.ToIgnore) > 0 {
-		b.WriteString("\nAdd these to your .gitignore: " + strings.Join(r.ToIgnore, " ") + "\n")
-	}
 	if len(r.ToEdit) > 0 {
 		b.WriteString("\nFill in these lines:\n  " + strings.Join(r.ToEdit, "\n  ") + "\n")
 	}

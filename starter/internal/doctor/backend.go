@@ -140,6 +140,8 @@ func (d *Doctor) readCredentials(b *backend) {
 		// kvm checks its keys itself, and its other files are public.
 		if b.entry.Type != kvm.Type && !isCertificate {
 			d.checkPrivate(path)
+		} else if bytes.Contains(content, []byte("PRIVATE KEY-----")) {
+			d.secretFiles = append(d.secretFiles, path)
 		}
 	}
 }

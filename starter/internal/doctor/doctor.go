@@ -59,6 +59,8 @@ type Doctor struct {
 	backends []*backend
 	objects  []manifest.Entry // of the Pool file
 	uses     []*use
+	// secretFiles has the paths of the secrets that the checks have met.
+	secretFiles []string
 	// Each is false if its file is invalid.
 	settingsLoaded, poolLoaded, providersLoaded bool
 }
@@ -105,6 +107,8 @@ func (d *Doctor) Check(ctx context.Context) error {
 		}
 		d.checkSpecs()
 		d.checkNotify(ctx)
+		d.checkList()
+		d.checkGit(ctx)
 	}
 	d.checkMachine(ctx)
 	d.recoverTrials(ctx)

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
@@ -57,11 +59,30 @@ func (d *Doctor) checkKeyPair(setting string, pair config.TLS) {
 	d.checkPrivate(pair.Key)
 }
 
-// checkPrivate warns if other users may read or write a secret file.
+// checkPrivate warns if other users may read or write a secret file. It also notes the file for checkGit.
 func (d *Doctor) checkPrivate(path string) {
+	if path == "" {
+		return
+	}
+	d.secretFiles = append(d.secretFiles, path)
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0 {
 		d.add("", warning("file permissions", fmt.Sprintf("%s is open to other users (mode %o)", path, info.Mode().Perm()),
 			fmt.Sprintf("chmod 600 %q", path)))
+	}
+}
+
+// checkList reads the file of proxies, which a clone of the folder lacks.
+func (d *Doctor) checkList() {
+	path := d.config.Gateway.UpstreamsFile
+	if path == "" {
+		return
+	}
+	list, err := proxylist.Check(path, proxylist.Options{Format: d.config.Gateway.UpstreamsFormat})
+	if errors.Is(err, fs.ErrNotExist) {
+		d.add("", failed("list", path+" does not exist", "put your list of proxies there"))
+	}
+	if list.HasLogins {
+		d.secretFiles = append(d.secretFiles, path)
 	}
 }
 

@@ -52,8 +52,16 @@ func (d *Doctor) secretPath(ref v1.SecretRef) string {
 }
 
 func (d *Doctor) badSecret(field string, ref v1.SecretRef, err error, content string) []providers.Finding {
-	return []providers.Finding{failed("secrets", fmt.Sprintf("%s: %v", field, err),
-		fmt.Sprintf("write %s to %s", content, d.secretPath(ref)))}
+	fix := fmt.Sprintf("write %s to %s", content, d.secretPath(ref))
+	return []providers.Finding{failed("secrets", fmt.Sprintf("%s: %v", field, err), d.orComplete(ref, fix))}
+}
+
+// orComplete adds the command that makes a missing secret to a fix.
+func (d *Doctor) orComplete(ref v1.SecretRef, fix string) string {
+	if folder.IsMissing(&d.secrets, ref) {
+		return folder.CompleteAdvice + "; otherwise " + fix
+	}
+	return fix
 }
 
 // readLogin prefers authRef to healthCheck.proxyAuthRef for the requests, as the prober does.
@@ -103,8 +111,8 @@ func (d *Doctor) readCertificate(u *use) []providers.Finding {
 	}
 	var err error
 	if u.certificate, err = d.secrets.Certificate(*u.spec.TLS); err != nil {
-		return []providers.Finding{failed("secrets", "spec.tls: "+err.Error(),
-			`name the certificate that the cloud-init serves, or make a new pair with "egressfleet certificate create"`)}
+		fix := `name the certificate that the cloud-init serves, or make a new pair with "egressfleet certificate create"`
+		return []providers.Finding{failed("secrets", "spec.tls: "+err.Error(), d.orComplete(*u.spec.TLS, fix))}
 	}
 	if certpin.Warning(u.certificate, time.Now()) != "" {
 		return []providers.Finding{warning("certificate",

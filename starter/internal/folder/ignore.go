@@ -2,6 +2,7 @@ package folder
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -11,23 +12,53 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 )
 
+const gitDir = ".git"
+
+// ignoreSecrets makes git ignore the secrets and the state of the folder dir. Call it before writing any.
+func ignoreSecrets(dir string) (File, error) {
+	f := File{Path: IgnoreFile, Purpose: "keeps the secrets and the state out of git"}
+	if info, err := os.Lstat(filepath.Join(dir, IgnoreFile)); err == nil {
+		if info.Mode()&fs.ModeSymlink != 0 {
+			return f, fmt.Errorf("%s is a link, which git does not read; replace it with a file", IgnoreFile)
+		}
+		f.Purpose = "yours, which now also " + f.Purpose
+	}
+	for _, pattern := range []string{"/secrets/", "/" + StateDir + "/", "/" + TokenFile} {
+		if _, err := ignore(dir, pattern); err != nil {
+			return f, fmt.Errorf("cannot keep the secrets out of git: %w", err)
+		}
+	}
+	return f, nil
+}
+
 // KeepOutOfGit adds the file at path, which need not exist yet, to the ignore file of the fleet folder that it is in.
 // It returns the path of that ignore file if it has changed it.
-func KeepOutOfGit(path string) (changed string, _ error) {
+func KeepOutOfGit(path string) (changed string, _ error) { return ignoreBelow(path, SettingsFile) }
+
+// KeepOutOfRepository is like KeepOutOfGit, but also covers a file that is in a repository and outside the folder.
+func KeepOutOfRepository(path string) (changed string, _ error) {
+	return ignoreBelow(path, SettingsFile, gitDir)
+}
+
+// IsInRepository reports whether an absolute directory is in a working tree of git.
+func IsInRepository(dir string) bool { return nearestWith(dir, gitDir) != "" }
+
+// ignoreBelow adds path to the ignore file of the nearest directory that has one of the markers.
+func ignoreBelow(path string, markers ...string) (changed string, _ error) {
 	dir, err := realPath(filepath.Dir(path))
 	if err != nil {
 		return "", err
 	}
-	fleet := enclosing(dir)
-	if fleet == "" {
+	top := nearestWith(dir, markers...)
+	if top == "" {
 		return "", nil
 	}
-	name, err := filepath.Rel(fleet, filepath.Join(dir, filepath.Base(path)))
+	name, err := filepath.Rel(top, filepath.Join(dir, filepath.Base(path)))
 	if err != nil {
 		return "", err
 	}
 	literal := strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`, " ", `\ `, "\n", "?")
-	return ignore(fleet, "/"+literal.Replace(name))
+	return ignore(top, "/"+literal.Replace(name))
 }
 
 // realPath resolves links, so that a path's parents are those that git sees.
@@ -40,10 +71,14 @@ func realPath(path string) (string, error) {
 }
 
 // enclosing returns the nearest fleet folder at or above an absolute directory, or "".
-func enclosing(dir string) string {
+func enclosing(dir string) string { return nearestWith(dir, SettingsFile) }
+
+func nearestWith(dir string, markers ...string) string {
 	for ; ; dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, SettingsFile)); err == nil {
-			return dir
+		for _, marker := range markers {
+			if _, err := os.Stat(filepath.Join(dir, marker)); err == nil {
+				return dir
+			}
 		}
 		if dir == filepath.Dir(dir) {
 			return ""
@@ -60,7 +95,7 @@ func ignore(dir, pattern string) (changed string, err error) {
 		return "", err
 	}
 	lines := strings.Split(strings.ReplaceAll(string(text), "\r\n", "\n"), "\n")
-	if slices.Contains(lines, pattern) {
+	if isInForce(lines, pattern) {
 		return "", nil
 	}
 	if lines[len(lines)-1] != "" { // the last line has no end
@@ -72,4 +107,17 @@ func ignore(dir, pattern string) (changed string, err error) {
 	}
 	_, err = f.WriteString(pattern + "\n")
 	return path, errors.Join(err, f.Close())
+}
+
+// isInForce reports whether the lines of an ignore file have a pattern, and no later exception that could undo it.
+func isInForce(lines []string, pattern string) bool {
+	for _, line := range slices.Backward(lines) {
+		if line == pattern {
+			return true
+		}
+		if strings.HasPrefix(line, "!") {
+			return false
+		}
+	}
+	return false
 }

@@ -59,7 +59,6 @@ type Result struct {
 	FallbackTarget string   // empty unless HealthTarget is the default
 	Files          []File   // in the order written
 	ToEdit         []string // "file:number: line" of each placeholder
-	ToIgnore       []string // patterns for a .gitignore that already existed
 }
 
 // File is one file of a folder.
@@ -78,7 +77,7 @@ func Types() []string {
 }
 
 // Init writes a new fleet into dir, which it creates if needed. It writes nothing if one of the
-// files exists.
+// files exists, other than the ignore file, to which it appends.
 func Init(dir string, o Options) (Result, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -94,9 +93,6 @@ func Init(dir string, o Options) (Result, error) {
 	if r.Files, err = render(o, r); err != nil {
 		return Result{}, err
 	}
-	if _, err := os.Lstat(filepath.Join(dir, IgnoreFile)); err == nil { // a repository's own stays
-		r.ToIgnore, r.Files = strings.Fields(r.Files[0].text), r.Files[1:]
-	}
 	if err := checkAbsent(dir, r.Files); err != nil {
 		return Result{}, err
 	}
@@ -105,7 +101,17 @@ func Init(dir string, o Options) (Result, error) {
 			r.ToEdit = append(r.ToEdit, f.Path+":"+line)
 		}
 	}
-	return r, writeAll(dir, append(slices.Clone(r.Files), File{Path: runningFile}))
+
+	if err := os.MkdirAll(dir, dirMode); err != nil {
+		return Result{}, err
+	}
+	ignoreFile, err := ignoreSecrets(dir)
+	if err != nil {
+		return Result{}, err
+	}
+	err = writeAll(dir, append(slices.Clone(r.Files), File{Path: runningFile}))
+	r.Files = slices.Insert(r.Files, 0, ignoreFile)
+	return r, err
 }
 
 var notLabel = regexp.MustCompile(`[^a-z0-9]+`)
@@ -120,7 +126,7 @@ func installationName(dir string) string {
 	return cmp.Or(base, "fleet") + "-" + strings.ToLower(rand.Text()[:suffix])
 }
 
-// render returns the files of a folder with a new password, token and key. The first is IgnoreFile.
+// render returns the files of a folder with a new password, token and key.
 func render(o Options, r Result) ([]File, error) {
 	provider := o.Provider
 	own := "templates/provider-" + provider + ".tmpl"
@@ -163,11 +169,8 @@ func render(o Options, r Result) ([]File, error) {
 		return b.String()
 	}
 
-	login := "crawler:" + strings.ToLower(rand.Text())
-	files := []File{
-		{IgnoreFile, "keeps the secrets and the state out of git", execute("ignore")},
-		{ProvidersFile, "where proxies run", execute("providers")},
-	}
+	login := newLogin()
+	files := []File{{ProvidersFile, "where proxies run", execute("providers")}}
 	tokenFiles := []File{
 		{tokensFile, "hashes of the tokens for the API and the gateway", execute("tokens")},
 		{TokenFile, "the first token, which may do everything", token + "\n"},
@@ -204,7 +207,8 @@ func checkAbsent(dir string, files []File) error {
 		}
 	}
 	if len(present) > 0 {
-		return fmt.Errorf("%s already has %s, and init never overwrites; choose another folder",
+		return fmt.Errorf("%s already has %s, and init never overwrites; choose another folder, "+
+			"or run init without flags to make only the secrets that a fleet folder lacks",
 			dir, strings.Join(present, ", "))
 	}
 	return nil

@@ -169,10 +169,9 @@ func TestInit_NeverOverwrites(t *testing.T) {
 
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, IgnoreFile), []byte("mine"), 0o600))
-	result, err := Init(dir, Options{Provider: "local"})
+	_, err := Init(dir, Options{Provider: "local"})
 	require.NoError(t, err)
-	require.Equal(t, "mine", read(t, dir, IgnoreFile))
-	require.Contains(t, result.ToIgnore, "/secrets/")
+	require.Equal(t, "mine\n/secrets/\n/state/\n/token\n", read(t, dir, IgnoreFile))
 }
 
 func TestInstallationName_IsDNSLabel(t *testing.T) {

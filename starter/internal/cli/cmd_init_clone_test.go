@@ -1,0 +1,105 @@
+package cli
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const initHetzner = "init --provider hetzner --health-target 127.0.0.1:1"
+
+func TestInit_StagesNoSecretInAnyLayout(t *testing.T) {
+	if _, err := exec.LookPath("git"); err != nil {
+		t.Skip("git is not installed")
+	}
+	for _, ignored := range []string{"*.pyc", "/token\r\n/secrets/\r\n!*\r\n"} {
+		for _, line := range []string{initHetzner, initHetzner + " a/b", "init --list bought", "init a --list bought"} {
+			t.Chdir(t.TempDir())
+			require.NoError(t, exec.CommandContext(t.Context(), "git", "init").Run())
+			require.NoError(t, os.WriteFile(".gitignore", []byte(ignored), 0o600))
+			if strings.Contains(line, "--list") {
+				require.NoError(t, os.WriteFile("bought", []byte("http://user:password@127.0.0.1:1\n"), 0o600))
+			}
+			_, errOut, code := runLine(t, nil, line)
+			require.Zero(t, code, errOut)
+
+			staged, err := exec.CommandContext(t.Context(), "git", "add", "--all", "--dry-run").Output()
+			require.NoError(t, err)
+			require.Contains(t, string(staged), "egressfleet.yaml")
+			require.NotRegexp(t, "secrets/|state/|token'|bought", string(staged), line)
+		}
+	}
+}
+
+func TestInit_RefusesAnIgnoreFileThatGitWouldNotRead(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.Symlink("elsewhere", ".gitignore"))
+	_, errOut, _ := runLine(t, nil, initHetzner)
+	require.Contains(t, errOut, ".gitignore is a link")
+	require.NoFileExists(t, "token")
+}
+
+func TestInit_MakesOnlyTheMissingSecretsThatFitTheRest(t *testing.T) {
+	const login, cloudInit, certificate = "secrets/proxy/login", "secrets/proxy/cloud-init", "secrets/proxy/certificate"
+	read := func(path string) string {
+		text, _ := os.ReadFile(path)
+		return string(text)
+	}
+	for _, tc := range []struct {
+		removed []string
+		want    string
+		code    int
+	}{
+		{nil, "has all the secrets", 0},
+		{[]string{login, cloudInit, certificate, "token", "state/running.json"}, "hash was added to tokens.yaml", 0},
+		{[]string{cloudInit, certificate}, "without any edits", 0},
+		{[]string{login, "token"}, "must match the existing cloud-init", 1},
+		{[]string{certificate}, "must match the key", 1},
+		{[]string{cloudInit}, "must hold the key", 1},
+	} {
+		t.Chdir(t.TempDir())
+		_, errOut, code := runLine(t, nil, initHetzner)
+		require.Zero(t, code, errOut)
+		for _, path := range tc.removed {
+			require.NoError(t, os.Remove(path))
+		}
+		before := map[string]string{}
+		for _, path := range []string{login, cloudInit, certificate, "token", "tokens.yaml"} {
+			before[path] = read(path)
+		}
+
+		out, errOut, code := runLine(t, nil, "init")
+		require.Contains(t, out+errOut, tc.want)
+		require.Equal(t, tc.code, code)
+		for path, text := range before {
+			require.True(t, strings.HasPrefix(read(path), text), path)
+		}
+		for _, path := range tc.removed {
+			_, err := os.Stat(path)
+			require.Equal(t, code == 0, err == nil, path)
+		}
+		if code == 0 {
+			require.Contains(t, read(cloudInit), read(login))
+		}
+	}
+}
+
+func TestInit_LeavesASecretThatAVariableHolds(t *testing.T) {
+	t.Chdir(t.TempDir())
+	_, errOut, code := runLine(t, nil, initHetzner)
+	require.Zero(t, code, errOut)
+	require.NoError(t, os.RemoveAll("secrets"))
+	t.Setenv("EGRESSFLEET_SECRET_PROXY_LOGIN", "crawler:from-variable")
+
+	_, _, code = runLine(t, nil, "init --agent ShopBot")
+	require.Equal(t, exitUsage, code)
+	_, errOut, code = runLine(t, nil, "init")
+	require.Zero(t, code, errOut)
+	require.NoFileExists(t, "secrets/proxy/login")
+	text, err := os.ReadFile("secrets/proxy/cloud-init")
+	require.NoError(t, err)
+	require.Contains(t, string(text), "crawler:from-variable")
+}

@@ -1,0 +1,48 @@
+package up
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/egressfleet/egressfleet/internal/secrets"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/manifest"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
+)
+
+// checkSecrets fails only for a run that could get no exit. Otherwise it warns, because the rest of the fleet works,
+// and a Pool recovers once its secrets appear.
+func (f *Fleet) checkSecrets() error {
+	stopsAll, err := missingSecrets(f.current.Load().folder, f.found.entries)
+	if err == nil {
+		return nil
+	}
+	if stopsAll && f.decidesOwnership() && !f.found.hasFleet {
+		return err
+	}
+	f.logf("warning: %v", err)
+	return nil
+}
+
+// missingSecrets names the secrets that entries lack, and reports whether that leaves the folder without any exit.
+func missingSecrets(cfg settings.Folder, entries []manifest.Entry) (stopsAll bool, _ error) {
+	store := &secrets.Store{Dir: cfg.SecretsDir, Getenv: os.Getenv}
+	stopsAll = cfg.Gateway.UpstreamsFile == "" && cfg.Gateway.UpstreamsURL == ""
+	var paths []string
+	for _, e := range entries {
+		missing := folder.MissingSecrets(store, e)
+		if len(missing) == 0 {
+			stopsAll = false
+		}
+		paths = append(paths, missing...)
+	}
+	if len(paths) == 0 {
+		return false, nil
+	}
+
+	slices.Sort(paths)
+	list := strings.Join(slices.Compact(paths), ", ")
+	return stopsAll, fmt.Errorf("%s needs %s, which the folder lacks; %s", folder.PoolFile, list, folder.CompleteAdvice)
+}
