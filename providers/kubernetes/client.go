@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/url"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/flowcontrol"
 
+	"github.com/egressfleet/egressfleet/internal/base/keepalive"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -25,9 +25,6 @@ const (
 	dialTimeout      = 5 * time.Second
 	handshakeTimeout = 5 * time.Second
 	idleTimeout      = 90 * time.Second
-	// Idle HTTP/2 connections are pinged, because a load balancer may have dropped them.
-	pingAfter   = 30 * time.Second
-	pingTimeout = 15 * time.Second
 )
 
 const userAgent = "egressfleet"
@@ -98,9 +95,8 @@ func newClient(cfg *rest.Config, limiter flowcontrol.RateLimiter) (api, func(), 
 	// client-go's own transport takes defaults from the environment.
 	base := &http.Transport{
 		Proxy: proxy, TLSClientConfig: tlsConfig, TLSHandshakeTimeout: handshakeTimeout, IdleConnTimeout: idleTimeout,
-		DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, ForceAttemptHTTP2: true,
-		HTTP2: &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
 	}
+	keepalive.Enable(base, dialTimeout)
 
 	cfg.UserAgent = userAgent
 	cfg.RateLimiter = limiter

@@ -9,14 +9,18 @@ import (
 	"go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/egressfleet/egressfleet/internal/base/keepalive"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
 // idlePerHost is high because all of a provider's concurrent requests go to few hosts.
 const idlePerHost = 32
 
+// dialTimeout is that of http.DefaultTransport.
+const dialTimeout = 30 * time.Second
+
 // NewTransport returns a connection pool for one provider, which must call CloseIdleConnections
-// when it is closed.
+// when it is closed. The pool drops a connection that has died, as after a change of network.
 func NewTransport() *http.Transport {
 	base, ok := http.DefaultTransport.(*http.Transport)
 	if !ok {
@@ -24,6 +28,7 @@ func NewTransport() *http.Transport {
 	}
 	pool := base.Clone()
 	pool.MaxIdleConnsPerHost = idlePerHost
+	keepalive.Enable(pool, dialTimeout)
 	return pool
 }
 

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/keepalive"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
@@ -66,7 +67,7 @@ type Response struct {
 func NewClient(peer Peer, opts ClientOptions) *Client {
 	dial := opts.Dial
 	if dial == nil {
-		dial = (&net.Dialer{Timeout: opts.Timeout}).DialContext
+		dial = keepalive.Dialer(opts.Timeout).DialContext
 	}
 	scheme := "http://"
 	if opts.CertificateFile != "" {

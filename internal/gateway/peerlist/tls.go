@@ -10,6 +10,7 @@ import (
 	"net"
 	"strings"
 
+	"github.com/egressfleet/egressfleet/internal/base/keepalive"
 	"github.com/egressfleet/egressfleet/internal/base/keypair"
 )
 
@@ -31,7 +32,10 @@ func dialTLS(ctx context.Context, peer Peer, certificateFile string) (net.Conn, 
 		roots.AddCert(certificate)
 	}
 	dial := func(name string) (net.Conn, error) {
-		dialer := tls.Dialer{Config: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, ServerName: name}}
+		dialer := tls.Dialer{
+			NetDialer: keepalive.Dialer(0), // ctx has the timeout
+			Config:    &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, ServerName: name},
+		}
 		return dialer.DialContext(ctx, "tcp", peer.Address)
 	}
 	if name := firstName(certificates[0]); name != "" {

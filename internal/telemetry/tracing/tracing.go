@@ -50,7 +50,7 @@ func Open(ctx context.Context, o Options) (*Traces, error) {
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
 		o.Log.Warn("spans were not exported", slog.String("error", err.Error()))
 	}))
-	return New(ctx, o.Version, sdktrace.WithBatcher(exporter))
+	return New(ctx, o.Version, sdktrace.WithBatcher(&reconnectingExporter{current: exporter}))
 }
 
 // New returns Traces with the given provider options.

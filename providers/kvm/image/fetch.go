@@ -9,6 +9,7 @@ import (
 
 	"github.com/digitalocean/go-libvirt"
 
+	"github.com/egressfleet/egressfleet/internal/base/keepalive"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -42,9 +43,10 @@ type Fetcher struct {
 func New(client *http.Client) *Fetcher {
 	if client == nil {
 		transport := &http.Transport{
-			Proxy: nil, ForceAttemptHTTP2: true, DisableCompression: true,
+			Proxy: nil, DisableCompression: true,
 			TLSHandshakeTimeout: 10 * time.Second, ResponseHeaderTimeout: 30 * time.Second, IdleConnTimeout: time.Minute,
 		}
+		keepalive.Enable(transport, 30*time.Second)
 		client = &http.Client{Transport: transport}
 	}
 	return &Fetcher{
