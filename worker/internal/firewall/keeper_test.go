@@ -275,3 +275,24 @@ func TestKeeper_AsksOnlyForAManagedFirewall(t *testing.T) {
 		require.Empty(t, f.log.String(), "without auto, the target need not report an address")
 	})
 }
+
+func TestKeeper_IsBehindUntilAnUpdateSucceedsAndThenReportsIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, home)
+		c := f.add("auto", "auto")
+		f.start()
+		advance(secondPassDelay + time.Second)
+		require.Empty(t, f.keeper.UpdatedWithin(time.Minute), "the second pass is no new update")
+
+		f.set(func() { c.hang = true })
+		f.answer(moved)
+		advance(round)
+		require.True(t, f.keeper.Behind(f, "auto"))
+		require.Empty(t, f.keeper.UpdatedWithin(time.Minute))
+
+		f.set(func() { c.hang = false })
+		advance(syncTimeout + minRetry)
+		require.False(t, f.keeper.Behind(f, "auto"))
+		require.Equal(t, []string{"auto"}, f.keeper.UpdatedWithin(time.Minute))
+	})
+}

@@ -20,7 +20,10 @@ const (
 // update is the work of bringing one provider's firewall to its current ranges.
 type update struct {
 	cancel context.CancelFunc
-	err    error // of the last attempt; guarded by Keeper.mu
+
+	// These are guarded by Keeper.mu.
+	err         error     // of the last attempt
+	succeededAt time.Time // of the first attempt that has succeeded
 }
 
 // startUpdates gives each provider the address, and updates those whose ranges may have changed. Each
@@ -83,6 +86,9 @@ func (k *Keeper) syncUntilDone(ctx context.Context, all Providers, name string, 
 		}
 		k.mu.Lock()
 		u.err = err
+		if err == nil && u.succeededAt.IsZero() {
+			u.succeededAt = time.Now()
+		}
 		k.mu.Unlock()
 		if err == nil {
 			return true
@@ -118,12 +124,32 @@ func (k *Keeper) updateError(name string) error {
 }
 
 // Behind reports whether a provider's firewall may lack this machine's address because auto has no
-// address yet, or because the update fails.
+// address yet, or because the update is under way or fails.
 func (k *Keeper) Behind(all Providers, name string) bool {
 	ranges := managedRanges(all)[name]
 	if ranges == nil {
 		return false
 	}
-	_, err := ranges.Current()
-	return err != nil || k.updateError(name) != nil
+	if _, err := ranges.Current(); err != nil {
+		return true
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	u := k.updates[name]
+	if u == nil {
+		return false
+	}
+	return u.err != nil || u.succeededAt.IsZero()
+}
+
+// UpdatedWithin returns the providers whose firewall has been brought to its current ranges within the last period.
+func (k *Keeper) UpdatedWithin(period time.Duration) (names []string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for name, u := range k.updates {
+		if time.Since(u.succeededAt) < period {
+			names = append(names, name)
+		}
+	}
+	return names
 }
