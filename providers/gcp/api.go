@@ -10,7 +10,7 @@ import (
 )
 
 // computeAPI is the part of Compute Engine that the provider uses. Each HTTP request has its own
-// timeout and is never retried.
+// timeout and is retried only by withTokenRenewal.
 type computeAPI interface {
 	getInstance(ctx context.Context, ref instanceRef) (*computepb.Instance, error)
 	// insertInstance returns the original operation if requestID was used before.

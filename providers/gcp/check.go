@@ -172,8 +172,8 @@ func checkReason(err error) string {
 		}
 		return providers.ReasonAPIError
 	}
-	if _, ok := errors.AsType[*credentialError](err); ok {
-		return providers.ReasonUnauthorized
+	if e, ok := errors.AsType[*credentialError](err); ok {
+		return e.reason
 	}
 	_, network := errors.AsType[net.Error](err)
 	if _, wrapped := errors.AsType[*url.Error](err); network || wrapped {

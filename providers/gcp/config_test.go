@@ -143,6 +143,6 @@ func TestGuide_RoleMatchesRequiredPermissions(t *testing.T) {
 	for line := range strings.Lines(role) {
 		listed = append(listed, strings.TrimSpace(strings.TrimPrefix(line, "- ")))
 	}
-	const forDoctor = "compute.machineTypes.get"
-	require.ElementsMatch(t, append(gcp.RequiredPermissions(f.Provider), forDoctor), listed)
+	forDoctor := []string{"compute.machineTypes.get", "compute.instances.getSerialPortOutput"}
+	require.ElementsMatch(t, append(gcp.RequiredPermissions(f.Provider), forDoctor...), listed)
 }

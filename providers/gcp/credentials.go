@@ -26,7 +26,7 @@ const oauthScope = "https://www.googleapis.com/auth/cloud-platform"
 
 const maxKeyBytes = 64 << 10
 
-// tokenSource reads the credential file on every request, so a rotated or late-mounted file
+// tokenSource reads the credential file on every request, so a new login or a rotated or late-mounted file
 // takes effect immediately.
 type tokenSource struct {
 	file     string
@@ -38,7 +38,10 @@ type tokenSource struct {
 }
 
 // credentialError means that a request was not sent because no token was available.
-type credentialError struct{ error }
+type credentialError struct {
+	error
+	reason string // for the provider check
+}
 
 func (n *credentialError) Unwrap() error { return n.error }
 
@@ -57,11 +60,11 @@ func (t *tokenSource) authorize(r *http.Request) (*http.Request, error) {
 	ctx := r.Context()
 	creds, err := t.current(ctx)
 	if err != nil {
-		return nil, &credentialError{err}
+		return nil, &credentialError{err, providers.ReasonUnauthorized}
 	}
 	token, err := creds.Token(ctx)
 	if err != nil {
-		return nil, tokenError(ctx, err)
+		return nil, t.tokenError(ctx, creds, err)
 	}
 	r = r.Clone(ctx)
 	r.Header.Set("Authorization", token.Type+" "+token.Value)
@@ -101,19 +104,39 @@ func (t *tokenSource) current(ctx context.Context) (*auth.Credentials, error) {
 	return t.cached, nil
 }
 
-// defaultCredentials finds application default credentials. Failures are not cached, because the
-// metadata server may start late.
+// defaultCredentials finds application default credentials, and does so again when their file has changed. Failures
+// are not cached, because the metadata server may start late.
 func (t *tokenSource) defaultCredentials() (*auth.Credentials, error) {
-	if t.cached != nil {
+	var content []byte
+	if file := defaultFile(); file != "" {
+		content, _ = readKey(file) // DetectDefault decides what an unreadable file means
+	}
+	sum := sha256.Sum256(content)
+	if t.cached != nil && sum == t.digest {
 		return t.cached, nil
 	}
+
 	creds, err := credentials.DetectDefault(t.options())
-	if err != nil {
-		return nil, providerkit.Transientf("application default credentials were not found: set credentialsFile, " +
-			"or give the worker an identity")
+	switch {
+	case err == nil:
+		t.cached = creds
+		t.digest = sum
+	case t.cached == nil:
+		return nil, providerkit.Transientf("application default credentials were not found: run %q, "+
+			"set credentialsFile, or give the worker an identity", loginCommand)
 	}
-	t.cached = creds
-	return creds, nil
+	return t.cached, nil
+}
+
+// dropLoginToken makes the next request fetch a new token, if the credentials are a person's login.
+func (t *tokenSource) dropLoginToken() (dropped bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.cached == nil || renewalCommand(t.cached) == "" {
+		return false
+	}
+	clear(t.digest[:])
+	return true
 }
 
 func (t *tokenSource) options() *credentials.DetectOptions { return detectOptions(t.client) }
@@ -171,29 +194,4 @@ func parseKey(content []byte, client *http.Client) (*auth.Credentials, error) {
 		return nil, fmt.Errorf("is not a valid %s credential: a field is missing or invalid", head.Type)
 	}
 	return creds, nil
-}
-
-// tokenError describes a failed token request. It omits the response body, which may echo
-// secrets.
-func tokenError(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	if e, ok := errors.AsType[*auth.Error](err); ok && e.Response != nil {
-		return &credentialError{providerkit.Transientf("no access token: the token server returned %d %s",
-			e.Response.StatusCode, tokenReason(e.Body))}
-	}
-	return &credentialError{providerkit.Transientf(
-		"no access token: the token server is unreachable or rejected the request")}
-}
-
-// tokenReason returns the OAuth error code in body, such as invalid_grant.
-func tokenReason(body []byte) string {
-	var resp struct {
-		Error string `json:"error"`
-	}
-	if json.Unmarshal(body, &resp) != nil || !oauthCodeRE.MatchString(resp.Error) {
-		return "without a reason"
-	}
-	return resp.Error
 }

@@ -38,6 +38,7 @@ type Provider struct {
 	installation string
 	reporter     providerkit.Reporter
 	settings     settings
+	keyFile      string // see CredentialFiles
 	api          computeAPI
 	stockouts    *stockouts
 	cleared      *clearedFailures
@@ -79,10 +80,15 @@ func New(ctx context.Context, name, installation string, cfg Config) (*Provider,
 		providers.Logger(ctx).LogAttrs(ctx, slog.LevelWarn, "gcp authentication is disabled",
 			slog.String("provider", name), slog.String("endpoint", settings.Endpoint))
 	}
+	keyFile := settings.CredentialsFile
+	if keyFile == "" && !settings.InsecureNoAuthentication {
+		keyFile = defaultFile()
+	}
 	return &Provider{
 		name: name, installation: installation, settings: settings, api: api,
 		stockouts: newStockouts(settings.stockoutTTL), cleared: newClearedFailures(), regions: newRegionCache(),
 		poll: defaultPoller, now: time.Now,
+		keyFile:  keyFile,
 		reporter: providerkit.Reporter{Type: Type, Name: name},
 	}, nil
 }
@@ -103,13 +109,13 @@ func checkKey(path string) error {
 	return nil
 }
 
-// CredentialFiles returns the configured file. Google's library does not expose the location of
-// application default credentials.
+// CredentialFiles returns the configured file, or else that of the application default credentials if New found one.
+// A new login then wakes the proxies that wait for it.
 func (p *Provider) CredentialFiles() []string {
-	if p.settings.CredentialsFile == "" {
+	if p.keyFile == "" {
 		return nil
 	}
-	return []string{p.settings.CredentialsFile}
+	return []string{p.keyFile}
 }
 
 // DefaultMachineType returns the machine type of a Proxy that names none.

@@ -84,7 +84,7 @@ func newRoundTripper(ctx context.Context, s settings, base http.RoundTripper) (h
 		return nil, fmt.Errorf("endpoint: %w", err)
 	}
 	tokens := newTokenSource(s, base)
-	return roundTrip(func(r *http.Request) (*http.Response, error) { //nolint:contextcheck // uses the request's context
+	send := roundTrip(func(r *http.Request) (*http.Response, error) { //nolint:contextcheck // uses the request's context
 		r, err := tokens.authorize(r)
 		if err != nil {
 			return nil, err
@@ -93,7 +93,34 @@ func newRoundTripper(ctx context.Context, s settings, base http.RoundTripper) (h
 			return traced.RoundTrip(r)
 		}
 		return logged.RoundTrip(r)
-	}), nil
+	})
+	return withTokenRenewal(tokens, send), nil
+}
+
+// withTokenRenewal repeats a request once, with a new token, if the API has refused the token of a person's login.
+// A login can end while its token seems valid for up to an hour, and only the token server says that it has.
+func withTokenRenewal(tokens *tokenSource, send roundTrip) roundTrip {
+	return func(r *http.Request) (*http.Response, error) {
+		response, err := send(r)
+		if err != nil || response.StatusCode != http.StatusUnauthorized {
+			return response, err
+		}
+		dropped := tokens.dropLoginToken()
+		canRepeat := r.Body == nil || r.GetBody != nil
+		if !dropped || !canRepeat {
+			return response, nil
+		}
+
+		_ = response.Body.Close()
+		again := r.Clone(r.Context())
+		if r.GetBody != nil {
+			again.Body, err = r.GetBody()
+			if err != nil {
+				return nil, err
+			}
+		}
+		return send(again)
+	}
 }
 
 // roundTrip adapts a function to http.RoundTripper.
