@@ -130,6 +130,9 @@ func describeError(region string, err error) error {
 	if hasCode(err, throttlingCodes...) {
 		return providers.WithRetryAfter(err, minRetryAfter+rand.N(retryAfterSpread)) //nolint:gosec // jitter
 	}
+	if hasCode(err, "ExpiredToken", "RequestExpired") {
+		return fmt.Errorf("%w (renew the temporary credentials if they have expired, or correct this machine's clock)", err)
+	}
 	if hasCode(err, forbiddenCodes...) && strings.Contains(err.Error(), "service control policy") {
 		return &policyDenial{err, region}
 	}

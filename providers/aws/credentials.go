@@ -25,11 +25,10 @@ type credentialSource struct {
 
 // Retrieve implements the SDK's CredentialsProvider.
 func (c *credentialSource) Retrieve(ctx context.Context) (sdk.Credentials, error) {
-	retrieve := c.fromChain
-	if c.file != "" {
-		retrieve = c.fromFile
+	if c.file == "" {
+		return c.fromChain(ctx)
 	}
-	credentials, err := retrieve(ctx)
+	credentials, err := c.fromFile(ctx)
 	if err != nil {
 		return sdk.Credentials{}, newCredentialError(err)
 	}
@@ -77,7 +76,7 @@ func (c *credentialSource) fromChain(ctx context.Context) (sdk.Credentials, erro
 			config.WithDefaultsMode(sdk.DefaultsModeStandard), config.WithRetryMaxAttempts(1),
 			config.WithAPIOptions(apiOptions()))
 		if err != nil {
-			return sdk.Credentials{}, providerkit.Permanentf("load the AWS configuration: %w", err)
+			return sdk.Credentials{}, newCredentialError(providerkit.Permanentf("load the AWS configuration: %w", err))
 		}
 		chain = &loaded
 		c.chain.Store(chain)
@@ -90,7 +89,7 @@ func (c *credentialSource) fromChain(ctx context.Context) (sdk.Credentials, erro
 	if _, ok := errors.AsType[*processcreds.ProviderError](err); ok { // it quotes the output
 		err = errors.New("credential_process failed or printed invalid credentials; run it to see why")
 	}
-	return sdk.Credentials{}, err
+	return sdk.Credentials{}, explainChainError(chain, err)
 }
 
 // reload makes the next request load the chain again. The SDK reads its files only once.
