@@ -231,6 +231,9 @@ func (p packet) matches(r rule) bool {
 func (s *Server) passes(name string, rules func(firewallSpec) []rule, p packet) bool {
 	defer s.lock()()
 	d, protected := s.byName(name), false
+	if d == nil {
+		return false
+	}
 	for _, f := range s.firewalls {
 		inForce := f.previous
 		if s.applied(f.updated) {

@@ -4,7 +4,7 @@
 //	cloud := guest.Hetzner(t, hcloudfake.Options{})
 //
 // Unlike Squid with the sample cloud-init, a guest connects to any address and port, so that tests
-// can use sites on loopback. It ignores the cloud's firewall.
+// can use sites on loopback. It ignores the cloud's firewall; to enforce that, see slowcloud.Cloud.Admitting.
 package guest
 
 import (

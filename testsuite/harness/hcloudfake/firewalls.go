@@ -140,6 +140,9 @@ func (s *Server) deleteFirewall(r request) response {
 func (s *Server) Admits(name, source string, port int) bool {
 	defer s.lock()()
 	srv := s.byName(name)
+	if srv == nil {
+		return false
+	}
 	covers := func(cidr string) bool { return netip.MustParsePrefix(cidr).Contains(netip.MustParseAddr(source)) }
 	for _, f := range srv.Firewalls {
 		for _, r := range s.firewalls[s.firewallIndex(f.ID)].Rules {

@@ -22,6 +22,7 @@ type account struct {
 	endpoint              string
 	placeholder, settings string
 	countVMs              func() int
+	admits                admitsFunc
 }
 
 var accounts = map[string]func(*testing.T, Profile, func(guest.Machine) bool) account{
@@ -40,6 +41,7 @@ func startEC2(t *testing.T, p Profile, listens func(guest.Machine) bool) account
 	fake.Disrupt(p.UnreachableZone)
 	return account{
 		endpoint:    fake.URL,
+		admits:      admitsOnEC2(fake),
 		placeholder: "regions: [CHANGE-ME]",
 		settings:    "credentialsFile: " + fake.CredentialsFile + nextSetting + "regions: [" + ec2fake.Region + "]",
 		countVMs:    func() int { return len(fake.Instances()) },
@@ -53,6 +55,7 @@ func startDigitalOcean(t *testing.T, p Profile, listens func(guest.Machine) bool
 	fake.SetSoldOut("fra1", p.SoldOut)
 	return account{
 		endpoint:    fake.URL,
+		admits:      fake.Admits,
 		placeholder: "credentialsFile: CHANGE-ME",
 		settings:    "credentialsFile: " + fake.TokenFile,
 		countVMs:    func() int { return len(fake.Droplets()) },
@@ -75,6 +78,7 @@ func startGCE(t *testing.T, p Profile, listens func(guest.Machine) bool) account
 	}
 	return account{
 		endpoint:    fake.URL,
+		admits:      admitsOnGCE(fake),
 		placeholder: "project: CHANGE-ME",
 		settings:    "insecureNoAuthentication: true" + nextSetting + "project: " + gcefake.CapturedProject,
 		countVMs:    func() int { return len(fake.Instances()) },
@@ -91,6 +95,7 @@ func startHetzner(t *testing.T, p Profile, listens func(guest.Machine) bool) acc
 	isOther := func(resource string) bool { return !strings.HasPrefix(resource, "server ") }
 	return account{
 		endpoint:    fake.URL,
+		admits:      fake.Admits,
 		placeholder: "credentialsFile: CHANGE-ME",
 		settings:    "credentialsFile: " + fake.TokenFile,
 		countVMs:    func() int { return len(slices.DeleteFunc(fake.Resources(), isOther)) },

@@ -8,9 +8,11 @@ import (
 	"bytes"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
+	"net/netip"
 	"net/url"
 	"slices"
 	"sync"
@@ -21,6 +23,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/testsuite/harness/guest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
 )
 
 const (
@@ -46,6 +49,8 @@ type Profile struct {
 	UnreachableZone string
 	// BadGuests is the number of VMs, from the first, that never start their proxy.
 	BadGuests int
+	// HTTP2At is a loopback address at which the API is served as by ServeHTTP2. By default it has plain HTTP/1.
+	HTTP2At string
 }
 
 // Boot is the record of a VM that has run.
@@ -65,6 +70,7 @@ type Cloud struct {
 	failures  *rand.Rand
 	awayUntil time.Time
 	boots     []Boot
+	ids       map[netip.Addr]string // of the machines that have run
 	peak      int
 }
 
@@ -73,6 +79,7 @@ func Start(t *testing.T, providerType string, p Profile) *Cloud {
 	t.Helper()
 	c := &Cloud{
 		profile:   p,
+		ids:       map[netip.Addr]string{},
 		bootTimes: rand.New(rand.NewPCG(p.Seed, 1)), //nolint:gosec // seeded on purpose
 		failures:  rand.New(rand.NewPCG(p.Seed, 2)), //nolint:gosec // seeded on purpose
 	}
@@ -80,12 +87,34 @@ func Start(t *testing.T, providerType string, p Profile) *Cloud {
 
 	api, err := url.Parse(c.endpoint)
 	require.NoError(t, err)
-	front := httptest.NewServer(c.withFaults(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: api.Host})))
-	t.Cleanup(front.Close)
+	handler := c.withFaults(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: api.Host}))
+	var front *httptest.Server
+	if p.HTTP2At != "" {
+		front = ServeHTTP2(t, p.HTTP2At, handler)
+	} else {
+		front = httptest.NewServer(handler)
+		t.Cleanup(front.Close)
+	}
 	c.endpoint = front.URL + api.Path
 
 	go timing.Every(t.Context(), censusInterval, c.notePeak)
 	return c
+}
+
+// ServeHTTP2 serves HTTPS with HTTP/2 at an address until the test ends. Its certificate is from testsite.CA.
+func ServeHTTP2(t *testing.T, address string, handler http.Handler) *httptest.Server {
+	t.Helper()
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", net.JoinHostPort(address, "0"))
+	require.NoError(t, err)
+	server := &httptest.Server{
+		Listener:    listener,
+		Config:      &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute},
+		TLS:         testsite.WithHTTP2(testsite.CA(t).Issue(t, address)),
+		EnableHTTP2: true,
+	}
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	return server
 }
 
 // Settings returns the placeholder in the providers file of "init", and what must replace it.
@@ -138,6 +167,7 @@ func (c *Cloud) listens(m guest.Machine) bool {
 		b.Listening = b.Created.Add(fastestBoot + time.Duration(c.bootTimes.Int64N(int64(slowestBoot-fastestBoot))))
 	}
 	c.boots = append(c.boots, b)
+	c.ids[m.Address] = m.ID
 	return false
 }
 
