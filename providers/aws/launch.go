@@ -157,6 +157,11 @@ func (c *creation) runInput(region string, subnet types.Subnet, image types.Imag
 	if len(c.req.CloudInit) > 0 {
 		in.UserData = new(base64.StdEncoding.EncodeToString(c.req.CloudInit))
 	}
+	// A guest that has been abandoned powers itself off. By default EC2 would only stop it, and go on billing its volume.
+	// A one-time spot instance, or one without an EBS root, cannot be stopped, and may be refused with this field.
+	if !c.settings.Spot && image.RootDeviceType == types.DeviceTypeEbs {
+		in.InstanceInitiatedShutdownBehavior = types.ShutdownBehaviorTerminate
+	}
 	if c.settings.Spot { // a persistent request would launch a successor that nothing tracks
 		in.InstanceMarketOptions = &types.InstanceMarketOptionsRequest{
 			MarketType: types.MarketTypeSpot,

@@ -77,6 +77,7 @@ type image struct {
 	Architecture string   `xml:"architecture"`
 	Created      string   `xml:"creationDate"`
 	RootDevice   string   `xml:"rootDeviceName"`
+	RootType     string   `xml:"rootDeviceType"`
 	Devices      []device `xml:"blockDeviceMapping>item"`
 }
 
@@ -98,7 +99,7 @@ func (s *Server) images(region string) (all []image) {
 		name := fmt.Sprintf("ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-%s-server-202601%02d", label, version)
 		all = append(all, image{
 			ID: regionalID("ami", region, owner+name), Name: name, Owner: owner, State: "available", Architecture: arch,
-			Created: fmt.Sprintf("2026-01-%02dT00:00:00.000Z", version), RootDevice: "/dev/sda1",
+			Created: fmt.Sprintf("2026-01-%02dT00:00:00.000Z", version), RootDevice: "/dev/sda1", RootType: "ebs",
 			Devices: []device{{Name: "/dev/sda1", EBS: &ebs{Size: 8}}, {Name: "/dev/sdb", Virtual: "ephemeral0"}},
 		})
 	}

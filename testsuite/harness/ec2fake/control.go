@@ -77,6 +77,18 @@ func (s *Server) SetState(id, state string) {
 	s.changeInstance(id, func(i *instance) { i.State, i.PublicIP = state, "" })
 }
 
+// PowerOff shuts an on-demand instance down from inside. It only stops, unless its launch has asked otherwise.
+func (s *Server) PowerOff(id string) {
+	s.changeInstance(id, func(i *instance) {
+		if i.request.Get("InstanceInitiatedShutdownBehavior") == "terminate" {
+			i.shutDown("Client.InstanceInitiatedShutdown")
+			return
+		}
+		i.State = "stopped"
+		i.PublicIP = ""
+	})
+}
+
 // Interrupt reclaims a spot instance.
 func (s *Server) Interrupt(id string) {
 	s.changeInstance(id, func(i *instance) { i.shutDown("Server.SpotInstanceTermination") })
