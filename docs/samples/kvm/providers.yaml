@@ -22,8 +22,8 @@ providers:
           # retired: true # keeps existing instances but gets no new ones
       images:
         # Add a new entry instead of editing one that is in use.
-        debian-12:
-          url: https://cloud.debian.org/images/cloud/bookworm/latest/debian-12-genericcloud-amd64.qcow2
+        debian-13:
+          url: https://cloud.debian.org/images/cloud/trixie/latest/debian-13-genericcloud-amd64.qcow2
           # Verify the file against Debian's published checksums, then enter its sha256sum here.
           sha256: "0000000000000000000000000000000000000000000000000000000000000000"
           format: qcow2

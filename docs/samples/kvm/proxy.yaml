@@ -9,7 +9,7 @@ spec:
   placement:
     region: home # any host in the region; use zone: nas1 to pick one
     machineType: small
-    image: debian-12
+    image: debian-13
   port: 3128
   cloudInit:
     secretRef: {name: proxy, key: cloud-init}

@@ -33,7 +33,7 @@ func newDoctorFixture(t *testing.T, image string) *fixture {
 	f.Write("fleet/egressfleet.yaml", regexp.MustCompile(`port: \d+`).ReplaceAllStringFunc(
 		f.Read("fleet/egressfleet.yaml"), func(string) string { return fmt.Sprint("port: ", fleettest.Port(t)) }))
 	f.Write("fleet/pool.yaml", strings.NewReplacer("machineType: small", "machineType: "+image,
-		"image: debian-12", "image: "+image, "replicas: 2", "replicas: 1").Replace(f.Read("fleet/pool.yaml")))
+		"image: debian-13", "image: "+image, "replicas: 2", "replicas: 1").Replace(f.Read("fleet/pool.yaml")))
 	t.Cleanup(func() { _ = f.Command("starter", "down", "fleet", "--yes").Run() }) // after a failure
 	return f
 }

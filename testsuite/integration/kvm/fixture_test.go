@@ -49,8 +49,8 @@ func newFixture(t *testing.T) *fixture {
 	f.Setenv("SSL_CERT_FILE", f.Path("target.pem"))
 	f.Run("starter", "init", "fleet", "--provider", "kvm", "--health-target", kvmlab.TargetIP+":443")
 	f.login = strings.TrimSpace(f.Read("fleet/secrets/proxy/login"))
-	// The Pool refers to these names in init's providers file.
-	f.cfg.Images["debian-12"], f.cfg.MachineTypes["small"] = f.cfg.Images[debian], f.cfg.MachineTypes[debian]
+	// The Pool refers to these names in init's providers file. KVM_RELEASE decides which Debian really boots.
+	f.cfg.Images["debian-13"], f.cfg.MachineTypes["small"] = f.cfg.Images[debian], f.cfg.MachineTypes[debian]
 	delete(f.cfg.Images, debian)
 	config, err := json.Marshal(map[string]any{
 		"providers": []any{map[string]any{"name": "kvm", "type": "kvm", "kvm": f.cfg}},

@@ -28,9 +28,9 @@ var debianScript string
 var tinyScript string
 
 const (
-	// releaseEnv names the variable that selects the guests' Debian release. Debian 13, trixie, has
-	// Squid 6, like the clouds' default image. It is not the default, because under emulation on a busy
-	// machine it takes longer to boot than a proxy may.
+	// releaseEnv names the variable that selects the guests' Debian release. Debian 13, trixie, is
+	// what init names, and has Squid 6, like the clouds' default image. It is not the default here, because
+	// under emulation on a busy machine it takes longer to boot than a proxy may.
 	releaseEnv     = "KVM_RELEASE"
 	defaultRelease = "bookworm"
 
