@@ -81,7 +81,7 @@ func (s *Server) SetState(id, state string) {
 func (s *Server) PowerOff(id string) {
 	s.changeInstance(id, func(i *instance) {
 		if i.request.Get("InstanceInitiatedShutdownBehavior") == "terminate" {
-			i.shutDown("Client.InstanceInitiatedShutdown")
+			s.terminate(i, "Client.InstanceInitiatedShutdown")
 			return
 		}
 		i.State = "stopped"
