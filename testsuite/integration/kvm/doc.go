@@ -2,5 +2,6 @@
 // it with `make test-integration-kvm`, as root on Linux.
 //
 // The suite needs x86-64, but not /dev/kvm. It boots Debian 12 with the Pool that "init" writes, captures its
-// traffic, runs "doctor --create" and "run", and partitions the hosts.
+// traffic, runs "doctor --create" and "run", and partitions the hosts. It also boots the cloud-init of a gcp
+// folder, to test its power-off timer.
 package kvm
