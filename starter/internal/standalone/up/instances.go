@@ -151,5 +151,7 @@ func (f *Fleet) recordSecondCopy(exists bool) error {
 func (f *Fleet) reportInstances(ctx context.Context) {
 	ctx, stop := supervisor.UntilNextSignal(ctx)
 	defer stop()
-	_, _ = io.WriteString(f.out, f.list(ctx, true).AfterStop(f.command))
+	listing := f.list(ctx, true)
+	_, _ = io.WriteString(f.out, listing.AfterStop(f.command))
+	_, _ = io.WriteString(f.out, powerOffNotice(listing.Resources, f.types, f.current.Load().folder.SecretsDir))
 }

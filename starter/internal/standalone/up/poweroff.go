@@ -1,0 +1,84 @@
+package up
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/secrets"
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/providertype"
+)
+
+// powerOffNotice says how long the instances with the power-off timer last, and what they cost afterwards. It follows
+// the table of all resources, and is empty if none is known to have the timer.
+func powerOffNotice(resources []inventory.Resource, types providertype.Table, secretsDir string) string {
+	store := &secrets.Store{Dir: secretsDir, Getenv: os.Getenv}
+	var timed []inventory.Resource
+	providerTypes := map[string]bool{}
+	for _, r := range resources {
+		// A Pool that is spread over several providers gives its cloud-init also to those that ignore it.
+		if types.BuiltIn[r.Provider.Type].CloudInit && willPowerOff(r, store) {
+			timed = append(timed, r)
+			providerTypes[r.Provider.Type] = true
+		}
+	}
+	if len(timed) == 0 {
+		return ""
+	}
+
+	const fate = "powers itself off 24 to 48 hours after its last request, and its address is lost"
+	var text strings.Builder
+	if len(timed) == len(resources) {
+		fmt.Fprintf(&text, "While the fleet is stopped, each instance %s.\n", fate)
+	} else {
+		fmt.Fprintf(&text, "While the fleet is stopped, each of the following %s:\n%s", fate, inventory.Table(timed))
+	}
+	for _, providerType := range slices.Sorted(maps.Keys(providerTypes)) {
+		text.WriteString(billAfterPowerOff(providerType))
+	}
+	return text.String()
+}
+
+// willPowerOff reports whether an instance is on, and was created from a cloud-init with the timer. The secret may have
+// been edited since the create, so it counts only if it still has the digest in the instance's spec mark.
+func willPowerOff(r inventory.Resource, store *secrets.Store) bool {
+	isOn := r.State == providers.StateRunning || r.State == providers.StateProvisioning
+	if !isOn || r.Deleting || r.Leftover {
+		return false
+	}
+
+	var mark struct {
+		CloudInit v1.CloudInit `json:"cloudInit"`
+		Digest    string       `json:"cloudInitSHA256"`
+	}
+	if json.Unmarshal([]byte(r.SpecMark), &mark) != nil || mark.CloudInit.SecretRef == nil {
+		return false
+	}
+	cloudInit, err := store.Read(*mark.CloudInit.SecretRef)
+	if err != nil || v1.Digest(cloudInit) != mark.Digest {
+		return false
+	}
+	return folder.HasPowerOffTimer(string(cloudInit))
+}
+
+func billAfterPowerOff(providerType string) string {
+	switch providerType {
+	case "aws":
+		return "AWS then deletes the instance, which ends its bill.\n"
+	case "gcp":
+		return "Google then bills only the disk, until the instance is deleted.\n"
+	case "digitalocean":
+		return "DigitalOcean still bills the instance in full, until it is deleted.\n"
+	case "hetzner":
+		return "Hetzner still bills the instance in full, until it is deleted.\n"
+	default:
+		return ""
+	}
+}
