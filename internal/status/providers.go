@@ -45,7 +45,7 @@ func (in Input) backendProblem(provider string, failing []v1.ProviderTarget) v1.
 	switch first.Reason { // the reasons of providers.TargetStatus, whose package the API may not import
 	case "Unauthorized":
 		summary = "rejects its credentials"
-		next = "Correct the credentials that its entry in the providers file names."
+		next = "Renew or correct its credentials."
 	case "Forbidden":
 		summary = "lacks a permission"
 		next = `Grant it to the account of the credentials; in a fleet folder, "egressfleet doctor" names what is missing.`
