@@ -48,7 +48,7 @@ func TestStatusNames_WrongCredential(t *testing.T) {
 	t.Parallel()
 	f := startCloudFleet(t)
 	correct := f.Primary.Inject(gcefake.Fault{Answer: gcefake.Captured("get-401")})
-	p := f.WaitFirstProblem(v1.ProblemProviderFailing, `^Provider primary rejects its credentials .*\| Correct the cred`)
+	p := f.WaitFirstProblem(v1.ProblemProviderFailing, `^Provider primary rejects its credentials .*\| Renew or correct`)
 	correct()
 	f.RunStep(p)
 
