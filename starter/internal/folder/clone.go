@@ -110,7 +110,7 @@ func (c *Clone) plan(e manifest.Entry) error {
 	keepsCloudInit := hasCloudInit && !c.lacks(cloudInit)
 	const restore = "restore it from a backup or the original folder"
 	switch {
-	case keepsCloudInit && spec.AuthRef != nil && IsMissing(c.Secrets, *spec.AuthRef) && !c.isNew(cloudInit):
+	case hasCloudInit && !c.isNew(cloudInit) && c.isNew(spec.AuthRef):
 		return fmt.Errorf("%s must match the existing cloud-init; %s", c.Secrets.Path(*spec.AuthRef), restore)
 	case keepsCloudInit && c.lacks(spec.AuthRef):
 		return fmt.Errorf("%s is a second login for one cloud-init; %s", c.Secrets.Path(*spec.AuthRef), restore)
@@ -137,6 +137,7 @@ func (c *Clone) plan(e manifest.Entry) error {
 	return c.planSquid(spec, c.Types[provider])
 }
 
+// isNew reports whether a secret is in use and missing, even if it is planned already.
 func (c *Clone) isNew(ref *v1.SecretRef) bool { return ref != nil && IsMissing(c.Secrets, *ref) }
 
 func (c *Clone) planSquid(spec v1.ProxySpec, providerType string) error {
