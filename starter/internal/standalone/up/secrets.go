@@ -19,7 +19,7 @@ func (f *Fleet) checkSecrets() error {
 	if err == nil {
 		return nil
 	}
-	if stopsAll && f.decidesOwnership() && !f.found.hasFleet {
+	if stopsAll && f.owner == ownedByRuns && !f.found.hasFleet {
 		return err
 	}
 	f.logf("warning: %v", err)
