@@ -3,10 +3,12 @@
 package alerts_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -58,10 +60,6 @@ const unmodified = "unmodified"
 
 func TestRuleCases_CatchBrokenRules(t *testing.T) {
 	t.Parallel()
-	cases, err := os.ReadFile(casesFile)
-	require.NoError(t, err)
-	rulesRef := "../" + rulesFile // relative to testdata
-	require.Contains(t, string(cases), rulesRef)
 	for n, r := range alerts(t) {
 		for name, mutate := range map[string]func(*rule){
 			unmodified:     func(*rule) {}, // control
@@ -69,9 +67,6 @@ func TestRuleCases_CatchBrokenRules(t *testing.T) {
 			"always fires": func(r *rule) { r.Expr = "(" + r.Expr + ") or on () vector(1)" },
 			"no delay":     func(r *rule) { r.For = "0s" },
 		} {
-			if name == unmodified && n > 0 { // the control is the same for every rule
-				continue
-			}
 			t.Run(r.Alert+"/"+name, func(t *testing.T) {
 				t.Parallel()
 				var all rules
@@ -81,8 +76,7 @@ func TestRuleCases_CatchBrokenRules(t *testing.T) {
 				require.NoError(t, err)
 				dir := t.TempDir()
 				require.NoError(t, os.WriteFile(filepath.Join(dir, "rules.yaml"), text, 0o600))
-				require.NoError(t, os.WriteFile(filepath.Join(dir, "cases.yaml"),
-					[]byte(strings.Replace(string(cases), rulesRef, "rules.yaml", 1)), 0o600))
+				require.NoError(t, os.WriteFile(filepath.Join(dir, "cases.yaml"), casesOf(t, r.Alert), 0o600))
 				out, err := promtool(t, "test", "rules", filepath.Join(dir, "cases.yaml"))
 				if name == unmodified {
 					require.NoError(t, err, out)
@@ -93,4 +87,21 @@ func TestRuleCases_CatchBrokenRules(t *testing.T) {
 			})
 		}
 	}
+}
+
+// casesOf returns the cases that name an alert, for the file rules.yaml beside them. All cases would take seconds for
+// each mutant.
+func casesOf(t *testing.T, alert string) []byte {
+	t.Helper()
+	var file struct {
+		RuleFiles []string          `json:"rule_files"`
+		Interval  string            `json:"evaluation_interval,omitempty"`
+		Tests     []json.RawMessage `json:"tests"`
+	}
+	readYAML(t, casesFile, &file)
+	file.RuleFiles = []string{"rules.yaml"}
+	file.Tests = slices.DeleteFunc(file.Tests, func(c json.RawMessage) bool { return !strings.Contains(string(c), alert) })
+	text, err := yaml.Marshal(file)
+	require.NoError(t, err)
+	return text
 }
