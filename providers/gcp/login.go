@@ -25,7 +25,7 @@ const loginCommand = "gcloud auth application-default login"
 
 // gcloudFile returns the path at which Google's library looks for the result of loginCommand.
 func gcloudFile() string {
-	home := os.Getenv("HOME")
+	home := os.Getenv("HOME") //nolint:forbidigo // Google's library reads it
 	if home == "" {
 		if account, err := user.Current(); err == nil {
 			home = account.HomeDir
@@ -37,11 +37,11 @@ func gcloudFile() string {
 // defaultFile returns the file of the application default credentials, or "" if there is none that can be read twice.
 // Google's library does not say which file it has used. https://google.aip.dev/auth/4110
 func defaultFile() string {
-	path := os.Getenv("GOOGLE_APPLICATION_CREDENTIALS")
+	path := os.Getenv("GOOGLE_APPLICATION_CREDENTIALS") //nolint:forbidigo // Google's library reads it
 	if path == "" {
 		path = gcloudFile()
 	}
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { //nolint:gosec // the operator names it
 		return ""
 	}
 	return path

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"golang.org/x/net/http2"
 
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -51,7 +50,23 @@ func TestNewTransport_WaitsForASlowHTTP2Server(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-time.After(5 * time.Minute) })
 		require.NoError(t, getOverHTTP2(t.Context(), func(conn net.Conn) {
-			new(http2.Server).ServeConn(conn, &http2.ServeConnOpts{Handler: slow})
+			server := &http.Server{Handler: slow, Protocols: new(http.Protocols), ReadHeaderTimeout: time.Hour}
+			server.Protocols.SetUnencryptedHTTP2(true)
+			_ = server.Serve(&oneConnListener{conn})
 		}))
 	})
 }
+
+type oneConnListener struct{ conn net.Conn }
+
+func (l *oneConnListener) Accept() (net.Conn, error) {
+	if l.conn == nil {
+		return nil, net.ErrClosed
+	}
+	conn := l.conn
+	l.conn = nil
+	return conn, nil
+}
+
+func (*oneConnListener) Close() error   { return nil }
+func (*oneConnListener) Addr() net.Addr { return &net.TCPAddr{} }

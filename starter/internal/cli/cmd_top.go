@@ -48,7 +48,7 @@ func (a *app) topCommand() *cobra.Command {
 			if err := o.setSite(cmd, args); err != nil {
 				return err
 			}
-			if err := a.checkTop(cmd, o); err != nil {
+			if err := a.checkTop(o); err != nil {
 				return err
 			}
 
@@ -93,7 +93,7 @@ func (o *topOptions) setSite(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-func (a *app) checkTop(cmd *cobra.Command, o topOptions) error {
+func (a *app) checkTop(o topOptions) error {
 	switch {
 	case !slices.Contains([]string{bySite, byExit, byToken}, o.by):
 		return usagef("top: --by: %q is not one of site, exit, token", o.by)

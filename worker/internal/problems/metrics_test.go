@@ -50,7 +50,7 @@ func TestMetrics_CountProblemsAndNeverShowStaleGoodNews(t *testing.T) {
 		}
 		require.Equal(t, want, scrape(t, m))
 
-		time.Sleep(maxAge + time.Second)
+		<-time.After(maxAge + time.Second)
 		want[stale] = 1
 		require.Equal(t, want, scrape(t, m), "while the next status hangs")
 
