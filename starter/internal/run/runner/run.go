@@ -86,6 +86,7 @@ func Run(ctx context.Context, opts Options) (exitCode int, err error) {
 	}
 	// Opening the file first reports a wrong path before the crawl, and leaves no earlier summary to mislead.
 	summaryFile, summaryErr := createSummary(opts.SummaryFile)
+	summaryPath, _ := filepath.Abs(opts.SummaryFile) // before the run enters the folder
 	err, cleanupErr := r.carryOut(ctx, summaryErr)
 	err = r.finishSummary(ctx, err, cleanupErr)
 	_, _ = io.WriteString(opts.Out, r.summary.Text())
@@ -103,7 +104,7 @@ func Run(ctx context.Context, opts Options) (exitCode int, err error) {
 	if leftErr := r.outlastHost(context.WithoutCancel(ctx)); leftErr != nil {
 		fail(leftErr)
 		if summaryFile != nil {
-			rewritten, createErr := createSummary(summaryFile.Name())
+			rewritten, createErr := createSummary(summaryPath)
 			err = errors.Join(err, createErr, r.writeSummary(rewritten))
 		}
 		r.notifyIfNeeded(ctx)
@@ -116,9 +117,6 @@ func Run(ctx context.Context, opts Options) (exitCode int, err error) {
 
 // createSummary returns nil if there is no path.
 func createSummary(path string) (file *os.File, err error) {
-	if path != "" {
-		path, err = filepath.Abs(path) // the file's name must stay valid in the folder
-	}
 	if path != "" {
 		file, err = os.Create(path) //nolint:gosec // the user's own choice
 	}
