@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -33,7 +34,7 @@ func TestRun_SharesTheFleetAndDeletesItAfterTheLastCommand(t *testing.T) {
 	f.RequireDeclaredState()
 
 	require.NoError(t, firstInput.Close())
-	require.EqualError(t, first.Wait(), "exit status 3")
+	first.WaitUntil(func() bool { return strings.Contains(first.Log.String(), "waiting for the other runs") })
 	require.Contains(t, first.Log.String(), "no request has arrived")
 	require.NotEqual(t, "127.0.0.1", fleettest.Fetch(t, proxy, site.URL, nil), "the site sees a proxy's address")
 	refusing := testsite.Start(t, testsite.Options{Answer: testsite.Forbid, IP: testsite.OwnAddress()})
@@ -41,6 +42,7 @@ func TestRun_SharesTheFleetAndDeletesItAfterTheLastCommand(t *testing.T) {
 
 	require.NoError(t, secondInput.Close())
 	require.EqualError(t, second.Wait(), "exit status 3")
+	require.EqualError(t, first.Wait(), "exit status 3")
 	require.Regexp(t, `127\.0\.0\.1 +1 +0 `, second.Log.String())
 	require.Contains(t, second.Log.String(), "Latest error for "+refusing.IP+": the site answered 403\n")
 	require.Empty(t, f.Instances())
