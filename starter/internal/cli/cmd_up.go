@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"context"
 	"errors"
+	"net"
 	"net/netip"
 	"os"
 
@@ -118,7 +120,24 @@ func (a *app) enterFolder(cmd *cobra.Command, dir string) error {
 	if address, err := netip.ParseAddrPort(running.Temporal); err == nil {
 		return a.checkOwnTemporal(cmd, int(address.Port()))
 	}
-	return a.checkOwnTemporal(cmd, settings.InForce().Temporal.Port)
+	if err := a.checkOwnTemporal(cmd, settings.InForce().Temporal.Port); err != nil {
+		return err
+	}
+	// Most folders have Temporal's default port, which another fleet may use while this one is stopped.
+	if a.temporal.Address != "" && isListening(cmd.Context(), a.temporal.Address) {
+		return usagef("%s: --temporal-address: %q is another server, because this folder's fleet is stopped; "+
+			"omit the flag for this fleet", cmd.CommandPath(), a.temporal.Address)
+	}
+	return nil
+}
+
+func isListening(ctx context.Context, address string) bool {
+	conn, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return false
+	}
+	_ = conn.Close()
+	return true
 }
 
 // forgetUsage turns an unknown name in --forget into a usage error.

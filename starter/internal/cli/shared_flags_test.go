@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -128,6 +129,15 @@ func TestSharedFlags_AFolderIsLeftAloneIfTheyNameAnotherFleet(t *testing.T) {
 		_, errOut, code := runLine(t, nil, line)
 		require.Zero(t, code, errOut)
 	}
+
+	// Another server has the port of the stopped fleet.
+	other, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer other.Close()
+	t.Setenv("EGRESSFLEET_TEMPORAL_PORT", strings.TrimPrefix(other.Addr().String(), "127.0.0.1:"))
+	_, errOut, code = runLine(t, nil, "down --yes --temporal-address "+other.Addr().String())
+	require.Equal(t, exitUsage, code)
+	require.Contains(t, errOut, "is another server")
 }
 
 func TestEmptyFlag_DoesNotWidenAChange(t *testing.T) {
