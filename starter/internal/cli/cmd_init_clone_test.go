@@ -103,3 +103,18 @@ func TestInit_LeavesASecretThatAVariableHolds(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(text), "crawler:from-variable")
 }
+
+func TestInit_IgnoresACustomSecretsDirAndNamesTheTimer(t *testing.T) {
+	t.Chdir(t.TempDir())
+	_, errOut, code := runLine(t, nil, "init --provider gcp --health-target 127.0.0.1:1")
+	require.Zero(t, code, errOut)
+	settings := "installation: a\nprovidersFile: providers.yaml\nsecretsDir: private\n"
+	require.NoError(t, os.WriteFile("egressfleet.yaml", []byte(settings), 0o600))
+
+	out, errOut, code := runLine(t, nil, "init")
+	require.Zero(t, code, errOut)
+	ignored, err := os.ReadFile(".gitignore")
+	require.NoError(t, err)
+	require.Contains(t, string(ignored), "/private/proxy/login\n")
+	require.Contains(t, out, "powers off")
+}

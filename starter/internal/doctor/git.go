@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -62,10 +63,16 @@ func (d *Doctor) checkOutOfGit(ctx context.Context, path, ifStageable, ifTracked
 
 // gitStateOf asks the repository that has the file or directory itself, which need not be the folder's.
 func gitStateOf(ctx context.Context, path string) (gitState, error) {
-	path, exists := resolve(path)
+	path, err := folder.RealPath(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return outOfGit, nil
+	}
+	if err != nil {
+		return outOfGit, err
+	}
 	dir, name := filepath.Split(path)
 	// Without a repository, git need not be installed.
-	if !exists || !folder.IsInRepository(filepath.Clean(dir)) {
+	if !folder.IsInRepository(filepath.Clean(dir)) {
 		return outOfGit, nil
 	}
 
@@ -84,15 +91,6 @@ func gitStateOf(ctx context.Context, path string) (gitState, error) {
 	default:
 		return outOfGit, nil
 	}
-}
-
-// resolve follows links, because git stores only where a link leads.
-func resolve(path string) (_ string, exists bool) {
-	path, err := filepath.Abs(path)
-	if err == nil {
-		path, err = filepath.EvalSymlinks(path)
-	}
-	return path, err == nil
 }
 
 func runGit(ctx context.Context, dir string, args ...string) (string, error) {

@@ -29,7 +29,7 @@ func WriteCA(dir string, certificatePEM, keyPEM []byte) (WrittenCA, error) {
 	if err := os.MkdirAll(dir, dirMode); err != nil {
 		return WrittenCA{}, err
 	}
-	dir, err := realPath(dir)
+	dir, err := RealPath(dir)
 	if err != nil {
 		return WrittenCA{}, err
 	}

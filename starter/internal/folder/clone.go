@@ -73,6 +73,14 @@ func (c *Clone) Complete() ([]File, error) {
 	if err := writeAll("", files); err != nil {
 		return nil, err
 	}
+	for _, f := range c.planned {
+		if strings.HasPrefix(f.Path, "secrets/") {
+			continue
+		}
+		if _, err := KeepOutOfRepository(f.Path); err != nil {
+			return nil, fmt.Errorf("cannot keep %s out of git: %w", f.Path, err)
+		}
+	}
 
 	if c.TokensFile == "" || !isAbsent(TokenFile) {
 		return c.planned, nil
@@ -131,8 +139,8 @@ func (c *Clone) plan(e manifest.Entry) error {
 		return nil
 	}
 	provider := spec.Provider
-	if e.Pool != nil && len(e.Pool.Spec.Spread) > 0 {
-		provider = e.Pool.Spec.Spread[0].Provider
+	if e.Pool != nil {
+		provider = e.Pool.Spec.Entries()[0].Provider
 	}
 	return c.planSquid(spec, c.Types[provider])
 }
@@ -163,7 +171,10 @@ func (c *Clone) planSquid(spec v1.ProxySpec, providerType string) error {
 		text = files[1].text
 	}
 	text = strings.Replace(text, "_port 3128", "_port "+strconv.Itoa(spec.Port), 1)
-	const purpose = "installs Squid as in a new folder, without any edits that the original has"
+	purpose := "installs Squid, without any edits that the original has"
+	if HasPowerOffTimer(text) { // which the original may lack
+		purpose += ", and powers off an abandoned VM"
+	}
 	c.planned = append(c.planned, File{c.Secrets.Path(*spec.CloudInit.SecretRef), purpose, text})
 	return nil
 }

@@ -29,7 +29,7 @@ func WriteIdentityKey(path string, keyPEM []byte) (WrittenKey, error) {
 	if err := os.MkdirAll(filepath.Dir(path), dirMode); err != nil {
 		return WrittenKey{}, err
 	}
-	dir, err := realPath(filepath.Dir(path))
+	dir, err := RealPath(filepath.Dir(path))
 	if err != nil {
 		return WrittenKey{}, err
 	}

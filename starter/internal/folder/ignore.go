@@ -45,7 +45,7 @@ func IsInRepository(dir string) bool { return nearestWith(dir, gitDir) != "" }
 
 // ignoreBelow adds path to the ignore file of the nearest directory that has one of the markers.
 func ignoreBelow(path string, markers ...string) (changed string, _ error) {
-	dir, err := realPath(filepath.Dir(path))
+	dir, err := RealPath(filepath.Dir(path))
 	if err != nil {
 		return "", err
 	}
@@ -61,8 +61,8 @@ func ignoreBelow(path string, markers ...string) (changed string, _ error) {
 	return ignore(top, "/"+literal.Replace(name))
 }
 
-// realPath resolves links, so that a path's parents are those that git sees.
-func realPath(path string) (string, error) {
+// RealPath resolves links, so that a path's parents are those that git sees.
+func RealPath(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return "", err

@@ -153,8 +153,7 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 		}
 		first.folder.Memory = nil
 	}
-	hasList := cfg.Gateway.UpstreamsFile != "" || cfg.Gateway.UpstreamsURL != ""
-	if f.decidesOwnership() && !f.found.hasInstances() && !hasList {
+	if f.decidesOwnership() && !f.found.hasInstances() && !cfg.Gateway.HasList() {
 		if err := f.found.checkCeilings(cfg.ProvidersFile); err != nil {
 			return err
 		}

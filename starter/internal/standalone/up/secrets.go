@@ -29,7 +29,7 @@ func (f *Fleet) checkSecrets() error {
 // missingSecrets names the secrets that entries lack, and reports whether that leaves the folder without any exit.
 func missingSecrets(cfg settings.Folder, entries []manifest.Entry) (stopsAll bool, _ error) {
 	store := &secrets.Store{Dir: cfg.SecretsDir, Getenv: os.Getenv}
-	stopsAll = cfg.Gateway.UpstreamsFile == "" && cfg.Gateway.UpstreamsURL == ""
+	stopsAll = !cfg.Gateway.HasList()
 	var paths []string
 	for _, e := range entries {
 		missing := folder.MissingSecrets(store, e)
