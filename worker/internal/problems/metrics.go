@@ -25,7 +25,7 @@ var (
 // Metrics exports the latest status, so a scrape never waits for Temporal or a peer. The zero value is ready for use.
 //
 // It exports no zeros for the kinds without a problem, because no process can see every kind. An old status keeps its
-// problems, so that their alerts do not resolve merely because nobody looks.
+// problems, so that their alerts do not resolve while the process hangs.
 type Metrics struct {
 	latest atomic.Pointer[snapshot]
 }
