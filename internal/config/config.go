@@ -207,7 +207,7 @@ func (c Config) HasRole(r Role) bool { return slices.Contains(c.Roles, r) }
 // Standalone reports whether the process is a gateway that serves an upstream list without
 // Temporal.
 func (c Config) Standalone() bool {
-	return slices.Equal(c.Roles, []Role{RoleGateway}) && c.Installation == "" && c.Gateway.hasUpstreams()
+	return slices.Equal(c.Roles, []Role{RoleGateway}) && c.Installation == "" && c.Gateway.HasList()
 }
 
 // RoleNames returns the roles separated by commas.

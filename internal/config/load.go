@@ -187,7 +187,7 @@ func (l *layers) config() (Config, error) {
 func missingInstallation(c Config) error {
 	text := `installation: is required: a DNS label that names this installation, such as "prod" ` +
 		"(--installation, " + EnvPrefix + "INSTALLATION, or the configuration file)"
-	if c.HasRole(RoleGateway) || c.Gateway.hasUpstreams() {
+	if c.HasRole(RoleGateway) || c.Gateway.HasList() {
 		text += "; to serve a proxy list without Temporal, use only --role gateway and --gateway-upstreams-file " +
 			"or " + EnvPrefix + "GATEWAY_UPSTREAMS_URL"
 	}

@@ -20,8 +20,6 @@ func (s Secret) GoString() string { return s.String() }
 // MarshalText implements encoding.TextMarshaler.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-func (g Gateway) hasUpstreams() bool { return g.UpstreamsFile != "" || g.UpstreamsURL != "" }
-
 func (g Gateway) validateUpstreams() error {
 	if g.UpstreamsFile != "" && g.UpstreamsURL != "" {
 		return errors.New("gateway.upstreamsURL: conflicts with gateway.upstreamsFile; set only one")

@@ -27,10 +27,10 @@ func between(least, most int) cobra.PositionalArgs {
 	}
 }
 
-// refuseEmpty is for flags that narrow a change. An unset variable in a script must not widen it to everything.
+// refuseEmpty is for flags that narrow a change or a token. An unset variable in a script must not lift that limit.
 func refuseEmpty(cmd *cobra.Command, names ...string) error {
 	for _, name := range names {
-		if f := cmd.Flag(name); f.Changed && strings.Join(valuesOf(f), "") == "" {
+		if f := cmd.Flag(name); f.Changed && strings.Trim(strings.Join(valuesOf(f), ""), `[]", `) == "" {
 			return usagef("%s: --%s is empty; give it a value, or omit it", commandName(cmd), name)
 		}
 	}

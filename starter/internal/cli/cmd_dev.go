@@ -60,7 +60,7 @@ func (a *app) devCleanCommand() *cobra.Command {
 		Use: "clean", Short: "Delete the dev fleet's instances and state", Long: devCleanHelp, Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			port, _ := env.Port(os.Getenv, config.EnvTemporalPort, env.DefaultTemporalPort) // cleaning needs no valid port
-			if err := a.checkOwnTemporal(cmd, port); err != nil {
+			if err := a.checkStoppedTemporal(cmd, port); err != nil {
 				return err
 			}
 

@@ -62,7 +62,10 @@ func (a *app) tokenCreateCommand() *cobra.Command {
 			"  egressfleet token create shop --scope write -n shop --no-shared-secrets --file /etc/egressfleet/tokens.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.entry.Name = args[0]
-			if err := cmp.Or(checkNotEmpty(cmd), o.parseScopes(), o.checkRestrictions(cmd)); err != nil {
+			if err := refuseEmpty(cmd, "namespace", "labels", "site", "shared-secret", "file"); err != nil {
+				return err
+			}
+			if err := cmp.Or(o.parseScopes(), o.checkRestrictions(cmd)); err != nil {
 				return usagef("%s: %w", cmd.CommandPath(), err)
 			}
 			return a.createToken(o)
@@ -83,16 +86,6 @@ func (a *app) tokenCreateCommand() *cobra.Command {
 	flags.StringVar(&o.file, "file", "", "tokens file, created if missing (default: "+envTokensFile+
 		", the folder's api.tokensFile, or an existing "+defaultTokensFile+")")
 	return cmd
-}
-
-// checkNotEmpty keeps an unset shell variable from lifting a restriction.
-func checkNotEmpty(cmd *cobra.Command) error {
-	for _, name := range []string{"namespace", "labels", "site", "shared-secret", "file"} {
-		if f := cmd.Flags().Lookup(name); f.Changed && strings.Trim(f.Value.String(), `[]", `) == "" {
-			return usagef("--%s is empty; give it a value or omit it", name)
-		}
-	}
-	return nil
 }
 
 func (o *tokenOptions) parseScopes() error {

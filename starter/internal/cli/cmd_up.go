@@ -1,9 +1,7 @@
 package cli
 
 import (
-	"context"
 	"errors"
-	"net"
 	"net/netip"
 	"os"
 
@@ -120,24 +118,7 @@ func (a *app) enterFolder(cmd *cobra.Command, dir string) error {
 	if address, err := netip.ParseAddrPort(running.Temporal); err == nil {
 		return a.checkOwnTemporal(cmd, int(address.Port()))
 	}
-	if err := a.checkOwnTemporal(cmd, settings.InForce().Temporal.Port); err != nil {
-		return err
-	}
-	// Most folders have Temporal's default port, which another fleet may use while this one is stopped.
-	if a.temporal.Address != "" && isListening(cmd.Context(), a.temporal.Address) {
-		return usagef("%s: --temporal-address: %q is another server, because this folder's fleet is stopped; "+
-			"omit the flag for this fleet", cmd.CommandPath(), a.temporal.Address)
-	}
-	return nil
-}
-
-func isListening(ctx context.Context, address string) bool {
-	conn, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", address)
-	if err != nil {
-		return false
-	}
-	_ = conn.Close()
-	return true
+	return a.checkStoppedTemporal(cmd, settings.InForce().Temporal.Port)
 }
 
 // forgetUsage turns an unknown name in --forget into a usage error.

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"net"
 	"strconv"
 	"strings"
@@ -166,6 +167,28 @@ func (a *app) checkOwnTemporal(cmd *cobra.Command, port int) error {
 		return usagef(format, cmd.CommandPath(), "temporal-address", address)
 	}
 	return nil
+}
+
+// checkStoppedTemporal is checkOwnTemporal for a fleet that is not running.
+func (a *app) checkStoppedTemporal(cmd *cobra.Command, port int) error {
+	if err := a.checkOwnTemporal(cmd, port); err != nil {
+		return err
+	}
+	// Most fleets have Temporal's default port, which another fleet may use while this one is stopped.
+	if a.temporal.Address != "" && isListening(cmd.Context(), a.temporal.Address) {
+		return usagef("%s: --temporal-address: %q is a running server, but this command acts on a stopped fleet; "+
+			"omit the flag for that fleet", cmd.CommandPath(), a.temporal.Address)
+	}
+	return nil
+}
+
+func isListening(ctx context.Context, address string) bool {
+	conn, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return false
+	}
+	_ = conn.Close()
+	return true
 }
 
 func isLocalPort(address string, port int) bool {

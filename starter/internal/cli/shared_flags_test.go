@@ -135,9 +135,11 @@ func TestSharedFlags_AFolderIsLeftAloneIfTheyNameAnotherFleet(t *testing.T) {
 	require.NoError(t, err)
 	defer other.Close()
 	t.Setenv("EGRESSFLEET_TEMPORAL_PORT", strings.TrimPrefix(other.Addr().String(), "127.0.0.1:"))
-	_, errOut, code = runLine(t, nil, "down --yes --temporal-address "+other.Addr().String())
-	require.Equal(t, exitUsage, code)
-	require.Contains(t, errOut, "is another server")
+	for _, command := range []string{"down --yes", "dev clean"} {
+		_, errOut, code = runLine(t, nil, command+" --temporal-address "+other.Addr().String())
+		require.Equal(t, exitUsage, code, command)
+		require.Contains(t, errOut, "is a running server")
+	}
 }
 
 func TestEmptyFlag_DoesNotWidenAChange(t *testing.T) {
