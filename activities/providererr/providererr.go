@@ -33,6 +33,10 @@ const RetryWindow = 90 * time.Second
 // ErrNotConfigured means that the worker has no provider with the requested name.
 var ErrNotConfigured = errors.New("no provider of that name is configured")
 
+// ErrNotListed means that "egressfleet run" keeps a provider out of use, because it may have another fleet's instances.
+var ErrNotListed = errors.New("this provider could not be listed when the run started, " +
+	"and is not used until a listing shows that no other fleet has instances there")
+
 // ToFault converts an error returned by a provider. A rate limit that ends within RetryWindow
 // becomes transient, so that it is retried in seconds and does not make a Pool fail over.
 func ToFault(err error) Fault {
@@ -44,6 +48,9 @@ func ToFault(err error) Fault {
 	}
 	if errors.Is(err, ErrNotConfigured) {
 		f.Reason = v1.ReasonProviderNotConfigured
+	}
+	if errors.Is(err, ErrNotListed) {
+		f.Reason = v1.ReasonProviderNotListed
 	}
 	if _, foreign := errors.AsType[*providers.ForeignError](err); foreign {
 		f.Reason = v1.ReasonForeignInstance

@@ -92,3 +92,12 @@ func TestEncode_NotPreparedIsNonRetryable(t *testing.T) {
 	require.ErrorAs(t, err, &app)
 	require.True(t, app.NonRetryable())
 }
+
+// A Pool must leave such a provider as soon as one without quota, but the user must not be told to raise a quota.
+func TestEncode_AnUnlistedProviderHasItsOwnReason(t *testing.T) {
+	t.Parallel()
+	err := providers.Wrap(providers.ErrQuotaExceeded, providers.OpCreate, "x", "", providererr.ErrNotListed)
+	fault := providererr.Decode(providererr.Encode(err))
+	require.Equal(t, providers.ErrQuotaExceeded, fault.Class)
+	require.Equal(t, v1.ReasonProviderNotListed, fault.Reason)
+}

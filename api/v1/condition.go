@@ -61,6 +61,7 @@ const (
 	ReasonTransientError        = "TransientError"
 	ReasonCreateFailed          = "CreateFailed"
 	ReasonProviderNotConfigured = "ProviderNotConfigured"
+	ReasonProviderNotListed     = "ProviderNotListed"
 	ReasonProvisioningTimeout   = "ProvisioningTimeout"
 	ReasonInstanceLost          = "InstanceLost"
 	ReasonInstanceStopped       = "InstanceStopped"

@@ -100,6 +100,8 @@ func provisioned() map[string]reasonText {
 	return all
 }
 
+const notListedHelp = `If this persists, test the provider with "egressfleet doctor".`
+
 // failures returns the reasons that Provisioned and Deleting share.
 func failures() map[string]reasonText {
 	return map[string]reasonText{
@@ -120,6 +122,9 @@ func failures() map[string]reasonText {
 		v1.ReasonProviderNotConfigured: {
 			why: "The provider in spec.provider is not configured", quoteMessage: true,
 			help: "Add it to the workers' providers file; \"egressfleet providers\" lists the loaded ones.",
+		},
+		v1.ReasonProviderNotListed: {
+			why: "The run has started without this provider", quoteMessage: true, help: notListedHelp,
 		},
 		v1.ReasonForeignInstance: {
 			why: "Its instance name is taken by a foreign instance, which is left untouched", quoteMessage: true,

@@ -79,6 +79,7 @@ func TestAwaitExit_WaitsOnlySoLongForAStraggler(t *testing.T) {
 		"an outage": {
 			second: setFailed(v1.PhasePending, v1.ReasonTransientError), wait: stragglerWait, warning: withError,
 		},
+		"no listing":  {second: setFailed(v1.PhasePending, v1.ReasonProviderNotListed), warning: withError},
 		"the ceiling": {second: setFailed(v1.PhasePending, v1.ReasonMaxInstancesReached), warning: withError},
 		"a refusal":   {second: setFailed(v1.PhaseBlocked, v1.ReasonPermanentError), warning: withError},
 	} {

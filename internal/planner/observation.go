@@ -158,7 +158,7 @@ func servesExpired(s v1.ProxyStatus, now time.Time) bool {
 var problems = []string{
 	v1.ReasonQuotaExceeded, v1.ReasonPermanentError, v1.ReasonTransientError, v1.ReasonCreateFailed,
 	v1.ReasonProviderNotConfigured, v1.ReasonProvisioningTimeout, v1.ReasonNeverHealthy, v1.ReasonForeignInstance,
-	v1.ReasonStuckDeleting, v1.ReasonMaxInstancesReached,
+	v1.ReasonStuckDeleting, v1.ReasonMaxInstancesReached, v1.ReasonProviderNotListed,
 }
 
 func (r *Report) setProblem(s v1.ProxyStatus, conditionType string) bool {

@@ -75,7 +75,9 @@ func countMembers(pool v1.Metadata, proxies []*v1.Proxy) (ready, existing int) {
 // A proxy soon tries again after the first of these errors, but not after the second.
 var (
 	passingErrors = []string{v1.ReasonTransientError, v1.ReasonCreateFailed}
-	lastingErrors = []string{v1.ReasonQuotaExceeded, v1.ReasonMaxInstancesReached, v1.ReasonProvisioningTimeout}
+	lastingErrors = []string{
+		v1.ReasonQuotaExceeded, v1.ReasonMaxInstancesReached, v1.ReasonProvisioningTimeout, v1.ReasonProviderNotListed,
+	}
 )
 
 func (b *Boot) addUnready(p *v1.Proxy) (isOnItsWay bool) {

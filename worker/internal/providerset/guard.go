@@ -2,16 +2,13 @@ package providerset
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
+	"github.com/egressfleet/egressfleet/activities/providererr"
 	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/providers"
 )
-
-var errWithheld = errors.New("this provider could not be listed when the run started, " +
-	"and is not used until a listing shows that no other fleet has instances there")
 
 // guarded is a provider that obeys its supervision.ProviderFlags. Reads always pass, so that the status shows the
 // backend's own error.
@@ -45,7 +42,7 @@ func (g *guarded) isWithheld() bool { return g.flags.Has(g.name, supervision.Wit
 // proxy asks again. A transient error would be retried for minutes first, and a permanent one only after an hour.
 func (g *guarded) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
 	if g.isWithheld() {
-		return "", providers.Wrap(providers.ErrQuotaExceeded, providers.OpCreate, g.name, "", errWithheld)
+		return "", providers.Wrap(providers.ErrQuotaExceeded, providers.OpCreate, g.name, "", providererr.ErrNotListed)
 	}
 	if err := g.flags.Clear(g.name, supervision.Unused); err != nil {
 		err = fmt.Errorf("cannot record that the run uses this provider: %w", err)
@@ -56,7 +53,7 @@ func (g *guarded) Create(ctx context.Context, req providers.CreateRequest) (stri
 
 func (g *guarded) Delete(ctx context.Context, id string) error {
 	if g.isWithheld() {
-		return providers.Wrap(providers.ErrTransient, providers.OpDelete, g.name, id, errWithheld)
+		return providers.Wrap(providers.ErrTransient, providers.OpDelete, g.name, id, providererr.ErrNotListed)
 	}
 	return g.Provider.Delete(ctx, id)
 }
@@ -92,7 +89,7 @@ func (g *guardedFirewall) Unwrap() providers.Provider { return g.Provider }
 
 func (g *guardedFirewall) SyncFirewall(ctx context.Context) error {
 	if g.guarded.isWithheld() {
-		return errWithheld
+		return providererr.ErrNotListed
 	}
 	return g.Firewalled.SyncFirewall(ctx)
 }

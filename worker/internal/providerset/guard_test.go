@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/activities/providererr"
 	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/providers"
@@ -60,7 +61,7 @@ func TestGuard_ChangesNothingWhileWithheldAndRecordsACreateFirst(t *testing.T) {
 		require.NoError(t, err)
 	}
 
-	callAll(errWithheld)
+	callAll(providererr.ErrNotListed)
 	require.Empty(t, backend.changes)
 	require.True(t, flags.Has("spare", supervision.Unused))
 
