@@ -83,6 +83,7 @@ type runStart struct {
 	outlook   admission.Outlook
 	usable    []*v1.Proxy
 	boot      summary.Boot
+	failovers []string
 }
 
 func (s *runStart) refresh(ctx context.Context) error {
@@ -104,6 +105,7 @@ func (s *runStart) refresh(ctx context.Context) error {
 	// Beside "up", each run would otherwise wait anew for the same bad guest.
 	overdue := s.began.Add(-stragglerWait)
 	s.boot = summary.BootOf(s.outlook.Pools, s.usable, fleet, overdue)
+	s.failovers = explain.Failovers(s.outlook.Pools, fleet)
 	return nil
 }
 
@@ -122,7 +124,8 @@ func (s *runStart) awaitFirst(ctx context.Context) error {
 		}
 		hasUntried, _ := s.selection.Available()
 		isLoading := s.selection.Loading() != nil
-		if hasUntried || isLoading || s.outlook.Expected || s.selection.HasStartingProxy() || s.isMakingRoom() {
+		willReplace := s.isMakingRoom() || len(s.failovers) > 0
+		if hasUntried || isLoading || s.outlook.Expected || s.selection.HasStartingProxy() || willReplace {
 			lastExpected = time.Now()
 		}
 		if time.Since(lastExpected) >= hopelessAfter {
@@ -173,6 +176,7 @@ func (s *runStart) describe() string {
 	for _, p := range s.outlook.Pools {
 		lines = append(lines, summary.PoolLine(*p))
 	}
+	lines = append(lines, s.failovers...)
 	return strings.Join(lines, "\n")
 }
 

@@ -109,3 +109,48 @@ func TestAwaitExit_WaitsOnlySoLongForAStraggler(t *testing.T) {
 		})
 	}
 }
+
+func TestAwaitExit_WaitsForAPoolToLeaveADeadProvider(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		second string
+		check  v1.HealthCheck
+		isHeld bool
+		waits  bool
+	}{
+		"a standby":        {second: "spare", waits: true},
+		"one provider":     {second: "main"},
+		"no replacements":  {second: "spare", check: v1.HealthCheck{ReplaceAfter: "0s"}},
+		"no probes":        {second: "spare", check: v1.HealthCheck{Disabled: true}},
+		"a member on hold": {second: "spare", isHeld: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, l *lab) {
+				pool := poolIn(v1.PoolDegraded, "shop")
+				pool.Spec.Spread = []v1.SpreadEntry{{Provider: "main"}, {Provider: row.second, Standby: true}}
+				pool.Spec.Template.Spec.HealthCheck = row.check
+				l.pools.set(pool)
+				dead := l.member("shop", "a")
+				dead.Spec.Provider = "main"
+				setFailed(v1.PhaseBlocked, v1.ReasonPermanentError)(dead)
+				dead.Status.ProviderID = "vm"
+				dead.Status.Held = row.isHeld
+				l.start(dead)
+
+				w := l.awaitExit(new(runport.Port))
+				got := w.after(2 * hopelessAfter)
+				require.Equal(t, row.waits, !got.done)
+				if !row.waits {
+					return
+				}
+				assert.Contains(t, got.progress[0], `provider "spare" once a member has been down for 10 minutes`)
+
+				refused := l.member("shop", "b")
+				refused.Spec.Provider = "spare"
+				setFailed(v1.PhaseBlocked, v1.ReasonPermanentError)(refused)
+				l.setFleet(dead, refused)
+				require.True(t, w.after(2*hopelessAfter).done, "the standby fails too")
+			})
+		})
+	}
+}
