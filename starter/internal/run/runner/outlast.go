@@ -3,10 +3,12 @@ package runner
 import (
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"syscall"
+	"time"
 )
+
+const othersPollInterval = 200 * time.Millisecond
 
 // outlastHost keeps the run that has started the host alive while other runs use that. systemd, a container and a CI
 // job kill all that a process has started once it exits, whatever their sessions, which would end the other crawls.
@@ -20,31 +22,47 @@ func (r *run) outlastHost(ctx context.Context) error {
 	if r.ending.signal == syscall.SIGINT {
 		return nil
 	}
-	if hasExited := awaitHost(m.hostExited, r.signals, r.out); !hasExited {
+	if haveEnded := m.awaitOthers(r.signals); !haveEnded {
 		return nil
 	}
 	// The last run has usually left nothing to do. But it may have failed, or have been killed with the host.
 	return m.leave(ctx)
 }
 
-// awaitHost gives up only after Ctrl-C, which comes from a person, whose shell leaves the host alone. SIGTERM comes
+// awaitOthers gives up only after Ctrl-C, which comes from a person, whose shell leaves the host alone. SIGTERM comes
 // from the very supervisors that would kill it. At a shutdown, the other crawls also need the gateway to finish.
-func awaitHost(exited <-chan struct{}, signals <-chan os.Signal, out io.Writer) (hasExited bool) {
-	for {
-		select {
-		case <-exited:
-			return true
-		default:
+func (m *membership) awaitOthers(signals <-chan os.Signal) (haveEnded bool) {
+	isAnnounced := false
+	for !m.haveOthersEnded() {
+		if !isAnnounced {
+			_, _ = fmt.Fprintln(m.out, "waiting for the other runs, because this one has started their fleet; "+
+				"Ctrl-C ends only the wait …")
+			isAnnounced = true
 		}
-		_, _ = fmt.Fprintln(out, "waiting for the other runs, because this one has started their fleet; "+
-			"Ctrl-C ends only the wait …")
 		select {
-		case <-exited:
-			return true
+		case <-time.After(othersPollInterval):
 		case received := <-signals:
 			if received == os.Interrupt {
 				return false
 			}
+			isAnnounced = false
 		}
 	}
+	return true
+}
+
+// haveOthersEnded needs more than the host's exit. After "down" or a kill of the host, the other runs are still ending
+// their commands, and nobody knows yet whether the instances will be deleted.
+func (m *membership) haveOthersEnded() bool {
+	select {
+	case <-m.hostExited:
+	default:
+		return false
+	}
+	if _, running := isRunning(); running { // a later run or "up" has started the fleet again, and answers for it
+		return true
+	}
+	isAbandoned := m.locks.lockIfAbandoned()
+	m.locks.unlockDoor()
+	return isAbandoned
 }
