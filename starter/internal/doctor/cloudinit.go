@@ -3,15 +3,12 @@ package doctor
 import (
 	"cmp"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"go.yaml.in/yaml/v3"
 
 	"github.com/egressfleet/egressfleet/internal/certpin"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
@@ -32,15 +29,14 @@ var (
 	squidPort      = regexp.MustCompile(`(?m)^\s*(https?)_port\s+(?:\S*:)?(\d+)`)
 	pemCertificate = regexp.MustCompile(`(?s)-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----`)
 	lineIndent     = regexp.MustCompile(`(?m)^[ \t]+`)
-	cloudConfig    = regexp.MustCompile(`^\s*#cloud-config\s`) // but not #cloud-config-archive, which is a list
-	errorLine      = regexp.MustCompile(`^yaml: (line \d+):`)
 	encodedFile    = regexp.MustCompile(`(?m)^[\s-]*encoding:`)
 )
 
 // checkCloudInit compares the user-data with what the backend can deliver, and with the spec's port,
 // login and certificate.
 func (d *Doctor) checkCloudInit(u *use, b *backend) []providers.Finding {
-	if err := cmp.Or(userdata.Check(u.userData, userdata.FormatOf(b.provider)), checkYAML(u.userData)); err != nil {
+	format := userdata.FormatOf(b.provider)
+	if err := cmp.Or(userdata.Check(u.userData, format), userdata.CheckYAML(u.userData)); err != nil {
 		source := "spec.cloudInit in " + folder.PoolFile
 		if ref := u.spec.CloudInit.SecretRef; ref != nil {
 			source = d.secretPath(*ref)
@@ -71,25 +67,6 @@ func (d *Doctor) checkCloudInit(u *use, b *backend) []providers.Finding {
 		return []providers.Finding{diagnosis.Pass("cloud-init", "it matches the spec")}
 	}
 	return findings
-}
-
-// checkYAML refuses a #cloud-config that cloud-init would skip, leaving a VM without a proxy. Like cloud-init, it
-// accepts a repeated key. Of the parser's error it keeps only the line, because the rest can quote a secret.
-func checkYAML(userData []byte) error {
-	if !cloudConfig.Match(userData) {
-		return nil
-	}
-	var root yaml.Node
-	if err := yaml.Unmarshal(userData, &root); err != nil {
-		if line := errorLine.FindStringSubmatch(err.Error()); line != nil {
-			return fmt.Errorf("it is not valid YAML, at or after %s", line[1])
-		}
-		return errors.New("it is not valid YAML")
-	}
-	if len(root.Content) > 0 && root.Content[0].Kind != yaml.MappingNode {
-		return errors.New("it is not a YAML mapping, with keys such as write_files")
-	}
-	return nil
 }
 
 func checkListener(userData string, port int, wantTLS bool) providers.Finding {

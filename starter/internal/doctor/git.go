@@ -29,7 +29,11 @@ const (
 func (d *Doctor) checkGit(ctx context.Context) {
 	d.secretFiles = append(d.secretFiles, folder.StateDir)
 	for _, path := range d.secretFiles {
+		path = withoutLinks(path)
 		ignore := "add it to " + folder.IgnoreFile
+		if !filepath.IsLocal(path) { // the folder's rules do not reach it
+			ignore = "add its name to " + filepath.Join(filepath.Dir(path), folder.IgnoreFile)
+		}
 		d.checkOutOfGit(ctx, path, ignore, fmt.Sprintf(`run "git rm -r --cached %s", %s`, shellquote.Word(path), ignore))
 	}
 
@@ -43,6 +47,17 @@ func (d *Doctor) checkGit(ctx context.Context) {
 		const move = "move gateway.upstreamsURL to the variable " + config.EnvPrefix + "GATEWAY_UPSTREAMS_URL"
 		d.checkOutOfGit(ctx, folder.SettingsFile, move, move)
 	}
+}
+
+// withoutLinks returns the path from the folder by which git knows a file, or path itself if there is no such file.
+func withoutLinks(path string) string {
+	here, hereErr := folder.RealPath(".")
+	target, targetErr := folder.RealPath(path)
+	relative, err := filepath.Rel(here, target)
+	if cmp.Or(hereErr, targetErr, err) != nil {
+		return path
+	}
+	return relative
 }
 
 func (d *Doctor) isInSettingsFile(value config.Secret) bool {

@@ -54,6 +54,14 @@ func TestCheck_FailsIfGitTracksASecret(t *testing.T) {
 	f.requireFindings(providers.FindingUnknown, "git: cannot tell")
 }
 
+func TestCheck_NamesALinkedSecretAsGitKnowsIt(t *testing.T) {
+	f, git := inRepository(t)
+	require.NoError(t, os.Rename("secrets", "vault"))
+	require.NoError(t, os.Symlink("vault", "secrets"))
+	git("add -A")
+	f.requireFindings(providers.FindingFailed, "git rm -r --cached vault/proxy/login")
+}
+
 func TestCheck_FindsTrackedSecretsInTheSettingsAndTheList(t *testing.T) {
 	f, git := inRepository(t)
 	f.edit(folder.SettingsFile, "gateway:\n", "gateway:\n  upstreamsFile: list.txt\n")
@@ -109,6 +117,9 @@ func TestCheck_RefusesACloudConfigThatIsNotYAML(t *testing.T) {
 		valid + "\tbad: [":              {`not valid YAML, at or after line \d+`},
 		"#cloud-config\na: *password\n": {"not valid YAML[^,:]"},
 		"#cloud-config\n- a\n":          {"not a YAML mapping"},
+		valid + "---\na: 1\n":           {"more than one YAML document"},
+		"#cloud-config\n---\na: 1\n":    nil,
+		"#cloud-config\n":               nil,
 		valid + "a: 1\na: 2\n":          nil,
 		"#cloud-config-archive\n- a\n":  nil,
 		"#!/bin/sh\n\tbad: [":           nil,

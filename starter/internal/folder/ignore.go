@@ -17,8 +17,8 @@ const gitDir = ".git"
 // ignoreSecrets makes git ignore the secrets and the state of the folder dir. Call it before writing any.
 func ignoreSecrets(dir string) (File, error) {
 	f := File{Path: IgnoreFile, Purpose: "keeps the secrets and the state out of git"}
-	if info, err := os.Lstat(filepath.Join(dir, IgnoreFile)); err == nil {
-		if info.Mode()&fs.ModeSymlink != 0 {
+	if path := filepath.Join(dir, IgnoreFile); !isAbsent(path) {
+		if isLink(path) {
 			return f, fmt.Errorf("%s is a link, which git does not read; replace it with a file", IgnoreFile)
 		}
 		f.Purpose = "yours, which now also " + f.Purpose
@@ -28,7 +28,30 @@ func ignoreSecrets(dir string) (File, error) {
 			return f, fmt.Errorf("cannot keep the secrets out of git: %w", err)
 		}
 	}
+	for _, name := range []string{"secrets", StateDir} {
+		if err := ignoreTarget(filepath.Join(dir, name)); err != nil {
+			return f, fmt.Errorf("cannot keep the target of the link %s out of git: %w", name, err)
+		}
+	}
 	return f, nil
+}
+
+// ignoreTarget does nothing unless path is a link. git sees the files behind one only under their real names.
+func ignoreTarget(path string) error {
+	if !isLink(path) {
+		return nil
+	}
+	target, err := RealPath(path)
+	if err != nil {
+		return err
+	}
+	_, err = KeepOutOfRepository(target)
+	return err
+}
+
+func isLink(path string) bool {
+	info, err := os.Lstat(path)
+	return err == nil && info.Mode()&fs.ModeSymlink != 0
 }
 
 // KeepOutOfGit adds the file at path, which need not exist yet, to the ignore file of the fleet folder that it is in.
