@@ -10,6 +10,7 @@ var secretShapes = []*regexp.Regexp{
 	regexp.MustCompile(`^[^/]*[A-Za-z0-9]{20}[^/]*$`),        // a token, with any prefix or separators
 	regexp.MustCompile(`^[A-Za-z0-9+][A-Za-z0-9+/]{39,}=*$`), // base64, such as the secret of an AWS key
 	regexp.MustCompile(`^\s*\{|-----BEGIN |\n.`),             // the content of a key file
+	regexp.MustCompile(`://|^[^/]*:.*@|^[^/]*:\d+:.+:`),      // a URL, or a proxy with its login
 }
 
 // CheckName returns an error if a setting that should name a file seems to hold the file's secret instead. Every

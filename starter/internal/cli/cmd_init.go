@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/egressfleet/egressfleet/activities/probe"
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
@@ -123,6 +124,9 @@ func (a *app) keepListOutOfGit(path string) {
 
 // readList returns the text of a list that the gateway can use, and warns of the lines that it will skip.
 func (a *app) readList(path, format string) ([]byte, error) {
+	if err := limitfile.CheckName(path); err != nil {
+		return nil, err
+	}
 	list, err := proxylist.Check(path, proxylist.Options{Format: format})
 	if err != nil && format != "" {
 		return nil, fmt.Errorf("%w; %s is set to %q", err, config.EnvUpstreamsFormat, format)

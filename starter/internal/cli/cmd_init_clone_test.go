@@ -34,6 +34,26 @@ func TestInit_StagesNoSecretInAnyLayout(t *testing.T) {
 	}
 }
 
+func TestInit_IgnoresTheTargetOfALinkedSecretsFolder(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, dir := range []string{".git", "vault", "fleet"} {
+		require.NoError(t, os.Mkdir(dir, 0o700))
+	}
+	require.NoError(t, os.Symlink("../vault", "fleet/secrets"))
+	_, errOut, code := runLine(t, nil, initHetzner+" fleet")
+	require.Zero(t, code, errOut)
+	ignored, err := os.ReadFile(".gitignore")
+	require.NoError(t, err)
+	require.Equal(t, "/vault\n", string(ignored))
+}
+
+func TestInit_DoesNotPrintAProxyGivenAsTheList(t *testing.T) {
+	t.Chdir(t.TempDir())
+	_, errOut, code := runLine(t, nil, "init --list http://user:s3ntinel@127.0.0.1:1")
+	require.Equal(t, exitUsage, code)
+	require.NotContains(t, errOut, "s3ntinel")
+}
+
 func TestInit_RefusesAnIgnoreFileThatGitWouldNotRead(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.Symlink("elsewhere", ".gitignore"))
