@@ -3,6 +3,8 @@
 package clouds
 
 import (
+	"os"
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -68,6 +70,28 @@ func TestInit_PoolStartsRotatesAndGoesAwayOnNewAccount(t *testing.T) {
 			f.Run("starter", "down")
 			require.NoError(t, up.Wait())
 			require.ElementsMatch(t, initial, account.Resources())
+		})
+	}
+}
+
+func TestRun_InACloneNamesEachMissingFileWithoutRetrying(t *testing.T) {
+	t.Parallel()
+	credentials := regexp.MustCompile(`(?m)^( +)(credentialsFile|insecureNoAuthentication): .*`)
+	for provider, open := range newAccounts {
+		t.Run(provider, func(t *testing.T) {
+			t.Parallel()
+			f := newFolderFixture(t, provider)
+			open(f)
+			f.Write("providers.yaml", credentials.ReplaceAllString(f.Read("providers.yaml"), "${1}credentialsFile: secrets/key"))
+			require.NoError(t, os.RemoveAll(f.Path("secrets")))
+
+			for _, want := range []string{`"egressfleet init" makes the missing secrets`, "secrets/key"} {
+				out, err := f.TryRun("starter", "run", "--start-timeout", "1m", "--", "true")
+				require.Error(t, err)
+				require.Contains(t, out, want)
+				require.NotContains(t, out, "retrying")
+				f.Run("starter", "init")
+			}
 		})
 	}
 }

@@ -136,11 +136,16 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 		return err
 	}
 
-	existing, err := f.listExisting(ctx, cfg, findings{hasFleet: hasFleet, entries: entries})
+	// A clone lacks the cloud's credentials too, so its listing would fail first, with less useful advice.
+	found := findings{hasFleet: hasFleet, entries: entries}
+	if err := f.checkSecrets(cfg, found); err != nil {
+		return err
+	}
+	found.existing, err = f.listExisting(ctx, cfg, found)
 	if err != nil {
 		return err
 	}
-	f.found = findings{hasFleet: hasFleet, entries: entries, existing: existing}
+	f.found = found
 	if f.decidesOwnership() && f.found.hasInstances() && !f.state.Has(statedir.DatabaseFile) {
 		return f.found.unaccountedError()
 	}

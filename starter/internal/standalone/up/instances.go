@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"net"
 	"os"
 	"time"
 
@@ -52,6 +54,12 @@ func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, found fin
 		if ctx.Err() != nil { // the listing's error is then our own signal
 			return errors.New("the providers have not answered yet")
 		}
+		for i, b := range found.existing.Backends {
+			// "up" goes on waiting, because a service may start before its credentials are mounted.
+			if f.owner == ownedByRuns && lacksFile(b.Err) {
+				found.existing.Backends[i].Err = retry.Final(b.Err)
+			}
+		}
 		if err := found.checkListing(f.decidesOwnership()); err != nil {
 			return err
 		}
@@ -70,11 +78,18 @@ func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, found fin
 	switch onlyFormerFails := found.existing.Err() != nil && found.existing.CurrentErr() == nil; {
 	case onlyFormerFails:
 		fix = `if that provider is gone for good, run "egressfleet down --forget" with its name`
-	case retry.MayPass(err):
+	case retry.MayPass(err) && !lacksFile(err):
 		fix = "check this machine's network and the provider's status page; remove one that you do not use from " +
 			cfg.ProvidersFile
 	}
 	return found.existing, fmt.Errorf("%w\nnothing was started; %s", err, fix)
+}
+
+// lacksFile reports whether a provider has failed for want of a file, such as its credentials. A missing socket does
+// not count, because its daemon may be starting.
+func lacksFile(err error) bool {
+	_, isOfSocket := errors.AsType[*net.OpError](err)
+	return errors.Is(err, fs.ErrNotExist) && !isOfSocket
 }
 
 // checkListing returns why the start needs a better listing, or nil.

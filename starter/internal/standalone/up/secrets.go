@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/egressfleet/egressfleet/internal/provider/userdata"
 	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
@@ -14,16 +15,33 @@ import (
 
 // checkSecrets fails only for a run that could get no exit. Otherwise it warns, because the rest of the fleet works,
 // and a Pool recovers once its secrets appear.
-func (f *Fleet) checkSecrets() error {
-	stopsAll, err := missingSecrets(f.current.Load().folder, f.found.entries)
+func (f *Fleet) checkSecrets(cfg settings.Folder, found findings) error {
+	f.warnOfInvalidCloudInits(cfg, found.entries)
+	stopsAll, err := missingSecrets(cfg, found.entries)
 	if err == nil {
 		return nil
 	}
-	if stopsAll && f.owner == ownedByRuns && !f.found.hasFleet {
+	if stopsAll && f.owner == ownedByRuns && !found.hasFleet {
 		return err
 	}
 	f.logf("warning: %v", err)
 	return nil
+}
+
+// warnOfInvalidCloudInits does not stop the start, because an image may run a proxy without its cloud-init.
+func (f *Fleet) warnOfInvalidCloudInits(cfg settings.Folder, entries []manifest.Entry) {
+	store := &secrets.Store{Dir: cfg.SecretsDir, Getenv: os.Getenv}
+	for _, e := range entries {
+		cloudInit := folder.SpecOf(e).CloudInit
+		text := cloudInit.Bytes()
+		if cloudInit.SecretRef != nil {
+			text, _ = store.Read(*cloudInit.SecretRef) // the worker reports one that cannot be read
+		}
+		if err := userdata.CheckYAML(text); err != nil {
+			f.logf(`warning: new VMs of %s will ignore their cloud-init, because %v; "%s doctor" names the file`,
+				e.Name(), err, f.command)
+		}
+	}
 }
 
 // missingSecrets names the secrets that entries lack, and reports whether that leaves the folder without any exit.

@@ -1,6 +1,9 @@
 package up
 
 import (
+	"net"
+	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,4 +34,24 @@ func TestMissingSecrets_StopAllOnlyWithoutAnotherExit(t *testing.T) {
 		require.Equal(t, tc.isMissing, err != nil, name)
 		require.Equal(t, tc.stopsAll, stopsAll, name)
 	}
+}
+
+func TestCheckSecrets_WarnsOfACloudInitThatIsNotYAML(t *testing.T) {
+	spec := v1.ProxySpec{CloudInit: v1.CloudInit{SecretRef: &v1.SecretRef{Name: "a", Key: "b"}}}
+	found := findings{entries: []manifest.Entry{{Proxy: &v1.Proxy{Spec: spec}}}}
+	for text, want := range map[string]string{"a: [": "will ignore .* not valid YAML", "a: []": "^$"} {
+		t.Setenv("EGRESSFLEET_SECRET_A_B", "#cloud-config\n"+text)
+		var out strings.Builder
+		f := &Fleet{out: &out, owner: ownedByRuns}
+		require.NoError(t, f.checkSecrets(settings.Folder{}, found))
+		require.Regexp(t, want, out.String())
+	}
+}
+
+func TestLacksFile_IsFalseForADaemonThatHasNotStarted(t *testing.T) {
+	t.Chdir(t.TempDir())
+	_, err := os.ReadFile("token")
+	require.True(t, lacksFile(err))
+	_, err = new(net.Dialer).DialContext(t.Context(), "unix", "libvirt-sock")
+	require.False(t, lacksFile(err))
 }

@@ -24,9 +24,6 @@ import (
 func (f *Fleet) Start(ctx context.Context) ([]manifest.Entry, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	f.stopTasks = cancel
-	if err := f.checkSecrets(); err != nil {
-		return nil, err
-	}
 	auditor := f.newAuditor()
 	allKnown, err := f.startProcesses(ctx, auditor)
 	if err != nil {
