@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/internal/provider/sourceranges/rangecheck"
@@ -50,6 +51,8 @@ func (c Check) Targets(ctx context.Context, provider string) []providers.TargetS
 	}
 	known, err := c.Keeper.knowledge(), c.Keeper.updateError(provider)
 	switch {
+	case errors.Is(err, providererr.ErrNotListed): // no update was tried, and the listing's error is the one to show
+		return nil
 	case err != nil:
 		return notReady(rangecheck.ReasonUpdateFailed,
 			"the firewall cannot be updated to match sourceRanges, and the worker keeps trying (%v)", err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 )
@@ -128,6 +129,7 @@ func TestCheck_NamesWhatKeepsAutoFromWorking(t *testing.T) {
 		"two uplinks":  {ranges: auto, later: uplinks, reason: "AddressUnstable", message: moved + "/32"},
 		"both listed":  {ranges: []string{"auto", moved + "/32"}, later: uplinks, reason: "Admitted", ready: true},
 		"update fails": {ranges: auto, syncErr: errors.New("403"), reason: "UpdateFailed", message: "403"},
+		"not listed":   {ranges: auto, syncErr: providererr.ErrNotListed},
 		"two machines": {ranges: auto, hosts: []string{"a", "b"}, reason: "SeveralMachines", message: "(a, b)"},
 	})
 }

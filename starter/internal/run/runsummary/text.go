@@ -128,14 +128,14 @@ func (c Cost) text() string {
 		amounts = append(amounts, amount+" "+currency)
 	}
 	var unknown []string
-	if c.Unlisted {
-		unknown = append(unknown, "the instances of a provider that did not answer")
-	}
 	if c.UnpricedInstances > 0 {
 		unknown = append(unknown, explain.Plural(c.UnpricedInstances, "instance"))
 	}
 	if bytes := c.UnpricedBytes - c.listBytes; bytes > 0 {
 		unknown = append(unknown, traffictext.Bytes(float64(bytes))+" of traffic")
+	}
+	if c.Unlisted {
+		unknown = append(unknown, "the instances of a provider that did not answer")
 	}
 
 	var parts []string
