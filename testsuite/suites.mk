@@ -49,8 +49,8 @@ contract:
 	@go run ./tools/contract
 	$(TEST_TOOLS) -run FakeClientset ./providers/kubernetes
 
-# Without /dev/kvm, the guests are emulated, and the suite takes about half an hour.
-test-integration-kvm: INTEGRATION_TIMEOUT := 60m
+# Without /dev/kvm, the guests are emulated, and the suite can take over an hour.
+test-integration-kvm: INTEGRATION_TIMEOUT := 90m
 test-integration-kvm: tool-temporal tool-jaeger build
 	@case " $(SKIP) " in *" kvm "*) echo "kvm: skipped by SKIP"; exit 0;; esac; \
 	go run ./tools/kvmlab check && go run ./tools/kvmlab images || exit 1; \
