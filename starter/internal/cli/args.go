@@ -30,7 +30,9 @@ func between(least, most int) cobra.PositionalArgs {
 // refuseEmpty is for flags that narrow a change or a token. An unset variable in a script must not lift that limit.
 func refuseEmpty(cmd *cobra.Command, names ...string) error {
 	for _, name := range names {
-		if f := cmd.Flag(name); f.Changed && strings.Trim(strings.Join(valuesOf(f), ""), `[]", `) == "" {
+		f := cmd.Flag(name)
+		text := strings.Join(valuesOf(f), "")
+		if f.Changed && strings.Trim(text, `[]", `) == "" {
 			return usagef("%s: --%s is empty; give it a value, or omit it", commandName(cmd), name)
 		}
 	}
