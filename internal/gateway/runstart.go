@@ -105,7 +105,7 @@ func (s *runStart) refresh(ctx context.Context) error {
 	// Beside "up", each run would otherwise wait anew for the same bad guest.
 	overdue := s.began.Add(-stragglerWait)
 	s.boot = summary.BootOf(s.outlook.Pools, s.usable, fleet, overdue)
-	s.failovers = explain.Failovers(s.outlook.Pools, fleet)
+	s.failovers = explain.Failovers(s.outlook.Pools, s.usable, fleet)
 	return nil
 }
 

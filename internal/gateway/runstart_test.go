@@ -115,6 +115,7 @@ func TestAwaitExit_WaitsForAPoolToLeaveADeadProvider(t *testing.T) {
 	for name, row := range map[string]struct {
 		second string
 		check  v1.HealthCheck
+		user   string
 		isHeld bool
 		waits  bool
 	}{
@@ -122,6 +123,7 @@ func TestAwaitExit_WaitsForAPoolToLeaveADeadProvider(t *testing.T) {
 		"one provider":     {second: "main"},
 		"no replacements":  {second: "spare", check: v1.HealthCheck{ReplaceAfter: "0s"}},
 		"no probes":        {second: "spare", check: v1.HealthCheck{Disabled: true}},
+		"not selected":     {second: "spare", user: "provider-spare"},
 		"a member on hold": {second: "spare", isHeld: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -137,7 +139,7 @@ func TestAwaitExit_WaitsForAPoolToLeaveADeadProvider(t *testing.T) {
 				dead.Status.Held = row.isHeld
 				l.start(dead)
 
-				w := l.awaitExit(new(runport.Port))
+				w := l.awaitExit(&runport.Port{User: row.user})
 				got := w.after(2 * hopelessAfter)
 				require.Equal(t, row.waits, !got.done)
 				if !row.waits {
