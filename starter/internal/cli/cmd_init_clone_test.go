@@ -138,3 +138,18 @@ func TestInit_IgnoresACustomSecretsDirAndNamesTheTimer(t *testing.T) {
 	require.Contains(t, string(ignored), "/private/proxy/login\n")
 	require.Contains(t, out, "powers off")
 }
+
+func TestInit_GivesTheTimerToAPoolThatNamesItsProviderInTheSpread(t *testing.T) {
+	t.Chdir(t.TempDir())
+	_, errOut, code := runLine(t, nil, "init --provider gcp --health-target 127.0.0.1:1")
+	require.Zero(t, code, errOut)
+	pool, err := os.ReadFile("pool.yaml")
+	require.NoError(t, err)
+	moveProvider := strings.NewReplacer("provider: gcp", "", "\nspec:\n", "\nspec:\n  spread: [{provider: gcp}]\n")
+	require.NoError(t, os.WriteFile("pool.yaml", []byte(moveProvider.Replace(string(pool))), 0o600))
+	require.NoError(t, os.RemoveAll("secrets"))
+
+	out, errOut, code := runLine(t, nil, "init")
+	require.Zero(t, code, errOut)
+	require.Contains(t, out, "powers off")
+}

@@ -211,3 +211,10 @@ func TestCurrent_FollowsRunningFleet(t *testing.T) {
 	_, _, err = Current()
 	require.ErrorIs(t, err, ErrNotRunning)
 }
+
+func TestKeepOutOfGit_DoesNothingOutsideAFolder(t *testing.T) {
+	t.Parallel()
+	changed, err := KeepOutOfGit(filepath.Join(t.TempDir(), "backup.tar.gz"))
+	require.NoError(t, err)
+	require.Empty(t, changed)
+}

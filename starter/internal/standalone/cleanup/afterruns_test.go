@@ -110,6 +110,7 @@ func TestAfterRuns_NeedsAnAnswerOnlyFromTheProvidersThatWereUsed(t *testing.T) {
 			err := AfterRuns(t.Context(), downOptions(), &out)
 			require.Empty(t, cloud.Resources())
 			require.NotEmpty(t, spare.Resources())
+			require.Equal(t, row.answers, strings.Contains(out.String(), "the run has not created these instances"))
 			if row.wantErr != "" {
 				require.ErrorContains(t, err, row.wantErr)
 				return
@@ -119,4 +120,16 @@ func TestAfterRuns_NeedsAnAnswerOnlyFromTheProvidersThatWereUsed(t *testing.T) {
 			require.False(t, f.state.Has(statedir.ProviderFlagsDir))
 		})
 	}
+}
+
+// The worker of an older release creates instances without clearing the flag.
+func TestAfterRuns_SweepsAnUnusedProviderThatAnswers(t *testing.T) {
+	f := newDownFixture(t)
+	cloud := f.startByRun(statedir.HadNothing)
+	spare := f.cloud("b")
+	f.up(cloud.Provider("cloud"), spare.Provider("spare"))
+	require.NoError(t, f.state.ProviderFlags().Set("spare", supervision.Unused))
+
+	require.NoError(t, AfterRuns(t.Context(), downOptions(), new(strings.Builder)))
+	require.Empty(t, spare.Resources())
 }
