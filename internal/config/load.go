@@ -151,7 +151,8 @@ func (s setting) apply(c *Config, text string) error {
 	namesFile := strings.HasSuffix(s.key, "File") || strings.HasSuffix(s.key, ".key") || s.key == "codec.keys"
 	if namesFile {
 		if err := limitfile.CheckName(text); err != nil {
-			return err
+			// Some settings have better advice for a URL. The secret must not reach c.
+			return cmp.Or(s.set(new(Config), text), err)
 		}
 	}
 	return s.set(c, text)
