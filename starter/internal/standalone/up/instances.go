@@ -74,15 +74,22 @@ func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, found fin
 		return found.existing, nil
 	}
 
-	fix := "check " + cfg.ProvidersFile + " and the credentials"
-	switch onlyFormerFails := found.existing.Err() != nil && found.existing.CurrentErr() == nil; {
-	case onlyFormerFails:
-		fix = `if that provider is gone for good, run "egressfleet down --forget" with its name`
-	case retry.MayPass(err) && !lacksFile(err):
-		fix = "check this machine's network and the provider's status page; remove one that you do not use from " +
-			cfg.ProvidersFile
-	}
+	fix := listingAdvice(found.existing, err, cfg.ProvidersFile)
 	return found.existing, fmt.Errorf("%w\nnothing was started; %s", err, fix)
+}
+
+// listingAdvice returns the fix for a listing that has stopped the start with err.
+func listingAdvice(listing inventory.Listing, err error, providersFile string) string {
+	onlyFormerFails := listing.Err() != nil && listing.CurrentErr() == nil
+	switch {
+	case onlyFormerFails:
+		return `if that provider is gone for good, run "egressfleet down --forget" with its name`
+	case retry.MayPass(err) && !lacksFile(err):
+		return "check this machine's network and the provider's status page; remove one that you do not use from " +
+			providersFile
+	default:
+		return "check " + providersFile + " and the credentials"
+	}
 }
 
 // lacksFile reports whether a provider has failed for want of a file, such as its credentials. A missing socket does
