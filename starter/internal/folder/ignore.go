@@ -42,6 +42,9 @@ func ignoreTarget(path string) error {
 		return nil
 	}
 	target, err := RealPath(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w; create that directory, or remove the link", err)
+	}
 	if err != nil {
 		return err
 	}

@@ -218,3 +218,13 @@ func TestKeepOutOfGit_DoesNothingOutsideAFolder(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, changed)
 }
+
+// A clone has the link, but not its target, which git ignores.
+func TestIgnoreSecrets_NamesTheFixForALinkWithoutATarget(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	require.NoError(t, os.Symlink("vault", filepath.Join(dir, "secrets")))
+	_, err := ignoreSecrets(dir)
+	require.ErrorContains(t, err, "vault")
+	require.ErrorContains(t, err, "create that directory")
+}
