@@ -93,7 +93,7 @@ func TestEncode_NotPreparedIsNonRetryable(t *testing.T) {
 	require.True(t, app.NonRetryable())
 }
 
-// A Pool must leave such a provider as soon as one without quota, but the user must not be told to raise a quota.
+// The class makes a Pool fail over at once. The reason keeps the user from being told to raise a quota.
 func TestEncode_AnUnlistedProviderHasItsOwnReason(t *testing.T) {
 	t.Parallel()
 	err := providers.Wrap(providers.ErrQuotaExceeded, providers.OpCreate, "x", "", providererr.ErrNotListed)

@@ -7,13 +7,15 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Failovers is for a client that may use the proxies in usable, none of which answers. It returns a line for each Pool
-// that has an instance among them, and a provider without members. Such a Pool is worth waiting for even if every
-// member is Blocked, as in a suspended account, although it shows no sign of a new exit until replaceAfter has passed.
+// Failovers returns a line for each Pool that can replace a dead member on a provider where it has no members yet.
+// usable holds the proxies that a client may use, and the caller has found that none of them answers.
+//
+// Such a Pool shows no sign of a new exit until replaceAfter has passed. It is worth waiting for even if every member
+// is Blocked, as in a suspended account.
 func Failovers(pools []*v1.Pool, usable, fleet []*v1.Proxy) (lines []string) {
 	for _, pool := range pools {
-		check := pool.Spec.Template.Spec.HealthCheck
-		replaceAfter := check.ReplaceAfter.Or(v1.DefaultMemberReplaceAfter.Or(0))
+		check := pool.Spec.Template.MemberSpec(v1.SpreadEntry{}).HealthCheck
+		replaceAfter := check.ReplaceAfter.Or(0)
 		if check.Disabled || replaceAfter == 0 {
 			continue
 		}

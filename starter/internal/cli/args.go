@@ -32,7 +32,8 @@ func refuseEmpty(cmd *cobra.Command, names ...string) error {
 	for _, name := range names {
 		f := cmd.Flag(name)
 		text := strings.Join(valuesOf(f), "")
-		if f.Changed && strings.Trim(text, `[]", `) == "" {
+		isEmpty := strings.Trim(text, `[]", `) == "" // a list of empty items has only punctuation
+		if f.Changed && isEmpty {
 			return usagef("%s: --%s is empty; give it a value, or omit it", commandName(cmd), name)
 		}
 	}

@@ -49,7 +49,7 @@ func (d *Doctor) checkGit(ctx context.Context) {
 	}
 }
 
-// withoutLinks returns the path from the folder by which git knows a file, or path itself if there is no such file.
+// withoutLinks returns a file's real path, relative to the folder, or path itself if there is no such file.
 func withoutLinks(path string) string {
 	here, hereErr := folder.RealPath(".")
 	target, targetErr := folder.RealPath(path)

@@ -51,15 +51,15 @@ func (m *membership) awaitOthers(signals <-chan os.Signal) (haveEnded bool) {
 	return true
 }
 
-// haveOthersEnded needs more than the host's exit. After "down" or a kill of the host, the other runs are still ending
-// their commands, and nobody knows yet whether the instances will be deleted.
+// haveOthersEnded reports whether the host and the runs that shared it have exited. After "down" or a kill, the host
+// exits first, and the last run may still fail to delete the instances.
 func (m *membership) haveOthersEnded() bool {
 	select {
 	case <-m.hostExited:
 	default:
 		return false
 	}
-	if _, running := isRunning(); running { // a later run or "up" has started the fleet again, and answers for it
+	if _, running := isRunning(); running { // a later run or "up" has taken over the fleet and its instances
 		return true
 	}
 	isAbandoned := m.locks.lockIfAbandoned()
