@@ -51,6 +51,7 @@ func ToFault(err error) Fault {
 	}
 	if errors.Is(err, ErrNotListed) {
 		f.Reason = v1.ReasonProviderNotListed
+		f.Text = ErrNotListed.Error() // without the class, which would suggest a quota
 	}
 	if _, foreign := errors.AsType[*providers.ForeignError](err); foreign {
 		f.Reason = v1.ReasonForeignInstance

@@ -100,4 +100,5 @@ func TestEncode_AnUnlistedProviderHasItsOwnReason(t *testing.T) {
 	fault := providererr.Decode(providererr.Encode(err))
 	require.Equal(t, providers.ErrQuotaExceeded, fault.Class)
 	require.Equal(t, v1.ReasonProviderNotListed, fault.Reason)
+	require.NotContains(t, fault.Text, "Quota")
 }
