@@ -4,9 +4,12 @@ package instance
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
+
+	"go.temporal.io/sdk/activity"
 
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/providererr"
@@ -128,6 +131,10 @@ func (a *Activities) CreateInstance(ctx context.Context, in CreateInput) (Create
 			Installation: a.Installation, Owner: in.Owner, Labels: in.Labels, SpecMark: in.SpecMark,
 			Placement: in.Placement, CloudInit: userData, Port: in.Port, Login: login,
 		})
+		if errors.Is(err, providererr.ErrNotListed) && activity.GetInfo(ctx).Attempt > 1 {
+			// An attempt from before the fleet's restart may have reached the backend, so the outcome is unknown.
+			err = providers.Wrap(providers.ErrTransient, providers.OpCreate, in.Provider, "", providererr.ErrNotListed)
+		}
 		return CreateResult{ID: id}, err
 	})
 }

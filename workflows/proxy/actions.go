@@ -44,14 +44,10 @@ func (e *entity) createInstance(ctx workflow.Context) *failure {
 		e.state.SecretStale = true // Create fails if a secret no longer has the expected digest
 		switch {
 		case f.Reason == v1.ReasonProviderNotConfigured: // the backend was not called
-			e.state.Creating = before.Creating
-			e.state.AnswerAt = before.AnswerAt
-			wasProvisioning := !before.Ran && !before.Began.IsZero()
-			if e.version >= versionDeadlines && wasProvisioning {
-				// The deadline keeps running.
-				e.state.Began = before.Began
-				e.state.Overdue = before.Overdue
-			}
+			e.takeBackCreate(before)
+		case e.wasWithheld(ctx, *f):
+			e.takeBackCreate(before)
+			e.state.Makes = before.Makes // repeated refusals would otherwise look like instances that keep dying
 		case f.Reason == v1.ReasonNotPrepared && e.version >= versionPrepare: // nothing was created
 			e.state.Creating = before.Creating
 			e.state.AnswerAt = before.AnswerAt
@@ -67,6 +63,27 @@ func (e *entity) createInstance(ctx workflow.Context) *failure {
 	e.state.Creating = false
 	e.state.AnswerAt = workflow.Now(ctx)
 	return nil
+}
+
+// wasWithheld reports whether the worker refused a Create because its provider has not been listed, and no attempt
+// reached the backend. CreateInstance makes that refusal transient if one may have.
+func (e *entity) wasWithheld(ctx workflow.Context, f failure) bool {
+	if f.Reason != v1.ReasonProviderNotListed || f.Class == providers.ErrTransient {
+		return false
+	}
+	return e.withheldCreate.Applies(ctx, "withheld-create")
+}
+
+// takeBackCreate records that a Create was never sent, so that a deletion need not search the backend for its instance.
+func (e *entity) takeBackCreate(before State) {
+	e.state.Creating = before.Creating
+	e.state.AnswerAt = before.AnswerAt
+	wasProvisioning := !before.Ran && !before.Began.IsZero()
+	if e.version >= versionDeadlines && wasProvisioning {
+		// The deadline keeps running.
+		e.state.Began = before.Began
+		e.state.Overdue = before.Overdue
+	}
 }
 
 // deleteInstance calls Delete, which only starts the deletion. The instance stays on record until

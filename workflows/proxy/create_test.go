@@ -9,6 +9,7 @@ import (
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/converter"
 
+	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
@@ -211,4 +212,42 @@ func TestCreate_ProgressBecomesHeartbeat(t *testing.T) {
 	f.runToEnd()
 	require.NotEmpty(t, beats)
 	require.Equal(t, "bytes of the image: 3 of 10", <-beats)
+}
+
+func refuseAsUnlisted(context.Context) error {
+	return providers.Wrap(providers.ErrQuotaExceeded, providers.OpCreate, "fake", "", providererr.ErrNotListed)
+}
+
+func TestCreate_UnlistedProviderIsNotNeededForTheDeletion(t *testing.T) {
+	f := newFixture(t)
+	f.backend.Before(providers.OpCreate, refuseAsUnlisted)
+	f.deleteAt(time.Hour)
+	f.runToEnd()
+	require.Positive(t, f.backend.Calls(providers.OpCreate))
+	require.Zero(t, f.backend.Calls(providers.OpList))
+}
+
+func TestCreate_RefusalsOfUnlistedProviderCauseNoBackoff(t *testing.T) {
+	f := newFixture(t)
+	f.backend.Before(providers.OpCreate, refuseAsUnlisted)
+	f.at(crashLoopInterval-time.Minute, func() {
+		require.Greater(t, f.backend.Calls(providers.OpCreate), crashLoopAfter)
+		require.Equal(t, v1.PhasePending, f.status().Phase)
+		f.backend.Heal()
+	})
+	f.at(2*time.Hour, func() { require.Equal(t, v1.PhaseRunning, f.status().Phase) })
+	f.deleteAt(3 * time.Hour)
+	f.runToEnd()
+}
+
+func TestCreate_DeletesInstanceOfAttemptBeforeProviderWasUnlisted(t *testing.T) {
+	f := newFixture(t)
+	f.backend.After(providers.OpCreate, func(ctx context.Context) error {
+		f.backend.Before(providers.OpCreate, refuseAsUnlisted)
+		return fake.Failing(providers.ErrTransient)(ctx)
+	})
+	f.at(30*time.Minute, func() { require.Len(t, f.backend.Instances(), 1) })
+	f.deleteAt(time.Hour)
+	f.runToEnd()
+	require.Empty(t, f.backend.Instances())
 }

@@ -40,6 +40,7 @@ type entity struct {
 	memberSecrets  patch.Patch // see leavesSecretsToPool
 	promptVerdicts patch.Patch // see takeVerdicts
 	tls            patch.Patch // see droppedTLS
+	withheldCreate patch.Patch // see wasWithheld
 }
 
 // Run manages one Proxy until it is deleted. It fails on invalid input, but never on a provider

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/activities"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/providers"
@@ -78,6 +79,18 @@ func TestProxy_RecoversFromQuotaError(t *testing.T) {
 	require.Equal(t, v1.PhasePending, fx.get().Status.Phase)
 	fx.backend.Heal()
 	fx.awaitRunning()
+	fx.deleteAndVerify()
+}
+
+func TestProxy_IsDeletedWhileItsProviderIsUnlisted(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.backend.Break(providers.ErrPermanent)
+	fx.backend.Before(providers.OpCreate, func(context.Context) error {
+		return providers.Wrap(providers.ErrQuotaExceeded, providers.OpCreate, "fake", "", providererr.ErrNotListed)
+	})
+	fx.startWorker()
+	fx.apply("apply", spec)
+	require.Eventually(t, func() bool { return fx.reason() == v1.ReasonProviderNotListed }, waitFor, tick)
 	fx.deleteAndVerify()
 }
 

@@ -53,6 +53,7 @@ var recordings = map[string]recording{
 	"TestPool_MovesToTLSAndReplacesItsCertificate":     {"Pool", "pool", "tls"},
 
 	"TestProxy_LeavesDiscoveryWhileItsProviderHangs": {"Proxy", "proxy", "verdict-during-call"},
+	"TestProxy_IsDeletedWhileItsProviderIsUnlisted":  {"Proxy", "proxy", "unlisted-provider"},
 
 	"TestAdmission_FailsProxyStart": {"Proxy", "proxy", "refused-start"},
 	"TestAdmission_FailsPoolStart":  {"Pool", "pool", "refused-start"},
