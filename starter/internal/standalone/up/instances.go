@@ -175,5 +175,11 @@ func (f *Fleet) reportInstances(ctx context.Context) {
 	defer stop()
 	listing := f.list(ctx, true)
 	_, _ = io.WriteString(f.out, listing.AfterStop(f.command))
-	_, _ = io.WriteString(f.out, powerOffNotice(listing.Resources, f.types, f.current.Load().folder.SecretsDir))
+
+	secretsDir := f.current.Load().folder.SecretsDir
+	notice := powerOffNotice(listing.Resources, f.types, secretsDir)
+	if notice == "" && listing.Err() != nil {
+		notice = unlistedPowerOffNotice(f.found.entries, secretsDir)
+	}
+	_, _ = io.WriteString(f.out, notice)
 }

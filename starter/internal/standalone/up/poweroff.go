@@ -13,8 +13,11 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 )
+
+const powerOffFate = "powers itself off 24 to 48 hours after its last request, and its address is lost"
 
 // powerOffNotice says how long the instances with the power-off timer last, and what they cost afterwards. It follows
 // the table of all resources, and is empty if none is known to have the timer.
@@ -33,17 +36,39 @@ func powerOffNotice(resources []inventory.Resource, types providertype.Table, se
 		return ""
 	}
 
-	const fate = "powers itself off 24 to 48 hours after its last request, and its address is lost"
 	var text strings.Builder
 	if len(timed) == len(resources) {
-		fmt.Fprintf(&text, "While the fleet is stopped, each instance %s.\n", fate)
+		fmt.Fprintf(&text, "While the fleet is stopped, each instance %s.\n", powerOffFate)
 	} else {
-		fmt.Fprintf(&text, "While the fleet is stopped, each of the following %s:\n%s", fate, inventory.Table(timed))
+		fmt.Fprintf(&text, "While the fleet is stopped, each of the following %s:\n%s",
+			powerOffFate, inventory.Table(timed))
 	}
 	for _, providerType := range slices.Sorted(maps.Keys(providerTypes)) {
 		text.WriteString(billAfterPowerOff(providerType))
 	}
 	return text.String()
+}
+
+// unlistedPowerOffNotice stands in for powerOffNotice when a cloud cannot be listed, as on a laptop that is offline.
+// Its instances are unknown then, so the notice names the cloud-inits of entries that have the timer.
+func unlistedPowerOffNotice(entries []manifest.Entry, secretsDir string) string {
+	store := &secrets.Store{Dir: secretsDir, Getenv: os.Getenv}
+	var paths []string
+	for _, e := range entries {
+		ref := folder.SpecOf(e).CloudInit.SecretRef
+		if ref == nil || slices.Contains(paths, store.Path(*ref)) {
+			continue
+		}
+		cloudInit, err := store.Read(*ref)
+		if err == nil && folder.HasPowerOffTimer(string(cloudInit)) {
+			paths = append(paths, store.Path(*ref))
+		}
+	}
+	if len(paths) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("While the fleet is stopped, any VM with the timer of %s %s.\n",
+		strings.Join(paths, " or "), powerOffFate)
 }
 
 // willPowerOff reports whether an instance is on, and was created from a cloud-init with the timer. The secret may have

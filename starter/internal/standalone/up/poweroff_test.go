@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/foldertest"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -72,5 +73,18 @@ func TestPowerOffNotice_NamesOnlyInstancesThatWillPowerOff(t *testing.T) {
 		assert.Empty(t, noticeFor(other), name)
 		assert.Contains(t, noticeFor(vm, other), vm.ID, name)
 		assert.NotContains(t, noticeFor(vm, other), other.ID, name)
+	}
+}
+
+func TestUnlistedPowerOffNotice_NamesEachCloudInitWithTheTimerOnce(t *testing.T) {
+	for providerType, want := range map[string]string{
+		"gcp":     `timer of secrets/proxy/cloud-init powers itself off 24 to 48 hours`,
+		"hetzner": `^$`,
+		"local":   `^$`,
+	} {
+		foldertest.Enter(t, providerType)
+		entries, err := settings.LoadPoolFile()
+		require.NoError(t, err)
+		assert.Regexp(t, want, unlistedPowerOffNotice(append(entries, entries...), "secrets"), providerType)
 	}
 }
