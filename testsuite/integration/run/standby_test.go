@@ -113,4 +113,9 @@ func TestStart_ThatCannotSucceedFailsBeforeTemporal(t *testing.T) {
 	r = f.start("--", "true")
 	require.Contains(t, r.awaitExit(125).Error, `provider "hetzner" has maxInstances: 0`)
 	require.NotContains(t, r.Log.String(), "starting Temporal")
+
+	f.Write("providers.yaml", "providers:\n"+f.cloud.Provider("renamed"))
+	r = f.start("--", "true")
+	require.Contains(t, r.awaitExit(125).Error, `pool.yaml: provider "hetzner" is not in`)
+	require.NotContains(t, r.Log.String(), "starting Temporal")
 }

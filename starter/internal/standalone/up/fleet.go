@@ -1,6 +1,7 @@
 package up
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -159,7 +160,8 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 		first.folder.Memory = nil
 	}
 	if f.decidesOwnership() && !f.found.hasInstances() && !cfg.Gateway.HasList() {
-		if err := f.found.checkCeilings(cfg.ProvidersFile); err != nil {
+		err := cmp.Or(found.checkProviderNames(cfg.ProvidersFile), found.checkCeilings(cfg.ProvidersFile))
+		if err != nil {
 			return err
 		}
 	}

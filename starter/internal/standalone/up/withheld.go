@@ -10,6 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/retry"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
@@ -28,17 +29,20 @@ func (found findings) spread() (all []v1.SpreadEntry) {
 	return all
 }
 
-// wanted returns the current backends that the Pool file names, or all if it names none of them.
-func (found findings) wanted() []inventory.Backend {
-	current := found.existing.Current()
+// named returns the current backends that the Pool file names.
+func (found findings) named() []inventory.Backend {
 	spread := found.spread()
-	named := slices.DeleteFunc(slices.Clone(current), func(b inventory.Backend) bool {
+	return slices.DeleteFunc(found.existing.Current(), func(b inventory.Backend) bool {
 		return !slices.ContainsFunc(spread, func(e v1.SpreadEntry) bool { return e.Provider == b.Name })
 	})
-	if len(named) == 0 {
-		return current
+}
+
+// wanted is like named, but returns all current backends if the Pool file names none of them.
+func (found findings) wanted() []inventory.Backend {
+	if named := found.named(); len(named) > 0 {
+		return named
 	}
-	return named
+	return found.existing.Current()
 }
 
 // primaryErr returns the failures of the providers that the Pool file uses other than as a standby.
@@ -86,6 +90,16 @@ func (found findings) checkEnoughForRun() error {
 		return err
 	}
 	return cmp.Or(found.checkAnyAnswers(), found.existing.PendingErr())
+}
+
+// checkProviderNames fails if the Pool file of a new fleet names only providers that do not exist.
+func (found findings) checkProviderNames(providersFile string) error {
+	spread := found.spread()
+	if found.hasFleet || len(spread) == 0 || len(found.named()) > 0 {
+		return nil
+	}
+	return fmt.Errorf("%s: provider %q is not in %s; correct the name, or add the provider",
+		folder.PoolFile, spread[0].Provider, providersFile)
 }
 
 // checkCeilings fails if maxInstances forbids every instance that the fleet could want.

@@ -85,3 +85,17 @@ func TestReleaseProviders_NeedsAListingWithoutAnotherFleetsInstances(t *testing.
 		require.False(t, f.isWithheld("spare"), name)
 	}
 }
+
+func TestCheckProviderNames_FailsOnlyIfANewFleetHasNoneOfThem(t *testing.T) {
+	t.Parallel()
+	found := withStandby(nil, nil)
+	found.existing.Backends[0].Name = "renamed"
+	require.NoError(t, found.checkProviderNames("providers.yaml"), "the standby exists")
+
+	found.existing.Backends[1].Current = false
+	require.ErrorContains(t, found.checkProviderNames("providers.yaml"), `provider "main" is not in providers.yaml`)
+
+	found.hasFleet = true
+	require.NoError(t, found.checkProviderNames("providers.yaml"), "the database may have other Pools")
+	require.NoError(t, findings{}.checkProviderNames("providers.yaml"))
+}
