@@ -175,11 +175,5 @@ func (f *Fleet) reportInstances(ctx context.Context) {
 	defer stop()
 	listing := f.list(ctx, true)
 	_, _ = io.WriteString(f.out, listing.AfterStop(f.command))
-
-	secretsDir := f.current.Load().folder.SecretsDir
-	notice := powerOffNotice(listing.Resources, f.types, secretsDir)
-	if notice == "" && listing.Err() != nil {
-		notice = unlistedPowerOffNotice(f.found.entries, secretsDir)
-	}
-	_, _ = io.WriteString(f.out, notice)
+	_, _ = io.WriteString(f.out, powerOffNotice(listing, f.types, f.current.Load().folder.SecretsDir))
 }

@@ -3,6 +3,7 @@ package up
 import (
 	"encoding/json"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"slices"
@@ -13,19 +14,27 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
-	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 )
 
 const powerOffFate = "powers itself off 24 to 48 hours after its last request, and its address is lost"
 
 // powerOffNotice says how long the instances with the power-off timer last, and what they cost afterwards. It follows
-// the table of all resources, and is empty if none is known to have the timer.
-func powerOffNotice(resources []inventory.Resource, types providertype.Table, secretsDir string) string {
+// the table of all resources.
+func powerOffNotice(listing inventory.Listing, types providertype.Table, secretsDir string) string {
 	store := &secrets.Store{Dir: secretsDir, Getenv: os.Getenv}
+	notice := listedPowerOffNotice(listing, types, store)
+	if listing.Err() != nil {
+		notice += unlistedPowerOffNotice(store)
+	}
+	return notice
+}
+
+// listedPowerOffNotice is empty if no listed instance is known to have the timer.
+func listedPowerOffNotice(listing inventory.Listing, types providertype.Table, store *secrets.Store) string {
 	var timed []inventory.Resource
 	providerTypes := map[string]bool{}
-	for _, r := range resources {
+	for _, r := range listing.Resources {
 		// A Pool that is spread over several providers gives its cloud-init also to those that ignore it.
 		if types.BuiltIn[r.Provider.Type].CloudInit && willPowerOff(r, store) {
 			timed = append(timed, r)
@@ -37,7 +46,7 @@ func powerOffNotice(resources []inventory.Resource, types providertype.Table, se
 	}
 
 	var text strings.Builder
-	if len(timed) == len(resources) {
+	if len(timed) == len(listing.Resources) && listing.Err() == nil {
 		fmt.Fprintf(&text, "While the fleet is stopped, each instance %s.\n", powerOffFate)
 	} else {
 		fmt.Fprintf(&text, "While the fleet is stopped, each of the following %s:\n%s",
@@ -49,19 +58,17 @@ func powerOffNotice(resources []inventory.Resource, types providertype.Table, se
 	return text.String()
 }
 
-// unlistedPowerOffNotice stands in for powerOffNotice when a cloud cannot be listed, as on a laptop that is offline.
-// Its instances are unknown then, so the notice names the cloud-inits of entries that have the timer.
-func unlistedPowerOffNotice(entries []manifest.Entry, secretsDir string) string {
-	store := &secrets.Store{Dir: secretsDir, Getenv: os.Getenv}
+// unlistedPowerOffNotice covers the clouds that cannot be listed, as on a laptop that is offline. Their instances are
+// unknown, so it names the secrets that have the timer. The Pool file would not do: the fleet may have other Pools.
+func unlistedPowerOffNotice(store *secrets.Store) string {
+	files, _ := fs.Glob(os.DirFS(store.Dir), "*/*") // only a bad pattern is an error
 	var paths []string
-	for _, e := range entries {
-		ref := folder.SpecOf(e).CloudInit.SecretRef
-		if ref == nil || slices.Contains(paths, store.Path(*ref)) {
-			continue
-		}
-		cloudInit, err := store.Read(*ref)
+	for _, file := range files {
+		name, key, _ := strings.Cut(file, "/")
+		ref := v1.SecretRef{Name: name, Key: key}
+		cloudInit, err := store.Read(ref)
 		if err == nil && folder.HasPowerOffTimer(string(cloudInit)) {
-			paths = append(paths, store.Path(*ref))
+			paths = append(paths, store.Path(ref))
 		}
 	}
 	if len(paths) == 0 {

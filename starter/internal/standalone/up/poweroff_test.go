@@ -13,7 +13,6 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/foldertest"
-	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -35,9 +34,13 @@ func vmOfNewFolder(t *testing.T, providerType string) inventory.Resource {
 }
 
 func noticeFor(resources ...inventory.Resource) string {
+	return noticeOf(inventory.Listing{Resources: resources})
+}
+
+func noticeOf(listing inventory.Listing) string {
 	vms := providertype.Type{CloudInit: true}
 	types := map[string]providertype.Type{"aws": vms, "digitalocean": vms, "gcp": vms, "hetzner": vms, "kubernetes": {}}
-	return powerOffNotice(resources, providertype.Table{BuiltIn: types}, "secrets")
+	return powerOffNotice(listing, providertype.Table{BuiltIn: types}, "secrets")
 }
 
 func TestPowerOffNotice_SaysWhatEachCloudGoesOnBilling(t *testing.T) {
@@ -76,15 +79,25 @@ func TestPowerOffNotice_NamesOnlyInstancesThatWillPowerOff(t *testing.T) {
 	}
 }
 
-func TestUnlistedPowerOffNotice_NamesEachCloudInitWithTheTimerOnce(t *testing.T) {
+func TestPowerOffNotice_NamesTheCloudInitIfNothingIsListed(t *testing.T) {
 	for providerType, want := range map[string]string{
 		"gcp":     `timer of secrets/proxy/cloud-init powers itself off 24 to 48 hours`,
 		"hetzner": `^$`,
 		"local":   `^$`,
 	} {
 		foldertest.Enter(t, providerType)
-		entries, err := settings.LoadPoolFile()
-		require.NoError(t, err)
-		assert.Regexp(t, want, unlistedPowerOffNotice(append(entries, entries...), "secrets"), providerType)
+		offline := inventory.Listing{Backends: []inventory.Backend{{Err: errOutage}}}
+		assert.Regexp(t, want, noticeOf(offline), providerType)
 	}
+}
+
+func TestPowerOffNotice_DoesNotVouchForAnUnlistedProvider(t *testing.T) {
+	vm := vmOfNewFolder(t, "gcp")
+	notice := noticeOf(inventory.Listing{
+		Backends:  []inventory.Backend{{}, {Err: errOutage}},
+		Resources: []inventory.Resource{vm},
+	})
+	assert.NotContains(t, notice, "each instance")
+	assert.Contains(t, notice, vm.ID)
+	assert.Contains(t, notice, "any VM with the timer of")
 }
