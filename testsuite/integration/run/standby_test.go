@@ -115,6 +115,7 @@ func TestStart_ThatCannotSucceedFailsBeforeTemporal(t *testing.T) {
 	require.NotContains(t, r.Log.String(), "starting Temporal")
 
 	f.Write("providers.yaml", "providers:\n"+f.cloud.Provider("renamed"))
+	defer refuseLogin(f.cloud)()
 	r = f.start("--", "true")
 	require.Contains(t, r.awaitExit(125).Error, `pool.yaml: provider "hetzner" is not in`)
 	require.NotContains(t, r.Log.String(), "starting Temporal")

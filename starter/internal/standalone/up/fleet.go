@@ -1,7 +1,6 @@
 package up
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -160,8 +159,7 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 		first.folder.Memory = nil
 	}
 	if f.decidesOwnership() && !f.found.hasInstances() && !cfg.Gateway.HasList() {
-		err := cmp.Or(found.checkProviderNames(cfg.ProvidersFile), found.checkCeilings(cfg.ProvidersFile))
-		if err != nil {
+		if err := f.found.checkCeilings(cfg.ProvidersFile); err != nil {
 			return err
 		}
 	}

@@ -33,6 +33,11 @@ func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, found fin
 	if err != nil {
 		return inventory.Listing{}, err
 	}
+	if rejected == nil && f.decidesOwnership() && !cfg.Gateway.HasList() {
+		if err := found.checkProviderNames(record.Backends(), cfg.ProvidersFile); err != nil {
+			return inventory.Listing{}, err
+		}
+	}
 
 	timeout := listTimeout
 	if found.hasFleet && !f.decidesOwnership() {

@@ -29,20 +29,19 @@ func (found findings) spread() (all []v1.SpreadEntry) {
 	return all
 }
 
-// named returns the current backends that the Pool file names.
-func (found findings) named() []inventory.Backend {
-	spread := found.spread()
-	return slices.DeleteFunc(found.existing.Current(), func(b inventory.Backend) bool {
-		return !slices.ContainsFunc(spread, func(e v1.SpreadEntry) bool { return e.Provider == b.Name })
-	})
+// names reports whether b is a current backend that the Pool file names.
+func (found findings) names(b statedir.Backend) bool {
+	return b.Current && slices.ContainsFunc(found.spread(), func(e v1.SpreadEntry) bool { return e.Provider == b.Name })
 }
 
-// wanted is like named, but returns all current backends if the Pool file names none of them.
+// wanted returns the current backends that the Pool file names, or all if it names none of them.
 func (found findings) wanted() []inventory.Backend {
-	if named := found.named(); len(named) > 0 {
-		return named
+	isUnused := func(b inventory.Backend) bool { return !found.names(b.Backend) }
+	named := slices.DeleteFunc(found.existing.Current(), isUnused)
+	if len(named) == 0 {
+		return found.existing.Current()
 	}
-	return found.existing.Current()
+	return named
 }
 
 // primaryErr returns the failures of the providers that the Pool file uses other than as a standby.
@@ -93,9 +92,9 @@ func (found findings) checkEnoughForRun() error {
 }
 
 // checkProviderNames fails if the Pool file of a new fleet names only providers that do not exist.
-func (found findings) checkProviderNames(providersFile string) error {
+func (found findings) checkProviderNames(backends []statedir.Backend, providersFile string) error {
 	spread := found.spread()
-	if found.hasFleet || len(spread) == 0 || len(found.named()) > 0 {
+	if found.hasFleet || len(spread) == 0 || slices.ContainsFunc(backends, found.names) {
 		return nil
 	}
 	return fmt.Errorf("%s: provider %q is not in %s; correct the name, or add the provider",

@@ -89,13 +89,14 @@ func TestReleaseProviders_NeedsAListingWithoutAnotherFleetsInstances(t *testing.
 func TestCheckProviderNames_FailsOnlyIfANewFleetHasNoneOfThem(t *testing.T) {
 	t.Parallel()
 	found := withStandby(nil, nil)
-	found.existing.Backends[0].Name = "renamed"
-	require.NoError(t, found.checkProviderNames("providers.yaml"), "the standby exists")
+	backends := []statedir.Backend{{Name: "renamed", Current: true}, {Name: "spare", Current: true}}
+	require.NoError(t, found.checkProviderNames(backends, "providers.yaml"), "the standby exists")
 
-	found.existing.Backends[1].Current = false
-	require.ErrorContains(t, found.checkProviderNames("providers.yaml"), `provider "main" is not in providers.yaml`)
+	backends[1].Current = false
+	err := found.checkProviderNames(backends, "providers.yaml")
+	require.ErrorContains(t, err, `provider "main" is not in providers.yaml`)
 
 	found.hasFleet = true
-	require.NoError(t, found.checkProviderNames("providers.yaml"), "the database may have other Pools")
-	require.NoError(t, findings{}.checkProviderNames("providers.yaml"))
+	require.NoError(t, found.checkProviderNames(backends, "providers.yaml"), "the database may have other Pools")
+	require.NoError(t, findings{}.checkProviderNames(backends, "providers.yaml"))
 }
