@@ -6,10 +6,12 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
@@ -25,7 +27,7 @@ func powerOffNotice(listing inventory.Listing, types providertype.Table, secrets
 	store := &secrets.Store{Dir: secretsDir, Getenv: os.Getenv}
 	notice := listedPowerOffNotice(listing, types, store)
 	if listing.Err() != nil {
-		notice += unlistedPowerOffNotice(store)
+		notice += unlistedPowerOffNotice(secretsDir)
 	}
 	return notice
 }
@@ -60,22 +62,27 @@ func listedPowerOffNotice(listing inventory.Listing, types providertype.Table, s
 
 // unlistedPowerOffNotice covers the clouds that cannot be listed, as on a laptop that is offline. Their instances are
 // unknown, so it names the secrets that have the timer. The Pool file would not do: the fleet may have other Pools.
-func unlistedPowerOffNotice(store *secrets.Store) string {
-	files, _ := fs.Glob(os.DirFS(store.Dir), "*/*") // only a bad pattern is an error
+func unlistedPowerOffNotice(secretsDir string) string {
 	var paths []string
-	for _, file := range files {
-		name, key, _ := strings.Cut(file, "/")
-		ref := v1.SecretRef{Name: name, Key: key}
-		cloudInit, err := store.Read(ref)
-		if err == nil && folder.HasPowerOffTimer(string(cloudInit)) {
-			paths = append(paths, store.Path(ref))
+	_ = fs.WalkDir(os.DirFS(secretsDir), ".", func(name string, entry fs.DirEntry, err error) error {
+		path := filepath.Join(secretsDir, name)
+		isFile := err == nil && entry.Type().IsRegular() // opening a named pipe would block
+		if isFile && hasPowerOffTimer(path) {
+			paths = append(paths, path)
 		}
-	}
+		return nil
+	})
 	if len(paths) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("While the fleet is stopped, any VM with the timer of %s %s.\n",
 		strings.Join(paths, " or "), powerOffFate)
+}
+
+func hasPowerOffTimer(path string) bool {
+	const maxBytes = 1 << 20 // more than any cloud accepts
+	cloudInit, err := limitfile.Read(path, maxBytes)
+	return err == nil && folder.HasPowerOffTimer(string(cloudInit))
 }
 
 // willPowerOff reports whether an instance is on, and was created from a cloud-init with the timer. The secret may have

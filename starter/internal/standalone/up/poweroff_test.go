@@ -2,6 +2,7 @@ package up
 
 import (
 	"os"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -89,6 +90,17 @@ func TestPowerOffNotice_NamesTheCloudInitIfNothingIsListed(t *testing.T) {
 		offline := inventory.Listing{Backends: []inventory.Backend{{Err: errOutage}}}
 		assert.Regexp(t, want, noticeOf(offline), providerType)
 	}
+}
+
+func TestUnlistedPowerOffNotice_FindsANamespacesSecretAndSkipsPipes(t *testing.T) {
+	foldertest.Enter(t, "gcp")
+	require.NoError(t, syscall.Mkfifo("secrets/proxy/pipe", 0o600))
+	require.NoError(t, os.Mkdir("secrets/@shop", 0o700))
+	require.NoError(t, os.Rename("secrets/proxy", "secrets/@shop/proxy"))
+
+	assert.Contains(t, unlistedPowerOffNotice("secrets"), "timer of secrets/@shop/proxy/cloud-init powers")
+	assert.Empty(t, unlistedPowerOffNotice("missing"))
+	assert.Empty(t, unlistedPowerOffNotice(""))
 }
 
 func TestPowerOffNotice_DoesNotVouchForAnUnlistedProvider(t *testing.T) {
