@@ -59,11 +59,9 @@ func (f *Fleet) listExisting(ctx context.Context, cfg settings.Folder, found fin
 		if ctx.Err() != nil { // the listing's error is then our own signal
 			return errors.New("the providers have not answered yet")
 		}
-		for i, b := range found.existing.Backends {
-			// "up" goes on waiting, because a service may start before its credentials are mounted.
-			if f.owner == ownedByRuns && lacksFile(b.Err) {
-				found.existing.Backends[i].Err = retry.Final(b.Err)
-			}
+		// "up" goes on waiting, because a service may start before its credentials are mounted.
+		if f.owner == ownedByRuns {
+			giveUpOnMissingFiles(found.existing.Backends)
 		}
 		if err := found.checkListing(f.decidesOwnership()); err != nil {
 			return err
@@ -94,6 +92,15 @@ func listingAdvice(listing inventory.Listing, err error, providersFile string) s
 			providersFile
 	default:
 		return "check " + providersFile + " and the credentials"
+	}
+}
+
+// giveUpOnMissingFiles makes the error of each backend that lacks a file final.
+func giveUpOnMissingFiles(backends []inventory.Backend) {
+	for i, b := range backends {
+		if lacksFile(b.Err) {
+			backends[i].Err = retry.Final(b.Err)
+		}
 	}
 }
 
