@@ -35,10 +35,10 @@ func vmOfNewFolder(t *testing.T, providerType string) inventory.Resource {
 }
 
 func noticeFor(resources ...inventory.Resource) string {
-	return noticeOf(inventory.Listing{Resources: resources})
+	return noticeForListing(inventory.Listing{Resources: resources})
 }
 
-func noticeOf(listing inventory.Listing) string {
+func noticeForListing(listing inventory.Listing) string {
 	vms := providertype.Type{CloudInit: true}
 	types := map[string]providertype.Type{"aws": vms, "digitalocean": vms, "gcp": vms, "hetzner": vms, "kubernetes": {}}
 	return powerOffNotice(listing, providertype.Table{BuiltIn: types}, "secrets")
@@ -88,7 +88,7 @@ func TestPowerOffNotice_NamesTheCloudInitIfNothingIsListed(t *testing.T) {
 	} {
 		foldertest.Enter(t, providerType)
 		offline := inventory.Listing{Backends: []inventory.Backend{{Err: errOutage}}}
-		assert.Regexp(t, want, noticeOf(offline), providerType)
+		assert.Regexp(t, want, noticeForListing(offline), providerType)
 	}
 }
 
@@ -105,7 +105,7 @@ func TestUnlistedPowerOffNotice_FindsANamespacesSecretAndSkipsPipes(t *testing.T
 
 func TestPowerOffNotice_DoesNotVouchForAnUnlistedProvider(t *testing.T) {
 	vm := vmOfNewFolder(t, "gcp")
-	notice := noticeOf(inventory.Listing{
+	notice := noticeForListing(inventory.Listing{
 		Backends:  []inventory.Backend{{}, {Err: errOutage}},
 		Resources: []inventory.Resource{vm},
 	})

@@ -29,14 +29,14 @@ func (found findings) spread() (all []v1.SpreadEntry) {
 	return all
 }
 
-// names reports whether b is a current backend that the Pool file names.
-func (found findings) names(b statedir.Backend) bool {
+// isInPoolFile reports whether b is a current backend that the Pool file names.
+func (found findings) isInPoolFile(b statedir.Backend) bool {
 	return b.Current && slices.ContainsFunc(found.spread(), func(e v1.SpreadEntry) bool { return e.Provider == b.Name })
 }
 
 // wanted returns the current backends that the Pool file names, or all if it names none of them.
 func (found findings) wanted() []inventory.Backend {
-	isUnused := func(b inventory.Backend) bool { return !found.names(b.Backend) }
+	isUnused := func(b inventory.Backend) bool { return !found.isInPoolFile(b.Backend) }
 	named := slices.DeleteFunc(found.existing.Current(), isUnused)
 	if len(named) == 0 {
 		return found.existing.Current()
@@ -94,7 +94,7 @@ func (found findings) checkEnoughForRun() error {
 // checkProviderNames fails if the Pool file of a new fleet names only providers that do not exist.
 func (found findings) checkProviderNames(backends []statedir.Backend, providersFile string) error {
 	spread := found.spread()
-	if found.hasFleet || len(spread) == 0 || slices.ContainsFunc(backends, found.names) {
+	if found.hasFleet || len(spread) == 0 || slices.ContainsFunc(backends, found.isInPoolFile) {
 		return nil
 	}
 	return fmt.Errorf("%s: provider %q is not in %s; correct the name, or add the provider",
