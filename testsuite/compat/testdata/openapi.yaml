@@ -1142,8 +1142,9 @@ paths:
       tags: [statistics]
       summary: Lift the pause of a site
       description: |
-        Ends the pause that a site has asked for with 429 or `Retry-After`, on every gateway. Its next refusal pauses
-        it again. A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
+        Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
+        Its next refusal pauses it again.
+        A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
         token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
         learn of it only through Temporal.
       requestBody:
@@ -1422,7 +1423,7 @@ components:
         How long to wait, as a Go duration of at most 1m. A write returns once the proxy is gone or ready:
         Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
         timeout it returns the current state.
-      schema: { type: string, pattern: '^\+?(0|(([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$' }
+      schema: { type: string, pattern: '^\+?(0|([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d)(([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))*)$' }
       example: 30s
     poolWait:
       name: wait
@@ -1432,7 +1433,7 @@ components:
         How long to wait, as a Go duration of at most 1m. A write returns once the Pool is gone, is in phase
         Stalled, or has made every requested change and has enough ready members. Old members may still be
         draining. On timeout it returns the current state.
-      schema: { type: string, pattern: '^\+?(0|(([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$' }
+      schema: { type: string, pattern: '^\+?(0|([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d)(([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))*)$' }
       example: 30s
     poolPhase:
       name: phase
@@ -1657,8 +1658,8 @@ components:
 
     Duration:
       type: string
-      description: A non-negative Go duration. The server also accepts leading days, as in `1d12h`, and stores hours.
-      pattern: '^\+?(0|(([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$'
+      description: A non-negative Go duration, which may begin with days, as in `1d12h`. The server stores days as hours.
+      pattern: '^\+?(0|([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d)(([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))*)$'
       example: 1h30m
       x-go-type: v1.Duration
       x-go-type-import: &v1 { name: v1, path: github.com/egressfleet/egressfleet/api/v1 }
@@ -1680,6 +1681,7 @@ components:
       required: [spec]
       additionalProperties: false
       properties:
+        apiVersion: { type: string, description: 'As in a manifest: `egressfleet.io/v1`. It is not stored.' }
         kind: { type: string, enum: [Proxy] }
         metadata: { $ref: '#/components/schemas/MetadataInput' }
         spec: { $ref: '#/components/schemas/ProxySpec' }
@@ -2075,6 +2077,7 @@ components:
       required: [spec]
       additionalProperties: false
       properties:
+        apiVersion: { type: string, description: 'As in a manifest: `egressfleet.io/v1`. It is not stored.' }
         kind: { type: string, enum: [Pool] }
         metadata: { $ref: '#/components/schemas/MetadataInput' }
         spec: { $ref: '#/components/schemas/PoolSpec' }
@@ -2426,6 +2429,7 @@ components:
         ageSeconds: { type: integer }
         proxy:
           description: Null if no proxy is usable.
+          type: object
           nullable: true
           allOf: [{ $ref: '#/components/schemas/Endpoint' }]
       x-go-type: v1.Pick
@@ -2497,6 +2501,7 @@ components:
           description: When the domain's ban on the egress IP expires.
         proxy:
           description: Null for `rateLimited`, or if no proxy is usable, the session's exit is unknown, the list is over a minute old, or the token has only the `gateway` scope.
+          type: object
           nullable: true
           allOf: [{ $ref: '#/components/schemas/Endpoint' }]
       x-go-type: v1.Reported
@@ -2525,6 +2530,11 @@ components:
           description: |
             The most that a month can cost under the providers' `maxInstances` and budgets, or why there is no bound,
             in words. Absent if nothing is billed, and for a restricted token.
+        unchecked:
+          type: string
+          description: |
+            What the health checks cannot show, as without a target, and how to change that, in words. It is not a
+            problem, because the proxies may work.
         budgets:
           type: array
           items: { $ref: '#/components/schemas/Budget' }
@@ -2733,6 +2743,38 @@ components:
       x-go-type: v1.SiteLimits
       x-go-type-import: *v1
 
+    Losses:
+      type: object
+      description: |
+        The requests of the last 10 minutes that the fleet itself has kept from their sites. Only a token has them.
+        Each request of a client counts once, however many attempts it has taken.
+      required: [requests, inQueue, withoutExit]
+      properties:
+        requests:
+          type: integer
+          format: int64
+          description: The lost requests and all others, apart from those that a rule refused or the gateway turned away.
+        inQueue: { type: integer, format: int64, description: Those given up while they waited for a turn. }
+        withoutExit: { type: integer, format: int64, description: Those for which no exit was working. }
+      x-go-type: v1.Losses
+      x-go-type-import: *v1
+
+    Slowdown:
+      type: object
+      description: |
+        The lower pace that a gateway keeps at a site because of its refusals. A site has it if the slowdown began five
+        minutes ago or more, and leaves less than half of the usual rate. Of several gateways, it is that of the slowest.
+      required: [spacingSeconds]
+      properties:
+        spacingSeconds: { type: number, description: The time between two requests. }
+        usualSpacingSeconds:
+          type: number
+          description: The time that the site's rule and its `Crawl-delay` ask for. Absent if there is neither.
+        since: { type: string, format: date-time }
+        status: { type: integer, description: The status of the latest refusal. Absent if it is unknown. }
+      x-go-type: v1.Slowdown
+      x-go-type-import: *v1
+
     SubdomainRate:
       type: object
       description: The rate in the rule of a subdomain whose requests also count toward the limits of its site.
@@ -2807,65 +2849,66 @@ components:
         The requests of a site, an exit or a token. A request is an attempt through an exit (a plain request or
         a tunnel), a later request in a tunnel, or a request that got no exit. Fields may be added.
       required: [requests, failures, recentRequests, recentFailures, sentBytes, receivedBytes, cost, unpricedBytes]
-      properties: &traffic
-        name: { type: string, description: "A site, an egress IP, a list entry's ID or a token's name." }
-        proxy: { type: string, description: 'For an exit of the fleet, its proxy as namespace/name.' }
-        address: { type: string, description: "A list entry's host:port. Absent if `token` is set." }
-        requests: { type: integer, format: int64 }
-        failures:
+      properties:
+        name: &name { type: string, description: "A site, an egress IP, a list entry's ID or a token's name." }
+        proxy: &proxy { type: string, description: 'For an exit of the fleet, its proxy as namespace/name.' }
+        address: &address { type: string, description: "A list entry's host:port. Absent if `token` is set." }
+        requests: &requests { type: integer, format: int64 }
+        failures: &failures
           type: object
           description: |
             Failed requests by cause: `denied`, `rateLimited`, `siteError`, `exitError`, `notSent` or `canceled`.
           additionalProperties: { type: integer, format: int64 }
-        statuses:
+        statuses: &statuses
           type: object
           description: The site's responses by their status, such as `200`. A tunnel hides most of its own.
           additionalProperties: { type: integer, format: int64 }
-        cause: { type: string, description: "The most frequent among the latest failures, if any is recent." }
-        recentRequests:
+        cause: &cause { type: string, description: "The most frequent among the latest failures, if any is recent." }
+        recentRequests: &recentRequests
           type: array
           description: The requests of the last 10 minutes in steps of 30 seconds, oldest first.
           items: { type: integer, format: int64 }
-        recentFailures:
+        recentFailures: &recentFailures
           type: array
           description: The failures in the same steps.
           items: { type: integer, format: int64 }
-        recentBytes:
+        recentBytes: &recentBytes
           type: array
           description: The bytes of both directions in the same steps. Only a total or a site has it.
           items: { type: integer, format: int64 }
-        hiddenAt:
+        recentLosses: &recentLosses { $ref: '#/components/schemas/Losses' }
+        hiddenAt: &hiddenAt
           type: string
           format: date-time
           description: When a tunnel was last in use. The gateway cannot see whether the requests in one fail.
-        uncountedAt:
+        uncountedAt: &uncountedAt
           type: string
           format: date-time
           description: |
             When a tunnel that may carry HTTP/2 was last in use. Its requests cannot be counted, so there may have been
             more than `requests`.
-        failingSince: { type: string, format: date-time, description: When the current run of failures began. }
-        refusals:
+        failingSince: &failingSince { type: string, format: date-time, description: When the current run of failures began. }
+        refusals: &refusals
           type: object
           description: |
             What a rule did not allow, by `deny`, `sites`, `exits`, `robots` or `budget`, and by `pause` if the
             client has asked not to wait for one. More may be added. A refusal is neither a request nor a failure.
           additionalProperties: { type: integer, format: int64 }
-        lastRefusals:
+        lastRefusals: &lastRefusals
           type: object
           description: The time of each rule's latest refusal, if that was in the last 10 minutes.
           additionalProperties: { type: string, format: date-time }
-        medianSeconds:
+        medianSeconds: &medianSeconds
           type: number
           description: The time until the latest responses began or tunnels opened. Absent if there were none.
-        p95Seconds: { type: number, description: The 95th percentile of the same times. }
-        sentBytes: { type: integer, format: int64, description: 'Bodies and tunnel bytes, without plain HTTP headers.' }
-        receivedBytes: { type: integer, format: int64 }
-        cost:
+        p95Seconds: &p95Seconds { type: number, description: The 95th percentile of the same times. }
+        sentBytes: &sentBytes { type: integer, format: int64, description: 'Bodies and tunnel bytes, without plain HTTP headers.' }
+        receivedBytes: &receivedBytes { type: integer, format: int64 }
+        cost: &cost
           type: object
           description: The estimated cost by currency, before tax and included traffic. It leaves out `unpricedBytes`.
           additionalProperties: { type: number }
-        unpricedBytes: { type: integer, format: int64, description: The bytes whose price is unknown. }
+        unpricedBytes: &unpricedBytes { type: integer, format: int64, description: The bytes whose price is unknown. }
       x-go-type: v1.Traffic
       x-go-type-import: *v1
 
@@ -2875,11 +2918,34 @@ components:
       required:
         [name, requests, failures, recentRequests, recentFailures, sentBytes, receivedBytes, cost, unpricedBytes, exits]
       properties:
-        <<: *traffic
+        # The fields of Traffic, one by one, because YAML 1.2 has no merge key.
+        name: *name
+        proxy: *proxy
+        address: *address
+        requests: *requests
+        failures: *failures
+        statuses: *statuses
+        cause: *cause
+        recentRequests: *recentRequests
+        recentFailures: *recentFailures
+        recentBytes: *recentBytes
+        recentLosses: *recentLosses
+        hiddenAt: *hiddenAt
+        uncountedAt: *uncountedAt
+        failingSince: *failingSince
+        refusals: *refusals
+        lastRefusals: *lastRefusals
+        medianSeconds: *medianSeconds
+        p95Seconds: *p95Seconds
+        sentBytes: *sentBytes
+        receivedBytes: *receivedBytes
+        cost: *cost
+        unpricedBytes: *unpricedBytes
         exits:
           type: array
           items: { $ref: '#/components/schemas/Traffic' }
         pausedUntil: { type: string, format: date-time, description: Set while the site is paused at its own request. }
+        slowdown: { $ref: '#/components/schemas/Slowdown' }
         share:
           type: number
           description: The largest part that the site has in the recent requests and refusals of one token or run, up to 1.
@@ -2958,6 +3024,10 @@ components:
           format: date-time
           description: When the lifted pause would have ended. Absent if the site was not paused.
         exits: { type: integer, description: The exits whose own pause for the site was lifted. }
+        spacingSeconds:
+          type: number
+          description: The time between requests under the slowdown that was ended. Absent if the site had none.
+        slowedExits: { type: integer, description: The exits whose own slowdown for the site was ended. }
         gateways:
           type: array
           items: { $ref: '#/components/schemas/Gateway' }
