@@ -29,7 +29,7 @@ func (b *Box) note(kind sitenews.Kind, domain, exit string, at time.Time, length
 func (b *Box) applyFromPeer(f sitenews.Fact) {
 	switch f.Kind {
 	case sitenews.Pause:
-		b.applyRateLimit(RateLimit{Domain: f.Domain, Exit: f.Exit, At: f.At, RetryAfter: f.Length})
+		b.applyRateLimit(RateLimit{Domain: f.Domain, Exit: f.Exit, At: f.At, RetryAfter: f.Length, Relayed: true})
 	case sitenews.Unpause:
 		b.applyUnpause(f.Domain, f.At)
 	case sitenews.Ban:

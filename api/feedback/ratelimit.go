@@ -14,6 +14,8 @@ type RateLimit struct {
 	Exit       string // an egress IP or the ID of a list entry; empty if unknown
 	At         time.Time
 	RetryAfter time.Duration // 0 if the site gave none
+	// Relayed is set if the limit has come through Temporal or from another gateway.
+	Relayed bool
 }
 
 // limitOwner is the share of the workflow's storage that rate limits and unpauses have. It is not a valid namespace.
@@ -46,7 +48,7 @@ func (b *Box) applyRateLimits(stored map[string]map[string]int64) {
 				continue
 			}
 			at := b.note(sitenews.Pause, domain, key.Name, key.At, key.RetryAfter)
-			b.applyRateLimit(RateLimit{Domain: domain, Exit: key.Name, At: at, RetryAfter: key.RetryAfter})
+			b.applyRateLimit(RateLimit{Domain: domain, Exit: key.Name, At: at, RetryAfter: key.RetryAfter, Relayed: true})
 		}
 	}
 }

@@ -24,7 +24,8 @@ func TestRateLimit_ReachesAnotherBoxAndBansNothing(t *testing.T) {
 	ban := api.batches[0].Bans[0]
 	gateway.bans.Bans = map[string]map[string]int64{ban.Domain: {ban.Key: epoch.Add(time.Hour).Unix()}}
 	gateway.Load(t.Context())
-	require.Equal(t, local, remote)
+	limit.Relayed = true
+	require.Equal(t, []feedback.RateLimit{limit}, remote)
 	require.False(t, gateway.For("example.com")(limit.Exit))
 }
 

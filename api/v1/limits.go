@@ -93,6 +93,8 @@ const (
 	RateSourceSiteRate   RateSource = "siteRate"   // gateway.siteRate
 	RateSourceCrawlDelay RateSource = "crawlDelay" // the Crawl-delays of the hosts in use, added up
 	RateSourceSlowdown   RateSource = "slowdown"   // the search for the site's limit after a pause
+	// RateSourceResponseTime is a rule's rate, lowered because the site is slow to answer.
+	RateSourceResponseTime RateSource = "responseTime"
 )
 
 // SubdomainRate is the rate in the rule of a subdomain whose requests also count toward the limits of its site.

@@ -86,7 +86,8 @@ type SiteTraffic struct {
 	Share float64 `json:"share,omitempty"`
 	// PausedUntil is set while the gateway holds back the site's requests, because the site asked for a pause.
 	PausedUntil time.Time `json:"pausedUntil,omitzero"`
-	// Slowdown is set while the site's refusals keep it far below its usual rate, unless they have only just begun.
+	// Slowdown is set while the site's refusals or its response time keep it well below its usual rate, unless that has
+	// only just begun.
 	Slowdown *Slowdown `json:"slowdown,omitempty"`
 	// Rate is the requests a second that were sent to the site in about the last minute.
 	Rate float64 `json:"rate,omitempty"`
@@ -117,8 +118,8 @@ type SiteTraffic struct {
 	Unenforced []Limit `json:"unenforced,omitempty"`
 }
 
-// Slowdown is the lower pace that a gateway keeps at a site because of its refusals. Of several gateways, it is that of
-// the slowest.
+// Slowdown is the lower pace that a gateway keeps at a site because of its refusals, or because it is slow to answer.
+// Of several gateways, it is that of the slowest.
 type Slowdown struct {
 	SpacingSeconds float64 `json:"spacingSeconds"` // between two requests
 	// UsualSpacingSeconds is what the site's rule and its Crawl-delay ask for. It is 0 if there is neither.
@@ -126,6 +127,8 @@ type Slowdown struct {
 	Since               time.Time `json:"since,omitzero"`
 	// Status is that of the latest refusal. It is 0 if that is unknown, as after a client's report.
 	Status int `json:"status,omitempty"`
+	// ResponseSeconds is the site's usual time to the first byte. It is set only if that is the cause.
+	ResponseSeconds float64 `json:"responseSeconds,omitempty"`
 }
 
 // ExitState says whether the gateway uses an exit for a site.

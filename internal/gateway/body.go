@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
@@ -37,6 +38,8 @@ type requestBody struct {
 	keeping    atomic.Bool // what is read should be kept
 	answered   atomic.Bool // the response has begun, so a client that closes has not given up
 	failed     atomic.Bool // reading from the client failed, which is no upstream's fault
+	// endedAt is when the latest attempt has read the last byte. It is nil until then.
+	endedAt atomic.Pointer[time.Time]
 
 	mu    sync.Mutex // held during a read, which can outlive its attempt
 	kept  []byte
@@ -73,7 +76,21 @@ func (b *requestBody) open() io.ReadCloser {
 	if b.req.ContentLength == 0 {
 		return nil
 	}
+	b.endedAt.Store(nil)
 	return io.NopCloser(&attemptBody{body: b})
+}
+
+// sentAt returns when the latest attempt has sent its whole request, given when it sent the head. It reports false if the
+// body is still on its way.
+func (b *requestBody) sentAt(head time.Time) (_ time.Time, isWhole bool) {
+	if b.req.ContentLength == 0 {
+		return head, true
+	}
+	end := b.endedAt.Load()
+	if end == nil {
+		return time.Time{}, false
+	}
+	return *end, true
 }
 
 // canRestart reports whether another attempt would get the whole body.
@@ -95,6 +112,7 @@ func (b *requestBody) readAt(p []byte, offset int64) (n int, err error) {
 		n, err = b.readFromClient(p)
 	}
 	if b.ended && offset+int64(n) == b.read {
+		b.endedAt.CompareAndSwap(nil, new(time.Now()))
 		return n, io.EOF
 	}
 	return n, err

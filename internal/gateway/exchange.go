@@ -77,13 +77,22 @@ func (h *plainHandler) exchange(req *http.Request, body *requestBody, s *balance
 	resp.Request = req
 	exit := r.ticket.Exit()
 	rule := r.site.Rule
-	r.site.Observe(r.pausableExit(), x.sent, resp)
+	r.observe(x.sent, resp)
+	x.noteResponseTime(resp)
 	r.ticket.Answered()
 	h.recorder.countResponse(r, resp, time.Since(x.sent))
 	if len(rule.BanStatus) > 0 && rule.Serves(resp.StatusCode) {
 		h.banWatch.Served(r.destination.Host, exit)
 	}
 	return resp, nil
+}
+
+// observe lets a response pause r's site, or show that it serves requests. sent is when the attempt began.
+func (r *request) observe(sent time.Time, resp *http.Response) {
+	r.mayBeExitsError = !r.overTLS() && r.site.MayBeExitsError(r.ticket.Exit().ExitID, resp)
+	if !r.mayBeExitsError {
+		r.site.Observe(r.pausableExit(), sent, resp)
+	}
 }
 
 // sender makes the attempts of a plain request.
@@ -97,7 +106,8 @@ type sender struct {
 
 	// These describe the latest attempt.
 	sent       time.Time
-	isSigned   bool // it has been signed, and sent to the site over TLS
+	headSent   time.Time // when it had its connection, and could leave; zero until then
+	isSigned   bool      // it has been signed, and sent to the site over TLS
 	resp       *http.Response
 	incomplete *sitecert.IncompleteChain
 }
@@ -127,10 +137,14 @@ func (x *sender) send(ctx context.Context, u *upstream.Proxy, l basicauth.Login)
 	out := *x.req
 	out.Body = x.body.open()
 	x.sent = time.Now()
+	x.headSent = time.Time{}
 	x.isSigned = false
 	x.resp, err = x.transport.Send(ctx, &out, route) //nolint:bodyclose // exchange returns it
 	if err != nil && x.body.failed.Load() {
 		return errRequestBody
+	}
+	if err != nil && isUnanswered(ctx, err) {
+		x.noteResponseTime(nil)
 	}
 
 	err = x.explain(err)
@@ -138,6 +152,26 @@ func (x *sender) send(ctx context.Context, u *upstream.Proxy, l basicauth.Login)
 		return x.afterSignedFailure(ctx, r, err)
 	}
 	return err
+}
+
+// isUnanswered reports whether an attempt that has failed with err may have been waiting for the site. It has not if its
+// exit has died, or has never reached the site.
+func isUnanswered(ctx context.Context, err error) bool {
+	if ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	failure := proxyerr.From(err)
+	return failure.Fault != proxyerr.FaultUpstream && failure.Unreached == "" && !failure.IsRefusal()
+}
+
+// noteResponseTime tells the pacer how long the site has had the whole request. resp is nil if it has not answered.
+func (x *sender) noteResponseTime(resp *http.Response) {
+	if x.headSent.IsZero() {
+		return
+	}
+	if sent, isWhole := x.body.sentAt(x.headSent); isWhole {
+		requestOf(x.req).ticket.NoteResponseTime(time.Since(sent), resp)
+	}
 }
 
 // explain returns what failover should make of the error of an attempt.
@@ -177,5 +211,6 @@ func (x *sender) beforeSend(ctx context.Context, out *http.Request, version upst
 	x.body.keeping.Store(version == upstream.HTTP2) // HTTP/1 has no way to declare a request unprocessed
 	x.signAttempt(r, out, x.req.Header)
 	x.isSigned = r.signed && r.overTLS() // without TLS, a failure may be the exit's own error page
+	x.headSent = time.Now()
 	return nil
 }

@@ -219,8 +219,7 @@ func (r *request) hasFailedWith(phrase string) bool {
 // describeStatus says who has answered r with a status. Over plain HTTP, an exit that gets no response from the site
 // answers 502 or 504 itself, and that often looks like the site's response.
 func (r *request) describeStatus(status int) string {
-	isProxyStatus := status == http.StatusBadGateway || status == http.StatusGatewayTimeout
-	if isProxyStatus && !r.overTLS() {
+	if admission.IsProxyStatus(status) && !r.overTLS() {
 		return "the site or the exit answered " + strconv.Itoa(status)
 	}
 	return "the site answered " + strconv.Itoa(status)
@@ -229,6 +228,9 @@ func (r *request) describeStatus(status int) string {
 // countResponse is countAttempt for an attempt that the site has answered.
 func (rec *recorder) countResponse(r *request, resp *http.Response, latency time.Duration) {
 	s := sitestats.Sample{Outcome: outcomeOfResponse(r.site.Rule, resp), Status: resp.StatusCode, Latency: latency}
+	if r.mayBeExitsError {
+		s.Outcome = sitestats.SiteError
+	}
 	if s.Outcome != sitestats.OK {
 		s.Error = r.describeStatus(resp.StatusCode)
 		r.noteFailure(s.Error)

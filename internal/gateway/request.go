@@ -68,6 +68,8 @@ type request struct {
 
 	// signed is set once an attempt has had a signature of Web Bot Auth; see signing.go.
 	signed bool
+	// mayBeExitsError is set if the latest response has a pauseStatus, but has not been taken for the site's.
+	mayBeExitsError bool
 	// committed is set once an upstream may have received a request that cannot be repeated.
 	committed atomic.Bool
 	// closer is set once a relayed tunnel is open.

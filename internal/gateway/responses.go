@@ -11,7 +11,7 @@ import (
 )
 
 // proxyStatus names the exit that served a request. It adds the rule's pauseStatus, because inside a tunnel only the
-// client sees those statuses, and must know to report them.
+// client sees those statuses, and must know to report them. It must not report what may be the exit's own error.
 func (r *request) proxyStatus(m *balancer.Candidate) string {
 	status := proxyerr.ProxyName + "; next-hop=" + proxyerr.Quote(m.Name)
 	if m.Resource != nil && m.Resource.Status.EgressIP != "" {
@@ -21,7 +21,7 @@ func (r *request) proxyStatus(m *balancer.Candidate) string {
 	for _, code := range r.site.Rule.PauseStatus {
 		pauseStatus = append(pauseStatus, strconv.Itoa(code))
 	}
-	if len(pauseStatus) > 0 {
+	if len(pauseStatus) > 0 && !r.mayBeExitsError {
 		status += "; pause-status=" + proxyerr.Quote(strings.Join(pauseStatus, " "))
 	}
 	return status

@@ -416,7 +416,7 @@ func (x *robotsExchange) send(ctx context.Context, u *upstream.Proxy, l basicaut
 		return x.explain(err)
 	}
 	defer resp.Body.Close()
-	x.own.site.Observe(x.own.pausableExit(), sent, resp)
+	x.own.observe(sent, resp)
 	x.own.ticket.Answered()
 
 	status := resp.StatusCode

@@ -170,6 +170,8 @@ func causeOfWait(r *request) runlink.Cause {
 		return runlink.LostToCrawlDelay
 	case admission.ByPause:
 		return runlink.LostToPause
+	case admission.ByResponseTime:
+		return runlink.LostToResponseTime
 	default:
 		return runlink.LostWithoutExit
 	}

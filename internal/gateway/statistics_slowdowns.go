@@ -22,14 +22,47 @@ const (
 	// A lasting slowdown is at least lastingAge old, and has more than lastingFactor times the usual spacing.
 	lastingAge    = 5 * time.Minute
 	lastingFactor = 2
+	// A site that is slow to answer stays so, and the crawl's owner may have to act. It is therefore shown sooner.
+	slowSiteAge    = time.Minute
+	slowSiteFactor = 1.25
 	// unlimitedSpacing stands in for the usual spacing of a site that has no limit.
 	unlimitedSpacing = 100 * time.Millisecond
 
 	slowdownCheckInterval = 5 * time.Second
 )
 
-// slowedSites returns the lasting slowdowns of a token's requests, by site.
+// slowedSites returns the lasting slowdowns of a token's requests, by site. Of a site that both refuses and is slow to
+// answer, it has the slower one.
 func (g *Gateway) slowedSites(grant *access.Grant) map[string]*v1.Slowdown {
+	slowed := g.slowedByRefusals(grant)
+	for name, s := range g.admission.SlowSites() {
+		site, valid := g.admission.ParseSite(name)
+		if !valid || !grant.SeesSite(name) || time.Since(s.Since) < slowSiteAge {
+			continue
+		}
+		spacing := s.Spacing.Seconds()
+		if other := slowed[name]; other != nil && other.SpacingSeconds >= spacing {
+			continue
+		}
+		if usual := g.usualSeconds(site, grant, s.Usual); spacing > slowSiteFactor*usual {
+			slowed[name] = &v1.Slowdown{
+				SpacingSeconds: spacing, UsualSpacingSeconds: usual, Since: s.Since.UTC(),
+				ResponseSeconds: s.ResponseTime.Seconds(),
+			}
+		}
+	}
+	return slowed
+}
+
+// usualSeconds returns a site's spacing without a slowdown. known may lack the Crawl-delay of a host such as www.
+func (g *Gateway) usualSeconds(site *admission.Site, grant *access.Grant, known time.Duration) float64 {
+	if rate := rateUnderDelays(g.obeyedFiles(site, grant)); rate > 0 {
+		return max(known.Seconds(), 1/rate)
+	}
+	return known.Seconds()
+}
+
+func (g *Gateway) slowedByRefusals(grant *access.Grant) map[string]*v1.Slowdown {
 	slowed := map[string]*v1.Slowdown{}
 	for name, byExit := range g.admission.Slowdowns() {
 		site, valid := g.admission.ParseSite(name)
@@ -44,11 +77,7 @@ func (g *Gateway) slowedSites(grant *access.Grant) map[string]*v1.Slowdown {
 			continue
 		}
 
-		usual := s.Usual.Seconds()
-		// Usual has only the Crawl-delay of the site's own name, but the crawl may be of a host such as www.
-		if rate := rateUnderDelays(g.obeyedFiles(site, grant)); rate > 0 {
-			usual = max(usual, 1/rate)
-		}
+		usual := g.usualSeconds(site, grant, s.Usual)
 		if s.Spacing.Seconds() > lastingFactor*cmp.Or(usual, unlimitedSpacing.Seconds()) {
 			slowed[name] = &v1.Slowdown{
 				SpacingSeconds: s.Spacing.Seconds(), UsualSpacingSeconds: usual, Since: s.Since.UTC(), Status: s.Status,
@@ -84,7 +113,7 @@ func (g *Gateway) slowdownOfExits(
 	return together
 }
 
-// describeSlowdowns returns a line for each of the worst slowdowns that a run inherits, and then one of advice.
+// describeSlowdowns returns a line for each of the worst slowdowns that a run inherits, and then the advice.
 func (g *Gateway) describeSlowdowns(grant *access.Grant) (lines []string) {
 	const maxLines = 3
 	slowed := g.slowedSites(grant)
@@ -100,7 +129,7 @@ func (g *Gateway) describeSlowdowns(grant *access.Grant) (lines []string) {
 	if more := len(sites) - maxLines; more > 0 {
 		lines = append(lines, "the gateway has slowed "+explain.Plural(more, "more site"))
 	}
-	return append(lines, status.SlowdownAdviceForRun(sites))
+	return append(lines, status.SlowdownAdviceForRun(slowed)...)
 }
 
 // NoteSlowdowns passes the lasting slowdowns to a run until ctx is done. One look at the end would miss a slowdown that

@@ -57,6 +57,7 @@ const (
 	LostToAssetRate       Cause = "assetRate"
 	LostToCrawlDelay      Cause = "crawlDelay"
 	LostToPause           Cause = "pause"
+	LostToResponseTime    Cause = "responseTime" // which has lowered the site's rate
 	LostToConnectionLimit Cause = "connections"
 	LostWithoutExit       Cause = "noExit"
 )

@@ -7,7 +7,7 @@ func (l Loss) Results() v1.Losses {
 	switch l.Cause {
 	case LostToRule, LostAsPrivate: // they were never to be sent, and must not make the other losses look few
 		return v1.Losses{}
-	case LostToRate, LostToAssetRate, LostToCrawlDelay, LostToPause, LostToConnectionLimit:
+	case LostToRate, LostToAssetRate, LostToCrawlDelay, LostToPause, LostToResponseTime, LostToConnectionLimit:
 		return v1.Losses{Requests: l.Count, InQueue: l.Count}
 	case LostWithoutExit:
 		return v1.Losses{Requests: l.Count, WithoutExit: l.Count}

@@ -94,10 +94,14 @@ func (in Input) weighWaits(waiting []v1.FleetProblem, state string) []v1.FleetPr
 	if in.hasUnlistedSites() {
 		summary = "At least " + summary
 	}
+	cause := "asked for fewer requests"
+	if waiting[0].Kind == v1.ProblemSiteSlowed {
+		cause += " or are slow to answer"
+	}
 	all := v1.FleetProblem{
 		Severity: v1.SeverityWarning, Kind: waiting[0].Kind, Key: Key(waiting[0].Kind, moreSites),
 		Summary: summary,
-		Cause: "They asked for fewer requests, and may share a host or a CDN. Among them are " +
+		Cause: "They " + cause + ", and may share a host or a CDN. Among them are " +
 			listOf(waiting, func(p v1.FleetProblem) string { return explain.Clean(p.Site) }) + ".",
 		Next: `Wait, and send fewer requests at once. "` + topCommand + `" lists the sites.`,
 	}

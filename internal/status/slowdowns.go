@@ -15,14 +15,35 @@ const (
 	adviceForErrors = "if the crawler's log shows that the same pages always fail, leave them out"
 )
 
+// adviceForSlowSite leaves the choice to the reader, because the gateway cannot tell a large site from a small one.
+const adviceForSlowSite = "if it is a large site that is just as slow without the crawl, give its rule in gateway.sites " +
+	"a concurrency that it can bear, such as concurrency: 8, which restores its rate. Otherwise allow the crawl more time"
+
 // DescribeSlowdown returns a slowdown's pace and its cause, to follow "shop.example is slowed to".
 func DescribeSlowdown(s *v1.Slowdown) string {
 	return traffictext.SlowedPace(s) + ", because it " + traffictext.SlowdownCause(s)
 }
 
-// SlowdownAdviceForRun is the advice for the slowed sites of a run. Between two runs there may be no fleet for
-// unpause to call, and the slowdown waits in the saved state.
-func SlowdownAdviceForRun(sites []string) string {
+// SlowdownAdviceForRun returns a line of advice for each cause among the slowdowns of a run, which are by site.
+func SlowdownAdviceForRun(slowed map[string]*v1.Slowdown) (lines []string) {
+	var refusing []string
+	for site, s := range slowed {
+		if s.ResponseSeconds == 0 {
+			refusing = append(refusing, site)
+		}
+	}
+	if len(refusing) > 0 {
+		lines = append(lines, refusalAdviceForRun(refusing))
+	}
+	if len(refusing) < len(slowed) {
+		lines = append(lines, "a slow site gets fewer requests until it is quick again. "+capitalize(adviceForSlowSite))
+	}
+	return lines
+}
+
+// refusalAdviceForRun allows for the time between two runs, when there may be no fleet for unpause to call, and the
+// slowdown waits in the saved state.
+func refusalAdviceForRun(sites []string) string {
 	site := "SITE"
 	if len(sites) == 1 {
 		site = sites[0]
@@ -45,16 +66,29 @@ func (in Input) slowdownProblems() []v1.FleetProblem {
 			continue
 		}
 		name := explain.Clean(s.Name)
-		problems = append(problems, v1.FleetProblem{
+		p := v1.FleetProblem{
 			Severity: v1.SeverityWarning, Kind: v1.ProblemSiteSlowed, Site: s.Name, Since: s.Slowdown.Since,
 			Summary: name + " is slowed to " + traffictext.SlowedPace(s.Slowdown),
 			Cause: "The site " + traffictext.SlowdownCause(s.Slowdown) + ". " +
 				"The gateway speeds up again as the site serves requests.",
 			Next: fmt.Sprintf(`%s. %s. Once the cause is gone, "egressfleet unpause %s" ends the slowdown.`,
 				capitalize(adviceForLimit), capitalize(adviceForErrors), name),
-		})
+		}
+		if s.Slowdown.ResponseSeconds > 0 {
+			p.Cause = "The site " + traffictext.SlowdownCause(s.Slowdown) + ". It gets fewer requests until it is quick again."
+			p.Next = capitalize(adviceForSlowSite) + "."
+		}
+		problems = append(problems, p)
 	}
 	return in.weighWaits(problems, "are slowed")
+}
+
+// isSlowToAnswer reports whether a site's response time, however briefly, is what limits it.
+func isSlowToAnswer(s v1.SiteTraffic) bool {
+	if s.Slowdown != nil {
+		return s.Slowdown.ResponseSeconds > 0
+	}
+	return s.RateLimitSource == v1.RateSourceResponseTime
 }
 
 // isSlowed reports whether a slowdown, however brief, is what limits a site. A higher rate then changes nothing.

@@ -28,6 +28,20 @@ func TestSlowdown_IsAProblemWhileItsSiteIsCrawled(t *testing.T) {
 	requireProblems(t, status.Of(in).Problems)
 }
 
+func TestSlowdown_OfASlowSiteNamesItsResponseTimeAndTheWayOut(t *testing.T) {
+	t.Parallel()
+	in := working()
+	addSlowedSite(&in, "a.example").Slowdown = &v1.Slowdown{SpacingSeconds: 4, UsualSpacingSeconds: 1, ResponseSeconds: 8}
+	requireProblems(t, status.Of(in).Problems, `SiteSlowed: .* every 4s, from 1/s .* 8s to answer.*concurrency: 8.*more time\.$`)
+
+	in = working()
+	s := addSite(&in, failing("a.example", "notSent", 9, 10))
+	s.RateLimit = 0.25
+	s.RateLimitSource = v1.RateSourceResponseTime
+	in.Requests = []v1.GatewayRequest{{Host: "a.example", Error: "cancelled", WaitSeconds: 10}}
+	requireProblems(t, status.Of(in).Problems, `response time has lowered its rate.*concurrency: 8`)
+}
+
 func TestSlowdown_OfSmallSitesIsAProblemOnlyIfTheyAddUp(t *testing.T) {
 	t.Parallel()
 	in := working()

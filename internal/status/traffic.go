@@ -276,8 +276,8 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 	case "rateLimited":
 		p.Cause = "The site asks for fewer requests." + responses
 		p.Next = "Give the site a lower rate in gateway.sites."
-		if s.Statuses["503"] > 0 {
-			p.Cause = "The site asks for fewer requests, or some of its pages are broken." + responses
+		if hasServerErrors := s.Statuses["502"]+s.Statuses["503"]+s.Statuses["504"] > 0; hasServerErrors {
+			p.Cause = "The site asks for fewer requests, or it is down, or some of its pages are broken." + responses
 			p.Next = capitalize(adviceForErrors) + ". Otherwise give the site a lower rate in gateway.sites."
 		}
 	case "exitError":
@@ -291,9 +291,13 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 		if in.waitedInQueue(s) {
 			p.Cause = "The crawler sends more than the site's limits allow, so they timed out in the gateway's queue." + latest
 			p.Next = "Send fewer requests at once, or give the crawler a longer timeout, and raise gateway.siteWait to match."
-			if isSlowed(s) {
+			switch {
+			case isSlowToAnswer(s):
+				p.Cause = "The site's response time has lowered its rate, so they timed out in the gateway's queue." + latest
+				p.Next += " " + capitalize(adviceForSlowSite) + "."
+			case isSlowed(s):
 				p.Cause = "The site's refusals have slowed it, so they timed out in the gateway's queue." + latest
-			} else {
+			default:
 				p.Next += " If the site allows more, raise its limits in gateway.sites."
 			}
 		}

@@ -53,10 +53,11 @@ func hasAssetRate(s v1.SiteTraffic) bool {
 func RateNote(s v1.SiteTraffic) string {
 	var sentences []string
 	source := map[v1.RateSource]string{
-		v1.RateSourceRule:       "a rule in gateway.sites",
-		v1.RateSourceSiteRate:   "gateway.siteRate",
-		v1.RateSourceCrawlDelay: "the Crawl-delay of robots.txt",
-		v1.RateSourceSlowdown:   "the slowdown after a pause",
+		v1.RateSourceRule:         "a rule in gateway.sites",
+		v1.RateSourceSiteRate:     "gateway.siteRate",
+		v1.RateSourceCrawlDelay:   "the Crawl-delay of robots.txt",
+		v1.RateSourceSlowdown:     "the slowdown after a pause",
+		v1.RateSourceResponseTime: "a rule in gateway.sites, lowered because the site is slow to answer",
 	}[s.RateLimitSource]
 	if source != "" {
 		if s.RateLimitParent != "" {
@@ -92,6 +93,9 @@ func SlowedPace(s *v1.Slowdown) string {
 
 // SlowdownCause completes the sentence "The site …".
 func SlowdownCause(s *v1.Slowdown) string {
+	if s.ResponseSeconds > 0 {
+		return "has been taking " + rounded(s.ResponseSeconds) + "s to answer"
+	}
 	if s.Status == 0 {
 		return "has asked for fewer requests"
 	}

@@ -115,7 +115,9 @@ func slower(a, b *v1.Slowdown) *v1.Slowdown {
 	if b.SpacingSeconds > a.SpacingSeconds {
 		merged = *b
 	}
-	merged.Status = cmp.Or(merged.Status, a.Status, b.Status)
+	if merged.ResponseSeconds == 0 {
+		merged.Status = cmp.Or(merged.Status, a.Status, b.Status)
+	}
 	return &merged
 }
 

@@ -567,8 +567,10 @@ type SiteSelector = v1.SiteSelector
 // SiteTraffic The traffic to a site, and through each of its exits.
 type SiteTraffic = v1.SiteTraffic
 
-// Slowdown The lower pace that a gateway keeps at a site because of its refusals. A site has it if the slowdown began five
-// minutes ago or more, and leaves less than half of the usual rate. Of several gateways, it is that of the slowest.
+// Slowdown The lower pace that a gateway keeps at a site because of its refusals, or because it is slow to answer. After
+// refusals, a site has it if the slowdown began five minutes ago or more, and leaves less than half of the usual
+// rate. A slow site has it after one minute, if it has lost over a fifth of its rate and a request has waited.
+// Of several gateways, it is that of the slowest.
 type Slowdown = v1.Slowdown
 
 // SpreadEntry A provider and placement for members. It inherits what it leaves out from the template, except the

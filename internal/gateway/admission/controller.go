@@ -11,6 +11,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/internal/base/lru"
 	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
@@ -46,6 +47,8 @@ type Controller struct {
 	pacer   *pacing.Pacer
 	current atomic.Pointer[limitsInForce]
 
+	plainSites plainSites
+
 	mu           sync.Mutex          // also guards all accounts and slots
 	accounts     map[string]*account // by token name
 	slots        map[*clientconn.Conn]*slot
@@ -78,6 +81,7 @@ func New(opts Options, settings Settings) *Controller {
 		slots:    map[*clientconn.Conn]*slot{},
 		tickets:  map[*Ticket]*access.Grant{},
 	}
+	c.plainSites.latest = lru.New[string, *plainResponses](maxPlainSites)
 	c.current.Store(newLimitsInForce(settings))
 	opts.Feedback.OnRateLimit(c.takeRateLimit)
 	opts.Feedback.OnUnpause(c.takeUnpause)

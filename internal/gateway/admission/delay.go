@@ -13,11 +13,12 @@ type Obstacle int
 
 // The obstacles.
 const (
-	NoObstacle   Obstacle = iota // the request has not come as far as the site's queue
-	ByRule                       // a rate or a concurrency
-	ByAssetRate                  // a rule's assetRate
-	ByCrawlDelay                 // of robots.txt
-	ByPause                      // or by the slowdown after one
+	NoObstacle     Obstacle = iota // the request has not come as far as the site's queue
+	ByRule                         // a rate or a concurrency
+	ByAssetRate                    // a rule's assetRate
+	ByCrawlDelay                   // of robots.txt
+	ByPause                        // or by the slowdown after one
+	ByResponseTime                 // of a site that is slow to answer
 )
 
 // Obstacle says why a request that has not been sent had to wait for its turn.
@@ -28,10 +29,16 @@ func (t *Ticket) Obstacle() Obstacle {
 	site := t.request.Site.Current()
 	pacer := t.controller.pacer
 	limits := t.pacingRequest(pacing.PlainRequest).Limits
-	isSlowedDown := pacer.Spacing(site.Name, "") > max(spacingOfRate(limits), limits.Delay)
+	var slowSpacing time.Duration
+	if !t.request.Tunnel {
+		slowSpacing = site.slowSpacing(limits.Rates)
+	}
+	isSlowedDown := pacer.Spacing(site.Name, "") > max(spacingOfRate(limits), limits.Delay, slowSpacing)
 	switch {
 	case pacer.Paused(site.Name, "") > 0, isSlowedDown, t.metRestingExit:
 		return ByPause
+	case slowSpacing > limits.Delay:
+		return ByResponseTime
 	case isDelaySlowest(limits):
 		return ByCrawlDelay
 	case limits.Rate().Assets:
@@ -67,9 +74,16 @@ func blameDelay(e *proxyerr.Error, limits pacing.Limits) *proxyerr.Error {
 
 // blameSlowdown rewords that error if a slowdown is slower than both the rate and Crawl-delay.
 func (t *Ticket) blameSlowdown(e *proxyerr.Error) *proxyerr.Error {
-	if !e.Paused && t.Obstacle() == ByPause {
-		e.Details = "the site's refusals have slowed it, and the request's turn did not come in time; " +
-			"send fewer requests at once, or raise gateway.siteWait"
+	if e.Paused {
+		return e
+	}
+	const rest = ", and the request's turn did not come in time; send fewer requests at once, or raise gateway.siteWait"
+	switch t.Obstacle() {
+	case ByPause:
+		e.Details = "the site's refusals have slowed it" + rest
+	case ByResponseTime:
+		e.Details = "the site's response time has lowered its rate" + rest
+	default:
 	}
 	return e
 }

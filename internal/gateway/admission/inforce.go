@@ -12,8 +12,12 @@ import (
 func (s *Site) RateLimit() (limit float64, source v1.RateSource, parent string) {
 	s = s.Current()
 	rate := pacing.Limits{Rates: s.pace.rates}.Rate()
-	if spacing := s.controller.pacer.Spacing(s.Name, ""); spacing > 0 {
-		if slowed := 1 / spacing.Seconds(); isHigher(rate.Max, slowed) {
+	afterRefusals := s.controller.pacer.Spacing(s.Name, "")
+	if slow := s.slowSpacing(s.pace.rates); slow > afterRefusals {
+		return 1 / slow.Seconds(), v1.RateSourceResponseTime, ""
+	}
+	if afterRefusals > 0 {
+		if slowed := 1 / afterRefusals.Seconds(); isHigher(rate.Max, slowed) {
 			return slowed, v1.RateSourceSlowdown, ""
 		}
 	}
@@ -61,8 +65,12 @@ func (s *Site) subdomainsWithRules() (subdomains []*Site) {
 	return subdomains
 }
 
-// AssetRateLimit returns the requests a second that the rules allow the site's assets, beside those of RateLimit. It
-// returns 0 if they have no rate of their own.
+// AssetRateLimit returns the requests a second that the rules and their response time allow the site's assets, beside
+// those of RateLimit. It returns 0 if they have no rate of their own.
 func (s *Site) AssetRateLimit() float64 {
-	return pacing.Limits{Rates: s.Current().pace.assetRates}.Rate().Max
+	s = s.Current()
+	if slow := s.slowSpacing(s.pace.assetRates); slow > 0 {
+		return 1 / slow.Seconds()
+	}
+	return pacing.Limits{Rates: s.pace.assetRates}.Rate().Max
 }

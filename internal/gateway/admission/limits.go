@@ -54,6 +54,7 @@ func (c *Controller) Configure(s Settings) {
 	c.carryPauses(c.savePauses(old), next)
 	c.current.Store(next)
 	c.carryPauses(c.savePauses(old), next)
+	c.pacer.ForgetHeldBack()
 	c.enforce()
 	close(old.replaced)
 }
@@ -67,13 +68,24 @@ type SavedPauses struct {
 	Scopes   []string              `json:"scopes,omitempty"`
 	Pauses   []pacing.SavedPause   `json:"pauses,omitempty"`
 	Unpauses []pacing.SavedUnpause `json:"unpauses,omitempty"`
+	// ResponseTimes is missing up to release 0.7.0.
+	ResponseTimes []pacing.SavedResponseTime `json:"responseTimes,omitempty"`
 }
 
-// SavePauses returns the pauses, and the rates that have been learned from them.
-func (c *Controller) SavePauses() SavedPauses { return c.savePauses(c.limits()) }
+// SavePauses returns the pauses, and the rates that have been learned from them and from response times.
+func (c *Controller) SavePauses() SavedPauses {
+	saved := c.savePauses(c.limits())
+	saved.ResponseTimes = c.pacer.SaveResponseTimes()
+	return saved
+}
 
 // RestorePauses adds pauses, which may have been saved under other rules.
-func (c *Controller) RestorePauses(saved SavedPauses) { c.carryPauses(saved, c.limits()) }
+func (c *Controller) RestorePauses(saved SavedPauses) {
+	c.carryPauses(saved, c.limits())
+	for _, responseTime := range saved.ResponseTimes {
+		c.pacer.RestoreResponseTime(responseTime)
+	}
+}
 
 func (c *Controller) savePauses(l *limitsInForce) SavedPauses {
 	return SavedPauses{Scopes: c.ruleSites(l), Pauses: c.pacer.SavePauses(), Unpauses: c.pacer.SaveUnpauses()}

@@ -61,6 +61,8 @@ func (c *Controller) takeRateLimit(limit feedback.RateLimit) {
 			At:         notAfterNow(limit.At),
 			RetryAfter: limit.RetryAfter,
 			MayBeError: slices.ContainsFunc(s.Rule.PauseStatus, isServerError), // a report does not tell its status
+
+			IsClientsReport: !limit.Relayed,
 		})
 	}
 }

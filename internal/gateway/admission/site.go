@@ -66,6 +66,7 @@ func (s *Site) Has(host string) bool {
 func (s *Site) request(client pacing.Client, kind pacing.Kind) pacing.Request {
 	s = s.Current()
 	limits := pacing.Limits{Rates: s.pace.rates, Concurrencies: s.pace.concurrencies, SharedRate: s.limits.SharedRate}
+	limits.FollowsResponseTime = s.followsResponseTime()
 	if s.Rule.ObeysRobots {
 		limits.Delay = s.controller.opts.CrawlDelay(s.host)
 		limits.DelayScope = s.host

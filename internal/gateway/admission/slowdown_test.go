@@ -1,15 +1,10 @@
 package admission
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"net/url"
-	"slices"
-	"strconv"
-	"sync"
 	"testing"
 	"time"
 
@@ -17,250 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/api/feedback"
-	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 )
-
-const (
-	ruleOfInit   = `[{match: "*", rate: 1, pauseStatus: [503]}]`
-	responseTime = 50 * time.Millisecond
-)
-
-// crawl is a crawler that tries each page three times, and the site that it visits.
-type crawl struct {
-	rules      string
-	crawlDelay time.Duration
-	workers    int  // more than one put their retries last, as Scrapy does
-	inTunnel   bool // the crawler reports refusals, and the gateway sees no response
-
-	pages   int
-	refuses func(page int) bool
-	status  int // 0 is 503
-}
-
-// visit is a line in the site's log.
-type visit struct {
-	at      time.Time
-	refused bool
-	try     int // from 0
-}
-
-func (c crawl) run(f *fixture) (log []visit) {
-	f.opts.CrawlDelay = func(string) time.Duration { return c.crawlDelay }
-	type job struct{ page, try int }
-	var jobs []job
-	for page := range c.pages {
-		jobs = append(jobs, job{page: page})
-	}
-
-	var mu sync.Mutex
-	var workers sync.WaitGroup
-	work := func() {
-		mu.Lock()
-		defer mu.Unlock()
-		for len(jobs) > 0 {
-			j := jobs[0]
-			jobs = jobs[1:]
-			mu.Unlock()
-			refused := c.fetch(f, j.page, func() bool {
-				mu.Lock()
-				defer mu.Unlock()
-				v := visit{at: time.Now(), refused: c.refuses(j.page), try: j.try}
-				log = append(log, v)
-				return v.refused
-			})
-			mu.Lock()
-			j.try++
-			switch {
-			case !refused, j.try == 3:
-			case c.workers > 1:
-				jobs = append(jobs, j)
-			default:
-				jobs = slices.Insert(jobs, 0, j)
-			}
-		}
-	}
-	for range max(c.workers, 1) {
-		workers.Go(work)
-		<-time.After(time.Microsecond) // which fixes their order
-	}
-	workers.Wait()
-	return log
-}
-
-func (c crawl) fetch(f *fixture, page int, refuses func() bool) (refused bool) {
-	site := f.Site("www."+shop, shop)
-	kind := pacing.PlainRequest
-	if c.inTunnel {
-		kind = pacing.LaterInTunnel
-	}
-	turn, err := f.pacer.Acquire(f.t.Context(), site.request(pacing.Client{}, kind), time.Now().Add(24*time.Hour))
-	assert.NoError(f.t, err)
-	defer turn.Release()
-	for site.claim(exitID, kind) > 0 {
-		<-time.After(site.Rest(exitID))
-	}
-
-	sent := time.Now()
-	resp := &http.Response{StatusCode: http.StatusOK, Request: &http.Request{URL: &url.URL{Path: strconv.Itoa(page)}}}
-	refused = refuses()
-	if refused {
-		resp.StatusCode = cmp.Or(c.status, http.StatusServiceUnavailable)
-	}
-	<-time.After(responseTime)
-	switch {
-	case !c.inTunnel:
-		site.Observe(exitID, sent, resp)
-	case refused:
-		f.takeRateLimit(feedback.RateLimit{Domain: shop, Exit: exitID, At: time.Now()})
-	}
-	return refused
-}
-
-// excess returns the time of a crawl, divided by what its usual spacing and its pauses need. Those double with each
-// refusal in a row, except that a late retry needs no more than an immediate one.
-func (c crawl) excess(t *testing.T, log []visit, usual time.Duration) float64 {
-	var needed, pause time.Duration
-	for i, v := range log[:len(log)-1] {
-		if !v.refused {
-			pause = 0
-			needed += usual
-			continue
-		}
-		pause = min(max(2*pause, time.Second), 5*time.Minute)
-		if c.workers > 1 && v.try > 0 {
-			pause = min(pause, time.Second<<v.try)
-		}
-		needed += max(usual, responseTime+pause)
-		require.GreaterOrEqual(t, log[i+1].at.Sub(v.at), time.Second, "a pause")
-	}
-	return float64(log[len(log)-1].at.Sub(log[0].at)) / float64(needed)
-}
-
-func median(t *testing.T, rules string, seeds int, measure func(*fixture, *rand.Rand) float64) float64 {
-	results := make([]float64, seeds)
-	for seed := range results {
-		simulate(t, rules, func(_ *testing.T, f *fixture) {
-			results[seed] = measure(f, rand.New(rand.NewPCG(uint64(seed), 0)))
-		})
-	}
-	slices.Sort(results)
-	return results[len(results)/2]
-}
-
-func byChance(share float64, random *rand.Rand) func(int) bool {
-	return func(int) bool { return random.Float64() < share }
-}
-
-func brokenPages(share float64, random *rand.Rand) func(int) bool {
-	broken := map[int]bool{}
-	return func(page int) bool {
-		if _, known := broken[page]; !known {
-			broken[page] = random.Float64() < share
-		}
-		return broken[page]
-	}
-}
-
-// limitReq is nginx's limit_req.
-func limitReq(gap time.Duration, burst int) func(int) bool {
-	var emptyAt time.Time
-	return func(int) bool {
-		emptyAt = timing.Latest(emptyAt, time.Now())
-		if time.Until(emptyAt) > gap*time.Duration(burst) {
-			return true
-		}
-		emptyAt = emptyAt.Add(gap)
-		return false
-	}
-}
-
-func perWindow(gap time.Duration, requests int) func(int) bool {
-	counts := map[time.Time]int{}
-	return func(int) bool {
-		window := time.Now().Truncate(gap * time.Duration(requests))
-		counts[window]++
-		return counts[window] > requests
-	}
-}
-
-func never(int) bool { return false }
-
-func TestSlowdown_CostsLittleAtASiteWithErrors(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: simulates long crawls")
-	}
-	t.Parallel()
-	shares := []float64{0.02, 0.05, 0.1, 0.2}
-	targets := []float64{1.2, 1.5, 4, 4}
-	// A fast site with a limit refuses under 2% of the requests, so errors take longer to tell from one.
-	fastTargets := []float64{1.5, 1.5, 2, 2}
-	rule := func(fields string) string { return `[{match: "*", pauseStatus: [503], ` + fields + `}]` }
-	sites := map[string]func(float64, *rand.Rand) func(int) bool{"broken pages": brokenPages, "chance": byChance}
-
-	for name, row := range map[string]struct {
-		crawl
-		usual   time.Duration
-		targets []float64
-	}{
-		"one worker":  {crawl{rules: ruleOfInit}, time.Second, targets},
-		"16 workers":  {crawl{rules: ruleOfInit, workers: 16}, time.Second, targets},
-		"exit":        {crawl{rules: rule("rate: 1, backoff: exit")}, time.Second, targets},
-		"Crawl-delay": {crawl{rules: rule("robots: obey"), crawlDelay: 10 * time.Second}, 10 * time.Second, targets},
-		"10 a second": {crawl{rules: rule("rate: 10")}, time.Second / 10, fastTargets},
-		"no rate":     {crawl{rules: rule("backoff: site")}, responseTime, fastTargets},
-		"tunnel":      {crawl{rules: ruleOfInit, inTunnel: true}, time.Second, targets},
-	} {
-		for kind, newSite := range sites {
-			most := row.targets
-			if row.inTunnel && kind == "broken pages" { // a report has no URL, so each try counts
-				most = []float64{2, 3, 4, 4}
-			}
-			t.Run(name+" and "+kind, func(t *testing.T) {
-				t.Parallel()
-				var medians []float64
-				for i, target := range most {
-					got := median(t, row.rules, 11, func(f *fixture, random *rand.Rand) float64 {
-						c := row.crawl
-						c.pages = 1500
-						c.refuses = newSite(shares[i], random)
-						return c.excess(f.t, c.run(f), row.usual)
-					})
-					assert.LessOrEqual(t, got, target, "with a share of %v", shares[i])
-					medians = append(medians, got)
-				}
-				t.Logf("%s and %s: %.2f", name, kind, medians)
-			})
-		}
-	}
-}
-
-func TestSlowdown_EndsSoonAfterASpellOfErrors(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: simulates long crawls")
-	}
-	t.Parallel()
-	for name, c := range map[string]crawl{"one worker": {}, "16 workers": {workers: 16}, "tunnel": {inTunnel: true}} {
-		// The result varies widely with the last few errors, so it needs many seeds.
-		seconds := median(t, ruleOfInit, 101, func(f *fixture, random *rand.Rand) float64 {
-			end := time.Now().Add(3 * time.Minute)
-			c.pages = 600
-			c.refuses = func(int) bool { return time.Now().Before(end) && random.Float64() < 0.4 }
-			return fullRateAt(c.run(f)).Sub(end).Seconds()
-		})
-		t.Logf("%s: %.0f s", name, seconds)
-		assert.Less(t, seconds, 300.0, name)
-	}
-}
-
-// fullRateAt returns the time from which the site has had one request a second.
-func fullRateAt(log []visit) time.Time {
-	i := len(log) - 1
-	for i > 0 && log[i].at.Sub(log[i-1].at) <= time.Second {
-		i--
-	}
-	return log[i].at
-}
 
 func TestSlowdown_FindsAnyLimitWithLateRetries(t *testing.T) {
 	if testing.Short() {
@@ -274,10 +27,10 @@ func TestSlowdown_FindsAnyLimitWithLateRetries(t *testing.T) {
 				"window of 10": perWindow(gap, 10), "window of 60": perWindow(gap, 60),
 			} {
 				simulate(t, ruleOfInit, func(t *testing.T, f *fixture) {
-					settled := crawl{workers: 16, pages: 2000, refuses: limit, status: status}.run(f)[500:]
+					settled := crawl{workers: 16, pages: 2000}.run(f, server{refuses: limit, status: status})[500:]
 					allowed := float64(time.Since(settled[0].at) / gap)
 					sent := float64(len(settled))
-					served := float64(len(slices.DeleteFunc(settled, func(v visit) bool { return v.refused })))
+					served := sent - float64(countRefused(settled))
 
 					name := fmt.Sprintf("%d, one in %s, %s", status, gap, kind)
 					t.Logf("%s: %.3f refused, %.2f used", name, 1-served/sent, served/allowed)
@@ -291,25 +44,23 @@ func TestSlowdown_FindsAnyLimitWithLateRetries(t *testing.T) {
 
 func TestSlowdown_FindsALimitThatTheSiteHasLowered(t *testing.T) {
 	simulate(t, ruleOfInit, func(t *testing.T, f *fixture) {
-		crawl{pages: 300, refuses: limitReq(2*time.Second, 0)}.run(f)
+		crawl{pages: 300}.run(f, server{refuses: limitReq(2*time.Second, 0)})
 
-		settled := crawl{pages: 500, refuses: limitReq(10*time.Second, 0)}.run(f)[150:]
-		sent := len(settled)
-		refused := len(slices.DeleteFunc(settled, func(v visit) bool { return !v.refused }))
-		require.Less(t, refused, sent/10)
+		settled := crawl{pages: 500}.run(f, server{refuses: limitReq(10*time.Second, 0)})[150:]
+		require.Less(t, countRefused(settled), len(settled)/10)
 	})
 }
 
 func TestSlowdown_IsNeverGivenUpAfterA429(t *testing.T) {
 	simulate(t, ruleOfInit, func(t *testing.T, f *fixture) {
 		start := time.Now()
-		crawl{pages: 101, status: 429, refuses: func(page int) bool { return page%5 == 0 }}.run(f)
+		crawl{pages: 101}.run(f, server{refuses: func(page int) bool { return page%5 == 0 }, status: 429})
 		demanded := f.Slowdowns()[shop][""]
 		require.Greater(t, demanded.Spacing, 20*time.Second)
 		require.Equal(t, 429, demanded.Status)
 		require.WithinDuration(t, start, demanded.Since, time.Minute)
 
-		log := crawl{pages: 100, refuses: func(page int) bool { return page%5 == 1 }}.run(f)
+		log := crawl{pages: 100}.run(f, server{refuses: func(page int) bool { return page%5 == 1 }})
 		for i := 2; i < len(log); i++ {
 			require.Greater(t, log[i].at.Sub(log[i-1].at), demanded.Spacing*9/10, "among 503s")
 		}
@@ -319,7 +70,7 @@ func TestSlowdown_IsNeverGivenUpAfterA429(t *testing.T) {
 func TestSlowdown_CountsARepeatedURLOnce(t *testing.T) {
 	simulate(t, ruleOfInit, func(t *testing.T, f *fixture) {
 		for range 50 {
-			crawl{pages: 8, status: 429, refuses: func(page int) bool { return page == 0 }}.run(f)
+			crawl{pages: 8}.run(f, server{refuses: func(page int) bool { return page == 0 }, status: 429})
 		}
 		require.Empty(t, f.Slowdowns())
 	})
@@ -329,8 +80,7 @@ func TestPause_DoublesThroughAnOutage(t *testing.T) {
 	for _, c := range []crawl{{}, {workers: 16}, {workers: 16, inTunnel: true}} {
 		simulate(t, ruleOfInit, func(t *testing.T, f *fixture) {
 			c.pages = 4
-			c.refuses = func(int) bool { return true }
-			log := c.run(f)
+			log := c.run(f, server{refuses: func(int) bool { return true }})
 			for i := range len(log) - 1 {
 				require.GreaterOrEqual(t, log[i+1].at.Sub(log[i].at), min(time.Second<<i, 5*time.Minute))
 			}
@@ -342,11 +92,13 @@ func TestPause_DoublesThroughAnOutage(t *testing.T) {
 func TestSlowdown_EndsWithoutASuccessThatTheGatewaySees(t *testing.T) {
 	for _, pagesInTunnels := range []int{0, 500} {
 		simulate(t, ruleOfInit, func(t *testing.T, f *fixture) {
-			crawl{pages: 100, inTunnel: true, refuses: limitReq(10*time.Second, 0)}.run(f)
+			crawl{pages: 100, inTunnel: true}.run(f, server{refuses: limitReq(10*time.Second, 0)})
 			require.Greater(t, f.Slowdowns()[shop][""].Spacing, 5*time.Second)
 
 			end := time.After(45 * time.Minute)
-			crawl{pages: pagesInTunnels, inTunnel: true, refuses: never}.run(f)
+			if pagesInTunnels > 0 {
+				crawl{pages: pagesInTunnels, inTunnel: true}.run(f, server{})
+			}
 			select {
 			case <-end:
 				t.Fatal("the crawl has stayed slow")
@@ -366,21 +118,57 @@ func TestSlowdown_OfAPeerEndsThoughItKeepsSharingErrors(t *testing.T) {
 			for {
 				select {
 				case now := <-peer.C:
-					f.takeRateLimit(feedback.RateLimit{Domain: shop, At: now, RetryAfter: pause})
+					f.takeRateLimit(feedback.RateLimit{Domain: shop, At: now, RetryAfter: pause, Relayed: true})
 				case <-t.Context().Done():
 					return
 				}
 			}
 		}()
-		log := crawl{pages: 2000, refuses: never}.run(f)
+		log := crawl{pages: 2000}.run(f, server{})
 		require.Less(t, time.Since(log[0].at), 4*2000*time.Second)
 	})
 }
 
+func TestSlowdown_CountsOnlyItsOwnClientsReportsAsOverload(t *testing.T) {
+	for _, relayed := range []bool{false, true} {
+		simulate(t, ruleOfInit, func(t *testing.T, f *fixture) {
+			for range 20 {
+				crawl{pages: 4, inTunnel: true}.run(f, server{})
+				f.takeRateLimit(feedback.RateLimit{Domain: shop, At: time.Now(), Relayed: relayed})
+			}
+			require.Equal(t, relayed, f.SavePauses().Pauses[0].RecentSeries == 0)
+		})
+	}
+}
+
+func TestSlowdown_OfAnOverloadedSiteIsKeptFromRunToRun(t *testing.T) {
+	for _, inTunnel := range []bool{false, true} {
+		simulate(t, ruleOfInit, func(t *testing.T, f *fixture) {
+			const runs, pages = 30, 20
+			overloaded := server{refuses: byChance(0.3, rand.New(rand.NewPCG(1, 0)))}
+			start := time.Now()
+			for range runs {
+				crawl{pages: pages, inTunnel: inTunnel}.run(f, overloaded)
+				stored, err := json.Marshal(f.SavePauses())
+				require.NoError(t, err)
+				f.pacer.ForgetPause(shop, "")
+				var saved SavedPauses
+				require.NoError(t, json.Unmarshal(stored, &saved))
+				f.RestorePauses(saved)
+				again, err := json.Marshal(f.SavePauses())
+				require.NoError(t, err)
+				require.JSONEq(t, string(stored), string(again))
+			}
+			require.Greater(t, time.Since(start)/(runs*pages), 9*time.Second)
+			require.Greater(t, f.SavePauses().Pauses[0].RecentSeries, 9.0, "of more than the last run")
+		})
+	}
+}
+
 func TestSlowdown_SurvivesARestartAndAnEdit(t *testing.T) {
 	simulate(t, ruleOfInit, func(t *testing.T, f *fixture) {
-		crawl{pages: 100, refuses: limitReq(10*time.Second, 0)}.run(f)
-		crawl{pages: 40, refuses: never}.run(f)
+		crawl{pages: 100}.run(f, server{refuses: limitReq(10*time.Second, 0)})
+		crawl{pages: 40}.run(f, server{})
 		before := f.Slowdowns()
 		require.Equal(t, 503, before[shop][""].Status)
 
@@ -415,7 +203,7 @@ func TestSlowdown_OfAnEarlierReleaseOpensAndRecovers(t *testing.T) {
 		f.RestorePauses(saved)
 		start := time.Now()
 
-		log := crawl{pages: 300, refuses: never}.run(f)
+		log := crawl{pages: 300}.run(f, server{})
 		require.Equal(t, 4*time.Second, log[0].at.Sub(start))
 		require.Equal(t, 80*time.Second, log[1].at.Sub(log[0].at))
 		require.Less(t, fullRateAt(log).Sub(start), 90*time.Minute)

@@ -8,6 +8,8 @@
 // or be a site with pauses of its own, and a delay is counted by host. A waiting turn holds up only those that need
 // what it waits for (obstacle), so a slow subdomain or host does not slow the rest of the domain.
 //
+// A rate falls after a site's refusals (slowdown.go), and while the site is slow to answer (responsetime.go).
+//
 // A limit that several gateways share adds one condition: the turn must start within a window, which this gateway
 // has reserved for itself (window.go) in the Calendar of one of them.
 package pacing
@@ -33,6 +35,9 @@ type Limits struct {
 	Concurrencies []Limit[int]
 	// SharedRate makes Rates limits for all gateways together.
 	SharedRate bool
+	// FollowsResponseTime lowers the strictest of Rates while the site is slow to answer. It has no effect on tunnels,
+	// whose responses cannot be seen.
+	FollowsResponseTime bool
 
 	// Delay is the least time between two starts under the name DelayScope, for all gateways together.
 	Delay      time.Duration
@@ -106,7 +111,8 @@ type Pacer struct {
 	pauses   table[pauseKey, pause]
 	unpaused table[string, unpausedAt] // by site
 
-	refusedPages *lru.Cache[pageKey, refusedPage]
+	responseTimes table[responseKey, responseTimes]
+	refusedPages  *lru.Cache[pageKey, refusedPage]
 
 	maxRemembered int // see SetMaxSites
 	lastFull      time.Time
@@ -238,8 +244,8 @@ func (p *Pacer) queuesOf(site string) (queues []*queue) {
 	return queues
 }
 
-// wait returns the time until the site's pause, the rates, the host's delay and the room in the tables allow t, and
-// which of them takes the longest.
+// wait returns the time until the site's pause, the rates, the site's response time, the host's delay and the room in
+// the tables allow t, and which of them takes the longest.
 func (p *Pacer) wait(t *Turn, now time.Time) (longest time.Duration, cause obstacle) {
 	if wait := p.pauses.get(pauseKey{site: t.site}).wait(t.kind, now); wait > 0 {
 		longest = wait
@@ -251,8 +257,9 @@ func (p *Pacer) wait(t *Turn, now time.Time) (longest time.Duration, cause obsta
 			cause = obstacle{rate: rate.limitKey}
 		}
 	}
-	if wait := max(t.delay.wait(&p.delays, t.kind, now), p.waitForRoom(t, now)); wait > longest {
-		return wait, obstacle{}
+	ownWait := max(p.waitForSlowSite(t, now), t.delay.wait(&p.delays, t.kind, now), p.waitForRoom(t, now))
+	if ownWait > longest {
+		return ownWait, obstacle{}
 	}
 	return longest, cause
 }
@@ -263,6 +270,7 @@ func (p *Pacer) book(t *Turn, now time.Time) {
 		t.rates[i].book(&p.rates, t.kind, now, p.spacing(t.rates[i]))
 	}
 	t.delay.book(&p.delays, t.kind, now, p.spacing(t.delay))
+	p.bookAtSlowSite(t, now)
 	last := p.pauses.get(pauseKey{site: t.site})
 	if !last.until.IsZero() {
 		t.slowdownBooking = last.book(t.kind, now)
@@ -275,6 +283,7 @@ func (p *Pacer) cancelBookings(t *Turn) {
 		rate.cancel(&p.rates, t)
 	}
 	t.delay.cancel(&p.delays, t)
+	p.cancelAtSlowSite(t, time.Now())
 	if t.slowdownBooking > 0 {
 		last := p.pauses.get(pauseKey{site: t.site})
 		last.schedule.cancel(t.kind, t.slowdownBooking)

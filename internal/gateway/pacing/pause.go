@@ -91,6 +91,7 @@ func (p pause) after(r Refusal) pause {
 	if isFirst {
 		p = pause{slowdown: newSearch(r)}
 	}
+	r.isOfOwnTraffic = r.Status != 0 || (r.IsClientsReport && p.unreported > 0)
 	if r.At.After(p.refusedAt()) {
 		p.unreported--
 	}
@@ -144,8 +145,12 @@ type Refusal struct {
 	// MayBeError is set if a broken page or server would answer in the same way. It is never set for a 429.
 	MayBeError bool
 	Page       Page
+	// IsClientsReport is set if a client has reported the refusal to this very process.
+	IsClientsReport bool
 
-	earlier refusedPage // set by Pause
+	// Pause sets these.
+	earlier        refusedPage
+	isOfOwnTraffic bool // this gateway has carried the request, so it also knows how many were served
 }
 
 // Pause records that a site refused a request, and returns the length of the pause if

@@ -22,6 +22,12 @@ type SavedPause struct {
 	Demanded time.Duration `json:"demanded,omitempty"`
 	Since    time.Time     `json:"since,omitzero"`
 	Status   int           `json:"status,omitempty"`
+
+	// Releases up to 0.7.0 have not stored these.
+	Served       int     `json:"served,omitempty"`
+	Unreported   int     `json:"unreported,omitempty"`
+	RecentServed float64 `json:"recentServed,omitempty"`
+	RecentSeries float64 `json:"recentSeries,omitempty"`
 }
 
 // SavePauses returns the pauses that can still affect a request, sorted.
@@ -34,6 +40,8 @@ func (p *Pacer) SavePauses() (saved []SavedPause) {
 				Site: key.site, Exit: key.exit, Until: v.until, Length: v.length, Backoff: v.backoff,
 				Spacing: v.slowdown.spacing, HalfLife: v.slowdown.halfLife, Progress: v.slowdown.progress,
 				Usual: v.slowdown.usual, Demanded: v.slowdown.demanded, Since: v.slowdown.since, Status: v.slowdown.status,
+				Served: v.served, Unreported: max(v.unreported, 0),
+				RecentServed: v.slowdown.errors.served, RecentSeries: v.slowdown.errors.series,
 			})
 		}
 	}
@@ -48,7 +56,7 @@ func (p *Pacer) SavePauses() (saved []SavedPause) {
 func (p *Pacer) RestorePause(s SavedPause) {
 	// The bound covers a clock that has been set back. Adding to the present also gives a monotonic time.
 	until := time.Now().Add(min(time.Until(s.Until), MaxPause))
-	restored := pause{until: until, length: s.Length, backoff: s.Backoff}
+	restored := pause{until: until, length: s.Length, backoff: s.Backoff, served: s.Served, unreported: s.Unreported}
 	restored.slowdown = s.search(restored.refusedAt())
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -62,12 +70,15 @@ func (p *Pacer) RestorePause(s SavedPause) {
 }
 
 func (s SavedPause) search(refusedAt time.Time) search {
-	restored := search{series: series{began: refusedAt}}
+	restored := search{
+		series: series{began: refusedAt},
+		errors: errorShare{served: max(s.RecentServed, 0), series: max(s.RecentSeries, 0)},
+	}
 	if s.Spacing <= 0 || s.HalfLife <= 0 {
 		return restored
 	}
 	spacing := min(s.Spacing, maxSpacing)
-	maxHalfLife := slowHalfLife(2 * spacing)
+	maxHalfLife := slowHalfLife(2 * maxSpacing)
 	if s.Since.IsZero() { // release 0.6.0 took broken pages for a site that counts over a window
 		maxHalfLife = slowHalfLife(spacing)
 	}
@@ -81,6 +92,56 @@ func (s SavedPause) search(refusedAt time.Time) search {
 	}
 	restored.demanded = s.Demanded
 	return restored
+}
+
+// SavedResponseTime is the usual response time of a slow site, under one of its rates. It is stored, so its fields must
+// keep their meaning.
+type SavedResponseTime struct {
+	Site string `json:"site"`
+	// Scope, Level and Assets are those of the rate's Limit.
+	Scope  string `json:"scope"`
+	Level  int    `json:"level,omitempty"`
+	Assets bool   `json:"assets,omitempty"`
+
+	Usual   time.Duration `json:"usual"`
+	NotedAt time.Time     `json:"notedAt"`
+	Since   time.Time     `json:"since"`
+}
+
+// SaveResponseTimes returns those that lower a rate, sorted.
+func (p *Pacer) SaveResponseTimes() (saved []SavedResponseTime) {
+	now := time.Now()
+	p.mu.Lock()
+	for key, r := range p.responseTimes.values {
+		if r.isSlow() && r.expiresAt().After(now) {
+			saved = append(saved, SavedResponseTime{
+				Site: key.site, Scope: key.rate.scope, Level: key.rate.level, Assets: key.rate.assets,
+				Usual: r.usual, NotedAt: r.notedAt, Since: r.since,
+			})
+		}
+	}
+	p.mu.Unlock()
+	slices.SortFunc(saved, func(a, b SavedResponseTime) int {
+		return cmp.Or(cmp.Compare(a.Site, b.Site), a.NotedAt.Compare(b.NotedAt))
+	})
+	return saved
+}
+
+// RestoreResponseTime applies s, unless the site is known to be slow already.
+func (p *Pacer) RestoreResponseTime(s SavedResponseTime) {
+	now := time.Now()
+	key := responseKey{site: s.Site, rate: limitKey{scope: s.Scope, level: s.Level, assets: s.Assets}}
+	restored := responseTimes{since: s.Since, usual: s.Usual}
+	restored.notedAt = now.Add(min(s.NotedAt.Sub(now), 0)) // the clock may have been set back
+	for i := range restored.latest {
+		restored.latest[i] = s.Usual
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if known := p.responseTimes.get(key); !known.isSlow() || !known.expiresAt().After(now) {
+		p.responseTimes.set(key, restored)
+	}
 }
 
 // ForgetPause ends a pause and its slowdown.

@@ -27,6 +27,13 @@ const (
 	// A slowdown is futile at futileRatio times the spacing that the site has kept up. An error then divides the spacing
 	// by futileSpeedup. The margin and the bound are for a site that has both errors and a limit.
 	futileRatio, futileSpeedup = 1.1, 16
+
+	// A site that fails up to harmlessShare of its requests is taken to have errors, and one that fails more to be
+	// overloaded. With n times that share, it keeps n² times its usual spacing, where n is at most maxOverload.
+	harmlessShare, maxOverload = 0.06, 3
+	// Each series leaves shareDecay of the counts before it, so the share covers about the last ten. It begins as if
+	// presumedServed requests had been served, or the first two errors would pass for an overload.
+	shareDecay, presumedServed = 0.9, 20
 )
 
 // slowdown spaces the requests that follow a pause. Otherwise they would return at the rate that the site
@@ -91,6 +98,7 @@ type search struct {
 	hasServed bool
 	series    series
 	record    record
+	errors    errorShare
 	// demanded is the spacing after the latest refusal that cannot have been an error. At a site that limits by 429
 	// and also has broken pages, those must not undo the slowdown.
 	demanded time.Duration
@@ -100,8 +108,9 @@ type search struct {
 type series struct {
 	servedBefore int
 	began        time.Time
-	steps        int // the refusals that have counted
-	repeats      int // those that have not, because their URL had been refused before
+	steps        int  // the refusals that have counted
+	repeats      int  // those that have not, because their URL had been refused before
+	isError      bool // it has begun with an error, which has shown the slowdown to be futile
 }
 
 // record is the best pace that a site has kept up. It is measured from one series to a later one. A limit has no
@@ -128,6 +137,28 @@ func (r *record) add(served int, now time.Time) {
 	}
 }
 
+// errorShare is how often a site has refused lately. A series counts once, so that neither an outage nor the tries of
+// one broken page make a site seem overloaded.
+//
+// A site whose capacity is shared with other visitors refuses at any rate of ours, just as one with broken pages does,
+// and a slowdown seems futile at both. Only the share tells them apart.
+type errorShare struct {
+	served, series float64
+}
+
+// add records a series that has followed so many served requests.
+func (e *errorShare) add(served int) {
+	e.served = e.served*shareDecay + float64(served)
+	e.series = e.series*shareDecay + 1
+}
+
+// stretch returns the spacing that a site with this share keeps in place of its usual one.
+func (e *errorShare) stretch(usual time.Duration) time.Duration {
+	share := e.series / (e.served + e.series + presumedServed)
+	overload := min(max(share/harmlessShare, 1), maxOverload)
+	return time.Duration(float64(usual) * overload * overload)
+}
+
 func newSearch(r Refusal) search {
 	return search{slowdown: firstSlowdown(r), series: series{began: r.At}}
 }
@@ -139,21 +170,44 @@ func (s *search) refuse(r Refusal, served int) {
 		s.series = series{servedBefore: served, began: r.At}
 		s.record.add(served, r.At)
 	}
+	// Another gateway tells of its refusals, but not of its successes.
+	isCountKnown := served > 0 && r.isOfOwnTraffic
+	if isCountKnown {
+		s.errors.add(served)
+	}
 
 	switch {
 	case !s.hasServed:
 	case served > 0 && r.MayBeError && s.isFutile():
 		s.speedUp()
+		s.series.isError = true
+	case s.series.isError && r.Page == 0: // a report does not tell whether it is another try of the same page
 	case r.earlier.refusals > 0: // a broken page fails on every try
 		s.series.repeats++
 	default:
 		s.usual = r.UsualSpacing
 		s.status = r.Status
+		refused := s.at(0)
 		s.stepBack(r.At)
+		if isCountKnown && !r.MayBeError {
+			s.widenTo(spacingOfLimit(refused, served))
+		}
 	}
 	if !r.MayBeError {
 		s.demanded = s.at(0)
 	}
+}
+
+// spacingOfLimit estimates the spacing that a site allows, if it has served so many requests at a given spacing between
+// two refusals. One that refuses every second request allows about half of them. Steps alone would take many refusals
+// to get that far.
+func spacingOfLimit(refused time.Duration, served int) time.Duration {
+	return min(refused+refused/time.Duration(served), maxSpacing)
+}
+
+func (s *search) widenTo(spacing time.Duration) {
+	s.spacing = max(s.spacing, spacing)
+	s.halfLife = max(s.halfLife, slowHalfLife(s.spacing))
 }
 
 // isFutile reports whether requests are already below a rate that the site has kept up. A limit would not refuse
@@ -164,11 +218,11 @@ func (s *search) isFutile() bool {
 	return limit > 0 && s.at(0) > limit
 }
 
-// speedUp takes back a futile slowdown. It also drops the record, because the site may instead have lowered its limit,
-// which the next refusals then find.
+// speedUp takes back a futile slowdown, as far as the site's share of errors allows. It also drops the record, because
+// the site may instead have lowered its limit, which the next refusals then find.
 func (s *search) speedUp() {
 	current := s.at(0)
-	s.spacing = min(current, max(current/futileSpeedup, s.usual, s.demanded))
+	s.spacing = min(current, max(current/futileSpeedup, s.errors.stretch(s.usual), s.demanded))
 	s.progress = 0
 	s.record = record{}
 }

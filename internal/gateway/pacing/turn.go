@@ -35,12 +35,15 @@ type Turn struct {
 	kind            Kind
 	held, pending   bool
 	hasBookedSend   bool
+
+	followsResponseTime bool
 }
 
 // newTurn clones the scopes, because the tables must not retain a request's head.
 func (p *Pacer) newTurn(r Request) *Turn {
 	t := &Turn{kind: r.Kind, maxPause: r.MaxPause, site: strings.Clone(r.Site), domain: strings.Clone(r.domain())}
 	t.arrived = r.Arrived
+	t.followsResponseTime = r.Limits.FollowsResponseTime && r.Kind == PlainRequest
 	hasPeers := p.peers != nil
 	for _, rate := range r.Limits.Rates {
 		t.rates = append(t.rates, limit{
@@ -280,6 +283,7 @@ func (t *Turn) timeoutError() *TimeoutError {
 	for _, rate := range t.rates {
 		forRate = max(forRate, q.othersAt(obstacle{rate: rate.limitKey})*q.pacer.spacing(rate))
 	}
+	forRate = max(forRate, q.othersAt(obstacle{rate: t.strictestRate().limitKey})*q.pacer.slowSpacing(t, now))
 
 	var atHost time.Duration // the number of turns in line, among which t still is
 	lastTimeout := now

@@ -186,6 +186,7 @@ func (s *Summary) queueWarnings() (warnings []string) {
 		{runlink.LostToAssetRate, "a turn under the site's assetRate", patience},
 		{runlink.LostToCrawlDelay, "a turn under the site's Crawl-delay", patience},
 		{runlink.LostToPause, "the end of a pause or a slowdown that the site had asked for", patience},
+		{runlink.LostToResponseTime, "a turn at a site that is slow to answer", patience},
 		{runlink.LostToConnectionLimit, "room in the gateway", "send fewer requests at once"},
 		{runlink.LostWithoutExit, "an exit", `"egressfleet doctor" checks the exits`},
 	} {

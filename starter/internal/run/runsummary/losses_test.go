@@ -68,6 +68,7 @@ func TestWarnings_NameTheHostAndAFixForEachKindOfLoss(t *testing.T) {
 		"Crawl-delay: 2 requests to a.example; .*siteWait$": {
 			1, failed(runlink.ForScript, runlink.LostToCrawlDelay),
 		},
+		"to answer: 2 requests to a.example":     {1, failed(runlink.ForPage, runlink.LostToResponseTime)},
 		"had asked for: 2 requests to a.example": {1, failed(runlink.ForPage, runlink.LostToPause)},
 		"an exit: 2 requests to a.example":       {1, failed(runlink.ForPage, runlink.LostWithoutExit)},
 	} {

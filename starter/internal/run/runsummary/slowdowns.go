@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/status"
@@ -21,10 +22,10 @@ func (s *Summary) slowdownWarnings() (warnings []string) {
 	seconds := func(site Site) float64 { return float64(site.Requests) * site.Slowdown.SpacingSeconds }
 	slices.SortStableFunc(slowed, func(a, b Site) int { return cmp.Compare(seconds(b), seconds(a)) })
 
-	var names []string
+	bySite := map[string]*v1.Slowdown{}
 	var requests int64
 	for _, site := range slowed {
-		names = append(names, site.Name)
+		bySite[site.Name] = site.Slowdown
 		requests += site.Requests
 	}
 	hasFewRequests := float64(requests) < sitestats.MainShare*float64(s.Total.Requests)
@@ -39,5 +40,5 @@ func (s *Summary) slowdownWarnings() (warnings []string) {
 	if more := len(slowed) - maxNamedSites; more > 0 {
 		warnings = append(warnings, "the gateway has slowed "+explain.Plural(more, "more site"))
 	}
-	return append(warnings, status.SlowdownAdviceForRun(names))
+	return append(warnings, status.SlowdownAdviceForRun(bySite)...)
 }

@@ -11,6 +11,23 @@ import (
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
+func TestWarnings_AdviseOnEachCauseOfASlowdown(t *testing.T) {
+	t.Parallel()
+	warnings := func(slowdowns map[string]*v1.Slowdown) string {
+		traffic := runlink.Traffic{Slowdowns: slowdowns}
+		for site := range slowdowns {
+			traffic.Site(site).Requests = 10
+		}
+		s := Summary{EndedAt: time.Time{}.Add(time.Hour)}
+		s.SetTraffic(traffic)
+		return strings.Join(s.Warnings, "\n")
+	}
+	slowdowns := map[string]*v1.Slowdown{"slow.example": {SpacingSeconds: 4, ResponseSeconds: 8}}
+	require.Regexp(t, `^slow.example was slowed .* 8s to answer\n.*concurrency: 8.*$`, warnings(slowdowns))
+	slowdowns["a.example"] = &v1.Slowdown{SpacingSeconds: 20, Status: 429}
+	require.Regexp(t, `unpause a.example".*\n.*concurrency: 8.*$`, warnings(slowdowns))
+}
+
 func TestWarnings_NameASlowdownThatHasMatteredToTheRun(t *testing.T) {
 	t.Parallel()
 	const warning = `^a.example was slowed to as little as one request every 20s, .* 429\n.*unpause a.example"`

@@ -1,0 +1,303 @@
+package gateway
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
+	"github.com/egressfleet/egressfleet/internal/runlink"
+)
+
+const rateOfOne = `[{match: "*", rate: 1, assetRate: 10}]`
+
+// takesAsAsked is a site that answers a path such as /8s after that time. A query such as ?500 gives the status.
+var takesAsAsked = httpProxy(func(_ *testUpstream, c net.Conn, req *http.Request) {
+	_, _ = io.Copy(io.Discard, req.Body)
+	took, _ := time.ParseDuration(strings.TrimPrefix(req.URL.Path, "/"))
+	<-time.After(took)
+	status := req.URL.RawQuery
+	if status == "" {
+		status = "200"
+	}
+	_, _ = fmt.Fprintf(c, "HTTP/1.1 %s X\r\nContent-Length: 0\r\nConnection: close\r\n\r\n", status)
+})
+
+func startWithTimedSite(l *lab, rules string) {
+	l.useSites(rules)
+	l.start(l.upstream("a", takesAsAsked))
+}
+
+func (l *lab) getEach(paths ...string) {
+	for _, path := range paths {
+		l.get(path, "")
+	}
+}
+
+// getAtOnce returns the simulated time that n requests need together.
+func (l *lab) getAtOnce(n int, path string) time.Duration {
+	start := time.Now()
+	var clients sync.WaitGroup
+	for range n {
+		clients.Go(func() { l.get(path, "") })
+	}
+	clients.Wait()
+	return time.Since(start)
+}
+
+func (l *lab) requireRate(want float64, source v1.RateSource) {
+	l.t.Helper()
+	view := l.siteView()
+	require.InDelta(l.t, want, view.RateLimit, 0.001)
+	require.Equal(l.t, source, view.RateLimitSource)
+}
+
+func TestResponseTime_LowersTheRateInProportionToItsMedian(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		paths string
+		rate  float64
+	}{
+		"two seconds":              {"/2s /2s /2s /2s /2s", 1},
+		"two exports":              {"/50s /0s /50s /0s", 1},
+		"eight seconds":            {"/8s /8s /8s", 0.25},
+		"mixed":                    {"/4s /0s /40s /0s /8s", 0.5},
+		"slow errors":              {"/8s?500 /8s?500 /8s?500", 0.25},
+		"quick errors":             {"/8s /8s /8s /0s?500 /0s?500 /0s?500", 0.25},
+		"quick again":              {"/8s /8s /8s /8s /8s /0s /0s /0s?404", 1},
+		"beyond the longest space": {"/200s /200s /200s", 1.0 / 80},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, l *lab) {
+				l.opts.Limits.SiteWait = time.Hour
+				startWithTimedSite(l, rateOfOne)
+				l.getEach(strings.Fields(row.paths)...)
+				require.InDelta(t, row.rate, l.siteView().RateLimit, 0.001)
+			})
+		})
+	}
+}
+
+func TestResponseTime_SpacesRequestsAndHoldsNoPlace(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		startWithTimedSite(l, rateOfOne)
+		l.getEach("/8s", "/8s", "/8s")
+		l.requireRate(0.25, v1.RateSourceResponseTime)
+		require.Equal(t, (3*4+8)*time.Second, l.getAtOnce(4, "/8s"))
+		require.Equal(t, 3*time.Second, l.getAtOnce(4, "/0s"), "a quick response lets the next request go")
+		l.requireRate(1, v1.RateSourceRule)
+	})
+}
+
+func TestResponseTime_IsForgottenAfterTenIdleMinutes(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(_ *testing.T, l *lab) {
+		startWithTimedSite(l, rateOfOne)
+		l.getEach("/8s", "/8s", "/8s")
+		advance(9 * time.Minute)
+		l.requireRate(0.25, v1.RateSourceResponseTime)
+		advance(time.Minute)
+		l.getEach("/8s")
+		l.requireRate(1, v1.RateSourceRule)
+	})
+}
+
+func TestResponseTime_NeedsARateAndYieldsToTheRule(t *testing.T) {
+	t.Parallel()
+	for _, fields := range []string{"rate: 1, concurrency: 8", "rate: 1, backoff: none", "backoff: site"} {
+		simulate(t, func(t *testing.T, l *lab) {
+			l.opts.Limits.SiteRate = 1
+			startWithTimedSite(l, `[{match: "*", `+fields+`}]`)
+			l.getEach("/8s", "/8s", "/8s")
+			require.Equal(t, (3+8)*time.Second, l.getAtOnce(4, "/8s"), fields)
+		})
+	}
+}
+
+func TestResponseTime_CountsRequestsThatAreNeverAnswered(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(_ *testing.T, l *lab) {
+		l.useSites(rateOfOne)
+		l.start(l.upstream("a", hangs))
+		for range 3 {
+			l.requestAndLeave(site, 8*time.Second)
+			advance(time.Millisecond)
+		}
+		l.requireRate(0.25, v1.RateSourceResponseTime)
+	})
+}
+
+func TestResponseTime_LeavesOutWhatIsNotTheSites(t *testing.T) {
+	t.Parallel()
+	late := func(b behaviour) behaviour {
+		return func(u *testUpstream, c net.Conn) {
+			<-time.After(4 * time.Second)
+			b(u, c)
+		}
+	}
+	t.Run("the queue", func(t *testing.T) {
+		simulate(t, func(_ *testing.T, l *lab) {
+			startWithTimedSite(l, rateOfOne)
+			l.getAtOnce(20, "/1s")
+			l.requireRate(1, v1.RateSourceRule)
+		})
+	})
+	t.Run("the way to the site", func(t *testing.T) {
+		simulateTLS(t, func(t *testing.T, l *tlsLab) {
+			l.useSites(rateOfOne)
+			exits := l.exits("a", "b", "c", "d", "e")
+			for _, u := range exits {
+				u.set(late(l.tunnelsToSite(u.Metadata.Name)))
+			}
+			l.start(exits...)
+			require.Len(t, l.crawler(intercepted).countExits(len(exits)), len(exits))
+			l.requireRate(1, v1.RateSourceRule)
+		})
+	})
+	for name, exit := range map[string]behaviour{
+		"a silent exit":               silent,
+		"a site that is not reached":  late(squidError(503, "ERR_CONNECT_FAIL")),
+		"an exit that refuses to try": late(squidError(403, "ERR_ACCESS_DENIED")),
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, l *lab) {
+				l.useSites(rateOfOne)
+				l.start(l.upstreams(exit, "a", "b", "c")...)
+				require.GreaterOrEqual(t, l.get("/", "").status, http.StatusBadRequest)
+				l.requireRate(1, v1.RateSourceRule)
+			})
+		})
+	}
+}
+
+func TestResponseTime_BeginsAtTheEndOfAnUpload(t *testing.T) {
+	t.Parallel()
+	for path, rate := range map[string]float64{"/0s": 1, "/4s": 0.5} {
+		simulate(t, func(t *testing.T, l *lab) {
+			startWithTimedSite(l, rateOfOne)
+			for range 3 {
+				c := l.client()
+				c.send(fmt.Sprintf("POST http://%s%s HTTP/1.1\r\nHost: %[1]s\r\nContent-Length: 2\r\n\r\na", site, path))
+				advance(10 * time.Second)
+				require.Equal(t, http.StatusOK, c.roundTrip("b").status)
+			}
+			require.InDelta(t, rate, l.siteView().RateLimit, 0.001)
+		})
+	}
+}
+
+func TestResponseTime_JudgesAssetsApartFromPages(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		startWithTimedSite(l, rateOfOne)
+		for range 3 {
+			l.get("/8s", "")
+			for range 5 {
+				l.getAs("image", site, "/0s")
+			}
+		}
+		l.requireRate(0.25, v1.RateSourceResponseTime)
+		require.InDelta(t, 10, l.siteView().AssetRateLimit, 0.001)
+
+		for range 3 {
+			l.getAs("image", site, "/4s")
+		}
+		require.InDelta(t, 5, l.siteView().AssetRateLimit, 0.001)
+	})
+}
+
+func TestResponseTime_DoesNotHoldUpTunnels(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.useSites(rateOfOne)
+		exit := l.upstream("a", takesAsAsked)
+		l.start(exit)
+		l.getEach("/8s", "/8s", "/8s")
+		exit.set(working)
+		l.exit("")
+		_, took := l.timed(protocolConnect, site, "")
+		require.Equal(t, time.Second, took)
+	})
+}
+
+func TestResponseTime_IsToldUntilTheRuleHasAConcurrency(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		startWithTimedSite(l, rateOfOne)
+		port := new(runport.Port)
+		go l.NoteSlowdowns(t.Context(), port)
+		l.getEach("/8s", "/8s", "/8s")
+		l.getAtOnce(4, "/8s")
+		require.Empty(t, l.problemsOfKind(v1.ProblemSiteSlowed), "it has only just begun")
+
+		for range 3 {
+			l.getAtOnce(4, "/8s")
+		}
+		l.requireProblem(`is slowed to one request every 4s, from 1/s.* 8s to answer.*concurrency`)
+		require.InDelta(t, 8, port.Take().Slowdowns[site].ResponseSeconds, 0.001)
+
+		l.editSites(`[{match: "*", rate: 1, concurrency: 8}]`)
+		require.Empty(t, l.problemsOfKind(v1.ProblemSiteSlowed))
+		l.requireRate(1, v1.RateSourceRule)
+	})
+}
+
+func TestResponseTime_IsNotToldIfItCostsTheCrawlLittle(t *testing.T) {
+	t.Parallel()
+	for path, atOnce := range map[string]int{"/8s": 1, "/2.4s": 8} {
+		simulate(t, func(t *testing.T, l *lab) {
+			startWithTimedSite(l, rateOfOne)
+			for range 20 {
+				l.getAtOnce(atOnce, path)
+			}
+			require.Equal(t, v1.RateSourceResponseTime, l.siteView().RateLimitSource)
+			require.Empty(t, l.problemsOfKind(v1.ProblemSiteSlowed), path)
+		})
+	}
+}
+
+func TestResponseTime_IsNamedToARequestThatGetsNoTurn(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		startWithTimedSite(l, rateOfOne)
+		end := l.attach(new(runport.Port))
+		l.getEach("/8s", "/8s", "/8s")
+		responses := make([]response, 20)
+		var clients sync.WaitGroup
+		for i := range responses {
+			clients.Go(func() { responses[i] = l.get("/8s", "") })
+		}
+		clients.Wait()
+		require.Contains(t, fmt.Sprint(responses), "response time has lowered its rate")
+		require.NotContains(t, fmt.Sprint(responses), "raise its limits")
+		require.Regexp(t, `Retry-After:\[4\d\]`, fmt.Sprint(responses), "the time that the queue needs")
+		require.Equal(t, runlink.LostToResponseTime, end().Hosts[site].Losses[0].Cause)
+	})
+}
+
+func TestResponseTime_SurvivesARestart(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		dir := t.TempDir()
+		l.useSites(rateOfOne)
+		exit := l.upstream("a", takesAsAsked)
+		l.start(exit)
+		_, stop := l.keepState(dir)
+		l.getEach("/8s", "/8s", "/8s")
+		stop()
+
+		next := l.successor()
+		next.start(exit)
+		next.keepState(dir)
+		require.Equal(t, (3*4+8)*time.Second, next.getAtOnce(4, "/8s"))
+	})
+}
