@@ -2,6 +2,7 @@ package page
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -36,6 +37,13 @@ type textPart struct {
 	IsCommand bool
 }
 
+func isEndedByUnpause(p v1.FleetProblem, sites []v1.SiteTraffic) bool {
+	if p.Kind != v1.ProblemSiteSlowed {
+		return p.Kind == v1.ProblemSitePaused
+	}
+	return !slices.ContainsFunc(sites, func(s v1.SiteTraffic) bool { return s.Name == p.Site && isSlowToAnswer(s) })
+}
+
 func problemsOf(in FleetInput) problemsPanel {
 	panel := problemsPanel{Checked: in.ProblemsChecked, Unchecked: in.Unchecked, Count: len(in.Problems)}
 	for i, p := range in.Problems {
@@ -46,7 +54,7 @@ func problemsOf(in FleetInput) problemsPanel {
 		if p.Severity == v1.SeverityCritical {
 			row.Severity.Tone = Bad
 		}
-		if p.Kind == v1.ProblemSitePaused || p.Kind == v1.ProblemSiteSlowed {
+		if isEndedByUnpause(p, in.Traffic.Sites) {
 			row.Unpause = unpauseFormOf(in.Viewer, p.Site, "/")
 		}
 		if i < unfoldedProblems {

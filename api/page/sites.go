@@ -203,11 +203,18 @@ func (in SitesInput) siteRow(site v1.SiteTraffic, back string) trafficRow {
 	if site.Slowdown != nil {
 		row.SlowedPace = traffictext.SlowedPace(site.Slowdown)
 		row.SlowedCause = traffictext.SlowdownCause(site.Slowdown)
+		row.IsSlow = isSlowToAnswer(site)
 	}
-	if row.Paused.At != "" || site.Slowdown != nil {
+	isSlowedByRefusals := site.Slowdown != nil && !row.IsSlow
+	if row.Paused.At != "" || isSlowedByRefusals {
 		row.Unpause = unpauseFormOf(in.Viewer, site.Name, back)
 	}
 	return row
+}
+
+// isSlowToAnswer reports whether a site's slowdown comes from its response time, which Unpause does not change.
+func isSlowToAnswer(site v1.SiteTraffic) bool {
+	return site.Slowdown != nil && site.Slowdown.ResponseSeconds > 0
 }
 
 func (in SitesInput) longerList() string {

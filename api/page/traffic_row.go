@@ -51,6 +51,7 @@ type trafficRow struct {
 	Paused       Moment // the time left
 	SlowedPace   string // empty without a lasting slowdown
 	SlowedCause  string
+	IsSlow       bool // to answer, which has caused the slowdown
 	Unpause      unpauseForm
 }
 

@@ -133,7 +133,8 @@ func (a *app) offerPausedSites(ctx context.Context, options apiOptions) (offers 
 		offers = append(offers, oneLine(site.Name)+"\t"+age(site.PausedUntil, a.Now())+" left")
 	}
 	for _, site := range s.Sites {
-		if site.Slowdown != nil && site.PausedUntil.IsZero() {
+		isSlowedByRefusals := site.Slowdown != nil && site.Slowdown.ResponseSeconds == 0
+		if isSlowedByRefusals && site.PausedUntil.IsZero() {
 			offers = append(offers, oneLine(site.Name)+"\tslowed")
 		}
 	}
