@@ -117,7 +117,7 @@ func TestInit_WritesPoliteRulesForAnAgent(t *testing.T) {
 		require.True(t, rule.ObeysRobots)
 		require.InDelta(t, 1, rule.Rate, 0)
 		require.InDelta(t, 10, rule.AssetRate, 0)
-		require.Equal(t, []int{503}, rule.PauseStatus)
+		require.Equal(t, []int{502, 503, 504}, rule.PauseStatus)
 	}
 }
 
