@@ -58,8 +58,8 @@ func (f *Fleet) Create(ctx context.Context, flags ...string) error {
 	return f.Run(ctx, append([]string{"init", "--agent", Agent}, flags...)...)
 }
 
-// createLocal is Create with a Pool of the provider local.
-func (f *Fleet) createLocal(ctx context.Context, replicas int) error {
+// CreateLocal is Create with a Pool of the provider local.
+func (f *Fleet) CreateLocal(ctx context.Context, replicas int) error {
 	if err := f.Create(ctx, "--provider", "local"); err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func newPart(name, description string, figures []runner.Figure, measure measurem
 		return runner.Fixture{Run: func(ctx context.Context, _ int) (_ runner.Samples, err error) {
 			f := new(Fleet)
 			defer func() { err = errors.Join(err, f.Close(ctx)) }()
-			if err := f.createLocal(ctx, c.Size); err != nil {
+			if err := f.CreateLocal(ctx, c.Size); err != nil {
 				return nil, err
 			}
 			return measure(ctx, f, c)

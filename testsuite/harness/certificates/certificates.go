@@ -30,15 +30,15 @@ type Certificate struct {
 	pair        tls.Certificate
 }
 
-// Generate returns a certificate that is valid until notAfter.
-func Generate(notAfter time.Time) (c Certificate, _ error) {
+// Generate returns a certificate that is valid until notAfter, and also for any further addresses.
+func Generate(notAfter time.Time, addresses ...net.IP) (c Certificate, _ error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return c, err
 	}
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(time.Now().UnixNano()), NotAfter: notAfter,
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true,
+		IPAddresses: append([]net.IP{net.IPv4(127, 0, 0, 1)}, addresses...), IsCA: true, BasicConstraintsValid: true,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
