@@ -142,5 +142,5 @@ suite adoption "adopt 300 proxies after the loss of Temporal's database" \
 	build=tool-temporal
 suite bench 'run each benchmark once at a small size, without its limits on speed' \
 	make=bench-short \
-	needs='haproxy squid strace' \
-	apt='haproxy squid strace'
+	needs='haproxy nginx scrapy squid strace' \
+	apt='haproxy nginx-light python3-scrapy squid strace'

@@ -114,7 +114,7 @@ test-integration-hetzner: ## test in a real project; see docs/internals/real-acc
 # Benchmarks (see docs/internals/performance.md).
 
 BENCH := $(if $(SIZES),-sizes $(SIZES)) $(if $(RUNS),-runs $(RUNS))
-bench: tool-bench ## run all, for over two hours (needs haproxy, squid and strace); bench-NAME runs one
+bench: tool-bench ## run all, for over two hours (needs haproxy, nginx, Scrapy, squid and strace); bench-NAME runs one
 	@bin/bench $(BENCH)
 
 bench-short: tool-bench ## run each once at a small size, to check that it works

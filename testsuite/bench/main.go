@@ -21,6 +21,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/folder"
 	"github.com/egressfleet/egressfleet/testsuite/bench/gateway"
 	"github.com/egressfleet/egressfleet/testsuite/bench/memory"
+	"github.com/egressfleet/egressfleet/testsuite/bench/pacing"
 	"github.com/egressfleet/egressfleet/testsuite/bench/pool"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/scale"
@@ -33,7 +34,7 @@ func parts() []runner.Part {
 		memory.Part(), memory.Probes(),
 		gateway.Tunnels(), gateway.Transfers(), gateway.Idle(), gateway.TLS(), gateway.Intercept(), gateway.Distance(),
 		gateway.Counts(), gateway.Run(), folder.Start(), folder.Idle(),
-		broad.Crawl(), broad.Growth(), broad.Small(), broad.Scrapy(), gateway.NewHosts(),
+		broad.Crawl(), broad.Growth(), broad.Small(), broad.Scrapy(), gateway.NewHosts(), pacing.Part(),
 		create.Part(), cost.Part(), cost.Crawl(), cost.Detection(), pool.Part(), scale.Part(),
 	}
 }
