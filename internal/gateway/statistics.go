@@ -223,7 +223,7 @@ func deniesAccess(status int) bool {
 // error page that does not blame the site.
 func outcomeOfFailure(failure *proxyerr.Error, ejected bool) sitestats.Outcome {
 	isOwnPage := failure.Fault == proxyerr.FaultUnclear && failure.Received != 0
-	if ejected || failure.Fault == proxyerr.FaultUpstream || failure.IsRefusal() || isOwnPage {
+	if ejected || failure.ExitsDown || failure.Fault == proxyerr.FaultUpstream || failure.IsRefusal() || isOwnPage {
 		return sitestats.ExitError
 	}
 	return sitestats.SiteError
