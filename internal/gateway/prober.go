@@ -47,6 +47,7 @@ func (p *prober) CheckSite(ctx context.Context, c balancer.SiteCheck) (sent bool
 		})
 	}
 	own.page = ownPage(http.MethodHead, d.Target, robots.Path, p.settings.Load().ownUserAgent(c.UserAgent))
+	own.page.Header.Set("Cache-Control", "no-cache") // an answer from the proxy's cache would show nothing
 	_, sent, failure = p.fetch(ctx, own)
 	return sent, failure
 }
