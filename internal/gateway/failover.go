@@ -20,13 +20,17 @@ const minAbandonedWait = 2 * time.Second
 func (d *dispatcher) failover(
 	ctx context.Context, r *request, selection *balancer.Selection, send upstream.SendFunc,
 ) error {
+	defer d.countUndecided(r, sitestats.ExitError) // no attempt has shown the site to be at fault
 	for {
-		err := d.tryExits(ctx, r, selection, send)
+		isHeld, err := d.tryHost(ctx, r, selection, send)
 		if err == nil {
 			return nil
 		}
 		failure, isClassified := errors.AsType[*proxyerr.Error](err)
-		if !isClassified || !d.lacksExit(ctx, r, selection, failure) {
+		if !isClassified {
+			return err
+		}
+		if !isHeld && !d.lacksExit(ctx, r, selection, failure) {
 			return err
 		}
 		if r.isOwn { // see checkRobots
@@ -70,6 +74,24 @@ func (d *dispatcher) lacksExit(
 func (r *request) awaitRestart(ctx context.Context, cause *proxyerr.Error) error {
 	defer r.addWait(time.Now())
 	return r.ticket.AwaitRestart(ctx, cause)
+}
+
+// tryHost is tryExits, unless r must wait until it is known whether its host or the exits' network is down. It then
+// makes no attempt, and returns the host's latest failure.
+func (d *dispatcher) tryHost(
+	ctx context.Context, r *request, selection *balancer.Selection, send upstream.SendFunc,
+) (isHeld bool, _ error) {
+	if failure := selection.WatchNetwork(); failure != nil {
+		return true, failure
+	}
+	err := d.tryExits(ctx, r, selection, send)
+	if failure, isClassified := errors.AsType[*proxyerr.Error](err); isClassified && failure.Unreached != "" {
+		selection.DoubtHost(failure)
+	}
+	if err != nil && selection.HasFailedTrial() { // the wait is no longer short, so the statistics must show it
+		d.countUndecided(r, sitestats.ExitError)
+	}
+	return false, err
 }
 
 // tryExits calls send with one upstream after another, until one succeeds or r cannot be repeated.
@@ -145,19 +167,41 @@ func (d *dispatcher) tryExits(
 func (d *dispatcher) recordFailure(r *request, selection *balancer.Selection, failure *proxyerr.Error) {
 	exit := r.ticket.Exit()
 	ejected := selection.Failed(exit, failure, r.committed.Load())
-	seemsOffline := selection.NoteOffline(exit, failure)
+	mayBeOffline := selection.NoteOffline(exit, failure)
 	outcome := outcomeOfFailure(failure, ejected)
-	if seemsOffline {
+	if mayBeOffline {
 		outcome = sitestats.ExitError
 	}
+	if outcome == sitestats.SiteError {
+		d.countUndecided(r, sitestats.SiteError)
+	}
 
-	// During an outage, a request can fail in the same way each second. That is listed and counted once.
+	// During an outage, a request can fail in the same way many times. That is listed and counted once.
 	if outcome == sitestats.ExitError && selection.HasStartedOver() && r.hasFailedWith(failure.Phrase()) {
 		r.isCounted = true
 		return
 	}
 	r.noteFailure(failure.Phrase())
+	if mayBeOffline && !r.isOwn {
+		r.isCounted = true
+		r.undecided = append(r.undecided, undecidedAttempt{exit: exit, phrase: failure.Phrase()})
+		return
+	}
 	d.recorder.countFailedAttempt(r, outcome)
+}
+
+// undecidedAttempt has failed either through its site's fault, or because its exit has lost its network. It is counted
+// once a later attempt has shown which.
+type undecidedAttempt struct {
+	exit   *balancer.Candidate
+	phrase string
+}
+
+func (d *dispatcher) countUndecided(r *request, outcome sitestats.Outcome) {
+	for _, attempt := range r.undecided {
+		d.recorder.addSample(r, attempt.exit, &sitestats.Sample{Outcome: outcome, Error: attempt.phrase})
+	}
+	r.undecided = nil
 }
 
 // failureToReport returns the failure of an attempt through an exit, or the earlier one. What a working exit has found

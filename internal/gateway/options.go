@@ -52,7 +52,8 @@ type Options struct {
 	// Probe, if set, requests a health check of a fleet proxy. Calls are sequential,
 	// rate-limited and off the request path.
 	Probe func(ctx context.Context, namespace, name string) error
-	// HealthTarget, if set, is the host:port to which list entries are probed in the background.
+	// HealthTarget, if set, is the host:port to which list entries are probed in the background. An exit that may have
+	// lost its network is checked against it too.
 	HealthTarget string
 
 	// Settings are in force until the first call of Reconfigure.

@@ -75,6 +75,9 @@ type request struct {
 	// closer is set once a relayed tunnel is open.
 	closer atomic.Pointer[relay.Closer]
 
+	// undecided are the failed attempts that are not in the statistics yet.
+	undecided []undecidedAttempt
+
 	tally
 }
 

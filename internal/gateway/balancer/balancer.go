@@ -43,7 +43,7 @@ type Options struct {
 	Ledger   *budget.Ledger // may be nil
 
 	Prober Prober
-	// HealthTarget, if set, is the host:port to which list entries are probed.
+	// HealthTarget, if set, is the host:port to which list entries are probed, and the network of exits is checked.
 	HealthTarget string
 	// RequestProbe, if set, asks the fleet for a health check of a proxy.
 	RequestProbe func(ctx context.Context, namespace, name string) error
@@ -66,7 +66,7 @@ type Prober interface {
 	Ping(context.Context, *upstream.Proxy) error
 	// IsSilent reports whether the proxy has stopped responding, rather than refusing connections.
 	IsSilent(context.Context, *upstream.Proxy) bool
-	// OpenTunnel opens a tunnel to the health target, and closes it.
+	// OpenTunnel opens a tunnel to a host that is not a site, such as the health target, and closes it.
 	OpenTunnel(ctx context.Context, u *upstream.Proxy, hostport string) *proxyerr.Error
 	// CheckSite contacts a site, unless the site's limits prevent that.
 	CheckSite(context.Context, SiteCheck) (sent bool, failure *proxyerr.Error)
@@ -86,6 +86,7 @@ type Balancer struct {
 	spent    []string // the providers that they leave out
 	groups   *lru.Cache[groupKey, *group]
 	cursors  *lru.Cache[cursorKey, *int]
+	doubts   *lru.Cache[doubtKey, *doubt]
 	sessions *sessionTable
 }
 
@@ -99,6 +100,7 @@ func New(opts Options, limits Limits) *Balancer {
 		probes:    newProbeQueue(opts.RequestProbe, opts.Logger),
 		groups:    lru.New[groupKey, *group](maxGroups),
 		cursors:   lru.New[cursorKey, *int](maxSites),
+		doubts:    lru.New[doubtKey, *doubt](maxDoubts),
 		sessions:  newSessionTable(limits.MaxSessions, limits.SessionTimeout),
 	}
 }

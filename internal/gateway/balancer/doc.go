@@ -9,9 +9,11 @@
 // A failure that is plainly the upstream's own ejects it for every site (ejection.go). Any other failure counts
 // only once another upstream has reached the same host (blame.go), and leads to avoiding the upstream for that
 // site (sitehealth.go). Checks readmit it without spending a client's request (checks.go). A request that has
-// no working upstream learns whether one may return (outage.go).
+// no working upstream learns whether one may return (outage.go). Exits that answer but find no name or no route have
+// either lost their network, or met a dead host; a connection to something else shows which (offline.go,
+// networkcheck.go).
 //
 // ExitStates tells people which upstreams a selection would pass over, and why (states.go).
 //
-// Balancer.mu guards groups, rotations and sticky ids. The functions of a Query are called while it is held.
+// Balancer.mu guards groups, rotations, doubts and sticky ids. The functions of a Query are called while it is held.
 package balancer

@@ -30,11 +30,11 @@ type group struct {
 
 // groupHistory is what a group keeps when the table changes.
 type groupHistory struct {
-	next         int // where the rotation of a new host starts
-	lastServed   *Candidate
-	servedAt     time.Time
-	seemsOffline bool      // since servedAt; see Selection.NoteOffline
-	awaitedAt    time.Time // when a request last waited for one of its upstreams
+	next       int // where the rotation of a new host starts
+	lastServed *Candidate
+	servedAt   time.Time
+	network    network
+	awaitedAt  time.Time // when a request last waited for one of its upstreams
 
 	// An outage lasts while requests find every candidate ejected.
 	outage                 outageCount // as of outageEnd

@@ -2,7 +2,6 @@ package balancer
 
 import (
 	"context"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -18,8 +17,6 @@ const (
 	retrialAfter = time.Minute
 	// awaitedFor is how long after a call of WatchOutage a group counts as having a request that waits.
 	awaitedFor = 2 * upkeepInterval
-	// maxOffline is how long after their last success exits can be taken to have lost their network; see NoteOffline.
-	maxOffline = 10 * time.Minute
 )
 
 // IsRetry reports whether the request has a failure or a refusal to give its client, if it finds no other upstream.
@@ -141,60 +138,39 @@ func (sel *Selection) ExitsFailed(ctx context.Context) bool {
 	if sel.RefusedBy != nil {
 		return false
 	}
-	t := sel.balancer.inventory.current()
-	anyIsDown := false
 	for i, m := range sel.tried {
-		failure := sel.failures[i]
 		// A proxy that stops hangs up, but so do some that cannot reach a site, and a site inside a tunnel.
-		hasHungUp := failure.Kind == proxyerr.KindTerminated
+		hasHungUp := sel.failures[i].Kind == proxyerr.KindTerminated
 		if hasHungUp && !m.IsEjected() {
 			sel.balancer.ejectIfUnreachable(ctx, m)
 		}
-		e := m.ejection.Load()
-		switch {
-		case isUnreachable(failure), e != nil && e.unreachable, t.find(m) == nil, slices.Contains(sel.offline, m):
+		if !sel.wasDown(i) && !m.IsEjected() {
+			return false
+		}
+	}
+	return sel.triedOnlyExitsThatAreDown()
+}
+
+// triedOnlyExitsThatAreDown is ExitsFailed without its pings.
+func (sel *Selection) triedOnlyExitsThatAreDown() bool {
+	anyIsDown := false
+	for i, m := range sel.tried {
+		if sel.wasDown(i) {
 			anyIsDown = true
-		case e == nil:
+		} else if !m.IsEjected() {
 			return false
 		}
 	}
 	return anyIsDown
 }
 
-// NoteOffline follows Failed. It reports whether m, which answers, seems to have lost its own network, as exits on the
-// gateway's machine do when that is offline.
-//
-// Such an exit finds no name or no route. It says the same of a dead host, so it must have said so, since the group's
-// last success, of a host that was reached before. A success between the request's first failure and this attempt
-// shows that the network is there. A later one does not, because the network may have just returned.
-func (sel *Selection) NoteOffline(m *Candidate, failure *proxyerr.Error) (seemsOffline bool) {
-	isDisproved := sel.servedBeforeAttempt.After(sel.firstFailedAt)
-	isRecent := time.Since(sel.servedBeforeAttempt) < maxOffline
-	if !mayBeOffline(m.Addr, failure) || isDisproved || !isRecent {
-		return false
-	}
-
-	b := sel.balancer
-	wasReached := b.health.hasReachedHost(sel.Destination)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !wasReached && !sel.group.seemsOffline {
-		return false
-	}
-	sel.group.seemsOffline = true
-	sel.offline = append(sel.offline, m)
-	return true
-}
-
-// mayBeOffline reports whether the exit at a host and port could fail in this way because it has lost its network.
-func mayBeOffline(exitAddr string, failure *proxyerr.Error) bool {
-	if !failure.LacksNetwork {
-		return failure.Unreached.MayMeanOffline()
-	}
-	// An exit that has answered from a public address has a route to the internet, so it lacks only IPv6.
-	address, err := netip.ParseAddrPort(exitAddr)
-	isPublic := err == nil && address.Addr().IsGlobalUnicast() && !address.Addr().IsPrivate()
-	return !isPublic
+// wasDown reports whether the exit of the request's i-th failed attempt is unreachable, is gone or may be offline.
+func (sel *Selection) wasDown(i int) bool {
+	m := sel.tried[i]
+	e := m.ejection.Load()
+	isEjectedAsUnreachable := e != nil && e.unreachable
+	isGone := sel.balancer.inventory.current().find(m) == nil
+	return isUnreachable(sel.failures[i]) || isEjectedAsUnreachable || isGone || slices.Contains(sel.offline, m)
 }
 
 // StartOver forgets the request's attempts, so that it can wait for an exit and then try any. only replaces Query.Only.
@@ -202,7 +178,7 @@ func (sel *Selection) StartOver(only func(exitID string) bool) {
 	sel.balancer.mu.Lock()
 	defer sel.balancer.mu.Unlock()
 	sel.Only = only
-	sel.attempts = &attempts{hasStartedOver: true, firstFailedAt: sel.firstFailedAt}
+	sel.attempts = &attempts{hasStartedOver: true}
 }
 
 // HasStartedOver reports whether StartOver has been called.

@@ -31,7 +31,8 @@ func (b *Balancer) pick(t *table, sel *Selection) (*Candidate, error) {
 		return nil, err
 	}
 	sel.group = g
-	sel.servedBeforeAttempt = g.servedAt
+	sel.evidenceBeforeAttempt = g.network.evidence
+	sel.seemedOfflineBeforeAttempt = g.network.seemsOffline
 	if g.allEjected() {
 		g.recordOutage(outageCount(b.outages.Add(1)))
 	}
@@ -227,7 +228,8 @@ func (b *Balancer) recordSuccess(sel *Selection, m *Candidate) (checks []SiteChe
 	defer b.mu.Unlock()
 	sel.group.lastServed = m
 	sel.group.servedAt = time.Now()
-	sel.group.seemsOffline = false
+	sel.group.network.recordServed(sel.Destination, sel.UserAgent)
+	b.doubts.Remove(doubtKeyOf(sel.group, sel.Destination))
 	b.recordExit(sel, m)
 	hasRepeat := false
 	for _, other := range slices.Concat(sel.skipped, sel.tried) {

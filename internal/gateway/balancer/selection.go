@@ -75,13 +75,13 @@ type attempts struct {
 	suspects []suspect         // failed the request, perhaps through the site's fault
 	skipped  []*Candidate      // passed over as ejected or avoided, and due for a check
 
-	// See NoteOffline.
-	offline             []*Candidate
-	servedBeforeAttempt time.Time
+	// See offline.go.
+	offline                    []*Candidate // may have failed because they have lost their network
+	evidenceBeforeAttempt      evidence
+	seemedOfflineBeforeAttempt bool
+	isTrial                    bool
 
-	// These outlast StartOver.
 	hasStartedOver bool
-	firstFailedAt  time.Time
 }
 
 // Begin starts the selection for a request.
@@ -157,15 +157,14 @@ func (sel *Selection) HasUntried() bool {
 }
 
 // MayRetry reports whether the request has an attempt left.
-func (sel *Selection) MayRetry() bool { return sel.counted < maxAttempts && len(sel.tried) < maxTries }
+func (sel *Selection) MayRetry() bool {
+	return sel.counted < maxAttempts && len(sel.tried) < maxTries && !sel.HasFailedTrial()
+}
 
 // Failed notes that m failed an attempt, and reports whether that ejected it. final says that the request
 // cannot be repeated, so only a later one can show whether the site was at fault.
 func (sel *Selection) Failed(m *Candidate, failure *proxyerr.Error, final bool) (ejected bool) {
 	b := sel.balancer
-	if sel.firstFailedAt.IsZero() {
-		sel.firstFailedAt = time.Now()
-	}
 	sel.tried = append(sel.tried, m)
 	sel.failures = append(sel.failures, failure)
 	if failure.Fault != proxyerr.FaultTarget {

@@ -20,10 +20,8 @@ const (
 // IsInTLS reports whether the site has accepted the connection. A client that speaks TLS itself may then fare better.
 func (u Unreached) IsInTLS() bool { return u == BadCertificate || u == FailedHandshake }
 
-// MayMeanOffline reports whether an exit without a network would fail in this way for every site.
-func (u Unreached) MayMeanOffline() bool {
-	return u == UnknownName || u == NoNameServer || u == NoRoute
-}
+// IsInDNS reports whether the exit has got no address for the site's name.
+func (u Unreached) IsInDNS() bool { return u == UnknownName || u == NoNameServer }
 
 // Details returns the text for a cause that a proxy can report, or else "".
 func (u Unreached) Details() string {
@@ -37,7 +35,8 @@ func (u Unreached) Details() string {
 	case NoAnswer:
 		return "the site did not answer the connection in time; check its port, or try later"
 	case NoRoute:
-		return "the exit has no route to the site's address; try later, or through an exit in another network"
+		return "there is no route to the site's address, or its firewall rejected the connection; " +
+			"try later, or take it out of the crawl"
 	default:
 		return ""
 	}
