@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/proxy"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
@@ -310,6 +311,22 @@ func TestDeadHost_IsInDoubtAgainOnceACheckFails(t *testing.T) {
 		advance(outageLength)
 		l.setFault(everywhere(""))
 		assert.Equal(t, http.StatusOK, (<-done).status)
+	})
+}
+
+func TestDeadHost_IsNotBlamedOnTheExitsOfARunIfNothingTellsThemApart(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		exit := l.upstream("a", working)
+		l.start(exit)
+		end := l.attach(new(runport.Port))
+		l.get("/", "")
+		exit.set(squidError(http.StatusServiceUnavailable, "ERR_DNS_FAIL"))
+		l.get("/", "")
+		l.requestAndLeave(site, 3*time.Second)
+		advance(time.Second)
+		want := runlink.Loss{Cause: runlink.LostWithoutExit, Unreached: string(proxyerr.UnknownName), Count: 2}
+		require.Equal(t, []runlink.Loss{want}, end().Hosts[site].Losses)
 	})
 }
 

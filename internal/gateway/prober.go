@@ -116,7 +116,10 @@ func (p *prober) fetch(ctx context.Context, own ownRequest) (status int, sent bo
 		}
 		defer resp.Body.Close()
 		status = resp.StatusCode
-		own.site.Observe(own.exit.ExitID, start, resp)
+		mayBeExitsError := own.route.TLSName == "" && own.site.MayBeExitsError(own.exit.ExitID, resp)
+		if !mayBeExitsError {
+			own.site.Observe(own.exit.ExitID, start, resp)
+		}
 		if own.read != nil {
 			own.read(resp)
 		}

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"net/http"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -67,6 +68,7 @@ func (rec *recorder) countForCrawl(r *request, e *proxyerr.Error) {
 		loss.Cause = runlink.LostAsPrivate
 	case rec.lackedExit(r, e):
 		loss.Cause = runlink.LostWithoutExit
+		loss.Unreached = string(cmp.Or(r.ticket.LackOfExit(), e).Unreached)
 	case r.wasGivenUp(e):
 		loss.Cause = causeOfWait(r)
 	default:

@@ -23,7 +23,8 @@ type Loss struct {
 	Purpose Purpose `json:"purpose,omitempty"`
 	Cause   Cause   `json:"cause"`
 	Rule    v1.Rule `json:"rule,omitempty"` // with LostToRule
-	// Unreached is a proxyerr.Unreached, with LostToError.
+	// Unreached is a proxyerr.Unreached, with LostToError. With LostWithoutExit, it is set if either the host was down or
+	// the exits' own network, and nothing has shown which.
 	Unreached string `json:"unreached,omitempty"`
 	Count     int64  `json:"count"`
 }

@@ -190,7 +190,9 @@ func (s *Summary) queueWarnings() (warnings []string) {
 		{runlink.LostToConnectionLimit, "room in the gateway", "send fewer requests at once"},
 		{runlink.LostWithoutExit, "an exit", `"egressfleet doctor" checks the exits`},
 	} {
-		l := s.hosts.lost(byCause(queue.cause))
+		l := s.hosts.lost(func(host *runlink.Host, l runlink.Loss) bool {
+			return l.Cause == queue.cause && !isInDoubt(host, l)
+		})
 		if l.requests == 0 {
 			continue
 		}
@@ -200,7 +202,16 @@ func (s *Summary) queueWarnings() (warnings []string) {
 		}
 		warnings = append(warnings, warning)
 	}
+	if l := s.hosts.lost(isInDoubt); l.requests > 0 {
+		warnings = append(warnings, "given up because the exits found no name or no route: "+l.of("request", "to")+
+			"; the host may be gone or may reject the crawl, or the exits were offline; "+
+			"with health.target set, the gateway tells these apart")
+	}
 	return warnings
+}
+
+func isInDoubt(_ *runlink.Host, l runlink.Loss) bool {
+	return l.Cause == runlink.LostWithoutExit && l.Unreached != ""
 }
 
 func isAssetUnderRate(_ *runlink.Host, l runlink.Loss) bool {
