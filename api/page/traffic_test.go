@@ -282,8 +282,9 @@ func TestSlowSite_ShowsItsResponseTimeAndNoButton(t *testing.T) {
 	s := pausedSite()
 	s.Sites[0].PausedUntil = time.Time{}
 	s.Sites[0].Slowdown = &v1.Slowdown{SpacingSeconds: 4, UsualSpacingSeconds: 1, ResponseSeconds: 8}
-	require.Regexp(t, "Slowed to one request every 4s, from 1/s. .* 8s to answer.*concurrency", textOf(t, sitePage(viewer, s)))
-	require.NotContains(t, htmlOf(t, sitePage(viewer, s)), `action="/sites/unpause"`)
+	v := sitePage(viewer, s)
+	require.Regexp(t, "Slowed to one request every 4s, from 1/s. .* 8s to answer.*concurrency", textOf(t, v))
+	require.NotContains(t, htmlOf(t, v), `action="/sites/unpause"`)
 
 	in := page.FleetInput{Viewer: viewer, Traffic: s, ProblemsChecked: true}
 	in.Problems = []v1.FleetProblem{{Kind: v1.ProblemSiteSlowed, Site: s.Sites[0].Name}}

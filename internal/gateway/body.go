@@ -80,8 +80,8 @@ func (b *requestBody) open() io.ReadCloser {
 	return io.NopCloser(&attemptBody{body: b})
 }
 
-// sentAt returns when the latest attempt has sent its whole request, given when it sent the head. It reports false if the
-// body is still on its way.
+// sentAt returns when the latest attempt has sent its whole request, given when it sent the head. It reports false if
+// the body is still on its way.
 func (b *requestBody) sentAt(head time.Time) (_ time.Time, isWhole bool) {
 	if b.req.ContentLength == 0 {
 		return head, true

@@ -154,8 +154,8 @@ func (x *sender) send(ctx context.Context, u *upstream.Proxy, l basicauth.Login)
 	return err
 }
 
-// isUnanswered reports whether an attempt that has failed with err may have been waiting for the site. It has not if its
-// exit has died, or has never reached the site.
+// isUnanswered reports whether an attempt that has failed with err may have been waiting for the site. It has not if
+// its exit has died, or has never reached the site.
 func isUnanswered(ctx context.Context, err error) bool {
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)

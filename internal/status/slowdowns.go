@@ -16,8 +16,9 @@ const (
 )
 
 // adviceForSlowSite leaves the choice to the reader, because the gateway cannot tell a large site from a small one.
-const adviceForSlowSite = "if it is a large site that is just as slow without the crawl, give its rule in gateway.sites " +
-	"a concurrency that it can bear, such as concurrency: 8, which restores its rate. Otherwise allow the crawl more time"
+const adviceForSlowSite = "if it is a large site that is just as slow without the crawl, " +
+	"give its rule in gateway.sites a concurrency that it can bear, such as concurrency: 8, which restores its rate. " +
+	"Otherwise allow the crawl more time"
 
 // DescribeSlowdown returns a slowdown's pace and its cause, to follow "shop.example is slowed to".
 func DescribeSlowdown(s *v1.Slowdown) string {

@@ -32,7 +32,8 @@ func TestSlowdown_OfASlowSiteNamesItsResponseTimeAndTheWayOut(t *testing.T) {
 	t.Parallel()
 	in := working()
 	addSlowedSite(&in, "a.example").Slowdown = &v1.Slowdown{SpacingSeconds: 4, UsualSpacingSeconds: 1, ResponseSeconds: 8}
-	requireProblems(t, status.Of(in).Problems, `SiteSlowed: .* every 4s, from 1/s .* 8s to answer.*concurrency: 8.*more time\.$`)
+	requireProblems(t, status.Of(in).Problems,
+		`SiteSlowed: .* every 4s, from 1/s .* 8s to answer.*concurrency: 8.*more time\.$`)
 
 	in = working()
 	s := addSite(&in, failing("a.example", "notSent", 9, 10))

@@ -276,7 +276,7 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 	case "rateLimited":
 		p.Cause = "The site asks for fewer requests." + responses
 		p.Next = "Give the site a lower rate in gateway.sites."
-		if hasServerErrors := s.Statuses["502"]+s.Statuses["503"]+s.Statuses["504"] > 0; hasServerErrors {
+		if s.Statuses["502"]+s.Statuses["503"]+s.Statuses["504"] > 0 {
 			p.Cause = "The site asks for fewer requests, or it is down, or some of its pages are broken." + responses
 			p.Next = capitalize(adviceForErrors) + ". Otherwise give the site a lower rate in gateway.sites."
 		}

@@ -13,9 +13,9 @@ import (
 // This file keeps an exit's own errors from pausing a site.
 //
 // Over plain HTTP, a proxy that gets no response answers 502 or 504 itself. Package upstream recognises the pages of
-// the usual proxies, but those of others look like the site's. A site that is down fails every request, whereas a faulty
-// exit fails only its own. So such a status pauses the site only if it comes twice in a row, and not if both came through
-// one exit while another was the last to be served.
+// the usual proxies, but those of others look like the site's. A site that is down fails every request, whereas a
+// faulty exit fails only its own. So such a status pauses the site only if it comes twice in a row, and not if both
+// came through one exit while another was the last to be served.
 
 // maxPlainSites is how many sites' latest responses are remembered. One that has been forgotten pauses a request later.
 const maxPlainSites = 10_000
@@ -25,7 +25,7 @@ func IsProxyStatus(status int) bool {
 	return status == http.StatusBadGateway || status == http.StatusGatewayTimeout
 }
 
-// plainResponses is what a site's latest responses over plain HTTP have shown. Each field is the ID of an exit, or empty.
+// plainResponses is what a site's latest responses over plain HTTP have shown. Each field is an exit's ID, or empty.
 type plainResponses struct {
 	servedBy string // the latest to get any other status; cleared once a second exit has failed
 	failedBy string // the latest to get a proxy's status since

@@ -38,9 +38,9 @@ type responseTimes struct {
 
 	// lastStart is when the latest turn began, or zero if that turn has turned out to be no burden.
 	lastStart time.Time
-	// heldBackAt is the spacing of the rate under which a turn has last waited. It is 0 if none has since the site
+	// heldBackFrom is the spacing of the rate under which a turn has last waited. It is 0 if none has since the site
 	// became slow.
-	heldBackAt time.Duration
+	heldBackFrom time.Duration
 }
 
 func (r responseTimes) expiresAt() time.Time { return r.notedAt.Add(responseTimesLife) }
@@ -69,7 +69,7 @@ func (r *responseTimes) add(took time.Duration, now time.Time) {
 		return
 	}
 	r.since = time.Time{}
-	r.heldBackAt = 0
+	r.heldBackFrom = 0
 }
 
 func (t *Turn) responseKey() responseKey {
@@ -105,8 +105,8 @@ func (p *Pacer) bookAtSlowSite(t *Turn, now time.Time) {
 		return
 	}
 	r.lastStart = now
-	if hasWaited := t.granted != nil; hasWaited && r.isSlow() {
-		r.heldBackAt = t.strictestRate().spacing
+	if t.Waited() && r.isSlow() {
+		r.heldBackFrom = t.strictestRate().spacing
 	}
 	p.responseTimes.set(t.responseKey(), r)
 }
@@ -189,9 +189,9 @@ func (p *Pacer) SlowSites() map[string]SlowSite {
 	now := time.Now()
 	sites := map[string]SlowSite{}
 	for key, r := range p.responseTimes.values {
-		spacing := r.stretch(r.heldBackAt)
+		spacing := r.stretch(r.heldBackFrom)
 		if now.Before(r.expiresAt()) && spacing > sites[key.site].Spacing {
-			sites[key.site] = SlowSite{ResponseTime: r.usual, Spacing: spacing, Usual: r.heldBackAt, Since: r.since}
+			sites[key.site] = SlowSite{ResponseTime: r.usual, Spacing: spacing, Usual: r.heldBackFrom, Since: r.since}
 		}
 	}
 	return sites
@@ -203,7 +203,7 @@ func (p *Pacer) ForgetHeldBack() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for key, r := range p.responseTimes.values {
-		r.heldBackAt = 0
+		r.heldBackFrom = 0
 		p.responseTimes.values[key] = r
 	}
 }
