@@ -386,6 +386,23 @@ func TestOfflineExits_AreNotClearedByACachedName(t *testing.T) {
 	}
 }
 
+func TestOfflineExits_AreNotClearedByAnAddressWhileNoNameResolves(t *testing.T) {
+	t.Parallel()
+	simulateNetwork(t, func(t *testing.T, l *networkLab) {
+		const address = "198.51.100.7"
+		l.opts.HealthTarget = address + ":443"
+		l.start(l.upstreams...)
+		require.True(t, l.isServed(protocolHTTP, site))
+		l.setFault(func(host string) string {
+			if host == address {
+				return ""
+			}
+			return squidNoName
+		})
+		l.requireNoLoss(protocolHTTP, 1, func() {})
+	})
+}
+
 func TestOfflineExits_AreNotClearedByAHostOnTheirOwnMachine(t *testing.T) {
 	t.Parallel()
 	simulateNetwork(t, func(t *testing.T, l *networkLab) {

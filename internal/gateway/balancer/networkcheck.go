@@ -78,9 +78,13 @@ func (b *Balancer) startNetworkCheck(g *group, failing Destination, d *doubt) {
 	}
 	n.nextCheck = time.Now().Add(networkCheckInterval)
 
-	// An exit reaches its own machine and its own LAN without the internet.
-	isEvidence := func(t target.Target) bool { return !t.Private() || failing.Private() }
 	c := networkCheck{exit: exit, testsResolver: d.failure.Unreached.IsInDNS()}
+	isEvidence := func(t target.Target) bool {
+		if c.testsResolver && t.IsAddress() { // a resolver may answer at once, but with an error for every name
+			return false
+		}
+		return !t.Private() || failing.Private() // an exit reaches its own machine and LAN without the internet
+	}
 	if healthTarget, err := target.Parse(b.opts.HealthTarget, 0); err == nil && isEvidence(healthTarget) {
 		c.healthTarget = b.opts.HealthTarget
 	}
