@@ -86,6 +86,7 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 		Site:            r.site,
 		Tunnel:          r.protocol.isTunnel() && !r.name.Intercept,
 		Asset:           r.isAsset,
+		Path:            r.path,
 		FailOnPause:     r.failOnPause,
 		OnReview: func() {
 			d.flush(r)

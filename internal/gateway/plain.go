@@ -123,6 +123,7 @@ func withRequest(ctx context.Context, req *http.Request, r *request) *http.Reque
 func (h *plainHandler) forward(w http.ResponseWriter, req *http.Request, hostport string) {
 	r := requestOf(req)
 	r.responseHeader = w.Header()
+	r.path = req.URL.Path
 	r.isAsset = siterule.IsAsset(req)
 	if r.client.Run != nil {
 		r.purpose = purposeOf(req)

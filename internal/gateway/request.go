@@ -56,6 +56,7 @@ type request struct {
 	failOnPause bool
 	namesExit   bool            // see asksToNameExit
 	isAsset     bool            // see siterule.IsAsset
+	path        string          // of an HTTP request's URL
 	purpose     runlink.Purpose // set only for the client of a run
 	isOwn       bool            // it is the gateway's fetch of a robots.txt, whose response no client sees
 

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -66,14 +67,14 @@ func TestResponseTime_LowersTheRateInProportionToItsMedian(t *testing.T) {
 		paths string
 		rate  float64
 	}{
-		"two seconds":              {"/2s /2s /2s /2s /2s", 1},
-		"two exports":              {"/50s /0s /50s /0s", 1},
-		"eight seconds":            {"/8s /8s /8s", 0.25},
-		"mixed":                    {"/4s /0s /40s /0s /8s", 0.5},
-		"slow errors":              {"/8s?500 /8s?500 /8s?500", 0.25},
-		"quick errors":             {"/8s /8s /8s /0s?500 /0s?500 /0s?500", 0.25},
-		"quick again":              {"/8s /8s /8s /8s /8s /0s /0s /0s?404", 1},
-		"beyond the longest space": {"/200s /200s /200s", 1.0 / 80},
+		"two seconds":      {"/2s /2s /2s /2s /2s", 1},
+		"two exports":      {"/50s /0s /50s /0s", 1},
+		"eight seconds":    {"/8s /8s /8s", 0.25},
+		"mixed":            {"/4s /0s /40s /0s /8s", 0.5},
+		"slow errors":      {"/8s?500 /8s?500 /8s?500", 0.25},
+		"quick errors":     {"/8s /8s /8s /0s?500 /0s?500 /0s?500", 0.25},
+		"quick again":      {"/8s /8s /8s /8s /8s /0s /0s /0s?404", 1},
+		"beyond the limit": {"/200s /200s /200s", 1.0 / 80},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T, l *lab) {
@@ -96,6 +97,35 @@ func TestResponseTime_SpacesRequestsAndHoldsNoPlace(t *testing.T) {
 		require.Equal(t, 3*time.Second, l.getAtOnce(4, "/0s"), "a quick response lets the next request go")
 		l.requireRate(1, v1.RateSourceRule)
 	})
+}
+
+func TestResponseTime_OfRepeatedLongPollsHoldsBackNoOtherPath(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		startWithTimedSite(l, rateOfOne)
+		var pollers sync.WaitGroup
+		for _, path := range []string{"/20s", "/20s", "/21s", "/21s"} {
+			pollers.Go(func() { l.getEach(slices.Repeat([]string{path}, 5)...) })
+		}
+		advance(100 * time.Second)
+		require.Equal(t, v1.RateSourceResponseTime, l.siteView().RateLimitSource)
+		require.LessOrEqual(t, l.getAtOnce(1, "/0s"), 2*time.Second)
+		pollers.Wait()
+	})
+}
+
+func TestResponseTime_OfThreePathsHoldsBackAll(t *testing.T) {
+	t.Parallel()
+	for paths, spacing := range map[string]time.Duration{
+		"/8s /8.0s /8.00s": 4 * time.Second,
+		"/8s /8.0s /8s":    time.Second,
+	} {
+		simulate(t, func(t *testing.T, l *lab) {
+			startWithTimedSite(l, rateOfOne)
+			l.getEach(strings.Fields(paths)...)
+			require.Equal(t, spacing+9*time.Second, l.getAtOnce(2, "/9s"), paths)
+		})
+	}
 }
 
 func TestResponseTime_IsForgottenAfterTenIdleMinutes(t *testing.T) {

@@ -28,10 +28,11 @@ func (t *Ticket) Obstacle() Obstacle {
 	}
 	site := t.request.Site.Current()
 	pacer := t.controller.pacer
-	limits := t.pacingRequest(pacing.PlainRequest).Limits
+	r := t.pacingRequest(pacing.PlainRequest)
+	limits := r.Limits
 	var slowSpacing time.Duration
 	if !t.request.Tunnel {
-		slowSpacing = site.slowSpacing(limits.Rates)
+		slowSpacing = pacer.SlowSpacing(r)
 	}
 	isSlowedDown := pacer.Spacing(site.Name, "") > max(spacingOfRate(limits), limits.Delay, slowSpacing)
 	switch {

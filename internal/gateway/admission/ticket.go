@@ -26,6 +26,8 @@ type Request struct {
 	InterceptedHost string
 	// Asset is the result of siterule.IsAsset.
 	Asset bool
+	// Path is that of an HTTP request's URL.
+	Path string
 	// FailOnPause is set if the client has other work, and would rather be told of a pause than wait for its end.
 	FailOnPause bool
 	// OnReview is called in each Review until the ticket is released. It must not block.

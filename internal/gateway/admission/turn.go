@@ -116,6 +116,9 @@ func (t *Ticket) pacingRequest(kind pacing.Kind) pacing.Request {
 	site := t.request.Site.Current()
 	r := site.request(pacing.Client{Token: t.request.Grant.Name, Addr: t.conn.Addr, Run: t.conn.Run.ID()}, kind)
 	r.Arrived = t.arrival(kind)
+	if r.Limits.FollowsResponseTime {
+		r.Path = pacing.PathOf(site.host, t.request.Path)
+	}
 	if t.request.Asset && len(site.pace.assetRates) > 0 {
 		r.Limits.Rates = site.pace.assetRates
 	}

@@ -78,6 +78,7 @@ type Request struct {
 	Limits Limits
 	Client Client
 	Kind   Kind
+	Path   Path // for Limits.FollowsResponseTime
 	// Arrived, if set, is when the client began to wait. The turn is then passed over if it is too late; see backlog.
 	Arrived time.Time
 	// MaxPause, if set, ends the wait as soon as the site is paused for longer.

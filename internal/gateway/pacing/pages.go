@@ -20,6 +20,14 @@ func PageOf(host string, u *url.URL) Page {
 	return Page(maphash.Comparable(pageSeed, [...]string{host, u.Path, u.RawQuery}))
 }
 
+// Path is the hash of a URL without its query. 0 is an unknown one.
+type Path uint64
+
+// PathOf returns the Path of a path at a host.
+func PathOf(host, path string) Path {
+	return Path(maphash.Comparable(pageSeed, [...]string{host, path}))
+}
+
 // pageKey has an exit only if that has pauses of its own.
 type pageKey struct {
 	page Page

@@ -43,6 +43,7 @@ type party struct {
 	host        string   // set if it has a delay
 	inTunnel    bool
 	first       bool // in their tunnels, which have already stood in line
+	exempt      bool // from the rate of a slow site
 }
 
 // share is one party's part of a queue.
@@ -88,6 +89,7 @@ func (t *Turn) party(client Client) party {
 		host:     t.delay.scope,
 		inTunnel: t.kind.inTunnel(),
 		first:    t.kind == FirstInTunnel,
+		exempt:   t.wasExempt,
 	}
 }
 

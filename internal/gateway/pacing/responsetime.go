@@ -18,6 +18,8 @@ const (
 	quickResponse = 2 * time.Second
 	// The usual time is the median of so many, so that an export or a long poll changes nothing.
 	keptResponseTimes = 5
+	// minSlowPaths is how many different paths must be slow before all of the site's requests are held back.
+	minSlowPaths = 3
 	// responseTimesLife is how long they are kept after the latest.
 	responseTimesLife = 10 * time.Minute
 )
@@ -29,12 +31,19 @@ type responseKey struct {
 	rate limitKey
 }
 
+type responseTime struct {
+	took time.Duration
+	path Path
+}
+
+func (r responseTime) isSlow() bool { return r.took > quickResponse }
+
 // responseTimes exists only while one of the latest times is slow. The zero value is that of a quick site.
 type responseTimes struct {
-	latest  [keptResponseTimes]time.Duration // oldest first
-	usual   time.Duration                    // their median
-	notedAt time.Time                        // of the latest
-	since   time.Time                        // when usual became slow; zero if it is not
+	latest  [keptResponseTimes]responseTime // oldest first
+	usual   time.Duration                   // their median
+	notedAt time.Time                       // of the latest
+	since   time.Time                       // when usual became slow; zero if it is not
 
 	// lastStart is when the latest turn began, or zero if that turn has turned out to be no burden.
 	lastStart time.Time
@@ -47,6 +56,24 @@ func (r responseTimes) expiresAt() time.Time { return r.notedAt.Add(responseTime
 
 func (r responseTimes) isSlow() bool { return r.usual > quickResponse }
 
+// holdsBack reports whether a request for a path must keep the stretched rate.
+//
+// A few clients that repeat a long poll can make up most of a quick site's responses. Nothing tells that from a search
+// page or an API that is overloaded, so those requests are held back. But the site's other paths are not.
+func (r responseTimes) holdsBack(path Path) bool {
+	if !r.isSlow() {
+		return false
+	}
+	slowPaths := make([]Path, 0, keptResponseTimes)
+	for _, response := range r.latest {
+		if response.isSlow() && !slices.Contains(slowPaths, response.path) {
+			slowPaths = append(slowPaths, response.path)
+		}
+	}
+	isUnknown := path == 0 || slices.Contains(slowPaths, 0)
+	return isUnknown || len(slowPaths) >= minSlowPaths || slices.Contains(slowPaths, path)
+}
+
 // stretch returns the spacing that replaces that of a rate.
 func (r responseTimes) stretch(spacing time.Duration) time.Duration {
 	if !r.isSlow() || spacing >= maxSpacing {
@@ -56,14 +83,14 @@ func (r responseTimes) stretch(spacing time.Duration) time.Duration {
 	return time.Duration(min(factor*float64(spacing), float64(maxSpacing)))
 }
 
-func (r *responseTimes) add(took time.Duration, now time.Time) {
+func (r *responseTimes) add(response responseTime, now time.Time) {
 	copy(r.latest[:], r.latest[1:])
-	r.latest[keptResponseTimes-1] = took
+	r.latest[keptResponseTimes-1] = response
 	r.notedAt = now
 
 	sorted := r.latest
-	slices.Sort(sorted[:])
-	r.usual = sorted[keptResponseTimes/2]
+	slices.SortFunc(sorted[:], func(a, b responseTime) int { return cmp.Compare(a.took, b.took) })
+	r.usual = sorted[keptResponseTimes/2].took
 	if r.isSlow() {
 		r.since = cmp.Or(r.since, now)
 		return
@@ -77,7 +104,7 @@ func (t *Turn) responseKey() responseKey {
 }
 
 // responseTimesOf reports false if the latest responses under t's rate were all quick, or if t does not follow them.
-// Like the three methods below, it needs the lock.
+// Like the four methods below, it needs the lock.
 func (p *Pacer) responseTimesOf(t *Turn, now time.Time) (_ responseTimes, found bool) {
 	if !t.followsResponseTime {
 		return responseTimes{}, false
@@ -89,11 +116,17 @@ func (p *Pacer) responseTimesOf(t *Turn, now time.Time) (_ responseTimes, found 
 	return r, true
 }
 
+// isExempt reports whether t may pass the turns that a slow site holds back.
+func (p *Pacer) isExempt(t *Turn, now time.Time) bool {
+	r, _ := p.responseTimesOf(t, now)
+	return r.isSlow() && !r.holdsBack(t.path)
+}
+
 // waitForSlowSite returns the time until the stretched rate allows t. It is counted from the previous start, so each
 // response applies at once to the turns that are waiting.
 func (p *Pacer) waitForSlowSite(t *Turn, now time.Time) time.Duration {
 	r, _ := p.responseTimesOf(t, now)
-	if !r.isSlow() || r.lastStart.IsZero() {
+	if !r.holdsBack(t.path) || r.lastStart.IsZero() {
 		return 0
 	}
 	return r.lastStart.Add(r.stretch(t.strictestRate().spacing)).Sub(now)
@@ -101,7 +134,7 @@ func (p *Pacer) waitForSlowSite(t *Turn, now time.Time) time.Duration {
 
 func (p *Pacer) bookAtSlowSite(t *Turn, now time.Time) {
 	r, found := p.responseTimesOf(t, now)
-	if !found {
+	if !found || p.isExempt(t, now) {
 		return
 	}
 	r.lastStart = now
@@ -141,8 +174,8 @@ func (t *Turn) NoteResponseTime(took time.Duration) {
 	if !found && (isQuick || p.responseTimes.waitForRoom(key, p.maxRemembered, now) > 0) {
 		return
 	}
-	r.add(took, now)
-	if slices.Max(r.latest[:]) <= quickResponse {
+	r.add(responseTime{took: took, path: t.path}, now)
+	if !slices.ContainsFunc(r.latest[:], responseTime.isSlow) {
 		delete(p.responseTimes.values, key)
 		return
 	}
@@ -167,10 +200,11 @@ func (p *Pacer) SlowSpacing(r Request) time.Duration {
 func (p *Pacer) slowSpacing(t *Turn, now time.Time) time.Duration {
 	r, _ := p.responseTimesOf(t, now)
 	usual := t.strictestRate().spacing
-	if stretched := r.stretch(usual); stretched > usual {
-		return stretched
+	stretched := r.stretch(usual)
+	if stretched == usual || !r.holdsBack(t.path) {
+		return 0
 	}
-	return 0
+	return stretched
 }
 
 // SlowSite describes the lower rate of a site that is slow to answer.

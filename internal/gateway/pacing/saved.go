@@ -134,7 +134,7 @@ func (p *Pacer) RestoreResponseTime(s SavedResponseTime) {
 	restored := responseTimes{since: s.Since, usual: s.Usual}
 	restored.notedAt = now.Add(min(s.NotedAt.Sub(now), 0)) // the clock may have been set back
 	for i := range restored.latest {
-		restored.latest[i] = s.Usual
+		restored.latest[i].took = s.Usual
 	}
 
 	p.mu.Lock()

@@ -37,9 +37,11 @@ type Turn struct {
 	hasBookedSend   bool
 
 	followsResponseTime bool
+	path                Path
+	wasExempt           bool // when it was made; see Pacer.isExempt
 }
 
-// newTurn clones the scopes, because the tables must not retain a request's head.
+// newTurn clones the scopes, because the tables must not retain a request's head. It needs the lock.
 func (p *Pacer) newTurn(r Request) *Turn {
 	t := &Turn{kind: r.Kind, maxPause: r.MaxPause, site: strings.Clone(r.Site), domain: strings.Clone(r.domain())}
 	t.arrived = r.Arrived
@@ -62,6 +64,8 @@ func (p *Pacer) newTurn(r Request) *Turn {
 		host := strings.Clone(cmp.Or(r.Limits.DelayScope, r.Site))
 		t.delay = limit{limitKey: limitKey{scope: host}, spacing: r.Limits.Delay, shared: hasPeers}
 	}
+	t.path = r.Path
+	t.wasExempt = p.isExempt(t, time.Now())
 	return t
 }
 
