@@ -43,6 +43,17 @@ func TestSlowdown_OfASlowSiteNamesItsResponseTimeAndTheWayOut(t *testing.T) {
 	requireProblems(t, status.Of(in).Problems, `response time has lowered its rate.*concurrency: 8`)
 }
 
+func TestPause_AfterServerErrorsIsNotBlamedOnA429(t *testing.T) {
+	t.Parallel()
+	in := working()
+	s := addSite(&in, v1.Traffic{Name: "a.example", RecentRequests: []int64{3}, RecentFailures: []int64{0}})
+	s.PausedUntil = now.Add(time.Minute)
+	s.Statuses = map[string]int64{"502": 6}
+	requireProblems(t, status.Of(in).Problems, "SitePaused: .* answered with server errors")
+	s.Statuses["429"] = 1
+	requireProblems(t, status.Of(in).Problems, "SitePaused: .* with 429")
+}
+
 func TestSlowdown_OfSmallSitesIsAProblemOnlyIfTheyAddUp(t *testing.T) {
 	t.Parallel()
 	in := working()

@@ -237,7 +237,7 @@ func (in Input) overflowProblems() []v1.FleetProblem {
 }
 
 func (in Input) pausedSite(s v1.SiteTraffic) v1.FleetProblem {
-	return v1.FleetProblem{
+	p := v1.FleetProblem{
 		Severity: v1.SeverityCritical, Kind: v1.ProblemSitePaused, Site: s.Name,
 		Summary: fmt.Sprintf("%s is paused for another %s",
 			explain.Clean(s.Name), explain.Duration(max(s.PausedUntil.Sub(in.Now), time.Second))),
@@ -245,6 +245,18 @@ func (in Input) pausedSite(s v1.SiteTraffic) v1.FleetProblem {
 		Next: fmt.Sprintf("Wait, and give the site a lower rate in gateway.sites. "+
 			`If you have already slowed down, "egressfleet unpause %s" ends the pause.`, explain.Clean(s.Name)),
 	}
+	if hasServerErrors(s) && s.Statuses["429"] == 0 {
+		p.Cause = "The site has answered with server errors, so the gateway holds back its requests. " +
+			"It may be down or overloaded, or may limit the crawl in that way."
+		p.Next = "Wait. If it happens again and again, give the site a lower rate in gateway.sites. " +
+			fmt.Sprintf(`Once the site works, "egressfleet unpause %s" ends the pause.`, explain.Clean(s.Name))
+	}
+	return p
+}
+
+// hasServerErrors reports whether a site has sent one of the statuses for which a folder's rules pause it.
+func hasServerErrors(s v1.SiteTraffic) bool {
+	return s.Statuses["502"]+s.Statuses["503"]+s.Statuses["504"] > 0
 }
 
 func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
@@ -276,13 +288,14 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 	case "rateLimited":
 		p.Cause = "The site asks for fewer requests." + responses
 		p.Next = "Give the site a lower rate in gateway.sites."
-		if s.Statuses["502"]+s.Statuses["503"]+s.Statuses["504"] > 0 {
+		if hasServerErrors(s) {
 			p.Cause = "The site asks for fewer requests, or it is down, or some of its pages are broken." + responses
 			p.Next = capitalize(adviceForErrors) + ". Otherwise give the site a lower rate in gateway.sites."
 		}
 	case "exitError":
 		p.Cause = "The exits fail, so the site may be fine." + latest
-		p.Next = fmt.Sprintf(`Fix the proxies first. "egressfleet top %s" shows the state of each exit.`, name)
+		p.Next = fmt.Sprintf(`Fix the proxies first. "egressfleet top %s" shows the state of each exit.`, name) +
+			" But if they only find no name or no route for this site, it may be gone, or may reject the crawl."
 	case "notSent":
 		p.Cause = "The gateway did not send them, because of a pause, a limit or the lack of an exit." + latest +
 			in.fewerExitsNote(s)

@@ -29,10 +29,14 @@ func Statuses(t v1.Traffic, limit int) string {
 
 // Rate returns a site's requests a second and its limit, as in "0.9/s of 1/s", or "" if it has neither.
 func Rate(s v1.SiteTraffic, now time.Time) string {
+	mostWithoutAssets := s.RateLimit
+	if s.RateLimitSource == v1.RateSourceResponseTime { // which changes with each response, whereas Rate is an average
+		mostWithoutAssets *= 2
+	}
 	switch {
 	case now.Sub(s.UncountedAt) < time.Minute: // over which the rate is averaged
 		return NotVisible
-	case s.RateLimit > 0 && s.Rate > s.RateLimit && hasAssetRate(s):
+	case s.RateLimit > 0 && s.Rate > mostWithoutAssets && hasAssetRate(s):
 		return perSecond(s.Rate) + " of " + perSecond(s.RateLimit+s.AssetRateLimit) + " with assets"
 	case s.RateLimit > 0:
 		return perSecond(s.Rate) + " of " + perSecond(s.RateLimit)

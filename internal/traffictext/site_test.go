@@ -46,6 +46,10 @@ func TestRate_AddsTheAssetRateUnlessTheSiteSetsTheLimit(t *testing.T) {
 		require.Equal(t, "8/s of 1/s", Rate(site, time.Now()))
 		require.NotContains(t, RateNote(site), "their own limit")
 	}
+	site.RateLimitSource = v1.RateSourceResponseTime
+	require.Equal(t, "8/s of 11/s with assets", Rate(site, time.Now()))
+	site.Rate = 1.1
+	require.Equal(t, "1.1/s of 1/s", Rate(site, time.Now()))
 }
 
 func TestRateNote_NamesTheLimitsInForce(t *testing.T) {

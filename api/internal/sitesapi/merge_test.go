@@ -198,6 +198,9 @@ func TestMergeStatistics_AddsLossesAndKeepsTheSlowestPace(t *testing.T) {
 	require.Equal(t, &v1.Slowdown{SpacingSeconds: 8, Status: 429}, got.Sites[0].Slowdown)
 	require.Equal(t, v1.Losses{Requests: 30, InQueue: 4, WithoutExit: 6}, got.Tokens[0].RecentLosses)
 
+	slow := &v1.Slowdown{SpacingSeconds: 8, ResponseSeconds: 16}
+	require.Equal(t, slow, slower(&v1.Slowdown{SpacingSeconds: 4, Status: 429}, slow), "its cause is no status")
+
 	ended := v1.Unpaused{SpacingSeconds: 8, SlowedExits: 2}
 	require.Equal(t, ended, mergeUnpaused([]v1.Unpaused{ended, {SpacingSeconds: 4}}))
 }

@@ -13,9 +13,11 @@ import (
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
-const unpauseHelp = `Lift the pause that a site has asked for with 429 or Retry-After, and end the slowdown that
-follows it. "egressfleet top" shows both. The site's next refusal pauses it again, and a site may ban
-a client that does not wait. A site with neither is not an error.
+const unpauseHelp = `Lift the pause that a site has asked for with 429, Retry-After or a pauseStatus, and end the
+slowdown that follows it. "egressfleet top" shows both. The site's next refusal pauses it again, and
+a site may ban a client that does not wait. A site with neither is not an error.
+
+A site that is slow to answer keeps its lower rate. "egressfleet help site-rules" has the way out.
 
 The command calls the API, which audits it. It exits with 5 if a gateway did not answer.
 
