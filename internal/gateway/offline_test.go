@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/proxy"
 
-	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
@@ -322,11 +321,9 @@ func TestDeadHost_IsNotBlamedOnTheExitsOfARunIfNothingTellsThemApart(t *testing.
 		end := l.attach(new(runport.Port))
 		l.get("/", "")
 		exit.set(squidError(http.StatusServiceUnavailable, "ERR_DNS_FAIL"))
-		l.get("/", "")
 		l.requestAndLeave(site, 3*time.Second)
 		advance(time.Second)
-		want := runlink.Loss{Cause: runlink.LostWithoutExit, Unreached: string(proxyerr.UnknownName), Count: 2}
-		require.Equal(t, []runlink.Loss{want}, end().Hosts[site].Losses)
+		require.True(t, end().Hosts[site].MayBeGone)
 	})
 }
 

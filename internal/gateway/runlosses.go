@@ -68,7 +68,7 @@ func (rec *recorder) countForCrawl(r *request, e *proxyerr.Error) {
 		loss.Cause = runlink.LostAsPrivate
 	case rec.lackedExit(r, e):
 		loss.Cause = runlink.LostWithoutExit
-		loss.Unreached = string(cmp.Or(r.ticket.LackOfExit(), e).Unreached)
+		r.noteMayBeGone(cmp.Or(r.ticket.LackOfExit(), e))
 	case r.wasGivenUp(e):
 		loss.Cause = causeOfWait(r)
 	default:
@@ -76,6 +76,13 @@ func (rec *recorder) countForCrawl(r *request, e *proxyerr.Error) {
 		loss.Unreached = string(e.Unreached)
 	}
 	rec.countLoss(r, loss)
+}
+
+// noteMayBeGone tells r's run if its lack of an exit may instead be the fault of its host.
+func (r *request) noteMayBeGone(lack *proxyerr.Error) {
+	if lack.Unreached != "" && r.client.Run != nil {
+		r.client.Run.NoteMayBeGone(r.host())
+	}
 }
 
 // isPartOfCrawl is false for a request whose client will not miss a response.

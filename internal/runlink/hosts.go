@@ -16,6 +16,9 @@ type Host struct {
 	Losses []Loss `json:"losses,omitempty"`
 	// Unsent counts the requests that were waiting in the gateway when a WindDown ended them. They are not among Losses.
 	Unsent int64 `json:"unsent,omitempty"`
+	// MayBeGone is set if a request that is LostWithoutExit has found no name or no route. Either the host was down or
+	// the exits' own network, and nothing has shown which.
+	MayBeGone bool `json:"mayBeGone,omitempty"`
 }
 
 // Loss counts the requests of one purpose that were not served for one reason.
@@ -23,8 +26,7 @@ type Loss struct {
 	Purpose Purpose `json:"purpose,omitempty"`
 	Cause   Cause   `json:"cause"`
 	Rule    v1.Rule `json:"rule,omitempty"` // with LostToRule
-	// Unreached is a proxyerr.Unreached, with LostToError. With LostWithoutExit, it is set if either the host was down or
-	// the exits' own network, and nothing has shown which.
+	// Unreached is a proxyerr.Unreached, with LostToError.
 	Unreached string `json:"unreached,omitempty"`
 	Count     int64  `json:"count"`
 }
@@ -79,6 +81,7 @@ func (t *Traffic) Host(name string) *Host {
 func (h *Host) Add(more *Host) {
 	h.Served += more.Served
 	h.Unsent += more.Unsent
+	h.MayBeGone = h.MayBeGone || more.MayBeGone
 	for _, loss := range more.Losses {
 		h.AddLoss(loss)
 	}

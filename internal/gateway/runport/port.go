@@ -99,6 +99,13 @@ func (p *Port) CountLoss(host string, loss runlink.Loss) {
 	p.traffic.Host(host).AddLoss(loss)
 }
 
+// NoteMayBeGone sets runlink.Host.MayBeGone.
+func (p *Port) NoteMayBeGone(host string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.traffic.Host(host).MayBeGone = true
+}
+
 // CountUnsent counts a request whose wait has ended in a wind-down.
 func (p *Port) CountUnsent(host string) {
 	p.mu.Lock()

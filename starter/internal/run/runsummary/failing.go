@@ -34,9 +34,6 @@ func (all hosts) failing() (groups []FailingHosts) {
 		}
 		main := slices.MaxFunc(host.Losses, func(a, b runlink.Loss) int { return cmp.Compare(a.Count, b.Count) })
 		cause := cmp.Or(main.Unreached, string(main.Rule), string(main.Cause))
-		if isInDoubt(host, main) {
-			cause = string(main.Cause)
-		}
 		byCause[cause] = append(byCause[cause], name)
 	}
 	for cause, names := range byCause {

@@ -204,14 +204,13 @@ func (s *Summary) queueWarnings() (warnings []string) {
 	}
 	if l := s.hosts.lost(isInDoubt); l.requests > 0 {
 		warnings = append(warnings, "given up because the exits found no name or no route: "+l.of("request", "to")+
-			"; the host may be gone or may reject the crawl, or the exits were offline; "+
-			"with health.target set, the gateway tells these apart")
+			"; the exits were offline, or, unless health.target is set, the host may be gone or may reject the crawl")
 	}
 	return warnings
 }
 
-func isInDoubt(_ *runlink.Host, l runlink.Loss) bool {
-	return l.Cause == runlink.LostWithoutExit && l.Unreached != ""
+func isInDoubt(host *runlink.Host, l runlink.Loss) bool {
+	return l.Cause == runlink.LostWithoutExit && host.MayBeGone
 }
 
 func isAssetUnderRate(_ *runlink.Host, l runlink.Loss) bool {

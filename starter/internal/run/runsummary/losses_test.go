@@ -71,14 +71,20 @@ func TestWarnings_NameTheHostAndAFixForEachKindOfLoss(t *testing.T) {
 		"to answer: 2 requests to a.example":     {1, failed(runlink.ForPage, runlink.LostToResponseTime)},
 		"had asked for: 2 requests to a.example": {1, failed(runlink.ForPage, runlink.LostToPause)},
 		"an exit: 2 requests to a.example":       {1, failed(runlink.ForPage, runlink.LostWithoutExit)},
-		"no route: 2 requests to a.example; the host may be gone or may reject": {
-			1, runlink.Loss{Cause: runlink.LostWithoutExit, Unreached: "noRoute", Count: 2},
-		},
 	} {
 		s := crawlOf(t, hosts{"a.example": {Served: row.served, Losses: []runlink.Loss{row.loss}}}, nil)
 		require.Len(t, s.Warnings, 1, want)
 		require.Regexp(t, want, s.Warnings[0])
 	}
+}
+
+func TestWarnings_DoNotBlameOnlyTheExitsForAHostThatMayBeGone(t *testing.T) {
+	t.Parallel()
+	host := &runlink.Host{Served: 1}
+	host.Add(&runlink.Host{MayBeGone: true, Losses: []runlink.Loss{failed(runlink.ForPage, runlink.LostWithoutExit)}})
+	s := crawlOf(t, hosts{"a.example": host}, nil)
+	require.Len(t, s.Warnings, 1)
+	require.Regexp(t, "no route: 2 requests to a.example; .* the host may be gone", s.Warnings[0])
 }
 
 func TestWarnings_AreSilentAboutTheOrdinaryLossesOfACrawl(t *testing.T) {
