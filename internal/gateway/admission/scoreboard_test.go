@@ -265,11 +265,11 @@ func rowsOfLimits() []row {
 func rowsOfCrowds() []row {
 	return []row{
 		newRow("others use 80%", crowded(0.8), script, score{served: 980, lost: 4, refused: 147, visitorsFailed: 21}),
-		newRow("others use 120%", crowded(1.2), script, score{served: 340, lost: 5, refused: 106, visitorsFailed: 32}),
+		newRow("others use 120%", crowded(1.2), script, score{served: 320, lost: 5, refused: 106, visitorsFailed: 32}),
 		newRow("others use 120%, Scrapy", crowded(1.2), scrapy,
 			score{served: 340, lost: 9, refused: 104, visitorsFailed: 31}),
 		newRow("others use 120%, reported", crowded(1.2), middleware,
-			score{served: 340, lost: 10, refused: 113, visitorsFailed: 31}),
+			score{served: 340, lost: 14, refused: 113, visitorsFailed: 31}),
 		newRow("others use 120% with Retry-After", crowded(1.2).withRetryAfter(5), script,
 			score{served: 350, lost: 6, refused: 111, visitorsFailed: 32}),
 		newRow("others use 120% with 429", crowded(1.2).withStatus(http.StatusTooManyRequests), script,
@@ -295,7 +295,7 @@ func rowsOfSlowSites() []row {
 			score{served: 1650, refused: 188, visitorsFailed: 11, visitorWait: 4}),
 		newRow("2 workers at 3 s and no 504, Scrapy", patientServer, scrapy, score{served: 2080, visitorWait: 4.5}),
 		newRow("2 workers at 3 s and no 504, timeout of 5 s", patientServer, hasty,
-			score{served: 2010, refused: 90, visitorWait: 4.5}),
+			score{served: 2010, refused: 102, visitorWait: 4.5}),
 		newRow("1 worker at 2 s, Scrapy", small(1, 2*time.Second, 10*time.Second), scrapy,
 			score{served: 1470, refused: 109, visitorsFailed: 13, visitorWait: 6.5}),
 		newRow("1 worker at 1.5 s, Scrapy", small(1, 1500*time.Millisecond, 10*time.Second), scrapy,

@@ -43,6 +43,14 @@ type visit struct {
 // job is one try of a page.
 type job struct{ page, try int }
 
+// tieBreak is under a millisecond, and differs from job to job. Without it, a response and a turn would often be due in
+// the same instant, and the scheduler would choose their order.
+func (j job) tieBreak() time.Duration {
+	const step, modulus = 618_041, 999_983 // nanoseconds
+	n := maxTries*j.page + j.try + 1
+	return time.Duration(n * n * step % modulus)
+}
+
 // crawler is a crawl under way.
 type crawler struct {
 	crawl
@@ -126,7 +134,7 @@ func (c *crawler) fetch(j job) (served bool) {
 
 	sent := time.Now()
 	resp, took := c.send(j)
-	<-time.After(took)
+	<-time.After(took + j.tieBreak())
 	if resp == nil {
 		site.noteResponseTime(turn, took, nil)
 		return false
