@@ -152,7 +152,8 @@ func (a *app) initText(dir string, o folder.Options, r folder.Result) string {
 	case r.HealthTarget == "", o.List != nil:
 	case providerType == local.Type:
 		fmt.Fprintf(&b, "\nLocal proxies are probed through a built-in target. health.target in %s is %s,\n"+
-			"which is for other providers that you add, and for telling a dead host from a lost network.\n", folder.SettingsFile, r.HealthTarget)
+			"which is for other providers that you add, and for telling a dead host from a lost network.\n",
+			folder.SettingsFile, r.HealthTarget)
 	default:
 		fmt.Fprintf(&b, "\nEach proxy will fetch %s once a minute; health.target in %s changes that.\n",
 			r.HealthTarget, folder.SettingsFile)
