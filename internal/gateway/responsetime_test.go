@@ -128,6 +128,35 @@ func TestResponseTime_OfThreePathsHoldsBackAll(t *testing.T) {
 	}
 }
 
+func TestResponseTime_StillAppliesAfterAPauseAndAnOutage(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.useSites(rateOfOne)
+		exit := l.upstream("a", takesAsAsked)
+		l.start(exit)
+		l.getEach("/8s", "/8s", "/8s")
+
+		// After the pause, the site gets one request at a time for as long again.
+		l.pauseSite(5 * time.Second)
+		require.Equal(t, (5+5+2*4+8)*time.Second, l.getAtOnce(4, "/8s"))
+
+		l.setReachable(exit, false)
+		time.AfterFunc(10*time.Second, func() { l.setReachable(exit, true) })
+		require.GreaterOrEqual(t, l.getAtOnce(4, "/8s"), (10+3*4+8)*time.Second)
+		require.Len(t, exit.received(), 3+4+4, "no request is lost")
+	})
+}
+
+func TestResponseTime_ReleasesWaitingRequestsAfterAnEdit(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		startWithTimedSite(l, rateOfOne)
+		l.getEach("/8s", "/8s", "/8s")
+		time.AfterFunc(time.Second/2, func() { l.editSites(`[{match: "*", rate: 1, backoff: none}]`) })
+		require.Equal(t, (3+8)*time.Second, l.getAtOnce(4, "/8s"))
+	})
+}
+
 func TestResponseTime_IsForgottenAfterTenIdleMinutes(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(_ *testing.T, l *lab) {

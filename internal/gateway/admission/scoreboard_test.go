@@ -283,6 +283,9 @@ func rowsOfSlowSites() []row {
 	patientServer := small(2, 3*time.Second, time.Hour)
 	slowAPI := large(1, 8*time.Second)
 	hasty := crawl{workers: 8, timeout: 5 * time.Second}
+	delayed := scrapy.under(`[{match: "*", rate: 1, robots: obey}]`)
+	delayed.crawlDelay = 10 * time.Second
+	byExit := scrapy.under(`[{match: "*", rate: 1, backoff: exit, pauseStatus: [504]}]`)
 	withConcurrency := scrapy.under(`[{match: "*", rate: 1, concurrency: 8}]`)
 	withoutBackoff := scrapy.under(`[{match: "*", rate: 1, backoff: none}]`)
 	return []row{
@@ -308,6 +311,8 @@ func rowsOfSlowSites() []row {
 		newRow("10% long polls, Scrapy", large(0.1, 25*time.Second), scrapy, score{served: 3440}),
 		newRow("always 8 s", slowAPI, script, score{served: 430}),
 		newRow("always 8 s, Scrapy", slowAPI, scrapy, score{served: 870}),
+		newRow("always 8 s, Scrapy, Crawl-delay of 10 s", slowAPI, delayed, score{served: 360}),
+		newRow("2 workers at 3 s, Scrapy, backoff exit", twoWorkers, byExit, score{served: 2080, visitorWait: 4.5}),
 		newRow("always 8 s, 64 workers", slowAPI, swarm, score{served: 870, lost: 296}),
 		newRow("always 8 s, Scrapy, concurrency", slowAPI, withConcurrency, score{served: 3600}),
 		newRow("always 8 s, Scrapy, backoff none", slowAPI, withoutBackoff, score{served: 3600}),

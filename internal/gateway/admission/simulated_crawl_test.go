@@ -123,7 +123,9 @@ func (c *crawler) fetch(j job) (served bool) {
 		kind = pacing.LaterInTunnel
 	}
 	deadline := time.Now().Add(cmp.Or(c.siteWait, 24*time.Hour))
-	turn, err := f.pacer.Acquire(f.t.Context(), site.request(pacing.Client{}, kind), deadline)
+	request := site.request(pacing.Client{}, kind)
+	request.Path = pacing.PathOf(shop, strconv.Itoa(j.page))
+	turn, err := f.pacer.Acquire(f.t.Context(), request, deadline)
 	if err != nil {
 		return false
 	}

@@ -48,7 +48,7 @@ func (s server) answer(page int) (_ *http.Response, took time.Duration) {
 }
 
 // visitors are a site's other clients, who arrive at random. They have no goroutine: before each of the crawler's
-// requests, those who have come since the previous one are served in order.
+// requests, the visitors who have come since the previous one are served in order.
 type visitors struct {
 	random  *rand.Rand
 	meanGap time.Duration
@@ -208,7 +208,7 @@ func crowded(load float64) siteKind {
 }
 
 // small has a few workers behind a web server that gives up after a timeout, and another visitor every half minute. A
-// worker finishes a page even if nobody waits for it any more.
+// worker finishes a page even after the web server has answered 504.
 func small(workers int, perPage, timeout time.Duration) siteKind {
 	return func(random *rand.Rand) server {
 		freeAt := make([]time.Time, workers)
