@@ -11,7 +11,8 @@ import (
 )
 
 // proxyStatus names the exit that served a request. It adds the rule's pauseStatus, because inside a tunnel only the
-// client sees those statuses, and must know to report them. It must not report what may be the exit's own error.
+// client sees those statuses, and must know to report them. The list is left out of a response that may
+// be the exit's own error, so that the client does not report that.
 func (r *request) proxyStatus(m *balancer.Candidate) string {
 	status := proxyerr.ProxyName + "; next-hop=" + proxyerr.Quote(m.Name)
 	if m.Resource != nil && m.Resource.Status.EgressIP != "" {

@@ -78,12 +78,12 @@ func (t *Ticket) blameSlowdown(e *proxyerr.Error) *proxyerr.Error {
 	if e.Paused {
 		return e
 	}
-	const rest = ", and the request's turn did not come in time; send fewer requests at once, or raise gateway.siteWait"
+	const tail = ", and the request's turn did not come in time; send fewer requests at once, or raise gateway.siteWait"
 	switch t.Obstacle() {
 	case ByPause:
-		e.Details = "the site's refusals have slowed it" + rest
+		e.Details = "the site's refusals have slowed it" + tail
 	case ByResponseTime:
-		e.Details = "the site's response time has lowered its rate" + rest
+		e.Details = "the site's response time has lowered its rate" + tail
 	default:
 	}
 	return e

@@ -32,7 +32,7 @@ type plainResponses struct {
 }
 
 // fail returns the state after an exit has answered with a proxy's status, and whether that is taken for the site's.
-func (p plainResponses) fail(exitID string) (next plainResponses, isSites bool) {
+func (p plainResponses) fail(exitID string) (next plainResponses, isFromSite bool) {
 	switch {
 	case p.failedBy == "":
 		return plainResponses{servedBy: p.servedBy, failedBy: exitID}, false
@@ -50,7 +50,7 @@ type plainSites struct {
 	latest *lru.Cache[string, *plainResponses]
 }
 
-func (ps *plainSites) note(site, exitID string, status int) (isSites bool) {
+func (ps *plainSites) note(site, exitID string, status int) (isFromSite bool) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	latest, found := ps.latest.Get(site)
@@ -62,19 +62,20 @@ func (ps *plainSites) note(site, exitID string, status int) (isSites bool) {
 		*latest = plainResponses{servedBy: exitID}
 		return true
 	}
-	*latest, isSites = latest.fail(exitID)
-	return isSites
+	*latest, isFromSite = latest.fail(exitID)
+	return isFromSite
 }
 
-// MayBeExitsError takes each response over plain HTTP. It reports whether the rule would pause the whole site for it,
-// although it may be the exit's own. Such a response must not be passed to Observe.
+// MayBeExitsError must be called once for each response over plain HTTP, because it compares a response with those
+// before. It reports whether the response would pause the whole site, although the exit itself may have sent it. Such a
+// response must not be passed to Observe.
 func (s *Site) MayBeExitsError(exitID string, resp *http.Response) bool {
 	s = s.Current()
 	pausesOnProxyStatus := s.Rule.IsRateLimit(http.StatusBadGateway) || s.Rule.IsRateLimit(http.StatusGatewayTimeout)
 	if !pausesOnProxyStatus || s.Rule.Backoff != siterule.BackoffSite {
 		return false
 	}
-	isSites := s.controller.plainSites.note(s.Name, exitID, resp.StatusCode)
+	isFromSite := s.controller.plainSites.note(s.Name, exitID, resp.StatusCode)
 	retryAfter, isLimit := RateLimitOf(s.Rule, resp, time.Now())
-	return isLimit && !isSites && retryAfter == 0
+	return isLimit && !isFromSite && retryAfter == 0
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
 
-// followsResponseTime reports whether the site's rate falls while it is slow to answer. Whoever has written a
-// concurrency has decided how many requests the site can bear at once.
+// followsResponseTime reports whether the site's rate falls while it is slow to answer. A rule with a
+// concurrency already says how many requests the site can bear at once.
 func (s *Site) followsResponseTime() bool {
 	return s.Rule.Rate > 0 && s.Rule.Concurrency == 0 && s.Rule.Backoff != siterule.BackoffNone
 }

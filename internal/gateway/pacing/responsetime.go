@@ -20,7 +20,7 @@ const (
 	keptResponseTimes = 5
 	// minSlowPaths is how many different paths must be slow before all of the site's requests are held back.
 	minSlowPaths = 3
-	// responseTimesLife is how long they are kept after the latest.
+	// responseTimesLife is how long a site's response times are kept after the latest.
 	responseTimesLife = 10 * time.Minute
 )
 
@@ -45,7 +45,7 @@ type responseTimes struct {
 	notedAt time.Time                       // of the latest
 	since   time.Time                       // when usual became slow; zero if it is not
 
-	// lastStart is when the latest turn began, or zero if that turn has turned out to be no burden.
+	// lastStart is when the latest turn began. It is zero if that turn was cancelled, or has had a quick response.
 	lastStart time.Time
 	// heldBackFrom is the spacing of the rate under which a turn has last waited. It is 0 if none has since the site
 	// became slow.
@@ -104,7 +104,7 @@ func (t *Turn) responseKey() responseKey {
 }
 
 // responseTimesOf reports false if the latest responses under t's rate were all quick, or if t does not follow them.
-// Like the four methods below, it needs the lock.
+// It needs the lock, as do the other unexported methods of Pacer in this file.
 func (p *Pacer) responseTimesOf(t *Turn, now time.Time) (_ responseTimes, found bool) {
 	if !t.followsResponseTime {
 		return responseTimes{}, false

@@ -25,9 +25,9 @@ to edit, and init never overwrites one. "egressfleet run" or "up" starts the fle
 In a clone of a fleet folder, init without flags makes the secrets that git does not have.
 
 With --agent, the folder has polite rules for every site: it obeys robots.txt under that name, sends
-one request a second or fewer to a slow site, and pauses after a 429, 502, 503 or 504. With --list in
-place of --provider, it has no Pool, and uses only the proxies of that file. --max-instances bounds
-the bill, whatever a later edit of the Pool asks for.
+one request a second, or fewer if the site is slow, and pauses after a 429, 502, 503 or 504. With
+--list in place of --provider, it has no Pool, and uses only the proxies of that file. --max-instances
+bounds the bill, whatever a later edit of the Pool asks for.
 
 Every proxy fetches the health target once a minute. The default is ` + folder.DefaultHealthTarget + `,
 which also reports the egress IP, and ` + folder.DefaultFallbackTarget + ` stands in while that is down. With
