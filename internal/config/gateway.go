@@ -44,7 +44,7 @@ type Gateway struct {
 	Sites                  siterule.Rules
 	SiteWait               time.Duration
 	SpareConnections       bool
-	SharedRate             bool // rates are for all of Peers together
+	SharedRate             bool // rates are for all of Peers together, if there are any
 
 	Identity Identity
 	Budgets  []budget.Budget
@@ -75,7 +75,7 @@ var ErrNeedsTokens = errors.New("needs api.tokensFile")
 
 func (g Gateway) validate(tokensFile string) error {
 	errs := []error{
-		g.TLS.validate("gateway.tls"), g.Intercept.validate(), g.validateUpstreams(), g.validateSharing(),
+		g.TLS.validate("gateway.tls"), g.Intercept.validate(), g.validateUpstreams(),
 		g.validateSigning(),
 	}
 	if tokensFile == "" && !isLoopback(g.Host) {

@@ -179,7 +179,7 @@ func (l *layers) config() (Config, error) {
 		errs = append(errs, c.API.validate())
 	}
 	if c.HasRole(RoleGateway) {
-		errs = append(errs, c.Gateway.validate(c.API.TokensFile))
+		errs = append(errs, c.Gateway.validate(c.API.TokensFile), c.Gateway.validateSharing(l.from[keySharedRate] == ""))
 	}
 	errs = append(errs, c.Codec.validate(), c.Deployment.validate(), c.Notify.validate())
 	return c, document.Printable(errors.Join(errs...))

@@ -11,7 +11,10 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/hostname"
 )
 
-const keyPeers = "gateway.peers"
+const (
+	keyPeers      = "gateway.peers"
+	keySharedRate = "gateway.sharedRate"
+)
 
 // setPeers never quotes an entry, because a pasted proxy URL would hold a token.
 func setPeers(dst *[]string, text string) error {
@@ -49,16 +52,17 @@ func isHostAndPort(text string) bool {
 func sharingSettings() []setting {
 	return []setting{
 		{
-			"gateway.sharedRate", "gateway-shared-rate", off, "apply gateway.siteRate and the rates of gateway.sites to " +
-				"all of gateway.peers together, instead of to each gateway",
+			keySharedRate, "gateway-shared-rate", on, "with gateway.peers, apply gateway.siteRate and the rates of " +
+				"gateway.sites to all gateways together; false applies them to each gateway",
 			func(c *Config, v string) error { return setBool(&c.Gateway.SharedRate, v) },
 		},
 	}
 }
 
 // validateSharing applies only to the gateway role, so other roles may read the same file without gateway.peers.
-func (g Gateway) validateSharing() error {
-	if g.SharedRate && len(g.Peers) == 0 {
+// The default needs no peers, because it is also that of a gateway on its own.
+func (g Gateway) validateSharing(isDefault bool) error {
+	if g.SharedRate && !isDefault && len(g.Peers) == 0 {
 		return errors.New("gateway.sharedRate: needs gateway.peers, or each gateway would use the whole rate; " +
 			"list all gateways there, or unset gateway.sharedRate")
 	}

@@ -89,6 +89,7 @@ func New(opts Options) *Gateway {
 		Pauses:     g.metrics.pauses,
 		Logger:     opts.Logger,
 	}, opts.admissionSettings())
+	opts.Peers.OnPause(g.admission.TakePeersPause)
 	g.dialer = upstream.NewDialer(opts.Limits.AttemptTimeout, opts.Descriptors, readLogin)
 	g.dialer.Meter = opts.Ledger
 	g.transport = upstream.NewTransport(g.dialer, g.admission.Allowance, g.metrics.spares)

@@ -43,31 +43,34 @@ func (c *testConn) SetReadDeadline(time.Time) error {
 // fixture is a Controller alone, for orders of events that the tests of package gateway cannot arrange.
 type fixture struct {
 	*Controller
-	t    *testing.T
-	logs output.Log
+	t     *testing.T
+	logs  output.Log
+	peers []*fixture // with this one; empty for a gateway on its own
 }
 
 // simulate runs test with some rules of gateway.sites, and a simulated clock.
 func simulate(t *testing.T, rules string, test func(*testing.T, *fixture)) {
-	synctest.Test(t, func(t *testing.T) {
-		f := &fixture{t: t}
-		log := slog.New(slog.NewTextHandler(&f.logs, nil))
-		f.Controller = New(Options{
-			Ledger:   budget.NewLedger(budget.Options{InTemporal: true}),
-			Pacer:    pacing.New(),
-			Feedback: feedback.New(nil, feedback.Options{Logger: log, Clock: fleetview.SystemClock{}}),
-			Pauses:   prometheus.NewCounter(prometheus.CounterOpts{Name: "pauses"}),
-			Logger:   log,
-		}, Settings{Limits: Limits{MaxConnections: 10, WakeTimeout: time.Minute, SiteWait: time.Hour}})
-		f.setRules(rules)
-		test(t, f)
-	})
+	synctest.Test(t, func(t *testing.T) { test(t, newFixture(t, rules, pacing.New())) })
+}
+
+func newFixture(t *testing.T, rules string, pacer *pacing.Pacer) *fixture {
+	f := &fixture{t: t}
+	log := slog.New(slog.NewTextHandler(&f.logs, nil))
+	f.Controller = New(Options{
+		Ledger:   budget.NewLedger(budget.Options{InTemporal: true}),
+		Pacer:    pacer,
+		Feedback: feedback.New(nil, feedback.Options{Logger: log, Clock: fleetview.SystemClock{}}),
+		Pauses:   prometheus.NewCounter(prometheus.CounterOpts{Name: "pauses"}),
+		Logger:   log,
+	}, Settings{Limits: Limits{MaxConnections: 10, WakeTimeout: time.Minute, SiteWait: time.Hour}})
+	f.setRules(rules)
+	return f
 }
 
 func (f *fixture) setRules(text string) {
 	rules, err := siterule.Parse(text)
 	require.NoError(f.t, err)
-	f.Configure(Settings{Limits: f.limits().Limits, Sites: rules})
+	f.Configure(Settings{Limits: f.limits().Limits, Sites: rules, SharedRate: true})
 }
 
 // pause reports that a host has asked the exit to wait for a minute.

@@ -12,7 +12,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
 
-// minSharedPause is about the time that a pause needs to reach the other gateways.
+// minSharedPause is about the time that a pause needs to reach other gateways through Temporal. Peers learn of shorter
+// ones too, from pacing.News.
 const minSharedPause = 3 * time.Second
 
 // pausedExit returns the exit that a refusal pauses, or "" for the whole site.
@@ -57,14 +58,27 @@ func (s *Site) Observe(exitID string, sent time.Time, resp *http.Response) {
 // no rule, because the client has asked for it.
 func (c *Controller) takeRateLimit(limit feedback.RateLimit) {
 	if s, ok := c.ParseSite(limit.Domain); ok && s.Rule.Backoff != siterule.BackoffNone {
+		source := pacing.Reported
+		if limit.Relayed {
+			source = pacing.Relayed
+		}
 		s.pause(limit.Exit, pacing.Refusal{
 			At:         notAfterNow(limit.At),
 			RetryAfter: limit.RetryAfter,
 			MayBeError: slices.ContainsFunc(s.Rule.PauseStatus, isServerError), // a report does not tell its status
-
-			IsClientsReport: !limit.Relayed,
+			Source:     source,
 		})
 	}
+}
+
+// TakePeersPause applies the pause and the slowdown of another gateway, unless the rules here have none by that name.
+func (c *Controller) TakePeersPause(shared pacing.SharedPause) {
+	s, found := c.siteOfPause(shared.Site, shared.Exit)
+	if !found || s.Rule.Backoff == siterule.BackoffNone {
+		return
+	}
+	left := c.pacer.Paused(s.Name, shared.Exit)
+	s.notePause(shared.Exit, left, c.pacer.HearPause(shared))
 }
 
 // isServerError reports whether a status is one that a broken server sends, from 500 to 504.
@@ -173,16 +187,22 @@ func (s *Site) pause(exitID string, refusal pacing.Refusal) time.Duration {
 	left := c.pacer.Paused(s.Name, exit)
 	refusal.UsualSpacing = s.usualSpacing()
 	length := c.pacer.Pause(s.Name, exit, refusal)
+	s.notePause(exit, left, length)
+	return length
+}
+
+// notePause counts and logs a pause of some length, which has replaced one with so much left. A length of 0 is none.
+func (s *Site) notePause(exit string, left, length time.Duration) {
 	if length == 0 {
-		return 0
+		return
 	}
+	c := s.controller
 	c.opts.Pauses.Inc()
 	// Each request that was in flight extends a pause slightly, which is not worth a line.
 	if left == 0 || length-left >= minSharedPause {
 		c.opts.Logger.Info("pausing at a site's request", slog.String("site", s.Name), slog.String("exit", exit),
 			slog.Duration("duration", length), slog.Duration("spacing", c.pacer.Spacing(s.Name, exit)))
 	}
-	return length
 }
 
 // paused returns what remains of the pause that applies to requests through an exit.

@@ -81,7 +81,7 @@ func TestScoreboard(t *testing.T) {
 	for _, r := range slices.Concat(rowsOfErrors(), rowsOfCosts(), rowsOfLimits(), rowsOfCrowds(), rowsOfSlowSites()) {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
-			got := r.medianScore(t)
+			got := r.medianScore(t, 1)
 			t.Logf("%-62s %s", r.name, got)
 			assert.GreaterOrEqual(t, got.served, r.bound.served, "pages served")
 			assert.LessOrEqual(t, got.lost, r.bound.lost, "pages lost")
@@ -94,13 +94,13 @@ func TestScoreboard(t *testing.T) {
 	}
 }
 
-// medianScore returns the median of each figure over the row's seeds.
-func (r row) medianScore(t *testing.T) score {
+// medianScore returns the median of each figure over the row's seeds, for a number of gateways.
+func (r row) medianScore(t *testing.T, gateways int) score {
 	var scores []score
 	for seed := range cmp.Or(r.seeds, 11) {
 		source := rand.NewPCG(seed, 0)
-		simulate(t, cmp.Or(r.crawl.rules, ruleOfInit), func(_ *testing.T, f *fixture) {
-			scores = append(scores, r.play(f, rand.New(source)))
+		simulateGateways(t, cmp.Or(r.crawl.rules, ruleOfInit), gateways, func(all []*fixture) {
+			scores = append(scores, r.play(all, rand.New(source)))
 		})
 		if ignoresSeed := *source == *rand.NewPCG(seed, 0); ignoresSeed {
 			break
@@ -126,10 +126,10 @@ func medianOf[T any, F cmp.Ordered](items []T, figure func(T) F) F {
 	return figures[len(figures)/2]
 }
 
-func (r row) play(f *fixture, random *rand.Rand) (s score) {
+func (r row) play(gateways []*fixture, random *rand.Rand) (s score) {
 	start := time.Now()
 	site := r.site(random)
-	done := r.crawl.finish(f, site)
+	done := r.crawl.finish(gateways, site)
 
 	counted := done.log
 	if r.crawl.pages == 0 {
@@ -140,7 +140,7 @@ func (r row) play(f *fixture, random *rand.Rand) (s score) {
 	s.lost = done.begun - (len(done.log) - countRefused(done.log))
 
 	if r.usual > 0 {
-		s.excess = r.crawl.excess(f.t, done.log, r.usual)
+		s.excess = r.crawl.excess(gateways[0].t, done.log, r.usual)
 	}
 	if site.healthyAfter > 0 {
 		s.recovery = fullRateAt(done.log).Sub(start.Add(site.healthyAfter)).Minutes()

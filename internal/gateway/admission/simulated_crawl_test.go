@@ -54,22 +54,24 @@ func (j job) tieBreak() time.Duration {
 // crawler is a crawl under way.
 type crawler struct {
 	crawl
-	fixture *fixture
-	site    *Site
-	server  server
-	end     time.Time
+	gateways []*fixture // which get the requests in turn
+	server   server
+	end      time.Time
 
 	mu      sync.Mutex // also guards the server
 	begun   int        // pages
+	fetches int
 	retries []job
 	log     []visit
 }
 
-func (c crawl) run(f *fixture, s server) []visit { return c.finish(f, s).log }
+func (c crawl) run(f *fixture, s server) []visit { return c.finish([]*fixture{f}, s).log }
 
-func (c crawl) finish(f *fixture, s server) *crawler {
-	f.opts.CrawlDelay = func(string) time.Duration { return c.crawlDelay }
-	running := &crawler{crawl: c, fixture: f, site: f.Site("www."+shop, shop), server: s, end: time.Now().Add(time.Hour)}
+func (c crawl) finish(gateways []*fixture, s server) *crawler {
+	for _, f := range gateways {
+		f.opts.CrawlDelay = func(string) time.Duration { return c.crawlDelay }
+	}
+	running := &crawler{crawl: c, gateways: gateways, server: s, end: time.Now().Add(time.Hour)}
 	var workers sync.WaitGroup
 	for range max(c.workers, 1) {
 		workers.Go(running.work)
@@ -86,6 +88,9 @@ func (c *crawler) work() {
 			return
 		}
 		served := c.fetch(j)
+		if len(c.gateways) > 1 {
+			<-time.After(turnaround)
+		}
 		j.try++
 		if !served && j.try < maxTries {
 			c.mu.Lock()
@@ -115,9 +120,16 @@ func (c *crawler) nextJob() (_ job, found bool) {
 	return job{page: c.begun - 1}, true
 }
 
+func (c *crawler) nextGateway() *fixture {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.fetches++
+	return c.gateways[c.fetches%len(c.gateways)]
+}
+
 func (c *crawler) fetch(j job) (served bool) {
-	f := c.fixture
-	site := c.site
+	f := c.nextGateway()
+	site := f.Site("www."+shop, shop)
 	kind := pacing.PlainRequest
 	if c.inTunnel {
 		kind = pacing.LaterInTunnel
@@ -148,7 +160,7 @@ func (c *crawler) fetch(j job) (served bool) {
 		site.Observe(exitID, sent, resp)
 		site.noteResponseTime(turn, took, resp)
 	case isLimit:
-		f.takeRateLimit(feedback.RateLimit{Domain: shop, Exit: exitID, At: time.Now(), RetryAfter: retryAfter})
+		f.report(feedback.RateLimit{Domain: shop, Exit: exitID, At: time.Now(), RetryAfter: retryAfter})
 	}
 	return resp.StatusCode == http.StatusOK
 }

@@ -32,6 +32,8 @@ type Claim struct {
 	Host  string        `json:"host,omitempty"`
 	Delay time.Duration `json:"delay,omitempty"`
 	Kind  Kind          `json:"kind,omitempty"`
+	// Slowed is set while the site has a lower rate than its limits allow.
+	Slowed Slowed `json:"slowed,omitzero"`
 
 	After  time.Duration `json:"after,omitempty"` // the earliest opening
 	Length time.Duration `json:"length"`
@@ -41,16 +43,17 @@ type Claim struct {
 }
 
 // Spacing returns the time that c needs between its window and that of another gateway.
-func (c Claim) Spacing() time.Duration { return max(c.RateSpacing, c.Delay) }
+func (c Claim) Spacing() time.Duration { return max(c.RateSpacing, c.Delay, c.Slowed.spacing()) }
 
 // IsValid reports whether a Claim from another gateway is within bounds.
 func (c Claim) IsValid() bool {
-	for _, d := range []time.Duration{c.RateSpacing, c.Delay, c.After, c.Within} {
+	spacings := []time.Duration{c.RateSpacing, c.Delay, c.Slowed.AfterRefusals, c.Slowed.ForResponseTime}
+	for _, d := range append(spacings, c.After, c.Within) {
 		if d < 0 || d > maxClaimDuration {
 			return false
 		}
 	}
-	namesFit := len(c.Site) <= maxNameBytes && len(c.Host) <= maxNameBytes
+	namesFit := max(len(c.Site), len(c.Host), len(c.Slowed.Site)) <= maxNameBytes
 	lengthFits := c.Length > 0 && c.Length <= maxWindowLength
 	return namesFit && lengthFits && c.Kind <= LaterInTunnel
 }
@@ -67,6 +70,8 @@ type Calendar struct {
 	mu     sync.Mutex
 	rates  table[limitKey, entries]
 	delays table[string, entries]
+	slowed table[gapKey, slowedWindows]
+	lines  table[string, line] // by slowed site
 }
 
 // entry is a window that has been booked.
@@ -87,7 +92,8 @@ func (all entries) expiresAt() (last time.Time) {
 	return last
 }
 
-// Book returns the time until the first window that fits a gateway's claim. It books that window unless it is too late.
+// Book returns the time until the first window that fits a gateway's claim. It books that window unless it is too late,
+// or the gateway must stand in line.
 func (cal *Calendar) Book(gateway string, c Claim) (wait time.Duration, booked bool) {
 	maxScopes := cal.maxScopes()
 	cal.mu.Lock()
@@ -103,18 +109,27 @@ func (cal *Calendar) Book(gateway string, c Claim) (wait time.Duration, booked b
 	}
 
 	wanted := entry{gateway: gateway, kind: c.Kind, opens: now.Add(c.After)}
-	for {
-		wanted.opens = atSite.firstGap(wanted, c.Length+c.RateSpacing)
-		suitsHost := atHost.firstGap(wanted, c.Length+c.Delay)
-		if suitsHost.Equal(wanted.opens) {
-			break
+	gaps := cal.gapsOf(c)
+	if c.MayWaitInLine() {
+		if wait, mustWait := cal.standInLine(wanted, c, gaps, now); mustWait {
+			return wait, false
 		}
-		wanted.opens = suitsHost
+	}
+	for tried := (time.Time{}); !wanted.opens.Equal(tried); {
+		tried = wanted.opens
+		wanted.opens = atSite.firstGap(wanted, c.Length+c.RateSpacing)
+		wanted.opens = atHost.firstGap(wanted, c.Length+c.Delay)
+		for _, g := range gaps {
+			wanted.opens = g.taken.firstGap(wanted, c.Length+g.spacing)
+		}
 	}
 	wait = wanted.opens.Sub(now)
 	lacksRoomForRate := c.RateSpacing > 0 && cal.rates.waitForRoom(rate, maxScopes, now) > 0
 	lacksRoomForDelay := c.Delay > 0 && cal.delays.waitForRoom(c.Host, maxScopes, now) > 0
-	if lacksRoomForRate || lacksRoomForDelay {
+	lacksRoomForGap := slices.ContainsFunc(gaps, func(g gap) bool {
+		return cal.slowed.waitForRoom(g.key, maxScopes, now) > 0
+	})
+	if lacksRoomForRate || lacksRoomForDelay || lacksRoomForGap {
 		cal.noteFull(now)
 		return c.Within + fullSweepInterval, false
 	}
@@ -127,6 +142,9 @@ func (cal *Calendar) Book(gateway string, c Claim) (wait time.Duration, booked b
 	}
 	if c.Delay > 0 {
 		cal.delays.set(c.Host, atHost.with(wanted, c.Length+c.Delay))
+	}
+	for _, g := range gaps {
+		cal.slowed.set(g.key, cal.slowed.get(g.key).with(wanted, c.Length, now))
 	}
 	return wait, true
 }

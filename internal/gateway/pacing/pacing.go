@@ -11,7 +11,8 @@
 // A rate falls after a site's refusals (slowdown.go), and while the site is slow to answer (responsetime.go).
 //
 // A limit that several gateways share adds one condition: the turn must start within a window, which this gateway
-// has reserved for itself (window.go) in the Calendar of one of them.
+// has reserved for itself (window.go) in the Calendar of one of them. The gateways also tell each other what they
+// learn of a site (news.go), and share its lower rate in the same way (gaps.go).
 package pacing
 
 import (
@@ -101,7 +102,8 @@ func (r *Request) isLimited() bool {
 type Pacer struct {
 	lastOverAt  atomic.Pointer[time.Time] // the latest pause.overAt; nil before the first pause
 	nextUnpause atomic.Pointer[chan struct{}]
-	peers       Peers // nil for a gateway on its own
+	peers       Peers  // nil for a gateway on its own
+	id          string // tells this gateway from its peers
 
 	mu       sync.Mutex
 	queues   map[string]*queue // of the domains with a turn that is held or awaited
@@ -114,17 +116,20 @@ type Pacer struct {
 
 	responseTimes table[responseKey, responseTimes]
 	refusedPages  *lru.Cache[pageKey, refusedPage]
+	log           changeLog
 
 	maxRemembered int // see SetMaxSites
 	lastFull      time.Time
 }
 
 // New returns the Pacer of a gateway on its own.
-func New() *Pacer { return NewShared(nil) }
+func New() *Pacer { return NewShared("", nil) }
 
-// NewShared returns a Pacer that keeps delays and shared rates together with other gateways.
-func NewShared(peers Peers) *Pacer {
-	p := &Pacer{peers: peers, queues: map[string]*queue{}, maxRemembered: MinRemembered}
+// NewShared returns a Pacer that keeps delays, shared rates and slowdowns together with other gateways. Each process
+// needs its own id.
+func NewShared(id string, peers Peers) *Pacer {
+	p := &Pacer{id: id, peers: peers, queues: map[string]*queue{}, maxRemembered: MinRemembered}
+	p.log.signal = make(chan struct{}, 1)
 	p.refusedPages = lru.New[pageKey, refusedPage](maxRefusedPages)
 	p.nextUnpause.Store(new(make(chan struct{})))
 	return p
@@ -186,7 +191,7 @@ func (p *Pacer) TryInTunnel(r Request) (started bool) {
 	if wait, _ := p.wait(t, now); wait > 0 {
 		return false
 	}
-	if t.isShared() && !p.windows.get(t.windowKey()).includes(now) {
+	if p.isShared(t, now) && !p.windows.get(p.windowKey(t, now)).includes(now) {
 		return false
 	}
 	p.book(t, now)
@@ -199,10 +204,12 @@ func (p *Pacer) Borrow(r Request) {
 	defer p.mu.Unlock()
 	t := p.newTurn(r)
 	now := time.Now()
-	if t.isShared() {
+	if p.isShared(t, now) {
 		// The window stays unused, so the other gateways make up for the start too.
 		wait, _ := p.wait(t, now)
-		go p.peers.Reserve(p.claim(t, wait, 1, MaxPause))
+		claim := p.claim(t, wait, 1, MaxPause, now)
+		claim.Slowed.SkipsLine = true
+		go p.peers.Reserve(claim)
 	}
 	p.book(t, now)
 }
@@ -275,7 +282,7 @@ func (p *Pacer) book(t *Turn, now time.Time) {
 	last := p.pauses.get(pauseKey{site: t.site})
 	if !last.until.IsZero() {
 		t.slowdownBooking = last.book(t.kind, now)
-		p.pauses.set(pauseKey{site: t.site}, last)
+		p.storeCounts(pauseKey{site: t.site}, last)
 	}
 }
 
@@ -289,9 +296,9 @@ func (p *Pacer) cancelBookings(t *Turn) {
 		last := p.pauses.get(pauseKey{site: t.site})
 		last.schedule.cancel(t.kind, t.slowdownBooking)
 		if t.kind.hidesResponse() {
-			last.unreported--
+			last.counts.Unreported--
 		}
-		p.pauses.set(pauseKey{site: t.site}, last)
+		p.storeCounts(pauseKey{site: t.site}, last)
 	}
 }
 

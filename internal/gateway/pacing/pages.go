@@ -1,7 +1,7 @@
 package pacing
 
 import (
-	"hash/maphash"
+	"hash/fnv"
 	"net/url"
 	"time"
 )
@@ -10,14 +10,22 @@ import (
 // later. One that has been forgotten only counts again.
 const maxRefusedPages = 50_000
 
-var pageSeed = maphash.MakeSeed()
+// hashOf is the same in every process, because gateways tell each other of pages and paths.
+func hashOf(parts ...string) uint64 {
+	hash := fnv.New64a()
+	for _, part := range parts {
+		_, _ = hash.Write([]byte(part)) // which never fails
+		_, _ = hash.Write([]byte{0})
+	}
+	return hash.Sum64()
+}
 
 // Page is the hash of a URL, which may hold secrets. 0 is an unknown URL.
 type Page uint64
 
 // PageOf returns the Page with the path and query of u at a host.
 func PageOf(host string, u *url.URL) Page {
-	return Page(maphash.Comparable(pageSeed, [...]string{host, u.Path, u.RawQuery}))
+	return Page(hashOf(host, u.Path, u.RawQuery))
 }
 
 // Path is the hash of a URL without its query. 0 is an unknown one.
@@ -25,7 +33,7 @@ type Path uint64
 
 // PathOf returns the Path of a path at a host.
 func PathOf(host, path string) Path {
-	return Path(maphash.Comparable(pageSeed, [...]string{host, path}))
+	return Path(hashOf(host, path))
 }
 
 // pageKey has an exit only if that has pauses of its own.

@@ -32,11 +32,8 @@ type pause struct {
 	slowdown search
 	schedule schedule // of the slowdown
 	lifted   bool     // by Unpause; the slowdown is then not the site's wish
-
-	served int // requests since the pause
-	// unreported is the requests in tunnels since the pause, less the refusals that have been reported. The gateway cannot
-	// see their responses, and takes them as served.
-	unreported int
+	counts   Counts
+	replica
 }
 
 // refusedAt is the time of the refusal that began the pause, or last extended it.
@@ -61,12 +58,15 @@ func (p pause) forgottenAt() time.Time {
 
 // book records a turn that starts now. It returns 0 if the slowdown is over.
 func (p *pause) book(kind Kind, now time.Time) (booking uint32) {
-	p.slowdown.progress = max(p.slowdown.progress, time.Duration(p.unreported)*p.slowdown.spacing)
+	p.slowdown.progress = max(p.slowdown.progress, time.Duration(p.counts.Unreported)*p.slowdown.spacing)
 	if spacing := p.spacing(now); spacing > 0 {
 		booking = p.schedule.book(kind, now, spacing)
 	}
+	if kind != FirstInTunnel {
+		p.counts.Started++
+	}
 	if kind.hidesResponse() {
-		p.unreported++
+		p.counts.Unreported++
 	}
 	return booking
 }
@@ -91,18 +91,20 @@ func (p pause) after(r Refusal) pause {
 	if isFirst {
 		p = pause{slowdown: newSearch(r)}
 	}
-	r.isOfOwnTraffic = r.Status != 0 || (r.IsClientsReport && p.unreported > 0)
+	r.isOfOwnTraffic = r.Status != 0 || (r.Source == Reported && p.counts.Unreported > 0)
 	if r.At.After(p.refusedAt()) {
-		p.unreported--
+		p.counts.Unreported--
 	}
 
 	length := min(r.RetryAfter, MaxPause)
 	if r.At.After(p.until) {
 		elapsed := r.At.Sub(p.until)
-		served := max(p.served, p.unreported)
-		p.served = 0
-		p.unreported = 0
-		if served > 0 || elapsed > max(p.length, minMemory) {
+		served := max(p.counts.Served, p.counts.Unreported)
+		// A gateway that knows of no request cannot tell whether the site has served any. It leaves the doubling to the
+		// one that has carried them.
+		isOfUnknownTraffic := r.Source == Relayed && p.counts.Started == 0
+		p.counts = Counts{}
+		if served > 0 || isOfUnknownTraffic || elapsed > max(p.length, minMemory) {
 			p.backoff = 0
 		}
 		if !isFirst {
@@ -135,22 +137,31 @@ func (p pause) nextBackoff(r Refusal) time.Duration {
 	return doubled
 }
 
+// Source says how a process has learned of a refusal.
+type Source uint8
+
+// The sources of a refusal.
+const (
+	Seen     Source = iota // in a response
+	Reported               // by a client, to this very process
+	Relayed                // through Temporal, or by another gateway
+)
+
 // Refusal is a response that asks for fewer requests.
 type Refusal struct {
 	At         time.Time
 	RetryAfter time.Duration // 0 if the site gave none
-	Status     int           // 0 if a client or another gateway has reported the refusal
+	Status     int           // 0 unless Source is Seen
 	// UsualSpacing is the time between the site's requests without a slowdown.
 	UsualSpacing time.Duration
 	// MayBeError is set if a broken page or server would answer in the same way. It is never set for a 429.
 	MayBeError bool
 	Page       Page
-	// IsClientsReport is set if a client has reported the refusal to this very process.
-	IsClientsReport bool
+	Source     Source
 
 	// Pause sets these.
 	earlier        refusedPage
-	isOfOwnTraffic bool // this gateway has carried the request, so it also knows how many were served
+	isOfOwnTraffic bool // this gateway or a peer has carried the request, so it knows how many were served
 }
 
 // Pause records that a site refused a request, and returns the length of the pause if
@@ -162,22 +173,28 @@ func (p *Pacer) Pause(site, exit string, r Refusal) (length time.Duration) {
 	if p.unpaused.get(site).covers(r.At) {
 		return 0
 	}
-	old := p.pauses.get(pauseKey{site, exit})
+	key := pauseKey{strings.Clone(site), exit}
+	old := p.pauses.get(key)
 	r.earlier = p.noteRefusedPage(exit, r)
 	next := old.after(r)
 	if !next.until.After(time.Now()) {
 		return 0
 	}
+	mayBeInPeersCounts := p.peers != nil && r.Source == Relayed && !r.At.After(old.until)
+	if mayBeInPeersCounts {
+		next.counts = old.counts
+	}
 	if !next.until.After(old.until) {
-		old.unreported = next.unreported
-		p.pauses.set(pauseKey{strings.Clone(site), exit}, old)
+		old.counts.Unreported = next.counts.Unreported
+		p.storeCounts(key, old)
 		return 0
 	}
-	p.setPause(pauseKey{strings.Clone(site), exit}, next)
+	next.replica = p.replicaAfter(key, old, r)
+	p.setPause(key, next)
 	return next.length
 }
 
-// setPause records a pause that ends later than the previous one. The caller holds the lock.
+// setPause records a pause, and tells the turns that wait for it. The caller holds the lock.
 func (p *Pacer) setPause(key pauseKey, next pause) {
 	p.pauses.set(key, next)
 	p.noteOverAt(next)
@@ -209,14 +226,18 @@ func (p *Pacer) Succeed(site, exit string, page Page, sent time.Time) {
 		return
 	}
 
-	if wasRefused && last.served == 0 {
+	key := pauseKey{strings.Clone(site), exit}
+	if wasRefused && last.counts.Served == 0 {
 		last.slowdown.countRepeats(sent)
 		p.noteOverAt(last)
 	}
+	if wasRefused && !last.lifted {
+		last.replica = p.revise(key, last.version.amended(p.id), page)
+	}
 	last.backoff = 0
-	last.served++
+	last.counts.Served++
 	last.slowdown.progress += last.slowdown.spacing
-	p.pauses.set(pauseKey{strings.Clone(site), exit}, last)
+	p.storeCounts(key, last)
 }
 
 // Paused returns what remains of the pause of a site, or of one exit for it. It is 0 if there is none.
@@ -245,8 +266,8 @@ func (p *Pacer) Spacing(site, exit string) time.Duration {
 type Slowdown struct {
 	Spacing time.Duration // between two requests, now
 	Since   time.Time     // the start of this unbroken slowdown, which survives a restart
-	// Status is that of the latest refusal that counted. It is 0 if a client or another gateway has reported that
-	// refusal, or if it is unknown.
+	// Status is that of the latest refusal that counted. It is 0 if that refusal was reported or relayed, or if it
+	// is unknown.
 	Status int
 }
 
@@ -283,7 +304,7 @@ func (p *Pacer) Rest(site, exit string) time.Duration {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.pauses.get(pauseKey{site, exit}).wait(PlainRequest, time.Now())
+	return p.waitAtExit(p.pauses.get(pauseKey{site, exit}), PlainRequest, time.Now())
 }
 
 // Claim is Rest for a turn of any kind, and records its start if the result is 0.
@@ -295,10 +316,10 @@ func (p *Pacer) Claim(site, exit string, kind Kind) time.Duration {
 	defer p.mu.Unlock()
 	now := time.Now()
 	last := p.pauses.get(pauseKey{site, exit})
-	wait := last.wait(kind, now)
+	wait := p.waitAtExit(last, kind, now)
 	if wait == 0 && !last.until.IsZero() {
 		last.book(kind, now)
-		p.pauses.set(pauseKey{strings.Clone(site), exit}, last)
+		p.storeCounts(pauseKey{strings.Clone(site), exit}, last)
 	}
 	return wait
 }

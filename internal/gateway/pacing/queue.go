@@ -20,7 +20,7 @@ type queue struct {
 	held    map[limitKey]int // the turns that take room in each concurrency
 	pending map[string]int   // by site: held turns that it has not answered
 
-	mayStandAside bool // a turn with a delay or a shared rate has been added
+	mayStandAside bool // a turn that has a delay, or may need a window, has been added
 }
 
 func newQueue(p *Pacer, domain string) *queue {
@@ -102,7 +102,7 @@ func (q *queue) add(t *Turn, client Client) {
 	}
 	t.queue = q
 	t.share = s
-	if t.delay.spacing > 0 || t.isShared() {
+	if t.delay.spacing > 0 || q.pacer.peers != nil {
 		q.mayStandAside = true
 	}
 	if !t.arrived.IsZero() {
@@ -171,7 +171,7 @@ func (q *queue) nextDue(now time.Time) (position int, retryAfter time.Duration) 
 	for i := q.next(); i >= 0; i = q.next() {
 		t := q.line[i].nextTurn()
 		wait, cause := q.wait(t, now)
-		if t.isShared() {
+		if q.pacer.isShared(t, now) {
 			if q.needsWindow(t, wait, now) {
 				q.reserveWindow(t, wait, now)
 				retryAfter = min(retryAfter, q.standAside(now)) // t may now stand aside
@@ -216,7 +216,7 @@ func (q *queue) standAside(now time.Time) (firstReturn time.Duration) {
 	for _, s := range q.line {
 		t := s.nextTurn()
 		wait := t.delay.wait(&q.pacer.delays, t.kind, now)
-		if t.isShared() {
+		if q.pacer.isShared(t, now) {
 			wait = max(wait, q.asideForWindow(t, now))
 		}
 		s.aside = wait > 0

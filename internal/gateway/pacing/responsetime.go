@@ -32,13 +32,14 @@ type responseKey struct {
 }
 
 type responseTime struct {
-	took time.Duration
-	path Path
+	took    time.Duration
+	path    Path
+	version Version
 }
 
 func (r responseTime) isSlow() bool { return r.took > quickResponse }
 
-// responseTimes exists only while one of the latest times is slow. The zero value is that of a quick site.
+// responseTimes matters only while one of the latest times is slow. The zero value is that of a quick site.
 type responseTimes struct {
 	latest  [keptResponseTimes]responseTime // oldest first
 	usual   time.Duration                   // their median
@@ -50,11 +51,17 @@ type responseTimes struct {
 	// heldBackFrom is the spacing of the rate under which a turn has last waited. It is 0 if none has since the site
 	// became slow.
 	heldBackFrom time.Duration
+
+	position Position // in the changeLog
 }
 
 func (r responseTimes) expiresAt() time.Time { return r.notedAt.Add(responseTimesLife) }
 
 func (r responseTimes) isSlow() bool { return r.usual > quickResponse }
+
+func (r responseTimes) hasSlowResponse() bool {
+	return slices.ContainsFunc(r.latest[:], responseTime.isSlow)
+}
 
 // holdsBack reports whether a request for a path must keep the stretched rate.
 //
@@ -87,7 +94,11 @@ func (r *responseTimes) add(response responseTime, now time.Time) {
 	copy(r.latest[:], r.latest[1:])
 	r.latest[keptResponseTimes-1] = response
 	r.notedAt = now
+	r.judge(now)
+}
 
+// judge brings the other fields up to date with latest.
+func (r *responseTimes) judge(now time.Time) {
 	sorted := r.latest
 	slices.SortFunc(sorted[:], func(a, b responseTime) int { return cmp.Compare(a.took, b.took) })
 	r.usual = sorted[keptResponseTimes/2].took
@@ -110,7 +121,7 @@ func (p *Pacer) responseTimesOf(t *Turn, now time.Time) (_ responseTimes, found 
 		return responseTimes{}, false
 	}
 	r := p.responseTimes.get(t.responseKey())
-	if !now.Before(r.expiresAt()) {
+	if !now.Before(r.expiresAt()) || !r.hasSlowResponse() {
 		return responseTimes{}, false
 	}
 	return r, true
@@ -174,8 +185,17 @@ func (t *Turn) NoteResponseTime(took time.Duration) {
 	if !found && (isQuick || p.responseTimes.waitForRoom(key, p.maxRemembered, now) > 0) {
 		return
 	}
-	r.add(responseTime{took: took, path: t.path}, now)
-	if !slices.ContainsFunc(r.latest[:], responseTime.isSlow) {
+	previous := p.responseTimes.get(key).latest[keptResponseTimes-1]
+	r.add(responseTime{took: took, path: t.path, version: previous.version.next(p.id, now)}, now)
+	p.storeResponseTimes(key, r)
+}
+
+// storeResponseTimes stores times that have changed. Those of a site that is quick again are kept only for the peers,
+// which must hear of that.
+func (p *Pacer) storeResponseTimes(key responseKey, r responseTimes) {
+	if p.peers != nil {
+		r.position = p.noteChange(change{responseTimes: key})
+	} else if !r.hasSlowResponse() {
 		delete(p.responseTimes.values, key)
 		return
 	}

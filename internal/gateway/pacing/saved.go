@@ -40,7 +40,7 @@ func (p *Pacer) SavePauses() (saved []SavedPause) {
 				Site: key.site, Exit: key.exit, Until: v.until, Length: v.length, Backoff: v.backoff,
 				Spacing: v.slowdown.spacing, HalfLife: v.slowdown.halfLife, Progress: v.slowdown.progress,
 				Usual: v.slowdown.usual, Demanded: v.slowdown.demanded, Since: v.slowdown.since, Status: v.slowdown.status,
-				Served: v.served, Unreported: max(v.unreported, 0),
+				Served: v.counts.Served, Unreported: max(v.counts.Unreported, 0),
 				RecentServed: v.slowdown.errors.served, RecentSeries: v.slowdown.errors.series,
 			})
 		}
@@ -56,7 +56,8 @@ func (p *Pacer) SavePauses() (saved []SavedPause) {
 func (p *Pacer) RestorePause(s SavedPause) {
 	// The bound covers a clock that has been set back. Adding to the present also gives a monotonic time.
 	until := time.Now().Add(min(time.Until(s.Until), MaxPause))
-	restored := pause{until: until, length: s.Length, backoff: s.Backoff, served: s.Served, unreported: s.Unreported}
+	restored := pause{until: until, length: s.Length, backoff: s.Backoff}
+	restored.counts = Counts{Served: s.Served, Unreported: s.Unreported}
 	restored.slowdown = s.search(restored.refusedAt())
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -64,7 +65,8 @@ func (p *Pacer) RestorePause(s SavedPause) {
 		return
 	}
 	key := pauseKey{s.Site, s.Exit}
-	if s.Until.After(p.pauses.get(key).until) {
+	if known := p.pauses.get(key); s.Until.After(known.until) {
+		restored.replica = p.revise(key, known.version.amended(p.id), 0)
 		p.setPause(key, restored)
 	}
 }
@@ -134,13 +136,14 @@ func (p *Pacer) RestoreResponseTime(s SavedResponseTime) {
 	restored := responseTimes{since: s.Since, usual: s.Usual}
 	restored.notedAt = now.Add(min(s.NotedAt.Sub(now), 0)) // the clock may have been set back
 	for i := range restored.latest {
-		restored.latest[i].took = s.Usual
+		// The versions are the same at every gateway, and older than that of any response.
+		restored.latest[i] = responseTime{took: s.Usual, version: Version{Time: int64(i + 1)}}
 	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if known := p.responseTimes.get(key); !known.isSlow() || !known.expiresAt().After(now) {
-		p.responseTimes.set(key, restored)
+		p.storeResponseTimes(key, restored)
 	}
 }
 

@@ -170,7 +170,7 @@ func (s *search) refuse(r Refusal, served int) {
 		s.series = series{servedBefore: served, began: r.At}
 		s.record.add(served, r.At)
 	}
-	// Another gateway tells of its refusals, but not of its successes.
+	// A relayed refusal may be of requests that nobody has counted.
 	isCountKnown := served > 0 && r.isOfOwnTraffic
 	if isCountKnown {
 		s.errors.add(served)

@@ -48,7 +48,7 @@ func TestAcquire_KeepsTheParentsRateFreeForASubdomainsWindow(t *testing.T) {
 		rates := []Limit[float64]{{Scope: "shop", Max: 1}, {Scope: "api.shop", Max: 0.1}}
 		subdomain := Request{Site: "shop", Limits: Limits{Rates: rates, SharedRate: true}}
 		parent := Request{Site: "shop", Limits: Limits{Rates: rates[:1], SharedRate: true}}
-		got := turnsInARow(t, NewShared(busySubdomain{}), subdomain, parent)
+		got := turnsInARow(t, NewShared("a", busySubdomain{}), subdomain, parent)
 		require.Equal(t, []time.Duration{500 * time.Millisecond, 1500 * time.Millisecond}, got)
 	})
 }
@@ -57,10 +57,10 @@ func TestAcquire_WaitsForTheWindowOfADelayWithoutARate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := Request{Site: "shop", Limits: Limits{Delay: time.Second}}
-		require.Equal(t, []time.Duration{500 * time.Millisecond}, turnsInARow(t, NewShared(busySubdomain{}), r))
+		require.Equal(t, []time.Duration{500 * time.Millisecond}, turnsInARow(t, NewShared("a", busySubdomain{}), r))
 
 		r = Request{Site: "shop", Limits: Limits{Delay: time.Second, Concurrencies: []Limit[int]{{Max: 1}}}}
-		require.Equal(t, []time.Duration{500 * time.Millisecond}, turnsInARow(t, NewShared(busySubdomain{}), r))
+		require.Equal(t, []time.Duration{500 * time.Millisecond}, turnsInARow(t, NewShared("a", busySubdomain{}), r))
 	})
 }
 
@@ -68,7 +68,7 @@ func TestTryInTunnel_NeedsAWindowUnderASharedLimit(t *testing.T) {
 	t.Parallel()
 	r := Request{Site: "shop", Limits: Limits{Rates: rateOf(1), SharedRate: true}, Kind: LaterInTunnel}
 	require.True(t, New().TryInTunnel(r))
-	require.False(t, NewShared(busySubdomain{}).TryInTunnel(r))
+	require.False(t, NewShared("a", busySubdomain{}).TryInTunnel(r))
 }
 
 // A new tunnel is due sooner than a plain request, so a series of them could pass one for ever.
@@ -106,9 +106,9 @@ func TestClaim_FitsEveryLimitInTwoNames(t *testing.T) {
 		"three rules":    {rates{shop, api, v2}, s, Claim{Site: "shop", RateSpacing: s, Host: "api.shop", Delay: 4 * s}},
 		"a longer delay": {rates{shop, api}, 3 * s, Claim{Site: "shop", RateSpacing: s, Host: "api.shop", Delay: 3 * s}},
 	} {
-		p := NewShared(busySubdomain{})
+		p := NewShared("a", busySubdomain{})
 		limits := Limits{Rates: c.rates, SharedRate: true, Delay: c.delay, DelayScope: "host"}
-		got := p.claim(p.newTurn(Request{Site: "shop", Limits: limits}), 0, 1, 0)
+		got := p.claim(p.newTurn(Request{Site: "shop", Limits: limits}), 0, 1, 0, time.Now())
 		require.True(t, got.IsValid(), name)
 		got.Length = 0
 		require.Equal(t, c.want, got, name)

@@ -93,8 +93,6 @@ func (t *Turn) hasPlace(key limitKey) bool {
 	return slices.ContainsFunc(t.places, func(p place) bool { return p.limitKey == key })
 }
 
-func (t *Turn) isShared() bool { return t.strictestRate().shared || t.delay.shared }
-
 // notePause tells a waiting turn what remains of its site's pause.
 func (t *Turn) notePause(left time.Duration) {
 	overMax := t.maxPause > 0 && left > t.maxPause
@@ -279,8 +277,8 @@ func (t *Turn) timeoutError() *TimeoutError {
 	}
 
 	wait, _ := q.pacer.wait(t, now)
-	if t.isShared() {
-		wait = max(wait, q.pacer.windows.get(t.windowKey()).Opens.Sub(now))
+	if q.pacer.isShared(t, now) {
+		wait = max(wait, q.pacer.windows.get(q.pacer.windowKey(t, now)).Opens.Sub(now))
 	}
 
 	forRate := q.othersAt(obstacle{site: t.site}) * last.spacing(now)

@@ -53,6 +53,7 @@ func (p *Pacer) Unpause(site string, at time.Time, usualSpacing time.Duration) (
 			continue
 		}
 		next := pause{until: now, slowdown: search{slowdown: resumption}, lifted: true}
+		next.version = old.version // so that a peer's copy of the pause is no news
 		p.pauses.values[key] = next
 		p.noteOverAt(next)
 		switch {

@@ -18,6 +18,8 @@ const (
 	reserveAhead = 250 * time.Millisecond
 	// askAgainAfter is the wait after no window was free in time. A turn with a later deadline may have come by then.
 	askAgainAfter = time.Second
+	// minAskAgain is the shortest such wait, for a gateway that stands in line.
+	minAskAgain = 25 * time.Millisecond
 	// maxSharedSpacing keeps sums of spacings from overflowing.
 	maxSharedSpacing = 30 * 24 * time.Hour
 )
@@ -37,7 +39,8 @@ type Peers interface {
 // that has no competitor loses nothing, and one window serves many starts of a high rate.
 type Window struct {
 	Opens time.Time
-	// Closes is zero if nothing was free within Claim.Within. Opens then says when something is.
+	// Closes is zero if nothing was free within Claim.Within, or if the gateway stands in line. Opens then says when
+	// something is.
 	Closes time.Time
 	// RenewAt is when to ask for the next window, if that should follow without a gap.
 	RenewAt time.Time
@@ -50,10 +53,23 @@ type windowKey struct {
 	domain      string
 	rate, delay limitKey // the strictest rate determines the others
 	kind        Kind
+
+	// A window from before a site was slowed is of no use while it is.
+	slowedSite                     string
+	afterRefusals, forResponseTime bool
 }
 
-func (t *Turn) windowKey() windowKey {
+// isShared reports whether t needs a window now. Like windowKey, it needs the lock.
+func (p *Pacer) isShared(t *Turn, now time.Time) bool {
+	return t.strictestRate().shared || t.delay.shared || p.slowed(t, now) != Slowed{}
+}
+
+func (p *Pacer) windowKey(t *Turn, now time.Time) windowKey {
 	key := windowKey{domain: t.domain, rate: t.strictestRate().limitKey, delay: t.delay.limitKey, kind: t.kind}
+	slowed := p.slowed(t, now)
+	key.slowedSite = slowed.Site
+	key.afterRefusals = slowed.AfterRefusals > 0
+	key.forResponseTime = slowed.ForResponseTime > 0
 	if t.kind == LaterInTunnel {
 		key.kind = PlainRequest // which a schedule treats alike
 	}
@@ -99,9 +115,9 @@ func (t *Turn) splitRates() (general limit, ofSubdomains []limit) {
 // first. The rates of subdomains and the host's delay share the second, with the longest of their spacings and the most
 // general of their names. Any two turns that have one of those limits in common then claim the same name. The price is
 // that the other hosts of that subdomain wait as long at other gateways.
-func (p *Pacer) claim(t *Turn, wait time.Duration, turns int, within time.Duration) Claim {
+func (p *Pacer) claim(t *Turn, wait time.Duration, turns int, within time.Duration, now time.Time) Claim {
 	general, ofSubdomains := t.splitRates()
-	c := Claim{Site: cmp.Or(general.scope, t.domain), Kind: t.kind, After: wait, Within: within}
+	c := Claim{Site: cmp.Or(general.scope, t.domain), Kind: t.kind, After: wait, Within: within, Slowed: p.slowed(t, now)}
 	if general.shared {
 		c.RateSpacing = p.spacing(general)
 		c.Assets = general.assets
@@ -114,19 +130,20 @@ func (p *Pacer) claim(t *Turn, wait time.Duration, turns int, within time.Durati
 		c.Host = ofSubdomains[0].scope
 		c.Delay = max(c.Delay, p.spacing(t.strictestRate()))
 	}
-	spacing := max(p.spacing(t.strictestRate()), c.Delay)
+	spacing := max(p.spacing(t.strictestRate()), c.Spacing())
 	furtherStarts := min(time.Duration(turns-1), MaxBurst/spacing)
-	slack := min(max(spacing/20, minSlack), maxSlack)
-	c.Length = furtherStarts*spacing + slack
+	c.Length = furtherStarts*spacing + slackFor(spacing)
 	return c
 }
+
+func slackFor(spacing time.Duration) time.Duration { return min(max(spacing/20, minSlack), maxSlack) }
 
 // asideForWindow returns how long other turns may pass t while it waits for its window.
 //
 // They may not take the place in the rate or the concurrency that t is about to need. Its window would lapse, and
 // so would each that it reserved after that.
 func (q *queue) asideForWindow(t *Turn, now time.Time) time.Duration {
-	w := q.pacer.windows.get(t.windowKey())
+	w := q.pacer.windows.get(q.pacer.windowKey(t, now))
 	general, _ := t.splitRates()
 	competes := general.spacing > 0 || t.places[0].max > 0
 	switch {
@@ -145,7 +162,7 @@ func (q *queue) asideForWindow(t *Turn, now time.Time) time.Duration {
 
 // needsWindow reports whether to reserve a window now for t, which this gateway's own limits allow after wait.
 func (q *queue) needsWindow(t *Turn, wait time.Duration, now time.Time) bool {
-	w := q.pacer.windows.get(t.windowKey())
+	w := q.pacer.windows.get(q.pacer.windowKey(t, now))
 	if w.asking || wait > reserveAhead || now.Before(w.askAt) {
 		return false
 	}
@@ -160,7 +177,7 @@ func (q *queue) needsWindow(t *Turn, wait time.Duration, now time.Time) bool {
 // Shortly before its window, t stops every turn under its widest rate, even while it waits for a subdomain's. One
 // that passed would take the start that the window is for.
 func (q *queue) waitForWindow(t *Turn, wait time.Duration, cause obstacle, now time.Time) (time.Duration, obstacle) {
-	w := q.pacer.windows.get(t.windowKey())
+	w := q.pacer.windows.get(q.pacer.windowKey(t, now))
 	start := timing.Latest(now.Add(wait), w.Opens)
 	switch {
 	case w.includes(start):
@@ -183,16 +200,16 @@ func (q *queue) waitForWindow(t *Turn, wait time.Duration, cause obstacle, now t
 // reserveWindow asks for a window for t and the turns like it, and calls dispatch with the answer.
 func (q *queue) reserveWindow(t *Turn, wait time.Duration, now time.Time) {
 	p := q.pacer
-	key := t.windowKey()
+	key := p.windowKey(t, now)
 	turns := 0
 	lastTimeout := now
 	for _, s := range q.line {
-		if s.waiting[0].windowKey() == key {
+		if p.windowKey(s.waiting[0], now) == key {
 			turns += len(s.waiting)
 			lastTimeout = timing.Latest(lastTimeout, s.waiting[len(s.waiting)-1].timesOutAt)
 		}
 	}
-	claim := p.claim(t, wait, turns, lastTimeout.Sub(now))
+	claim := p.claim(t, wait, turns, lastTimeout.Sub(now), now)
 
 	current := p.windows.get(key)
 	current.asking = true
@@ -200,7 +217,7 @@ func (q *queue) reserveWindow(t *Turn, wait time.Duration, now time.Time) {
 	go func() {
 		next := window{Window: p.peers.Reserve(claim)}
 		if next.Closes.IsZero() {
-			next.askAt = time.Now().Add(askAgainAfter)
+			next.askAt = time.Now().Add(askAgainIn(claim, time.Until(next.Opens)))
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -209,4 +226,12 @@ func (q *queue) reserveWindow(t *Turn, wait time.Duration, now time.Time) {
 			waiting.dispatch()
 		}
 	}()
+}
+
+// askAgainIn returns the wait after a claim has not been booked, for a window that is so far ahead.
+func askAgainIn(c Claim, untilWindow time.Duration) time.Duration {
+	if !c.MayWaitInLine() {
+		return askAgainAfter
+	}
+	return min(max(untilWindow-reserveAhead, minAskAgain), askAgainAfter)
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/policy/sitenews"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
 )
@@ -22,6 +23,14 @@ type contact struct {
 	has       map[usage.Key]int64 // the counts that it is known to have
 	heard     sitenews.Position   // how far this gateway has read its log
 	told      sitenews.Position   // how far it is known to have read this gateway's log
+	paces     pacesState
+}
+
+// pacesState is how far two gateways have told each other their pacing.News.
+type pacesState struct {
+	heard, told pacing.Position // as in contact
+	isUpToDate  bool            // this gateway has once had all of the other's news
+	isTooOld    bool            // the other lacks the route
 }
 
 func (c *contact) isLeaving() bool { return c != nil && time.Since(c.leavingAt) < inTouchFor }

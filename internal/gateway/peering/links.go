@@ -161,7 +161,7 @@ func (g *Group) exchangeWith(ctx context.Context, c *client, id string, own ownU
 	return nil
 }
 
-// sayGoodbye sends the members the counts and the facts that they lack, and closes the connections.
+// sayGoodbye sends the members the counts, facts and paces that they lack, and closes the connections.
 func (g *Group) sayGoodbye(ctx context.Context) {
 	g.mu.Lock()
 	var links []link
@@ -177,6 +177,9 @@ func (g *Group) sayGoodbye(ctx context.Context) {
 	for _, l := range links {
 		calls.Go(func() {
 			defer l.client.Close()
+			if l.isMember {
+				g.sendPaces(ctx, l.client, l.id)
+			}
 			lacksCounts := len(g.countsFor(l.id, own).Counts) > 0
 			lacksFacts := len(g.newsForCall(l.id).Facts) > 0
 			if l.isMember && (lacksCounts || lacksFacts) {

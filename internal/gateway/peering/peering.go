@@ -48,6 +48,8 @@ type Group struct {
 	view        atomic.Pointer[view] // nil until met is closed
 	met         chan struct{}        // closed after the first round
 	roundWanted chan struct{}
+	roundEnded  chan struct{}
+	takePause   atomic.Pointer[func(pacing.SharedPause)]
 	leaving     atomic.Bool
 	reserved    timing.Stamp // the latest call of Reserve
 
@@ -65,11 +67,13 @@ func New(opts Options) *Group {
 		secret:      string(secret),
 		met:         make(chan struct{}),
 		roundWanted: make(chan struct{}, 1),
+		roundEnded:  make(chan struct{}, 1),
 		links:       map[string]*link{},
 		contacts:    map[string]*contact{},
 	}
-	g.pacer = pacing.NewShared(g)
+	g.pacer = pacing.NewShared(secret.ShortID(), g)
 	g.calendar.Pacer = g.pacer
+	g.OnPause(func(s pacing.SharedPause) { g.pacer.HearPause(s) })
 	return g
 }
 
@@ -99,6 +103,9 @@ func (g *Group) Run(ctx context.Context) {
 	g.round(ctx)
 	g.updateView()
 	close(g.met)
+	var sharing sync.WaitGroup
+	defer sharing.Wait()
+	sharing.Go(func() { g.sharePaces(ctx) })
 	for sleep.For(ctx, minRoundGap) == nil {
 		select {
 		case <-ticker.C:
@@ -108,6 +115,7 @@ func (g *Group) Run(ctx context.Context) {
 		}
 		g.round(ctx)
 		g.updateView()
+		signal(g.roundEnded)
 		g.logUnreachable()
 	}
 }
@@ -123,9 +131,4 @@ func (g *Group) Leave() {
 }
 
 // wantRound brings the next round forward, because the members may have changed.
-func (g *Group) wantRound() {
-	select {
-	case g.roundWanted <- struct{}{}:
-	default:
-	}
-}
+func (g *Group) wantRound() { signal(g.roundWanted) }

@@ -3,6 +3,7 @@ package peering
 import (
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/policy/sitenews"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
 )
@@ -14,6 +15,7 @@ const (
 	greetPath    = pathPrefix + "greet"    // returns a greeting
 	exchangePath = pathPrefix + "exchange" // takes and returns an exchange
 	reservePath  = pathPrefix + "reserve"  // takes a pacing.Claim, and returns a booking
+	pacesPath    = pathPrefix + "paces"    // takes and returns paces; releases up to 0.7.0 lack it
 
 	secretHeader = "Egressfleet-Peer-Secret" //nolint:gosec // the name of a header
 	// calleeHeader has the ID that the caller expects. What it sends depends on what that process already has.
@@ -23,6 +25,7 @@ const (
 const (
 	maxCounts   = 5000 // in one message; the rest follow in the next
 	maxFacts    = 2000 // likewise
+	maxPaces    = 500  // likewise
 	maxGateways = 256
 )
 
@@ -54,6 +57,16 @@ type news struct {
 	Facts []sitenews.Told   `json:"facts,omitempty"`
 	// Through is the position in the sender's log after Facts.
 	Through sitenews.Position `json:"through,omitempty"`
+}
+
+// paces carries slowdowns and response times.
+type paces struct {
+	News pacing.News `json:"news"`
+	// Through is the position among the sender's changes after News.
+	Through pacing.Position `json:"through,omitempty"`
+	// Asks is set in a call whose answer should have the callee's changes after Heard.
+	Asks  bool            `json:"asks,omitempty"`
+	Heard pacing.Position `json:"heard,omitempty"`
 }
 
 type booking struct {

@@ -40,7 +40,8 @@ func (g *Group) Reserve(c pacing.Claim) pacing.Window {
 	sent.Length += 2 * roundTrip
 	answer, err := call[pacing.Claim, booking](context.Background(), ownerClient, reservePath, g.credentials(owner), sent)
 	isInTime := answer.Wait <= sent.Within
-	isWrong := answer.Wait < sent.After || answer.Booked != isInTime
+	standsInLine := !answer.Booked && c.MayWaitInLine()
+	isWrong := answer.Wait < sent.After || (answer.Booked != isInTime && !standsInLine)
 	if err != nil || isWrong {
 		g.wantRound()
 		return ownShare(c, len(v.members), asked)

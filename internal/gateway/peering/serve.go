@@ -55,6 +55,8 @@ func (g *Group) serve(w http.ResponseWriter, r *http.Request) {
 		g.serveExchange(w, r, caller)
 	case reservePath:
 		g.serveReserve(w, r, caller)
+	case pacesPath:
+		g.servePaces(w, r)
 	default:
 		http.NotFound(w, r)
 	}

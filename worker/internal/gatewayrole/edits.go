@@ -17,7 +17,8 @@ func (r *Role) Apply(cfg config.Config) error {
 	if err := r.budgets.check(cfg.Gateway.Budgets, subjectsOf(r.settings.cfg.Gateway.Budgets)); err != nil {
 		return err
 	}
-	cfg.Roles = r.cfg.Roles // which share the memory until a restart
+	cfg.Roles = r.cfg.Roles                 // which share the memory until a restart
+	cfg.Gateway.Peers = r.cfg.Gateway.Peers // which share the rates until then
 	next, err := r.settings.next(cfg, opener{log: r.deps.Log})
 	if err != nil {
 		return err

@@ -124,7 +124,7 @@ func (s liveSettings) forGateway(content fileContent) gateway.Settings {
 		Agent:            g.Identity.Agent,
 		UserAgent:        g.Identity.UserAgent,
 		Budgets:          g.Budgets,
-		SharedRate:       g.SharedRate,
+		SharedRate:       g.SharedRate && len(g.Peers) > 0,
 		SpareConnections: g.SpareConnections,
 		CA:               s.issuer,
 		SiteRoots:        content.siteRoots,
