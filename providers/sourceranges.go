@@ -99,7 +99,8 @@ func (s *SourceRanges) Current() ([]netip.Prefix, error) {
 
 // Saw reports the CIDRs or addresses that a managed firewall admits. firewall is any name that is unique among the
 // provider's. A provider should call it after each read and each completed write, and before Current. The worker of a
-// fleet folder thus notices a second copy of that folder, and stops fighting it over the firewall.
+// fleet folder thus notices a second copy of that folder, and stops fighting it over the firewall. The
+// workers of a cluster thus notice that they overwrite each other's address, and report it.
 func (s *SourceRanges) Saw(firewall string, admitted []string) {
 	watch := s.watch.Load()
 	address := s.learned.Load()

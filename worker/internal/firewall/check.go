@@ -89,10 +89,17 @@ func (c Check) checkAuto(
 			"this machine has connected from both %s and %s, and auto admits only the first; "+
 				"add %[1]s/32 and %[2]s/32 to sourceRanges", known.address, known.rival)
 	}
+	if opponents := c.Keeper.Opponents(); len(opponents) > 0 {
+		return notReady(rangecheck.ReasonSeveralMachines,
+			"auto admits one address, but workers at %s keep overwriting each other's in the firewall; "+
+				"replace auto in sourceRanges with CIDRs that cover every worker and gateway, such as %s/32",
+			joinAddresses(append(opponents, known.address)), known.address)
+	}
 	if hosts, err := c.WorkerHosts(ctx); err == nil && len(hosts) > 1 {
 		return notReady(rangecheck.ReasonSeveralMachines,
 			"auto admits one machine, but workers run on %d, and each overwrites the others' address; "+
-				"list their addresses in sourceRanges instead (%s)", len(hosts), strings.Join(hosts, ", "))
+				"replace auto in sourceRanges with CIDRs that cover every worker and gateway (%s)",
+			len(hosts), strings.Join(hosts, ", "))
 	}
 	return c.checkAdmitted(ctx, provider, known.address)
 }

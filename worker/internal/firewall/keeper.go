@@ -40,7 +40,7 @@ type Keeper struct {
 	log     *slog.Logger
 	wake    chan struct{}
 	started chan struct{} // closed after the first round
-	rivals  *rivals.Watch // nil unless WatchForRivals was called
+	rivals  *rivals.Watch
 
 	mu       sync.Mutex
 	known    knowledge
@@ -55,6 +55,7 @@ func NewKeeper(lookup func(context.Context) (netip.Addr, error), log *slog.Logge
 	}
 	return &Keeper{
 		lookup: lookup, log: log, wake: make(chan struct{}, 1), started: make(chan struct{}),
+		rivals:   &rivals.Watch{ReportOnly: true},
 		reloaded: map[string]bool{}, updates: map[string]*update{},
 	}
 }
@@ -66,9 +67,7 @@ func (k *Keeper) Prepare(p providers.Provider) {
 	if ranges == nil {
 		return
 	}
-	if k.rivals != nil {
-		ranges.ReportTo(k.rivals)
-	}
+	ranges.ReportTo(k.rivals)
 	if address := k.knowledge().address; address.IsValid() {
 		ranges.Learn(address)
 	}

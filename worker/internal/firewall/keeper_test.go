@@ -37,6 +37,7 @@ type cloud struct {
 	written []string // each distinct content of the firewall
 	err     error
 	hang    bool
+	shared  *sharedFirewall // nil unless another worker has the same provider
 }
 
 func (c *cloud) SourceRanges() *providers.SourceRanges { return c.ranges }
@@ -49,6 +50,9 @@ func (c *cloud) SyncFirewall(ctx context.Context) error {
 		<-ctx.Done()
 		c.mu.Lock()
 		return ctx.Err()
+	}
+	if c.shared != nil {
+		return c.shared.sync(c.ranges)
 	}
 	ranges, err := c.ranges.Current()
 	if err = errors.Join(err, c.err); err == nil {

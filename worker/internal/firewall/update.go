@@ -61,6 +61,9 @@ func (k *Keeper) startUpdates(ctx context.Context, all Providers, group *sync.Wa
 		group.Go(func() {
 			defer cancel()
 			k.runUpdate(ctx, all, name, u)
+			if ranges.IsAuto() && k.rivals.ReportOnly {
+				keepComparing(ctx, all, name)
+			}
 		})
 	}
 }

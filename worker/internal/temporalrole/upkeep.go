@@ -24,7 +24,7 @@ func NewUpkeep(targets Targets, log *slog.Logger) *Upkeep {
 // WatchForSecondCopy returns the source of the problem that another copy of a fleet folder is writing to the firewalls.
 // It must precede the first load of the providers.
 func (u *Upkeep) WatchForSecondCopy() problems.Source {
-	u.firewalls.WatchForRivals()
+	u.firewalls.AdmitRivals()
 	return u.firewalls
 }
 
