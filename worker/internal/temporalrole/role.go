@@ -116,6 +116,7 @@ func (r *Role) Start(ctx context.Context) error {
 	r.Life.Go(ctx, lifecycle.UntilHandOver, r.releaseBlocked)
 	r.Life.Go(ctx, lifecycle.UntilHandOver, r.fillRoom)
 	r.Life.Go(ctx, lifecycle.UntilHandOver, r.reprobeAfterFirewallUpdates)
+	r.Life.Go(ctx, lifecycle.UntilHandOver, r.announceFights)
 	r.Life.Go(ctx, lifecycle.UntilHandOver, r.keepRecords)
 	r.Life.Go(ctx, lifecycle.UntilHandOver, func(ctx context.Context) {
 		keepSchedules(ctx, r.fleet.Manager, r.Log, configuredSchedules(r.cfg.Intervals)...)
