@@ -136,7 +136,7 @@ func (s *session) port(documented string) string {
 // mustRun runs a block that must succeed. Its variables stay set for later blocks.
 func (s *session) mustRun(block string) string {
 	s.T.Helper()
-	out, code := s.run("set -e\n. ./%s </dev/null\nset +e\nprintf '\\n"+exitMarker+"%%d\\n' 0", block)
+	out, code := s.run("set -e\n. '%s' </dev/null\nset +e\nprintf '\\n"+exitMarker+"%%d\\n' 0", block)
 	require.Zero(s.T, code, block)
 	return out
 }
@@ -144,7 +144,7 @@ func (s *session) mustRun(block string) string {
 // tryRun runs a block in a subshell and reports whether it succeeded.
 func (s *session) tryRun(block string) (string, bool) {
 	s.T.Helper()
-	out, code := s.run("(set -e; . ./%s) </dev/null; printf '\\n"+exitMarker+"%%d\\n' $?", block)
+	out, code := s.run("(set -e; . '%s') </dev/null; printf '\\n"+exitMarker+"%%d\\n' $?", block)
 	return out, code == 0
 }
 
@@ -153,8 +153,7 @@ func (s *session) run(format, block string) (string, int) {
 	s.T.Helper()
 	s.blocks++
 	name := fmt.Sprintf("block-%d", s.blocks)
-	s.Write(name, block)
-	s.send(fmt.Sprintf(format, name))
+	s.send(fmt.Sprintf(format, s.Write(name, block))) // by its full path, because a block may change the directory
 	deadline := time.After(fleettest.Timeout)
 	for out := ""; ; {
 		select {
