@@ -38,10 +38,10 @@ suite sites 'crawl sites that limit and ban, with Scrapy and its middleware, and
 	packages="$integration/scrapy $integration/sites $integration/tutorial" flags='-v -parallel 4 -p 1' \
 	needs='git curl scrapy conda-scrapy-python' \
 	apt='git curl python3-scrapy python3-pip python3-setuptools python3-wheel python3-venv'
-suite limits 'check deny, robots.txt and budgets with nginx, Squid, curl and Scrapy' \
+suite limits 'check deny, robots.txt, budgets and peers with nginx, Squid, HAProxy, curl and Scrapy' \
 	flags='-v -parallel 3' \
-	needs='nginx squid curl scrapy conda-scrapy-python' \
-	apt='nginx-light squid curl python3-scrapy'
+	needs='nginx squid haproxy curl scrapy conda-scrapy-python' \
+	apt='nginx-light squid haproxy curl python3-scrapy'
 suite intercept 'crawl with eight real clients through a gateway that intercepts TLS' \
 	flags=-v \
 	needs='curl chromium certutil scrapy node npm' \

@@ -56,6 +56,7 @@ func (p *peerLab) start(number int) *lab {
 	l.opts.Ledger = budget.NewLedger(budget.Options{Logger: l.opts.Logger, Metrics: l.opts.Metrics})
 	l.opts.Peers = peering.New(peering.Options{
 		List:          peerlist.List{Entries: []string{"127.0.0.1:10", "127.0.0.1:11", "127.0.0.1:12"}},
+		Secret:        peerlist.Secret(fmt.Sprint(number, time.Now().UnixNano())), // which fixes the owner of each site
 		Ledger:        l.opts.Ledger,
 		News:          l.opts.Bans.News(),
 		Logger:        l.opts.Logger,

@@ -4,7 +4,8 @@
 // Run it with `.ci/full limits`.
 //
 // curl and Scrapy crawl through one gateway and through two. A budget's count may differ from Squid's by 2%, for
-// small and large bodies in each protocol. The suite also measures how far two gateways on one machine overshoot.
+// small and large bodies in each protocol. The suite also measures how far two gateways on one machine overshoot,
+// and compares three gateways behind HAProxy with one, at a site that limits its rate.
 package limits
 
 import (

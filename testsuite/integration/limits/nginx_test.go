@@ -32,8 +32,9 @@ master_process off;
 pid %[1]s/nginx.pid;
 events {}
 http {
-	log_format visits '$msec $request_uri';
+	log_format visits '$msec $status $request_uri';
 	access_log %[1]s/access.log visits;
+	limit_req_zone $server_addr zone=site:1m rate=20r/m;
 	server {
 		listen %[2]s;
 		listen %[3]s ssl http2;
@@ -41,6 +42,12 @@ http {
 		ssl_certificate_key %[1]s/site.pem;
 		root %[1]s/root;
 		location ~ ^/(pages|private)/ { default_type text/plain; return 200 $remote_addr; }
+		location /limited/ {
+			limit_req zone=site burst=2 nodelay;
+			limit_req_status 429;
+			add_header Retry-After 2 always;
+			try_files /small =404;
+		}
 	}
 }
 `
@@ -81,8 +88,9 @@ func (s *nginxSite) write(name, text string) (path string) {
 
 // loggedRequest is a line of nginx's access log.
 type loggedRequest struct {
-	at   time.Time
-	path string
+	at     time.Time
+	status int
+	path   string
 }
 
 // logged returns the requests whose path has a prefix, oldest first.
@@ -91,11 +99,12 @@ func (s *nginxSite) logged(prefix string) (requests []loggedRequest) {
 	require.NoError(s.t, err)
 	for line := range strings.Lines(string(text)) {
 		var seconds, milliseconds int64
+		var status int
 		var path string
-		_, err := fmt.Sscanf(line, "%d.%d %s", &seconds, &milliseconds, &path)
+		_, err := fmt.Sscanf(line, "%d.%d %d %s", &seconds, &milliseconds, &status, &path)
 		require.NoError(s.t, err, line)
 		if strings.HasPrefix(path, prefix) {
-			requests = append(requests, loggedRequest{time.UnixMilli(seconds*1000 + milliseconds), path})
+			requests = append(requests, loggedRequest{time.UnixMilli(seconds*1000 + milliseconds), status, path})
 		}
 	}
 	return requests

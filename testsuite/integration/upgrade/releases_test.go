@@ -29,6 +29,8 @@ const (
 	firstWithState   = "0.4.0" // of the gateway; also budgets, backups and restart
 	firstWithRuns    = "0.5.0"
 
+	firstWithSharedPauses = "0.5.0" // between peers
+
 	firstWithLongSlowdowns = "0.6.0"
 	firstWithShares        = "0.6.0" // of sites in a run
 	firstWithKeptVMs       = "0.6.0"

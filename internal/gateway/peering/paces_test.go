@@ -1,0 +1,196 @@
+package peering
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
+)
+
+// pacesTime is enough for news to be sent or asked for, and far less than a round.
+const pacesTime = 2 * askForPacesEvery
+
+func (n *node) isRefused(site string, retryAfter, usualSpacing time.Duration) {
+	n.pacer.Pause(site, "", pacing.Refusal{
+		At: time.Now(), RetryAfter: retryAfter, Status: http.StatusTooManyRequests, UsualSpacing: usualSpacing,
+	})
+}
+
+// failPaces makes n answer the route with a status, and returns the number of such calls.
+func (n *node) failPaces(status int) *atomic.Int64 {
+	calls := new(atomic.Int64)
+	n.fault.Store(new(func(w http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path != pacesPath {
+			return false
+		}
+		calls.Add(1)
+		w.WriteHeader(status)
+		return true
+	}))
+	return calls
+}
+
+func (n *node) postPaces(from *node, message paces) (status int) {
+	body, err := json.Marshal(message)
+	require.NoError(n.cluster.t, err)
+	r := httptest.NewRequestWithContext(n.ctx, http.MethodPost, pacesPath, strings.NewReader(string(body)))
+	r.Header = from.credentials(n.id)
+	w := httptest.NewRecorder()
+	n.Handler(nil).ServeHTTP(w, r)
+	return w.Code
+}
+
+func TestPaces_ArriveAtOnceWhileAnotherGatewayHangs(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, c *cluster) {
+		nodes := c.startAll(3)
+		nodes[2].freeze()
+		for i := range 20 {
+			site := fmt.Sprint("shop", i)
+			nodes[0].isRefused(site, time.Second, 0)
+			advance(pacesTime)
+			require.InDelta(t, time.Second-pacesTime, nodes[1].pacer.Paused(site, ""), float64(2*c.latency))
+		}
+	})
+}
+
+func TestPaces_ArriveInSeveralMessages(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, c *cluster) {
+		const count = 2*maxPaces + 1
+		nodes := c.startAll(2)
+		for i := range count {
+			nodes[0].isRefused(fmt.Sprint("shop", i), time.Minute, 0)
+		}
+		advance(pacesTime)
+		require.Len(t, nodes[1].pacer.SavePauses(), count)
+
+		c.list(1, 2, 3)
+		late := c.start(3)
+		late.failPaces(http.StatusServiceUnavailable) // so it has only what it has asked for
+		advance(2 * roundInterval)
+		require.Len(t, late.pacer.SavePauses(), count)
+	})
+}
+
+func TestPaces_CostNothingAtRest(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, c *cluster) {
+		nodes := c.startAll(3)
+		nodes[0].isRefused("shop", time.Minute, 0)
+		advance(time.Second)
+		calls := nodes[1].failPaces(http.StatusServiceUnavailable)
+		advance(time.Minute)
+		require.Zero(t, calls.Load())
+	})
+}
+
+func TestPaces_AreSentAgainAfterAFailure(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, c *cluster) {
+		nodes := c.startAll(2)
+		calls := nodes[1].failPaces(http.StatusServiceUnavailable)
+		nodes[0].isRefused("shop", time.Minute, 0)
+		advance(5 * roundInterval)
+		require.Less(t, calls.Load(), int64(10))
+		require.Zero(t, nodes[1].pacer.Paused("shop", ""))
+
+		nodes[1].fault.Store(nil)
+		advance(roundInterval + pacesTime)
+		require.Positive(t, nodes[1].pacer.Paused("shop", ""))
+	})
+}
+
+func TestPaces_AreOfferedOnceToRelease070(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, c *cluster) {
+		nodes := c.startAll(2)
+		calls := nodes[1].failPaces(http.StatusNotFound)
+		for i := range 60 {
+			nodes[0].isRefused(fmt.Sprint("shop", i), time.Second, 0)
+			advance(time.Second)
+		}
+		require.EqualValues(t, 1, calls.Load())
+		require.InDelta(t, 1, nodes[0].Stretch(), 0, "it stays a member")
+	})
+}
+
+func TestPaces_ReachAndLeaveAGatewayThatDrains(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, c *cluster) {
+		nodes := c.startAll(2)
+		leaving, staying := nodes[0], nodes[1]
+		leaving.Leave()
+		advance(10*time.Second + roundInterval/4)
+		staying.isRefused("a", time.Minute, 0)
+		leaving.isRefused("b", time.Minute, 0)
+		advance(pacesTime)
+		require.Positive(t, leaving.pacer.Paused("a", ""))
+		require.Positive(t, staying.pacer.Paused("b", ""))
+
+		leaving.isRefused("c", time.Minute, 0)
+		leaving.stop()
+		require.Positive(t, staying.pacer.Paused("c", ""))
+	})
+}
+
+func TestPaces_AreRefusedIfStaleOrTooLarge(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, c *cluster) {
+		nodes := c.startAll(2)
+		frozen, other := nodes[0], nodes[1]
+		var message paces
+		message.News.Pauses = make([]pacing.SharedPause, maxPaces+1)
+		message.News.Pauses[0] = pacing.SharedPause{Site: "shop", Left: time.Hour, Version: pacing.Version{Time: 1}}
+		require.Equal(t, http.StatusBadRequest, frozen.postPaces(other, message))
+
+		message.News.Pauses = message.News.Pauses[:1]
+		frozen.freeze()
+		advance(10 * time.Second)
+		require.Equal(t, http.StatusServiceUnavailable, frozen.postPaces(other, message))
+		require.Zero(t, frozen.pacer.Paused("shop", ""))
+
+		frozen.updateView()
+		advance(callTimeout)
+		require.Equal(t, http.StatusOK, frozen.postPaces(other, message))
+		require.Equal(t, pacing.MaxPause, frozen.pacer.Paused("shop", ""))
+	})
+}
+
+func TestReserve_SharesASlowdownEvenly(t *testing.T) {
+	t.Parallel()
+	for _, latency := range []time.Duration{time.Millisecond, 40 * time.Millisecond} {
+		for name, series := range map[string][]pacing.Kind{
+			"requests": {pacing.PlainRequest},
+			"tunnels":  {pacing.NewTunnel, pacing.FirstInTunnel},
+		} {
+			simulate(t, func(t *testing.T, c *cluster) {
+				c.latency = latency
+				nodes := c.startAll(3)
+				// The slowdown begins at 20 seconds, and narrows slowly.
+				nodes[0].isRefused("shop", time.Second, 10*time.Second)
+				advance(pacesTime)
+				var requests []pacing.Request
+				for _, kind := range series {
+					requests = append(requests, pacing.Request{Site: "shop", Kind: kind})
+				}
+				for _, n := range nodes {
+					n.crawl(1, requests...)
+				}
+				log := c.watch(45 * time.Second)
+				log.requireSpacing(t, 15*time.Second)
+				for _, n := range nodes {
+					require.Len(t, log.by(n), 1, "%s with a latency of %s", name, latency)
+				}
+			})
+		}
+	}
+}
