@@ -125,7 +125,8 @@ func TestChart_MountsCredentialsOnlyInWorker(t *testing.T) {
 	require.Equal(t, map[string]string{"worker": shared + workerOnly, "api": shared + tokens, "outside": shared},
 		mounts("--set", "together=false,outside.enabled=true"))
 	const logins = "/etc/egressfleet/secrets/squid-users /etc/egressfleet/secrets/tls-of-proxies "
-	require.Equal(t, map[string]string{"worker": shared + tokens + workerOnly, "gateway": shared + tokens + logins},
+	const withState = "/tmp /var/lib/egressfleet-gateway /etc/egressfleet/config "
+	require.Equal(t, map[string]string{"worker": shared + tokens + workerOnly, "gateway": withState + tokens + logins},
 		mounts("--set", "gateway.enabled=true"))
 }
 

@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 
@@ -82,6 +83,43 @@ func TestGateway_PodMatchesSettings(t *testing.T) {
 	account := gatewayObject[corev1.ServiceAccount](t, objects, "ServiceAccount")
 	require.Equal(t, account.Name, pod.ServiceAccountName)
 	require.Empty(t, account.Annotations, "the worker's annotations may grant a cloud identity")
+}
+
+func TestGateway_AloneKeepsStateInEmptyDir(t *testing.T) {
+	t.Parallel()
+	for _, set := range []string{"together=true", "together=false,outside.enabled=true", "config.gateway.stateDir=null"} {
+		objects := render(t, "together", "--set", "gateway.enabled=true,"+set)
+		files := writeConfigMap(t, objectsOfKind[corev1.ConfigMap](t, objects, "ConfigMap"))
+		var keepers []string
+		for _, d := range objectsOfKind[appsv1.Deployment](t, objects, "Deployment") {
+			dir := loadConfig(t, files, d).Gateway.StateDir
+			if dir == "" {
+				continue
+			}
+			keepers = append(keepers, d.Name)
+			pod := d.Spec.Template.Spec
+			require.Contains(t, pod.Containers[0].VolumeMounts, corev1.VolumeMount{Name: "gateway-state", MountPath: dir})
+			onDisk := corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: new(resource.MustParse("1Gi"))}}
+			require.Contains(t, pod.Volumes, corev1.Volume{Name: "gateway-state", VolumeSource: onDisk})
+		}
+		require.Equal(t, []string{"together-egressfleet-gateway"}, keepers, set)
+	}
+}
+
+func TestGateway_KeepsStateDirOfUser(t *testing.T) {
+	t.Parallel()
+	for value, want := range map[string]string{
+		`config={"gateway": {"stateDir": "/tmp/own"}}`:                         "/tmp/own",
+		`config={"gateway.stateDir": "/tmp/own"}`:                              "/tmp/own",
+		`env=[{"name": "EGRESSFLEET_GATEWAY_STATE_DIR", "value": "/tmp/own"}]`: "/tmp/own",
+		`config={"gateway": {"stateDir": ""}}`:                                 "",
+	} {
+		objects := render(t, "together", "--set", "gateway.enabled=true", "--set-json", value)
+		d := gatewayObject[appsv1.Deployment](t, objects, "Deployment")
+		files := writeConfigMap(t, objectsOfKind[corev1.ConfigMap](t, objects, "ConfigMap"))
+		require.Equal(t, want, loadConfig(t, files, d).Gateway.StateDir, value)
+		require.NotContains(t, mounted(&d), "/var/lib/egressfleet-gateway", value)
+	}
 }
 
 func TestGateway_ObjectsSelectItsPods(t *testing.T) {

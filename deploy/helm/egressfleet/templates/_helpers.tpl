@@ -65,6 +65,20 @@ podSelector:
   matchExpressions: [{key: app.kubernetes.io/component, operator: In, values: [worker, gateway]}]
 {{- end -}}
 
+{{/*
+Non-empty if the user's values have the setting gateway.KEY: nested in config, as a dotted key there, or as a variable
+in env. It takes "root", "key" and "variable". An empty string counts as set, and an empty list does not.
+*/}}
+{{- define "egressfleet.hasGatewaySetting" -}}
+{{- $config := .root.Values.config | default dict -}}
+{{- range list (dig .key nil ($config.gateway | default dict)) (dig (printf "gateway.%s" .key) nil $config) -}}
+{{- if or . (kindIs "string" .) -}}true{{- end -}}
+{{- end -}}
+{{- range .root.Values.env -}}
+{{- if eq .name $.variable -}}true{{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* Renders the shared worker.yaml. Each Deployment sets its roles through the environment. */}}
 {{- define "egressfleet.config" -}}
 installation: {{ required "installation is required; set it to a DNS label, one per Temporal namespace" .Values.installation | quote }}

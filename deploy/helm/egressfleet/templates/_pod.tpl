@@ -84,8 +84,19 @@ secrets:
 {{- end }}
 {{- end -}}
 
+{{/* The path of the emptyDir for a gateway's state. Empty for other Pods, and if the user has set gateway.stateDir. */}}
+{{- define "egressfleet.stateDir" -}}
+{{- $setting := dict "root" .root "key" "stateDir" "variable" "EGRESSFLEET_GATEWAY_STATE_DIR" -}}
+{{- if and .part.gateway (not (include "egressfleet.hasGatewaySetting" $setting)) -}}
+/var/lib/egressfleet-gateway
+{{- end -}}
+{{- end -}}
+
 {{- define "egressfleet.mounts" -}}
 - {name: tmp, mountPath: /tmp}
+{{- with include "egressfleet.stateDir" . }}
+- {name: gateway-state, mountPath: {{ . }}}
+{{- end }}
 - {name: config, mountPath: /etc/egressfleet/config, readOnly: true}
 {{- range (include "egressfleet.secrets" . | fromYaml).secrets }}
 - {name: {{ .volume }}, mountPath: /etc/egressfleet/{{ .path }}, readOnly: true}
@@ -94,6 +105,13 @@ secrets:
 
 {{- define "egressfleet.volumes" -}}
 - {name: tmp, emptyDir: {sizeLimit: 64Mi}}
+{{- if include "egressfleet.stateDir" . }}
+{{- /*
+The kubelet evicts a Pod that exceeds the limit, so it leaves room for the largest tables, and for the second copy that
+a save writes. The volume is on disk, because one in memory would count against the limit that sizes those tables.
+*/}}
+- {name: gateway-state, emptyDir: {sizeLimit: 1Gi}}
+{{- end }}
 - {name: config, configMap: {name: {{ include "egressfleet.fullname" .root }}}}
 {{- range (include "egressfleet.secrets" . | fromYaml).secrets }}
 # The worker rejects world-readable keys. It reads these through the Pod's fsGroup.

@@ -118,6 +118,10 @@ spec:
             # Not in worker.yaml, because an older image rejects an unknown key but only warns about a variable.
             - {name: EGRESSFLEET_GATEWAY_PEERS, value: "{{ $fullname }}-peers.{{ .Release.Namespace }}.svc:{{ .Values.gateway.port }}"}
             {{- end }}
+            {{- with include "egressfleet.stateDir" (dict "root" . "part" $part) }}
+            # Not in worker.yaml, because the directory has the last good settings for when that file is invalid.
+            - {name: EGRESSFLEET_GATEWAY_STATE_DIR, value: {{ . }}}
+            {{- end }}
             {{- include "egressfleet.temporal" . | nindent 12 }}
             {{- with .Values.env }}
             {{- toYaml . | nindent 12 }}
