@@ -72,7 +72,9 @@ gateway:
   service:
     type: ClusterIP
     annotations: {}
-    sessionAffinity: None # ClientIP keeps a client on one replica
+    # ClientIP keeps a client on one replica, so that its sticky ids hold. None spreads its connections over all
+    # replicas. Some load balancers, such as AWS's classic one, accept only None.
+    sessionAffinity: ClientIP
     externalTrafficPolicy: Local # preserves client addresses for config.gateway.sources; unused with ClusterIP
     loadBalancerSourceRanges: []
   resources: # the memory limit determines maxConnections, maxSessions and maxSites

@@ -146,6 +146,22 @@ func TestGateway_ObjectsSelectItsPods(t *testing.T) {
 	require.ElementsMatch(t, []string{"gateway", "gateway", "metrics"}, served)
 }
 
+func TestGateway_ServiceKeepsClientOnOnePod(t *testing.T) {
+	t.Parallel()
+	objects := render(t, "together", "--set", "gateway.enabled=true")
+	service := gatewayObject[corev1.Service](t, objects, "Service").Spec
+	require.Equal(t, corev1.ServiceAffinityClientIP, service.SessionAffinity)
+	files := writeConfigMap(t, objectsOfKind[corev1.ConfigMap](t, objects, "ConfigMap"))
+	cfg := loadConfig(t, files, gatewayObject[appsv1.Deployment](t, objects, "Deployment"))
+	affinity := time.Duration(*service.SessionAffinityConfig.ClientIP.TimeoutSeconds) * time.Second
+	require.Greater(t, affinity, cfg.Gateway.SessionTimeout)
+
+	objects = render(t, "together", "--set", "gateway.enabled=true,gateway.service.sessionAffinity=None")
+	service = gatewayObject[corev1.Service](t, objects, "Service").Spec
+	require.Equal(t, corev1.ServiceAffinityNone, service.SessionAffinity)
+	require.Nil(t, service.SessionAffinityConfig, "the API server rejects it with None")
+}
+
 func TestGateway_TakesListURLFromSecret(t *testing.T) {
 	t.Parallel()
 	objects := render(t, "together", "--set", "gateway.enabled=true,gateway.upstreamsURL.secret=vendor")

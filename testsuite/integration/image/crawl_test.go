@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// copies is the number of clients of each kind. The Service picks a Pod for each connection at random.
+	// copies is the number of clients of each kind. They have one address, so the Service sends them all to one Pod,
+	// and to another once that stops.
 	copies = 4
 	// thinkTime separates a client's requests. Go's client needs a moment to notice that a tunnel was
 	// closed with its last response; see docs/guides/gateway.md.

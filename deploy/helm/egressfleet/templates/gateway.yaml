@@ -17,6 +17,11 @@ spec:
   {{- with .Values.gateway.service }}
   type: {{ .type }}
   sessionAffinity: {{ .sessionAffinity }}
+  {{- if eq .sessionAffinity "ClientIP" }}
+  # The most that Kubernetes allows. It counts from a client's last new connection, whereas gateway.sessionTimeout counts
+  # from a sticky id's last request, which may come hours later on the same connection.
+  sessionAffinityConfig: {clientIP: {timeoutSeconds: 86400}}
+  {{- end }}
   {{- if ne .type "ClusterIP" }}
   externalTrafficPolicy: {{ .externalTrafficPolicy }}
   {{- end }}
