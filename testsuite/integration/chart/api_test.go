@@ -33,3 +33,17 @@ func TestAPI_PodsAcceptConnectionsWhileLeavingService(t *testing.T) {
 		require.Equal(t, want, sleeps, arg)
 	}
 }
+
+// The API's /readyz fails during an outage of Temporal, and its /healthz does not.
+func TestAPI_PodsNeedTemporalToJoinServiceButNotToStay(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"together", "apart"} {
+		d, _ := apiDeployment(t, render(t, name))
+		c := d.Spec.Template.Spec.Containers[0]
+		require.NotNil(t, c.StartupProbe, name)
+		require.Equal(t, "/readyz", c.StartupProbe.HTTPGet.Path, name)
+		require.Equal(t, "api", c.StartupProbe.HTTPGet.Port.StrVal, name)
+		require.Equal(t, "/healthz", c.ReadinessProbe.HTTPGet.Path, name)
+		require.Equal(t, c.LivenessProbe.HTTPGet, c.ReadinessProbe.HTTPGet, name)
+	}
+}

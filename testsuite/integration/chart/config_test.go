@@ -3,6 +3,7 @@
 package chart_test
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -164,7 +165,8 @@ func TestChart_SetsLimitsAndProbes(t *testing.T) {
 		if component == "api" {
 			port, scheme = "api", corev1.URISchemeHTTPS
 		}
-		for path, probe := range map[string]*corev1.Probe{"/healthz": c.LivenessProbe, "/readyz": c.ReadinessProbe} {
+		probes := map[string]*corev1.Probe{"/healthz": c.LivenessProbe, "/readyz": cmp.Or(c.StartupProbe, c.ReadinessProbe)}
+		for path, probe := range probes {
 			require.Equal(t, path, probe.HTTPGet.Path)
 			require.Equal(t, port, probe.HTTPGet.Port.StrVal, component)
 			require.Equal(t, scheme, probe.HTTPGet.Scheme, component)

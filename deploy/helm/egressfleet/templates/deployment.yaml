@@ -139,15 +139,27 @@ spec:
           lifecycle:
             preStop: {sleep: {seconds: {{ $preStop }}}}
           {{- end }}
-          {{- range $kind, $path := dict "livenessProbe" "/healthz" "readinessProbe" "/readyz" }}
+          {{- $probes := dict "livenessProbe" (dict "path" "/healthz" "period" 10 "failures" 6) }}
+          {{- if $part.api }}
+          {{- /*
+          The API's /readyz fails whenever Temporal is unreachable. As a readiness probe, it would empty the Service
+          just when "status" is needed. As a startup probe it must succeed only once, which still keeps a rollout from
+          replacing good Pods by ones that have never read the fleet.
+          */}}
+          {{- $_ := set $probes "startupProbe" (dict "path" "/readyz" "period" 5 "failures" 120) }}
+          {{- $_ := set $probes "readinessProbe" (dict "path" "/healthz" "period" 10 "failures" 3) }}
+          {{- else }}
+          {{- $_ := set $probes "readinessProbe" (dict "path" "/readyz" "period" 10 "failures" 3) }}
+          {{- end }}
+          {{- range $kind, $probe := $probes }}
           {{ $kind }}:
             httpGet:
-              path: {{ $path }}
+              path: {{ $probe.path }}
               port: {{ $part.api | ternary "api" "metrics" }}
               scheme: {{ and $part.api $.Values.api.tls.secret | empty | ternary "HTTP" "HTTPS" }}
-            periodSeconds: 10
+            periodSeconds: {{ $probe.period }}
             timeoutSeconds: 5
-            failureThreshold: {{ eq $kind "livenessProbe" | ternary 6 3 }}
+            failureThreshold: {{ $probe.failures }}
           {{- end }}
           securityContext:
             allowPrivilegeEscalation: false
