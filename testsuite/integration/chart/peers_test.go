@@ -3,6 +3,8 @@
 package chart_test
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -54,6 +56,17 @@ func TestPeers_SharedRateSuitsEveryRole(t *testing.T) {
 	for _, d := range objectsOfKind[appsv1.Deployment](t, objects, "Deployment") {
 		require.True(t, loadConfig(t, files, d).Gateway.SharedRate, d.Name)
 	}
+}
+
+// Helm's functions often take false for a missing value, and a missing sharedRate means true.
+func TestPeers_SharedRateCanBeTurnedOff(t *testing.T) {
+	t.Parallel()
+	objects := render(t, "everything", "--set", "config.gateway.sharedRate=false")
+	files := writeConfigMap(t, objectsOfKind[corev1.ConfigMap](t, objects, "ConfigMap"))
+	text, err := os.ReadFile(filepath.Join(files, "worker.yaml"))
+	require.NoError(t, err)
+	require.Contains(t, string(text), "sharedRate: false")
+	require.False(t, loadConfig(t, files, gatewayObject[appsv1.Deployment](t, objects, "Deployment")).Gateway.SharedRate)
 }
 
 func TestPeers_APIMountsCertificateWithoutKey(t *testing.T) {
