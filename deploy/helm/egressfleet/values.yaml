@@ -48,7 +48,8 @@ api:
     limits: {memory: 128Mi}
 
 # One proxy URL for the whole fleet; see docs/guides/gateway.md. Clients log in with a token from api.tokensFile.
-# Put other settings, such as accessLog or sources, under config.gateway.
+# Put its site rules and other settings under config.gateway, as in the example there. The replicas share each
+# site's rate and pauses, and the budgets. Each keeps its state in an emptyDir, unless config.gateway.stateDir is set.
 gateway:
   enabled: false
   replicas: 2
@@ -123,7 +124,7 @@ providers: []
 #     clusterRanges: [10.244.0.0/16]
 #     deniedTargets: [10.0.0.0/8, 100.64.0.0/10, 172.16.0.0/12, 192.168.0.0/16, "fc00::/7"]
 
-# Shared secrets, for cloudInit.secretRef, authRef and healthCheck.proxyAuthRef: docs/guides/secrets.md.
+# Shared secrets, for cloudInit.secretRef, authRef, tls and healthCheck.proxyAuthRef: docs/guides/secrets.md.
 cloudInitSecrets: [] # names
 # Secrets that only the proxies of one egressfleet namespace may use.
 namespaceSecrets: []
@@ -145,6 +146,14 @@ config: {}
 # maxConcurrentWorkflowTasks: 50
 # health: {target: "probe.example:443", fallbackTarget: "other.example:443"} # the proxies refuse tunnels to most other ports
 # log: {level: info, format: json}
+# gateway:
+#   # The rule of "egressfleet init --agent". Without any rule, the gateways ignore robots.txt and Retry-After.
+#   sites:
+#     - {match: "*", robots: obey, rate: 1/s, assetRate: 10/s, pauseStatus: [502, 503, 504], banStatus: [403]}
+#   identity: {agent: ShopBot} # your crawler's name in robots.txt
+#   siteWait: 2m # how long a request may wait for its turn at a site, or for an exit to return
+#   budgets: # the gateways stop using a provider whose budget is spent
+#     - {provider: hetzner, bytes: 500GB, per: month}
 
 # Extra environment variables for every container, such as OTEL_EXPORTER_OTLP_ENDPOINT. The API and the
 # gateway get them too, so put backend credentials in a provider's secret.

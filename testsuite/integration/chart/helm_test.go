@@ -47,7 +47,12 @@ func valueFiles(t *testing.T) map[string]string {
 // helm runs a command on the chart.
 func helm(t *testing.T, args ...string) (string, error) {
 	t.Helper()
-	args = append(args, repoPath(t, "deploy/helm/egressfleet"))
+	return helmOn(t, repoPath(t, "deploy/helm/egressfleet"), args...)
+}
+
+func helmOn(t *testing.T, chart string, args ...string) (string, error) {
+	t.Helper()
+	args = append(args, chart)
 	args = slices.Insert(args, 1, "--kube-version", kubernetesVersion) // first, so that a test can override it
 	cmd := exec.CommandContext(t.Context(), repoPath(t, "bin/helm"), args...)
 	var stderr bytes.Buffer

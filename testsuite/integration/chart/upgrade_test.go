@@ -44,21 +44,21 @@ func newOperator(t *testing.T) *operator {
 // runDocumented runs the page's only code block that contains substr.
 func (o *operator) runDocumented(substr string) {
 	o.t.Helper()
-	o.run(o.documented(substr))
+	o.run(documented(o.t, substr))
 }
 
-// documented returns the page's only code block that contains substr.
-func (o *operator) documented(substr string) string {
-	o.t.Helper()
-	page, err := os.ReadFile(repoPath(o.t, "docs/operations/helm.md"))
-	require.NoError(o.t, err)
+// documented returns the only code block of docs/operations/helm.md that contains substr.
+func documented(t *testing.T, substr string) string {
+	t.Helper()
+	page, err := os.ReadFile(repoPath(t, "docs/operations/helm.md"))
+	require.NoError(t, err)
 	var found []string
 	for _, block := range manual.Blocks(string(page)) {
 		if strings.Contains(block.Code, substr) {
 			found = append(found, block.Code)
 		}
 	}
-	require.Len(o.t, found, 1, "blocks of docs/operations/helm.md with %q", substr)
+	require.Len(t, found, 1, "blocks of docs/operations/helm.md with %q", substr)
 	return found[0]
 }
 
@@ -239,7 +239,7 @@ const (
 func TestChart_UpgradesAndRollsBackAsDocumented(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t)
-	o.writeValues(o.documented("installation:"))
+	o.writeValues(documented(t, "installation:"))
 	o.runDocumented("helm install")
 	o.upgrade(minimal)
 	initial := o.objects()
