@@ -43,7 +43,7 @@ func TestLoad_Defaults(t *testing.T) {
 		Gateway: config.Gateway{
 			Listen: config.Listen{Host: "127.0.0.1", Port: 8888}, UpstreamsScheme: "http", MaxHeaderBytes: 64 << 10,
 			HeaderTimeout: 10 * time.Second, IdleTimeout: 5 * time.Minute, SessionTimeout: 30 * time.Minute,
-			Sites: siterule.Rules{}, SiteWait: 30 * time.Second, SpareConnections: true,
+			Sites: siterule.Rules{}, SiteWait: 30 * time.Second, SpareConnections: true, SharedRate: true,
 			WakeTimeout: 30 * time.Second, MaxStale: time.Hour, ShutdownGrace: 30 * time.Second,
 			AttemptTimeout: 10 * time.Second, UpstreamsRefresh: 5 * time.Minute,
 		},
@@ -86,7 +86,7 @@ gateway:
   {host: 0.0.0.0, port: 5, tls: {certificate: g.crt, key: g.key}, upstreamsFile: list.txt, upstreamsScheme: socks5,
    upstreamsFormat: "host:port:user:password", sources: [10.0.0.0/8=a, "fd00::/8=b"], allowPrivateTargets: true,
    accessLog: true, maxConnections: 11, maxConnectionsPerToken: 12, maxSessions: 13, maxHeaderBytes: 2048,
-   sites: [{match: "*", rate: 0.5, banStatus: [403]}], siteWait: 10s, spareConnections: false,
+   sites: [{match: "*", rate: 0.5, banStatus: [403]}], siteWait: 10s, spareConnections: false, sharedRate: false,
    budgets: [{provider: aws, bytes: 500GB, per: month}],
    intercept: {certificate: ca.crt, key: ca.key, siteCA: sites.crt},
    siteRate: 0.5, headerTimeout: 1s, idleTimeout: 2s, sessionTimeout: 3s, maxStale: 4m, shutdownGrace: 5s,

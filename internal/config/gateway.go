@@ -113,7 +113,7 @@ func gatewaySettings() []setting {
 		},
 		{
 			keyPeers, "gateway-peers", "", "comma-separated HOST:PORT of all gateways; a name stands for all its " +
-				"addresses. They share pauses, bans, Crawl-delays and budgets, and the api role shows their traffic",
+				"addresses. They share rates, pauses, slowdowns, bans and budgets, and the api role shows their traffic",
 			func(c *Config, v string) error { return setPeers(&c.Gateway.Peers, v) },
 		},
 		{

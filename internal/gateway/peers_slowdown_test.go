@@ -98,6 +98,9 @@ func crawlThrough(d time.Duration, gateways ...*lab) []int {
 }
 
 func TestPeers_SlowDownAsOneGatewayDoes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates long crawls")
+	}
 	t.Parallel()
 	for name, c := range map[string]struct {
 		rules      string
@@ -113,7 +116,7 @@ func TestPeers_SlowDownAsOneGatewayDoes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			crawl := func(count int) (counts siteCounts, byGateway []int) {
-				simulatePeers(t, func(_ *testing.T, p *peerLab) {
+				simulatePeers(t, func(t *testing.T, p *peerLab) {
 					site := p.useLimitedSite(c.rules)
 					p.first.opts.SharedRate = !c.isUnshared
 					if c.temporal {
@@ -122,6 +125,10 @@ func TestPeers_SlowDownAsOneGatewayDoes(t *testing.T) {
 					a, b, c := p.startAll()
 					byGateway = crawlThrough(limitedCrawl, []*lab{a, b, c}[:count]...)
 					counts = site.take()
+					view := a.siteView()
+					if view.RateLimitSource == v1.RateSourceSlowdown {
+						require.True(t, view.RateLimitShared, "or the API would add up the gateways' rates")
+					}
 				})
 				return counts, byGateway
 			}
@@ -167,6 +174,9 @@ func TestPeers_ThatHaveTurnedPausesOffIgnoreAPause(t *testing.T) {
 
 // A report without a Retry-After leaves the length of the pause to each gateway.
 func TestPeers_ThatCarryNothingPauseNoLonger(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates long crawls")
+	}
 	t.Parallel()
 	for _, onlyTemporal := range []bool{false, true} {
 		simulatePeers(t, func(t *testing.T, p *peerLab) {
@@ -219,6 +229,9 @@ func TestPeers_KeepASlowdownThroughARollingRestart(t *testing.T) {
 }
 
 func TestPeers_KeepASlowdownWhileOneIsOutOfReach(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: simulates long crawls")
+	}
 	t.Parallel()
 	simulatePeers(t, func(t *testing.T, p *peerLab) {
 		site := p.useLimitedSite(rateOfOne)

@@ -23,7 +23,8 @@ func (g *Gateway) describeLimits(site *v1.SiteTraffic, grant *access.Grant, only
 	settings := g.settings.Load()
 	hasRate := s.Rule.Rate > 0 || s.Rule.AssetRate > 0 || settings.Limits.SiteRate > 0
 	site.RateLimit, site.RateLimitSource, site.RateLimitParent = s.RateLimit()
-	site.RateLimitShared = settings.SharedRate && hasRate
+	sharesSlowdown := g.opts.Peers != nil && site.RateLimitSource == v1.RateSourceSlowdown
+	site.RateLimitShared = (settings.SharedRate && hasRate) || sharesSlowdown
 	site.AssetRateLimit = s.AssetRateLimit()
 	site.Denied = s.Rule.DeniedBy != ""
 	site.ExitSelector = s.Rule.ExitsText

@@ -74,8 +74,8 @@ gateway:
     type: ClusterIP
     annotations: {}
     # ClientIP keeps a client on one replica, so that its sticky ids hold. None spreads its connections over all
-    # replicas. Some load balancers, such as AWS's classic one, accept only None.
-    sessionAffinity: ClientIP
+    # replicas. Empty is ClientIP, except for a LoadBalancer, because some, such as AWS's classic one, accept only None.
+    sessionAffinity: ""
     externalTrafficPolicy: Local # preserves client addresses for config.gateway.sources; unused with ClusterIP
     loadBalancerSourceRanges: []
   resources: # the memory limit determines maxConnections, maxSessions and maxSites

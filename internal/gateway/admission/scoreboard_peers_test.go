@@ -1,3 +1,5 @@
+//go:build tools
+
 package admission
 
 import (
@@ -9,10 +11,8 @@ import (
 )
 
 // TestScoreboard_ThreeGateways plays the rows through one gateway, and through three that get the requests in turn.
+// It is too slow for the gate, and runs in the suite "limits".
 func TestScoreboard_ThreeGateways(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: simulates long crawls")
-	}
 	t.Parallel()
 	// One share of errors is enough to try each kind of rule.
 	costs := slices.DeleteFunc(rowsOfCosts(), func(r row) bool { return !strings.Contains(r.name, " 5% ") })

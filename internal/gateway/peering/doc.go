@@ -1,5 +1,5 @@
 // Package peering lets the gateways in gateway.peers keep one delay, one rate and one budget together, and tell
-// each other of pauses and bans.
+// each other of pauses, slowdowns and bans.
 //
 // # Staying in touch
 //
@@ -7,6 +7,10 @@
 // exchange and its answer carry the counts of budgets that the other side lacks (usage.go). The answer also has the
 // pauses, unpauses, bans and lifts that the caller has not heard from that gateway (news.go). The gateways that accept
 // an exchange are the members of this gateway's view (view.go).
+//
+// # Keeping one pace
+//
+// What a gateway learns about a site's pace does not wait for the next exchange. It calls each member at once (paces.go).
 //
 // # Taking turns
 //

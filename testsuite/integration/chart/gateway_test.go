@@ -156,10 +156,12 @@ func TestGateway_ServiceKeepsClientOnOnePod(t *testing.T) {
 	affinity := time.Duration(*service.SessionAffinityConfig.ClientIP.TimeoutSeconds) * time.Second
 	require.Greater(t, affinity, cfg.Gateway.SessionTimeout)
 
-	objects = render(t, "together", "--set", "gateway.enabled=true,gateway.service.sessionAffinity=None")
-	service = gatewayObject[corev1.Service](t, objects, "Service").Spec
-	require.Equal(t, corev1.ServiceAffinityNone, service.SessionAffinity)
-	require.Nil(t, service.SessionAffinityConfig, "the API server rejects it with None")
+	for _, value := range []string{"sessionAffinity=None", "type=LoadBalancer"} {
+		objects = render(t, "together", "--set", "gateway.enabled=true,gateway.service."+value)
+		service = gatewayObject[corev1.Service](t, objects, "Service").Spec
+		require.Equal(t, corev1.ServiceAffinityNone, service.SessionAffinity, value)
+		require.Nil(t, service.SessionAffinityConfig, "the API server rejects it with None")
+	}
 }
 
 func TestGateway_TakesListURLFromSecret(t *testing.T) {

@@ -5,7 +5,8 @@ package upgrade
 import (
 	"fmt"
 	"net/http"
-	"strings"
+	"net/http/httptest"
+	"net/http/httputil"
 	"sync"
 	"syscall"
 	"testing"
@@ -16,7 +17,6 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
-	"github.com/egressfleet/egressfleet/testsuite/harness/testexit"
 	"github.com/egressfleet/egressfleet/testsuite/harness/testsite"
 )
 
@@ -25,7 +25,8 @@ func TestUpgrade_PeersOfTwoReleasesShareRatesAndPauses(t *testing.T) {
 	t.Parallel()
 	forReleasesSince(t, firstWithSharedPauses, func(t *testing.T, from release) {
 		const siteCount, requests, spacing = 8, 4, 500 * time.Millisecond
-		exit := testexit.StartStub(t)
+		exit := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(*httputil.ProxyRequest) {}})
+		t.Cleanup(exit.Close)
 		var gateways []*fleettest.Gateway
 		for _, bin := range []string{from.build(t), fleettest.Programs()} {
 			f := fleettest.NewLocalWithoutTemporal(t)
@@ -73,13 +74,14 @@ func TestUpgrade_PeersOfTwoReleasesShareRatesAndPauses(t *testing.T) {
 			require.Equal(t, http.StatusTooManyRequests, fetch(refused, sites[i], "pause=600"))
 			other := gateways[1-i]
 			other.WaitUntil(func() bool {
-				var traffic v1.Traffic
-				return other.API.GetJSON("/v1/sites?site="+sites[i].IP, &traffic) && !traffic.Sites[0].PausedUntil.IsZero()
+				var traffic v1.Statistics
+				hasAnswered := other.API.GetJSON("/v1/sites?site="+sites[i].IP, &traffic)
+				return hasAnswered && time.Until(traffic.Sites[0].PausedUntil) > time.Minute
 			})
 		}
 		for _, g := range gateways {
 			require.NoError(t, g.Stop(syscall.SIGTERM))
-			require.NotContains(t, strings.ToLower(g.Log.String()), "cannot share limits")
+			require.NotContains(t, g.Log.String(), "cannot share limits")
 		}
 	})
 }

@@ -16,7 +16,7 @@ gateway:
   identity: {secret: egressfleet-identity}
   intercept: {secret: egressfleet-ca, siteCAKey: sites.crt}
   shutdownGraceSeconds: 120
-  service: {type: LoadBalancer, sessionAffinity: None, loadBalancerSourceRanges: [203.0.113.0/24]}
+  service: {type: LoadBalancer, sessionAffinity: ClientIP, loadBalancerSourceRanges: [203.0.113.0/24]}
 config:
   gateway: {accessLog: true, sources: [203.0.113.8/29=browsers]}
 namespaceSecrets: [{namespace: shop, name: probe, secret: shop-probe}]

@@ -16,8 +16,10 @@ metadata:
 spec:
   {{- with .Values.gateway.service }}
   type: {{ .type }}
-  sessionAffinity: {{ .sessionAffinity }}
-  {{- if eq .sessionAffinity "ClientIP" }}
+  {{- /* A load balancer that refuses affinity would stop following the Service's changes. */}}
+  {{- $affinity := .sessionAffinity | default (eq .type "LoadBalancer" | ternary "None" "ClientIP") }}
+  sessionAffinity: {{ $affinity }}
+  {{- if eq $affinity "ClientIP" }}
   # The most that Kubernetes allows. It counts from a client's last new connection, whereas gateway.sessionTimeout counts
   # from a sticky id's last request, which may come hours later on the same connection.
   sessionAffinityConfig: {clientIP: {timeoutSeconds: 86400}}
