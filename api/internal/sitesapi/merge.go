@@ -105,8 +105,8 @@ func mergeSite(parts []v1.SiteTraffic, order sitestats.Order, limit int) v1.Site
 	return merged
 }
 
-// slower returns the slower of two slowdowns, either of which may be nil. A gateway that has only heard of a pause may not
-// know the status, so that may come from the other.
+// slower returns the slower of two slowdowns, either of which may be nil. A gateway that has only heard of a pause may
+// not know the status, so that may come from the other.
 func slower(a, b *v1.Slowdown) *v1.Slowdown {
 	if a == nil || b == nil {
 		return cmp.Or(a, b)

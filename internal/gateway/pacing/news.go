@@ -12,8 +12,8 @@ import (
 // They tell the present state, not the events that led to it. News can therefore be lost, repeated or reordered, and a
 // gateway that has just started needs only one message.
 
-// News travels between gateways, so its fields must keep their meaning. Its times are relative to the moment of sending,
-// so clocks need not agree.
+// News travels between gateways, so its fields must keep their meaning. Its times are relative to the moment of
+// sending, so clocks need not agree.
 type News struct {
 	Pauses        []SharedPause         `json:"pauses,omitempty"`
 	ResponseTimes []SharedResponseTimes `json:"responseTimes,omitempty"`
@@ -104,8 +104,8 @@ func (p *Pacer) Hear(news News, takePause func(SharedPause)) {
 	}
 }
 
-// Version orders the states that different gateways give one value. Every gateway agrees on the order, and a state comes
-// after the one that it was made from, whatever the clocks say.
+// Version orders the states that different gateways give one value. Every gateway agrees on the order, and a state
+// comes after the one that it was made from, whatever the clocks say.
 type Version struct {
 	Time    int64  `json:"time"` // roughly in Unix nanoseconds
 	Gateway string `json:"gateway,omitempty"`

@@ -10,11 +10,11 @@ import (
 // This file keeps one pause and one slowdown for all gateways.
 //
 // The gateway that meets a refusal decides what follows, as one on its own would, and the others adopt the result. If
-// each drew its own conclusions, they would drift apart, and one that carries none of the site's pages would see nothing
-// but refusals.
+// each drew its own conclusions, they would drift apart, and one that carries none of the site's pages would see
+// nothing but refusals.
 //
-// The decision depends on how many requests the site has served since the last one, through any gateway. So each gateway
-// also tells what it has counted (Tally), and the others add that to their copies.
+// The decision depends on how many requests the site has served since the last one, through any gateway. So each
+// gateway also tells what it has counted (Tally), and the others add that to their copies.
 
 // replica is what a pause needs to be shared. It is the zero value on a gateway without peers.
 type replica struct {

@@ -10,7 +10,8 @@
 //
 // # Keeping one pace
 //
-// What a gateway learns about a site's pace does not wait for the next exchange. It calls each member at once (paces.go).
+// What a gateway learns about a site's pace does not wait for the next exchange. It calls each member at once
+// (paces.go).
 //
 // # Taking turns
 //

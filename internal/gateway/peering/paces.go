@@ -77,8 +77,10 @@ func (g *Group) memberIDs() map[*client]string {
 // keepInformed calls the member at an address whenever there is news, until wake is closed. After a failure, the next
 // change or round wakes it again.
 func (g *Group) keepInformed(ctx context.Context, c *client, wake <-chan struct{}) {
-	for sleep.For(ctx, minPacesGap) == nil {
-		if hasMore := g.sendPaces(ctx, c, g.memberIDs()[c]); hasMore {
+	for ctx.Err() == nil {
+		hasMore := g.sendPaces(ctx, c, g.memberIDs()[c])
+		_ = sleep.For(ctx, minPacesGap) // the loop checks ctx
+		if hasMore {
 			continue
 		}
 		var askAgain <-chan time.Time

@@ -53,11 +53,13 @@ func TestPaces_ArriveAtOnceWhileAnotherGatewayHangs(t *testing.T) {
 	simulate(t, func(t *testing.T, c *cluster) {
 		nodes := c.startAll(3)
 		nodes[2].freeze()
+		advance(roundInterval / 20) // which keeps the pauses apart from the rounds
 		for i := range 20 {
 			site := fmt.Sprint("shop", i)
 			nodes[0].isRefused(site, time.Second, 0)
+			advance(2 * c.latency)
+			require.InDelta(t, time.Second, nodes[1].pacer.Paused(site, ""), float64(2*c.latency))
 			advance(pacesTime)
-			require.InDelta(t, time.Second-pacesTime, nodes[1].pacer.Paused(site, ""), float64(2*c.latency))
 		}
 	})
 }
@@ -193,4 +195,31 @@ func TestReserve_SharesASlowdownEvenly(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A field that is renamed or removed would be lost on its way through these types.
+func TestPaces_KeepTheirWireFormat(t *testing.T) {
+	t.Parallel()
+	requireRoundTrip[paces](t, `{"through": 1, "asks": true, "heard": 2, "news": {
+		"pauses": [{
+			"site": "shop", "exit": "a", "version": {"time": 3, "gateway": "g"}, "left": -4, "length": 5, "backoff": 6,
+			"counts": {"started": 7, "served": 8, "unreported": 9}, "tallies": {"g": {"served": 1, "revision": 2}},
+			"spacing": 1, "usual": 2, "halfLife": 3, "progress": 4, "demanded": 5, "since": 0, "status": 429,
+			"hasServed": true, "seriesBegan": 1, "seriesServedBefore": 2, "seriesSteps": 3, "seriesRepeats": 4,
+			"seriesIsError": true, "recordBegan": 1, "recordServed": 2, "recordSpacing": 3,
+			"recentServed": 1.5, "recentSeries": 2.5, "page": 1, "pageRefusals": 2, "pageFirstRefused": 3}],
+		"responseTimes": [{
+			"site": "shop", "scope": "shop", "level": 1, "assets": true, "noted": 2,
+			"latest": [{"version": {"time": 3}, "took": 4, "path": 5}]}]}}`)
+	requireRoundTrip[pacing.Claim](t, `{"site": "shop", "length": 1, "within": 2,
+		"slowed": {"site": "shop", "afterRefusals": 3, "forResponseTime": 4, "skipsLine": true}}`)
+}
+
+func requireRoundTrip[T paces | pacing.Claim](t *testing.T, text string) {
+	t.Helper()
+	var message T
+	require.NoError(t, json.Unmarshal([]byte(text), &message))
+	again, err := json.Marshal(message)
+	require.NoError(t, err)
+	require.JSONEq(t, text, string(again))
 }
