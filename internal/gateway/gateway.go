@@ -156,8 +156,11 @@ func New(opts Options) *Gateway {
 	return g
 }
 
-// Ready reports whether the gateway accepts clients and knows its upstreams. An empty fleet is ready.
-func (g *Gateway) Ready() bool { return !g.stopping.Load() && g.balancer.Ready() }
+// Ready reports whether the gateway accepts clients, knows its upstreams and has heard from its peers. An empty fleet
+// is ready.
+func (g *Gateway) Ready() bool {
+	return !g.stopping.Load() && g.balancer.Ready() && g.opts.Peers.IsReady()
+}
 
 // HasList reports whether the whole list of upstreams is in use, or there is none.
 func (g *Gateway) HasList() bool { return g.balancer.HasList() }

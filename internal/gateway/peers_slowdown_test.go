@@ -296,3 +296,33 @@ func TestPeers_JudgeASlowSiteByAllItsResponses(t *testing.T) {
 		require.Less(t, timeOfOneEach("/8s"), 3*time.Second+8*time.Second, "once it is quick again")
 	})
 }
+
+func TestPeers_FollowAQuickResponseAtTheRulesRate(t *testing.T) {
+	t.Parallel()
+	simulatePeers(t, func(t *testing.T, p *peerLab) {
+		p.useSite(rateOfOne, takesAsAsked)
+		a, b, c := p.startAll()
+		a.getEach("/20s", "/21s", "/22s", "/23s", "/24s")
+		b.get("/1ms", "")
+		for _, l := range []*lab{c, a, b, c} {
+			advance(clientLatency)
+			require.Less(t, l.getAtOnce(1, "/1ms"), 2*time.Second)
+		}
+	})
+}
+
+func TestPeers_ThatHaveJustStartedSendNothingDuringAPause(t *testing.T) {
+	t.Parallel()
+	simulatePeers(t, func(t *testing.T, p *peerLab) {
+		p.useSite(pausesOnly, refusesFirst("429 \r\nRetry-After: 600"))
+		a, b, _ := p.startAll()
+		a.get("/", "")
+		b.stopAndWait()
+		advance(time.Second / 2)
+		b = p.start(1)
+		require.False(t, b.Ready())
+		b.get("/", "")
+		require.Len(t, p.exits[0].received(), 1)
+		require.True(t, b.Ready())
+	})
+}

@@ -109,7 +109,7 @@ func (cal *Calendar) Book(gateway string, c Claim) (wait time.Duration, booked b
 	}
 
 	wanted := entry{gateway: gateway, kind: c.Kind, opens: now.Add(c.After)}
-	gaps := cal.gapsOf(c)
+	gaps := cal.gapsOf(c, now)
 	if c.MayWaitInLine() {
 		if wait, mustWait := cal.standInLine(wanted, c, gaps, now); mustWait {
 			return wait, false

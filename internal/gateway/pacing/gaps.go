@@ -30,6 +30,9 @@ type Slowed struct {
 	AfterRefusals time.Duration `json:"afterRefusals,omitempty"`
 	// ForResponseTime is the stretched rate of a slow site, which only the requests that it holds back keep.
 	ForResponseTime time.Duration `json:"forResponseTime,omitempty"`
+	// QuickStart is how long ago a request began that the site has answered quickly. ForResponseTime need not be kept
+	// from it, or from earlier ones. It is 0 if there is none.
+	QuickStart time.Duration `json:"quickStart,omitempty"`
 	// SkipsLine is set for a request that is already under way.
 	SkipsLine bool `json:"skipsLine,omitempty"`
 }
@@ -50,6 +53,11 @@ func (p *Pacer) slowed(t *Turn, now time.Time) Slowed {
 	}
 	if t.strictestRate().shared {
 		s.ForResponseTime = p.slowSpacing(t, now)
+	}
+	if s.ForResponseTime > 0 {
+		if start := p.responseTimes.get(t.responseKey()).quickStart; !start.IsZero() {
+			s.QuickStart = now.Sub(start)
+		}
 	}
 	if s.spacing() == 0 {
 		return Slowed{}
@@ -75,14 +83,18 @@ type gap struct {
 }
 
 // gapsOf needs the lock.
-func (cal *Calendar) gapsOf(c Claim) (gaps []gap) {
-	add := func(key gapKey, spacing time.Duration) {
-		if spacing > 0 {
-			gaps = append(gaps, gap{key: key, spacing: spacing, taken: cal.slowed.get(key).spacedBy(spacing)})
-		}
+func (cal *Calendar) gapsOf(c Claim, now time.Time) (gaps []gap) {
+	if spacing := c.Slowed.AfterRefusals; spacing > 0 {
+		key := gapKey{site: c.Slowed.Site}
+		gaps = append(gaps, gap{key: key, spacing: spacing, taken: cal.slowed.get(key).spacedBy(spacing)})
 	}
-	add(gapKey{site: c.Slowed.Site}, c.Slowed.AfterRefusals)
-	add(gapKey{site: c.Slowed.Site, forResponseTime: true, assets: c.Assets}, c.Slowed.ForResponseTime)
+	if spacing := c.Slowed.ForResponseTime; spacing > 0 {
+		key := gapKey{site: c.Slowed.Site, forResponseTime: true, assets: c.Assets}
+		taken := slices.DeleteFunc(cal.slowed.get(key).spacedBy(spacing), func(e entry) bool {
+			return c.Slowed.QuickStart > 0 && now.Sub(e.opens) >= c.Slowed.QuickStart
+		})
+		gaps = append(gaps, gap{key: key, spacing: spacing, taken: taken})
+	}
 	return gaps
 }
 

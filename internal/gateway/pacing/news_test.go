@@ -185,3 +185,41 @@ func TestCalendar_BooksASlowedSiteInLineAndAtTheLastMoment(t *testing.T) {
 		require.True(t, book("c", 2*time.Second), "b has stopped asking")
 	})
 }
+
+// latePeers answer after a window has closed, for as long as its slack is small.
+type latePeers struct{ lengths chan time.Duration }
+
+func (latePeers) Stretch() float64 { return 1 }
+
+func (l latePeers) Reserve(c Claim) Window {
+	l.lengths <- c.Length
+	w := idlePeers{}.Reserve(c)
+	<-time.After(2 * minSlack)
+	return w
+}
+
+func TestAcquire_WidensItsWindowsAfterMissingOne(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		peers := latePeers{lengths: make(chan time.Duration, 10)}
+		p := NewShared("a", peers)
+		r := Request{Site: "shop", Limits: Limits{Rates: rateOf(100), SharedRate: true}}
+		for _, step := range []struct {
+			idle    time.Duration
+			lengths []time.Duration
+		}{
+			{0, []time.Duration{minSlack, busySlack}},
+			{busyFor / 2, []time.Duration{busySlack}},
+			{busyFor / 2, []time.Duration{minSlack, busySlack}},
+		} {
+			<-time.After(step.idle)
+			turn, err := p.Acquire(t.Context(), r, inAnHour())
+			require.NoError(t, err)
+			turn.Release()
+			require.Len(t, peers.lengths, len(step.lengths))
+			for _, want := range step.lengths {
+				require.Equal(t, want, <-peers.lengths)
+			}
+		}
+	})
+}

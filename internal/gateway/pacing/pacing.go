@@ -102,8 +102,9 @@ func (r *Request) isLimited() bool {
 type Pacer struct {
 	lastOverAt  atomic.Pointer[time.Time] // the latest pause.overAt; nil before the first pause
 	nextUnpause atomic.Pointer[chan struct{}]
-	peers       Peers  // nil for a gateway on its own
-	id          string // tells this gateway from its peers
+	hold        atomic.Pointer[chan struct{}] // nil unless HoldTurns is in force
+	peers       Peers                         // nil for a gateway on its own
+	id          string                        // tells this gateway from its peers
 
 	mu       sync.Mutex
 	queues   map[string]*queue // of the domains with a turn that is held or awaited
@@ -114,9 +115,10 @@ type Pacer struct {
 	pauses   table[pauseKey, pause]
 	unpaused table[string, unpausedAt] // by site
 
-	responseTimes table[responseKey, responseTimes]
-	refusedPages  *lru.Cache[pageKey, refusedPage]
-	log           changeLog
+	responseTimes  table[responseKey, responseTimes]
+	refusedPages   *lru.Cache[pageKey, refusedPage]
+	log            changeLog
+	missedWindowAt time.Time // see slack
 
 	maxRemembered int // see SetMaxSites
 	lastFull      time.Time
@@ -135,9 +137,27 @@ func NewShared(id string, peers Peers) *Pacer {
 	return p
 }
 
+// HoldTurns makes Acquire wait, whatever its deadline, until release is called. It is for the first moments of a process,
+// which has no tunnel yet.
+func (p *Pacer) HoldTurns() (release func()) {
+	hold := make(chan struct{})
+	p.hold.Store(&hold)
+	return sync.OnceFunc(func() {
+		p.hold.Store(nil)
+		close(hold)
+	})
+}
+
 // Acquire waits for a turn, which the caller must release or cancel. Its error is that of ctx, ErrOutdated, or a
 // *TimeoutError at the deadline or for a pause that r does not wait out.
 func (p *Pacer) Acquire(ctx context.Context, r Request, deadline time.Time) (*Turn, error) {
+	if hold := p.hold.Load(); hold != nil {
+		select {
+		case <-*hold:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
 	if !r.isLimited() && p.allPausesOver() {
 		return nil, nil //nolint:nilnil // see Turn
 	}
@@ -274,6 +294,7 @@ func (p *Pacer) wait(t *Turn, now time.Time) (longest time.Duration, cause obsta
 
 // book enters t in the schedules of its rates, its delay and the site's slowdown.
 func (p *Pacer) book(t *Turn, now time.Time) {
+	p.useWindow(t, now)
 	for i := range t.rates {
 		t.rates[i].book(&p.rates, t.kind, now, p.spacing(t.rates[i]))
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/timing"
 )
 
 // This file lowers the rate of a site that is slow to answer.
@@ -48,6 +50,9 @@ type responseTimes struct {
 
 	// lastStart is when the latest turn began. It is zero if that turn was cancelled, or has had a quick response.
 	lastStart time.Time
+	// quickStart is the latest start that had a quick response before this gateway's next. Peers need it, because they
+	// count the spacing from each other's starts too.
+	quickStart time.Time
 	// heldBackFrom is the spacing of the rate under which a turn has last waited. It is 0 if none has since the site
 	// became slow.
 	heldBackFrom time.Duration
@@ -95,6 +100,14 @@ func (r *responseTimes) add(response responseTime, now time.Time) {
 	r.latest[keptResponseTimes-1] = response
 	r.notedAt = now
 	r.judge(now)
+}
+
+// noteQuickStart lets the turn after a start follow at the rule's own rate.
+func (r *responseTimes) noteQuickStart(start time.Time) {
+	r.quickStart = timing.Latest(r.quickStart, start)
+	if !r.lastStart.After(r.quickStart) {
+		r.lastStart = time.Time{}
+	}
 }
 
 // judge brings the other fields up to date with latest.
@@ -175,15 +188,14 @@ func (t *Turn) NoteResponseTime(took time.Duration) {
 	defer p.mu.Unlock()
 	now := time.Now()
 	isQuick := took <= quickResponse
-	if isQuick {
-		// After a stall of a minute, the three quick responses that end the slowdown would otherwise take another.
-		p.cancelAtSlowSite(t, now)
-	}
-
 	key := t.responseKey()
 	r, found := p.responseTimesOf(t, now)
 	if !found && (isQuick || p.responseTimes.waitForRoom(key, p.maxRemembered, now) > 0) {
 		return
+	}
+	if isQuick && r.lastStart.Equal(t.grantedAt) {
+		// After a stall of a minute, the three quick responses that end the slowdown would otherwise take another.
+		r.noteQuickStart(t.grantedAt)
 	}
 	previous := p.responseTimes.get(key).latest[keptResponseTimes-1]
 	r.add(responseTime{took: took, path: t.path, version: previous.version.next(p.id, now)}, now)

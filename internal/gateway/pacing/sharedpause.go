@@ -222,6 +222,9 @@ func (p *pause) bookForPeers(starts int, now time.Time) {
 	}
 }
 
+// maxStagger is far longer than news takes, so two gateways rarely choose the same moment.
+const maxStagger = 250 * time.Millisecond
+
 // waitAtExit is pause.wait for the pause of an exit.
 //
 // With peers, each gateway waits a little longer, by an amount that changes with every start. Otherwise they would all
@@ -231,7 +234,7 @@ func (p *Pacer) waitAtExit(last pause, kind Kind, now time.Time) time.Duration {
 		return last.wait(kind, now)
 	}
 	chance := float64(hashOf(strconv.Itoa(last.counts.Started), p.id)) / math.MaxUint64
-	stagger := time.Duration(chance * float64(slackFor(last.slowdown.spacing)))
+	stagger := time.Duration(chance * float64(min(last.slowdown.spacing/4, maxStagger)))
 	return last.wait(kind, now.Add(-stagger))
 }
 

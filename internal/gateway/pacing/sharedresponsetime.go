@@ -16,8 +16,9 @@ type SharedResponseTimes struct {
 	Level  int    `json:"level,omitempty"`
 	Assets bool   `json:"assets,omitempty"`
 
-	Latest []SharedResponseTime `json:"latest"`
-	Noted  age                  `json:"noted"`
+	Latest     []SharedResponseTime `json:"latest"`
+	Noted      age                  `json:"noted"`
+	QuickStart age                  `json:"quickStart,omitempty"`
 }
 
 // SharedResponseTime is that of one request.
@@ -32,6 +33,7 @@ func (p *Pacer) shareResponseTimes(key responseKey, now time.Time) SharedRespons
 	r := p.responseTimes.get(key)
 	s := SharedResponseTimes{Site: key.site, Scope: key.rate.scope, Level: key.rate.level, Assets: key.rate.assets}
 	s.Noted = ageOf(r.notedAt, now)
+	s.QuickStart = ageOf(r.quickStart, now)
 	for _, response := range r.latest {
 		if response.version != (Version{}) {
 			s.Latest = append(s.Latest, SharedResponseTime{Version: response.version, Took: response.took, Path: response.path})
@@ -59,6 +61,7 @@ func (p *Pacer) hearResponseTimes(s SharedResponseTimes) {
 
 	r.latest = merged
 	r.notedAt = timing.Latest(r.notedAt, timeOf(s.Noted, now))
+	r.noteQuickStart(timeOf(s.QuickStart, now))
 	r.judge(now)
 	// The sender tells every other gateway itself. But one that starts later must hear of the site from any of them.
 	if r.position == 0 {

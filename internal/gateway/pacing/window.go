@@ -12,7 +12,11 @@ const (
 	MaxBurst = 200 * time.Millisecond
 	// A window stays open after its last start is due, because timers fire late. That slack is a twentieth of the
 	// spacing, within these bounds. It slows a site only when the next window is another gateway's.
-	minSlack, maxSlack = 25 * time.Millisecond, 250 * time.Millisecond
+	minSlack, maxSlack = 5 * time.Millisecond, 250 * time.Millisecond
+	// On a busy machine, timers fire later than minSlack. So for busyFor after a gateway has missed a window, its slack
+	// is at least busySlack. So is that of a window for several starts, which later turns may fill. For every single
+	// start, it would cost a fifth of a rate of ten a second.
+	busySlack, busyFor = 25 * time.Millisecond, time.Minute
 	// reserveAhead is how long before a turn is due its window is reserved, so that the round trip does not lower the
 	// rate. A window that was reserved much earlier would often lapse, or outlast a pause that is lifted.
 	reserveAhead = 250 * time.Millisecond
@@ -79,6 +83,7 @@ func (p *Pacer) windowKey(t *Turn, now time.Time) windowKey {
 // window is the latest Window of a key.
 type window struct {
 	Window
+	isUsed bool
 	asking bool      // for the next one
 	askAt  time.Time // set if nothing was free
 }
@@ -132,11 +137,29 @@ func (p *Pacer) claim(t *Turn, wait time.Duration, turns int, within time.Durati
 	}
 	spacing := max(p.spacing(t.strictestRate()), c.Spacing())
 	furtherStarts := min(time.Duration(turns-1), MaxBurst/spacing)
-	c.Length = furtherStarts*spacing + slackFor(spacing)
+	c.Length = furtherStarts*spacing + p.slack(spacing, furtherStarts > 0, now)
 	return c
 }
 
-func slackFor(spacing time.Duration) time.Duration { return min(max(spacing/20, minSlack), maxSlack) }
+func (p *Pacer) slack(spacing time.Duration, isForBurst bool, now time.Time) time.Duration {
+	least := minSlack
+	if isForBurst || now.Sub(p.missedWindowAt) < busyFor {
+		least = busySlack
+	}
+	return min(max(spacing/20, least), maxSlack)
+}
+
+// useWindow records that t starts, in case it has a window.
+func (p *Pacer) useWindow(t *Turn, now time.Time) {
+	if !p.isShared(t, now) {
+		return
+	}
+	key := p.windowKey(t, now)
+	if w := p.windows.get(key); w.includes(now) {
+		w.isUsed = true
+		p.windows.set(key, w)
+	}
+}
 
 // asideForWindow returns how long other turns may pass t while it waits for its window.
 //
@@ -209,9 +232,12 @@ func (q *queue) reserveWindow(t *Turn, wait time.Duration, now time.Time) {
 			lastTimeout = timing.Latest(lastTimeout, s.waiting[len(s.waiting)-1].timesOutAt)
 		}
 	}
+	current := p.windows.get(key)
+	if !current.isUsed && !current.Closes.IsZero() && now.After(current.Closes) {
+		p.missedWindowAt = current.Closes
+	}
 	claim := p.claim(t, wait, turns, lastTimeout.Sub(now), now)
 
-	current := p.windows.get(key)
 	current.asking = true
 	p.windows.set(key, current)
 	go func() {

@@ -13,6 +13,8 @@
 // What a gateway learns about a site's pace does not wait for the next exchange. It calls each member at once
 // (paces.go).
 //
+// A gateway that starts asks for all of that before it grants a turn, or is ready (catchup.go).
+//
 // # Taking turns
 //
 // Each site has one owner among the members, by rendezvous hashing. A gateway with a waiting turn reserves a window in

@@ -79,6 +79,7 @@ func (g *Group) memberIDs() map[*client]string {
 func (g *Group) keepInformed(ctx context.Context, c *client, wake <-chan struct{}) {
 	for ctx.Err() == nil {
 		hasMore := g.sendPaces(ctx, c, g.memberIDs()[c])
+		g.noteProgress()
 		_ = sleep.For(ctx, minPacesGap) // the loop checks ctx
 		if hasMore {
 			continue

@@ -209,10 +209,10 @@ func TestPaces_KeepTheirWireFormat(t *testing.T) {
 			"seriesIsError": true, "recordBegan": 1, "recordServed": 2, "recordSpacing": 3,
 			"recentServed": 1.5, "recentSeries": 2.5, "page": 1, "pageRefusals": 2, "pageFirstRefused": 3}],
 		"responseTimes": [{
-			"site": "shop", "scope": "shop", "level": 1, "assets": true, "noted": 2,
+			"site": "shop", "scope": "shop", "level": 1, "assets": true, "noted": 2, "quickStart": 1,
 			"latest": [{"version": {"time": 3}, "took": 4, "path": 5}]}]}}`)
 	requireRoundTrip[pacing.Claim](t, `{"site": "shop", "length": 1, "within": 2,
-		"slowed": {"site": "shop", "afterRefusals": 3, "forResponseTime": 4, "skipsLine": true}}`)
+		"slowed": {"site": "shop", "afterRefusals": 3, "forResponseTime": 4, "quickStart": 5, "skipsLine": true}}`)
 }
 
 func requireRoundTrip[T paces | pacing.Claim](t *testing.T, text string) {
@@ -222,4 +222,38 @@ func requireRoundTrip[T paces | pacing.Claim](t *testing.T, text string) {
 	again, err := json.Marshal(message)
 	require.NoError(t, err)
 	require.JSONEq(t, text, string(again))
+}
+
+func TestCatchUp_WaitsOnlyForAGatewayThatMayStillAnswer(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		other             func(*cluster)
+		turnsAfter, ready time.Duration
+	}{
+		"is down": {other: func(*cluster) {}},
+		"hangs":   {other: func(c *cluster) { c.start(2).freeze() }, turnsAfter: callTimeout, ready: callTimeout},
+		"is old":  {other: func(c *cluster) { c.start(2).failPaces(http.StatusNotFound) }},
+		"does not list it": {
+			other: func(c *cluster) {
+				c.start(2, func(o *Options) { o.List.Entries = []string{address(2)} })
+			},
+			turnsAfter: holdTurnsFor, ready: unreadyFor,
+		},
+	} {
+		simulate(t, func(t *testing.T, c *cluster) {
+			const margin = float64(roundInterval / 2)
+			c.list(1, 2)
+			row.other(c)
+			advance(5 * roundInterval)
+			began := time.Now()
+			n := c.start(1)
+			_, err := n.pacer.Acquire(n.ctx, pacing.Request{Site: "shop"}, began)
+			require.NoError(t, err)
+			require.InDelta(t, row.turnsAfter, time.Since(began), margin, name)
+			for !n.IsReady() {
+				advance(minRoundGap)
+			}
+			require.InDelta(t, row.ready, time.Since(began), margin, name)
+		})
+	}
 }

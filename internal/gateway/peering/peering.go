@@ -53,6 +53,10 @@ type Group struct {
 	leaving     atomic.Bool
 	reserved    timing.Stamp // the latest call of Reserve
 
+	madeAt       time.Time
+	hasCaughtUp  atomic.Bool
+	releaseTurns func() // may be called more than once
+
 	mu       sync.Mutex
 	links    map[string]*link    // by address
 	contacts map[string]*contact // by ID
@@ -73,6 +77,8 @@ func New(opts Options) *Group {
 	}
 	g.pacer = pacing.NewShared(secret.ShortID(), g)
 	g.calendar.Pacer = g.pacer
+	g.madeAt = time.Now()
+	g.releaseTurns = g.pacer.HoldTurns()
 	g.OnPause(func(s pacing.SharedPause) { g.pacer.HearPause(s) })
 	return g
 }
@@ -100,8 +106,11 @@ func (g *Group) Run(ctx context.Context) {
 	defer g.sayGoodbye(context.WithoutCancel(ctx))
 	ticker := time.NewTicker(roundInterval)
 	defer ticker.Stop()
+	release := time.AfterFunc(holdTurnsFor, g.releaseTurns)
+	defer release.Stop()
 	g.round(ctx)
 	g.updateView()
+	g.noteProgress()
 	close(g.met)
 	var sharing sync.WaitGroup
 	defer sharing.Wait()
@@ -115,6 +124,7 @@ func (g *Group) Run(ctx context.Context) {
 		}
 		g.round(ctx)
 		g.updateView()
+		g.noteProgress()
 		signal(g.roundEnded)
 		g.logUnreachable()
 	}
