@@ -137,8 +137,8 @@ func NewShared(id string, peers Peers) *Pacer {
 	return p
 }
 
-// HoldTurns makes Acquire wait, whatever its deadline, until release is called. It is for the first moments of a process,
-// which has no tunnel yet.
+// HoldTurns makes Acquire wait, whatever its deadline, until release is called. It is for the first moments of a
+// process, which has no tunnel yet.
 func (p *Pacer) HoldTurns() (release func()) {
 	hold := make(chan struct{})
 	p.hold.Store(&hold)
