@@ -2,6 +2,9 @@ module github.com/egressfleet/egressfleet
 
 go 1.26.0
 
+// Lets a site rule with insecure accept such a certificate. See sitecert.ErrNegativeSerial.
+godebug x509negativeserial=1
+
 require (
 	cloud.google.com/go/auth v0.24.1-0.20261001053825-dbc26066f70a
 	cloud.google.com/go/compute v1.75.0

@@ -163,6 +163,7 @@ func (r *request) siteRoute(req *http.Request) upstream.Route {
 	if r.overTLS() {
 		to.Target = r.inside.Target
 		to.TLSName = r.inside.TLSName
+		to.Insecure = r.site.IsInsecure
 		to.NoSpareTunnel = r.site.Rule.Concurrency > 0
 		to.ClientVersion = upstream.Version(req.ProtoMajor)
 	}

@@ -293,14 +293,16 @@ func (f *robotsFetcher) beginOwn(ctx context.Context, origin robots.Origin) (con
 		destination: balancer.DestinationOf(origin.Target, !origin.TLS), isOwn: true,
 	}
 	own.name.Session = "" // a failure must not move the client's sticky id
+	own.site = f.admission.Site(origin.Host, own.destination.Site)
 	if origin.TLS {
 		own.protocol = protocolIntercepted
 		own.inside = &intercept.Tunnel{Target: origin.Target, TLSName: origin.Host}
-		if r.overTLS() && origin == r.origin() {
-			own.inside.Target = r.inside.Target // which is an address if the client has resolved the name
+		// A client that has resolved the name gives an address. Only a verified certificate shows that this is the site,
+		// whose file will hold for all clients.
+		if r.overTLS() && origin == r.origin() && !own.site.IsInsecure() {
+			own.inside.Target = r.inside.Target
 		}
 	}
-	own.site = f.admission.Site(origin.Host, own.destination.Site)
 	ctx, own.ticket = f.admission.NewOwnTicket(ctx, r.client, admission.Request{
 		Grant: r.grant, Site: own.site, FailOnPause: r.failOnPause,
 	})

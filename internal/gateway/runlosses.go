@@ -75,6 +75,10 @@ func (rec *recorder) countForCrawl(r *request, e *proxyerr.Error) {
 	default:
 		loss.Cause = runlink.LostToError
 		loss.Unreached = string(e.Unreached)
+		// A client that has left has got only the cause, without the fix.
+		if e.Unreached.IsInTLS() && e.Result != proxyerr.ResultCanceled && r.client.Run != nil {
+			r.client.Run.NoteTLSError(r.host(), e.Details)
+		}
 		// Over plain HTTP, a 407 may be the site's, so lackedExit leaves it out. An hour of them still ends a run.
 		if e.LoginRefused && r.client.Run != nil {
 			r.client.Run.NoteNoExit(e.Phrase())

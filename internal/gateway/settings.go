@@ -7,6 +7,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 	"github.com/egressfleet/egressfleet/internal/gateway/robotsguard"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 	"github.com/egressfleet/egressfleet/internal/http1/h1server"
@@ -24,6 +25,12 @@ func (g *Gateway) Reconfigure(s Settings) {
 	g.opts.Directory.Configure(s.Identity, s.SiteRoots)
 	g.robots.Configure(s.robotsSettings())
 	g.admission.Configure(s.admissionSettings())
+	if old := g.settings.Load(); old != nil {
+		// Such a file may have been forged by an exit, or may only now be within reach.
+		g.robotsCache.Refetch(func(o robots.Origin) bool {
+			return o.TLS && old.Sites.For(o.Host).IsInsecure() != s.Sites.For(o.Host).IsInsecure()
+		})
+	}
 	g.balancer.SetLimits(s.Limits.balancerLimits())
 	g.stats.SetMaxSites(s.Limits.MaxSites)
 	g.dialer.SetTimeout(s.Limits.AttemptTimeout)

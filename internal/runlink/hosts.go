@@ -1,6 +1,7 @@
 package runlink
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -19,6 +20,8 @@ type Host struct {
 	// MayBeGone is set if a request that is LostWithoutExit has found no name or no route. Either the host was down or
 	// the exits' own network, and nothing has shown which.
 	MayBeGone bool `json:"mayBeGone,omitempty"`
+	// TLSError is the latest error, with its fix, of a request that was lost in the gateway's handshake with a site.
+	TLSError string `json:"tlsError,omitempty"`
 }
 
 // Loss counts the requests of one purpose that were not served for one reason.
@@ -82,6 +85,7 @@ func (h *Host) Add(more *Host) {
 	h.Served += more.Served
 	h.Unsent += more.Unsent
 	h.MayBeGone = h.MayBeGone || more.MayBeGone
+	h.TLSError = cmp.Or(more.TLSError, h.TLSError)
 	for _, loss := range more.Losses {
 		h.AddLoss(loss)
 	}

@@ -40,6 +40,9 @@ func (s *Site) Current() *Site {
 	return s.controller.Site(s.host, s.domain)
 }
 
+// IsInsecure reports whether the rules in force accept any certificate from the host.
+func (s *Site) IsInsecure() bool { return s.Current().Rule.IsInsecure() }
+
 // ParseSite is Site for a host that is named in a report or a query.
 func (c *Controller) ParseSite(host string) (_ *Site, valid bool) {
 	return c.parseSite(host, c.limits())

@@ -15,10 +15,16 @@ const (
 	NoConnection      Unreached = "noConnection" // for a cause that the proxy has not given
 	BadCertificate    Unreached = "badCertificate"
 	FailedHandshake   Unreached = "failedHandshake"
+	// NoClientCertificate means that the site needs one, which only the client itself can present.
+	NoClientCertificate Unreached = "noClientCertificate"
 )
 
 // IsInTLS reports whether the site has accepted the connection. A client that speaks TLS itself may then fare better.
-func (u Unreached) IsInTLS() bool { return u == BadCertificate || u == FailedHandshake }
+func (u Unreached) IsInTLS() bool { return u == FailedHandshake || u.IsAboutCertificate() }
+
+// IsAboutCertificate reports whether one side has lacked a certificate that the other accepts. Trying again will not
+// help, and the error names the site rule that does.
+func (u Unreached) IsAboutCertificate() bool { return u == BadCertificate || u == NoClientCertificate }
 
 // IsInDNS reports whether the exit has got no address for the site's name.
 func (u Unreached) IsInDNS() bool { return u == UnknownName || u == NoNameServer }

@@ -201,6 +201,23 @@ func (c *Cache) RetryRefused() {
 	}
 }
 
+// Refetch makes the files of some origins due, also after a failure. A copy stays in use if the next fetch fails.
+func (c *Cache) Refetch(matches func(Origin) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	for _, e := range c.all {
+		if !matches(e.origin) {
+			continue
+		}
+		e.nextFetch = now
+		for who, held := range e.failedFor {
+			held.until = now
+			e.failedFor[who] = held
+		}
+	}
+}
+
 // Clear forgets all files.
 func (c *Cache) Clear() {
 	c.mu.Lock()

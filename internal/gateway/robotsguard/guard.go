@@ -273,9 +273,12 @@ func unreachable(r Request, status robots.Status) error {
 	if status.Failure.Forbidden {
 		return proxyerr.Refused(v1.RuleRobots, problem+"; allow that target, or "+advice)
 	}
+	if !status.Failure.Unreached.IsAboutCertificate() {
+		problem += "; retry, or " + advice
+	}
 	return &proxyerr.Error{
 		Status: http.StatusServiceUnavailable, Result: proxyerr.ResultLimited, Kind: "destination_unavailable",
-		Details: problem + "; retry, or " + advice, RetryAfter: max(time.Until(status.NextFetch), time.Second),
+		Details: problem, RetryAfter: max(time.Until(status.NextFetch), time.Second),
 		Unreached: status.Failure.Unreached,
 	}
 }

@@ -125,6 +125,13 @@ func (p *Port) NoteMayBeGone(host string) {
 	p.traffic.Host(host).MayBeGone = true
 }
 
+// NoteTLSError sets runlink.Host.TLSError.
+func (p *Port) NoteTLSError(host, details string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.traffic.Host(host).TLSError = details
+}
+
 // CountUnsent counts a request whose wait has ended in a wind-down.
 func (p *Port) CountUnsent(host string) {
 	p.mu.Lock()

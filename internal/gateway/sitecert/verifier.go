@@ -28,6 +28,10 @@ const (
 	maxFailureRecords = 4096
 )
 
+// ErrNegativeSerial is the fault of a certificate that breaks RFC 5280, section 4.1.2.2. By default, crypto/tls fails
+// to parse it. go.mod turns that off, so that a site rule can accept the certificate.
+var ErrNegativeSerial = errors.New("the certificate has a negative serial number")
+
 // Verifier verifies chains, and remembers the intermediates that have been fetched. It is safe for concurrent use.
 type Verifier struct {
 	roots    *x509.CertPool
@@ -85,6 +89,10 @@ func lacksIssuer(err error, leaf *x509.Certificate) bool {
 // chain returns a path from the first of certificates to a root.
 func (v *Verifier) chain(name string, certificates []*x509.Certificate) ([]*x509.Certificate, error) {
 	leaf := certificates[0]
+	if leaf.SerialNumber.Sign() < 0 {
+		return nil, ErrNegativeSerial
+	}
+
 	v.mu.Lock()
 	known, _ := v.intermediates.Get(issuerOf(leaf))
 	v.mu.Unlock()

@@ -30,6 +30,7 @@ type entry struct {
 	Deny        *bool          `json:"deny"`
 	Exits       string         `json:"exits"`
 	Robots      string         `document:"lower"   json:"robots"`
+	Insecure    *bool          `json:"insecure"`
 
 	Sign           *bool        `json:"sign"`
 	SignatureAgent botauth.Form `document:"lower" json:"signatureAgent"`
@@ -83,7 +84,7 @@ func readEntry(item document.Value) (e entry, err error) {
 	e.selector, exitsErr = e.readExits()
 	return e, errors.Join(
 		err, rateErr, assetRateErr, e.checkConcurrency(), e.checkResponses(), e.checkPauseStatus(), e.checkDeny(),
-		exitsErr, e.checkRobots(), e.checkSigning(),
+		exitsErr, e.checkRobots(), e.checkInsecure(), e.checkSigning(),
 	)
 }
 
@@ -189,6 +190,7 @@ func (e entry) inherit(r Rule) *Rule {
 	r.BanStatus, r.RetryBanned = *cmp.Or(e.BanStatus, &r.BanStatus), *cmp.Or(e.RetryBanned, &r.RetryBanned)
 	r.PauseStatus = *cmp.Or(e.PauseStatus, &r.PauseStatus)
 	e.restrict(&r)
+	e.setInsecure(&r)
 	e.setSigning(&r)
 	return &r
 }

@@ -47,6 +47,8 @@ type Rule struct {
 	ExitsBy   string
 	// ObeysRobots is set by robots: obey.
 	ObeysRobots bool
+	// InsecureBy is the match of the rule that accepts any certificate from the hosts, or empty.
+	InsecureBy string
 
 	Sign           bool
 	SignatureAgent botauth.Form

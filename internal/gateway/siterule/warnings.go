@@ -13,11 +13,14 @@ import (
 // webLabel is the first label of a name that people copy from a browser, and take for the whole site.
 var webLabel = regexp.MustCompile(`^www[0-9]*$`)
 
-// Warnings describes the matches that are valid, but probably cover less than their author meant.
+// Warnings describes the rules that are valid, but are insecure, or probably cover less than their author meant.
 func (rs Rules) Warnings() (warnings []string) {
 	for _, match := range slices.Sorted(maps.Keys(rs)) {
 		if problem := rs.doubt(match); problem != "" {
 			warnings = append(warnings, fmt.Sprintf("match: %s %s", match, problem))
+		}
+		if rs[match].InsecureBy == match {
+			warnings = append(warnings, fmt.Sprintf("match: %s %s", match, insecureWarning(match)))
 		}
 	}
 	return warnings
@@ -42,7 +45,9 @@ func (rs Rules) doubt(match string) string {
 	}
 	// With a rule for the parent too, the author knows the difference. The parent of www.gov.uk is no site.
 	isWebHost := webLabel.MatchString(label) && host.Site() != match
-	if isWebHost && rs[rest] == nil {
+	// The gateway's errors advise such a rule for exactly one host, and it is better not widened.
+	isForCertificate := rs[match].InsecureBy == match && rs[match].Scope != match
+	if isWebHost && rs[rest] == nil && !isForCertificate {
 		return fmt.Sprintf("covers neither %[1]s nor its other subdomains; "+
 			"write %[1]s to cover them, or add the rule {match: %[1]s} if you mean only %[2]s", rest, label)
 	}

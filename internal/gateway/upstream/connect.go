@@ -16,7 +16,7 @@ import (
 
 // acquire returns a connection for the request, together with a large window if the connection needs one.
 func (x *exchange) acquire(ctx context.Context) (c *conn, err error) {
-	l := x.to.link(x.offered)
+	l := x.to.link(x.offered, x.insecure)
 	hasLargeWindow := false
 	if x.offered == HTTP2 {
 		hasLargeWindow = x.memory.takeLargeWindow()
@@ -110,7 +110,7 @@ func (x *exchange) connectTLS(ctx context.Context) (secure *tls.Conn, err error)
 	// A connection that later requests will share needs no spare tunnel for them.
 	leaveSpare := !to.mayShare(x.req) && !to.NoSpareTunnel
 	err = x.greetSite(ctx, to, leaveSpare, func(tunnel net.Conn) (err error) {
-		secure, err = x.settings.Load().tls.handshake(ctx, tunnel, to.link(x.offered))
+		secure, err = x.settings.Load().tls.handshake(ctx, tunnel, to.link(x.offered, x.insecure))
 		if err != nil {
 			return &failedHandshakeError{err}
 		}
@@ -129,7 +129,7 @@ func (e *failedHandshakeError) Unwrap() error { return e.error }
 
 // explainHandshake returns the error for a failed TLS handshake with the site.
 func (x *exchange) explainHandshake(err error) error {
-	failure := handshakeError(err)
+	failure := handshakeError(err, x.to.TLSName)
 	if chain, ok := errors.AsType[*sitecert.IncompleteChain](err); ok {
 		return &ResendError{Failure: failure, Chain: chain}
 	}

@@ -31,6 +31,9 @@ func (e *ResendError) Unwrap() error { return e.Failure }
 // errStaleConn means that a connection from the pool would not take a request, which may be sent once more.
 var errStaleConn = errors.New("the connection has ended")
 
+var errNoLongerInsecure = proxyerr.AttemptError(proxyerr.FaultNone, "tls_certificate_error",
+	"the site's rule has lost insecure: true since the connection was made; retry")
+
 // exchange is one attempt of a request.
 type exchange struct {
 	*Transport
@@ -39,6 +42,7 @@ type exchange struct {
 
 	offered  Version
 	demanded bool // the site needs that version
+	insecure bool // what Route.Insecure has said at the start
 
 	reuse   bool // it may take a connection that is already open
 	isRerun bool // the first run has failed with errStaleConn
@@ -48,6 +52,7 @@ type exchange struct {
 func (t *Transport) Send(ctx context.Context, req *http.Request, to Route) (*http.Response, error) {
 	x := &exchange{Transport: t, req: to.withProxyFields(req), to: &to, reuse: to.mayShare(req) && !to.AfterStale}
 	x.offered, x.demanded = t.demands.choose(req, &to)
+	x.insecure = to.isInsecure()
 	resp, err := x.run(ctx)
 	if errors.Is(err, errStaleConn) {
 		resp, err = x.run(ctx)
@@ -58,7 +63,10 @@ func (t *Transport) Send(ctx context.Context, req *http.Request, to Route) (*htt
 	if err != nil {
 		return nil, err
 	}
-	if to.TLSName != "" { // no proxy can read or forge the response
+	if to.TLSName != "" {
+		if x.insecure { // or else no proxy can read or forge the response
+			redactLogin(resp, to.Login)
+		}
 		return resp, nil
 	}
 	if to.endsAtProxy() || resp.StatusCode == http.StatusProxyAuthRequired {
@@ -81,6 +89,9 @@ func (x *exchange) run(ctx context.Context) (*http.Response, error) {
 	err = ctx.Err() // the connection would write the request first
 	if err == nil && x.to.BeforeSend != nil {
 		err = x.to.BeforeSend(x.req, c.version())
+	}
+	if err == nil && x.insecure && !x.to.isInsecure() {
+		err = &ResendError{Failure: errNoLongerInsecure}
 	}
 	if err != nil {
 		c.Release() // the reservation
@@ -203,10 +214,8 @@ func exchangeError(err error, to *Route) *proxyerr.Error {
 	switch {
 	case to.endsAtProxy(), errors.As(err, new(*proxyerr.Error)), failure.Fault != proxyerr.FaultUnclear:
 		return failure.WithHint(string(problem))
-	case isTLSAlert(err): // in TLS 1.3, the client finishes its handshake before the site has accepted it
-		refused := *handshakeError(err)
-		refused.Unreached = "" // the request has been sent
-		return &refused
+	case isTLSAlert(err):
+		return lateAlertError(err, to.TLSName)
 	default:
 		return errNoResponse.WithHint(string(problem))
 	}

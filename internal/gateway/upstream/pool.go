@@ -44,6 +44,8 @@ type link struct {
 	target  target.Target // of the tunnel; zero for a connection that ends at the proxy
 	tlsName string        // in the site's certificate
 	offered Version
+	// insecure keeps what was made without verification from the requests that need it, as after an edit of the rules.
+	insecure bool
 }
 
 // shareKey names a proxy by its address, because a vendor limits all logins of an endpoint together.

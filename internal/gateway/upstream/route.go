@@ -18,6 +18,9 @@ type Route struct {
 	Login   basicauth.Login
 	Target  target.Target
 	TLSName string // in the site's certificate; empty for HTTP without TLS
+	// Insecure, if set, reports whether any certificate is accepted from the site. It is asked again just before the
+	// request is sent, because the rules may have been edited during the handshake or in BeforeSend.
+	Insecure func() bool
 	// ClientVersion is used over TLS, unless the site lacks that version or has demanded the other.
 	ClientVersion Version
 	// DemandedVersion is 0, or comes from the ResendError of an earlier attempt.
@@ -40,8 +43,10 @@ type Route struct {
 // endsAtProxy reports whether the proxy reads the request, rather than carrying it in a tunnel.
 func (r *Route) endsAtProxy() bool { return r.TLSName == "" && r.Proxy.Scheme != schemeSOCKS }
 
-func (r *Route) link(offered Version) link {
-	l := link{token: r.Token, proxy: r.Proxy, login: r.Login, tlsName: r.TLSName, offered: offered}
+func (r *Route) isInsecure() bool { return r.Insecure != nil && r.Insecure() }
+
+func (r *Route) link(offered Version, insecure bool) link {
+	l := link{token: r.Token, proxy: r.Proxy, login: r.Login, tlsName: r.TLSName, offered: offered, insecure: insecure}
 	if !r.endsAtProxy() {
 		l.target = r.Target
 	}

@@ -73,6 +73,19 @@ func certificatePEM(n certificates.Node) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: n.Raw})
 }
 
+// certificateOf returns a valid certificate, unless the host is named for a fault.
+func certificateOf(t *testing.T, host string, root certificates.Node) certificates.Node {
+	t.Helper()
+	switch {
+	case strings.HasPrefix(host, "self-signed"):
+		return certificates.Node{}.Sign(t, certificates.Request{Name: host})
+	case strings.HasPrefix(host, "misnamed"):
+		return root.Sign(t, certificates.Request{Name: "other.invalid"})
+	default:
+		return root.Sign(t, certificates.Request{Name: host, Expired: strings.HasPrefix(host, "expired")})
+	}
+}
+
 func startSites(t *testing.T, hosts ...string) *sites {
 	t.Helper()
 	dir := t.TempDir()
@@ -87,7 +100,7 @@ func startSites(t *testing.T, hosts ...string) *sites {
 	}
 	var servers string
 	for _, host := range hosts {
-		leaf := root.Sign(t, certificates.Request{Name: host})
+		leaf := certificateOf(t, host, root)
 		key, err := x509.MarshalPKCS8PrivateKey(leaf.Key)
 		require.NoError(t, err)
 		keyPEM := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})

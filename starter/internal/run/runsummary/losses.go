@@ -8,6 +8,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
@@ -158,10 +159,7 @@ func ruleFix(rule v1.Rule, l lost) string {
 func addRules(l lost, field string) string {
 	var rules []string
 	for _, host := range l.named() {
-		if strings.Contains(host, ":") { // YAML would misread an IPv6 address
-			host = `"` + host + `"`
-		}
-		rules = append(rules, fmt.Sprintf("{match: %s, %s}", host, field))
+		rules = append(rules, siterule.Text(host, field))
 	}
 	return "put " + cmp.Or(strings.Join(rules, ", "), field) + " into gateway.sites, merged with any rule of that match"
 }

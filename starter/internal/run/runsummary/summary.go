@@ -40,6 +40,8 @@ type Summary struct {
 	Sites []Site `json:"sites"`
 	// FailingHosts groups the hosts that have served no request, the largest group first.
 	FailingHosts []FailingHosts `json:"failingHosts,omitempty"`
+	// TLSErrors has the hosts with which the gateway could not speak TLS, those with the most lost requests first.
+	TLSErrors []TLSError `json:"tlsErrors,omitempty"`
 	// Exits has those with the most requests first.
 	Exits []Exit `json:"exits"`
 	// Rejections has the most frequent reason first.
@@ -114,6 +116,7 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic) {
 	s.Lost = s.hosts.lost(anyLoss).requests
 	s.Unsent = s.hosts.unsent()
 	s.FailingHosts = s.hosts.failing()
+	s.TLSErrors = s.hosts.tlsErrors()
 	s.Exits = exitsOf(traffic)
 
 	s.Rejections = []Rejection{}

@@ -40,6 +40,7 @@ func (s *Summary) Text() string {
 	}
 	b.WriteString(s.failingHostsText())
 	b.WriteString(s.latestErrors())
+	b.WriteString(s.tlsErrorsText())
 	if s.Unsent > 0 {
 		fmt.Fprintf(&b, "  Not sent, because the command was asked to end: %s\n", explain.Plural(int(s.Unsent), "request"))
 	}
@@ -58,7 +59,7 @@ func (s *Summary) hasStartedCommand() bool { return s.CommandExitCode != nil || 
 func (s *Summary) latestErrors() string {
 	var lines []string
 	for _, site := range s.Sites {
-		if site.LatestError != "" && len(lines) < maxNamedSites {
+		if site.LatestError != "" && !s.isShownAsTLSError(site) && len(lines) < maxNamedSites {
 			lines = append(lines, "  Latest error for "+terminal.Clean(site.Name+": "+site.LatestError)+"\n")
 		}
 	}

@@ -1,0 +1,49 @@
+package runsummary
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/runlink"
+	"github.com/egressfleet/egressfleet/starter/terminal"
+)
+
+// This file quotes the errors of the hosts with which the gateway could not speak TLS. The crawler might have got their
+// pages by itself, and the fix is in the body of a 502, which few crawlers log.
+
+// TLSError is the latest error of such a host.
+type TLSError struct {
+	Host  string `json:"host"`
+	Error string `json:"error"` // with its fix
+}
+
+// tlsErrors has the hosts that have lost the most requests first.
+func (all hosts) tlsErrors() (errs []TLSError) {
+	affected := all.lost(func(host *runlink.Host, l runlink.Loss) bool {
+		return host.TLSError != "" && proxyerr.Unreached(l.Unreached).IsInTLS()
+	})
+	for _, name := range affected.hosts[:min(len(affected.hosts), maxListedHosts)] {
+		errs = append(errs, TLSError{Host: name, Error: all[name].TLSError})
+	}
+	return errs
+}
+
+func (s *Summary) shownTLSErrors() []TLSError {
+	return s.TLSErrors[:min(len(s.TLSErrors), maxShownSites)]
+}
+
+func (s *Summary) tlsErrorsText() string {
+	var b strings.Builder
+	for _, e := range s.shownTLSErrors() {
+		b.WriteString("  TLS error for " + terminal.Clean(e.Host+": "+e.Error) + "\n")
+	}
+	return b.String()
+}
+
+// isShownAsTLSError reports whether tlsErrorsText has a site's latest error already.
+func (s *Summary) isShownAsTLSError(site Site) bool {
+	return slices.ContainsFunc(s.shownTLSErrors(), func(e TLSError) bool {
+		return strings.HasSuffix(e.Host, site.Name) && strings.HasPrefix(e.Error, site.LatestError)
+	})
+}
