@@ -12,7 +12,7 @@ import (
 // columnSeparators are tried in this order. A space stands for any run of white space.
 const columnSeparators = ",;\t| "
 
-// splitCells reads one line at a time, so that an open quote cannot swallow the following rows.
+// splitCells reads one row. multiline.go decides which lines belong to it.
 func splitCells(line string, separator rune) (cells []string, err error) {
 	switch {
 	case strings.Contains(line, `"`):
@@ -39,10 +39,15 @@ func (p parser) isRow(h *header, line string) bool {
 	if err != nil {
 		cells = strings.Split(line, string(h.separator))
 	}
+	return p.hasAddressCells(h, cells)
+}
+
+func (p parser) hasAddressCells(h *header, cells []string) bool {
 	host, port := h.column(roleHost), h.column(rolePort)
 	if len(cells) <= max(host, port, 1) {
 		return false
 	}
+	var err error
 	if port < 0 {
 		_, err = p.parseLine(cells[host])
 	} else {
@@ -91,7 +96,8 @@ func (h *header) sortCells(cells []string) (values [roleCount]string, labels *La
 	for i, cell := range cells {
 		switch r := h.roles[i]; {
 		case r == roleLabel:
-			labelCells = append(labelCells, cell)
+			// Labels keeps line feeds between its cells. With a comma, each line is an item that a token can exclude.
+			labelCells = append(labelCells, strings.ReplaceAll(cell, "\n", ", "))
 		case values[r] == "":
 			values[r] = cell
 		case r != roleHost && cell != "" && cell != values[r]: // header.check covers the host

@@ -43,9 +43,12 @@ func (p parser) parse(content []byte) (*list, error) {
 	}
 	r := reader{parser: p, list: &list{index: map[identity]int{}}}
 	for number, line := range lines(text) {
-		if err := r.read(number, unwrap(line)); err != nil {
+		if err := r.feed(number, line); err != nil {
 			return nil, err
 		}
+	}
+	if err := r.releaseHeld(); err != nil {
+		return nil, err
 	}
 	if err := r.list.requireEntries(); err != nil {
 		return nil, err
@@ -65,10 +68,13 @@ type reader struct {
 	hasRows bool    // a header has applied to a line
 
 	unknownHeader int // the number of a line for which isUnknownHeader holds, or 0
+
+	held heldLines
 }
 
-// read takes one line. An error rejects the whole file.
+// read takes one line, or a row whose quoted cells have line breaks. An error rejects the whole file.
 func (r *reader) read(number int, line string) error {
+	line = unwrap(line)
 	trimmed := trim(line)
 	if isFiller(trimmed) {
 		return nil
@@ -94,7 +100,8 @@ func (r *reader) read(number int, line string) error {
 
 func (r *reader) parseEntry(line string) (Entry, error) {
 	if len(line) > maxLineBytes {
-		return Entry{}, fmt.Errorf("the line is longer than %d bytes; put one proxy on each line", maxLineBytes)
+		return Entry{}, fmt.Errorf("the line is longer than %d bytes; put one proxy on each line, and shorten any note",
+			maxLineBytes)
 	}
 	h := r.header
 	followsHeader := h != nil && (!h.tentative || r.isRow(h, line))
