@@ -71,15 +71,24 @@ func (d *Doctor) checkPrivate(path string) {
 	}
 }
 
-// checkList reads the file of proxies, which a clone of the folder lacks.
+// checkList reads the file of proxies, which a clone of the folder lacks, and names the lines that a gateway will skip.
 func (d *Doctor) checkList() {
 	path := d.config.Gateway.UpstreamsFile
 	if path == "" {
 		return
 	}
-	list, err := proxylist.Check(path, proxylist.Options{Format: d.config.Gateway.UpstreamsFormat})
-	if errors.Is(err, fs.ErrNotExist) {
+	options := proxylist.Options{Scheme: d.config.Gateway.UpstreamsScheme, Format: d.config.Gateway.UpstreamsFormat}
+	list, err := proxylist.Check(path, options)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
 		d.add("", failed("list", path+" does not exist", "put your list of proxies there"))
+	case err != nil:
+		d.add("", failed("list", err.Error(), "correct "+path))
+	case len(list.Problems) > 0:
+		d.add("", warning("list", "the gateway cannot use all of "+path+"\n"+strings.Join(list.Problems, "\n"),
+			"correct those lines, or remove them"))
+	default:
+		d.add("", diagnosis.Pass("list", path+" is valid"))
 	}
 	if list.HasLogins {
 		d.secretFiles = append(d.secretFiles, path)
