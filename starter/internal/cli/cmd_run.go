@@ -78,7 +78,8 @@ func (a *app) runCommand() *cobra.Command {
 
 	flags := cmd.Flags()
 	flags.StringVar(&opts.Token, "token", "", "name of the token whose budget, sites and right to sign apply")
-	flags.StringVar(&opts.User, "user", "", "proxy user name that selects the exits, such as pool-shop,session-1")
+	flags.StringVar(&opts.User, "user", "",
+		"proxy user name that selects the exits, such as pool-shop; if the crawler logs in, use session-1 for one exit")
 	flags.BoolVar(&opts.NoIntercept, "no-intercept", false, "leave HTTPS in tunnels, which hide it from some limits")
 	flags.StringVar(&opts.NoProxy, "no-proxy", clientenv.DefaultNoProxy, "hosts to reach directly, separated by commas")
 	flags.StringVar(&opts.SummaryFile, "summary", "", "also write the summary to this file, as JSON")

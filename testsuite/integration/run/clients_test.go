@@ -41,6 +41,7 @@ var clients = map[string][]string{
 // furtherClients is like clients, for those that get a shorter crawl.
 var furtherClients = map[string][]string{
 	"selenium":  {debianPython, "clients/fetch.py", "selenium"},
+	"prepared":  {debianPython, "clients/fetch.py", "prepared"},
 	"urllib3":   {debianPython, "clients/fetch.py", "urllib3"},
 	"pycurl":    {debianPython, "clients/fetch.py", "pycurl"},
 	"agent":     {"conda-node", "clients/clients.js", "agent"},
@@ -148,7 +149,7 @@ func TestClients_UseTheLinesOfTheGuide(t *testing.T) {
 	t.Parallel()
 	guide := fleettest.ReadRepoFile(t, "docs/guides/run.md")
 	files := map[string]string{
-		"aiohttp": "fetch.py", "urllib3": "fetch.py", "pycurl": "fetch.py",
+		"aiohttp": "fetch.py", "urllib3": "fetch.py", "pycurl": "fetch.py", "requests with `Session": "fetch.py",
 		"Crawlee": "clients.js", "Playwright": "clients.js", "Node with": "clients.js",
 		"Apache": "Apache.java", "PHP's `file": "fetch.php", "Ruby's Mechanize": "fetch.rb", "aria2": "aria2.sh",
 	}

@@ -13,6 +13,15 @@ def with_requests(urls: list[str]) -> None:
         print(requests.get(url).text)
 
 
+def with_prepared_requests(urls: list[str]) -> None:
+    import requests
+
+    session = requests.Session()
+    session.verify = os.environ["SSL_CERT_FILE"]
+    for url in urls:
+        print(session.send(session.prepare_request(requests.Request("GET", url))).text)
+
+
 def with_httpx(urls: list[str]) -> None:
     import httpx
 
@@ -68,6 +77,7 @@ if __name__ == "__main__":
     else:
         clients = {
             "requests": with_requests,
+            "prepared": with_prepared_requests,
             "httpx": with_httpx,
             "urllib3": with_urllib3,
             "pycurl": with_pycurl,
