@@ -127,6 +127,7 @@ func (h *plainHandler) forward(w http.ResponseWriter, req *http.Request, hostpor
 	r.isAsset = siterule.IsAsset(req)
 	if r.client.Run != nil {
 		r.purpose = purposeOf(req)
+		r.referral = referralOf(req, r.purpose)
 	}
 	if err := h.admit(req.Context(), r, hostport); err != nil {
 		h.refuse(w, req, err)

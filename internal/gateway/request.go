@@ -58,6 +58,7 @@ type request struct {
 	isAsset     bool            // see siterule.IsAsset
 	path        string          // of an HTTP request's URL
 	purpose     runlink.Purpose // set only for the client of a run
+	referral    referral        // likewise
 	isOwn       bool            // it is the gateway's fetch of a robots.txt, whose response no client sees
 
 	// robotsPass is set before the first attempt, if the site's rule obeys robots.txt.

@@ -12,6 +12,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
+	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
 func TestRun_KeepsWhyARequestHasFailed(t *testing.T) {
@@ -47,6 +48,25 @@ func TestRun_KeepsWhyARequestHasFailed(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRun_CountsATunnelThatCarriesNothingBackAsLost(t *testing.T) {
+	t.Parallel()
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.start(l.upstream("a", httpProxy(func(_ *testUpstream, c net.Conn, _ *http.Request) {
+			_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
+			_, _ = c.Read(make([]byte, 100))
+		})))
+		end := l.attach(new(runport.Port))
+		c := l.client()
+		c.send("CONNECT " + site + ":443 HTTP/1.1\r\n\r\nhello")
+		advance(time.Second)
+		require.NoError(t, c.Close())
+		advance(time.Second)
+		host := end().Hosts[site]
+		require.Zero(t, host.Served)
+		require.Equal(t, []runlink.Loss{{Cause: runlink.LostToError, Count: 1}}, host.Losses)
+	})
 }
 
 func TestRun_KeepsWhyARequestWasNotSent(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
@@ -44,6 +45,36 @@ func isBrowsersOwn(h http.Header) bool {
 	return h.Get("Sec-Fetch-Site") == "none" && h.Get("Sec-Fetch-Mode") == "no-cors" && h.Get("Sec-Fetch-Dest") == "empty"
 }
 
+// referral is whether a request for a page names the page that has led to it. It tells a run's lost sites from its
+// broken links.
+type referral uint8
+
+const (
+	notForPage referral = iota // or hidden in a tunnel
+	withReferer
+	withoutReferer
+)
+
+// referralOf leaves out what a browser loads for a page. That has a Referer even if the crawler's own links have none.
+func referralOf(req *http.Request, purpose runlink.Purpose) referral {
+	destination := cmp.Or(req.Header.Get("Sec-Fetch-Dest"), "document")
+	switch {
+	case purpose != runlink.ForPage, destination != "document", req.URL.Path == robots.Path:
+		return notForPage
+	case req.Referer() != "":
+		return withReferer
+	default:
+		return withoutReferer
+	}
+}
+
+func schemeOf(r *request) runlink.Schemes {
+	if r.overTLS() {
+		return runlink.HTTPS
+	}
+	return runlink.HTTP
+}
+
 // countForCrawl counts the outcome of a request for its token, and for its run if it has one. e is nil unless the
 // gateway has answered in place of the site.
 func (rec *recorder) countForCrawl(r *request, e *proxyerr.Error) {
@@ -52,6 +83,9 @@ func (rec *recorder) countForCrawl(r *request, e *proxyerr.Error) {
 	}
 	if e == nil && r.client.Run != nil {
 		countAccess(r)
+	}
+	if r.referral == withReferer {
+		r.client.Run.NoteReferer(schemeOf(r))
 	}
 	if e == nil && (r.servedBy != nil || r.attempts == 0) {
 		rec.countServed(r)
@@ -133,8 +167,21 @@ func (r *request) isPartOfCrawl(e *proxyerr.Error) bool {
 
 func (rec *recorder) countServed(r *request) {
 	rec.stats.AddResults(r.tokenName(), v1.Losses{Requests: 1})
-	if r.client.Run != nil {
+	switch {
+	case r.client.Run == nil:
+	case r.path == robots.Path:
+		r.client.Run.CountServedRobots(r.host())
+	default:
 		r.client.Run.CountServed(r.host())
+	}
+}
+
+// countEmptyTunnel turns a tunnel that was counted as served when it opened into a loss.
+func (rec *recorder) countEmptyTunnel(r *request) {
+	rec.countBroken(r, "the tunnel carried nothing from the site")
+	if run := r.client.Run; run != nil {
+		run.TakeBackServed(r.host())
+		run.CountLoss(r.host(), runlink.Loss{Cause: runlink.LostToError})
 	}
 }
 
@@ -145,6 +192,9 @@ func (rec *recorder) countLoss(r *request, loss runlink.Loss) {
 	}
 	if r.client.Run != nil {
 		r.client.Run.CountLoss(r.host(), loss)
+	}
+	if r.referral == withoutReferer {
+		r.client.Run.NoteLostWithoutReferer(r.host(), schemeOf(r))
 	}
 }
 

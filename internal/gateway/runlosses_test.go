@@ -28,6 +28,7 @@ func TestRun_CountsWhatEachRequestHasGotByHost(t *testing.T) {
 		l.start(l.upstream("down", hangsUp), l.exits("a")[0])
 		end := l.attach(new(runport.Port))
 		for _, request := range []string{
+			plainRequest("GET", wwwHost, "/robots.txt"),
 			plainRequest("GET", wwwHost, "/"),
 			plainRequest("GET", wwwHost, "/", "Sec-Fetch-Site: none", "Sec-Fetch-Mode: navigate"),
 			plainRequest("GET", wwwHost, "/forbidden"),
@@ -44,7 +45,7 @@ func TestRun_CountsWhatEachRequestHasGotByHost(t *testing.T) {
 			l.client().roundTrip(request)
 		}
 		require.Equal(t, map[string]*runlink.Host{
-			wwwHost: {Served: 2, Losses: []runlink.Loss{
+			wwwHost: {Served: 3, RobotsServed: 1, LostWithoutReferer: runlink.HTTP, Losses: []runlink.Loss{
 				{Cause: runlink.LostToStatus, Count: 1},
 				{Purpose: runlink.ForScript, Cause: runlink.LostToRule, Rule: v1.RuleRobots, Count: 1},
 				{Purpose: runlink.ForOtherAsset, Cause: runlink.LostToRule, Rule: v1.RuleRobots, Count: 1},
@@ -52,9 +53,36 @@ func TestRun_CountsWhatEachRequestHasGotByHost(t *testing.T) {
 			apiHost: {Losses: []runlink.Loss{
 				{Purpose: runlink.ForUpload, Cause: runlink.LostToRule, Rule: v1.RuleRobots, Count: 2},
 			}},
-			"10.1.2.3":    {Losses: []runlink.Loss{{Cause: runlink.LostAsPrivate, Count: 1}}},
+			"10.1.2.3": {LostWithoutReferer: runlink.HTTP, Losses: []runlink.Loss{
+				{Cause: runlink.LostAsPrivate, Count: 1},
+			}},
 			"ads.invalid": {Losses: []runlink.Loss{{Cause: runlink.LostToRule, Rule: v1.RuleDeny, Count: 1}}},
 		}, end().Hosts)
+	})
+}
+
+func TestRun_NotesWhichPagesHaveAReferer(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		const referer = "Referer: http://" + wwwHost + "/"
+		l.useSites(`[{match: "*", deny: true}]`)
+		l.start(l.exits("a")...)
+		port := new(runport.Port)
+		end := l.attach(port)
+		defer end()
+		for request, want := range map[string]struct{ with, lostWithout runlink.Schemes }{
+			plainRequest("GET", wwwHost, "/"):                                      {lostWithout: runlink.HTTP},
+			plainRequest("GET", wwwHost, "/", referer):                             {with: runlink.HTTP},
+			plainRequest("GET", wwwHost, "/", referer, "Sec-Fetch-Dest: document"): {with: runlink.HTTP},
+			plainRequest("GET", wwwHost, "/", referer, "Sec-Fetch-Dest: empty"):    {},
+			plainRequest("GET", wwwHost, "/robots.txt"):                            {},
+			"CONNECT " + wwwHost + ":443 HTTP/1.1\r\n\r\n":                         {},
+		} {
+			l.client().roundTrip(request)
+			traffic := port.Take()
+			require.Equal(t, want.with, traffic.WithReferer, request)
+			require.Equal(t, want.lostWithout, traffic.Hosts[wwwHost].LostWithoutReferer, request)
+		}
 	})
 }
 

@@ -221,7 +221,7 @@ func (h *tunnelHandler) startRelay(r *request, out io.Writer, server net.Conn, e
 			sent, received := r.sent.Load(), r.received.Load()
 			r.ticket.Selection().TunnelEnded(r.ticket.Exit(), sent, received)
 			if sent > 0 && received == 0 {
-				h.recorder.countBroken(r, "the tunnel carried nothing from the site")
+				h.recorder.countEmptyTunnel(r)
 			}
 		}
 		h.finish(ctx, r)

@@ -15,6 +15,10 @@ const maxHosts = 250_000
 type Host struct {
 	Served int64  `json:"served,omitempty"`
 	Losses []Loss `json:"losses,omitempty"`
+	// RobotsServed is the part of Served that was for robots.txt.
+	RobotsServed int64 `json:"robotsServed,omitempty"`
+	// LostWithoutReferer has the schemes of the lost requests for a page that had no Referer.
+	LostWithoutReferer Schemes `json:"lostWithoutReferer,omitempty"`
 	// Unsent counts the requests that were waiting in the gateway when a WindDown ended them. They are not among Losses.
 	Unsent int64 `json:"unsent,omitempty"`
 	// MayBeGone is set if a request that is LostWithoutExit has found no name or no route. Either the host was down or
@@ -23,6 +27,15 @@ type Host struct {
 	// TLSError is the latest error, with its fix, of a request that was lost in the gateway's handshake with a site.
 	TLSError string `json:"tlsError,omitempty"`
 }
+
+// Schemes is a set of the schemes of URLs.
+type Schemes uint8
+
+// The members of Schemes.
+const (
+	HTTP Schemes = 1 << iota
+	HTTPS
+)
 
 // Loss counts the requests of one purpose that were not served for one reason.
 type Loss struct {
@@ -83,6 +96,8 @@ func (t *Traffic) Host(name string) *Host {
 // Add adds more to h.
 func (h *Host) Add(more *Host) {
 	h.Served += more.Served
+	h.RobotsServed += more.RobotsServed
+	h.LostWithoutReferer |= more.LostWithoutReferer
 	h.Unsent += more.Unsent
 	h.MayBeGone = h.MayBeGone || more.MayBeGone
 	h.TLSError = cmp.Or(more.TLSError, h.TLSError)

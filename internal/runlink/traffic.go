@@ -25,6 +25,8 @@ type Traffic struct {
 	Sites map[string]*Site `json:"sites,omitempty"`
 	// Hosts is empty if the worker is of release 0.5.0.
 	Hosts map[string]*Host `json:"hosts,omitempty"`
+	// WithReferer has the schemes of the requests for a page that had a Referer.
+	WithReferer Schemes `json:"withReferer,omitempty"`
 	// Rejections counts by reason the requests that were turned away without counting for a site.
 	Rejections map[string]int64 `json:"rejections,omitempty"`
 	// ProviderBytes has the bytes of both directions by provider, and those of list entries under "".
@@ -76,7 +78,7 @@ func NewSite() *Site {
 // IsEmpty reports whether there is nothing to tell the run.
 func (t *Traffic) IsEmpty() bool {
 	return len(t.Sites) == 0 && len(t.Hosts) == 0 && len(t.Rejections) == 0 && len(t.Exits) == 0 &&
-		len(t.Slowdowns) == 0 && len(t.Denials) == 0
+		len(t.Slowdowns) == 0 && len(t.Denials) == 0 && t.WithReferer == 0
 }
 
 // ShowsWorkingExit reports whether an exit has passed on a site's answer, or has found a host to be down.
@@ -167,6 +169,7 @@ func (t *Traffic) Add(more *Traffic) {
 	for name, host := range more.Hosts {
 		t.Host(name).Add(host)
 	}
+	t.WithReferer |= more.WithReferer
 	for name, exit := range more.Exits {
 		t.AddExit(name, *exit)
 	}

@@ -110,12 +110,42 @@ func (p *Port) CountServed(host string) {
 	p.traffic.Host(host).Served++
 }
 
-// CountLoss counts one request for which it has not.
+// CountServedRobots is CountServed for a client's own request for robots.txt.
+func (p *Port) CountServedRobots(host string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	counts := p.traffic.Host(host)
+	counts.Served++
+	counts.RobotsServed++
+}
+
+// TakeBackServed undoes CountServed. If Take has come in between, the next Take has a negative count.
+func (p *Port) TakeBackServed(host string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.traffic.Host(host).Served--
+}
+
+// CountLoss counts one request for which the client has not got the site's page.
 func (p *Port) CountLoss(host string, loss runlink.Loss) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	loss.Count = 1
 	p.traffic.Host(host).AddLoss(loss)
+}
+
+// NoteReferer adds to runlink.Traffic.WithReferer.
+func (p *Port) NoteReferer(scheme runlink.Schemes) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.traffic.WithReferer |= scheme
+}
+
+// NoteLostWithoutReferer adds to runlink.Host.LostWithoutReferer.
+func (p *Port) NoteLostWithoutReferer(host string, scheme runlink.Schemes) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.traffic.Host(host).LostWithoutReferer |= scheme
 }
 
 // NoteMayBeGone sets runlink.Host.MayBeGone.

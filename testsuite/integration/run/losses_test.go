@@ -3,6 +3,7 @@
 package run
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"regexp"
@@ -10,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
 func TestLosses_HaveAFixThatWorksWhenItIsPasted(t *testing.T) {
@@ -28,6 +31,29 @@ func TestLosses_HaveAFixThatWorksWhenItIsPasted(t *testing.T) {
 	fixed := f.start(slices.Concat(fix[1:], upload)...)
 	fixed.awaitExit(0)
 	require.Contains(t, fixed.Log.String(), "stored")
+}
+
+func TestLosses_OfAWholeSiteAreReportedButNotABrokenLink(t *testing.T) {
+	t.Parallel()
+	live := []string{"a.invalid", "b.invalid", "c.invalid", "d.invalid"}
+	s := startSites(t, append(live, "lost.invalid")...)
+	f := s.newFolder()
+	inbox := f.newInbox()
+	lostURL := fmt.Sprintf("https://lost.invalid:%d/", fleettest.Port(t))
+	var pageURLs []string
+	for _, host := range live {
+		pageURLs = append(pageURLs, s.urls(host, 3)[1:]...)
+	}
+	asLinks := []string{"--silent", "--referer", pageURLs[0]}
+	crawl := func(curlArgs ...[]string) {
+		summary := f.start(append([]string{"--", "curl"}, slices.Concat(curlArgs...)...)...).awaitExit(0)
+		require.Equal(t, len(pageURLs), summary.Served)
+	}
+
+	crawl(asLinks, pageURLs, []string{"--next", lostURL})
+	require.Regexp(t, `exited with 0, .*no page has come from 1 of 5 hosts: lost.invalid`, inbox.take())
+	crawl(asLinks, pageURLs, []string{lostURL})
+	require.Empty(t, inbox.take())
 }
 
 func TestSettings_ThatAreNotInForceAreNamed(t *testing.T) {

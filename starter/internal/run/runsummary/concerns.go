@@ -23,6 +23,9 @@ func (s *Summary) Concerns(isCrawl bool) (concerns []string) {
 	if losses := status.DescribeLosses(s.hosts.results(), ""); losses != "" {
 		concerns = append(concerns, losses)
 	}
+	if lostHosts := describeLostHosts(s.hosts, s.withReferer); lostHosts != "" {
+		concerns = append(concerns, lostHosts)
+	}
 	switch {
 	case s.hasMostlyFailed():
 		concerns = append(concerns, fmt.Sprintf("%d of %d requests have failed or were refused", s.Lost, s.Lost+s.Served))

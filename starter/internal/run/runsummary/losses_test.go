@@ -189,8 +189,9 @@ func TestConcerns_BeginAtOneInTwentyLostByTheFleet(t *testing.T) {
 	} {
 		all := hosts{"a.example": {Served: row.served}}
 		for cause, n := range row.losses {
-			for i := range n { // each at a site of its own
-				all[fmt.Sprint(cause, i, ".example")] = &runlink.Host{Losses: []runlink.Loss{{Cause: cause, Count: 1}}}
+			for i := range n { // each at a site of its own, which has also served a page
+				all["a.example"].Served--
+				all[fmt.Sprint(cause, i, ".example")] = &runlink.Host{Served: 1, Losses: []runlink.Loss{{Cause: cause, Count: 1}}}
 			}
 		}
 		require.Equal(t, row.want, strings.Join(crawlOf(t, all, nil).Concerns(true), "\n"), name)

@@ -57,8 +57,9 @@ type Summary struct {
 	SetUpWarnings []string          `json:"-"`
 	LeftBehind    string            `json:"-"` // a program that has outlived the command
 
-	hosts   hosts
-	denials map[string]runlink.Denials
+	hosts       hosts
+	withReferer runlink.Schemes
+	denials     map[string]runlink.Denials
 }
 
 // The values of Summary.CutShortBy for a command that the run itself has ended.
@@ -111,6 +112,7 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic) {
 	})
 
 	s.hosts = traffic.Hosts
+	s.withReferer = traffic.WithReferer
 	s.denials = traffic.Denials
 	s.Served = s.hosts.served()
 	s.Lost = s.hosts.lost(anyLoss).requests
