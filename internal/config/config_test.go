@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/policy/disruption"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
 )
@@ -130,7 +131,8 @@ func TestLoad_ReadsEveryFileKey(t *testing.T) {
 			Sources: []config.Source{
 				{Prefix: netip.MustParsePrefix("10.0.0.0/8"), Token: "a"}, {Prefix: netip.MustParsePrefix("fd00::/8"), Token: "b"},
 			},
-			AllowPrivateTargets: true, AccessLog: true, MaxConnections: 11, MaxConnectionsPerToken: 12, MaxSessions: 13,
+			AllowPrivateTargets: target.AllowPrivate,
+			AccessLog:           true, MaxConnections: 11, MaxConnectionsPerToken: 12, MaxSessions: 13,
 			MaxHeaderBytes: 2048, SiteRate: 0.5, HeaderTimeout: time.Second, IdleTimeout: 2 * time.Second,
 			SessionTimeout: 3 * time.Second, MaxStale: 4 * time.Minute, ShutdownGrace: 5 * time.Second,
 			SiteWait: 10 * time.Second, Sites: siterule.Rules{"*": {Rate: 0.5, Backoff: "site", BanStatus: []int{403}}},

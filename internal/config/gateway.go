@@ -10,6 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/document"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 )
 
 // Gateway configures the gateway role. Its tokens come from API.TokensFile.
@@ -31,7 +32,7 @@ type Gateway struct {
 	UpstreamsFormat  string // empty detects the layout of each line
 
 	Sources             []Source
-	AllowPrivateTargets bool
+	AllowPrivateTargets target.Filter
 	AccessLog           bool
 	AlwaysChallenge     bool
 
@@ -61,7 +62,11 @@ type Source struct {
 	Token  string // the token's name
 }
 
-const keySources, keySites = "gateway.sources", "gateway.sites"
+const (
+	keySources        = "gateway.sources"
+	keySites          = "gateway.sites"
+	keyPrivateTargets = "gateway.allowPrivateTargets"
+)
 
 // Bounds of the gateway's limits.
 const (
@@ -131,9 +136,9 @@ func gatewaySettings() []setting {
 			func(c *Config, v string) error { return setSources(&c.Gateway.Sources, v) },
 		},
 		{
-			"gateway.allowPrivateTargets", "gateway-allow-private-targets", off, "allow localhost and loopback, private " +
-				"and link-local addresses as destinations",
-			func(c *Config, v string) error { return setBool(&c.Gateway.AllowPrivateTargets, v) },
+			keyPrivateTargets, "gateway-allow-private-targets", off, "true allows localhost and loopback, private and " +
+				"link-local addresses as destinations; loopback allows only localhost and loopback addresses",
+			func(c *Config, v string) error { return setTargetFilter(&c.Gateway.AllowPrivateTargets, v) },
 		},
 		{
 			"gateway.alwaysChallenge", "gateway-always-challenge", off, "answer 407 to HTTP clients that send no login, " +
@@ -150,6 +155,21 @@ func gatewaySettings() []setting {
 			func(c *Config, v string) error { return setBool(&c.Gateway.AccessLog, v) },
 		},
 	}
+}
+
+func setTargetFilter(dst *target.Filter, text string) error {
+	allowsAll, isBool := document.ParseBool(text)
+	switch {
+	case allowsAll:
+		*dst = target.AllowPrivate
+	case isBool:
+		*dst = target.PublicOnly
+	case strings.EqualFold(strings.TrimSpace(text), target.LoopbackName):
+		*dst = target.AllowLoopback
+	default:
+		return fmt.Errorf("%q is not true, false or %s", text, target.LoopbackName)
+	}
+	return nil
 }
 
 func gatewayLimitSettings() []setting {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 )
 
 func TestLoad_GatewayFlags(t *testing.T) {
@@ -17,9 +19,38 @@ func TestLoad_GatewayFlags(t *testing.T) {
 		"--gateway-host=0.0.0.0", "--api-tokens-file=t", "--gateway-sources=10.0.0.0/8=a", "--gateway-sources=::1/128=b",
 	})
 	require.NoError(t, err, "a gateway needs no providers file")
-	require.True(t, got.Gateway.AllowPrivateTargets)
+	require.Equal(t, target.AllowPrivate, got.Gateway.AllowPrivateTargets)
 	require.False(t, got.Gateway.AccessLog)
 	require.Len(t, got.Gateway.Sources, 2)
+}
+
+func TestLoad_AllowPrivateTargetsIsABooleanOrLoopback(t *testing.T) {
+	t.Parallel()
+	const base = "installation: dev\nprovidersFile: p.yaml\n"
+	for want, spellings := range map[target.Filter]string{
+		target.AllowPrivate:  "true True TRUE t T yes Y on ON 1",
+		target.PublicOnly:    "false False FALSE f F no N off OFF 0",
+		target.AllowLoopback: "loopback Loopback",
+	} {
+		for text := range strings.FieldsSeq(spellings) {
+			for _, source := range []struct {
+				file          string
+				environ, args []string
+			}{
+				{file: "gateway: {allowPrivateTargets: " + text + "}"},
+				{file: "gateway: {allowPrivateTargets: '" + text + "'}"},
+				{environ: []string{"EGRESSFLEET_GATEWAY_ALLOW_PRIVATE_TARGETS= " + text}},
+				{file: "gateway: {allowPrivateTargets: true}", args: []string{"--gateway-allow-private-targets=" + text}},
+			} {
+				got, err := load(t, base+source.file, source.environ, source.args)
+				require.NoError(t, err, source)
+				require.Equal(t, want, got.Gateway.AllowPrivateTargets, source)
+			}
+		}
+	}
+
+	_, err := load(t, base+"gateway: {allowPrivateTargets: lan}", nil, nil)
+	require.ErrorContains(t, err, `gateway.allowPrivateTargets: "lan" is not true, false or loopback`)
 }
 
 func TestLoad_StandaloneNeedsListAndNoInstallation(t *testing.T) {

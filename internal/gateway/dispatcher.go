@@ -68,11 +68,8 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 	if r.client.OverLimit {
 		return proxyerr.ErrOverloaded
 	}
-	if err := d.opts.checkTarget(to); err != nil {
-		if r.client.Run != nil {
-			return errPrivateTargetOfRun
-		}
-		return err
+	if !d.opts.AllowPrivateTargets.Allows(to) {
+		return r.privateTargetError()
 	}
 	if err := r.checkNamespace(); err != nil {
 		return err
@@ -101,17 +98,19 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 	return r.checkSelector()
 }
 
-var errPrivateTarget = proxyerr.Forbidden("destination_ip_prohibited",
-	"the target is a private address; set gateway.allowPrivateTargets and restart, if you mean to crawl it")
+var (
+	errPrivateTarget = proxyerr.Forbidden(target.ErrorType, "the target is a private address; set "+
+		"gateway.allowPrivateTargets to true for a staging site on your LAN, or to loopback for localhost only, and restart")
+	errPrivateTargetOfRun = proxyerr.Forbidden(target.ErrorType,
+		runlink.PrivateTarget+", or set gateway.allowPrivateTargets to true for a staging site on your LAN")
+)
 
-var errPrivateTargetOfRun = proxyerr.Forbidden("destination_ip_prohibited", runlink.PrivateTarget)
-
-// checkTarget is the destination filter.
-func (o *Options) checkTarget(to target.Target) error {
-	if !o.AllowPrivateTargets && to.Private() {
-		return errPrivateTarget
+// privateTargetError returns the refusal of a target that has not passed the filter, here or at a local exit.
+func (r *request) privateTargetError() *proxyerr.Error {
+	if r.client.Run != nil {
+		return errPrivateTargetOfRun
 	}
-	return nil
+	return errPrivateTarget
 }
 
 // selection starts the choice of r's exits. userAgent is that of a plain request.

@@ -124,6 +124,10 @@ func (d *dispatcher) tryExits(
 			}
 			continue
 		}
+		if failure == upstream.ErrPrivateName {
+			r.ticket.NotSent()
+			return r.privateTargetError()
+		}
 		r.ticket.NoteFailedAttempt(ctx)
 		waited := time.Since(start)
 		if ctx.Err() != nil && waited >= min(minAbandonedWait, d.settings.limits().AttemptTimeout) {

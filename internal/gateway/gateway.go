@@ -92,6 +92,7 @@ func New(opts Options) *Gateway {
 	opts.Peers.OnPause(g.admission.TakePeersPause)
 	g.dialer = upstream.NewDialer(opts.Limits.AttemptTimeout, opts.Descriptors, readLogin)
 	g.dialer.Meter = opts.Ledger
+	g.dialer.Filter = opts.AllowPrivateTargets
 	g.transport = upstream.NewTransport(g.dialer, g.admission.Allowance, g.metrics.spares)
 	own := &prober{Dialer: g.dialer, transport: g.transport, admission: g.admission, opts: &g.opts, settings: g.settings}
 	g.balancer = balancer.New(balancer.Options{

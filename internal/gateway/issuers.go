@@ -27,7 +27,7 @@ func (p *prober) completeChain(req *http.Request, chain *sitecert.IncompleteChai
 // host apply. That host's robots.txt does not, because checking a certificate is no crawl.
 func (p *prober) fetchIssuer(ctx context.Context, req *http.Request, u *url.URL) (content []byte, location string) {
 	to, err := target.Parse(u.Host, httpPort)
-	if err != nil || p.opts.checkTarget(to) != nil {
+	if err != nil || !p.opts.AllowPrivateTargets.Allows(to) {
 		return nil, ""
 	}
 	r := requestOf(req)

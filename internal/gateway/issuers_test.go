@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
@@ -111,7 +112,9 @@ func TestIssuers_PassesTheDestinationFilter(t *testing.T) {
 	for url, redirects := range map[string]int{private: 0, "http://ca.invalid/": 1} {
 		for _, allowed := range []bool{false, true} {
 			simulateSockets(t, func(t *testing.T, l *tlsLab) {
-				l.opts.AllowPrivateTargets = allowed
+				if allowed {
+					l.opts.AllowPrivateTargets = target.AllowLoopback
+				}
 				issuer := l.omitIntermediate(url)
 				issuer.intervene = func(_ string, c net.Conn, req *http.Request) bool {
 					if req.RequestURI == private {

@@ -115,20 +115,3 @@ func TestLimits_SiteRate(t *testing.T) {
 		answered(t, fourth).assertRefused(t, http.StatusTooManyRequests, "siteRate")
 	})
 }
-
-func TestDestinations_PrivateNeedsFlag(t *testing.T) {
-	t.Parallel()
-	for _, allow := range []bool{false, true} {
-		eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
-			l.opts.AllowPrivateTargets = allow
-			l.start(l.upstream("a", working))
-			for _, host := range []string{"localhost", "127.0.0.1", "[::1]", "2130706433"} {
-				if got := l.request(p, host, ""); allow {
-					assert.Equal(t, "a", got.exit)
-				} else {
-					got.assertRefused(t, http.StatusForbidden, "destination_ip_prohibited")
-				}
-			}
-		})
-	}
-}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/net/proxy"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
@@ -404,7 +405,7 @@ func TestOfflineExits_AreNotClearedByAHostOnTheirOwnMachine(t *testing.T) {
 	t.Parallel()
 	simulateNetwork(t, func(t *testing.T, l *networkLab) {
 		l.opts.HealthTarget = "127.0.0.1:8443"
-		l.opts.AllowPrivateTargets = true
+		l.opts.AllowPrivateTargets = target.AllowPrivate
 		l.start(l.upstreams...)
 		require.True(t, l.isServed(protocolHTTP, "localhost"))
 		require.True(t, l.isServed(protocolHTTP, site))

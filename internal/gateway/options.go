@@ -25,6 +25,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/peering"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 )
 
 // Options configures a Gateway. Bans, Limits and Logger are required.
@@ -63,7 +64,7 @@ type Options struct {
 	Descriptors descriptors.Limit
 
 	TLS                 *tls.Config // nil serves plain TCP
-	AllowPrivateTargets bool
+	AllowPrivateTargets target.Filter
 	AccessLog           bool
 	Logger              *slog.Logger
 	Metrics             prometheus.Registerer

@@ -32,7 +32,7 @@ func (p *prober) OpenTunnel(ctx context.Context, u *upstream.Proxy, hostport str
 	ctx, cancel := context.WithCancel(ctx) // releases the watchdog's context
 	defer cancel()
 	return p.Attempt(ctx, u, nil, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) error {
-		return p.TestTunnel(ctx, u, l, hostport)
+		return p.ProbeTunnel(ctx, u, l, hostport)
 	})
 }
 

@@ -140,6 +140,9 @@ func (rec *recorder) countFailure(r *request, e *proxyerr.Error) {
 
 // rejectionReason returns what is wrong, and then the fix. A 407 tells its client only the fix.
 func rejectionReason(e *proxyerr.Error) string {
+	if e == errPrivateTargetOfRun {
+		return runlink.PrivateTarget
+	}
 	switch e.Result {
 	case proxyerr.ResultChallenged:
 		return "the client sends no login; " + e.Details

@@ -19,6 +19,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 	"github.com/egressfleet/egressfleet/internal/gateway/robotsguard"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
@@ -267,6 +268,9 @@ func (f *robotsFetcher) failureAfterRedirect(to robots.Origin, err error) *robot
 		err = unreachable.Cause
 	}
 	cause := proxyerr.From(err)
+	if cause.Kind == target.ErrorType {
+		return privateRedirectFailure()
+	}
 	if host := f.waiting.destination.Host; to.Host != host {
 		cause = cause.WithHint("the robots.txt of " + host + " redirects to " + to.Host)
 	}
@@ -279,6 +283,10 @@ func (f *robotsFetcher) failureAfterRedirect(to robots.Origin, err error) *robot
 		failure.Forbidden = true
 	}
 	return failure
+}
+
+func privateRedirectFailure() *robots.Failure {
+	return &robots.Failure{Reason: "it redirects to a private address", Forbidden: true}
 }
 
 // errLacksTLS means that a tunnel's port, which is neither 80 nor 443, has turned out to carry plain HTTP.
@@ -321,8 +329,8 @@ func (f *robotsFetcher) get(ctx context.Context, hop robotsHop, plan robotsguard
 	own.name.Session = hop.session
 	defer own.ticket.Release()
 	defer f.recorder.flushBytes(own)
-	if f.opts.checkTarget(origin.Target) != nil {
-		return nil, &robots.Failure{Reason: "it redirects to a private address", Forbidden: true}
+	if !f.opts.AllowPrivateTargets.Allows(origin.Target) {
+		return nil, privateRedirectFailure()
 	}
 	if match := own.site.Rule.DeniedBy; match != "" {
 		return nil, &robots.Failure{Reason: "it redirects to a site that the rule for " + match + " denies", Forbidden: true}

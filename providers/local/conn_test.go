@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 )
 
 func TestFromLoopback(t *testing.T) {
@@ -133,7 +135,8 @@ func TestTunnel_ClosesBothEndsOnlyWhenIdleInBothDirections(t *testing.T) {
 		const idle = 5 * time.Minute
 		client, front := net.Pipe()
 		target, back := net.Pipe()
-		h := newProxyHandler(func(context.Context, string, string) (net.Conn, error) { return back, nil }, nil)
+		h := newProxyHandler(new(net.TCPAddr), nil)
+		h.open.dial = func(context.Context, string, string) (net.Conn, error) { return back, nil }
 		go h.ServeHTTP(hijackable{conn: front}, httptest.NewRequest(http.MethodConnect, "site.test:443", nil))
 		_, err := http.ReadResponse(bufio.NewReader(client), nil)
 		require.NoError(t, err)
@@ -189,7 +192,7 @@ func (s *fakeRawConn) Control(func(uintptr)) error { s.controlled = true; return
 
 func TestEgress_BindsSourceOnlyForLoopbackTargets(t *testing.T) {
 	t.Parallel()
-	out := newDialer(&net.TCPAddr{IP: net.IPv4(127, 64, 0, 9), Port: 3128})
+	out := newDialer(&net.TCPAddr{IP: net.IPv4(127, 64, 0, 9), Port: 3128}, target.AllowPrivate)
 	for name, c := range map[string]struct {
 		network, address string
 		want             bool
@@ -199,7 +202,6 @@ func TestEgress_BindsSourceOnlyForLoopbackTargets(t *testing.T) {
 		"IPv6 loopback":  {"tcp6", "[::1]:80", false},
 		"external IPv4":  {"tcp4", "192.0.2.1:80", false},
 		"external IPv6":  {"tcp6", "[2001:db8::1]:80", false},
-		"host name":      {"tcp4", "localhost:80", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -207,6 +209,19 @@ func TestEgress_BindsSourceOnlyForLoopbackTargets(t *testing.T) {
 			require.NoError(t, out.Control(c.network, c.address, s))
 			require.Equal(t, c.want, s.controlled)
 		})
+	}
+}
+
+func TestEgress_FiltersTheAddressThatItDials(t *testing.T) {
+	t.Parallel()
+	open := newDialer(new(net.TCPAddr), target.AllowPrivate)
+	filtered := newDialer(new(net.TCPAddr), target.AllowLoopback)
+	for address, want := range map[string]error{
+		"127.0.0.1:80": nil, "[::1]:80": nil, "192.0.2.1:80": nil,
+		"10.9.9.9:80": errPrivateAddress, "0.0.0.0:80": errPrivateAddress, "[fe80::1%eth0]:80": errPrivateAddress,
+	} {
+		require.NoError(t, open.Control("tcp", address, nil), address)
+		require.ErrorIs(t, filtered.Control("tcp", address, nil), want, address)
 	}
 }
 

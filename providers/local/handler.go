@@ -10,33 +10,56 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
 // proxyHandler is a forward proxy for CONNECT and absolute-form HTTP requests. It does not inspect
 // tunnels, read proxy settings from the environment or log requests.
 type proxyHandler struct {
-	login     loginHash
-	dial      dialFunc
-	tunnel    relay.Tunnel
-	forwarder relay.Forwarder
+	login  loginHash
+	tunnel relay.Tunnel
+	// A request with target.FilterHeader takes the filtered route. The routes share no connections to sites, because
+	// one that is already open would not pass the filter again.
+	open, filtered *route
 	// active counts requests and tunnels, because the server's Shutdown ignores hijacked connections.
 	active sync.WaitGroup
 }
 
 type dialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 
-func newProxyHandler(dial dialFunc, login loginHash) *proxyHandler {
-	return &proxyHandler{
-		login:  login,
-		dial:   dial,
-		tunnel: relay.Tunnel{IdleTimeout: idleTimeout},
+// route reaches the sites that one filter allows.
+type route struct {
+	dial      dialFunc
+	forwarder relay.Forwarder
+}
+
+func newRoute(listenAddr net.Addr, filter target.Filter) *route {
+	dial := withLiveness(newDialer(listenAddr, filter).DialContext)
+	return &route{
+		dial: dial,
 		forwarder: relay.Forwarder{
 			Transport:    &relay.Transport{Dial: dial},
 			ErrorHandler: targetFailed,
 			IdleTimeout:  idleTimeout,
 		},
 	}
+}
+
+func newProxyHandler(listenAddr net.Addr, login loginHash) *proxyHandler {
+	return &proxyHandler{
+		login:    login,
+		tunnel:   relay.Tunnel{IdleTimeout: idleTimeout},
+		open:     newRoute(listenAddr, target.AllowPrivate),
+		filtered: newRoute(listenAddr, target.AllowLoopback),
+	}
+}
+
+func (h *proxyHandler) routeOf(r *http.Request) *route {
+	if r.Header.Get(target.FilterHeader) == target.LoopbackName {
+		return h.filtered
+	}
+	return h.open
 }
 
 func (h *proxyHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -54,7 +77,7 @@ func (h *proxyHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Scheme != "http":
 		refuse(w, http.StatusBadRequest, "this proxy forwards http:// URLs; use CONNECT for everything else")
 	default:
-		h.forwarder.ServeHTTP(w, r)
+		h.routeOf(r).forwarder.ServeHTTP(w, r)
 	}
 }
 
@@ -64,23 +87,23 @@ func (h *proxyHandler) connect(w http.ResponseWriter, r *http.Request) {
 		addr = net.JoinHostPort(r.URL.Hostname(), "80")
 	}
 	// A half-close cancels the request's context, although the client still waits for its tunnel.
-	target, err := h.dial(context.WithoutCancel(r.Context()), "tcp", addr)
+	site, err := h.routeOf(r).dial(context.WithoutCancel(r.Context()), "tcp", addr)
 	if err != nil {
 		targetFailed(w, r, err)
 		return
 	}
 	client, early, err := relay.Hijack(w)
 	if err != nil {
-		_ = target.Close()
+		_ = site.Close()
 		panic(http.ErrAbortHandler)
 	}
 	// If either write fails, the tunnel finds that connection broken and ends.
 	_, _ = io.WriteString(client, "HTTP/1.1 200 Connection established\r\n\r\n")
 	if len(early) > 0 {
-		_, _ = target.Write(early)
+		_, _ = site.Write(early)
 	}
 	h.active.Add(1)
-	h.tunnel.Start(client, target, h.active.Done)
+	h.tunnel.Start(client, site, h.active.Done)
 }
 
 // wait returns when no request or tunnel is active, or ctx is done.
@@ -107,6 +130,10 @@ func targetFailed(w http.ResponseWriter, _ *http.Request, err error) {
 		// This tells a gateway to try another proxy (RFC 9209).
 		w.Header().Set("Proxy-Status", "egressfleet-local; error="+dialFailure(op))
 	}
+	if errors.Is(err, errPrivateAddress) {
+		refuse(w, http.StatusForbidden, "target refused: "+err.Error())
+		return
+	}
 	code, text := badGateway(err)
 	refuse(w, code, text)
 }
@@ -115,6 +142,8 @@ func targetFailed(w http.ResponseWriter, _ *http.Request, err error) {
 func dialFailure(err *net.OpError) string {
 	lookup, isLookup := errors.AsType[*net.DNSError](err)
 	switch {
+	case errors.Is(err, errPrivateAddress):
+		return target.ErrorType
 	case isLookup && lookup.IsNotFound:
 		return "dns_error"
 	case isLookup:

@@ -26,7 +26,7 @@ type proxyServer struct {
 }
 
 func newProxyServer(l net.Listener, login loginHash, log *slog.Logger) *proxyServer {
-	handler := newProxyHandler(withLiveness(newDialer(l.Addr()).DialContext), login)
+	handler := newProxyHandler(l.Addr(), login)
 	return &proxyServer{
 		listener: l,
 		handler:  handler,

@@ -38,7 +38,11 @@ func (t Target) Private() bool {
 	if t.ip.IsValid() {
 		return privateIP(t.ip)
 	}
-	return slices.Contains(loopbackNames, t.Host) || strings.HasSuffix(t.Host, ".localhost")
+	return isLoopbackName(t.Host)
+}
+
+func isLoopbackName(name string) bool {
+	return slices.Contains(loopbackNames, name) || strings.HasSuffix(name, ".localhost")
 }
 
 func privateIP(ip netip.Addr) bool {

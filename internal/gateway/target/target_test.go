@@ -108,3 +108,19 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestFilter_AllowsLoopbackApartFromOtherPrivateHosts(t *testing.T) {
+	for least, hosts := range map[target.Filter]string{
+		target.PublicOnly: "example.com localhost.example.com 192.0.2.1 [2001:db8::1]",
+		target.AllowLoopback: `localhost LOCALHOST. a.localhost ip6-localhost 127.0.0.1 127.255.0.1 127.1 0x7f000001
+			[::1] [::ffff:127.0.0.1]`,
+		target.AllowPrivate: `10.9.9.9 192.168.0.1 169.254.1.1 100.64.0.1 0.0.0.0 0 168364297 [::] [fd00::1] [fe80::1%lo]
+			[::ffff:10.9.9.9] [::127.0.0.1] [64:ff9b::127.0.0.1] [2002:7f00:1::]`,
+	} {
+		for host := range strings.FieldsSeq(hosts) {
+			for _, filter := range []target.Filter{target.PublicOnly, target.AllowLoopback, target.AllowPrivate} {
+				assert.Equal(t, filter >= least, filter.Allows(parse(t, host)), "%s with filter %d", host, filter)
+			}
+		}
+	}
+}

@@ -18,6 +18,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/descriptors"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 )
 
 // The protocols that a proxy can speak.
@@ -39,6 +40,7 @@ type Dialer struct {
 	DialTCP        func(ctx context.Context, network, addr string) (net.Conn, error)
 	Roots          *x509.CertPool // nil for the system's
 	Meter          Meter          // nil counts nothing
+	Filter         target.Filter  // see filtersAt
 	// readLogin reads a secret again. It returns nil if that fails.
 	readLogin func(v1.SecretRef) *basicauth.Login
 
@@ -93,13 +95,26 @@ func (d *Dialer) dial(ctx context.Context, u *Proxy, token string) (net.Conn, er
 func (d *Dialer) Tunnel(
 	ctx context.Context, u *Proxy, l basicauth.Login, token, hostport string,
 ) (conn net.Conn, early []byte, err error) {
+	return d.tunnel(ctx, u, token, tunnelRequest{login: l, hostport: hostport, isFiltered: d.filtersAt(u)})
+}
+
+// tunnelRequest is what a proxy is told about a tunnel.
+type tunnelRequest struct {
+	login      basicauth.Login
+	hostport   string
+	isFiltered bool // see filtersAt
+}
+
+func (d *Dialer) tunnel(
+	ctx context.Context, u *Proxy, token string, req tunnelRequest,
+) (conn net.Conn, early []byte, err error) {
 	deadline := time.Now().Add(d.timeout())
 	socket, err := d.dial(ctx, u, token)
 	if err != nil {
 		return nil, nil, err
 	}
 	_ = socket.SetDeadline(deadline)
-	early, err = requestTunnel(ctx, socket, u, l, hostport)
+	early, err = requestTunnel(ctx, socket, u, req)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -107,14 +122,12 @@ func (d *Dialer) Tunnel(
 }
 
 // requestTunnel turns a connection to u into a tunnel without a deadline, or closes it.
-func requestTunnel(
-	ctx context.Context, socket net.Conn, u *Proxy, l basicauth.Login, hostport string,
-) (early []byte, err error) {
+func requestTunnel(ctx context.Context, socket net.Conn, u *Proxy, req tunnelRequest) (early []byte, err error) {
 	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
 	if u.Scheme == schemeSOCKS {
-		err = socks5.Connect(socket, l.User, l.Password, hostport)
+		err = socks5.Connect(socket, req.login.User, req.login.Password, req.hostport)
 	} else {
-		early, err = connect(socket, l, hostport)
+		early, err = connect(socket, req.login, req.hostport, req.isFiltered)
 	}
 	if !stop() {
 		err = context.Cause(ctx)
@@ -128,10 +141,13 @@ func requestTunnel(
 }
 
 // connect sends an HTTP CONNECT request, and returns any bytes that it read past the response.
-func connect(conn io.ReadWriter, l basicauth.Login, hostport string) (early []byte, err error) {
+func connect(conn io.ReadWriter, l basicauth.Login, hostport string, isFiltered bool) (early []byte, err error) {
 	head := "CONNECT " + hostport + " HTTP/1.1\r\nHost: " + hostport + "\r\n"
 	if l != (basicauth.Login{}) {
 		head += "Proxy-Authorization: " + l.Header() + "\r\n"
+	}
+	if isFiltered {
+		head += target.FilterHeader + ": " + target.LoopbackName + "\r\n"
 	}
 	if _, err := io.WriteString(conn, head+"\r\n"); err != nil {
 		return nil, err
@@ -142,6 +158,8 @@ func connect(conn io.ReadWriter, l basicauth.Login, hostport string) (early []by
 		switch {
 		case err != nil:
 			return nil, err
+		case isFiltered && refusesName(resp):
+			return nil, ErrPrivateName
 		case resp.StatusCode >= http.StatusMultipleChoices:
 			if e := vendorPage(resp, l, proxyerr.FaultUpstream); e != nil {
 				return nil, e

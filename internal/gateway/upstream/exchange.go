@@ -50,7 +50,9 @@ type exchange struct {
 
 // Send makes one attempt of req, and returns the site's response. The caller must close its body.
 func (t *Transport) Send(ctx context.Context, req *http.Request, to Route) (*http.Response, error) {
-	x := &exchange{Transport: t, req: to.withProxyFields(req), to: &to, reuse: to.mayShare(req) && !to.AfterStale}
+	isFiltered := t.dialer.filtersAt(to.Proxy)
+	x := &exchange{Transport: t, req: to.withProxyFields(req, isFiltered), to: &to}
+	x.reuse = to.mayShare(req) && !to.AfterStale
 	x.offered, x.demanded = t.demands.choose(req, &to)
 	x.insecure = to.isInsecure()
 	resp, err := x.run(ctx)
@@ -68,6 +70,10 @@ func (t *Transport) Send(ctx context.Context, req *http.Request, to Route) (*htt
 			redactLogin(resp, to.Login)
 		}
 		return resp, nil
+	}
+	if isFiltered && refusesName(resp) {
+		_ = resp.Body.Close()
+		return nil, ErrPrivateName
 	}
 	if to.endsAtProxy() || resp.StatusCode == http.StatusProxyAuthRequired {
 		if failure := errorPage(resp, to.Login); failure != nil {

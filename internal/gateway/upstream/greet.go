@@ -35,12 +35,13 @@ func (t *Transport) Tunnel(
 		key.proxy = u
 	}
 	open := func(ctx context.Context) (net.Conn, error) { return t.dialer.dial(ctx, u, token) }
+	req := tunnelRequest{login: l, hostport: hostport, isFiltered: t.dialer.filtersAt(u)}
 	deadline := time.Now().Add(t.dialer.timeout())
 	s := t.spares.take(key, u, open) //nolint:contextcheck // a spare outlives the request
 	err = t.greet(ctx, u, s, open, func(conn net.Conn) (err error) {
 		tunnel = conn
 		_ = conn.SetDeadline(deadline)
-		early, err = requestTunnel(ctx, conn, u, l, hostport)
+		early, err = requestTunnel(ctx, conn, u, req)
 		return err
 	})
 	if err != nil {

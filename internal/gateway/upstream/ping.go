@@ -56,6 +56,15 @@ func (d *Dialer) TestTunnel(ctx context.Context, u *Proxy, l basicauth.Login, ho
 	return err
 }
 
+// ProbeTunnel is TestTunnel for a target that no client has chosen, such as the health target. That may be private.
+func (d *Dialer) ProbeTunnel(ctx context.Context, u *Proxy, l basicauth.Login, hostport string) error {
+	conn, _, err := d.tunnel(ctx, u, "", tunnelRequest{login: l, hostport: hostport})
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err
+}
+
 // awaitReaction connects to u, calls prompt, and waits for data or a hang-up.
 func (d *Dialer) awaitReaction(ctx context.Context, u *Proxy, prompt func(net.Conn)) error {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout()/2)

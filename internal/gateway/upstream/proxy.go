@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"crypto/tls"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +29,7 @@ type Proxy struct {
 	Key
 	Provider string                          // whose budget its bytes count towards
 	Listed   bool                            // it is a list entry
+	isLocal  bool                            // a fleet proxy on loopback, as those of the local provider are
 	pinned   *tls.Config                     // for a fleet proxy with TLS; holds its session
 	login    atomic.Pointer[basicauth.Login] // nil while its secret is unreadable
 
@@ -43,6 +45,9 @@ type Proxy struct {
 // NewFleetProxy returns an instance of a fleet proxy. l is nil if its secret is unreadable.
 func NewFleetProxy(key Key, provider string, l *basicauth.Login) *Proxy {
 	u := &Proxy{Key: key, Provider: provider}
+	if address, err := netip.ParseAddrPort(key.Addr); err == nil {
+		u.isLocal = address.Addr().IsLoopback()
+	}
 	if key.Scheme == SchemeHTTPS {
 		u.pinned = certpin.Config(key.Certificate)
 	}

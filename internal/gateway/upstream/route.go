@@ -78,7 +78,7 @@ func (r *Route) requestTarget(req *http.Request) string {
 }
 
 // withProxyFields returns req with the fields that are meant for the proxy, if that reads it.
-func (r *Route) withProxyFields(req *http.Request) *http.Request {
+func (r *Route) withProxyFields(req *http.Request, isFiltered bool) *http.Request {
 	if !r.endsAtProxy() {
 		return req
 	}
@@ -91,6 +91,9 @@ func (r *Route) withProxyFields(req *http.Request) *http.Request {
 	// before it has read the body.
 	if !r.mayShare(req) && !relay.IsUpgrade(req) && req.ContentLength == 0 {
 		out.Header.Set("Connection", "close")
+	}
+	if isFiltered {
+		addFilter(out.Header)
 	}
 	return &out
 }

@@ -149,7 +149,7 @@ func TestInit_WritesNoPoolForAList(t *testing.T) {
 	t.Chdir("crawl")
 	require.NoFileExists(t, folder.PoolFile)
 	gateway := loadSettings(t)
-	require.False(t, gateway.AllowPrivateTargets)
+	require.Zero(t, gateway.AllowPrivateTargets)
 	copied, err := os.ReadFile(gateway.UpstreamsFile)
 	require.NoError(t, err)
 	require.Equal(t, list, string(copied))

@@ -209,7 +209,7 @@ func TestCompose_RunsGatewayBesideLocalProxies(t *testing.T) {
 	cfg := workerConfig(t, worker)
 	require.True(t, cfg.HasRole(config.RoleGateway))
 	require.Equal(t, "0.0.0.0", cfg.Gateway.Host, "a published port does not reach the container's loopback")
-	require.False(t, cfg.Gateway.AllowPrivateTargets)
+	require.Zero(t, cfg.Gateway.AllowPrivateTargets)
 	require.Greater(t, *worker.StopGracePeriod, types.Duration(cfg.Gateway.ShutdownGrace))
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/providers/local"
 )
 
@@ -45,7 +46,7 @@ func interceptingGatewayTo(t *testing.T, upstream string, issuer *ca.Issuer, sit
 	require.NoError(t, err)
 	g := gateway.New(gateway.Options{
 		Bans: feedback.New(nil, feedback.Options{Logger: log, Clock: fleetview.SystemClock{}}),
-		List: list, AllowPrivateTargets: true,
+		List: list, AllowPrivateTargets: target.AllowPrivate,
 		Logger: log, Metrics: prometheus.NewRegistry(),
 		Settings: gateway.Settings{Limits: gateway.DefaultLimits(), CA: issuer, SiteRoots: siteRoots},
 	})

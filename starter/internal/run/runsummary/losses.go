@@ -96,7 +96,8 @@ func (s *Summary) lossWarnings() (warnings []string) {
 	}
 	if l := s.hosts.lost(byCause(runlink.LostAsPrivate)); l.requests > 0 {
 		warnings = append(warnings, "the gateway has refused "+l.of("request", "to")+", because the target is private; "+
-			s.ownServiceFix(l)+"; to crawl it through the exits, set gateway.allowPrivateTargets")
+			s.ownServiceFix(l)+"; to crawl it through the exits, set gateway.allowPrivateTargets in egressfleet.yaml "+
+			"to true for a staging site on your LAN, or to loopback for localhost only")
 	}
 	if l := s.hosts.lost(isUnreachedUpload); l.requests > 0 {
 		warnings = append(warnings, "the exits have not delivered "+l.of("upload", "to")+"; "+s.ownServiceFix(l))

@@ -1,0 +1,48 @@
+package target
+
+import "net/netip"
+
+// Filter says which private targets are allowed. It is the value of gateway.allowPrivateTargets.
+type Filter int
+
+// The filters. Each allows every public target.
+const (
+	PublicOnly Filter = iota
+	AllowLoopback
+	AllowPrivate
+)
+
+// A gateway with AllowLoopback sends FilterHeader with the value LoopbackName to a proxy of the local provider. That
+// proxy then applies the filter to the addresses of the target's name, which the gateway never sees. Proxies outlive an
+// upgrade of the gateway, so both texts must keep their meaning.
+const (
+	FilterHeader = "Egressfleet-Allow-Private-Targets"
+	LoopbackName = "loopback"
+)
+
+// ErrorType is the error in a Proxy-Status for a target that a Filter refuses (RFC 9209, section 2.3.5).
+const ErrorType = "destination_ip_prohibited"
+
+// Allows reports whether t passes the filter. A name other than localhost always does.
+func (f Filter) Allows(t Target) bool {
+	if t.ip.IsValid() {
+		return f.AllowsAddress(t.ip)
+	}
+	return f != PublicOnly || !isLoopbackName(t.Host)
+}
+
+// AllowsAddress reports whether ip passes the filter.
+//
+// An IPv6 address that only embeds one of 127.0.0.0/8, as those of NAT64 and 6to4 can, does not count as loopback,
+// because its packets go to another machine.
+func (f Filter) AllowsAddress(ip netip.Addr) bool {
+	ip = ip.Unmap()
+	switch {
+	case f == AllowPrivate:
+		return true
+	case f == AllowLoopback && ip.IsLoopback():
+		return true
+	default:
+		return !privateIP(ip)
+	}
+}
