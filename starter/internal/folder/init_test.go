@@ -14,6 +14,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
@@ -100,7 +101,11 @@ func TestInit_WritesWorkingFolderForEveryProvider(t *testing.T) {
 			require.Equal(t, result.Installation, cfg.Installation)
 			require.Equal(t, factory.Type() == "local", cfg.Health.Target == "", "only local proxies have a built-in target")
 			require.Equal(t, factory.Type() == "local", cfg.Health.FallbackTarget == "")
-			require.Equal(t, factory.Type() == "local", cfg.Gateway.AllowPrivateTargets)
+			filter := target.PublicOnly
+			if factory.Type() == "local" {
+				filter = target.AllowLoopback
+			}
+			require.Equal(t, filter, cfg.Gateway.AllowPrivateTargets)
 
 			path := filepath.Join(dir, cfg.ProvidersFile)
 			require.Equal(t, len(result.ToEdit) == 0, CheckEdited(path) == nil)

@@ -6,6 +6,8 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/starter/internal/env"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/recorder"
@@ -32,7 +34,7 @@ func (s *Settings) writeConfig(state *statedir.Dir) error {
 		"echo": m{"port": s.Echo.Number},
 		// A short grace period keeps Ctrl-C prompt while a browser holds idle tunnels.
 		"gateway": m{
-			"port": s.Gateway.Number, "allowPrivateTargets": true, "shutdownGrace": "1s",
+			"port": s.Gateway.Number, "allowPrivateTargets": privateTargets(state), "shutdownGrace": "1s",
 			"sites": []m{{"match": "*", "banStatus": []int{http.StatusForbidden}}},
 		},
 		// Local polls are cheap, and short intervals give a developer quick feedback.
@@ -46,6 +48,21 @@ func (s *Settings) writeConfig(state *statedir.Dir) error {
 	return writeYAML(state.Path(statedir.ProvidersFile), m{"providers": []m{{
 		"name": own.Name, "type": own.Type, own.Type: own.Block,
 	}}})
+}
+
+// privateTargets returns the value of gateway.allowPrivateTargets. A new folder allows only loopback. Releases up to
+// 0.7.0 allowed every private address, and a folder that one of them has used goes on doing so.
+func privateTargets(state *statedir.Dir) string {
+	previous := config.Sources{File: state.Path(statedir.WorkerFile)}
+	text, err := previous.ReadFile()
+	if err != nil || config.IsBlank(text) {
+		return target.LoopbackName
+	}
+	version, _ := previous.Parse(text) // a fault in another setting does not matter
+	if version.Gateway.AllowPrivateTargets == target.AllowLoopback {
+		return target.LoopbackName
+	}
+	return "true"
 }
 
 const generatedHeader = "# Written by \"egressfleet dev\" at every start; changes are lost.\n"

@@ -14,6 +14,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/docs/samples"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
@@ -125,4 +126,28 @@ func TestBanner_Golden(t *testing.T) {
 	want, err := os.ReadFile("testdata/page.txt")
 	require.NoError(t, err)
 	require.Equal(t, string(want), text)
+}
+
+func TestWriteConfig_OpensThePrivateNetworkOnlyInAnOldFolder(t *testing.T) {
+	t.Parallel()
+	for previous, want := range map[string]target.Filter{
+		"":                                     target.AllowLoopback, // no file
+		generatedHeader:                        target.AllowLoopback,
+		"gateway: {allowPrivateTargets: true}": target.AllowPrivate,
+		"installation: dev":                    target.AllowPrivate,
+	} {
+		state := statedir.At(t.TempDir())
+		file := state.Path(statedir.WorkerFile)
+		if previous != "" {
+			require.NoError(t, os.WriteFile(file, []byte(previous), 0o600))
+		}
+		s, err := settingsFromEnv(fakeEnv(nil))
+		require.NoError(t, err)
+		for range 2 {
+			require.NoError(t, s.writeConfig(state))
+			cfg, err := config.Sources{File: file}.Load()
+			require.NoError(t, err)
+			require.Equal(t, want, cfg.Gateway.AllowPrivateTargets, previous)
+		}
+	}
 }
