@@ -131,7 +131,7 @@ func TestSiteTLS_SilentHTTP2ConnectionIsGivenUp(t *testing.T) {
 		l.start(a, l.exits("b")[0])
 		start := time.Now()
 		assert.Equal(t, "b", l.crawler(intercepted).get("/").exit)
-		assert.Equal(t, l.opts.Limits.AttemptTimeout*3/2, time.Since(start))
+		assert.Equal(t, 36*time.Second, time.Since(start))
 	})
 }
 

@@ -60,9 +60,18 @@ func (x *exchange) dial(ctx context.Context, hasLargeWindow bool) (*conn, error)
 	}
 	c.largeWindow = hasLargeWindow
 	connector := settings.connectors[http2Kind{largeWindow: hasLargeWindow, pinged: c.reusable}]
-	c.serverConn, err = connector.start(ctx, socket)
+	var watch *exitWatch
+	if c.reusable {
+		watch = x.dialer.watchExit(socket, x.to.Proxy) //nolint:contextcheck // the connection outlives the request
+		c.socket = watch
+	}
+	client, err := connector.start(ctx, c.socket)
 	if err != nil {
 		return nil, exchangeError(err, x.to)
+	}
+	c.serverConn = client
+	if watch != nil {
+		watch.client.Store(client)
 	}
 	return c, nil
 }

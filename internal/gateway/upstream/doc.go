@@ -12,5 +12,6 @@
 // A new tunnel starts from a spare connection if there is one. spares.go decides how many are kept, greet.go uses
 // them, and crowding.go closes them at a proxy that is full.
 //
-// Every connection is closed soon after it has died silently, whatever it is used for (relay.Liveness).
+// Every connection is closed soon after it has died silently, whatever it is used for (relay.Liveness). A shared
+// HTTP/2 connection is also closed if its proxy freezes (exitwatch.go), or if its site answers no ping (http2.go).
 package upstream

@@ -19,6 +19,15 @@ import (
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
+const (
+	// sitePingSilence is how long a connection is silent before its site is pinged, and so the least time between two
+	// such pings. Google's front end closes a connection on which several have come within 30 seconds of each other,
+	// and Google's own clients wait this long.
+	sitePingSilence = 31 * time.Second
+	// minSitePingTimeout keeps a short attemptTimeout, which is meant for exits, from cutting off a busy site.
+	minSitePingTimeout = 5 * time.Second
+)
+
 // http2Connector starts HTTP/2 on connections that the Transport opens, keeps and counts.
 type http2Connector struct{ transport *http.Transport }
 
@@ -32,19 +41,25 @@ type http2Kind struct {
 	pinged bool
 }
 
-func newHTTP2Connectors(pingInterval time.Duration) map[http2Kind]*http2Connector {
+func newHTTP2Connectors(attemptTimeout time.Duration) map[http2Kind]*http2Connector {
+	pingTimeout := max(attemptTimeout/2, minSitePingTimeout)
 	return map[http2Kind]*http2Connector{
 		{largeWindow: false, pinged: false}: newHTTP2Connector(smallWindow, 0),
-		{largeWindow: false, pinged: true}:  newHTTP2Connector(smallWindow, pingInterval),
+		{largeWindow: false, pinged: true}:  newHTTP2Connector(smallWindow, pingTimeout),
 		{largeWindow: true, pinged: false}:  newHTTP2Connector(largeWindow, 0),
-		{largeWindow: true, pinged: true}:   newHTTP2Connector(largeWindow, pingInterval),
+		{largeWindow: true, pinged: true}:   newHTTP2Connector(largeWindow, pingTimeout),
 	}
 }
 
 // newHTTP2Connector returns a connector. streamWindow is how much of a response is buffered for a slow client.
-// Unless pingInterval is 0, a connection is pinged after that much silence, and closed if the reply takes over half
-// as long.
-func newHTTP2Connector(streamWindow int, pingInterval time.Duration) *http2Connector {
+// Unless pingTimeout is 0, a silent connection is pinged, and closed if the reply takes longer than that.
+func newHTTP2Connector(streamWindow int, pingTimeout time.Duration) *http2Connector {
+	config := &http.HTTP2Config{MaxReceiveBufferPerStream: streamWindow, MaxReadFrameSize: relay.MaxFrameSize}
+	if pingTimeout > 0 {
+		config.SendPingTimeout = sitePingSilence
+		config.PingTimeout = pingTimeout
+	}
+
 	// net/http negotiates HTTP/2 only on a bare *tls.Conn. The connection that it gets here is wrapped, so it is told
 	// to assume HTTP/2, and knows nothing of the TLS beneath.
 	protocols := new(http.Protocols)
@@ -54,12 +69,7 @@ func newHTTP2Connector(streamWindow int, pingInterval time.Duration) *http2Conne
 		DisableCompression:     true,
 		ExpectContinueTimeout:  time.Second,
 		MaxResponseHeaderBytes: http1.MaxResponseHead,
-		HTTP2: &http.HTTP2Config{
-			MaxReceiveBufferPerStream: streamWindow,
-			MaxReadFrameSize:          relay.MaxFrameSize,
-			SendPingTimeout:           pingInterval,
-			PingTimeout:               pingInterval / 2,
-		},
+		HTTP2:                  config,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			conn, _ := ctx.Value(openConnKey{}).(net.Conn)
 			return conn, nil
