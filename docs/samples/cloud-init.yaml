@@ -33,7 +33,7 @@ write_files:
       auth_param basic casesensitive on
       acl logged_in proxy_auth REQUIRED
       acl tunnel method CONNECT
-      acl tunnel_ports port 80 443
+      acl tunnel_ports port 80 443 8443
       acl plain_ports port 80 443 1025-65535
       # A dst rule tests every address that the name resolves to. Some clouds treat traffic to
       # reserved addresses as abuse, so those are denied as well as the private ones.
