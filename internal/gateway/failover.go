@@ -145,7 +145,7 @@ func (d *dispatcher) tryExits(
 		d.recordFailure(r, selection, failure)
 
 		last = failureToReport(last, failure, exit)
-		if failure.Unreached == proxyerr.UnknownName {
+		if failure.Unreached == proxyerr.UnknownName || failure.Unreached == proxyerr.ForbiddenPort {
 			r.ticket.NotSent() // nothing has reached any server of the site
 		}
 		if r.committed.Load() || !selection.MayRetry() {
@@ -171,6 +171,11 @@ func (d *dispatcher) tryExits(
 func (d *dispatcher) recordFailure(r *request, selection *balancer.Selection, failure *proxyerr.Error) {
 	exit := r.ticket.Exit()
 	ejected := selection.Failed(exit, failure, r.committed.Load())
+	if failure.Unreached == proxyerr.ForbiddenPort { // countFailure counts the request, unless another exit takes it
+		r.noteFailure(failure.Phrase())
+		r.isCounted = true
+		return
+	}
 	mayBeOffline := selection.NoteOffline(exit, failure)
 	outcome := outcomeOfFailure(failure, ejected)
 	if mayBeOffline {
@@ -209,8 +214,12 @@ func (d *dispatcher) countUndecided(r *request, outcome sitestats.Outcome) {
 }
 
 // failureToReport returns the failure of an attempt through an exit, or the earlier one. What a working exit has found
-// out about the site says more than a later exit that is down.
+// out about the site says more than a later exit that is down, or that forbids the port.
 func failureToReport(earlier proxyerr.Error, failure *proxyerr.Error, exit *balancer.Candidate) proxyerr.Error {
+	hasTriedSite := earlier.Fault == proxyerr.FaultTarget && !earlier.IsRefusal()
+	if hasTriedSite && failure.Unreached == proxyerr.ForbiddenPort {
+		return earlier
+	}
 	if earlier.Unreached != "" && failure.Fault == proxyerr.FaultUpstream {
 		return earlier
 	}

@@ -120,7 +120,7 @@ func (rec *recorder) countFailure(r *request, e *proxyerr.Error) {
 		rec.countRefusal(r)
 	case e.Paused && r.failOnPause: // the client has asked for this answer, and will send the request again
 		rec.addRefusal(r, r.site.Current().Name, v1.RulePause)
-	case isCanceled && e.Unreached != "":
+	case isCanceled && e.Unreached != "", e.Unreached == proxyerr.ForbiddenPort:
 		rec.addSample(r, nil, &sitestats.Sample{Outcome: sitestats.SiteError, Error: e.Phrase()})
 	case isExitsError && r.wasQueued():
 		rec.addSample(r, nil, &sitestats.Sample{Outcome: outcomeOfFailure(e, false), Error: e.Phrase()})

@@ -48,7 +48,7 @@ func replySOCKS(w io.Writer, e *proxyerr.Error) error {
 	switch {
 	case e == nil:
 		reply = socks5.Succeeded
-	case e.Result == proxyerr.ResultForbidden, e.Result == proxyerr.ResultLimited:
+	case e.Result == proxyerr.ResultForbidden, e.Result == proxyerr.ResultLimited, e.Unreached == proxyerr.ForbiddenPort:
 		reply = socks5.NotAllowed
 	case e.Result == proxyerr.ResultNoUpstream:
 		reply = socks5.NetworkUnreachable

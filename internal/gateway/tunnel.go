@@ -156,7 +156,7 @@ func (h *tunnelHandler) dial(
 	err = h.failover(ctx, r, selection, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) (err error) {
 		h.transport.MakeRoom(r.grant.Name, u)
 		dialed = time.Now()
-		server, early, err = h.transport.Tunnel(ctx, u, l, r.grant.Name, r.destination.String())
+		server, early, err = h.transport.Tunnel(ctx, u, l, r.grant.Name, r.destination.Target)
 		return err
 	})
 	if err != nil {

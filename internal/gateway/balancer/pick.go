@@ -166,9 +166,18 @@ func (sel *Selection) pickAgain(allowed func(*Candidate) bool) *Candidate {
 	return nil
 }
 
-// works reports whether m is neither ejected nor avoided for sel's target. A candidate that does not work
-// and is due for a check is added to sel.skipped.
+// forbidsPort reports whether m's rules are known to forbid the port of sel's target. That is no fault, and needs no
+// check: m is tried again once it has forgotten the finding.
+func (sel *Selection) forbidsPort(m *Candidate) bool {
+	return m.ForbidsPort(sel.Destination.Port, sel.Destination.Plain)
+}
+
+// works reports whether m allows the port of sel's target, and is neither ejected nor avoided for that target. An
+// ejected or avoided candidate that is due for a check is added to sel.skipped.
 func (b *Balancer) works(sel *Selection, m *Candidate) bool {
+	if sel.forbidsPort(m) {
+		return false
+	}
 	if _, avoided := b.health.avoidance(sel.Destination, m.Proxy); !avoided && !m.IsEjected() {
 		return true
 	}

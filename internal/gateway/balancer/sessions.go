@@ -169,7 +169,7 @@ func (b *Balancer) pickPinned(sel *Selection, allowed func(*Candidate) bool) *Ca
 		sel.skipped = append(sel.skipped, m)
 		return nil
 	}
-	if sel.hasTried(m) {
+	if sel.hasTried(m) || sel.forbidsPort(m) {
 		return nil
 	}
 	return m

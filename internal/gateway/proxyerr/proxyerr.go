@@ -93,7 +93,7 @@ func (e *Error) IsTimeout() bool { return e.Status == http.StatusGatewayTimeout 
 // IsRefusal reports whether the upstream chose not to serve the request.
 func (e *Error) IsRefusal() bool {
 	is4xx := e.Received >= http.StatusBadRequest && e.Received < http.StatusInternalServerError
-	return e.LoginRefused || is4xx
+	return e.LoginRefused || is4xx || e.Unreached == ForbiddenPort
 }
 
 // Failures that any stage of a request can meet.

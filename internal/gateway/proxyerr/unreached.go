@@ -12,7 +12,8 @@ const (
 	ConnectionRefused Unreached = "connectionRefused"
 	NoAnswer          Unreached = "noAnswer"
 	NoRoute           Unreached = "noRoute"
-	NoConnection      Unreached = "noConnection" // for a cause that the proxy has not given
+	NoConnection      Unreached = "noConnection"  // for a cause that the proxy has not given
+	ForbiddenPort     Unreached = "forbiddenPort" // by the proxy's rules
 	BadCertificate    Unreached = "badCertificate"
 	FailedHandshake   Unreached = "failedHandshake"
 	// NoClientCertificate means that the site needs one, which only the client itself can present.

@@ -103,7 +103,7 @@ func (x *exchange) connect(ctx context.Context) (_ net.Conn, protocol string, _ 
 		socket, err := x.dialer.dial(ctx, to.Proxy, to.Token)
 		return socket, "", err
 	case to.TLSName == "":
-		tunnel, _, err := x.Tunnel(ctx, to.Proxy, to.Login, to.Token, to.Target.String())
+		tunnel, _, err := x.Tunnel(ctx, to.Proxy, to.Login, to.Token, to.Target)
 		return tunnel, "", err
 	default:
 		secure, err := x.connectTLS(ctx)

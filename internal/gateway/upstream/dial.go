@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -140,16 +141,25 @@ func requestTunnel(ctx context.Context, socket net.Conn, u *Proxy, req tunnelReq
 	return early, nil
 }
 
-// connect sends an HTTP CONNECT request, and returns any bytes that it read past the response.
-func connect(conn io.ReadWriter, l basicauth.Login, hostport string, isFiltered bool) (early []byte, err error) {
-	head := "CONNECT " + hostport + " HTTP/1.1\r\nHost: " + hostport + "\r\n"
+// requestHead returns a request without a body for a proxy. Each of fields is a line without its end.
+func requestHead(method, requestTarget, hostport string, l basicauth.Login, fields ...string) string {
+	head := method + " " + requestTarget + " HTTP/1.1\r\nHost: " + hostport + "\r\n"
 	if l != (basicauth.Login{}) {
 		head += "Proxy-Authorization: " + l.Header() + "\r\n"
 	}
-	if isFiltered {
-		head += target.FilterHeader + ": " + target.LoopbackName + "\r\n"
+	if len(fields) > 0 {
+		head += strings.Join(fields, "\r\n") + "\r\n"
 	}
-	if _, err := io.WriteString(conn, head+"\r\n"); err != nil {
+	return head + "\r\n"
+}
+
+// connect sends an HTTP CONNECT request, and returns any bytes that it read past the response.
+func connect(conn io.ReadWriter, l basicauth.Login, hostport string, isFiltered bool) (early []byte, err error) {
+	var fields []string
+	if isFiltered {
+		fields = append(fields, target.FilterHeader+": "+target.LoopbackName)
+	}
+	if _, err := io.WriteString(conn, requestHead(http.MethodConnect, hostport, hostport, l, fields...)); err != nil {
 		return nil, err
 	}
 	reader := bufio.NewReaderSize(io.LimitReader(conn, maxConnectResponse), connectBufferSize)

@@ -9,6 +9,8 @@
 // Transport.Send (exchange.go) picks a version of HTTP (version.go), takes or opens a connection (connect.go), and
 // sends the request on it (serverconn.go, http2.go). It returns a ResendError if the site wants the request again.
 //
+// If a proxy denies a request for an unusual port, ports.go finds out whether that port is the cause.
+//
 // A new tunnel starts from a spare connection if there is one. spares.go decides how many are kept, greet.go uses
 // them, and crowding.go closes them at a proxy that is full.
 //

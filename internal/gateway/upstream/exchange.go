@@ -79,7 +79,7 @@ func (t *Transport) Send(ctx context.Context, req *http.Request, to Route) (*htt
 		if failure := errorPage(resp, to.Login); failure != nil {
 			_ = resp.Body.Close()
 			t.giveWayAfter(to.Proxy, failure)
-			return nil, failure
+			return nil, t.dialer.explainDenial(ctx, to.Proxy, to.Login, to.Proxy.portUse(to.Target.Port, true), failure)
 		}
 	}
 	redactLogin(resp, to.Login)

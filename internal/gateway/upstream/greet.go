@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
@@ -28,14 +29,14 @@ type greetFunc func(conn net.Conn) error
 
 // Tunnel is Dialer.Tunnel for a client, which gets a spare connection to u if there is one.
 func (t *Transport) Tunnel(
-	ctx context.Context, u *Proxy, l basicauth.Login, token, hostport string,
+	ctx context.Context, u *Proxy, l basicauth.Login, token string, to target.Target,
 ) (tunnel net.Conn, early []byte, err error) {
 	key := spareKey{shareKey: shareKey{token, u.Addr}, scheme: u.Scheme}
 	if !u.Listed {
 		key.proxy = u
 	}
 	open := func(ctx context.Context) (net.Conn, error) { return t.dialer.dial(ctx, u, token) }
-	req := tunnelRequest{login: l, hostport: hostport, isFiltered: t.dialer.filtersAt(u)}
+	req := tunnelRequest{login: l, hostport: to.String(), isFiltered: t.dialer.filtersAt(u)}
 	deadline := time.Now().Add(t.dialer.timeout())
 	s := t.spares.take(key, u, open) //nolint:contextcheck // a spare outlives the request
 	err = t.greet(ctx, u, s, open, func(conn net.Conn) (err error) {
@@ -45,9 +46,17 @@ func (t *Transport) Tunnel(
 		return err
 	})
 	if err != nil {
-		return nil, nil, asUnreached(err)
+		return nil, nil, asUnreached(t.dialer.explainDenial(ctx, u, l, portUse{port: to.Port}, err))
 	}
 	return tunnel, early, nil
+}
+
+// spareTunnel is a tunnelFunc that uses no spare itself. Its error reaches a request that is waiting for the tunnel.
+func (t *Transport) spareTunnel(
+	ctx context.Context, u *Proxy, l basicauth.Login, token string, to target.Target,
+) (tunnel net.Conn, early []byte, err error) {
+	tunnel, early, err = t.dialer.Tunnel(ctx, u, l, token, to.String())
+	return tunnel, early, t.dialer.explainDenial(ctx, u, l, portUse{port: to.Port}, err)
 }
 
 // greetSite greets a site in a tunnel. With leaveSpare, that may be a spare one, and another is opened for the next
@@ -56,7 +65,7 @@ func (t *Transport) greetSite(ctx context.Context, to *Route, leaveSpare bool, g
 	u, l, token, site := to.Proxy, to.Login, to.Token, to.Target
 	openWith := func(tunnel tunnelFunc) openFunc {
 		return func(ctx context.Context) (net.Conn, error) {
-			conn, early, err := tunnel(ctx, u, l, token, site.String())
+			conn, early, err := tunnel(ctx, u, l, token, site)
 			if err != nil {
 				return nil, err
 			}
@@ -66,12 +75,14 @@ func (t *Transport) greetSite(ctx context.Context, to *Route, leaveSpare bool, g
 	var s *spare
 	if leaveSpare {
 		key := spareKey{shareKey: shareKey{token, u.Addr}, proxy: u, login: l, target: site}
-		s = t.spares.take(key, u, openWith(t.dialer.Tunnel)) //nolint:contextcheck // a spare outlives the request
+		s = t.spares.take(key, u, openWith(t.spareTunnel)) //nolint:contextcheck // a spare outlives the request
 	}
 	return t.greet(ctx, u, s, openWith(t.Tunnel), greet)
 }
 
-type tunnelFunc func(ctx context.Context, u *Proxy, l basicauth.Login, token, hostport string) (net.Conn, []byte, error)
+type tunnelFunc func(
+	ctx context.Context, u *Proxy, l basicauth.Login, token string, to target.Target,
+) (tunnel net.Conn, early []byte, err error)
 
 // greet greets through u, on s if that is not nil. If spares may have taken its place at u, it tries once more.
 func (t *Transport) greet(ctx context.Context, u *Proxy, s *spare, open openFunc, greet greetFunc) error {

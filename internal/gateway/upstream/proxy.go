@@ -35,6 +35,8 @@ type Proxy struct {
 
 	declinedPostQuantum timing.Stamp // when a handshake last showed that it has no such key exchange
 
+	ports portVerdicts
+
 	lastResponse timing.Stamp
 	pings        singleflight.Group
 	// preflightLogin is set by a failure that may be the upstream's own, until its next success.
