@@ -78,6 +78,7 @@ func describeCause(cause string) string {
 		string(proxyerr.NoNameServer):        "no answer from DNS",
 		string(proxyerr.NoRoute):             "no route",
 		string(proxyerr.NoConnection):        "no connection",
+		string(proxyerr.ForbiddenPort):       "port forbidden by the exits",
 		string(proxyerr.BadCertificate):      "bad certificate",
 		string(proxyerr.FailedHandshake):     "TLS handshake failed",
 		string(proxyerr.NoClientCertificate): "needs a client certificate",
