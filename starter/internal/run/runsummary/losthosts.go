@@ -13,11 +13,13 @@ import (
 //
 // Those hosts must be a tenth of the hosts, which a broad crawl's dead ones are not, and a tenth of the requests, which
 // one broken link is not. But a dead site gives the crawler no links, so it gets no more requests than a broken link
-// does, however many pages it has. For the hosts of start URLs, a tenth of the hosts is therefore enough.
+// does, however many pages it has. In a crawl of a few hosts, one lost start URL is therefore enough. That does not
+// hold for a longer list, of which a tenth or more is often dead.
 //
 // What a rule has refused was never to be sent. It is no failure, and must not make the failures look few.
 func describeLostHosts(all hosts, withReferer runlink.Schemes) string {
-	var askedHosts, lostStartHosts int64
+	var askedHosts int64
+	var hasLostStart bool
 	var requests, lostRequests int64
 	failuresByLostHost := map[string]int64{}
 	for name, host := range all {
@@ -37,13 +39,14 @@ func describeLostHosts(all hosts, withReferer runlink.Schemes) string {
 		failuresByLostHost[name] = failures
 		lostRequests += failures
 		if hasLostStartURL(host, withReferer) {
-			lostStartHosts++
+			hasLostStart = true
 		}
 	}
 
 	lostHosts := len(failuresByLostHost)
 	areMainPart := isMainShare(int64(lostHosts), askedHosts) && isMainShare(lostRequests, requests)
-	if !areMainPart && !isMainShare(lostStartHosts, askedHosts) {
+	isOneOfFew := hasLostStart && isMainShare(1, askedHosts)
+	if !areMainPart && !isOneOfFew {
 		return ""
 	}
 

@@ -61,6 +61,7 @@ func TestDescribeLostHosts_TellsALostSiteFromTheOrdinaryLosses(t *testing.T) {
 		"a broad crawl":         {groups: []group{linked(200, dead, 3), atStart(16, dead, 3), live(800, 20)}},
 
 		"one of five start URLs":    {groups: []group{atStart(1, dead, 3), live(4, 500)}, want: oneOfFive},
+		"a fifth of a long list":    {groups: []group{atStart(40, dead, 3), live(160, 20)}},
 		"one of eleven start URLs":  {groups: []group{atStart(1, dead, 3), live(10, 500)}},
 		"a link from HTTPS to HTTP": {groups: []group{with(atStart(1, dead, 3), isPlain), live(4, 500)}},
 		"a crawler without Referer": {groups: []group{atStart(1, dead, 3), live(4, 500)}, sendsNoReferer: true},
