@@ -24,6 +24,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
+	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
 const (
@@ -86,6 +87,15 @@ func TestInsecure_IsAdvisedForEachFaultAndKeepsRobotsInForce(t *testing.T) {
 		"has only a Common Name": func(t *testing.T) *tls.Certificate {
 			return selfSigned(t, func(c *x509.Certificate) { c.DNSNames = nil })
 		},
+		"is signed with SHA-1": func(t *testing.T) *tls.Certificate {
+			c := selfSigned(t, unchanged)
+			template := *c.Leaf
+			template.SignatureAlgorithm = x509.ECDSAWithSHA1
+			issuer := certificates.Node{}.Sign(t, certificates.Request{Name: "Root"})
+			der, err := x509.CreateCertificate(rand.Reader, &template, issuer.Certificate, c.Leaf.PublicKey, issuer.Key)
+			require.NoError(t, err)
+			return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: c.PrivateKey}
+		},
 		"has a negative serial number": func(t *testing.T) *tls.Certificate {
 			return withSerialStart(selfSigned(t, unchanged), 0x80)
 		},
@@ -109,7 +119,7 @@ func TestInsecure_IsAdvisedForEachFaultAndKeepsRobotsInForce(t *testing.T) {
 	}
 }
 
-func TestInsecure_OpensARelayedTunnelAtOnce(t *testing.T) {
+func TestInsecure_OpensAndClosesTheWayForRelayedTunnelsAtOnce(t *testing.T) {
 	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.present(selfSigned(t, unchanged))
@@ -121,6 +131,9 @@ func TestInsecure_OpensARelayedTunnelAtOnce(t *testing.T) {
 		l.editSites(insecureSite)
 		assert.Equal(t, http.StatusOK, l.relayedTunnelStatus())
 		assert.Len(t, l.fetches(), 1)
+
+		l.editSites(obeyRobots)
+		assert.Equal(t, http.StatusServiceUnavailable, l.relayedTunnelStatus())
 	})
 }
 
@@ -139,6 +152,21 @@ func TestInsecure_DoesNotFollowARedirectToAnotherHost(t *testing.T) {
 		l.crawler(intercepted).get("/page").assertRefused(t, http.StatusBadGateway, otherRule)
 		assert.Len(t, l.visitsTo(""), 1)
 		assert.Contains(t, end().Hosts[site].TLSError, otherRule)
+	})
+}
+
+func TestInsecure_AppliesAtOnceBehindARedirect(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.present(selfSigned(t, unchanged))
+		l.redirectTo("https://" + site + "/robots.txt")
+		l.start(l.exits("a")...)
+		got, _ := l.timed(protocolHTTP, site, "")
+		got.assertRefused(t, http.StatusBadGateway, insecureRule)
+
+		l.editSites(insecureSite)
+		got, _ = l.timed(protocolHTTP, site, "")
+		assert.Equal(t, http.StatusOK, got.status)
 	})
 }
 
@@ -239,7 +267,7 @@ func TestSiteTLS_UnreadableCertificateIsNotCalledSomethingElse(t *testing.T) {
 		l.present(withSerialStart(selfSigned(t, unchanged), 0xff)) // which is not minimally encoded
 		l.start(l.exits("a")...)
 		got := l.crawler(intercepted).get("/")
-		got.assertRefused(t, http.StatusBadGateway, "a form that the gateway cannot read")
+		got.assertRefused(t, http.StatusBadGateway, "a form or key that the gateway cannot use")
 		assert.Contains(t, got.body, "--no-intercept")
 	})
 }

@@ -128,6 +128,7 @@ func (h *plainHandler) forward(w http.ResponseWriter, req *http.Request, hostpor
 	if r.client.Run != nil {
 		r.purpose = purposeOf(req)
 		r.referral = referralOf(req, r.purpose)
+		r.link = linkOf(req)
 	}
 	if err := h.admit(req.Context(), r, hostport); err != nil {
 		h.refuse(w, req, err)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/cespare/xxhash/v2"
+
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
@@ -66,6 +68,14 @@ func referralOf(req *http.Request, purpose runlink.Purpose) referral {
 	default:
 		return withoutReferer
 	}
+}
+
+// linkOf returns the hash of a request's path and query if it has a Referer, and otherwise 0.
+func linkOf(req *http.Request) uint64 {
+	if req.Referer() == "" {
+		return 0
+	}
+	return xxhash.Sum64String(req.URL.RequestURI())
 }
 
 func schemeOf(r *request) runlink.Schemes {
@@ -192,6 +202,10 @@ func (rec *recorder) countLoss(r *request, loss runlink.Loss) {
 	}
 	if r.client.Run != nil {
 		r.client.Run.CountLoss(r.host(), loss)
+	}
+	isFailure := loss.Results().Requests > 0 // and no refusal by a rule
+	if r.client.Run != nil && isFailure && r.path != robots.Path {
+		r.client.Run.NoteLostURL(r.host(), r.link)
 	}
 	if r.referral == withoutReferer {
 		r.client.Run.NoteLostWithoutReferer(r.host(), schemeOf(r))

@@ -45,7 +45,7 @@ func TestRun_CountsWhatEachRequestHasGotByHost(t *testing.T) {
 			l.client().roundTrip(request)
 		}
 		require.Equal(t, map[string]*runlink.Host{
-			wwwHost: {Served: 3, RobotsServed: 1, LostWithoutReferer: runlink.HTTP, Losses: []runlink.Loss{
+			wwwHost: {Served: 3, RobotsServed: 1, LostWithoutReferer: runlink.HTTP, HasOtherLosses: true, Losses: []runlink.Loss{
 				{Cause: runlink.LostToStatus, Count: 1},
 				{Purpose: runlink.ForScript, Cause: runlink.LostToRule, Rule: v1.RuleRobots, Count: 1},
 				{Purpose: runlink.ForOtherAsset, Cause: runlink.LostToRule, Rule: v1.RuleRobots, Count: 1},
@@ -83,6 +83,30 @@ func TestRun_NotesWhichPagesHaveAReferer(t *testing.T) {
 			require.Equal(t, want.with, traffic.WithReferer, request)
 			require.Equal(t, want.lostWithout, traffic.Hosts[wwwHost].LostWithoutReferer, request)
 		}
+	})
+}
+
+func TestRun_TellsOneBrokenLinkFromOtherLosses(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		const referer = "Referer: http://news.invalid/"
+		l.useSites(`[{match: "*", banStatus: [403]}]`)
+		l.refuse(func(visit) bool { return true })
+		l.start(l.exits("a")...)
+		port := new(runport.Port)
+		end := l.attach(port)
+		defer end()
+		isBrokenLink := func(requests ...string) bool {
+			for _, request := range requests {
+				l.client().roundTrip(request)
+			}
+			return port.Take().Hosts[wwwHost].IsOneBrokenLink()
+		}
+
+		link := plainRequest("GET", wwwHost, "/page?id=1", referer)
+		require.True(t, isBrokenLink(plainRequest("GET", wwwHost, "/robots.txt"), link, link))
+		require.False(t, isBrokenLink(link, plainRequest("GET", wwwHost, "/page?id=2", referer)))
+		require.False(t, isBrokenLink(plainRequest("GET", wwwHost, "/page?id=1")))
 	})
 }
 

@@ -26,9 +26,9 @@ func (g *Gateway) Reconfigure(s Settings) {
 	g.robots.Configure(s.robotsSettings())
 	g.admission.Configure(s.admissionSettings())
 	if old := g.settings.Load(); old != nil {
-		// Such a file may have been forged by an exit, or may only now be within reach.
-		g.robotsCache.Refetch(func(o robots.Origin) bool {
-			return o.TLS && old.Sites.For(o.Host).IsInsecure() != s.Sites.For(o.Host).IsInsecure()
+		// An exit may have forged a file that was fetched under insecure.
+		g.robotsCache.ForgetAfterEdit(func(o robots.Origin) bool {
+			return o.TLS && old.Sites.For(o.Host).IsInsecure() && !s.Sites.For(o.Host).IsInsecure()
 		})
 	}
 	g.balancer.SetLimits(s.Limits.balancerLimits())

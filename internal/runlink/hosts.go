@@ -19,6 +19,10 @@ type Host struct {
 	RobotsServed int64 `json:"robotsServed,omitempty"`
 	// LostWithoutReferer has the schemes of the lost requests for a page that had no Referer.
 	LostWithoutReferer Schemes `json:"lostWithoutReferer,omitempty"`
+	// LostLink is the hash of a lost URL that had a Referer, or 0. HasOtherLosses is set if any other URL was lost, or one
+	// without a Referer. Neither takes note of robots.txt.
+	LostLink       uint64 `json:"lostLink,omitempty"`
+	HasOtherLosses bool   `json:"hasOtherLosses,omitempty"`
 	// Unsent counts the requests that were waiting in the gateway when a WindDown ended them. They are not among Losses.
 	Unsent int64 `json:"unsent,omitempty"`
 	// MayBeGone is set if a request that is LostWithoutExit has found no name or no route. Either the host was down or
@@ -98,6 +102,10 @@ func (h *Host) Add(more *Host) {
 	h.Served += more.Served
 	h.RobotsServed += more.RobotsServed
 	h.LostWithoutReferer |= more.LostWithoutReferer
+	h.HasOtherLosses = h.HasOtherLosses || more.HasOtherLosses
+	if more.LostLink != 0 {
+		h.NoteLostURL(more.LostLink)
+	}
 	h.Unsent += more.Unsent
 	h.MayBeGone = h.MayBeGone || more.MayBeGone
 	h.TLSError = cmp.Or(more.TLSError, h.TLSError)
@@ -105,6 +113,17 @@ func (h *Host) Add(more *Host) {
 		h.AddLoss(loss)
 	}
 }
+
+// NoteLostURL takes the hash of a lost URL that had a Referer, or 0 for any other loss.
+func (h *Host) NoteLostURL(link uint64) {
+	h.LostLink = cmp.Or(h.LostLink, link)
+	if link == 0 || link != h.LostLink {
+		h.HasOtherLosses = true
+	}
+}
+
+// IsOneBrokenLink reports whether all that was lost are the tries of a single link.
+func (h *Host) IsOneBrokenLink() bool { return h.LostLink != 0 && !h.HasOtherLosses }
 
 // AddLoss adds more to the loss of the same kind.
 func (h *Host) AddLoss(more Loss) {

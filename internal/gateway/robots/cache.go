@@ -201,19 +201,17 @@ func (c *Cache) RetryRefused() {
 	}
 }
 
-// Refetch makes the files of some origins due, also after a failure. A copy stays in use if the next fetch fails.
-func (c *Cache) Refetch(matches func(Origin) bool) {
+// ForgetAfterEdit drops what an edit of the rules for certificates may have outdated: the files of some origins, and
+// each failure that a certificate may have caused, also behind a redirect. Delays stay, as after an eviction.
+func (c *Cache) ForgetAfterEdit(isAffected func(Origin) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now := time.Now()
-	for _, e := range c.all {
-		if !matches(e.origin) {
-			continue
-		}
-		e.nextFetch = now
-		for who, held := range e.failedFor {
-			held.until = now
-			e.failedFor[who] = held
+	for _, e := range slices.Clone(c.all) {
+		hasOnlyFailure := e.file == nil && e.failure != nil
+		mayWorkNow := hasOnlyFailure && (e.failure.IsRedirected || e.failure.Unreached.IsAboutCertificate())
+		if mayWorkNow || isAffected(e.origin) {
+			c.remove(e)
+			c.leaveTrace(e)
 		}
 	}
 }

@@ -148,6 +148,13 @@ func (p *Port) NoteLostWithoutReferer(host string, scheme runlink.Schemes) {
 	p.traffic.Host(host).LostWithoutReferer |= scheme
 }
 
+// NoteLostURL calls runlink.Host.NoteLostURL.
+func (p *Port) NoteLostURL(host string, link uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.traffic.Host(host).NoteLostURL(link)
+}
+
 // NoteMayBeGone sets runlink.Host.MayBeGone.
 func (p *Port) NoteMayBeGone(host string) {
 	p.mu.Lock()

@@ -38,12 +38,13 @@ func isAlert(err error, alert tls.AlertError) bool {
 // refusesProtocols reports whether the site speaks none of the offered protocols (RFC 7301, section 3.2).
 func refusesProtocols(err error) bool { return isAlert(err, alertNoApplicationProtocol) }
 
-// isUnreadableCertificate reports whether crypto/tls has given up on the site's certificate before any verification.
-// It has no type for those errors either.
+// isUnreadableCertificate reports whether crypto/tls has given up on the site's certificate for a reason other than
+// verification. It has no type for those errors either.
 func isUnreadableCertificate(err error) bool {
 	text := err.Error()
 	return strings.HasPrefix(text, "tls: failed to parse certificate") ||
-		strings.HasPrefix(text, "tls: server's certificate contains an unsupported type")
+		strings.HasPrefix(text, "tls: server's certificate contains an unsupported type") ||
+		strings.HasPrefix(text, "tls: invalid signature by the server certificate") // as with an RSA key of 512 bits
 }
 
 // errAskedForCertificate marks a handshake that has failed after the site had asked for a client certificate.
@@ -64,7 +65,7 @@ func handshakeError(err error, host string) *proxyerr.Error {
 	}
 	switch {
 	case isUnreadableCertificate(err):
-		return badCertificate("the site's certificate has a form that the gateway cannot read; " + tunnelAdvice(host))
+		return badCertificate("the site's certificate has a form or key that the gateway cannot use; " + tunnelAdvice(host))
 	case proxyerr.IsTimeout(err):
 		e := proxyerr.AttemptTimeout(proxyerr.FaultTarget, "connection_timeout",
 			"the site did not complete the TLS handshake in time")
@@ -128,8 +129,12 @@ func brokenHandshake(err error, host string) *proxyerr.Error {
 // stays closed while the gateway cannot fetch the host's robots.txt.
 func tunnelAdvice(host string) string {
 	return `leave TLS to the client with "egressfleet run --no-intercept" or a user name without ` +
-		username.InterceptWord + ", and, as robots.txt cannot be read either, put " +
-		siterule.Text(host, "robots: ignore") + " into gateway.sites if the site's owner permits that"
+		username.InterceptWord + ", and, as robots.txt cannot be read either and if the site's owner permits that, " +
+		ruleAdvice(host, "robots: ignore")
+}
+
+func ruleAdvice(host, field string) string {
+	return "put " + siterule.Text(host, field) + " into gateway.sites, merged with any rule of that match"
 }
 
 // describeCertificate names the fault of a host's certificate, and the ways to get the host's pages.
@@ -138,7 +143,7 @@ func describeCertificate(refused *tls.CertificateVerificationError, host string)
 		return "the gateway's machine has no CA certificates; " + localhost.ErrNoAuthorities.Fix
 	}
 	return "the site's certificate " + certificateProblem(refused.Err, refused.UnverifiedCertificates[0]) +
-		"; to accept any certificate from this host, put " + siterule.Text(host, "insecure: true") + " into gateway.sites"
+		"; to accept any certificate from this host, " + ruleAdvice(host, "insecure: true")
 }
 
 func certificateProblem(err error, leaf *x509.Certificate) string {
@@ -157,6 +162,8 @@ func certificateProblem(err error, leaf *x509.Certificate) string {
 		return "has expired, or is not valid yet"
 	case isUntrusted && bytes.Equal(leaf.RawIssuer, leaf.RawSubject):
 		return "is self-signed; add it to gateway.intercept.siteCA if you trust it"
+	case isUntrusted && (leaf.SignatureAlgorithm == x509.SHA1WithRSA || leaf.SignatureAlgorithm == x509.ECDSAWithSHA1):
+		return "is signed with SHA-1, which is no longer safe"
 	case isUntrusted:
 		return "lacks an intermediate that cannot be fetched, or " +
 			"is signed by an unknown authority; add the authority to gateway.intercept.siteCA if you trust it"

@@ -16,6 +16,8 @@ import (
 // does, however many pages it has. In a crawl of a few hosts, one lost start URL is therefore enough. That does not
 // hold for a longer list, of which a tenth or more is often dead.
 //
+// In a short crawl, the retries of one broken link are a tenth of the requests, so such a host is never lost.
+//
 // What a rule has refused was never to be sent. It is no failure, and must not make the failures look few.
 func describeLostHosts(all hosts, withReferer runlink.Schemes) string {
 	var askedHosts int64
@@ -33,7 +35,7 @@ func describeLostHosts(all hosts, withReferer runlink.Schemes) string {
 
 		// A site that turns the crawler away often serves its robots.txt all the same.
 		hasServedPage := host.Served > host.RobotsServed
-		if hasServedPage || failures == 0 {
+		if hasServedPage || failures == 0 || host.IsOneBrokenLink() {
 			continue
 		}
 		failuresByLostHost[name] = failures

@@ -42,6 +42,16 @@ func TestDescribeLostHosts_TellsALostSiteFromTheOrdinaryLosses(t *testing.T) {
 	}
 	isPlain := func(h *runlink.Host) { h.LostWithoutReferer = runlink.HTTP }
 
+	lostLinks := func(links ...uint64) func(*runlink.Host) {
+		return func(h *runlink.Host) {
+			for _, link := range links {
+				var later runlink.Host
+				later.NoteLostURL(link)
+				h.Add(&later)
+			}
+		}
+	}
+
 	const oneOfFive = "no page has come from 1 of 5 hosts: a0.example"
 	for name, row := range map[string]struct {
 		groups         []group
@@ -59,6 +69,10 @@ func TestDescribeLostHosts_TellsALostSiteFromTheOrdinaryLosses(t *testing.T) {
 		"just too few requests": {groups: []group{linked(1, dead, 3), live(4, 7)}},
 		"one broken link":       {groups: []group{linked(1, dead, 3), live(1, 500)}},
 		"a broad crawl":         {groups: []group{linked(200, dead, 3), atStart(16, dead, 3), live(800, 20)}},
+
+		"retries of one link": {groups: []group{with(linked(1, dead, 9), lostLinks(7, 7, 7)), live(4, 9)}},
+		"two links":           {groups: []group{with(linked(1, dead, 9), lostLinks(7, 8)), live(4, 9)}, want: oneOfFive},
+		"a link and a start":  {groups: []group{with(linked(1, dead, 9), lostLinks(0, 7)), live(4, 9)}, want: oneOfFive},
 
 		"one of five start URLs":    {groups: []group{atStart(1, dead, 3), live(4, 500)}, want: oneOfFive},
 		"a fifth of a long list":    {groups: []group{atStart(40, dead, 3), live(160, 20)}},
