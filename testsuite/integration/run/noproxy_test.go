@@ -64,7 +64,7 @@ var withOwnProxy = []string{"crawlee", "mechanize", "php", "urllib3"}
 
 // Without a dot in front, a domain also matches longer names in these clients.
 var (
-	comparesEnds = []string{"lwp", "requests"}
+	comparesEnds = []string{"lwp", "prepared", "requests"}
 	longerNames  = []string{"megabare.invalid:8000", "megaport.invalid:8001"}
 )
 
