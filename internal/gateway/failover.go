@@ -139,15 +139,12 @@ func (d *dispatcher) tryExits(
 			r.noteFailure(failure.Phrase())
 			return failure
 		}
-		if failure.Fault == proxyerr.FaultUpstream && !failure.IsTimeout() {
+		if hasMissedSite(failure) {
 			r.ticket.NotSent()
 		}
 		d.recordFailure(r, selection, failure)
 
 		last = failureToReport(last, failure, exit)
-		if failure.Unreached == proxyerr.UnknownName || failure.Unreached == proxyerr.ForbiddenPort {
-			r.ticket.NotSent() // nothing has reached any server of the site
-		}
 		if r.committed.Load() || !selection.MayRetry() {
 			return &last
 		}
@@ -211,6 +208,14 @@ func (d *dispatcher) countUndecided(r *request, outcome sitestats.Outcome) {
 		d.recorder.addSample(r, attempt.exit, &sitestats.Sample{Outcome: outcome, Error: attempt.phrase})
 	}
 	r.undecided = nil
+}
+
+// hasMissedSite reports whether nothing of a failed attempt has reached any server of the site.
+func hasMissedSite(failure *proxyerr.Error) bool {
+	if failure.Unreached == proxyerr.UnknownName || failure.Unreached == proxyerr.ForbiddenPort {
+		return true
+	}
+	return failure.Fault == proxyerr.FaultUpstream && !failure.IsTimeout()
 }
 
 // failureToReport returns the failure of an attempt through an exit, or the earlier one. What a working exit has found

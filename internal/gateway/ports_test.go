@@ -77,7 +77,7 @@ func TestForbiddenPort_IsNamedAndCountsAgainstNoExit(t *testing.T) {
 					}
 
 					advance(time.Second)
-					assert.EqualValues(t, map[string]int64{"siteError": requests}, l.Statistics(everything).Total.Failures)
+					assert.Equal(t, map[string]int64{"siteError": requests}, l.Statistics(everything).Total.Failures)
 					assert.Empty(t, l.ejected())
 				})
 			})
@@ -145,7 +145,7 @@ func TestForbiddenPort_IsNotAssumedForOtherRefusals(t *testing.T) {
 			simulateSockets(t, func(t *testing.T, l *tlsLab) {
 				l.start(l.upstream("a", exit))
 				request(l).assertRefused(t, http.StatusBadGateway, "403 Forbidden")
-				assert.EqualValues(t, map[string]int64{"exitError": 1}, l.Statistics(everything).Total.Failures, name)
+				assert.Equal(t, map[string]int64{"exitError": 1}, l.Statistics(everything).Total.Failures, name)
 			})
 		}
 	}

@@ -62,7 +62,7 @@ func (x *exchange) dial(ctx context.Context, hasLargeWindow bool) (*conn, error)
 	connector := settings.connectors[http2Kind{largeWindow: hasLargeWindow, pinged: c.reusable}]
 	var watch *exitWatch
 	if c.reusable {
-		watch = x.dialer.watchExit(socket, x.to.Proxy) //nolint:contextcheck // the connection outlives the request
+		watch = x.dialer.watchExit(socket, x.to.Proxy)
 		c.socket = watch
 	}
 	client, err := connector.start(ctx, c.socket)
