@@ -223,3 +223,19 @@ func TestAcquire_WidensItsWindowsAfterMissingOne(t *testing.T) {
 		}
 	})
 }
+
+func TestNews_PassesOnResponseTimesToAGatewayThatStartsLater(t *testing.T) {
+	t.Parallel()
+	simulateTwo(t, func(t *testing.T, a, b *Pacer) {
+		r := Request{Site: "shop", Limits: Limits{Rates: rateOf(1), SharedRate: true, FollowsResponseTime: true}}
+		turn, err := a.Acquire(t.Context(), r, inAnHour())
+		require.NoError(t, err)
+		turn.NoteResponseTime(time.Minute)
+		turn.Release()
+
+		later := NewShared("c", idlePeers{})
+		tell(t, a, b)
+		tell(t, b, later)
+		require.Equal(t, time.Minute, later.responseTimes.get(turn.responseKey()).latest[keptResponseTimes-1].took)
+	})
+}
