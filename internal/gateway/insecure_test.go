@@ -170,6 +170,29 @@ func TestInsecure_AppliesAtOnceBehindARedirect(t *testing.T) {
 	})
 }
 
+func TestInsecure_KeepsTheRateAndRobotsWhileAnExitIsDown(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(`[{match: "*", robots: obey, rate: 1/s}, ` + insecureRule + `]`)
+		l.present(selfSigned(t, unchanged))
+		exits := l.exits("a", "b")
+		l.start(exits...)
+		c := l.crawler(intercepted)
+		c.countExits(2)
+		exits[0].set(hangsUp)
+		l.cutSiteConnections()
+		l.reconfigure()
+		assert.Equal(t, map[string]int{"b": 4}, c.countExits(4))
+		c.get("/private").assertRefused(t, http.StatusForbidden, "disallows")
+
+		visits := l.visitsTo("")
+		require.Len(t, visits, 7)
+		for i := 1; i < len(visits); i++ {
+			assert.GreaterOrEqual(t, visits[i].at.Sub(visits[i-1].at), time.Second)
+		}
+	})
+}
+
 func TestInsecure_LeavesNoConnectionOrSessionOnceItIsRemoved(t *testing.T) {
 	t.Parallel()
 	for _, http2 := range []bool{false, true} {
@@ -294,6 +317,20 @@ func TestSiteTLS_ClientCertificateGetsTheWholeRemedyAtOnce(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSiteTLS_CutAfterAnOptionalRequestIsNoNeedForAClientCertificate(t *testing.T) {
+	t.Parallel()
+	simulateTLS(t, func(t *testing.T, l *tlsLab) {
+		l.siteTLS.ClientAuth = tls.RequestClientCert
+		l.siteTLS.MaxVersion = tls.VersionTLS12
+		l.siteTLS.VerifyConnection = func(tls.ConnectionState) error {
+			l.cutSiteConnections()
+			return nil
+		}
+		l.start(l.exits("a")...)
+		l.crawler(intercepted).get("/").assertRefused(t, http.StatusBadGateway, "broke off the TLS handshake")
+	})
 }
 
 func TestSiteTLS_OptionalClientCertificateIsLeftOut(t *testing.T) {

@@ -1,7 +1,5 @@
 package siterule
 
-import "strings"
-
 func (e entry) checkInsecure() error {
 	if v := e.source.Get("insecure"); v.Exists() && e.Insecure == nil {
 		return v.Errorf("is empty; write true to accept any certificate from the site, or false to verify it")
@@ -30,12 +28,4 @@ func insecureWarning(match string) string {
 	}
 	return "has insecure: true, so the gateway accepts any certificate from " + hosts +
 		", and an exit could read and change those pages; remove it once it is no longer needed"
-}
-
-// Text returns a rule for a host with one field, as it is written in gateway.sites.
-func Text(host, field string) string {
-	if strings.Contains(host, ":") { // YAML would misread an IPv6 address
-		host = `"` + host + `"`
-	}
-	return "{match: " + host + ", " + field + "}"
 }

@@ -1,6 +1,7 @@
 package siterule_test
 
 import (
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -24,7 +25,7 @@ func TestInsecure_HoldsOnlyForTheHostsOfItsRule(t *testing.T) {
 		require.Equal(t, want, rules.For(host).IsInsecure(), host)
 	}
 	require.InDelta(t, 1, rules.For("shop.example").Rate, 0)
-	require.Empty(t, rules.Scopes()[1:], "the rule gives its hosts no rate of their own")
+	require.Equal(t, []string{"img.shop.example"}, rules.Scopes(), "insecure gives no host a rate of its own")
 
 	warnings := rules.Warnings()
 	require.Len(t, warnings, 2)
@@ -45,10 +46,11 @@ func TestInsecure_NeedsAValue(t *testing.T) {
 	require.ErrorContains(t, err, "insecure: is empty; write true")
 }
 
-func TestText_CanBePasted(t *testing.T) {
+func TestAdvice_CanBePasted(t *testing.T) {
 	t.Parallel()
 	for _, host := range []string{"shop.example", "192.0.2.1", "2001:db8::", "xn--bcher-kva.example"} {
-		rules, err := siterule.Parse("[" + siterule.Text(host, "insecure: true") + "]")
+		rule := regexp.MustCompile(`\{.*\}`).FindString(siterule.Advice("insecure: true", host))
+		rules, err := siterule.Parse("[" + rule + "]")
 		require.NoError(t, err)
 		require.True(t, rules.For(host).IsInsecure(), host)
 	}

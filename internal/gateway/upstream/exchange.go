@@ -32,7 +32,7 @@ func (e *ResendError) Unwrap() error { return e.Failure }
 var errStaleConn = errors.New("the connection has ended")
 
 var errNoLongerInsecure = proxyerr.AttemptError(proxyerr.FaultNone, "tls_certificate_error",
-	"the site's rule has lost insecure: true since the connection was made; retry")
+	"insecure: true was removed from the site's rule while the request was waiting; retry")
 
 // exchange is one attempt of a request.
 type exchange struct {
@@ -66,7 +66,7 @@ func (t *Transport) Send(ctx context.Context, req *http.Request, to Route) (*htt
 		return nil, err
 	}
 	if to.TLSName != "" {
-		if x.insecure { // or else no proxy can read or forge the response
+		if x.insecure { // only then can the proxy have forged the response
 			redactLogin(resp, to.Login)
 		}
 		return resp, nil

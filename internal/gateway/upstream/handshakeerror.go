@@ -47,7 +47,7 @@ func isUnreadableCertificate(err error) bool {
 		strings.HasPrefix(text, "tls: invalid signature by the server certificate") // as with an RSA key of 512 bits
 }
 
-// errAskedForCertificate marks a handshake that has failed after the site had asked for a client certificate.
+// errAskedForCertificate marks an alert that a site has sent after its request for a client certificate.
 var errAskedForCertificate = errors.New("the site has asked for a client certificate")
 
 // ErrNotTLS is the failure for a site that answers a TLS handshake in another protocol.
@@ -116,7 +116,7 @@ func needsClientCertificate(host string) *proxyerr.Error {
 
 func brokenHandshake(err error, host string) *proxyerr.Error {
 	details := "the site broke off the TLS handshake; it may need a version or cipher suite that browsers no longer offer"
-	if isTLSAlert(err) { // or else the exit may just have closed the tunnel
+	if isTLSAlert(err) { // without an alert, the exit may just have closed the tunnel
 		details += "; if your client has those, " + tunnelAdvice(host)
 	}
 	e := proxyerr.AttemptError(proxyerr.FaultTarget, "tls_protocol_error", details)
@@ -129,12 +129,8 @@ func brokenHandshake(err error, host string) *proxyerr.Error {
 // stays closed while the gateway cannot fetch the host's robots.txt.
 func tunnelAdvice(host string) string {
 	return `leave TLS to the client with "egressfleet run --no-intercept" or a user name without ` +
-		username.InterceptWord + ", and, as robots.txt cannot be read either and if the site's owner permits that, " +
-		ruleAdvice(host, "robots: ignore")
-}
-
-func ruleAdvice(host, field string) string {
-	return "put " + siterule.Text(host, field) + " into gateway.sites, merged with any rule of that match"
+		username.InterceptWord + "; the gateway cannot read robots.txt either, so if the site's owner permits it, also " +
+		siterule.Advice("robots: ignore", host)
 }
 
 // describeCertificate names the fault of a host's certificate, and the ways to get the host's pages.
@@ -143,7 +139,7 @@ func describeCertificate(refused *tls.CertificateVerificationError, host string)
 		return "the gateway's machine has no CA certificates; " + localhost.ErrNoAuthorities.Fix
 	}
 	return "the site's certificate " + certificateProblem(refused.Err, refused.UnverifiedCertificates[0]) +
-		"; to accept any certificate from this host, " + ruleAdvice(host, "insecure: true")
+		"; to accept any certificate from this host, " + siterule.Advice("insecure: true", host)
 }
 
 func certificateProblem(err error, leaf *x509.Certificate) string {

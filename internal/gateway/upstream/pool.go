@@ -44,7 +44,8 @@ type link struct {
 	target  target.Target // of the tunnel; zero for a connection that ends at the proxy
 	tlsName string        // in the site's certificate
 	offered Version
-	// insecure keeps what was made without verification from the requests that need it, as after an edit of the rules.
+	// insecure is set if the site's certificate is not verified. Once an edit has removed that rule, requests have
+	// another link, and so reuse no such connection or session.
 	insecure bool
 }
 

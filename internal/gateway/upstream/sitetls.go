@@ -81,7 +81,8 @@ func (s *siteTLS) handshake(ctx context.Context, tunnel net.Conn, l link) (*tls.
 	secure := tls.Client(tunnel, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		_ = tunnel.Close()
-		if wasAskedForCertificate.Load() {
+		// Many sites ask without insisting, so a tunnel that merely breaks at this point shows nothing.
+		if wasAskedForCertificate.Load() && isTLSAlert(err) {
 			return nil, fmt.Errorf("%w: %w", errAskedForCertificate, err)
 		}
 		return nil, err

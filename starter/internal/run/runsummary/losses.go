@@ -1,7 +1,6 @@
 package runsummary
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -157,13 +156,7 @@ func ruleFix(rule v1.Rule, l lost) string {
 	}
 }
 
-func addRules(l lost, field string) string {
-	var rules []string
-	for _, host := range l.named() {
-		rules = append(rules, siterule.Text(host, field))
-	}
-	return "put " + cmp.Or(strings.Join(rules, ", "), field) + " into gateway.sites, merged with any rule of that match"
-}
+func addRules(l lost, field string) string { return siterule.Advice(field, l.named()...) }
 
 // ownServiceFix never advises to add a host that --no-proxy has already.
 func (s *Summary) ownServiceFix(l lost) string {

@@ -59,7 +59,7 @@ func (s *Summary) hasStartedCommand() bool { return s.CommandExitCode != nil || 
 func (s *Summary) latestErrors() string {
 	var lines []string
 	for _, site := range s.Sites {
-		if site.LatestError != "" && !s.isShownAsTLSError(site) && len(lines) < maxNamedSites {
+		if site.LatestError != "" && len(lines) < maxNamedSites {
 			lines = append(lines, "  Latest error for "+terminal.Clean(site.Name+": "+site.LatestError)+"\n")
 		}
 	}

@@ -1,7 +1,6 @@
 package runsummary
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
@@ -29,21 +28,10 @@ func (all hosts) tlsErrors() (errs []TLSError) {
 	return errs
 }
 
-func (s *Summary) shownTLSErrors() []TLSError {
-	return s.TLSErrors[:min(len(s.TLSErrors), maxShownSites)]
-}
-
 func (s *Summary) tlsErrorsText() string {
 	var b strings.Builder
-	for _, e := range s.shownTLSErrors() {
+	for _, e := range s.TLSErrors[:min(len(s.TLSErrors), maxShownSites)] {
 		b.WriteString("  TLS error for " + terminal.Clean(e.Host+": "+e.Error) + "\n")
 	}
 	return b.String()
-}
-
-// isShownAsTLSError reports whether tlsErrorsText has a site's latest error already.
-func (s *Summary) isShownAsTLSError(site Site) bool {
-	return slices.ContainsFunc(s.shownTLSErrors(), func(e TLSError) bool {
-		return strings.HasSuffix(e.Host, site.Name) && strings.HasPrefix(e.Error, site.LatestError)
-	})
 }

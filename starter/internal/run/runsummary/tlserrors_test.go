@@ -33,13 +33,3 @@ func TestTLSErrors_AreQuotedWithTheirFixWithoutAnAlarm(t *testing.T) {
 	require.Equal(t, maxShownSites, strings.Count(s.Text(), "TLS error for"))
 	require.Empty(t, s.Warnings)
 }
-
-func TestTLSErrors_AreNotRepeatedAsLatestErrors(t *testing.T) {
-	t.Parallel()
-	s := crawlOf(t, withBadCertificates(2), nil)
-	s.Sites = []Site{
-		{Name: "old0.example", Site: runlink.Site{LatestError: "it has expired"}},
-		{Name: "old1.example", Site: runlink.Site{LatestError: "it did not answer"}},
-	}
-	require.Equal(t, "  Latest error for old1.example: it did not answer\n", s.latestErrors())
-}

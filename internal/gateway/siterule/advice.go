@@ -1,0 +1,18 @@
+package siterule
+
+import (
+	"cmp"
+	"strings"
+)
+
+// Advice tells a user to give some hosts a field, such as "insecure: true". Its rules can be pasted into gateway.sites.
+func Advice(field string, hosts ...string) string {
+	var rules []string
+	for _, host := range hosts {
+		if strings.Contains(host, ":") { // YAML would misread an IPv6 address
+			host = `"` + host + `"`
+		}
+		rules = append(rules, "{match: "+host+", "+field+"}")
+	}
+	return "put " + cmp.Or(strings.Join(rules, ", "), field) + " into gateway.sites, merged with any rule of that match"
+}
