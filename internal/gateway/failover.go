@@ -30,7 +30,7 @@ func (d *dispatcher) failover(
 		if !isClassified {
 			return err
 		}
-		if !isHeld && !d.lacksExit(ctx, r, selection, failure) {
+		if !isHeld && !d.shouldStartOver(ctx, r, selection, failure) {
 			return err
 		}
 		if r.isOwn { // see checkRobots
@@ -49,8 +49,8 @@ func (d *dispatcher) failover(
 	}
 }
 
-// lacksExit reports whether tryExits has failed because r's exits have, and r can still go through another.
-func (d *dispatcher) lacksExit(
+// shouldStartOver reports whether tryExits has failed because r's exits have, and r can still go through another.
+func (d *dispatcher) shouldStartOver(
 	ctx context.Context, r *request, selection *balancer.Selection, failure *proxyerr.Error,
 ) bool {
 	hasWaitedInVain := failure.ExitsDown

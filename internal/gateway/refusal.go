@@ -27,7 +27,7 @@ func (h *plainHandler) afterRefusal(req *http.Request, body *requestBody, first 
 	q := r.ticket.Selection().Query
 	refusal := h.banWatch.Refused(q, exit)
 	peers := h.balancer.Begin(refusal.Peers)
-	if _, err := peers.Available(); err != nil {
+	if availability, _ := peers.Available(); availability == balancer.None {
 		return first
 	}
 	if rule.RetryBanned && body.replayable {

@@ -117,8 +117,7 @@ func (f *robotsFetcher) CanUse(exits robots.Exits) bool {
 func (f *robotsFetcher) hasWorkingExit(among func(exitID string) bool) bool {
 	selection := f.clientSelection()
 	selection.Only = among
-	working, _ := selection.Available()
-	return working
+	return selection.HasWorkingExit()
 }
 
 // clientSelection returns a selection among all exits of the waiting request, whatever robots.txt says.

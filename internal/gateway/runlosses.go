@@ -111,7 +111,7 @@ func (rec *recorder) countForCrawl(r *request, e *proxyerr.Error) {
 		loss.Rule = e.Rule
 	case e == errPrivateTargetOfRun:
 		loss.Cause = runlink.LostAsPrivate
-	case rec.lackedExit(r, e):
+	case rec.wasLostToOutage(r, e):
 		loss.Cause = runlink.LostWithoutExit
 		rec.noteNoExit(r, e)
 	case r.wasGivenUp(e):
@@ -123,7 +123,7 @@ func (rec *recorder) countForCrawl(r *request, e *proxyerr.Error) {
 		if e.Unreached.IsInTLS() && e.Result != proxyerr.ResultCanceled && r.client.Run != nil {
 			r.client.Run.NoteTLSError(r.host(), e.Details)
 		}
-		// Over plain HTTP, a 407 may be the site's, so lackedExit leaves it out. An hour of them still ends a run.
+		// Over plain HTTP, a 407 may be the site's, so wasLostToOutage leaves it out. An hour of them still ends a run.
 		if e.LoginRefused && r.client.Run != nil {
 			r.client.Run.NoteNoExit(e.Phrase())
 		}
@@ -229,11 +229,11 @@ func countAccess(r *request) {
 	}
 }
 
-// lackedExit reports whether r has failed because no exit was working.
+// wasLostToOutage reports whether r has failed because no exit was working.
 //
 // The error alone does not always say so. A client may give up while r waits for an exit, while it tries a dead one,
 // or while the fetch of its robots.txt does either.
-func (rec *recorder) lackedExit(r *request, e *proxyerr.Error) bool {
+func (rec *recorder) wasLostToOutage(r *request, e *proxyerr.Error) bool {
 	if e.Result == proxyerr.ResultNoUpstream || e.Fault == proxyerr.FaultUpstream || e.ExitsDown {
 		return true
 	}
@@ -244,8 +244,7 @@ func (rec *recorder) lackedExit(r *request, e *proxyerr.Error) bool {
 	if r.ticket.LackOfExit() != nil {
 		return true
 	}
-	working, _ := rec.exitsOf(r).Available()
-	return !working
+	return !rec.exitsOf(r).HasWorkingExit()
 }
 
 // wasGivenUp reports whether the client or the gateway has ended r while that stood in one of the gateway's queues. A

@@ -122,7 +122,7 @@ func (s *runStart) awaitFirst(ctx context.Context) error {
 		if search.found {
 			return nil
 		}
-		hasUntried, _ := s.selection.Available()
+		hasUntried := s.selection.HasWorkingExit()
 		isLoading := s.selection.Loading() != nil
 		willReplace := s.isMakingRoom() || len(s.failovers) > 0
 		if hasUntried || isLoading || s.outlook.Expected || s.selection.HasStartingProxy() || willReplace {

@@ -55,8 +55,8 @@ func (t *Ticket) awaitExit(ctx context.Context, selection *balancer.Selection) (
 	if err := t.checkRules(); err != nil { // a refused request must wake no Pool
 		return false, err
 	}
-	working, unavailable := selection.Available()
-	if working {
+	availability, unavailable := selection.Available()
+	if availability == balancer.Working {
 		t.exitWait.cause.Store(nil)
 		return false, nil
 	}
@@ -126,8 +126,8 @@ func (c *Controller) awaitChange(ctx context.Context, timeout time.Duration) {
 // findShortage returns the zero value if a selection has nothing to wait for: it has an upstream to try, or else the
 // error says why it will get none. It wakes the Pools that could end a shortage.
 func (c *Controller) findShortage(selection *balancer.Selection) (shortage, error) {
-	working, unavailable := selection.Available()
-	if working {
+	availability, unavailable := selection.Available()
+	if availability == balancer.Working {
 		return shortage{}, nil
 	}
 	if refusal := c.selectionRefusal(selection, unavailable); refusal != nil {
@@ -136,7 +136,7 @@ func (c *Controller) findShortage(selection *balancer.Selection) (shortage, erro
 
 	isStarting := c.wakePools(selection, unavailable)
 	cause := selection.WatchOutage()
-	if cause == nil && unavailable != nil {
+	if cause == nil && availability == balancer.None {
 		cause = c.explainAbsence(selection, unavailable)
 	}
 
@@ -146,7 +146,7 @@ func (c *Controller) findShortage(selection *balancer.Selection) (shortage, erro
 		return shortage{cause.AsOutage(), max(limits.SiteWait, limits.WakeTimeout)}, nil
 	case cause != nil:
 		return shortage{cause.AsOutage(), limits.SiteWait}, nil
-	case isStarting && unavailable != nil:
+	case isStarting && availability == balancer.None:
 		return shortage{errPoolStarting, limits.WakeTimeout}, nil
 	default:
 		return shortage{}, unavailable

@@ -87,9 +87,9 @@ func (c *Controller) Prepare(ctx context.Context, selection *balancer.Selection)
 	if refusal := c.budgetRefusal(usage.Subject{Token: selection.Grant.Name}); refusal != nil {
 		return Outlook{Spent: refusal}
 	}
-	_, unavailable := selection.Available()
+	availability, unavailable := selection.Available()
 	pools, spent := c.usablePools(selection)
-	if len(pools) == 0 && unavailable != nil {
+	if len(pools) == 0 && availability == balancer.None {
 		return Outlook{Spent: cmp.Or(RefusalIn(unavailable), spent)}
 	}
 	outlook := Outlook{Expected: c.wakePools(selection, unavailable)}

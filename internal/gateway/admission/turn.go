@@ -75,7 +75,7 @@ func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*bala
 
 		if rest, resting := errors.AsType[balancer.RestingError](err); resting {
 			err = t.awaitRest(ctx, time.Duration(rest), wait, unpaused)
-		} else if _, gone := selection.Available(); gone != nil {
+		} else if availability, _ := selection.Available(); availability == balancer.None {
 			err = nil // the last exit went during the wait, and a Pool may bring another
 		}
 		if err != nil {

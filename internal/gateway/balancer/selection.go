@@ -94,9 +94,19 @@ func (sel *Selection) Next() (*Candidate, error) {
 	return sel.balancer.pick(sel.balancer.inventory.current(), sel)
 }
 
-// Available returns the error that Next would return for a first attempt, apart from a rest. working reports
-// whether one of the upstreams is not ejected. It chooses nothing, and may be called at any time.
-func (sel *Selection) Available() (working bool, err error) {
+// Availability is the state of the exits that a request may use.
+type Availability int
+
+// The states of a request's exits.
+const (
+	None       Availability = iota // no exit matches, or the site has banned all that do
+	AllEjected                     // Next would still return one of them
+	Working                        // at least one is not ejected
+)
+
+// Available returns the state of the selection's exits. With None, it also returns the error that Next would return
+// for a first attempt. It ignores rests, chooses nothing, and may be called at any time.
+func (sel *Selection) Available() (Availability, error) {
 	b := sel.balancer
 	t := b.inventory.current()
 	banned := b.opts.Bans.For(sel.Destination.Host)
@@ -104,19 +114,29 @@ func (sel *Selection) Available() (working bool, err error) {
 	defer b.mu.Unlock()
 	g, err := b.group(t, sel)
 	if err != nil {
-		return false, err
+		return None, err
 	}
-	err = ErrAllBanned
+
+	hasEjected := false
 	for _, m := range g.candidates {
 		if banned(m.ExitID) || sel.excludes(m) || !sel.permits(m) {
 			continue
 		}
 		if !m.IsEjected() {
-			return true, nil
+			return Working, nil
 		}
-		err = nil
+		hasEjected = true
 	}
-	return false, err
+	if hasEjected {
+		return AllEjected, nil
+	}
+	return None, ErrAllBanned
+}
+
+// HasWorkingExit reports whether Available would return Working.
+func (sel *Selection) HasWorkingExit() bool {
+	availability, _ := sel.Available()
+	return availability == Working
 }
 
 // Loading returns the refusal for a request that matches no upstream so far, but may match one that the gateway

@@ -85,7 +85,7 @@ func (r *Refusal) ban() {
 	w.banning.Lock()
 	defer w.banning.Unlock()
 	peers := w.opts.Balancer.Begin(r.Peers)
-	if hasPeer, _ := peers.Available(); !hasPeer || peers.IsBanned(exit) {
+	if !peers.HasWorkingExit() || peers.IsBanned(exit) {
 		return
 	}
 	w.opts.Balancer.Ban(exit, host)

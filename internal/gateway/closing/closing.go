@@ -191,7 +191,7 @@ func (c *Tracker) updateGoal(t *openTunnel, now time.Time) {
 	}
 	if exit.IsEjected() {
 		// An exit that refuses new connections may still carry its old ones, which is better than no exit.
-		current.ejected, _ = selection.Available()
+		current.ejected = selection.HasWorkingExit()
 	}
 	leavingFor := t.leaving.update(current.mustLeave(), now)
 	bannedFor := t.banned.update(current.banned, now)
