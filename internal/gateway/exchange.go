@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
@@ -29,10 +30,7 @@ func (h *plainHandler) RoundTrip(req *http.Request) (*http.Response, error) {
 		return own, nil
 	}
 	r := requestOf(req)
-	r.ticket.BeginWait()
-	err := h.checkRobotsPage(r, req)
-	r.ticket.EndWait()
-	if err != nil {
+	if err := h.checkRobotsPage(r, req); err != nil {
 		return nil, err
 	}
 	body, err := newRequestBody(req, r.ticket, h.transport)
@@ -62,7 +60,7 @@ func (h *plainHandler) exchange(req *http.Request, body *requestBody, s *balance
 	for errors.Is(err, errResend) {
 		if x.incomplete != nil {
 			r.ticket.NotSent() // the issuer may belong to the same site, and need its turn
-			r.ticket.BeginWait()
+			r.ticket.BeginWait(admission.ForIssuer)
 			h.prober.completeChain(req, x.incomplete)
 			r.ticket.EndWait()
 		}

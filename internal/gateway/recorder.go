@@ -94,8 +94,7 @@ func (rec *recorder) countResult(r *request, e *proxyerr.Error) {
 	}
 	rec.metrics.requests.WithLabelValues(string(r.protocol), string(r.result)).Inc()
 
-	wasWaiting := r.wasQueued() || r.ticket.LackOfExit() != nil
-	diedWithCommand := r.result == proxyerr.ResultCanceled && wasWaiting && r.client.Run.IsWindingDown()
+	diedWithCommand := r.result == proxyerr.ResultCanceled && r.wasWaiting() && r.client.Run.IsWindingDown()
 	if e == admission.ErrWindingDown || diedWithCommand { // neither the site nor the fleet has failed
 		r.client.Run.CountUnsent(r.host())
 		return

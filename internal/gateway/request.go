@@ -64,8 +64,6 @@ type request struct {
 
 	// robotsPass is set before the first attempt, if the site's rule obeys robots.txt.
 	robotsPass robotsguard.Pass
-	// robotsError is set if the check against robots.txt has failed, as when the client leaves during the fetch.
-	robotsError error
 	// recheckRobots is set if robotsPass allows only some exits.
 	recheckRobots robotsCheck
 
@@ -132,26 +130,29 @@ func (r *request) wasQueued() bool {
 	return r.site != nil && r.attempts == 0 && (!r.opensIntercepted() || !r.isAdmitted)
 }
 
+// wasWaiting reports whether r has ended during a wait, rather than during an attempt.
+func (r *request) wasWaiting() bool {
+	return r.wasQueued() || r.ticket.LastWait().LackOfExit() != nil
+}
+
 // explainCancel says how long a cancelled request had waited in the gateway, since that is the likely reason.
 func (r *request) explainCancel(e *proxyerr.Error) *proxyerr.Error {
-	lack := r.ticket.LackOfExit()
-	wasWaiting := r.wasQueued() || lack != nil
-	if e.Result != proxyerr.ResultCanceled || !wasWaiting {
+	if e.Result != proxyerr.ResultCanceled || !r.wasWaiting() {
 		return e
 	}
 	explained := *e
 	explained.Details = "the request was cancelled after waiting " + r.waited.Round(100*time.Millisecond).String()
-	cause, _ := errors.AsType[*proxyerr.Error](r.robotsError)
+	wait := r.ticket.LastWait()
 	switch {
-	case lack != nil:
-		explained.Details += " for an exit: " + lack.Phrase()
-	case cause != nil && cause.Unreached != "": // the request itself would have waited in the same way
-		explained.Details += ", because " + cause.Phrase()
-		explained.Unreached = cause.Unreached
-	case r.robotsError != nil:
-		explained.Details += " " + plaintext.WaitedForRobots
-	default:
+	case wait.Cause == nil:
 		explained.Details += " to be sent"
+	case wait.For == admission.ForExit:
+		explained.Details += " for an exit: " + wait.Cause.Phrase()
+	case wait.Cause.Unreached != "": // the request itself would have waited in the same way as its robots.txt
+		explained.Details += ", because " + wait.Cause.Phrase()
+		explained.Unreached = wait.Cause.Unreached
+	default:
+		explained.Details += " " + plaintext.WaitedForRobots
 	}
 	return &explained
 }

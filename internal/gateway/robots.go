@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/robots"
@@ -42,9 +43,12 @@ type robotsCheck func(context.Context) (robotsguard.Pass, error)
 // checkRobots repeats a check whose fetch has lost its exits. The fetch itself does not wait for one, because it would
 // hold up the clients that need the same file and have other exits.
 func (r *request) checkRobots(ctx context.Context, check robotsCheck) error {
+	defer r.ticket.EndWait()
+	var err error
 	for {
-		r.robotsPass, r.robotsError = check(ctx)
-		failure, isClassified := errors.AsType[*proxyerr.Error](r.robotsError)
+		r.ticket.BeginWait(admission.ForRobots)
+		r.robotsPass, err = check(ctx)
+		failure, isClassified := errors.AsType[*proxyerr.Error](err)
 		if !isClassified || !failure.ExitsDown {
 			break
 		}
@@ -57,7 +61,10 @@ func (r *request) checkRobots(ctx context.Context, check robotsCheck) error {
 	if r.robotsPass.Only != nil {
 		r.recheckRobots = check
 	}
-	return r.robotsError
+	if err != nil {
+		r.ticket.FailWait(err)
+	}
+	return err
 }
 
 // robotsAllowOwnPage reports whether the gateway itself may request a page of r's origin through an exit.

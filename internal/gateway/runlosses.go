@@ -137,7 +137,7 @@ func (rec *recorder) noteNoExit(r *request, e *proxyerr.Error) {
 	if run == nil {
 		return
 	}
-	awaited := r.ticket.LackOfExit()
+	awaited := r.ticket.LastWait().LackOfExit()
 	lack := cmp.Or(awaited, e)
 	if lack.Unreached != "" {
 		run.NoteMayBeGone(r.host())
@@ -241,7 +241,7 @@ func (rec *recorder) wasLostToOutage(r *request, e *proxyerr.Error) bool {
 	if !isUnexplained || !r.isAdmitted {
 		return false
 	}
-	if r.ticket.LackOfExit() != nil {
+	if r.ticket.LastWait().LackOfExit() != nil {
 		return true
 	}
 	return !rec.exitsOf(r).HasWorkingExit()
@@ -251,16 +251,24 @@ func (rec *recorder) wasLostToOutage(r *request, e *proxyerr.Error) bool {
 // request that was waiting for a robots.txt does not count, because the site has caused that wait.
 func (r *request) wasGivenUp(e *proxyerr.Error) bool {
 	hasWaitedTooLong := e.Result == proxyerr.ResultCanceled || e.Result == proxyerr.ResultLimited
-	return hasWaitedTooLong && r.wasQueued() && r.robotsError == nil
+	wait := r.ticket.LastWait()
+	hasFailedRobots := wait.For == admission.ForRobots && wait.Cause != nil
+	return hasWaitedTooLong && r.wasQueued() && !hasFailedRobots
 }
 
 func causeOfWait(r *request) runlink.Cause {
-	if !r.isAdmitted {
+	switch r.ticket.LastWait().For {
+	case admission.ForAdmission:
 		return runlink.LostToConnectionLimit
+	case admission.ForTurn, admission.ForRest:
+		return causeOfObstacle(r.ticket.Obstacle())
+	default:
+		return runlink.LostWithoutExit
 	}
-	switch r.ticket.Obstacle() {
-	case admission.ByRule:
-		return runlink.LostToRate
+}
+
+func causeOfObstacle(obstacle admission.Obstacle) runlink.Cause {
+	switch obstacle {
 	case admission.ByAssetRate:
 		return runlink.LostToAssetRate
 	case admission.ByCrawlDelay:
@@ -270,6 +278,6 @@ func causeOfWait(r *request) runlink.Cause {
 	case admission.ByResponseTime:
 		return runlink.LostToResponseTime
 	default:
-		return runlink.LostWithoutExit
+		return runlink.LostToRate
 	}
 }

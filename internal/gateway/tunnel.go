@@ -142,11 +142,7 @@ func (h *tunnelHandler) dial(
 	if err := h.admit(ctx, r, hostport); err != nil {
 		return nil, nil, err
 	}
-
-	r.ticket.BeginWait()
-	err = h.checkRobotsTunnel(ctx, r)
-	r.ticket.EndWait()
-	if err != nil {
+	if err := h.checkRobotsTunnel(ctx, r); err != nil {
 		return nil, nil, err
 	}
 

@@ -13,19 +13,15 @@ type Obstacle int
 
 // The obstacles.
 const (
-	NoObstacle     Obstacle = iota // the request has not come as far as the site's queue
-	ByRule                         // a rate or a concurrency
+	ByRule         Obstacle = iota // a rate or a concurrency
 	ByAssetRate                    // a rule's assetRate
 	ByCrawlDelay                   // of robots.txt
 	ByPause                        // or by the slowdown after one
 	ByResponseTime                 // of a site that is slow to answer
 )
 
-// Obstacle says why a request that has not been sent had to wait for its turn.
+// Obstacle says why a request had to wait, if its LastWait is ForTurn or ForRest.
 func (t *Ticket) Obstacle() Obstacle {
-	if !t.askedForTurn {
-		return NoObstacle
-	}
 	site := t.request.Site.Current()
 	pacer := t.controller.pacer
 	r := t.pacingRequest(pacing.PlainRequest)

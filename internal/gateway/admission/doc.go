@@ -14,6 +14,27 @@
 // The turn comes late because every client of the site competes for it. A ticket never waits while it has one: if
 // step 5 finds that the exit is resting or gone, or that the client has left, it gives the turn back unused.
 //
+// # Waits
+//
+// Ticket.LastWait names what a request is waiting for (wait.go). Each wait has its own limit, because one deadline for
+// all of them would fail requests just as an outage ends.
+//
+//	Reason        Limit                                    Error at the limit
+//	ForAdmission  slotWait or idleSlotWait for a slot      429, errTokenLimit
+//	              SiteWait for a place                     429, errTooManyStreams
+//	              WakeTimeout for the budgets' counts      that of checkRules
+//	ForRobots     those of the fetch's own ticket          that of the fetch
+//	              SiteWait for a failed fetch's next try   that of package robotsguard
+//	ForExit       WakeTimeout for a list or a new Pool     503, such as errPoolStarting
+//	              SiteWait during an outage                the exits' failure, marked ExitsDown
+//	ForTurn       SiteWait, which an outage restarts       429, turnTimedOut
+//	              hopelessWait for a longer pause          429 with Retry-After
+//	              TunnelWait in an open tunnel             none; the tunnel is closed
+//	ForRest       what is left of the limit of ForTurn     as for ForTurn
+//	ForIssuer     AttemptTimeout, and as much to fetch it  that of the next attempt's handshake
+//
+// # The end of a request
+//
 // A rule that refuses the request, such as deny or a budget, ends it before step 1 or at any later time (rules.go).
 // Once the command of a run has been asked to end, a long wait at any step ends its request too (winddown.go).
 //

@@ -38,10 +38,6 @@ type shortage struct {
 	limit time.Duration   // of the wait
 }
 
-// LackOfExit returns why the request has no exit, if it is waiting for one or has waited in vain. Otherwise it returns
-// nil. It is safe for concurrent use.
-func (t *Ticket) LackOfExit() *proxyerr.Error { return t.exitWait.cause.Load() }
-
 // AwaitExit is the first step of Next alone: it returns once the selection has an upstream, and takes no turn. It is
 // safe for concurrent use.
 func (t *Ticket) AwaitExit(ctx context.Context, selection *balancer.Selection) error {

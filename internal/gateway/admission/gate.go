@@ -74,7 +74,7 @@ func (g *Gate) Delay() time.Duration {
 	if pause == 0 || g.ctx.Err() != nil {
 		return 0
 	}
-	g.ticket.BeginWait() // until AwaitTurn, which follows each delay
+	g.ticket.BeginWait(ForRest) // until AwaitTurn, which follows each delay
 	tooLong := g.ticket.failOnPause && pause > shortPause
 	if tooLong || g.ClientLeft() {
 		g.ticket.Cancel()
@@ -100,7 +100,7 @@ func (g *Gate) AwaitTurn(data relay.DataKind) bool {
 
 	if started := t.controller.pacer.TryInTunnel(t.pacingRequest(kind)); !started {
 		t.arrivedInTunnel = time.Now()
-		t.BeginWait()
+		t.BeginWait(ForTurn)
 		t.waitsToSend.Store(true)
 		defer t.waitsToSend.Store(false)
 		if admitted := g.waitOrBorrow(kind); !admitted {

@@ -51,7 +51,9 @@ type Ticket struct {
 	selection atomic.Pointer[balancer.Selection]
 	exit      atomic.Pointer[balancer.Candidate]
 	refusal   atomic.Pointer[proxyerr.Error] // set before a rule or CutWait cancels the request
-	exitWait  exitWait
+
+	latestWait waitRecord
+	exitWait   exitWait
 	// choosing is set during Next, when exit is that of an attempt which is over.
 	choosing atomic.Bool
 	// waitsToSend is set while the client's request has arrived, and waits to be sent.
@@ -65,8 +67,6 @@ type Ticket struct {
 	// failOnPause is Request.FailOnPause, except from a tunnel's opening until its first request has gone. Inside a
 	// tunnel, failing means closing it, and HTTP clients repeat a request after that only on a used connection.
 	failOnPause bool
-	// askedForTurn is set once the request has had an exit, and has gone on to wait for its site.
-	askedForTurn bool
 	// metRestingExit is set once the request has waited for the pause of an exit.
 	metRestingExit bool
 	// outlivesClient is set by NewOwnTicket.
@@ -84,7 +84,7 @@ func (c *Controller) NewTicket(ctx context.Context, conn *clientconn.Conn) (cont
 func (t *Ticket) Admit(ctx context.Context, r Request) error {
 	t.request = r
 	t.failOnPause = r.FailOnPause
-	t.BeginWait()
+	t.BeginWait(ForAdmission)
 	defer t.EndWait()
 	if err := t.checkArrival(ctx); err != nil {
 		return err

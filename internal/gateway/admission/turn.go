@@ -30,7 +30,6 @@ type patience struct {
 // Next ends the previous attempt, waits until another may go to the site, and returns its upstream.
 func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*balancer.Candidate, error) {
 	t.endTurn()
-	t.BeginWait()
 	defer t.EndWait()
 	t.selection.Store(selection)
 	t.choosing.Store(true)
@@ -44,6 +43,7 @@ func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*bala
 
 	var wait patience
 	for {
+		t.BeginWait(ForExit)
 		waited, err := t.awaitExit(ctx, selection)
 		if err != nil {
 			return nil, err
@@ -130,7 +130,7 @@ func (t *Ticket) pacingRequest(kind pacing.Kind) pacing.Request {
 
 // awaitTurn returns a turn at the site, unless the client has left by then.
 func (t *Ticket) awaitTurn(ctx context.Context, kind pacing.Kind, wait patience) (*pacing.Turn, error) {
-	t.askedForTurn = true
+	t.latestWait.begin(ForTurn)
 	acquire := func() (*pacing.Turn, error) {
 		r := t.pacingRequest(kind)
 		r.GiveUpAt = wait.giveUpAt
@@ -174,7 +174,7 @@ var ErrPausedMeanwhile = &proxyerr.Error{Fault: proxyerr.FaultNone, Details: "th
 func (t *Ticket) AwaitSend(ctx context.Context) (held time.Duration, _ error) {
 	held = t.turn.BookSend()
 	if held > 0 {
-		t.BeginWait()
+		t.BeginWait(ForTurn)
 		defer t.EndWait()
 		if err := sleep.For(ctx, held); err != nil {
 			t.NotSent()
@@ -202,6 +202,7 @@ func (t *Ticket) endTurn() {
 // awaitRest waits for a rest to end, or for as long as wait allows. Past that, it fails with what remains.
 // unpaused must have been obtained before rest, or a pause that is lifted in between would be waited out.
 func (t *Ticket) awaitRest(ctx context.Context, rest time.Duration, wait patience, unpaused <-chan struct{}) error {
+	t.latestWait.begin(ForRest)
 	t.metRestingExit = true
 	left := time.Until(wait.deadline)
 	if rest > left && !wait.giveUpAt.IsZero() {

@@ -18,21 +18,10 @@ var ErrWindingDown = &proxyerr.Error{
 	RetryAfter: time.Second,
 }
 
-// BeginWait must precede each wait in the gateway, so that runport.Port.WindDown can cut it. The wait lasts until
-// the next EndWait or Release.
-func (t *Ticket) BeginWait() {
-	if !t.outlivesClient { // the clients of other runs may need the result
-		t.conn.Run.BeginWait(t)
-	}
-}
-
-// EndWait follows BeginWait.
-func (t *Ticket) EndWait() { t.conn.Run.EndWait(t) }
-
 // pauseBeforeRestart begins a wait that lasts until the request's next attempt. In a wind-down, the pause is long
 // enough to be cut. Otherwise short pauses and failed attempts could alternate until the command was killed.
 func (t *Ticket) pauseBeforeRestart(ctx context.Context, pause time.Duration) error {
-	t.BeginWait()
+	t.BeginWait(ForExit)
 	if pause > 0 && t.conn.Run.IsWindingDown() {
 		pause += runport.MaxWaitInWindDown
 	}
@@ -44,3 +33,6 @@ func (t *Ticket) CutWait() {
 	t.refusal.CompareAndSwap(nil, ErrWindingDown)
 	t.Cancel()
 }
+
+// LackOfExit implements runport.Waiter.
+func (t *Ticket) LackOfExit() *proxyerr.Error { return t.LastWait().LackOfExit() }
