@@ -14,7 +14,7 @@
 //     refuse a request, at this step or any later one. Package robotsguard checks robots.txt next (robots.go).
 //  4. The ticket waits for an exit if it must, then for a turn at the site, and then takes the exit from package
 //     balancer. Package upstream makes the attempt. The balancer learns the result, and after a failure this step
-//     is repeated (failover.go). It also starts over if the site refuses the stream or its version of HTTP,
+//     is repeated (failover.go, retry.go). It also starts over if the site refuses the stream or its version of HTTP,
 //     or omits a certificate that package sitecert can fetch (exchange.go). Package botauth signs each attempt.
 //  5. The status of a plain response can pause the site, or count towards a ban in package banwatch (refusal.go).
 //     Package relay carries the response or the tunnel. Package closing ends a tunnel that must leave its exit.

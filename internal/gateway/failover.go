@@ -128,31 +128,32 @@ func (d *dispatcher) tryExits(
 			r.ticket.NotSent()
 			return r.privateTargetError()
 		}
+
 		r.ticket.NoteFailedAttempt(ctx)
-		waited := time.Since(start)
-		if ctx.Err() != nil && waited >= min(minAbandonedWait, d.settings.limits().AttemptTimeout) {
-			selection.Abandoned(exit, r.overTLS())
-			d.recorder.countAbandoned(r, waited)
+		if ctx.Err() != nil {
+			d.recordCancel(r, selection, failure, time.Since(start))
 			return failure
 		}
-		if ctx.Err() != nil || failure.Fault == proxyerr.FaultNone {
+		if failure.Fault == proxyerr.FaultNone {
 			r.noteFailure(failure.Phrase())
 			return failure
 		}
-		if hasMissedSite(failure) {
+		d.recordFailure(r, selection, failure)
+		last = failureToReport(last, failure, exit.Name)
+
+		step := stepAfter(failedAttempt{
+			failure:     failure,
+			isCommitted: r.committed.Load(),
+			mayRetry:    selection.MayRetry(),
+			hasUntried:  selection.HasUntried(),
+		})
+		if step.refundsTurn {
 			r.ticket.NotSent()
 		}
-		d.recordFailure(r, selection, failure)
-
-		last = failureToReport(last, failure, exit)
-		if r.committed.Load() || !selection.MayRetry() {
+		if !step.triesAnotherExit {
 			return &last
 		}
-		// The attempts at a host that is down share one turn, or it would take the crawler three times as long as without
-		// the gateway. None of them has sent a request.
-		if failure.Unreached != "" && selection.HasUntried() {
-			r.ticket.NotSent()
-		}
+
 		exit, err = r.nextExit(ctx, selection)
 		if refusal := admission.RefusalIn(err); refusal != nil {
 			return refusal
@@ -162,6 +163,18 @@ func (d *dispatcher) tryExits(
 		}
 		d.recorder.metrics.failovers.Inc()
 	}
+}
+
+// recordCancel is recordFailure for an attempt whose client has left, after waiting so long for it.
+func (d *dispatcher) recordCancel(
+	r *request, selection *balancer.Selection, failure *proxyerr.Error, waited time.Duration,
+) {
+	if waited < min(minAbandonedWait, d.settings.limits().AttemptTimeout) {
+		r.noteFailure(failure.Phrase())
+		return
+	}
+	selection.Abandoned(r.ticket.Exit(), r.overTLS())
+	d.recorder.countAbandoned(r, waited)
 }
 
 // recordFailure tells the balancer and the statistics that r's latest attempt has failed.
@@ -208,29 +221,6 @@ func (d *dispatcher) countUndecided(r *request, outcome sitestats.Outcome) {
 		d.recorder.addSample(r, attempt.exit, &sitestats.Sample{Outcome: outcome, Error: attempt.phrase})
 	}
 	r.undecided = nil
-}
-
-// hasMissedSite reports whether nothing of a failed attempt has reached any server of the site.
-func hasMissedSite(failure *proxyerr.Error) bool {
-	if failure.Unreached == proxyerr.UnknownName || failure.Unreached == proxyerr.ForbiddenPort {
-		return true
-	}
-	return failure.Fault == proxyerr.FaultUpstream && !failure.IsTimeout()
-}
-
-// failureToReport returns the failure of an attempt through an exit, or the earlier one. What a working exit has found
-// out about the site says more than a later exit that is down, or that forbids the port.
-func failureToReport(earlier proxyerr.Error, failure *proxyerr.Error, exit *balancer.Candidate) proxyerr.Error {
-	hasTriedSite := earlier.Fault == proxyerr.FaultTarget && !earlier.IsRefusal()
-	if hasTriedSite && failure.Unreached == proxyerr.ForbiddenPort {
-		return earlier
-	}
-	if earlier.Unreached != "" && failure.Fault == proxyerr.FaultUpstream {
-		return earlier
-	}
-	report := *failure
-	report.NextHop = exit.Name
-	return report
 }
 
 // nextExit waits until another attempt may go to r's site, and returns its upstream.
