@@ -1,11 +1,13 @@
 package gateway
 
 import (
+	"bytes"
 	"net"
 	"net/http"
 	"os"
 	"runtime"
 	"runtime/debug"
+	"runtime/pprof"
 	"testing"
 	"time"
 
@@ -21,6 +23,19 @@ func openFiles(t require.TestingT) int {
 	names, err := dir.Readdirnames(0)
 	require.NoError(t, err)
 	return len(names)
+}
+
+// awaitBlockedGoroutines returns once no other goroutine is ready to run. The parts of the gateway have then started
+// their workers, which on a busy machine can take longer than a request.
+func awaitBlockedGoroutines() {
+	for {
+		var stacks bytes.Buffer
+		_ = pprof.Lookup("goroutine").WriteTo(&stacks, 2)
+		if !bytes.Contains(stacks.Bytes(), []byte("[runnable")) {
+			return
+		}
+		time.Sleep(time.Millisecond)
+	}
 }
 
 func TestResources_TwoDescriptorsPerTunnel(t *testing.T) {
@@ -47,7 +62,8 @@ func TestResources_ReturnToBaseline(t *testing.T) {
 		serveSite(u, c, req)
 		<-release // neither responds nor closes
 	})))
-	require.True(t, l.openTunnel("").echoes()) // the goroutines of the gateway and this tunnel have started
+	require.True(t, l.openTunnel("").echoes())
+	awaitBlockedGoroutines()
 	files, goroutines := openFiles(t), runtime.NumGoroutine()
 
 	var clients []*client
