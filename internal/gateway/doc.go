@@ -16,7 +16,7 @@
 //     balancer. Package upstream makes the attempt. The balancer learns the result, and after a failure this step
 //     is repeated (failover.go, retry.go). It also starts over if the site refuses the stream or its version of HTTP,
 //     or omits a certificate that package sitecert can fetch (exchange.go). Package botauth signs each attempt.
-//  5. The status of a plain response can pause the site, or count towards a ban in package banwatch (refusal.go).
+//  5. The status of a plain response can pause the site, or count towards a ban in package banwatch (denial.go).
 //     Package relay carries the response or the tunnel. Package closing ends a tunnel that must leave its exit.
 //  6. Once its outcome is known, the request is entered in package requestlog. Package sitestats has counted each
 //     attempt (recorder.go). At the end, the ticket is released and the access log written (dispatcher.finish).
@@ -59,7 +59,7 @@
 //   - A pause that has been lifted does not return from Temporal or from saved state (pacing.Pacer.Unpause).
 //   - A request that a rule refuses takes no turn, wakes no Pool and is never sent (admission's rules.go).
 //   - A ban needs pages that the exit was refused and a peer was served, and leaves another exit (banwatch.Watch).
-//   - The refusal of a signed request is not repeated through another exit, and counts against none (signing.go).
+//   - The denial of a signed request is not repeated through another exit, and counts against none (signing.go).
 //   - A tunnel leaves a banned, ejected or over-age exit by a deadline (closing.Tracker).
 //   - A request that is not idempotent is sent again only if the site has declared it unprocessed (request.committed).
 //   - The gateway never resolves or connects to a target itself (upstream.Dialer), and never calls Temporal on the
@@ -73,5 +73,7 @@
 //     kept by balancer.Candidate.ExitID, which is the exit IP, or the ID of a list entry.
 //   - A site is a group of hosts that share pauses: a registrable domain, or a subdomain whose rule allows more.
 //   - An exit is ejected for all sites, or avoided for one that it fails to reach. It is banned by a site that
-//     refuses it, and rests while a site has asked it to pause.
+//     denies it access, and rests while a site has asked it to pause.
+//   - A refusal is the gateway's own answer. A site's response that asks for fewer requests is a rate-limit response
+//     (pacing.RateLimit). One that withholds a page or a robots.txt from an exit is a denial (banwatch.Denial).
 package gateway

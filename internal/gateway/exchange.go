@@ -42,7 +42,7 @@ func (h *plainHandler) RoundTrip(req *http.Request) (*http.Response, error) {
 		return resp, err
 	}
 	if !r.signed && r.site.Rule.IsBan(resp.StatusCode) {
-		resp = h.afterRefusal(req, body, resp)
+		resp = h.afterDenial(req, body, resp)
 	}
 	// The gateway keeps no connection to the site after such a response, so nothing would close the client's.
 	siteCloses := http1.AsksToClose(resp.Header, false) && resp.StatusCode != http.StatusSwitchingProtocols

@@ -23,7 +23,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
-// maxRobotsRedirects is what RFC 9309, section 2.3.1.2, asks for. One more counts as a refusal.
+// maxRobotsRedirects is what RFC 9309, section 2.3.1.2, asks for. One more counts as a denial.
 const maxRobotsRedirects = 5
 
 const httpsPort = 443
@@ -49,8 +49,8 @@ type robotsFetcher struct {
 	clientVersion int
 }
 
-// robotsRefusal is an answer that has no file, and does not say that there is none.
-type robotsRefusal struct {
+// robotsDenial is an answer that has no file, and does not say that there is none.
+type robotsDenial struct {
 	status  int
 	reason  string
 	exitID  string
@@ -59,9 +59,9 @@ type robotsRefusal struct {
 	movedTo string // see robots.Failure
 }
 
-func (r *robotsRefusal) Error() string { return r.reason }
+func (r *robotsDenial) Error() string { return r.reason }
 
-func (r *robotsRefusal) isPageElsewhere() bool { return r.isPage && r.movedTo != "" }
+func (r *robotsDenial) isPageElsewhere() bool { return r.isPage && r.movedTo != "" }
 
 // Fetch gets the robots.txt of the waiting request's origin through the exits of its client.
 func (f *robotsFetcher) Fetch(ctx context.Context, plan robotsguard.Plan) (*robots.File, error) {
@@ -76,24 +76,24 @@ func (f *robotsFetcher) askExits(ctx context.Context, plan robotsguard.Plan, tra
 	var failure robots.Failure
 	for {
 		file, err := f.follow(ctx, plan, trail)
-		refusal, isRefused := errors.AsType[*robotsRefusal](err)
+		denial, isRefused := errors.AsType[*robotsDenial](err)
 		if !isRefused {
 			if err != nil && failure.RefusedStatus != 0 { // the earlier exits have been refused all the same
 				return nil, &failure
 			}
 			return file, err
 		}
-		failure.Reason = refusal.reason
-		failure.RefusedStatus = refusal.status
-		failure.RefusedExits = append(failure.RefusedExits, refusal.exitID)
-		seemsParked := trail.refusal.isPageElsewhere() && refusal.isPageElsewhere() && !plan.IsRepeat
-		failure.MovedTo = refusal.movedTo
-		trail.noteRefusal(refusal)
-		plan.Refused = plan.Refused.With(refusal.exitID)
+		failure.Reason = denial.reason
+		failure.RefusedStatus = denial.status
+		failure.RefusedExits = append(failure.RefusedExits, denial.exitID)
+		seemsParked := trail.denial.isPageElsewhere() && denial.isPageElsewhere() && !plan.IsRepeat
+		failure.MovedTo = denial.movedTo
+		trail.noteDenial(denial)
+		plan.Refused = plan.Refused.With(denial.exitID)
 
-		// The refusal of a signed request is not repeated through another exit; see signing.go.
+		// The denial of a signed request is not repeated through another exit; see signing.go.
 		// If two exits are sent to a page of another site, that is a domain's seller rather than a challenge.
-		isLast := refusal.signed || seemsParked || len(failure.RefusedExits) >= plan.MaxExits
+		isLast := denial.signed || seemsParked || len(failure.RefusedExits) >= plan.MaxExits
 		if isLast || !f.hasWorkingExit(notIn(plan.Refused)) {
 			return nil, &failure
 		}
@@ -145,14 +145,14 @@ func (f *robotsFetcher) firstHop(plan robotsguard.Plan) robotsHop {
 	return hop
 }
 
-// follow requests the file and follows its redirects, through one exit if it can. Its error may be a *robotsRefusal.
+// follow requests the file and follows its redirects, through one exit if it can. Its error may be a *robotsDenial.
 func (f *robotsFetcher) follow(ctx context.Context, plan robotsguard.Plan, trail *robotsTrail) (*robots.File, error) {
 	origin := f.waiting.origin()
 	hop := f.firstHop(plan)
-	refusal := new(robotsRefusal)
+	denial := new(robotsDenial)
 	var passed []robots.Origin // further origins whose own file the redirects have led through
 	for redirects := 0; ; redirects++ {
-		presumed := trail.enter(ctx, hop, *refusal)
+		presumed := trail.enter(ctx, hop, *denial)
 		// Many origins redirect to one, as shop.example does to www.shop.example. Its file is fetched once for all.
 		if hop.origin != origin && hop.location.RequestURI() == robots.Path {
 			if file := f.knownFile(hop.origin, plan); file != nil {
@@ -185,25 +185,25 @@ func (f *robotsFetcher) follow(ctx context.Context, plan robotsguard.Plan, trail
 			return f.share(x.file, passed, plan), nil
 		}
 
-		refusal.update(x, hop, trail)
+		denial.update(x, hop, trail)
 		if x.redirect == "" {
-			return nil, refusal
+			return nil, denial
 		}
 		if redirects == maxRobotsRedirects {
-			refusal.reason += fmt.Sprintf(" after %d redirects", redirects)
-			return nil, refusal
+			denial.reason += fmt.Sprintf(" after %d redirects", redirects)
+			return nil, denial
 		}
 		var valid bool
 		hop, valid = hop.redirectedTo(x.redirect, x.own.servedBy.ExitID)
 		if !valid {
-			refusal.reason += " with a Location that is no HTTP URL"
-			return nil, refusal
+			denial.reason += " with a Location that is no HTTP URL"
+			return nil, denial
 		}
 	}
 }
 
 // update makes r describe the answer to a hop, which is not the file.
-func (r *robotsRefusal) update(x *robotsExchange, hop robotsHop, trail *robotsTrail) {
+func (r *robotsDenial) update(x *robotsExchange, hop robotsHop, trail *robotsTrail) {
 	if hop.origin.Host == x.waiting.origin().Host { // the rule of another host may allow none of this site's exits
 		r.exitID = x.own.servedBy.ExitID
 	}
@@ -388,7 +388,7 @@ type robotsExchange struct {
 	resend   *upstream.ResendError // the latest
 	demanded upstream.Version
 
-	// These describe the site's answer. If only status is set, it is a refusal.
+	// These describe the site's answer. If only status is set, it is a denial.
 	status   int
 	file     *robots.File
 	redirect string

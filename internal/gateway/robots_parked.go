@@ -28,10 +28,10 @@ type robotsTrail struct {
 	// isThorough is set if the origin is not parked, because it has had rules or is being crawled. Nothing is left out.
 	isThorough bool
 
-	asked     []string      // sites
-	refusedAt []string      // those that had been asked by the time of the latest refusal
-	refusal   robotsRefusal // the latest
-	foundFile bool          // rather than a web page, or the answer that there is none
+	asked     []string     // sites
+	refusedAt []string     // those that had been asked by the time of the latest denial
+	denial    robotsDenial // the latest
+	foundFile bool         // rather than a web page, or the answer that there is none
 
 	search     *robots.Search // that this fetch makes for the others
 	metDeadEnd bool           // by the search of another fetch
@@ -46,14 +46,14 @@ func (f *robotsFetcher) newTrail(plan robotsguard.Plan) *robotsTrail {
 	}
 	if parked := plan.Parked; parked != nil {
 		t.asked = []string{parked.MovedTo}
-		t.noteRefusal(&robotsRefusal{status: parked.RefusedStatus, reason: parked.Reason, movedTo: parked.MovedTo})
+		t.noteDenial(&robotsDenial{status: parked.RefusedStatus, reason: parked.Reason, movedTo: parked.MovedTo})
 	}
 	return t
 }
 
-// enter returns nil if a hop is to be requested, and otherwise the refusal that stands for its answer. redirect is the
+// enter returns nil if a hop is to be requested, and otherwise the denial that stands for its answer. redirect is the
 // answer that has led to the hop. It may wait for another fetch.
-func (t *robotsTrail) enter(ctx context.Context, hop robotsHop, redirect robotsRefusal) *robotsRefusal {
+func (t *robotsTrail) enter(ctx context.Context, hop robotsHop, redirect robotsDenial) *robotsDenial {
 	site := hop.origin.Site()
 	if site == t.ownSite {
 		return nil
@@ -66,24 +66,24 @@ func (t *robotsTrail) enter(ctx context.Context, hop robotsHop, redirect robotsR
 		return nil
 	}
 
-	refusal := redirect
-	refusal.movedTo = t.asked[0]
+	denial := redirect
+	denial.movedTo = t.asked[0]
 	wasRefused := slices.Contains(t.refusedAt, site)
 	if wasRefused {
-		refusal.status = t.refusal.status
-		refusal.reason = t.refusal.reason
-		refusal.isPage = t.refusal.isPage
+		denial.status = t.denial.status
+		denial.reason = t.denial.reason
+		denial.isPage = t.denial.isPage
 	} else {
-		refusal.reason = fmt.Sprintf("the site answered %d with a redirect that has led to no file before", redirect.status)
+		denial.reason = fmt.Sprintf("the site answered %d with a redirect that has led to no file before", redirect.status)
 	}
 
-	seemsSeller := t.refusal.movedTo != "" && !hop.namesFile()
+	seemsSeller := t.denial.movedTo != "" && !hop.namesFile()
 	if wasRefused && (seemsSeller || t.metDeadEnd) {
-		return &refusal
+		return &denial
 	}
 	t.metDeadEnd = t.awaitSearch(ctx, hop)
 	if t.metDeadEnd {
-		return &refusal
+		return &denial
 	}
 	return nil
 }
@@ -106,8 +106,8 @@ func (t *robotsTrail) awaitSearch(ctx context.Context, hop robotsHop) (isDeadEnd
 	return search.Await(ctx)
 }
 
-func (t *robotsTrail) noteRefusal(refusal *robotsRefusal) {
-	t.refusal = *refusal
+func (t *robotsTrail) noteDenial(denial *robotsDenial) {
+	t.denial = *denial
 	t.refusedAt = t.asked
 }
 

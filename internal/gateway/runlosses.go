@@ -213,7 +213,7 @@ func (rec *recorder) countLoss(r *request, loss runlink.Loss) {
 }
 
 // countAccess tells a run whether the site has served or denied r, unless a sticky id has chosen the exit or a tunnel
-// hides the status. The refusal of a signed request is meant for the crawler, whatever its exit.
+// hides the status. The denial of a signed request is meant for the crawler, whatever its exit.
 func countAccess(r *request) {
 	exit := r.ticket.Exit()
 	if exit == nil || r.name.Session != "" || r.protocol.isTunnel() || r.signed {

@@ -19,8 +19,8 @@ import (
 // This file signs requests with Web Bot Auth.
 //
 // A signature names the crawler, so a site that refuses a signed request has refused the crawler and not its address.
-// Such a request is not repeated through another exit, and its refusal counts against none. request.signed carries
-// that rule to each place that would otherwise change exits: afterRefusal, the pause of backoff: exit, failover, and
+// Such a request is not repeated through another exit, and its denial counts against none. request.signed carries
+// that rule to each place that would otherwise change exits: afterDenial, the pause of backoff: exit, failover, and
 // through Proxy-Status the client's reports. It also holds for a signature that the client has made itself.
 
 // signAttempt signs out, which is about to be sent for r, if its site and its token ask for that. original is the

@@ -34,7 +34,7 @@ const (
 // slowedSites returns the lasting slowdowns of a token's requests, by site. Of a site that both refuses and is slow to
 // answer, it has the slower one.
 func (g *Gateway) slowedSites(grant *access.Grant) map[string]*v1.Slowdown {
-	slowed := g.slowedByRefusals(grant)
+	slowed := g.slowedByRateLimits(grant)
 	for name, s := range g.admission.SlowSites() {
 		site, valid := g.admission.ParseSite(name)
 		if !valid || !grant.SeesSite(name) || time.Since(s.Since) < slowSiteAge {
@@ -62,7 +62,7 @@ func (g *Gateway) usualSeconds(site *admission.Site, grant *access.Grant, known 
 	return known.Seconds()
 }
 
-func (g *Gateway) slowedByRefusals(grant *access.Grant) map[string]*v1.Slowdown {
+func (g *Gateway) slowedByRateLimits(grant *access.Grant) map[string]*v1.Slowdown {
 	slowed := map[string]*v1.Slowdown{}
 	for name, byExit := range g.admission.Slowdowns() {
 		site, valid := g.admission.ParseSite(name)

@@ -12,12 +12,12 @@ import (
 func (s *Site) RateLimit() (limit float64, source v1.RateSource, parent string) {
 	s = s.Current()
 	rate := pacing.Limits{Rates: s.pace.rates}.Rate()
-	afterRefusals := s.controller.pacer.Spacing(s.Name, "")
-	if slow := s.slowSpacing(s.pace.rates); slow > afterRefusals {
+	afterRateLimits := s.controller.pacer.Spacing(s.Name, "")
+	if slow := s.slowSpacing(s.pace.rates); slow > afterRateLimits {
 		return 1 / slow.Seconds(), v1.RateSourceResponseTime, ""
 	}
-	if afterRefusals > 0 {
-		if slowed := 1 / afterRefusals.Seconds(); isHigher(rate.Max, slowed) {
+	if afterRateLimits > 0 {
+		if slowed := 1 / afterRateLimits.Seconds(); isHigher(rate.Max, slowed) {
 			return slowed, v1.RateSourceSlowdown, ""
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // ones too, from pacing.News.
 const minSharedPause = 3 * time.Second
 
-// pausedExit returns the exit that a refusal pauses, or "" for the whole site.
+// pausedExit returns the exit that a rate-limit response pauses, or "" for the whole site.
 func (s *Site) pausedExit(exit string) string {
 	if s.Rule.Backoff == siterule.BackoffExit {
 		return exit
@@ -41,7 +41,7 @@ func (s *Site) Observe(exitID string, sent time.Time, resp *http.Response) {
 		s.controller.pacer.Succeed(s.Name, s.pausedExit(exitID), page, sent)
 		return
 	}
-	length := s.pause(exitID, pacing.Refusal{
+	length := s.pause(exitID, pacing.RateLimit{
 		At:         now,
 		RetryAfter: retryAfter,
 		Status:     resp.StatusCode,
@@ -62,7 +62,7 @@ func (c *Controller) takeRateLimit(limit feedback.RateLimit) {
 		if limit.Relayed {
 			source = pacing.Relayed
 		}
-		s.pause(limit.Exit, pacing.Refusal{
+		s.pause(limit.Exit, pacing.RateLimit{
 			At:         notAfterNow(limit.At),
 			RetryAfter: limit.RetryAfter,
 			MayBeError: slices.ContainsFunc(s.Rule.PauseStatus, isServerError), // a report does not tell its status
@@ -180,13 +180,13 @@ func (s *Site) usualSpacing() time.Duration {
 	return max(spacingOfRate(limits), limits.Delay)
 }
 
-// pause returns the length of the pause, or 0 if the refusal changes nothing.
-func (s *Site) pause(exitID string, refusal pacing.Refusal) time.Duration {
+// pause returns the length of the pause, or 0 if the rate-limit response changes nothing.
+func (s *Site) pause(exitID string, limit pacing.RateLimit) time.Duration {
 	c := s.controller
 	exit := s.pausedExit(exitID)
 	left := c.pacer.Paused(s.Name, exit)
-	refusal.UsualSpacing = s.usualSpacing()
-	length := c.pacer.Pause(s.Name, exit, refusal)
+	limit.UsualSpacing = s.usualSpacing()
+	length := c.pacer.Pause(s.Name, exit, limit)
 	s.notePause(exit, left, length)
 	return length
 }

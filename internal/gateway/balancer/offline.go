@@ -134,7 +134,7 @@ func mayBeOffline(exitAddr string, failure *proxyerr.Error) bool {
 // DoubtHost follows the last attempt of a request that has failed with failure. It puts the request's host in doubt,
 // if NoteOffline has reported an attempt and no working exit has failed another.
 func (sel *Selection) DoubtHost(failure *proxyerr.Error) {
-	if len(sel.offline) == 0 || sel.RefusedBy != nil || !sel.triedOnlyExitsThatAreDown() {
+	if len(sel.offline) == 0 || sel.DeniedExit != nil || !sel.triedOnlyExitsThatAreDown() {
 		return
 	}
 	b := sel.balancer

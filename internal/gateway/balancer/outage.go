@@ -19,8 +19,8 @@ const (
 	awaitedFor = 2 * upkeepInterval
 )
 
-// IsRetry reports whether the request has a failure or a refusal to give its client, if it finds no other upstream.
-func (sel *Selection) IsRetry() bool { return len(sel.tried) > 0 || sel.RefusedBy != nil }
+// IsRetry reports whether the request has a failure or a denial to give its client, if it finds no other upstream.
+func (sel *Selection) IsRetry() bool { return len(sel.tried) > 0 || sel.DeniedExit != nil }
 
 // WatchOutage returns the failure of an unreachable upstream, if sel has no upstream that is worth an attempt.
 // Otherwise it returns nil. While it is called each second, those upstreams are pinged each second, whatever their
@@ -135,7 +135,7 @@ func (sel *Selection) WatchUnhealthy() {
 //
 // An exit that only refuses its login does not make an outage. It is up, and will give the same answer later.
 func (sel *Selection) ExitsFailed(ctx context.Context) bool {
-	if sel.RefusedBy != nil {
+	if sel.DeniedExit != nil {
 		return false
 	}
 	for i, m := range sel.tried {

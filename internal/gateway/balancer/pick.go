@@ -40,13 +40,13 @@ func (b *Balancer) pick(t *table, sel *Selection) (*Candidate, error) {
 	allowed := func(m *Candidate) bool { return !banned(m.ExitID) && !sel.excludes(m) }
 	// A retry through another exit leaves the pin alone. A pinned exit that rests is waited for, because
 	// moving the id would only take its load elsewhere.
-	if sel.Session != "" && sel.RefusedBy == nil {
+	if sel.Session != "" && sel.DeniedExit == nil {
 		if m := b.pickPinned(sel, allowed); m != nil && sel.permits(m) {
 			return m, sel.checkRested(m)
 		}
 	}
 	permitted := func(m *Candidate) bool { return sel.permits(m) && allowed(m) }
-	if sel.Stay != nil && sel.Session == "" && sel.RefusedBy == nil {
+	if sel.Stay != nil && sel.Session == "" && sel.DeniedExit == nil {
 		return b.pickStaying(sel, permitted)
 	}
 	return b.pickRested(sel, permitted)
@@ -55,7 +55,7 @@ func (b *Balancer) pick(t *table, sel *Selection) (*Candidate, error) {
 // pickRested returns an allowed upstream that is not resting for sel's site.
 func (b *Balancer) pickRested(sel *Selection, allowed func(*Candidate) bool) (*Candidate, error) {
 	rested := func(m *Candidate) bool { return allowed(m) && sel.Rest(m.ExitID) == 0 }
-	if sel.RefusedBy != nil { // the site may have banned several exits
+	if sel.DeniedExit != nil { // the site may have banned several exits
 		trusted := func(m *Candidate) bool {
 			return rested(m) && !sel.hasTried(m) && !sel.Suspected(m.ExitID) && b.works(sel, m)
 		}

@@ -50,9 +50,9 @@ type Query struct {
 	// Prefer, if set, reports whether an exit is to be tried before the others.
 	Prefer func(exitID string) bool
 
-	// RefusedBy, if set, got a ban's status for the request, which now needs another exit.
-	RefusedBy *Candidate
-	// Suspected is required with RefusedBy. It reports whether the site may have banned an exit.
+	// DeniedExit, if set, got a ban's status for the request, which now needs another exit.
+	DeniedExit *Candidate
+	// Suspected is required with DeniedExit. It reports whether the site may have banned an exit.
 	Suspected func(exitID string) bool
 }
 
@@ -166,7 +166,7 @@ func (sel *Selection) IsBanned(m *Candidate) bool {
 }
 
 func (sel *Selection) excludes(m *Candidate) bool {
-	return sel.RefusedBy != nil && m.ExitID == sel.RefusedBy.ExitID
+	return sel.DeniedExit != nil && m.ExitID == sel.DeniedExit.ExitID
 }
 
 func (sel *Selection) permits(m *Candidate) bool { return sel.Only == nil || sel.Only(m.ExitID) }

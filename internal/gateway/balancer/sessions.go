@@ -190,7 +190,7 @@ func (b *Balancer) applyReport(s *session, sel *Selection) {
 
 // recordExit notes that m served sel. The caller holds the lock.
 func (b *Balancer) recordExit(sel *Selection, m *Candidate) {
-	if sel.Session == "" || sel.RefusedBy != nil {
+	if sel.Session == "" || sel.DeniedExit != nil {
 		return
 	}
 	s := b.sessions.use(sessionKeyOf(sel.Grant, sel.Session))

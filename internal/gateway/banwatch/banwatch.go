@@ -1,7 +1,7 @@
 // Package banwatch finds the exits that a site has banned, from the statuses of its responses.
 //
 // A status such as 403 can mean that the exit is banned, that the page is forbidden for everyone, or that the site
-// sheds load at random. Counting refusals cannot tell these apart: a sticky id, or a crawl whose rhythm matches the
+// sheds load at random. Counting denials cannot tell these apart: a sticky id, or a crawl whose rhythm matches the
 // rotation, brings one exit many forbidden pages in a row while the others succeed.
 //
 // So the only evidence is a comparison, in which two exits request the same page. An exit loses it if it is refused
@@ -46,45 +46,45 @@ func (w *Watch) Served(host string, exit *balancer.Candidate) {
 	w.evidence.served(hostExit{host, exit.ExitID})
 }
 
-// Refusal is a response with a ban's status.
-type Refusal struct {
+// Denial is a response with a ban's status.
+type Denial struct {
 	// Peers selects the other exits that the request could have used.
 	Peers balancer.Query
 	watch *Watch
 	mark  mark
 }
 
-// Refused notes that a request, for which q selects the exits, got a ban's status through one of them.
-func (w *Watch) Refused(q balancer.Query, exit *balancer.Candidate) *Refusal {
+// Denied notes that a request, for which q selects the exits, got a ban's status through one of them.
+func (w *Watch) Denied(q balancer.Query, exit *balancer.Candidate) *Denial {
 	host := q.Destination.Host
-	q.RefusedBy = exit
+	q.DeniedExit = exit
 	q.Suspected = func(exitID string) bool { return w.evidence.suspects(hostExit{host, exitID}) }
-	return &Refusal{Peers: q, watch: w, mark: w.evidence.refused(hostExit{host, exit.ExitID})}
+	return &Denial{Peers: q, watch: w, mark: w.evidence.denied(hostExit{host, exit.ExitID})}
 }
 
 // PeerServed notes that another exit was served the same page. It reports whether that settles the case, because
-// there is enough evidence for a ban, or because the exit has been served since the refusal.
-func (r *Refusal) PeerServed() (settled bool) {
-	switch r.watch.evidence.lost(r.mark) {
+// there is enough evidence for a ban, or because the exit has been served since the denial.
+func (d *Denial) PeerServed() (settled bool) {
+	switch d.watch.evidence.lost(d.mark) {
 	case undecided:
 		return false
 	case banned:
-		r.ban()
+		d.ban()
 	case cleared:
 	}
 	return true
 }
 
-func (r *Refusal) ban() {
-	w := r.watch
-	exit := r.Peers.RefusedBy
-	host := r.Peers.Destination.Host
+func (d *Denial) ban() {
+	w := d.watch
+	exit := d.Peers.DeniedExit
+	host := d.Peers.Destination.Host
 	if _, err := feedback.Domain("", host); err != nil { // the ban of a public suffix would cover other sites
 		return
 	}
 	w.banning.Lock()
 	defer w.banning.Unlock()
-	peers := w.opts.Balancer.Begin(r.Peers)
+	peers := w.opts.Balancer.Begin(d.Peers)
 	if !peers.HasWorkingExit() || peers.IsBanned(exit) {
 		return
 	}

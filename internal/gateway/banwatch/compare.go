@@ -18,23 +18,23 @@ type FetchFunc func(ctx context.Context, page *http.Request, exit *balancer.Cand
 
 // investigation is a series of comparisons that the gateway makes itself.
 type investigation struct {
-	*Refusal
+	*Denial
 	page  *http.Request
 	rule  *siterule.Rule
 	fetch FetchFunc
 }
 
-// Investigate is for a refusal of req that no peer has been asked about. If the exit has had several, it is
+// Investigate is for a denial of req that no peer has been asked about. If the exit has had several, it is
 // compared with its peers in the background.
-func (r *Refusal) Investigate(req *http.Request, rule *siterule.Rule, fetch FetchFunc) {
-	w := r.watch
-	if due := w.evidence.beginInvestigation(r.mark); !due {
+func (d *Denial) Investigate(req *http.Request, rule *siterule.Rule, fetch FetchFunc) {
+	w := d.watch
+	if due := w.evidence.beginInvestigation(d.mark); !due {
 		return
 	}
 	select {
-	case w.investigations <- &investigation{Refusal: r, page: anonymousRequest(req), rule: rule, fetch: fetch}:
+	case w.investigations <- &investigation{Denial: d, page: anonymousRequest(req), rule: rule, fetch: fetch}:
 	default:
-		w.evidence.endInvestigation(r.mark)
+		w.evidence.endInvestigation(d.mark)
 	}
 }
 
@@ -80,7 +80,7 @@ func (i *investigation) run(ctx context.Context) {
 	for losses, ties := 0, 0; ties <= losses+1; {
 		peers := i.watch.opts.Balancer.Begin(i.Peers)
 		peer, err := peers.Next()
-		if err != nil || peers.IsBanned(i.Peers.RefusedBy) {
+		if err != nil || peers.IsBanned(i.Peers.DeniedExit) {
 			return
 		}
 		round := losses + ties
@@ -118,7 +118,7 @@ func (i *investigation) compare(ctx context.Context, peer *balancer.Candidate, p
 	if peerFirst {
 		askPeer()
 	}
-	status, ok := i.fetch(ctx, i.page, i.Peers.RefusedBy)
+	status, ok := i.fetch(ctx, i.page, i.Peers.DeniedExit)
 	if ok && i.rule.Serves(status) {
 		i.watch.evidence.servedOwnRequest(i.mark)
 	}

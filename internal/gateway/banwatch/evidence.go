@@ -18,14 +18,14 @@ const (
 	lossesToBan  = 7
 	randomMemory = time.Hour
 
-	// roundsToBan is how many of the losses must not overlap in time: the refusal of each came after the previous
+	// roundsToBan is how many of the losses must not overlap in time: the denial of each came after the previous
 	// one was counted. When a site refuses everyone for a moment, all requests in flight are refused and their
 	// retries served, which is one event however many they are.
 	roundsToBan = 3
 
-	// refusalsToInvestigate is how many refusals in a row make the gateway compare an exit itself. It does so
+	// denialsToInvestigate is how many denials in a row make the gateway compare an exit itself. It does so
 	// again after investigationInterval, or as soon as the streak has doubled.
-	refusalsToInvestigate = 3
+	denialsToInvestigate  = 3
 	investigationInterval = 30 * time.Second
 
 	// maxRecords bounds the streaks, and separately the hosts that refuse at random.
@@ -36,20 +36,20 @@ type hostExit struct{ host, exit string }
 
 // streak is what an exit has met at a host since it was last served.
 type streak struct {
-	host     string
-	refusals int // of clients' requests
-	losses   int
-	rounds   int // losses whose refusal came after the previous such loss
-	// epoch advances when losses starts again. A peer's response comes some time after the refusal, and proves
+	host    string
+	denials int // of clients' requests
+	losses  int
+	rounds  int // losses whose denial came after the previous such loss
+	// epoch advances when losses starts again. A peer's response comes some time after the denial, and proves
 	// nothing if the exit has been served meanwhile.
 	epoch int
 
 	investigating     bool
 	investigatedAt    time.Time
-	investigatedAfter int // so many refusals
+	investigatedAfter int // so many denials
 }
 
-// mark is the point in a streak at which a refusal came.
+// mark is the point in a streak at which a denial came.
 type mark struct {
 	streak *streak
 	epoch  int
@@ -80,12 +80,12 @@ func (e *evidence) served(key hostExit) {
 	defer e.mu.Unlock()
 	if s, ok := e.streaks.Peek(key); ok {
 		e.clearLosses(s)
-		s.refusals = 0
+		s.denials = 0
 		s.investigatedAfter = 0
 	}
 }
 
-// servedOwnRequest leaves the count of refusals, so that a run of forbidden pages is investigated less and less.
+// servedOwnRequest leaves the count of denials, so that a run of forbidden pages is investigated less and less.
 func (e *evidence) servedOwnRequest(m mark) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -102,7 +102,7 @@ func (e *evidence) clearLosses(s *streak) {
 	s.epoch++
 }
 
-func (e *evidence) refused(key hostExit) mark {
+func (e *evidence) denied(key hostExit) mark {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s, ok := e.streaks.Get(key)
@@ -111,16 +111,16 @@ func (e *evidence) refused(key hostExit) mark {
 		s = &streak{host: key.host}
 		e.streaks.Add(key, s)
 	}
-	s.refusals++
+	s.denials++
 	return mark{s, s.epoch, s.rounds}
 }
 
-// suspects reports whether an exit's latest response from a host was a refusal.
+// suspects reports whether an exit's latest response from a host was a denial.
 func (e *evidence) suspects(key hostExit) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s, ok := e.streaks.Peek(key)
-	return ok && s.refusals > 0
+	return ok && s.denials > 0
 }
 
 // lost counts a lost comparison.
@@ -152,16 +152,16 @@ func (e *evidence) beginInvestigation(m mark) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s := m.streak
-	if s.investigating || s.refusals < s.investigatedAfter+refusalsToInvestigate {
+	if s.investigating || s.denials < s.investigatedAfter+denialsToInvestigate {
 		return false
 	}
-	hasDoubled := s.refusals >= 2*max(s.investigatedAfter, refusalsToInvestigate)
+	hasDoubled := s.denials >= 2*max(s.investigatedAfter, denialsToInvestigate)
 	if !hasDoubled && time.Since(s.investigatedAt) < investigationInterval {
 		return false
 	}
 	s.investigating = true
 	s.investigatedAt = time.Now()
-	s.investigatedAfter = s.refusals
+	s.investigatedAfter = s.denials
 	return true
 }
 

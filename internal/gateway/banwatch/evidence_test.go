@@ -11,7 +11,7 @@ import (
 // lossesUntilBan returns how many comparisons an exit loses before it is banned.
 func lossesUntilBan(e *evidence, key hostExit) int {
 	losses := 1
-	for e.lost(e.refused(key)) != banned {
+	for e.lost(e.denied(key)) != banned {
 		losses++
 	}
 	return losses
@@ -21,11 +21,11 @@ func TestEvidence_HostThatRefusesAtRandomNeedsTwiceAsMuch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newEvidence()
 		unlucky, other := hostExit{"shop", "a"}, hostExit{"shop", "b"}
-		e.refused(unlucky) // a forbidden page
+		e.denied(unlucky) // a forbidden page
 		e.served(unlucky)
 		require.Equal(t, 7, lossesUntilBan(e, other))
 
-		e.lost(e.refused(unlucky))
+		e.lost(e.denied(unlucky))
 		e.served(unlucky)
 		require.Equal(t, 14, lossesUntilBan(e, other))
 		require.Equal(t, 7, lossesUntilBan(e, hostExit{"news", "b"}))
@@ -38,13 +38,13 @@ func TestEvidence_RunOfForbiddenPagesIsInvestigatedLessAndLess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newEvidence()
 		var after []int
-		for refusals := 1; refusals <= 50; refusals++ {
-			if refusals == 30 {
+		for denials := 1; denials <= 50; denials++ {
+			if denials == 30 {
 				<-time.After(investigationInterval)
 			}
-			m := e.refused(hostExit{"shop", "a"})
+			m := e.denied(hostExit{"shop", "a"})
 			if e.beginInvestigation(m) {
-				after = append(after, refusals)
+				after = append(after, denials)
 				e.servedOwnRequest(m)
 				e.endInvestigation(m)
 			}
@@ -53,11 +53,11 @@ func TestEvidence_RunOfForbiddenPagesIsInvestigatedLessAndLess(t *testing.T) {
 	})
 }
 
-func TestEvidence_SimultaneousRefusalsBanNothing(t *testing.T) {
+func TestEvidence_SimultaneousDenialsBanNothing(t *testing.T) {
 	e := newEvidence()
 	var inFlight []mark
 	for range 100 {
-		inFlight = append(inFlight, e.refused(hostExit{"shop", "a"}))
+		inFlight = append(inFlight, e.denied(hostExit{"shop", "a"}))
 	}
 	for _, m := range inFlight {
 		require.Equal(t, undecided, e.lost(m))

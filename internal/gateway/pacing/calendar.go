@@ -47,7 +47,7 @@ func (c Claim) Spacing() time.Duration { return max(c.RateSpacing, c.Delay, c.Sl
 
 // IsValid reports whether a Claim from another gateway is within bounds.
 func (c Claim) IsValid() bool {
-	spacings := []time.Duration{c.RateSpacing, c.Delay, c.Slowed.AfterRefusals, c.Slowed.ForResponseTime}
+	spacings := []time.Duration{c.RateSpacing, c.Delay, c.Slowed.AfterRateLimits, c.Slowed.ForResponseTime}
 	for _, d := range append(spacings, c.After, c.Within) {
 		if d < 0 || d > maxClaimDuration {
 			return false

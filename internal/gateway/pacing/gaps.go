@@ -7,13 +7,13 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 )
 
-// This file keeps the windows of different gateways apart while a site is slowed, by its refusals or by its response
-// time.
+// This file keeps the windows of different gateways apart while a site is slowed, by its rate-limit responses or by its
+// response time.
 //
 // A rate is fixed, so its windows can be booked far ahead. A slowed site's spacing changes with each response. If every
-// gateway already had its next window, a refusal would take effect only after all of those, and each would be refused
-// too. So such a window is booked only shortly before it opens, and with the spacing of that moment. Until then the
-// gateways stand in line, and keep their places by asking again.
+// gateway already had its next window, a rate-limit response would take effect only after all of those, and each would
+// be refused too. So such a window is booked only shortly before it opens, and with the spacing of that moment. Until
+// then the gateways stand in line, and keep their places by asking again.
 
 const (
 	// bookingHorizon is how long before it opens the window of a slowed site is booked. It exceeds reserveAhead, so a
@@ -26,8 +26,8 @@ const (
 // Slowed is the part of a Claim that a slowed site adds. A Calendar of release 0.7.0 or earlier ignores it.
 type Slowed struct {
 	Site string `json:"site"` // the name of its pauses
-	// AfterRefusals is the spacing of the slowdown, which all of the site's requests keep.
-	AfterRefusals time.Duration `json:"afterRefusals,omitempty"`
+	// AfterRateLimits is the spacing of the slowdown, which all of the site's requests keep.
+	AfterRateLimits time.Duration `json:"afterRateLimits,omitempty"`
 	// ForResponseTime is the stretched rate of a slow site, which only the requests that it holds back keep.
 	ForResponseTime time.Duration `json:"forResponseTime,omitempty"`
 	// QuickStart is how long ago a request began that the site has answered quickly. ForResponseTime need not be kept
@@ -37,19 +37,20 @@ type Slowed struct {
 	SkipsLine bool `json:"skipsLine,omitempty"`
 }
 
-func (s Slowed) spacing() time.Duration { return max(s.AfterRefusals, s.ForResponseTime) }
+func (s Slowed) spacing() time.Duration { return max(s.AfterRateLimits, s.ForResponseTime) }
 
 // slowed returns the zero value unless t must keep such a spacing from the requests of other gateways. It needs the
 // lock.
 //
-// A site's refusals concern all gateways. Its response time only stretches a rate, so it is shared as the rate is.
+// A site's rate-limit responses concern all gateways. Its response time only stretches a rate, so it is shared as the
+// rate is.
 func (p *Pacer) slowed(t *Turn, now time.Time) Slowed {
 	if p.peers == nil {
 		return Slowed{}
 	}
 	s := Slowed{Site: t.site, SkipsLine: t.kind == FirstInTunnel}
 	if last := p.pauses.get(pauseKey{site: t.site}); !last.lifted {
-		s.AfterRefusals = last.spacing(now)
+		s.AfterRateLimits = last.spacing(now)
 	}
 	if t.strictestRate().shared {
 		s.ForResponseTime = p.slowSpacing(t, now)
@@ -84,7 +85,7 @@ type gap struct {
 
 // gapsOf needs the lock.
 func (cal *Calendar) gapsOf(c Claim, now time.Time) (gaps []gap) {
-	if spacing := c.Slowed.AfterRefusals; spacing > 0 {
+	if spacing := c.Slowed.AfterRateLimits; spacing > 0 {
 		key := gapKey{site: c.Slowed.Site}
 		gaps = append(gaps, gap{key: key, spacing: spacing, taken: cal.slowed.get(key).spacedBy(spacing)})
 	}

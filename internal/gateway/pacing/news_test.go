@@ -36,7 +36,7 @@ func tell(t *testing.T, from, to *Pacer) {
 }
 
 func (p *Pacer) isRefused(page Page, retryAfter time.Duration) (length time.Duration) {
-	return p.Pause("shop", "", Refusal{
+	return p.Pause("shop", "", RateLimit{
 		At: time.Now(), RetryAfter: retryAfter, Status: http.StatusTooManyRequests, Page: page, UsualSpacing: time.Second,
 	})
 }
@@ -107,7 +107,7 @@ func TestNews_ReplacesWhatARelayedRefusalHasLedTo(t *testing.T) {
 	t.Parallel()
 	simulateTwo(t, func(t *testing.T, a, b *Pacer) {
 		a.isRefused(1, 5*time.Second)
-		b.Pause("shop", "", Refusal{At: time.Now(), RetryAfter: 5 * time.Second, Source: Relayed})
+		b.Pause("shop", "", RateLimit{At: time.Now(), RetryAfter: 5 * time.Second, Source: Relayed})
 		tell(t, b, a)
 		tell(t, a, b)
 		require.Equal(t, http.StatusTooManyRequests, a.Slowdowns()["shop"][""].Status)
@@ -149,7 +149,7 @@ func TestTell_ForgetsWhatIsOutOfDate(t *testing.T) {
 	t.Parallel()
 	simulateTwo(t, func(t *testing.T, a, _ *Pacer) {
 		for i := range 10 * minSweep {
-			a.Pause(fmt.Sprint("shop", i), "", Refusal{At: time.Now()})
+			a.Pause(fmt.Sprint("shop", i), "", RateLimit{At: time.Now()})
 			<-time.After(time.Second)
 		}
 		require.LessOrEqual(t, len(a.log.changes), minSweep)
@@ -165,7 +165,7 @@ func TestCalendar_BooksASlowedSiteInLineAndAtTheLastMoment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var cal Calendar
 		book := func(gateway string, spacing time.Duration) bool {
-			slowed := Slowed{Site: "shop", AfterRefusals: spacing}
+			slowed := Slowed{Site: "shop", AfterRateLimits: spacing}
 			_, booked := cal.Book(gateway, Claim{Site: "shop", Slowed: slowed, Length: time.Millisecond, Within: time.Hour})
 			return booked
 		}

@@ -8,7 +8,8 @@
 // or be a site with pauses of its own, and a delay is counted by host. A waiting turn holds up only those that need
 // what it waits for (obstacle), so a slow subdomain or host does not slow the rest of the domain.
 //
-// A rate falls after a site's refusals (slowdown.go), and while the site is slow to answer (responsetime.go).
+// A rate falls after a site's rate-limit responses (slowdown.go), and while the site is slow to answer
+// (responsetime.go).
 //
 // A limit that several gateways share adds one condition: the turn must start within a window, which this gateway
 // has reserved for itself (window.go) in the Calendar of one of them. The gateways also tell each other what they

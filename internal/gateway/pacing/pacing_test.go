@@ -25,12 +25,12 @@ func TestPause_FollowsTheSite(t *testing.T) {
 	} {
 		var p pause
 		for _, r := range refusals {
-			p = p.after(Refusal{At: start.Add(r.at), RetryAfter: r.retryAfter})
+			p = p.after(RateLimit{At: start.Add(r.at), RetryAfter: r.retryAfter})
 			require.Equal(t, r.wantUntil, p.until.Sub(start), name)
 		}
 	}
 	p := pause{until: start, length: maxBackoff, backoff: maxBackoff}
-	require.Equal(t, maxBackoff, p.after(Refusal{At: start.Add(s)}).length)
+	require.Equal(t, maxBackoff, p.after(RateLimit{At: start.Add(s)}).length)
 }
 
 // crawl runs workers for a minute, each holding its turns for a while, and returns the turns by token.
@@ -93,7 +93,7 @@ func TestAcquire_AdmitsOneAtATimeAfterAPause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, granted := New(), make(chan *Turn, 3)
-		p.Pause("shop", "", Refusal{At: time.Now(), RetryAfter: 5 * time.Second})
+		p.Pause("shop", "", RateLimit{At: time.Now(), RetryAfter: 5 * time.Second})
 		for range cap(granted) {
 			go func() {
 				turn, _ := p.Acquire(t.Context(), Request{Site: "shop"}, inAnHour())
@@ -130,7 +130,7 @@ func TestPacer_MakesNewSitesWaitRatherThanForgetAnOldOne(t *testing.T) {
 				require.NoError(t, err)
 				turn.Release()
 				if row.pause > 0 {
-					p.Pause(site, "", Refusal{At: time.Now(), RetryAfter: row.pause})
+					p.Pause(site, "", RateLimit{At: time.Now(), RetryAfter: row.pause})
 				}
 				require.Equal(t, time.Duration(i/room)*101*time.Second, time.Since(start), "%s: site %d", name, i)
 				require.Equal(t, i < room, p.LastFull().IsZero(), name)
@@ -166,10 +166,10 @@ func TestPacer_KeepsRateAndPauseWhileManyOtherSitesHaveTheirs(t *testing.T) {
 			return err
 		}
 		require.NoError(t, acquire("slow"))
-		p.Pause("paused", "", Refusal{At: time.Now(), RetryAfter: time.Minute})
+		p.Pause("paused", "", RateLimit{At: time.Now(), RetryAfter: time.Minute})
 		for i := range 50_000 {
 			require.NoError(t, acquire(strconv.Itoa(i)))
-			p.Pause(strconv.Itoa(i), "", Refusal{At: time.Now(), RetryAfter: MaxPause})
+			p.Pause(strconv.Itoa(i), "", RateLimit{At: time.Now(), RetryAfter: MaxPause})
 		}
 		require.Equal(t, &TimeoutError{RetryAfter: 100 * time.Second}, acquire("slow"))
 		require.Equal(t, &TimeoutError{Paused: true, RetryAfter: time.Minute}, acquire("paused"))

@@ -44,18 +44,18 @@ type pageKey struct {
 
 // refusedPage is a URL that has not been served since it was refused.
 type refusedPage struct {
-	firstAt  time.Time
-	refusals int
+	firstAt    time.Time
+	rateLimits int
 }
 
-// backoff returns the pause for the next refusal if the page had been tried again at once each time.
+// backoff returns the pause for the next rate-limit response if the page had been tried again at once each time.
 func (r refusedPage) backoff() time.Duration {
 	const beyondMaxBackoff = 10 // doublings
-	return minBackoff << min(r.refusals, beyondMaxBackoff)
+	return minBackoff << min(r.rateLimits, beyondMaxBackoff)
 }
 
-// noteRefusedPage records a refusal, and returns the earlier ones of its URL. It needs the lock.
-func (p *Pacer) noteRefusedPage(exit string, r Refusal) (earlier refusedPage) {
+// noteRefusedPage records a rate-limit response, and returns the earlier ones of its URL. It needs the lock.
+func (p *Pacer) noteRefusedPage(exit string, r RateLimit) (earlier refusedPage) {
 	if r.Page == 0 {
 		return earlier
 	}
@@ -65,7 +65,7 @@ func (p *Pacer) noteRefusedPage(exit string, r Refusal) (earlier refusedPage) {
 	if !found {
 		next.firstAt = r.At
 	}
-	next.refusals++
+	next.rateLimits++
 	p.refusedPages.Add(key, next)
 	return earlier
 }

@@ -12,13 +12,13 @@ const (
 	MaxPause = 15 * time.Minute
 	// Without a Retry-After, a pause doubles from minBackoff to maxBackoff while the site keeps refusing.
 	minBackoff, maxBackoff = time.Second, 5 * time.Minute
-	// A refusal continues a backoff if it follows the previous pause within that pause's length, or
+	// A rate-limit response continues a backoff if it follows the previous pause within that pause's length, or
 	// within minMemory.
 	minMemory = 10 * time.Second
 	// A site recovers for as long as it was paused, up to maxRecovery.
 	maxRecovery = 10 * time.Second
-	// A slowdown is remembered for so many of its spacings. A site with a large burst or window serves requests for longer
-	// than a first slowdown lasts, so each of its refusals would otherwise be a first one.
+	// A slowdown is remembered for so many of its spacings. A site with a large burst or window serves requests for
+	// longer than a first slowdown lasts, so each of its rate-limit responses would otherwise be a first one.
 	spacingMemory = 60
 )
 
@@ -36,7 +36,7 @@ type pause struct {
 	replica
 }
 
-// refusedAt is the time of the refusal that began the pause, or last extended it.
+// refusedAt is the time of the rate-limit response that began the pause, or last extended it.
 func (p pause) refusedAt() time.Time { return p.until.Add(-p.length) }
 
 // spacing returns the time that must follow a request which starts now.
@@ -50,7 +50,7 @@ func (p pause) overAt() time.Time {
 // expiresAt is when the pause can no longer affect the next one either.
 func (p pause) expiresAt() time.Time { return timing.Latest(p.overAt(), p.forgottenAt()) }
 
-// forgottenAt is the time from which a refusal is a first one again, if the slowdown is over.
+// forgottenAt is the time from which a rate-limit response is a first one again, if the slowdown is over.
 func (p pause) forgottenAt() time.Time {
 	spacing := max(p.slowdown.spacing, firstSpacing)
 	return p.until.Add(max(p.length, spacingMemory*spacing))
@@ -82,11 +82,12 @@ func (p pause) recoveredAt() time.Time {
 	return p.until.Add(min(max(p.length, minBackoff), maxRecovery))
 }
 
-// after returns the pause that follows a refusal.
+// after returns the pause that follows a rate-limit response.
 //
 // Requests that were in flight are refused during the pause. They can extend it with a Retry-After,
-// but do not double the backoff or widen the spacing. A refusal can therefore be applied twice without harm.
-func (p pause) after(r Refusal) pause {
+// but do not double the backoff or widen the spacing. A rate-limit response can therefore be applied twice without
+// harm.
+func (p pause) after(r RateLimit) pause {
 	isFirst := p.lifted || (r.At.After(p.forgottenAt()) && p.spacing(r.At) == 0)
 	if isFirst {
 		p = pause{slowdown: newSearch(r)}
@@ -128,27 +129,27 @@ func (p pause) after(r Refusal) pause {
 //
 // Scrapy puts its retries last, so a crawl ends with all of its broken pages in a row. That is no outage, because they
 // have already failed while the site served others. If each doubled the pause, each would soon cost maxBackoff.
-func (p pause) nextBackoff(r Refusal) time.Duration {
+func (p pause) nextBackoff(r RateLimit) time.Duration {
 	doubled := min(max(2*p.backoff, minBackoff), maxBackoff)
-	hasFailedBefore := r.earlier.refusals > 0 && r.earlier.firstAt.Before(p.slowdown.series.began)
+	hasFailedBefore := r.earlier.rateLimits > 0 && r.earlier.firstAt.Before(p.slowdown.series.began)
 	if r.MayBeError && hasFailedBefore {
 		return max(p.backoff, min(doubled, r.earlier.backoff()))
 	}
 	return doubled
 }
 
-// Source says how a process has learned of a refusal.
+// Source says how a process has learned of a rate-limit response.
 type Source uint8
 
-// The sources of a refusal.
+// The sources of a rate-limit response.
 const (
 	Seen     Source = iota // in a response
 	Reported               // by a client, to this very process
 	Relayed                // through Temporal, or by another gateway
 )
 
-// Refusal is a response that asks for fewer requests.
-type Refusal struct {
+// RateLimit is a response that asks for fewer requests.
+type RateLimit struct {
 	At         time.Time
 	RetryAfter time.Duration // 0 if the site gave none
 	Status     int           // 0 unless Source is Seen
@@ -167,7 +168,7 @@ type Refusal struct {
 // Pause records that a site refused a request, and returns the length of the pause if
 // that begins or extends one. An empty exit pauses the site's queue. The pause of an exit is left to
 // the caller, who chooses the exit.
-func (p *Pacer) Pause(site, exit string, r Refusal) (length time.Duration) {
+func (p *Pacer) Pause(site, exit string, r RateLimit) (length time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.unpaused.get(site).covers(r.At) {
@@ -262,12 +263,12 @@ func (p *Pacer) Spacing(site, exit string) time.Duration {
 	return last.spacing(time.Now())
 }
 
-// Slowdown describes the lower rate that follows a site's refusals.
+// Slowdown describes the lower rate that follows a site's rate-limit responses.
 type Slowdown struct {
 	Spacing time.Duration // between two requests, now
 	Since   time.Time     // the start of this unbroken slowdown, which survives a restart
-	// Status is that of the latest refusal that counted. It is 0 if that refusal was reported or relayed, or if it
-	// is unknown.
+	// Status is that of the latest rate-limit response that counted. It is 0 if that one was reported or relayed, or
+	// if it is unknown.
 	Status int
 }
 
@@ -290,7 +291,7 @@ func (p *Pacer) Slowdowns() map[string]map[string]Slowdown {
 	return slowdowns
 }
 
-// UsualSpacing returns that of the host whose refusal has last counted. The slowdown ends there.
+// UsualSpacing returns that of the host whose rate-limit response has last counted. The slowdown ends there.
 func (p *Pacer) UsualSpacing(site, exit string) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -9,9 +9,9 @@ import (
 
 // This file keeps one pause and one slowdown for all gateways.
 //
-// The gateway that meets a refusal decides what follows, as one on its own would, and the others adopt the result. If
-// each drew its own conclusions, they would drift apart, and one that carries none of the site's pages would see
-// nothing but refusals.
+// The gateway that meets a rate-limit response decides what follows, as one on its own would, and the others adopt the
+// result. If each drew its own conclusions, they would drift apart, and one that carries none of the site's pages would
+// see nothing but rate-limit responses.
 //
 // The decision depends on how many requests the site has served since the last one, through any gateway. So each
 // gateway also tells what it has counted (Tally), and the others add that to their copies.
@@ -21,8 +21,8 @@ type replica struct {
 	version Version
 	// tallies has, by gateway, the part of the pause's counts that has been added in this version.
 	tallies map[string]Tally
-	// page is the URL whose refusal or success has made this version. Its next try may go through another gateway, which
-	// must not take a broken page for a new refusal.
+	// page is the URL whose rate-limit response or success has made this version. Its next try may go through another
+	// gateway, which must not take a broken page for a new rate-limit response.
 	page     Page
 	position Position // in the changeLog
 }
@@ -31,8 +31,8 @@ type replica struct {
 type Counts struct {
 	Started int `json:"started,omitempty"`
 	Served  int `json:"served,omitempty"`
-	// Unreported is the requests in tunnels, less the refusals that have been reported. The gateway cannot see their
-	// responses, and takes them as served.
+	// Unreported is the requests in tunnels, less the rate-limit responses that have been reported. The gateway cannot
+	// see their responses, and takes them as served.
 	Unreported int `json:"unreported,omitempty"`
 }
 
@@ -87,7 +87,7 @@ type SharedPause struct {
 	RecentSeries float64 `json:"recentSeries,omitempty"`
 
 	Page             Page `json:"page,omitempty"`
-	PageRefusals     int  `json:"pageRefusals,omitempty"` // 0 if it has been served
+	PageRateLimits   int  `json:"pageRateLimits,omitempty"` // 0 if it has been served
 	PageFirstRefused age  `json:"pageFirstRefused,omitempty"`
 }
 
@@ -106,7 +106,7 @@ func (p *Pacer) sharePause(key pauseKey, now time.Time) SharedPause {
 		SeriesSteps: s.series.steps, SeriesRepeats: s.series.repeats, SeriesIsError: s.series.isError,
 		RecordBegan: ageOf(s.record.began, now), RecordServed: s.record.served, RecordSpacing: s.record.spacing,
 		RecentServed: s.errors.served, RecentSeries: s.errors.series,
-		Page: v.page, PageRefusals: page.refusals, PageFirstRefused: ageOf(page.firstAt, now),
+		Page: v.page, PageRateLimits: page.rateLimits, PageFirstRefused: ageOf(page.firstAt, now),
 	}
 }
 
@@ -184,11 +184,11 @@ func (p *Pacer) HearPause(s SharedPause) (length time.Duration) {
 
 func (p *Pacer) hearOfPage(s SharedPause, now time.Time) {
 	key := pageKey{s.Page, s.Exit}
-	if s.PageRefusals <= 0 {
+	if s.PageRateLimits <= 0 {
 		p.refusedPages.Remove(key)
 		return
 	}
-	p.refusedPages.Add(key, refusedPage{firstAt: timeOf(s.PageFirstRefused, now), refusals: s.PageRefusals})
+	p.refusedPages.Add(key, refusedPage{firstAt: timeOf(s.PageFirstRefused, now), rateLimits: s.PageRateLimits})
 }
 
 // addTallies adds what other gateways have counted since their tallies were last heard.
@@ -265,12 +265,12 @@ func (p *Pacer) revise(key pauseKey, version Version, page Page) replica {
 	return replica{version: version, page: page, position: p.noteChange(change{pause: key})}
 }
 
-// replicaAfter returns the replica for the pause that a refusal has begun or extended.
+// replicaAfter returns the replica for the pause that a rate-limit response has begun or extended.
 //
-// A relayed refusal reaches every gateway. Each acts on it, in case it comes from one that tells no News, or from a
-// process without a gateway. They all give the result the same Version, so they go on adding up their tallies, and
-// that Version gives way to the one of a gateway that has met the refusal itself.
-func (p *Pacer) replicaAfter(key pauseKey, old pause, r Refusal) replica {
+// A relayed rate-limit response reaches every gateway. Each acts on it, in case it comes from one that tells no News,
+// or from a process without a gateway. They all give the result the same Version, so they go on adding up their
+// tallies, and that Version gives way to the one of a gateway that has met the rate-limit response itself.
+func (p *Pacer) replicaAfter(key pauseKey, old pause, r RateLimit) replica {
 	switch {
 	case r.Source != Relayed:
 		return p.revise(key, old.version.next(p.id, time.Now()), r.Page)

@@ -6,12 +6,12 @@ import (
 )
 
 const (
-	// The least spacing after a first refusal, and its range. At minSpacing a slowdown is over. maxSpacing has room
-	// above a limit of one request a minute.
+	// The least spacing after a first rate-limit response, and its range. At minSpacing a slowdown is over. maxSpacing
+	// has room above a limit of one request a minute.
 	firstSpacing, minSpacing, maxSpacing = 500 * time.Millisecond, 10 * time.Millisecond, 80 * time.Second
 
-	// Each refusal that counts widens the spacing by step. Only maxSteps in a row count, or an outage, or the rest of a
-	// long window, would leave the longest spacing behind.
+	// Each rate-limit response that counts widens the spacing by step. Only maxSteps in a row count, or an outage, or the
+	// rest of a long window, would leave the longest spacing behind.
 	step, maxSteps = 1.2, 6
 	// A site seems to count over a window if it serves windowServed requests, and then refuses windowSteps in a row.
 	windowServed, windowSteps = 5, 3
@@ -19,9 +19,9 @@ const (
 	// fewer.
 	minServed = 8
 
-	// So many served requests halve the spacing, after a first refusal and after a further one.
+	// So many served requests halve the spacing, after a first rate-limit response and after a further one.
 	quickRequests, slowRequests = 4, 55
-	// That takes at least so long. Each refusal costs a pause, which a fast site can afford only rarely.
+	// That takes at least so long. Each rate-limit response costs a pause, which a fast site can afford only rarely.
 	minQuickHalfLife, minSlowHalfLife = 5 * time.Second, 45 * time.Second
 
 	// A slowdown is futile at futileRatio times the spacing that the site has kept up. An error then divides the spacing
@@ -39,11 +39,11 @@ const (
 // slowdown spaces the requests that follow a pause. Otherwise they would return at the rate that the site
 // has just refused, and crawlers would use up their retries on one pause after another.
 //
-// Like TCP, it searches for a limit that it is not told. Each refusal widens the spacing by one step. Served requests
-// narrow it, slowly at first, since the limit is near, and then ever faster, since it seems to be gone. The zero value
-// spaces nothing.
+// Like TCP, it searches for a limit that it is not told. Each rate-limit response widens the spacing by one step.
+// Served requests narrow it, slowly at first, since the limit is near, and then ever faster, since it seems to be gone.
+// The zero value spaces nothing.
 type slowdown struct {
-	spacing  time.Duration // after the latest refusal that counted
+	spacing  time.Duration // after the latest rate-limit response that counted
 	usual    time.Duration // the spacing at which the slowdown is over
 	halfLife time.Duration // the progress that halves spacing
 	progress time.Duration // one spacing for each request that has been served since
@@ -53,8 +53,8 @@ type slowdown struct {
 }
 
 // firstSlowdown is steep, so that a site with a low limit refuses few requests before that is found. It passes quickly,
-// so that a stray refusal costs seconds.
-func firstSlowdown(r Refusal) slowdown {
+// so that a stray rate-limit response costs seconds.
+func firstSlowdown(r RateLimit) slowdown {
 	spacing := min(max(2*r.UsualSpacing, firstSpacing), maxSpacing)
 	return slowdown{
 		spacing:  spacing,
@@ -99,16 +99,16 @@ type search struct {
 	series    series
 	record    record
 	errors    errorShare
-	// demanded is the spacing after the latest refusal that cannot have been an error. At a site that limits by 429
-	// and also has broken pages, those must not undo the slowdown.
+	// demanded is the spacing after the latest rate-limit response that cannot have been an error. At a site that limits
+	// by 429 and also has broken pages, those must not undo the slowdown.
 	demanded time.Duration
 }
 
-// series is the latest refusals in a row.
+// series is the latest rate-limit responses in a row.
 type series struct {
 	servedBefore int
 	began        time.Time
-	steps        int  // the refusals that have counted
+	steps        int  // the rate-limit responses that have counted
 	repeats      int  // those that have not, because their URL had been refused before
 	isError      bool // it has begun with an error, which has shown the slowdown to be futile
 }
@@ -159,18 +159,18 @@ func (e *errorShare) stretch(usual time.Duration) time.Duration {
 	return time.Duration(float64(usual) * overload * overload)
 }
 
-func newSearch(r Refusal) search {
+func newSearch(r RateLimit) search {
 	return search{slowdown: firstSlowdown(r), series: series{began: r.At}}
 }
 
-// refuse applies a further refusal. The site has served so many requests since the previous one.
-func (s *search) refuse(r Refusal, served int) {
+// refuse applies a further rate-limit response. The site has served so many requests since the previous one.
+func (s *search) refuse(r RateLimit, served int) {
 	if served > 0 {
 		s.hasServed = true
 		s.series = series{servedBefore: served, began: r.At}
 		s.record.add(served, r.At)
 	}
-	// A relayed refusal may be of requests that nobody has counted.
+	// A relayed rate-limit response may be of requests that nobody has counted.
 	isCountKnown := served > 0 && r.isOfOwnTraffic
 	if isCountKnown {
 		s.errors.add(served)
@@ -182,7 +182,7 @@ func (s *search) refuse(r Refusal, served int) {
 		s.speedUp()
 		s.series.isError = true
 	case s.series.isError && r.Page == 0: // a report does not tell whether it is another try of the same page
-	case r.earlier.refusals > 0: // a broken page fails on every try
+	case r.earlier.rateLimits > 0: // a broken page fails on every try
 		s.series.repeats++
 	default:
 		s.usual = r.UsualSpacing
@@ -199,8 +199,8 @@ func (s *search) refuse(r Refusal, served int) {
 }
 
 // spacingOfLimit estimates the spacing that a site allows, if it has served so many requests at a given spacing between
-// two refusals. One that refuses every second request allows about half of them. Steps alone would take many refusals
-// to get that far.
+// two rate-limit responses. One that refuses every second request allows about half of them. Steps alone would take
+// many rate-limit responses to get that far.
 func spacingOfLimit(refused time.Duration, served int) time.Duration {
 	return min(refused+refused/time.Duration(served), maxSpacing)
 }
@@ -219,7 +219,7 @@ func (s *search) isFutile() bool {
 }
 
 // speedUp takes back a futile slowdown, as far as the site's share of errors allows. It also drops the record, because
-// the site may instead have lowered its limit, which the next refusals then find.
+// the site may instead have lowered its limit, which the next rate-limit responses then find.
 func (s *search) speedUp() {
 	current := s.at(0)
 	s.spacing = min(current, max(current/futileSpeedup, s.errors.stretch(s.usual), s.demanded))
@@ -228,7 +228,7 @@ func (s *search) speedUp() {
 }
 
 // countRepeats is for a site that has served a URL which it had refused. The page is not broken, so the repeats have
-// met a limit. Otherwise a client that polls one URL would take one step for a whole window of refusals.
+// met a limit. Otherwise a client that polls one URL would take one step for a whole window of rate-limit responses.
 func (s *search) countRepeats(now time.Time) {
 	for range min(s.series.repeats, maxSteps) {
 		s.stepBack(now)

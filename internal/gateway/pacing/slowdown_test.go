@@ -112,7 +112,7 @@ func (c limitedCrawl) run(t *testing.T, p *Pacer, length time.Duration) (served,
 
 		refused++
 		triesLeft--
-		r := Refusal{At: time.Now(), RetryAfter: c.retryAfter(wait), UsualSpacing: usualSpacing}
+		r := RateLimit{At: time.Now(), RetryAfter: c.retryAfter(wait), UsualSpacing: usualSpacing}
 		r.MayBeError = c.status == http.StatusServiceUnavailable
 		if !c.inTunnel {
 			r.Status = cmp.Or(c.status, http.StatusTooManyRequests)
@@ -218,11 +218,11 @@ func TestSlowdown_RarelyMeetsTheLimitOfAFastSite(t *testing.T) {
 
 func TestSlowdown_EndsSoonAfterAStrayRefusal(t *testing.T) {
 	t.Parallel()
-	s := firstSlowdown(Refusal{})
+	s := firstSlowdown(RateLimit{})
 	require.Equal(t, firstSpacing, s.at(0))
 	require.Zero(t, s.at(12*time.Second))
 
-	belowRule := firstSlowdown(Refusal{UsualSpacing: time.Second})
+	belowRule := firstSlowdown(RateLimit{UsualSpacing: time.Second})
 	require.Equal(t, 2*time.Second, belowRule.at(0))
 	require.Zero(t, belowRule.at(8*time.Second), "the rule's rate")
 }
@@ -247,16 +247,16 @@ func TestSlowdown_EndsOnceTheSiteHasDroppedItsLimit(t *testing.T) {
 
 func TestSlowdown_DoesNotGrowWhileTheSiteRefusesEverything(t *testing.T) {
 	t.Parallel()
-	s := newSearch(Refusal{})
-	s.refuse(Refusal{}, 0)
-	require.Equal(t, firstSlowdown(Refusal{}), s.slowdown)
+	s := newSearch(RateLimit{})
+	s.refuse(RateLimit{}, 0)
+	require.Equal(t, firstSlowdown(RateLimit{}), s.slowdown)
 }
 
 func TestSlowdown_HasALimit(t *testing.T) {
 	t.Parallel()
-	s := newSearch(Refusal{})
+	s := newSearch(RateLimit{})
 	for range 50 {
-		s.refuse(Refusal{}, 1)
+		s.refuse(RateLimit{}, 1)
 	}
 	require.Equal(t, maxSpacing, s.at(0))
 }

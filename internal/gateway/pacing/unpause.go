@@ -13,14 +13,15 @@ var resumption = slowdown{spacing: 100 * time.Millisecond, halfLife: time.Second
 
 // unpausedAt is when a site's pauses were last lifted.
 //
-// Forgetting a pause would not end it. Temporal delivers the same refusal again with each change of its list, and a
-// gateway that is stopping passes on its copy. So every refusal up to this time is ignored, until none can matter.
+// Forgetting a pause would not end it. Temporal delivers the same rate-limit response again with each change of its
+// list, and a gateway that is stopping passes on its copy. So every rate-limit response up to this time is ignored,
+// until none can matter.
 type unpausedAt struct{ time.Time }
 
 func (u unpausedAt) expiresAt() time.Time { return u.Add(2 * MaxPause) }
 
-// covers reports whether a refusal at a given time has been lifted.
-func (u unpausedAt) covers(refusal time.Time) bool { return !u.IsZero() && !refusal.After(u.Time) }
+// covers reports whether a rate-limit response at a given time has been lifted.
+func (u unpausedAt) covers(at time.Time) bool { return !u.IsZero() && !at.After(u.Time) }
 
 // Lifted is what Unpause has ended.
 type Lifted struct {
@@ -31,9 +32,9 @@ type Lifted struct {
 	SlowedExits int           // that had a slowdown for the site, whether or not they were paused too
 }
 
-// Unpause ends the pauses, slowdowns and backoffs of a site and of its exits, as far as they come from refusals up
-// to a given time. It can be applied twice without harm. A slowdown is in the result only if it was slower than
-// usualSpacing.
+// Unpause ends the pauses, slowdowns and backoffs of a site and of its exits, as far as they come from rate-limit
+// responses up to a given time. It can be applied twice without harm. A slowdown is in the result only if it was slower
+// than usualSpacing.
 func (p *Pacer) Unpause(site string, at time.Time, usualSpacing time.Duration) (lifted Lifted) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -12,9 +12,9 @@ func TestUnpause_LeavesOtherSitesPaused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := New()
-		p.Pause("shop", "", Refusal{At: time.Now(), RetryAfter: time.Minute})
-		p.Pause("news", "", Refusal{At: time.Now(), RetryAfter: time.Minute})
-		p.Pause("blog", "203.0.113.7", Refusal{At: time.Now(), RetryAfter: time.Minute})
+		p.Pause("shop", "", RateLimit{At: time.Now(), RetryAfter: time.Minute})
+		p.Pause("news", "", RateLimit{At: time.Now(), RetryAfter: time.Minute})
+		p.Pause("blog", "203.0.113.7", RateLimit{At: time.Now(), RetryAfter: time.Minute})
 
 		lifted := p.Unpause("shop", time.Now(), 0)
 		require.Zero(t, lifted.Exits)

@@ -59,8 +59,8 @@ type windowKey struct {
 	kind        Kind
 
 	// A window from before a site was slowed is of no use while it is.
-	slowedSite                     string
-	afterRefusals, forResponseTime bool
+	slowedSite                       string
+	afterRateLimits, forResponseTime bool
 }
 
 // isShared reports whether t needs a window now. Like windowKey, it needs the lock.
@@ -72,7 +72,7 @@ func (p *Pacer) windowKey(t *Turn, now time.Time) windowKey {
 	key := windowKey{domain: t.domain, rate: t.strictestRate().limitKey, delay: t.delay.limitKey, kind: t.kind}
 	slowed := p.slowed(t, now)
 	key.slowedSite = slowed.Site
-	key.afterRefusals = slowed.AfterRefusals > 0
+	key.afterRateLimits = slowed.AfterRateLimits > 0
 	key.forResponseTime = slowed.ForResponseTime > 0
 	if t.kind == LaterInTunnel {
 		key.kind = PlainRequest // which a schedule treats alike

@@ -19,7 +19,7 @@ import (
 const pacesTime = 2 * askForPacesEvery
 
 func (n *node) isRefused(site string, retryAfter, usualSpacing time.Duration) {
-	n.pacer.Pause(site, "", pacing.Refusal{
+	n.pacer.Pause(site, "", pacing.RateLimit{
 		At: time.Now(), RetryAfter: retryAfter, Status: http.StatusTooManyRequests, UsualSpacing: usualSpacing,
 	})
 }
@@ -207,12 +207,12 @@ func TestPaces_KeepTheirWireFormat(t *testing.T) {
 			"spacing": 1, "usual": 2, "halfLife": 3, "progress": 4, "demanded": 5, "since": 0, "status": 429,
 			"hasServed": true, "seriesBegan": 1, "seriesServedBefore": 2, "seriesSteps": 3, "seriesRepeats": 4,
 			"seriesIsError": true, "recordBegan": 1, "recordServed": 2, "recordSpacing": 3,
-			"recentServed": 1.5, "recentSeries": 2.5, "page": 1, "pageRefusals": 2, "pageFirstRefused": 3}],
+			"recentServed": 1.5, "recentSeries": 2.5, "page": 1, "pageRateLimits": 2, "pageFirstRefused": 3}],
 		"responseTimes": [{
 			"site": "shop", "scope": "shop", "level": 1, "assets": true, "noted": 2, "quickStart": 1,
 			"latest": [{"version": {"time": 3}, "took": 4, "path": 5}]}]}}`)
 	requireRoundTrip[pacing.Claim](t, `{"site": "shop", "length": 1, "within": 2,
-		"slowed": {"site": "shop", "afterRefusals": 3, "forResponseTime": 4, "quickStart": 5, "skipsLine": true}}`)
+		"slowed": {"site": "shop", "afterRateLimits": 3, "forResponseTime": 4, "quickStart": 5, "skipsLine": true}}`)
 }
 
 func requireRoundTrip[T paces | pacing.Claim](t *testing.T, text string) {

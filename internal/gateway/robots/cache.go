@@ -19,10 +19,10 @@ const (
 	// staleRetryInterval replaces RetryInterval while an earlier copy is in use. Nothing is held up then, and each
 	// try takes a turn from the crawl.
 	staleRetryInterval = 5 * time.Minute
-	// A file that the site has refused is tried again after firstRefusalInterval. Each further refusal doubles that, up
-	// to maxRefusalInterval, because an object store refuses a missing file for ever.
-	firstRefusalInterval = time.Minute
-	maxRefusalInterval   = time.Hour
+	// A file that the site has refused is tried again after firstDenialInterval. Each further denial doubles that, up
+	// to maxDenialInterval, because an object store refuses a missing file for ever.
+	firstDenialInterval = time.Minute
+	maxDenialInterval   = time.Hour
 	// idleAfter is how long an expired file still counts for its host after its last use. Without a limit, the delay
 	// of an origin that gets no more requests would slow the host's other origins for ever.
 	idleAfter = time.Hour
@@ -64,11 +64,11 @@ type Failure struct {
 	// RefusedStatus is set if the site has refused the file, to the exits with the IDs in RefusedExits.
 	RefusedStatus int
 	RefusedExits  []string
-	// MovedTo is set if the refusal is a redirect to a page of another site. It is the first other site on the way.
+	// MovedTo is set if the denial is a redirect to a page of another site. It is the first other site on the way.
 	MovedTo string
 }
 
-func (f *Failure) isRefusal() bool { return f != nil && f.RefusedStatus != 0 }
+func (f *Failure) isDenial() bool { return f != nil && f.RefusedStatus != 0 }
 
 func (f *Failure) size() int {
 	if f.Cause != nil {
@@ -97,7 +97,7 @@ type Status struct {
 
 // RulesUnknown reports whether the site has refused the file, and there is no copy. Any page may then be requested,
 // but only through the exits in Refused.
-func (s Status) RulesUnknown() bool { return s.File == nil && s.Failure.isRefusal() }
+func (s Status) RulesUnknown() bool { return s.File == nil && s.Failure.isDenial() }
 
 type entry struct {
 	origin Origin
@@ -110,8 +110,8 @@ type entry struct {
 	// take turns would each cause a fetch for every request.
 	failedFor map[Requester]heldFailure
 
-	refused         Exits
-	refusalInterval time.Duration // after the latest refusal; 0 if there has been none
+	refused        Exits
+	denialInterval time.Duration // after the latest denial; 0 if there has been none
 
 	fetchedAt time.Time // of file, or else of failure
 	nextFetch time.Time
@@ -193,9 +193,9 @@ func (c *Cache) RetryRefused() {
 	defer c.mu.Unlock()
 	now := time.Now()
 	for _, e := range c.all {
-		if e.failure.isRefusal() {
+		if e.failure.isDenial() {
 			e.nextFetch = now
-			e.refusalInterval = 0
+			e.denialInterval = 0
 			e.requests = usesAfterMove
 		}
 	}
@@ -347,8 +347,8 @@ func (c *Cache) store(key loadKey, who Requester, file *File, failure *Failure) 
 	old := c.find(key.origin)
 	evicted, wasEvicted := c.traceOf(key.origin.Host)
 	lacksCopy := old == nil || old.file == nil
-	if failure.isRefusal() && lacksCopy && evicted.restricts() {
-		// The copy would have gone on applying. Without it, a refusal would allow every page.
+	if failure.isDenial() && lacksCopy && evicted.restricts() {
+		// The copy would have gone on applying. Without it, a denial would allow every page.
 		failure = &Failure{Reason: failure.Reason + ", and the rules that it has given before had to make room"}
 	}
 
@@ -377,9 +377,9 @@ func (c *Cache) store(key loadKey, who Requester, file *File, failure *Failure) 
 // fail makes e the successor of old after a failed fetch.
 func (e *entry) fail(old *entry, who Requester, failure *Failure, now time.Time) {
 	e.failure = failure
-	e.refusalInterval = old.refusalInterval
-	// After an edit of the agent, the copy has another agent's rules. They still say more than a refusal does.
-	keepsCopy := old.file != nil && (old.agent == e.agent || failure.isRefusal())
+	e.denialInterval = old.denialInterval
+	// After an edit of the agent, the copy has another agent's rules. They still say more than a denial does.
+	keepsCopy := old.file != nil && (old.agent == e.agent || failure.isDenial())
 	if keepsCopy {
 		e.file = old.file
 		e.fetchedAt = old.fetchedAt
@@ -393,11 +393,11 @@ func (e *entry) fail(old *entry, who Requester, failure *Failure, now time.Time)
 
 	wasDue := !now.Before(old.nextFetch) || old.agent != e.agent
 	switch {
-	case failure.isRefusal() && old.failure.isRefusal() && !wasDue: // Cache.Ask has added an exit
+	case failure.isDenial() && old.failure.isDenial() && !wasDue: // Cache.Ask has added an exit
 		e.nextFetch = old.nextFetch
-	case failure.isRefusal():
-		e.refusalInterval = min(max(2*old.refusalInterval, firstRefusalInterval), maxRefusalInterval)
-		e.nextFetch = now.Add(e.refusalInterval)
+	case failure.isDenial():
+		e.denialInterval = min(max(2*old.denialInterval, firstDenialInterval), maxDenialInterval)
+		e.nextFetch = now.Add(e.denialInterval)
 	case keepsCopy:
 		e.nextFetch = now.Add(staleRetryInterval)
 	default:

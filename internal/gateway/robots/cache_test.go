@@ -123,7 +123,7 @@ func TestCache_KeepsTheRefusedExitsThroughAnotherFailure(t *testing.T) {
 		c := NewCache()
 		origin := secure("shop.example")
 		mustLoad(t, c, origin, fails(&Failure{RefusedStatus: 403, RefusedExits: []string{"a"}}))
-		<-time.After(firstRefusalInterval)
+		<-time.After(firstDenialInterval)
 		assert.False(t, mustLoad(t, c, origin, fails(&Failure{Reason: "500"})).RulesUnknown())
 		<-time.After(RetryInterval)
 		status := mustLoad(t, c, origin, fails(&Failure{RefusedStatus: 403, RefusedExits: []string{"b"}}))

@@ -69,7 +69,7 @@ func (e *entry) describe() v1.RobotsFile {
 	}
 	if e.failure != nil {
 		described.Error = e.failure.Reason
-		if e.failure.isRefusal() {
+		if e.failure.isDenial() {
 			described.RefusedStatus = e.failure.RefusedStatus
 			described.Error += "; if the site wants a contact URL in User-Agent, set gateway.identity.userAgent"
 		}

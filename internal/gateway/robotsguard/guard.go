@@ -4,7 +4,7 @@
 // # A site that refuses its file
 //
 // A 403 for robots.txt can mean that there is no file, as it does at an object store. It can also mean that the site
-// blocks one exit, and then the other exits would be served the pages that the file disallows. So a refusal counts only
+// blocks one exit, and then the other exits would be served the pages that the file disallows. So a denial counts only
 // for the exit that got it. Until some exit is given the file, the site's requests go only through exits that were
 // refused (Pass). If a request can use none of those, the file is first fetched through an exit that it can use.
 package robotsguard
@@ -55,7 +55,7 @@ type Plan struct {
 	HasRules bool
 	// IsRepeat is set if the site has refused the file before.
 	IsRepeat bool
-	// Parked is that refusal, if the origin still seems to be a parked domain.
+	// Parked is that denial, if the origin still seems to be a parked domain.
 	Parked *robots.Failure
 	// Session, if set, is the sticky id whose exit is to be used.
 	Session string

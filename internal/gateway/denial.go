@@ -12,21 +12,21 @@ import (
 	"github.com/egressfleet/egressfleet/internal/http1"
 )
 
-// A refusal's body is kept during the retry if it is at most this large, and arrives in this time.
+// A denial's body is kept during the retry if it is at most this large, and arrives in this time.
 const (
-	maxRefusalBytes = 128 << 10
-	maxRefusalTime  = 2 * time.Second
+	maxDenialBytes = 128 << 10
+	maxDenialTime  = 2 * time.Second
 )
 
-// afterRefusal handles a response with a ban's status, and returns the response for the client. If the
+// afterDenial handles a response with a ban's status, and returns the response for the client. If the
 // request cannot be repeated through another exit, that is the same one.
-func (h *plainHandler) afterRefusal(req *http.Request, body *requestBody, first *http.Response) *http.Response {
+func (h *plainHandler) afterDenial(req *http.Request, body *requestBody, first *http.Response) *http.Response {
 	r := requestOf(req)
 	rule := r.site.Rule
 	exit := r.ticket.Exit()
 	q := r.ticket.Selection().Query
-	refusal := h.banWatch.Refused(q, exit)
-	peers := h.balancer.Begin(refusal.Peers)
+	denial := h.banWatch.Denied(q, exit)
+	peers := h.balancer.Begin(denial.Peers)
 	if availability, _ := peers.Available(); availability == balancer.None {
 		return first
 	}
@@ -35,15 +35,15 @@ func (h *plainHandler) afterRefusal(req *http.Request, body *requestBody, first 
 		second, err := h.exchange(req, body, peers)
 		if err == nil {
 			if rule.Serves(second.StatusCode) {
-				refusal.PeerServed()
+				denial.PeerServed()
 			} else if rule.IsBan(second.StatusCode) {
-				h.banWatch.Refused(q, r.ticket.Exit()) // it may be banned too, so the next retry prefers another
+				h.banWatch.Denied(q, r.ticket.Exit()) // it may be banned too, so the next retry prefers another
 			}
 			return second
 		}
 		r.ticket.RestoreExit(exit)
 	}
-	refusal.Investigate(req, rule, h.comparisonFetcher(r, req))
+	denial.Investigate(req, rule, h.comparisonFetcher(r, req))
 	return first
 }
 
@@ -65,10 +65,10 @@ func (h *plainHandler) comparisonFetcher(r *request, req *http.Request) banwatch
 func detach(resp *http.Response) {
 	body := resp.Body
 	defer body.Close()
-	timeout := time.AfterFunc(maxRefusalTime, func() { _ = body.Close() })
+	timeout := time.AfterFunc(maxDenialTime, func() { _ = body.Close() })
 	defer timeout.Stop()
-	page, err := io.ReadAll(io.LimitReader(body, maxRefusalBytes+1))
-	if err != nil || len(page) > maxRefusalBytes {
+	page, err := io.ReadAll(io.LimitReader(body, maxDenialBytes+1))
+	if err != nil || len(page) > maxDenialBytes {
 		page = nil
 		resp.ContentLength = 0
 		http1.SetFraming(resp.Header, 0)
