@@ -90,13 +90,14 @@ func (s Scenario) runWithServer(ctx context.Context, env *Env) (_ Report, err er
 
 func (s Scenario) startServer(ctx context.Context, env *Env) (address string, stop func() error, err error) {
 	if !s.RestartsServer {
-		server, err := devserver.Start(ctx)
+		server, err := devserver.Start(ctx, devserver.OnePartition()...)
 		if err != nil {
 			return "", nil, err
 		}
 		return server.Address, server.Stop, nil
 	}
-	if env.Server, err = devserver.NewProcess(filepath.Join(env.Dir, "temporal.db")); err != nil {
+	env.Server, err = devserver.NewProcess(filepath.Join(env.Dir, "temporal.db"), devserver.OnePartition()...)
+	if err != nil {
 		return "", nil, err
 	}
 	stop = func() error {

@@ -35,6 +35,20 @@ const noVersionCheck = "frontend.enableServerVersionCheck=false"
 // server reads its database again for every row that it lists.
 const cacheAttributes = "system.forceSearchAttributesCacheRefreshOnRead=false"
 
+// OnePartition returns the arguments for a server whose workers keep the SDK's default number of pollers, as those of
+// package inprocess do.
+//
+// By default, a task queue has four partitions, and a poll that finds its own empty is passed on to their root. But a
+// poll stays for its whole minute in a partition whose oldest task has waited over five seconds, even if that task has
+// just gone to another poll. Such a worker has only one poll for the workflows that it has not cached, so after a
+// restart, they can stand still for that minute. The real worker starts with five.
+func OnePartition() []string {
+	return []string{
+		"--dynamic-config-value", "matching.numTaskqueueReadPartitions=1",
+		"--dynamic-config-value", "matching.numTaskqueueWritePartitions=1",
+	}
+}
+
 // Start starts a server with the fleet's search attributes registered. args are passed to
 // `temporal server start-dev`. The caller must call Stop.
 func Start(ctx context.Context, args ...string) (*Server, error) {

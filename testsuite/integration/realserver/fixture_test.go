@@ -66,7 +66,8 @@ func TestMain(m *testing.M) {
 			return m.Run() // needServer skips the tests
 		}
 		limit := "history.maxTotalUpdates=" + strconv.Itoa(maxUpdates)
-		if server, err = devserver.Start(context.Background(), "--dynamic-config-value", limit); err != nil {
+		args := append(devserver.OnePartition(), "--dynamic-config-value", limit)
+		if server, err = devserver.Start(context.Background(), args...); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}
