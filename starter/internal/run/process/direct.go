@@ -19,7 +19,8 @@ const (
 	earlyPeriod                 = time.Minute
 	earlyInterval, lateInterval = 100 * time.Millisecond, 2 * time.Second
 	// A pause is at least this many times as long as the sample before it. That bounds the share of a core, however many
-	// processes and sockets there are.
+	// processes and sockets there are. Beside a Scrapy with 100 concurrent requests, all of "egressfleet run" took 2.8%
+	// of a core in its first minute and 0.24% after that, by /proc/PID/stat on two x86-64 cores.
 	earlyPauseFactor, latePauseFactor = 10, 200
 
 	// maxPrograms bounds the warnings.
