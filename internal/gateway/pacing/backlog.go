@@ -227,6 +227,7 @@ func (b *backlog) updateReserve() {
 		return
 	}
 	b.usualResponse = sorted[inTime/2]
+	// A request needs a quarter more time than nine in ten of the latest responses have taken.
 	slow := sorted[inTime*9/10]
 	b.reserve = min(slow+slow/4, b.timeout*9/10) // a new request must always qualify
 }

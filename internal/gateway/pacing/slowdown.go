@@ -71,7 +71,8 @@ func slowHalfLife(spacing time.Duration) time.Duration {
 
 // at returns the spacing so long after the end of the pause, or 0 if the slowdown is over.
 //
-// An unused turn counts as served, or the slowdown of an idle site would never end.
+// The exponent is squared, so the spacing is a half after one halfLife, and a sixteenth after two. An unused turn
+// counts as served, or the slowdown of an idle site would never end.
 func (s slowdown) at(elapsed time.Duration) time.Duration {
 	progress := max(s.progress, elapsed)
 	if progress >= s.length() {
