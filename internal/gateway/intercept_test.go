@@ -160,7 +160,7 @@ func TestIntercept_RefusesOtherProtocols(t *testing.T) {
 		"SSH":                 {"SSH-2.0-OpenSSH_9.2 Debian\r\n", http.StatusBadRequest},
 		"binary":              {"\x00\x00\x00\x08", http.StatusBadRequest},
 		"HTTP/2 without ALPN": {"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", http.StatusBadRequest},
-		"server speaks first": {"", http.StatusRequestTimeout},
+		"unfinished request":  {"GET /", http.StatusRequestTimeout},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulateTLS(t, func(t *testing.T, l *tlsLab) {
@@ -177,6 +177,37 @@ func TestIntercept_RefusesOtherProtocols(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The client may be late with its handshake, and would take any text for a broken TLS record.
+func TestIntercept_ClosesSilentTunnelWithoutPlainText(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*tlsLab){
+		"timeout":  func(l *tlsLab) { advance(l.opts.Limits.HeaderTimeout) },
+		"shutdown": func(l *tlsLab) { l.stop() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulateTLS(t, func(t *testing.T, l *tlsLab) {
+				l.opts.AccessLog = true
+				l.start(l.exits("a")...)
+				tunnel := l.rawTunnel(site + ":443")
+				end(l)
+				assert.Empty(t, tunnel.rest())
+				advance(time.Second)
+				assert.Zero(t, l.connections())
+				assert.Contains(t, l.logs.String(), "error=http_request_error")
+			})
+		})
+	}
+}
+
+func TestIntercept_TellsSilentTLSClientOfTheTimeout(t *testing.T) {
+	t.Parallel()
+	simulateTLS(t, func(t *testing.T, l *tlsLab) {
+		l.start(l.exits("a")...)
+		tunnel := l.rawTLS(site+":993", site)
+		tunnel.roundTrip("").assertRefused(t, http.StatusRequestTimeout, "remove tls-intercept")
+	})
 }
 
 func TestIntercept_LogsNoContent(t *testing.T) {

@@ -44,7 +44,8 @@ var ErrAbandoned = &proxyerr.Error{
 func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.Error) {
 	outer := &tunnelConn{PrefixedConn: relay.PrefixedConn{Conn: t.Client}, tunnel: t}
 	if err := outer.readMore(); err != nil {
-		return outer, t.readError(err)
+		// The client may only be late with its handshake. It would take an HTTP response for a broken TLS record.
+		return nil, t.readError(err)
 	}
 	if !relay.StartsTLS(outer.Pending[0]) {
 		return outer, outer.expectRequest(s.limits.Load().MaxHeaderBytes)
