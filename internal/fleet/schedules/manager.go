@@ -80,7 +80,7 @@ func IsStuck(err error) bool { return fleeterr.HasType[*serviceerror.WorkflowNot
 func Missing(ctx context.Context, m *Manager, all []Schedule) (missing []Schedule, _ error) {
 	var errs []error
 	for _, s := range all {
-		_, err := m.temporal.ScheduleClient().GetHandle(ctx, s.ID).Describe(ctx)
+		_, err := m.handle(ctx, s.ID).Describe(ctx)
 		switch {
 		case fleeterr.HasType[*serviceerror.NotFound](err):
 			missing = append(missing, s)
@@ -99,7 +99,7 @@ func (m *Manager) ensureSchedule(ctx context.Context, s Schedule) (verb string, 
 	if createErr == nil {
 		return "", nil
 	}
-	h := m.temporal.ScheduleClient().GetHandle(ctx, s.ID)
+	h := m.handle(ctx, s.ID)
 	existing, err := h.Describe(ctx)
 	switch {
 	case IsStuck(err):
@@ -162,19 +162,19 @@ func (m *Manager) action(s Schedule) *client.ScheduleWorkflowAction {
 
 // PauseSchedule pauses a schedule. Errors: ErrNoSchedule, ErrUnavailable.
 func (m *Manager) PauseSchedule(ctx context.Context, schedule, note string) error {
-	err := m.temporal.ScheduleClient().GetHandle(ctx, schedule).Pause(ctx, client.SchedulePauseOptions{Note: note})
+	err := m.handle(ctx, schedule).Pause(ctx, client.SchedulePauseOptions{Note: note})
 	return translateSchedule(err)
 }
 
 // ResumeSchedule unpauses a schedule. Errors: ErrNoSchedule, ErrUnavailable.
 func (m *Manager) ResumeSchedule(ctx context.Context, schedule, note string) error {
-	err := m.temporal.ScheduleClient().GetHandle(ctx, schedule).Unpause(ctx, client.ScheduleUnpauseOptions{Note: note})
+	err := m.handle(ctx, schedule).Unpause(ctx, client.ScheduleUnpauseOptions{Note: note})
 	return translateSchedule(err)
 }
 
 // SchedulePaused reports whether a schedule exists and is paused. Errors: ErrUnavailable.
 func (m *Manager) SchedulePaused(ctx context.Context, schedule string) (bool, error) {
-	d, err := m.temporal.ScheduleClient().GetHandle(ctx, schedule).Describe(ctx)
+	d, err := m.handle(ctx, schedule).Describe(ctx)
 	if fleeterr.HasType[*serviceerror.NotFound](err) {
 		return false, nil
 	}
@@ -190,7 +190,7 @@ func translateSchedule(err error) error {
 
 // ScheduleState returns a schedule's status. Errors: ErrNoSchedule, ErrUnavailable.
 func (m *Manager) ScheduleState(ctx context.Context, schedule string) (State, error) {
-	d, err := m.temporal.ScheduleClient().GetHandle(ctx, schedule).Describe(ctx)
+	d, err := m.handle(ctx, schedule).Describe(ctx)
 	if err != nil {
 		return State{}, translateSchedule(err)
 	}

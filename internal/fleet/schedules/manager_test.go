@@ -7,8 +7,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	schedulepb "go.temporal.io/api/schedule/v1"
 	"go.temporal.io/api/serviceerror"
+	"go.temporal.io/api/workflow/v1"
+	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
+	"google.golang.org/grpc"
 
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 )
@@ -84,6 +88,58 @@ func TestEnsureSchedules_ErrorIncludesCLICommand(t *testing.T) {
 			require.ErrorIs(t, err, fleeterr.ErrUnavailable)
 		})
 	}
+}
+
+// forgetfulManager has a real SDK, whose server describes an outdated schedule fullAnswers times, and then leaves it out.
+func forgetfulManager(t *testing.T, fullAnswers int) *Manager {
+	t.Helper()
+	start := &schedulepb.ScheduleAction_StartWorkflow{StartWorkflow: new(workflow.NewWorkflowExecutionInfo)}
+	answer := func(_ context.Context, _ string, _, reply any, _ *grpc.ClientConn, _ grpc.UnaryInvoker,
+		_ ...grpc.CallOption,
+	) error {
+		switch reply := reply.(type) {
+		case *workflowservice.CreateScheduleResponse:
+			return serviceerror.NewWorkflowExecutionAlreadyStarted("exists", "", "")
+		case *workflowservice.DescribeScheduleResponse:
+			if fullAnswers > 0 {
+				fullAnswers--
+				reply.Schedule = &schedulepb.Schedule{Action: &schedulepb.ScheduleAction{Action: start}}
+				reply.Info = new(schedulepb.ScheduleInfo)
+			}
+		}
+		return nil
+	}
+	c, err := client.NewLazyClient(client.Options{
+		HostPort:          "127.0.0.1:1", // never dialled
+		ConnectionOptions: client.ConnectionOptions{DialOptions: []grpc.DialOption{grpc.WithUnaryInterceptor(answer)}},
+	})
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	return NewManager(c, "egressfleet")
+}
+
+func TestManager_TakesAnAnswerWithoutScheduleForAnOutage(t *testing.T) {
+	t.Parallel()
+	ctx, s := t.Context(), OrphanGC()
+	requireOutage := func(err error) {
+		t.Helper()
+		require.ErrorIs(t, err, fleeterr.ErrUnavailable)
+		require.True(t, fleeterr.HasType[*serviceerror.Unavailable](err), "a starting worker must try again")
+	}
+
+	m := forgetfulManager(t, 0)
+	requireOutage(m.EnsureSchedules(ctx, s))
+	missing, err := Missing(ctx, m, []Schedule{s})
+	requireOutage(err)
+	require.Empty(t, missing)
+	_, err = m.SchedulePaused(ctx, s.ID)
+	requireOutage(err)
+	_, err = m.ScheduleState(ctx, s.ID)
+	requireOutage(err)
+
+	// An update describes the schedule a second time.
+	requireOutage(forgetfulManager(t, 1).EnsureSchedules(ctx, s))
+	require.NoError(t, forgetfulManager(t, 2).EnsureSchedules(ctx, s))
 }
 
 // slowClient takes delay to create a schedule.
