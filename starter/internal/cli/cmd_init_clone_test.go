@@ -3,10 +3,13 @@ package cli
 import (
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
 
 const initHetzner = "init --provider hetzner --health-target 127.0.0.1:1"
@@ -137,6 +140,28 @@ func TestInit_IgnoresACustomSecretsDirAndNamesTheTimer(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(ignored), "/private/proxy/login\n")
 	require.Contains(t, out, "powers off")
+}
+
+func TestInit_GivesTheTimerToACloneWithoutTLS(t *testing.T) {
+	for provider, hasTimer := range map[string]bool{"aws": true, "gcp": true, "hetzner": false} {
+		t.Chdir(t.TempDir())
+		_, errOut, code := runLine(t, nil, "init --health-target 127.0.0.1:1 --provider "+provider)
+		require.Zero(t, code, errOut)
+		pool, err := os.ReadFile("pool.yaml")
+		require.NoError(t, err)
+		withoutTLS := regexp.MustCompile(`(?m)^ *tls:.*\n`).ReplaceAll(pool, nil)
+		require.NoError(t, os.WriteFile("pool.yaml", withoutTLS, 0o600))
+		require.NoError(t, os.RemoveAll("secrets"))
+
+		out, errOut, code := runLine(t, nil, "init")
+		require.Zero(t, code, errOut)
+		require.NoFileExists(t, "secrets/proxy/certificate")
+		cloudInit, err := os.ReadFile("secrets/proxy/cloud-init")
+		require.NoError(t, err)
+		require.NotContains(t, string(cloudInit), "https_port")
+		require.Equal(t, hasTimer, folder.HasPowerOffTimer(string(cloudInit)), provider)
+		require.Equal(t, hasTimer, strings.Contains(out, "powers off"), provider)
+	}
 }
 
 func TestInit_GivesTheTimerToAPoolThatNamesItsProviderInTheSpread(t *testing.T) {

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/docs/samples"
 	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/tokens"
@@ -159,16 +159,20 @@ func (c *Clone) planSquid(spec v1.ProxySpec, providerType string) error {
 	}
 	login = strings.TrimSpace(login)
 
-	text := samples.CloudInit(login)
+	text, err := squidCloudInit(providerType, login)
+	if err != nil {
+		return err
+	}
 	if spec.TLS != nil {
-		files, err := squidSecrets(providerType, login)
+		pair, err := newKeyPair(time.Now())
 		if err != nil {
 			return err
 		}
-		certificate := files[0]
-		certificate.Path = c.Secrets.Path(*spec.TLS)
-		c.planned = append(c.planned, certificate)
-		text = files[1].text
+		text, err = withKeyPair(text, pair)
+		if err != nil {
+			return err
+		}
+		c.planned = append(c.planned, certificateAt(c.Secrets.Path(*spec.TLS), pair))
 	}
 	text = strings.Replace(text, "_port 3128", "_port "+strconv.Itoa(spec.Port), 1)
 	purpose := "installs Squid, without any edits that the original has"

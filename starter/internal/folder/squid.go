@@ -13,18 +13,26 @@ func squidSecrets(providerType, login string) ([]File, error) {
 		return nil, err
 	}
 
-	cloudInit := samples.CloudInit(login)
+	cloudInit, err := squidCloudInit(providerType, login)
+	if err != nil {
+		return nil, err
+	}
 	purpose := "installs Squid with that login and the certificate's key"
 	if powerOffSavesMoney(providerType) {
 		purpose = "installs Squid, and powers off a VM that is abandoned for a day or two"
-		cloudInit, err = withPowerOffTimer(cloudInit)
-		if err != nil {
-			return nil, err
-		}
 	}
 	cloudInit, err = withKeyPair(cloudInit, pair)
 	return []File{
 		certificateAt(certificateFile, pair),
 		{cloudInitFile, purpose, cloudInit},
 	}, err
+}
+
+// squidCloudInit returns the cloud-init of a proxy without TLS. It has the power-off timer where that saves money.
+func squidCloudInit(providerType, login string) (string, error) {
+	sample := samples.CloudInit(login)
+	if !powerOffSavesMoney(providerType) {
+		return sample, nil
+	}
+	return withPowerOffTimer(sample)
 }
