@@ -2,12 +2,15 @@ package gateway
 
 import (
 	"bufio"
+	"context"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -42,6 +45,44 @@ func TestOpenTunnels_FailsOnAnyBadResponse(t *testing.T) {
 			require.ErrorIs(t, err, c.want)
 		})
 	}
+}
+
+// lateWriter is a connection whose writer gets no CPU for a second after each Write.
+type lateWriter struct{ net.Conn }
+
+func (c lateWriter) Write(p []byte) (int, error) {
+	defer time.Sleep(time.Second)
+	return c.Conn.Write(p)
+}
+
+func TestOrderedConn_KeepsConnectionWhoseWriterIsLate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		go func() {
+			in := bufio.NewReader(far)
+			for {
+				if _, err := http.ReadRequest(in); err != nil {
+					return
+				}
+				_, _ = io.WriteString(far, "HTTP/1.1 204 No Content\r\n\r\n")
+			}
+		}()
+		dial := func(context.Context, string, string) (net.Conn, error) {
+			return newOrderedConn(lateWriter{near}), nil
+		}
+		conn, err := (&http.Transport{DialContext: dial}).NewClientConn(t.Context(), "http", "site.test:80")
+		require.NoError(t, err)
+		defer conn.Close()
+
+		for range 2 {
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://site.test/", nil)
+			require.NoError(t, err)
+			resp, err := conn.RoundTrip(req)
+			require.NoError(t, err)
+			require.NoError(t, resp.Body.Close())
+		}
+	})
 }
 
 func TestCheck_AcceptsOnlyTheSitesPage(t *testing.T) {

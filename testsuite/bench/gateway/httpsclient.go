@@ -63,15 +63,47 @@ func (p protocol) connect(
 		Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: p.alpn == http2.alpn,
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			conn, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, network, address)
-			if err == nil {
-				_ = conn.SetDeadline(time.Now().Add(connTimeout))
+			if err != nil {
+				return nil, err
 			}
-			return conn, err
+			_ = conn.SetDeadline(time.Now().Add(connTimeout))
+			if p.alpn == http1.alpn {
+				return newOrderedConn(conn), nil
+			}
+			return conn, nil
 		},
 	}
 	address := net.JoinHostPort(p.site, strconv.Itoa(port))
 	conn, err := transport.NewClientConn(ctx, "https", address)
 	return httpsConnection{ClientConn: conn, protocol: p, host: strings.TrimSuffix(address, ":443")}, err
+}
+
+// orderedConn holds back a response until the Write of its request has returned.
+//
+// On a busy machine, the subject can answer while the goroutine that wrote the request still waits for a CPU. After 50
+// ms of that, net/http closes the healthy connection, and fails the next request with "persistConn.readLoop exiting".
+// HTTP/2 has no such rule, and must be able to read while it writes.
+type orderedConn struct {
+	net.Conn
+	writing chan struct{} // a lock for which synctest can wait
+}
+
+func newOrderedConn(conn net.Conn) *orderedConn {
+	return &orderedConn{Conn: conn, writing: make(chan struct{}, 1)}
+}
+
+func (c *orderedConn) Write(p []byte) (int, error) {
+	c.writing <- struct{}{}
+	n, err := c.Conn.Write(p)
+	<-c.writing
+	return n, err
+}
+
+func (c *orderedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.writing <- struct{}{}
+	<-c.writing
+	return n, err
 }
 
 func (c httpsConnection) fetch(size uint32, buffer []byte) error {
