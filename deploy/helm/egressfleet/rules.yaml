@@ -3,6 +3,8 @@
 #
 # Every API replica exports the same values, hence "max". A worker keeps exporting its last sweep after another
 # has run a newer one, so "and on (...) ... == max" selects the newest.
+#
+# Scrapes may be up to two minutes apart. So a shorter window can be empty, and one sample can outlast a shorter delay.
 groups:
   - name: egressfleet
     rules:
@@ -18,11 +20,12 @@ groups:
             replaced, deleted or probed.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetnoworkers
 
+      # increase() misses the first failure, which creates the series. A failed scrape must not make it look new again.
       - alert: EgressfleetWorkflowTaskFailures
         expr: |
           sum by (workflow_type, failure_reason) (increase(temporal_workflow_task_execution_failed_total[15m])) > 0
             or sum by (workflow_type, failure_reason) (temporal_workflow_task_execution_failed_total
-            unless temporal_workflow_task_execution_failed_total offset 15m) > 0
+            unless last_over_time(temporal_workflow_task_execution_failed_total[5m] offset 15m)) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -93,8 +96,14 @@ groups:
           description: The target is failing its checks. Instances cannot be created or deleted there.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleettargetdown
 
+      # The age is infinite while a process starts, so one sample must not be enough. It counts for less than the delay,
+      # unless an earlier sample confirms it.
       - alert: EgressfleetSnapshotStale
-        expr: egressfleet_discovery_snapshot_age_seconds > 30
+        expr: |
+          egressfleet_discovery_snapshot_age_seconds > 30 and (
+            time() - timestamp(egressfleet_discovery_snapshot_age_seconds) < 60
+            or egressfleet_discovery_snapshot_age_seconds offset 2m > 30
+          )
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -102,9 +111,11 @@ groups:
           description: Discovery returns 503 once the snapshot is more than a minute old.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetsnapshotstale
 
+      # The age is taken at the scrape. With time(), a schedule that runs more often than the scrapes would look late.
       - alert: EgressfleetScheduleNotRun
         expr: |
-          time() - max by (schedule) (egressfleet_schedule_last_success_timestamp_seconds)
+          max by (schedule) (timestamp(egressfleet_schedule_last_success_timestamp_seconds))
+            - max by (schedule) (egressfleet_schedule_last_success_timestamp_seconds)
             > 3 * max by (schedule) (egressfleet_schedule_interval_seconds)
         for: 5m
         labels: {severity: warning}
@@ -251,11 +262,12 @@ groups:
       #
       # A kind is left to a more specific critical alert only while that alert fires. Their conditions differ in
       # details, so a fixed list of exceptions would leave gaps. This rule follows the others in order to see their
-      # latest state. The window bridges short breaks, such as that between two pauses of a site.
+      # latest state. The window bridges short breaks, such as that between two pauses of a site. The latest
+      # sample stands in when the window holds no scrape.
       - alert: EgressfleetCriticalProblem
         expr: |
           max by (kind) (
-            max_over_time(egressfleet_problems{severity="critical"}[1m])
+            (max_over_time(egressfleet_problems{severity="critical"}[1m]) or egressfleet_problems{severity="critical"})
             unless (egressfleet_problems{kind="TemporalDown"} and on (job, instance)
               ALERTS{alertstate="firing", alertname=~"EgressfleetSnapshotStale|EgressfleetGatewayViewStale"})
             unless (egressfleet_problems{kind="ScheduleStopped"} and on ()
