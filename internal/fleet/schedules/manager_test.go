@@ -90,7 +90,7 @@ func TestEnsureSchedules_ErrorIncludesCLICommand(t *testing.T) {
 	}
 }
 
-// forgetfulManager has a real SDK, whose server describes an outdated schedule fullAnswers times, and then leaves it out.
+// forgetfulManager has a real SDK. Its server describes an outdated schedule fullAnswers times, and then omits it.
 func forgetfulManager(t *testing.T, fullAnswers int) *Manager {
 	t.Helper()
 	start := &schedulepb.ScheduleAction_StartWorkflow{StartWorkflow: new(workflow.NewWorkflowExecutionInfo)}
