@@ -15,8 +15,10 @@ const (
 	adviceForErrors = "if the crawler's log shows that the same pages always fail, leave them out"
 )
 
-// adviceForSlowSite leaves the choice to the reader, because the gateway cannot tell a large site from a small one.
+// adviceForSlowSite leaves the choice to the reader, because the gateway cannot tell a large site from a small one, nor
+// either from a full line.
 const adviceForSlowSite = "if it is a large site that is just as slow without the crawl, " +
+	"or if the crawl fills your line, " +
 	"give its rule in gateway.sites a concurrency that it can bear, such as concurrency: 8, which restores its rate. " +
 	"Otherwise allow the crawl more time"
 

@@ -98,7 +98,8 @@ func SlowedPace(s *v1.Slowdown) string {
 // SlowdownCause completes the sentence "The site …".
 func SlowdownCause(s *v1.Slowdown) string {
 	if s.ResponseSeconds > 0 {
-		return "has been taking " + rounded(s.ResponseSeconds) + "s to answer"
+		// The time includes the way back, on which a response may wait behind others.
+		return "has been taking " + rounded(s.ResponseSeconds) + "s to answer through the exits"
 	}
 	if s.Status == 0 {
 		return "has asked for fewer requests"
