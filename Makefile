@@ -22,6 +22,11 @@ UNIT      = $(filter-out $(shell go list -e -find $(SYSTEM)),$(shell go list -e 
 QUICK     = $(filter-out $(shell go list -e -find $(SLOW_PACKAGES)),$(UNIT))
 # The slowest packages mostly wait, so they start first and get an extra job.
 SYSTEM_FIRST := $(SUITES)/realserver ./testsuite/e2e ./starter/internal/doctor
+# To stay within its time, the gate sets SKIP_LONG, which leaves these system tests to the suite "system".
+LONG_TESTS := TestOwnProvider_RunsAFleetAndLeavesNoInstance TestHistory_GrowsUnderFiftyEventsPerDay \
+	TestFeedback_AppliesEachReportOnceUnderLoad TestPool_KeepsTheListedMemberWhileVisibilityLags \
+	TestUp_StartsWithTheFaultsThatItRanWith TestUp_FillsFromStandbyWhileTargetAndPrimaryAreDown
+SKIPPED   = $(if $(SKIP_LONG),-skip "^($$(echo $(LONG_TESTS) | tr ' ' '|'))$$")
 JOBS      = $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
 PARALLEL  = $(shell expr $(JOBS) + 1)
 STAMP     = $(shell git status >/dev/null 2>&1 && echo true || echo false)
@@ -72,7 +77,7 @@ test: tool-temporal tool-gotestsum build ## run the unit, workflow, conformance 
 	$(TEST) -json $(if $(filter ./...,$(PACKAGES)),$(SHORT) $(QUICK),$(PACKAGES))
 
 test-system: tool-temporal build ## run the end-to-end tests, those on a real Temporal, the simulations and the other slow tests
-	@$(TEST) -count=1 -parallel $(PARALLEL) $(SYSTEM_FIRST) $(SYSTEM) $(SLOW_PACKAGES) $(if $(SHORT),$(QUICK))
+	@$(TEST) -count=1 -parallel $(PARALLEL) $(SKIPPED) $(SYSTEM_FIRST) $(SYSTEM) $(SLOW_PACKAGES) $(if $(SHORT),$(QUICK))
 
 lint: tool-lint ## run golangci-lint, workflowcheck and actionlint
 	bin/golangci-lint run $(LINT_FLAGS) $(PACKAGES)

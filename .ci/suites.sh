@@ -56,6 +56,10 @@ suite restarts 'crawl with real clients through edits, restarts and kills under 
 	apt="chromium python3-scrapy python3-requests python3-httpx python3-aiohttp $node"
 
 group faults
+suite system 'run all of make test-system, with the longest tests, which the gate leaves out' \
+	make='test-system SHORT=' \
+	needs=curl \
+	apt=curl
 suite race 'run the race detector on all packages but those of the system tests' make=test-race-all apt='gcc libc6-dev'
 suite chaos 'kill workers and Temporal while proxies change' make=chaos
 suite chaos-fleet 'test drift, health and orphan collection under faults' make=chaos-fleet
