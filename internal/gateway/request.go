@@ -130,9 +130,9 @@ func (r *request) wasQueued() bool {
 	return r.site != nil && r.attempts == 0 && (!r.opensIntercepted() || !r.isAdmitted)
 }
 
-// wasWaiting reports whether r has ended during a wait, rather than during an attempt.
+// wasWaiting reports whether r has ended before its first attempt, or while it lacked an exit.
 func (r *request) wasWaiting() bool {
-	return r.wasQueued() || r.ticket.LastWait().LackOfExit() != nil
+	return r.wasQueued() || r.ticket.LastWait().LackOfExit != nil
 }
 
 // explainCancel says how long a cancelled request had waited in the gateway, since that is the likely reason.
@@ -144,13 +144,13 @@ func (r *request) explainCancel(e *proxyerr.Error) *proxyerr.Error {
 	explained.Details = "the request was cancelled after waiting " + r.waited.Round(100*time.Millisecond).String()
 	wait := r.ticket.LastWait()
 	switch {
-	case wait.Cause == nil:
+	case wait.LackOfExit != nil:
+		explained.Details += " for an exit: " + wait.LackOfExit.Phrase()
+	case wait.Failure == nil:
 		explained.Details += " to be sent"
-	case wait.For == admission.ForExit:
-		explained.Details += " for an exit: " + wait.Cause.Phrase()
-	case wait.Cause.Unreached != "": // the request itself would have waited in the same way as its robots.txt
-		explained.Details += ", because " + wait.Cause.Phrase()
-		explained.Unreached = wait.Cause.Unreached
+	case wait.Failure.Unreached != "": // the request itself would have waited in the same way as its robots.txt
+		explained.Details += ", because " + wait.Failure.Phrase()
+		explained.Unreached = wait.Failure.Unreached
 	default:
 		explained.Details += " " + plaintext.WaitedForRobots
 	}

@@ -34,7 +34,7 @@ func awaitBlockedGoroutines() {
 		if !bytes.Contains(stacks.Bytes(), []byte("[runnable")) {
 			return
 		}
-		time.Sleep(time.Millisecond)
+		runtime.Gosched()
 	}
 }
 

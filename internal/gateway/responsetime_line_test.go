@@ -25,7 +25,7 @@ func (c narrowLine) Write(p []byte) (int, error) {
 // slow site. So it must not say that the site alone has taken that time.
 func TestResponseTime_OverAFullLineIsNotBlamedOnTheSiteAlone(t *testing.T) {
 	t.Parallel()
-	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+	simulateSockets(t, func(_ *testing.T, l *tlsLab) {
 		l.clientHTTP2 = true
 		l.siteHTTP2 = true
 		l.handler = func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, 100_000)) }

@@ -23,6 +23,7 @@ func (d *dispatcher) checkRobotsPage(r *request, req *http.Request) error {
 	if r.overTLS() && r.staysOnExit && r.name.Session == "" {
 		check.Fetcher = &robotsFetcher{dispatcher: d, waiting: r, stay: r.ticket.Stay(), clientVersion: req.ProtoMajor}
 	}
+	defer r.ticket.EndWait()
 	return r.checkRobots(req.Context(), func(ctx context.Context) (robotsguard.Pass, error) {
 		return d.robots.CheckPage(ctx, check, relay.PathAndQuery(req))
 	})
@@ -33,6 +34,7 @@ func (d *dispatcher) checkRobotsTunnel(ctx context.Context, r *request) error {
 	if !r.site.Rule.ObeysRobots {
 		return nil
 	}
+	defer r.ticket.EndWait()
 	return r.checkRobots(ctx, func(ctx context.Context) (robotsguard.Pass, error) {
 		return d.robots.CheckTunnel(ctx, d.robotsRequest(r))
 	})
@@ -42,8 +44,9 @@ type robotsCheck func(context.Context) (robotsguard.Pass, error)
 
 // checkRobots repeats a check whose fetch has lost its exits. The fetch itself does not wait for one, because it would
 // hold up the clients that need the same file and have other exits.
+//
+// It leaves the ticket's wait open, because the check of a request that starts over is part of a longer one.
 func (r *request) checkRobots(ctx context.Context, check robotsCheck) error {
-	defer r.ticket.EndWait()
 	var err error
 	for {
 		r.ticket.BeginWait(admission.ForRobots)

@@ -137,7 +137,7 @@ func (rec *recorder) noteNoExit(r *request, e *proxyerr.Error) {
 	if run == nil {
 		return
 	}
-	awaited := r.ticket.LastWait().LackOfExit()
+	awaited := r.ticket.LastWait().LackOfExit
 	lack := cmp.Or(awaited, e)
 	if lack.Unreached != "" {
 		run.NoteMayBeGone(r.host())
@@ -241,7 +241,7 @@ func (rec *recorder) wasLostToOutage(r *request, e *proxyerr.Error) bool {
 	if !isUnexplained || !r.isAdmitted {
 		return false
 	}
-	if r.ticket.LastWait().LackOfExit() != nil {
+	if r.ticket.LastWait().LackOfExit != nil {
 		return true
 	}
 	return !rec.exitsOf(r).HasWorkingExit()
@@ -251,9 +251,7 @@ func (rec *recorder) wasLostToOutage(r *request, e *proxyerr.Error) bool {
 // request that was waiting for a robots.txt does not count, because the site has caused that wait.
 func (r *request) wasGivenUp(e *proxyerr.Error) bool {
 	hasWaitedTooLong := e.Result == proxyerr.ResultCanceled || e.Result == proxyerr.ResultLimited
-	wait := r.ticket.LastWait()
-	hasFailedRobots := wait.For == admission.ForRobots && wait.Cause != nil
-	return hasWaitedTooLong && r.wasQueued() && !hasFailedRobots
+	return hasWaitedTooLong && r.wasQueued() && r.ticket.LastWait().Failure == nil
 }
 
 func causeOfWait(r *request) runlink.Cause {

@@ -25,12 +25,16 @@
 //	              WakeTimeout for the budgets' counts      that of checkRules
 //	ForRobots     those of the fetch's own ticket          that of the fetch
 //	              SiteWait for a failed fetch's next try   that of package robotsguard
-//	ForExit       WakeTimeout for a list or a new Pool     503, such as errPoolStarting
+//	ForExit       WakeTimeout for a list or a Pool's start 503, such as errPoolStarting
 //	              SiteWait during an outage                the exits' failure, marked ExitsDown
+//	              the longer of the two, if both apply     likewise
 //	ForTurn       SiteWait, which an outage restarts       429, turnTimedOut
 //	              hopelessWait for a longer pause          429 with Retry-After
+//	              shortPause with FailOnPause              likewise
 //	              TunnelWait in an open tunnel             none; the tunnel is closed
+//	              none for the spacing in AwaitSend
 //	ForRest       what is left of the limit of ForTurn     as for ForTurn
+//	              none for the pause in Gate.Delay
 //	ForIssuer     AttemptTimeout, and as much to fetch it  that of the next attempt's handshake
 //
 // # The end of a request

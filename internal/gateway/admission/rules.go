@@ -33,8 +33,8 @@ func (c *Controller) ExitRule(host string) *siterule.Rule {
 	return nil
 }
 
-// denial returns the refusal for a host that a rule denies, or nil.
-func (c *Controller) denial(host string) *proxyerr.Error {
+// denyRefusal returns the refusal for a host that a rule denies, or nil.
+func (c *Controller) denyRefusal(host string) *proxyerr.Error {
 	l := c.limits()
 	if !l.hasDeny {
 		return nil
@@ -53,7 +53,7 @@ func (c *Controller) denial(host string) *proxyerr.Error {
 
 // hostRefusal returns why a token may not reach a host, or nil.
 func (c *Controller) hostRefusal(grant *access.Grant, host string) *proxyerr.Error {
-	if refusal := c.denial(host); refusal != nil {
+	if refusal := c.denyRefusal(host); refusal != nil {
 		return refusal
 	}
 	if grant.AllowsSite(host) {
@@ -122,7 +122,7 @@ func (s *Site) Allows(exit *balancer.Candidate) bool {
 	return !s.isDenied() && s.controller.exitRefusal(s.host, exit) == nil
 }
 
-func (s *Site) isDenied() bool { return s.controller.denial(s.host) != nil }
+func (s *Site) isDenied() bool { return s.controller.denyRefusal(s.host) != nil }
 
 // IsSpent reports whether the budget of a token forbids more traffic.
 func (c *Controller) IsSpent(grant *access.Grant) bool {

@@ -15,34 +15,28 @@ const (
 	ForRobots
 	ForExit
 	ForTurn
-	ForRest   // the end of a pause of the exit that has been chosen
+	ForRest   // the end of a pause of its exits, or of the site of an open tunnel
 	ForIssuer // a certificate that the site has left out
 )
 
 // Wait is a wait of a request.
 type Wait struct {
 	For Reason
-	// Cause is why the request has no exit, or why its check against robots.txt has failed. It is nil for other reasons,
-	// and while nothing has gone wrong.
-	Cause *proxyerr.Error
-}
-
-// LackOfExit returns the Cause of a wait for an exit, and otherwise nil.
-func (w Wait) LackOfExit() *proxyerr.Error {
-	if w.For != ForExit {
-		return nil
-	}
-	return w.Cause
+	// Failure is the error that has ended a wait for robots.txt. It is nil for other reasons.
+	Failure *proxyerr.Error
+	// LackOfExit is why the request has no exit, if it is waiting for one or has waited in vain. It can go with any
+	// reason, because it lasts from one attempt to the next, and because the fetch of a robots.txt needs an exit too.
+	LackOfExit *proxyerr.Error
 }
 
 // waitRecord is a ticket's latest wait.
 type waitRecord struct {
-	reason atomic.Int32
-	cause  atomic.Pointer[proxyerr.Error]
+	reason  atomic.Int32
+	failure atomic.Pointer[proxyerr.Error]
 }
 
 func (w *waitRecord) begin(reason Reason) {
-	w.cause.Store(nil)
+	w.failure.Store(nil)
 	w.reason.Store(int32(reason))
 }
 
@@ -55,19 +49,17 @@ func (t *Ticket) BeginWait(reason Reason) {
 	}
 }
 
-// FailWait records the error that has ended the latest wait.
-func (t *Ticket) FailWait(err error) { t.latestWait.cause.Store(proxyerr.From(err)) }
+// FailWait records the error that has ended a wait for robots.txt.
+func (t *Ticket) FailWait(err error) { t.latestWait.failure.Store(proxyerr.From(err)) }
 
 // EndWait follows BeginWait.
 func (t *Ticket) EndWait() { t.conn.Run.EndWait(t) }
 
 // LastWait returns the wait that is under way, or else the latest one. It is safe for concurrent use.
-//
-// A lack of exits comes first. It lasts from one attempt to the next, and it can lie inside a wait for robots.txt,
-// whose fetch needs an exit too.
 func (t *Ticket) LastWait() Wait {
-	if lack := t.exitWait.cause.Load(); lack != nil {
-		return Wait{For: ForExit, Cause: lack}
+	return Wait{
+		For:        Reason(t.latestWait.reason.Load()),
+		Failure:    t.latestWait.failure.Load(),
+		LackOfExit: t.exitWait.cause.Load(),
 	}
-	return Wait{For: Reason(t.latestWait.reason.Load()), Cause: t.latestWait.cause.Load()}
 }

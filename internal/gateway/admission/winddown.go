@@ -35,4 +35,4 @@ func (t *Ticket) CutWait() {
 }
 
 // LackOfExit implements runport.Waiter.
-func (t *Ticket) LackOfExit() *proxyerr.Error { return t.LastWait().LackOfExit() }
+func (t *Ticket) LackOfExit() *proxyerr.Error { return t.LastWait().LackOfExit }

@@ -99,7 +99,7 @@ type Availability int
 
 // The states of a request's exits.
 const (
-	None       Availability = iota // no exit matches, or the site has banned all that do
+	None       Availability = iota // no exit matches, or all that do are banned or ruled out
 	AllEjected                     // Next would still return one of them
 	Working                        // at least one is not ejected
 )

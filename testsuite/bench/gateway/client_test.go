@@ -51,8 +51,9 @@ func TestOpenTunnels_FailsOnAnyBadResponse(t *testing.T) {
 type lateWriter struct{ net.Conn }
 
 func (c lateWriter) Write(p []byte) (int, error) {
-	defer time.Sleep(time.Second)
-	return c.Conn.Write(p)
+	n, err := c.Conn.Write(p)
+	<-time.After(time.Second)
+	return n, err
 }
 
 func TestOrderedConn_KeepsConnectionWhoseWriterIsLate(t *testing.T) {

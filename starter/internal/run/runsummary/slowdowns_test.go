@@ -23,7 +23,8 @@ func TestWarnings_AdviseOnEachCauseOfASlowdown(t *testing.T) {
 		return strings.Join(s.Warnings, "\n")
 	}
 	slowdowns := map[string]*v1.Slowdown{"slow.example": {SpacingSeconds: 4, ResponseSeconds: 8}}
-	require.Regexp(t, `^slow.example was slowed .* 8s to answer through the exits\n.*concurrency: 8.*$`, warnings(slowdowns))
+	require.Regexp(t, `^slow.example was slowed .* 8s to answer through the exits\n.*concurrency: 8.*$`,
+		warnings(slowdowns))
 	slowdowns["a.example"] = &v1.Slowdown{SpacingSeconds: 20, Status: 429}
 	require.Regexp(t, `unpause a.example".*\n.*concurrency: 8.*$`, warnings(slowdowns))
 }
