@@ -33,8 +33,9 @@ func startRun(t *testing.T, f *fleettest.Supervised) (_ *fleettest.Process, prox
 
 func newFolderForRuns(t *testing.T, from release) *fleettest.Supervised {
 	t.Helper()
-	f := fleettest.NewSupervised(t)
-	f.InstallRelease(from.build(t))
+	programs := from.build(t)
+	f := &fleettest.Supervised{Folder: fleettest.NewFolderOf(t, programs, "--provider", "local")}
+	f.InstallRelease(programs)
 	f.Edit("providers.yaml", "type: local", "type: local\n    maxInstances: 2")
 	return f
 }
