@@ -165,7 +165,8 @@ func (d *dispatcher) tryExits(
 	}
 }
 
-// recordCancel is recordFailure for an attempt whose client has left, after waiting so long for it.
+// recordCancel records an attempt whose client has left. If the client has waited long for a response, the exit or the
+// site may be hanging.
 func (d *dispatcher) recordCancel(
 	r *request, selection *balancer.Selection, failure *proxyerr.Error, waited time.Duration,
 ) {

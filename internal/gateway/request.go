@@ -146,11 +146,11 @@ func (r *request) explainCancel(e *proxyerr.Error) *proxyerr.Error {
 	switch {
 	case wait.LackOfExit != nil:
 		explained.Details += " for an exit: " + wait.LackOfExit.Phrase()
-	case wait.Failure == nil:
+	case wait.RobotsFailure == nil:
 		explained.Details += " to be sent"
-	case wait.Failure.Unreached != "": // the request itself would have waited in the same way as its robots.txt
-		explained.Details += ", because " + wait.Failure.Phrase()
-		explained.Unreached = wait.Failure.Unreached
+	case wait.RobotsFailure.Unreached != "": // the request would have failed like its robots.txt
+		explained.Details += ", because " + wait.RobotsFailure.Phrase()
+		explained.Unreached = wait.RobotsFailure.Unreached
 	default:
 		explained.Details += " " + plaintext.WaitedForRobots
 	}

@@ -9,7 +9,7 @@ type failedAttempt struct {
 	failure     *proxyerr.Error
 	isCommitted bool // see request.committed
 	mayRetry    bool // the request has an attempt left
-	hasUntried  bool // and its group has an exit that it has not tried
+	hasUntried  bool // the request may use an exit that it has not tried
 }
 
 // nextStep is what follows a failedAttempt.

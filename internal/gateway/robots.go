@@ -65,7 +65,7 @@ func (r *request) checkRobots(ctx context.Context, check robotsCheck) error {
 		r.recheckRobots = check
 	}
 	if err != nil {
-		r.ticket.FailWait(err)
+		r.ticket.NoteRobotsFailure(err)
 	}
 	return err
 }

@@ -251,7 +251,7 @@ func (rec *recorder) wasLostToOutage(r *request, e *proxyerr.Error) bool {
 // request that was waiting for a robots.txt does not count, because the site has caused that wait.
 func (r *request) wasGivenUp(e *proxyerr.Error) bool {
 	hasWaitedTooLong := e.Result == proxyerr.ResultCanceled || e.Result == proxyerr.ResultLimited
-	return hasWaitedTooLong && r.wasQueued() && r.ticket.LastWait().Failure == nil
+	return hasWaitedTooLong && r.wasQueued() && r.ticket.LastWait().RobotsFailure == nil
 }
 
 func causeOfWait(r *request) runlink.Cause {

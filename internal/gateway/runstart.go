@@ -122,10 +122,10 @@ func (s *runStart) awaitFirst(ctx context.Context) error {
 		if search.found {
 			return nil
 		}
-		hasUntried := s.selection.HasWorkingExit()
+		hasWorkingExit := s.selection.HasWorkingExit()
 		isLoading := s.selection.Loading() != nil
 		willReplace := s.isMakingRoom() || len(s.failovers) > 0
-		if hasUntried || isLoading || s.outlook.Expected || s.selection.HasStartingProxy() || willReplace {
+		if hasWorkingExit || isLoading || s.outlook.Expected || s.selection.HasStartingProxy() || willReplace {
 			lastExpected = time.Now()
 		}
 		if time.Since(lastExpected) >= hopelessAfter {

@@ -11,7 +11,7 @@ type Reason int32
 
 // The reasons, in the order in which a request meets them.
 const (
-	ForAdmission Reason = iota // a slot and a place
+	ForAdmission Reason = iota // room within the limits on connections and streams
 	ForRobots
 	ForExit
 	ForTurn
@@ -19,11 +19,11 @@ const (
 	ForIssuer // a certificate that the site has left out
 )
 
-// Wait is a wait of a request.
+// Wait is what a request is waiting for, or has last waited for.
 type Wait struct {
 	For Reason
-	// Failure is the error that has ended a wait for robots.txt. It is nil for other reasons.
-	Failure *proxyerr.Error
+	// RobotsFailure is the error that has ended a wait for robots.txt. It is nil for other reasons.
+	RobotsFailure *proxyerr.Error
 	// LackOfExit is why the request has no exit, if it is waiting for one or has waited in vain. It can go with any
 	// reason, because it lasts from one attempt to the next, and because the fetch of a robots.txt needs an exit too.
 	LackOfExit *proxyerr.Error
@@ -31,12 +31,12 @@ type Wait struct {
 
 // waitRecord is a ticket's latest wait.
 type waitRecord struct {
-	reason  atomic.Int32
-	failure atomic.Pointer[proxyerr.Error]
+	reason        atomic.Int32
+	robotsFailure atomic.Pointer[proxyerr.Error]
 }
 
 func (w *waitRecord) begin(reason Reason) {
-	w.failure.Store(nil)
+	w.robotsFailure.Store(nil)
 	w.reason.Store(int32(reason))
 }
 
@@ -49,8 +49,10 @@ func (t *Ticket) BeginWait(reason Reason) {
 	}
 }
 
-// FailWait records the error that has ended a wait for robots.txt.
-func (t *Ticket) FailWait(err error) { t.latestWait.failure.Store(proxyerr.From(err)) }
+// NoteRobotsFailure records the error that has ended a wait for robots.txt.
+func (t *Ticket) NoteRobotsFailure(err error) {
+	t.latestWait.robotsFailure.Store(proxyerr.From(err))
+}
 
 // EndWait follows BeginWait.
 func (t *Ticket) EndWait() { t.conn.Run.EndWait(t) }
@@ -58,8 +60,8 @@ func (t *Ticket) EndWait() { t.conn.Run.EndWait(t) }
 // LastWait returns the wait that is under way, or else the latest one. It is safe for concurrent use.
 func (t *Ticket) LastWait() Wait {
 	return Wait{
-		For:        Reason(t.latestWait.reason.Load()),
-		Failure:    t.latestWait.failure.Load(),
-		LackOfExit: t.exitWait.cause.Load(),
+		For:           Reason(t.latestWait.reason.Load()),
+		RobotsFailure: t.latestWait.robotsFailure.Load(),
+		LackOfExit:    t.exitWait.cause.Load(),
 	}
 }

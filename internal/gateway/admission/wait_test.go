@@ -33,8 +33,8 @@ func TestLastWait_IsNotHiddenByAnEarlierLackOfExits(t *testing.T) {
 
 		unreadable := proxyerr.TooManyRequests("robots.txt cannot be fetched")
 		c.BeginWait(ForRobots)
-		c.FailWait(unreadable)
-		require.Equal(t, Wait{For: ForRobots, Failure: unreadable, LackOfExit: lack}, c.LastWait())
+		c.NoteRobotsFailure(unreadable)
+		require.Equal(t, Wait{For: ForRobots, RobotsFailure: unreadable, LackOfExit: lack}, c.LastWait())
 
 		c.BeginWait(ForTurn)
 		require.Equal(t, Wait{For: ForTurn, LackOfExit: lack}, c.LastWait())

@@ -171,7 +171,7 @@ func (s *search) refuse(r RateLimit, served int) {
 		s.series = series{servedBefore: served, began: r.At}
 		s.record.add(served, r.At)
 	}
-	// A relayed rate-limit response may be of requests that nobody has counted.
+	// If another process has relayed r, the requests that the site served before it may be missing from the count.
 	isCountKnown := served > 0 && r.isOfOwnTraffic
 	if isCountKnown {
 		s.errors.add(served)
