@@ -3,6 +3,7 @@ package gateway
 import (
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"slices"
@@ -361,6 +362,39 @@ func TestResponseTime_IsNotToldIfItCostsTheCrawlLittle(t *testing.T) {
 			}
 			require.Equal(t, v1.RateSourceResponseTime, l.siteView().RateLimitSource)
 			require.Empty(t, l.problemsOfKind(v1.ProblemSiteSlowed), path)
+		})
+	}
+}
+
+func TestResponseTime_ThatComesAndGoesIsToldToARunIfItIsFrequent(t *testing.T) {
+	t.Parallel()
+	for slowShare, isTold := range map[float64]bool{0.5: true, 0.1: false} {
+		simulate(t, func(t *testing.T, l *lab) {
+			startWithTimedSite(l, `[{match: "*", rate: 10}]`)
+			port := new(runport.Port)
+			go l.NoteSlowdowns(t.Context(), port)
+
+			random := rand.New(rand.NewPCG(1, 2))
+			paths := make(chan string)
+			var clients sync.WaitGroup
+			for range 50 {
+				clients.Go(func() {
+					for path := range paths {
+						l.get(path, "")
+					}
+				})
+			}
+			for i := range 2500 {
+				took := time.Duration(i) * time.Microsecond // each path is new
+				if random.Float64() < slowShare {
+					took += 6 * time.Second
+				}
+				paths <- fmt.Sprintf("/%dus", took.Microseconds())
+			}
+			close(paths)
+			clients.Wait()
+
+			require.Equal(t, isTold, port.Take().Slowdowns[site] != nil, "with a share of %v slow", slowShare)
 		})
 	}
 }

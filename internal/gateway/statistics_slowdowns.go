@@ -25,6 +25,8 @@ const (
 	// A site that is slow to answer stays so, and the crawl's owner may have to act. It is therefore shown sooner.
 	slowSiteAge    = time.Minute
 	slowSiteFactor = 1.25
+	// For a run, the slowSiteAge may be spread over so long.
+	slowSiteWindow = 5 * time.Minute
 	// unlimitedSpacing stands in for the usual spacing of a site that has no limit.
 	unlimitedSpacing = 100 * time.Millisecond
 
@@ -35,15 +37,26 @@ const (
 // answer, it has the slower one.
 func (g *Gateway) slowedSites(grant *access.Grant) map[string]*v1.Slowdown {
 	slowed := g.slowedByRateLimits(grant)
+	for name, s := range g.slowedByResponseTime(grant) {
+		if time.Since(s.Since) < slowSiteAge {
+			continue
+		}
+		if other := slowed[name]; other == nil || s.SpacingSeconds > other.SpacingSeconds {
+			slowed[name] = s
+		}
+	}
+	return slowed
+}
+
+// slowedByResponseTime includes the slowdowns that have only just begun.
+func (g *Gateway) slowedByResponseTime(grant *access.Grant) map[string]*v1.Slowdown {
+	slowed := map[string]*v1.Slowdown{}
 	for name, s := range g.admission.SlowSites() {
 		site, valid := g.admission.ParseSite(name)
-		if !valid || !grant.SeesSite(name) || time.Since(s.Since) < slowSiteAge {
+		if !valid || !grant.SeesSite(name) {
 			continue
 		}
 		spacing := s.Spacing.Seconds()
-		if other := slowed[name]; other != nil && other.SpacingSeconds >= spacing {
-			continue
-		}
 		if usual := g.usualSeconds(site, grant, s.Usual); spacing > slowSiteFactor*usual {
 			slowed[name] = &v1.Slowdown{
 				SpacingSeconds: spacing, UsualSpacingSeconds: usual, Since: s.Since.UTC(),
@@ -135,9 +148,38 @@ func (g *Gateway) describeSlowdowns(grant *access.Grant) (lines []string) {
 // NoteSlowdowns passes the lasting slowdowns to a run until ctx is done. One look at the end would miss a slowdown that
 // has taken most of the night, and then worn off.
 func (g *Gateway) NoteSlowdowns(ctx context.Context, port *runport.Port) {
+	checks := slowChecks{}
 	timing.Every(ctx, slowdownCheckInterval, func() {
-		if grant, err := g.GrantOfRun(port); err == nil {
-			port.NoteSlowdowns(g.slowedSites(grant))
+		grant, err := g.GrantOfRun(port)
+		if err != nil {
+			return
 		}
+		port.NoteSlowdowns(g.slowedSites(grant))
+		port.NoteSlowdowns(checks.add(g.slowedByResponseTime(grant), time.Now()))
 	})
+}
+
+// slowChecks has the times within slowSiteWindow at which each site was found slow to answer.
+//
+// At a site with both quick and slow pages, the slowdown ends and begins again every few seconds. It never reaches
+// slowSiteAge, although it can cost the crawl a third of its rate all night.
+type slowChecks map[string][]time.Time
+
+// add records a check, and returns those of its slowdowns whose sites have been slow for more than slowSiteAge in all.
+func (c slowChecks) add(slowed map[string]*v1.Slowdown, now time.Time) (frequent map[string]*v1.Slowdown) {
+	for site, times := range c {
+		c[site] = slices.DeleteFunc(times, func(at time.Time) bool { return now.Sub(at) >= slowSiteWindow })
+		if len(c[site]) == 0 {
+			delete(c, site)
+		}
+	}
+
+	frequent = map[string]*v1.Slowdown{}
+	for site, slowdown := range slowed {
+		c[site] = append(c[site], now)
+		if time.Duration(len(c[site]))*slowdownCheckInterval > slowSiteAge {
+			frequent[site] = slowdown
+		}
+	}
+	return frequent
 }

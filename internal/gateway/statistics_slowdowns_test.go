@@ -117,3 +117,27 @@ func TestSlowdown_IsHiddenFromATokenForOtherSites(t *testing.T) {
 		require.Empty(t, l.describeSlowdowns(l.opts.Tokens.Named("other")))
 	})
 }
+
+func TestSlowChecks_ReturnASiteThatWasSlowForOverOneMinuteInFive(t *testing.T) {
+	t.Parallel()
+	const checksPerHour = int(time.Hour / slowdownCheckInterval)
+	for oneIn, want := range map[int]bool{1: true, 4: true, 5: false, 20: false} {
+		checks := slowChecks{}
+		now := time.Now()
+		isReturned := false
+		for i := range checksPerHour {
+			slowed := map[string]*v1.Slowdown{}
+			if i%oneIn == 0 {
+				slowed[site] = new(v1.Slowdown)
+			}
+			now = now.Add(slowdownCheckInterval)
+			if checks.add(slowed, now)[site] != nil {
+				isReturned = true
+			}
+		}
+		require.Equal(t, want, isReturned, "slow at one check in %d", oneIn)
+
+		checks.add(nil, now.Add(slowSiteWindow))
+		require.Empty(t, checks)
+	}
+}
