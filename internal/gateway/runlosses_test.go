@@ -172,6 +172,40 @@ func TestRun_SaysForWhatARequestWasWaitingWhenItWasGivenUp(t *testing.T) {
 	}
 }
 
+func TestRun_DoesNotBlameExitsThatHaveReturned(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		robotsTakes time.Duration
+		want        runlink.Cause
+	}{
+		"a slow robots.txt": {robotsTakes: 20 * time.Second, want: runlink.LostToError},
+		"the turn after it": {want: runlink.LostToRate},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulateRobots(t, func(t *testing.T, l *robotsLab) {
+				l.opts.Limits.SiteWait = longSiteWait
+				l.useSites(`[{match: "*", rate: 0.05, robots: obey}]`)
+				l.serveFile(func(http.ResponseWriter, *http.Request) { <-time.After(row.robotsTakes) })
+				exit := l.exits("a")[0]
+				l.start(exit)
+				end := l.attach(new(runport.Port))
+
+				l.setReachable(exit, false)
+				c := l.client()
+				c.send(plainRequest("GET", site, "/"))
+				advance(10 * time.Second)
+				l.setReachable(exit, true)
+				advance(resumeTime)
+				require.Len(t, l.fetches(), 1)
+
+				require.NoError(t, c.Close())
+				advance(2 * time.Second)
+				require.Equal(t, []runlink.Loss{{Cause: row.want, Count: 1}}, end().Hosts[site].Losses)
+			})
+		})
+	}
+}
+
 func TestRun_DoesNotMissAnImageThatTheBrowserHasSoonDropped(t *testing.T) {
 	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
