@@ -41,7 +41,7 @@ func (d *dispatcher) failover(
 			return err
 		}
 		if r.recheckRobots != nil { // the exits to which it has limited r may be gone
-			if err := r.checkRobots(ctx, r.recheckRobots); err != nil {
+			if err := d.checkRobots(ctx, r, r.recheckRobots); err != nil {
 				return err
 			}
 		}

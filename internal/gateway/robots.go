@@ -24,7 +24,7 @@ func (d *dispatcher) checkRobotsPage(r *request, req *http.Request) error {
 		check.Fetcher = &robotsFetcher{dispatcher: d, waiting: r, stay: r.ticket.Stay(), clientVersion: req.ProtoMajor}
 	}
 	defer r.ticket.EndWait()
-	return r.checkRobots(req.Context(), func(ctx context.Context) (robotsguard.Pass, error) {
+	return d.checkRobots(req.Context(), r, func(ctx context.Context) (robotsguard.Pass, error) {
 		return d.robots.CheckPage(ctx, check, relay.PathAndQuery(req))
 	})
 }
@@ -35,7 +35,7 @@ func (d *dispatcher) checkRobotsTunnel(ctx context.Context, r *request) error {
 		return nil
 	}
 	defer r.ticket.EndWait()
-	return r.checkRobots(ctx, func(ctx context.Context) (robotsguard.Pass, error) {
+	return d.checkRobots(ctx, r, func(ctx context.Context) (robotsguard.Pass, error) {
 		return d.robots.CheckTunnel(ctx, d.robotsRequest(r))
 	})
 }
@@ -46,7 +46,7 @@ type robotsCheck func(context.Context) (robotsguard.Pass, error)
 // hold up the clients that need the same file and have other exits.
 //
 // It leaves the ticket's wait open, because the check of a request that starts over is part of a longer one.
-func (r *request) checkRobots(ctx context.Context, check robotsCheck) error {
+func (d *dispatcher) checkRobots(ctx context.Context, r *request, check robotsCheck) error {
 	var err error
 	for {
 		r.ticket.BeginWait(admission.ForRobots)
@@ -65,9 +65,21 @@ func (r *request) checkRobots(ctx context.Context, check robotsCheck) error {
 		r.recheckRobots = check
 	}
 	if err != nil {
-		r.ticket.NoteRobotsFailure(err)
+		d.noteRobotsFailure(r, proxyerr.From(err))
 	}
 	return err
+}
+
+// noteRobotsFailure records why r's check has failed. A pause holds back the fetch of the file like any other request.
+// The pause is then the reason of r's wait, as it would be if the gateway had the file.
+func (d *dispatcher) noteRobotsFailure(r *request, failure *proxyerr.Error) {
+	fetcher := &robotsFetcher{dispatcher: d, waiting: r}
+	hasLeftInPause := failure.Result == proxyerr.ResultCanceled && fetcher.isPaused()
+	if failure.Paused || hasLeftInPause {
+		r.ticket.NoteRest()
+		return
+	}
+	r.ticket.NoteRobotsFailure(failure)
 }
 
 // robotsAllowOwnPage reports whether the gateway itself may request a page of r's origin through an exit.

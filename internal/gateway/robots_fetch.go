@@ -114,6 +114,13 @@ func (f *robotsFetcher) CanUse(exits robots.Exits) bool {
 	return f.hasWorkingExit(exits.Has)
 }
 
+// isPaused reports whether the client has working exits, and the site has paused all of them.
+func (f *robotsFetcher) isPaused() bool {
+	paused := func(exitID string) bool { return f.waiting.site.Paused(exitID) > 0 }
+	free := func(exitID string) bool { return !paused(exitID) }
+	return f.hasWorkingExit(paused) && !f.hasWorkingExit(free)
+}
+
 func (f *robotsFetcher) hasWorkingExit(among func(exitID string) bool) bool {
 	selection := f.clientSelection()
 	selection.Only = among

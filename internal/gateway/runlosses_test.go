@@ -172,6 +172,34 @@ func TestRun_SaysForWhatARequestWasWaitingWhenItWasGivenUp(t *testing.T) {
 	}
 }
 
+func TestRun_BlamesAPauseThatHoldsBackTheFetchOfRobots(t *testing.T) {
+	t.Parallel()
+	for _, backoff := range []string{"site", "exit"} {
+		for _, clientWaits := range []time.Duration{2 * time.Second, 3 * time.Minute} { // less and more than siteWait
+			t.Run(fmt.Sprint(backoff, " ", clientWaits), func(t *testing.T) {
+				simulateRobots(t, func(t *testing.T, l *robotsLab) {
+					l.useSites(`[{match: "*", rate: 1, robots: obey, backoff: ` + backoff + `}]`)
+					l.serveFile(func(w http.ResponseWriter, _ *http.Request) {
+						w.Header().Set("Retry-After", "600")
+						w.WriteHeader(http.StatusTooManyRequests)
+					})
+					l.start(l.exits("a")...)
+					l.get("/robots.txt", "") // the client's own request leaves the gateway without a copy
+					end := l.attach(new(runport.Port))
+
+					c := l.client()
+					c.send(plainRequest("GET", site, "/"))
+					advance(clientWaits)
+					require.NoError(t, c.Close())
+					advance(2 * time.Second)
+					require.Len(t, l.fetches(), 1)
+					require.Equal(t, []runlink.Loss{{Cause: runlink.LostToPause, Count: 1}}, end().Hosts[site].Losses)
+				})
+			})
+		}
+	}
+}
+
 func TestRun_DoesNotBlameExitsThatHaveReturned(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {

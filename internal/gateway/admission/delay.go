@@ -32,7 +32,7 @@ func (t *Ticket) Obstacle() Obstacle {
 	}
 	isSlowedDown := pacer.Spacing(site.Name, "") > max(spacingOfRate(limits), limits.Delay, slowSpacing)
 	switch {
-	case pacer.Paused(site.Name, "") > 0, isSlowedDown, t.metRestingExit:
+	case pacer.Paused(site.Name, "") > 0, isSlowedDown, t.hasRested:
 		return ByPause
 	case slowSpacing > limits.Delay:
 		return ByResponseTime

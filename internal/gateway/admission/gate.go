@@ -62,7 +62,7 @@ func (g *Gate) NoteClosed() { g.endResponse(time.Now()) }
 
 func (g *Gate) endResponse(at time.Time) { g.measured.Swap(nil).NoteResponseEnd(at) }
 
-func (g *Gate) paused() time.Duration { return g.ticket.request.Site.paused(g.ticket.Exit().ExitID) }
+func (g *Gate) paused() time.Duration { return g.ticket.request.Site.Paused(g.ticket.Exit().ExitID) }
 
 // Delay returns what remains of a pause. It cancels the tunnel if its client has left during one, or has asked not
 // to wait.

@@ -205,8 +205,8 @@ func (s *Site) notePause(exit string, left, length time.Duration) {
 	}
 }
 
-// paused returns what remains of the pause that applies to requests through an exit.
-func (s *Site) paused(exitID string) time.Duration {
+// Paused returns what remains of the pause that applies to requests through an exit.
+func (s *Site) Paused(exitID string) time.Duration {
 	s = s.Current()
 	pacer := s.controller.pacer
 	left := pacer.Paused(s.Name, "")

@@ -35,7 +35,7 @@ func TestPause_CountsOnceThoughItIsReportedTwice(t *testing.T) {
 func TestPause_HoldsForAllDomainsThatARuleJoins(t *testing.T) {
 	simulate(t, `[{match: "*", rate: 2}, {match: github.io, rate: 1}]`, func(t *testing.T, f *fixture) {
 		f.pause("a.github.io")
-		assert.Equal(t, time.Minute, f.Site("b.github.io", "b.github.io").paused(exitID))
+		assert.Equal(t, time.Minute, f.Site("b.github.io", "b.github.io").Paused(exitID))
 	})
 }
 

@@ -67,8 +67,8 @@ type Ticket struct {
 	// failOnPause is Request.FailOnPause, except from a tunnel's opening until its first request has gone. Inside a
 	// tunnel, failing means closing it, and HTTP clients repeat a request after that only on a used connection.
 	failOnPause bool
-	// metRestingExit is set once the request has waited for the pause of an exit.
-	metRestingExit bool
+	// hasRested is set once the request has waited ForRest.
+	hasRested bool
 	// outlivesClient is set by NewOwnTicket.
 	outlivesClient bool
 }

@@ -181,7 +181,7 @@ func (t *Ticket) AwaitSend(ctx context.Context) (held time.Duration, _ error) {
 			return 0, err
 		}
 	}
-	if t.request.Site.paused(t.Exit().ExitID) > 0 {
+	if t.request.Site.Paused(t.Exit().ExitID) > 0 {
 		t.NotSent()
 		return held, ErrPausedMeanwhile
 	}
@@ -202,8 +202,7 @@ func (t *Ticket) endTurn() {
 // awaitRest waits for a rest to end, or for as long as wait allows. Past that, it fails with what remains.
 // unpaused must have been obtained before rest, or a pause that is lifted in between would be waited out.
 func (t *Ticket) awaitRest(ctx context.Context, rest time.Duration, wait patience, unpaused <-chan struct{}) error {
-	t.latestWait.begin(ForRest)
-	t.metRestingExit = true
+	t.NoteRest()
 	left := time.Until(wait.deadline)
 	if rest > left && !wait.giveUpAt.IsZero() {
 		left = min(left, time.Until(wait.giveUpAt))

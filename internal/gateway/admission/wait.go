@@ -15,7 +15,7 @@ const (
 	ForRobots
 	ForExit
 	ForTurn
-	ForRest   // the end of a pause of its exits, or of the site of an open tunnel
+	ForRest   // the end of a pause, outside the queue for turns
 	ForIssuer // a certificate that the site has left out
 )
 
@@ -52,6 +52,12 @@ func (t *Ticket) BeginWait(reason Reason) {
 // NoteRobotsFailure records the error that has ended a wait for robots.txt.
 func (t *Ticket) NoteRobotsFailure(err error) {
 	t.latestWait.robotsFailure.Store(proxyerr.From(err))
+}
+
+// NoteRest makes ForRest the reason of the latest wait.
+func (t *Ticket) NoteRest() {
+	t.latestWait.begin(ForRest)
+	t.hasRested = true
 }
 
 // EndWait follows BeginWait.
