@@ -135,14 +135,17 @@ func KeyOf(p v1.FleetProblem) string {
 }
 
 // MayHide reports whether an earlier problem may be missing from a list only because the list has current. A Pool
-// without a ready member is described by its best known cause, an invalid file shows no other edit, and of many sites,
-// only the worst are named.
+// without a ready member is described by its best known cause, an ejected exit is left out once its proxy has a problem
+// of its own, an invalid file shows no other edit, and of many sites, only the worst are named.
 func MayHide(current, earlier v1.FleetProblem) bool {
 	isDown := current.Severity == v1.SeverityCritical || IsProgress(current)
 	wasDown := earlier.Severity == v1.SeverityCritical
-	poolIsStillDown := isDown && wasDown && current.Pool != "" && current.Pool == earlier.Pool
+	hasPoolDown := isDown && wasDown && current.Pool != ""
+	poolIsStillDown := hasPoolDown && current.Pool == earlier.Pool
+	wasEjectedProxy := earlier.Kind == v1.ProblemExitFailing && earlier.Proxy != ""
+	exitIsStillDown := wasEjectedProxy && (hasPoolDown || current.Proxy == earlier.Proxy)
 	fileIsInvalid := current.Key == FileKey(fileBehind(earlier))
-	return poolIsStillDown || fileIsInvalid || current.Key == Key(earlier.Kind, moreSites)
+	return poolIsStillDown || exitIsStillDown || fileIsInvalid || current.Key == Key(earlier.Kind, moreSites)
 }
 
 // fileBehind returns the file that must be valid for p to be found, or "".

@@ -34,6 +34,8 @@ func TestTracker_AnnouncesWhatLastsOnceAndItsEnd(t *testing.T) {
 		't': {Kind: v1.ProblemInvalidEdit, Key: "InvalidEdit/tokens", Summary: "tokens.yaml"},
 		'g': {Kind: v1.ProblemPoolStarting, Pool: "default/shop", Summary: "is starting"},
 		'l': {Kind: v1.ProblemLeftInFleet, Summary: "is left"},
+		'e': {Kind: v1.ProblemExitFailing, Proxy: "default/shop-m", Summary: "is ejected"},
+		'E': {Severity: v1.SeverityCritical, Kind: v1.ProblemExitFailing, Proxy: "default/shop-m", Summary: "are ejected"},
 	}
 	// Each word is the problems of one minute. "-" has none, and "?" is an incomplete list.
 	for minutes, want := range map[string]string{
@@ -50,6 +52,10 @@ func TestTracker_AnnouncesWhatLastsOnceAndItsEnd(t *testing.T) {
 		"C C C a a a":       "2 +has 0 of 9 ready",
 		"Ca Ca Ca - -":      "2 +has 0 of 9 ready; 4 -has 0 of 9 ready",
 		"C C C S S S - -":   "2 +has 0 of 9 ready; 5 +is stalled; 7 -has 0 of 9 ready; 7 -is stalled",
+		"E E E C C - -":     "2 +are ejected; 6 -are ejected",
+		"E E E a a":         "2 +are ejected; 4 -are ejected",
+		"e e e m m - -":     "2 +is ejected; 6 -is ejected",
+		"e e e n n":         "2 +is ejected; 4 -is ejected",
 		"x x x * * x":       "2 +x is paused",
 		"l l l p p l":       "2 +is left",
 		"pt pt pt t t - -":  "2 +pool.yaml; 2 +tokens.yaml; 4 -pool.yaml; 6 -tokens.yaml",
