@@ -178,3 +178,23 @@ func TestInit_GivesTheTimerToAPoolThatNamesItsProviderInTheSpread(t *testing.T) 
 	require.Zero(t, code, errOut)
 	require.Contains(t, out, "powers off")
 }
+
+func TestInit_GivesTheTimerToAPoolIfAnyOfItsProvidersNeedsIt(t *testing.T) {
+	t.Chdir(t.TempDir())
+	_, errOut, code := runLine(t, nil, initHetzner)
+	require.Zero(t, code, errOut)
+	pool, err := os.ReadFile("pool.yaml")
+	require.NoError(t, err)
+	const spread = "  spread: [{provider: hetzner}, {provider: gcp, standby: true}]\n"
+	addSpread := strings.NewReplacer("provider: hetzner", "", "\nspec:\n", "\nspec:\n"+spread)
+	require.NoError(t, os.WriteFile("pool.yaml", []byte(addSpread.Replace(string(pool))), 0o600))
+	providers, err := os.ReadFile("providers.yaml")
+	require.NoError(t, err)
+	providers = append(providers, "  - {name: gcp, type: gcp, gcp: {project: crawler-project, zones: [us-central1-a]}}\n"...)
+	require.NoError(t, os.WriteFile("providers.yaml", providers, 0o600))
+	require.NoError(t, os.RemoveAll("secrets"))
+
+	out, errOut, code := runLine(t, nil, "init")
+	require.Zero(t, code, errOut)
+	require.Contains(t, out, "powers off")
+}

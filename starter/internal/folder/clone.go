@@ -138,17 +138,27 @@ func (c *Clone) plan(e manifest.Entry) error {
 	if !c.lacks(cloudInit) {
 		return nil
 	}
-	provider := spec.Provider
-	if e.Pool != nil {
-		provider = e.Pool.Spec.Entries()[0].Provider
+	return c.planSquid(spec, c.needsPowerOffTimer(e))
+}
+
+// needsPowerOffTimer reports whether any provider of an object bills less for a VM that is off. All providers of a
+// Pool get the same cloud-init.
+func (c *Clone) needsPowerOffTimer(e manifest.Entry) bool {
+	if e.Pool == nil {
+		return powerOffSavesMoney(c.Types[SpecOf(e).Provider])
 	}
-	return c.planSquid(spec, c.Types[provider])
+	for _, entry := range e.Pool.Spec.Entries() {
+		if powerOffSavesMoney(c.Types[entry.Provider]) {
+			return true
+		}
+	}
+	return false
 }
 
 // isNew reports whether a secret is in use and missing, even if it is planned already.
 func (c *Clone) isNew(ref *v1.SecretRef) bool { return ref != nil && IsMissing(c.Secrets, *ref) }
 
-func (c *Clone) planSquid(spec v1.ProxySpec, providerType string) error {
+func (c *Clone) planSquid(spec v1.ProxySpec, withTimer bool) error {
 	login, isPlanned := c.plannedText(*spec.AuthRef)
 	if !isPlanned {
 		user, password, err := c.Secrets.Login(*spec.AuthRef)
@@ -159,7 +169,7 @@ func (c *Clone) planSquid(spec v1.ProxySpec, providerType string) error {
 	}
 	login = strings.TrimSpace(login)
 
-	text, err := squidCloudInit(providerType, login)
+	text, err := squidCloudInit(login, withTimer)
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ func squidSecrets(providerType, login string) ([]File, error) {
 		return nil, err
 	}
 
-	cloudInit, err := squidCloudInit(providerType, login)
+	cloudInit, err := squidCloudInit(login, powerOffSavesMoney(providerType))
 	if err != nil {
 		return nil, err
 	}
@@ -28,10 +28,10 @@ func squidSecrets(providerType, login string) ([]File, error) {
 	}, err
 }
 
-// squidCloudInit returns the cloud-init of a proxy without TLS. It has the power-off timer where that saves money.
-func squidCloudInit(providerType, login string) (string, error) {
+// squidCloudInit returns the cloud-init of a proxy without TLS.
+func squidCloudInit(login string, withTimer bool) (string, error) {
 	sample := samples.CloudInit(login)
-	if !powerOffSavesMoney(providerType) {
+	if !withTimer {
 		return sample, nil
 	}
 	return withPowerOffTimer(sample)
