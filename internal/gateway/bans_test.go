@@ -112,7 +112,9 @@ func TestRetryBanned_PassesOnARefusalThatCannotBeRepeated(t *testing.T) {
 		require.Empty(t, b.received())
 		l.setReachable(b, false)
 		for range 2 { // the other exit is down, whichever is tried first
+			start := time.Now()
 			got := l.get("/", "")
+			require.Zero(t, time.Since(start), "the request does not wait for the other exit to return")
 			require.Equal(t, http.StatusForbidden, got.status)
 			require.Contains(t, got.header.Get("Proxy-Status"), `next-hop="default/a"`)
 		}

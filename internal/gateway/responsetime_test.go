@@ -352,6 +352,19 @@ func TestResponseTime_IsToldUntilTheRuleHasAConcurrency(t *testing.T) {
 	})
 }
 
+func TestResponseTime_IsToldOnlyToTokensThatSeeTheSite(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		startWithTimedSite(l, rateOfOne)
+		l.getEach("/8s", "/8s", "/8s")
+		l.getAtOnce(4, "/8s")
+
+		l.useTokens("all: scopes: [gateway]", "other: scopes: [gateway], sites: [other.invalid]")
+		require.Contains(t, l.slowedByResponseTime(l.opts.Tokens.Named("all")), site)
+		require.Empty(t, l.slowedByResponseTime(l.opts.Tokens.Named("other")))
+	})
+}
+
 func TestResponseTime_IsNotToldIfItCostsTheCrawlLittle(t *testing.T) {
 	t.Parallel()
 	for path, atOnce := range map[string]int{"/8s": 1, "/2.4s": 8} {

@@ -190,7 +190,8 @@ func TestInit_GivesTheTimerToAPoolIfAnyOfItsProvidersNeedsIt(t *testing.T) {
 	require.NoError(t, os.WriteFile("pool.yaml", []byte(addSpread.Replace(string(pool))), 0o600))
 	providers, err := os.ReadFile("providers.yaml")
 	require.NoError(t, err)
-	providers = append(providers, "  - {name: gcp, type: gcp, gcp: {project: crawler-project, zones: [us-central1-a]}}\n"...)
+	const gcp = "  - {name: gcp, type: gcp, gcp: {project: crawler-project, zones: [us-central1-a]}}\n"
+	providers = append(providers, gcp...)
 	require.NoError(t, os.WriteFile("providers.yaml", providers, 0o600))
 	require.NoError(t, os.RemoveAll("secrets"))
 
