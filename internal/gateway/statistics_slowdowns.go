@@ -25,7 +25,7 @@ const (
 	// A site that is slow to answer stays so, and the crawl's owner may have to act. It is therefore shown sooner.
 	slowSiteAge    = time.Minute
 	slowSiteFactor = 1.25
-	// For a run, the slowSiteAge may be spread over so long.
+	// A run is also told of a site whose short slowdowns add up to slowSiteAge within slowSiteWindow.
 	slowSiteWindow = 5 * time.Minute
 	// unlimitedSpacing stands in for the usual spacing of a site that has no limit.
 	unlimitedSpacing = 100 * time.Millisecond
@@ -48,7 +48,7 @@ func (g *Gateway) slowedSites(grant *access.Grant) map[string]*v1.Slowdown {
 	return slowed
 }
 
-// slowedByResponseTime includes the slowdowns that have only just begun.
+// slowedByResponseTime returns the sites that are slow to answer, even if they have only just become so.
 func (g *Gateway) slowedByResponseTime(grant *access.Grant) map[string]*v1.Slowdown {
 	slowed := map[string]*v1.Slowdown{}
 	for name, s := range g.admission.SlowSites() {
@@ -162,7 +162,7 @@ func (g *Gateway) NoteSlowdowns(ctx context.Context, port *runport.Port) {
 // slowChecks has the times within slowSiteWindow at which each site was found slow to answer.
 //
 // At a site with both quick and slow pages, the slowdown ends and begins again every few seconds. It never reaches
-// slowSiteAge, although it can cost the crawl a third of its rate all night.
+// slowSiteAge, although it holds back the crawl all night.
 type slowChecks map[string][]time.Time
 
 // add records a check, and returns those of its slowdowns whose sites have been slow for more than slowSiteAge in all.

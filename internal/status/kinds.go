@@ -134,16 +134,19 @@ func KeyOf(p v1.FleetProblem) string {
 	}
 }
 
-// MayHide reports whether an earlier problem may be missing from a list only because the list has current. A Pool
-// without a ready member is described by its best known cause, an ejected exit is left out once its proxy has a problem
-// of its own, an invalid file shows no other edit, and of many sites, only the worst are named.
+// MayHide reports whether an earlier problem may be missing from a list only because the list has current:
+//
+//   - A Pool without a ready member is described only by its best known cause.
+//   - An ejected exit is left out once its proxy, or a whole Pool, has a problem of its own.
+//   - An invalid file shows no other edit.
+//   - Of many sites, only the worst are named.
 func MayHide(current, earlier v1.FleetProblem) bool {
 	isDown := current.Severity == v1.SeverityCritical || IsProgress(current)
 	wasDown := earlier.Severity == v1.SeverityCritical
-	hasPoolDown := isDown && wasDown && current.Pool != ""
-	poolIsStillDown := hasPoolDown && current.Pool == earlier.Pool
+	outageGoesOn := isDown && wasDown && current.Pool != ""
+	poolIsStillDown := outageGoesOn && current.Pool == earlier.Pool
 	wasEjectedProxy := earlier.Kind == v1.ProblemExitFailing && earlier.Proxy != ""
-	exitIsStillDown := wasEjectedProxy && (hasPoolDown || current.Proxy == earlier.Proxy)
+	exitIsStillDown := wasEjectedProxy && (outageGoesOn || current.Proxy == earlier.Proxy)
 	fileIsInvalid := current.Key == FileKey(fileBehind(earlier))
 	return poolIsStillDown || exitIsStillDown || fileIsInvalid || current.Key == Key(earlier.Kind, moreSites)
 }

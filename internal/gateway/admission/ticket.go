@@ -67,7 +67,7 @@ type Ticket struct {
 	// failOnPause is Request.FailOnPause, except from a tunnel's opening until its first request has gone. Inside a
 	// tunnel, failing means closing it, and HTTP clients repeat a request after that only on a used connection.
 	failOnPause bool
-	// hasRested is set once the request has waited ForRest.
+	// hasRested is set once a pause has held the request back outside the queue for turns; see NoteRest.
 	hasRested bool
 	// outlivesClient is set by NewOwnTicket.
 	outlivesClient bool

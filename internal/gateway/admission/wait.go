@@ -54,7 +54,7 @@ func (t *Ticket) NoteRobotsFailure(err error) {
 	t.latestWait.robotsFailure.Store(proxyerr.From(err))
 }
 
-// NoteRest makes ForRest the reason of the latest wait.
+// NoteRest records that a pause is holding the request back, so that LastWait and Obstacle name that pause.
 func (t *Ticket) NoteRest() {
 	t.latestWait.begin(ForRest)
 	t.hasRested = true
