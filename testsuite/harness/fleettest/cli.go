@@ -27,6 +27,20 @@ func (e *Env) CLI(args ...string) string {
 	return e.Run("starter", args...)
 }
 
+// CLIAfterRestart is like CLI, but repeats the command once if it exits with the code for "retry later".
+//
+// A write waits eight seconds for a worker, which may not be enough just after a restart. If the worker was killed
+// during a workflow task, Temporal waits ten seconds for that task. If Temporal was away, the SDK backs off for about
+// as long before the worker polls again.
+func (e *Env) CLIAfterRestart(args ...string) {
+	e.T.Helper()
+	out, err := e.TryRun("starter", args...)
+	if err != nil {
+		require.EqualError(e.T, err, "exit status 5", out)
+		e.CLI(args...)
+	}
+}
+
 // CLIJSON runs the CLI with "-o json", and returns only its standard output. A slow command also reports its progress.
 func (e *Env) CLIJSON(args ...string) []byte {
 	e.T.Helper()

@@ -184,7 +184,7 @@ func TestNeverStops_ReplacesWhatIsStuck(t *testing.T) {
 			f.Start()
 			f.ExpectOutput(c.report, func() { c.fault(f) })
 			f.Up.WaitUntil(func() bool { return strings.Contains(f.Up.Log.String(), "is running again") })
-			f.CLI("scale", "default", "--replicas", "3", "--wait")
+			f.CLIAfterRestart("scale", "default", "--replicas", "3", "--wait")
 			require.Contains(t, fleettest.FetchSite(t, f.PoolURL(f.Read("token")), testsite.Hello(t).Plain), "hello")
 		})
 	}

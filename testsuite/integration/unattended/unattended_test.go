@@ -47,13 +47,7 @@ func TestUnattended_CeilingHoldsThroughATypoAndAKill(t *testing.T) {
 	fleettest.Eventually(t, func() bool { return len(f.VMs()) == ceiling })
 	f.ExpectOutput("is running again", func() { f.Signal(fleettest.WorkerProgram, syscall.SIGKILL) })
 	answerCreates()
-	// If the worker was killed during a task of the Pool, Temporal waits ten seconds for that task. A write waits eight,
-	// and then exits with the code for "retry later".
-	scale := []string{"scale", "default", "--replicas", "50"}
-	if out, err := f.TryRun("starter", scale...); err != nil {
-		require.EqualError(t, err, "exit status 5", out)
-		f.CLI(scale...)
-	}
+	f.CLIAfterRestart("scale", "default", "--replicas", "50")
 
 	s, _ := f.WaitProblem(v1.ProblemPoolFailing, `5 of 50 members ready.*maxInstances is 5.*raise maxInstances`)
 	require.Contains(t, s.CostBound, "at most 151.92 USD a month")
