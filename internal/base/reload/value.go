@@ -135,6 +135,13 @@ func Resume[T any](source Source[T], texts Texts, value T) *Value[T] {
 	return newValue(source, reading{texts: texts}, value)
 }
 
+// AssumeComplete exempts texts from the wait for Quiet, if the first read finds them. It must precede that read.
+func (v *Value[T]) AssumeComplete(texts Texts) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.seen = reading{texts: texts}
+}
+
 func newValue[T any](source Source[T], first reading, value T) *Value[T] {
 	source.Log = cmp.Or(source.Log, slog.New(slog.DiscardHandler))
 	if source.Now == nil {

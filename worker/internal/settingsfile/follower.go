@@ -63,6 +63,10 @@ func New(ctx context.Context, start Start, deps Deps) *Follower {
 			return config.LastGood{Started: start.Fixed.Text, Applied: applied.Text}.Texts()
 		},
 	}, reload.Texts{start.Live.Text}, start.Live)
+	if start.Failed.Settings != nil {
+		// A start takes the file as it is. Its fault must be known at once, since a run may be over within reload.Quiet.
+		f.AssumeComplete(reload.Texts{start.Failed.Settings})
+	}
 	if !bytes.Equal(start.Live.Text, start.Fixed.Text) {
 		f.report(ctx, start.Live) // for the supervisor and the metrics
 	}

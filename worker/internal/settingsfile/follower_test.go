@@ -81,3 +81,24 @@ func TestSettingsFollower_ClearsItsGaugesWhenAnEditIsUndone(t *testing.T) {
 		}
 	})
 }
+
+// A short run ends before a file that was written just before it has been quiet.
+func TestSettingsFollower_ReportsTheTextOfAFailedStartAtOnce(t *testing.T) {
+	t.Parallel()
+	const good, failed = "gateway: {}\n", "gateway: {siteWait: soon}\n"
+	for text, problems := range map[string]int{
+		failed:       1,
+		"gateway: [": 0, // a later edit, which may be half written
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			first, _ := newFollower(t, good)
+			start := first.start
+			start.Failed = config.FailedStart{Settings: []byte(failed)}
+			filetime.Write(t, start.Sources.File, text, time.Now())
+
+			f := New(t.Context(), start, Deps{Life: first.deps.Life, Metrics: prometheus.NewRegistry()})
+			require.Len(t, f.Problems(), problems, text)
+			require.Equal(t, good, string(f.Current().Text))
+		})
+	}
+}
