@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"os/signal"
 	"strings"
 	"syscall"
 	"testing"
@@ -58,6 +59,10 @@ func TestEnding_OfTheCommandLeavesNoVM(t *testing.T) {
 
 func TestEnding_BySignalReachesTheCommandOnceAndLeavesNoVM(t *testing.T) {
 	t.Parallel()
+	if signal.Ignored(syscall.SIGHUP) {
+		// The suite runs under nohup, and "run" would ignore the signal too. A child does not inherit a handler.
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	}
 	for name, row := range map[string]struct {
 		signal  syscall.Signal
 		toGroup bool
