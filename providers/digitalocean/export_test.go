@@ -20,6 +20,11 @@ func (p *Provider) SetClock(now func() time.Time, sleep func(context.Context, ti
 // SetCallTimeout changes callTimeout. No call may be in progress.
 func (p *Provider) SetCallTimeout(d time.Duration) { p.transport.Timeout = d }
 
+// WrapTransport puts a round tripper between the provider and the network. No call may be in progress.
+func (p *Provider) WrapTransport(wrap func(next http.RoundTripper) http.RoundTripper) {
+	p.transport.Next = wrap(p.transport.Next)
+}
+
 // ObserveRequests passes the context of each later request to observe.
 func (p *Provider) ObserveRequests(observe func(context.Context)) {
 	p.transport.Next = observer{observe, p.transport.Next}
