@@ -135,20 +135,8 @@ func (p *Provider) change(ctx context.Context, name string, weight int64, run fu
 		return err
 	}
 	defer release()
-	wait := maxWait
-	if deadline, ok := ctx.Deadline(); ok { // leave most of the time for the change itself
-		wait = min(wait, time.Until(deadline)/5)
-	}
-	queued, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	if p.changes.Acquire(queued, weight) != nil {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if _, moving := p.changed.Get(p.now(), struct{}{}); moving {
-			return cloudapi.Queued()
-		}
-		return cloudapi.Throttled("the creates and deletes ahead of this one are slow or failing", time.Second)
+	if err := p.awaitTurn(ctx, weight); err != nil {
+		return err
 	}
 	defer p.changes.Release(weight)
 	if err := run(context.WithValue(ctx, changeKey{}, true)); err != nil {
@@ -156,6 +144,32 @@ func (p *Provider) change(ctx context.Context, name string, weight int64, run fu
 	}
 	p.changed.Put(p.now(), struct{}{}, struct{}{}, maxWaitInChange)
 	return nil
+}
+
+// awaitTurn acquires weight of p.changes.
+func (p *Provider) awaitTurn(ctx context.Context, weight int64) error {
+	// Acquire fails once the wait is over, even if nobody is ahead. Near ctx's deadline, that can be at once.
+	if p.changes.TryAcquire(weight) {
+		return nil
+	}
+
+	wait := maxWait
+	if deadline, ok := ctx.Deadline(); ok { // leave most of the time for the change itself
+		wait = min(wait, time.Until(deadline)/5)
+	}
+	queued, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	if p.changes.Acquire(queued, weight) == nil {
+		return nil
+	}
+
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if _, moving := p.changed.Get(p.now(), struct{}{}); moving {
+		return cloudapi.Queued()
+	}
+	return cloudapi.Throttled("the creates and deletes ahead of this one are slow or failing", time.Second)
 }
 
 // poll calls check at growing intervals, and reports whether it returned true within limit.

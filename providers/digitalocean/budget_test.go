@@ -133,3 +133,15 @@ func TestKeys_AreListedOnceAMinuteByIdleListings(t *testing.T) {
 	f.list()
 	assert.Empty(t, f.Resources(), "a key that the provider has created since then is deleted at once")
 }
+
+// aboutToEnd is a context whose deadline has come, but whose timer has not fired yet.
+type aboutToEnd struct{ context.Context }
+
+func (aboutToEnd) Deadline() (time.Time, bool) { return time.Now(), true }
+
+func TestCreate_WithNoTimeToWaitDoesNotBlameAnEmptyQueue(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{})
+	_, err := f.p.Create(aboutToEnd{t.Context()}, request(name))
+	require.NoError(t, err)
+}
