@@ -146,9 +146,11 @@ func (p *Provider) change(ctx context.Context, name string, weight int64, run fu
 	return nil
 }
 
-// awaitTurn acquires weight of p.changes.
+// awaitTurn waits for room among the concurrent creates and deletes. If it succeeds, the caller must release
+// weight from p.changes.
 func (p *Provider) awaitTurn(ctx context.Context, weight int64) error {
-	// Acquire fails once the wait is over, even if nobody is ahead. Near ctx's deadline, that can be at once.
+	// Near ctx's deadline, the timeout below can expire before p.changes.Acquire is called. The semaphore would then
+	// fail although it has room, and the error would blame an empty queue.
 	if p.changes.TryAcquire(weight) {
 		return nil
 	}

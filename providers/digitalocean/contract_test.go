@@ -33,7 +33,7 @@ func TestContract(t *testing.T) {
 	providertest.Suite{
 		New: func(t *testing.T) providers.Provider {
 			f := newContractFixture(t)
-			f.p.WrapTransport(func(next http.RoundTripper) http.RoundTripper { return promptCreates{next} })
+			f.p.WrapTransport(func(next http.RoundTripper) http.RoundTripper { return finishCreates{next} })
 			fixtures.Store(f.p, f)
 			return f.p
 		},
@@ -55,14 +55,14 @@ func newContractFixture(t *testing.T) (f *fixture) {
 	return f
 }
 
-// promptCreates lets the team finish a create before its caller learns that the call was cut off.
+// finishCreates lets the fake API finish a create before its caller learns that the call was cut off.
 //
-// The retry waits a minute for the Droplet of such a request, but on the team's clock, where that takes milliseconds.
+// The retry waits a minute for the Droplet of such a request, but on the fake clock, where that takes milliseconds.
 // On a busy machine, the request could otherwise arrive after that minute, and make a second Droplet.
-// TestCreate_UnknownOutcomeMakesOneDroplet has a request that is late by the team's clock.
-type promptCreates struct{ next http.RoundTripper }
+// TestCreate_UnknownOutcomeMakesOneDroplet has a request that is late by the fake clock.
+type finishCreates struct{ next http.RoundTripper }
 
-func (p promptCreates) RoundTrip(r *http.Request) (*http.Response, error) {
+func (p finishCreates) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx := r.Context()
 	if !isCreate(r) || ctx.Err() != nil {
 		return p.next.RoundTrip(r)

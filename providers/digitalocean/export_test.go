@@ -27,7 +27,7 @@ func (p *Provider) WrapTransport(wrap func(next http.RoundTripper) http.RoundTri
 
 // ObserveRequests passes the context of each later request to observe.
 func (p *Provider) ObserveRequests(observe func(context.Context)) {
-	p.transport.Next = observer{observe, p.transport.Next}
+	p.WrapTransport(func(next http.RoundTripper) http.RoundTripper { return observer{observe, next} })
 }
 
 type observer struct {

@@ -135,7 +135,8 @@ func Resume[T any](source Source[T], texts Texts, value T) *Value[T] {
 	return newValue(source, reading{texts: texts}, value)
 }
 
-// AssumeComplete exempts texts from the wait for Quiet, if the first read finds them. It must precede that read.
+// AssumeComplete declares that texts are not half written. If the first read finds them in the files, it uses or
+// rejects them without waiting for Quiet. Call AssumeComplete before any other method.
 func (v *Value[T]) AssumeComplete(texts Texts) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

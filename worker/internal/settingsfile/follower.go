@@ -64,7 +64,8 @@ func New(ctx context.Context, start Start, deps Deps) *Follower {
 		},
 	}, reload.Texts{start.Live.Text}, start.Live)
 	if start.Failed.Settings != nil {
-		// A start takes the file as it is. Its fault must be known at once, since a run may be over within reload.Quiet.
+		// An earlier start has already failed on this text. The follower must report that at once, because a short
+		// run can end before the file has been unchanged for reload.Quiet.
 		f.AssumeComplete(reload.Texts{start.Failed.Settings})
 	}
 	if !bytes.Equal(start.Live.Text, start.Fixed.Text) {

@@ -82,7 +82,7 @@ func TestSettingsFollower_ClearsItsGaugesWhenAnEditIsUndone(t *testing.T) {
 	})
 }
 
-// A short run ends before a file that was written just before it has been quiet.
+// A short run can end before an edited file has been unchanged for reload.Quiet.
 func TestSettingsFollower_ReportsTheTextOfAFailedStartAtOnce(t *testing.T) {
 	t.Parallel()
 	const good, failed = "gateway: {}\n", "gateway: {siteWait: soon}\n"
