@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
@@ -198,4 +199,29 @@ func TestInit_GivesTheTimerToAPoolIfAnyOfItsProvidersNeedsIt(t *testing.T) {
 	out, errOut, code := runLine(t, nil, "init")
 	require.Zero(t, code, errOut)
 	require.Contains(t, out, "powers off")
+}
+
+func TestInit_GivesTheTimerToAProxyOutsideAPool(t *testing.T) {
+	const proxy = `kind: Proxy
+metadata: {name: single}
+spec:
+  provider: %s
+  port: 3128
+  authRef: {name: proxy, key: login}
+  cloudInit:
+    secretRef: {name: proxy, key: cloud-init}
+`
+	for provider, hasTimer := range map[string]bool{"gcp": true, "hetzner": false} {
+		t.Chdir(t.TempDir())
+		_, errOut, code := runLine(t, nil, "init --health-target 127.0.0.1:1 --provider "+provider)
+		require.Zero(t, code, errOut)
+		require.NoError(t, os.WriteFile("pool.yaml", fmt.Appendf(nil, proxy, provider), 0o600))
+		require.NoError(t, os.RemoveAll("secrets"))
+
+		_, errOut, code = runLine(t, nil, "init")
+		require.Zero(t, code, errOut)
+		cloudInit, err := os.ReadFile("secrets/proxy/cloud-init")
+		require.NoError(t, err)
+		require.Equal(t, hasTimer, folder.HasPowerOffTimer(string(cloudInit)), provider)
+	}
 }
