@@ -189,11 +189,7 @@ func TestInit_GivesTheTimerToAPoolIfAnyOfItsProvidersNeedsIt(t *testing.T) {
 	const spread = "  spread: [{provider: hetzner}, {provider: gcp, standby: true}]\n"
 	addSpread := strings.NewReplacer("provider: hetzner", "", "\nspec:\n", "\nspec:\n"+spread)
 	require.NoError(t, os.WriteFile("pool.yaml", []byte(addSpread.Replace(string(pool))), 0o600))
-	providers, err := os.ReadFile("providers.yaml")
-	require.NoError(t, err)
-	const gcp = "  - {name: gcp, type: gcp, gcp: {project: crawler-project, zones: [us-central1-a]}}\n"
-	providers = append(providers, gcp...)
-	require.NoError(t, os.WriteFile("providers.yaml", providers, 0o600))
+	addGCPProvider(t)
 	require.NoError(t, os.RemoveAll("secrets"))
 
 	out, errOut, code := runLine(t, nil, "init")
@@ -220,8 +216,46 @@ spec:
 
 		_, errOut, code = runLine(t, nil, "init")
 		require.Zero(t, code, errOut)
-		cloudInit, err := os.ReadFile("secrets/proxy/cloud-init")
-		require.NoError(t, err)
-		require.Equal(t, hasTimer, folder.HasPowerOffTimer(string(cloudInit)), provider)
+		require.Equal(t, hasTimer, hasTimerIn(t, "secrets/proxy/cloud-init"), provider)
 	}
+}
+
+func TestInit_GivesTheTimerToACloudInitIfAnyOfItsPoolsNeedsIt(t *testing.T) {
+	for key, firstHasTimer := range map[string]bool{"cloud-init": true, "second-cloud-init": false} {
+		t.Chdir(t.TempDir())
+		_, errOut, code := runLine(t, nil, initHetzner)
+		require.Zero(t, code, errOut)
+		addGCPProvider(t)
+		pool, err := os.ReadFile("pool.yaml")
+		require.NoError(t, err)
+		first := regexp.MustCompile(`(?m)^ *tls:.*\n`).ReplaceAllString(string(pool), "")
+		second := strings.NewReplacer(
+			"name: default", "name: second",
+			"provider: hetzner", "provider: gcp",
+			"key: cloud-init", "key: "+key,
+		).Replace(first)
+		require.NoError(t, os.WriteFile("pool.yaml", []byte(first+"---\n"+second), 0o600))
+		require.NoError(t, os.RemoveAll("secrets"))
+
+		_, errOut, code = runLine(t, nil, "init")
+		require.Zero(t, code, errOut)
+		require.Equal(t, firstHasTimer, hasTimerIn(t, "secrets/proxy/cloud-init"), key)
+		require.True(t, hasTimerIn(t, "secrets/proxy/"+key), key)
+	}
+}
+
+func addGCPProvider(t *testing.T) {
+	t.Helper()
+	providers, err := os.ReadFile("providers.yaml")
+	require.NoError(t, err)
+	const gcp = "  - {name: gcp, type: gcp, gcp: {project: crawler-project, zones: [us-central1-a]}}\n"
+	providers = append(providers, gcp...)
+	require.NoError(t, os.WriteFile("providers.yaml", providers, 0o600))
+}
+
+func hasTimerIn(t *testing.T, path string) bool {
+	t.Helper()
+	cloudInit, err := os.ReadFile(path)
+	require.NoError(t, err)
+	return folder.HasPowerOffTimer(string(cloudInit))
 }
