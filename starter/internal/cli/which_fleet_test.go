@@ -2,11 +2,13 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -254,7 +256,11 @@ func TestCommands_DoNotEnterTheFolderOfAnotherUser(t *testing.T) {
 	m := newFleetMachine(t)
 	const otherUser = 12345
 	for _, name := range []string{"prod", "staging/" + folder.SettingsFile} {
-		require.NoError(t, os.Chown(filepath.Join(m.root, name), otherUser, otherUser))
+		err := os.Chown(filepath.Join(m.root, name), otherUser, otherUser)
+		if errors.Is(err, syscall.EINVAL) {
+			t.Skip("this user namespace has no other user")
+		}
+		require.NoError(t, err)
 	}
 	for _, line := range []string{"rotate shop", "restart", "token list"} {
 		reached, _, errOut, code := m.run("staging/spiders", line)
