@@ -305,7 +305,8 @@ func (r *run) warnOfIgnoredSettings() {
 	var warnings []string
 	if fault := r.settings.Fault; fault != nil {
 		reason := strings.ReplaceAll(fault.Error(), "\n", " ")
-		warnings = append(warnings, "the fleet runs with its last good settings: "+reason)
+		// The summary repeats this warning, and the file may have been corrected by then.
+		warnings = append(warnings, "the run began with the fleet's last good settings: "+reason)
 	}
 	if replaced := r.noProxy.Replaced(os.Getenv); replaced != "" {
 		warnings = append(warnings, replaced)
