@@ -11,8 +11,9 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
+// This test is not parallel. A child that another test forks shares the open files until its exec, and a lock would
+// then outlast the close of its file.
 func TestLocks_CountRunsAndLetOnePassTheDoor(t *testing.T) {
-	t.Parallel()
 	state := statedir.At(t.TempDir())
 	open := func() *locks {
 		l, err := openLocks(state)
