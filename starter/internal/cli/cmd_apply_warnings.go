@@ -85,26 +85,15 @@ func resultsByName(r providercheck.Result) map[string]checkact.Result {
 	return results
 }
 
-// specsOf returns the spec of a proxy, or those of a Pool's members.
-func specsOf(e manifest.Entry) (specs []v1.ProxySpec) {
-	if e.Pool == nil {
-		return []v1.ProxySpec{e.Proxy.Spec}
-	}
-	for _, place := range e.Pool.Spec.Entries() {
-		specs = append(specs, e.Pool.Spec.Template.MemberSpec(place))
-	}
-	return specs
-}
-
 func (c configuredProviders) lacksProviderOf(e manifest.Entry) bool {
-	return slices.ContainsFunc(specsOf(e), func(s v1.ProxySpec) bool {
+	return slices.ContainsFunc(e.Specs(), func(s v1.ProxySpec) bool {
 		_, ok := c.byName[s.Provider]
 		return !ok
 	})
 }
 
 func (c configuredProviders) warnings(e manifest.Entry) (all []string) {
-	for _, spec := range specsOf(e) {
+	for _, spec := range e.Specs() {
 		provider, ok := c.byName[spec.Provider]
 		if !ok {
 			all = append(all, fmt.Sprintf("provider %q is not configured%s; %s", spec.Provider, c.when, c.hint(spec.Provider)))

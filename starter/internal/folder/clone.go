@@ -141,31 +141,19 @@ func (c *Clone) plan(e manifest.Entry) error {
 	return c.planSquid(spec, c.needsPowerOffTimer(*cloudInit))
 }
 
-// needsPowerOffTimer reports whether any provider that gets a cloud-init bills less for a VM that is off. Several
-// objects can share one cloud-init, and all providers of a Pool do.
+// needsPowerOffTimer reports whether any provider that gets cloudInit bills less for a VM that is off. All providers of
+// a Pool get the same cloud-init, and several objects can share one.
 func (c *Clone) needsPowerOffTimer(cloudInit v1.SecretRef) bool {
 	for _, e := range c.Objects {
-		ref := SpecOf(e).CloudInit.SecretRef
-		if ref == nil || *ref != cloudInit {
-			continue
-		}
-		for _, provider := range providersOf(e) {
-			if powerOffSavesMoney(c.Types[provider]) {
+		for _, spec := range e.Specs() {
+			ref := spec.CloudInit.SecretRef
+			getsCloudInit := ref != nil && *ref == cloudInit
+			if getsCloudInit && powerOffSavesMoney(c.Types[spec.Provider]) {
 				return true
 			}
 		}
 	}
 	return false
-}
-
-func providersOf(e manifest.Entry) (names []string) {
-	if e.Pool == nil {
-		return []string{SpecOf(e).Provider}
-	}
-	for _, entry := range e.Pool.Spec.Entries() {
-		names = append(names, entry.Provider)
-	}
-	return names
 }
 
 // isNew reports whether a secret is in use and missing, even if it is planned already.

@@ -44,6 +44,17 @@ func (e Entry) Name() string {
 	return name
 }
 
+// Specs returns the spec of a proxy, or those of a Pool's members.
+func (e Entry) Specs() (specs []v1.ProxySpec) {
+	if e.Pool == nil {
+		return []v1.ProxySpec{e.Proxy.Spec}
+	}
+	for _, place := range e.Pool.Spec.Entries() {
+		specs = append(specs, e.Pool.Spec.Template.MemberSpec(place))
+	}
+	return specs
+}
+
 // Decode reads every object of a YAML or JSON stream, with namespace as the default. It allows
 // duplicates. Errors name the file, document, line, field and value, but never a value under
 // cloudInit.
