@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -307,6 +308,7 @@ func TestDeadHost_IsInDoubtAgainOnceACheckFails(t *testing.T) {
 
 		l.setFault(everywhere(squidNoName))
 		require.False(t, l.isServed(protocolHTTP, site), "this request starts the check")
+		synctest.Wait() // until that check has failed
 		done := l.send(protocolHTTP, "")
 		advance(outageLength)
 		l.setFault(everywhere(""))
