@@ -25,10 +25,15 @@ func CheckNames(t *testing.T, baseline string, names []string) {
 	t.Helper()
 	file := baselinePath(t, baseline+".txt")
 	if recording() {
-		sorted := slices.Compact(slices.Sorted(slices.Values(names)))
-		require.NoError(t, os.WriteFile(file, []byte(strings.Join(sorted, "\n")+"\n"), 0o600))
+		writeLines(t, file, slices.Compact(slices.Sorted(slices.Values(names))))
 	}
-	if lost := missing(readLines(t, file), names); len(lost) > 0 {
+	reportLost(t, missing(readLines(t, file), names))
+}
+
+// reportLost fails the test if any lines of a baseline are lost.
+func reportLost(t *testing.T, lost []string) {
+	t.Helper()
+	if len(lost) > 0 {
 		t.Errorf("removed or changed since the release:\n\t%s\n%s", strings.Join(lost, "\n\t"), advice)
 	}
 }
@@ -75,6 +80,11 @@ func readLines(t *testing.T, file string) []string {
 	text, err := os.ReadFile(file) //nolint:gosec // a committed baseline
 	require.NoError(t, err)
 	return strings.Split(strings.TrimSpace(string(text)), "\n")
+}
+
+func writeLines(t *testing.T, file string, lines []string) {
+	t.Helper()
+	require.NoError(t, os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
 }
 
 // baselinePath locates a baseline from the directory of any package in the module.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/require"
+	"github.com/stretchr/testify/assert"
 )
 
 // movedInternal maps internal packages of the last release to their present paths. A program can
@@ -33,26 +33,96 @@ var publishedInternal = map[string]string{
 	"internal/sourceranges.Set":  "providers.SourceRanges",
 }
 
-// breakingChanges returns the features of a released package that the current one lacks.
-// current maps import paths to packages.
+// breakingChanges returns the released features that the current packages lack.
 //
 // Like Go's own API check, it compares one line per feature. apidiff is unsuitable because
 // it rejects a type that moved to another package and left an alias.
-func breakingChanges(released *types.Package, current map[string]*types.Package) []string {
-	p := current[released.Path()]
-	if p == nil {
-		return []string{"package " + released.Path()}
+func breakingChanges(released []string, current []*types.Package) (broken []string) {
+	byPath := map[string]*types.Package{}
+	for _, p := range current {
+		byPath[shortPath(p)] = p
 	}
-	have := features(p, current)
-	return slices.DeleteFunc(features(released, current), func(line string) bool {
-		_, found := slices.BinarySearch(have, line)
-		return found
+	present := allFeatures(current)
+
+	for _, feature := range released {
+		_, found := slices.BinarySearch(present, withPresentNames(feature, byPath))
+		if !found {
+			broken = append(broken, feature)
+		}
+	}
+	return broken
+}
+
+// stringOrTypeName matches a quoted string, or a type with its package, such as api/v1.Proxy.
+// It matches each string as a whole, so that no part of a constant's value is taken for a type.
+var stringOrTypeName = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\b[a-z][\w./-]*\.[A-Z]\w*`)
+
+// withPresentNames rewrites a released feature with the names that its types have in the current tree.
+// The keys of current are short paths.
+func withPresentNames(feature string, current map[string]*types.Package) string {
+	return stringOrTypeName.ReplaceAllStringFunc(feature, func(match string) string {
+		if strings.HasPrefix(match, `"`) {
+			return match
+		}
+		return presentName(match, current)
 	})
 }
 
-// features returns a sorted line for everything in p that a program can depend on.
-func features(p *types.Package, current map[string]*types.Package) []string {
-	l := &featureList{current: current}
+// presentName returns the type that a released name, such as api/v1.Proxy, denotes in the current tree.
+func presentName(released string, current map[string]*types.Package) string {
+	dot := strings.LastIndex(released, ".")
+	path, name := released[:dot], released[dot+1:]
+	if target := aliasTarget(current[path], name); target != nil {
+		return qualifiedName(target)
+	}
+	moved := cmp.Or(movedInternal[path], path) + "." + name
+	return cmp.Or(publishedInternal[moved], moved)
+}
+
+// aliasTarget returns the named type for which p declares the alias name. It returns nil if there is
+// no such alias, or if p is nil.
+func aliasTarget(p *types.Package, name string) *types.TypeName {
+	if p == nil {
+		return nil
+	}
+	declared, isType := p.Scope().Lookup(name).(*types.TypeName)
+	if !isType || !declared.IsAlias() {
+		return nil
+	}
+	target, isNamed := types.Unalias(declared.Type()).(*types.Named)
+	if !isNamed {
+		return nil
+	}
+	return target.Obj()
+}
+
+// shortPath returns the import path of p, without the prefix of this module.
+func shortPath(p *types.Package) string { return strings.TrimPrefix(p.Path(), module) }
+
+func qualifiedName(obj *types.TypeName) string {
+	if obj.Pkg() == nil { // predeclared, such as error
+		return obj.Name()
+	}
+	return shortPath(obj.Pkg()) + "." + obj.Name()
+}
+
+// allFeatures returns the sorted lines of a baseline: the path of each package, and each of its features
+// after that path, as in "activities, Hint.Release: bool".
+func allFeatures(pkgs []*types.Package) (lines []string) {
+	for _, p := range pkgs {
+		path := shortPath(p)
+		lines = append(lines, path)
+		for _, feature := range features(p) {
+			lines = append(lines, path+", "+feature)
+		}
+	}
+	slices.Sort(lines)
+	return slices.Compact(lines)
+}
+
+// features returns a line for everything in p that a program can depend on. Lines may repeat.
+func features(p *types.Package) []string {
+	l := new(featureList)
 	for _, name := range p.Scope().Names() {
 		obj := p.Scope().Lookup(name)
 		if !obj.Exported() {
@@ -70,12 +140,10 @@ func features(p *types.Package, current map[string]*types.Package) []string {
 			l.addMembers(name, obj.Type())
 		}
 	}
-	slices.Sort(l.lines)
-	return slices.Compact(l.lines)
+	return l.lines
 }
 
 type featureList struct {
-	current  map[string]*types.Package
 	lines    []string
 	visiting []types.Type // guards against recursive types
 }
@@ -164,7 +232,6 @@ func (l *featureList) formatVars(name string, vars iter.Seq[*types.Var]) string 
 	return strings.Join(parts, ", ")
 }
 
-// formatNamed prints the type that t's name denotes in the current tree.
 func (l *featureList) formatNamed(name string, t *types.Named) string {
 	obj := t.Obj()
 	if obj.Pkg() == nil {
@@ -174,14 +241,7 @@ func (l *featureList) formatNamed(name string, t *types.Named) string {
 		l.addMembers(name, t)
 		return "unexported"
 	}
-	if p := l.current[obj.Pkg().Path()]; p != nil && p.Scope().Lookup(obj.Name()) != nil {
-		if target, ok := types.Unalias(p.Scope().Lookup(obj.Name()).Type()).(*types.Named); ok {
-			obj = target.Obj()
-		}
-	}
-	path := strings.TrimPrefix(obj.Pkg().Path(), module)
-	text := cmp.Or(movedInternal[path], path) + "." + obj.Name()
-	text = cmp.Or(publishedInternal[text], text)
+	text := qualifiedName(obj)
 	for arg := range t.TypeArgs().Types() {
 		text += "[" + l.format(name, arg) + "]"
 	}
@@ -191,6 +251,7 @@ func (l *featureList) formatNamed(name string, t *types.Named) string {
 func TestBreakingChanges(t *testing.T) {
 	t.Parallel()
 	const moved = `import "q"; type A = q.B; func F(A) {}`
+	const namesType = `; const C, D = "p.A", "a \"p.A\": p.A"`
 	for _, c := range []struct {
 		name, released, current string
 		want                    string // a missing feature, if any
@@ -201,6 +262,8 @@ func TestBreakingChanges(t *testing.T) {
 		{"renamed with an alias", "type A int", "type B int; type A = B", ""},
 		{"renamed unexported type", "type a struct{ N *a }; var V a", "type b struct{ N *b }; var V b", ""},
 		{"moved with an alias", "type A struct{ X int }; func F(A) {}", moved, ""},
+		{"constant of a moved type", "type A int; const C A = 1", `import "q"; type A = q.N; const C A = 1`, ""},
+		{"constant that names a moved type", "type A struct{ X int }" + namesType, moved + namesType, ""},
 		{"new route", "type ClientInterface interface{ A() }", "type ClientInterface interface{ A(); B() }", ""},
 
 		{"moved and lost a field", "type A struct{ Z int }", moved, "A.Z: int"},
@@ -208,13 +271,27 @@ func TestBreakingChanges(t *testing.T) {
 		{"removed function", "func A() {}", "", "func A: func() ()"},
 		{"no longer variadic", "func A(...int) {}", "func A([]int) {}", "func A: func([]int...) ()"},
 		{"changed constant", "const A = 1", "const A = 2", "const A = 1: untyped int"},
+		{
+			"constant that follows a moved type", `const C = "p.A"`, moved + `; const C = "q.B"`,
+			`const C = "p.A": untyped string`,
+		},
 		{"changed unexported type", "type a struct{ X int }; var V a", "type a struct{}; var V a", "var V.X: int"},
 		{"no longer comparable", "type A struct{}", "type A struct{ s []int }", "A is comparable"},
 		{"pointer receiver", "type A int; func (A) M() {}", "type A int; func (*A) M() {}", "method A.M: func() ()"},
 		{"method to implement", "type P interface{}", "type P interface{ B() }", "P: interface{}"},
 	} {
-		current := typeCheck(t, c.current)
-		got := breakingChanges(typeCheck(t, c.released), map[string]*types.Package{current.Path(): current})
-		require.Equal(t, c.want, strings.Join(got, "\n"), c.name)
+		released := allFeatures([]*types.Package{typeCheck(t, c.released)})
+		broken := breakingChanges(released, []*types.Package{typeCheck(t, c.current)})
+		if c.want == "" {
+			assert.Empty(t, broken, c.name)
+		} else {
+			assert.Equal(t, []string{"p, " + c.want}, broken, c.name)
+		}
 	}
+}
+
+func TestBreakingChanges_ReportsRemovedPackageWithoutNames(t *testing.T) {
+	t.Parallel()
+	released := allFeatures([]*types.Package{typeCheck(t, "")})
+	assert.Equal(t, []string{"p"}, breakingChanges(released, nil))
 }
