@@ -2762,8 +2762,10 @@ components:
     Slowdown:
       type: object
       description: |
-        The lower pace that a gateway keeps at a site because of its refusals. A site has it if the slowdown began five
-        minutes ago or more, and leaves less than half of the usual rate. Of several gateways, it is that of the slowest.
+        The lower pace that a gateway keeps at a site because of its refusals, or because it is slow to answer. After
+        refusals, a site has it if the slowdown began five minutes ago or more, and leaves less than half of the usual
+        rate. A slow site has it after one minute, if it has lost over a fifth of its rate and a request has waited.
+        Of several gateways, it is that of the slowest.
       required: [spacingSeconds]
       properties:
         spacingSeconds: { type: number, description: The time between two requests. }
@@ -2772,6 +2774,9 @@ components:
           description: The time that the site's rule and its `Crawl-delay` ask for. Absent if there is neither.
         since: { type: string, format: date-time }
         status: { type: integer, description: The status of the latest refusal. Absent if it is unknown. }
+        responseSeconds:
+          type: number
+          description: The site's usual time to the first byte. Present only if that is the cause.
       x-go-type: v1.Slowdown
       x-go-type-import: *v1
 
@@ -2956,8 +2961,8 @@ components:
         rateLimitSource:
           type: string
           description: >-
-            Which limit that is: `rule`, `siteRate`, `crawlDelay` for the delays of the hosts in use, added up, or
-            `slowdown` after a pause.
+            Which limit that is: `rule`, `siteRate`, `crawlDelay` for the delays of the hosts in use, added up,
+            `slowdown` after a pause, or `responseTime` at a site that is slow to answer.
         rateLimitParent:
           type: string
           description: Set if `rateLimit` is that of a parent domain, whose other hosts count toward it too.
@@ -2965,7 +2970,7 @@ components:
           type: number
           description: >-
             The rule's `assetRate`, toward which the images, scripts, styles and fonts of pages count in place of its
-            `rate`. A `Crawl-delay` and a slowdown still cover them.
+            `rate`. It is lower while they are slow to come. A `Crawl-delay` and the slowdown after a pause still cover them.
         subdomainRates:
           type: array
           description: The subdomains that keep a lower rate within the site's, sorted by domain.
