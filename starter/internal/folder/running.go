@@ -23,7 +23,7 @@ const maxRunningBytes = 64 << 10
 const RunsSocket = StateDir + "/runs.sock"
 
 // Running tells other commands how to reach the "egressfleet up" of a folder. Default ports would
-// not do, because another folder's fleet may be using them.
+// not do, because another folder's fleet may be using them. The worker's package fleetreplay reads it too.
 type Running struct {
 	PID          int    `json:"pid"`
 	Version      string `json:"version,omitempty"`      // empty up to release 0.3.0

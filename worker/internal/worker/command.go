@@ -64,7 +64,9 @@ func NewCommand(run RunFunc, factories ...registry.Factory) *cobra.Command {
 		return printUsage(cmd)
 	})
 	root.CompletionOptions.DisableDefaultCmd = true
-	root.AddCommand(newVersionCommand(), newConfigCommand(), newCheckCommand(factories), newReadyCommand())
+	root.AddCommand(
+		newVersionCommand(), newConfigCommand(), newCheckCommand(factories), newReadyCommand(), newReplayCommand(),
+	)
 	return root
 }
 

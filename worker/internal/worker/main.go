@@ -25,7 +25,7 @@ import (
 const (
 	exitOK      = 0
 	exitFailure = 1
-	exitUsage   = 2 // invalid flag, setting or file; restarting does not help
+	exitUsage   = 2 // invalid flag, setting or file, so restarting does not help; for replay, any lack of a verdict
 )
 
 // Main runs the program with the process's arguments and returns its exit code.

@@ -1,0 +1,87 @@
+package fleetreplay
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
+)
+
+// report prints each finding that is a problem, and draws the conclusion.
+type report struct {
+	out      io.Writer
+	progress *progress
+
+	finished  int
+	byVerdict map[verdict]int
+	byType    map[string]int // of the workflows that replay
+}
+
+func newReport(out io.Writer, p *progress) *report {
+	return &report{out: out, progress: p, byVerdict: map[verdict]int{}, byType: map[string]int{}}
+}
+
+func (r *report) add(f finding) {
+	r.finished++
+	r.byVerdict[f.verdict]++
+	switch f.verdict {
+	case replays:
+		r.byType[f.workflowType]++
+	case doesNotReplay:
+		r.printLine(fmt.Sprintf("%s does not replay: %v", f.id, f.reason))
+	case unreadable:
+		r.printLine(fmt.Sprintf("%s was not checked: %v", f.id, f.reason))
+	case closedMeanwhile, temporalIsDown:
+	}
+}
+
+func (r *report) showProgress() { r.progress.show(r.finished) }
+
+// printLine escapes the line, because whoever can start a workflow chooses its ID and its type.
+func (r *report) printLine(line string) {
+	r.progress.clear()
+	_, _ = fmt.Fprintln(r.out, plaintext.OneLine(line))
+}
+
+// conclude returns the result of Run. stoppedBy is why some workflows have no finding, or nil.
+func (r *report) conclude(stoppedBy error) error {
+	r.progress.clear()
+	open := r.progress.total - r.byVerdict[closedMeanwhile]
+	incompatible := r.byVerdict[doesNotReplay]
+	unchecked := open - incompatible - r.byVerdict[replays]
+
+	var problems []error
+	if incompatible > 0 {
+		problems = append(problems, fmt.Errorf("%w: it does not replay %d of %s; keep the current workers running",
+			ErrIncompatible, incompatible, countOpen(open)))
+	}
+	if stoppedBy != nil {
+		problems = append(problems, fmt.Errorf("could not check %d of %s: %w", unchecked, countOpen(open), stoppedBy))
+	} else if unchecked > 0 {
+		problems = append(problems, fmt.Errorf("could not check %d of %s", unchecked, countOpen(open)))
+	}
+	if len(problems) > 0 {
+		return errors.Join(problems...)
+	}
+	if open == 0 {
+		return errNoWorkflow
+	}
+
+	var counts []string
+	for _, name := range slices.Sorted(maps.Keys(r.byType)) {
+		counts = append(counts, fmt.Sprintf("%d %s", r.byType[name], name))
+	}
+	r.printLine(fmt.Sprintf("every open workflow replays: %s", strings.Join(counts, ", ")))
+	return nil
+}
+
+func countOpen(n int) string {
+	if n == 1 {
+		return "1 open workflow"
+	}
+	return fmt.Sprintf("%d open workflows", n)
+}

@@ -1,0 +1,199 @@
+package fleetreplay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"go.temporal.io/api/serviceerror"
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/worker"
+
+	"github.com/egressfleet/egressfleet/internal/codec"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
+	"github.com/egressfleet/egressfleet/worker/internal/temporalconn"
+	"github.com/egressfleet/egressfleet/workflows/installation"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
+)
+
+const (
+	// concurrency is the number of histories in memory. It hides the round trips to a distant Temporal.
+	concurrency = 4
+	// historyTimeout bounds the reading of one history, including the SDK's retries.
+	historyTimeout = 30 * time.Second
+)
+
+// openWorkflows selects the workflows that a worker would have to continue.
+//
+// A Temporal namespace has at most one installation, and other applications in it have other task queues. The query
+// names no workflow types, so that it also finds one that this build does not know. It excludes the closed states
+// because a paused workflow is open too, and a server that cannot pause workflows rejects the word "Paused".
+const openWorkflows = "TaskQueue = '" + proxy.TaskQueue + "' AND ExecutionStatus NOT IN " +
+	"('Completed', 'Failed', 'Canceled', 'Terminated', 'ContinuedAsNew', 'TimedOut')"
+
+// ErrIncompatible is in the error of Run if this build cannot continue some workflow. Any other error means that Run
+// could not tell.
+var ErrIncompatible = errors.New("this build cannot take over the fleet")
+
+var (
+	errInterrupted = errors.New("interrupted")
+	errNoWorkflow  = errors.New("found no open workflow, so nothing was checked; give this command the Temporal " +
+		"address and namespace of the running workers, as with TEMPORAL_ADDRESS and TEMPORAL_NAMESPACE")
+)
+
+// Options are the dependencies of Run.
+type Options struct {
+	Temporal     client.Client
+	Installation string
+	Keys         *codec.Ring
+	// Register registers the workflows of this build.
+	Register func(worker.WorkflowRegistry)
+
+	Out      io.Writer // gets the findings
+	Progress io.Writer // gets the progress and warnings
+}
+
+// A verdict is what has become of one listed workflow.
+type verdict int
+
+const (
+	replays verdict = iota
+	closedMeanwhile
+	doesNotReplay
+	unreadable // this history, but perhaps not the next one
+	temporalIsDown
+)
+
+type finding struct {
+	id           string
+	workflowType string // set if it replays
+	verdict      verdict
+	reason       error
+}
+
+// Run replays every open workflow of the installation, and returns nil if all of them replay.
+func Run(ctx context.Context, o Options) error {
+	ids, err := listOpen(ctx, o.Temporal)
+	if ctx.Err() != nil {
+		return errInterrupted
+	}
+	if err != nil {
+		return fmt.Errorf("listing the workflows: %w", err)
+	}
+	if len(ids) == 0 {
+		return errNoWorkflow
+	}
+	if err := o.checkInstallation(ids); err != nil {
+		return err
+	}
+
+	r := newReport(o.Out, newProgress(o.Progress, len(ids)))
+	stoppedBy := o.checkAll(ctx, ids, r)
+	return r.conclude(stoppedBy)
+}
+
+// listOpen returns sorted workflow IDs. A workflow that continues as new can be listed twice.
+func listOpen(ctx context.Context, temporal client.Client) ([]string, error) {
+	ids := map[string]bool{}
+	for info, err := range visibility.NewReader(temporal).Scan(ctx, openWorkflows) {
+		if err != nil {
+			return nil, err
+		}
+		ids[info.GetExecution().GetWorkflowId()] = true
+	}
+	return slices.Sorted(maps.Keys(ids)), nil
+}
+
+// checkInstallation fails if the workflows are those of another installation, whose result would mislead.
+func (o Options) checkInstallation(ids []string) error {
+	record := installation.WorkflowID(o.Installation)
+	if slices.Contains(ids, record) {
+		return nil
+	}
+	for _, id := range ids {
+		if other, err := installation.NameOf(id); err == nil {
+			return fmt.Errorf("installation: %q: this Temporal namespace belongs to installation %q, so nothing was "+
+				"checked; correct the installation, or Temporal's address or namespace", o.Installation, other)
+		}
+	}
+	// A worker would take over these workflows too.
+	_, _ = fmt.Fprintf(o.Progress, "warning: the workflow %s is not open, so this may be another fleet\n", record)
+	return nil
+}
+
+// checkAll adds a finding for each workflow to r, or returns why it has stopped early. It does not then wait for the
+// replays that are under way, because nothing can interrupt a workflow's code.
+func (o Options) checkAll(ctx context.Context, ids []string, r *report) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	queue := make(chan string, len(ids))
+	for _, id := range ids {
+		queue <- id
+	}
+	close(queue)
+	findings := make(chan finding)
+	for range concurrency {
+		go func() {
+			for id := range queue {
+				select {
+				case findings <- o.check(ctx, id):
+				case <-ctx.Done():
+					return
+				}
+			}
+		}()
+	}
+
+	ticks := time.NewTicker(r.progress.interval())
+	defer ticks.Stop()
+	r.showProgress()
+	for r.finished < len(ids) {
+		select {
+		case <-ctx.Done():
+			return errInterrupted
+		case <-ticks.C:
+			r.showProgress()
+		case f := <-findings:
+			if ctx.Err() != nil {
+				return errInterrupted // which may be the finding's reason
+			}
+			if f.verdict == temporalIsDown { // each further workflow would wait as long
+				return fmt.Errorf("temporal has stopped answering: %w", f.reason)
+			}
+			r.add(f)
+		}
+	}
+	return nil
+}
+
+// check reads and replays one workflow.
+func (o Options) check(ctx context.Context, id string) finding {
+	readCtx, cancel := context.WithTimeout(ctx, historyTimeout)
+	defer cancel()
+	events, err := readHistory(readCtx, o.Temporal, id)
+	switch {
+	case fleeterr.HasType[*serviceerror.NotFound](err), slices.ContainsFunc(events, closesRun):
+		return finding{id: id, verdict: closedMeanwhile}
+	case temporalconn.IsTemporary(err):
+		return finding{id: id, verdict: temporalIsDown, reason: err}
+	case err != nil:
+		return finding{id: id, verdict: unreadable, reason: err}
+	case len(events) == 0:
+		return finding{id: id, verdict: unreadable, reason: errors.New("its history is empty")}
+	}
+
+	if err := checkReadable(ctx, o.Keys, events); err != nil {
+		return finding{id: id, verdict: unreadable, reason: err}
+	}
+	if err := o.replayOpen(id, events); err != nil {
+		return finding{id: id, verdict: doesNotReplay, reason: err}
+	}
+	started := events[0].GetWorkflowExecutionStartedEventAttributes()
+	return finding{id: id, verdict: replays, workflowType: started.GetWorkflowType().GetName()}
+}

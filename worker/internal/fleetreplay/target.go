@@ -1,0 +1,122 @@
+package fleetreplay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/pflag"
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/log"
+
+	"github.com/egressfleet/egressfleet/internal/base/reload"
+	"github.com/egressfleet/egressfleet/internal/codec"
+	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/supervision"
+	"github.com/egressfleet/egressfleet/worker/internal/followed"
+)
+
+const dialTimeout = 10 * time.Second
+
+// noProviders satisfies the rule that the role "worker" has a providers file. A replay never reads that file.
+const noProviders = config.EnvPrefix + "PROVIDERS_FILE=" + os.DevNull
+
+// Target is the fleet to replay.
+type Target struct {
+	Config config.Config
+	Server config.Server
+	Keys   *codec.Ring
+}
+
+// FindTarget returns the fleet that a worker with these flags and this settings file would serve. file may be empty.
+//
+// In a fleet folder, that is the folder's own fleet. As for "egressfleet up" and the other commands there, variables
+// cannot select another one; only a flag can.
+func FindTarget(flags *pflag.FlagSet, file string) (Target, error) {
+	dir, isFolder := folderOf(file)
+	namesTemporal := slices.ContainsFunc([]string{"temporal-host", "temporal-port", "temporal-namespace"}, flags.Changed)
+	if isFolder && !namesTemporal {
+		return folderTarget(flags, dir)
+	}
+	if isFolder {
+		file = filepath.Join(dir, folderSettingsFile)
+	}
+
+	cfg, err := config.Sources{File: file, Environ: append(os.Environ(), noProviders), Flags: flags}.Load()
+	if err != nil && file == "" {
+		return Target{}, fmt.Errorf("%w\nrun this command in a fleet folder, or name the worker's settings with "+
+			"--config FILE", err)
+	}
+	if err != nil {
+		return Target{}, err
+	}
+	if cfg.Standalone() {
+		return Target{}, errors.New("these settings are of a gateway without Temporal, which has no workflows to replay")
+	}
+	server, err := cfg.Temporal.Server(nil, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return Target{}, err
+	}
+	keys, err := openKeys(cfg.Codec, followed.MemoryFile(cfg, supervision.Start{}))
+	return Target{Config: cfg, Server: server, Keys: keys}, err
+}
+
+func folderTarget(flags *pflag.FlagSet, dir string) (Target, error) {
+	running, err := readRunning(dir)
+	if err != nil {
+		return Target{}, err
+	}
+	if running.CodecKeys != "" && !filepath.IsAbs(running.CodecKeys) {
+		running.CodecKeys = filepath.Join(dir, running.CodecKeys)
+	}
+
+	// The running fleet takes the place of the environment: it overrides the file, and flags override it.
+	environ := []string{
+		config.EnvPrefix + "INSTALLATION=" + running.Installation,
+		config.EnvCodecKeys + "=" + running.CodecKeys,
+		config.EnvCodecCurrent + "=" + running.CodecCurrent,
+		noProviders,
+	}
+	cfg, err := config.Sources{File: filepath.Join(dir, folderSettingsFile), Environ: environ, Flags: flags}.Load()
+	if err != nil {
+		return Target{}, err
+	}
+	server := config.Server{
+		Options: client.Options{HostPort: running.Temporal, Namespace: client.DefaultNamespace},
+		From:    "of the fleet folder",
+	}
+	keys, err := openKeys(cfg.Codec, filepath.Join(dir, folderMemoryFile))
+	return Target{Config: cfg, Server: server, Keys: keys}, err
+}
+
+// openKeys ignores the same stray files among the keys as the running worker, which has noted its keys in memoryFile.
+func openKeys(cfg config.Codec, memoryFile string) (*codec.Ring, error) {
+	memory, _ := reload.LoadMemory(memoryFile) // without it, such a file is reported
+	return codec.Open(codec.Options{Dir: cfg.Keys, Current: cfg.Current, Memory: memory})
+}
+
+func (t Target) String() string {
+	return fmt.Sprintf("installation %s in namespace %s of Temporal at %s (%s)",
+		t.Config.Installation, t.Server.Options.Namespace, t.Server.Options.HostPort, t.Server.From)
+}
+
+// Dial connects to the target's Temporal. Unlike a worker, it does not wait for one that is down.
+func (t Target) Dial(ctx context.Context) (client.Client, error) {
+	options := t.Server.Options
+	options.Logger = log.NewStructuredLogger(slog.New(slog.DiscardHandler))
+	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	temporal, err := client.DialContext(dialCtx, options)
+	if err != nil && ctx.Err() != nil {
+		return nil, errInterrupted
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot connect to Temporal at %s: %w", options.HostPort, err)
+	}
+	return temporal, nil
+}
