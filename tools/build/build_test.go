@@ -18,7 +18,7 @@ import (
 
 func TestFind_ListsToolsOnError(t *testing.T) {
 	t.Parallel()
-	for name, names := range map[string][]string{"no name": {}, "an unknown name": {"temporal", "tctl"}} {
+	for name, names := range map[string][]string{"no name": {}, "an unknown name": {"temporal", "no-such-tool"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			_, err := find(names)

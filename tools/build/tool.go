@@ -39,6 +39,7 @@ func tools() []tool {
 		{"temporal", "temporal", "github.com/temporalio/cli/cmd/temporal", "5 minutes", ""},
 		{"temporal-server", "temporal-server", "go.temporal.io/server/cmd/server", "5 minutes", ""},
 		{"temporal-sql-tool", "temporal-server", "go.temporal.io/server/cmd/tools/sql", "10 seconds", ""},
+		{"tctl", "tctl", "github.com/temporalio/tctl/cmd/tctl", "3 minutes", ""},
 		{"golangci-lint", "lint", "github.com/golangci/golangci-lint/v2/cmd/golangci-lint", "2 minutes", ""},
 		{"workflowcheck", "lint", "go.temporal.io/sdk/contrib/tools/workflowcheck", "20 seconds", ""},
 		{"oapi-codegen", "openapi", "github.com/oapi-codegen/oapi-codegen/v2/cmd/oapi-codegen", "30 seconds", ""},
