@@ -127,8 +127,8 @@ suite macos 'vet the code for macOS, and run its tests here with one loopback ad
 suite modules 'check that every go.mod is tidy' make=tidy
 
 group operate
-suite operator "terminate, cancel, reset, delete and pause each workflow and schedule with Temporal's CLI" \
-	flags='-v -parallel 7' timeout=45m \
+suite operator "terminate, cancel, reset, delete and pause each workflow and schedule with Temporal's CLI; try tctl" \
+	flags='-v -parallel 7' timeout=45m build='tool-temporal tool-tctl build' \
 	needs=conda-temporal
 suite runbooks 'run the install, upgrade and rotation runbooks' needs='curl openssl' apt='curl openssl'
 suite alerts 'check the alerts and dashboard in Prometheus' needs='prometheus promtool curl' apt='prometheus curl'

@@ -1,6 +1,6 @@
 //go:build tools
 
-// Package operator acts on each kind of workflow and schedule with Temporal's CLI.
+// Package operator acts on each kind of workflow and schedule with Temporal's CLI, and on a proxy with tctl.
 // Run it with `.ci/full operator`.
 package operator
 
