@@ -147,7 +147,7 @@ func TestPool_StaysListedWhileItContinuesAsNew(t *testing.T) {
 	p.applyPool()
 	lagging := fleet.New(dialWithHook(t, "", nil, func(_ string, req any, call func() error) error {
 		if list, ok := req.(*workflowservice.ListWorkflowExecutionsRequest); ok { // no new run is indexed
-			list.Query = strings.ReplaceAll(list.Query, "'Running'", "'TimedOut'")
+			list.Query = "ExecutionStatus != 'Running' AND (" + list.Query + ")"
 		}
 		return call()
 	}), "test")
