@@ -23,6 +23,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/memory"
 	"github.com/egressfleet/egressfleet/testsuite/bench/pacing"
 	"github.com/egressfleet/egressfleet/testsuite/bench/pool"
+	"github.com/egressfleet/egressfleet/testsuite/bench/replay"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/scale"
 	"github.com/egressfleet/egressfleet/testsuite/harness/outcome"
@@ -35,7 +36,7 @@ func parts() []runner.Part {
 		gateway.Tunnels(), gateway.Transfers(), gateway.Idle(), gateway.TLS(), gateway.Intercept(), gateway.Distance(),
 		gateway.Counts(), gateway.Run(), folder.Start(), folder.Idle(),
 		broad.Crawl(), broad.Growth(), broad.Small(), broad.Scrapy(), gateway.NewHosts(), pacing.Part(),
-		create.Part(), cost.Part(), cost.Crawl(), cost.Detection(), pool.Part(), scale.Part(),
+		create.Part(), cost.Part(), cost.Crawl(), cost.Detection(), pool.Part(), scale.Part(), replay.Part(),
 	}
 }
 
