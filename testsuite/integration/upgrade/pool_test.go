@@ -52,6 +52,7 @@ func testFinishesPoolRotation(t *testing.T, from release) {
 	fleettest.Eventually(t, target.hasRefused, "the rotation reaches the member that cannot become ready")
 	waitMidRotation(f, old)
 	instances := f.Instances()
+	requireReplays(f, "--config", "worker.yaml")
 	f.Worker.Interrupt()
 
 	f.Bin = fleettest.Programs()

@@ -54,6 +54,7 @@ func TestUpgrade_KeepsWhatARunHasLeft(t *testing.T) {
 		_, proxy, end := startRun(t, f)
 		fleettest.Fetch(t, proxy, large.URL, nil)
 		require.Equal(t, http.StatusTooManyRequests, fleettest.StatusThrough(t, proxy, busy.Plain.URL))
+		requireReplays(f.Env)
 		require.NoError(t, end())
 
 		f.InstallRelease(fleettest.Programs())
@@ -73,6 +74,7 @@ func TestUpgrade_CleansUpAfterAKilledRun(t *testing.T) {
 		settings := f.Read("egressfleet.yaml") + "notify: {url: '" + hook.Plain.URL + "'}\n"
 		f.Write("egressfleet.yaml", settings)
 		run, _, _ := startRun(t, f)
+		requireReplays(f.Env)
 		var host struct{ PID int }
 		require.NoError(t, json.Unmarshal([]byte(f.Read("state/running.json")), &host))
 		// Each would clean up after the other.
@@ -121,6 +123,7 @@ func TestUpgrade_KeepsTheSharesOfSitesInRuns(t *testing.T) {
 		require.NoError(t, endSecond())
 
 		f.InstallRelease(fleettest.Programs())
+		requireReplays(f.Env)
 		f.CLI("restart")
 		require.EventuallyWithT(t, func(c *assert.CollectT) {
 			for site, want := range wantShares {

@@ -39,6 +39,7 @@ func TestUpgrade_KeepsASiteSlowedUntilItRecovers(t *testing.T) {
 			fetchNextPage("refuse", http.StatusTooManyRequests)
 			fetchNextPage("", http.StatusOK)
 		}
+		requireReplays(f.Env)
 		require.NoError(t, end())
 
 		f.InstallRelease(fleettest.Programs())

@@ -35,6 +35,7 @@ func TestUpgrade_OpensGatewayStateWithoutTemporal(t *testing.T) {
 	t.Parallel()
 	forReleasesSince(t, firstWithState, func(t *testing.T, from release) {
 		f := startUsedFleet(t, from)
+		requireReplays(f.Env)
 		f.Up.Interrupt()
 
 		f.Bin = fleettest.Programs()
@@ -53,6 +54,7 @@ func TestUpgrade_RestartKeepsGatewayState(t *testing.T) {
 		oldWorker := f.PID(fleettest.WorkerProgram)
 
 		f.InstallRelease(fleettest.Programs())
+		requireReplays(f.Env)
 		f.CLI("restart")
 		require.NotEqual(t, oldWorker, f.PID(fleettest.WorkerProgram))
 		f.requireWholeState()
@@ -71,6 +73,7 @@ func TestUpgrade_RestoresBackupWithUsage(t *testing.T) {
 		backup := filepath.Join(t.TempDir(), "fleet.tar.gz")
 		f.waitUsageSaved()
 		f.CLI("backup", backup)
+		requireReplays(f.Env)
 		f.Up.Interrupt()
 		instances := f.Instances()
 		files := map[string]string{}

@@ -35,6 +35,7 @@ func TestUpgrade_TemporalMigratesFolderAndGoesBack(t *testing.T) {
 	t.Parallel()
 	forReleasesSince(t, firstWithFolders, func(t *testing.T, from release) {
 		f := startFleetOf(t, from.build(t))
+		requireReplays(f.Env)
 		f.Stop()
 		instances := f.Instances()
 
@@ -65,7 +66,9 @@ func TestUpgrade_TemporalMigratesDevDirectory(t *testing.T) {
 	forReleasesSince(t, firstRelease, func(t *testing.T, from release) {
 		f := &fleettest.Supervised{Folder: fleettest.Folder{Env: fleettest.NewDev(t)}}
 		f.Bin = from.build(t)
-		f.StartDev().Interrupt()
+		released := f.StartDev()
+		requireReplays(f.Env, "--installation", "dev")
+		released.Interrupt()
 		instances := f.Instances()
 
 		f.InstallRelease(fleettest.Programs())
@@ -137,6 +140,7 @@ func TestUpgrade_TemporalRecordedByReleaseIsRepaired(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := startFleetOf(t, releasesSince(t, lastWithoutMigration)[0].build(t))
+			requireReplays(f.Env)
 			f.Stop()
 			recorded := f.Read(versionFile)
 			installNewerTemporal(f, "")
@@ -157,6 +161,7 @@ func TestUpgrade_TemporalRecordedByReleaseIsRepaired(t *testing.T) {
 func TestUpgrade_TemporalIsNotGivenToAnUpThatCannotMigrate(t *testing.T) {
 	t.Parallel()
 	f := startFleetOf(t, releasesSince(t, lastWithoutMigration)[0].build(t))
+	requireReplays(f.Env)
 	f.InstallRelease(fleettest.Programs())
 	installNewerTemporal(f, "")
 	require.Contains(t, f.CLIFails("restart"), "stop it and start it again")

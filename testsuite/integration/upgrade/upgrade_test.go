@@ -53,6 +53,7 @@ func testKeepsProxiesHoldAndBan(t *testing.T, from release) {
 		require.Len(c, before.Usable, 2)
 		require.Len(c, before.NotBanned, 1)
 	}, fleettest.Timeout, fleettest.Tick)
+	requireReplays(f, "--installation", "dev")
 	dev.Interrupt()
 
 	f.Bin = fleettest.Programs()
@@ -89,6 +90,7 @@ func testOpensFleetFolder(t *testing.T, from release) {
 	f.Trust(site)
 	up := f.StartFleet("up")
 	f.CLI("scale", "default", "--replicas", "3", "--wait")
+	requireReplays(f.Env)
 	up.Interrupt()
 	instances := f.Instances()
 	require.Len(t, instances, 3)
