@@ -21,13 +21,13 @@ const installPage = "docs/runbooks/install.md"
 func TestInstall_CreatesAndRemovesFleet(t *testing.T) {
 	t.Parallel()
 	s := newSession(t)
-	s.install("")
+	s.install()
 	s.verifyInstall()
 	s.uninstall()
 }
 
-// install runs every step except the build, and runs beforeStart just before the worker starts.
-func (s *session) install(beforeStart string) {
+// install runs every step except the build.
+func (s *session) install() {
 	s.T.Helper()
 	out := s.mustRun(s.block(installPage, "--retention 7d", "7233"))
 	require.Contains(s.T, out, "Total: 0", "the namespace is empty")
@@ -36,7 +36,7 @@ func (s *session) install(beforeStart string) {
 	s.mustRun(s.block(installPage, "> keys/2026-11"))
 	s.mustRun(s.block(installPage, "token create"))
 	s.mustRun(s.block(installPage, "> worker.yaml", "8081", "8444", "9465"))
-	s.mustRun(beforeStart + s.block(installPage, "egressfleet-worker --config"))
+	s.mustRun(s.block(installPage, "egressfleet-worker --config"))
 }
 
 // verifyInstall runs the verification block and checks the output of each command.

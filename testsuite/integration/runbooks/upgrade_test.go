@@ -5,10 +5,8 @@ package runbooks_test
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -26,21 +24,16 @@ const (
 	taskFailed = "Failed to process workflow task"
 )
 
-// enableCodecEndpoint authorises the install runbook's token for /codec.
-const enableCodecEndpoint = `printf %s "$TOKEN" | sha256sum | cut -d' ' -f1 > codec-tokens
-export EGRESSFLEET_CODEC_TOKENS_FILE=codec-tokens
-`
-
 // Both workers are the same build. testsuite/replay and `make test-upgrade` cover compatibility
 // between releases.
 func TestUpgrade_RollsWorker(t *testing.T) {
 	t.Parallel()
 	s := newSession(t)
-	s.install(enableCodecEndpoint)
-	s.mustRun("OLD=$! K=$PWD API=http://127.0.0.1:" + s.port("8081") + "\n" + s.block(codecKeysPage, "CODEC=("))
+	s.install()
+	s.mustRun("OLD=$!; export EGRESSFLEET_CODEC_KEYS=$PWD/keys") // as step 1 asks
 	s.createProxies("a", "b")
 	before := s.snapshot()
-	s.replayHistories(slices.Collect(maps.Keys(before)))
+	s.replayHistories(len(before))
 	s.startSecondWorker()
 	s.mustRun("kill $OLD; wait $OLD") // must exit with status 0
 	s.checkUnchanged(before)
@@ -81,6 +74,13 @@ func (s *session) readProxies(file string) map[string]v1.Proxy {
 		proxies[p.Metadata.Name] = p
 	}
 	return proxies
+}
+
+// replayHistories runs the runbook's replay with the workers' settings, whose keys it needs.
+func (s *session) replayHistories(proxies int) {
+	s.T.Helper()
+	out := s.mustRun(s.block(upgradePage, "egressfleet-worker replay --config"))
+	require.Regexp(s.T, fmt.Sprintf(`every open workflow replays: .*\b%d Proxy\b`, proxies), out)
 }
 
 var poller = regexp.MustCompile(`(?m)^ *UNVERSIONED +(workflow|activity) +([0-9]+@\S+)`)
