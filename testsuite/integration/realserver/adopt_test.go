@@ -424,3 +424,38 @@ func TestGC_KeepsInstanceOfUnstartedAdoption(t *testing.T) {
 	require.Equal(t, ownership.ReasonOtherClosed, s.Findings[0].Why)
 	require.Len(t, g.backend.Instances(), 1)
 }
+
+// startAndTerminate leaves the instance of a proxy with inline cloud-init behind.
+func (fx *fixture) startAndTerminate() providers.Instance {
+	fx.t.Helper()
+	fx.startWorker()
+	inline := spec
+	inline.CloudInit.Inline = "#cloud-config"
+	fx.apply("apply", inline)
+	fx.awaitRunning()
+	require.NoError(fx.t, fx.temporal.TerminateWorkflow(fx.t.Context(), fx.id(), "", "test"))
+	return fx.backend.Instances()[0]
+}
+
+func TestAdopt_FindsTheInstanceOfAUID(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	left := fx.startAndTerminate()
+	inline := spec
+	inline.CloudInit.Inline = "#cloud-config"
+	fx.startWith(&proxy.Input{Spec: inline, UID: left.UID})
+	fx.awaitRunning()
+	require.Equal(t, []providers.Instance{left}, fx.backend.Instances())
+	fx.deleteAndVerify()
+}
+
+func TestAdopt_KeepsAStoppedInstanceWhoseCloudInitIsUnknown(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	left := fx.startAndTerminate()
+	fx.backend.SetState(left.ID, providers.StateStopped)
+	in, err := proxy.FromMark("fake", left.UID, left.ID, left.SpecMark)
+	require.NoError(t, err)
+	fx.startWith(&in)
+	fx.awaitState(v1.PhaseBlocked, v1.ReasonCloudInitUnknown)
+	require.Zero(t, fx.backend.Calls(providers.OpDelete))
+	fx.deleteAndVerify()
+}

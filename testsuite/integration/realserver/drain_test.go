@@ -5,8 +5,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"go.temporal.io/sdk/interceptor"
-	"go.temporal.io/sdk/workflow"
 
 	"github.com/egressfleet/egressfleet/api/client"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -104,7 +102,7 @@ func TestAuthRef_UpgradesOlderRunAndStaysOutOfHistory(t *testing.T) {
 	const password = "plum-of-the-proxy"
 	fx := newFixture(t, fastTiming())
 	fx.getenv = func(string) string { return "ann:" + password }
-	fx.interceptors = []interceptor.WorkerInterceptor{&firstRunOnV10{}}
+	fx.interceptors = firstRunOn(proxy.WorkflowType, 10)
 	fx.startRunning()
 	first := fx.runID()
 	require.Equal(t, 10, versionOf(t, fx.history(first)))
@@ -119,32 +117,30 @@ func TestAuthRef_UpgradesOlderRunAndStaysOutOfHistory(t *testing.T) {
 	require.NotContains(t, fx.history(first).String()+fx.history("").String(), password)
 }
 
-// firstRunOnV10 is an interceptor that starts each Proxy's first run on workflow version 10.
-type firstRunOnV10 struct {
-	interceptor.WorkerInterceptorBase
+func TestDrain_IsCalledOffWithItsEdit(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.startWorker()
+	fx.apply("apply", specWithDrain("1h"))
+	fx.awaitRunning()
+	edited := specWithDrain("1h")
+	edited.Port++
+	fx.apply("edit", edited)
+	fx.awaitState(v1.PhaseReplacing, v1.ReasonDraining)
+
+	fx.apply("revert", specWithDrain("1h"))
+	fx.awaitState(v1.PhaseRunning, v1.ReasonCreated)
+	require.Zero(t, fx.backend.Calls(providers.OpDelete))
+	fx.update(proxy.UpdateDelete, proxy.DeleteInput{Force: true})
+	fx.awaitDeleted()
 }
 
-type v10Inbound struct {
-	interceptor.WorkflowInboundInterceptorBase
-}
-
-type v10Outbound struct {
-	interceptor.WorkflowOutboundInterceptorBase
-}
-
-func (*firstRunOnV10) InterceptWorkflow(
-	_ workflow.Context, next interceptor.WorkflowInboundInterceptor,
-) interceptor.WorkflowInboundInterceptor {
-	return &v10Inbound{interceptor.WorkflowInboundInterceptorBase{Next: next}}
-}
-
-func (i *v10Inbound) Init(next interceptor.WorkflowOutboundInterceptor) error {
-	return i.Next.Init(&v10Outbound{interceptor.WorkflowOutboundInterceptorBase{Next: next}})
-}
-
-func (o *v10Outbound) GetVersion(ctx workflow.Context, id string, oldest, newest workflow.Version) workflow.Version {
-	if id == "round" && workflow.GetInfo(ctx).ContinuedExecutionRunID == "" {
-		newest = 10
-	}
-	return o.Next.GetVersion(ctx, id, oldest, newest)
+func TestDrain_EndsWhenTheInstanceIsLost(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.startWorker()
+	fx.apply("apply", specWithDrain("1h"))
+	fx.awaitRunning()
+	fx.requestDelete()
+	fx.awaitPolls(2)
+	fx.backend.Lose(fx.awaitInstance(1))
+	fx.awaitDeleted()
 }

@@ -36,9 +36,12 @@ type feedbackFixture struct {
 	names []string
 }
 
-func newFeedbackFixture(t *testing.T, proxies int) *feedbackFixture {
+func newFeedbackFixture(t *testing.T, proxies int, failingActivities ...string) *feedbackFixture {
 	t.Helper()
 	fx := newFixture(t, fastTiming())
+	for _, name := range failingActivities {
+		fx.failActivity(name)
+	}
 	fx.hasProvider = func(provider string) bool { return provider == fx.name }
 	f := &feedbackFixture{fixture: fx, fleet: fleet.New(fx.temporal, fx.name, fleet.WithTaskQueue(fx.queue))}
 	fx.activities = []any{

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -51,9 +52,9 @@ const (
 )
 
 var (
-	spec   = v1.ProxySpec{Provider: "fake", Port: 3128}
-	server *devserver.Server
-	record = flag.Bool("record", false, "save the histories that record_test.go lists")
+	spec      = v1.ProxySpec{Provider: "fake", Port: 3128}
+	server    *devserver.Server
+	recordDir = flag.String("record", "", "save the histories of the tests in this directory")
 )
 
 func TestMain(m *testing.M) {
@@ -98,6 +99,7 @@ type fixture struct {
 	hasProvider  func(provider string) bool
 	throttle     time.Duration // maximum heartbeat throttle interval
 	keys         *codec.Ring
+	address      string // of Temporal
 	namespace    string // Temporal namespace; empty is "default"
 	log          log.Logger
 	getenv       func(string) string // optional source of secrets
@@ -108,6 +110,8 @@ type fixture struct {
 	activities   []any // registered in addition to the instance activities
 
 	hasProbeTarget bool
+	// unrecordable is set if the histories replay only with the test's keys or interceptors.
+	unrecordable bool
 }
 
 // fastTiming shortens every wait except the steady watch, which backs off for an hour.
@@ -127,6 +131,7 @@ func newFixture(t *testing.T, timing proxy.Timing) *fixture {
 	name := "p" + strings.ToLower(rand.Text())
 	fx := &fixture{
 		t: t, timing: timing, backend: fake.WithFaults(fake.New("fake")), name: name, queue: "queue-" + name,
+		address:      server.Address,
 		log:          devserver.Quiet(),
 		hasProvider:  func(provider string) bool { return provider == "fake" },
 		installation: fake.DefaultInstallation,
@@ -165,12 +170,15 @@ func (fx *fixture) connect(o codec.Options) {
 	fx.t.Helper()
 	keys, err := codec.Open(o)
 	require.NoError(fx.t, err)
-	options := client.Options{HostPort: server.Address, Namespace: fx.namespace, Logger: fx.log}
+	options := client.Options{HostPort: fx.address, Namespace: fx.namespace, Logger: fx.log}
 	keys.Secure(&options)
 	c, err := client.Dial(options)
 	require.NoError(fx.t, err)
 	fx.t.Cleanup(c.Close)
 	fx.keys, fx.temporal = keys, c
+	if o.Dir != "" {
+		fx.unrecordable = true
+	}
 	fx.Client = fleet.New(c, "test", fleet.WithTaskQueue(fx.queue), fleet.WithDataConverter(keys.DataConverter()))
 }
 
@@ -315,6 +323,45 @@ func (fx *fixture) awaitRunning() {
 	}, waitFor, tick)
 }
 
+// awaitState waits for a phase and a reason. It returns the condition with that reason: Deleting or Provisioned.
+func (fx *fixture) awaitState(phase v1.Phase, reason string) v1.Condition {
+	fx.t.Helper()
+	kind := v1.ConditionProvisioned
+	if phase == v1.PhaseDeleting {
+		kind = v1.ConditionDeleting
+	}
+	var condition v1.Condition
+	require.EventuallyWithT(fx.t, func(c *assert.CollectT) {
+		status := fx.get().Status
+		condition, _ = status.Condition(kind)
+		require.Equal(c, phase, status.Phase, condition)
+		require.Equal(c, reason, condition.Reason, condition)
+	}, waitFor, tick)
+	return condition
+}
+
+// awaitEvent waits until the timeline has an event with the reason.
+func (fx *fixture) awaitEvent(reason string) {
+	fx.t.Helper()
+	require.EventuallyWithT(fx.t, func(c *assert.CollectT) {
+		events, err := fx.Timeline(fx.t.Context(), "default", fx.name)
+		require.NoError(c, err)
+		require.True(c, slices.ContainsFunc(events, func(e v1.Event) bool { return e.Reason == reason }), events)
+	}, waitFor, tick)
+}
+
+// awaitInstance waits until the backend has received n creates and has one instance, and returns its ID.
+func (fx *fixture) awaitInstance(n int) (id string) {
+	fx.t.Helper()
+	require.EventuallyWithT(fx.t, func(c *assert.CollectT) {
+		require.Len(c, fx.backend.Requests(), n)
+		all := fx.backend.Instances()
+		require.Len(c, all, 1)
+		id = all[0].ID
+	}, waitFor, tick)
+	return id
+}
+
 // awaitPolls waits for n more Get calls.
 func (fx *fixture) awaitPolls(n int) {
 	fx.t.Helper()
@@ -330,10 +377,15 @@ func (fx *fixture) describe() *workflowservice.DescribeWorkflowExecutionResponse
 
 func (fx *fixture) runID() string { return fx.describe().WorkflowExecutionInfo.Execution.RunId }
 
-func (fx *fixture) deleteAndVerify() {
+func (fx *fixture) requestDelete() {
 	fx.t.Helper()
 	_, err := fx.Delete(fx.t.Context(), "default", fx.name, "test", fleet.Request{})
 	require.NoError(fx.t, err)
+}
+
+func (fx *fixture) deleteAndVerify() {
+	fx.t.Helper()
+	fx.requestDelete()
 	fx.awaitDeleted()
 }
 

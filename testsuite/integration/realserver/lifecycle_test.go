@@ -222,3 +222,26 @@ func (fx *fixture) hangAfterCreate() (created, release chan struct{}) {
 	})
 	return created, release
 }
+
+func TestProxy_KeepsItsDeadlineWhileItsProviderIsNotConfigured(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.startWorker()
+	missing := spec
+	missing.Provider = "missing"
+	missing.Deadlines.Provisioning = "1s"
+	fx.apply("apply", missing)
+	fx.awaitEvent(v1.ReasonProvisioningTimeout)
+	before := fx.get().Status.NextAttemptAt
+
+	fx.update(proxy.UpdateRetry, proxy.Why{})
+	require.Eventually(t, func() bool { return fx.get().Status.NextAttemptAt.After(before) }, waitFor, tick)
+	blocked := fx.awaitState(v1.PhaseBlocked, v1.ReasonProviderNotConfigured)
+	require.Contains(t, blocked.Message, "past deadlines.provisioning")
+	fx.deleteAndVerify()
+}
+
+func TestProxy_FailsWithoutInput(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.startWorker()
+	require.ErrorContains(t, fx.startWith(nil).Get(t.Context(), nil), "spec.provider")
+}

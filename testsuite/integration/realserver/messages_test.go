@@ -110,6 +110,7 @@ func TestContinueAsNew_WaitsForSlowUpdate(t *testing.T) {
 	fx := newFixture(t, fastTiming())
 	slow := &slowUpdates{entered: make(chan struct{}, 99)}
 	fx.interceptors = []interceptor.WorkerInterceptor{slow}
+	fx.unrecordable = true
 	fx.startWorker()
 	fx.apply("apply", spec)
 	fx.awaitRunning()

@@ -28,16 +28,21 @@ func newOpenProxyFixture(t *testing.T) *healthFixture {
 	t.Helper()
 	h := newHealthFixture(t)
 	h.denies.Store(true)
+	h.addOpenProxyActivities(singleProxyFleet{h.fixture})
+	return h
+}
+
+func (h *healthFixture) addOpenProxyActivities(fleet openproxyact.Fleet) {
 	h.activities = append(h.activities, &openproxyact.Activities{
-		Fleet: singleProxyFleet{h.fixture}, Names: func() []string { return []string{"fake"} },
+		Fleet: fleet, Names: func() []string { return []string{"fake"} },
 		TargetOf: func(string) probe.Target { return h.target },
 	})
-	return h
 }
 
 func (h *healthFixture) startSecondProber() (stop func()) {
 	h.t.Helper()
-	w := worker.New(h.temporal, openproxy.QueueOf(h.queue), worker.Options{DisableWorkflowWorker: true})
+	options := worker.Options{DisableWorkflowWorker: true, Interceptors: h.interceptors}
+	w := worker.New(h.temporal, openproxy.QueueOf(h.queue), options)
 	w.RegisterActivity(&openproxyact.Outside{
 		Fleet: singleProxyFleet{h.fixture}, Prober: &probe.Prober{},
 		Echo: func(t probe.Target) probe.Target { t.Roots = h.target.Roots; return t },

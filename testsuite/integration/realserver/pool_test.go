@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/client"
@@ -293,7 +294,9 @@ func TestMember_WaitsForItsPortAndRetires(t *testing.T) {
 	p.portsClosed.Store(false)
 	require.Eventually(t, func() bool { return p.get().Settled() }, waitFor, tick)
 
-	p.update(proxy.UpdateReplace, proxy.ReplaceInput{Reason: "banned", Of: proxy.SubjectOf(p.get())})
+	for range 2 {
+		p.update(proxy.UpdateReplace, proxy.ReplaceInput{Reason: "banned", Of: proxy.SubjectOf(p.get())})
+	}
 	retiring := func() bool { _, ok := p.get().Status.Condition(v1.ConditionRetiring); return ok }
 	require.Eventually(t, retiring, waitFor, tick)
 	require.True(t, p.get().Settled(), "it serves until its Pool has added another member")
@@ -305,4 +308,68 @@ func TestMember_WaitsForItsPortAndRetires(t *testing.T) {
 	late, err := operations.StartMember(t.Context(), member)
 	require.NoError(t, err)
 	require.Empty(t, late, "a late attempt must not revive the member")
+}
+
+func TestPool_RepairsWithItsFallback(t *testing.T) {
+	p := newPoolFixture(t, 1)
+	p.spec.Rollout.MinReady = "1s"
+	p.start()
+	p.applyPool()
+	p.awaitComplete()
+	working := p.members()[0]
+	p.spec.Template.Spec.Port = closedPort
+	p.spec.Template.Spec.Deadlines.FirstHealthy = "3s"
+	p.applyPool()
+	stalled, _ := p.awaitStalled(v1.ReasonMembersNotReady).Status.Condition(v1.ConditionStalled)
+	require.Contains(t, stalled.Message, "repairs use the last template that worked")
+
+	_, err := p.Delete(t.Context(), "default", working.Metadata.Name, "test", fleet.Request{})
+	require.NoError(t, err)
+	require.Eventually(t, func() bool {
+		return slices.ContainsFunc(p.members(), func(m v1.Proxy) bool {
+			return m.Metadata.UID != working.Metadata.UID && m.Spec.Port == spec.Port && m.Settled()
+		})
+	}, waitFor, tick)
+	p.deletePool()
+}
+
+func TestPool_FallsAsleepAfterItsGracePeriod(t *testing.T) {
+	p := newPoolFixture(t, 1)
+	p.spec.Idle.After = "1h"
+	p.start()
+	state := &pool.State{
+		Spec: p.spec, Generation: 1, LastUsed: time.Now().Add(-2 * time.Hour), SleepAt: time.Now().Add(3 * time.Second),
+	}
+	_, err := p.temporal.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: p.poolID(), TaskQueue: p.queue},
+		pool.WorkflowType, pool.Input{State: state})
+	require.NoError(t, err)
+	// A Pool that notices the end of its grace period late starts another, of a minute.
+	p.awaitPoolWithin(3*waitFor, func(got v1.Pool) bool {
+		return got.Status.Phase == v1.PoolIdle && len(p.backend.Instances()) == 0
+	})
+
+	p.write(func(ctx context.Context) (v1.Pool, error) {
+		return p.ScalePool(ctx, "default", p.name, v1.Scale{Replicas: new(1)}, fleet.Request{})
+	})
+	woken := p.awaitPool(func(got v1.Pool) bool { return got.Status.Phase == v1.PoolReady })
+	require.EqualValues(t, 1, woken.Metadata.Generation, "the replicas are unchanged")
+	p.deletePool()
+}
+
+func TestPool_EndsItsDrainsOnASecondDelete(t *testing.T) {
+	p := newPoolFixture(t, 1)
+	p.spec.Template.Spec.DrainTimeout = "1h"
+	p.start()
+	p.applyPool()
+	p.awaitComplete()
+	p.spec.Rotation.MaxAge = "24h"
+	p.applyPool()
+	p.write(func(ctx context.Context) (v1.Pool, error) {
+		return p.DeletePool(ctx, "default", p.name, v1.Deletion{}, fleet.Request{})
+	})
+	require.Eventually(t, func() bool {
+		return slices.ContainsFunc(p.members(), func(m v1.Proxy) bool { return m.Status.Draining() })
+	}, waitFor, tick)
+	p.deletePool()
+	require.Equal(t, 1, p.creates())
 }

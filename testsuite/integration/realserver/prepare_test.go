@@ -9,6 +9,8 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/testsuite/fake"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 func TestPrepare_IsCancelledByDelete(t *testing.T) {
@@ -40,5 +42,20 @@ func TestPrepare_IsFollowedByCreate(t *testing.T) {
 	fx.startRunning()
 	require.Equal(t, 2, fx.backend.Calls(providers.OpCreate))
 	require.Equal(t, 1, fx.backend.Calls(providers.OpPrepare))
+	fx.deleteAndVerify()
+}
+
+func TestPrepare_BlocksOnPermanentError(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.backend.Unprepare("image debian-12 on host-a")
+	fx.backend.Before(providers.OpPrepare, fake.FailingWith(providers.ErrPermanent, "the checksum differs"))
+	fx.startWorker()
+	fx.apply("apply", spec)
+	require.Contains(t, fx.awaitState(v1.PhaseBlocked, v1.ReasonPermanentError).Message, "the checksum differs")
+	require.Empty(t, fx.backend.Instances())
+
+	fx.backend.Heal()
+	fx.update(proxy.UpdateRetry, proxy.Why{})
+	fx.awaitRunning()
 	fx.deleteAndVerify()
 }

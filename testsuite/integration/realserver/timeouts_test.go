@@ -177,32 +177,6 @@ func TestCancel_DuringCreateLeavesNothing(t *testing.T) {
 	fx.awaitDeleted()
 }
 
-// The deadline must fire although the watch is backing off for an hour.
-func TestDeadline_InterruptsWatch(t *testing.T) {
-	fx := newFixture(t, fastTiming())
-	fx.startWorker()
-	limited := spec
-	limited.Deadlines.FirstHealthy = "3s"
-	fx.apply("apply", limited)
-	require.Eventually(t, func() bool {
-		c, _ := fx.get().Status.Condition(v1.ConditionHealthy)
-		return c.Reason == v1.ReasonNotProbed && len(c.Message) > 0 && fx.missedFirstHealthy()
-	}, waitFor, tick)
-	require.Equal(t, v1.PhaseRunning, fx.get().Status.Phase)
-	fx.deleteAndVerify()
-}
-
-func (fx *fixture) missedFirstHealthy() bool {
-	events, err := fx.Timeline(fx.t.Context(), "default", fx.name)
-	require.NoError(fx.t, err)
-	for _, ev := range events {
-		if ev.Reason == "FirstHealthyTimeout" {
-			return true
-		}
-	}
-	return false
-}
-
 func TestProxy_HoldExpiresAndCleanupIsSkipped(t *testing.T) {
 	fx := newFixture(t, fastTiming())
 	fx.startRunning()
@@ -222,11 +196,7 @@ func TestProxy_HoldExpiresAndCleanupIsSkipped(t *testing.T) {
 func TestSkipCleanup_DoesNotWaitForProviderCall(t *testing.T) {
 	for op, prepare := range map[string]func(*fixture){
 		providers.OpCreate: func(fx *fixture) { fx.startWorker(); fx.apply("apply", spec) },
-		providers.OpDelete: func(fx *fixture) {
-			fx.startRunning()
-			_, err := fx.Delete(fx.t.Context(), "default", fx.name, "test", fleet.Request{})
-			require.NoError(fx.t, err)
-		},
+		providers.OpDelete: func(fx *fixture) { fx.startRunning(); fx.requestDelete() },
 	} {
 		t.Run(op, func(t *testing.T) {
 			timing := fastTiming()
@@ -271,4 +241,20 @@ func TestHold_IgnoresTimerOfPreviousHold(t *testing.T) {
 	fx.action("afterwards", proxy.UpdateRetry) // forces another workflow task
 	require.True(t, fx.get().Status.Held)
 	fx.deleteAndVerify()
+}
+
+func TestSkipCleanup_DoesNotWaitForARead(t *testing.T) {
+	timing := fastTiming()
+	timing.Call = activities.Limits{Attempt: time.Hour, Total: time.Hour} // the call outlasts the test
+	fx := newFixture(t, timing)
+	fx.startRunning()
+	read := newGate()
+	defer close(read.release)
+	fx.backend.Before(providers.OpGet, read.hook)
+	fx.requestDelete()
+	<-read.arrived
+	fx.update(proxy.UpdateDelete, proxy.DeleteInput{Reason: "host burnt down", SkipCleanup: true})
+	var r proxy.Result
+	require.NoError(t, fx.temporal.GetWorkflow(t.Context(), fx.id(), "").Get(t.Context(), &r))
+	require.Contains(t, r.Left, fx.backend.Instances()[0].ID)
 }

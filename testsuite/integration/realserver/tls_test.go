@@ -5,17 +5,17 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.temporal.io/sdk/interceptor"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/testsuite/harness/activitytest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 func TestTLS_UpgradesOlderRunAndKeepsAKeyOutOfHistory(t *testing.T) {
 	fx, c := newFixture(t, fastTiming()), certificates.New(t, time.Hour)
 	fx.getenv = func(string) string { return string(c.KeyPEM) + string(c.PEM) }
-	fx.interceptors = []interceptor.WorkerInterceptor{&firstRunOnV10{}}
+	fx.interceptors = firstRunOn(proxy.WorkflowType, 10)
 	fx.startRunning()
 	first := fx.runID()
 	edited := spec

@@ -1,10 +1,12 @@
 package realserver
 
 import (
+	"context"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.temporal.io/sdk/client"
 
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
@@ -69,4 +71,21 @@ func TestUsage_FailsForARecordThatCannotBeDecoded(t *testing.T) {
 	require.NoError(t, c.StoreUsage(t.Context(), usedToday("a", 2)))
 	_, err = c.Usage(t.Context())
 	require.NoError(t, err, "terminating the workflow gets rid of the damage")
+}
+
+func TestUsage_EndsOnceItsCountsAreTooOld(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	id := usagelog.WorkflowID(fx.name)
+	old := usedToday("a", 1)
+	old[0].Day = usage.DayOf(time.Now().AddDate(0, -2, 0))
+	options := client.StartWorkflowOptions{ID: id, TaskQueue: fx.queue}
+	run, err := fx.temporal.ExecuteWorkflow(t.Context(), options, usagelog.WorkflowType, usagelog.Input{})
+	require.NoError(t, err)
+	for range 60 {
+		require.NoError(t, fx.temporal.SignalWorkflow(t.Context(), id, "", usagelog.SignalCounts, old))
+	}
+	fx.startWorker()
+	ctx, cancel := context.WithTimeout(t.Context(), waitFor)
+	defer cancel()
+	require.NoError(t, run.Get(ctx, nil))
 }
