@@ -144,8 +144,10 @@ compat: tool-oasdiff ## check compatibility with the last release
 compat-openapi: tool-oasdiff
 	$(TEST_TOOLS) ./testsuite/compat
 
-replay-record: tool-temporal ## record histories of new workflow versions
-	go test $(SUITES)/realserver -count=1 -args -record
+replay-record: tool-temporal build ## record the histories that reach workflow code which no other does; RUN=TestName
+	@recorded=$$(mktemp -d) && trap 'rm -rf "$$recorded"' EXIT && \
+	$(TEST) -count=1 -run '$(RUN)' $(SUITES)/realserver -args -record "$$recorded" && \
+	go run ./tools/replayreach -keep "$$recorded"
 
 compose-check: ## check docker-compose.yaml without a container engine
 	go test -count=1 $(SUITES)/compose
@@ -205,6 +207,7 @@ licences: ## check dependency licences and write bin/THIRD_PARTY_LICENCES
 
 RELEASES := testsuite/integration/upgrade/testdata/releases
 compat-record: new-version clean-tree compat ## record HEAD as release VERSION=v1.2.3 for `make compat` and `make test-upgrade`
+	@$(MAKE) --no-print-directory replay-record RUN=
 	COMPAT_RECORD=1 go test -count=1 -run '^TestCompat_' $(COMPAT)
 	cp api/openapi.yaml testsuite/compat/testdata/openapi.yaml
 	git rev-parse HEAD >testsuite/compat/testdata/release

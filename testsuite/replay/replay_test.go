@@ -55,7 +55,7 @@ func TestReplay_CoversEveryWorkflowType(t *testing.T) {
 	var registered typeList
 	workflows.Register(&registered, proxy.DefaultTiming())
 	require.ElementsMatch(t, registered.names, slices.Collect(maps.Keys(recorded)),
-		"list a test of the workflow in testsuite/integration/realserver/record_test.go and run `make replay-record`")
+		"add a test of the workflow to testsuite/integration/realserver and run `make replay-record`")
 }
 
 func TestReplay_DetectsChangedCommands(t *testing.T) {
