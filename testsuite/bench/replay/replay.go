@@ -116,16 +116,16 @@ func (fx *fixture) populate(ctx context.Context) error {
 func (fx *fixture) age(ctx context.Context, name string) error {
 	id := proxy.WorkflowID(livefleet.Namespace, name)
 	return poll.Until(ctx, agingTimeout, agingInterval, func(ctx context.Context) error {
-		described, err := fx.Temporal.DescribeWorkflowExecution(ctx, id, "")
+		described, err := fx.Temporal.DescribeWorkflow(ctx, id, "")
 		if err != nil {
 			return err
 		}
-		events := described.GetWorkflowExecutionInfo().GetHistoryLength()
+		events := described.RawResponse.GetWorkflowExecutionInfo().GetHistoryLength()
 		if events >= oldEvents {
 			return nil
 		}
 		// Several hints in one workflow task would make a history that is quicker to replay than a real one.
-		if described.GetPendingWorkflowTask() == nil {
+		if described.RawResponse.GetPendingWorkflowTask() == nil {
 			err = fx.Temporal.SignalWorkflow(ctx, id, "", proxy.SignalHint, proxy.Hint{Reason: "bench"})
 		}
 		return errors.Join(err, fmt.Errorf("%s has only %d events", id, events))
@@ -138,11 +138,11 @@ func (fx *fixture) countEvents(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		described, err := fx.Temporal.DescribeWorkflowExecution(ctx, info.GetExecution().GetWorkflowId(), "")
+		described, err := fx.Temporal.DescribeWorkflow(ctx, info.GetExecution().GetWorkflowId(), "")
 		if err != nil {
 			return err
 		}
-		fx.events += described.GetWorkflowExecutionInfo().GetHistoryLength()
+		fx.events += described.RawResponse.GetWorkflowExecutionInfo().GetHistoryLength()
 	}
 	return nil
 }

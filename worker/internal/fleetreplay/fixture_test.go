@@ -163,9 +163,9 @@ func (fx *fixture) startSample(id string) {
 func (fx *fixture) waitIdle(id string) {
 	fx.t.Helper()
 	require.EventuallyWithT(fx.t, func(c *assert.CollectT) {
-		described, err := fx.temporal.DescribeWorkflowExecution(fx.t.Context(), id, "")
+		described, err := fx.temporal.DescribeWorkflow(fx.t.Context(), id, "")
 		require.NoError(c, err)
-		require.Nil(c, described.GetPendingWorkflowTask())
+		require.Nil(c, described.RawResponse.GetPendingWorkflowTask())
 	}, fleettest.Timeout, fleettest.Tick)
 }
 

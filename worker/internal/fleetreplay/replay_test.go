@@ -77,7 +77,8 @@ func TestReplayOpen_FailsForAnInputThatDoesNotDecode(t *testing.T) {
 	events = events[:slices.IndexFunc(events, recordsCommand)]
 	events[0].GetWorkflowExecutionStartedEventAttributes().WorkflowType.Name = sampleType // whose input is a string
 	o := Options{Keys: noKeys(t), Register: buildWith(doNothing)}
-	require.EqualError(t, o.replayOpen(id, events), "this build would fail the open run, because it cannot decode the input")
+	require.EqualError(t, o.replayOpen(id, events),
+		"this build would fail the open run, because it cannot decode the input")
 }
 
 func TestReplayOpen_NamesBothActivitiesOfAMismatch(t *testing.T) {
