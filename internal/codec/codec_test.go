@@ -214,7 +214,7 @@ func TestOpen_RejectsInvalidDirectory(t *testing.T) {
 	t.Parallel()
 	empty := t.TempDir()
 	_, err := codec.Open(codec.Options{Dir: empty})
-	require.ErrorContains(t, err, empty+" contains no keys; create one")
+	require.ErrorContains(t, err, empty+" contains no keys; restore those that the fleet has used")
 	_, err = codec.Open(codec.Options{Dir: filepath.Join(empty, "nowhere")})
 	require.ErrorContains(t, err, "nowhere")
 	_, err = codec.Open(codec.Options{Dir: keyDir(t, map[string]string{"a": keyA, "b": keyB}), Current: "c"})

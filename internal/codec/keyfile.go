@@ -76,7 +76,8 @@ func parseKeys(dir string, texts reload.Texts) (keys, error) {
 		found[id] = key
 	}
 	if len(found) == 0 {
-		return nil, fmt.Errorf("key directory %s contains no keys; create one: %s", dir, keygenCommand)
+		return nil, fmt.Errorf("key directory %s contains no keys; restore those that the fleet has used, "+
+			"or for a new fleet create one: %s", dir, keygenCommand)
 	}
 	return found, nil
 }
