@@ -57,9 +57,22 @@ func TestCommand_FindsTheFleetOfItsFolder(t *testing.T) {
 	writeKey(t, f.Path("wrong"), "first", "b")
 	require.Contains(t, requireExit(t, 2, replayCommand(f.Env, "--codec-keys", "wrong")), "pool/default/default was not")
 
+	requireExit(t, 0, replayCommand(f.Env, "--temporal-namespace", "default")) // with the folder's address and keys
+	otherPort := strconv.Itoa(fleettest.Port(t))
+	require.Contains(t, requireExit(t, 2, replayCommand(f.Env, "--temporal-port", otherPort)),
+		"cannot connect to Temporal at 127.0.0.1:"+otherPort)
+
+	fromBelow := func() *exec.Cmd {
+		cmd := replayCommand(f.Env)
+		cmd.Dir = f.Path("keys")
+		return cmd
+	}
+	require.Contains(t, requireExit(t, 2, fromBelow()), "cannot connect to Temporal at 127.0.0.1:"+unusedPort)
 	f.Vars = nil
-	require.Contains(t, requireExit(t, 2, replayCommand(f.Env, "--temporal-port", unusedPort)),
-		"cannot connect to Temporal at 127.0.0.1:"+unusedPort)
+	requireExit(t, 0, fromBelow())
+	require.NoError(t, os.Chmod(f.Dir, 0o777))
+	require.Contains(t, requireExit(t, 2, fromBelow()), "run this command in a fleet folder")
+	require.NoError(t, os.Chmod(f.Dir, 0o700))
 
 	up.Interrupt()
 	require.Contains(t, requireExit(t, 2, replayCommand(f.Env)), "is not running")

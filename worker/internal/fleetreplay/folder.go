@@ -32,20 +32,44 @@ type runningFolder struct {
 	CodecCurrent string `json:"codecCurrent"`
 }
 
-// folderOf returns the fleet folder that a settings file belongs to. Without a file, that is the working directory.
-func folderOf(settingsFile string) (dir string, isFolder bool) {
-	if settingsFile == "" {
-		settingsFile = folderSettingsFile
+// folderOf returns the fleet folder that a settings file belongs to.
+//
+// Without a file, it looks where the CLI does: in the working directory, and then in each parent unless TEMPORAL_ADDRESS
+// names a fleet. It passes over a parent that all users share, such as /tmp.
+func folderOf(settingsFile string) (dir string, found bool) {
+	if settingsFile != "" {
+		dir = filepath.Dir(settingsFile)
+		return dir, filepath.Base(settingsFile) == folderSettingsFile && isFolder(dir)
 	}
-	if filepath.Base(settingsFile) != folderSettingsFile {
+	if isFolder(".") {
+		return ".", true
+	}
+
+	dir, err := os.Getwd()
+	if err != nil || os.Getenv("TEMPORAL_ADDRESS") != "" {
 		return "", false
 	}
-	if _, err := os.Stat(settingsFile); err != nil {
-		return "", false
+	for dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+		if isFolder(dir) && !isWorldWritable(dir) {
+			return dir, true
+		}
 	}
-	dir = filepath.Dir(settingsFile)
+	return "", false
+}
+
+// isFolder reports whether "up" has ever run in dir. A worker's own directory may have a settings file of that name too.
+func isFolder(dir string) bool {
+	if _, err := os.Stat(filepath.Join(dir, folderSettingsFile)); err != nil {
+		return false
+	}
 	_, err := os.Stat(filepath.Join(dir, folderRunningFile))
-	return dir, err == nil || errors.Is(err, fs.ErrPermission)
+	return err == nil || errors.Is(err, fs.ErrPermission)
+}
+
+func isWorldWritable(dir string) bool {
+	info, err := os.Stat(dir)
+	return err == nil && info.Mode().Perm()&0o002 != 0
 }
 
 // readRunning fails unless the folder's fleet is running, because another fleet may have taken its port since.
@@ -73,9 +97,6 @@ func readRunning(dir string) (running runningFolder, _ error) {
 	}
 	if err := json.Unmarshal(text, &running); err != nil {
 		return running, fmt.Errorf("%s: %w", path, err)
-	}
-	if running.Temporal == "" {
-		return running, fmt.Errorf("%s does not have the address of Temporal", path)
 	}
 	return running, nil
 }

@@ -50,6 +50,15 @@ func completedPart(events []*history.HistoryEvent) []*history.HistoryEvent {
 	return nil
 }
 
+// hasFailedTask reports whether a workflow task has failed since the last completed one. Temporal writes only the first
+// of a series of failures to the history.
+func hasFailedTask(events []*history.HistoryEvent) bool {
+	later := events[len(completedPart(events)):]
+	return slices.ContainsFunc(later, func(event *history.HistoryEvent) bool {
+		return event.GetEventType() == enums.EVENT_TYPE_WORKFLOW_TASK_FAILED
+	})
+}
+
 // recordsCommand reports whether an event of an open run stands for a command of the workflow. The list is that of the
 // SDK's isCommandEvent, which is private, without the events that close a run.
 func recordsCommand(event *history.HistoryEvent) bool {

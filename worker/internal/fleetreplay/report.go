@@ -31,6 +31,10 @@ func (r *report) add(f finding) {
 	switch f.verdict {
 	case replays:
 		r.byType[f.workflowType]++
+		if f.hasFailedTask {
+			r.printLine(fmt.Sprintf("warning: %s replays, but its next task has failed on the running workers, "+
+				"and a replay cannot tell whether it would on this build; their logs have the error", f.id))
+		}
 	case doesNotReplay:
 		r.printLine(fmt.Sprintf("%s does not replay: %v", f.id, f.reason))
 	case unreadable:

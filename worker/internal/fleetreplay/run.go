@@ -12,6 +12,7 @@ import (
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/worker"
+	"go.temporal.io/sdk/workflow"
 
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
@@ -70,10 +71,13 @@ const (
 )
 
 type finding struct {
-	id           string
-	workflowType string // set if it replays
-	verdict      verdict
-	reason       error
+	id      string
+	verdict verdict
+	reason  error
+
+	// These are set if it replays. A failed task is no reason to refuse a build, which may be the one that fixes it.
+	workflowType  string
+	hasFailedTask bool
 }
 
 // Run replays every open workflow of the installation, and returns nil if all of them replay.
@@ -188,12 +192,36 @@ func (o Options) check(ctx context.Context, id string) finding {
 		return finding{id: id, verdict: unreadable, reason: errors.New("its history is empty")}
 	}
 
+	workflowType := events[0].GetWorkflowExecutionStartedEventAttributes().GetWorkflowType().GetName()
+	hasRun := len(completedPart(events)) > 0
+	if !hasRun && !o.registers(workflowType) {
+		return finding{id: id, verdict: unreadable, reason: fmt.Errorf("no worker has run it, and this build has no "+
+			"workflow type %q; if it was started by mistake, terminate it", workflowType)}
+	}
+
 	if err := checkReadable(ctx, o.Keys, events); err != nil {
 		return finding{id: id, verdict: unreadable, reason: err}
 	}
 	if err := o.replayOpen(id, events); err != nil {
 		return finding{id: id, verdict: doesNotReplay, reason: err}
 	}
-	started := events[0].GetWorkflowExecutionStartedEventAttributes()
-	return finding{id: id, verdict: replays, workflowType: started.GetWorkflowType().GetName()}
+	return finding{id: id, verdict: replays, workflowType: workflowType, hasFailedTask: hasFailedTask(events)}
+}
+
+// registers reports whether this build has a workflow type.
+func (o Options) registers(workflowType string) bool {
+	var types typeList
+	o.Register(&types)
+	return slices.Contains(types.names, workflowType)
+}
+
+// typeList is a registry that only collects the names of workflow types.
+type typeList struct {
+	worker.WorkflowRegistry
+	names []string
+}
+
+// RegisterWorkflowWithOptions implements worker.WorkflowRegistry.
+func (l *typeList) RegisterWorkflowWithOptions(_ any, options workflow.RegisterOptions) {
+	l.names = append(l.names, options.Name)
 }

@@ -3,6 +3,7 @@ package fleetreplay
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -84,6 +85,8 @@ func TestRun_FindsAChangeInTheLastCompletedTask(t *testing.T) {
 		out, err := run(t.Context(), fx.options(recordSecret))
 		require.NoError(t, err, "after %s: %s", last, out)
 		assert.Contains(t, out, "every open workflow replays: 1 Installation, 1 Sample\n")
+		warns := strings.Contains(out, "warning: sample replays, but its next task has failed")
+		assert.Equal(t, last == enums.EVENT_TYPE_WORKFLOW_TASK_FAILED, warns, "after %s: %s", last, out)
 
 		for reason, changed := range changedSteps {
 			out, err := run(t.Context(), fx.options(changed))
@@ -136,6 +139,12 @@ func TestRun_ChecksOnlyTheInstallationsWorkflows(t *testing.T) {
 			return err == nil && len(ids) == left
 		})
 	}
+	fx.start("typo", "Smaple", proxy.TaskQueue)
+	out, err = run(t.Context(), fx.options(recordSecret))
+	requireCouldNotTell(t, err, "could not check 1 of 3 open workflows")
+	require.Contains(t, out, `typo was not checked: no worker has run it, and this build has no workflow type "Smaple"`)
+	terminate("typo", 2)
+
 	terminate(installation.WorkflowID("test"), 1)
 	out, err = run(t.Context(), fx.options(recordSecret))
 	require.NoError(t, err)

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -38,13 +38,8 @@ type Target struct {
 // In a fleet folder, that is the folder's own fleet. As for "egressfleet up" and the other commands there, variables
 // cannot select another one; only a flag can.
 func FindTarget(flags *pflag.FlagSet, file string) (Target, error) {
-	dir, isFolder := folderOf(file)
-	namesTemporal := slices.ContainsFunc([]string{"temporal-host", "temporal-port", "temporal-namespace"}, flags.Changed)
-	if isFolder && !namesTemporal {
+	if dir, found := folderOf(file); found {
 		return folderTarget(flags, dir)
-	}
-	if isFolder {
-		file = filepath.Join(dir, folderSettingsFile)
 	}
 
 	cfg, err := config.Sources{File: file, Environ: append(os.Environ(), noProviders), Flags: flags}.Load()
@@ -75,9 +70,17 @@ func folderTarget(flags *pflag.FlagSet, dir string) (Target, error) {
 		running.CodecKeys = filepath.Join(dir, running.CodecKeys)
 	}
 
+	host, port, err := net.SplitHostPort(running.Temporal)
+	if err != nil {
+		return Target{}, fmt.Errorf("%s: the address of Temporal: %w", filepath.Join(dir, folderRunningFile), err)
+	}
+
 	// The running fleet takes the place of the environment: it overrides the file, and flags override it.
 	environ := []string{
 		config.EnvPrefix + "INSTALLATION=" + running.Installation,
+		config.EnvPrefix + "TEMPORAL_HOST=" + host,
+		config.EnvTemporalPort + "=" + port,
+		config.EnvPrefix + "TEMPORAL_NAMESPACE=" + client.DefaultNamespace,
 		config.EnvCodecKeys + "=" + running.CodecKeys,
 		config.EnvCodecCurrent + "=" + running.CodecCurrent,
 		noProviders,
@@ -87,8 +90,11 @@ func folderTarget(flags *pflag.FlagSet, dir string) (Target, error) {
 		return Target{}, err
 	}
 	server := config.Server{
-		Options: client.Options{HostPort: running.Temporal, Namespace: client.DefaultNamespace},
+		Options: client.Options{HostPort: cfg.Temporal.Address(), Namespace: cfg.Temporal.Namespace},
 		From:    "of the fleet folder",
+	}
+	if server.Options.HostPort != running.Temporal {
+		server.From = "from the command line"
 	}
 	keys, err := openKeys(cfg.Codec, filepath.Join(dir, folderMemoryFile))
 	return Target{Config: cfg, Server: server, Keys: keys}, err
