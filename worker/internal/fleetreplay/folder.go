@@ -34,8 +34,8 @@ type runningFolder struct {
 
 // folderOf returns the fleet folder that a settings file belongs to.
 //
-// Without a file, it looks where the CLI does: in the working directory, and then in each parent unless TEMPORAL_ADDRESS
-// names a fleet. It passes over a parent that all users share, such as /tmp.
+// Without a file, it looks where the CLI does: in the working directory, and then in each parent unless
+// TEMPORAL_ADDRESS names a fleet. It passes over a parent that all users share, such as /tmp.
 func folderOf(settingsFile string) (dir string, found bool) {
 	if settingsFile != "" {
 		dir = filepath.Dir(settingsFile)
@@ -58,7 +58,7 @@ func folderOf(settingsFile string) (dir string, found bool) {
 	return "", false
 }
 
-// isFolder reports whether "up" has ever run in dir. A worker's own directory may have a settings file of that name too.
+// isFolder reports whether "up" has ever run in dir. A worker's own directory may have such a settings file too.
 func isFolder(dir string) bool {
 	if _, err := os.Stat(filepath.Join(dir, folderSettingsFile)); err != nil {
 		return false
