@@ -2,16 +2,18 @@ package fleetreplay
 
 import (
 	"os"
+	"runtime/pprof"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/api/history/v1"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/worker"
-	"go.uber.org/goleak"
 
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -49,9 +51,8 @@ const (
 	recordedPool  = "../../../workflows/pool/testdata/replay/wake-and-cancel.v1.0.json"
 )
 
-// This test is not parallel, because it counts goroutines.
+// This test is not parallel, because other tests also run the code of a Proxy.
 func TestReplayOpen_AcceptsEveryMomentOfARunAndLeavesNoGoroutine(t *testing.T) {
-	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	for _, path := range []string{recordedProxy, recordedPool} {
 		id, events := recordedOpenRun(t, path)
 		for n := 1; n <= len(events); n++ {
@@ -61,6 +62,12 @@ func TestReplayOpen_AcceptsEveryMomentOfARunAndLeavesNoGoroutine(t *testing.T) {
 			require.NoError(t, thisBuild(t).replayOpen(id, events[:n]), "%s up to event %d", path, n)
 		}
 	}
+
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		var stacks strings.Builder
+		require.NoError(c, pprof.Lookup("goroutine").WriteTo(&stacks, 1))
+		require.NotRegexp(c, `/workflows/(proxy|pool)\.`, stacks.String())
+	}, fleettest.Timeout, fleettest.Tick)
 }
 
 func TestReplayOpen_FailsForAnUnknownWorkflowType(t *testing.T) {
