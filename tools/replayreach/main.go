@@ -24,13 +24,14 @@ const advice = "To record a history, add a test that takes the path to testsuite
 	"`make replay-record RUN=TestName`; see docs/internals/testing.md#recorded-histories."
 
 type options struct {
-	root       string
+	root       string // of the project
+	histories  string // has workflows/*/testdata/replay; the root, except in a test
 	candidates string // a directory of new histories, or ""
 	verbose    bool
 }
 
 func main() {
-	o := options{root: "."}
+	o := options{root: ".", histories: "."}
 	flag.StringVar(&o.candidates, "keep", "", "keep the histories in this `directory` that reach something new")
 	flag.BoolVar(&o.verbose, "v", false, "list every block that no history reaches")
 	flag.Parse()
@@ -49,8 +50,8 @@ func run(ctx context.Context, out io.Writer, o options) error {
 		return err
 	}
 	defer os.RemoveAll(scratch)
-	replayer, err := buildReplayer(ctx, o.root, scratch)
-	if err != nil {
+	replayer := replayer{histories: o.histories, scratch: scratch}
+	if err := replayer.build(ctx, o.root); err != nil {
 		return err
 	}
 

@@ -50,25 +50,24 @@ type reach struct {
 }
 
 // replayer runs the replay test, compiled with coverage.
-type replayer struct{ root, scratch string }
+type replayer struct{ histories, scratch string }
 
-func buildReplayer(ctx context.Context, root, scratch string) (replayer, error) {
-	r := replayer{root, scratch}
+func (r replayer) build(ctx context.Context, root string) error {
 	//nolint:gosec // the path is a temporary directory
 	build := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-coverpkg=./workflows/...", "-o", r.binary(),
 		"./testsuite/replay")
 	build.Dir = root
 	if output, err := build.CombinedOutput(); err != nil {
-		return replayer{}, fmt.Errorf("building the replay test: %w\n%s", err, output)
+		return fmt.Errorf("building the replay test: %w\n%s", err, output)
 	}
-	return r, nil
+	return nil
 }
 
 func (r replayer) binary() string { return filepath.Join(r.scratch, "replay.test") }
 
 // historyDir returns the directory of the histories of one package under workflows.
 func (r replayer) historyDir(pkg string) string {
-	return filepath.Join(r.root, "workflows", pkg, "testdata", "replay")
+	return filepath.Join(r.histories, "workflows", pkg, "testdata", "replay")
 }
 
 func (r replayer) replayRecorded(ctx context.Context) (reach, error) {
@@ -84,7 +83,7 @@ func (r replayer) replay(ctx context.Context, files ...string) (reach, error) {
 	profile := filepath.Join(r.scratch, "profile")
 	versions := filepath.Join(r.scratch, "versions")
 	args := []string{"-test.run=^TestReplay_ForCoverage$", "-test.coverprofile=" + profile, "-versions=" + versions}
-	test := exec.CommandContext(ctx, r.binary(), append(args, files...)...) //nolint:gosec // built by buildReplayer
+	test := exec.CommandContext(ctx, r.binary(), append(args, files...)...) //nolint:gosec // our own test
 	if output, err := test.CombinedOutput(); err != nil {
 		return reach{}, fmt.Errorf("replaying: %w\n%s", err, output)
 	}

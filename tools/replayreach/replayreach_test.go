@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,9 +19,40 @@ func TestRecordedHistories_ReachEveryFunctionAndVersion(t *testing.T) {
 		t.Skip("slow: compiles the replay test with coverage")
 	}
 	testcache.Depend("../..")
-	if err := run(t.Context(), t.Output(), options{root: "../.."}); err != nil {
+	if err := run(t.Context(), t.Output(), options{root: "../..", histories: "../.."}); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func TestRun_KeepsWhatIsNewAndNamesWhatIsLeft(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: compiles the replay test with coverage")
+	}
+	testcache.Depend("../..")
+	const recorded = "workflows/proxy/testdata/replay/"
+	o := options{root: "../..", histories: t.TempDir(), candidates: t.TempDir(), verbose: true}
+	require.ErrorContains(t, run(t.Context(), t.Output(), o), "no test has recorded a history")
+
+	copyHistory := func(name, to string, padding int) {
+		text, err := os.ReadFile(filepath.Join(o.root, recorded, name))
+		require.NoError(t, err)
+		require.NoError(t, os.MkdirAll(filepath.Dir(to), 0o750))
+		require.NoError(t, os.WriteFile(to, append(text, strings.Repeat(" ", padding)...), 0o600))
+	}
+	copyHistory("create-run-delete.v12.0.json", filepath.Join(o.histories, recorded, "plain.v12.0.json"), 0)
+	copyHistory("create-run-delete.v12.0.json", filepath.Join(o.candidates, "proxy/same.v12.55.json"), 0)
+	copyHistory("vm-boots-slowly.v12.0.json", filepath.Join(o.candidates, "proxy/boots.v12.55.json"), 0)
+	copyHistory("quota.v12.0.json", filepath.Join(o.candidates, "proxy/large.v12.55.json"), maxHistorySize)
+
+	var out strings.Builder
+	err := run(t.Context(), &out, o)
+	require.ErrorContains(t, err, "no history reaches pool.Run")
+	require.ErrorContains(t, err, "make replay-record")
+	require.Contains(t, out.String(), "left out large.v12")
+	require.Regexp(t, `workflows/pool/workflow.go:\d+ pool.Run`, out.String())
+	kept, err := fs.Glob(os.DirFS(filepath.Join(o.histories, recorded)), "*")
+	require.NoError(t, err)
+	require.Equal(t, []string{"boots.v12.0.json", "plain.v12.0.json"}, kept)
 }
 
 const sampleFile = "workflows/sample/sample.go"

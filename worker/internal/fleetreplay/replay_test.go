@@ -139,3 +139,11 @@ func TestProgress_KeepsOneLineOnATerminal(t *testing.T) {
 	require.Equal(t, "\rchecked 0 of 2 open workflows"+erase+"a does not replay: invalid argument\n"+
 		"\rchecked 1 of 2 open workflows"+erase, screen.String())
 }
+
+func TestReport_IsNoSuccessIfEveryWorkflowHasClosed(t *testing.T) {
+	t.Parallel()
+	var screen strings.Builder
+	r := newReport(&screen, &progress{out: &screen, total: 1})
+	r.add(finding{id: "a", verdict: closedMeanwhile})
+	require.ErrorIs(t, r.conclude(nil), errNoWorkflow)
+}

@@ -229,6 +229,9 @@ func TestRun_WhileTheFleetOrTemporalChanges(t *testing.T) {
 		}))
 		require.ErrorIs(t, err, errInterrupted)
 		require.NotErrorIs(t, err, ErrIncompatible)
+
+		_, err = run(ctx, fx.options(recordSecret))
+		require.ErrorIs(t, err, errInterrupted, "before the listing")
 	})
 
 	t.Run("workflows close after the listing", func(t *testing.T) {
