@@ -51,7 +51,7 @@ type Late struct {
 }
 
 // FailLate makes matching operations fail on completion. The instance of a failing insert is
-// visible until then.
+// visible until then. That of a failing delete stops, and then returns to its earlier status.
 func (s *Server) FailLate(l Late) (remove func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

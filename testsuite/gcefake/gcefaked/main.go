@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -12,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -64,7 +66,7 @@ func run(ctx context.Context, s *gcefake.Server, addr string, withGuests bool) e
 }
 
 // admin injects the fault named in the URL. The late and answer faults take a name from
-// testdata, such as op-quota or get-429, and apply once.
+// testdata, such as op-quota or get-429, and apply once, unless late is given times.
 func admin(s *gcefake.Server) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		defer func() { // Captured and Failed panic on an unknown name
@@ -81,7 +83,16 @@ func admin(s *gcefake.Server) http.HandlerFunc {
 		case "preempt":
 			s.Instance(gcefake.Place{Zone: value("zone"), Name: value("name")}).Preempt()
 		case "late":
-			s.FailLate(gcefake.Late{Times: 1, Failure: gcefake.Failed(value("failure"), "", "", "")})
+			times, err := strconv.Atoi(cmp.Or(value("times"), "1"))
+			if err != nil || times < 0 {
+				http.Error(w, fmt.Sprintf("times: %q is not a count; use 1 or more, or 0 for until heal", value("times")),
+					http.StatusBadRequest)
+				return
+			}
+			s.FailLate(gcefake.Late{
+				Method: value("method"), Name: value("name"), Times: times,
+				Failure: gcefake.Failed(value("failure"), "", "", ""),
+			})
 		case "answer":
 			s.Inject(gcefake.Fault{Method: value("method"), Times: 1, Answer: gcefake.Captured(value("case"))})
 		case "heal":
