@@ -15,7 +15,7 @@ const maxListingDelay = time.Minute
 func (r *round) stalled() v1.Condition {
 	c := v1.Condition{Type: v1.ConditionStalled}
 	for _, obstacle := range []func() (reason, message string){
-		r.unreadableSecret, r.missingListing, r.spentLimit, r.failingEntries, r.waitingForProbes, r.usedUpRoom,
+		r.unreadableSecret, r.missingListing, r.spentLimit, r.lackOfEntries, r.waitingForProbes, r.usedUpRoom,
 	} {
 		if c.Reason, c.Message = obstacle(); c.Reason != "" {
 			break
@@ -61,6 +61,27 @@ func (r *round) spentLimit() (reason, message string) {
 		r.createLimit(), reserved, r.nextAffordable().UTC().Format(time.RFC3339))
 }
 
+// lackOfEntries is failingEntries for the status. That one also tells when repairs turn to the fallback.
+func (r *round) lackOfEntries() (reason, message string) {
+	if r.standbySuffices() {
+		return "", ""
+	}
+	return r.failingEntries()
+}
+
+// standbySuffices reports whether the Pool is full, and a standby that works has every member that awaits a
+// replacement. A trial on a failing entry then takes the standby's opening, so that no entry seems able to fill
+// the place. But the opening returns if the trial fails, and SpreadDegraded reports the entry meanwhile.
+func (r *round) standbySuffices() bool {
+	isWorkingStandby := func(e *entry) bool { return e != nil && e.Standby && !e.failing() && r.getsRoom(e) }
+	if r.StalledOn != "" || !slices.ContainsFunc(r.entries, isWorkingStandby) {
+		return false
+	}
+	isFull := r.count((*Member).ready) >= r.target.Replicas
+	waitingElsewhere := r.count(func(m *Member) bool { return r.isOutdated(m) && !isWorkingStandby(r.placeOf(m)) })
+	return isFull && waitingElsewhere == 0
+}
+
 // failingEntries reports a Pool that needs members which only failing entries could give it. A trial
 // does not end that until it succeeds.
 func (r *round) failingEntries() (reason, message string) {
@@ -88,7 +109,9 @@ func (r *round) localFaultHint() string {
 	if r.room.probesPass || r.count(failsProbes) == 0 {
 		return ""
 	}
-	return "; no member passes its probe, so the fault may be in the workers' network, the firewall or the probe target"
+	// "status" quotes this beside a more recent count of ready members.
+	return "; at the pool's last check no member passed its probe, " +
+		"so the fault may be in the workers' network, the firewall or the probe target"
 }
 
 // usedUpRoom reports a Pool that needs members, and in which nothing under way will make room.
