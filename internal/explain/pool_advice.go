@@ -45,7 +45,7 @@ const newCertificate = `In a fleet folder, "egressfleet certificate create" writ
 
 // fix returns the remedy for a reason of Stalled or SpreadDegraded.
 func (x poolExplainer) fix(c v1.Condition, help string) string {
-	noneReady := x.Status.ReadyReplicas == 0 && x.Status.DesiredReplicas > 0
+	noneReady := x.noneReady()
 	const ownSide = "the probe target, the workers' network and the firewall's sourceRanges"
 	switch c.Reason {
 	case v1.ReasonMembersNotReady:
@@ -101,12 +101,38 @@ func (x poolExplainer) quotaForReplacement() string {
 	return text + " " + memberCommand(`"egressfleet delete %s%s"`, dead) + " frees the quota of a member that is down."
 }
 
+// noneReady reports whether the Pool wants members, and neither its own count nor the listing has a ready one.
+//
+// The Pool's count follows the listing by some seconds. "explain" prints the one beside the advice and "status" the
+// other, so neither noneReady nor someReady holds while they differ.
+func (x poolExplainer) noneReady() bool {
+	return x.Status.DesiredReplicas > 0 && x.Status.ReadyReplicas == 0 && !x.listsReadyMember()
+}
+
+// someReady trusts the Pool's count alone if members are missing from the listing.
+func (x poolExplainer) someReady() bool {
+	isPartial := len(x.members) < x.Status.Replicas
+	if !isPartial && !x.listsReadyMember() {
+		return false
+	}
+	return x.Status.ReadyReplicas > 0
+}
+
+func (x poolExplainer) listsReadyMember() bool {
+	return slices.ContainsFunc(x.members, func(m v1.Proxy) bool {
+		_, isReady := v1.EndpointOf(m)
+		return isReady
+	})
+}
+
 // service tells what the clients of a stalled Pool get.
 func (x poolExplainer) service(stalled v1.Condition) string {
 	lacksLogin := stalled.Reason == v1.ReasonSecretUnreadable && strings.Contains(stalled.Message, plaintext.LoginField)
 	switch {
-	case x.Status.ReadyReplicas == 0:
-		return onlyIf(x.Status.DesiredReplicas > 0, "No member is ready, so its clients get no proxy.")
+	case x.noneReady():
+		return "No member is ready, so its clients get no proxy."
+	case !x.someReady():
+		return ""
 	case lacksLogin && !hasTwoLogins(stalled):
 		return "A gateway that lacks this login too cannot use the members."
 	default:
