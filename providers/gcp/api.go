@@ -51,6 +51,8 @@ type listing[T any] struct {
 	found   []zoned[T]
 	reached int      // count of scopes that responded
 	omitted []string // unreachable scopes, such as zones/us-central1-f
+	// isPartial is set if a page has warned that results may be missing.
+	isPartial bool
 }
 
 type zoned[T any] struct {

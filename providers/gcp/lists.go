@@ -32,12 +32,13 @@ const (
 	diskFields = "disks(name,creationTimestamp,labels,description,users)"
 )
 
-// aggregatedParams returns the query parameters that survive an unreachable zone, and select scopeFields
-// from each scope. See https://cloud.google.com/compute/docs/api/how-tos/performance#partial.
+// aggregatedParams returns the query parameter that selects scopeFields from each scope, and every field that
+// shows a list to be partial. Since API version 2026-09-01, which the client names, a list always goes on
+// without an unreachable zone.
+// See https://cloud.google.com/compute/docs/api/how-tos/performance#partial.
 func aggregatedParams(scopeFields string) url.Values {
 	return url.Values{
-		"returnPartialSuccess": {"true"},
-		"fields":               {"items/*/" + scopeFields + ",items/*/warning/code,nextPageToken,unreachables"},
+		"fields": {"items/*/" + scopeFields + ",items/*/warning/code,nextPageToken,unreachables,warning/code"},
 	}
 }
 
@@ -138,6 +139,17 @@ func convertScope[R named, T any](
 // noResults is the warning code of a reachable zone with no items on the page.
 const noResults = "NO_RESULTS_ON_PAGE"
 
+// partialSuccess is the warning code of a page from which results may be missing.
+const partialSuccess = "PARTIAL_SUCCESS"
+
+// noteGaps records what a page says about results that it lacks.
+func (l *listing[T]) noteGaps(unreachables []string, warning *computepb.Warning) {
+	l.omit(unreachables...)
+	if warning.GetCode() == partialSuccess {
+		l.isPartial = true
+	}
+}
+
 // omit records unreachable scopes, trimmed to the form that prefixes instance IDs.
 func (l *listing[T]) omit(scopes ...string) {
 	for _, scope := range scopes {
@@ -184,6 +196,12 @@ func (l *listing[T]) collect(next func() (scoped[T], error), notePage func(), li
 		l.add(s)
 	}
 	notePage()
+
+	// A listing that stops at its limit may not have reached the scope that explains the warning.
+	if limit == 0 && l.isPartial && len(l.omitted) == 0 {
+		return listing[T]{}, providerkit.Transientf("the list is incomplete (%s), and names no unreachable zone",
+			partialSuccess)
+	}
 	return l.validate()
 }
 
@@ -197,7 +215,7 @@ func (r *restAPI) listInstances(
 	var it *compute.InstancesScopedListPairIterator
 	notePage := func() {
 		resp, _ := it.Response.(*computepb.InstanceAggregatedList)
-		all.omit(resp.GetUnreachables()...)
+		all.noteGaps(resp.GetUnreachables(), resp.GetWarning())
 	}
 	client, err := compute.NewInstancesRESTClient(ctx, r.listOptions(ctx, aggregatedParams(instanceFields), notePage)...)
 	if err != nil {
@@ -219,7 +237,7 @@ func (r *restAPI) listDisks(
 	var it *compute.DisksScopedListPairIterator
 	notePage := func() {
 		resp, _ := it.Response.(*computepb.DiskAggregatedList)
-		all.omit(resp.GetUnreachables()...)
+		all.noteGaps(resp.GetUnreachables(), resp.GetWarning())
 	}
 	client, err := compute.NewDisksRESTClient(ctx, r.listOptions(ctx, aggregatedParams(diskFields), notePage)...)
 	if err != nil {

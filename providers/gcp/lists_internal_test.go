@@ -2,12 +2,14 @@ package gcp
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/egressfleet/egressfleet/providers"
 )
@@ -52,4 +54,33 @@ func TestListEntry_SkipsEmptyInstance(t *testing.T) {
 	t.Parallel()
 	_, got := (&Provider{installation: "here", name: "gcp"}).toEntry(instanceRef{}, &computepb.Instance{})
 	require.False(t, got)
+}
+
+// Google refuses a listing that selects an unknown field, and a new version of the API may remove one.
+func TestAggregatedParams_SelectOnlyFieldsThatTheClientKnows(t *testing.T) {
+	t.Parallel()
+	tokenRE := regexp.MustCompile(`\w+|[(),]`)
+	for scopeFields, list := range map[string]proto.Message{
+		instanceFields: &computepb.InstanceAggregatedList{}, diskFields: &computepb.DiskAggregatedList{},
+	} {
+		current := list.ProtoReflect().Descriptor()
+		parents := []protoreflect.MessageDescriptor{current}
+		for _, token := range tokenRE.FindAllString(aggregatedParams(scopeFields).Get("fields"), -1) {
+			switch token {
+			case "(":
+				parents = append(parents, current)
+			case ")":
+				parents = parents[:len(parents)-1]
+			case ",":
+				current = parents[len(parents)-1]
+			default:
+				field := current.Fields().ByJSONName(token)
+				require.NotNil(t, field, "%s has no field %s", current.Name(), token)
+				if field.IsMap() {
+					field = field.MapValue()
+				}
+				current = field.Message()
+			}
+		}
+	}
 }

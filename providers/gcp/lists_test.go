@@ -3,6 +3,7 @@ package gcp_test
 import (
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -77,5 +78,27 @@ func TestInventory_OmitsUnreachableZoneOfPageWithoutItems(t *testing.T) {
 				require.Equal(t, []string{"zones/" + zoneB}, inventory.Omitted)
 			})
 		}
+	}
+}
+
+func TestInventory_FailsIfPartialListNamesNoZone(t *testing.T) {
+	t.Parallel()
+	for _, resource := range []string{"instances", "disks"} {
+		f := newFixture(t)
+		f.gateway.override(func(w http.ResponseWriter, r *http.Request) {
+			if !strings.HasSuffix(r.URL.Path, "/aggregated/"+resource) {
+				f.cloud.ServeHTTP(w, r)
+				return
+			}
+			page := `"items": {"zones/` + zoneA + `": {"warning": {"code": "NO_RESULTS_ON_PAGE"}}}`
+			if slices.Contains(strings.Split(r.URL.Query().Get("fields"), ","), "warning/code") {
+				page += `, "warning": {"code": "PARTIAL_SUCCESS"}`
+			}
+			_, _ = io.WriteString(w, "{"+page+"}")
+		})
+
+		_, err := f.Provider.(providers.Inventorier).Inventory(t.Context())
+		require.ErrorIs(t, err, providers.ErrTransient, resource)
+		require.ErrorContains(t, err, "PARTIAL_SUCCESS", resource)
 	}
 }

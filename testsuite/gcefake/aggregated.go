@@ -2,16 +2,40 @@ package gcefake
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strconv"
 )
 
+// alwaysPartialSince is the API version that removed the parameter returnPartialSuccess. From that version on,
+// every aggregated list behaves as if it were true.
+// https://github.com/googleapis/google-cloud-python/releases/tag/google-cloud-compute-v1.55.0
+const alwaysPartialSince = "2026-09-01"
+
+// allowsPartialList reports whether an aggregated list may leave out unreachable zones. Google does not say what
+// it does with the removed parameter, so the fake assumes the worst, and refuses it.
+func (c *call) allowsPartialList() (bool, error) {
+	const parameter = "returnPartialSuccess"
+	if c.version < alwaysPartialSince {
+		partial, _ := strconv.ParseBool(c.query.Get(parameter))
+		return partial, nil
+	}
+	if c.query.Has(parameter) {
+		return false, apiError(http.StatusBadRequest, "badRequest",
+			"API version %s has no parameter %s.", c.version, parameter)
+	}
+	return true, nil
+}
+
 // aggregate builds an aggregated list. Every page includes every zone, with a warning for those
-// without results. An unreachable zone fails the call unless returnPartialSuccess is set.
+// without results. An unreachable zone fails the call, unless the list may be partial.
 // https://cloud.google.com/compute/docs/reference/rest/v1/instances/aggregatedList
 func (c *call) aggregate(kind, collection string, all []entry) (any, error) {
+	partial, err := c.allowsPartialList()
+	if err != nil {
+		return nil, err
+	}
 	unreachable := c.unreachableZones()
-	partial, _ := strconv.ParseBool(c.query.Get("returnPartialSuccess"))
 	if len(unreachable) > 0 && !partial {
 		return nil, Captured("get-503-backend")
 	}

@@ -19,6 +19,7 @@ type call struct {
 	project string
 	scope   string // zones/us-central1-a, regions/us-central1, global
 	name    string // resource name; "" for a collection
+	version string // of the API, such as 2026-09-01; "" if the request names none
 	query   url.Values
 	fields  selection // of a successful response
 	body    []byte
@@ -38,7 +39,7 @@ func (s *Server) newCall(r *http.Request, method string) (*call, error) {
 	}
 	c := &call{
 		Server: s, method: method, project: project(r), scope: "global", name: r.PathValue("name"),
-		query: r.URL.Query(), body: body,
+		version: r.Header.Get("X-Goog-Api-Version"), query: r.URL.Query(), body: body,
 	}
 	if c.fields, err = parseSelection(c.query.Get("fields")); err != nil {
 		return nil, err

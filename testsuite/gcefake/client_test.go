@@ -3,7 +3,6 @@ package gcefake_test
 import (
 	"context"
 	"errors"
-	"net/http"
 	"testing"
 	"time"
 
@@ -17,7 +16,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
-	"github.com/egressfleet/egressfleet/testsuite/harness/ownhttp"
 )
 
 const (
@@ -138,35 +136,8 @@ func (f *fixture) listAll(t *testing.T, req *computepb.AggregatedListInstancesRe
 	names, omitted []string, err error,
 ) {
 	t.Helper()
-	return f.listWith(t, f.instances, req)
-}
-
-// listPartial is listAll with returnPartialSuccess, for which the client has no field.
-func (f *fixture) listPartial(t *testing.T) (names, omitted []string, err error) {
-	t.Helper()
-	c, err := compute.NewInstancesRESTClient(t.Context(), option.WithEndpoint(f.URL),
-		option.WithHTTPClient(&http.Client{Transport: partialSuccessTransport{}}))
-	require.NoError(t, err)
-	defer func() { require.NoError(t, c.Close()) }()
-	return f.listWith(t, c, &computepb.AggregatedListInstancesRequest{})
-}
-
-type partialSuccessTransport struct{}
-
-func (partialSuccessTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	r = r.Clone(r.Context())
-	query := r.URL.Query()
-	query.Set("returnPartialSuccess", "true")
-	r.URL.RawQuery = query.Encode()
-	return ownhttp.Transport.RoundTrip(r)
-}
-
-func (f *fixture) listWith(t *testing.T, c *compute.InstancesClient, req *computepb.AggregatedListInstancesRequest) (
-	names, omitted []string, err error,
-) {
-	t.Helper()
 	req.Project = project
-	it := c.AggregatedList(t.Context(), req)
+	it := f.instances.AggregatedList(t.Context(), req)
 	for {
 		pair, err := it.Next()
 		if errors.Is(err, iterator.Done) {

@@ -1,6 +1,8 @@
 package gcefake_test
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"testing"
 	"time"
 
@@ -102,20 +104,39 @@ func TestCutOff_FailsOrOmitsZone(t *testing.T) {
 	f := start(t, gcefake.Pace{})
 	plantInZones(f)
 	heal := f.Zone(zoneA).CutOff()
-	names, omitted, err := f.listPartial(t)
+	names, omitted, err := f.listAll(t, &computepb.AggregatedListInstancesRequest{})
 	require.NoError(t, err)
 	require.Len(t, names, 6)
 	require.Equal(t, []string{"zones/" + zoneA}, omitted)
-	_, _, err = f.listAll(t, &computepb.AggregatedListInstancesRequest{})
-	require.Equal(t, "backendError", errorReason(t, err), "the list must fail without returnPartialSuccess")
 	require.Equal(t, "backendError", f.state(t, "in-"+zoneA+"-1"))
 	_, err = f.insert(t, newInstance(vm))
 	require.Equal(t, "backendError", errorReason(t, err))
 	heal()
-	names, omitted, err = f.listPartial(t)
+	names, omitted, err = f.listAll(t, &computepb.AggregatedListInstancesRequest{})
 	require.NoError(t, err)
 	require.Len(t, names, 9)
 	require.Empty(t, omitted)
+}
+
+func TestCutOff_FollowsTheVersionOfTheAPI(t *testing.T) {
+	t.Parallel()
+	f := start(t, gcefake.Pace{})
+	f.Zone(zoneA).CutOff()
+	for _, c := range []struct {
+		version, query string
+		want           int
+	}{
+		{"", "", http.StatusServiceUnavailable},
+		{"", "returnPartialSuccess=true", http.StatusOK},
+		{"2026-09-01", "", http.StatusOK},
+		{"2026-09-01", "returnPartialSuccess=true", http.StatusBadRequest},
+	} {
+		r := httptest.NewRequest(http.MethodGet, "/compute/v1/projects/"+project+"/aggregated/instances?"+c.query, nil)
+		r.Header.Set("X-Goog-Api-Version", c.version)
+		w := httptest.NewRecorder()
+		f.ServeHTTP(w, r)
+		require.Equal(t, c.want, w.Code, "%+v", c)
+	}
 }
 
 func TestList_FailsOnSecondPage(t *testing.T) {
