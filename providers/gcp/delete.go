@@ -14,6 +14,9 @@ import (
 // Delete deletes the instance with its boot disk, or the disk alone if only that remains. It
 // reads the instance first, because repeating a running delete causes a rejection and then a
 // spurious 404.
+//
+// If Google has accepted a delete of this instance and then failed it, Delete sends a new one, and returns the
+// old one's error until the instance is gone.
 func (p *Provider) Delete(ctx context.Context, id string) error {
 	info := callInfo{op: providers.OpDelete}
 	ref, err := parseID(id)
@@ -46,16 +49,35 @@ func (p *Provider) delete(ctx context.Context, ref instanceRef) (action string, 
 	if err != nil {
 		return "", err
 	}
+	if o.instance == nil {
+		if o.deleting {
+			return deleteInProgress, nil
+		}
+		return p.deleteMissing(ctx, o)
+	}
+
+	failure := o.deleteFailure(o.instance.GetId())
+	action, err = p.deleteExisting(ctx, o, failure != nil)
+	if err != nil || failure == nil || action == deleteNotNeeded {
+		return action, err
+	}
+	// The failure is reported while the new request runs too. Temporal retries the call, and the workflow sees only
+	// the last attempt, so one that returned nil would hide it. It is Transient whatever Google's reason, because a
+	// Permanent error would block a replacement even if the new request works.
+	return "", providerkit.Transientf("the last delete was accepted and then failed, and a new one has been sent: %w",
+		failure)
+}
+
+// deleteExisting sends a delete, unless one is in progress. hasFailed tells whether an earlier one has failed.
+func (p *Provider) deleteExisting(ctx context.Context, o observation, hasFailed bool) (action string, _ error) {
 	if o.deleting {
 		return deleteInProgress, nil
-	}
-	if o.instance == nil {
-		return p.deleteMissing(ctx, o)
 	}
 	if err := checkDeletable(o.instance); err != nil {
 		return "", err
 	}
-	if !isStopping(o.instance) {
+	// A failed delete can leave the instance stopping, and then only a new request removes it.
+	if !isStopping(o.instance) || hasFailed {
 		return p.sendDelete(ctx, o)
 	}
 	if o.preempted {
@@ -94,7 +116,7 @@ func (o observation) deleteRequestID() string {
 	if id == 0 {
 		id = o.insert.GetTargetId()
 	}
-	return requestID(fmt.Sprintf("delete %d", id), o.ref.zone, o.failedDeletes)
+	return requestID(fmt.Sprintf("delete %d", id), o.ref.zone, len(o.failedDeletes))
 }
 
 // deleteMissing cleans up after an instance that reads as 404. It distrusts the 404 while an

@@ -211,7 +211,7 @@ func TestDelete_RetriesAfterLateFailure(t *testing.T) {
 	})
 	require.NoError(t, f.Delete(t.Context(), id))
 	require.Eventually(t, func() bool { return f.get(id).State == providers.StateRunning }, waitTimeout, tick)
-	require.NoError(t, f.Delete(t.Context(), id))
+	require.ErrorIs(t, f.Delete(t.Context(), id), providers.ErrTransient)
 	f.waitGone(id)
 	require.Equal(t, 2, f.cloud.Count("instances.delete"))
 }

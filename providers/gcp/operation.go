@@ -26,7 +26,7 @@ type history struct {
 	insert        *computepb.Operation // latest insert
 	requestIDs    []string             // of all inserts
 	deleted       *computepb.Operation // latest successful delete
-	failedDeletes int
+	failedDeletes []*computepb.Operation
 	deleting      bool // a delete is running
 	preempted     bool // preempted since the latest insert
 }
@@ -60,10 +60,27 @@ func (h *history) addDelete(op *computepb.Operation) {
 	case op.GetStatus() != computepb.Operation_DONE:
 		h.deleting = true
 	case f != nil && !f.notFound():
-		h.failedDeletes++
+		h.failedDeletes = append(h.failedDeletes, op)
 	default:
 		h.deleted = newer(h.deleted, op)
 	}
+}
+
+// deleteFailure returns the error of the instance's latest finished delete, or nil. Earlier instances of the same
+// name have other IDs.
+func (h history) deleteFailure(instanceID uint64) *failedOperation {
+	var latest *computepb.Operation
+	for _, op := range h.failedDeletes {
+		if op.GetTargetId() == instanceID {
+			latest = newer(latest, op)
+		}
+	}
+	// A delete that has ended with 404 removed nothing itself, so it does not outdate a failure.
+	hasSucceeded := h.deleted != nil && h.deleted.GetTargetId() == instanceID && failureOf(h.deleted) == nil
+	if latest == nil || hasSucceeded {
+		return nil
+	}
+	return failureOf(latest)
 }
 
 func newer(a, b *computepb.Operation) *computepb.Operation {

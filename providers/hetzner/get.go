@@ -84,21 +84,30 @@ func (p *Provider) read(ctx context.Context, number int64) (*hcloud.Server, erro
 // explainAbsence looks for a failed create that removed the server. Its request also confirms that
 // not_found was about the server, since an unknown route has the same code.
 func (p *Provider) explainAbsence(ctx context.Context, number int64) error {
+	failed, err := p.failedActions(ctx, number, commandCreate)
+	if err != nil {
+		return err
+	}
+	if len(failed) > 0 && p.now().Sub(failed[0].Finished) < cloudapi.FailureTTL {
+		return p.bootFailed(number, failed[0])
+	}
+	return errGone
+}
+
+// failedActions returns a server's failed actions with that command, the newest first. It searches the project's
+// latest failures, because a server's own actions cannot be listed once it is gone.
+func (p *Provider) failedActions(ctx context.Context, number int64, command string) ([]*hcloud.Action, error) {
 	failed, response, err := p.client.Server.Action.List(ctx, hcloud.ActionListOpts{
 		ListOpts: hcloud.ListOpts{PerPage: pageSize},
 		Status:   []hcloud.ActionStatus{hcloud.ActionStatusError}, Sort: []string{"id:desc"},
 	})
 	if err := checkPage(response, err); err != nil {
-		return err
+		return nil, err
 	}
 	isServer := func(r *hcloud.ActionResource) bool {
 		return r.Type == hcloud.ActionResourceTypeServer && r.ID == number
 	}
-	for _, action := range failed {
-		if action.Command == commandCreate && slices.ContainsFunc(action.Resources, isServer) &&
-			p.now().Sub(action.Finished) < cloudapi.FailureTTL {
-			return p.bootFailed(number, action)
-		}
-	}
-	return errGone
+	return slices.DeleteFunc(failed, func(action *hcloud.Action) bool {
+		return action.Command != command || !slices.ContainsFunc(action.Resources, isServer)
+	}), nil
 }

@@ -181,3 +181,22 @@ func TestDelete_OfALockedServer(t *testing.T) {
 	f.SetStatus("a", "deleting")
 	f.delete(id)
 }
+
+func TestDelete_ReportsFailedActionWhileServerExists(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, hcloudfake.Options{})
+	id := f.create(request("a"))
+	restore := f.FailDeletes("forbidden", "denied by policy 4711")
+	f.delete(id)
+	for range 2 {
+		err := f.p.Delete(t.Context(), id)
+		require.ErrorContains(t, err, "denied by policy 4711")
+		require.Equal(t, providers.ErrTransient, providers.ClassOf(err))
+	}
+
+	restore()
+	require.ErrorIs(t, f.p.Delete(t.Context(), id), providers.ErrTransient, "the new action's outcome is not known yet")
+	f.delete(id)
+	_, err := f.p.Get(t.Context(), id)
+	require.ErrorIs(t, err, providers.ErrNotFound)
+}

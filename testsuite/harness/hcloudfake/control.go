@@ -18,6 +18,17 @@ func (s *Server) FailNext(f Failure) {
 	s.failures = append(s.failures, f)
 }
 
+// FailDeletes accepts deletes and then fails their actions, until restore is called. The reference leaves open
+// what becomes of the server; here it stays.
+func (s *Server) FailDeletes(code, message string) (restore func()) {
+	defer s.lock()()
+	s.deleteFailure = Failure{Code: code, Message: message}
+	return func() {
+		defer s.lock()()
+		s.deleteFailure = Failure{}
+	}
+}
+
 // Reject answers every authenticated request with an error until restore is called.
 func (s *Server) Reject(status int, code, message string) (restore func()) {
 	defer s.lock()()

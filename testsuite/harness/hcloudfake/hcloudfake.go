@@ -69,6 +69,7 @@ type Server struct {
 	deprecatedOffers   map[offer]time.Time // when each is withdrawn
 	deprecatedImages   map[string]time.Time
 	failures           []Failure
+	deleteFailure      Failure
 	rejection          *apiError
 	pageSize           int
 	deleteAfterPage    []string

@@ -215,8 +215,14 @@ func (s *Server) deleteServer(r request) response {
 	case s.isLocked(srv):
 		return apiError{http.StatusLocked, "locked", "cannot perform operation because server is locked"}.response()
 	}
-	srv.deleted = s.opts.Now()
-	return restfake.JSON(http.StatusOK, object{"action": s.begin("delete_server", srv)})
+	started := s.begin("delete_server", srv)
+	accepted := *started
+	if s.deleteFailure.Code == "" {
+		srv.deleted = s.opts.Now()
+	} else {
+		s.finish(started, s.deleteFailure)
+	}
+	return restfake.JSON(http.StatusOK, object{"action": &accepted})
 }
 
 func (s *Server) isLocked(srv *server) bool {
