@@ -21,11 +21,17 @@ func explainChainError(chain *sdk.Config, err error) *credentialError {
 	e := newCredentialError(err)
 	command := renewalCommand(chain)
 	// Without a code, the SDK itself has found the stored token missing or too old.
-	hasEnded := errorCode(e) == "" || hasCode(e, endedSessionCodes...)
+	hasEnded := errorCode(e) == "" || hasCode(e, endedSessionCodes...) || isRefusedRenewal(e)
 	if command != "" && hasEnded && !e.isOutage {
 		e.error = providerkit.Transientf("the AWS login has expired or is missing; run %q (%w)", command, e.error)
 	}
 	return e
+}
+
+// isRefusedRenewal reports whether AWS has ended a session of "aws login" with a ValidationException, which the SDK
+// does not translate as it does an AccessDeniedException. Other calls use that code for any invalid request.
+func isRefusedRenewal(e *credentialError) bool {
+	return e.operation == "CreateOAuth2Token" && hasCode(e, "ValidationException")
 }
 
 // renewalCommand returns the command that renews a person's login, or "" if the chain has other credentials.

@@ -120,6 +120,50 @@ func storeConsoleToken(t *testing.T, session string) {
 	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, format, dpopKey), 0o600))
 }
 
+func TestLogin_IsBlamedOnlyForTheValidationExceptionOfItsRenewal(t *testing.T) {
+	for name, c := range map[string]struct {
+		profile, refusedPath string
+		isNamed              bool
+	}{
+		"renewal":               {"console", "/v1/token", true},
+		"role of a valid login": {"role", "/", false},
+		"IAM Identity Center":   {"person", "/federation/credentials", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			issuer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Path != c.refusedPath {
+					_, _ = fmt.Fprintf(w, `{"roleCredentials": {"accessKeyId": "a", "secretAccessKey": "s", "expiration": %d}}`,
+						time.Now().Add(time.Hour).UnixMilli())
+					return
+				}
+				w.Header().Set("X-Amzn-Errortype", "ValidationException")
+				w.WriteHeader(http.StatusBadRequest)
+				if r.URL.Path == "/" {
+					_, _ = fmt.Fprint(w, "<ErrorResponse><Error><Code>ValidationException</Code></Error></ErrorResponse>")
+				}
+			}))
+			t.Cleanup(issuer.Close)
+			f, dir := newChainFixture(t, c.profile)
+			t.Setenv("HOME", dir)
+			for _, service := range []string{"SSO", "SSO_OIDC", "STS", "SIGNIN"} {
+				t.Setenv("AWS_ENDPOINT_URL_"+service, issuer.URL)
+			}
+			require.NoError(t, os.WriteFile(filepath.Join(dir, "config"), []byte(loginProfiles), 0o600))
+			storeConsoleToken(t, "arn:aws:iam::123456789012:user/person")
+			storeSSOToken(t, time.Now().Add(time.Hour))
+
+			_, err := f.ListByTag(t.Context())
+			require.ErrorContains(t, err, "ValidationException")
+			if c.isNamed {
+				require.ErrorContains(t, err, `run "aws login --profile console"`)
+				require.ErrorIs(t, err, providers.ErrTransient)
+			} else {
+				require.NotContains(t, err.Error(), "login --profile")
+			}
+		})
+	}
+}
+
 func TestChain_AsksEachIssuerInItsRegionAndEC2InTheProxies(t *testing.T) {
 	const (
 		session = "arn:aws:iam::123456789012:user/person"
