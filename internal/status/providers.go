@@ -47,8 +47,9 @@ func (in Input) backendProblem(provider string, failing []v1.ProviderTarget) v1.
 		summary = "rejects its credentials"
 		next = "Renew or correct its credentials."
 	case "Forbidden":
-		summary = "lacks a permission"
-		next = `Grant it to the account of the credentials; in a fleet folder, "egressfleet doctor" names what is missing.`
+		summary = "refuses access"
+		next = "Fix what the message names, such as disabled billing, a locked account or a missing permission; " +
+			`in a fleet folder, "egressfleet doctor" gives the steps.`
 	case "Timeout", "Unreachable":
 		summary = "does not answer"
 		next = "Check this machine's network, the address in the providers file, and the backend's own status. " +

@@ -26,6 +26,9 @@ func (p *Provider) Diagnose(ctx context.Context, plan providers.Plan) []provider
 		}
 		return []providers.Finding{f}
 	}
+	if u.Status == statusLocked { // its refusals would look like missing scopes
+		return []providers.Finding{diagnoseAccount(u)}
+	}
 	return slices.Concat(
 		[]providers.Finding{diagnoseAccount(u), p.diagnoseScopes(ctx)},
 		p.diagnosePlacement(ctx, plan.Placement), p.diagnoseNamed(ctx),

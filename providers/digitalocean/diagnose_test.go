@@ -75,6 +75,16 @@ func TestDiagnose_NamesEachProblem(t *testing.T) {
 	}
 }
 
+func TestDiagnose_BlamesNoScopeOnALockedAccount(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{})
+	f.SetAccountStatus("locked", "unpaid")
+	f.SetScopes("account:read", "droplet:read") // every other request gets 403
+	got := f.problems()
+	require.Len(t, got, 1)
+	assert.Contains(t, got[0].Message, "locked")
+}
+
 func TestCheck_ReportsTheDropletLimit(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, dofake.Options{})

@@ -50,7 +50,11 @@ func failed(subject, message, fix string) providers.Finding {
 func unread(subject string, err error, permission, command string) providers.Finding {
 	fix := fmt.Sprintf("try again, or look with %q", "gcloud compute "+command)
 	if checkReason(err) == providers.ReasonForbidden {
-		fix = fmt.Sprintf("grant %s, or look with %q", permission, "gcloud compute "+command)
+		// Google also answers 403 if billing or the API is disabled, so only the message tells.
+		fix = "fix what Google's message names, such as disabled billing or a disabled API"
+		if strings.Contains(err.Error(), " permission") {
+			fix = fmt.Sprintf("grant %s, or look with %q", permission, "gcloud compute "+command)
+		}
 	}
 	return providers.Finding{Subject: subject, Result: providers.FindingUnknown, Message: err.Error(), Fix: fix}
 }

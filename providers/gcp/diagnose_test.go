@@ -11,6 +11,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/gcp"
+	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 )
 
 // problems diagnoses three instances, and returns the findings that are not OK, one a line.
@@ -125,4 +126,13 @@ func TestDiagnose_ReportsWhatItCannotReadAsUnknown(t *testing.T) {
 	require.Regexp(t, allUnknown, newFixture(t).problems(ctx, providers.Placement{Zone: zoneA}))
 	noProject := newFixture(t, func(c *gcp.Config) { c.Project = "no-such-proj" })
 	require.NotContains(t, noProject.problems(t.Context(), providers.Placement{Zone: zoneA}), " failed: ")
+}
+
+func TestDiagnose_DoesNotCallDisabledBillingAMissingPermission(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.cloud.Inject(gcefake.Fault{Answer: gcefake.Captured("create-403-billing")})
+	problems := f.problems(t.Context(), providers.Placement{Zone: zoneA})
+	require.Contains(t, problems, "has billing disabled")
+	require.NotContains(t, problems, "grant")
 }

@@ -190,7 +190,7 @@ func explains(f providers.Finding, s providers.TargetStatus) bool {
 	case s.Reason == providers.ReasonUnauthorized:
 		return about("credentials", "region "+s.Target)
 	case s.Reason == providers.ReasonForbidden:
-		return about("permissions", "region "+s.Target)
+		return about("credentials", "permissions", "region "+s.Target)
 	case s.Reason == reasonMisconfigured:
 		return about("machine type", "image", "region "+s.Target)
 	}
@@ -214,9 +214,11 @@ func providerGuide(types providertype.Table, providerType string) string {
 // fixFor returns the advice for a reason of providers.TargetStatus. guide is from providerGuide.
 func fixFor(reason, guide string) string {
 	const network = "check this machine's network and the provider's address or endpoint"
+	refused := "fix what the message names, such as disabled billing, a locked account or a missing permission; " +
+		guide + " lists the permissions"
 	return cmp.Or(map[string]string{
 		providers.ReasonUnauthorized: "renew or correct the credentials, as " + guide + " describes",
-		providers.ReasonForbidden:    "grant the permissions that " + guide + " lists",
+		providers.ReasonForbidden:    refused,
 		providers.ReasonUnreachable:  network,
 		providers.ReasonTimeout:      network,
 		providers.ReasonAPIError:     "check the provider's project or endpoint and the backend's status page",

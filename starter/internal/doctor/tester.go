@@ -158,7 +158,8 @@ func (t *tester) failure(err error) providers.Finding {
 		fix = "if the type is sold out, wait or choose another; otherwise raise the account's quota, " +
 			"which a running fleet may be using up"
 	} else if class == providers.ErrPermanent {
-		fix = "correct the Pool, the provider or its permissions; see " + providerGuide(t.types, t.test.Type)
+		fix = "fix what the message names: the Pool, the provider, its permissions, or the account and its billing; see " +
+			providerGuide(t.types, t.test.Type)
 	}
 	return failed("", t.redactor.redact(err.Error()), fix)
 }
