@@ -42,7 +42,14 @@ type creation struct {
 	named []godo.Droplet // as of the latest lookup, by ID
 }
 
-// Create implements providers.Provider. It returns once the Droplet has its tags.
+// untaggedFailure ends a creation whose Droplet has failed before it was listed with its tags.
+type untaggedFailure struct{ number int }
+
+func (f untaggedFailure) Error() string {
+	return fmt.Sprintf("the create of Droplet %d has failed", f.number)
+}
+
+// Create implements providers.Provider. It returns once the Droplet has its tags, or its create has failed.
 func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
 	at, placementErr := p.settings.resolvePlacement(req.Placement)
 	c := &creation{Provider: p, req: req, at: at}
@@ -50,6 +57,12 @@ func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (str
 		providerkit.CheckUserData(req.CloudInit, maxUserData, providers.UserDataBinary)) // submit checks the format
 	if err == nil {
 		err = p.change(ctx, req.Name, createWeight, c.run)
+	}
+	if failure, ok := errors.AsType[untaggedFailure](err); ok {
+		// Get reports it, like any other failure of a create that DigitalOcean has accepted.
+		id := idOf(&godo.Droplet{ID: failure.number, Name: req.Name})
+		p.reporter.Success(ctx, providers.OpCreate, id, slog.Int("cloudInitBytes", len(req.CloudInit)))
+		return id, nil
 	}
 	if err != nil {
 		return "", p.fail(ctx, providers.OpCreate, "", err)
@@ -118,7 +131,7 @@ func (c *creation) awaitEarlierPost(ctx context.Context) error {
 
 // adopt reports whether the name's Droplet answers the request. If not, it has been deleted.
 func (c *creation) adopt(ctx context.Context) (usable bool, _ error) {
-	if d := &c.named[0]; !marksOf(d.Tags).complete && c.age(d) > tagDeadline {
+	if d := &c.named[0]; c.staysUntagged(ctx, d) {
 		if ours, err := c.hasIntent(ctx); !ours {
 			return false, cmp.Or(err, c.checkOwner(d))
 		}
@@ -140,6 +153,14 @@ func (c *creation) adopt(ctx context.Context) (usable bool, _ error) {
 	return false, c.destroy(ctx, d)
 }
 
+// staysUntagged reports whether d lacks its tags, and there is no point in waiting for them.
+func (c *creation) staysUntagged(ctx context.Context, d *godo.Droplet) bool {
+	if marksOf(d.Tags).complete {
+		return false
+	}
+	return c.age(d) > tagDeadline || errors.As(c.checkBoot(ctx, d), new(cloudapi.BootError))
+}
+
 // settle waits until the Droplet id is listed and the name's oldest has its tags. It then deletes the others.
 func (c *creation) settle(ctx context.Context, id int) (err error) {
 	settled := func() bool {
@@ -149,8 +170,11 @@ func (c *creation) settle(ctx context.Context, id int) (err error) {
 	if !settled() {
 		_, err = c.poll(ctx, tagWait, func() (bool, error) { _, err := c.lookUp(ctx); return settled(), err })
 	}
-	if err != nil || !settled() {
-		return cmp.Or(err, providerkit.Transientf("Droplet %d was created, but is not listed with its tags yet", id))
+	if err != nil {
+		return err
+	}
+	if !settled() {
+		return c.explainUnsettled(ctx, id)
 	}
 	if err := c.checkOwner(&c.named[0]); err != nil {
 		return err
@@ -164,6 +188,30 @@ func (c *creation) settle(ctx context.Context, id int) (err error) {
 	}
 	c.dropIntent(ctx)
 	return nil
+}
+
+// explainUnsettled returns an untaggedFailure if the Droplet id is not listed with its tags because its create has
+// failed. A failed Droplet may stay without tags, or disappear.
+func (c *creation) explainUnsettled(ctx context.Context, id int) error {
+	var bootErr error
+	if i := slices.IndexFunc(c.named, func(d godo.Droplet) bool { return d.ID == id }); i >= 0 {
+		bootErr = c.checkBoot(ctx, &c.named[i])
+	} else {
+		bootErr = c.explainAbsence(ctx, id)
+	}
+	notYet := providerkit.Transientf("Droplet %d was created, but is not listed with its tags yet", id)
+	if !errors.As(bootErr, new(cloudapi.BootError)) {
+		return notYet
+	}
+
+	// The caller will delete the Droplet, and without tags, only the intent shows that it is this installation's.
+	if ours, err := c.hasIntent(ctx); !ours {
+		return cmp.Or(err, notYet)
+	}
+	if len(c.named) == 0 {
+		c.dropIntent(ctx)
+	}
+	return untaggedFailure{id}
 }
 
 func (c *creation) checkOwner(d *godo.Droplet) error {

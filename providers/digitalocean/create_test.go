@@ -235,6 +235,45 @@ func TestGet_ReportsTheFailureOfADropletThatHasVanished(t *testing.T) {
 	assert.NotContains(t, strings.Join(f.Resources(), " "), name)
 }
 
+func TestGet_ReportsTheFailureOfADropletThatNeverHadItsTags(t *testing.T) {
+	t.Parallel()
+	for _, failure := range []dofake.Failure{{Remove: true}, {}} {
+		for _, bootTime := range []time.Duration{10 * time.Second, 45 * time.Second} {
+			for _, isDeleted := range []bool{true, false} {
+				t.Run(fmt.Sprintf("%+v after %s, deleted %t", failure, bootTime, isDeleted), func(t *testing.T) {
+					t.Parallel()
+					f, req := newFixture(t, dofake.Options{BootTime: bootTime}), request(name)
+					resume := f.StopTagging()
+					f.FailNext(failure)
+					if bootTime > 30*time.Second { // the create fails only during the retry
+						require.ErrorContains(t, f.createError(req), "not listed with its tags yet")
+					}
+					failed := f.create(req)
+					err := f.getError(failed)
+					require.True(t, providers.IsCreateFailed(err), "%v", err)
+					require.ErrorContains(t, err, "has errored")
+
+					if isDeleted {
+						f.delete(failed)
+						require.ErrorIs(t, f.getError(failed), providers.ErrNotFound)
+					}
+					req.Attempt++
+					f.Faults.Intercept(func(w http.ResponseWriter, r *http.Request) {
+						if isCreate(r) {
+							resume()
+						}
+						f.Faults.Next.ServeHTTP(w, r)
+					})
+					next := f.create(req)
+					require.NotEqual(t, failed, next)
+					f.running(next)
+					require.Len(t, f.Droplets(), 1)
+				})
+			}
+		}
+	}
+}
+
 func TestCreate_RepeatsAnIntentWhoseResponseIsLost(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, slow)
