@@ -2008,6 +2008,18 @@ components:
         machineType:
           type: string
           description: The type that the instance has, if its provider reports one.
+        failure:
+          type: object
+          description: >-
+            Why the proxy lacks a working instance, or cannot delete one. Unlike a condition, it lasts through the
+            retries, and is the same whether the backend has refused a call at once or failed it later.
+          required: [operation, reason, since]
+          properties:
+            operation: { type: string, description: '`create`, `delete`, or `run` for an instance that has run and is stuck.' }
+            class: { type: string, description: The class of the provider's error. }
+            reason: { type: string, example: QuotaExceeded }
+            message: { type: string }
+            since: { type: string, format: date-time }
         loginDigest:
           type: string
           description: A salted hash of the login that the instance was created with, if any.
@@ -2367,6 +2379,10 @@ components:
           type: string
           format: date-time
           description: When a failing entry is tried again.
+        cause:
+          type: string
+          description: With the reason `CreateFailed`, the reason of the member's `status.failure`.
+          example: QuotaExceeded
       x-go-type: v1.SpreadStatus
       x-go-type-import: *v1
 

@@ -10,6 +10,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
+	"github.com/egressfleet/egressfleet/internal/summary"
 )
 
 // PoolsInput is the input of the overview's Pools panel.
@@ -164,7 +165,7 @@ func poolProblem(s v1.PoolStatus) string {
 	}
 	for _, kind := range kinds {
 		if c, ok := s.Condition(kind); ok && c.Reason != v1.ReasonSharedExit {
-			return reasonText(c.Reason, c.Message)
+			return reasonText(summary.PoolCause(s, c).Reason, c.Message)
 		}
 	}
 	return ""

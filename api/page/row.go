@@ -11,6 +11,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/summary"
 )
 
 // Tone selects a badge's colour. Colour is never the only indicator.
@@ -150,8 +151,11 @@ func healthBadge(p v1.Proxy) Badge {
 
 // errorText summarises the most important failing condition.
 func errorText(p v1.Proxy) string {
+	if c, ok := summary.Cause(p.Status); ok && isFailing(c) {
+		return reasonText(c.Reason, c.Message)
+	}
 	for _, kind := range []string{
-		v1.ConditionDeleting, v1.ConditionProvisioned, v1.ConditionReplacementStopped, v1.ConditionHealthy,
+		v1.ConditionProvisioned, v1.ConditionReplacementStopped, v1.ConditionHealthy,
 		v1.ConditionOpenProxy,
 	} {
 		if c, ok := p.Status.Condition(kind); ok && isFailing(c) {

@@ -58,6 +58,8 @@ type SpreadStatus struct {
 	Reason  string    `json:"reason,omitempty"`
 	Message string    `json:"message,omitempty"`
 	RetryAt time.Time `json:"retryAt,omitzero"`
+	// Cause qualifies the reason CreateFailed. It is the reason of the member's Failure, such as QuotaExceeded.
+	Cause string `json:"cause,omitempty"`
 }
 
 // The types of a Pool's conditions, besides Deleting. Only the first two are always present; the

@@ -145,6 +145,9 @@ type ProxyStatus struct {
 	Certificate Certificate `json:"certificate,omitzero"`
 	// DrainUntil is set while the instance drains, and is when it will be deleted.
 	DrainUntil time.Time `json:"drainUntil,omitzero"`
+	// Failure is set from a failed create until an instance runs or the spec changes, from a failed delete until the
+	// instance is gone, and while an instance that has run is stuck.
+	Failure *Failure `json:"failure,omitempty"`
 }
 
 // Event is an entry in a Proxy's timeline.

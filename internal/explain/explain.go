@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/certpin"
+	"github.com/egressfleet/egressfleet/internal/summary"
 )
 
 // Explanation describes a proxy or a Pool in entries of one or two sentences. It contains no user data.
@@ -144,25 +145,21 @@ func (x explainer) cause() string {
 	if !ok {
 		return ""
 	}
-	reason, known := lookupReason(c.Type, c.Reason)
+	reason, known := lookupCause(x.Status, c)
 	if !known {
 		return fmt.Sprintf("The reason is %s%s; this CLI does not know it and may be older than the workers.%s",
 			c.Reason, x.since(c), Quoted("Details", c.Message))
 	}
 	text := fmt.Sprintf("%s (%s%s).", reason.why, c.Reason, x.since(c))
-	if reason.quoteMessage {
+	// The message of a boot is no error, but it has the backend's own reason, such as Unschedulable.
+	if reason.quoteMessage || c.Reason == v1.ReasonProvisioning {
 		text += Quoted("Details", c.Message)
 	}
 	return text
 }
 
 // primaryCondition returns the condition that determines the phase.
-func (x explainer) primaryCondition() (v1.Condition, bool) {
-	if c, ok := x.Status.Condition(v1.ConditionDeleting); ok && c.Status == v1.ConditionTrue {
-		return c, true
-	}
-	return x.Status.Condition(v1.ConditionProvisioned)
-}
+func (x explainer) primaryCondition() (v1.Condition, bool) { return summary.Cause(x.Status) }
 
 func (x explainer) health() string {
 	c, ok := x.Status.Condition(v1.ConditionHealthy)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/summary"
 )
 
 // Fault is a condition that needs the user's attention. It is the part of an Explanation that package status shows.
@@ -21,10 +22,9 @@ type Fault struct {
 const retryCommand = `"egressfleet retry"`
 
 // ProxyFaults returns what is wrong with p. Work that is under way is no fault, and neither is a hold.
-func ProxyFaults(p v1.Proxy) (faults []Fault) {
-	add := func(kind string) {
-		c, _ := p.Status.Condition(kind)
-		text, _ := lookupReason(kind, c.Reason)
+func ProxyFaults(p v1.Proxy, now time.Time) (faults []Fault) {
+	add := func(c v1.Condition) {
+		text, _ := lookupCause(p.Status, c)
 		fix := strings.NewReplacer(
 			retryCommand, memberCommand(`"egressfleet retry %s%s"`, p),
 			"NAME", p.Metadata.Name+NamespaceFlag(p.Metadata),
@@ -34,26 +34,46 @@ func ProxyFaults(p v1.Proxy) (faults []Fault) {
 		})
 	}
 
-	provisioned, _ := p.Status.Condition(v1.ConditionProvisioned)
+	cause, _ := summary.Cause(p.Status)
+	stopped, _ := p.Status.Condition(v1.ConditionReplacementStopped)
 	health, _ := p.Status.Condition(v1.ConditionHealthy)
 	open, _ := p.Status.Condition(v1.ConditionOpenProxy)
 	switch {
 	case isUndeletable(p):
-		add(v1.ConditionDeleting)
+		add(cause)
 	case p.Status.Phase == v1.PhaseDeleting:
-	case p.Status.Phase == v1.PhaseBlocked, isProvisioningError(provisioned):
-		add(v1.ConditionProvisioned)
+	case p.Status.Phase == v1.PhaseBlocked, isProvisioningError(cause):
+		add(cause)
+	case isOverdue(p, now):
+		cause.Reason = v1.ReasonProvisioningTimeout
+		add(cause)
 	case !p.Status.Serving():
 	case p.Status.ReplacementStopped():
-		add(v1.ConditionReplacementStopped)
+		add(stopped)
 	case isDown(p) && health.Status != v1.ConditionTrue, isMisconfigured(p):
-		add(v1.ConditionHealthy)
+		add(health)
 	}
 
 	if open.Status == v1.ConditionTrue && p.Status.Serving() {
-		add(v1.ConditionOpenProxy)
+		add(open)
 	}
 	return faults
+}
+
+// isOverdue reports whether a proxy has waited for an instance for longer than its provisioning deadline. Its workflow
+// reports that only for an instance that has never run, and not while the old one fails to go away.
+func isOverdue(p v1.Proxy, now time.Time) bool {
+	s := p.Status
+	isWaiting := s.Phase == v1.PhaseProvisioning || s.Phase == v1.PhaseReplacing
+	if !isWaiting || s.Draining() || s.Since.IsZero() {
+		return false
+	}
+	return now.Sub(s.Since) > p.Spec.Deadlines.Provisioning.Or(v1.DefaultProvisioning)
+}
+
+// CannotDeleteOldInstance reports whether a replacement is held up by a delete that fails.
+func CannotDeleteOldInstance(s v1.ProxyStatus) bool {
+	return s.Phase != v1.PhaseDeleting && s.Failure != nil && s.Failure.Operation == v1.FailedDelete
 }
 
 // isProvisioningError excludes the loss of an instance, which the proxy repairs by itself.
@@ -64,7 +84,7 @@ func isProvisioningError(c v1.Condition) bool {
 // PoolFaults returns what is wrong with p, the most urgent first. It leaves out the number of ready members, and what
 // the faults of the members and their bans say better.
 func PoolFaults(p v1.Pool, members []v1.Proxy, now time.Time) (faults []Fault) {
-	x := poolExplainer{p, members, explainer{now: now}}
+	x := newPoolExplainer(p, members, now)
 	routine := []string{v1.ConditionAvailable, v1.ConditionProgressing, v1.ConditionIdle, v1.ConditionDeleting}
 	// A shared exit is how some providers work, and no step changes it.
 	minor := []string{v1.ReasonEntryDown, v1.ReasonMostExitsBanned, v1.ReasonSharedExit}

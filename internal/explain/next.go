@@ -107,7 +107,7 @@ func (x explainer) help() string {
 	var all []string
 	editsSpec := false
 	if c, ok := x.primaryCondition(); ok {
-		text, _ := lookupReason(c.Type, c.Reason)
+		text, _ := lookupCause(x.Status, c)
 		all, editsSpec = append(all, text.help), text.editsSpec
 	}
 	for _, kind := range []string{

@@ -13,7 +13,7 @@ import (
 
 // OfPool explains p. The members may be missing or out of date.
 func OfPool(p v1.Pool, members []v1.Proxy, now time.Time) Explanation {
-	x := poolExplainer{p, members, explainer{now: now}}
+	x := newPoolExplainer(p, members, now)
 	e := Explanation{Now: nonEmpty(x.phase(), x.counts(), x.spec()), Why: []string{}}
 	var next []string
 	for _, c := range x.conditions() {
@@ -40,6 +40,14 @@ type poolExplainer struct {
 	v1.Pool
 	members []v1.Proxy
 	clock   explainer // formats times
+}
+
+func newPoolExplainer(p v1.Pool, members []v1.Proxy, now time.Time) poolExplainer {
+	p.Status.Conditions = slices.Clone(p.Status.Conditions)
+	for i, c := range p.Status.Conditions {
+		p.Status.Conditions[i] = summary.PoolCause(p.Status, c)
+	}
+	return poolExplainer{p, members, explainer{now: now}}
 }
 
 func (x poolExplainer) phase() string {

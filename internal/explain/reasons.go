@@ -22,6 +22,15 @@ func lookupReason(condition, reason string) (reasonText, bool) {
 	return a, known
 }
 
+// lookupCause is lookupReason for the result of summary.Cause. A delete that fails during a replacement has the
+// condition Provisioned, but needs the advice for a delete.
+func lookupCause(s v1.ProxyStatus, c v1.Condition) (reasonText, bool) {
+	if CannotDeleteOldInstance(s) && c.Reason == s.Failure.Reason {
+		return lookupReason(v1.ConditionDeleting, c.Reason)
+	}
+	return lookupReason(c.Type, c.Reason)
+}
+
 func isReason(reason string) bool {
 	for kind, texts := range reasonTexts() {
 		// The reasons of ReplacementPending and Retiring are named after the requests that cause them.
@@ -65,7 +74,12 @@ func provisioned() map[string]reasonText {
 		v1.ReasonProvisioning: {why: "The backend is creating the instance"},
 		v1.ReasonCreateFailed: {
 			why: "The backend accepted the create request, but the operation failed", quoteMessage: true,
-			help: "Check that the backend supports spec.placement.", editsSpec: true,
+			help: "If this persists, fix what the backend's message names.", editsSpec: true,
+		},
+		v1.ReasonInstanceNotRunning: {
+			why: "The instance has run, but is now neither running with an address nor stopped", quoteMessage: true,
+			help: "Unless it is only restarting, check its console and the backend, or run " +
+				`"egressfleet replace NAME".`,
 		},
 		v1.ReasonProvisioningTimeout: {
 			why: "Provisioning has exceeded spec.deadlines.provisioning, but continues", quoteMessage: true,

@@ -45,6 +45,7 @@ func (r *round) recordFailure(e *entry, m *Member, reason, message string) {
 	}
 	if message != "" || e.Reason == "" {
 		e.Reason = reason
+		e.Cause = m.Cause
 		e.Message = m.Name + ": " + message
 	}
 	m.Trial = false

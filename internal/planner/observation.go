@@ -12,6 +12,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/summary"
 )
 
 // MemberState classifies a member's Proxy. The values are serialised.
@@ -36,6 +37,8 @@ type Observation struct {
 	State MemberState `json:"state,omitempty"`
 	// Problem is the reason why the member is Failing, or why its deletion is stuck.
 	Problem string `json:"problem,omitempty"`
+	// Cause qualifies the Problem CreateFailed; see v1.SpreadStatus.
+	Cause string `json:"cause,omitempty"`
 	// Vacant is true if the deletion is stuck and no instance is known.
 	Vacant   bool   `json:"vacant,omitempty"`
 	Retiring bool   `json:"retiring,omitempty"` // health or feedback has requested a replacement
@@ -166,6 +169,11 @@ func (r *Report) setProblem(s v1.ProxyStatus, conditionType string) bool {
 	if slices.Contains(problems, c.Reason) {
 		r.Problem = c.Reason
 		r.Message = c.Message
+	}
+	if c.Reason == v1.ReasonCreateFailed && s.Failure != nil {
+		cause, _ := summary.Cause(s)
+		r.Cause = cause.Reason
+		r.Message = cause.Message
 	}
 	return r.Problem != ""
 }

@@ -133,7 +133,11 @@ func (r *round) makeRoom() {
 // holdsNeededQuota reports whether a lost member's instance takes the quota that its replacement lacks.
 func (r *round) holdsNeededQuota(m *Member) bool {
 	e := r.placeOf(m)
-	lacksRoom := e != nil && (e.Reason == v1.ReasonQuotaExceeded || e.Reason == v1.ReasonMaxInstancesReached)
+	if e == nil {
+		return false
+	}
+	reason := cmp.Or(e.Cause, e.Reason)
+	lacksRoom := reason == v1.ReasonQuotaExceeded || reason == v1.ReasonMaxInstancesReached
 	return m.Lost && m.State == Unhealthy && lacksRoom
 }
 

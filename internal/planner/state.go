@@ -65,6 +65,8 @@ type EntryState struct {
 	Reason   string    `json:"reason,omitempty"`
 	Message  string    `json:"message,omitempty"`
 	RetryAt  time.Time `json:"retryAt,omitzero"`
+	// Cause qualifies the Reason CreateFailed; see v1.SpreadStatus.
+	Cause string `json:"cause,omitempty"`
 	// ShortLivedAt is the Unix time at which the latest series of young members began to be lost.
 	ShortLivedAt int64 `json:"shortLivedAt,omitempty"`
 	// Reused counts consecutive new members whose exit was banned or just released.
@@ -85,6 +87,7 @@ func (e *EntryState) setRevision(revision string) {
 func (e *EntryState) clearFailures() {
 	e.Failures = 0
 	e.Reason = ""
+	e.Cause = ""
 	e.Message = ""
 	e.RetryAt = time.Time{}
 }

@@ -51,6 +51,7 @@ func (r *round) spreadStatus(e *entry) v1.SpreadStatus {
 	}
 	if e.failing() && (r.showsFailure(e) || !r.reached(e.RetryAt)) {
 		s.Reason = e.Reason
+		s.Cause = e.Cause
 		s.Message = e.Message
 		s.RetryAt = e.RetryAt
 	}

@@ -241,7 +241,7 @@ type sharedFault struct {
 func (g *group) proxyProblems(poolFaults []explain.Fault, now time.Time) (problems []v1.FleetProblem) {
 	var shared []*sharedFault
 	for _, p := range g.proxies {
-		for _, f := range explain.ProxyFaults(p) {
+		for _, f := range explain.ProxyFaults(p, now) {
 			if slices.ContainsFunc(poolFaults, func(ofPool explain.Fault) bool { return covers(ofPool, f) }) {
 				continue
 			}
@@ -293,9 +293,10 @@ func (g *group) proxyProblem(s *sharedFault, now time.Time) v1.FleetProblem {
 	case v1.ConditionDeleting:
 		p.Summary = subject + " cannot be deleted, and may still be billed"
 	case v1.ConditionProvisioned:
-		p.Summary = subject + " cannot be provisioned on " + first.Spec.Provider
-		if first.Status.Serving() {
-			p.Summary = subject + agree(n, " runs", " run") + ", but cannot be managed on " + first.Spec.Provider
+		p.Summary = subject + s.describeProvisioning()
+		if s.Reason == v1.ReasonInstanceNotRunning {
+			// It has failed its probes until now. Under another key, that problem would count as resolved.
+			condition = v1.ConditionHealthy
 		}
 		if !s.SuggestsRetry {
 			p.Next = explain.Sentences(p.Next, retryStep(s.proxies))
@@ -313,6 +314,23 @@ func (g *group) proxyProblem(s *sharedFault, now time.Time) v1.FleetProblem {
 
 	p.Key = Key(p.Kind, g.namespace, g.name, p.Provider, condition)
 	return p
+}
+
+// describeProvisioning completes a sentence about the proxies, for a fault of the condition Provisioned.
+func (s *sharedFault) describeProvisioning() string {
+	first := s.proxies[0]
+	n := len(s.proxies)
+	switch {
+	case s.Reason == v1.ReasonInstanceNotRunning:
+		return agree(n, " has", " have") + " stopped working on " + first.Spec.Provider
+	case explain.CannotDeleteOldInstance(first.Status):
+		return " cannot be replaced on " + first.Spec.Provider + ", because " +
+			agree(n, "its instance cannot be deleted", "their instances cannot be deleted")
+	case first.Status.Serving():
+		return agree(n, " runs", " run") + ", but cannot be managed on " + first.Spec.Provider
+	default:
+		return " cannot be provisioned on " + first.Spec.Provider
+	}
 }
 
 // retryStep returns "" unless a proxy is Blocked. A fix at the backend, such as a new permission, leaves it so for up

@@ -20,11 +20,10 @@ func Address(p v1.Proxy) string {
 
 // Reason returns the most important reason why p is not operating normally, or "".
 func Reason(p v1.Proxy) string {
-	if c, ok := p.Status.Condition(v1.ConditionDeleting); ok && c.Status == v1.ConditionTrue {
-		return c.Reason
-	}
-	if c, ok := p.Status.Condition(v1.ConditionProvisioned); ok && c.Status != v1.ConditionTrue {
-		return c.Reason
+	cause, ok := Cause(p.Status)
+	isProvisioned := cause.Type == v1.ConditionProvisioned && cause.Status == v1.ConditionTrue
+	if ok && !isProvisioned {
+		return cause.Reason
 	}
 
 	health, _ := p.Status.Condition(v1.ConditionHealthy)
@@ -63,7 +62,7 @@ func PoolReason(p v1.Pool) string {
 			if site := p.Status.BanningSite; kind == v1.ConditionExitsBanned && site != "" {
 				return c.Reason + "(" + site + ")" // without a space, so that it stays one column
 			}
-			return c.Reason
+			return PoolCause(p.Status, c).Reason
 		}
 	}
 	if c, ok := p.Status.Condition(v1.ConditionAvailable); ok && c.Status == v1.ConditionFalse {
@@ -102,7 +101,7 @@ func Stall(p v1.Pool) string {
 		return ""
 	}
 	c, _ := p.Status.Condition(v1.ConditionStalled)
-	return plaintext.CollapseSpace(c.Reason + ": " + c.Message)
+	return plaintext.CollapseSpace(PoolCause(p.Status, c).Reason + ": " + c.Message)
 }
 
 // PoolLine describes how far a Pool has got.

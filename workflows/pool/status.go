@@ -153,7 +153,7 @@ func (e *entity) pool() v1.Pool {
 func (e *entity) publish(ctx workflow.Context) {
 	p := e.pool()
 	workflow.SetCurrentDetails(ctx, details(p))
-	raw, err := json.Marshal(p)
+	raw, err := json.Marshal(withoutCauses(p))
 	if err != nil || v1.Digest(raw) == e.state.Published {
 		return
 	}
@@ -161,6 +161,16 @@ func (e *entity) publish(ctx workflow.Context) {
 	if err := workflow.UpsertMemo(ctx, map[string]any{MemoPool: p}); err != nil {
 		workflow.GetLogger(ctx).Error("publishing the memo", "error", err)
 	}
+}
+
+// withoutCauses returns p as a worker of 0.8.0 sees it. Workers of both releases thus publish at the same moments, and
+// can replay each other's histories without a version. A cause changes only together with its entry's message.
+func withoutCauses(p v1.Pool) v1.Pool {
+	p.Status.Spread = slices.Clone(p.Status.Spread)
+	for i := range p.Status.Spread {
+		p.Status.Spread[i].Cause = ""
+	}
+	return p
 }
 
 // details returns the Markdown summary for the Temporal Web UI.

@@ -40,7 +40,7 @@ func (e *entity) createInstance(ctx workflow.Context) *failure {
 
 	var created instance.CreateResult
 	if err := e.runActivityInto(ctx, instances.CreateInstance, e.createInput(), &created); err != nil {
-		f := &failure{Fault: providererr.Decode(err)}
+		f := &failure{Fault: providererr.Decode(err), Operation: v1.FailedCreate}
 		e.state.SecretStale = true // Create fails if a secret no longer has the expected digest
 		switch {
 		case f.Reason == v1.ReasonProviderNotConfigured: // the backend was not called
@@ -91,7 +91,7 @@ func (e *entity) takeBackCreate(before State) {
 func (e *entity) deleteInstance(ctx workflow.Context) *failure {
 	ctx = e.callContext(ctx, "delete the instance", activities.PriorityDelete)
 	if err := e.runActivityInto(ctx, instances.DeleteInstance, e.ref(), nil); err != nil {
-		f := &failure{Fault: providererr.Decode(err)}
+		f := &failure{Fault: providererr.Decode(err), Operation: v1.FailedDelete}
 		e.state.MaybeDeleted = !e.state.beforeV9 && f.Class == providers.ErrTransient
 		return f
 	}
@@ -179,6 +179,9 @@ func (s *State) forgetInstance() {
 	s.Status.AwaitingProbe = false
 	s.Served = false
 	s.Force = false
+	if !s.hasFailure(v1.FailedCreate) { // the others are about this instance
+		s.Status.Failure = nil
+	}
 	s.Status.DropCondition(v1.ConditionRetiring)
 	s.Status.DropCondition(v1.ConditionOpenProxy) // the next instance may be configured differently
 }

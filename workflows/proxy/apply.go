@@ -100,6 +100,9 @@ func (s *State) countLabelEdit() {
 func (s *State) setSpec(spec v1.ProxySpec) {
 	instance := v1.Proxy{Spec: s.Spec, Status: s.Status}.InstanceSpec()
 	s.Spec = spec
+	if s.hasFailure(v1.FailedCreate) { // the new spec may be its fix
+		s.Status.Failure = nil
+	}
 	mayHaveInstance := s.Status.ProviderID != "" || s.Creating
 	if !s.beforeV9 && mayHaveInstance {
 		s.setInstanceSpec(instance)

@@ -94,6 +94,9 @@ func (s *State) progressMessage(p plan) string {
 		return s.format(msgCreated)
 	case p.Action == actionDelete:
 		return s.format(msgDeleteSent, s.backendReason())
+	case p.Next.interval == intervalRecreate && s.Lapsed == s.Attempt:
+		// This text needs no version. The round also moves NextAttemptAt, so it publishes whatever the text is.
+		return fmt.Sprintf("the create has failed after it was accepted; %s%s", plaintext.NextAttempt, s.nextAttempt())
 	case p.Next.interval == intervalRecreate, p.Reason == v1.ReasonNeverHealthy:
 		return s.format(msgShortLived, s.Makes, s.backendReason(), s.nextAttempt())
 	case p.Next.kind == kindAfter:

@@ -42,6 +42,8 @@ func (o observation) empty() bool {
 type failure struct {
 	providererr.Fault
 	Read bool // a read failed, so a watch can detect the recovery
+	// Operation is set if a create or a delete has failed, at once or later.
+	Operation v1.FailedOperation
 }
 
 // interpret checks that an observation is about this proxy's instance. A backend may reuse an ID, so

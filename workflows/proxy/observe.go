@@ -6,6 +6,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -70,7 +71,7 @@ func observationOf(ctx workflow.Context, f workflow.Future) *observation {
 	}
 	switch {
 	case a.CreateFailed != nil:
-		return &observation{CreateFailed: &failure{Fault: *a.CreateFailed, Read: true}}
+		return &observation{CreateFailed: &failure{Fault: *a.CreateFailed, Read: true, Operation: v1.FailedCreate}}
 	case a.Instance != nil || a.Gone:
 		return &observation{
 			Instance: a.Instance, Mark: a.Mark, HasProbeTarget: a.HasProbeTarget,

@@ -77,9 +77,10 @@ func (e *entity) publish(ctx workflow.Context) {
 //
 // It leaves out the machine type, which a worker of 0.4.0 drops. Workers of both releases thus issue the same commands,
 // and can replay each other's histories without a version. The type is first read with the instance's creation time,
-// and is published with that.
+// and is published with that. For the failure, which a worker of 0.8.0 drops, see failure.go.
 func digestOf(p v1.Proxy) (string, error) {
 	p.Status.MachineType = ""
+	p.Status.Failure = nil
 	raw, err := json.Marshal(p)
 	return v1.Digest(raw), err
 }

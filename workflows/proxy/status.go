@@ -38,6 +38,7 @@ func (e *entity) updateStatus(ctx workflow.Context, p plan, o observation) {
 	overdue := e.updateOverdue(now)
 	s.setConditions(now, p, f)
 	s.setReplacementConditions(now)
+	s.noteFailure(now, p, f, previous)
 
 	changed := previous.Phase != p.Phase || previousReason != s.reason()
 	acted := f == nil && p.needsEvent(previous.Phase)

@@ -8,6 +8,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -166,7 +167,7 @@ func (e *entity) startPrepare(ctx workflow.Context) workflow.Future {
 // prepareFailure returns the failure of a completed Prepare, or nil.
 func prepareFailure(ctx workflow.Context, f workflow.Future) *observation {
 	if err := f.Get(ctx, nil); err != nil {
-		return &observation{Failure: &failure{Fault: providererr.Decode(err)}}
+		return &observation{Failure: &failure{Fault: providererr.Decode(err), Operation: v1.FailedCreate}}
 	}
 	return nil
 }

@@ -30,6 +30,19 @@ func countByPhase(proxies []*v1.Proxy) map[phaseLabels]int {
 	return counts
 }
 
+type failureLabels struct{ provider, reason string }
+
+func countByFailure(proxies []*v1.Proxy) map[failureLabels]int {
+	label := providerLabeler(proxies)
+	counts := map[failureLabels]int{}
+	for _, p := range proxies {
+		if f := p.Status.Failure; f != nil {
+			counts[failureLabels{provider: label(p), reason: f.Reason}]++
+		}
+	}
+	return counts
+}
+
 // providerLabeler returns a function that maps a proxy to its provider label.
 func providerLabeler(proxies []*v1.Proxy) func(*v1.Proxy) string {
 	names := map[string]bool{}
@@ -116,6 +129,9 @@ var (
 	proxiesDesc = prometheus.NewDesc("egressfleet_proxies",
 		"Proxies by phase, provider and the reason of their Provisioned or Deleting condition.",
 		[]string{"phase", "provider", "reason"}, nil)
+	failingDesc = prometheus.NewDesc("egressfleet_proxies_failing",
+		"Proxies by the reason of their status.failure, which lasts through retries and includes errors that came late.",
+		[]string{"provider", "reason"}, nil)
 	ageDesc = prometheus.NewDesc("egressfleet_discovery_snapshot_age_seconds",
 		"Age of the list that discovery serves; +Inf until it has loaded.", nil, nil)
 )
@@ -123,6 +139,7 @@ var (
 // Describe implements prometheus.Collector.
 func (v *View) Describe(out chan<- *prometheus.Desc) {
 	out <- proxiesDesc
+	out <- failingDesc
 	out <- ageDesc
 	out <- stuckDesc
 	out <- openDesc
@@ -141,6 +158,9 @@ func (v *View) Collect(out chan<- prometheus.Metric) {
 	for key, n := range countByPhase(state.Proxies) {
 		out <- prometheus.MustNewConstMetric(proxiesDesc, prometheus.GaugeValue, float64(n),
 			key.phase, key.provider, key.reason)
+	}
+	for key, n := range countByFailure(state.Proxies) {
+		out <- prometheus.MustNewConstMetric(failingDesc, prometheus.GaugeValue, float64(n), key.provider, key.reason)
 	}
 	gauges := map[*prometheus.Desc]func(v1.Proxy) bool{stuckDesc: stuckAt(v.clock.Now()), openDesc: isOpenProxy}
 	for desc, match := range gauges {

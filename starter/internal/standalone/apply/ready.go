@@ -120,7 +120,7 @@ func (r Readiness) poolStage(p v1.Pool) stage {
 func (r Readiness) proxyStage(p v1.Proxy) stage {
 	s := stage{line: statusLine(p)}
 	_, isUsable := v1.EndpointOf(p)
-	isFailing := !isUsable && len(explain.ProxyFaults(p)) > 0
+	isFailing := !isUsable && len(explain.ProxyFaults(p, time.Now())) > 0
 	switch {
 	case isBackingOff(p), isFailing && !r.IsDemo:
 		s.isStuck = true
@@ -147,7 +147,7 @@ func statusLine(p v1.Proxy) string {
 	if addr := summary.Address(p); addr != "" {
 		line += " at " + addr
 	}
-	if c, ok := p.Status.Condition(v1.ConditionProvisioned); ok && c.Status != v1.ConditionTrue &&
+	if c, ok := summary.Cause(p.Status); ok && c.Status != v1.ConditionTrue &&
 		c.Reason != v1.ReasonProvisioning && c.Message != "" {
 		line += ": " + plaintext.CollapseSpace(c.Message)
 	}
