@@ -75,8 +75,12 @@ groups:
           description: Deletion is still being retried. The instances may still be running and incurring costs.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetstuckdeleting
 
+      # egressfleet_proxies_failing also has the errors that come after a request was accepted, and keeps them during a
+      # retry. An API of 0.8.0 lacks it. Both gauges count a request that is refused at once, so the larger is taken.
       - alert: EgressfleetQuotaExceeded
-        expr: sum by (provider) (max by (provider, phase) (egressfleet_proxies{reason="QuotaExceeded"})) > 0
+        expr: |
+          max by (provider) (egressfleet_proxies_failing{reason="QuotaExceeded"}
+            or sum by (provider) (max by (provider, phase) (egressfleet_proxies{reason="QuotaExceeded"}))) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -289,6 +293,26 @@ groups:
             Requests fail or wait, or the fleet cannot repair itself. "egressfleet status" gives the cause and the
             next step.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetcriticalproblem
+
+      # The delay outlasts a Pool's own repair of a dead member, which by default takes at most 25 minutes: replaceAfter,
+      # and then deadlines.firstHealthy. The window is as above. A longer one would join separate preemptions.
+      #
+      # A kind covers every proxy or Pool, so it is not left to a more specific alert. One Pool that is stalled would
+      # hide another that lives on its standby.
+      - alert: EgressfleetLastingWarning
+        expr: |
+          max by (kind) (
+            max_over_time(egressfleet_problems{severity="warning", kind=~"ProxyFailing|PoolFailing|UnownedInstances"}[1m])
+            or egressfleet_problems{severity="warning", kind=~"ProxyFailing|PoolFailing|UnownedInstances"}
+          ) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The fleet has had a warning of the kind {{ $labels.kind }} for 30 minutes
+          description: >-
+            The fleet has not repaired it, and may have fewer exits or cost more than it should. "egressfleet status"
+            gives the cause and the next step.
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetlastingwarning
 
       # The name of the job is not known here, so a target that is down is recognised by what it has exported.
       - alert: EgressfleetProblemsUnknown

@@ -40,9 +40,11 @@ func TestAlerts_FireAndResolve(t *testing.T) {
 	for _, alert := range []string{
 		"EgressfleetQuotaExceeded", "EgressfleetStuckDeleting", "EgressfleetTargetDown", "EgressfleetGCRefused",
 		"EgressfleetBreakerOpen", "EgressfleetOpenProxy", "EgressfleetWorkflowTaskFailures", "EgressfleetScheduleNotRun",
+		"EgressfleetLastingWarning",
 	} {
 		f.waitFiring(alert, true)
 	}
+	f.followRunbook("EgressfleetLastingWarning")
 	f.checkGatewayAlerts()
 	f.causePoolAlerts()
 	t.Run("every dashboard query returns data", f.checkDashboard)

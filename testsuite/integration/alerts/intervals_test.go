@@ -105,6 +105,7 @@ func symptoms() map[string][]symptom {
 		"CertificateExpiring":   {gauge(`egressfleet_proxies_certificate_expiry_timestamp_seconds`, "9000000", "9000")},
 		"PoolMissing":           {gauge(`egressfleet_pool_missing_members`, "", "1")},
 		"CriticalProblem":       {gauge(`egressfleet_problems{kind="SiteFailing", severity="critical"}`, "", "1")},
+		"LastingWarning":        {gauge(`egressfleet_problems{kind="ProxyFailing", severity="warning"}`, "", "1")},
 		"ProblemsUnknown":       {gauge(`egressfleet_problems_stale`, "0", "1")},
 	}
 }

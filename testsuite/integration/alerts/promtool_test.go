@@ -56,6 +56,49 @@ func TestRules_AlertOnEveryKindOfCriticalProblem(t *testing.T) {
 	require.NoError(t, err, out)
 }
 
+// The series ALERTS lacks an alert's value, so this test evaluates the expression itself.
+func TestQuotaRule_CountsEachProxyOnce(t *testing.T) {
+	t.Parallel()
+	all := alerts(t)
+	i := slices.IndexFunc(all, func(r rule) bool { return r.Alert == "EgressfleetQuotaExceeded" })
+	require.GreaterOrEqual(t, i, 0)
+
+	const labels = `provider="gcp", reason="QuotaExceeded"`
+	inPhase := func(instance, phase string) string {
+		return fmt.Sprintf(`egressfleet_proxies{%s, instance=%q, phase=%q}`, labels, instance, phase)
+	}
+	failing := func(instance string) string {
+		return fmt.Sprintf(`egressfleet_proxies_failing{%s, instance=%q}`, labels, instance)
+	}
+	for name, tc := range map[string]struct {
+		series map[string]int
+		want   int
+	}{
+		"at once":             {map[string]int{inPhase("a", "Pending"): 2, failing("a"): 2}, 2},
+		"at once and late":    {map[string]int{inPhase("a", "Pending"): 2, failing("a"): 3}, 3},
+		"late, two replicas":  {map[string]int{failing("a"): 3, failing("b"): 3}, 3},
+		"a delete":            {map[string]int{inPhase("a", "Deleting"): 1, failing("a"): 1}, 1},
+		"0.8.0":               {map[string]int{inPhase("a", "Pending"): 2, inPhase("a", "Replacing"): 1}, 3},
+		"0.8.0, two replicas": {map[string]int{inPhase("a", "Pending"): 2, inPhase("b", "Pending"): 2}, 2},
+		"during an upgrade": {
+			map[string]int{inPhase("old", "Pending"): 2, inPhase("new", "Pending"): 2, failing("new"): 3}, 3,
+		},
+	} {
+		var cases strings.Builder
+		cases.WriteString("tests:\n  - interval: 1m\n    input_series:\n")
+		for series, value := range tc.series {
+			fmt.Fprintf(&cases, "      - {series: '%s', values: '%d'}\n", series, value)
+		}
+		fmt.Fprintf(&cases, "    promql_expr_test: [{expr: %q, exp_samples: [{labels: '%s', value: %d}]}]\n",
+			all[i].Expr, `{provider="gcp"}`, tc.want)
+
+		file := filepath.Join(t.TempDir(), "cases.yaml")
+		require.NoError(t, os.WriteFile(file, []byte(cases.String()), 0o600))
+		out, err := promtool(t, "test", "rules", file)
+		require.NoError(t, err, "%s: %s", name, out)
+	}
+}
+
 const unmodified = "unmodified"
 
 func TestRuleCases_CatchBrokenRules(t *testing.T) {

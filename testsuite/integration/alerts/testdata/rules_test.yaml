@@ -137,10 +137,23 @@ tests:
       - expr: ALERTS{alertname="EgressfleetQuotaExceeded", alertstate="firing"}
         eval_time: 16m
         exp_samples: [{labels: 'ALERTS{alertname="EgressfleetQuotaExceeded", alertstate="firing", severity="warning", provider="gcp"}', value: 1}]
+  - name: a quota error comes late, and each retry changes the proxy's reason
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_proxies{phase="Provisioning", reason="CreateFailed", provider="gcp", instance="a"}', values: '1x4 stale 1x4 stale 1x4 stale'}
+      - {series: 'egressfleet_proxies{phase="Provisioning", reason="Provisioning", provider="gcp", instance="a"}', values: '_x5 1 stale _x4 1 stale _x4 1 stale'}
+      - {series: 'egressfleet_proxies_failing{reason="QuotaExceeded", provider="gcp", instance="a"}', values: '1x17 stale'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetQuotaExceeded", alertstate="firing"}', eval_time: 14m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetQuotaExceeded", alertstate="firing"}
+        eval_time: 16m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetQuotaExceeded", alertstate="firing", severity="warning", provider="gcp"}', value: 1}]
+      - {expr: 'ALERTS{alertname="EgressfleetQuotaExceeded"}', eval_time: 18m, exp_samples: []}
   - name: proxies wait for something else
     interval: 1m
     input_series:
       - {series: 'egressfleet_proxies{phase="Pending", reason="TransientError", provider="gcp", instance="a"}', values: '2x40'}
+      - {series: 'egressfleet_proxies_failing{reason="TransientError", provider="gcp", instance="a"}', values: '2x40'}
     promql_expr_test:
       - {expr: 'ALERTS{alertname="EgressfleetQuotaExceeded"}', eval_time: 30m, exp_samples: []}
 
@@ -483,6 +496,51 @@ tests:
       - expr: ALERTS{alertname="EgressfleetCriticalProblem", alertstate="firing"}
         eval_time: 6m
         exp_samples: [{labels: 'ALERTS{alertname="EgressfleetCriticalProblem", alertstate="firing", severity="critical", kind="TemporalDown"}', value: 1}]
+
+  - name: an API and a gateway see a proxy stay Blocked
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_problems{kind="ProxyFailing", severity="warning", instance="a"}', values: '1x40 stale'}
+      - {series: 'egressfleet_problems{kind="ProxyFailing", severity="warning", instance="b"}', values: '1x40 stale'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetLastingWarning", alertstate="firing"}', eval_time: 29m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetLastingWarning", alertstate="firing"}
+        eval_time: 31m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetLastingWarning", alertstate="firing", severity="warning", kind="ProxyFailing"}', value: 1}]
+      - {expr: 'ALERTS{alertname="EgressfleetLastingWarning"}', eval_time: 43m, exp_samples: []}
+  - name: a Pool lives on its standby, and its warning has short breaks
+    interval: 15s
+    input_series:
+      - {series: 'egressfleet_problems{kind="PoolFailing", severity="warning", instance="a"}', values: '1x39 stale 1x38 stale 1x60'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="EgressfleetLastingWarning", alertstate="firing"}
+        eval_time: 31m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetLastingWarning", alertstate="firing", severity="warning", kind="PoolFailing"}', value: 1}]
+  - name: instances stay without a proxy
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_problems{kind="UnownedInstances", severity="warning", instance="a"}', values: '1x40'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="EgressfleetLastingWarning", alertstate="firing"}
+        eval_time: 31m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetLastingWarning", alertstate="firing", severity="warning", kind="UnownedInstances"}', value: 1}]
+  - name: a Pool replaces a dead member as late as the defaults allow, and then others are preempted
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_problems{kind="ProxyFailing", severity="warning", instance="a"}', values: '1x25 stale _x3 1x2 stale _x3 1x2 stale'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetLastingWarning", alertstate="firing"}', eval_time: 26m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="EgressfleetLastingWarning", alertstate="firing"}', eval_time: 32m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="EgressfleetLastingWarning", alertstate="firing"}', eval_time: 39m, exp_samples: []}
+  - name: lasting problems are about the crawl, or critical
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_problems{kind="SitePaused", severity="warning", instance="a"}', values: '1x60'}
+      - {series: 'egressfleet_problems{kind="ExitsBanned", severity="warning", instance="a"}', values: '1x60'}
+      - {series: 'egressfleet_problems{kind="PoolStarting", severity="warning", instance="a"}', values: '1x60'}
+      - {series: 'egressfleet_problems{kind="PoolFailing", severity="critical", instance="a"}', values: '1x60'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetLastingWarning"}', eval_time: 50m, exp_samples: []}
 
   - name: a status hangs
     interval: 1m
