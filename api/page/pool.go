@@ -137,7 +137,7 @@ func spreadOf(now time.Time, p v1.Pool) (rows []Spread) {
 		place := cmp.Or(e.Placement.Zone, e.Placement.Region) + " " + e.Placement.MachineType
 		rows = append(rows, Spread{
 			Provider: e.Provider, Place: strings.TrimSpace(place), Weight: e.Weight, Max: e.Max, Standby: e.Standby,
-			Ready: progressOf(s.ReadyReplicas, s.Replicas, Good), Problem: reasonText(s.Reason, s.Message),
+			Ready: progressOf(s.ReadyReplicas, s.Replicas, Good), Problem: reasonText(cmp.Or(s.Cause, s.Reason), s.Message),
 			Retry: momentOf(now, s.RetryAt),
 		})
 	}

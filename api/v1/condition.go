@@ -77,6 +77,9 @@ const (
 	ReasonCloudInitUnknown = "CloudInitUnknown"
 )
 
+// ReasonInstanceNotRunning is the reason of a Failure whose operation is FailedRun. Provisioned then has Provisioning.
+const ReasonInstanceNotRunning = "InstanceNotRunning"
+
 // ReasonFromMarks is the reason of Adopted if the marks suffice to create a new instance.
 const ReasonFromMarks = "FromMarks"
 

@@ -26,6 +26,3 @@ const (
 	// FailedRun means that an instance has run, and is now neither running with an address nor stopped.
 	FailedRun FailedOperation = "run"
 )
-
-// ReasonInstanceNotRunning is the reason of a Failure whose operation is FailedRun. No condition has it.
-const ReasonInstanceNotRunning = "InstanceNotRunning"

@@ -43,7 +43,7 @@ func memberFailure(reason string) (reasonText, bool) {
 		v1.ReasonProviderNotConfigured: "Correct the provider's name, or add it to the workers' providers file; " +
 			`"egressfleet providers" lists the loaded ones.`,
 		v1.ReasonProviderNotListed:   notListedHelp,
-		v1.ReasonCreateFailed:        "If this persists, fix what the backend's message names.",
+		v1.ReasonCreateFailed:        "If this persists, fix what the message names, or add another entry to spec.spread.",
 		v1.ReasonProvisioningTimeout: "Check the backend, and the console of a new member's instance.",
 		v1.ReasonNeverHealthy:        "Check the image and the template's cloud-init, then apply the fix.",
 		v1.ReasonForeignInstance:     `After "egressfleet delete MEMBER", the pool creates a member with another name.`,

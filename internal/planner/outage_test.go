@@ -204,13 +204,30 @@ func TestRepair_IsTurnedOffByZeroReplaceAfter(t *testing.T) {
 func TestRepair_FreesQuotaOnlyWithinTheBudget(t *testing.T) {
 	t.Parallel()
 	for unavailable, ready := range map[v1.IntOrPercent]int{"0": 3, "1": 4} {
-		spec := poolSpec(4)
-		spec.Rollout.MaxUnavailable = unavailable
-		s := startReady(t, spec)
-		s.quota["a"], s.first().crashed = 4, true
-		s.run(repairTime)
-		require.Equal(t, ready, s.ready())
+		for _, late := range []bool{false, true} {
+			spec := poolSpec(4)
+			spec.Rollout.MaxUnavailable = unavailable
+			s := startReady(t, spec)
+			s.lateQuota = late
+			s.quota["a"], s.first().crashed = 4, true
+			s.run(repairTime)
+			require.Equal(t, ready, s.ready(), "late: %t", late)
+		}
 	}
+}
+
+func TestLateFailure_KeepsItsReasonAndGainsACause(t *testing.T) {
+	t.Parallel()
+	s := newSimulator(t, poolSpec(2))
+	s.lateQuota = true
+	s.quota["a"] = 1
+	s.run(5 * time.Minute)
+	require.Equal(t, v1.ReasonCreateFailed, s.reason(v1.ConditionStalled), "which egressfleet_pool_phase has as a label")
+	require.Equal(t, v1.ReasonQuotaExceeded, s.plan.Status.Spread[0].Cause)
+
+	clear(s.quota)
+	s.run(repairTime)
+	require.Empty(t, s.state.Entries[0].Cause)
 }
 
 func TestRepair_ComesBeforeRotationUnderTheCreateLimit(t *testing.T) {

@@ -49,6 +49,7 @@ type simulator struct {
 
 	boot        time.Duration
 	quota       map[string]int    // instances by provider; unlimited if absent
+	lateQuota   bool              // a create beyond the quota is accepted, and fails afterwards
 	blocked     map[string]string // the reason with which a provider's calls fail
 	dead        map[string]bool   // providers whose proxies do not answer
 	undeletable map[string]bool   // providers whose deletes alone fail

@@ -70,10 +70,14 @@ func (s *simulator) advanceCreate(p *simProxy) {
 	switch provider, status := p.Spec.Provider, &p.Status; {
 	case s.blocked[provider] != "":
 		s.refuse(p, v1.ConditionProvisioned, s.blocked[provider])
+	case s.outOfQuota(provider) && s.lateQuota:
+		s.refuse(p, v1.ConditionProvisioned, v1.ReasonCreateFailed)
+		status.Failure = &v1.Failure{Operation: v1.FailedCreate, Reason: v1.ReasonQuotaExceeded, Message: "no CPUs"}
 	case s.outOfQuota(provider):
 		s.refuse(p, v1.ConditionProvisioned, v1.ReasonQuotaExceeded)
 	default:
 		s.instances++
+		status.Failure = nil
 		status.Phase, status.ProviderID, status.Conditions, status.Healthy = v1.PhaseRunning, p.Metadata.Name, nil, nil
 		status.IP, status.AwaitingProbe, status.Since, status.SpecHash = s.exit(s.instances), true, s.now, s.secret
 		p.readyAt, p.crashed = s.now.Add(s.boot), false

@@ -27,7 +27,8 @@
 //     way, and the workflow closes when the instance is gone.
 //
 // A provider error never fails the workflow. Its class selects the phase and the next attempt
-// (decideFailure). "Contract §n" refers to docs/reference/provider-contract.md.
+// (decideFailure), and the status keeps it until an attempt succeeds (failure.go).
+// "Contract §n" refers to docs/reference/provider-contract.md.
 //
 // # Invariants
 //

@@ -28,6 +28,23 @@ func TestMetrics_CountByPhase(t *testing.T) {
 	require.Equal(t, map[phaseLabels]int{{"Running", "gcp", "Running"}: 2, {"Pending", "gcp", "Pending"}: 1}, got)
 }
 
+func TestMetrics_CountFailuresApartFromReasons(t *testing.T) {
+	t.Parallel()
+	proxies := []*v1.Proxy{
+		proxyInPhase("at-once", "gcp", v1.PhasePending, v1.ReasonQuotaExceeded),
+		proxyInPhase("late", "gcp", v1.PhaseProvisioning, v1.ReasonCreateFailed),
+		proxyInPhase("retrying", "gcp", v1.PhaseProvisioning, v1.ReasonProvisioning),
+	}
+	released := countByPhase(proxies)
+	for _, p := range proxies {
+		p.Status.Failure = &v1.Failure{Operation: v1.FailedCreate, Reason: v1.ReasonQuotaExceeded}
+	}
+	require.Equal(t, released, countByPhase(proxies))
+
+	proxies = append(proxies, proxyInPhase("sound", "gcp", v1.PhaseRunning, v1.ReasonCreated))
+	require.Equal(t, map[failureLabels]int{{"gcp", v1.ReasonQuotaExceeded}: 3}, countByFailure(proxies))
+}
+
 func TestMetrics_LimitProviderLabel(t *testing.T) {
 	t.Parallel()
 	var proxies []*v1.Proxy

@@ -122,7 +122,7 @@ func (d poolDescription) spread(v view) string {
 		}
 		rows = append(rows, []string{
 			e.Provider, formatPlacement(e.Placement), strconv.Itoa(e.Weight), limit, standby, strconv.Itoa(s.Replicas),
-			strconv.Itoa(s.ReadyReplicas), s.Reason, untilNext(v.now, s.RetryAt), oneLine(s.Message),
+			strconv.Itoa(s.ReadyReplicas), cmp.Or(s.Cause, s.Reason), untilNext(v.now, s.RetryAt), oneLine(s.Message),
 		})
 	}
 	return v.Table("  ", rows)

@@ -131,7 +131,10 @@ func TestVM_IsKeptThroughAReboot(t *testing.T) {
 	v := newVMFixture(t)
 	v.start(spec)
 	v.backend.SetState(v.boot(1), providers.StateProvisioning)
+	v.awaitState(v1.PhaseProvisioning, v1.ReasonProvisioning)
+	require.Equal(t, v1.ReasonInstanceNotRunning, v.get().Status.Failure.Reason)
 	v.boot(1)
+	require.Nil(t, v.get().Status.Failure)
 	require.Zero(t, v.backend.Calls(providers.OpDelete))
 	v.shutDown()
 }
@@ -177,6 +180,42 @@ func TestLateFailure_IsRetriedAfterItsBackoff(t *testing.T) {
 			v.shutDown()
 		})
 	}
+}
+
+// failCreatesLate makes the backend accept each create, and fail it afterwards.
+func (fx *fixture) failCreatesLate(class providers.Class) {
+	fx.backend.Before(providers.OpCreate, func(context.Context) error {
+		fx.backend.FailCreate(class, "the operation has failed")
+		return nil
+	})
+}
+
+func TestLateFailure_StaysInTheMemoThroughItsRetries(t *testing.T) {
+	v := newVMFixture(t)
+	v.failCreatesLate(providers.ErrTransient)
+	v.start(spec)
+	backoff := v.awaitState(v1.PhasePending, v1.ReasonCreateFailed)
+	require.NotContains(t, backoff.Message, "short-lived")
+	failure := v.get().Status.Failure
+	require.NotNil(t, failure)
+	require.Equal(t, v1.ReasonTransientError, failure.Reason)
+
+	v.backend.Heal()
+	v.update(proxy.UpdateRetry, proxy.Why{})
+	require.Eventually(t, func() bool { return !v.get().Status.InstanceCreatedAt.IsZero() }, waitFor, tick)
+	require.Equal(t, failure, v.get().Status.Failure)
+	v.boot(len(v.backend.Requests()))
+	require.Nil(t, v.get().Status.Failure)
+	v.shutDown()
+}
+
+func TestLateFailure_ReachesThePool(t *testing.T) {
+	p := newPoolFixture(t, 1)
+	p.failCreatesLate(providers.ErrQuotaExceeded)
+	p.start()
+	p.applyPool()
+	require.Equal(t, v1.ReasonQuotaExceeded, p.awaitStalled(v1.ReasonCreateFailed).Status.Spread[0].Cause)
+	p.deletePool()
 }
 
 func TestLateFailure_IsOvertakenByANewSpec(t *testing.T) {

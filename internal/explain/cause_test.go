@@ -1,0 +1,19 @@
+package explain_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
+
+func TestOfPool_AdvisesOnALateFailureAsOnAnImmediateOne(t *testing.T) {
+	t.Parallel()
+	for _, reason := range []string{v1.ReasonQuotaExceeded, v1.ReasonPermanentError, v1.ReasonTransientError} {
+		withCause := func(s *scene) { s.Status.Spread[0].Cause = reason }
+		require.Equal(t,
+			nextSteps(gcpFails(reason), stalledBy(reason)),
+			nextSteps(gcpFails(v1.ReasonCreateFailed), stalledBy(v1.ReasonCreateFailed), withCause))
+	}
+}
