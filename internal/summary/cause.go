@@ -7,11 +7,11 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Cause returns the condition that explains a proxy's phase: Deleting if it is being deleted, and otherwise Provisioned.
+// Cause returns the condition that explains a proxy's phase, which is Deleting or else Provisioned.
 //
-// That condition says only what the last round did. After a create that failed late, its reason is CreateFailed whatever
-// the error was, and during the next attempt it shows no error at all. So while the proxy has a Failure that the
-// condition would hide, the result has the Failure's reason and time, and begins with its message.
+// That condition says only what the last round did. After a create that failed late, its reason is CreateFailed
+// whatever the error was, and during the next attempt it shows no error at all. So while the proxy has a Failure that
+// the condition would hide, the result has the Failure's reason and time, and begins with its message.
 func Cause(s v1.ProxyStatus) (c v1.Condition, ok bool) {
 	c, ok = s.Condition(v1.ConditionDeleting)
 	if !ok || c.Status != v1.ConditionTrue {
