@@ -69,7 +69,7 @@ suite chaos-gateway 'send requests through the gateway while proxies, sites and 
 suite chaos-folder 'inject every pair of eight faults into a fleet folder under "up"' \
 	packages="$integration/twofaults" flags='-v -parallel 6' timeout=90m
 suite outages 'run Pools through the loss of a provider and of the worker' flags=-v timeout=45m
-suite status 'require that "status" names each of nine faults, and a step that fixes it' \
+suite status 'require that "status" names each of ten faults, and a step that fixes it' \
 	flags='-v -parallel 5' timeout=30m
 suite unattended "make an owner's slips on a fake cloud, and require that real ntfy tells of them" \
 	flags='-v -parallel 8' timeout=30m \

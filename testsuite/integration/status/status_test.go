@@ -64,6 +64,20 @@ func TestStatusNames_WrongCredential(t *testing.T) {
 	}, fleettest.StatusTimeout, time.Second)
 }
 
+// Google accepts each create, and its operation then fails.
+func TestStatusNames_LateQuotaError(t *testing.T) {
+	t.Parallel()
+	const named = `^Pool default is stalled.*\| .*QUOTA_EXCEEDED.*\| If a quota is used up, raise it`
+	f := startCloudFleet(t)
+	raiseQuota := f.Primary.FailLate(gcefake.Late{Failure: gcefake.Failed("op-quota", "", "", "")})
+	f.CLI("rotate", "default")
+	p := f.WaitFirstProblem(v1.ProblemPoolFailing, named)
+	require.Equal(t, v1.SeverityWarning, p.Severity)
+	require.NotContains(t, p.Next, "supports the placement")
+	raiseQuota()
+	f.WaitProblems()
+}
+
 func TestStatusNames_HungProxy(t *testing.T) {
 	t.Parallel()
 	f := startCloudFleet(t)
