@@ -38,6 +38,12 @@ func startEC2(t *testing.T, p Profile, listens func(guest.Machine) bool) account
 	if p.SoldOut {
 		fake.SetZoneError(ec2fake.Region+"a", "InsufficientInstanceCapacity")
 	}
+	switch p.Late {
+	case LateStockout:
+		fake.FailNextLaunch("Server.InsufficientInstanceCapacity")
+	case LateInternalError:
+		fake.FailNextLaunch("Server.InternalError")
+	}
 	fake.Disrupt(p.UnreachableZone)
 	return account{
 		endpoint:    fake.URL,
@@ -70,8 +76,11 @@ func startGCE(t *testing.T, p Profile, listens func(guest.Machine) bool) account
 		Stopping: deleteTime / 2, Deprovisioning: deleteTime / 2,
 	}
 	fake := guest.GCEWhere(t, gcefake.Options{Pace: pace}, listens)
-	if p.SoldOut {
+	if p.SoldOut || p.Late == LateStockout {
 		fake.Zone("us-central1-a").Stockout(gcefake.SoldOutLate)
+	}
+	if p.Late == LateInternalError {
+		fake.FailLate(gcefake.Late{Times: 1, Failure: gcefake.Failed("op-internal", "", "", "")})
 	}
 	if p.UnreachableZone != "" {
 		fake.Zone(p.UnreachableZone).CutOff()
@@ -92,6 +101,12 @@ func startHetzner(t *testing.T, p Profile, listens func(guest.Machine) bool) acc
 	opts := hcloudfake.Options{BootTime: startTime, DetachTime: deleteTime, LocksWhileBooting: true}
 	fake := guest.HetznerWhere(t, opts, listens)
 	fake.SetSoldOut("fsn1", p.SoldOut)
+	switch p.Late {
+	case LateStockout:
+		fake.FailNext(hcloudfake.Failure{Code: "resource_unavailable", Message: "no host has room", Remove: true})
+	case LateInternalError:
+		fake.FailNext(hcloudfake.Failure{Code: "unknown_error", Message: "the server did not start", AtStart: true})
+	}
 	isOther := func(resource string) bool { return !strings.HasPrefix(resource, "server ") }
 	return account{
 		endpoint:    fake.URL,

@@ -45,6 +45,8 @@ type Profile struct {
 	Flaky bool
 	// SoldOut takes the capacity of one of the locations that "init" lists.
 	SoldOut bool
+	// Late fails creates that the cloud has accepted. DigitalOcean ignores it, because its API gives no cause for that.
+	Late LateFailure
 	// UnreachableZone is cut off on gcp or aws. The other two APIs have no such state.
 	UnreachableZone string
 	// BadGuests is the number of VMs, from the first, that never start their proxy.
@@ -52,6 +54,16 @@ type Profile struct {
 	// HTTP2At is a loopback address at which the API is served as by ServeHTTP2. By default it has plain HTTP/1.
 	HTTP2At string
 }
+
+// LateFailure is the error with which a create ends after the cloud has accepted it.
+type LateFailure int
+
+// The late failures. Each strikes the first create.
+const (
+	// LateStockout is a lack of capacity. On gcp, the first zone stays sold out.
+	LateStockout LateFailure = iota + 1
+	LateInternalError
+)
 
 // Boot is the record of a VM that has run.
 type Boot struct {

@@ -42,7 +42,12 @@ type night struct {
 	// Either the site sees at least this many exits, or the alert matches cause.
 	exits int
 	cause string
+	// logs matches the output of a run that has crawled, and so shows that it met the fault.
+	logs string
 }
+
+// failLate has the clouds that give the cause when they fail a create after accepting it.
+var failLate = []string{"aws", "gcp", "hetzner"}
 
 var nights = []night{
 	{name: "calm", isCalm: true, exits: 4},
@@ -71,6 +76,16 @@ var nights = []night{
 	{
 		name: "every guest is bad", clouds: []string{"digitalocean"}, replicas: 2, isLong: true,
 		Profile: slowcloud.Profile{BadGuests: math.MaxInt}, cause: "(?s)FAILED.*last probe.*connection refused",
+	},
+	{
+		name: "sold out late", clouds: failLate, exits: 4,
+		Profile: slowcloud.Profile{Late: slowcloud.LateStockout},
+		logs:    "ZONE_RESOURCE_POOL_EXHAUSTED|InsufficientInstanceCapacity|no host has room",
+	},
+	{
+		name: "late internal error", clouds: failLate, exits: 4,
+		Profile: slowcloud.Profile{Late: slowcloud.LateInternalError},
+		logs:    "INTERNAL_ERROR|InternalError|the server did not start",
 	},
 }
 
@@ -127,6 +142,7 @@ func (n night) run(t *testing.T, providerType string) {
 	}
 	require.Zero(t, exitCode)
 	f.checkCrawl(n.exits)
+	assert.Regexp(t, n.logs, run.Log.String())
 	if n.isCalm {
 		f.checkCalm(run)
 	}
