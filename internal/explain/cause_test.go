@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/explain"
 )
 
 func TestOfPool_AdvisesOnALateFailureAsOnAnImmediateOne(t *testing.T) {
@@ -16,4 +17,11 @@ func TestOfPool_AdvisesOnALateFailureAsOnAnImmediateOne(t *testing.T) {
 			nextSteps(gcpFails(reason), stalledBy(reason)),
 			nextSteps(gcpFails(v1.ReasonCreateFailed), stalledBy(v1.ReasonCreateFailed), withCause))
 	}
+}
+
+func TestPoolFaults_PromiseNoServiceIfNoMemberIsListed(t *testing.T) {
+	t.Parallel()
+	s := scene{Pool: v1.Pool{Status: v1.PoolStatus{DesiredReplicas: 1, Replicas: 1, ReadyReplicas: 1}}}
+	stalledBy(v1.ReasonQuotaExceeded)(&s)
+	require.NotContains(t, explain.PoolFaults(s.Pool, nil, noon)[0].Fix, "Ready members keep serving")
 }

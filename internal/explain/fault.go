@@ -85,6 +85,7 @@ func isProvisioningError(c v1.Condition) bool {
 // the faults of the members and their bans say better.
 func PoolFaults(p v1.Pool, members []v1.Proxy, now time.Time) (faults []Fault) {
 	x := newPoolExplainer(p, members, now)
+	x.showsListedCount = true
 	routine := []string{v1.ConditionAvailable, v1.ConditionProgressing, v1.ConditionIdle, v1.ConditionDeleting}
 	// A shared exit is how some providers work, and no step changes it.
 	minor := []string{v1.ReasonEntryDown, v1.ReasonMostExitsBanned, v1.ReasonSharedExit}

@@ -40,6 +40,8 @@ type poolExplainer struct {
 	v1.Pool
 	members []v1.Proxy
 	clock   explainer // formats times
+	// showsListedCount is set if the sentences stand beside a count of the ready ones among members.
+	showsListedCount bool
 }
 
 func newPoolExplainer(p v1.Pool, members []v1.Proxy, now time.Time) poolExplainer {
@@ -47,7 +49,7 @@ func newPoolExplainer(p v1.Pool, members []v1.Proxy, now time.Time) poolExplaine
 	for i, c := range p.Status.Conditions {
 		p.Status.Conditions[i] = summary.PoolCause(p.Status, c)
 	}
-	return poolExplainer{p, members, explainer{now: now}}
+	return poolExplainer{Pool: p, members: members, clock: explainer{now: now}}
 }
 
 func (x poolExplainer) phase() string {

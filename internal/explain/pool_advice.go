@@ -109,10 +109,10 @@ func (x poolExplainer) noneReady() bool {
 	return x.Status.DesiredReplicas > 0 && x.Status.ReadyReplicas == 0 && !x.listsReadyMember()
 }
 
-// someReady trusts the Pool's count alone if members are missing from the listing.
+// someReady trusts the Pool's count alone if members are missing from the listing, and only that count is shown.
 func (x poolExplainer) someReady() bool {
-	isPartial := len(x.members) < x.Status.Replicas
-	if !isPartial && !x.listsReadyMember() {
+	trustsPool := len(x.members) < x.Status.Replicas && !x.showsListedCount
+	if !trustsPool && !x.listsReadyMember() {
 		return false
 	}
 	return x.Status.ReadyReplicas > 0

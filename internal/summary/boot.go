@@ -30,7 +30,7 @@ func BootOf(pools []*v1.Pool, usable, fleet []*v1.Proxy, overdue time.Time) (b B
 		// The Pool's own counts follow its members by some seconds, and are those of an idle Pool until it has woken.
 		ready, existing := countMembers(m, fleet)
 		isFull[m.Namespace+"/"+m.Name] = ready >= pool.Spec.Size()
-		isGrowing := pool.Asleep() || pool.Status.Phase == v1.PoolProgressing
+		isGrowing := pool.Asleep() || pool.Status.Phase == v1.PoolProgressing || isRetrying(pool)
 		missing := max(pool.Spec.Size()-existing, 0)
 		b.Wanted += missing
 		if missing > 0 && isGrowing {
@@ -57,6 +57,14 @@ func BootOf(pools []*v1.Pool, usable, fleet []*v1.Proxy, overdue time.Time) (b B
 		}
 	}
 	return b
+}
+
+// isRetrying reports whether a Pool is stalled by an error that may pass. It deletes a failed member a moment before it
+// creates the next.
+func isRetrying(pool *v1.Pool) bool {
+	stalled, _ := pool.Status.Condition(v1.ConditionStalled)
+	isPermanent := PoolCause(pool.Status, stalled).Reason == v1.ReasonPermanentError
+	return slices.Contains(passingErrors, stalled.Reason) && !isPermanent
 }
 
 func countMembers(pool v1.Metadata, proxies []*v1.Proxy) (ready, existing int) {
