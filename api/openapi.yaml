@@ -2012,7 +2012,7 @@ components:
           type: object
           description: >-
             Why the proxy lacks a working instance, or cannot delete one. Unlike a condition, it lasts through the
-            retries, and is the same whether the backend has refused a call at once or failed it later.
+            retries, and is the same whether the backend has refused a create at once or failed it later.
           required: [operation, reason, since]
           properties:
             operation: { type: string, description: '`create`, `delete`, or `run` for an instance that has run and is stuck.' }

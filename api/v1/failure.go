@@ -10,7 +10,7 @@ type Failure struct {
 	// Class is the class of the provider's error. It is empty for FailedRun.
 	Class string `json:"class,omitempty"`
 	// Reason is the reason that a condition gets if a call returns the error at once, such as QuotaExceeded. It is the
-	// same if the backend has accepted the call and failed it later. For FailedRun, it is InstanceNotRunning.
+	// same if the backend has accepted a create and failed it later. For FailedRun, it is InstanceNotRunning.
 	Reason  string    `json:"reason"`
 	Message string    `json:"message,omitempty"`
 	Since   time.Time `json:"since"` // when the operation first failed for this reason

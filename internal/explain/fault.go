@@ -44,9 +44,15 @@ func ProxyFaults(p v1.Proxy, now time.Time) (faults []Fault) {
 	case p.Status.Phase == v1.PhaseDeleting:
 	case p.Status.Phase == v1.PhaseBlocked, isProvisioningError(cause):
 		add(cause)
-	case isOverdue(p, now):
+	// The workflow applies these deadlines neither to an instance that has run before, nor to a replacement.
+	case hasOutlasted(p.Status, v1.PhaseProvisioning, p.Spec.Deadlines.Provisioning.Or(v1.DefaultProvisioning), now):
 		cause.Reason = v1.ReasonProvisioningTimeout
 		add(cause)
+	case hasOutlasted(p.Status, v1.PhaseReplacing, p.Spec.Deadlines.Delete.Or(v1.DefaultDelete), now):
+		cause.Reason = v1.ReasonStuckDeleting
+		faults = append(faults, Fault{
+			Condition: cause, Cause: causeOf(cause, deleting()[cause.Reason]), Fix: "Check the old instance at the backend.",
+		})
 	case !p.Status.Serving():
 	case p.Status.ReplacementStopped():
 		add(stopped)
@@ -60,15 +66,9 @@ func ProxyFaults(p v1.Proxy, now time.Time) (faults []Fault) {
 	return faults
 }
 
-// isOverdue reports whether a proxy has waited for an instance for longer than its provisioning deadline. Its workflow
-// reports that only for an instance that has never run, and not while the old one fails to go away.
-func isOverdue(p v1.Proxy, now time.Time) bool {
-	s := p.Status
-	isWaiting := s.Phase == v1.PhaseProvisioning || s.Phase == v1.PhaseReplacing
-	if !isWaiting || s.Draining() || s.Since.IsZero() {
-		return false
-	}
-	return now.Sub(s.Since) > p.Spec.Deadlines.Provisioning.Or(v1.DefaultProvisioning)
+// hasOutlasted reports whether a proxy has been in a phase for longer than limit, apart from a drain.
+func hasOutlasted(s v1.ProxyStatus, phase v1.Phase, limit time.Duration, now time.Time) bool {
+	return s.Phase == phase && !s.Draining() && !s.Since.IsZero() && now.Sub(s.Since) > limit
 }
 
 // CannotDeleteOldInstance reports whether a replacement is held up by a delete that fails.

@@ -64,7 +64,7 @@ func (in Input) fleetProblems() (problems []v1.FleetProblem) {
 	for _, g := range in.groups() {
 		var poolFaults []explain.Fault
 		if g.pool != nil {
-			poolFaults = explain.PoolFaults(*g.pool, g.proxies, in.Now)
+			poolFaults = slices.DeleteFunc(explain.PoolFaults(*g.pool, g.proxies, in.Now), g.isPastStall)
 		}
 		found := slices.Concat(g.poolProblems(poolFaults), g.proxyProblems(poolFaults, in.Now))
 		explained := slices.ContainsFunc(found, func(p v1.FleetProblem) bool { return p.Severity == v1.SeverityCritical })
@@ -126,6 +126,15 @@ func (g *group) isDown() bool {
 		return false
 	}
 	return g.ready == 0
+}
+
+// isPastStall reports whether f is a stall for a lack of members that the listing shows to be ready. The Pool notices
+// that some seconds later.
+func (g *group) isPastStall(f explain.Fault) bool {
+	s := g.pool.Status
+	hasFailingEntry := slices.ContainsFunc(s.Spread, func(entry v1.SpreadStatus) bool { return entry.Reason != "" })
+	hasFilledUp := s.ReadyReplicas < s.DesiredReplicas && g.ready >= s.DesiredReplicas
+	return f.Type == v1.ConditionStalled && hasFailingEntry && hasFilledUp
 }
 
 // poolName returns "" for proxies without a Pool.
@@ -242,7 +251,8 @@ func (g *group) proxyProblems(poolFaults []explain.Fault, now time.Time) (proble
 	var shared []*sharedFault
 	for _, p := range g.proxies {
 		for _, f := range explain.ProxyFaults(p, now) {
-			if slices.ContainsFunc(poolFaults, func(ofPool explain.Fault) bool { return covers(ofPool, f) }) {
+			isCovered := slices.ContainsFunc(poolFaults, func(ofPool explain.Fault) bool { return covers(ofPool, f) })
+			if isCovered && !explain.CannotDeleteOldInstance(p.Status) { // the Pool would speak of new members
 				continue
 			}
 			i := slices.IndexFunc(shared, func(s *sharedFault) bool {
@@ -323,7 +333,7 @@ func (s *sharedFault) describeProvisioning() string {
 	switch {
 	case s.Reason == v1.ReasonInstanceNotRunning:
 		return agree(n, " has", " have") + " stopped working on " + first.Spec.Provider
-	case explain.CannotDeleteOldInstance(first.Status):
+	case explain.CannotDeleteOldInstance(first.Status), s.Reason == v1.ReasonStuckDeleting:
 		return " cannot be replaced on " + first.Spec.Provider + ", because " +
 			agree(n, "its instance cannot be deleted", "their instances cannot be deleted")
 	case first.Status.Serving():

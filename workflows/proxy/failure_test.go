@@ -128,6 +128,21 @@ func TestFailure_OfADeleteLastsUntilTheInstanceIsGone(t *testing.T) {
 	}
 }
 
+func TestReplacement_IsAProblemOnceItsDeleteIsOverdue(t *testing.T) {
+	f := newFixture(t, fake.WithSlowDelete())
+	f.spec.Deadlines = v1.Deadlines{Provisioning: "1m", Delete: "10m"}
+	f.at(time.Minute, func() { f.update(UpdateReplace, "replace", Why{}) })
+	f.at(5*time.Minute, func() { require.Empty(t, f.problems()) })
+	f.at(15*time.Minute, func() {
+		require.Contains(t, f.problems()[0].Summary, "its instance cannot be deleted")
+		require.Contains(t, f.problems()[0].Cause, "spec.deadlines.delete")
+		require.NotContains(t, f.problems()[0].Next, "skip-cleanup")
+	})
+	f.deleteAt(20 * time.Minute)
+	f.at(21*time.Minute, f.backend.FinishDeletes)
+	f.runToEnd()
+}
+
 func TestFailure_OfACreateEndsWithItsSpec(t *testing.T) {
 	f := newFixture(t, fake.WithProvisioning())
 	f.backend.FailCreate(providers.ErrPermanent, backendText)
