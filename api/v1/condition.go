@@ -77,7 +77,7 @@ const (
 	ReasonCloudInitUnknown = "CloudInitUnknown"
 )
 
-// ReasonInstanceNotRunning is the reason of a Failure whose operation is FailedRun. Provisioned then has Provisioning.
+// ReasonInstanceNotRunning is the reason of a Failure whose operation is FailedRun. No condition has it.
 const ReasonInstanceNotRunning = "InstanceNotRunning"
 
 // ReasonFromMarks is the reason of Adopted if the marks suffice to create a new instance.

@@ -40,7 +40,7 @@ type poolExplainer struct {
 	v1.Pool
 	members []v1.Proxy
 	clock   explainer // formats times
-	// showsListedCount is set if the sentences stand beside a count of the ready ones among members.
+	// showsListedCount is set for "status", which counts the ready members itself and does not show the Pool's count.
 	showsListedCount bool
 }
 

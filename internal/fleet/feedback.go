@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
 	"github.com/egressfleet/egressfleet/workflows/feedback"
 	"github.com/egressfleet/egressfleet/workflows/installation"
 )
@@ -59,7 +60,7 @@ func (c *Client) Installation(ctx context.Context) (string, error) {
 	if c.installation != "" {
 		return c.installation, nil
 	}
-	query := fmt.Sprintf("WorkflowType = '%s' AND %s", installation.WorkflowType, notClosed)
+	query := fmt.Sprintf("WorkflowType = '%s' AND %s", installation.WorkflowType, visibility.NotClosed)
 	for info, err := range c.reader.Scan(ctx, query) {
 		if err != nil {
 			return "", err

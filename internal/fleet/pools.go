@@ -44,7 +44,7 @@ func (c *Client) ListPools(ctx context.Context, namespace string) ([]v1.Pool, er
 	// Visibility shows no open run for a moment when a Pool continues as new, as all do when a worker
 	// starts. So the runs that have just done that are listed too.
 	query := fmt.Sprintf("WorkflowType = '%s' AND %s AND (%s OR (ExecutionStatus = 'ContinuedAsNew' AND %s))",
-		pool.WorkflowType, poolIDRange, notClosed, proxy.ClosedSince(time.Now().Add(-time.Minute)))
+		pool.WorkflowType, poolIDRange, visibility.NotClosed, proxy.ClosedSince(time.Now().Add(-time.Minute)))
 	if namespace != "" {
 		if err := checkName("metadata.namespace", namespace); err != nil {
 			return nil, err

@@ -12,10 +12,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 )
 
-// notClosed is isOpen as a Visibility condition. A server that cannot pause workflows rejects the word "Paused".
-const notClosed = "ExecutionStatus NOT IN " +
-	"('Completed', 'Failed', 'Canceled', 'Terminated', 'ContinuedAsNew', 'TimedOut')"
-
 // isOpen includes a run that an operator has paused, which still owns its instance or its members.
 func isOpen(info *workflow.WorkflowExecutionInfo) bool {
 	status := info.GetStatus()

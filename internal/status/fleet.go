@@ -252,7 +252,8 @@ func (g *group) proxyProblems(poolFaults []explain.Fault, now time.Time) (proble
 	for _, p := range g.proxies {
 		for _, f := range explain.ProxyFaults(p, now) {
 			isCovered := slices.ContainsFunc(poolFaults, func(ofPool explain.Fault) bool { return covers(ofPool, f) })
-			if isCovered && !explain.CannotDeleteOldInstance(p.Status) { // the Pool would speak of new members
+			// A Pool's fault says that new members fail, which does not describe a delete that fails.
+			if isCovered && !explain.CannotDeleteOldInstance(p.Status) {
 				continue
 			}
 			i := slices.IndexFunc(shared, func(s *sharedFault) bool {

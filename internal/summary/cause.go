@@ -1,6 +1,7 @@
 package summary
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -56,8 +57,8 @@ func PoolCause(s v1.PoolStatus, c v1.Condition) v1.Condition {
 		return c
 	}
 	for _, entry := range s.Spread {
-		if entry.Reason == v1.ReasonCreateFailed && entry.Cause != "" {
-			c.Reason = entry.Cause
+		if entry.Reason == v1.ReasonCreateFailed {
+			c.Reason = cmp.Or(entry.Cause, c.Reason) // a worker of 0.8.0 sets no cause
 			break
 		}
 	}

@@ -20,7 +20,7 @@ import (
 	"syscall"
 )
 
-const advice = "To record a history, add a test that takes the path to testsuite/integration/realserver, and run\n" +
+const advice = "To record a history, add a test that runs this code to testsuite/integration/realserver, and run\n" +
 	"`make replay-record RUN=TestName`; see docs/internals/testing.md#recorded-histories."
 
 type options struct {

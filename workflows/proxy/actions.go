@@ -179,7 +179,7 @@ func (s *State) forgetInstance() {
 	s.Status.AwaitingProbe = false
 	s.Served = false
 	s.Force = false
-	if !s.hasFailure(v1.FailedCreate) { // the others are about this instance
+	if !s.hasFailure(v1.FailedCreate) { // a FailedDelete or FailedRun ends with its instance
 		s.Status.Failure = nil
 	}
 	s.Status.DropCondition(v1.ConditionRetiring)

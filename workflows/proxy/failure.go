@@ -12,7 +12,7 @@ import (
 // together with the phase, a condition or the generation.
 
 // noteFailure updates Status.Failure after a round that has set the conditions. f is the round's failure, or nil.
-// Besides, forgetInstance ends the failure of an instance, and setSpec that of a create.
+// Outside a round's end, forgetInstance clears a FailedDelete or FailedRun, and setSpec clears a FailedCreate.
 func (s *State) noteFailure(now time.Time, p plan, f *failure, previous v1.ProxyStatus) {
 	// The round that deletes the remains of a create reads its error again, even if that was of an earlier spec.
 	isNewError := f != nil && f.Operation != "" && p.Action == actionNone
@@ -34,11 +34,22 @@ func (s *State) noteFailure(now time.Time, p plan, f *failure, previous v1.Proxy
 // isFailureOver reports whether the proxy has got past its Failure, or no longer needs to.
 func (s State) isFailureOver() bool {
 	if s.hasFailure(v1.FailedDelete) {
-		// After a refused Delete the proxy is Running too, but not as Created until its replacement is called off.
+		// The phase would not tell: a proxy whose Delete was refused stays Running. Its reason returns to Created only
+		// if the replacement is called off.
 		return s.reason() == v1.ReasonCreated
+	}
+	isAccepted := s.reason() == v1.ReasonProvisioning && s.Status.ProviderID != ""
+	if s.hasFailure(v1.FailedCreate) && isAccepted && !canComeLate(s.Status.Failure.Reason) {
+		return true
 	}
 	// A timeout shows that the backend has accepted a later create, which has another problem.
 	return s.Status.Phase == v1.PhaseRunning || s.Deleting || s.reason() == v1.ReasonProvisioningTimeout
+}
+
+// canComeLate reports whether a create that the backend has accepted can still fail for this reason. The other reasons,
+// such as MaxInstancesReached, are the worker's own refusals, which an accepted create disproves.
+func canComeLate(reason string) bool {
+	return reason == v1.ReasonQuotaExceeded || reason == v1.ReasonPermanentError || reason == v1.ReasonTransientError
 }
 
 // setFailure stores a new value, because copies of the state share the old one.

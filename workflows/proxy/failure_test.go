@@ -159,6 +159,22 @@ func TestFailure_OfACreateEndsWithItsSpec(t *testing.T) {
 	f.runToEnd()
 }
 
+func TestFailure_OfTheWorkersOwnEndsWithAnAcceptedCreate(t *testing.T) {
+	f := newFixture(t, fake.WithProvisioning())
+	f.configured = false
+	f.at(time.Minute, func() {
+		require.Equal(t, v1.ReasonProviderNotConfigured, f.status().Failure.Reason)
+		f.configured = true
+		f.update(UpdateRetry, "retry", Why{})
+	})
+	f.at(3*time.Minute, func() {
+		require.Equal(t, v1.PhaseProvisioning, f.status().Phase)
+		require.Empty(t, f.problems())
+	})
+	f.deleteAt(4 * time.Minute)
+	f.runToEnd()
+}
+
 func TestFailure_OfACreateGivesWayToTheTimeoutOfALaterInstance(t *testing.T) {
 	f := newFixture(t, fake.WithProvisioning())
 	f.backend.FailCreate(providers.ErrQuotaExceeded, backendText)

@@ -41,6 +41,11 @@ func SortUnique(all []v1.Proxy) []v1.Proxy {
 	return slices.CompactFunc(all, func(a, b v1.Proxy) bool { return Compare(a, b) == 0 })
 }
 
+// NotClosed is the condition that a run is open, which includes a paused one. It names the closed states, because a
+// server that cannot pause workflows rejects the word "Paused".
+const NotClosed = "ExecutionStatus NOT IN " +
+	"('Completed', 'Failed', 'Canceled', 'Terminated', 'ContinuedAsNew', 'TimedOut')"
+
 // OpenRuns returns the query for the proxies of a namespace, or of all namespaces for "".
 func OpenRuns(namespace string) string {
 	return runsQuery("=", namespace)

@@ -45,7 +45,8 @@ func (r *report) add(f finding) {
 
 func (r *report) showProgress() { r.progress.show(r.finished) }
 
-// printLine escapes the line, because whoever can start a workflow chooses its ID and its type.
+// printLine writes one line of the report, with its control characters escaped. A line may hold a workflow's ID or
+// type, which are users' text.
 func (r *report) printLine(line string) {
 	r.progress.clear()
 	_, _ = fmt.Fprintln(r.out, plaintext.OneLine(line))

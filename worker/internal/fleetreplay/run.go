@@ -32,10 +32,8 @@ const (
 // openWorkflows selects the workflows that a worker would have to continue.
 //
 // A Temporal namespace has at most one installation, and other applications in it have other task queues. The query
-// names no workflow types, so that it also finds one that this build does not know. It excludes the closed states
-// because a paused workflow is open too, and a server that cannot pause workflows rejects the word "Paused".
-const openWorkflows = "TaskQueue = '" + proxy.TaskQueue + "' AND ExecutionStatus NOT IN " +
-	"('Completed', 'Failed', 'Canceled', 'Terminated', 'ContinuedAsNew', 'TimedOut')"
+// names no workflow types, so that it also finds one that this build does not know.
+const openWorkflows = "TaskQueue = '" + proxy.TaskQueue + "' AND " + visibility.NotClosed
 
 // ErrIncompatible is in the error of Run if this build cannot continue some workflow. Any other error means that Run
 // could not tell.

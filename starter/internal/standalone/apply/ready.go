@@ -120,7 +120,7 @@ func (r Readiness) poolStage(p v1.Pool) stage {
 func (r Readiness) proxyStage(p v1.Proxy) stage {
 	s := stage{line: statusLine(p)}
 	_, isUsable := v1.EndpointOf(p)
-	isFailing := !isUsable && len(explain.ProxyFaults(p, time.Now())) > 0
+	isFailing := !isUsable && len(explain.ProxyFaults(p, time.Now())) > 0 && !isRetryingCreate(p)
 	switch {
 	case isBackingOff(p), isFailing && !r.IsDemo:
 		s.isStuck = true
@@ -129,6 +129,14 @@ func (r Readiness) proxyStage(p v1.Proxy) stage {
 		s.exits = supervision.Exits{Namespace: p.Metadata.Namespace, Proxy: p.Metadata.Name, Count: 1}
 	}
 	return s
+}
+
+// isRetryingCreate reports whether the backend has accepted a create after one that failed. "status" still shows the
+// failure, but the new instance is worth waiting for.
+func isRetryingCreate(p v1.Proxy) bool {
+	c, _ := p.Status.Condition(v1.ConditionProvisioned)
+	f := p.Status.Failure
+	return f != nil && f.Operation == v1.FailedCreate && c.Reason == v1.ReasonProvisioning
 }
 
 // isBackingOff reports whether p is blocked or in a long backoff. An attempt that is already due is worth waiting for.
