@@ -32,7 +32,8 @@ func memberFailure(reason string) (reasonText, bool) {
 		return text, true
 	}
 	_, known := provisioned()[reason]
-	return reasonText{why: "New members fail", quoteMessage: true, help: map[string]string{
+	// The member need not be new: one that replaces its own instance can fail to delete the old one.
+	return reasonText{why: "Members cannot get a working instance", quoteMessage: true, help: map[string]string{
 		v1.ReasonQuotaExceeded: "If a quota is used up, raise it. If the machine type is sold out, wait. " +
 			"In both cases, another provider or placement in spec.spread also helps.",
 		v1.ReasonMaxInstancesReached: "If the pool is larger than you meant, lower spec.replicas. " +

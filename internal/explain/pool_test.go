@@ -67,7 +67,7 @@ func TestOfPool_PointsToFailingMember(t *testing.T) {
 		Now: []string{
 			"Pool crawl/shop is Stalled: it cannot get the members that it needs.", "Members: 2 of 3 ready, 2 outdated.",
 		},
-		Why: []string{"New members fail (QuotaExceeded). Details: “error text”."},
+		Why: []string{"Members cannot get a working instance (QuotaExceeded). Details: “error text”."},
 		Next: []string{
 			"If a quota is used up, raise it. If the machine type is sold out, wait. " +
 				"In both cases, another provider or placement in spec.spread also helps. Ready members keep serving.",

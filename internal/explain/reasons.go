@@ -166,6 +166,12 @@ func deleting() map[string]reasonText {
 	quota.help = "If this persists, raise the backend's quota or rate limit."
 	quota.editsSpec = false
 	all[v1.ReasonQuotaExceeded] = quota
+	// A delete that fails after the backend has accepted it has this reason, whatever the backend's error.
+	transient := all[v1.ReasonTransientError]
+	transient.why = "The backend has failed the deletion, or was unreachable"
+	transient.help = "If the message names a lasting cause, such as a missing permission, fix it. " +
+		`If this persists without one, test the backends with "egressfleet check run".`
+	all[v1.ReasonTransientError] = transient
 	return all
 }
 

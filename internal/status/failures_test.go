@@ -36,7 +36,8 @@ func TestStall_EndsOnceTheListingHasTheMissingMembers(t *testing.T) {
 	t.Parallel()
 	ready := v1.ProxyStatus{Phase: v1.PhaseRunning, ProviderID: "a", IP: "192.0.2.1", Healthy: new(true)}
 	require.Empty(t, summariesBesideStall(0, ready))
-	require.Len(t, summariesBesideStall(1, ready), 1, "it is the rollout that cannot proceed")
+	require.Equal(t, []string{"Pool shop has 1 of 1 members ready, but cannot replace them"},
+		summariesBesideStall(1, ready), "it is the rollout that cannot proceed")
 }
 
 func TestStall_DoesNotHideAMembersFailedDelete(t *testing.T) {

@@ -180,6 +180,10 @@ func (g *group) poolProblems(faults []explain.Fault) (problems []v1.FleetProblem
 // describe completes the sentence "Pool NAME …".
 func (g *group) describe(f explain.Fault) string {
 	ready := fmt.Sprintf("%d of %d members ready", g.ready, g.pool.Status.DesiredReplicas)
+	isFull := g.ready > 0 && g.ready >= g.pool.Status.DesiredReplicas
+	if f.Type == v1.ConditionStalled && isFull {
+		return "has " + ready + ", but cannot replace them"
+	}
 	return cmp.Or(map[string]string{
 		v1.ConditionStalled:             "is stalled, with " + ready,
 		v1.ConditionSpreadDegraded:      "cannot use part of its spread, and has " + ready,

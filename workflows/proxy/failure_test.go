@@ -89,42 +89,51 @@ func TestFailure_OfACreateReachesEveryReaderThroughItsRetries(t *testing.T) {
 	}
 }
 
-func TestFailure_OfADeleteLastsUntilTheInstanceIsGone(t *testing.T) {
+func TestFailure_OfADeleteReachesEveryReaderUntilTheInstanceIsGone(t *testing.T) {
 	t.Parallel()
-	for class, reason := range map[providers.Class]string{
-		providers.ErrQuotaExceeded: v1.ReasonQuotaExceeded,
-		providers.ErrTransient:     v1.ReasonTransientError,
+	for class, want := range map[providers.Class]struct{ reason, advice string }{
+		providers.ErrQuotaExceeded: {v1.ReasonQuotaExceeded, "raise the backend's quota"},
+		providers.ErrPermanent:     {v1.ReasonPermanentError, "the provider's entry and credentials"},
+		providers.ErrTransient:     {v1.ReasonTransientError, "such as a missing permission"},
 	} {
-		for update, summary := range map[string]string{
-			UpdateDelete:  "cannot be deleted, and may still be billed",
-			UpdateReplace: "because its instance cannot be deleted",
+		for when, arrange := range map[string]func(*fixture){
+			"at once": func(f *fixture) { f.backend.Before(providers.OpDelete, fake.FailingWith(class, backendText)) },
+			// The backend takes the request, which hangs, and reports the error of an earlier one.
+			"late": func(f *fixture) { f.backend.After(providers.OpDelete, fake.FailingWith(class, backendText)) },
 		} {
-			t.Run(string(class)+" "+update, func(t *testing.T) {
-				// The backend takes the request, which hangs, and reports the error of an earlier one.
-				f := newFixture(t, fake.WithSlowDelete())
-				f.backend.After(providers.OpDelete, fake.FailingWith(class, backendText))
-				f.at(time.Minute, func() { f.update(update, "request", Why{}) })
-				f.during(5*time.Minute, 45*time.Minute, func() {
-					require.NotNil(t, f.status().Failure)
-					assert.Equal(t, reason, f.status().Failure.Reason)
-					problems := f.problems()
-					require.Len(t, problems, 1)
-					assert.Contains(t, problems[0].Summary, summary)
-					assert.Contains(t, problems[0].Cause, backendText)
-					assert.NotContains(t, problems[0].Next, "sold out")
+			for _, update := range []string{UpdateDelete, UpdateReplace} {
+				t.Run(string(class)+" "+when+" "+update, func(t *testing.T) {
+					f := newFixture(t, fake.WithSlowDelete())
+					arrange(f)
+					f.at(time.Minute, func() { f.update(update, "request", Why{}) })
+					f.during(5*time.Minute, 25*time.Minute, func() { f.checkFailedDelete(want.reason, want.advice) })
+					f.at(25*time.Minute, f.backend.Heal)
+					f.at(2*time.Hour, f.backend.FinishDeletes)
+					if update == UpdateReplace {
+						f.at(3*time.Hour, func() { assert.Empty(t, f.problems()) })
+						f.deleteAt(4 * time.Hour)
+						f.at(5*time.Hour, f.backend.FinishDeletes)
+					}
+					f.runToEnd()
 				})
-				f.at(45*time.Minute, func() {
-					f.backend.Heal()
-					f.backend.FinishDeletes()
-				})
-				if update == UpdateReplace {
-					f.at(time.Hour, func() { assert.Empty(t, f.problems()) })
-					f.deleteAt(2 * time.Hour)
-					f.at(3*time.Hour, f.backend.FinishDeletes)
-				}
-				f.runToEnd()
-			})
+			}
 		}
+	}
+}
+
+func (f *fixture) checkFailedDelete(reason, advice string) {
+	p := f.proxy()
+	require.NotNil(f.t, p.Status.Failure)
+	assert.Equal(f.t, reason, p.Status.Failure.Reason, "which the alerts count")
+
+	problems := f.problems()
+	require.Len(f.t, problems, 1)
+	assert.Contains(f.t, problems[0].Summary, "cannot be deleted")
+	assert.Contains(f.t, problems[0].Cause, backendText)
+	assert.Contains(f.t, problems[0].Next, advice)
+
+	if report := planner.ReportOf(p, f.Now()); report.Problem != "" {
+		assert.Equal(f.t, reason, report.Problem)
 	}
 }
 
