@@ -256,7 +256,7 @@ func (g *group) proxyProblems(poolFaults []explain.Fault, now time.Time) (proble
 	for _, p := range g.proxies {
 		for _, f := range explain.ProxyFaults(p, now) {
 			isCovered := slices.ContainsFunc(poolFaults, func(ofPool explain.Fault) bool { return covers(ofPool, f) })
-			// A Pool's fault says that new members fail, which does not describe a delete that fails.
+			// A Pool's fault is about new instances, and does not say that an old one is still billed.
 			if isCovered && !explain.CannotDeleteOldInstance(p.Status) {
 				continue
 			}
