@@ -620,6 +620,22 @@ func TestReportOf_ContentCoversEverySecret(t *testing.T) {
 	}
 }
 
+func TestReportOf_HasACauseOnlyForCreateFailed(t *testing.T) {
+	t.Parallel()
+	for reason, want := range map[string]string{
+		v1.ReasonCreateFailed:  v1.ReasonQuotaExceeded,
+		v1.ReasonQuotaExceeded: "",
+		v1.ReasonProvisioning:  "",
+	} {
+		member := v1.Proxy{Status: v1.ProxyStatus{
+			Phase:      v1.PhaseProvisioning,
+			Conditions: []v1.Condition{{Type: v1.ConditionProvisioned, Status: v1.ConditionFalse, Reason: reason}},
+			Failure:    &v1.Failure{Operation: v1.FailedCreate, Reason: v1.ReasonQuotaExceeded},
+		}}
+		require.Equal(t, want, ReportOf(member, time.Time{}).Cause, reason)
+	}
+}
+
 func TestCreate_GivesItsReason(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*simulator){

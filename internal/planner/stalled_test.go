@@ -75,3 +75,15 @@ func TestStalled_IsReportedIfTheStandbyCannotHelp(t *testing.T) {
 		})
 	}
 }
+
+func TestStalled_IsReportedIfAWorkingStandbyIsTooSmall(t *testing.T) {
+	t.Parallel()
+	spec := poolSpec(3, "a", "b")
+	spec.Spread[1].Standby = true
+	spec.Spread[1].Max = 2
+	s := newSimulator(t, spec)
+	s.quota["a"] = 0
+	s.run(time.Hour)
+	require.Equal(t, map[string]int{"b": 2}, s.readyOn())
+	require.Equal(t, v1.ReasonQuotaExceeded, s.reason(v1.ConditionStalled))
+}

@@ -22,6 +22,18 @@ func stalledPool(reason, cause string) v1.Pool {
 	}
 }
 
+func TestCause_KeepsStuckDeletingBesideTheDeletesError(t *testing.T) {
+	t.Parallel()
+	cause, _ := summary.Cause(v1.ProxyStatus{
+		Conditions: []v1.Condition{
+			{Type: v1.ConditionDeleting, Status: v1.ConditionTrue, Reason: v1.ReasonStuckDeleting, Message: "overdue"},
+		},
+		Failure: &v1.Failure{Operation: v1.FailedDelete, Reason: v1.ReasonTransientError, Message: "denied"},
+	})
+	require.Equal(t, v1.ReasonStuckDeleting, cause.Reason)
+	require.Equal(t, "denied; overdue", cause.Message)
+}
+
 func TestPoolReason_HasTheCauseOnlyInPlaceOfCreateFailed(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ reason, cause, want string }{

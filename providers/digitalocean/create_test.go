@@ -274,6 +274,31 @@ func TestGet_ReportsTheFailureOfADropletThatNeverHadItsTags(t *testing.T) {
 	}
 }
 
+func TestCreate_LeavesNoIntentAfterAnUntaggedDropletHasVanished(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{BootTime: 10 * time.Second})
+	f.StopTagging()
+	f.FailNext(dofake.Failure{Remove: true})
+	f.create(request(name))
+	require.Empty(t, f.own(), "an intent would delay the next create")
+}
+
+// The caller deletes the Droplet whose ID it gets.
+func TestCreate_ClaimsNoFailedDropletWithoutTagsOrIntent(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{BootTime: 45 * time.Second})
+	f.StopTagging()
+	f.FailNext(dofake.Failure{})
+	require.ErrorContains(t, f.createError(request(name)), "not listed with its tags yet")
+
+	// From now on, the Droplet looks like a stranger's, and it fails while the retry waits for its tags.
+	f.answer("/v2/tags/"+digitalocean.IntentTag(installation, name), func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"id": "not_found", "message": "no such tag"}`, http.StatusNotFound)
+	})
+	require.ErrorContains(t, f.createError(request(name)), "not listed with its tags yet")
+	require.Len(t, f.Droplets(), 1)
+}
+
 func TestCreate_RepeatsAnIntentWhoseResponseIsLost(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, slow)

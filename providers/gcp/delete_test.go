@@ -81,3 +81,32 @@ func TestDelete_IgnoresFailureOfEarlierInstanceWithThatName(t *testing.T) {
 	require.NoError(t, f.Delete(t.Context(), id))
 	require.Equal(t, 2, f.cloud.Count("instances.delete"))
 }
+
+// The instance reads as 404 a moment before its delete ends. Its disk is attached until then.
+func TestDelete_IsNotRepeatedForInstanceThatIsNearlyGone(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	id := f.create(request())
+	f.waitRunning(id)
+	slow := defaultPace()
+	slow.Stopping = 300 * step
+	f.cloud.SetPace(slow)
+	require.NoError(t, f.Delete(t.Context(), id))
+	f.machine(id).Hide(slow.Stopping)
+
+	require.NoError(t, f.Delete(t.Context(), id))
+	require.Equal(t, 1, f.cloud.Count("instances.delete"))
+}
+
+func TestDelete_IgnoresFailureIfNewRequestFindsNoInstance(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	id := f.create(request())
+	f.waitRunning(id)
+	f.failDelete(id, "op-internal")
+	place := placeOf(id)
+	gone := gcefake.Captured("delete-404").About(project, place.Zone, place.Name)
+	f.cloud.Inject(gcefake.Fault{Method: "instances.delete", Answer: gone})
+
+	require.NoError(t, f.Delete(t.Context(), id))
+}

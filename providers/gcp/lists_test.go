@@ -3,6 +3,7 @@ package gcp_test
 import (
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -101,4 +102,22 @@ func TestInventory_FailsIfPartialListNamesNoZone(t *testing.T) {
 		require.ErrorIs(t, err, providers.ErrTransient, resource)
 		require.ErrorContains(t, err, "PARTIAL_SUCCESS", resource)
 	}
+}
+
+func TestCheck_AcceptsPartialListThatStopsAtItsLimit(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.waitRunning(f.create(request()))
+	f.gateway.override(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasSuffix(r.URL.Path, "/aggregated/instances") {
+			f.cloud.ServeHTTP(w, r)
+			return
+		}
+		page := httptest.NewRecorder()
+		f.cloud.ServeHTTP(page, r)
+		_, _ = io.WriteString(w, strings.Replace(page.Body.String(), "{", `{"warning": {"code": "PARTIAL_SUCCESS"},`, 1))
+	})
+
+	projectStatus := f.check(t.Context())[0]
+	require.True(t, projectStatus.Ready, "%+v", projectStatus)
 }

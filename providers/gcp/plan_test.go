@@ -126,6 +126,21 @@ func TestHistory_IgnoresPreemptionBeforeLatestInsert(t *testing.T) {
 	require.False(t, parseHistory(ref, []*computepb.Operation{op(ref, "insert", time.Second)}).preempted)
 }
 
+func TestHistory_ForgetsFailedDeleteOnlyAfterSuccessfulOne(t *testing.T) {
+	t.Parallel()
+	const instanceID = 7
+	ref := instanceRef{"us-central1-a", "proxy-a"}
+	ofInstance := func(o *computepb.Operation) { o.TargetId = proto.Uint64(instanceID) }
+	failed := op(ref, "delete", time.Hour, ofInstance, failing("INTERNAL_ERROR", 503))
+	failureAfter := func(later *computepb.Operation) *failedOperation {
+		return parseHistory(ref, []*computepb.Operation{failed, later}).deleteFailure(instanceID)
+	}
+
+	require.Nil(t, failureAfter(op(ref, "delete", time.Minute, ofInstance)))
+	require.NotNil(t, failureAfter(op(ref, "delete", time.Minute)), "a delete of another instance")
+	require.NotNil(t, failureAfter(op(ref, "delete", time.Minute, ofInstance, failing("RESOURCE_NOT_FOUND", 404))))
+}
+
 var testIntent = intent{providers.Holder{UID: "u", Installation: "test"}, "mine"}
 
 func testInstance(status, uid string) *computepb.Instance {
