@@ -198,7 +198,8 @@ func (l *listing[T]) collect(next func() (scoped[T], error), notePage func(), li
 	notePage()
 
 	// A listing that stops at its limit may not have reached the scope that explains the warning.
-	if limit == 0 && l.isPartial && len(l.omitted) == 0 {
+	hasStoppedAtLimit := limit > 0 && len(l.found) >= limit
+	if l.isPartial && len(l.omitted) == 0 && !hasStoppedAtLimit {
 		return listing[T]{}, providerkit.Transientf("the list is incomplete (%s), and names no unreachable zone",
 			partialSuccess)
 	}

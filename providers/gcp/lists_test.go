@@ -121,3 +121,23 @@ func TestCheck_AcceptsPartialListThatStopsAtItsLimit(t *testing.T) {
 	projectStatus := f.check(t.Context())[0]
 	require.True(t, projectStatus.Ready, "%+v", projectStatus)
 }
+
+func TestDelete_KeepsTheFirewallRuleAfterAnUnexplainedPartialList(t *testing.T) {
+	f := newFixture(t, managedFirewall)
+	first := f.create(request())
+	second := f.create(request())
+	f.waitRunning(first)
+	f.waitRunning(second)
+	f.gateway.override(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasSuffix(r.URL.Path, "/aggregated/instances") {
+			f.cloud.ServeHTTP(w, r)
+			return
+		}
+		_, _ = io.WriteString(w, `{"items": {"zones/`+zoneB+`": {"warning": {"code": "NO_RESULTS_ON_PAGE"}}},
+			"warning": {"code": "PARTIAL_SUCCESS"}}`)
+	})
+
+	require.NoError(t, f.Delete(t.Context(), first))
+	f.waitGone(first)
+	require.Len(t, f.cloud.Firewalls(), 1, "the second instance still needs the rule")
+}
