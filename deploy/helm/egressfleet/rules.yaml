@@ -77,9 +77,11 @@ groups:
 
       # egressfleet_proxies_failing also has the errors that come after a request was accepted, and keeps them during a
       # retry. An API of 0.8.0 lacks it. Both gauges count a request that is refused at once, so the larger is taken.
+      # A Pool deletes a failed member some seconds before it creates the next, and the window bridges that gap.
       - alert: EgressfleetQuotaExceeded
         expr: |
-          max by (provider) (egressfleet_proxies_failing{reason="QuotaExceeded"}
+          max by (provider) (max_over_time(egressfleet_proxies_failing{reason="QuotaExceeded"}[2m])
+            or egressfleet_proxies_failing{reason="QuotaExceeded"}
             or sum by (provider) (max by (provider, phase) (egressfleet_proxies{reason="QuotaExceeded"}))) > 0
         for: 15m
         labels: {severity: warning}

@@ -148,7 +148,15 @@ tests:
       - expr: ALERTS{alertname="EgressfleetQuotaExceeded", alertstate="firing"}
         eval_time: 16m
         exp_samples: [{labels: 'ALERTS{alertname="EgressfleetQuotaExceeded", alertstate="firing", severity="warning", provider="gcp"}', value: 1}]
-      - {expr: 'ALERTS{alertname="EgressfleetQuotaExceeded"}', eval_time: 18m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="EgressfleetQuotaExceeded"}', eval_time: 20m, exp_samples: []}
+  - name: scrapes meet a Pool between two members that lack quota
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_proxies_failing{reason="QuotaExceeded", provider="gcp", instance="a"}', values: '1x3 stale 1x7 stale 1x9'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="EgressfleetQuotaExceeded", alertstate="firing"}
+        eval_time: 16m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetQuotaExceeded", alertstate="firing", severity="warning", provider="gcp"}', value: 1}]
   - name: proxies wait for something else
     interval: 1m
     input_series:
