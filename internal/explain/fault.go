@@ -97,9 +97,23 @@ func PoolFaults(p v1.Pool, members []v1.Proxy, now time.Time) (faults []Fault) {
 		if !known {
 			text = reasonText{}
 		}
-		faults = append(faults, Fault{Condition: c, Cause: causeOf(c, text), Fix: x.withName(x.advice(c, text.help))})
+		cause := causeOf(c, text)
+		if c.Reason == v1.ReasonDeletesFailing {
+			cause += quoteFailedDelete(members)
+		}
+		faults = append(faults, Fault{Condition: c, Cause: cause, Fix: x.withName(x.advice(c, text.help))})
 	}
 	return faults
+}
+
+// quoteFailedDelete returns the backend's error for a member that cannot be deleted. The Pool keeps only its class.
+func quoteFailedDelete(members []v1.Proxy) string {
+	i := slices.IndexFunc(members, isUndeletable)
+	if i < 0 {
+		return ""
+	}
+	cause, _ := summary.Cause(members[i].Status)
+	return Quoted("Member "+members[i].Metadata.Name, cause.Message)
 }
 
 // causeOf falls back to the condition's own words for a reason of a newer release.

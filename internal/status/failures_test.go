@@ -50,3 +50,26 @@ func TestStall_DoesNotHideAMembersFailedDelete(t *testing.T) {
 	require.Contains(t, summaries,
 		"Proxy shop-a of pool shop cannot be replaced on gcp, because its instance cannot be deleted")
 }
+
+func TestStrandedMembers_AreOneProblemThatQuotesTheBackend(t *testing.T) {
+	t.Parallel()
+	pool := v1.Pool{
+		Metadata: v1.Metadata{Namespace: "default", Name: "shop"},
+		Status: v1.PoolStatus{Conditions: []v1.Condition{
+			{Type: v1.ConditionMembersStranded, Status: v1.ConditionTrue, Reason: v1.ReasonDeletesFailing},
+		}},
+	}
+	member := v1.Proxy{
+		Metadata: v1.Metadata{Namespace: "default", Name: "shop-a", Pool: "shop"},
+		Status: v1.ProxyStatus{
+			Phase:      v1.PhaseDeleting,
+			Conditions: []v1.Condition{{Type: v1.ConditionDeleting, Status: v1.ConditionTrue, Reason: v1.ReasonInProgress}},
+			Failure:    &v1.Failure{Operation: v1.FailedDelete, Reason: v1.ReasonTransientError, Message: "INTERNAL_ERROR"},
+		},
+	}
+
+	in := status.Input{Now: time.Unix(1e9, 0), Pools: []v1.Pool{pool}, Proxies: []*v1.Proxy{&member}}
+	problems := status.Of(in).Problems
+	require.Len(t, problems, 1)
+	require.Contains(t, problems[0].Cause, "INTERNAL_ERROR")
+}
