@@ -67,7 +67,8 @@ func TestStatusNames_WrongCredential(t *testing.T) {
 // Google accepts each create, and its operation then fails.
 func TestStatusNames_LateQuotaError(t *testing.T) {
 	t.Parallel()
-	const named = `^Pool default is stalled.*\| .*QUOTA_EXCEEDED.*\| If a quota is used up, raise it`
+	const named = `^Pool default has 3 of 3 members ready, but cannot replace them.*` +
+		`\| .*QUOTA_EXCEEDED.*\| If a quota is used up, raise it`
 	f := startCloudFleet(t)
 	raiseQuota := f.Primary.FailLate(gcefake.Late{Failure: gcefake.Failed("op-quota", "", "", "")})
 	f.CLI("rotate", "default")
