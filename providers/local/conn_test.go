@@ -192,7 +192,7 @@ func (s *fakeRawConn) Control(func(uintptr)) error { s.controlled = true; return
 
 func TestEgress_BindsSourceOnlyForLoopbackTargets(t *testing.T) {
 	t.Parallel()
-	out := newDialer(&net.TCPAddr{IP: net.IPv4(127, 64, 0, 9), Port: 3128}, target.AllowPrivate)
+	out := newDialer(&net.TCPAddr{IP: net.IPv4(127, 64, 0, 9), Port: 3128}, target.AllowPrivate, "shop.example:80")
 	for name, c := range map[string]struct {
 		network, address string
 		want             bool
@@ -214,14 +214,31 @@ func TestEgress_BindsSourceOnlyForLoopbackTargets(t *testing.T) {
 
 func TestEgress_FiltersTheAddressThatItDials(t *testing.T) {
 	t.Parallel()
-	open := newDialer(new(net.TCPAddr), target.AllowPrivate)
-	filtered := newDialer(new(net.TCPAddr), target.AllowLoopback)
+	open := newDialer(new(net.TCPAddr), target.AllowPrivate, "shop.example:80")
+	filtered := newDialer(new(net.TCPAddr), target.AllowLoopback, "shop.example:80")
 	for address, want := range map[string]error{
 		"127.0.0.1:80": nil, "[::1]:80": nil, "192.0.2.1:80": nil,
 		"10.9.9.9:80": errPrivateAddress, "0.0.0.0:80": errPrivateAddress, "[fe80::1%eth0]:80": errPrivateAddress,
 	} {
 		require.NoError(t, open.Control("tcp", address, nil), address)
 		require.ErrorIs(t, filtered.Control("tcp", address, nil), want, address)
+	}
+}
+
+func TestEgress_DialsStandInAddressOnlyForAName(t *testing.T) {
+	t.Parallel()
+	for hostport, want := range map[string]error{
+		"shop.example:80":         nil,
+		"198.18.0.7.example:80":   nil,
+		"198.18.0.7:80":           errPrivateAddress,
+		"198.18.0.7.:80":          errPrivateAddress,
+		"198.18.7:80":             errPrivateAddress,
+		"0xc6120007:80":           errPrivateAddress,
+		"[::ffff:198.18.0.7]:80":  errPrivateAddress,
+		"198.18.0.7 and words:80": errPrivateAddress,
+	} {
+		filtered := newDialer(new(net.TCPAddr), target.AllowLoopback, hostport)
+		require.ErrorIs(t, filtered.Control("tcp4", "198.18.0.7:80", nil), want, hostport)
 	}
 }
 

@@ -12,12 +12,17 @@ import (
 
 var errPrivateAddress = errors.New("the address is private")
 
-// newDialer uses the instance's address as the source of connections to loopback targets. Other
-// targets get the default source, because loopback addresses are not routable.
+// newDialer returns a dialer for one target. It uses the instance's address as the source of connections to loopback
+// targets. Other targets get the default source, because loopback addresses are not routable.
 //
 // The filter applies to the very address that is about to be dialled, so a name cannot pass it with one answer from
-// DNS and be reached with another.
-func newDialer(listenAddr net.Addr, filter target.Filter) *net.Dialer {
+// DNS and be reached with another. If the filter refuses one address of a name, the dialer tries the others.
+func newDialer(listenAddr net.Addr, filter target.Filter, hostport string) *net.Dialer {
+	allows := filter.AllowsAddress
+	if hasName(hostport) {
+		allows = filter.AllowsAddressOfName
+	}
+
 	var source [4]byte
 	if tcp, ok := listenAddr.(*net.TCPAddr); ok {
 		copy(source[:], tcp.IP.To4())
@@ -30,7 +35,7 @@ func newDialer(listenAddr net.Addr, filter target.Filter) *net.Dialer {
 			if err != nil {
 				return err
 			}
-			if !filter.AllowsAddress(to.Addr()) {
+			if !allows(to.Addr()) {
 				return errPrivateAddress
 			}
 			if network != "tcp4" || !to.Addr().IsLoopback() {
@@ -39,6 +44,13 @@ func newDialer(listenAddr net.Addr, filter target.Filter) *net.Dialer {
 			return bindTo(c, source)
 		},
 	}
+}
+
+// hasName reports whether the host is a valid name. A number such as 0xc6120007 is none, although the system's resolver
+// may accept it.
+func hasName(hostport string) bool {
+	to, err := target.Parse(hostport, 0)
+	return err == nil && !to.IsAddress()
 }
 
 func bindTo(c syscall.RawConn, source [4]byte) error {

@@ -35,7 +35,9 @@ type route struct {
 }
 
 func newRoute(listenAddr net.Addr, filter target.Filter) *route {
-	dial := withLiveness(newDialer(listenAddr, filter).DialContext)
+	dial := withLiveness(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return newDialer(listenAddr, filter, addr).DialContext(ctx, network, addr)
+	})
 	return &route{
 		dial: dial,
 		forwarder: relay.Forwarder{

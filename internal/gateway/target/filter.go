@@ -31,7 +31,15 @@ func (f Filter) Allows(t Target) bool {
 	return f != PublicOnly || !isLoopbackName(t.Host)
 }
 
-// AllowsAddress reports whether ip passes the filter.
+// AllowsAddressOfName reports whether ip, which a lookup of a name has returned, passes the filter.
+//
+// A VPN's stand-in address does, because behind such a VPN no name has any other. Some of these VPNs add an IPv6
+// stand-in from fc00::/7. That one stays refused, because real networks use the range, and the IPv4 one is enough.
+func (f Filter) AllowsAddressOfName(ip netip.Addr) bool {
+	return standIns.Contains(ip.Unmap()) || f.AllowsAddress(ip)
+}
+
+// AllowsAddress reports whether ip passes the filter as the target itself.
 //
 // An IPv6 address that only embeds one of 127.0.0.0/8, as those of NAT64 and 6to4 can, does not count as loopback,
 // because its packets go to another machine.

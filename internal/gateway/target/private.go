@@ -12,12 +12,16 @@ var loopbackNames = []string{
 	"localhost4", "localhost4.localdomain4", "localhost6", "localhost6.localdomain6",
 }
 
+// standIns is the range for benchmarks (RFC 2544). VPN clients such as Clash, Surge and sing-box answer every lookup
+// with an address from it, and pass a connection to that address on to the name's real host.
+var standIns = netip.MustParsePrefix("198.18.0.0/15")
+
 // reserved lists the non-public ranges that netip counts as global unicast.
 var reserved = []netip.Prefix{
 	netip.MustParsePrefix("0.0.0.0/8"),      // this network
 	netip.MustParsePrefix("100.64.0.0/10"),  // carrier-grade NAT
 	netip.MustParsePrefix("192.0.0.0/24"),   // protocol assignments
-	netip.MustParsePrefix("198.18.0.0/15"),  // benchmarking
+	standIns,                                // benchmarking
 	netip.MustParsePrefix("240.0.0.0/4"),    // class E
 	netip.MustParsePrefix("64:ff9b:1::/48"), // local NAT64
 	netip.MustParsePrefix("2001::/32"),      // Teredo, which reaches hosts behind a NAT

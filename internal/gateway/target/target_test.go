@@ -1,6 +1,7 @@
 package target_test
 
 import (
+	"net/netip"
 	"regexp"
 	"strings"
 	"testing"
@@ -115,12 +116,24 @@ func TestFilter_AllowsLoopbackApartFromOtherPrivateHosts(t *testing.T) {
 		target.AllowLoopback: `localhost LOCALHOST. a.localhost ip6-localhost 127.0.0.1 127.255.0.1 127.1 0x7f000001
 			[::1] [::ffff:127.0.0.1]`,
 		target.AllowPrivate: `10.9.9.9 192.168.0.1 169.254.1.1 100.64.0.1 0.0.0.0 0 168364297 [::] [fd00::1] [fe80::1%lo]
-			[::ffff:10.9.9.9] [::127.0.0.1] [64:ff9b::127.0.0.1] [2002:7f00:1::]`,
+			[::ffff:10.9.9.9] [::127.0.0.1] [64:ff9b::127.0.0.1] [2002:7f00:1::] 198.18.0.7 [::ffff:198.18.0.7]`,
 	} {
 		for host := range strings.FieldsSeq(hosts) {
 			for _, filter := range []target.Filter{target.PublicOnly, target.AllowLoopback, target.AllowPrivate} {
 				assert.Equal(t, filter >= least, filter.Allows(parse(t, host)), "%s with filter %d", host, filter)
 			}
+		}
+	}
+}
+
+func TestFilter_AllowsANameNoPrivateAddressButLoopbackAndIPv4StandIns(t *testing.T) {
+	for want, addresses := range map[bool]string{
+		true: "198.18.0.0 198.19.255.255 ::ffff:198.18.0.7 127.0.0.1 ::1 192.0.2.1 2001:db8::1",
+		false: `10.9.9.9 192.168.0.1 169.254.1.1 100.64.0.1 240.0.0.1 0.0.0.0
+			fc00::7 fdfe:dcba:9876::7 64:ff9b::198.18.0.7 2002:c612:7::`,
+	} {
+		for address := range strings.FieldsSeq(addresses) {
+			assert.Equal(t, want, target.AllowLoopback.AllowsAddressOfName(netip.MustParseAddr(address)), address)
 		}
 	}
 }
