@@ -34,7 +34,7 @@ def is_gateway_starting(status: str) -> bool:
 
 def is_pause(status: str) -> bool:
     """Reports whether the gateway has kept a request from a paused site."""
-    return is_gateway_error(status) and details_of(status).startswith("the site has asked for fewer requests")
+    return is_gateway_error(status) and "paused" in _parameters_of(status)
 
 
 def is_delayed(status: str) -> bool:

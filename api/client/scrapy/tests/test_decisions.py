@@ -11,7 +11,7 @@ from scrapy.http import Headers
 
 from egressfleet_scrapy._bans import BanWatch
 from egressfleet_scrapy._gateway import Gateway
-from egressfleet_scrapy._headers import details_of, exit_of, is_delayed, proxy_status, retry_after, rule_of
+from egressfleet_scrapy._headers import details_of, exit_of, is_delayed, is_pause, proxy_status, retry_after, rule_of
 
 
 class RuleTest(unittest.TestCase):
@@ -27,6 +27,10 @@ class RuleTest(unittest.TestCase):
     def test_reads_a_delay_only_from_the_parameters(self) -> None:
         self.assertTrue(is_delayed('egressfleet; error=http_request_denied; delayed; details="late"'))
         self.assertFalse(is_delayed('egressfleet; error=http_request_denied; details="for /a; delayed; b"'))
+
+    def test_reads_a_pause_only_from_the_parameters(self) -> None:
+        self.assertTrue(is_pause('egressfleet; error=http_request_denied; paused; details="server errors"'))
+        self.assertFalse(is_pause('egressfleet; error=http_request_denied; details="for /a; paused; b"'))
 
     def test_unquotes_the_details(self) -> None:
         self.assertEqual(details_of(r'egressfleet; error=x; details="the rule \"a\\b\""'), r'the rule "a\b"')
