@@ -2965,7 +2965,10 @@ components:
         exits:
           type: array
           items: { $ref: '#/components/schemas/Traffic' }
-        pausedUntil: { type: string, format: date-time, description: Set while the site is paused at its own request. }
+        pausedUntil: { type: string, format: date-time, description: Set while the site is paused. }
+        pausedAfterErrors:
+          type: boolean
+          description: The site has not asked for that pause, but has answered with a status from 500 to 504 without `Retry-After`.
         slowdown: { $ref: '#/components/schemas/Slowdown' }
         share:
           type: number

@@ -200,6 +200,7 @@ func (in SitesInput) siteRow(site v1.SiteTraffic, back string) trafficRow {
 	row.Rules = traffictext.SiteRules(site)
 	row.IsUnenforced = len(site.Unenforced) > 0 && !site.Denied
 	row.Paused = timeLeft(in.Now, site.PausedUntil)
+	row.AfterErrors = site.PausedAfterErrors
 	if site.Slowdown != nil {
 		row.SlowedPace = traffictext.SlowedPace(site.Slowdown)
 		row.SlowedCause = traffictext.SlowdownCause(site.Slowdown)

@@ -49,6 +49,7 @@ type trafficRow struct {
 	Rules        []string
 	IsUnenforced bool   // the first of Rules says so
 	Paused       Moment // the time left
+	AfterErrors  bool   // the site has not asked for that pause
 	SlowedPace   string // empty without a lasting slowdown
 	SlowedCause  string
 	IsSlow       bool // to answer, which has caused the slowdown

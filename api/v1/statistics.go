@@ -84,8 +84,11 @@ type SiteTraffic struct {
 	// Share is the largest part that the site has in the recent requests and refusals of one token or run, up to 1. It
 	// is 0 if that is not known.
 	Share float64 `json:"share,omitempty"`
-	// PausedUntil is set while the gateway holds back the site's requests, because the site asked for a pause.
+	// PausedUntil is set while the gateway holds back the site's requests, because the site asked for a pause or
+	// answered with server errors.
 	PausedUntil time.Time `json:"pausedUntil,omitzero"`
+	// PausedAfterErrors is set with PausedUntil if the cause is a status from 500 to 504 without Retry-After.
+	PausedAfterErrors bool `json:"pausedAfterErrors,omitempty"`
 	// Slowdown is set while the site's refusals or its response time keep it well below its usual rate, unless that has
 	// only just begun.
 	Slowdown *Slowdown `json:"slowdown,omitempty"`

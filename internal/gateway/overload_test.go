@@ -168,6 +168,21 @@ func TestOverload_WastesFewTurnsAndGivesAdviceThatWorks(t *testing.T) {
 	}
 }
 
+func TestOverload_AtASlowSiteAlsoAdvisesAConcurrency(t *testing.T) {
+	t.Parallel()
+	pool := threadPool{
+		threads: 10, pages: 100, timeout: 30 * time.Second,
+		rule: "rate: 1", fastest: 7500 * time.Millisecond, slowest: 8500 * time.Millisecond,
+	}
+	require.Regexp(t, `workers for this site to .* timeout .*; or, if the site can bear .*, concurrency: 8}`,
+		pool.simulate(t, asPlain).warning)
+	pool.rule = "rate: 1, concurrency: 8"
+	require.Equal(t, pool.pages, pool.simulate(t, asPlain).got)
+
+	quick := crowd(func(p *threadPool) { p.pages = 200 })
+	require.Regexp(t, `timeout to \d+s$`, quick.simulate(t, asPlain).warning)
+}
+
 // followAdvice requires each fix in a warning to end the losses.
 func (p threadPool) followAdvice(t *testing.T, how carriage, warning string) {
 	smaller := p

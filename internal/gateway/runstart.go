@@ -203,7 +203,11 @@ func (g *Gateway) describePauses(grant *access.Grant) []string {
 	var lines []string
 	for _, site := range sites[:min(len(sites), maxLines)] {
 		left := max(time.Until(paused[site]), time.Second)
-		lines = append(lines, site+" has asked for a pause, which ends in "+explain.Duration(left))
+		cause := " has asked for a pause, which ends in "
+		if g.isPausedAfterErrors(site) {
+			cause = " has answered with server errors, so it is paused for another "
+		}
+		lines = append(lines, site+cause+explain.Duration(left))
 	}
 	return lines
 }

@@ -60,6 +60,7 @@ func (g *Gateway) Statistics(q sitestats.Query) v1.Statistics {
 		})
 	}
 	for i, site := range report.Sites {
+		report.Sites[i].PausedAfterErrors = !site.PausedUntil.IsZero() && g.isPausedAfterErrors(site.Name)
 		if grant.SeesSite(site.Name) {
 			g.describeLimits(&report.Sites[i], grant, q.Token)
 		}
@@ -124,6 +125,11 @@ func (g *Gateway) pausedSites(grant *access.Grant) map[string]time.Time {
 		}
 	}
 	return paused
+}
+
+func (g *Gateway) isPausedAfterErrors(name string) bool {
+	site, isValid := g.admission.ParseSite(name)
+	return isValid && site.ErrorStatus() != 0
 }
 
 // firstRested returns when the first of a token's exits may be used for a site again, if all of them are paused.

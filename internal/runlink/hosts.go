@@ -48,7 +48,18 @@ type Loss struct {
 	Rule    v1.Rule `json:"rule,omitempty"` // with LostToRule
 	// Unreached is a proxyerr.Unreached, with LostToError.
 	Unreached string `json:"unreached,omitempty"`
-	Count     int64  `json:"count"`
+	// InSlowdown is set with LostToPause if the pause was over, and its slowdown has held the requests back.
+	InSlowdown bool `json:"inSlowdown,omitempty"`
+	// ErrorStatus is set with LostToPause if server errors have caused the pause, and not the site's wish.
+	ErrorStatus int `json:"errorStatus,omitempty"`
+
+	Count int64 `json:"count"`
+}
+
+// Kind returns l without its count. It is equal for the losses that are counted together.
+func (l Loss) Kind() Loss {
+	l.Count = 0
+	return l
 }
 
 // Purpose is what a request is for.
@@ -127,9 +138,7 @@ func (h *Host) IsOneBrokenLink() bool { return h.LostLink != 0 && !h.HasOtherLos
 
 // AddLoss adds more to the loss of the same kind.
 func (h *Host) AddLoss(more Loss) {
-	i := slices.IndexFunc(h.Losses, func(l Loss) bool {
-		return l.Purpose == more.Purpose && l.Cause == more.Cause && l.Rule == more.Rule && l.Unreached == more.Unreached
-	})
+	i := slices.IndexFunc(h.Losses, func(l Loss) bool { return l.Kind() == more.Kind() })
 	if i < 0 {
 		h.Losses = append(h.Losses, more)
 		return

@@ -37,6 +37,9 @@ type Traffic struct {
 	Slowdowns map[string]*v1.Slowdown `json:"slowdowns,omitempty"`
 	// Denials is by site.
 	Denials map[string]Denials `json:"denials,omitempty"`
+	// Workers is the most requests, other than for assets, that the run has had waiting for a turn or a response at once.
+	// It is 0 if that is unknown, and is no reason to send a Traffic that is otherwise empty.
+	Workers int `json:"workers,omitempty"`
 }
 
 // Exit is the traffic through one exit. It is part of the file of "egressfleet run --summary".
@@ -58,6 +61,9 @@ type Site struct {
 	SentBytes     int64             `json:"sentBytes"`
 	ReceivedBytes int64             `json:"receivedBytes"`
 
+	// PausingErrors has, by status, the failures with the cause "rateLimited" that were server errors without a
+	// Retry-After. Only the site's rule has made them a reason to pause.
+	PausingErrors map[int]int64 `json:"pausingErrors,omitempty"`
 	// LatestError says why a request has failed. A client's report and the cause "canceled" leave it as it is.
 	LatestError string `json:"latestError,omitempty"`
 	// AbandonedTunnels counts the intercepted tunnels that their client has closed without a request.
@@ -183,6 +189,7 @@ func (t *Traffic) Add(more *Traffic) {
 		t.AddDenials(site, denials)
 	}
 	t.AddSlowdowns(more.Slowdowns)
+	t.Workers = max(t.Workers, more.Workers)
 }
 
 // Add adds later traffic to s.
@@ -191,6 +198,9 @@ func (s *Site) Add(more *Site) {
 	addCounts(s.Failures, more.Failures)
 	addCounts(s.Statuses, more.Statuses)
 	addCounts(s.Refusals, more.Refusals)
+	for status, n := range more.PausingErrors {
+		s.AddPausingErrors(status, n)
+	}
 	s.SentBytes += more.SentBytes
 	s.ReceivedBytes += more.ReceivedBytes
 	s.LatestError = cmp.Or(more.LatestError, s.LatestError)
@@ -199,6 +209,14 @@ func (s *Site) Add(more *Site) {
 	s.Uncounted = s.Uncounted || more.Uncounted
 	s.Unenforced = union(s.Unenforced, more.Unenforced)
 	s.Unsigned = union(s.Unsigned, more.Unsigned)
+}
+
+// AddPausingErrors adds n responses to PausingErrors.
+func (s *Site) AddPausingErrors(status int, n int64) {
+	if s.PausingErrors == nil {
+		s.PausingErrors = map[int]int64{}
+	}
+	s.PausingErrors[status] += n
 }
 
 // NoteUnenforced records that some of the traffic has passed a limit unchecked.

@@ -94,9 +94,9 @@ func (in Input) weighWaits(waiting []v1.FleetProblem, state string) []v1.FleetPr
 	if in.hasUnlistedSites() {
 		summary = "At least " + summary
 	}
-	cause := "asked for fewer requests"
+	cause := "asked for fewer requests or have answered with server errors"
 	if waiting[0].Kind == v1.ProblemSiteSlowed {
-		cause += " or are slow to answer"
+		cause = "asked for fewer requests, have answered with server errors or are slow to answer"
 	}
 	all := v1.FleetProblem{
 		Severity: v1.SeverityWarning, Kind: waiting[0].Kind, Key: Key(waiting[0].Kind, moreSites),

@@ -41,6 +41,8 @@ func TestSlowdown_OfASlowSiteNamesItsResponseTimeAndTheWayOut(t *testing.T) {
 	s.RateLimitSource = v1.RateSourceResponseTime
 	in.Requests = []v1.GatewayRequest{{Host: "a.example", Error: "cancelled", WaitSeconds: 10}}
 	requireProblems(t, status.Of(in).Problems, `response time has lowered its rate.*concurrency: 8`)
+	s.Cause = "canceled"
+	requireProblems(t, status.Of(in).Problems, `gave up before .*longer timeout.*concurrency: 8`)
 }
 
 func TestPause_AfterServerErrorsIsNotBlamedOnA429(t *testing.T) {
@@ -48,9 +50,10 @@ func TestPause_AfterServerErrorsIsNotBlamedOnA429(t *testing.T) {
 	in := working()
 	s := addSite(&in, v1.Traffic{Name: "a.example", RecentRequests: []int64{3}, RecentFailures: []int64{0}})
 	s.PausedUntil = now.Add(time.Minute)
-	s.Statuses = map[string]int64{"502": 6}
+	s.Statuses = map[string]int64{"429": 1, "503": 6}
+	s.PausedAfterErrors = true
 	requireProblems(t, status.Of(in).Problems, "SitePaused: .* answered with server errors")
-	s.Statuses["429"] = 1
+	s.PausedAfterErrors = false
 	requireProblems(t, status.Of(in).Problems, "SitePaused: .* with 429")
 }
 

@@ -245,7 +245,7 @@ func (in Input) pausedSite(s v1.SiteTraffic) v1.FleetProblem {
 		Next: fmt.Sprintf("Wait, and give the site a lower rate in gateway.sites. "+
 			`If you have already slowed down, "egressfleet unpause %s" ends the pause.`, explain.Clean(s.Name)),
 	}
-	if hasServerErrors(s) && s.Statuses["429"] == 0 {
+	if s.PausedAfterErrors {
 		p.Cause = "The site has answered with server errors, so the gateway holds back its requests. " +
 			"It may be down or overloaded, or may limit the crawl in that way."
 		p.Next = "Wait. If it happens again and again, give the site a lower rate in gateway.sites. " +
@@ -320,8 +320,11 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 		}
 	case "canceled":
 		p.Cause = "The crawler gave up before the site had responded."
-		p.Next = "Give the crawler a longer timeout. " +
-			fmt.Sprintf(`"egressfleet requests --failed --site %s" shows how long each request waited.`, name)
+		p.Next = "Give the crawler a longer timeout. "
+		if isSlowToAnswer(s) {
+			p.Next = "Send fewer requests at once, or give the crawler a longer timeout. " + capitalize(adviceForSlowSite) + ". "
+		}
+		p.Next += fmt.Sprintf(`"egressfleet requests --failed --site %s" shows how long each request waited.`, name)
 	default:
 		p.Cause = "The site fails, or the exits cannot reach it." + cmp.Or(latest, responses)
 		p.Next = "Check its name and port, and try it without the proxy. "

@@ -82,6 +82,7 @@ func mergeSite(parts []v1.SiteTraffic, order sitestats.Order, limit int) v1.Site
 		exits = append(exits, part.Exits...)
 		states = append(states, part.ExitStates...)
 		merged.PausedUntil = timing.Latest(merged.PausedUntil, part.PausedUntil)
+		merged.PausedAfterErrors = merged.PausedAfterErrors || part.PausedAfterErrors // only some may have seen the status
 		merged.Slowdown = slower(merged.Slowdown, part.Slowdown)
 		merged.Rate += part.Rate
 		merged.Share = max(merged.Share, part.Share)

@@ -16,7 +16,8 @@ const (
 	ByRule         Obstacle = iota // a rate or a concurrency
 	ByAssetRate                    // a rule's assetRate
 	ByCrawlDelay                   // of robots.txt
-	ByPause                        // or by the slowdown after one
+	ByPause                        // of the site, or of its exits
+	BySlowdown                     // after a pause
 	ByResponseTime                 // of a site that is slow to answer
 )
 
@@ -32,8 +33,10 @@ func (t *Ticket) Obstacle() Obstacle {
 	}
 	isSlowedDown := pacer.Spacing(site.Name, "") > max(spacingOfRate(limits), limits.Delay, slowSpacing)
 	switch {
-	case pacer.Paused(site.Name, "") > 0, isSlowedDown, t.hasRested:
+	case pacer.Paused(site.Name, "") > 0, t.hasRested:
 		return ByPause
+	case isSlowedDown:
+		return BySlowdown
 	case slowSpacing > limits.Delay:
 		return ByResponseTime
 	case isDelaySlowest(limits):
@@ -76,8 +79,11 @@ func (t *Ticket) blameSlowdown(e *proxyerr.Error) *proxyerr.Error {
 	}
 	const tail = ", and the request's turn did not come in time; send fewer requests at once, or raise gateway.siteWait"
 	switch t.Obstacle() {
-	case ByPause:
+	case ByPause, BySlowdown:
 		e.Details = "the site's refusals have slowed it" + tail
+		if t.request.Site.ErrorStatus() != 0 {
+			e.Details = "the site's server errors have slowed it" + tail
+		}
 	case ByResponseTime:
 		e.Details = "the site's response time has lowered its rate" + tail
 	default:

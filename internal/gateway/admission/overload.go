@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
+	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
 
 // This file tells the pacer when a client gives up its wait for a turn, and warns of a client that keeps doing so.
@@ -67,20 +68,29 @@ func (t *Ticket) noteGiveUp(ctx context.Context, kind pacing.Kind) {
 	if overload == nil || t.request.Asset { // a browser has no setting for how many files it loads at once
 		return
 	}
-	advice := adviceFor(overload, c.limits().SiteWait)
+	workers := 0
+	if t.conn.Run != nil {
+		workers = t.conn.Run.Workers()
+	}
+	advice := adviceFor(overload, c.limits().SiteWait, workers)
+	if t.Obstacle() == ByResponseTime {
+		advice += "; " + siterule.AdviceForSlowSite(r.Site)
+	}
 	c.opts.Logger.Warn("a client's requests time out while they wait for their turn",
 		slog.String("site", r.Site), slog.String("who", r.Client.Token), slog.String("client", r.Client.Addr.String()),
 		slog.String("fix", advice))
 	t.conn.Run.NoteOverload(fmt.Sprintf("requests to %s time out while they wait for their turn; %s", r.Site, advice))
 }
 
-func adviceFor(o *pacing.Overload, siteWait time.Duration) string {
+// adviceFor takes the most requests that the client has sent at once, or 0 if that is unknown.
+func adviceFor(o *pacing.Overload, siteWait time.Duration, workers int) string {
 	seconds := math.Ceil(o.FittingTimeout.Seconds())
 	advice := fmt.Sprintf("raise the client's timeout to %.0fs", seconds)
 	if o.FittingTimeout > siteWait {
 		advice = fmt.Sprintf("raise the client's timeout and gateway.siteWait to %.0fs", seconds)
 	}
-	if o.FittingRequests == 0 {
+	hasNoMoreThanFit := workers > 0 && workers <= o.FittingRequests
+	if o.FittingRequests == 0 || hasNoMoreThanFit {
 		return advice
 	}
 	return fmt.Sprintf("lower the number of workers for this site to %d, or %s", o.FittingRequests, advice)

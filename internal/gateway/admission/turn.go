@@ -141,7 +141,7 @@ func (t *Ticket) awaitTurn(ctx context.Context, kind pacing.Kind, wait patience)
 		turn, err = acquire()
 	}
 	if timeout, ok := errors.AsType[*pacing.TimeoutError](err); ok {
-		return nil, t.blameSlowdown(blameDelay(turnTimedOut(timeout), t.pacingRequest(kind).Limits))
+		return nil, t.blameSlowdown(blameDelay(t.turnTimedOut(timeout), t.pacingRequest(kind).Limits))
 	}
 	if err != nil {
 		t.noteGiveUp(ctx, kind)
@@ -209,7 +209,7 @@ func (t *Ticket) awaitRest(ctx context.Context, rest time.Duration, wait patienc
 	}
 	tooLong := t.failOnPause && rest > shortPause
 	if left <= 0 || tooLong {
-		return turnTimedOut(&pacing.TimeoutError{Paused: true, RetryAfter: rest})
+		return t.turnTimedOut(&pacing.TimeoutError{Paused: true, RetryAfter: rest})
 	}
 	select {
 	case <-time.After(min(rest, left)):
@@ -219,11 +219,15 @@ func (t *Ticket) awaitRest(ctx context.Context, rest time.Duration, wait patienc
 	return ctx.Err()
 }
 
-func turnTimedOut(timeout *pacing.TimeoutError) *proxyerr.Error {
+func (t *Ticket) turnTimedOut(timeout *pacing.TimeoutError) *proxyerr.Error {
 	details := "too many requests are waiting for this site; " +
 		"slow down, or raise its limits in gateway.sites or gateway.siteRate"
 	if timeout.Paused {
 		details = "the site has asked for fewer requests; wait for the time in Retry-After"
+		// The Scrapy middleware of releases up to 0.8.0, which sets FailOnPause, knows a pause only by those first words.
+		if !t.request.FailOnPause && t.request.Site.ErrorStatus() != 0 {
+			details = "the site has answered with server errors, so it is paused; wait for the time in Retry-After"
+		}
 	}
 	e := proxyerr.TooManyRequests(details)
 	e.RetryAfter = timeout.RetryAfter

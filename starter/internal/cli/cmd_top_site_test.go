@@ -73,6 +73,14 @@ func TestTop_ShowsPauseRateAndStatusesOnEveryScreen(t *testing.T) {
 	}
 }
 
+func TestTop_DoesNotTakeServerErrorsForASitesRequest(t *testing.T) {
+	t.Parallel()
+	s := pausedShop()
+	s.Sites[0].PausedAfterErrors = true
+	out, _, _ := runLine(t, nil, "top"+apiFlag(t, answerWith(s)))
+	require.Contains(t, out, "is paused for another 9m, because it has answered with server errors.")
+}
+
 func TestTop_CountsSeveralPauses(t *testing.T) {
 	t.Parallel()
 	s := pausedShop()

@@ -78,13 +78,21 @@ func pauseNotes(v view, sites []v1.SiteTraffic) string {
 	case 1:
 		return fitSentence(v, pauseFact(v, paused[0])) + fitSentence(v, unpauseHint(paused[0]))
 	default:
-		return fitSentence(v, fmt.Sprintf("%d of these sites are paused, at their own request.", len(paused))) +
+		cause := ", at their own request"
+		if slices.ContainsFunc(paused, func(s v1.SiteTraffic) bool { return s.PausedAfterErrors }) {
+			cause = ", after server errors or at their own request"
+		}
+		return fitSentence(v, fmt.Sprintf("%d of these sites are paused%s.", len(paused), cause)) +
 			fitSentence(v, "To lift a pause: egressfleet unpause SITE")
 	}
 }
 
 func pauseFact(v view, site v1.SiteTraffic) string {
-	return fmt.Sprintf("%s is paused for another %s, at its own request.", site.Name, age(site.PausedUntil, v.now))
+	cause := "at its own request"
+	if site.PausedAfterErrors {
+		cause = "because it has answered with server errors"
+	}
+	return fmt.Sprintf("%s is paused for another %s, %s.", site.Name, age(site.PausedUntil, v.now), cause)
 }
 
 func unpauseHint(site v1.SiteTraffic) string {

@@ -109,7 +109,7 @@ func unpausedText(v view, result v1.Unpaused) string {
 
 	switch silent := len(silentGateways(result.Gateways)); {
 	case wasPaused:
-		b.WriteString("The site asked for that pause, and its next refusal starts another.\n")
+		b.WriteString("The site's next refusal starts another pause.\n")
 	case b.Len() > 0:
 		b.WriteString("The site's refusals caused that slowdown, and further ones start another.\n")
 	case silent == 0:

@@ -15,7 +15,7 @@ import (
 
 func TestUnpause_SaysWhatWasLifted(t *testing.T) {
 	t.Parallel()
-	const reminder = "The site asked for that pause, and its next refusal starts another.\n"
+	const reminder = "The site's next refusal starts another pause.\n"
 	const slowed = "The site's refusals caused that slowdown, and further ones start another.\n"
 	for want, result := range map[string]v1.Unpaused{
 		"shop.example is not paused\n": {},

@@ -60,6 +60,7 @@ type Summary struct {
 	hosts       hosts
 	withReferer runlink.Schemes
 	denials     map[string]runlink.Denials
+	workers     int // as in runlink.Traffic
 }
 
 // The values of Summary.CutShortBy for a command that the run itself has ended.
@@ -114,6 +115,7 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic) {
 	s.hosts = traffic.Hosts
 	s.withReferer = traffic.WithReferer
 	s.denials = traffic.Denials
+	s.workers = traffic.Workers
 	s.Served = s.hosts.served()
 	s.Lost = s.hosts.lost(anyLoss).requests
 	s.Unsent = s.hosts.unsent()

@@ -10,6 +10,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 	"github.com/egressfleet/egressfleet/starter/terminal"
@@ -99,11 +100,24 @@ func rowOf(name string, site runlink.Site) []string {
 	return []string{name, requests, failuresOf(site), cmp.Or(refusals, "-"), bytes}
 }
 
-// failuresOf returns a text such as "3 (rate limited×2, site error×1)".
+// failuresOf returns a text such as "7 (server error 502×4, rate limited×2, site error×1)".
 func failuresOf(site runlink.Site) string {
+	counts := map[string]int64{}
+	for cause, n := range site.Failures {
+		if cause == sitestats.RateLimited.Cause() {
+			n -= sum(site.PausingErrors)
+		}
+		if n > 0 {
+			counts[traffictext.Cause(cause)] = n
+		}
+	}
+	for status, n := range site.PausingErrors {
+		counts["server error "+strconv.Itoa(status)] = n
+	}
+
 	var causes []string
-	for _, cause := range mostFrequentFirst(site.Failures) {
-		causes = append(causes, fmt.Sprintf("%s×%d", traffictext.Cause(cause), site.Failures[cause]))
+	for _, cause := range mostFrequentFirst(counts) {
+		causes = append(causes, fmt.Sprintf("%s×%d", cause, counts[cause]))
 	}
 	counted := fmt.Sprintf("%d (%s)", sum(site.Failures), strings.Join(causes, ", "))
 	switch {
