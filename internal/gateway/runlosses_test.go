@@ -172,6 +172,31 @@ func TestRun_SaysForWhatARequestWasWaitingWhenItWasGivenUp(t *testing.T) {
 	}
 }
 
+func TestRun_BlamesTheWaitThatHasTakenMostOfAClientsTime(t *testing.T) {
+	t.Parallel()
+	for clientWaits, want := range map[time.Duration]runlink.Cause{
+		11 * time.Second: runlink.LostToRate,
+		15 * time.Second: runlink.LostToRate,
+		25 * time.Second: "", // the site has had 15 seconds
+	} {
+		simulateRobots(t, func(t *testing.T, l *robotsLab) {
+			l.useSites(`[{match: "*", rate: 0.1}]`)
+			l.start(l.exits("a")...)
+			end := l.attach(new(runport.Port))
+			l.get("/", "")
+			l.delayPages(func() time.Duration { return 28 * time.Second })
+
+			c := l.client()
+			c.send(plainRequest("GET", site, "/page"))
+			advance(clientWaits)
+			require.NoError(t, c.Close())
+			advance(time.Minute)
+			require.Equal(t, []runlink.Loss{{Cause: runlink.LostToError, LateAfter: want, Count: 1}},
+				end().Hosts[site].Losses, clientWaits)
+		})
+	}
+}
+
 func TestRun_BlamesAPauseThatHoldsBackTheFetchOfRobots(t *testing.T) {
 	t.Parallel()
 	for _, backoff := range []string{"site", "exit"} {

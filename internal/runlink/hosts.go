@@ -48,6 +48,9 @@ type Loss struct {
 	Rule    v1.Rule `json:"rule,omitempty"` // with LostToRule
 	// Unreached is a proxyerr.Unreached, with LostToError.
 	Unreached string `json:"unreached,omitempty"`
+	// LateAfter is set with LostToError if the client has left before the response, after a wait for its turn had taken
+	// most of its time. It names that wait, and the next two fields describe it as they would for such a Cause.
+	LateAfter Cause `json:"lateAfter,omitempty"`
 	// InSlowdown is set with LostToPause if the pause was over, and its slowdown has held the requests back.
 	InSlowdown bool `json:"inSlowdown,omitempty"`
 	// ErrorStatus is set with LostToPause if server errors have caused the pause, and not the site's wish.

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
@@ -29,15 +30,33 @@ type Wait struct {
 	LackOfExit *proxyerr.Error
 }
 
+// clockStart lets a monotonic time be kept in an integer.
+var clockStart = time.Now()
+
 // waitRecord is a ticket's latest wait.
 type waitRecord struct {
 	reason        atomic.Int32
 	robotsFailure atomic.Pointer[proxyerr.Error]
+
+	// heldSince is the time.Duration from clockStart to the start of a wait ForTurn or ForRest, and 0 outside one. held is
+	// the sum of those that have ended.
+	heldSince, held atomic.Int64
 }
 
 func (w *waitRecord) begin(reason Reason) {
 	w.robotsFailure.Store(nil)
 	w.reason.Store(int32(reason))
+	w.end()
+	if reason == ForTurn || reason == ForRest {
+		w.heldSince.Store(int64(time.Since(clockStart)))
+	}
+}
+
+func (w *waitRecord) end() {
+	since := w.heldSince.Swap(0)
+	if since != 0 {
+		w.held.Add(int64(time.Since(clockStart)) - since)
+	}
 }
 
 // BeginWait must precede each wait in the gateway, so that LastWait can name it and runport.Port.WindDown can cut it.
@@ -61,7 +80,13 @@ func (t *Ticket) NoteRest() {
 }
 
 // EndWait follows BeginWait.
-func (t *Ticket) EndWait() { t.conn.Run.EndWait(t) }
+func (t *Ticket) EndWait() {
+	t.latestWait.end()
+	t.conn.Run.EndWait(t)
+}
+
+// HeldForSite returns how long the request has waited for its site's limits and pauses, in the waits that have ended.
+func (t *Ticket) HeldForSite() time.Duration { return time.Duration(t.latestWait.held.Load()) }
 
 // LastWait returns the wait that is under way, or else the latest one. It is safe for concurrent use.
 func (t *Ticket) LastWait() Wait {

@@ -1,6 +1,7 @@
 package runsummary
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -46,6 +47,7 @@ func (all hosts) results() v1.Losses {
 	sum := v1.Losses{Requests: all.served()}
 	for _, host := range all {
 		for _, loss := range host.Losses {
+			loss.Cause = cmp.Or(loss.LateAfter, loss.Cause) // the queue has cost that page too
 			sum = sitestats.SumLosses(sum, loss.Results())
 		}
 	}
@@ -108,7 +110,8 @@ func isOverBudget(_ *runlink.Host, l runlink.Loss) bool { return l.Rule == v1.Ru
 
 // isUnreachedUpload finds a service that only this machine can reach, such as one with an internal name.
 func isUnreachedUpload(host *runlink.Host, l runlink.Loss) bool {
-	return l.Purpose == runlink.ForUpload && l.Cause == runlink.LostToError && host.Served == 0
+	hasFailed := l.Cause == runlink.LostToError && l.LateAfter == ""
+	return l.Purpose == runlink.ForUpload && hasFailed && host.Served == 0
 }
 
 // refusalWarnings is silent about some pages of a host whose others were served. That is what rules are for.

@@ -1,6 +1,7 @@
 package runsummary
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -21,10 +22,16 @@ type queue struct {
 
 func (s *Summary) queueWarnings() (warnings []string) {
 	for _, q := range s.queues() {
-		if l := s.hosts.lost(q.matches); l.requests > 0 {
-			warnings = append(warnings, fmt.Sprintf("given up while waiting for %s: %s; %s",
-				q.awaited, l.of("request", "to"), q.fix))
+		l := s.hosts.lost(q.matches)
+		if l.requests == 0 {
+			continue
 		}
+		requests := l.of("request", "to")
+		late := s.hosts.lost(func(host *runlink.Host, l runlink.Loss) bool { return l.LateAfter != "" && q.matches(host, l) })
+		if late.requests > 0 {
+			requests += fmt.Sprintf(", including %d whose turn came too late for the site's answer", late.requests)
+		}
+		warnings = append(warnings, fmt.Sprintf("given up while waiting for %s: %s; %s", q.awaited, requests, q.fix))
 	}
 	if l := s.hosts.lost(isInDoubt); l.requests > 0 {
 		warnings = append(warnings, "given up because the exits found no name or no route: "+l.of("request", "to")+
@@ -68,7 +75,9 @@ func (s *Summary) queues() []queue {
 }
 
 func waitedFor(cause runlink.Cause) lossFilter {
-	return func(host *runlink.Host, l runlink.Loss) bool { return l.Cause == cause && !isInDoubt(host, l) }
+	return func(host *runlink.Host, l runlink.Loss) bool {
+		return cmp.Or(l.LateAfter, l.Cause) == cause && !isInDoubt(host, l)
+	}
 }
 
 // pausedBy is one of the kinds of runlink.LostToPause.

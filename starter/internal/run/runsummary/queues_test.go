@@ -66,3 +66,15 @@ func TestFailuresOf_NamesTheServerErrorsThatHavePausedASite(t *testing.T) {
 	site.AddPausingErrors(504, 1)
 	require.Equal(t, "5 (server error 502×4, server error 504×1)", failuresOf(site))
 }
+
+func TestQueueWarnings_CountTheRequestsWhoseTurnCameTooLate(t *testing.T) {
+	t.Parallel()
+	s := afterLosses(20,
+		runlink.Loss{Cause: runlink.LostToResponseTime, Count: 33},
+		runlink.Loss{Cause: runlink.LostToError, LateAfter: runlink.LostToResponseTime, Count: 91},
+		runlink.Loss{Cause: runlink.LostToError, Count: 2},
+	)
+	require.Len(t, s.Warnings, 1)
+	require.Contains(t, s.Warnings[0], "slow to answer: 124 requests to a.example, including 91 whose turn came too late")
+	require.Contains(t, s.Concerns(true), "124 of 127 requests were lost in the gateway's queue")
+}
