@@ -129,6 +129,7 @@ func (h *plainHandler) forward(w http.ResponseWriter, req *http.Request, hostpor
 		r.purpose = purposeOf(req)
 		r.referral = referralOf(req, r.purpose)
 		r.link = linkOf(req)
+		r.page = pageOf(req, hostport)
 	}
 	if err := h.admit(req.Context(), r, hostport); err != nil {
 		h.refuse(w, req, err)

@@ -60,6 +60,7 @@ type request struct {
 	purpose     runlink.Purpose // set only for the client of a run
 	referral    referral        // likewise
 	link        uint64          // likewise; see linkOf
+	page        uint64          // likewise; see pageOf
 	isOwn       bool            // it is the gateway's fetch of a robots.txt, whose response no client sees
 
 	// robotsPass is set before the first attempt, if the site's rule obeys robots.txt.

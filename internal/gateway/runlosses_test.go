@@ -110,6 +110,34 @@ func TestRun_TellsOneBrokenLinkFromOtherLosses(t *testing.T) {
 	})
 }
 
+func TestRun_NotesTheLossesThatALaterTryHasMadeUpFor(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(`[{match: "*"}]`)
+		l.start(l.exits("a")...)
+		end := l.attach(new(runport.Port))
+		send := func(requests ...string) {
+			for _, request := range requests {
+				l.client().roundTrip(request)
+			}
+		}
+		page := plainRequest("GET", wwwHost, "/page?id=1")
+		upload := plainRequest("POST", wwwHost, "/api", "Content-Length: 0")
+
+		l.refuse(func(visit) bool { return true })
+		send(page, page, upload, plainRequest("GET", wwwHost, "/page?id=2"))
+		l.refuse(func(visit) bool { return false })
+		send(page, page, upload, plainRequest("GET", apiHost, "/page?id=2"))
+
+		hosts := end().Hosts
+		require.Equal(t, []runlink.Loss{
+			{Cause: runlink.LostToStatus, Count: 3, Recovered: 2},
+			{Purpose: runlink.ForUpload, Cause: runlink.LostToStatus, Count: 1},
+		}, hosts[wwwHost].Losses)
+		require.Empty(t, hosts[apiHost].Losses)
+	})
+}
+
 func TestPurposeOf_TakesCopiedHeadersForAPage(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct{ mode, destination string }{

@@ -57,11 +57,15 @@ type Loss struct {
 	ErrorStatus int `json:"errorStatus,omitempty"`
 
 	Count int64 `json:"count"`
+	// Recovered is the part of Count whose URL the command has got with a later request. In one message of a gateway, it
+	// can refer to the Count of an earlier one.
+	Recovered int64 `json:"recovered,omitempty"`
 }
 
-// Kind returns l without its count. It is equal for the losses that are counted together.
+// Kind returns l without its counts. It is equal for the losses that are counted together.
 func (l Loss) Kind() Loss {
 	l.Count = 0
+	l.Recovered = 0
 	return l
 }
 
@@ -147,6 +151,7 @@ func (h *Host) AddLoss(more Loss) {
 		return
 	}
 	h.Losses[i].Count += more.Count
+	h.Losses[i].Recovered += more.Recovered
 }
 
 // ExcuseWaits moves the requests that were given up while they waited from Losses to Unsent.

@@ -14,11 +14,14 @@ const (
 	fewLosses = 5
 )
 
+// AreManyLosses reports whether so many lost requests among all of a crawl are a reason to tell the owner.
+func AreManyLosses(lost, requests int64) bool { return lost > fewLosses && lost*lossShare >= requests }
+
 // DescribeLosses returns a text such as "8 of 90 requests were lost for want of an exit", or "" if they are too few to
 // tell the owner of. token may be "".
 func DescribeLosses(l v1.Losses, token string) string {
 	lost := l.InQueue + l.WithoutExit
-	if lost <= fewLosses || lost*lossShare < l.Requests {
+	if !AreManyLosses(lost, l.Requests) {
 		return ""
 	}
 	// A tunnel's first request counts when the tunnel opens, which may no longer be recent when its loss still is.

@@ -20,14 +20,18 @@ func (s *Summary) Concerns(isCrawl bool) (concerns []string) {
 	for _, c := range s.Direct {
 		concerns = append(concerns, fmt.Sprintf("%s has connected directly to %s", c.Program, c.Address))
 	}
-	if losses := status.DescribeLosses(s.hosts.results(), ""); losses != "" {
+	missing := s.hosts.withoutRecovered()
+	if losses := status.DescribeLosses(missing.results(), ""); losses != "" {
 		concerns = append(concerns, losses)
+	}
+	if outages := describeOutages(missing); outages != "" {
+		concerns = append(concerns, outages)
 	}
 	if lostHosts := describeLostHosts(s.hosts, s.withReferer); lostHosts != "" {
 		concerns = append(concerns, lostHosts)
 	}
 	switch {
-	case s.hasMostlyFailed():
+	case s.hasMostlyFailed(missing):
 		concerns = append(concerns, fmt.Sprintf("%d of %d requests have failed or were refused", s.Lost, s.Lost+s.Served))
 	case s.Served > 0, s.Total.Requests > 0, s.Incomplete, s.CommandExitCode == nil:
 	case !s.isEmpty():
@@ -41,12 +45,12 @@ func (s *Summary) Concerns(isCrawl bool) (concerns []string) {
 func (s *Summary) cutShort() string { return "the crawl was cut short by " + s.CutShortBy }
 
 // hasMostlyFailed leaves out what the owner has denied, such as the advertisements of pages, unless that was all.
-func (s *Summary) hasMostlyFailed() bool {
+func (s *Summary) hasMostlyFailed(missing hosts) bool {
 	if s.Served == 0 {
 		return s.Lost > 0
 	}
-	unwanted := s.hosts.lost(func(_ *runlink.Host, l runlink.Loss) bool {
-		return l.Rule == v1.RuleDeny || l.Rule == v1.RuleSites
+	wanted := missing.lost(func(_ *runlink.Host, l runlink.Loss) bool {
+		return l.Rule != v1.RuleDeny && l.Rule != v1.RuleSites
 	})
-	return s.Lost-unwanted.requests > s.Served
+	return wanted.requests > s.Served
 }

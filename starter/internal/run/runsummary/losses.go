@@ -3,6 +3,7 @@ package runsummary
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -54,6 +55,27 @@ func (all hosts) results() v1.Losses {
 	return sum
 }
 
+// withoutRecovered leaves out the lost requests whose page the command has got with a later try.
+func (all hosts) withoutRecovered() hosts {
+	missing := maps.Clone(all)
+	for name, host := range all {
+		if !slices.ContainsFunc(host.Losses, func(l runlink.Loss) bool { return l.Recovered > 0 }) {
+			continue
+		}
+		changed := *host
+		changed.Losses = nil
+		for _, loss := range host.Losses {
+			left := loss.Kind()
+			left.Count = loss.Count - loss.Recovered
+			if left.Count > 0 {
+				changed.Losses = append(changed.Losses, left)
+			}
+		}
+		missing[name] = &changed
+	}
+	return missing
+}
+
 func (all hosts) unsent() (requests int64) {
 	for _, host := range all {
 		requests += host.Unsent
@@ -65,7 +87,7 @@ func (all hosts) lost(matches lossFilter) (sum lost) {
 	counts := map[string]int64{}
 	for name, host := range all {
 		for _, loss := range host.Losses {
-			if matches(host, loss) {
+			if loss.Count > 0 && matches(host, loss) {
 				counts[name] += loss.Count
 				sum.requests += loss.Count
 			}
@@ -102,6 +124,9 @@ func (s *Summary) lossWarnings() (warnings []string) {
 	}
 	if l := s.hosts.lost(isUnreachedUpload); l.requests > 0 {
 		warnings = append(warnings, "the exits have not delivered "+l.of("upload", "to")+"; "+s.ownServiceFix(l))
+	}
+	if outages := describeOutages(s.hosts.withoutRecovered()); outages != "" {
+		warnings = append(warnings, outages+"; crawl those pages again, or let the client retry for longer")
 	}
 	return append(warnings, s.queueWarnings()...)
 }
