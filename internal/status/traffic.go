@@ -322,7 +322,8 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 		p.Cause = "The crawler gave up before the site had responded."
 		p.Next = "Give the crawler a longer timeout. "
 		if isSlowToAnswer(s) {
-			p.Next = "Send fewer requests at once, or give the crawler a longer timeout. " + capitalize(adviceForSlowSite) + ". "
+			p.Next = "Send fewer requests at once, or give the crawler a longer timeout. " +
+				capitalize(adviceForSlowSite) + ". "
 		}
 		p.Next += fmt.Sprintf(`"egressfleet requests --failed --site %s" shows how long each request waited.`, name)
 	default:

@@ -58,7 +58,7 @@ type Sample struct {
 	Outcome     Outcome
 	// Error says why the attempt has failed, for the summary of a run. A Table does not keep it.
 	Error string
-	// IsServerError marks a RateLimited attempt whose site has failed, and has not asked for anything. It too is for a run.
+	// IsServerError marks a RateLimited attempt whose site has failed, and has asked for nothing. A Table ignores it.
 	IsServerError bool
 	// Reported marks a failure of a request that has been counted as OK.
 	Reported bool

@@ -27,7 +27,9 @@ func (s *Summary) queueWarnings() (warnings []string) {
 			continue
 		}
 		requests := l.of("request", "to")
-		late := s.hosts.lost(func(host *runlink.Host, l runlink.Loss) bool { return l.LateAfter != "" && q.matches(host, l) })
+		late := s.hosts.lost(func(host *runlink.Host, l runlink.Loss) bool {
+			return l.LateAfter != "" && q.matches(host, l)
+		})
 		if late.requests > 0 {
 			requests += fmt.Sprintf(", including %d whose turn came too late for the site's answer", late.requests)
 		}
