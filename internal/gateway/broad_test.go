@@ -60,7 +60,6 @@ func TestDeadHost_FailsWithinOneTurnWithItsCause(t *testing.T) {
 					got.assertRefused(t, http.StatusBadGateway, want.text)
 					assert.NotContains(t, fmt.Sprint(got.header, got.body), "robots", header)
 					assert.LessOrEqual(t, took, time.Second, "one turn, for %s in %s", header, p)
-					assert.True(t, took == 0 || want.cause != proxyerr.UnknownName, "no server was reached")
 				}
 				traffic := end()
 				assert.EqualValues(t, 3, traffic.Sites["dead.invalid"].Requests, "the gateway's own are not counted")

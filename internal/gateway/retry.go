@@ -26,9 +26,12 @@ func stepAfter(a failedAttempt) nextStep {
 	return nextStep{triesAnotherExit: triesAnotherExit, refundsTurn: passesTurnOn || hasMissedSite(a.failure)}
 }
 
-// hasMissedSite reports whether nothing of a failed attempt has reached any server of the site.
+// hasMissedSite reports whether an attempt has failed at its exit, before that has tried to reach the site.
+//
+// A name that is not found keeps its turn, although the site has seen nothing. Name servers fail for a minute at a
+// time, and unpaced errors would use up a crawler's whole queue meanwhile.
 func hasMissedSite(failure *proxyerr.Error) bool {
-	if failure.Unreached == proxyerr.UnknownName || failure.Unreached == proxyerr.ForbiddenPort {
+	if failure.Unreached == proxyerr.ForbiddenPort {
 		return true
 	}
 	return failure.Fault == proxyerr.FaultUpstream && !failure.IsTimeout()

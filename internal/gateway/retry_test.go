@@ -9,7 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
-func TestStepAfter_RefundsOnlyTurnsThatCostTheSiteNothing(t *testing.T) {
+func TestStepAfter_RefundsOnlyTurnsThatFailAtTheExitOrPassOn(t *testing.T) {
 	t.Parallel()
 	var (
 		deadExit      = &proxyerr.Error{Fault: proxyerr.FaultUpstream, Status: http.StatusBadGateway}
@@ -33,7 +33,7 @@ func TestStepAfter_RefundsOnlyTurnsThatCostTheSiteNothing(t *testing.T) {
 		"an exit that times out":       {silentExit, retry, retry, fail, fail},
 		"a hang-up of exit or site":    {hungUp, retry, retry, fail, fail},
 		"a host that is down":          {deadHost, retryAndRefund, retry, fail, fail},
-		"a name that does not exist":   {unknownName, retryAndRefund, retryAndRefund, failAndRefund, failAndRefund},
+		"a name that does not exist":   {unknownName, retryAndRefund, retry, fail, fail},
 		"a port that the exit forbids": {forbiddenPort, retryAndRefund, retryAndRefund, failAndRefund, failAndRefund},
 	}
 	for name, row := range rows {
