@@ -1,6 +1,7 @@
 package pacing
 
 import (
+	"net/http"
 	"strings"
 	"time"
 
@@ -12,6 +13,10 @@ const (
 	MaxPause = 15 * time.Minute
 	// Without a Retry-After, a pause doubles from minBackoff to maxBackoff while the site keeps refusing.
 	minBackoff, maxBackoff = time.Second, 5 * time.Minute
+	// maxGatewayErrorBackoff replaces maxBackoff after a 502 or a 504. Those often come from the dead backend of one
+	// section, whose URLs a crawler requests together. Only a request beyond them shows that the rest of the site works.
+	// A 503 keeps doubling, because many sites send it for a limit or a block.
+	maxGatewayErrorBackoff = 8 * time.Second
 	// A rate-limit response continues a backoff if it follows the previous pause within that pause's length, or
 	// within minMemory.
 	minMemory = 10 * time.Second
@@ -131,6 +136,9 @@ func (p pause) after(r RateLimit) pause {
 // have already failed while the site served others. If each doubled the pause, each would soon cost maxBackoff.
 func (p pause) nextBackoff(r RateLimit) time.Duration {
 	doubled := min(max(2*p.backoff, minBackoff), maxBackoff)
+	if r.Status == http.StatusBadGateway || r.Status == http.StatusGatewayTimeout {
+		doubled = min(doubled, maxGatewayErrorBackoff)
+	}
 	hasFailedBefore := r.earlier.rateLimits > 0 && r.earlier.firstAt.Before(p.slowdown.series.began)
 	if r.MayBeError && hasFailedBefore {
 		return max(p.backoff, min(doubled, r.earlier.backoff()))
