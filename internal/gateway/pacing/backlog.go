@@ -211,6 +211,11 @@ func (b *backlog) addResponse(took time.Duration) {
 // makes room for the next at once, so they must not pass for quick responses or for the site's pace.
 func (b *backlog) addWaste(took time.Duration) {
 	b.withdrawTurn()
+	// The time counts all the same, as part of the previous turn. Otherwise the averages would stand still while every
+	// turn is wasted, and a queue that has just become overfull would never be known to be.
+	if turns := len(b.atTurns); turns > 1 {
+		b.atTurns[turns-1] = b.totals
+	}
 	if took >= b.reserve {
 		b.addResponse(took)
 	}
