@@ -41,6 +41,7 @@ func newPlainHandler(d *dispatcher, watch *banwatch.Watch, stopping *atomic.Bool
 		ModifyResponse: h.addProxyStatus,
 		ErrorHandler:   h.fail,
 		ResponseCut:    func(req *http.Request, err error) { d.recorder.countCut(requestOf(req), err) },
+		SinceHeld:      func(req *http.Request) time.Duration { return requestOf(req).ticket.SinceHeldForSite() },
 		Count: func(req *http.Request, sent, received int64) {
 			d.recorder.countBytes(requestOf(req), sent, received)
 		},

@@ -28,6 +28,9 @@ type Forwarder struct {
 	// IdleTimeout ends an exchange without progress in either direction, with an error that wraps
 	// os.ErrDeadlineExceeded. Zero is no limit.
 	IdleTimeout time.Duration
+	// SinceHeld, if set, returns how long ago Transport has last held a request back on purpose, or 0 while it does.
+	// IdleTimeout counts only from then. It is called concurrently.
+	SinceHeld func(*http.Request) time.Duration
 	// HalfCloseTimeout applies to upgraded connections, as in Tunnel.
 	HalfCloseTimeout time.Duration
 	// Count, if set, is called concurrently with increments of body bytes and upgraded traffic.
@@ -47,6 +50,9 @@ func (f *Forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer cancel(nil)
 	x := &exchange{Forwarder: f, w: w, r: r, control: http.NewResponseController(w)}
 	x.idle = newIdleTimer(func() { cancel(errIdle) })
+	if f.SinceHeld != nil {
+		x.idle.holder = x
+	}
 	x.upload.exchange = x
 	x.upload.complete.Store(r.ContentLength == 0)
 	x.interim.exchange = x
@@ -76,6 +82,8 @@ type exchange struct {
 
 	interrupted bool // by the idle timer or the request's context
 }
+
+func (x *exchange) sinceHeld() time.Duration { return x.SinceHeld(x.r) }
 
 // isHTTP2 reports whether the exchange is one stream of the client's connection, and not all of it.
 func (x *exchange) isHTTP2() bool { return x.r.ProtoAtLeast(2, 0) }

@@ -12,11 +12,16 @@ type idleTimer struct {
 	start  time.Time
 	last   atomic.Int64 // nanoseconds since start
 	expire func()
+	// holder, if set, is asked when the timeout seems to be over.
+	holder holder
 
 	mu      sync.Mutex
 	timeout time.Duration // 0 while stopped
 	timer   *time.Timer
 }
+
+// holder knows of a wait that is no idle time.
+type holder interface{ sinceHeld() time.Duration }
 
 // newIdleTimer returns a stopped timer.
 func newIdleTimer(expire func()) *idleTimer { return &idleTimer{start: time.Now(), expire: expire} }
@@ -40,9 +45,14 @@ func (t *idleTimer) limit(timeout time.Duration) {
 }
 
 func (t *idleTimer) check() {
+	idle := time.Since(t.start) - time.Duration(t.last.Load())
+	if t.holder != nil {
+		idle = min(idle, t.holder.sinceHeld())
+	}
+
 	t.mu.Lock()
 	running := t.timeout > 0
-	left := t.timeout - (time.Since(t.start) - time.Duration(t.last.Load()))
+	left := t.timeout - idle
 	if running && left > 0 {
 		t.timer.Reset(left)
 	}

@@ -39,8 +39,8 @@ type waitRecord struct {
 	robotsFailure atomic.Pointer[proxyerr.Error]
 
 	// heldSince is the time.Duration from clockStart to the start of a wait ForTurn or ForRest, and 0 outside one. held is
-	// the sum of those that have ended.
-	heldSince, held atomic.Int64
+	// the sum of those that have ended, and heldUntil the end of the latest, counted like heldSince.
+	heldSince, held, heldUntil atomic.Int64
 }
 
 func (w *waitRecord) begin(reason Reason) {
@@ -53,9 +53,14 @@ func (w *waitRecord) begin(reason Reason) {
 }
 
 func (w *waitRecord) end() {
-	since := w.heldSince.Swap(0)
-	if since != 0 {
-		w.held.Add(int64(time.Since(clockStart)) - since)
+	since := w.heldSince.Load()
+	if since == 0 {
+		return
+	}
+	now := int64(time.Since(clockStart))
+	w.heldUntil.Store(now) // first, or SinceHeldForSite could see neither this wait nor its end
+	if w.heldSince.CompareAndSwap(since, 0) {
+		w.held.Add(now - since)
 	}
 }
 
@@ -87,6 +92,19 @@ func (t *Ticket) EndWait() {
 
 // HeldForSite returns how long the request has waited for its site's limits and pauses, in the waits that have ended.
 func (t *Ticket) HeldForSite() time.Duration { return time.Duration(t.latestWait.held.Load()) }
+
+// SinceHeldForSite returns the time since the latest of those waits, or else since the request arrived. It is 0 during
+// one. It is safe for concurrent use.
+func (t *Ticket) SinceHeldForSite() time.Duration {
+	if t.latestWait.heldSince.Load() != 0 {
+		return 0
+	}
+	until := t.latestWait.heldUntil.Load()
+	if until == 0 {
+		return time.Since(t.created)
+	}
+	return time.Since(clockStart) - time.Duration(until)
+}
 
 // LastWait returns the wait that is under way, or else the latest one. It is safe for concurrent use.
 func (t *Ticket) LastWait() Wait {
