@@ -12,6 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitecert"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 	"github.com/egressfleet/egressfleet/internal/http1"
@@ -77,6 +78,9 @@ func (h *plainHandler) exchange(req *http.Request, body *requestBody, s *balance
 	rule := r.site.Rule
 	r.observe(x.sent, resp)
 	x.noteResponseTime(resp)
+	if r.path != robots.Path {
+		r.ticket.NotePage(x.sent, resp)
+	}
 	r.ticket.Answered()
 	h.recorder.countResponse(r, resp, time.Since(x.sent))
 	if len(rule.BanStatus) > 0 && rule.Serves(resp.StatusCode) {

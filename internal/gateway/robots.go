@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
@@ -42,8 +43,8 @@ func (d *dispatcher) checkRobotsTunnel(ctx context.Context, r *request) error {
 
 type robotsCheck func(context.Context) (robotsguard.Pass, error)
 
-// checkRobots repeats a check whose fetch has lost its exits. The fetch itself does not wait for one, because it would
-// hold up the clients that need the same file and have other exits.
+// checkRobots repeats a check whose fetch has lost its exits, or has met a long pause. The fetch itself waits for
+// neither, because it would hold up the other clients that need the same file.
 //
 // It leaves the ticket's wait open, because the check of a request that starts over is part of a longer one.
 func (d *dispatcher) checkRobots(ctx context.Context, r *request, check robotsCheck) error {
@@ -52,6 +53,11 @@ func (d *dispatcher) checkRobots(ctx context.Context, r *request, check robotsCh
 		r.ticket.BeginWait(admission.ForRobots)
 		r.robotsPass, err = check(ctx)
 		failure, isClassified := errors.AsType[*proxyerr.Error](err)
+		if isClassified && failure.Paused && d.isPausedFor(r) { // and not only a site that the file redirects to
+			if err = r.outwaitPause(ctx, failure); err == nil {
+				continue
+			}
+		}
 		if !isClassified || !failure.ExitsDown {
 			break
 		}
@@ -70,11 +76,20 @@ func (d *dispatcher) checkRobots(ctx context.Context, r *request, check robotsCh
 	return err
 }
 
+func (d *dispatcher) isPausedFor(r *request) bool {
+	fetcher := &robotsFetcher{dispatcher: d, waiting: r}
+	return fetcher.isPaused()
+}
+
+func (r *request) outwaitPause(ctx context.Context, refusal *proxyerr.Error) error {
+	defer r.addWait(time.Now())
+	return r.ticket.OutwaitPause(ctx, refusal)
+}
+
 // noteRobotsFailure records why r's check has failed. A pause holds back the fetch of the file like any other request.
 // The pause is then the reason of r's wait, as it would be if the gateway had the file.
 func (d *dispatcher) noteRobotsFailure(r *request, failure *proxyerr.Error) {
-	fetcher := &robotsFetcher{dispatcher: d, waiting: r}
-	hasLeftInPause := failure.Result == proxyerr.ResultCanceled && fetcher.isPaused()
+	hasLeftInPause := failure.Result == proxyerr.ResultCanceled && d.isPausedFor(r)
 	if failure.Paused || hasLeftInPause {
 		r.ticket.NoteRest()
 		return

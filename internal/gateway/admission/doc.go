@@ -31,6 +31,7 @@
 //	ForTurn       SiteWait, which an outage restarts       429, turnTimedOut
 //	              hopelessWait for a longer pause          429 with Retry-After
 //	              shortPause with FailOnPause              likewise
+//	              SiteWait after a pause that a run awaits 429, turnTimedOut
 //	              TunnelWait in an open tunnel             none; the tunnel is closed
 //	              none for the spacing in AwaitSend
 //	ForRest       what is left of the limit of ForTurn     as for ForTurn

@@ -68,11 +68,7 @@ func (t *Ticket) noteGiveUp(ctx context.Context, kind pacing.Kind) {
 	if overload == nil || t.request.Asset { // a browser has no setting for how many files it loads at once
 		return
 	}
-	workers := 0
-	if t.conn.Run != nil {
-		workers = t.conn.Run.Workers()
-	}
-	advice := adviceFor(overload, c.limits().SiteWait, workers)
+	advice := adviceFor(overload, c.limits().SiteWait, t.conn.Run.Workers())
 	if t.Obstacle() == ByResponseTime {
 		advice += "; " + siterule.AdviceForSlowSite(r.Site)
 	}

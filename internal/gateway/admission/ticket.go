@@ -69,6 +69,8 @@ type Ticket struct {
 	failOnPause bool
 	// hasRested is set once a pause has held the request back outside the queue for turns; see NoteRest.
 	hasRested bool
+	// isWorking is set between beginWork and endWork.
+	isWorking bool
 	// outlivesClient is set by NewOwnTicket.
 	outlivesClient bool
 }
@@ -103,6 +105,7 @@ func (t *Ticket) Release() {
 		t.turn.NoteResponseEnd(time.Now())
 	}
 	t.endTurn()
+	t.endWork()
 	c := t.controller
 	c.mu.Lock()
 	defer c.mu.Unlock()

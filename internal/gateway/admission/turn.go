@@ -17,7 +17,8 @@ const shortPause = time.Second
 // hopelessWait is how long a request waits for a pause that will outlast SiteWait.
 //
 // Its 429 must arrive well within the 30 seconds after which most clients give up, or they never learn of the pause.
-// But many ignore Retry-After. Answered at once, they would spin, and use up the retries of their whole queue.
+// But many ignore Retry-After. Answered at once, they would spin, and use up the retries of their whole queue. Under a
+// run, those are held instead; see longpause.go.
 const hopelessWait = 10 * time.Second
 
 // patience is how long a request waits for its site.
@@ -30,6 +31,7 @@ type patience struct {
 // Next ends the previous attempt, waits until another may go to the site, and returns its upstream.
 func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*balancer.Candidate, error) {
 	t.endTurn()
+	t.beginWork()
 	defer t.EndWait()
 	t.selection.Store(selection)
 	t.choosing.Store(true)
@@ -50,10 +52,12 @@ func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*bala
 		}
 		// After an outage, the requests that have waited need their full time to go at the site's rate.
 		if wait.deadline.IsZero() || waited {
-			now := time.Now()
-			wait = patience{deadline: now.Add(t.controller.limits().SiteWait), giveUpAt: now.Add(hopelessWait)}
+			wait = t.newPatience()
 		}
 		turn, err := t.awaitTurn(ctx, kind, wait)
+		if isExtended := t.extendForPause(&wait, err); isExtended {
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -78,7 +82,7 @@ func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*bala
 		} else if availability, _ := selection.Available(); availability == balancer.None {
 			err = nil // the last exit went during the wait, and a Pool may bring another
 		}
-		if err != nil {
+		if isExtended := t.extendForPause(&wait, err); err != nil && !isExtended {
 			return nil, err
 		}
 	}
@@ -163,7 +167,14 @@ func (t *Ticket) HasTurn() bool { return t.turn != nil }
 
 // Answered records that the site has responded to the attempt. Call Site.Observe first, or the next turn would
 // start before the pause that the response asks for.
-func (t *Ticket) Answered() { t.turn.Answer() }
+func (t *Ticket) Answered() {
+	t.turn.Answer()
+	// The client's next request can arrive before Release, and must not pass for a second worker. A tunnel's requests
+	// cannot be counted, so it is one for as long as it is open.
+	if !t.request.Tunnel {
+		t.endWork()
+	}
+}
 
 // ErrPausedMeanwhile means that an attempt must not send its request, and needs another turn.
 var ErrPausedMeanwhile = &proxyerr.Error{Fault: proxyerr.FaultNone, Details: "the site was paused during the attempt"}

@@ -1,0 +1,102 @@
+package admission
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+)
+
+// This file lets the request of a run wait for a pause that outlasts SiteWait. Package runport decides which do.
+
+// beginWork counts the request as one of its crawler's workers. A browser's assets are none: it loads dozens at once
+// for one page, and never repeats them.
+func (t *Ticket) beginWork() {
+	if t.conn.Run == nil || t.isWorking || t.outlivesClient || t.request.Asset {
+		return
+	}
+	t.isWorking = true
+	t.conn.Run.BeginWork()
+}
+
+func (t *Ticket) endWork() {
+	if t.isWorking {
+		t.isWorking = false
+		t.conn.Run.EndWork()
+	}
+}
+
+// NotePage records the site's response to a client's request for anything but robots.txt, which many sites serve even
+// to a crawler that they block. sent is when the request was.
+func (t *Ticket) NotePage(sent time.Time, resp *http.Response) {
+	run := t.conn.Run
+	if run == nil {
+		return
+	}
+	site := t.request.Site.Current()
+	retryAfter, _ := RateLimitOf(site.Rule, resp, time.Now())
+	switch {
+	case retryAfter > pacing.MaxPause:
+		run.NoteDismissed(site.Name)
+	case retryAfter > 0:
+		run.NoteRetryAfter(site.Name, retryAfter)
+	case site.Rule.Serves(resp.StatusCode):
+		run.NoteServed(site.Name, sent)
+	}
+}
+
+// mayBeHeld is false for a fetch of robots.txt, for which other clients may be waiting. Its client is held instead; see
+// OutwaitPause.
+func (t *Ticket) mayBeHeld() bool {
+	return t.conn.Run != nil && !t.request.FailOnPause && !t.outlivesClient
+}
+
+// newPatience returns that of a request which begins to wait for its turn.
+func (t *Ticket) newPatience() patience {
+	now := time.Now()
+	wait := patience{deadline: now.Add(t.controller.limits().SiteWait), giveUpAt: now.Add(hopelessWait)}
+	if !t.mayBeHeld() {
+		return wait
+	}
+	// A pause that ends just before the deadline would otherwise leave no time for the queue that has built up.
+	site := t.request.Site.Current()
+	if left := site.Paused(""); left > 0 && t.conn.Run.HoldsThroughPause(site.Name, left) {
+		wait.deadline = wait.deadline.Add(left)
+	}
+	return wait
+}
+
+// holdsInsteadOf reports whether err is the gateway's 429 for a pause that the request should wait for, and returns
+// what is left of that pause. Otherwise the client must get err.
+func (t *Ticket) holdsInsteadOf(err error) (left time.Duration, holds bool) {
+	refusal, ok := errors.AsType[*proxyerr.Error](err)
+	if !ok || !refusal.Paused || !t.mayBeHeld() {
+		return 0, false
+	}
+	site := t.request.Site.Current().Name
+	t.conn.Run.NoteRetryAfter(site, refusal.RetryAfter)
+	return refusal.RetryAfter, t.conn.Run.HoldsThroughPause(site, refusal.RetryAfter)
+}
+
+// extendForPause makes SiteWait begin again at the end of the pause, if the request is held through it.
+func (t *Ticket) extendForPause(wait *patience, err error) (isExtended bool) {
+	left, holds := t.holdsInsteadOf(err)
+	if holds {
+		wait.deadline = time.Now().Add(left + t.controller.limits().SiteWait)
+	}
+	return holds
+}
+
+// OutwaitPause is for a request whose robots.txt could not be fetched during a pause of its site. It returns refusal if
+// the request is not held. Otherwise it returns nil when the fetch is worth another try, or else the error of ctx.
+func (t *Ticket) OutwaitPause(ctx context.Context, refusal *proxyerr.Error) error {
+	unpaused := t.controller.pacer.NextUnpause()
+	left, holds := t.holdsInsteadOf(refusal)
+	if !holds {
+		return refusal
+	}
+	return t.awaitRest(ctx, left, patience{deadline: time.Now().Add(left)}, unpaused)
+}
