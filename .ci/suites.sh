@@ -39,9 +39,11 @@ suite sites 'crawl sites that limit and ban, with Scrapy and its middleware, and
 	needs='git curl scrapy conda-scrapy-python' \
 	apt='git curl python3-scrapy python3-pip python3-setuptools python3-wheel python3-venv'
 suite limits 'check deny, robots.txt, budgets and peers with nginx, Squid, HAProxy, curl and Scrapy' \
-	packages="$integration/limits ./internal/gateway/admission" flags='-v -parallel 3 -p 1' \
+	flags='-v -parallel 3' \
 	needs='nginx squid haproxy curl scrapy conda-scrapy-python' \
 	apt='nginx-light squid haproxy curl python3-scrapy'
+suite scoreboard 'simulate crawls of every kind of site through one gateway and through three' \
+	packages=./internal/gateway flags='-v -run ^TestScoreboard_' timeout=60m build=
 suite intercept 'crawl with eight real clients through a gateway that intercepts TLS' \
 	flags=-v \
 	needs='curl chromium certutil scrapy node npm' \

@@ -43,9 +43,8 @@ func (c *testConn) SetReadDeadline(time.Time) error {
 // fixture is a Controller alone, for orders of events that the tests of package gateway cannot arrange.
 type fixture struct {
 	*Controller
-	t     *testing.T
-	logs  output.Log
-	peers []*fixture // with this one; empty for a gateway on its own
+	t    *testing.T
+	logs output.Log
 }
 
 // simulate runs test with some rules of gateway.sites, and a simulated clock.

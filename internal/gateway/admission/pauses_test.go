@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 )
@@ -74,5 +75,15 @@ func TestRestorePauses_SkipsAnInvalidSite(t *testing.T) {
 		f.RestorePauses(saved)
 		assert.Len(t, f.Pauses(), 2)
 		assert.Contains(t, f.Pauses(), "news.invalid")
+	})
+}
+
+func TestSlowdowns_CompareWithTheCrawlDelayOfTheRefusedHost(t *testing.T) {
+	simulate(t, `[{match: "*", rate: 1, robots: obey, backoff: exit}]`, func(t *testing.T, f *fixture) {
+		delays := map[string]time.Duration{"www." + shop: 10 * time.Second}
+		f.opts.CrawlDelay = func(host string) time.Duration { return delays[host] }
+		f.pause("www." + shop)
+		require.Equal(t, 10*time.Second, f.Slowdowns()[shop][exitID].Usual)
+		require.Equal(t, pacing.Lifted{Exits: 1, SlowedExits: 1}, f.Site(shop, shop).Unpause())
 	})
 }

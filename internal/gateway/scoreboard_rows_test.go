@@ -1,158 +1,39 @@
-package admission
+package gateway
 
 import (
-	"cmp"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"net/http"
 	"slices"
-	"testing"
 	"time"
-
-	"github.com/stretchr/testify/assert"
 )
-
-// This file judges pacing from both sides. A rule that helps the crawl at one kind of site usually harms another kind,
-// so every row bounds what the crawl gets and what the site bears. To see the figures, run
-//
-//	go test -v -run Scoreboard ./internal/gateway/admission
-
-// score is the result of a crawl. As the bound of a row, served is the least, and every other field the most.
-type score struct {
-	// The crawler's side.
-	served   int     // pages within the hour, or all of them if the crawl has a number of pages
-	lost     int     // pages that were given up
-	excess   float64 // see crawl.excess; 0 unless the row has a usual spacing
-	recovery float64 // minutes from the end of the site's trouble until the crawl has its full rate again
-
-	// The site's side.
-	refused        int     // requests that it turned away or did not answer in time, counted as served is
-	visitorsFailed float64 // percent of its other visitors
-	visitorWait    float64 // their median, in seconds
-}
-
-func (s score) String() string {
-	text := fmt.Sprintf("%4d served, %3d lost, %4d refused", s.served, s.lost, s.refused)
-	if s.excess > 0 {
-		text += fmt.Sprintf(", %.2f times as long", s.excess)
-	}
-	if s.recovery > 0 {
-		text += fmt.Sprintf(", full rate after %.1f min", s.recovery)
-	}
-	if s.visitorsFailed > 0 {
-		text += fmt.Sprintf(", %.1f%% of visitors failed", s.visitorsFailed)
-	}
-	if s.visitorWait > 0 {
-		text += fmt.Sprintf(", visitors waited %.1f s", s.visitorWait)
-	}
-	return text
-}
-
-type row struct {
-	name  string
-	site  siteKind
-	crawl crawl
-	bound score
-
-	usual time.Duration // the spacing without a slowdown, for score.excess
-	seeds uint64        // 0 is 11
-}
 
 var (
-	script     = crawl{}
-	scrapy     = crawl{workers: 8, siteWait: 2 * time.Minute, timeout: 3 * time.Minute}
-	middleware = crawl{workers: 8, siteWait: 2 * time.Minute, timeout: 3 * time.Minute, inTunnel: true}
-	swarm      = crawl{workers: 64, siteWait: 2 * time.Minute, timeout: 3 * time.Minute}
+	script     = crawl{workers: 1, tries: 3, timeout: 3 * time.Minute}
+	scrapy     = crawl{workers: 8, tries: 3, timeout: 3 * time.Minute}
+	middleware = crawl{workers: 8, tries: 3, timeout: 3 * time.Minute, reports: true}
+	swarm      = crawl{workers: 64, tries: 3, timeout: 3 * time.Minute}
+	// wget repeats no request that has got a status.
+	wget = crawl{workers: 1, tries: 1, timeout: 15 * time.Minute}
 )
 
-const rateOnly = `[{match: "*", rate: 1}]`
+// threads is a script that tries each page once.
+func threads(workers int, timeout time.Duration) crawl {
+	return crawl{workers: workers, tries: 1, timeout: timeout}
+}
 
-func (c crawl) under(rules string) crawl {
-	c.rules = rules
+func (c crawl) with(workers int) crawl {
+	c.workers = workers
 	return c
 }
 
-func TestScoreboard(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: simulates long crawls")
-	}
-	t.Parallel()
-	for _, r := range slices.Concat(rowsOfErrors(), rowsOfCosts(), rowsOfLimits(), rowsOfCrowds(), rowsOfSlowSites()) {
-		t.Run(r.name, func(t *testing.T) {
-			t.Parallel()
-			got := r.medianScore(t, 1)
-			t.Logf("%-62s %s", r.name, got)
-			assert.GreaterOrEqual(t, got.served, r.bound.served, "pages served")
-			assert.LessOrEqual(t, got.lost, r.bound.lost, "pages lost")
-			assert.LessOrEqual(t, got.excess, r.bound.excess, "the crawl's time")
-			assert.LessOrEqual(t, got.recovery, r.bound.recovery, "minutes until the full rate")
-			assert.LessOrEqual(t, got.refused, r.bound.refused, "requests turned away")
-			assert.LessOrEqual(t, got.visitorsFailed, r.bound.visitorsFailed, "percent of visitors that failed")
-			assert.LessOrEqual(t, got.visitorWait, r.bound.visitorWait, "seconds that visitors waited")
-		})
-	}
+const rateOnly = `[{match: "*", rate: 1}]`
+
+func allRows() []row {
+	return slices.Concat(rowsOfErrors(), rowsOfCosts(), rowsOfLimits(), rowsOfCrowds(), rowsOfSlowSites(),
+		rowsOfPauses(), rowsOfBlocks(), rowsOfBroadCrawls(), rowsOfFaults())
 }
 
-// medianScore returns the median of each figure over the row's seeds, for a number of gateways.
-func (r row) medianScore(t *testing.T, gateways int) score {
-	var scores []score
-	for seed := range cmp.Or(r.seeds, 11) {
-		source := rand.NewPCG(seed, 0)
-		simulateGateways(t, cmp.Or(r.crawl.rules, ruleOfInit), gateways, func(all []*fixture) {
-			scores = append(scores, r.play(all, rand.New(source)))
-		})
-		if ignoresSeed := *source == *rand.NewPCG(seed, 0); ignoresSeed {
-			break
-		}
-	}
-	return score{
-		served:         medianOf(scores, func(s score) int { return s.served }),
-		lost:           medianOf(scores, func(s score) int { return s.lost }),
-		excess:         medianOf(scores, func(s score) float64 { return s.excess }),
-		recovery:       medianOf(scores, func(s score) float64 { return s.recovery }),
-		refused:        medianOf(scores, func(s score) int { return s.refused }),
-		visitorsFailed: medianOf(scores, func(s score) float64 { return s.visitorsFailed }),
-		visitorWait:    medianOf(scores, func(s score) float64 { return s.visitorWait }),
-	}
-}
-
-func medianOf[T any, F cmp.Ordered](items []T, figure func(T) F) F {
-	var figures []F
-	for _, item := range items {
-		figures = append(figures, figure(item))
-	}
-	slices.Sort(figures)
-	return figures[len(figures)/2]
-}
-
-func (r row) play(gateways []*fixture, random *rand.Rand) (s score) {
-	start := time.Now()
-	site := r.site(random)
-	done := r.crawl.finish(gateways, site)
-
-	counted := done.log
-	if r.crawl.pages == 0 {
-		counted = slices.DeleteFunc(slices.Clone(counted), func(v visit) bool { return !v.at.Before(done.end) })
-	}
-	s.refused = countRefused(counted)
-	s.served = len(counted) - s.refused
-	s.lost = done.begun - (len(done.log) - countRefused(done.log))
-
-	if r.usual > 0 {
-		s.excess = r.crawl.excess(gateways[0].t, done.log, r.usual)
-	}
-	if site.healthyAfter > 0 {
-		s.recovery = fullRateAt(done.log).Sub(start.Add(site.healthyAfter)).Minutes()
-	}
-	if v := site.visitors; v != nil {
-		s.visitorsFailed = 100 * float64(v.failed) / float64(len(v.waits))
-		s.visitorWait = medianOf(v.waits, time.Duration.Seconds)
-	}
-	return s
-}
-
-// newRow returns a row that is judged by the first hour of a crawl.
 func newRow(name string, site siteKind, c crawl, bound score) row {
 	return row{name: name, site: site, crawl: c, bound: bound}
 }
@@ -181,7 +62,9 @@ func rowsOfErrors() []row {
 		newRow("502 for 45 seconds, reported", restart, middleware, score{served: 3390, recovery: 1, refused: 7}),
 	}
 	// The time to recover varies widely with the last few errors, so it needs many seeds.
-	for name, c := range map[string]crawl{"one worker": {}, "16 workers": {workers: 16}, "reported": {inTunnel: true}} {
+	for name, c := range map[string]crawl{
+		"one worker": script, "16 workers": scrapy.with(16), "reported": middleware.with(1),
+	} {
 		c.pages = 600
 		rows = append(rows, row{
 			name: "600 pages, 40% for 3 minutes, " + name, site: spell, crawl: c, seeds: 101,
@@ -201,19 +84,21 @@ func rowsOfCosts() (rows []row) {
 	// A report has no URL, so each try of a broken page counts.
 	reportedPageLimits := []float64{2, 3, 4, 4}
 	rule := func(fields string) string { return `[{match: "*", pauseStatus: [503], ` + fields + `}]` }
+	delayed := script.under(rule("robots: obey"))
+	delayed.crawlDelay = 10 * time.Second
 
 	for name, client := range map[string]struct {
 		crawl
 		usual  time.Duration
 		limits []float64
 	}{
-		"one worker":  {crawl{}, time.Second, slowLimits},
-		"16 workers":  {crawl{workers: 16}, time.Second, slowLimits},
-		"exit":        {crawl{rules: rule("rate: 1, backoff: exit")}, time.Second, slowLimits},
-		"Crawl-delay": {crawl{rules: rule("robots: obey"), crawlDelay: 10 * time.Second}, 10 * time.Second, slowLimits},
-		"10 a second": {crawl{rules: rule("rate: 10")}, time.Second / 10, fastLimits},
-		"no rate":     {crawl{rules: rule("backoff: site")}, responseTime, fastLimits},
-		"reported":    {crawl{inTunnel: true}, time.Second, slowLimits},
+		"one worker":  {script, time.Second, slowLimits},
+		"16 workers":  {scrapy.with(16), time.Second, slowLimits},
+		"exit":        {script.under(rule("rate: 1, backoff: exit")), time.Second, slowLimits},
+		"Crawl-delay": {delayed, 10 * time.Second, slowLimits},
+		"10 a second": {script.under(rule("rate: 10")), time.Second / 10, fastLimits},
+		"no rate":     {script.under(rule("backoff: site")), quickAnswer + turnaround, fastLimits},
+		"reported":    {middleware.with(1), time.Second, slowLimits},
 	} {
 		client.pages = pages
 		for i, share := range shares {
@@ -225,14 +110,14 @@ func rowsOfCosts() (rows []row) {
 				})
 			}
 			failing := int(1.25 * share * pages) // with room for the seeds' luck
-			failingThrice := int(2 * math.Pow(share, maxTries) * pages)
+			failingThrice := int(2 * math.Pow(share, float64(client.tries)) * pages)
 			withRetries := int(float64(failing) / (1 - share))
 			add("by chance", flaky(share), score{lost: failingThrice, excess: client.limits[i], refused: withRetries})
 			excess := client.limits[i]
-			if client.inTunnel {
+			if client.reports {
 				excess = reportedPageLimits[i]
 			}
-			add("broken", broken(share), score{lost: failing, excess: excess, refused: maxTries * failing})
+			add("broken", broken(share), score{lost: failing, excess: excess, refused: client.tries * failing})
 		}
 	}
 	return rows
@@ -282,7 +167,7 @@ func rowsOfSlowSites() []row {
 	twoWorkers := small(2, 3*time.Second, 10*time.Second)
 	patientServer := small(2, 3*time.Second, time.Hour)
 	slowAPI := large(1, 8*time.Second)
-	hasty := crawl{workers: 8, timeout: 5 * time.Second}
+	hasty := crawl{workers: 8, tries: 3, timeout: 5 * time.Second}
 	delayed := scrapy.under(`[{match: "*", rate: 1, robots: obey}]`)
 	delayed.crawlDelay = 10 * time.Second
 	byExit := scrapy.under(`[{match: "*", rate: 1, backoff: exit, pauseStatus: [504]}]`)
@@ -297,8 +182,11 @@ func rowsOfSlowSites() []row {
 		newRow("2 workers at 3 s, reported", twoWorkers, middleware,
 			score{served: 1650, refused: 188, visitorsFailed: 11, visitorWait: 4}),
 		newRow("2 workers at 3 s and no 504, Scrapy", patientServer, scrapy, score{served: 2080, visitorWait: 4.5}),
-		newRow("2 workers at 3 s and no 504, timeout of 5 s", patientServer, hasty,
-			score{served: 2010, refused: 102, visitorWait: 4.5}),
+		{
+			name: "2 workers at 3 s and no 504, timeout of 5 s", site: patientServer, crawl: hasty,
+			bound: score{served: 1750, lost: 2300, refused: 270, visitorWait: 4.5},
+			seeds: 3, // each timeout costs a handshake
+		},
 		newRow("1 worker at 2 s, Scrapy", small(1, 2*time.Second, 10*time.Second), scrapy,
 			score{served: 1470, refused: 109, visitorsFailed: 13, visitorWait: 6.5}),
 		newRow("1 worker at 1.5 s, Scrapy", small(1, 1500*time.Millisecond, 10*time.Second), scrapy,
@@ -319,5 +207,113 @@ func rowsOfSlowSites() []row {
 		newRow("stalled for 1 minute, Scrapy", stalled(time.Minute, 2*time.Minute), scrapy, score{served: 3400, recovery: 1}),
 		newRow("stalled for 5 minutes, Scrapy", stalled(time.Minute, 6*time.Minute), scrapy,
 			score{served: 3150, recovery: 1, refused: 9}),
+	}
+}
+
+// rowsOfPauses has sites that work again after some minutes. A second refusal is a request that the site has got after
+// its pause, just as the client's timeout ran out.
+func rowsOfPauses() []row {
+	five := asksToWait(5 * time.Minute)
+	fifteen := asksToWait(15 * time.Minute)
+	down := flakyBetween(1, 20*time.Second, 320*time.Second)
+
+	chain := scrapy.of(48)
+	chain.links = 1
+	byExit := scrapy.of(48).under(`[{match: "*", rate: 1, backoff: exit}]`)
+	obedient := crawl{workers: 4, tries: 4, timeout: 30 * time.Second, obeysRetryAfter: true, pages: 48}
+	outsideRun := wget.of(48)
+	outsideRun.outsideRun = true
+	return []row{
+		newRow("Retry-After: 100, Scrapy", asksToWait(100*time.Second), scrapy.of(48), score{served: 48, refused: 1}),
+		newRow("Retry-After: 300, Scrapy", five, scrapy.of(48), score{served: 48, refused: 1, told: 7, minutes: 6}),
+		newRow("Retry-After: 300, Scrapy, one link a page", five, chain, score{served: 48, refused: 1}),
+		newRow("Retry-After: 300, Scrapy, backoff exit", five, byExit, score{served: 48, refused: 1}),
+		newRow("Retry-After: 300, wget", five, wget.of(48), score{served: 47, lost: 1, refused: 1}),
+		newRow("Retry-After: 300, loop with a timeout of 30 s", five, threads(1, 30*time.Second).of(48),
+			score{served: 37, lost: 11, refused: 2, told: 1}),
+		newRow("Retry-After: 300, 4 threads that obey it", five, obedient, score{served: 48, refused: 1, told: 3}),
+		newRow("Retry-After: 300, wget outside a run", five, outsideRun, score{served: 29, lost: 19, refused: 1}),
+		newRow("Retry-After: 900, Scrapy", fifteen, scrapy.of(48), score{served: 48, refused: 2, told: 7, minutes: 16}),
+		newRow("Retry-After: 900, loop", fifteen, threads(1, 0).of(48), score{served: 47, lost: 1, refused: 1}),
+		newRow("503 for 5 minutes, Scrapy", down, scrapy.of(100), score{served: 100, refused: 10}),
+		newRow("503 for 5 minutes, wget", down, wget.of(100), score{served: 89, lost: 11, refused: 10, told: 2}),
+	}
+}
+
+// rowsOfBlocks has sites for which waiting is in vain, and a loop without a timeout. A gateway that held no request
+// would take the minutes of the first three rows, and 35, 48 and 51 for the next three. Holding may add 20.
+func rowsOfBlocks() []row {
+	loop := threads(1, 0)
+	return []row{
+		newRow("blocks at once, and asks for 15 minutes", blocks(0).withRetryAfter(900), loop.of(6),
+			score{refused: 1, minutes: 0.9}),
+		newRow("blocks at once", blocks(0), loop.of(50), score{refused: 11, minutes: 14.6}),
+		newRow("blocks, and asks for an hour", blocks(10).withRetryAfter(3600), loop.of(50),
+			score{served: 10, refused: 1, minutes: 6.8}),
+		newRow("blocks, and asks for 15 minutes", blocks(10).withRetryAfter(900), loop.of(200),
+			score{served: 10, refused: 4, minutes: 35 + 20}),
+		newRow("blocks, and asks for 5 minutes", blocks(10).withRetryAfter(300), loop.of(200),
+			score{served: 10, refused: 13, minutes: 48 + 20}),
+		newRow("blocks", blocks(10), loop.of(200), score{served: 10, refused: 21, minutes: 51 + 20}),
+		newRow("blocks with 502", blocks(10).withStatus(http.StatusBadGateway), loop.of(200),
+			score{served: 10, refused: 190, minutes: 26}),
+	}
+}
+
+// rowsOfBroadCrawls has a loop without a timeout over 100 sites of 20 pages, of which ten block it halfway.
+func rowsOfBroadCrawls() []row {
+	sites := oneInTenBlocks(20)
+	loop := threads(1, 0).of(2000)
+	loop.pagesPerSite = 20
+	outsideRun := loop
+	outsideRun.outsideRun = true
+	return []row{
+		newRow("10 of 100 sites block, and ask for 15 minutes", sites.withRetryAfter(900), loop,
+			score{served: 1900, refused: 20, minutes: 200}),
+		newRow("10 of 100 sites block, and ask for 15 minutes, outside a run", sites.withRetryAfter(900), outsideRun,
+			score{served: 1900, refused: 10, minutes: 47}),
+		newRow("10 of 100 sites block, and ask for an hour", sites.withRetryAfter(3600), loop,
+			score{served: 1900, refused: 10, minutes: 47}),
+		newRow("10 of 100 sites block", sites, loop, score{served: 1900, refused: 90, minutes: 75}),
+	}
+}
+
+// rowsOfFaults has sites that fail in one section or for a while, or are too slow for the crawler's timeout.
+func rowsOfFaults() []row {
+	section := brokenSection(100, 20)
+	section502 := section.withStatus(http.StatusBadGateway)
+	down502 := flakyBetween(1, time.Minute, 16*time.Minute).withStatus(http.StatusBadGateway)
+	nameless := namelessBetween(30*time.Second, 90*time.Second)
+
+	loop := threads(1, time.Minute)
+	linked := scrapy.of(200)
+	linked.links = 5
+	// Without any pause, the 280 tries of that crawl take 4.7 minutes.
+	const sectionMinutes = 2.5 * 4.7
+	overfull := func(name string, took time.Duration, c crawl, bound score) row {
+		return row{name: name, site: large(1, took), crawl: c.of(200), bound: bound, warns: true}
+	}
+	return []row{
+		newRow("20 in a row with 502, Scrapy", section502, scrapy.of(240),
+			score{served: 220, refused: 60, minutes: sectionMinutes}),
+		newRow("20 in a row with 502, loop", section502, loop.of(240), score{served: 220, refused: 20}),
+		newRow("20 in a row with 502, 8 threads", section502, loop.with(8).of(240), score{served: 220, refused: 20}),
+		newRow("20 in a row with 504, Scrapy", section.withStatus(http.StatusGatewayTimeout), scrapy.of(240),
+			score{served: 220, refused: 60, minutes: sectionMinutes}),
+		newRow("20 in a row with 503, Scrapy", section, scrapy.of(240),
+			score{served: 217, lost: 3, refused: 60, minutes: 25}),
+		newRow("20 in a row with 503, loop", section, loop.of(240), score{served: 217, lost: 3, refused: 20}),
+		newRow("502 for 15 minutes, Scrapy", down502, scrapy.of(1000), score{served: 1000, refused: 120, recovery: 1}),
+		newRow("502 for 15 minutes, loop", down502, loop.of(1000), score{served: 880, lost: 120, refused: 120}),
+		newRow("no name for a minute, Scrapy", nameless, linked, score{served: 200}),
+		newRow("no name for a minute, loop", nameless, loop.of(200), score{served: 140, lost: 60}),
+		overfull("always 7.9 s, 20 threads, timeout of 60 s", 7900*time.Millisecond, threads(20, time.Minute),
+			score{served: 140, lost: 60, refused: 6}),
+		overfull("always 8 s, 20 threads, timeout of 60 s", 8*time.Second, threads(20, time.Minute),
+			score{served: 140, lost: 60, refused: 6}),
+		overfull("always 8 s, 10 threads, timeout of 30 s", 8*time.Second, threads(10, 30*time.Second),
+			score{served: 130, lost: 70, refused: 6}),
+		overfull("always 10 s, 10 threads, timeout of 30 s", 10*time.Second, threads(10, 30*time.Second),
+			score{served: 105, lost: 95, refused: 6}),
 	}
 }

@@ -1,4 +1,4 @@
-package admission
+package gateway
 
 import (
 	"cmp"
@@ -11,13 +11,17 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 )
 
-const responseTime = 50 * time.Millisecond
+const quickAnswer = 50 * time.Millisecond
 
-// server is a simulated site. The zero value serves every request in responseTime.
+// server is a simulated site. The zero value serves every request in quickAnswer.
 type server struct {
 	refuses    func(page int) bool
 	status     int // of a refusal; 0 is 503
 	retryAfter int // in seconds; 0 sends none
+	// isBroken, if set, tells the pages that no crawler could have.
+	isBroken func(page int) bool
+	// lacksName, if set, tells whether the site's name fails to resolve now.
+	lacksName func() bool
 
 	takes   func() time.Duration // for a request that arrives now
 	timeout time.Duration        // after which its web server answers 504; 0 is never
@@ -26,25 +30,25 @@ type server struct {
 	healthyAfter time.Duration // set if its trouble ends during the crawl
 }
 
-// answer returns the response to a request that arrives now, and how long that takes.
-func (s server) answer(page int) (_ *http.Response, took time.Duration) {
-	resp := &http.Response{StatusCode: http.StatusOK, Header: http.Header{}}
+// answer returns the status for a request that arrives now, and how long that takes.
+func (s server) answer(page int, header http.Header) (status int, took time.Duration) {
+	if s.lacksName != nil { // an open connection would hide the fault
+		header.Set("Connection", "close")
+	}
 	if s.refuses != nil && s.refuses(page) {
-		resp.StatusCode = cmp.Or(s.status, http.StatusServiceUnavailable)
 		if s.retryAfter > 0 {
-			resp.Header.Set("Retry-After", strconv.Itoa(s.retryAfter))
+			header.Set("Retry-After", strconv.Itoa(s.retryAfter))
 		}
-		return resp, responseTime
+		return cmp.Or(s.status, http.StatusServiceUnavailable), quickAnswer
 	}
 	if s.takes == nil {
-		return resp, responseTime
+		return http.StatusOK, quickAnswer
 	}
 	took = s.takes()
 	if s.timeout > 0 && took > s.timeout {
-		resp.StatusCode = http.StatusGatewayTimeout
-		return resp, s.timeout
+		return http.StatusGatewayTimeout, s.timeout
 	}
-	return resp, took
+	return http.StatusOK, took
 }
 
 // visitors are a site's other clients, who arrive at random. They have no goroutine: before each of the crawler's
@@ -149,7 +153,55 @@ func (kind siteKind) withRetryAfter(seconds int) siteKind {
 }
 
 func broken(share float64) siteKind {
-	return func(random *rand.Rand) server { return server{refuses: brokenPages(share, random)} }
+	return func(random *rand.Rand) server {
+		isBroken := brokenPages(share, random)
+		return server{refuses: isBroken, isBroken: isBroken}
+	}
+}
+
+// brokenSection always fails some adjacent pages.
+func brokenSection(first, count int) siteKind {
+	return func(*rand.Rand) server {
+		isBroken := func(page int) bool { return page >= first && page < first+count }
+		return server{refuses: isBroken, isBroken: isBroken}
+	}
+}
+
+// asksToWait answers its fourth request with 429 and a Retry-After, and also any other before that time is over.
+func asksToWait(wait time.Duration) siteKind {
+	return func(*rand.Rand) server {
+		var requests int
+		var end time.Time
+		refuses := func(int) bool {
+			requests++
+			if requests == 4 {
+				end = time.Now().Add(wait)
+			}
+			return time.Now().Before(end)
+		}
+		return server{refuses: refuses, status: http.StatusTooManyRequests, retryAfter: int(wait.Seconds())}
+	}
+}
+
+// blocks answers 429 for good, from a page on.
+func blocks(first int) siteKind {
+	return func(*rand.Rand) server {
+		isBlocked := func(page int) bool { return page >= first }
+		return server{refuses: isBlocked, isBroken: isBlocked, status: http.StatusTooManyRequests}
+	}
+}
+
+// oneInTenBlocks is many sites of so many pages each. Every tenth blocks the crawl after half of its pages.
+func oneInTenBlocks(pagesPerSite int) siteKind {
+	return func(*rand.Rand) server {
+		isBlocked := func(page int) bool { return page/pagesPerSite%10 == 5 && page%pagesPerSite >= pagesPerSite/2 }
+		return server{refuses: isBlocked, isBroken: isBlocked, status: http.StatusTooManyRequests}
+	}
+}
+
+// namelessBetween has a name that does not resolve for a part of the crawl.
+func namelessBetween(from, to time.Duration) siteKind {
+	return func(*rand.Rand) server { return server{lacksName: between(from, to)} }
 }
 
 func flaky(share float64) siteKind {
@@ -200,7 +252,7 @@ func crowded(load float64) siteKind {
 		}
 		return server{visitors: others, refuses: func(int) bool {
 			// With an exact rate, the crawler would take each place in the very moment that it became free.
-			arrival := time.Now().Add(time.Duration(random.Int64N(int64(responseTime))))
+			arrival := time.Now().Add(time.Duration(random.Int64N(int64(quickAnswer))))
 			others.serveUntil(arrival)
 			return refuses(arrival)
 		}}
@@ -236,7 +288,7 @@ func large(share float64, long time.Duration) siteKind {
 			if happens(share, random) {
 				return long
 			}
-			return responseTime
+			return quickAnswer
 		}}
 	}
 }
@@ -248,9 +300,9 @@ func stalled(from, to time.Duration) siteKind {
 		end := time.Now().Add(to)
 		return server{healthyAfter: to, takes: func() time.Duration {
 			if isStalled() {
-				return time.Until(end) + responseTime
+				return time.Until(end) + quickAnswer
 			}
-			return responseTime
+			return quickAnswer
 		}}
 	}
 }

@@ -1,0 +1,179 @@
+package gateway
+
+import (
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/robots"
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
+	"github.com/egressfleet/egressfleet/internal/runlink"
+)
+
+// The scoreboard has whole crawls through long pauses. These tests combine one with the gateway's other parts.
+
+// pauseLab is a run at a site that answers /busy?N with Retry-After: N.
+type pauseLab struct {
+	*robotsLab
+	port   *runport.Port
+	client crawler
+	pages  atomic.Int32 // that the site has been asked for
+}
+
+func simulatePause(t *testing.T, test func(*testing.T, *pauseLab)) {
+	simulateRobots(t, func(t *testing.T, inner *robotsLab) {
+		l := &pauseLab{robotsLab: inner}
+		l.useSites(rulesOfInit)
+		l.opts.Limits.SiteWait = 2 * time.Minute
+		l.handler = func(w http.ResponseWriter, req *http.Request) {
+			if req.URL.Path != robots.Path {
+				l.pages.Add(1)
+			}
+			if req.URL.Path == "/busy" {
+				w.Header().Set("Retry-After", req.URL.RawQuery)
+				w.WriteHeader(http.StatusTooManyRequests)
+			}
+		}
+		l.start(l.exits("a")...)
+		l.startRun()
+		test(t, l)
+	})
+}
+
+func (l *pauseLab) startRun() {
+	l.port = &runport.Port{Issuer: l.opts.CA}
+	l.attach(l.port)
+	l.client = l.crawler(noLogin)
+}
+
+// beginPause has the site serve a page, and then ask for ten minutes.
+func (l *pauseLab) beginPause() {
+	require.Equal(l.t, http.StatusOK, l.client.get("/").status)
+	require.Equal(l.t, http.StatusTooManyRequests, l.client.get("/busy?600").status)
+}
+
+// statusLater requests a URL in the background.
+func (l *pauseLab) statusLater(address string) <-chan int {
+	req, err := http.NewRequestWithContext(l.t.Context(), http.MethodGet, address, nil)
+	require.NoError(l.t, err)
+	status := make(chan int, 1)
+	client := l.client
+	go func() {
+		defer close(status)
+		if resp, err := client.Do(req); err == nil {
+			_ = resp.Body.Close()
+			status <- resp.StatusCode
+		}
+	}()
+	return status
+}
+
+func TestLongPause_HoldsARequestThatAlsoNeedsRobots(t *testing.T) {
+	t.Parallel()
+	simulatePause(t, func(t *testing.T, l *pauseLab) {
+		l.beginPause()
+		status := l.statusLater("https://news." + site + "/")
+		advance(599 * time.Second)
+		require.Empty(t, status)
+		require.Equal(t, http.StatusOK, <-status)
+	})
+}
+
+func TestLongPause_HoldsNoRunThatTheSiteHasNotServed(t *testing.T) {
+	t.Parallel()
+	simulatePause(t, func(t *testing.T, l *pauseLab) {
+		l.beginPause()
+		l.startRun()
+		for range 3 {
+			l.client.get("/").assertRefused(t, http.StatusTooManyRequests, "paused")
+		}
+	})
+}
+
+func TestLongPause_DoesNotTakeRobotsForAPage(t *testing.T) {
+	t.Parallel()
+	simulatePause(t, func(t *testing.T, l *pauseLab) {
+		require.Equal(t, http.StatusOK, l.client.get(robots.Path).status)
+		l.client.get("/busy?600")
+		for range 3 {
+			l.client.get("/").assertRefused(t, http.StatusTooManyRequests, "paused")
+		}
+	})
+}
+
+func TestLongPause_HoldsNoClientThatAsksToFail(t *testing.T) {
+	t.Parallel()
+	simulatePause(t, func(t *testing.T, l *pauseLab) {
+		l.beginPause()
+		for range 3 {
+			got := l.get("/", "Proxy-Connection: fail-on-pause\r\n")
+			got.assertRefused(t, http.StatusTooManyRequests, "paused")
+		}
+	})
+}
+
+func TestLongPause_EndsWithAnUnpause(t *testing.T) {
+	t.Parallel()
+	for _, host := range []string{site, "news." + site} {
+		simulatePause(t, func(t *testing.T, l *pauseLab) {
+			l.beginPause()
+			status := l.statusLater("https://" + host + "/")
+			advance(time.Minute)
+			require.Empty(t, status)
+			l.admission.Site(site, site).Unpause()
+			advance(5 * time.Second)
+			require.Len(t, status, 1)
+			require.Equal(t, http.StatusOK, <-status)
+		})
+	}
+}
+
+func TestLongPause_EndsWithAWindDown(t *testing.T) {
+	t.Parallel()
+	for _, host := range []string{site, "news." + site} {
+		simulatePause(t, func(t *testing.T, l *pauseLab) {
+			l.beginPause()
+			status := l.statusLater("https://" + host + "/")
+			advance(time.Minute)
+			l.port.WindDown(runlink.WindDown{Until: time.Now().Add(time.Minute)})
+			advance(runport.MaxWaitInWindDown + time.Second)
+			require.Len(t, status, 1)
+			require.Equal(t, http.StatusServiceUnavailable, <-status)
+		})
+	}
+}
+
+func TestLongPause_KeepsHoldingThroughAnEditButNotThroughADeny(t *testing.T) {
+	t.Parallel()
+	simulatePause(t, func(t *testing.T, l *pauseLab) {
+		l.beginPause()
+		status := l.statusLater("https://" + site + "/")
+		advance(3 * time.Minute)
+		l.useSites(`[{match: "*", rate: 2}]`)
+		l.Reconfigure(l.opts.Settings)
+		advance(3 * time.Minute)
+		require.Empty(t, status)
+
+		l.useSites(`[{match: "*", deny: true}]`)
+		l.Reconfigure(l.opts.Settings)
+		require.Equal(t, http.StatusForbidden, <-status)
+		require.EqualValues(t, 2, l.pages.Load())
+	})
+}
+
+func TestIdleTimeout_CountsFromTheEndOfAHold(t *testing.T) {
+	t.Parallel()
+	simulatePause(t, func(t *testing.T, l *pauseLab) {
+		l.beginPause()
+		l.handler = func(_ http.ResponseWriter, req *http.Request) { <-req.Context().Done() }
+		status := l.statusLater("https://" + site + "/")
+		advance(10*time.Minute + l.opts.Limits.IdleTimeout - time.Second)
+		require.Empty(t, status)
+		advance(2 * time.Second)
+		require.Len(t, status, 1)
+		require.Equal(t, http.StatusGatewayTimeout, <-status)
+	})
+}
