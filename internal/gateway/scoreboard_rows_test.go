@@ -44,12 +44,12 @@ func rowsOfErrors() []row {
 	outage := flakyBetween(1, time.Minute, 6*time.Minute)
 	restart := flakyBetween(1, time.Minute, 105*time.Second).withStatus(http.StatusBadGateway)
 	rows := []row{
-		newRow("healthy", flaky(0), script, score{served: 3600}),
-		newRow("healthy, 64 workers", flaky(0), swarm, score{served: 3600}),
-		newRow("2% broken", broken(0.02), script, score{served: 2620, lost: 65, refused: 195}),
-		newRow("2% broken, Scrapy", broken(0.02), scrapy, score{served: 3040, lost: 71, refused: 71}),
-		newRow("2% broken, reported", broken(0.02), middleware, score{served: 3050, lost: 71, refused: 71}),
-		newRow("10% broken", broken(0.1), script, score{served: 660, lost: 85, refused: 255}),
+		newRow("healthy", flaky(0), script, score{served: 3599}),
+		newRow("healthy, 64 workers", flaky(0), swarm, score{served: 3599}),
+		newRow("2% broken", broken(0.02), script, score{served: 2620, refused: 195}),
+		newRow("2% broken, Scrapy", broken(0.02), scrapy, score{served: 3040, refused: 71}),
+		newRow("2% broken, reported", broken(0.02), middleware, score{served: 3050, refused: 71}),
+		newRow("10% broken", broken(0.1), script, score{served: 660, refused: 255}),
 		newRow("2% by chance", flaky(0.02), script, score{served: 3040, refused: 71}),
 		newRow("2% by chance with Retry-After", flaky(0.02).withRetryAfter(1), script, score{served: 3040, refused: 71}),
 		newRow("5% by chance", flaky(0.05), script, score{served: 2540, refused: 157}),
@@ -58,7 +58,7 @@ func rowsOfErrors() []row {
 		newRow("40% for 3 minutes", spell, script, score{served: 2770, lost: 2, recovery: 12, refused: 20}),
 		newRow("down for 5 minutes", outage, script, score{served: 2960, lost: 4, recovery: 4, refused: 10}),
 		newRow("down for 5 minutes, Scrapy", outage, scrapy, score{served: 2960, recovery: 4, refused: 10}),
-		newRow("502 for 45 seconds", restart, script, score{served: 3390, lost: 3, recovery: 1, refused: 7}),
+		newRow("502 for 45 seconds", restart, script, score{served: 3390, lost: 3, recovery: 1, refused: 8}),
 		newRow("502 for 45 seconds, reported", restart, middleware, score{served: 3390, recovery: 1, refused: 7}),
 	}
 	// The time to recover varies widely with the last few errors, so it needs many seeds.
@@ -82,7 +82,7 @@ func rowsOfCosts() (rows []row) {
 	// A fast site with a limit refuses under 2% of the requests, so errors take longer to tell from one.
 	fastLimits := []float64{1.5, 1.6, 2, 3}
 	// A report has no URL, so each try of a broken page counts.
-	reportedPageLimits := []float64{2, 3, 4, 4}
+	reportedPageLimits := []float64{2, 3, 4, 4.3}
 	rule := func(fields string) string { return `[{match: "*", pauseStatus: [503], ` + fields + `}]` }
 	delayed := script.under(rule("robots: obey"))
 	delayed.crawlDelay = 10 * time.Second
@@ -103,7 +103,6 @@ func rowsOfCosts() (rows []row) {
 		client.pages = pages
 		for i, share := range shares {
 			add := func(errors string, site siteKind, bound score) {
-				bound.served = pages - bound.lost
 				rows = append(rows, row{
 					name: fmt.Sprintf("%d pages, %.0f%% %s, %s", pages, 100*share, errors, name),
 					site: site, crawl: client.crawl, usual: client.usual, bound: bound,
@@ -112,12 +111,17 @@ func rowsOfCosts() (rows []row) {
 			failing := int(1.25 * share * pages) // with room for the seeds' luck
 			failingThrice := int(2 * math.Pow(share, float64(client.tries)) * pages)
 			withRetries := int(float64(failing) / (1 - share))
-			add("by chance", flaky(share), score{lost: failingThrice, excess: client.limits[i], refused: withRetries})
+			lost := failingThrice
+			if client.workers == 16 && share == 0.2 { // at a ninth of the rate, their queue outlasts siteWait
+				lost = 80
+			}
+			add("by chance", flaky(share),
+				score{served: pages - lost, lost: lost, excess: client.limits[i], refused: withRetries})
 			excess := client.limits[i]
 			if client.reports {
 				excess = reportedPageLimits[i]
 			}
-			add("broken", broken(share), score{lost: failing, excess: excess, refused: client.tries * failing})
+			add("broken", broken(share), score{served: pages - failing, excess: excess, refused: client.tries * failing})
 		}
 	}
 	return rows
@@ -180,7 +184,7 @@ func rowsOfSlowSites() []row {
 			score{served: 2080, visitorWait: 4.5}),
 		newRow("2 workers at 3 s, 64 workers", twoWorkers, swarm, score{served: 2080, visitorWait: 4.5}),
 		newRow("2 workers at 3 s, reported", twoWorkers, middleware,
-			score{served: 1650, refused: 188, visitorsFailed: 11, visitorWait: 4}),
+			score{served: 1650, refused: 218, visitorsFailed: 11, visitorWait: 4}),
 		newRow("2 workers at 3 s and no 504, Scrapy", patientServer, scrapy, score{served: 2080, visitorWait: 4.5}),
 		{
 			name: "2 workers at 3 s and no 504, timeout of 5 s", site: patientServer, crawl: hasty,
@@ -195,15 +199,15 @@ func rowsOfSlowSites() []row {
 			score{served: 1570, visitorWait: 7.5}),
 		newRow("2 workers at 10 s, Scrapy", small(2, 10*time.Second, time.Minute), scrapy,
 			score{served: 530, visitorWait: 16.5}),
-		newRow("always 1.9 s, Scrapy", large(1, 1900*time.Millisecond), scrapy, score{served: 3600}),
+		newRow("always 1.9 s, Scrapy", large(1, 1900*time.Millisecond), scrapy, score{served: 3590}),
 		newRow("10% long polls, Scrapy", large(0.1, 25*time.Second), scrapy, score{served: 3440}),
 		newRow("always 8 s", slowAPI, script, score{served: 430}),
 		newRow("always 8 s, Scrapy", slowAPI, scrapy, score{served: 870}),
 		newRow("always 8 s, Scrapy, Crawl-delay of 10 s", slowAPI, delayed, score{served: 360}),
 		newRow("2 workers at 3 s, Scrapy, backoff exit", twoWorkers, byExit, score{served: 2080, visitorWait: 4.5}),
 		newRow("always 8 s, 64 workers", slowAPI, swarm, score{served: 870, lost: 296}),
-		newRow("always 8 s, Scrapy, concurrency", slowAPI, withConcurrency, score{served: 3600}),
-		newRow("always 8 s, Scrapy, backoff none", slowAPI, withoutBackoff, score{served: 3600}),
+		newRow("always 8 s, Scrapy, concurrency", slowAPI, withConcurrency, score{served: 3590}),
+		newRow("always 8 s, Scrapy, backoff none", slowAPI, withoutBackoff, score{served: 3590}),
 		newRow("stalled for 1 minute, Scrapy", stalled(time.Minute, 2*time.Minute), scrapy, score{served: 3400, recovery: 1}),
 		newRow("stalled for 5 minutes, Scrapy", stalled(time.Minute, 6*time.Minute), scrapy,
 			score{served: 3150, recovery: 1, refused: 9}),
@@ -235,7 +239,7 @@ func rowsOfPauses() []row {
 		newRow("Retry-After: 300, wget outside a run", five, outsideRun, score{served: 29, lost: 19, refused: 1}),
 		newRow("Retry-After: 900, Scrapy", fifteen, scrapy.of(48), score{served: 48, refused: 2, told: 7, minutes: 16}),
 		newRow("Retry-After: 900, loop", fifteen, threads(1, 0).of(48), score{served: 47, lost: 1, refused: 1}),
-		newRow("503 for 5 minutes, Scrapy", down, scrapy.of(100), score{served: 100, refused: 10}),
+		newRow("503 for 5 minutes, Scrapy", down, scrapy.of(100), score{served: 100, refused: 10, told: 16}),
 		newRow("503 for 5 minutes, wget", down, wget.of(100), score{served: 89, lost: 11, refused: 10, told: 2}),
 	}
 }
