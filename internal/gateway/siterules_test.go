@@ -248,3 +248,13 @@ func TestRate_WaitingRequestFollowsAnEditOfItsToken(t *testing.T) {
 		})
 	}
 }
+
+func TestRateLimit_LogsAServerErrorAsSuch(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.useSites(pausesOnServerErrors)
+		l.start(l.upstream("a", refusesFirst("503 ")))
+		l.get("/", "")
+		require.Contains(t, l.logs.String(), "pausing after a site's server error")
+	})
+}

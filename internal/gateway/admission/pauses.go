@@ -200,7 +200,11 @@ func (s *Site) notePause(exit string, left, length time.Duration) {
 	c.opts.Pauses.Inc()
 	// Each request that was in flight extends a pause slightly, which is not worth a line.
 	if left == 0 || length-left >= minSharedPause {
-		c.opts.Logger.Info("pausing at a site's request", slog.String("site", s.Name), slog.String("exit", exit),
+		message := "pausing at a site's request"
+		if s.ErrorStatus() != 0 {
+			message = "pausing after a site's server error"
+		}
+		c.opts.Logger.Info(message, slog.String("site", s.Name), slog.String("exit", exit),
 			slog.Duration("duration", length), slog.Duration("spacing", c.pacer.Spacing(s.Name, exit)))
 	}
 }
