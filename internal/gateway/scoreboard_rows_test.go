@@ -111,17 +111,19 @@ func rowsOfCosts() (rows []row) {
 			failing := int(1.25 * share * pages) // with room for the seeds' luck
 			failingThrice := int(2 * math.Pow(share, float64(client.tries)) * pages)
 			withRetries := int(float64(failing) / (1 - share))
-			lost := failingThrice
+			lostInQueue := 0
 			if client.workers == 16 && share == 0.2 { // at a ninth of the rate, their queue outlasts siteWait
-				lost = 80
+				lostInQueue = 80
 			}
+			lost := failingThrice + lostInQueue
 			add("by chance", flaky(share),
 				score{served: pages - lost, lost: lost, excess: client.limits[i], refused: withRetries})
 			excess := client.limits[i]
 			if client.reports {
 				excess = reportedPageLimits[i]
 			}
-			add("broken", broken(share), score{served: pages - failing, excess: excess, refused: client.tries * failing})
+			add("broken", broken(share),
+				score{served: pages - failing - lostInQueue, lost: lostInQueue, excess: excess, refused: client.tries * failing})
 		}
 	}
 	return rows
