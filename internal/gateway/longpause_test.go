@@ -115,6 +115,51 @@ func TestLongPause_HoldsNoClientThatAsksToFail(t *testing.T) {
 	})
 }
 
+func TestLongPause_TellsEachWorkerOnceBeforeItHolds(t *testing.T) {
+	t.Parallel()
+	simulatePause(t, func(t *testing.T, l *pauseLab) {
+		require.Equal(t, http.StatusOK, l.client.get("/").status)
+		busy := l.statusLater("https://" + site + "/busy?600")
+		advance(0)
+		queued := l.statusLater("https://" + site + "/")
+		advance(15 * time.Second)
+		require.Equal(t, http.StatusTooManyRequests, <-busy)
+		require.Len(t, queued, 1)
+		require.Equal(t, http.StatusTooManyRequests, <-queued)
+
+		require.Equal(t, http.StatusOK, l.client.get("/").status)
+	})
+}
+
+func TestLongPause_DoesNotHoldForAQueueThatIsOnlyLong(t *testing.T) {
+	t.Parallel()
+	simulatePause(t, func(t *testing.T, l *pauseLab) {
+		l.useSites(`[{match: "*", rate: 0.001}]`)
+		l.Reconfigure(l.opts.Settings)
+		require.Equal(t, http.StatusOK, l.client.get("/").status)
+		for range 3 {
+			l.client.get("/").assertRefused(t, http.StatusTooManyRequests, "too many requests are waiting")
+		}
+	})
+}
+
+func TestLongPause_DoesNotHoldForASiteThatRobotsRedirectsTo(t *testing.T) {
+	t.Parallel()
+	simulatePause(t, func(t *testing.T, l *pauseLab) {
+		const other = "https://partner.invalid"
+		require.Equal(t, http.StatusOK, l.client.get("/").status)
+		require.Equal(t, http.StatusTooManyRequests, <-l.statusLater(other+"/busy?600"))
+		l.handler = func(w http.ResponseWriter, req *http.Request) {
+			if req.Host == "news."+site && req.URL.Path == robots.Path {
+				http.Redirect(w, req, other+"/files/robots.txt", http.StatusMovedPermanently)
+			}
+		}
+		for range 3 {
+			require.Equal(t, http.StatusTooManyRequests, <-l.statusLater("https://news."+site+"/"))
+		}
+	})
+}
+
 func TestLongPause_EndsWithAnUnpause(t *testing.T) {
 	t.Parallel()
 	for _, host := range []string{site, "news." + site} {

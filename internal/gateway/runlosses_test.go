@@ -225,6 +225,69 @@ func TestRun_BlamesTheWaitThatHasTakenMostOfAClientsTime(t *testing.T) {
 	}
 }
 
+func TestRun_DoesNotBlameTheQueueForAClientThatNoLongerWantsThePage(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		rate        string
+		clientWaits time.Duration
+		windsDown   bool
+	}{
+		"it has left at once": {rate: "1", clientWaits: 1500 * time.Millisecond},
+		"it was asked to end": {rate: "0.1", clientWaits: 11 * time.Second, windsDown: true},
+	} {
+		simulateRobots(t, func(t *testing.T, l *robotsLab) {
+			l.useSites(`[{match: "*", rate: ` + row.rate + `}]`)
+			l.start(l.exits("a")...)
+			port := new(runport.Port)
+			end := l.attach(port)
+			l.get("/", "")
+			l.delayPages(func() time.Duration { return 28 * time.Second })
+
+			c := l.client()
+			c.send(plainRequest("GET", site, "/page"))
+			advance(row.clientWaits)
+			if row.windsDown {
+				port.WindDown(runlink.WindDown{Until: time.Now().Add(time.Minute)})
+			}
+			require.NoError(t, c.Close())
+			advance(time.Minute)
+			require.Equal(t, []runlink.Loss{{Cause: runlink.LostToError, Count: 1}}, end().Hosts[site].Losses, name)
+		})
+	}
+}
+
+func TestRun_CountsNoAssetAsAWorker(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(`[{match: "*"}]`)
+		l.start(l.exits("a")...)
+		end := l.attach(new(runport.Port))
+		l.delayPages(func() time.Duration { return time.Second })
+		for _, destination := range []string{"document", "document", "image", "image", "script"} {
+			l.client().send(plainRequest("GET", site, "/", "Sec-Fetch-Dest: "+destination))
+		}
+		advance(time.Minute)
+		require.Equal(t, 2, end().Workers)
+	})
+}
+
+func TestRun_CountsEachOpenTunnelAsAWorker(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(`[{match: "*"}]`)
+		l.opts.CA = nil
+		l.start(l.exits("a")...)
+		port := new(runport.Port)
+		l.attach(port)
+		for range 3 {
+			_, got := l.relayed(site + ":443")
+			require.Equal(t, http.StatusOK, got.status)
+			advance(time.Second)
+		}
+		require.Equal(t, 3, port.Workers())
+	})
+}
+
 func TestRun_BlamesAPauseThatHoldsBackTheFetchOfRobots(t *testing.T) {
 	t.Parallel()
 	for _, backoff := range []string{"site", "exit"} {

@@ -19,6 +19,9 @@ func TestOutages_AreAConcernIfAWorkingHostHasLostManyPages(t *testing.T) {
 	}
 	withDeadLinks := broadCrawl(100)
 	withDeadLinks["dead.example"] = host(0, proxyerr.UnknownName, 36, 0)
+	withOnlyRobots := broadCrawl(100)
+	withOnlyRobots["dead.example"] = host(1, proxyerr.UnknownName, 36, 0)
+	withOnlyRobots["dead.example"].RobotsServed = 1
 	for name, row := range map[string]struct {
 		hosts hosts
 		want  string
@@ -30,6 +33,8 @@ func TestOutages_AreAConcernIfAWorkingHostHasLostManyPages(t *testing.T) {
 		"all were tried again": {hosts: hosts{"a.example": host(300, proxyerr.UnknownName, 36, 36)}},
 		"a few":                {hosts: hosts{"a.example": host(286, proxyerr.UnknownName, 14, 0)}},
 		"a bad certificate":    {hosts: hosts{"a.example": host(264, proxyerr.BadCertificate, 36, 0)}},
+		"a forbidden port":     {hosts: hosts{"a.example": host(264, proxyerr.ForbiddenPort, 36, 0)}},
+		"only robots.txt":      {hosts: withOnlyRobots},
 		"dead links":           {hosts: withDeadLinks},
 		"hosts not told apart": {hosts: hosts{runlink.Others: host(264, proxyerr.UnknownName, 36, 0)}},
 	} {

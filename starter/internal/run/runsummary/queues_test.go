@@ -78,3 +78,14 @@ func TestQueueWarnings_CountTheRequestsWhoseTurnCameTooLate(t *testing.T) {
 	require.Contains(t, s.Warnings[0], "slow to answer: 124 requests to a.example, including 91 whose turn came too late")
 	require.Contains(t, s.Concerns(true), "124 of 127 requests were lost in the gateway's queue")
 }
+
+func TestQueueWarnings_CountALateTurnOnlyForItsOwnQueue(t *testing.T) {
+	t.Parallel()
+	s := afterLosses(20,
+		runlink.Loss{Cause: runlink.LostToRate, Count: 3},
+		runlink.Loss{Cause: runlink.LostToError, LateAfter: runlink.LostToResponseTime, Count: 5},
+	)
+	require.Len(t, s.Warnings, 2)
+	require.NotContains(t, s.Warnings[0], "too late")
+	require.Contains(t, s.Warnings[1], "including 5 whose turn came too late")
+}
