@@ -84,6 +84,7 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 		Tunnel:          r.protocol.isTunnel() && !r.name.Intercept,
 		Asset:           r.isAsset,
 		Path:            r.path,
+		Page:            r.page,
 		FailOnPause:     r.failOnPause,
 		OnReview: func() {
 			d.flush(r)

@@ -32,6 +32,9 @@ func simulatePause(t *testing.T, test func(*testing.T, *pauseLab)) {
 			if req.URL.Path != robots.Path {
 				l.pages.Add(1)
 			}
+			if req.URL.Path == "/moved" {
+				w.WriteHeader(http.StatusMultipleChoices)
+			}
 			if req.URL.Path == "/busy" {
 				w.Header().Set("Retry-After", req.URL.RawQuery)
 				w.WriteHeader(http.StatusTooManyRequests)
@@ -49,10 +52,12 @@ func (l *pauseLab) startRun() {
 	l.client = l.crawler(noLogin)
 }
 
-// beginPause has the site serve a page, and then ask for ten minutes.
+// beginPause has the site serve a page, and then ask for ten minutes. The crawler ignores that, and the gateway's 429
+// too, which takes ten of those seconds.
 func (l *pauseLab) beginPause() {
 	require.Equal(l.t, http.StatusOK, l.client.get("/").status)
 	require.Equal(l.t, http.StatusTooManyRequests, l.client.get("/busy?600").status)
+	require.Equal(l.t, http.StatusTooManyRequests, l.client.get("/next").status)
 }
 
 // statusLater requests a URL in the background.
@@ -76,7 +81,7 @@ func TestLongPause_HoldsARequestThatAlsoNeedsRobots(t *testing.T) {
 	simulatePause(t, func(t *testing.T, l *pauseLab) {
 		l.beginPause()
 		status := l.statusLater("https://news." + site + "/")
-		advance(599 * time.Second)
+		advance(589 * time.Second)
 		require.Empty(t, status)
 		require.Equal(t, http.StatusOK, <-status)
 	})
@@ -93,10 +98,11 @@ func TestLongPause_HoldsNoRunThatTheSiteHasNotServed(t *testing.T) {
 	})
 }
 
-func TestLongPause_DoesNotTakeRobotsForAPage(t *testing.T) {
+func TestLongPause_TakesNeitherRobotsNorARedirectForAPage(t *testing.T) {
 	t.Parallel()
 	simulatePause(t, func(t *testing.T, l *pauseLab) {
 		require.Equal(t, http.StatusOK, l.client.get(robots.Path).status)
+		require.Equal(t, http.StatusMultipleChoices, l.client.get("/moved").status)
 		l.client.get("/busy?600")
 		for range 3 {
 			l.client.get("/").assertRefused(t, http.StatusTooManyRequests, "paused")
@@ -115,7 +121,7 @@ func TestLongPause_HoldsNoClientThatAsksToFail(t *testing.T) {
 	})
 }
 
-func TestLongPause_TellsEachWorkerOnceBeforeItHolds(t *testing.T) {
+func TestLongPause_HoldsSeveralWorkersOnceOneRepeatsAPage(t *testing.T) {
 	t.Parallel()
 	simulatePause(t, func(t *testing.T, l *pauseLab) {
 		require.Equal(t, http.StatusOK, l.client.get("/").status)
@@ -215,7 +221,7 @@ func TestIdleTimeout_CountsFromTheEndOfAHold(t *testing.T) {
 		l.beginPause()
 		l.handler = func(_ http.ResponseWriter, req *http.Request) { <-req.Context().Done() }
 		status := l.statusLater("https://" + site + "/")
-		advance(10*time.Minute + l.opts.Limits.IdleTimeout - time.Second)
+		advance(590*time.Second + l.opts.Limits.IdleTimeout - time.Second)
 		require.Empty(t, status)
 		advance(2 * time.Second)
 		require.Len(t, status, 1)

@@ -36,6 +36,8 @@ type crawl struct {
 	timeout time.Duration
 	// obeysRetryAfter makes a worker sleep for the time in that header, and then repeat its request.
 	obeysRetryAfter bool
+	// startGap is the time between the starts of two workers, and thinks that between two pages of one.
+	startGap, thinks time.Duration
 	// reports makes the crawler behave like the Scrapy middleware in tunnels that are not intercepted: it reports the
 	// site's rate-limit responses, which the gateway cannot see, and waits after the gateway's 429 without using a try.
 	reports bool
@@ -114,7 +116,7 @@ func (c crawl) run(l *scoreLab) crawlOutput {
 	var workers sync.WaitGroup
 	for range c.workers {
 		workers.Go(r.work)
-		<-time.After(time.Microsecond) // which fixes their order
+		<-time.After(c.startGap + time.Microsecond) // which fixes their order
 	}
 	workers.Wait()
 	r.took = time.Since(start)
@@ -151,7 +153,7 @@ func (r *runningCrawl) work() {
 			<-time.After(answer.retryAfter + next.tieBreak())
 		}
 		r.finish(next, answer.status == http.StatusOK)
-		<-time.After(turnaround + next.tieBreak())
+		<-time.After(r.thinks + turnaround + next.tieBreak())
 	}
 }
 

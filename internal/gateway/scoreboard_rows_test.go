@@ -227,22 +227,32 @@ func rowsOfPauses() []row {
 	chain.links = 1
 	byExit := scrapy.of(48).under(`[{match: "*", rate: 1, backoff: exit}]`)
 	obedient := crawl{workers: 4, tries: 4, timeout: 30 * time.Second, obeysRetryAfter: true, pages: 48}
+	tasks := obedient.with(48)
+	tasks.startGap = 2 * time.Second
+	tasks.thinks = 10 * time.Minute
+	sleepy := obedient.with(8)
+	sleepy.startGap = 3 * time.Second
+	sleepy.thinks = 25 * time.Second
 	outsideRun := wget.of(48)
 	outsideRun.outsideRun = true
 	return []row{
 		newRow("Retry-After: 100, Scrapy", asksToWait(100*time.Second), scrapy.of(48), score{served: 48, refused: 1}),
-		newRow("Retry-After: 300, Scrapy", five, scrapy.of(48), score{served: 48, refused: 1, told: 7, minutes: 6}),
+		newRow("Retry-After: 300, Scrapy", five, scrapy.of(48), score{served: 48, refused: 1, minutes: 6}),
 		newRow("Retry-After: 300, Scrapy, one link a page", five, chain, score{served: 48, refused: 1}),
 		newRow("Retry-After: 300, Scrapy, backoff exit", five, byExit, score{served: 48, refused: 1}),
-		newRow("Retry-After: 300, wget", five, wget.of(48), score{served: 47, lost: 1, refused: 1}),
+		newRow("Retry-After: 300, wget", five, wget.of(48), score{served: 46, lost: 2, refused: 1, told: 1}),
 		newRow("Retry-After: 300, loop with a timeout of 30 s", five, threads(1, 30*time.Second).of(48),
 			score{served: 37, lost: 11, refused: 2, told: 1}),
 		newRow("Retry-After: 300, 4 threads that obey it", five, obedient, score{served: 48, refused: 1, told: 3}),
+		newRow("Retry-After: 300, 8 threads that obey it and sleep", five, sleepy, score{served: 48, refused: 1}),
+		newRow("Retry-After: 300, a task every 2 s that obeys it", five, tasks, score{served: 48, refused: 1}),
+		newRow("Retry-After: 300, 8 threads without retries", five, threads(8, time.Minute).of(300),
+			score{served: 130, lost: 170, refused: 1}),
 		newRow("Retry-After: 300, wget outside a run", five, outsideRun, score{served: 29, lost: 19, refused: 1}),
-		newRow("Retry-After: 900, Scrapy", fifteen, scrapy.of(48), score{served: 48, refused: 2, told: 7, minutes: 16}),
-		newRow("Retry-After: 900, loop", fifteen, threads(1, 0).of(48), score{served: 47, lost: 1, refused: 1}),
-		newRow("503 for 5 minutes, Scrapy", down, scrapy.of(100), score{served: 100, refused: 10, told: 16}),
-		newRow("503 for 5 minutes, wget", down, wget.of(100), score{served: 89, lost: 11, refused: 10, told: 2}),
+		newRow("Retry-After: 900, Scrapy", fifteen, scrapy.of(48), score{served: 48, refused: 2, minutes: 16}),
+		newRow("Retry-After: 900, loop", fifteen, threads(1, 0).of(48), score{served: 46, lost: 2, refused: 1, told: 1}),
+		newRow("503 for 5 minutes, Scrapy", down, scrapy.of(100), score{served: 100, refused: 10, told: 100}),
+		newRow("503 for 5 minutes, wget", down, wget.of(100), score{served: 90, lost: 10, refused: 10, told: 1}),
 	}
 }
 
@@ -307,8 +317,8 @@ func rowsOfFaults() []row {
 		newRow("20 in a row with 504, Scrapy", section.withStatus(http.StatusGatewayTimeout), scrapy.of(240),
 			score{served: 220, refused: 60, minutes: sectionMinutes}),
 		newRow("20 in a row with 503, Scrapy", section, scrapy.of(240),
-			score{served: 217, lost: 3, refused: 60, minutes: 25}),
-		newRow("20 in a row with 503, loop", section, loop.of(240), score{served: 217, lost: 3, refused: 20}),
+			score{served: 215, lost: 5, refused: 60, minutes: 17}),
+		newRow("20 in a row with 503, loop", section, loop.of(240), score{served: 218, lost: 2, refused: 20}),
 		newRow("502 for 15 minutes, Scrapy", down502, scrapy.of(1000), score{served: 1000, refused: 120, recovery: 1}),
 		newRow("502 for 15 minutes, loop", down502, loop.of(1000), score{served: 880, lost: 120, refused: 120}),
 		newRow("no name for a minute, Scrapy", nameless, linked, score{served: 200}),

@@ -14,6 +14,10 @@ const (
 	fewLosses = 5
 )
 
+// adviceForQueue is for requests that may have waited for a pause, which lasts as long for one request as for many.
+const adviceForQueue = "After a pause, let the crawler retry them. If requests are lost without one, " +
+	"send fewer at once, or raise the crawler's timeout and gateway.siteWait."
+
 // AreManyLosses reports whether so many lost requests among all of a crawl are a reason to tell the owner.
 func AreManyLosses(lost, requests int64) bool { return lost > fewLosses && lost*lossShare >= requests }
 
@@ -53,7 +57,7 @@ func (in Input) lossProblems() (problems []v1.FleetProblem) {
 		var causes, steps []string
 		if t.RecentLosses.InQueue > 0 {
 			causes = append(causes, "Requests were given up while they waited for a limit, a pause or a slowdown.")
-			steps = append(steps, "Send fewer requests at once, or raise the crawler's timeout and gateway.siteWait.")
+			steps = append(steps, adviceForQueue)
 		}
 		if t.RecentLosses.WithoutExit > 0 {
 			causes = append(causes, "Requests found no working exit that they were allowed to use.")

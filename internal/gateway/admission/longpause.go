@@ -12,21 +12,19 @@ import (
 
 // This file lets the request of a run wait for a pause that outlasts SiteWait. Package runport decides which do.
 
-// beginWork counts the request as one of its crawler's workers. A browser's assets are none: it loads dozens at once
-// for one page, and never repeats them.
+// beginWork counts the request as one of its crawler's workers. A browser's assets are none, because it loads dozens at
+// once for one page. Nor is an intercepted tunnel, whose requests count.
 func (t *Ticket) beginWork() {
-	if t.conn.Run == nil || t.isWorking || t.outlivesClient || t.request.Asset {
-		return
+	r := t.request
+	opensIntercepted := r.InterceptedHost != "" && r.Path == ""
+	if t.conn.Run != nil && !r.Asset && !opensIntercepted {
+		t.worker = t.conn.Run.BeginWork(r.Site.Name, r.Page)
 	}
-	t.isWorking = true
-	t.conn.Run.BeginWork()
 }
 
 func (t *Ticket) endWork() {
-	if t.isWorking {
-		t.isWorking = false
-		t.conn.Run.EndWork()
-	}
+	t.worker.End()
+	t.worker = nil
 }
 
 // NotePage records the site's response to a client's request for anything but robots.txt, which many sites serve even
@@ -42,10 +40,15 @@ func (t *Ticket) NotePage(sent time.Time, resp *http.Response) {
 	case retryAfter > pacing.MaxPause:
 		run.NoteDismissed(site.Name)
 	case retryAfter > 0:
-		run.NoteRetryAfter(site.Name, retryAfter)
-	case site.Rule.Serves(resp.StatusCode):
+		t.worker.NoteRetryAfter(retryAfter)
+	case isPage(resp.StatusCode):
 		run.NoteServed(site.Name, sent)
 	}
+}
+
+// isPage leaves out redirects and 404. A site that blocks a crawler often still sends those, as from http to https.
+func isPage(status int) bool {
+	return status < http.StatusMultipleChoices || status == http.StatusNotModified
 }
 
 // mayBeHeld is false for a fetch of robots.txt, for which other clients may be waiting. Its client is held instead; see
@@ -76,9 +79,12 @@ func (t *Ticket) holdsInsteadOf(err error) (left time.Duration, holds bool) {
 	if !ok || !refusal.Paused || !t.mayBeHeld() {
 		return 0, false
 	}
-	site := t.request.Site.Current().Name
-	t.conn.Run.NoteRetryAfter(site, refusal.RetryAfter)
-	return refusal.RetryAfter, t.conn.Run.HoldsThroughPause(site, refusal.RetryAfter)
+	left = refusal.RetryAfter
+	if t.conn.Run.HoldsThroughPause(t.request.Site.Current().Name, left) {
+		return left, true
+	}
+	t.worker.NoteRefused(left)
+	return 0, false
 }
 
 // extendForPause makes SiteWait begin again at the end of the pause, if the request is held through it.

@@ -10,6 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 )
 
 // hangUpCheckAfter is the age from which a request is checked for a client that has left. A younger one is sent
@@ -28,6 +29,8 @@ type Request struct {
 	Asset bool
 	// Path is that of an HTTP request's URL.
 	Path string
+	// Page is the hash of the URL of a run's GET, and otherwise 0.
+	Page uint64
 	// FailOnPause is set if the client has other work, and would rather be told of a pause than wait for its end.
 	FailOnPause bool
 	// OnReview is called in each Review until the ticket is released. It must not block.
@@ -69,8 +72,8 @@ type Ticket struct {
 	failOnPause bool
 	// hasRested is set once a pause has held the request back outside the queue for turns; see NoteRest.
 	hasRested bool
-	// isWorking is set between beginWork and endWork.
-	isWorking bool
+	// worker is nil except between beginWork and endWork.
+	worker *runport.Worker
 	// outlivesClient is set by NewOwnTicket.
 	outlivesClient bool
 }
@@ -86,6 +89,7 @@ func (c *Controller) NewTicket(ctx context.Context, conn *clientconn.Conn) (cont
 func (t *Ticket) Admit(ctx context.Context, r Request) error {
 	t.request = r
 	t.failOnPause = r.FailOnPause
+	t.beginWork()
 	t.BeginWait(ForAdmission)
 	defer t.EndWait()
 	if err := t.checkArrival(ctx); err != nil {

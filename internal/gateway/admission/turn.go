@@ -31,7 +31,6 @@ type patience struct {
 // Next ends the previous attempt, waits until another may go to the site, and returns its upstream.
 func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*balancer.Candidate, error) {
 	t.endTurn()
-	t.beginWork()
 	defer t.EndWait()
 	t.selection.Store(selection)
 	t.choosing.Store(true)

@@ -12,19 +12,29 @@ import (
 // This file decides whether a run's request waits for the end of a pause that outlasts gateway.siteWait.
 //
 // The gateway's 429 suits a crawler that obeys Retry-After, and a wait could only run into its timeout. But Scrapy,
-// wget and most scripts ignore that header, and would spend their whole queue on 429s. The two kinds can be told apart
-// by counting. A crawler that obeys has a worker asleep for each Retry-After that is still running. If that accounts
-// for all of its workers, and yet another request comes, it does not obey, and its requests are held.
+// wget and most scripts ignore that header, and would spend their whole queue on 429s. So a crawler's requests are held
+// once it has shown that it is of the second kind, in one of two ways:
 //
-// Holding is a bet that the site will serve the crawl again, and the bill runs meanwhile. So it needs a site that has
-// served this run lately, and has not asked for more time than the gateway would give it.
+//   - It repeats a URL before the Retry-After for that URL is over. Scrapy does.
+//   - It sends the site one request at a time, and goes on although each of its workers has been told to wait. wget
+//     does.
+//
+// Several workers that go on to other URLs show nothing. A crawler that starts a task every few seconds, each of which
+// obeys, sends just the same.
+//
+// Holding is a bet that the site will serve the crawl again, and the bill runs meanwhile. So it also needs a site that
+// has served this run lately, and has not asked for more time than the gateway would give it.
 
 const (
 	// maxHold is how long after a site's last page a pause may end. It has room for the longest pause, and for the
 	// shorter ones that may lead up to it.
 	maxHold = 20 * time.Minute
-	// maxServingSites bounds the memory at a few megabytes. A site that has been forgotten is not waited for.
+	// retryAfterSlack is how early a crawler that obeys may return, because a date in Retry-After has whole seconds.
+	retryAfterSlack = 2 * time.Second
+
+	// These bound the memory at a few megabytes. A site that has been forgotten is not waited for.
 	maxServingSites = 20_000
+	maxToldPages    = 10_000
 )
 
 // pauses is what a run has shown about its crawler and its sites.
@@ -33,6 +43,7 @@ type pauses struct {
 	workers     int // requests that wait for a turn or a response
 	mostWorkers int
 	sites       *lru.Cache[string, *servingSite]
+	toldPages   *lru.Cache[uint64, time.Time] // the end of each page's Retry-After
 }
 
 // servingSite is a site that has served the run.
@@ -40,24 +51,105 @@ type servingSite struct {
 	servedAt time.Time // zero if it has since asked for too long a pause
 	// dismissedAt is when it has last asked for that. A request that was under way then does not take it back.
 	dismissedAt time.Time
-	// toldUntil has the end of each Retry-After that the crawler has got, but no more than it has workers.
-	toldUntil         []time.Time
+
+	workers int
+	// isParallel is set once a worker has been told to wait while another was at the site. Until then, toldUntil has the
+	// end of each Retry-After.
+	isParallel bool
+	toldUntil  []time.Time
+	// wasRefused is set by the gateway's first 429. That has come after a wait, in which other workers would have shown.
+	wasRefused bool
+
 	ignoresRetryAfter bool
 }
 
-// BeginWork records that one of the crawler's workers is waiting for a page. EndWork must follow.
-func (p *Port) BeginWork() {
-	p.pauses.mu.Lock()
-	defer p.pauses.mu.Unlock()
-	p.pauses.workers++
-	p.pauses.mostWorkers = max(p.pauses.mostWorkers, p.pauses.workers)
+// Worker is one of the crawler's workers, while it waits for a page.
+type Worker struct {
+	pauses *pauses
+	site   *servingSite // nil if the site had served nothing when the request arrived
+	page   uint64
 }
 
-// EndWork undoes BeginWork.
-func (p *Port) EndWork() {
-	p.pauses.mu.Lock()
-	defer p.pauses.mu.Unlock()
-	p.pauses.workers--
+// BeginWork records that a request for a page has arrived. page is the hash of its URL, or 0 if that does not tell the
+// page. The caller must call End.
+func (p *Port) BeginWork(siteName string, page uint64) *Worker {
+	ps := &p.pauses
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	ps.workers++
+	ps.mostWorkers = max(ps.mostWorkers, ps.workers)
+
+	w := &Worker{pauses: ps, site: ps.site(siteName), page: page}
+	if w.site != nil {
+		w.site.workers++
+		if w.repeatsPageEarly() || w.goesOnAlone() {
+			w.site.ignoresRetryAfter = true
+		}
+	}
+	return w
+}
+
+// repeatsPageEarly needs the lock, as does goesOnAlone.
+func (w *Worker) repeatsPageEarly() bool {
+	if w.pauses.toldPages == nil {
+		return false
+	}
+	end, wasTold := w.pauses.toldPages.Peek(w.page)
+	return wasTold && time.Until(end) > retryAfterSlack
+}
+
+func (w *Worker) goesOnAlone() bool {
+	site := w.site
+	site.toldUntil = slices.DeleteFunc(site.toldUntil, func(end time.Time) bool {
+		return time.Until(end) <= retryAfterSlack
+	})
+	isAlone := site.wasRefused && !site.isParallel
+	return isAlone && len(site.toldUntil) >= w.pauses.mostWorkers
+}
+
+// NoteRetryAfter records that the site tells w to wait. Like NoteRefused and End, it does nothing if w is nil.
+func (w *Worker) NoteRetryAfter(wait time.Duration) { w.tell(wait, false) }
+
+// NoteRefused records that the gateway tells w to wait.
+func (w *Worker) NoteRefused(wait time.Duration) { w.tell(wait, true) }
+
+func (w *Worker) tell(wait time.Duration, isRefusal bool) {
+	if w == nil || w.site == nil {
+		return
+	}
+	ps := w.pauses
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	end := time.Now().Add(wait)
+
+	if w.page != 0 {
+		if ps.toldPages == nil {
+			ps.toldPages = lru.New[uint64, time.Time](maxToldPages)
+		}
+		ps.toldPages.Add(w.page, end)
+	}
+	if isRefusal {
+		w.site.wasRefused = true
+	}
+	if w.site.workers > 1 {
+		w.site.isParallel = true
+	}
+	if !w.site.isParallel && !w.site.ignoresRetryAfter {
+		w.site.toldUntil = append(w.site.toldUntil, end)
+	}
+}
+
+// End records that w has its answer.
+func (w *Worker) End() {
+	if w == nil {
+		return
+	}
+	w.pauses.mu.Lock()
+	defer w.pauses.mu.Unlock()
+	w.pauses.workers--
+	if w.site != nil {
+		w.site.workers--
+	}
 }
 
 // Workers returns the most pages that the crawler has waited for at once. It is 0 if p is nil.
@@ -70,7 +162,7 @@ func (p *Port) Workers() int {
 	return p.pauses.mostWorkers
 }
 
-// NoteServed records that a site has served a request that was sent at a given time.
+// NoteServed records that a site has served a page that was requested at a given time.
 func (p *Port) NoteServed(name string, sent time.Time) {
 	ps := &p.pauses
 	ps.mu.Lock()
@@ -78,8 +170,8 @@ func (p *Port) NoteServed(name string, sent time.Time) {
 	if ps.sites == nil {
 		ps.sites = lru.New[string, *servingSite](maxServingSites)
 	}
-	site, found := ps.sites.Get(name)
-	if !found {
+	site := ps.site(name)
+	if site == nil {
 		site = new(servingSite)
 		ps.sites.Add(strings.Clone(name), site)
 	}
@@ -88,44 +180,32 @@ func (p *Port) NoteServed(name string, sent time.Time) {
 	}
 }
 
-// NoteRetryAfter records that one of the crawler's workers is due to be told to wait, by a site or by the gateway.
-func (p *Port) NoteRetryAfter(name string, wait time.Duration) {
-	p.pauses.update(name, func(site *servingSite) {
-		now := time.Now()
-		site.toldUntil = slices.DeleteFunc(site.toldUntil, func(end time.Time) bool { return !end.After(now) })
-		if len(site.toldUntil) < p.pauses.mostWorkers {
-			site.toldUntil = append(site.toldUntil, now.Add(wait))
-			return
-		}
-		site.ignoresRetryAfter = true
-	})
-}
-
 // NoteDismissed records that a site has asked for a longer pause than the gateway makes.
 func (p *Port) NoteDismissed(name string) {
-	p.pauses.update(name, func(site *servingSite) {
+	p.pauses.mu.Lock()
+	defer p.pauses.mu.Unlock()
+	if site := p.pauses.site(name); site != nil {
 		site.servedAt = time.Time{}
 		site.dismissedAt = time.Now()
-	})
+	}
 }
 
 // HoldsThroughPause reports whether the run's requests should wait for a site's pause, of which so much is left.
-func (p *Port) HoldsThroughPause(name string, left time.Duration) (holds bool) {
-	p.pauses.update(name, func(site *servingSite) {
-		endsInTime := !time.Now().Add(left).After(site.servedAt.Add(maxHold))
-		holds = site.ignoresRetryAfter && endsInTime
-	})
-	return holds
+func (p *Port) HoldsThroughPause(name string, left time.Duration) bool {
+	p.pauses.mu.Lock()
+	defer p.pauses.mu.Unlock()
+	site := p.pauses.site(name)
+	if site == nil || !site.ignoresRetryAfter {
+		return false
+	}
+	return !time.Now().Add(left).After(site.servedAt.Add(maxHold))
 }
 
-// update calls change with the lock, unless the site has never served the run.
-func (ps *pauses) update(name string, change func(*servingSite)) {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
+// site returns nil if the site has never served the run. It needs the lock.
+func (ps *pauses) site(name string) *servingSite {
 	if ps.sites == nil {
-		return
+		return nil
 	}
-	if site, found := ps.sites.Get(name); found {
-		change(site)
-	}
+	site, _ := ps.sites.Get(name)
+	return site
 }

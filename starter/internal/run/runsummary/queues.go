@@ -12,7 +12,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
-// This file warns of the requests that were given up because they had to wait in the gateway.
+// This file warns of the requests that were given up because they had to wait in the gateway, unless a later try has
+// got their page.
 
 // queue is one reason to wait, and the advice for it.
 type queue struct {
@@ -21,13 +22,14 @@ type queue struct {
 }
 
 func (s *Summary) queueWarnings() (warnings []string) {
+	missing := s.hosts.withoutRecovered()
 	for _, q := range s.queues() {
-		l := s.hosts.lost(q.matches)
+		l := missing.lost(q.matches)
 		if l.requests == 0 {
 			continue
 		}
 		requests := l.of("request", "to")
-		late := s.hosts.lost(func(host *runlink.Host, l runlink.Loss) bool {
+		late := missing.lost(func(host *runlink.Host, l runlink.Loss) bool {
 			return l.LateAfter != "" && q.matches(host, l)
 		})
 		if late.requests > 0 {
@@ -35,7 +37,7 @@ func (s *Summary) queueWarnings() (warnings []string) {
 		}
 		warnings = append(warnings, fmt.Sprintf("given up while waiting for %s: %s; %s", q.awaited, requests, q.fix))
 	}
-	if l := s.hosts.lost(isInDoubt); l.requests > 0 {
+	if l := missing.lost(isInDoubt); l.requests > 0 {
 		warnings = append(warnings, "given up because the exits found no name or no route: "+l.of("request", "to")+
 			"; the exits were offline, or, unless health.target is set, the host may be gone or may reject the crawl")
 	}
