@@ -76,3 +76,15 @@ func TestSlowdown_GetsNoAdviceToRaiseTheRate(t *testing.T) {
 	in.Requests = []v1.GatewayRequest{{Host: "a.example", Error: "cancelled", WaitSeconds: 10}}
 	requireProblems(t, status.Of(in).Problems, `refusals have slowed it.*siteWait to match\.$`)
 }
+
+func TestQueue_AfterAPauseIsNotBlamedOnTheCrawlersPace(t *testing.T) {
+	t.Parallel()
+	in := working()
+	s := addSite(&in, failing("a.example", "notSent", 9, 10))
+	s.RateLimit = 1
+	in.Requests = []v1.GatewayRequest{{Host: "a.example", Error: "cancelled", WaitSeconds: 180}}
+	requireProblems(t, status.Of(in).Problems, `The crawler sends more than`)
+
+	s.Failures = map[string]int64{"rateLimited": 1, "notSent": 8}
+	requireProblems(t, status.Of(in).Problems, `waited for a pause to end.*After a pause, let the crawler retry`)
+}

@@ -89,3 +89,10 @@ func TestQueueWarnings_CountALateTurnOnlyForItsOwnQueue(t *testing.T) {
 	require.NotContains(t, s.Warnings[0], "too late")
 	require.Contains(t, s.Warnings[1], "including 5 whose turn came too late")
 }
+
+func TestQueueWarnings_LeaveOutThePagesThatALaterTryHasGot(t *testing.T) {
+	t.Parallel()
+	require.Empty(t, afterLosses(8, runlink.Loss{Cause: runlink.LostToPause, Count: 9, Recovered: 9}).Warnings)
+	partly := afterLosses(8, runlink.Loss{Cause: runlink.LostToPause, Count: 9, Recovered: 6})
+	require.Contains(t, partly.Warnings[0], ": 3 requests to a.example")
+}
