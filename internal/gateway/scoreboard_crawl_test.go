@@ -38,6 +38,9 @@ type crawl struct {
 	obeysRetryAfter bool
 	// startGap is the time between the starts of two workers, and thinks that between two pages of one.
 	startGap, thinks time.Duration
+	// ahead, if set, is how many pages the crawler has begun beyond those of its workers. A retry then follows those
+	// instead of coming last, as it does while Scrapy reads its start URLs.
+	ahead int
 	// reports makes the crawler behave like the Scrapy middleware in tunnels that are not intercepted: it reports the
 	// site's rate-limit responses, which the gateway cannot see, and waits after the gateway's 429 without using a try.
 	reports bool
@@ -77,6 +80,12 @@ type try struct {
 	number int // from 0
 }
 
+// retry is a try that is waiting for a worker. failedAfter is how many had been started when the previous one failed.
+type retry struct {
+	try
+	failedAfter int
+}
+
 // tieBreak is under a millisecond, and differs from try to try. Without it, a response, a timeout and a turn would
 // often be due in the same instant, and the scheduler would choose their order.
 func (t try) tieBreak() time.Duration {
@@ -101,7 +110,8 @@ type runningCrawl struct {
 
 	changed *sync.Cond // its lock guards the fields below
 	known   []int      // the linked pages that have not been begun
-	retries []try
+	retries []retry
+	started int // tries
 	busy    int // workers
 	fetches int
 	crawlOutput
@@ -188,19 +198,22 @@ func (r *runningCrawl) nextTry() (_ try, found bool) {
 	defer r.changed.L.Unlock()
 	for {
 		page, hasNewPage := r.nextPage()
-		retryIsNext := r.workers == 1 || !hasNewPage
+		retryIsDue := r.ahead > 0 && len(r.retries) > 0 && r.started >= r.retries[0].failedAfter+r.ahead
+		retryIsNext := r.workers == 1 || !hasNewPage || retryIsDue
 		switch {
 		case len(r.retries) > 0 && retryIsNext:
 			next := r.retries[0]
 			r.retries = r.retries[1:]
 			r.busy++
-			return next, true
+			r.started++
+			return next.try, true
 		case hasNewPage:
 			if r.links > 0 {
 				r.known = r.known[1:]
 			}
 			r.begun++
 			r.busy++
+			r.started++
 			return try{page: page}, true
 		case r.busy == 0:
 			return try{}, false
@@ -229,7 +242,8 @@ func (r *runningCrawl) finish(done try, isServed bool) {
 	r.busy--
 	if !isServed {
 		if done.number+1 < r.tries {
-			r.retries = append(r.retries, try{page: done.page, number: done.number + 1})
+			next := try{page: done.page, number: done.number + 1}
+			r.retries = append(r.retries, retry{try: next, failedAfter: r.started})
 		}
 		return
 	}

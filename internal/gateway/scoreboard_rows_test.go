@@ -225,6 +225,8 @@ func rowsOfPauses() []row {
 
 	chain := scrapy.of(48)
 	chain.links = 1
+	fromList := scrapy.of(100)
+	fromList.ahead = 8
 	byExit := scrapy.of(48).under(`[{match: "*", rate: 1, backoff: exit}]`)
 	obedient := crawl{workers: 4, tries: 4, timeout: 30 * time.Second, obeysRetryAfter: true, pages: 48}
 	tasks := obedient.with(48)
@@ -251,7 +253,15 @@ func rowsOfPauses() []row {
 		newRow("Retry-After: 300, wget outside a run", five, outsideRun, score{served: 29, lost: 19, refused: 1}),
 		newRow("Retry-After: 900, Scrapy", fifteen, scrapy.of(48), score{served: 48, refused: 2, minutes: 16}),
 		newRow("Retry-After: 900, loop", fifteen, threads(1, 0).of(48), score{served: 46, lost: 2, refused: 1, told: 1}),
-		newRow("503 for 5 minutes, Scrapy", down, scrapy.of(100), score{served: 100, refused: 10, told: 100}),
+		newRow("503 for 5 minutes, Scrapy", down, scrapy.of(100), score{served: 100, refused: 10, told: 8}),
+		newRow("503 for 5 minutes, Scrapy with start URLs", down, fromList, score{served: 100, refused: 10}),
+		newRow("Retry-After: 300, Scrapy with start URLs", five, fromList, score{served: 100, refused: 1}),
+		newRow("Retry-After: 900, Scrapy with start URLs", fifteen, fromList, score{served: 86, lost: 14, refused: 2}),
+		newRow("503 for 5 minutes, 8 threads without retries", down, threads(8, 0).of(300),
+			score{served: 285, lost: 15, refused: 10}),
+		newRow("503 for 5 minutes, 4 threads that obey Retry-After", down, obedient, score{served: 48, refused: 10}),
+		newRow("503 for 5 minutes, 8 threads that obey it and sleep", down, sleepy, score{served: 48, refused: 10}),
+		newRow("503 for 5 minutes, a task every 2 s that obeys it", down, tasks, score{served: 48, refused: 10}),
 		newRow("503 for 5 minutes, wget", down, wget.of(100), score{served: 90, lost: 10, refused: 10, told: 1}),
 	}
 }
@@ -317,7 +327,7 @@ func rowsOfFaults() []row {
 		newRow("20 in a row with 504, Scrapy", section.withStatus(http.StatusGatewayTimeout), scrapy.of(240),
 			score{served: 220, refused: 60, minutes: sectionMinutes}),
 		newRow("20 in a row with 503, Scrapy", section, scrapy.of(240),
-			score{served: 215, lost: 5, refused: 60, minutes: 17}),
+			score{served: 217, lost: 3, refused: 60, minutes: 22}),
 		newRow("20 in a row with 503, loop", section, loop.of(240), score{served: 218, lost: 2, refused: 20}),
 		newRow("502 for 15 minutes, Scrapy", down502, scrapy.of(1000), score{served: 1000, refused: 120, recovery: 1}),
 		newRow("502 for 15 minutes, loop", down502, loop.of(1000), score{served: 880, lost: 120, refused: 120}),

@@ -16,11 +16,11 @@ import (
 // once it has shown that it is of the second kind, in one of two ways:
 //
 //   - It repeats a URL before the Retry-After for that URL is over. Scrapy does.
-//   - It sends the site one request at a time, and goes on although each of its workers has been told to wait. wget
-//     does.
+//   - It sends more requests than it has workers that are not meant to be waiting. wget does.
 //
-// Several workers that go on to other URLs show nothing. A crawler that starts a task every few seconds, each of which
-// obeys, sends just the same.
+// The second needs the number of workers, and the most requests under way at once can be far below that: threads may
+// sleep between pages, or a new task may start every few seconds. So that number is trusted only if a refusal has come
+// after a wait in which no other worker has turned up.
 //
 // Holding is a bet that the site will serve the crawl again, and the bill runs meanwhile. So it also needs a site that
 // has served this run lately, and has not asked for more time than the gateway would give it.
@@ -31,6 +31,8 @@ const (
 	maxHold = 20 * time.Minute
 	// retryAfterSlack is how early a crawler that obeys may return, because a date in Retry-After has whole seconds.
 	retryAfterSlack = 2 * time.Second
+	// quietTime is how long no request must have arrived, for several waiting workers to be taken for all.
+	quietTime = 30 * time.Second
 
 	// These bound the memory at a few megabytes. A site that has been forgotten is not waited for.
 	maxServingSites = 20_000
@@ -52,13 +54,13 @@ type servingSite struct {
 	// dismissedAt is when it has last asked for that. A request that was under way then does not take it back.
 	dismissedAt time.Time
 
-	workers int
-	// isParallel is set once a worker has been told to wait while another was at the site. Until then, toldUntil has the
-	// end of each Retry-After.
+	workers   int
+	arrivedAt time.Time   // of the latest
+	toldUntil []time.Time // the ends of the latest Retry-Afters, but no more than the crawler has workers
+	// isParallel is set once a worker has been told to wait while another was at the site.
 	isParallel bool
-	toldUntil  []time.Time
-	// wasRefused is set by the gateway's first 429. That has come after a wait, in which other workers would have shown.
-	wasRefused bool
+	// showsAllWorkers is set while pauses.mostWorkers can be trusted.
+	showsAllWorkers bool
 
 	ignoresRetryAfter bool
 }
@@ -82,14 +84,15 @@ func (p *Port) BeginWork(siteName string, page uint64) *Worker {
 	w := &Worker{pauses: ps, site: ps.site(siteName), page: page}
 	if w.site != nil {
 		w.site.workers++
-		if w.repeatsPageEarly() || w.goesOnAlone() {
+		w.site.arrivedAt = time.Now()
+		if w.repeatsPageEarly() || w.isOneTooMany() {
 			w.site.ignoresRetryAfter = true
 		}
 	}
 	return w
 }
 
-// repeatsPageEarly needs the lock, as does goesOnAlone.
+// repeatsPageEarly needs the lock, as does isOneTooMany.
 func (w *Worker) repeatsPageEarly() bool {
 	if w.pauses.toldPages == nil {
 		return false
@@ -98,13 +101,12 @@ func (w *Worker) repeatsPageEarly() bool {
 	return wasTold && time.Until(end) > retryAfterSlack
 }
 
-func (w *Worker) goesOnAlone() bool {
+func (w *Worker) isOneTooMany() bool {
 	site := w.site
 	site.toldUntil = slices.DeleteFunc(site.toldUntil, func(end time.Time) bool {
 		return time.Until(end) <= retryAfterSlack
 	})
-	isAlone := site.wasRefused && !site.isParallel
-	return isAlone && len(site.toldUntil) >= w.pauses.mostWorkers
+	return site.showsAllWorkers && len(site.toldUntil)+site.workers > w.pauses.mostWorkers
 }
 
 // NoteRetryAfter records that the site tells w to wait. Like NoteRefused and End, it does nothing if w is nil.
@@ -128,14 +130,17 @@ func (w *Worker) tell(wait time.Duration, isRefusal bool) {
 		}
 		ps.toldPages.Add(w.page, end)
 	}
-	if isRefusal {
-		w.site.wasRefused = true
+
+	site := w.site
+	if len(site.toldUntil) >= ps.mostWorkers {
+		site.toldUntil = slices.Delete(site.toldUntil, 0, 1)
 	}
-	if w.site.workers > 1 {
-		w.site.isParallel = true
+	site.toldUntil = append(site.toldUntil, end)
+	if site.workers > 1 {
+		site.isParallel = true
 	}
-	if !w.site.isParallel && !w.site.ignoresRetryAfter {
-		w.site.toldUntil = append(w.site.toldUntil, end)
+	if isRefusal { // which, unlike the site's answer, has come after a wait
+		site.showsAllWorkers = !site.isParallel || time.Since(site.arrivedAt) >= quietTime
 	}
 }
 

@@ -91,3 +91,14 @@ func TestNoteDismissed_IsTakenBackOnlyByALaterRequest(t *testing.T) {
 		require.True(t, p.ask(1))
 	})
 }
+
+func TestHold_BeginsWhenWorkersGoOnThatWereAllWaiting(t *testing.T) {
+	simulateServed(t, func(t *testing.T, p *Port) {
+		defer p.BeginWork(pausedSite, 1).End()
+		second := p.BeginWork(pausedSite, 2)
+		<-time.After(quietTime)
+		second.NoteRefused(longPause)
+		second.End()
+		require.True(t, p.ask(3))
+	})
+}
