@@ -31,7 +31,14 @@ func TestScoreboard_ThreeGateways(t *testing.T) {
 			r.crawl.outsideRun = true
 			r.seeds = 3
 			leastShare := 0.85
-			if strings.HasPrefix(r.name, "others use 120%") {
+			switch {
+			case r.name == "10% broken": // whose pages vary widely with the seed
+				r.seeds = 11
+			case strings.HasSuffix(r.name, "timeout of 5 s"):
+				// This crawler loses most of its pages through one gateway too. Through three, each has a queue of
+				// its own, and the crawler loses far more.
+				leastShare = 0.15
+			case strings.HasPrefix(r.name, "others use 120%"):
 				// Such a crawl spends most of its hour at the longest spacing, so its pages depend on the first few minutes.
 				// Peers widen the spacing one request sooner after each refusal, and that costs them up to 30%.
 				r.seeds = 11
