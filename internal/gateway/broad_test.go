@@ -55,12 +55,14 @@ func TestDeadHost_FailsWithinOneTurnWithItsCause(t *testing.T) {
 				l.useSites(politeRules)
 				l.start(l.upstreams(failsAtDeadHosts(header), "a", "b", "c")...)
 				end := l.attach(new(runport.Port))
+				start := time.Now()
 				for range 3 {
 					got, took := l.timed(p, "dead.invalid", "")
 					got.assertRefused(t, http.StatusBadGateway, want.text)
 					assert.NotContains(t, fmt.Sprint(got.header, got.body), "robots", header)
 					assert.LessOrEqual(t, took, time.Second, "one turn, for %s in %s", header, p)
 				}
+				assert.Equal(t, 2*time.Second, time.Since(start), "each try takes a turn, for %s in %s", header, p)
 				traffic := end()
 				assert.EqualValues(t, 3, traffic.Sites["dead.invalid"].Requests, "the gateway's own are not counted")
 				assert.EqualValues(t, want.cause, traffic.Hosts["dead.invalid"].Losses[0].Unreached, header)

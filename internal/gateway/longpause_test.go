@@ -47,8 +47,8 @@ func simulatePause(t *testing.T, test func(*testing.T, *pauseLab)) {
 }
 
 func (l *pauseLab) startRun() {
-	l.port = &runport.Port{Issuer: l.opts.CA}
-	l.attach(l.port)
+	l.port = new(runport.Port)
+	l.attachIntercepting(l.port)
 	l.client = l.crawler(noLogin)
 }
 
@@ -166,33 +166,50 @@ func TestLongPause_DoesNotHoldForASiteThatRobotsRedirectsTo(t *testing.T) {
 	})
 }
 
-func TestLongPause_EndsWithAnUnpause(t *testing.T) {
+func TestLongPause_EndsAsAnyOtherWaitDoes(t *testing.T) {
 	t.Parallel()
-	for _, host := range []string{site, "news." + site} {
-		simulatePause(t, func(t *testing.T, l *pauseLab) {
-			l.beginPause()
-			status := l.statusLater("https://" + host + "/")
-			advance(time.Minute)
-			require.Empty(t, status)
-			l.admission.Site(site, site).Unpause()
-			advance(5 * time.Second)
-			require.Len(t, status, 1)
-			require.Equal(t, http.StatusOK, <-status)
-		})
+	for name, c := range map[string]struct {
+		end    func(*pauseLab)
+		status int
+	}{
+		"unpause": {func(l *pauseLab) { l.admission.Site(site, site).Unpause() }, http.StatusOK},
+		"wind-down": {
+			func(l *pauseLab) { l.port.WindDown(runlink.WindDown{Until: time.Now().Add(time.Minute)}) },
+			http.StatusServiceUnavailable,
+		},
+	} {
+		for _, host := range []string{site, "news." + site} { // the second still needs its robots.txt
+			simulatePause(t, func(t *testing.T, l *pauseLab) {
+				l.beginPause()
+				status := l.statusLater("https://" + host + "/")
+				advance(time.Minute)
+				require.Empty(t, status)
+				c.end(l)
+				advance(5 * time.Second)
+				require.Len(t, status, 1, name)
+				require.Equal(t, c.status, <-status, name)
+			})
+		}
 	}
 }
 
-func TestLongPause_EndsWithAWindDown(t *testing.T) {
+func TestLongPause_KeepsHoldingWhileTheGatewayOrItsExitIsReplaced(t *testing.T) {
 	t.Parallel()
-	for _, host := range []string{site, "news." + site} {
+	for name, replace := range map[string]func(*pauseLab){
+		"gateway": func(l *pauseLab) { l.HandOver() },
+		"exit": func(l *pauseLab) {
+			l.setFleet()
+			advance(time.Minute)
+			l.setFleet(l.exits("b")...)
+		},
+	} {
 		simulatePause(t, func(t *testing.T, l *pauseLab) {
 			l.beginPause()
-			status := l.statusLater("https://" + host + "/")
+			status := l.statusLater("https://" + site + "/")
 			advance(time.Minute)
-			l.port.WindDown(runlink.WindDown{Until: time.Now().Add(time.Minute)})
-			advance(runport.MaxWaitInWindDown + time.Second)
-			require.Len(t, status, 1)
-			require.Equal(t, http.StatusServiceUnavailable, <-status)
+			replace(l)
+			require.Equal(t, http.StatusOK, <-status, name)
+			require.EqualValues(t, 3, l.pages.Load(), name)
 		})
 	}
 }

@@ -34,7 +34,7 @@ type crawl struct {
 	tries   int // of each page
 	// timeout is that of one try, from when it is sent to the gateway. 0 waits for ever.
 	timeout time.Duration
-	// obeysRetryAfter makes a worker sleep for the time in that header, and then repeat its request.
+	// obeysRetryAfter makes a worker repeat a failed request itself, after the time in that header, as urllib3 does.
 	obeysRetryAfter bool
 	// startGap is the time between the starts of two workers, and thinks that between two pages of one.
 	startGap, thinks time.Duration
@@ -153,8 +153,8 @@ func (r *runningCrawl) work() {
 		for {
 			answer = r.fetch(transports, next)
 			waitsForFree := r.reports && answer.isOur429
-			obeys := r.obeysRetryAfter && answer.retryAfter > 0 && next.number+1 < r.tries
-			if !waitsForFree && !obeys {
+			repeats := r.obeysRetryAfter && answer.status != http.StatusOK && next.number+1 < r.tries
+			if !waitsForFree && !repeats {
 				break
 			}
 			if !waitsForFree {

@@ -64,8 +64,8 @@ func simulateCrawls(t *testing.T, c crawl, gateways int, test func(*testing.T, *
 }
 
 func (l *scoreLab) startRun() {
-	l.port = &runport.Port{Issuer: l.opts.CA}
-	l.attach(l.port)
+	l.port = new(runport.Port)
+	l.attachIntercepting(l.port)
 }
 
 // restart replaces the only gateway with one that has no state.

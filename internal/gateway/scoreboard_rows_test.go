@@ -235,6 +235,12 @@ func rowsOfPauses() []row {
 	sleepy := obedient.with(8)
 	sleepy.startGap = 3 * time.Second
 	sleepy.thinks = 25 * time.Second
+	withConcurrency := scrapy.of(48).under(`[{match: "*", rate: 1, concurrency: 2}]`)
+	delayed := scrapy.of(48)
+	delayed.crawlDelay = 5 * time.Second
+	patientThreads := threads(8, 0).of(48)
+	patientThreads.siteWait = 16 * time.Minute
+	patientThreads.outsideRun = true
 	outsideRun := wget.of(48)
 	outsideRun.outsideRun = true
 	return []row{
@@ -242,6 +248,10 @@ func rowsOfPauses() []row {
 		newRow("Retry-After: 300, Scrapy", five, scrapy.of(48), score{served: 48, refused: 1, minutes: 6}),
 		newRow("Retry-After: 300, Scrapy, one link a page", five, chain, score{served: 48, refused: 1}),
 		newRow("Retry-After: 300, Scrapy, backoff exit", five, byExit, score{served: 48, refused: 1}),
+		newRow("Retry-After: 300, Scrapy, concurrency", five, withConcurrency, score{served: 48, refused: 1}),
+		newRow("Retry-After: 300, Scrapy, Crawl-delay of 5 s", five, delayed, score{served: 48, refused: 1}),
+		newRow("Retry-After: 900, 8 threads, siteWait of 16 minutes", fifteen, patientThreads,
+			score{served: 47, lost: 1, refused: 1}),
 		newRow("Retry-After: 300, wget", five, wget.of(48), score{served: 46, lost: 2, refused: 1, told: 1}),
 		newRow("Retry-After: 300, loop with a timeout of 30 s", five, threads(1, 30*time.Second).of(48),
 			score{served: 37, lost: 11, refused: 2, told: 1}),
@@ -253,16 +263,23 @@ func rowsOfPauses() []row {
 		newRow("Retry-After: 300, wget outside a run", five, outsideRun, score{served: 29, lost: 19, refused: 1}),
 		newRow("Retry-After: 900, Scrapy", fifteen, scrapy.of(48), score{served: 48, refused: 2, minutes: 16}),
 		newRow("Retry-After: 900, loop", fifteen, threads(1, 0).of(48), score{served: 46, lost: 2, refused: 1, told: 1}),
-		newRow("503 for 5 minutes, Scrapy", down, scrapy.of(100), score{served: 100, refused: 10, told: 8}),
-		newRow("503 for 5 minutes, Scrapy with start URLs", down, fromList, score{served: 100, refused: 10}),
+		newRow("503 for 5 minutes, Scrapy", down, scrapy.of(100),
+			score{served: 100, refused: 10, told: 8, recovery: 4}),
+		newRow("503 for 5 minutes, Scrapy with start URLs", down, fromList,
+			score{served: 100, refused: 10, recovery: 4}),
 		newRow("Retry-After: 300, Scrapy with start URLs", five, fromList, score{served: 100, refused: 1}),
 		newRow("Retry-After: 900, Scrapy with start URLs", fifteen, fromList, score{served: 86, lost: 14, refused: 2}),
 		newRow("503 for 5 minutes, 8 threads without retries", down, threads(8, 0).of(300),
-			score{served: 285, lost: 15, refused: 10}),
-		newRow("503 for 5 minutes, 4 threads that obey Retry-After", down, obedient, score{served: 48, refused: 10}),
-		newRow("503 for 5 minutes, 8 threads that obey it and sleep", down, sleepy, score{served: 48, refused: 10}),
-		newRow("503 for 5 minutes, a task every 2 s that obeys it", down, tasks, score{served: 48, refused: 10}),
-		newRow("503 for 5 minutes, wget", down, wget.of(100), score{served: 90, lost: 10, refused: 10, told: 1}),
+			score{served: 285, lost: 15, refused: 10, recovery: 4}),
+		// These three lose pages to their own timeout in the first, short pauses. If they were held, they would lose more.
+		newRow("503 for 5 minutes, 4 threads that obey Retry-After", down, obedient,
+			score{served: 43, lost: 5, refused: 10, recovery: 4}),
+		newRow("503 for 5 minutes, 8 threads that obey it and sleep", down, sleepy,
+			score{served: 32, lost: 16, refused: 10, recovery: 7}),
+		newRow("503 for 5 minutes, a task every 2 s that obeys it", down, tasks,
+			score{served: 13, lost: 35, refused: 10, recovery: 7}),
+		newRow("503 for 5 minutes, wget", down, wget.of(100),
+			score{served: 90, lost: 10, refused: 10, told: 1, recovery: 4}),
 	}
 }
 
@@ -330,7 +347,8 @@ func rowsOfFaults() []row {
 			score{served: 217, lost: 3, refused: 60, minutes: 22}),
 		newRow("20 in a row with 503, loop", section, loop.of(240), score{served: 218, lost: 2, refused: 20}),
 		newRow("502 for 15 minutes, Scrapy", down502, scrapy.of(1000), score{served: 1000, refused: 120, recovery: 1}),
-		newRow("502 for 15 minutes, loop", down502, loop.of(1000), score{served: 880, lost: 120, refused: 120}),
+		newRow("502 for 15 minutes, loop", down502, loop.of(1000),
+			score{served: 880, lost: 120, refused: 120, recovery: 1}),
 		newRow("no name for a minute, Scrapy", nameless, linked, score{served: 200}),
 		newRow("no name for a minute, loop", nameless, loop.of(200), score{served: 140, lost: 60}),
 		overfull("always 7.9 s, 20 threads, timeout of 60 s", 7900*time.Millisecond, threads(20, time.Minute),

@@ -79,9 +79,7 @@ func (r row) check(t *testing.T) {
 		assert.LessOrEqual(t, got.minutes, r.bound.minutes, "minutes")
 	}
 	assert.LessOrEqual(t, got.excess, r.bound.excess, "the crawl's time")
-	if r.bound.recovery > 0 {
-		assert.LessOrEqual(t, got.recovery, r.bound.recovery, "minutes until the full rate")
-	}
+	assert.LessOrEqual(t, got.recovery, r.bound.recovery, "minutes until the full rate")
 	assert.LessOrEqual(t, got.refused, r.bound.refused, "requests turned away")
 	assert.LessOrEqual(t, got.visitorsFailed, r.bound.visitorsFailed, "percent of visitors that failed")
 	assert.LessOrEqual(t, got.visitorWait, r.bound.visitorWait, "seconds that visitors waited")
