@@ -26,7 +26,7 @@ func stepAfter(a failedAttempt) nextStep {
 	return nextStep{triesAnotherExit: triesAnotherExit, refundsTurn: passesTurnOn || hasMissedSite(a.failure)}
 }
 
-// hasMissedSite reports whether an attempt has failed at its exit, before that has tried to reach the site.
+// hasMissedSite reports whether an attempt has failed before its exit has tried to reach the site.
 //
 // A name that is not found keeps its turn, although the site has seen nothing. Name servers fail for a minute at a
 // time, and unpaced errors would use up a crawler's whole queue meanwhile.

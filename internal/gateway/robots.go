@@ -53,8 +53,11 @@ func (d *dispatcher) checkRobots(ctx context.Context, r *request, check robotsCh
 		r.ticket.BeginWait(admission.ForRobots)
 		r.robotsPass, err = check(ctx)
 		failure, isClassified := errors.AsType[*proxyerr.Error](err)
-		if isClassified && failure.Paused && d.isPausedFor(r) { // and not only a site that the file redirects to
-			if err = r.outwaitPause(ctx, failure); err == nil {
+		// The pause may also be that of a site to which the file redirects, and r is not held for that.
+		isOwnPause := isClassified && failure.Paused && d.isPausedFor(r)
+		if isOwnPause {
+			err = r.outwaitPause(ctx, failure)
+			if err == nil {
 				continue
 			}
 		}

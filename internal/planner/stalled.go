@@ -61,7 +61,8 @@ func (r *round) spentLimit() (reason, message string) {
 		r.createLimit(), reserved, r.nextAffordable().UTC().Format(time.RFC3339))
 }
 
-// lackOfEntries is failingEntries for the status. That one also tells when repairs turn to the fallback.
+// lackOfEntries is failingEntries, except that a Pool whose standby suffices is not reported. Repairs call
+// failingEntries itself, to know when to turn to the fallback.
 func (r *round) lackOfEntries() (reason, message string) {
 	if r.standbySuffices() {
 		return "", ""

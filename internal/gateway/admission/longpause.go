@@ -10,10 +10,10 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
-// This file lets the request of a run wait for a pause that outlasts SiteWait. Package runport decides which do.
+// This file lets the requests of a run wait for a pause that outlasts SiteWait. Package runport decides when they may.
 
-// beginWork counts the request as one of its crawler's workers. A browser's assets are none, because it loads dozens at
-// once for one page. Nor is an intercepted tunnel, whose requests count.
+// beginWork counts the request as one of its crawler's workers. Assets do not count, because a browser loads dozens at
+// once for one page. Nor does an intercepted tunnel, because the requests inside it do.
 func (t *Ticket) beginWork() {
 	r := t.request
 	opensIntercepted := r.InterceptedHost != "" && r.Path == ""
@@ -57,7 +57,7 @@ func (t *Ticket) mayBeHeld() bool {
 	return t.conn.Run != nil && !t.request.FailOnPause && !t.outlivesClient
 }
 
-// newPatience returns that of a request which begins to wait for its turn.
+// newPatience returns how long the request may wait for its turn, counted from now.
 func (t *Ticket) newPatience() patience {
 	now := time.Now()
 	wait := patience{deadline: now.Add(t.controller.limits().SiteWait), giveUpAt: now.Add(hopelessWait)}

@@ -17,8 +17,8 @@ const shortPause = time.Second
 // hopelessWait is how long a request waits for a pause that will outlast SiteWait.
 //
 // Its 429 must arrive well within the 30 seconds after which most clients give up, or they never learn of the pause.
-// But many ignore Retry-After. Answered at once, they would spin, and use up the retries of their whole queue. Under a
-// run, those are held instead; see longpause.go.
+// But many ignore Retry-After. Answered at once, they would spin, and use up the retries of their whole queue. A run
+// holds the requests of such a client once it has recognised it; see longpause.go.
 const hopelessWait = 10 * time.Second
 
 // patience is how long a request waits for its site.
@@ -81,7 +81,10 @@ func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*bala
 		} else if availability, _ := selection.Available(); availability == balancer.None {
 			err = nil // the last exit went during the wait, and a Pool may bring another
 		}
-		if isExtended := t.extendForPause(&wait, err); err != nil && !isExtended {
+		if isExtended := t.extendForPause(&wait, err); isExtended {
+			continue
+		}
+		if err != nil {
 			return nil, err
 		}
 	}

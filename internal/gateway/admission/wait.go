@@ -1,9 +1,11 @@
 package admission
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
@@ -30,37 +32,35 @@ type Wait struct {
 	LackOfExit *proxyerr.Error
 }
 
-// clockStart lets a monotonic time be kept in an integer.
-var clockStart = time.Now()
-
 // waitRecord is a ticket's latest wait.
 type waitRecord struct {
 	reason        atomic.Int32
 	robotsFailure atomic.Pointer[proxyerr.Error]
 
-	// heldSince is the time.Duration from clockStart to the start of a wait ForTurn or ForRest, and 0 outside one. held is
-	// the sum of those that have ended, and heldUntil the end of the latest, counted like heldSince.
-	heldSince, held, heldUntil atomic.Int64
+	// These time the waits ForTurn and ForRest, in which the site's limits or pauses hold the request back.
+	mu        sync.Mutex
+	heldSince time.Time     // zero outside such a wait
+	heldUntil time.Time     // the end of the latest
+	held      time.Duration // the sum of those that have ended
 }
 
 func (w *waitRecord) begin(reason Reason) {
 	w.robotsFailure.Store(nil)
 	w.reason.Store(int32(reason))
-	w.end()
-	if reason == ForTurn || reason == ForRest {
-		w.heldSince.Store(int64(time.Since(clockStart)))
-	}
+	w.setHeld(reason == ForTurn || reason == ForRest)
 }
 
-func (w *waitRecord) end() {
-	since := w.heldSince.Load()
-	if since == 0 {
-		return
-	}
-	now := int64(time.Since(clockStart))
-	w.heldUntil.Store(now) // first, or SinceHeldForSite could see neither this wait nor its end
-	if w.heldSince.CompareAndSwap(since, 0) {
-		w.held.Add(now - since)
+func (w *waitRecord) setHeld(isHeld bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	wasHeld := !w.heldSince.IsZero()
+	switch {
+	case isHeld && !wasHeld:
+		w.heldSince = time.Now()
+	case wasHeld && !isHeld:
+		w.heldUntil = time.Now()
+		w.held += w.heldUntil.Sub(w.heldSince)
+		w.heldSince = time.Time{}
 	}
 }
 
@@ -86,24 +86,28 @@ func (t *Ticket) NoteRest() {
 
 // EndWait follows BeginWait.
 func (t *Ticket) EndWait() {
-	t.latestWait.end()
+	t.latestWait.setHeld(false)
 	t.conn.Run.EndWait(t)
 }
 
 // HeldForSite returns how long the request has waited for its site's limits and pauses, in the waits that have ended.
-func (t *Ticket) HeldForSite() time.Duration { return time.Duration(t.latestWait.held.Load()) }
+func (t *Ticket) HeldForSite() time.Duration {
+	w := &t.latestWait
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.held
+}
 
 // SinceHeldForSite returns the time since the latest of those waits, or else since the request arrived. It is 0 during
 // one. It is safe for concurrent use.
 func (t *Ticket) SinceHeldForSite() time.Duration {
-	if t.latestWait.heldSince.Load() != 0 {
+	w := &t.latestWait
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.heldSince.IsZero() {
 		return 0
 	}
-	until := t.latestWait.heldUntil.Load()
-	if until == 0 {
-		return time.Since(t.created)
-	}
-	return time.Since(clockStart) - time.Duration(until)
+	return time.Since(timing.Latest(w.heldUntil, t.created))
 }
 
 // LastWait returns the wait that is under way, or else the latest one. It is safe for concurrent use.

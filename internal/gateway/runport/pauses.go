@@ -16,7 +16,7 @@ import (
 // once it has shown that it is of the second kind, in one of two ways:
 //
 //   - It repeats a URL before the Retry-After for that URL is over. Scrapy does.
-//   - It sends more requests than it has workers that are not meant to be waiting. wget does.
+//   - It sends a request although each of its workers is busy or has been told to wait. wget does.
 //
 // The second needs the number of workers, and the most requests under way at once can be far below that: threads may
 // sleep between pages, or a new task may start every few seconds. So that number is trusted only if a refusal has come
@@ -139,7 +139,8 @@ func (w *Worker) tell(wait time.Duration, isRefusal bool) {
 	if site.workers > 1 {
 		site.isParallel = true
 	}
-	if isRefusal { // which, unlike the site's answer, has come after a wait
+	// The gateway's 429 comes after a wait, in which other workers can turn up. The site's answer shows nothing of them.
+	if isRefusal {
 		site.showsAllWorkers = !site.isParallel || time.Since(site.arrivedAt) >= quietTime
 	}
 }
