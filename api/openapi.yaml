@@ -1383,7 +1383,7 @@ components:
       name: region
       in: query
       required: false
-      description: Filter by region.
+      description: Filter by the region that the spec names, or else by the one that the provider reports.
       schema: { type: string, maxLength: 253 }
     filterZone:
       name: zone
@@ -2008,6 +2008,12 @@ components:
         machineType:
           type: string
           description: The type that the instance has, if its provider reports one.
+        region:
+          type: string
+          description: The region that the instance is in, if its provider reports one.
+        zone:
+          type: string
+          description: The zone that the instance is in, if its provider reports one.
         failure:
           type: object
           description: >-
@@ -2355,6 +2361,19 @@ components:
           type: array
           description: One item for each spread entry, or one for the template if there is no spread.
           items: { $ref: '#/components/schemas/SpreadStatus' }
+        places:
+          type: array
+          description: |
+            Where the members run, as of the last change of this status. An idle Pool keeps the places that it had, and
+            a request for one of them wakes it.
+          maxItems: 64
+          items:
+            type: object
+            required: [provider]
+            properties:
+              provider: { $ref: '#/components/schemas/Name' }
+              region: { type: string }
+              zone: { type: string }
         conditions:
           type: array
           items: { $ref: '#/components/schemas/Condition' }

@@ -145,6 +145,19 @@ func TestWatchMembers_DoesWithoutVisibilityAfterAnOutage(t *testing.T) {
 	}
 }
 
+func TestWatchMembers_ReportsThePlacesOfRunningMembers(t *testing.T) {
+	t.Parallel()
+	a, b, starting, other := member("a", "shop"), member("b", "shop"), member("c", "shop"), member("d", "news")
+	a.Status.Region = "eu"
+	b.Status.Region = "eu"
+	starting.Status.Phase = v1.PhaseProvisioning
+	other.Status.Region = "us"
+	f := &fakeFleet{listed: []*v1.Proxy{a, b, starting, other}}
+	out, err := watch(t, f, WatchInput{Known: map[string]string{"a": digest(a), "b": digest(b), "c": "", "gone": ""}})
+	require.NoError(t, err)
+	require.Equal(t, []v1.Place{{Provider: a.Spec.Provider, Region: "eu"}}, out.Places)
+}
+
 func TestWatchMembers_FailedLookupIsNotAbsence(t *testing.T) {
 	t.Parallel()
 	_, err := watch(t, &fakeFleet{findErr: errors.New("timeout")}, WatchInput{Known: map[string]string{"a": ""}})

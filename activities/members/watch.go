@@ -3,11 +3,13 @@ package members
 import (
 	"cmp"
 	"context"
+	"maps"
 	"time"
 
 	"go.temporal.io/sdk/activity"
 
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/planner"
 )
 
@@ -52,6 +54,8 @@ type WatchResult struct {
 	planner.Changes
 	Secrets         Secrets `json:"secrets,omitzero"`
 	FallbackSecrets Secrets `json:"fallbackSecrets,omitzero"`
+	// Places is where the members with a running instance are. A change of it alone does not end the watch.
+	Places []v1.Place `json:"places,omitempty"`
 }
 
 func (r WatchResult) differsFrom(in WatchInput) bool {
@@ -87,6 +91,7 @@ func (a *Activities) WatchMembers(ctx context.Context, in WatchInput) (WatchResu
 			if _, read := a.banReader(in); !read {
 				out.Banned = a.banned(ctx, members)
 			}
+			out.Places = planner.PlacesOf(maps.Values(members))
 			return out, nil
 		case !hasSlot || out.ListingDown:
 			return WatchResult{}, invoke.RetryAfter(in.delay(elapsed, maxRetryInterval), unchanged)

@@ -153,6 +153,49 @@ func TestDiscovery_UsesSelectedPools(t *testing.T) {
 	}
 }
 
+func TestDiscovery_WakesPoolsWhoseMembersRanInThePlace(t *testing.T) {
+	t.Parallel()
+	placed, unreported, unknown := idlePool("d", "placed"), idlePool("d", "unreported"), idlePool("d", "unknown")
+	for _, p := range []*v1.Pool{&placed, &unreported, &unknown} {
+		p.Spec.Template.Spec.Placement = v1.Placement{}
+	}
+	provider := placed.Spec.Template.Spec.Provider
+	placed.Status.Places = []v1.Place{{Provider: provider, Region: "r", Zone: "z"}, {Provider: "former", Region: "old"}}
+	unreported.Status.Places = []v1.Place{{Provider: provider}}
+	for query, want := range map[string]string{
+		"region=r":                 "d/placed",
+		"zone=z":                   "d/placed",
+		"region=r&zone=z":          "d/placed",
+		"region=r&zone=other":      "",
+		"region=old":               "",
+		"pool=placed&region=other": "",
+		"pool=unreported&region=r": "",
+		"pool=unknown&region=r":    "d/unknown",
+		"pool=unknown&zone=z":      "d/unknown",
+	} {
+		withPools(t, false, []v1.Pool{placed, unknown, unreported}, func(t *testing.T, s *fixture) {
+			s.do(t, "GET", "/v1/discovery?"+query, "")
+			require.Equal(t, want, strings.Join(s.usedPools(), " "), query)
+		})
+	}
+}
+
+func TestDiscovery_KeepsThePoolOfAListedMemberAwake(t *testing.T) {
+	t.Parallel()
+	for query, want := range map[string]string{"region=r": "default/shop", "zone=z": "default/shop", "region=other": ""} {
+		withPools(t, false, []v1.Pool{readyPool("default", "shop")}, func(t *testing.T, s *fixture) {
+			member := memberOf("default", "shop")
+			member.Spec.Placement = v1.Placement{}
+			member.Status.Region = "r"
+			member.Status.Zone = "z"
+			s.fleet.putProxies(member)
+			s.server.Refresh(t.Context())
+			s.do(t, "GET", "/v1/discovery?"+query, "")
+			require.Equal(t, want, strings.Join(s.usedPools(), " "), query)
+		})
+	}
+}
+
 func TestDiscovery_WakesPoolOnceForManyRequests(t *testing.T) {
 	t.Parallel()
 	withPools(t, false, sleepingShop(), func(t *testing.T, s *fixture) {

@@ -44,7 +44,17 @@ type PoolStatus struct {
 	MaxCreatesPerHour int            `json:"maxCreatesPerHour,omitempty"`
 	NextRotationAt    time.Time      `json:"nextRotationAt,omitzero"` // when the next member is due for its age
 	Spread            []SpreadStatus `json:"spread,omitempty"`        // one for each of PoolSpec.Entries
-	Conditions        []Condition    `json:"conditions,omitempty"`
+	// Places is where the members run, as of the last change of the status. An idle Pool keeps those that it had, so
+	// that a request for one of them wakes it.
+	Places     []Place     `json:"places,omitempty"`
+	Conditions []Condition `json:"conditions,omitempty"`
+}
+
+// Place is where an instance runs. Region and Zone are as in Proxy.Placed, and empty if they are unknown.
+type Place struct {
+	Provider string `json:"provider"`
+	Region   string `json:"region,omitempty"`
+	Zone     string `json:"zone,omitempty"`
 }
 
 // SpreadStatus is the state of one spread entry.

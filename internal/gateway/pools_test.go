@@ -54,6 +54,70 @@ func TestPool_RequestsWakeItOnceAndWait(t *testing.T) {
 	})
 }
 
+// placedPool is a Pool that names no region, and whose members have run in the given ones.
+func placedPool(phase v1.PoolPhase, regions ...string) v1.Pool {
+	p := poolIn(phase, "shop")
+	for _, region := range regions {
+		p.Status.Places = append(p.Status.Places, v1.Place{Provider: p.Spec.Template.Spec.Provider, Region: region})
+	}
+	return p
+}
+
+func TestPool_WakesForTheRegionOfItsLastMembers(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		user string
+		pool v1.Pool
+	}{
+		"region alone":             {"region-asia", placedPool(v1.PoolIdle, "asia")},
+		"pool and region":          {"pool-shop,region-asia", placedPool(v1.PoolIdle, "asia")},
+		"idle since an upgrade":    {"pool-shop,region-asia", placedPool(v1.PoolIdle)},
+		"before its first members": {"region-asia", placedPool(v1.PoolProgressing)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			simulate(t, func(t *testing.T, l *lab) {
+				l.pools.set(c.pool)
+				l.start()
+				done := l.send(protocolConnect, c.user)
+				advance(time.Second)
+				l.pools.set(placedPool(v1.PoolReady, "asia"))
+				advance(time.Second)
+				member := l.member("shop", "s1")
+				member.Spec.Placement = v1.Placement{}
+				member.Status.Region = "asia"
+				l.setFleet(member)
+				assert.Equal(t, "s1", answered(t, done).exit)
+				assert.Equal(t, []string{"shop"}, l.pools.reports())
+			})
+		})
+	}
+}
+
+func TestPool_NeitherWakesNorHoldsARequestForAnotherRegion(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		user string
+		pool v1.Pool
+	}{
+		"idle elsewhere":        {"pool-shop,region-asia", placedPool(v1.PoolIdle, "us")},
+		"ready elsewhere":       {"pool-shop,region-asia", placedPool(v1.PoolReady, "us")},
+		"ready since upgrade":   {"pool-shop,region-asia", placedPool(v1.PoolReady)},
+		"provider reports none": {"pool-shop,region-asia", placedPool(v1.PoolIdle, "")},
+		"idle since an upgrade": {"region-asia", placedPool(v1.PoolIdle)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			simulate(t, func(t *testing.T, l *lab) {
+				l.pools.set(c.pool)
+				l.start()
+				answered(t, l.send(protocolConnect, c.user)).assertRefused(t, http.StatusServiceUnavailable, "no ready proxy")
+				assert.Empty(t, l.pools.reports())
+			})
+		})
+	}
+}
+
 func TestPool_WaitEndsWith503(t *testing.T) {
 	t.Parallel()
 	eachProtocol(t, func(t *testing.T, l *lab, p protocol) {

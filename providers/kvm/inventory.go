@@ -1,6 +1,7 @@
 package kvm
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/netip"
@@ -42,6 +43,8 @@ func (p *Provider) readStatus(c rpcClient, h *host, dom libvirt.Domain, d domain
 		return nil, err
 	}
 	i := d.marks.instance(formatID(h.Name, dom.Name))
+	i.Region = h.Region
+	i.Zone = cmp.Or(h.Zone, h.Name)
 	v := domainStatus{state, reason, d.marks, time.Now()}.toInstanceStatus()
 	i.State = v.state
 	i.Reason = v.reason

@@ -135,3 +135,16 @@ func TestGet_ToleratesAddressErrorsButNotConnectionErrors(t *testing.T) {
 	_, err := p.Get(t.Context(), id)
 	require.ErrorIs(t, err, providers.ErrTransient)
 }
+
+func TestGet_ReportsThePlaceOfTheHost(t *testing.T) {
+	t.Parallel()
+	for zone, want := range map[string]string{"rack": "rack", "": "a"} {
+		p := newFixture("a").open(t)
+		p.hosts[0].Region = "home"
+		p.hosts[0].Zone = zone
+		found, err := p.Get(t.Context(), mustCreate(t, p, "placed"))
+		require.NoError(t, err)
+		require.Equal(t, "home", found.Region)
+		require.Equal(t, want, found.Zone)
+	}
+}

@@ -41,6 +41,10 @@ func listRows() []Row {
 			Breaks: "the drift sweep has to Get every instance",
 		},
 		{
+			Name: "ListAgreesOnTypeAndPlace", Section: "2.4", run: listAgreesOnTypeAndPlace,
+			Breaks: "the drift sweep keeps correcting a proxy's type or region, and discovery's filters lose the proxy",
+		},
+		{
 			Name: "InventoryAgreesWithTheList", Section: "2.4", Needs: "Inventory", run: inventoryAgrees,
 			Breaks: "GC and the drift sweep see different instances",
 		},
@@ -139,6 +143,19 @@ func listShowsStateAndAddress(f *fixture) {
 		return found.State == providers.StateRunning
 	})
 	require.Equal(f, running.IP, found.IP, "address of %s in the list", id)
+}
+
+func listAgreesOnTypeAndPlace(f *fixture) {
+	req, id := f.createNew()
+	running := f.waitRunning(id, ignoreInstance)
+	found := f.waitListedOnce(req.UID)
+	if found.MachineType != "" {
+		require.Equal(f, running.MachineType, found.MachineType, "machine type of %s in the list", id)
+	}
+	if found.Region != "" || found.Zone != "" {
+		require.Equal(f, running.Region, found.Region, "region of %s in the list", id)
+		require.Equal(f, running.Zone, found.Zone, "zone of %s in the list", id)
+	}
 }
 
 func inventoryAgrees(f *fixture) {

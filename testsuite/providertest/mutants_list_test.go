@@ -59,6 +59,18 @@ func incompleteListMutants() map[string]mutant {
 				})
 			},
 		},
+		"a list shows another machine type": {
+			row: "ListAgreesOnTypeAndPlace", wantFailure: "machine type of",
+			mutate: func(m *mutated) { m.mapList(func(i *providers.Instance) { i.MachineType = "other" }) },
+		},
+		"a list shows another region": {
+			row: "ListAgreesOnTypeAndPlace", wantFailure: "region of",
+			mutate: func(m *mutated) { m.mapList(func(i *providers.Instance) { i.Region = "other" }) },
+		},
+		"a list shows another zone": {
+			row: "ListAgreesOnTypeAndPlace", wantFailure: "zone of",
+			mutate: func(m *mutated) { m.mapList(func(i *providers.Instance) { i.Zone = "other" }) },
+		},
 		"omitted part is not logged": {
 			row: "LeftOutIsLogged", wantFailure: "the log must name the omitted part",
 			opts: withProfile(func(p *providers.Profile) {

@@ -33,6 +33,7 @@ func getMutants() map[string]mutant {
 				"HalfMadeIsTakenUp", "NoAddressYetIsProvisioning", "StoppedAfterwardsIsStopped", "UnknownStateIsStopped",
 				"NoCapacityHasItsClass", "LogHasTheTiersOfTheProfile", "BackendCallsAreChildSpans",
 				"CreateAndDeleteMayOverlap", "GetMayOverlapDeletes", "ListShowsStateAndAddress", "SkippedEntryIsNotAbsent",
+				"ListAgreesOnTypeAndPlace",
 			},
 			opts:   []fake.Option{fake.WithProvisioning()},
 			mutate: func(*mutated) {},

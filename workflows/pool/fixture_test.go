@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -175,6 +176,7 @@ func (f *fixture) poll(in members.WatchInput, now time.Time) (out members.WatchR
 			out.Reports = append(out.Reports, r)
 		}
 	}
+	out.Places = planner.PlacesOf(maps.Values(f.proxies))
 	return out
 }
 

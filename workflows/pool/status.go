@@ -15,14 +15,16 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// setStatus takes the status of a plan, and adds a timeline event for each condition that starts
-// or changes its reason.
-func (e *entity) setStatus(ctx workflow.Context, planned v1.PoolStatus) {
+// setStatus takes the status of a plan and the places of the members. It adds a timeline event for each condition that
+// starts or changes its reason.
+func (e *entity) setStatus(ctx workflow.Context, planned v1.PoolStatus, places []v1.Place) {
 	s, now := &e.state, workflow.Now(ctx)
 	previous := s.Status
 	s.Status = planned
 	s.Status.ObservedGeneration = s.Generation
 	s.setConditions(now, previous.Conditions, planned.Conditions)
+	settled := !s.Asleep && s.Status.Phase != v1.PoolProgressing
+	s.Status.Places = planner.NextPlaces(previous.Places, places, settled)
 	for _, c := range planned.Conditions {
 		old, _ := previous.Condition(c.Type)
 		switch {
@@ -153,7 +155,7 @@ func (e *entity) pool() v1.Pool {
 func (e *entity) publish(ctx workflow.Context) {
 	p := e.pool()
 	workflow.SetCurrentDetails(ctx, details(p))
-	raw, err := json.Marshal(withoutCauses(p))
+	raw, err := json.Marshal(withoutLaterFields(p))
 	if err != nil || v1.Digest(raw) == e.state.Published {
 		return
 	}
@@ -163,9 +165,11 @@ func (e *entity) publish(ctx workflow.Context) {
 	}
 }
 
-// withoutCauses returns p as a worker of 0.8.0 sees it. Workers of both releases thus publish at the same moments, and
-// can replay each other's histories without a version. A cause changes only together with its entry's message.
-func withoutCauses(p v1.Pool) v1.Pool {
+// withoutLaterFields returns p as a worker of 0.8.0 sees it. Workers of both releases thus publish at the same moments,
+// and can replay each other's histories without a version. A cause changes only together with its entry's message.
+// The places matter once the Pool is idle, and that changes its conditions.
+func withoutLaterFields(p v1.Pool) v1.Pool {
+	p.Status.Places = nil
 	p.Status.Spread = slices.Clone(p.Status.Spread)
 	for i := range p.Status.Spread {
 		p.Status.Spread[i].Cause = ""

@@ -14,6 +14,6 @@ func TestWithoutCauses_LeavesThePublishedPoolAlone(t *testing.T) {
 		return v1.Pool{Status: v1.PoolStatus{Spread: []v1.SpreadStatus{{Reason: v1.ReasonCreateFailed, Cause: cause}}}}
 	}
 	p := poolWith(v1.ReasonQuotaExceeded)
-	require.Equal(t, poolWith(""), withoutCauses(p))
+	require.Equal(t, poolWith(""), withoutLaterFields(p))
 	require.Equal(t, poolWith(v1.ReasonQuotaExceeded), p)
 }

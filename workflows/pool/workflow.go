@@ -127,7 +127,7 @@ func (e *entity) round(ctx workflow.Context, seen members.WatchResult) time.Dura
 		e.addEvent(ctx, event.Reason, event.Detail)
 	}
 	if !seen.Incomplete {
-		e.setStatus(ctx, plan.Status)
+		e.setStatus(ctx, plan.Status, seen.Places)
 	}
 
 	e.execute(ctx, plan)

@@ -2,6 +2,8 @@ package pool
 
 import (
 	"encoding/json"
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -138,6 +140,42 @@ func TestRun_SleepsAndIsNotAvailableOnWaking(t *testing.T) {
 		f.watchHangs = false
 	})
 	f.runAndDelete(34 * time.Minute)
+}
+
+func TestRun_RemembersThePlacesOfItsMembersWhileItIsIdle(t *testing.T) {
+	f := newFixture(t, 2)
+	f.spec.Idle = v1.Idle{After: "30m", Replicas: 1}
+	provider := f.spec.Template.Spec.Provider
+	moveTo := func(regions ...string) (places []v1.Place) {
+		for i, name := range slices.Sorted(maps.Keys(f.proxies)) {
+			f.proxies[name].Status.Region = regions[i]
+			places = append(places, v1.Place{Provider: provider, Region: regions[i]})
+		}
+		return slices.Compact(places)
+	}
+	published := func() []v1.Place { return f.memos[len(f.memos)-1].Status.Places }
+	var want []v1.Place
+	var memos int
+	f.at(time.Minute, func() { // as after an upgrade
+		want = moveTo("eu", "us")
+		memos = len(f.memos)
+	})
+	f.at(30*time.Minute+time.Second, func() {
+		require.Equal(t, want, f.status().Places)
+		require.Len(t, f.memos, memos, "an older worker would not publish them")
+	})
+	f.at(2*time.Hour, func() {
+		require.Len(t, f.proxies, 1)
+		require.Equal(t, want, published())
+		f.SignalWorkflow(SignalUse, nil)
+	})
+	f.at(2*time.Hour+time.Second, func() {
+		require.Equal(t, v1.PoolProgressing, f.status().Phase)
+		require.Equal(t, want, published(), "a client may be waiting for the second member")
+		want = moveTo("asia", "asia")
+	})
+	f.at(2*time.Hour+time.Minute, func() { require.Equal(t, want, published()) })
+	f.runAndDelete(2*time.Hour + 2*time.Minute)
 }
 
 func TestRun_ContinuesAsNewWithItsMembers(t *testing.T) {

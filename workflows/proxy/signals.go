@@ -18,6 +18,9 @@ type Hint struct {
 	ProviderChanged bool   `json:"providerChanged,omitempty"`
 	// Secret reports that the content of one of the spec's secrets changed.
 	Secret bool `json:"secret,omitempty"`
+	// Reported is the region, zone and type that a listing shows for the instance with InstanceID. It needs Renew.
+	InstanceID string       `json:"instanceID,omitempty"`
+	Reported   v1.Placement `json:"reported,omitzero"`
 }
 
 // signals holds a run's signal channels.
@@ -76,6 +79,7 @@ func (e *entity) onHint(h Hint) {
 	s := &e.state
 	if h.Renew {
 		e.renew = true
+		s.takeReported(h)
 	}
 	if h.Secret && e.version >= versionDeadlines {
 		s.SecretStale = true

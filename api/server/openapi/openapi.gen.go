@@ -763,7 +763,7 @@ type GetDiscoveryParams struct {
 	// Provider Filter by provider.
 	Provider FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Filter by region.
+	// Region Filter by the region that the spec names, or else by the one that the provider reports.
 	Region FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
 	// Zone Filter by zone.
@@ -814,7 +814,7 @@ type WatchDiscoveryParams struct {
 	// Provider Filter by provider.
 	Provider FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Filter by region.
+	// Region Filter by the region that the spec names, or else by the one that the provider reports.
 	Region FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
 	// Zone Filter by zone.
@@ -855,7 +855,7 @@ type PickProxyParams struct {
 	// Provider Filter by provider.
 	Provider FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Filter by region.
+	// Region Filter by the region that the spec names, or else by the one that the provider reports.
 	Region FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
 	// Zone Filter by zone.
@@ -890,7 +890,7 @@ type ReportProxyParams struct {
 	// Provider Filter by provider.
 	Provider FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Filter by region.
+	// Region Filter by the region that the spec names, or else by the one that the provider reports.
 	Region FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
 	// Zone Filter by zone.
@@ -1006,7 +1006,7 @@ type ListProxiesParams struct {
 	// Provider Filter by provider.
 	Provider FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Filter by region.
+	// Region Filter by the region that the spec names, or else by the one that the provider reports.
 	Region FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
 	// Phase Filter by phase.
@@ -1164,7 +1164,7 @@ type ListAllProxiesParams struct {
 	// Provider Filter by provider.
 	Provider FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Filter by region.
+	// Region Filter by the region that the spec names, or else by the one that the provider reports.
 	Region FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
 	// Phase Filter by phase.

@@ -36,7 +36,12 @@ func TestSave_KeepsEndpointsAndNoSecret(t *testing.T) {
 	}
 	held := new(*serving)
 	held.Metadata.Name, held.Status.Held = "b", true
-	live := viewOf(serving, held)
+	placed := new(*serving)
+	placed.Metadata.Name = "c"
+	placed.Spec.Placement = v1.Placement{}
+	placed.Status.Region = "us"
+	placed.Status.Zone = "us-1"
+	live := viewOf(serving, held, placed)
 	text, err := json.Marshal(live.Save())
 	require.NoError(t, err)
 	require.NotContains(t, string(text), "s3cret")

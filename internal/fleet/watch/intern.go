@@ -20,7 +20,7 @@ func (in interner) internProxy(p *v1.Proxy) {
 	for _, text := range []*string{
 		&p.Metadata.Namespace, &p.Metadata.Pool, &p.Spec.Provider, &p.Spec.Placement.Region, &p.Spec.Placement.Zone,
 		&p.Spec.Placement.MachineType, &p.Spec.Placement.Image, &p.Status.SpecHash, (*string)(&p.Status.Phase),
-		&p.Status.LoginDigest, &p.Status.Certificate.SHA256,
+		&p.Status.LoginDigest, &p.Status.Certificate.SHA256, &p.Status.MachineType, &p.Status.Region, &p.Status.Zone,
 	} {
 		in.intern(text)
 	}

@@ -8,7 +8,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.temporal.io/sdk/converter"
 
 	driftact "github.com/egressfleet/egressfleet/activities/drift"
 	gcact "github.com/egressfleet/egressfleet/activities/gc"
@@ -88,6 +90,27 @@ func TestDrift_TriggersRecheck(t *testing.T) {
 			fx.deleteAndVerify()
 		})
 	}
+}
+
+func TestDrift_CorrectsTypeAndPlaceWithOneHint(t *testing.T) {
+	fx := newDriftFixture(t)
+	fx.startRunning() // without a place, as under an older release
+	for _, placed := range []v1.Placement{
+		{Region: "eu", Zone: "eu-a", MachineType: "small"}, {Region: "eu", Zone: "eu-a", MachineType: "large"},
+	} {
+		fx.placed.Store(&placed)
+		require.Equal(t, 1, fx.sweepDrift().Hinted)
+		require.Eventually(t, func() bool { return fx.get().Placed() == placed }, waitFor, tick)
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			var region string
+			attribute := fx.describe().WorkflowExecutionInfo.SearchAttributes.IndexedFields["ProxyRegion"]
+			require.NoError(c, converter.GetDefaultDataConverter().FromPayload(attribute, &region))
+			require.Equal(c, "eu", region)
+		}, waitFor, tick)
+		require.Eventually(t, func() bool { return fx.sweepDrift().Hinted == 0 }, waitFor, tick)
+	}
+	require.Equal(t, 1, fx.backend.Calls(providers.OpCreate))
+	fx.deleteAndVerify()
 }
 
 func TestDrift_ChangedSecretReplacesInstance(t *testing.T) {

@@ -106,6 +106,7 @@ type fixture struct {
 	// secrets is the secrets directory. emptyList hides all instances from listings.
 	secrets      string
 	emptyList    atomic.Bool
+	placed       atomic.Pointer[v1.Placement] // if set, the type and place of every instance
 	installation string
 	activities   []any // registered in addition to the instance activities
 
@@ -224,25 +225,45 @@ func (fx *fixture) startWorker() (stop func()) {
 func (fx *fixture) instances() *instance.Activities {
 	return &instance.Activities{
 		Lookup: func(name string) (providers.Provider, func(), bool) {
-			return &hidingBackend{fx.backend, &fx.emptyList}, func() {}, fx.hasProvider(name)
+			return &editedBackend{fx.backend, &fx.emptyList, &fx.placed}, func() {}, fx.hasProvider(name)
 		},
 		Installation: fx.installation, SecretsDir: fx.secrets, Getenv: fx.getenv,
 		HasProbeTarget: func(string) bool { return fx.hasProbeTarget },
 	}
 }
 
-// hidingBackend lists no instances while emptyList is set.
-type hidingBackend struct {
+// editedBackend lists no instances while emptyList is set, and reports the type and place in placed.
+type editedBackend struct {
 	*fake.Faults
 	emptyList *atomic.Bool
+	placed    *atomic.Pointer[v1.Placement]
 }
 
-func (s *hidingBackend) Inventory(ctx context.Context) (providers.Inventory, error) {
+func (s *editedBackend) Get(ctx context.Context, id string) (*providers.Instance, error) {
+	i, err := s.Faults.Get(ctx, id)
+	if i != nil {
+		s.place(i)
+	}
+	return i, err
+}
+
+func (s *editedBackend) Inventory(ctx context.Context) (providers.Inventory, error) {
 	all, err := s.Faults.Inventory(ctx)
 	if s.emptyList.Load() {
 		all.Instances = nil
 	}
+	for i := range all.Instances {
+		s.place(&all.Instances[i])
+	}
 	return all, err
+}
+
+func (s *editedBackend) place(i *providers.Instance) {
+	if p := s.placed.Load(); p != nil {
+		i.Region = p.Region
+		i.Zone = p.Zone
+		i.MachineType = p.MachineType
+	}
 }
 
 // startRunning starts a worker and a proxy, and waits until the proxy is running.

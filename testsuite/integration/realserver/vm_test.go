@@ -76,7 +76,6 @@ func (fx *fixture) continueWith(edit func(*proxy.State)) {
 	require.NoError(fx.t, fx.temporal.TerminateWorkflow(fx.t.Context(), fx.id(), "", "test"))
 
 	edit(in.State)
-	in.State.Published = "" // unlike a continued run, this one inherits no memo
 	fx.startWith(&in)
 }
 
