@@ -12,8 +12,6 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 )
 
 // AccessError names the files that this user cannot use because they belong to another.
@@ -21,16 +19,25 @@ type AccessError struct{ Problem, Fix string }
 
 func (e *AccessError) Error() string { return e.Problem + "; " + e.Fix }
 
-// CheckAccess returns an *AccessError if another user's files keep this one from reading one of paths, or from reading
-// one of stateFiles or writing into a directory among those. Paths that are empty or do not exist are fine.
+// Needs has the files that a fleet uses. Paths that are empty or do not exist are fine.
+type Needs struct {
+	Read  []string // files that it only reads
+	State []string // its own files, and the directories into which it writes
+
+	// Folder is the fleet folder, and StateDir holds nothing but the fleet's state. They limit what the advice offers to
+	// chown, so leave out one that is uncertain.
+	Folder, StateDir string
+}
+
+// CheckAccess returns an *AccessError if another user's files keep this one from using what the fleet needs.
 //
 // It asks the system rather than comparing owners, because a group or an ACL may grant access, as on a volume of
 // Kubernetes with an fsGroup.
-func CheckAccess(paths, stateFiles []string) error {
+func CheckAccess(needs Needs) error {
 	var denied []string
 	owners := map[int]bool{}
-	for _, path := range slices.Concat(stateFiles, paths) {
-		obstacle, owner := findObstacle(path, slices.Contains(stateFiles, path))
+	for _, path := range slices.Concat(needs.State, needs.Read) {
+		obstacle, owner := findObstacle(path, slices.Contains(needs.State, path))
 		if obstacle != "" && !slices.Contains(denied, obstacle) {
 			denied = append(denied, obstacle)
 			owners[owner] = true
@@ -48,7 +55,7 @@ func CheckAccess(paths, stateFiles []string) error {
 	return &AccessError{
 		Problem: fmt.Sprintf("user %s cannot use these files of %s: %s",
 			userName(os.Geteuid()), strings.Join(names, " and "), strings.Join(denied, ", ")),
-		Fix: accessFix(denied),
+		Fix: needs.fix(denied),
 	}
 }
 
@@ -79,24 +86,36 @@ func findObstacle(path string, isState bool) (obstacle string, owner int) {
 	return filepath.Clean(path), int(statOf(info).Uid)
 }
 
-// accessFix offers chown only second in the folder of another user, such as the service's, whom it would lock out.
-func accessFix(denied []string) string {
-	words := []string{"sudo", "chown", "-R", fmt.Sprintf("%d:%d", os.Geteuid(), os.Getegid())}
-	for _, path := range denied {
-		if strings.HasPrefix(path, StateDir+"/") {
-			path = StateDir
-		}
-		if path, err := filepath.Abs(path); err == nil && !slices.Contains(words, path) {
-			words = append(words, path)
+// fix ends with the command, if there is one, so that it is easy to copy.
+func (n Needs) fix(denied []string) string {
+	var targets, others []string
+	for _, obstacle := range denied {
+		target := n.chownTarget(obstacle)
+		if target == "" {
+			others = append(others, obstacle)
+		} else if !slices.Contains(targets, target) {
+			targets = append(targets, target)
 		}
 	}
-	chown := shellquote.Join(words...)
+	if len(others) == 0 {
+		return "take them back with: " + chownCommand(targets...)
+	}
 
-	if info, err := os.Stat("."); err == nil && int(statOf(info).Uid) != os.Geteuid() {
-		return fmt.Sprintf("run the command as the folder's owner, %s, or take them over with: %s",
-			userName(int(statOf(info).Uid)), chown)
+	fix := fmt.Sprintf("ask the owner of %s for access, or use a copy of your own", strings.Join(others, ", "))
+	if info, err := os.Stat(n.Folder); err == nil && !isMine(n.Folder) {
+		fix = fmt.Sprintf("run the command as the folder's owner, %s, or ask for access", userName(int(statOf(info).Uid)))
+	} else if slices.ContainsFunc(others, n.isState) {
+		// A copy of the state would be a second fleet with the same instances.
+		fix = fmt.Sprintf("run the command as the owner of %s, or ask for access", strings.Join(others, ", "))
 	}
-	return "take them back with: " + chown
+	if len(targets) > 0 {
+		fix += "; take the others back with: " + chownCommand(targets...)
+	}
+	return fix
+}
+
+func (n Needs) isState(obstacle string) bool {
+	return slices.ContainsFunc(n.State, func(path string) bool { return filepath.Clean(path) == obstacle })
 }
 
 // userName returns the number of a user who has no name.

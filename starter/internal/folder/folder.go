@@ -22,6 +22,7 @@ const (
 	ProvidersFile = "providers.yaml" // as init writes it; the settings may name another
 	IgnoreFile    = ".gitignore"
 
+	secretsDir    = "secrets"
 	tokensFile    = "tokens.yaml"
 	loginFile     = "secrets/proxy/login"
 	cloudInitFile = "secrets/proxy/cloud-init"

@@ -163,13 +163,17 @@ func CheckOwnership(dir string) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", config.EnvDevDir, cmp.Or(folder.CheckAccess(nil, []string{dir}), err))
+		denied := folder.CheckAccess(folder.Needs{State: []string{dir}})
+		return fmt.Errorf("%s: %w", config.EnvDevDir, cmp.Or(denied, err))
 	}
 	ours := slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		return e.Name() == DevLockFile && e.Type().IsRegular()
 	})
-	if ours || len(entries) == 0 {
-		return folder.CheckAccess(nil, At(dir).NeededPaths())
+	if ours {
+		return folder.CheckAccess(folder.Needs{State: At(dir).NeededPaths(), StateDir: filepath.Clean(dir)})
+	}
+	if len(entries) == 0 {
+		return folder.CheckAccess(folder.Needs{State: []string{dir}})
 	}
 	return fmt.Errorf("%s: %q is not empty and was not created by \"egressfleet dev\"; move it, or choose another with %s",
 		config.EnvDevDir, dir, config.EnvDevDir)

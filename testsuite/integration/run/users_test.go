@@ -99,7 +99,16 @@ func TestUsers_NeedNoNameAndNoHome(t *testing.T) {
 func TestUsers_ASummaryOfRootIsNamedWithItsChown(t *testing.T) {
 	f := newUsersFolder(t)
 	f.Write("last.json", "{}")
-	require.Regexp(t, `sudo chown \d+:\d+ last.json`, f.runAsUser(125, "run", "--summary", "last.json", "--", "true"))
+	require.Contains(t, f.runAsUser(125, "run", "--summary", "last.json", "--", "true"),
+		"sudo chown 54321:54321 "+f.Path("last.json"))
+
+	// The next run would overwrite the file.
+	elsewhere := filepath.Join(t.TempDir(), "passwd")
+	require.NoError(t, os.WriteFile(elsewhere, nil, 0o600))
+	require.NoError(t, os.Symlink(elsewhere, f.Path("link.json")))
+	for _, path := range []string{elsewhere, "link.json"} {
+		require.Contains(t, f.runAsUser(125, "run", "--summary", path, "--", "true"), "another user; choose another file")
+	}
 }
 
 func TestUsers_RootLeavesTheFolderToItsOwner(t *testing.T) {
@@ -185,6 +194,6 @@ func TestUsers_UpContinuesItsFleetDespiteAFileOfRoot(t *testing.T) {
 	require.NoError(t, os.Chown(f.Path("pool.yaml"), 0, 0))
 	up := fleettest.Start(t, f.asUser("up"))
 	up.WaitUntil(func() bool { return strings.Contains(up.Log.String(), "starting the worker") })
-	require.Regexp(t, `warning: .*sudo chown -R 54321:54321 \S+/pool.yaml`, up.Log.String())
+	require.Regexp(t, `warning: .*sudo chown 54321:54321 \S+/pool.yaml`, up.Log.String())
 	_ = up.Stop(os.Interrupt)
 }

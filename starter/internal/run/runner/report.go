@@ -11,7 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/run/runsummary"
 )
@@ -63,21 +62,23 @@ func (f *summaryFile) create(path string) (err error) {
 		f.path, err = filepath.Abs(path)
 	}
 	if err != nil {
-		return fmt.Errorf("--summary: %w%s", err, chownAdvice(path))
+		return fmt.Errorf("--summary: %w%s", err, ownerAdvice(path))
 	}
 	folder.GiveToOwner(filepath.Dir(f.path), filepath.Base(f.path)) // or one run with sudo would fail all later ones
 	return nil
 }
 
-// chownAdvice returns "" unless path is a file of another user.
-func chownAdvice(path string) string {
+// ownerAdvice returns "" unless path is a file of another user.
+func ownerAdvice(path string) string {
 	var stat syscall.Stat_t
 	err := syscall.Stat(path, &stat)
 	if err != nil || stat.Mode&syscall.S_IFMT != syscall.S_IFREG || int(stat.Uid) == os.Geteuid() {
 		return ""
 	}
-	owner := fmt.Sprintf("%d:%d", os.Geteuid(), os.Getegid())
-	return "; it belongs to another user; take it back with: " + shellquote.Join("sudo", "chown", owner, path)
+	if chown := folder.ChownCommand(path); chown != "" {
+		return "; it belongs to another user; take it back with: " + chown
+	}
+	return "; it belongs to another user; choose another file"
 }
 
 // write replaces what an earlier call has written.

@@ -35,7 +35,7 @@ func (f Folder) CheckAccess() error {
 			}
 		}
 	}
-	return folder.CheckAccess(paths, stateFiles)
+	return folder.CheckAccess(folder.Needs{Read: paths, State: stateFiles, Folder: ".", StateDir: folder.StateDir})
 }
 
 // secretPaths returns the files of the secrets that the Pool file uses.
