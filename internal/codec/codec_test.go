@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"log/slog"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -208,6 +209,20 @@ func TestOpen_RejectsInvalidKeyFile(t *testing.T) {
 			require.NotContains(t, err.Error(), tt.text[:8], name)
 		}
 	}
+}
+
+func TestOpen_AdviceNeverOverwritesADamagedKey(t *testing.T) {
+	dir := keyDir(t, map[string]string{"k": keyA + " "})
+	_, err := codec.Open(codec.Options{Dir: dir, Current: "k"})
+	require.ErrorContains(t, err, "restore it")
+	_, command, _ := strings.Cut(err.Error(), "create one: ")
+	create := exec.CommandContext(t.Context(), "sh", "-c", strings.Replace(command, "FILE", "k", 1))
+	create.Dir = dir
+	require.Error(t, create.Run())
+
+	kept, err := os.ReadFile(filepath.Join(dir, "k"))
+	require.NoError(t, err)
+	require.Contains(t, string(kept), keyA)
 }
 
 func TestOpen_RejectsInvalidDirectory(t *testing.T) {

@@ -25,8 +25,8 @@ const (
 
 var keyName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
-// keygenCommand is suggested in errors.
-const keygenCommand = "(umask 077; openssl rand -base64 32 > FILE)"
+// keygenCommand is suggested in errors. With "set -C", the shell refuses to overwrite a key.
+const keygenCommand = "(umask 077; set -C; openssl rand -base64 32 > FILE)"
 
 // keys maps key IDs, which are file names, to ciphers.
 type keys map[string]cipher.AEAD
@@ -110,8 +110,9 @@ func readKey(root *os.Root, name string) ([]byte, error) {
 func parseKey(text string) (cipher.AEAD, error) {
 	raw, err := base64.StdEncoding.Strict().DecodeString(text)
 	if err != nil || len(text) != encodedKeyLen || len(raw) != keyBytes {
-		return nil, fmt.Errorf("does not hold %d bytes in standard base64, %d characters on one line; create one: %s",
-			keyBytes, encodedKeyLen, keygenCommand)
+		return nil, fmt.Errorf("does not hold %d bytes in standard base64, %d characters on one line; "+
+			"if the fleet has used this key, restore it, because no other decrypts its data; "+
+			"otherwise remove the file and create one: %s", keyBytes, encodedKeyLen, keygenCommand)
 	}
 	block, err := aes.NewCipher(raw)
 	if err != nil {
