@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -99,7 +100,31 @@ func TestCheck_WarnsOfExposedAndUnlistedSecrets(t *testing.T) {
 		require.NoError(t, os.Chmod(path, 0o640))
 	}
 	f.requireFindings(providers.FindingWarning, "holds a token that tokens.yaml does not list",
-		regexp.QuoteMeta(f.hetzner.TokenFile), `chmod 600 "secrets/proxy/login"`)
+		"no other user needs it: chmod 600 .*"+regexp.QuoteMeta(filepath.Base(f.hetzner.TokenFile)),
+		`chmod 600 /\S+/secrets/proxy/login`)
+}
+
+func TestCheck_PrintsAChmodThatWorksFromAnyDirectory(t *testing.T) {
+	const key = "-ann's $key"
+	f := newFixture(t, "local")
+	f.edit(folder.SettingsFile, "gateway:\n", "gateway:\n  tls: {certificate: tls.crt, key: \""+key+"\"}\n")
+	certificates.Write(t, "tls.crt", key)
+	require.NoError(t, os.Chmod(key, 0o644))
+	warnings := f.findings(f.check(), providers.FindingWarning)
+	require.Len(t, warnings, 1)
+	require.NotContains(t, warnings[0], "no other user needs it")
+
+	runElsewhere(t, regexp.MustCompile(`chmod 600 .*`).FindString(warnings[0]))
+	f.requireFindings(providers.FindingWarning)
+}
+
+// runElsewhere runs a printed command in a shell outside the folder.
+func runElsewhere(t *testing.T, command string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "/bin/sh", "-c", "PATH=$PATH:/bin:/usr/bin; "+command)
+	cmd.Dir = t.TempDir()
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s: %s", command, out)
 }
 
 func TestCheck_ReportsUnusableOrExposedCA(t *testing.T) {
@@ -108,7 +133,7 @@ func TestCheck_ReportsUnusableOrExposedCA(t *testing.T) {
 	certificates.Write(t, "ca.crt", "ca.key")
 	f.requireFindings(providers.FindingFailed, "gateway.intercept.certificate ca.crt: .*keyCertSign")
 	require.NoError(t, os.Chmod("ca.key", 0o644))
-	f.requireFindings(providers.FindingWarning, `chmod 600 "ca.key"`)
+	f.requireFindings(providers.FindingWarning, `chmod 600 /\S+/ca.key`)
 }
 
 func TestCheck_ComparesCloudInitWithTheSpec(t *testing.T) {

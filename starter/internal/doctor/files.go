@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -11,8 +12,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
@@ -67,8 +70,32 @@ func (d *Doctor) checkPrivate(path string) {
 	d.secretFiles = append(d.secretFiles, path)
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0 {
 		d.add("", warning("file permissions", fmt.Sprintf("%s is open to other users (mode %o)", path, info.Mode().Perm()),
-			fmt.Sprintf("chmod 600 %q", path)))
+			chmodAdvice(path, info)))
 	}
+}
+
+// chmodAdvice has a condition unless the file is the fleet's own. A key of the system, or one on a shared volume, is
+// open to a group so that this user or another program can read it.
+func chmodAdvice(path string, info fs.FileInfo) string {
+	chmod := shellquote.Join("chmod", "600", absolute(path))
+	here, err := os.Stat(".")
+	if err == nil && ownerOf(here) == os.Geteuid() && ownerOf(info) == os.Geteuid() && isInFolder(path) {
+		return chmod
+	}
+	return "if the fleet runs as its owner and no other user needs it: " + chmod
+}
+
+func isInFolder(path string) bool { return filepath.IsLocal(withoutLinks(path)) }
+
+func ownerOf(info fs.FileInfo) int {
+	stat, _ := info.Sys().(*syscall.Stat_t) // on every system that the CLI runs on
+	return int(stat.Uid)
+}
+
+// absolute returns a path for a command. The user's shell need not be in the folder, and may be in another fleet's.
+func absolute(path string) string {
+	resolved, _ := folder.RealPath(path)
+	return cmp.Or(resolved, path)
 }
 
 // checkList reads the file of proxies, which a clone of the folder lacks, and names the lines that a gateway will skip.

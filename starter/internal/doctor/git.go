@@ -34,7 +34,7 @@ func (d *Doctor) checkGit(ctx context.Context) {
 		if !filepath.IsLocal(path) { // the folder's rules do not reach it
 			ignore = "add its name to " + filepath.Join(filepath.Dir(path), folder.IgnoreFile)
 		}
-		d.checkOutOfGit(ctx, path, ignore, fmt.Sprintf(`run "git rm -r --cached %s", %s`, shellquote.Word(path), ignore))
+		d.checkOutOfGit(ctx, path, ignore, untrackAdvice(path)+", "+ignore)
 	}
 
 	for _, url := range []config.SecretURL{d.config.Notify.URL, d.config.Notify.Heartbeat} {
@@ -47,6 +47,13 @@ func (d *Doctor) checkGit(ctx context.Context) {
 		const move = "move gateway.upstreamsURL to the variable " + config.EnvPrefix + "GATEWAY_UPSTREAMS_URL"
 		d.checkOutOfGit(ctx, folder.SettingsFile, move, move)
 	}
+}
+
+// untrackAdvice names the file's directory, because its repository need not be the folder's.
+func untrackAdvice(path string) string {
+	dir, name := filepath.Split(absolute(path))
+	command := shellquote.Join("git", "-C", filepath.Clean(dir), "rm", "-r", "--cached", "--", name)
+	return `save it in any other clone that needs it, where a pull will delete it; then run "` + command + `"`
 }
 
 // withoutLinks returns a file's real path, relative to the folder, or path itself if there is no such file.

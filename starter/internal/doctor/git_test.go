@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -44,7 +45,7 @@ func TestCheck_FailsIfGitTracksASecret(t *testing.T) {
 	f.requireFindings(providers.FindingWarning, "git: token .* would stage it")
 
 	git("add --force token secrets state")
-	f.requireFindings(providers.FindingFailed, "git: token ", "git rm -r --cached secrets/proxy/login", "git: state ")
+	f.requireFindings(providers.FindingFailed, "git: token ", "secrets/proxy rm -r --cached -- login", "git: state ")
 
 	git("rm -r --cached token state")
 	f.write(".gitattributes", "secrets/** filter=git-crypt\n")
@@ -59,7 +60,21 @@ func TestCheck_NamesALinkedSecretAsGitKnowsIt(t *testing.T) {
 	require.NoError(t, os.Rename("secrets", "vault"))
 	require.NoError(t, os.Symlink("vault", "secrets"))
 	git("add -A")
-	f.requireFindings(providers.FindingFailed, "git rm -r --cached vault/proxy/login")
+	f.requireFindings(providers.FindingFailed, "vault/proxy rm -r --cached -- login")
+}
+
+func TestCheck_PrintsAGitCommandThatWorksInAnotherRepository(t *testing.T) {
+	f, git := inRepository(t)
+	vault := filepath.Join(t.TempDir(), "ann's")
+	require.NoError(t, os.Rename("secrets", vault))
+	require.NoError(t, os.Symlink(vault, "secrets"))
+	git("-C secrets init")
+	git("-C secrets add proxy/login")
+	failures := f.findings(f.check(), providers.FindingFailed)
+	require.Len(t, failures, 1)
+
+	runElsewhere(t, regexp.MustCompile(`run "(git .*)"`).FindStringSubmatch(failures[0])[1])
+	f.requireFindings(providers.FindingFailed)
 }
 
 func TestCheck_FindsTrackedSecretsInTheSettingsAndTheList(t *testing.T) {

@@ -45,7 +45,7 @@ func TestCheck_ComparesThePublishedKeys(t *testing.T) {
 	daysOld.Store(25)
 	require.NoError(t, os.Chmod("identity.key", 0o644))
 	f.edit(folder.SettingsFile, `{match: "*",`, `{match: "*", sign: true,`)
-	f.requireFindings(providers.FindingWarning, `chmod 600 "identity.key"`, "egressfleet ca create", "expires on")
+	f.requireFindings(providers.FindingWarning, `chmod 600 /\S+/identity.key`, "egressfleet ca create", "expires on")
 	daysOld.Store(31)
 	f.requireFindings(providers.FindingFailed, "expired on")
 }
