@@ -73,6 +73,16 @@ func Enter(dir string) error {
 	return err
 }
 
+// Here names the folder that Enter has entered, for a message that advises "egressfleet down". After "up DIR" or
+// "run DIR", the user's shell may be in another fleet's folder, and an alert is read anywhere.
+func Here() string {
+	here, err := os.Getwd()
+	if err != nil {
+		return "the fleet folder"
+	}
+	return here
+}
+
 // statSettings returns nil if the working directory has settings.
 func statSettings() error {
 	_, err := os.Stat(SettingsFile)

@@ -208,3 +208,10 @@ func TestAfterStop_SaysWhatIsBilledPerDay(t *testing.T) {
 	vm.Prices = price.Free()
 	require.NotContains(t, inventory.Listing{Resources: []inventory.Resource{vm}}.AfterStop("e"), "billed")
 }
+
+func TestAfterStop_NamesTheFolderInWhichToRunDown(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	listing := inventory.Listing{Resources: []inventory.Resource{{}}}
+	require.Contains(t, listing.AfterStop("e"), "In "+dir+`, "e up" starts the fleet again, and "e down" deletes`)
+}

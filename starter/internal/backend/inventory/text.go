@@ -9,6 +9,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/trial"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
@@ -79,5 +80,6 @@ func (l Listing) AfterStop(command string) string {
 	if err != nil {
 		text += fmt.Sprintf("Instances may still be running and billed: %v\n", err)
 	}
-	return text + fmt.Sprintf("\"%s up\" starts the fleet again, and \"%[1]s down\" deletes its instances.\n", command)
+	return text + fmt.Sprintf("In %s, \"%s up\" starts the fleet again, and \"%[2]s down\" deletes its instances.\n",
+		folder.Here(), command)
 }

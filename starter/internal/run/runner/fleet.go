@@ -28,7 +28,7 @@ const repairTimeout = 10 * time.Second
 const doorTimeout = 30 * time.Minute
 
 var errDoorKept = errors.New("another run has been starting or stopping the fleet for 30 minutes, so instances may " +
-	`still be running and billed; resume or end that run, and then run "egressfleet down"`)
+	`still be running and billed; resume or end that run, and then run "egressfleet down" in its folder`)
 
 // membership is a run's part in the fleet of its folder.
 type membership struct {

@@ -114,7 +114,8 @@ func Host(ctx context.Context, types providertype.Table, toRun, log io.Writer) e
 	if cleanupErr != nil {
 		text += ", but could not be cleaned up: " + cleanupErr.Error()
 	} else if startedByRun && before == statedir.HadInstances {
-		text += `, but keeps its instances, because it was there before the run; "egressfleet down" deletes them`
+		text += `, but keeps its instances, because it was there before the run; "egressfleet down" deletes them` +
+			" if you run it in " + folder.Here()
 	}
 	notifyOwner(ctx, cfg, text, out)
 	return errors.Join(err, cleanupErr)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/run/process"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
@@ -82,8 +83,8 @@ func (r *run) longWaitMessage(waited time.Duration) string {
 	return fmt.Sprintf("WARNING: %s is over, but has been waiting for %s for the other runs that use its fleet\n"+
 		"Meanwhile the fleet's instances are billed, and a timer cannot start this run again.\n"+
 		`If runs overlap without a break, keep "egressfleet up" running, beside which no run waits.`+"\n"+
-		`If one of them is stuck, end it, or end all with "egressfleet down".`,
-		r.subject(), explain.Duration(waited))
+		`If one of them is stuck, end it, or end all with "egressfleet down" in %s.`,
+		r.subject(), explain.Duration(waited), folder.Here())
 }
 
 // othersWait is the wait of a run for those that share its host.

@@ -118,10 +118,10 @@ func (found findings) hasInstances() bool { return len(found.existing.Instances(
 func (found findings) unaccountedError() error {
 	instances := found.existing.Instances()
 	return fmt.Errorf("this folder's state does not account for %s, so nothing was created or deleted\n"+
-		`If no other copy of the folder is in use, a killed run has left them; delete them with "egressfleet down".`+
+		`If no other copy of the folder is in use, a killed run has left them; delete them with "egressfleet down" in %s.`+
 		"\n"+`To keep them instead, start "egressfleet up", and run "egressfleet adopt --yes".`+
 		"\nThey are running%s:\n%s",
-		explain.Plural(len(instances), "instance"), inventory.Billing(instances),
+		explain.Plural(len(instances), "instance"), folder.Here(), inventory.Billing(instances),
 		strings.TrimRight(inventory.Table(instances), "\n"))
 }
 

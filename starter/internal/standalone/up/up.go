@@ -31,7 +31,7 @@ func Run(ctx context.Context, types providertype.Table, out io.Writer) error {
 	})
 	if _, startedByRun := statedir.At(folder.StateDir).BeforeRun(); startedByRun && IsInUse(err) {
 		return errors.New(`"egressfleet run" has started this folder's fleet, and stops it after its last command; ` +
-			`wait for that, or end it with "egressfleet down"`)
+			`wait for that, or end it with "egressfleet down" in ` + folder.Here())
 	}
 	return err
 }
