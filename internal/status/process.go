@@ -217,7 +217,8 @@ func Schedules(all []Schedule) (problems []v1.FleetProblem) {
 				Key:     Key(v1.ProblemScheduleStopped, s.ID, "stuck"),
 				Summary: "The schedule to " + s.Job + " is stuck",
 				Cause:   "Temporal's own workflow for it keeps failing, as it does after a cancel.",
-				Next:    fmt.Sprintf(`Run "temporal schedule delete --schedule-id %s". A worker creates it again.`, s.ID),
+				Next: fmt.Sprintf(`Run "temporal schedule delete --schedule-id %s" with this fleet's --address and --namespace. `+
+					"A worker creates it again.", s.ID),
 			})
 		case s.Paused:
 			problems = append(problems, v1.FleetProblem{

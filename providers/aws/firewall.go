@@ -64,7 +64,8 @@ func (p *Provider) ensureGroup(ctx context.Context, region, vpc string, port int
 		existing := tagMap(group.Tags)
 		for key, value := range p.groupMarks(port) {
 			if existing[key] != value {
-				return "", providerkit.Permanentf("the security group %q in %s lacks this provider's tags; delete it", name, vpc)
+				return "", providerkit.Permanentf("the security group %q in %s lacks this provider's tags; "+
+					"use firewall: manual, or delete it if no other fleet or instance relies on it", name, vpc)
 			}
 		}
 		return sdk.ToString(group.GroupId), p.openGroup(ctx, region, group, port)

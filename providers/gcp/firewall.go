@@ -123,7 +123,8 @@ func (p *Provider) reconcileRule(ctx context.Context, r managedRule, want []int,
 	case !owned && !r.required():
 		return true, nil
 	case !owned && current != nil:
-		return false, providerkit.Permanentf("it was not created by this provider; delete it or use firewall: manual")
+		return false, providerkit.Permanentf("it was not created by this provider; " +
+			"use firewall: manual, or delete it if no other fleet or VM relies on it")
 	case r.obsolete():
 		return false, p.deleteRule(ctx, r)
 	case m.deleting(p.now()):

@@ -56,7 +56,7 @@ func (p *Provider) ensureFirewall(ctx context.Context, port int, ranges []netip.
 	case err != nil:
 		return 0, err
 	case !p.owns(firewall.Labels):
-		return 0, providerkit.Permanentf("it is not this installation's; rename or delete it")
+		return 0, providerkit.Permanentf("it is not this installation's; rename it")
 	}
 	return firewall.ID, p.syncRules(ctx, firewall, port)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/digitalocean/go-libvirt"
 	"github.com/google/uuid"
 
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
 )
@@ -195,7 +196,7 @@ func checkNetwork(c rpcClient, h *host) error {
 	}
 	active, err := c.NetworkIsActive(network)
 	if err == nil && active == 0 {
-		err = fmt.Errorf("network %q is not active: virsh net-start %s", h.Network, h.Network)
+		err = fmt.Errorf("network %q is not active: virsh net-start %s", h.Network, shellquote.Word(h.Network))
 		return &checkError{ReasonNetworkInactive, err}
 	}
 	return err
@@ -215,7 +216,8 @@ func (p *Provider) checkCapacity(c rpcClient, h *host, details map[string]string
 		return err
 	}
 	if state == uint8(libvirt.StoragePoolInactive) {
-		return &checkError{ReasonPoolInactive, fmt.Errorf("pool %q is not active: virsh pool-start %s", h.Pool, h.Pool)}
+		err = fmt.Errorf("pool %q is not active: virsh pool-start %s", h.Pool, shellquote.Word(h.Pool))
+		return &checkError{ReasonPoolInactive, err}
 	}
 	r, err := readCapacity(c, h.Pool)
 	if err != nil {

@@ -63,7 +63,7 @@ func (m *Manager) EnsureSchedules(ctx context.Context, desired ...Schedule) erro
 	for i, s := range desired {
 		wg.Go(func() {
 			if verb, err := m.ensureSchedule(ctx, s); err != nil {
-				errs[i] = fmt.Errorf("schedule %s: %w; run: temporal schedule %s",
+				errs[i] = fmt.Errorf("schedule %s: %w; with this fleet's --address and --namespace, run: temporal schedule %s",
 					s.ID, fleeterr.Translate(err), m.cliArgs(verb, s))
 			}
 		})
