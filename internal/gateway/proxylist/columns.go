@@ -20,8 +20,10 @@ var (
 	// extraColumn matches a country code, a scheme, a date or an empty cell after a password.
 	extraColumn = regexp.MustCompile(`[:,;|]([A-Z]{2}|(?i:https?|socks[45]h?)|\d{4}-\d\d-\d\d)$|,$`)
 
-	errNeedsHeader = errors.New("the meaning of the line's columns is uncertain; " +
-		"add a first line that names them, such as host,port,user,password,country")
+	errUnnamedColumns = errors.New("the meaning of the line's columns is uncertain; add a first line that names them")
+	// errNeedsHeader is for a line whose cells suggest no header.
+	errNeedsHeader = fmt.Errorf("%w in their order and with their separator, as in user,password,host,port",
+		errUnnamedColumns)
 )
 
 // findColumns returns the cells of a line that has a host and a port in columns of their own, or nil.
@@ -55,24 +57,28 @@ func (p parser) readColumns(cells []string, separator rune) (fields, error) {
 		return f, nil
 	case len(cells) > loginColumns && separator == ',':
 		return fields{}, fmt.Errorf("%w; if the password contains a comma, %w to %s",
-			errNeedsHeader, ErrSetFormat, commaLayout.name)
+			explainColumns(cells, separator), ErrSetFormat, commaLayout.name)
 	case len(cells) != loginColumns:
-		return fields{}, errNeedsHeader
+		return fields{}, explainColumns(cells, separator)
 	}
 	f.user = cells[2]
 	f.password = cells[3]
-	if p.format != commaLayout.name && p.doubtsLogin(f, separator) {
+	switch {
+	case p.format == commaLayout.name:
+		return f, nil
+	case p.mayBeReversed(f, separator):
 		return fields{}, errNeedsHeader
+	case notUser.MatchString(f.user):
+		return fields{}, explainColumns(cells, separator)
 	}
 	return f, nil
 }
 
-// doubtsLogin reports whether the third and fourth columns may be labels, or the real address.
-func (p parser) doubtsLogin(f fields, separator rune) bool {
+// mayBeReversed reports whether the third and fourth columns may be the real address.
+func (p parser) mayBeReversed(f fields, separator rune) bool {
 	orderIsKnown := separator == ',' && p.format == formatAuto // commaLayout is the only one with commas
 	reversed := fields{host: f.user, port: f.password}
-	mayBeReversed := !orderIsKnown && reversed.qualified() && reversed.hasAddress()
-	return notUser.MatchString(f.user) || mayBeReversed
+	return !orderIsKnown && reversed.qualified() && reversed.hasAddress()
 }
 
 // isUnknownHeader reports whether a line is four column names that do not end in a user and a

@@ -35,6 +35,11 @@ func splitCells(line string, separator rune) (cells []string, err error) {
 
 // isRow reports whether line has an address in the columns where h expects one.
 func (p parser) isRow(h *header, line string) bool {
+	if h.isSpacedWithoutPort() {
+		if _, err := p.parseLine(trim(line)); err == nil {
+			return false // what follows the space is a change-IP link
+		}
+	}
 	cells, err := splitCells(line, h.separator)
 	if err != nil {
 		cells = strings.Split(line, string(h.separator))

@@ -91,10 +91,25 @@ func findHeader(line, scheme string) *header {
 			return h
 		case h.has(roleHost) && !occursInProse(separator) && prefix == "":
 			h.tentative, withoutPort = true, h // the host's cell may hold the port too
+		case separator == ' ' && prefix == "" && withoutPort == nil && h.namesAddressAndKnownColumns():
+			h.tentative = true
+			withoutPort = h
 		}
 	}
 	return withoutPort
 }
+
+// namesAddressAndKnownColumns tells "host:port country note" from a title such as "Proxy list".
+func (h *header) namesAddressAndKnownColumns() bool {
+	for i := range h.names {
+		if h.isUnknown(i) {
+			return false
+		}
+	}
+	return h.names[0] == "hostport" || h.names[0] == "ipport"
+}
+
+func (h *header) isSpacedWithoutPort() bool { return h.separator == ' ' && !h.has(rolePort) }
 
 func newHeader(separator rune, names []string, scheme string) *header {
 	h := &header{separator: separator, names: names, roles: make([]role, len(names)), scheme: scheme}
@@ -158,8 +173,11 @@ func (h *header) repeatsLayout() bool {
 
 // replaces keeps a remark between the rows from changing how they are read.
 func (h *header) replaces(current *header) bool {
-	if !h.tentative || current == nil {
+	if !h.tentative || current == nil || current.isSpacedWithoutPort() {
 		return true
+	}
+	if h.isSpacedWithoutPort() {
+		return false
 	}
 	return current.tentative && (h.separator == current.separator || !occursInProse(h.separator))
 }

@@ -110,7 +110,11 @@ func (r *reader) parseEntry(line string) (Entry, error) {
 			return Entry{}, fmt.Errorf("the header on line %d names no host and port column; call them host and port",
 				r.unknownHeader)
 		}
-		return r.parseLine(trim(line))
+		e, err := r.parseLine(trim(line))
+		if err != nil {
+			return Entry{}, cmp.Or(r.explainFurtherCells(line), err)
+		}
+		return e, nil
 	}
 	if h.problem != nil {
 		return Entry{}, h.problem
