@@ -145,13 +145,32 @@ func crawlSideBySide(t *testing.T, clients map[string][]string, pages int) {
 	}
 }
 
+func TestCrawlee_LoadsItsSitemapsThroughTheExits(t *testing.T) {
+	t.Parallel()
+	const host, n = "sitemap.invalid", 2
+	s := startSites(t, host)
+	origin := fmt.Sprintf("https://%s:%d", host, s.port)
+	s.write("root/index.xml", "<sitemapindex><sitemap><loc>"+origin+"/pages.xml</loc></sitemap></sitemapindex>")
+	s.write("root/pages.xml", "<urlset><url><loc>"+strings.Join(s.urls(host, n), "</loc></url><url><loc>")+
+		"</loc></url></urlset>")
+	f := s.newFolder()
+	installClients(f)
+
+	r := f.start("--", "conda-node", "clients/clients.js", "sitemap", origin+"/index.xml")
+	summary := r.awaitExit(0)
+	require.Len(t, pageBody.FindAllString(r.Log.String(), -1), n)
+	require.NotContains(t, fmt.Sprint(s.visits(host)), "/private/")
+	require.Empty(t, summary.Warnings)
+}
+
 func TestClients_UseTheLinesOfTheGuide(t *testing.T) {
 	t.Parallel()
 	guide := fleettest.ReadRepoFile(t, "docs/guides/run.md")
 	files := map[string]string{
 		"aiohttp": "fetch.py", "urllib3": "fetch.py", "pycurl": "fetch.py", "requests with `Session": "fetch.py",
 		"Crawlee": "clients.js", "Playwright": "clients.js", "Node with": "clients.js",
-		"Apache": "Apache.java", "PHP's `file": "fetch.php", "Ruby's Mechanize": "fetch.rb", "aria2": "aria2.sh",
+		"Crawlee's sitemaps": "clients.js",
+		"Apache":             "Apache.java", "PHP's `file": "fetch.php", "Ruby's Mechanize": "fetch.rb", "aria2": "aria2.sh",
 	}
 	for name, file := range files {
 		row := regexp.MustCompile(`(?m)^\| ` + name + "[^|]*\\|[^`]*`([^`]+)`").FindStringSubmatch(guide)

@@ -31,7 +31,7 @@ http {
 	limit_req_zone $host zone=hosts:1m rate=1r/s;
 	limit_req_zone $host zone=files:1m rate=10r/s;
 	default_type text/html;
-	types { text/css css; text/javascript js; image/svg+xml svg; }
+	types { text/css css; text/javascript js; image/svg+xml svg; application/xml xml; }
 	root %[1]s/root;
 	%[2]s
 }

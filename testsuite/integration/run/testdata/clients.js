@@ -14,13 +14,21 @@ const clients = {
     }
   },
 
-  async crawlee() {
+  async crawlee(pages = urls) {
     const { HttpCrawler, ProxyConfiguration } = await import('@crawlee/http')
     const crawler = new HttpCrawler({
       proxyConfiguration: new ProxyConfiguration({ proxyUrls: [process.env.https_proxy] }),
       requestHandler: ({ body }) => console.log(body.toString()),
     })
-    await crawler.run(urls)
+    await crawler.run(pages)
+  },
+
+  // The URL is that of a sitemap index.
+  async sitemap() {
+    const { Sitemap } = await import('@crawlee/utils')
+    const [url] = urls
+    const sitemap = await Sitemap.load(url, process.env.https_proxy)
+    await clients.crawlee(sitemap.urls)
   },
 
   async agent() {
