@@ -1,17 +1,19 @@
 // Command vulncheck runs govulncheck on the three programs that a release ships, so that a failed scan is not mistaken
-// for a result. It exits with 0 if there are no vulnerabilities, 3 if there are, and 4 if any scan did not run.
-// Its flags, such as -db, are those of govulncheck, and apply to every scan.
+// for a result. It exits with 0 if there are no vulnerabilities, 3 if there are or if an exception is out of date, and
+// 4 if any scan did not run. Its flags, -db and -show, are those of govulncheck, and apply to every scan.
 package main
 
 import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 )
@@ -47,49 +49,100 @@ func shippedModules() []module {
 }
 
 func main() {
+	c := checker{exceptions: exceptions(), out: os.Stdout, errs: os.Stderr}
+	flag.StringVar(&c.db, "db", "https://vuln.go.dev", "the `URL` of the vulnerability database")
+	flag.StringVar(&c.show, "show", "", "what else to print, such as verbose or traces")
+	flag.Parse()
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
+	os.Exit(c.run(ctx))
+}
+
+// checker holds what all scans share.
+type checker struct {
+	db, show   string
+	exceptions []exception
+	out, errs  io.Writer
 }
 
 // run scans every module, whatever the earlier ones showed, and returns the highest exit code.
-func run(ctx context.Context, flags []string, out, errs io.Writer) int {
+func (c checker) run(ctx context.Context) int {
 	highest := exitClean
+	var used []exception
 	for _, m := range shippedModules() {
-		_, _ = fmt.Fprintln(out, "vulncheck: scanning", m.programs)
-		exit := scan(ctx, m, flags, out, errs)
+		_, _ = fmt.Fprintln(c.out, "vulncheck: scanning", m.programs)
+		var stderr bytes.Buffer
+		code, usedHere := c.scan(ctx, m, io.MultiWriter(c.errs, &stderr))
+		exit, verdict := classify(code, stderr.String())
+		_, _ = fmt.Fprintln(c.out, verdict)
 		highest = max(highest, exit)
+		used = append(used, usedHere...)
+	}
+	if highest == exitNotChecked {
+		return highest // the scan that did not run may need any exception
+	}
+
+	for _, e := range c.exceptions {
+		if !slices.Contains(used, e) {
+			_, _ = fmt.Fprintf(c.out, "vulncheck: no scan reports %s; "+
+				"update or remove its exception in tools/vulncheck/exceptions.go and SECURITY.md\n", e)
+			highest = exitFound
+		}
 	}
 	return highest
 }
 
-// scan runs govulncheck on m, excluding tests. It prints a verdict and returns its exit code.
-func scan(ctx context.Context, m module, flags []string, out, errs io.Writer) int {
-	args := []string{"-C", m.dir, "-test=false", "-tags=" + m.tags}
-	args = append(args, flags...)
-	args = append(args, m.pattern)
+// scan runs govulncheck on m, excluding tests. It returns govulncheck's exit code and the exceptions that it used.
+//
+// govulncheck has no exceptions of its own. The scan therefore writes JSON, and a second run turns the findings that
+// remain into the usual text and exit code.
+func (c checker) scan(ctx context.Context, m module, errs io.Writer) (code int, used []exception) {
+	var report bytes.Buffer
+	find := c.govulncheck(ctx, errs, "-C", m.dir, "-test=false", "-tags="+m.tags, "-format=json", m.pattern)
+	find.Stdout = &report
+	if code := exitCode(find.Run(), errs); code != 0 {
+		return code, nil
+	}
 
-	var output bytes.Buffer
-	check := exec.CommandContext(ctx, "bin/govulncheck", args...) //nolint:gosec // pinned in tools/vuln
-	// Select the files and the versions that a release is built from.
-	check.Env = append(check.Environ(), "CGO_ENABLED=0", "GOWORK=off")
-	check.Stdout = out
-	check.Stderr = io.MultiWriter(errs, &output)
-	err := check.Run()
-
-	code := 0
+	rest, used, err := applyExceptions(&report, c.exceptions)
 	if err != nil {
-		code = govulncheckFailed
+		_, _ = fmt.Fprintln(errs, "reading govulncheck's report:", err)
+		return govulncheckFailed, nil
+	}
+	for _, e := range used {
+		_, _ = fmt.Fprintf(c.out, "vulncheck: ignoring %s, see SECURITY.md\n", e)
+	}
+
+	convert := c.govulncheck(ctx, errs, "-mode=convert")
+	if c.show != "" {
+		convert.Args = append(convert.Args, "-show="+c.show)
+	}
+	convert.Stdin = rest
+	convert.Stdout = c.out
+	return exitCode(convert.Run(), errs), used
+}
+
+// govulncheck prepares a run. Every run gets -db, because govulncheck contacts the database even to convert a report.
+func (c checker) govulncheck(ctx context.Context, errs io.Writer, args ...string) *exec.Cmd {
+	args = append([]string{"-db=" + c.db}, args...)
+	cmd := exec.CommandContext(ctx, "bin/govulncheck", args...) //nolint:gosec // pinned in tools/vuln
+	// Select the files and the versions that a release is built from.
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+	cmd.Stderr = errs
+	return cmd
+}
+
+// exitCode returns the exit code of a run that ended with err. It prints err if the program could not start.
+func exitCode(err error, errs io.Writer) int {
+	if err == nil {
+		return 0
 	}
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		code = exit.ExitCode()
-	} else if err != nil {
-		_, _ = fmt.Fprintln(errs, err)
+		return exit.ExitCode()
 	}
-
-	exit, verdict := classify(code, output.String())
-	_, _ = fmt.Fprintln(out, verdict)
-	return exit
+	_, _ = fmt.Fprintln(errs, err)
+	return govulncheckFailed
 }
 
 // classify maps govulncheck's exit code and output to this command's.
