@@ -67,6 +67,7 @@ func TestTracing_RequestSpansAreChildrenOfOperation(t *testing.T) {
 	require.Len(t, ended, len(f.cloud.Calls())-calls+1, "one span per request, plus the parent")
 	for _, span := range ended[:len(ended)-1] {
 		require.Equal(t, parent.SpanContext().SpanID(), span.Parent().SpanID(), span.Name())
+		require.Regexp(t, `^HTTP (GET|POST|PATCH|DELETE)$`, span.Name())
 		require.True(t, strings.HasPrefix(span.InstrumentationScope().Name, "go.opentelemetry.io/contrib/"),
 			"unexpected instrumentation: %s", span.InstrumentationScope().Name)
 	}

@@ -79,7 +79,8 @@ func (c *clients) close() { c.base.CloseIdleConnections() }
 // here because Google's transport caches a token across key rotation.
 func newRoundTripper(ctx context.Context, s settings, base http.RoundTripper) (http.RoundTripper, error) {
 	logged := withWireLog(base)
-	traced, err := transport.NewTransport(ctx, logged, option.WithoutAuthentication(), option.WithLogger(discardLogger()))
+	traced, err := transport.NewTransport(ctx, withSpanName(logged),
+		option.WithoutAuthentication(), option.WithLogger(discardLogger()))
 	if err != nil {
 		return nil, fmt.Errorf("endpoint: %w", err)
 	}
@@ -95,6 +96,15 @@ func newRoundTripper(ctx context.Context, s settings, base http.RoundTripper) (h
 		return logged.RoundTrip(r)
 	})
 	return withTokenRenewal(tokens, send), nil
+}
+
+// withSpanName gives the span of Google's transport its released name, such as "HTTP GET". That transport has no option
+// for the name, and its default has been the bare method since otelhttp 0.73.
+func withSpanName(next http.RoundTripper) roundTrip {
+	return func(r *http.Request) (*http.Response, error) {
+		trace.SpanFromContext(r.Context()).SetName("HTTP " + r.Method)
+		return next.RoundTrip(r)
+	}
 }
 
 // withTokenRenewal repeats a request once, with a new token, if the API has refused the token of a person's login.
