@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"go.opentelemetry.io/contrib/exporters/autoexport"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 )
 
@@ -16,6 +15,7 @@ import (
 // The OTLP exporters send no pings, so they would keep a dead HTTP/2 connection for about 15 minutes. Giving them a
 // client that does would make them ignore the OTEL_* variables for TLS.
 type reconnectingExporter struct {
+	env     environment
 	mu      sync.Mutex
 	current sdktrace.SpanExporter
 }
@@ -30,6 +30,7 @@ func (e *reconnectingExporter) ExportSpans(ctx context.Context, spans []sdktrace
 	if err == nil {
 		return nil
 	}
+	err = e.env.hideLogin(err)
 
 	// The exporters for HTTP share a pool of connections, so a new one would get the same connection.
 	if info := used.Load(); info != nil {
@@ -38,7 +39,7 @@ func (e *reconnectingExporter) ExportSpans(ctx context.Context, spans []sdktrace
 	}
 
 	// The exporter for gRPC owns its connection.
-	next, openErr := autoexport.NewSpanExporter(context.WithoutCancel(ctx))
+	next, openErr := e.env.newExporter(context.WithoutCancel(ctx))
 	if openErr != nil {
 		return errors.Join(err, openErr)
 	}

@@ -1,30 +1,26 @@
 package tracing
 
 import (
-	"encoding/pem"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.opentelemetry.io/contrib/exporters/autoexport"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 )
 
 // collector accepts exports over HTTP and gRPC.
 type collector struct {
-	client  atomic.Pointer[string] // the address of the latest connection
+	request atomic.Pointer[http.Request] // the latest
 	refuses atomic.Bool
 }
 
 func (c *collector) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.Copy(io.Discard, r.Body)
-	c.client.Store(&r.RemoteAddr)
+	c.request.Store(r)
 	switch {
 	case c.refuses.Load():
 		w.WriteHeader(http.StatusBadRequest)
@@ -36,36 +32,27 @@ func (c *collector) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestExporter_ReconnectsOnlyAfterAFailure(t *testing.T) {
-	for _, protocol := range []string{"http/protobuf", "grpc"} {
+	for _, protocol := range protocols() {
 		t.Run(protocol, func(t *testing.T) {
-			c := new(collector)
-			server := httptest.NewUnstartedServer(c)
-			server.EnableHTTP2 = true
-			server.StartTLS()
-			defer server.Close()
-			roots := filepath.Join(t.TempDir(), "roots.pem")
-			certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-			require.NoError(t, os.WriteFile(roots, certificate, 0o600))
-			t.Setenv("OTEL_TRACES_EXPORTER", "otlp")
-			t.Setenv("OTEL_EXPORTER_OTLP_TRACES_CERTIFICATE", roots)
-			t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", server.URL)
+			c, host := startCollector(t, true)
+			t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "https://"+host)
 			t.Setenv("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", protocol)
-			inner, err := autoexport.NewSpanExporter(t.Context())
+			inner, err := environment(os.Getenv).newExporter(t.Context())
 			require.NoError(t, err)
-			exporter := &reconnectingExporter{current: inner}
+			exporter := &reconnectingExporter{env: os.Getenv, current: inner}
 			spans := tracetest.SpanStubs{{Name: "create"}}.Snapshots()
 
 			require.NoError(t, exporter.ExportSpans(t.Context(), spans))
-			first := *c.client.Load()
+			first := c.request.Load().RemoteAddr
 			c.refuses.Store(true)
 			require.Error(t, exporter.ExportSpans(t.Context(), spans))
-			require.Equal(t, first, *c.client.Load())
+			require.Equal(t, first, c.request.Load().RemoteAddr)
 
 			c.refuses.Store(false)
 			// The pool drops a closed connection in the background.
 			succeeds := func() bool { return exporter.ExportSpans(t.Context(), spans) == nil }
 			require.Eventually(t, succeeds, time.Minute, time.Millisecond)
-			require.NotEqual(t, first, *c.client.Load())
+			require.NotEqual(t, first, c.request.Load().RemoteAddr)
 			require.NoError(t, exporter.Shutdown(t.Context()))
 		})
 	}

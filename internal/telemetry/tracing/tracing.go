@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"go.opentelemetry.io/contrib/exporters/autoexport"
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/sdk/resource"
@@ -42,15 +41,24 @@ func Open(ctx context.Context, o Options) (*Traces, error) {
 	if !Enabled(o.Getenv) {
 		return nil, nil // tracing is optional
 	}
-	exporter, err := autoexport.NewSpanExporter(ctx)
+	// During the set-up, OpenTelemetry reports only mistakes in the variables, which do not stop the export.
+	logErrors(o.Log, "an OTEL_* variable is malformed")
+	defer logErrors(o.Log, "spans were not exported")
+
+	env := environment(o.Getenv)
+	exporter, err := env.newExporter(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("OTEL_TRACES_EXPORTER=%q, OTEL_EXPORTER_OTLP_PROTOCOL=%q: %w",
 			o.Getenv("OTEL_TRACES_EXPORTER"), o.Getenv("OTEL_EXPORTER_OTLP_PROTOCOL"), err)
 	}
+	return New(ctx, o.Version, sdktrace.WithBatcher(&reconnectingExporter{env: env, current: exporter}))
+}
+
+// logErrors logs OpenTelemetry's errors with the given message from now on.
+func logErrors(log *slog.Logger, message string) {
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
-		o.Log.Warn("spans were not exported", slog.String("error", err.Error()))
+		log.Warn(message, slog.String("error", err.Error()))
 	}))
-	return New(ctx, o.Version, sdktrace.WithBatcher(&reconnectingExporter{current: exporter}))
 }
 
 // New returns Traces with the given provider options.
