@@ -6,6 +6,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/provider/traits"
 )
 
 // unchecked describes the proxies in service that may or may not work. That is no problem by itself.
@@ -63,5 +64,7 @@ func (in Input) withoutTarget() string {
 }
 
 func (in Input) isLocal(provider string) bool {
-	return slices.ContainsFunc(in.Providers, func(p v1.Provider) bool { return p.Name == provider && p.Type == "local" })
+	return slices.ContainsFunc(in.Providers, func(p v1.Provider) bool {
+		return p.Name == provider && traits.Of(p.Type).OnThisMachine
+	})
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
+	"github.com/egressfleet/egressfleet/internal/provider/traits"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/providers/kvm"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
@@ -138,7 +138,7 @@ func (d *Doctor) readCredentials(b *backend) {
 		d.redactor.addKeys(content)
 		isCertificate := bytes.HasPrefix(content, []byte("-----BEGIN CERT")) && !bytes.Contains(content, []byte("KEY-----"))
 		// kvm checks its keys itself, and its other files are public.
-		if b.entry.Type != kvm.Type && !isCertificate {
+		if !traits.Of(b.entry.Type).KeyPerHost && !isCertificate {
 			d.checkPrivate(path)
 		} else if bytes.Contains(content, []byte("PRIVATE KEY-----")) {
 			d.secretFiles = append(d.secretFiles, path)

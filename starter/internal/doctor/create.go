@@ -9,8 +9,8 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
+	"github.com/egressfleet/egressfleet/internal/provider/traits"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/retry"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/trial"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
@@ -111,7 +111,7 @@ func (d *Doctor) obstacle(u *use, b *backend) error {
 	switch {
 	case b == nil || !b.usable || u.broken:
 		return errors.New("fix the failed checks first")
-	case b.entry.Type == local.Type:
+	case traits.Of(b.entry.Type).OnThisMachine:
 		_, err := companion.Worker()
 		return err
 	case d.target.IsZero() && u.spec.HealthCheck.Target == "":

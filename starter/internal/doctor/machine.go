@@ -7,7 +7,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/localhost"
 	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
-	"github.com/egressfleet/egressfleet/providers/local"
+	"github.com/egressfleet/egressfleet/internal/provider/traits"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
 
@@ -28,7 +28,7 @@ func (d *Doctor) checkAuthorities() {
 func (d *Doctor) checkDirectConnections(address func() (netip.Addr, error)) {
 	isUnchecked := func(b *backend) bool {
 		isUsed := b.provider != nil && d.selected(b.entry.Name)
-		return isUsed && b.entry.Type != local.Type && sourceranges.Of(b.provider) == nil
+		return isUsed && !traits.Of(b.entry.Type).OnThisMachine && sourceranges.Of(b.provider) == nil
 	}
 	if !localhost.HasProxyFor(d.target.Address()) || !slices.ContainsFunc(d.backends, isUnchecked) {
 		return

@@ -15,8 +15,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/echo"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
+	"github.com/egressfleet/egressfleet/internal/provider/traits"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/starter/internal/env"
 )
 
@@ -125,7 +125,7 @@ func (t *tester) proxy() probe.Proxy {
 // server, unless the spec names another.
 func (t *tester) withTarget(ctx context.Context, run func(probe.Target) providers.Finding) providers.Finding {
 	own := t.use.spec.HealthCheck.Target
-	if t.test.Type != local.Type || own != "" {
+	if !traits.Of(t.test.Type).OnThisMachine || own != "" {
 		target, err := probe.ParseTarget(cmp.Or(own, t.config.Health.Target))
 		if err != nil {
 			return failed("", err.Error(), "correct spec.healthCheck.target")

@@ -13,7 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/echo"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
 	"github.com/egressfleet/egressfleet/internal/policy/healthrule"
-	"github.com/egressfleet/egressfleet/providers/local"
+	"github.com/egressfleet/egressfleet/internal/provider/traits"
 )
 
 func (r *Role) healthActivities(instances *instance.Activities) *health.Activities {
@@ -85,7 +85,9 @@ func (r *Role) probeFallback(provider string) probe.Target {
 	return r.Targets.Fallback
 }
 
-func (r *Role) isLocal(provider string) bool { return r.Providers.TypeOf(provider) == local.Type }
+func (r *Role) isLocal(provider string) bool {
+	return traits.Of(r.Providers.TypeOf(provider)).OnThisMachine
+}
 
 // echoTarget returns the zero Target if this process neither runs the echo server nor has its
 // certificate.

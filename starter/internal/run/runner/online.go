@@ -11,7 +11,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/internal/policy/healthrule"
-	"github.com/egressfleet/egressfleet/providers/local"
+	"github.com/egressfleet/egressfleet/internal/provider/traits"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/retry"
 )
@@ -71,5 +71,7 @@ func (r *run) listRemoteBackends(ctx context.Context) []inventory.Backend {
 	ctx, cancel := context.WithTimeout(ctx, onlineTimeout)
 	defer cancel()
 	listing, _ := inventory.OfFolder(ctx, r.fleet.state, r.Types) // without a record, there is nothing to ask
-	return slices.DeleteFunc(listing.Current(), func(b inventory.Backend) bool { return b.Entries[0].Type == local.Type })
+	return slices.DeleteFunc(listing.Current(), func(b inventory.Backend) bool {
+		return traits.Of(b.Entries[0].Type).OnThisMachine
+	})
 }

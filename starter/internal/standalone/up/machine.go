@@ -9,7 +9,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/internal/base/localhost"
-	"github.com/egressfleet/egressfleet/providers/local"
+	"github.com/egressfleet/egressfleet/internal/provider/traits"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
@@ -53,7 +53,7 @@ func checkDirectConnection(ctx context.Context, cfg settings.Folder) error {
 		return nil
 	}
 	entries, _ := registry.LoadFile(cfg.ProvidersFile) // likewise
-	isRemote := func(e registry.Entry) bool { return e.Type != local.Type }
+	isRemote := func(e registry.Entry) bool { return !traits.Of(e.Type).OnThisMachine }
 	if usesTarget := cfg.Gateway.HasList() || slices.ContainsFunc(entries, isRemote); !usesTarget {
 		return nil
 	}
