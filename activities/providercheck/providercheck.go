@@ -18,6 +18,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
+	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -129,9 +130,7 @@ func (a *Activities) check(ctx context.Context, name string) (res Result) {
 	checker, supported := providers.As[providers.Checker](p)
 	r := invoke.Guard(ctx, name, func(ctx context.Context) ([]providers.TargetStatus, error) {
 		defer release()
-		if billed, ok := providers.As[providers.Billed](p); ok {
-			increment.Store(int64(billed.BillingIncrement()))
-		}
+		increment.Store(int64(price.StepOf(p)))
 		if !supported {
 			return nil, nil
 		}

@@ -28,9 +28,10 @@ type ProviderCheck struct {
 	Unlisted int `json:"unlisted,omitempty"`
 	// Prices are those that the check found. The API shows them as Provider.Prices.
 	Prices *ProviderPrices `json:"-"`
-	// Type and MaxInstances are as in Provider, for a process that has no providers file.
-	Type         string `json:"-"`
-	MaxInstances *int   `json:"-"`
+	// Type, MaxInstances and BillingIncrement are as in Provider, for a process that has no providers file.
+	Type             string        `json:"-"`
+	MaxInstances     *int          `json:"-"`
+	BillingIncrement time.Duration `json:"-"`
 }
 
 // ProviderTarget is the check result of one backend resource, such as a host or zone.
@@ -76,6 +77,8 @@ type Provider struct {
 	Prices *ProviderPrices `json:"prices,omitempty"`
 	// MaxInstances is the most instances that the provider may have, or nil.
 	MaxInstances *int `json:"maxInstances,omitempty"`
+	// BillingIncrement is that of providers.Billed, or zero. The API shows it only as part of FleetStatus.CostBound.
+	BillingIncrement time.Duration `json:"-"`
 }
 
 // ProviderPrices is what a provider's instances cost, before tax.

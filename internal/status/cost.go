@@ -54,7 +54,7 @@ func isSilent(g v1.Gateway) bool { return !hasAnswered(g) }
 func (in Input) limitsOf(provider v1.Provider) price.Limits {
 	l := price.Limits{
 		Provider: provider.Name, Type: provider.Type, MaxInstances: provider.MaxInstances,
-		Prices: price.FromAPI(in.Prices[provider.Name]),
+		Prices: price.FromAPI(in.Prices[provider.Name]), BillingStep: provider.BillingIncrement,
 	}
 
 	types := map[string]bool{}
@@ -88,7 +88,10 @@ func (in Input) limitsOf(provider v1.Provider) price.Limits {
 // ProvidersOf returns Input.Providers for a process that has no providers file.
 func ProvidersOf(checks map[string]v1.ProviderCheck) (all []v1.Provider) {
 	for _, name := range slices.Sorted(maps.Keys(checks)) {
-		all = append(all, v1.Provider{Name: name, Type: checks[name].Type, MaxInstances: checks[name].MaxInstances})
+		check := checks[name]
+		all = append(all, v1.Provider{
+			Name: name, Type: check.Type, MaxInstances: check.MaxInstances, BillingIncrement: check.BillingIncrement,
+		})
 	}
 	return all
 }

@@ -2,12 +2,16 @@ package status_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	checkact "github.com/egressfleet/egressfleet/activities/providercheck"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/internal/status"
+	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 
 // billedFleet has one small instance on the provider "cloud", whose ceiling is 2.
@@ -35,6 +39,7 @@ func TestOf_BoundsTheCostByWhatRunsAndWhatIsAskedFor(t *testing.T) {
 		Spread: []v1.SpreadEntry{{Provider: "cloud", Placement: v1.Placement{MachineType: "large"}}},
 	}}
 	const small, large = "at most 15.88 USD a month", "at most 149.80 USD a month"
+	const hourly = ", plus an hour for each replacement on cloud"
 	for _, row := range []struct {
 		want   string
 		change func(*status.Input)
@@ -51,6 +56,11 @@ func TestOf_BoundsTheCostByWhatRunsAndWhatIsAskedFor(t *testing.T) {
 		},
 		{small, func(in *status.Input) {
 			in.Providers = status.ProvidersOf(map[string]v1.ProviderCheck{"cloud": {MaxInstances: new(2)}})
+		}},
+		{small + hourly, func(in *status.Input) { in.Providers[0].BillingIncrement = time.Hour }},
+		{small + hourly, func(in *status.Input) {
+			checked := checkact.Result{Provider: "cloud", Type: "mine", MaxInstances: new(2), BillingIncrement: time.Hour}
+			in.Providers = status.ProvidersOf(schedules.ChecksOf(providercheck.Result{Providers: []checkact.Result{checked}}))
 		}},
 		{"", func(in *status.Input) { in.Providers = nil }},
 		{"", func(in *status.Input) { in.Stale = true }},

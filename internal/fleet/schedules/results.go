@@ -100,7 +100,7 @@ func ChecksOf(round providercheck.Result) map[string]v1.ProviderCheck {
 	for _, h := range round.Providers {
 		check := v1.ProviderCheck{
 			Supported: h.Supported, CheckedAt: round.At, Unlisted: h.Unlisted, Prices: h.Prices,
-			Type: h.Type, MaxInstances: h.MaxInstances,
+			Type: h.Type, MaxInstances: h.MaxInstances, BillingIncrement: h.BillingIncrement,
 		}
 		for _, t := range h.Targets {
 			check.Targets = append(check.Targets, v1.ProviderTarget{

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
@@ -16,7 +17,8 @@ type Limits struct {
 	Provider     string
 	Type         string
 	Prices       Table
-	MaxInstances *int // nil without a ceiling
+	BillingStep  time.Duration // from StepOf
+	MaxInstances *int          // nil without a ceiling
 	// MachineTypes are those that Pools and proxies name, or that instances have. The defaults always count.
 	MachineTypes []string
 	// Instances is how many exist. A ceiling deletes none, so it bounds nothing below that.
@@ -42,7 +44,9 @@ type bound struct {
 	sums       map[string]float64 // by currency
 	lacksPrice bool
 	// Each of these lists providers.
-	noCeiling, noBudget, billsByTheHour []string
+	noCeiling, noBudget []string
+	// steps has a phrase for each provider that rounds an instance's lifetime up.
+	steps []string
 }
 
 func (b *bound) add(l Limits, budgets []v1.Budget) {
@@ -85,10 +89,26 @@ func (b *bound) addInstances(l Limits) {
 		return
 	}
 	instances := max(*l.MaxInstances, l.Instances)
-	billing := BillingOf(l.Type)
+	billing := BillingOf(l.Type, l.BillingStep)
 	b.addAmount(l.Prices.Currency, float64(instances)*dearest*billing.Months(longestMonthDays*day), isPriced)
-	if billing.Step > 0 {
-		b.billsByTheHour = append(b.billsByTheHour, l.Provider)
+	if billing.Step > time.Second {
+		b.steps = append(b.steps, stepText(billing.Step)+" for each replacement on "+l.Provider)
+	}
+}
+
+// stepText names a billing step in the largest unit that does not round it.
+func stepText(step time.Duration) string {
+	switch {
+	case step == time.Hour:
+		return "an hour"
+	case step == time.Minute:
+		return "a minute"
+	case step%time.Hour == 0:
+		return fmt.Sprintf("%d hours", step/time.Hour)
+	case step%time.Minute == 0:
+		return fmt.Sprintf("%d minutes", step/time.Minute)
+	default:
+		return fmt.Sprintf("%g seconds", step.Seconds())
 	}
 }
 
@@ -134,8 +154,8 @@ func (b *bound) String() string {
 		return "no bound, because " + noBudget
 	}
 	text := b.total()
-	if len(b.billsByTheHour) > 0 {
-		text += fmt.Sprintf(", plus an hour for each replacement on %s", strings.Join(b.billsByTheHour, " or "))
+	if len(b.steps) > 0 {
+		text += ", plus " + strings.Join(b.steps, " and ")
 	}
 	if len(b.noBudget) > 0 {
 		text += "; traffic has no bound, because " + noBudget

@@ -2,6 +2,7 @@ package price_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -46,7 +47,17 @@ func TestBound_StatesTheMostOrWhatIsMissing(t *testing.T) {
 		"at most 124.40 USD a month": {five(func(l *price.Limits) { l.Instances = 10 }), monthly, true},
 		"nothing":                    {five(func(l *price.Limits) { l.MaxInstances = new(0) }), nil, true},
 		"at most 93.52 USD a month, plus an hour for each replacement on a": {
-			five(func(l *price.Limits) { l.Type = "hetzner" }), monthly, true,
+			five(func(l *price.Limits) { l.Type, l.BillingStep = "hetzner", time.Hour }), monthly, true,
+		},
+		"at most 93.52 USD a month": {five(func(l *price.Limits) { l.Type = "hetzner" }), monthly, true},
+		"at most 87.20 USD a month, plus 10 minutes for each replacement on a": {
+			five(func(l *price.Limits) { l.BillingStep = 10 * time.Minute }), monthly, true,
+		},
+		"at most 87.20 USD a month, plus 24 hours for each replacement on a": {
+			five(func(l *price.Limits) { l.BillingStep = 24 * time.Hour }), monthly, true,
+		},
+		"at most 87.20 USD a month, plus 90 seconds for each replacement on a": {
+			five(func(l *price.Limits) { l.BillingStep = 90 * time.Second }), monthly, true,
 		},
 		"at most 87.20 USD + unknown a month": {
 			five(func(l *price.Limits) { l.MachineTypes = []string{"unlisted"} }), monthly, true,

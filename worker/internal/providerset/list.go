@@ -30,6 +30,7 @@ func (s *Set) List() v1.ProviderList {
 		if provider, release, ok := s.Lookup(info.Name); ok {
 			item.Prices = price.Stated(provider).API() // which needs no call to the backend
 			item.MaxInstances = ceiling.Of(provider)
+			item.BillingIncrement = price.StepOf(provider)
 			release()
 		}
 		list.Items = append(list.Items, item)

@@ -114,7 +114,7 @@ func (m *Meter) Cost(end time.Time, providerBytes map[string]int64) Cost {
 // the run is charged for each started step. An older one was running anyway, and counts only for the run's time.
 func (m *Meter) monthsOf(i *meteredInstance, end time.Time) float64 {
 	const clockSkew = 5 * time.Second // between this machine and the backend, whose times may also lack fractions
-	billing := price.BillingOf(i.Provider.Type)
+	billing := price.BillingOf(i.Provider.Type, i.BillingStep)
 	if i.CreatedAt.Before(m.start.Add(-clockSkew)) {
 		billing.Step = 0
 	}

@@ -147,7 +147,7 @@ func TestMeter_ChargesAsTheCloudDoes(t *testing.T) {
 	vm := func(id string, created time.Duration) inventory.Resource {
 		return inventory.Resource{
 			Instance: providers.Instance{ID: id, CreatedAt: start.Add(created)},
-			Provider: registry.Entry{Name: "cloud", Type: "hetzner"}, Prices: prices,
+			Provider: registry.Entry{Name: "cloud", Type: "hetzner"}, Prices: prices, BillingStep: time.Hour,
 		}
 	}
 	listing := func(err error, resources ...inventory.Resource) inventory.Listing {
