@@ -89,6 +89,16 @@ func (s *Server) PowerOff(id string) {
 	})
 }
 
+// Restart stops an instance and starts it again. Its launchTime is then that of this start.
+// https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_Instance.html
+func (s *Server) Restart(id string) {
+	s.changeInstance(id, func(i *instance) {
+		i.State = pending
+		i.PublicIP = ""
+		i.Launched = now()
+	})
+}
+
 // Interrupt reclaims a spot instance.
 func (s *Server) Interrupt(id string) {
 	s.changeInstance(id, func(i *instance) { i.shutDown("Server.SpotInstanceTermination") })
@@ -121,6 +131,7 @@ func (s *Server) AddInstance(tags map[string]string) (id string) {
 	s.locked(func() {
 		id = s.newID("i")
 		i := &instance{ID: id, State: running, Zone: Region + "a", Launched: now(), Tags: toTags(tags), region: Region}
+		i.created = i.Launched
 		s.instances = append(s.instances, i.ofType(findInstanceType("t3.micro")))
 	})
 	return id

@@ -32,7 +32,7 @@ type instance struct {
 	Cores    int          `xml:"cpuOptions>coreCount"`
 	Threads  int          `xml:"cpuOptions>threadsPerCore"`
 	Market   string       `xml:"instanceLifecycle,omitempty"`
-	Launched time.Time    `xml:"launchTime"`
+	Launched time.Time    `xml:"launchTime"` // of the latest start
 	Groups   []groupRef   `xml:"networkInterfaceSet>item>groupSet>item"`
 	Tags     []tag        `xml:"tagSet>item"`
 
@@ -44,6 +44,7 @@ type instance struct {
 	machine  instanceType
 	userData []byte
 	address  netip.Addr
+	created  time.Time
 	shutAt   time.Time
 	polled   bool   // it has been described by its ID
 	failure  string // the state reason with which its launch will fail

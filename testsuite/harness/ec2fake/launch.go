@@ -96,7 +96,7 @@ func (s *Server) parseLaunch(q query) (*instance, *Error) {
 	i := &instance{
 		State: pending, Token: q.Get("ClientToken"), Zone: network.Zone, Tags: tags, Launched: now(),
 		region: q.region, request: q, subnet: network, image: image, userData: userData,
-		Market: q.Get("InstanceMarketOptions.MarketType"),
+		Market: q.Get("InstanceMarketOptions.MarketType"), created: now(),
 	}
 	return i.ofType(machine), nil
 }

@@ -9,9 +9,10 @@ import (
 
 // sightings is what the listings of one run have shown.
 type sightings struct {
-	covered   map[string]bool    // the providers that have been listed completely
-	createdAt map[string][]int64 // by UID, the creation time of each instance that it has had
-	proxies   map[string]bool    // the UIDs that the database has had, even if an operator has deleted their workflows
+	covered map[string]bool // the providers that have been listed completely
+	proxies map[string]bool // the UIDs that the database has had, even if an operator has deleted their workflows
+
+	instances map[string][]inventory.Resource // by UID, each instance that it has had
 }
 
 func (s *sightings) addProxies(uids map[string]bool) {
@@ -24,20 +25,20 @@ func (s *sightings) addProxies(uids map[string]bool) {
 func (s *sightings) add(l inventory.Listing) {
 	if s.covered == nil {
 		s.covered = map[string]bool{}
-		s.createdAt = map[string][]int64{}
+		s.instances = map[string][]inventory.Resource{}
 	}
 	for _, b := range l.Backends {
 		s.covered[b.Name] = s.covered[b.Name] || l.Covers(b.Name)
 	}
 	for _, r := range l.Resources {
 		if !r.Leftover && !s.has(r) {
-			s.createdAt[r.UID] = append(s.createdAt[r.UID], r.CreatedAt.Unix())
+			s.instances[r.UID] = append(s.instances[r.UID], r)
 		}
 	}
 }
 
 func (s *sightings) has(r inventory.Resource) bool {
-	return slices.Contains(s.createdAt[r.UID], r.CreatedAt.Unix())
+	return slices.ContainsFunc(s.instances[r.UID], r.IsSameInstance)
 }
 
 // madeByAnother reports whether f has been created during this run, and not by this database. A copy of the folder
@@ -47,7 +48,7 @@ func (s *sightings) madeByAnother(f finding) bool {
 	if f.Leftover || !s.covered[f.Provider.Name] || s.has(f.Resource) {
 		return false
 	}
-	isRecreated := f.cause == abandoned && len(s.createdAt[f.UID]) > 0
+	isRecreated := f.cause == abandoned && len(s.instances[f.UID]) > 0
 	isAdded := f.cause == unrecorded && !s.proxies[f.UID]
 	return isAdded || isRecreated
 }

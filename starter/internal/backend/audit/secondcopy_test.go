@@ -41,7 +41,7 @@ func TestAuditor_NoticesTheNewMembersOfAnotherCopyUntilTheyAreGone(t *testing.T)
 func TestAuditor_NoticesThatADeletedMemberIsCreatedAgain(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		var changes []bool
-		w.instance("shop-shared")
+		w.instance("shop-shared").CreatedAt = time.Now()
 		w.proxy("shop-shared")
 		w.start(t, recording(&changes))
 		w.proxies = nil
@@ -52,6 +52,24 @@ func TestAuditor_NoticesThatADeletedMemberIsCreatedAgain(t *testing.T) {
 
 		w.resources[0].CreatedAt = time.Now()
 		require.Contains(t, w.after(beforeCollection), "as if from another copy")
+	})
+}
+
+func TestAuditor_BlamesNoCopyForARestartThatMovesTheCreationTime(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		var changes []bool
+		vm := w.instance("shop-a")
+		vm.CreatedAt = time.Now()
+		vm.HasAllocatedID = true
+		w.proxy("shop-a")
+		w.start(t, recording(&changes))
+		w.proxies = nil
+		w.ended = map[string]bool{"shop-a": true}
+		require.Contains(t, w.after(beforeCollection), "no proxy uses these instances any more")
+
+		vm.CreatedAt = time.Now()
+		w.after(beforeCollection)
+		require.Empty(t, changes)
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -127,15 +128,7 @@ func TestList_ChangesNothingOnAnyCloud(t *testing.T) {
 			t.Parallel()
 			entry, changes := countChanges(t, entry)
 			q := query(t, entry)
-			set, err := registry.Build(t.Context(),
-				registry.Options{Installation: installation, Entries: q.Backends[0].Entries, Factories: all.Factories()})
-			require.NoError(t, err)
-			defer set.Close()
-			p, _ := set.Lookup(name)
-			_, err = p.Create(t.Context(), providers.CreateRequest{
-				Name: providers.NameFromUID("a"), UID: "a", Installation: installation, Owner: "default/a", Port: 3128,
-			})
-			require.NoError(t, err)
+			create(t, q, 1)
 			require.NotZero(t, changes.Swap(0))
 
 			otherRanges := regexp.MustCompile(`sourceRanges: \[.*\]`).ReplaceAllString(entry, "sourceRanges: [192.0.2.0/24]")
@@ -144,6 +137,66 @@ func TestList_ChangesNothingOnAnyCloud(t *testing.T) {
 			require.Zero(t, changes.Load())
 		})
 	}
+}
+
+// create creates the instance of one proxy on the only provider of q, and returns it as it is listed.
+func create(t *testing.T, q inventory.Query, attempt int) inventory.Resource {
+	t.Helper()
+	p, release, err := q.Types.Build(t.Context(), q.Backends[0].Entries[0], installation)
+	require.NoError(t, err)
+	defer release()
+	_, err = p.Create(t.Context(), providers.CreateRequest{
+		Name: providers.NameFromUID("a"), UID: "a", Attempt: attempt, Installation: installation, Owner: "default/a",
+		Port: 3128,
+	})
+	require.NoError(t, err)
+	return onlyResource(t, q)
+}
+
+func onlyResource(t *testing.T, q inventory.Query) inventory.Resource {
+	t.Helper()
+	resources := q.List(t.Context()).Resources
+	require.Len(t, resources, 1)
+	return resources[0]
+}
+
+func TestResource_IsAnotherInstanceIfCreatedAgainUnderItsName(t *testing.T) {
+	t.Parallel()
+	gce := gcefake.Start(t, gcefake.Options{})
+	q := query(t, strings.TrimPrefix(string(gcefake.Providers(gce.URL)), "providers:\n"))
+	first := create(t, q, 1)
+	vm := gce.Instance(gce.History()[0].Place)
+	vm.PowerOff()
+	vm.Boot()
+	require.True(t, onlyResource(t, q).IsSameInstance(first))
+
+	p, release, err := q.Types.Build(t.Context(), first.Provider, installation)
+	require.NoError(t, err)
+	defer release()
+	require.NoError(t, p.Delete(t.Context(), first.ID))
+	second := create(t, q, 2)
+	require.Equal(t, first.ID, second.ID)
+	require.False(t, second.IsSameInstance(first))
+}
+
+func TestResource_IsTheSameInstanceAfterARestartOnEC2(t *testing.T) {
+	t.Parallel()
+	ec2 := ec2fake.New(t, ec2fake.Options{})
+	q := query(t, ec2.Provider("aws"))
+	before := create(t, q, 1)
+	after := before
+	for after.CreatedAt.Equal(before.CreatedAt) { // launchTime has whole milliseconds
+		ec2.Restart(ec2.Instances()[0].ID)
+		after = onlyResource(t, q)
+	}
+	require.True(t, after.IsSameInstance(before))
+}
+
+func TestList_FindsTheBillingStepBehindDecorators(t *testing.T) {
+	t.Parallel()
+	const decorated = "type: hetzner\n    maxInstances: 2\n    price: {currency: USD}"
+	entry := strings.Replace(cloud(t, "crawl/a").Provider("cloud"), "type: hetzner", decorated, 1)
+	require.Equal(t, time.Hour, onlyResource(t, query(t, entry)).BillingStep)
 }
 
 // countChanges returns an entry whose endpoint counts the requests that are not reads.

@@ -1,6 +1,7 @@
 package runsummary
 
 import (
+	"slices"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/timing"
@@ -29,23 +30,33 @@ type Cost struct {
 type Meter struct {
 	start time.Time
 
-	instances map[[2]string]*meteredInstance // by provider and ID
+	instances []*meteredInstance            // in the order in which they were first listed
+	byID      map[string][]*meteredInstance // the same; a replacement may have the ID of its predecessor
 	prices    price.ByProvider
 	answered  map[string]bool // by provider
 }
 
 type meteredInstance struct {
+	// Resource is from the latest listing, except that CreatedAt is the earliest that any has shown.
 	inventory.Resource
 	goneBy time.Time // zero while it exists
+	// sizes has the machine types that it has had, oldest first. There is at least one.
+	sizes []size
+}
+
+// size is a machine type, and the time of the first listing that has shown it.
+type size struct {
+	machineType string
+	listedAt    time.Time
 }
 
 // NewMeter returns a Meter for a run that began at start.
 func NewMeter(start time.Time) *Meter {
 	return &Meter{
-		start:     start,
-		instances: map[[2]string]*meteredInstance{},
-		prices:    price.ByProvider{},
-		answered:  map[string]bool{},
+		start:    start,
+		byID:     map[string][]*meteredInstance{},
+		prices:   price.ByProvider{},
+		answered: map[string]bool{},
 	}
 }
 
@@ -65,10 +76,39 @@ func (m *Meter) Add(listing inventory.Listing, at time.Time) {
 		if r.Leftover {
 			continue
 		}
-		m.instances[[2]string{r.Provider.Name, r.ID}] = &meteredInstance{Resource: r}
+		m.findOrAdd(r).update(r, at)
 		if prices := r.Prices.API(); prices != nil {
 			m.prices[r.Provider.Name] = prices
 		}
+	}
+}
+
+// findOrAdd returns the record of r. An instance that has had its ID was gone by the time that r was created.
+func (m *Meter) findOrAdd(r inventory.Resource) *meteredInstance {
+	for _, known := range slices.Backward(m.byID[r.ID]) {
+		if r.IsSameInstance(known.Resource) {
+			return known
+		}
+	}
+	for _, known := range m.byID[r.ID] {
+		if known.Provider.Name == r.Provider.Name && known.CreatedAt.Before(r.CreatedAt) {
+			known.goneBy = timing.Earliest(known.goneBy, r.CreatedAt)
+		}
+	}
+	added := new(meteredInstance)
+	m.instances = append(m.instances, added)
+	m.byID[r.ID] = append(m.byID[r.ID], added)
+	return added
+}
+
+func (i *meteredInstance) update(r inventory.Resource, at time.Time) {
+	r.CreatedAt = timing.Earliest(i.CreatedAt, r.CreatedAt) // a restart on EC2 moves it
+	i.Resource = r
+	i.goneBy = time.Time{}
+
+	machineType := price.MachineTypeOf(r.Instance)
+	if len(i.sizes) == 0 || machineType != i.sizes[len(i.sizes)-1].machineType {
+		i.sizes = append(i.sizes, size{machineType: machineType, listedAt: at})
 	}
 }
 
@@ -93,16 +133,7 @@ func (m *Meter) Cost(end time.Time, providerBytes map[string]int64) Cost {
 		c.AtMost[currency] = amount
 	}
 	for _, i := range m.instances {
-		prices := price.FromAPI(m.prices[i.Provider.Name])
-		low, high, complete := prices.Monthly(price.MachineTypeOf(i.Instance))
-		if !complete {
-			c.UnpricedInstances++
-		}
-		if high > 0 {
-			months := m.monthsOf(i, end)
-			c.Total[prices.Currency] += months * low
-			c.AtMost[prices.Currency] += months * high
-		}
+		m.charge(&c, i, end)
 	}
 	for _, hasAnswered := range m.answered {
 		c.Unlisted = c.Unlisted || !hasAnswered
@@ -110,15 +141,40 @@ func (m *Meter) Cost(end time.Time, providerBytes map[string]int64) Cost {
 	return c
 }
 
-// monthsOf returns the share of its monthly price that an instance has cost during the run. One that was created during
-// the run is charged for each started step. An older one was running anyway, and counts only for the run's time.
-func (m *Meter) monthsOf(i *meteredInstance, end time.Time) float64 {
+// charge adds an instance to c. Each of its machine types is charged until a listing has shown the next, and a billing
+// step has the price of the type at its start.
+func (m *Meter) charge(c *Cost, i *meteredInstance, end time.Time) {
+	prices := price.FromAPI(m.prices[i.Provider.Name])
+	isPriced := true
+	charged := 0.0 // months
+	for n, s := range i.sizes {
+		until := timing.Earliest(i.goneBy, end)
+		if next := n + 1; next < len(i.sizes) {
+			until = timing.Earliest(until, i.sizes[next].listedAt)
+		}
+		months := m.monthsOf(i, until) - charged
+		charged += months
+
+		low, high, complete := prices.Monthly(s.machineType)
+		isPriced = isPriced && complete
+		if high > 0 {
+			c.Total[prices.Currency] += months * low
+			c.AtMost[prices.Currency] += months * high
+		}
+	}
+	if !isPriced {
+		c.UnpricedInstances++
+	}
+}
+
+// monthsOf returns the share of a monthly price that an instance has cost in the run up to a time. One that was created
+// during the run is charged for each started step. An older one was running anyway, and counts only for the run's time.
+func (m *Meter) monthsOf(i *meteredInstance, until time.Time) float64 {
 	const clockSkew = 5 * time.Second // between this machine and the backend, whose times may also lack fractions
 	billing := price.BillingOf(i.Provider.Type, i.BillingStep)
 	if i.CreatedAt.Before(m.start.Add(-clockSkew)) {
 		billing.Step = 0
 	}
 	from := timing.Latest(m.start, i.CreatedAt)
-	until := timing.Earliest(i.goneBy, end)
 	return billing.Months(max(until.Sub(from), time.Second))
 }

@@ -212,8 +212,8 @@ func TestMeter_TellsABilledProviderFromAFreeOne(t *testing.T) {
 	t.Parallel()
 	m := NewMeter(start)
 	m.Add(inventory.Listing{Resources: []inventory.Resource{
-		{Provider: registry.Entry{Name: "cloud"}},
-		{Provider: registry.Entry{Name: "here"}, Prices: price.Free()},
+		{Provider: registry.Entry{Name: "cloud", Type: "gcp"}},
+		{Provider: registry.Entry{Name: "here", Type: "local"}, Prices: price.Free()},
 	}}, start)
 	require.True(t, m.IsBilled("cloud"))
 	require.False(t, m.IsBilled("here"))
