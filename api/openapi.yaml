@@ -3416,6 +3416,10 @@ components:
         other:
           description: The price of every type that `machineTypes` lacks.
           allOf: [{ $ref: '#/components/schemas/InstancePrice' }]
+        places:
+          type: array
+          description: The only regions and zones in which the prices hold. Absent if they hold in all that the provider uses.
+          items: { type: string }
         error:
           type: string
           description: Why the backend gave no prices. Any amounts are then from the `price` block.

@@ -91,6 +91,8 @@ type ProviderPrices struct {
 	MachineTypes        map[string]InstancePrice `json:"machineTypes,omitempty"`
 	// Other applies to every type that MachineTypes lacks.
 	Other InstancePrice `json:"other,omitzero"`
+	// Places are the only regions and zones in which the prices hold. If it is empty, they hold in all.
+	Places []string `json:"places,omitempty"`
 	// Error explains why the backend gave no prices. Any amounts are then from the providers file.
 	Error string `json:"error,omitempty"`
 }

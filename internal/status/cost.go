@@ -62,6 +62,7 @@ func (in Input) limitsOf(provider v1.Provider) price.Limits {
 		for _, entry := range pool.Spec.Entries() {
 			if spec := pool.Spec.Template.MemberSpec(entry); spec.Provider == provider.Name {
 				types[spec.Placement.MachineType] = true
+				l.Placements = append(l.Placements, spec.Placement)
 			}
 		}
 	}
@@ -70,6 +71,7 @@ func (in Input) limitsOf(provider v1.Provider) price.Limits {
 			continue
 		}
 		types[price.MachineTypeOfProxy(*p)] = true
+		l.Placements = append(l.Placements, p.Spec.Placement, p.InstanceSpec().Placement)
 		if p.Status.ProviderID != "" {
 			l.Instances++
 		}

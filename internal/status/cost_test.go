@@ -107,3 +107,21 @@ func TestOf_PricesNoProxyThatTheCeilingHasYetToRefuse(t *testing.T) {
 	}
 	require.Contains(t, status.Of(in).MonthlyCost, "7.30 USD a month for 1 instance")
 }
+
+func TestOf_GivesNoBoundWhileAPlaceInUseHasNoPrices(t *testing.T) {
+	t.Parallel()
+	far := v1.Placement{Zone: "sin"}
+	for name, change := range map[string]func(*status.Input){
+		"a proxy's spec": func(in *status.Input) { in.Proxies[0].Spec.Placement = far },
+		"an instance":    func(in *status.Input) { in.Proxies[0].Status.InstanceSpec = &v1.InstanceSpec{Placement: far} },
+		"a Pool": func(in *status.Input) {
+			in.Pools = []v1.Pool{{Spec: v1.PoolSpec{Spread: []v1.SpreadEntry{{Provider: "cloud", Placement: far}}}}}
+		},
+	} {
+		in := billedFleet()
+		change(&in)
+		require.Contains(t, status.Of(in).CostBound, "at most", name)
+		in.Prices["cloud"].Places = []string{"fsn1"}
+		require.Contains(t, status.Of(in).CostBound, "unknown, because cloud has no prices for sin", name)
+	}
+}

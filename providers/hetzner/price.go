@@ -69,6 +69,19 @@ func (p *Provider) Quotes(ctx context.Context) ([]providers.Price, error) {
 	return quotes, nil
 }
 
+// QuotedPlaces returns the default region and its locations, unless the provider has locations of its own. Without
+// those, a Proxy may name any other place, where a server and its traffic can cost more than Quotes says.
+func (p *Provider) QuotedPlaces(ctx context.Context) ([]string, error) {
+	if len(p.settings.Locations) > 0 {
+		return nil, nil
+	}
+	locations, err := p.locationsIn(ctx, defaultRegion)
+	if err != nil {
+		return nil, err
+	}
+	return append([]string{defaultRegion}, locations...), nil
+}
+
 // readPricing avoids the SDK's Pricing.Get, which in v2.52.0 panics if the response has more kinds
 // of Primary IPs than of Floating IPs.
 func (p *Provider) readPricing(ctx context.Context) (schema.Pricing, error) {

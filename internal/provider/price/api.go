@@ -15,6 +15,7 @@ func (t Table) API() *v1.ProviderPrices {
 	}
 	p := &v1.ProviderPrices{
 		Currency: t.Currency, Source: t.Source, AsOf: t.AsOf, DefaultMachineTypes: t.Defaults, Other: apiPrice(t.Other),
+		Places: t.Places,
 	}
 	if len(t.Types) > 0 {
 		p.MachineTypes = map[string]v1.InstancePrice{}
@@ -38,6 +39,7 @@ func FromAPI(p *v1.ProviderPrices) Table {
 	}
 	t := Table{
 		Currency: p.Currency, Source: p.Source, AsOf: p.AsOf, Defaults: p.DefaultMachineTypes, Other: priceOf("", p.Other),
+		Places: p.Places,
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.MachineTypes)) {
 		t.Types = append(t.Types, priceOf(name, p.MachineTypes[name]))

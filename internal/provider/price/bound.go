@@ -1,6 +1,7 @@
 package price
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -21,8 +22,29 @@ type Limits struct {
 	MaxInstances *int          // nil without a ceiling
 	// MachineTypes are those that Pools and proxies name, or that instances have. The defaults always count.
 	MachineTypes []string
+	// Placements are those of the Pools and the proxies.
+	Placements []v1.Placement
 	// Instances is how many exist. A ceiling deletes none, so it bounds nothing below that.
 	Instances int
+}
+
+// UnpricedPlaces returns the regions and zones in use in which the prices do not hold.
+func (l Limits) UnpricedPlaces() []string {
+	if len(l.Prices.Places) == 0 || l.hasNoExits() {
+		return nil
+	}
+	var places []string
+	for _, p := range l.Placements {
+		if place := cmp.Or(p.Zone, p.Region); place != "" && !slices.Contains(l.Prices.Places, place) {
+			places = appendOnce(places, place)
+		}
+	}
+	slices.Sort(places)
+	return places
+}
+
+func (l Limits) hasNoExits() bool {
+	return l.MaxInstances != nil && max(*l.MaxInstances, l.Instances) == 0
 }
 
 // Bound describes the most that a month can cost, or why nothing bounds it. It is empty if nothing is billed. isBounded
@@ -47,6 +69,8 @@ type bound struct {
 	noCeiling, noBudget []string
 	// steps has a phrase for each provider that rounds an instance's lifetime up.
 	steps []string
+	// unpricedPlaces has a clause for each provider whose prices do not hold wherever it is used.
+	unpricedPlaces []string
 }
 
 func (b *bound) add(l Limits, budgets []v1.Budget) {
@@ -56,14 +80,17 @@ func (b *bound) add(l Limits, budgets []v1.Budget) {
 		return
 	}
 	b.isBilled = true
+	if places := l.UnpricedPlaces(); len(places) > 0 {
+		b.unpricedPlaces = append(b.unpricedPlaces,
+			fmt.Sprintf("%s has no prices for %s until its locations are set", l.Provider, strings.Join(places, " or ")))
+	}
 	if l.Provider != v1.ListProvider {
 		b.addInstances(l)
 	}
 	perTB, isPriced := l.Prices.highestTrafficPrice()
 	bytes, hasBudget := monthlyBytes(l.Provider, budgets)
-	hasNoExits := l.MaxInstances != nil && max(*l.MaxInstances, l.Instances) == 0
 	switch {
-	case hasNoExits, isPriced && perTB == 0:
+	case l.hasNoExits(), isPriced && perTB == 0:
 	case !hasBudget && l.Provider == v1.ListProvider:
 		b.noBudget = append(b.noBudget, l.Provider+" (the proxy list)")
 	case !hasBudget:
@@ -156,6 +183,9 @@ func (b *bound) String() string {
 	text := b.total()
 	if len(b.steps) > 0 {
 		text += ", plus " + strings.Join(b.steps, " and ")
+	}
+	if len(b.unpricedPlaces) > 0 {
+		text = "unknown, because " + strings.Join(b.unpricedPlaces, ", and ")
 	}
 	if len(b.noBudget) > 0 {
 		text += "; traffic has no bound, because " + noBudget

@@ -29,6 +29,13 @@ func TestBound_StatesTheMostOrWhatIsMissing(t *testing.T) {
 		return []price.Limits{l, {Provider: "lab", Prices: price.Free()}}
 	}
 	unchanged := func(*price.Limits) {}
+	placed := func(placements ...v1.Placement) []price.Limits {
+		return five(func(l *price.Limits) {
+			l.Prices.Places = []string{"eu", "eu-1"}
+			l.Placements = placements
+			l.Instances = 6
+		})
+	}
 	trafficOnly := price.Table{Currency: "USD", Other: providers.Price{
 		Instance: new(0.0), Address: new(0.0), TrafficPerTB: new(2.0),
 	}}
@@ -58,6 +65,12 @@ func TestBound_StatesTheMostOrWhatIsMissing(t *testing.T) {
 		},
 		"at most 87.20 USD a month, plus 90 seconds for each replacement on a": {
 			five(func(l *price.Limits) { l.BillingStep = 90 * time.Second }), monthly, true,
+		},
+		"at most 94.64 USD a month": {
+			placed(v1.Placement{}, v1.Placement{Region: "eu"}, v1.Placement{Zone: "eu-1"}), monthly, true,
+		},
+		"unknown, because a has no prices for asia or sin until its locations are set": {
+			placed(v1.Placement{Zone: "sin"}, v1.Placement{Region: "asia"}, v1.Placement{Zone: "sin"}), monthly, true,
 		},
 		"at most 87.20 USD + unknown a month": {
 			five(func(l *price.Limits) { l.MachineTypes = []string{"unlisted"} }), monthly, true,

@@ -1,7 +1,11 @@
 // Package price estimates what instances and their traffic cost.
 package price
 
-import "github.com/egressfleet/egressfleet/providers"
+import (
+	"context"
+
+	"github.com/egressfleet/egressfleet/providers"
+)
 
 // Sized is an optional interface, found with providers.As, of providers with a default machine type.
 type Sized interface {
@@ -14,6 +18,13 @@ type Sized interface {
 type FallingBack interface {
 	// FallbackMachineTypes returns the types that an instance may get instead of the default.
 	FallbackMachineTypes() []string
+}
+
+// Regional is an optional interface, found with providers.As, of a providers.Quoter whose quotes may not hold in every
+// place that a Proxy can name. Such a provider has a setting "locations", with which they do.
+type Regional interface {
+	// QuotedPlaces returns the regions and zones in which the quotes hold, or nil if they hold in all.
+	QuotedPlaces(ctx context.Context) ([]string, error)
 }
 
 // Unbilled is an optional interface, found with providers.As, of providers whose instances cost

@@ -22,6 +22,8 @@ type Table struct {
 	Types []providers.Price
 	// Other is the price of any machine type that Types lacks.
 	Other providers.Price
+	// Places are the only regions and zones in which the prices hold. If it is empty, they hold in all.
+	Places []string
 }
 
 // For returns the price of each machine type that an instance may get: the given type, or the
@@ -61,12 +63,16 @@ func Of(ctx context.Context, p providers.Provider) (Table, error) {
 	if err == nil {
 		err = checkQuotes(quotes)
 	}
+	var places []string
+	if regional, ok := providers.As[Regional](p); ok && err == nil {
+		places, err = regional.QuotedPlaces(ctx)
+	}
 	if err != nil {
 		return Stated(p), fmt.Errorf("get prices: %w", err)
 	}
 	t := Table{
 		Currency: quotes[0].Currency, Source: quotes[0].Source, AsOf: time.Now().UTC().Format(time.DateOnly),
-		Defaults: defaultTypes(p, quotes[0].MachineType),
+		Defaults: defaultTypes(p, quotes[0].MachineType), Places: places,
 	}
 	for _, q := range quotes {
 		q.Currency = ""

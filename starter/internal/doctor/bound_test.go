@@ -39,6 +39,21 @@ func TestCheck_AdvisesACeilingAndShowsTheWorstCase(t *testing.T) {
 	require.NotContains(t, text(providers.FindingUnknown), "worst case", "another provider may bill too")
 }
 
+func TestCheck_GivesNoWorstCaseForALocationWithoutPrices(t *testing.T) {
+	f := newFixture(t, "hetzner")
+	text := func(result providers.FindingResult) string { return strings.Join(f.findings(f.check(), result), "") }
+	f.edit(folder.SettingsFile, "\ngateway:\n", "\ngateway:\n  budgets: [{provider: hetzner, bytes: 1TB, per: month}]\n")
+	f.edit(folder.PoolFile, "      authRef:", "      placement: {zone: hel1, machineType: cpx12}\n      authRef:")
+	require.Contains(t, text(providers.FindingOK), "worst case: at most 72.39 EUR")
+
+	f.edit(folder.PoolFile, "zone: hel1", "zone: sin")
+	require.Regexp(t, `(?s)worst case: unknown, because hetzner has no prices for sin.*"locations"`,
+		text(providers.FindingUnknown))
+
+	f.edit("providers.yaml", "      sourceRanges:", "      locations: [fsn1, sin]\n      sourceRanges:")
+	require.Contains(t, text(providers.FindingOK), "worst case: at most 102.06 EUR")
+}
+
 func TestCheck_AdvisesOnlyABudgetForAList(t *testing.T) {
 	f := newFixture(t, "local")
 	f.write("providers.yaml", "providers: []\n")
