@@ -2,6 +2,7 @@ package gcefake
 
 import (
 	"maps"
+	"path"
 	"time"
 )
 
@@ -11,7 +12,8 @@ type Happening struct {
 	At   time.Time
 	Came bool
 	Place
-	Labels map[string]string
+	Labels      map[string]string
+	MachineType string // the name, such as e2-small
 }
 
 // History returns all creations and removals in order.
@@ -40,5 +42,8 @@ func Doubles(history []Happening, label string) (duplicates []Happening) {
 
 func (s *Server) recordHistory(i *instance, created bool) {
 	zone, _ := cutScope(i.scope, "zones/")
-	s.history = append(s.history, Happening{s.now, created, Place{i.project, zone, i.name}, maps.Clone(i.msg.GetLabels())})
+	s.history = append(s.history, Happening{
+		At: s.now, Came: created, Place: Place{i.project, zone, i.name},
+		Labels: maps.Clone(i.msg.GetLabels()), MachineType: path.Base(i.msg.GetMachineType()),
+	})
 }

@@ -144,6 +144,22 @@ func (s *Server) Droplets() (all []Droplet) {
 	return all
 }
 
+// Rental is the time for which the team has had a Droplet.
+type Rental struct {
+	Created, Ended time.Time // Ended is zero until the API has accepted a delete
+	Hourly         float64   // USD
+}
+
+// Rentals returns those of all Droplets so far, oldest first.
+func (s *Server) Rentals() (all []Rental) {
+	defer s.lock()()
+	for _, d := range s.droplets {
+		hourly := first(sizes, func(z size) bool { return z.slug == d.Size }).hourly
+		all = append(all, Rental{Created: d.created, Ended: d.deleted, Hourly: hourly})
+	}
+	return all
+}
+
 // Running returns the addresses of the running Droplets.
 func (s *Server) Running() (addresses []netip.Addr) {
 	for _, d := range s.Droplets() {

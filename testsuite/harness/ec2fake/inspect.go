@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"time"
 )
 
 // Instance describes an instance that is not terminated.
@@ -35,6 +36,22 @@ func (s *Server) Instances() (all []Instance) {
 			}
 		}
 		all = append(all, out)
+	}
+	return all
+}
+
+// Rental is the time for which the account has had an instance.
+type Rental struct {
+	Type           string
+	Created, Ended time.Time // Ended is zero until the instance begins to shut down
+}
+
+// Rentals returns those of all instances so far, oldest first.
+func (s *Server) Rentals() (all []Rental) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, i := range s.instances {
+		all = append(all, Rental{Type: i.Type, Created: i.created, Ended: i.shutAt})
 	}
 	return all
 }

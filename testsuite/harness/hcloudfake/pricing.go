@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/restfake"
 )
@@ -52,4 +53,23 @@ func (s *Server) getPricing(request) response {
 		"image": object{"price_per_gb_month": amount(0.01)}, "volume": object{"price_per_gb_month": amount(0.05)},
 		"server_backup": object{"percentage": "20"},
 	}})
+}
+
+// Rental is the time for which the project has had a server.
+type Rental struct {
+	Created, Ended time.Time // Ended is zero while the server exists
+	Hourly         float64   // net, with its IPv4 address
+}
+
+// Rentals returns those of all servers so far, oldest first.
+func (s *Server) Rentals() (all []Rental) {
+	defer s.lock()()
+	for _, srv := range s.servers {
+		monthly := typeNamed(srv.ServerType).monthly[locationNamed(srv.Location).NetworkZone]
+		if srv.ipv4.IsValid() {
+			monthly += ipv4Monthly
+		}
+		all = append(all, Rental{Created: srv.created, Ended: srv.deleted, Hourly: monthly / billableHours})
+	}
+	return all
 }

@@ -2,6 +2,7 @@ package slowcloud
 
 import (
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -23,6 +24,8 @@ type account struct {
 	placeholder, settings string
 	countVMs              func() int
 	admits                admitsFunc
+	invoice               func() []Rental
+	preempt               func() // nil if the cloud has no spot VMs
 }
 
 var accounts = map[string]func(*testing.T, Profile, func(guest.Machine) bool) account{
@@ -51,6 +54,12 @@ func startEC2(t *testing.T, p Profile, listens func(guest.Machine) bool) account
 		placeholder: "regions: [CHANGE-ME]",
 		settings:    "credentialsFile: " + fake.CredentialsFile + nextSetting + "regions: [" + ec2fake.Region + "]",
 		countVMs:    func() int { return len(fake.Instances()) },
+		invoice:     func() []Rental { return invoiceOfEC2(fake) },
+		preempt: func() {
+			for _, vm := range fake.Instances() {
+				fake.Interrupt(vm.ID)
+			}
+		},
 	}
 }
 
@@ -65,6 +74,7 @@ func startDigitalOcean(t *testing.T, p Profile, listens func(guest.Machine) bool
 		placeholder: "credentialsFile: CHANGE-ME",
 		settings:    "credentialsFile: " + fake.TokenFile,
 		countVMs:    func() int { return len(fake.Droplets()) },
+		invoice:     func() []Rental { return invoiceOfDigitalOcean(fake) },
 	}
 }
 
@@ -91,6 +101,12 @@ func startGCE(t *testing.T, p Profile, listens func(guest.Machine) bool) account
 		placeholder: "project: CHANGE-ME",
 		settings:    "insecureNoAuthentication: true" + nextSetting + "project: " + gcefake.CapturedProject,
 		countVMs:    func() int { return len(fake.Instances()) },
+		invoice:     func() []Rental { return invoiceOfGCE(fake) },
+		preempt: func() {
+			for _, vm := range fake.Instances() {
+				fake.Instance(gcefake.Place{Zone: path.Base(vm.GetZone()), Name: vm.GetName()}).Preempt()
+			}
+		},
 	}
 }
 
@@ -114,5 +130,6 @@ func startHetzner(t *testing.T, p Profile, listens func(guest.Machine) bool) acc
 		placeholder: "credentialsFile: CHANGE-ME",
 		settings:    "credentialsFile: " + fake.TokenFile,
 		countVMs:    func() int { return len(slices.DeleteFunc(fake.Resources(), isOther)) },
+		invoice:     func() []Rental { return invoiceOfHetzner(fake) },
 	}
 }

@@ -166,6 +166,9 @@ func (c *Cloud) GoAway() {
 	c.awayUntil = time.Now().Add(OutageTime)
 }
 
+// Preempt takes all present VMs away, as gcp and aws do with spot VMs. It panics on the other clouds.
+func (c *Cloud) Preempt() { c.preempt() }
+
 // BreakGuests stops the proxies of all present and future VMs for good.
 func (c *Cloud) BreakGuests() {
 	c.mu.Lock()

@@ -5,8 +5,8 @@
 //
 // Package slowcloud gives the four fake clouds one seeded profile, to which a night can add faults. By the records of
 // the clouds and the site, each night must crawl or send an alert with the true cause, keep to maxInstances, and
-// leave no VM. A night without faults must also print no warning, use every VM, and start its command soon after the
-// last boot.
+// leave no VM. The VMs and the cost in its summary must agree with the cloud's invoice. A night without faults must
+// also print no warning, use every VM, and start its command soon after the last boot.
 //
 // The suite takes half an hour. The nights that wait for a time limit start at once, and the others take turns.
 package nights

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
-	"os"
 	"slices"
 	"syscall"
 	"testing"
@@ -142,6 +141,7 @@ func (n night) run(t *testing.T, providerType string) {
 	}
 	require.Zero(t, exitCode)
 	f.checkCrawl(n.exits)
+	f.checkCost(f.firstExit(), n.Flaky)
 	assert.Regexp(t, n.logs, run.Log.String())
 	if n.isCalm {
 		f.checkCalm(run)
@@ -186,9 +186,8 @@ func (f *fixture) checkCalm(run *fleettest.Process) {
 	assert.Less(t, lastCreate, slices.MinFunc(boots, byListening).Listening, "there was a second wave")
 
 	// This is the one promise about time. It is made of polling intervals, and needs little CPU.
-	began, err := os.Stat(f.Path("began"))
-	require.NoError(t, err)
+	began := f.began()
 	lastBoot := slices.MaxFunc(boots, byListening).Listening
-	t.Logf("the command began %s after the last boot", began.ModTime().Sub(lastBoot).Round(fleettest.Tick))
-	assert.WithinRange(t, began.ModTime(), lastBoot, lastBoot.Add(15*time.Second))
+	t.Logf("the command began %s after the last boot", began.Sub(lastBoot).Round(fleettest.Tick))
+	assert.WithinRange(t, began, lastBoot, lastBoot.Add(15*time.Second))
 }
