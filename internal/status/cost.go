@@ -71,7 +71,8 @@ func (in Input) limitsOf(provider v1.Provider) price.Limits {
 			continue
 		}
 		types[price.MachineTypeOfProxy(*p)] = true
-		l.Placements = append(l.Placements, p.Spec.Placement, p.InstanceSpec().Placement)
+		reported := v1.Placement{Region: p.Status.Region, Zone: p.Status.Zone}
+		l.Placements = append(l.Placements, p.Spec.Placement, p.InstanceSpec().Placement, reported)
 		if p.Status.ProviderID != "" {
 			l.Instances++
 		}

@@ -112,8 +112,9 @@ func TestOf_GivesNoBoundWhileAPlaceInUseHasNoPrices(t *testing.T) {
 	t.Parallel()
 	far := v1.Placement{Zone: "sin"}
 	for name, change := range map[string]func(*status.Input){
-		"a proxy's spec": func(in *status.Input) { in.Proxies[0].Spec.Placement = far },
-		"an instance":    func(in *status.Input) { in.Proxies[0].Status.InstanceSpec = &v1.InstanceSpec{Placement: far} },
+		"a proxy's spec":  func(in *status.Input) { in.Proxies[0].Spec.Placement = far },
+		"an instance":     func(in *status.Input) { in.Proxies[0].Status.InstanceSpec = &v1.InstanceSpec{Placement: far} },
+		"a reported zone": func(in *status.Input) { in.Proxies[0].Status.Zone = far.Zone },
 		"a Pool": func(in *status.Input) {
 			in.Pools = []v1.Pool{{Spec: v1.PoolSpec{Spread: []v1.SpreadEntry{{Provider: "cloud", Placement: far}}}}}
 		},

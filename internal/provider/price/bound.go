@@ -22,7 +22,7 @@ type Limits struct {
 	MaxInstances *int          // nil without a ceiling
 	// MachineTypes are those that Pools and proxies name, or that instances have. The defaults always count.
 	MachineTypes []string
-	// Placements are those of the Pools and the proxies.
+	// Placements are those that Pools and proxies name, or that instances have.
 	Placements []v1.Placement
 	// Instances is how many exist. A ceiling deletes none, so it bounds nothing below that.
 	Instances int
