@@ -68,8 +68,16 @@ func (x poolExplainer) fix(c v1.Condition, help string) string {
 				"In a fleet folder, they are secrets/proxy/login and secrets/proxy/cloud-init."
 		}
 		return help
-	case v1.ReasonQuotaExceeded, v1.ReasonMaxInstancesReached:
+	case v1.ReasonPermanentError:
+		if hasLostMarks(c) {
+			return "An instance has lost the labels or tags that mark it as this fleet's, and is still billed. " +
+				"Delete it at the provider, or put its marks back."
+		}
+		return help
+	case v1.ReasonQuotaExceeded:
 		return Sentences(help, onlyIf(c.Type == v1.ConditionStalled, x.quotaForReplacement()))
+	case v1.ReasonMaxInstancesReached:
+		return Sentences(help, onlyIf(c.Type == v1.ConditionStalled, Sentences(x.quotaForReplacement(), x.firstRoom())))
 	case v1.ReasonWaitingForDeletes:
 		strandedSaysHow := x.reason(v1.ConditionMembersStranded) == v1.ReasonDeletesFailing
 		return Sentences(help, onlyIf(x.surgeCanGrow(), "A higher maxSurge also makes room."),
@@ -88,8 +96,7 @@ func hasTwoLogins(c v1.Condition) bool {
 // Pool that only grows.
 func (x poolExplainer) quotaForReplacement() string {
 	dead, hasDead := x.findMember(func(m v1.Proxy) bool { return isDown(m) && x.entryFails(m) })
-	progress := x.reason(v1.ConditionProgressing)
-	replacing := hasDead || progress == v1.ReasonRollingOut || progress == v1.ReasonRotating
+	replacing := hasDead || x.isRolling()
 	if _, unavailable := x.limits(); unavailable > 0 || !replacing {
 		return ""
 	}
@@ -99,6 +106,29 @@ func (x poolExplainer) quotaForReplacement() string {
 		return text
 	}
 	return text + " " + memberCommand(`"egressfleet delete %s%s"`, dead) + " frees the quota of a member that is down."
+}
+
+func (x poolExplainer) isRolling() bool {
+	progress := x.reason(v1.ConditionProgressing)
+	return progress == v1.ReasonRollingOut || progress == v1.ReasonRotating
+}
+
+// firstRoom completes quotaForReplacement. A Pool gives up no ready member while its creates fail, whatever its
+// maxUnavailable, and takes an hour to forget a failure. Unlike a quota, a ceiling is sure to have room after a delete.
+func (x poolExplainer) firstRoom() string {
+	_, hasDead := x.findMember(func(m v1.Proxy) bool { return isDown(m) && x.entryFails(m) })
+	oldest, found := v1.Proxy{}, false
+	for _, m := range x.members {
+		isOlder := !found || m.Metadata.CreatedAt.Before(oldest.Metadata.CreatedAt)
+		if m.Status.Serving() && x.entryFails(m) && isOlder {
+			oldest, found = m, true
+		}
+	}
+	if hasDead || !found || !x.isRolling() {
+		return ""
+	}
+	return "With maxSurge: 0, a stalled pool still needs room for its first new member, which " +
+		memberCommand(`"egressfleet delete %s%s"`, oldest) + " makes."
 }
 
 // noneReady reports whether the Pool wants members, and neither its own count nor the listing has a ready one.

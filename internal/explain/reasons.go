@@ -2,8 +2,10 @@ package explain
 
 import (
 	"maps"
+	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // reasonText explains one condition reason.
@@ -25,10 +27,23 @@ func lookupReason(condition, reason string) (reasonText, bool) {
 // lookupCause is lookupReason for the result of summary.Cause. A delete that fails during a replacement has the
 // condition Provisioned, but needs the advice for a delete.
 func lookupCause(s v1.ProxyStatus, c v1.Condition) (reasonText, bool) {
+	if hasLostMarks(c) {
+		return reasonText{
+			why:          "Its instance has lost the labels or tags that mark it as this fleet's, and is still billed",
+			quoteMessage: true,
+			help:         "Delete that instance at the provider, or put its marks back. Then run " + retryCommand + ".",
+		}, true
+	}
 	if CannotDeleteOldInstance(s) && c.Reason == s.Failure.Reason {
 		return lookupReason(v1.ConditionDeleting, c.Reason)
 	}
 	return lookupReason(c.Type, c.Reason)
+}
+
+// hasLostMarks recognises the errors of reading and of deleting such an instance, which have no reason of their own.
+func hasLostMarks(c v1.Condition) bool {
+	isError := c.Reason == v1.ReasonPermanentError || c.Reason == v1.ReasonStuckDeleting
+	return isError && (strings.Contains(c.Message, plaintext.NoUID) || strings.Contains(c.Message, plaintext.NotManaged))
 }
 
 func isReason(reason string) bool {

@@ -42,6 +42,9 @@ var pageFixes = map[string]string{
 		"Then apply the fix, or run `egressfleet retry NAME`.",
 	v1.ReasonStuckDeleting: "[Fix the backend's error](../operations/alerts.md#egressfleetstuckdeleting), " +
 		"which `egressfleet explain NAME` quotes.",
+	v1.ReasonPermanentError: "Fix the spec, which for a Pool is `spec.template` or `spec.spread`, " +
+		"or the provider's entry and credentials in the providers file. If the instance has lost its labels or tags, " +
+		"delete it at the provider or put them back, and run `egressfleet retry NAME`.",
 	v1.ReasonLeftBehind: "Once the backend is reachable, `egressfleet gc plan` lists those resources. " +
 		"If you have removed their host or location from the providers file, put it back.",
 

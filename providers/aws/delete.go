@@ -6,6 +6,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -39,7 +40,8 @@ func (p *Provider) deleteInstance(ctx context.Context, r ref) error {
 	case found.ending():
 		return nil
 	case found.tags[providers.MarkManaged] != providers.MarkManagedYes:
-		return providerkit.Permanentf("%s lacks the tag %s; terminate it yourself", r.resource, providers.MarkManaged)
+		return providerkit.Permanentf("%s is %s: it lacks the tag %s; terminate it yourself",
+			r.resource, plaintext.NotManaged, providers.MarkManaged)
 	}
 	return p.terminate(ctx, r)
 }
@@ -68,6 +70,9 @@ func (p *Provider) deleteVolumes(ctx context.Context, r ref) error {
 			continue
 		}
 		_, err := p.ec2.deleteVolume(ctx, r.region, &ec2.DeleteVolumeInput{VolumeId: &v.resource})
+		if hasCode(err, "VolumeInUse") { // a launch has attached it since the listing, and its instance will take it along
+			return providerkit.WithClass(providers.ErrTransient, err)
+		}
 		if err := ignoreCodes(err, "InvalidVolume.NotFound"); err != nil {
 			return err
 		}

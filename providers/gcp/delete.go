@@ -7,6 +7,7 @@ import (
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -90,8 +91,8 @@ func (p *Provider) deleteExisting(ctx context.Context, o observation, hasFailed 
 
 func checkDeletable(i *computepb.Instance) error {
 	if !isManaged(i.GetLabels()) {
-		return providerkit.Permanentf("the instance is not managed by egressfleet: it has no label %s=%s",
-			providers.MarkManaged, providers.MarkManagedYes)
+		return providerkit.Permanentf("the instance is %s: it has no label %s=%s",
+			plaintext.NotManaged, providers.MarkManaged, providers.MarkManagedYes)
 	}
 	if i.GetDeletionProtection() {
 		return providerkit.Permanentf("the instance has deletion protection; disable it with: " +

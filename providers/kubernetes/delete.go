@@ -8,6 +8,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -21,8 +22,8 @@ func (p *Provider) delete(ctx context.Context, ref podRef) error {
 		return err
 	}
 	if pod.Labels[providers.MarkManaged] != providers.MarkManagedYes {
-		return providerkit.Permanentf("refusing to delete a Pod that egressfleet does not manage: label %s is %q",
-			providers.MarkManaged, pod.Labels[providers.MarkManaged])
+		return providerkit.Permanentf("refusing to delete a Pod that is %s: label %s is %q",
+			plaintext.NotManaged, providers.MarkManaged, pod.Labels[providers.MarkManaged])
 	}
 	if pod.DeletionTimestamp == nil {
 		return p.deletePod(ctx, pod, nil)

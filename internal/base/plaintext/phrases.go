@@ -7,6 +7,8 @@ const (
 	Undeletable     = "cannot be deleted"
 	Expired         = "certificate expired"
 	OtherLogin      = "the cloud-init sets another login"
+	NoUID           = "carries no UID"
+	NotManaged      = "not managed by egressfleet"
 	LoginField      = "authRef"
 	NextAttempt     = "next attempt at "
 	RetryingUntil   = "retrying until "
