@@ -96,7 +96,8 @@ func (p *Provider) detachedVolumes(ctx context.Context, region string) (map[ref]
 	}
 	volumes := map[ref]providers.Leftover{}
 	for _, v := range out.Volumes {
-		if v.CreateTime == nil || time.Since(*v.CreateTime) < minLeftoverAge {
+		mayBeLaunching := v.CreateTime == nil || time.Since(*v.CreateTime) < minLeftoverAge
+		if mayBeLaunching && !upkeep.IsStopped(ctx) {
 			continue
 		}
 		tags := tagMap(v.Tags)
@@ -104,7 +105,7 @@ func (p *Provider) detachedVolumes(ctx context.Context, region string) (map[ref]
 		owner, _ := marks.Instance(tags)
 		volumes[r] = providers.Leftover{
 			ID: r.String(), Kind: "volume", UID: owner.UID, Installation: owner.Installation, Owner: owner.Owner,
-			CreatedAt: *v.CreateTime,
+			CreatedAt: sdk.ToTime(v.CreateTime),
 		}
 	}
 	return volumes, nil

@@ -36,13 +36,20 @@ func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
 	}
 	// The order of these steps keeps the peak of memory low. The disks come in large pages, but few are kept. The
 	// instances are all kept, and the inventory is a second copy of them.
-	disks, err := p.api.listDisks(ctx, p.filter(), p.toLeftover)
+	disks, err := p.listLeftovers(ctx)
 	if err != nil {
 		return providers.Inventory{}, p.fail(ctx, info, "", err)
 	}
 	instances, err := p.api.listInstances(ctx, p.filter(), 0, p.toEntry)
 	if err != nil {
 		return providers.Inventory{}, p.fail(ctx, info, "", err)
+	}
+	// An instance that went between the two listings may have left its disk, and a teardown would not look again.
+	hasInstances := slices.ContainsFunc(instances.found, func(f zoned[listEntry]) bool { return f.item.owned })
+	if upkeep.IsStopped(ctx) && !hasInstances {
+		if disks, err = p.listLeftovers(ctx); err != nil {
+			return providers.Inventory{}, p.fail(ctx, info, "", err)
+		}
 	}
 	if !upkeep.IsSkipped(ctx) {
 		p.syncRules(ctx, instances)
@@ -92,11 +99,19 @@ func (p *Provider) toEntry(ref instanceRef, i *computepb.Instance) (e listEntry,
 	return e, e.owned || e.needsRule
 }
 
-// toLeftover converts d and reports whether it is a leftover of this installation.
+func (p *Provider) listLeftovers(ctx context.Context) (listing[providers.Leftover], error) {
+	isStopped := upkeep.IsStopped(ctx)
+	return p.api.listDisks(ctx, p.filter(), func(ref instanceRef, d *computepb.Disk) (providers.Leftover, bool) {
+		isAttached := len(d.GetUsers()) > 0
+		if isAttached || (!isStopped && p.mayBeInserting(d)) { // nearly every disk is attached, so do not parse its marks
+			return providers.Leftover{}, false
+		}
+		return p.toLeftover(ref, d)
+	})
+}
+
+// toLeftover converts d and reports whether it belongs to this installation.
 func (p *Provider) toLeftover(ref instanceRef, d *computepb.Disk) (l providers.Leftover, ok bool) {
-	if !p.isLeftover(d) { // nearly every disk is attached, so do not parse its marks
-		return l, false
-	}
 	owner := diskHolder(d)
 	return providers.Leftover{
 		ID: ref.id(), Kind: leftoverKind, UID: owner.UID, Installation: p.installation,
@@ -126,7 +141,7 @@ func (p *Provider) inInstallation(h providers.Holder) bool {
 	return h.Installation == p.installation || h.Installation == asLabel(p.installation)
 }
 
-// isLeftover reports whether d is unattached and too old to belong to a running insert.
-func (p *Provider) isLeftover(d *computepb.Disk) bool {
-	return len(d.GetUsers()) == 0 && createdBefore(d.GetCreationTimestamp(), p.now().Add(-insertWindow))
+// mayBeInserting reports whether d is new enough to belong to a running insert.
+func (p *Provider) mayBeInserting(d *computepb.Disk) bool {
+	return !createdBefore(d.GetCreationTimestamp(), p.now().Add(-insertWindow))
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/digitalocean/go-libvirt"
 
+	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -165,7 +166,7 @@ func (p *Provider) listHost(ctx context.Context, h *host) (inv providers.Invento
 	if err != nil {
 		return inv, err
 	}
-	leftovers, err := p.leftovers(c, h, hasDomain)
+	leftovers, err := p.leftovers(ctx, c, h, hasDomain)
 	if err != nil { // leftovers can wait for the next listing
 		p.logOmitted(ctx, "volumes of "+location(h.Name), h.Name, err)
 		if isConnFailure(err) {
@@ -233,7 +234,7 @@ func (p *Provider) readIfOwned(c rpcClient, h *host, dom libvirt.Domain) (*provi
 
 // leftovers returns this installation's volumes that have no domain and are too old to belong to
 // a Create in progress.
-func (p *Provider) leftovers(c rpcClient, h *host, hasDomain map[string]bool) (
+func (p *Provider) leftovers(ctx context.Context, c rpcClient, h *host, hasDomain map[string]bool) (
 	leftovers []providers.Leftover, err error,
 ) {
 	pool, err := c.StoragePoolLookupByName(h.Pool)
@@ -254,7 +255,8 @@ func (p *Provider) leftovers(c rpcClient, h *host, hasDomain map[string]bool) (
 		if err != nil {
 			return leftovers, err
 		}
-		if !last.IsZero() && time.Since(last) < startWindow {
+		mayBeCreating := !last.IsZero() && time.Since(last) < startWindow
+		if mayBeCreating && !upkeep.IsStopped(ctx) {
 			continue
 		}
 		leftovers = append(leftovers, providers.Leftover{

@@ -63,7 +63,10 @@ func NoneLeft(backends []statedir.Backend) string {
 // AfterStop tells a user who has stopped the fleet what still exists. command is the CLI.
 func (l Listing) AfterStop(command string) string {
 	err := errors.Join(l.Err(), l.PendingErr())
-	if len(l.Resources) == 0 && err == nil {
+	if len(l.Resources) == 0 && len(l.Backends) > 0 && l.ProxiesErr != nil {
+		err = errors.Join(err, fmt.Errorf("none is listed, but the database could not be asked: %w", l.ProxiesErr))
+	}
+	if len(l.Resources) == 0 && len(l.Unlisted) == 0 && err == nil {
 		if len(l.Backends) == 0 { // a folder may have only a list
 			return "stopped\n"
 		}
@@ -76,6 +79,12 @@ func (l Listing) AfterStop(command string) string {
 	text := "stopped\n"
 	if len(l.Resources) > 0 {
 		text += fmt.Sprintf("These instances are still running%s:\n%s", Billing(l.Resources), Table(l.Resources))
+	}
+	if len(l.Unlisted) > 0 {
+		text += "These instances are not listed, so \"down\" will not delete them; look for them at the provider:\n"
+		for _, u := range l.Unlisted {
+			text += fmt.Sprintf("  %s  %s\n", u.Provider, u)
+		}
 	}
 	if err != nil {
 		text += fmt.Sprintf("Instances may still be running and billed: %v\n", err)

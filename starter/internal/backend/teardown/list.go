@@ -38,8 +38,18 @@ func (g Gaps) Err() error {
 // Resources is what a backend lists for one installation.
 type Resources struct {
 	Instances []providers.Instance
-	Leftovers []providers.Instance // such as disks; they have only an ID, a UID and an owner
+	Leftovers []providers.Instance // such as disks; they have only an ID, a UID, an owner and a time of creation
 	Gaps
+}
+
+// all has each ID once. The disk of an unfinished create can have the ID of its instance, whose delete covers both.
+func (r Resources) all() []providers.Instance {
+	isInstance := make(map[string]bool, len(r.Instances))
+	for _, i := range r.Instances {
+		isInstance[i.ID] = true
+	}
+	leftovers := slices.DeleteFunc(slices.Clone(r.Leftovers), func(l providers.Instance) bool { return isInstance[l.ID] })
+	return slices.Concat(r.Instances, leftovers)
 }
 
 // List returns the resources of p. A location that cannot be read is a gap only if mayHaveUsed says so.
@@ -58,7 +68,7 @@ func List(ctx context.Context, p providers.Provider, mayHaveUsed func(location s
 		Gaps:      Gaps{Unread: unread, Pending: inventory.Pending, Refusal: refusalOf(ctx, p, unread)},
 	}
 	for _, l := range inventory.Leftovers {
-		r.Leftovers = append(r.Leftovers, providers.Instance{ID: l.ID, UID: l.UID, Owner: l.Owner})
+		r.Leftovers = append(r.Leftovers, providers.Instance{ID: l.ID, UID: l.UID, Owner: l.Owner, CreatedAt: l.CreatedAt})
 	}
 	return r, err
 }

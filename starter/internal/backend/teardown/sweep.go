@@ -7,12 +7,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/retry"
 )
@@ -53,9 +53,9 @@ type round struct {
 }
 
 // Run returns nil only after a complete listing has shown nothing of this directory. An accepted
-// delete proves nothing, because it can still fail.
+// delete proves nothing, because it can still fail. The listings have leftovers of any age.
 func (s *Sweep) Run(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := context.WithTimeout(upkeep.Stopped(ctx), Timeout)
 	defer cancel()
 	s.refused = map[string]error{}
 	interval := cmp.Or(s.Interval, FirstPollInterval)
@@ -89,7 +89,7 @@ func (s *Sweep) round(ctx context.Context) (r round) {
 	if err := missing.Err(); err != nil {
 		r.errs = append(r.errs, fmt.Errorf("the listing is incomplete: %w", err))
 	}
-	own, err := s.Claim(ctx, slices.Concat(listed.Instances, listed.Leftovers), missing)
+	own, err := s.Claim(ctx, listed.all(), missing)
 	if err != nil {
 		r.errs = append(r.errs, err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/trial"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
@@ -81,13 +82,32 @@ func AfterRuns(ctx context.Context, opts DownOptions, out io.Writer) (err error)
 
 // reportInstances says what a fleet that has stopped again still has.
 func reportInstances(ctx context.Context, state *statedir.Dir, opts DownOptions, out io.Writer) {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	listCtx, cancel := context.WithTimeout(upkeep.Stopped(ctx), listTimeout)
 	defer cancel()
-	listing, err := inventory.OfFolder(ctx, state, opts.Types)
+	listing, err := inventory.OfFolder(listCtx, state, opts.Types)
 	if err != nil {
 		_, _ = fmt.Fprintf(out, "stopped; its instances may still be running and billed: %v\n", err)
 		return
 	}
+	// Temporal takes seconds to start, which is worth it only before saying that nothing is left.
+	if len(listing.Resources) == 0 && len(listing.Backends) > 0 && listing.Err() == nil {
+		listing = withUnlisted(ctx, listing, state, opts)
+	}
 	_, _ = fmt.Fprintln(out, "this fleet was there before the run, so it keeps its instances")
 	_, _ = io.WriteString(out, listing.AfterStop(os.Args[0]))
+}
+
+// withUnlisted completes a listing with the instances that only the database knows.
+func withUnlisted(ctx context.Context, l inventory.Listing, state *statedir.Dir, opts DownOptions) inventory.Listing {
+	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
+	defer cancel()
+	database, stop, err := openDatabase(ctx, state, opts.Settings.CodecOptions())
+	defer stop()
+	if err != nil {
+		l.ProxiesErr = err
+		return l
+	}
+	proxies, err := database.List(ctx, "")
+	l.ProxiesErr = err
+	return inventory.Query{Types: opts.Types, Installation: opts.Settings.Installation}.WithUnlisted(ctx, l, proxies)
 }

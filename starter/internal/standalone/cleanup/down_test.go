@@ -307,7 +307,7 @@ func TestDown_DoubtsListingThatLacksKnownInstances(t *testing.T) {
 	proxy := func(provider, uid string, phase v1.Phase) v1.Proxy {
 		return v1.Proxy{
 			Metadata: v1.Metadata{UID: uid}, Spec: v1.ProxySpec{Provider: provider},
-			Status: v1.ProxyStatus{ProviderID: "place/" + uid, Phase: phase},
+			Status: v1.ProxyStatus{ProviderID: "servers/999/" + uid, Phase: phase},
 		}
 	}
 	listed, vanished := proxy("cloud", "a", v1.PhaseRunning), proxy("cloud", "x", v1.PhaseRunning)
@@ -330,8 +330,8 @@ func TestDown_DoubtsListingThatLacksKnownInstances(t *testing.T) {
 				require.NoError(t, err)
 				return
 			}
-			require.ErrorContains(t, err, "place/x")
-			require.Contains(t, f.downFails(), "place/x", "the doubt outlives the database")
+			require.ErrorContains(t, err, "servers/999/x")
+			require.Contains(t, f.downFails(), "servers/999/x", "the doubt outlives the database")
 			f.downSucceeds("cloud", c.proxies[len(c.proxies)-1].Spec.Provider)
 		})
 	}
@@ -415,7 +415,7 @@ func TestDown_BelievesThatAnInstanceIsGoneWhichItHasListedBefore(t *testing.T) {
 	// As after a kill between a delete and the listing that verifies it.
 	record, err := f.state.LoadRecord(allTypes())
 	require.NoError(t, err)
-	record.AddLeft(statedir.KnownInstance{Provider: "cloud", ID: "place/a", UID: "a"})
+	record.AddLeft(statedir.KnownInstance{Provider: "cloud", ID: "servers/999/a", UID: "a"})
 	record.Found["a"] = true
 	require.NoError(t, f.state.SaveRecord(record))
 	f.downSucceeds()

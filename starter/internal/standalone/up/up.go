@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
@@ -50,8 +51,13 @@ func run(ctx context.Context, cfg settings.Folder, types providertype.Table, out
 	}
 	killCtx, stop := supervisor.UntilNextSignal(ctx)
 	defer stop()
+	var proxies []v1.Proxy
+	var proxiesErr error
+	if hasProxies := err == nil || f.found.hasFleet; hasProxies {
+		proxies, proxiesErr = f.lastProxies(killCtx)
+	}
 	f.Stop(killCtx)
-	f.reportInstances(ctx)
+	f.reportInstances(ctx, proxies, proxiesErr)
 	return err
 }
 
