@@ -1,13 +1,16 @@
 package kubernetes_test
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kubernetes"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
@@ -120,4 +123,28 @@ func TestList_UsesLabelSelector(t *testing.T) {
 	require.NoError(t, err)
 	want := "proxy-operator-installation=production,proxy-operator-managed=true"
 	require.Equal(t, []string{want, want}, selectors)
+}
+
+func TestCeiling_CountsThePodOfARemovedNamespaceUntilItIsGone(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	req := request("moved")
+	req.Placement.MachineType = otherMachineType
+	id, err := f.Create(t.Context(), req)
+	require.NoError(t, err)
+
+	f.cfg.MachineTypes = nil
+	limit := ceiling.Attach(f.open(t, installation), "edited", 1, ceiling.NewLedger("", "edited", false))
+	limit.CountHeld(func(context.Context, string) ([]providers.Instance, error) {
+		return []providers.Instance{{ID: id, UID: req.UID}}, nil
+	})
+	_, err = limit.Create(t.Context(), request("next"))
+	require.ErrorAs(t, err, new(*ceiling.ReachedError))
+
+	require.NoError(t, limit.Delete(t.Context(), id))
+	require.Eventually(t, func() bool {
+		_, _ = limit.Get(t.Context(), id)
+		_, err := limit.Create(t.Context(), request("next"))
+		return err == nil
+	}, time.Minute, 10*time.Millisecond)
 }

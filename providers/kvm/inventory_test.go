@@ -1,6 +1,7 @@
 package kvm
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -8,6 +9,8 @@ import (
 	"github.com/digitalocean/go-libvirt"
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
+	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
 )
@@ -95,6 +98,9 @@ func TestInventory_ReportsOnlyOldOwnedVolumes(t *testing.T) {
 	require.Equal(t, 1, leftovers())
 	h.setModTime(h.volumes[overlayName(req.Name)], time.Now().Add(-startWindow/2)) // reused by a new Create
 	require.Zero(t, leftovers())
+	stopped, err := p.Inventory(upkeep.Stopped(t.Context()))
+	require.NoError(t, err)
+	require.Len(t, stopped.Leftovers, 1, "a teardown sees it at once")
 	h.ageVolumes(time.Hour)
 	require.Equal(t, 1, leftovers())
 	foreign := request("theirs")
@@ -147,4 +153,21 @@ func TestGet_ReportsThePlaceOfTheHost(t *testing.T) {
 		require.Equal(t, "home", found.Region)
 		require.Equal(t, want, found.Zone)
 	}
+}
+
+func TestCeiling_CountsTheInstanceOfARemovedHost(t *testing.T) {
+	t.Parallel()
+	f := newFixture("a", "b")
+	req := request("stranded")
+	req.Placement.Zone = "b"
+	id, err := f.open(t).Create(t.Context(), req)
+	require.NoError(t, err)
+
+	f.cfg.Hosts = f.cfg.Hosts[:1]
+	limit := ceiling.Attach(f.open(t), "edited", 1, ceiling.NewLedger("", "edited", false))
+	limit.CountHeld(func(context.Context, string) ([]providers.Instance, error) {
+		return []providers.Instance{{ID: id, UID: req.UID}}, nil
+	})
+	_, err = limit.Create(t.Context(), request("next"))
+	require.ErrorAs(t, err, new(*ceiling.ReachedError))
 }

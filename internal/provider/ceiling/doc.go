@@ -11,6 +11,7 @@
 //     cannot know its predecessor's slots gives out none until those creates would be listed (NewLedger).
 //   - Only a listing frees a slot, and only one that began after the instance would have shown in it. An instance that
 //     is being deleted is still listed, and so still counts.
+//   - An instance that a proxy has counts even if no listing shows it, until Get misses it (held.go).
 //   - A UID that has a slot is never refused, because its Create may be a repeat that only asks for the ID.
 //   - No slot is given out until one listing has covered every location that the settings allow.
 //

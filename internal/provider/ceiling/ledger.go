@@ -31,6 +31,7 @@ const (
 type Ledger struct {
 	path      string // empty if the slots are only in memory
 	refusedAt atomic.Pointer[time.Time]
+	missed    missedIDs
 
 	mu         sync.Mutex
 	slots      slots

@@ -40,6 +40,7 @@ type Limit struct {
 	max    int
 	ledger *Ledger
 	lister providers.Provider // for the Limit's own listings
+	held   HeldFunc           // may be nil
 
 	// changedAt is when a slot may last have become free, which outdates the listings before it.
 	changedAt atomic.Pointer[time.Time]
@@ -162,6 +163,13 @@ func (l *Limit) refresh(ctx context.Context) (omitted []string, _ error) {
 		return slices.Contains(listing.Pending, entry) || !cloudapi.MayCreateIn(l.Provider, entry)
 	})
 
+	listing.Instances, err = l.addHeld(ctx, listing.Instances)
+	if err != nil { // like a location that cannot be read, this frees no slot, and prevents only the first count
+		gap := fmt.Sprintf("the proxies in Temporal (%v)", err)
+		listing.Omitted = append(slices.Clone(listing.Omitted), gap)
+		unread = append(unread, gap)
+	}
+
 	err = l.update(ctx, func(s *slots, _ time.Duration) {
 		s.merge(listing, start)
 		s.Counted = s.Counted || len(unread) == 0
@@ -191,10 +199,14 @@ func (l *Limit) list(ctx context.Context) (providers.Inventory, error) {
 // instance to be listed only after a Delete.
 func (l *Limit) Get(ctx context.Context, id string) (*providers.Instance, error) {
 	instance, err := l.Provider.Get(ctx, id)
+	if err == nil {
+		l.ledger.missed.remove(id)
+	}
 	createFailed := providers.IsCreateFailed(err)
 	if !createFailed && providers.ClassOf(err) != providers.ErrNotFound {
 		return instance, err
 	}
+	l.ledger.missed.add(id)
 	l.note(ctx, func(s *slots) {
 		s.edit(id, func(taken *slot) {
 			taken.Missing = true

@@ -61,6 +61,7 @@ type Role struct {
 
 // New returns a Role that keeps the firewalls from now on, because the gateway needs them even without Temporal.
 func New(ctx context.Context, cfg config.Config, deps Deps) *Role {
+	deps.Upkeep.fleet.Store(deps.Temporal.Fleet)
 	deps.Life.Go(ctx, lifecycle.UntilHandOver, func(ctx context.Context) {
 		deps.Upkeep.firewalls.Run(ctx, deps.Providers)
 	})

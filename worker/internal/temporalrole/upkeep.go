@@ -1,8 +1,14 @@
 package temporalrole
 
 import (
+	"context"
+	"errors"
 	"log/slog"
+	"sync/atomic"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/worker/internal/firewall"
@@ -14,6 +20,7 @@ import (
 type Upkeep struct {
 	firewalls *firewall.Keeper
 	releaser  *releaser
+	fleet     atomic.Pointer[fleet.Client] // nil until there is a Role
 }
 
 // NewUpkeep returns an Upkeep, which does nothing until a Role runs it.
@@ -29,7 +36,33 @@ func (u *Upkeep) WatchForSecondCopy() problems.Source {
 }
 
 // Prepare implements providerset.Observer.
-func (u *Upkeep) Prepare(p providers.Provider) { u.firewalls.Prepare(p) }
+func (u *Upkeep) Prepare(p providers.Provider) {
+	u.firewalls.Prepare(p)
+	if limit, ok := providers.As[*ceiling.Limit](p); ok {
+		limit.CountHeld(u.held)
+	}
+}
+
+// held is a ceiling.HeldFunc.
+func (u *Upkeep) held(ctx context.Context, provider string) ([]providers.Instance, error) {
+	client := u.fleet.Load()
+	if client == nil {
+		return nil, errors.New("the worker has not started")
+	}
+	proxies, err := client.Shared(ctx, provider)
+	return instancesOf(proxies), err
+}
+
+// instancesOf leaves out the ID of a create that has failed, which a proxy keeps for as long as it backs off.
+func instancesOf(proxies []*v1.Proxy) (instances []providers.Instance) {
+	for _, p := range proxies {
+		provisioned, _ := p.Status.Condition(v1.ConditionProvisioned)
+		if p.Status.ProviderID != "" && provisioned.Reason != v1.ReasonCreateFailed {
+			instances = append(instances, providers.Instance{ID: p.Status.ProviderID, UID: p.Metadata.UID})
+		}
+	}
+	return instances
+}
 
 // Reloaded implements providerset.Observer.
 func (u *Upkeep) Reloaded(o registry.Outcome) {

@@ -1,0 +1,92 @@
+package ceiling
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/providers"
+)
+
+// proxies is the record of a fleet whose instances have their UID as their ID.
+type proxies struct {
+	ids []string
+	err error
+}
+
+func (p *proxies) limit(b *backend, n int, dir string) *Limit {
+	l := limit(b, n, dir)
+	l.CountHeld(func(context.Context, string) (held []providers.Instance, _ error) {
+		for _, id := range p.ids {
+			held = append(held, providers.Instance{ID: id, UID: id})
+		}
+		return held, p.err
+	})
+	return l
+}
+
+func TestCreate_CountsWhatOnlyTheProxiesShow(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		fleet := &proxies{ids: []string{"listed", "elsewhere"}}
+		l := fleet.limit(newBackend("listed"), 3, "") // a new worker, without a file
+		require.NoError(t, create(t, l, "third"))
+		pass(time.Hour)
+		requireRefused(t, l, "fourth")
+	})
+}
+
+func TestCreate_TakesTheSlotOfAnUnlistedInstanceThatIsGone(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		fleet := &proxies{ids: []string{"elsewhere"}}
+		l := fleet.limit(newBackend(), 1, "")
+		requireRefused(t, l, "next")
+		pass(time.Second)
+		_, err := l.Get(t.Context(), "elsewhere")
+		require.ErrorIs(t, err, providers.ErrNotFound)
+		pass(time.Second)
+		require.NoError(t, create(t, l, "next"), "although the proxy's record lags")
+	})
+}
+
+func TestCreate_CountsAnUnreachableInstanceUntilItsProxyIsDeleted(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := newBackend()
+		b.getErr = failure(providers.ErrPermanent, providers.OpGet)
+		fleet := &proxies{ids: []string{"on a removed host"}}
+		l := fleet.limit(b, 1, "")
+		_, err := l.Get(t.Context(), "on a removed host")
+		require.Error(t, err)
+		requireRefused(t, l, "next")
+
+		fleet.ids = nil
+		pass(listingLife)
+		require.NoError(t, create(t, l, "next"))
+	})
+}
+
+func TestCreate_FreesNoSlotWhileTheProxiesCannotBeRead(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := newBackend()
+		dir := t.TempDir()
+		fleet := &proxies{err: errors.New("no Temporal")}
+		l := fleet.limit(b, 2, dir)
+		err := create(t, l, "a")
+		require.ErrorIs(t, err, providers.ErrTransient)
+		require.ErrorContains(t, err, "no Temporal")
+
+		*fleet = proxies{ids: []string{"elsewhere"}}
+		pass(listingLife)
+		room, err := l.Room(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, 1, room)
+
+		*fleet = proxies{err: errors.New("no Temporal")}
+		pass(time.Hour)
+		restarted := fleet.limit(b, 2, dir)
+		require.NoError(t, create(t, restarted, "a"))
+		requireRefused(t, restarted, "b")
+	})
+}
