@@ -75,11 +75,11 @@ type Options struct {
 // Auditor makes the comparisons of one run. Its methods must not overlap, apart from Problems and Spared.
 type Auditor struct {
 	Options
-	takenBack map[string]bool    // by provider
-	named     map[[2]string]bool // the provider and ID of each finding that was printed last
-	adoptable []string           // the UIDs of the last findings that the database has no record of
-	failing   map[[2]string]bool // by the name and location of a backend
-	warned    string             // the problem that warn printed last
+	takenBack map[string]bool     // by provider
+	named     map[[2]string]cause // the findings that were printed last, by provider and ID
+	adoptable []string            // the UIDs of the last findings that the database has no record of
+	failing   map[[2]string]bool  // by the name and location of a backend
+	warned    string              // the problem that warn printed last
 	seen      sightings
 	hasWorker bool // Run has started
 	settled   bool // the last comparison needs no retry
@@ -174,6 +174,9 @@ func (a *Auditor) audit(ctx context.Context, l inventory.Listing) (findings []fi
 	defer cancel()
 	err := a.Connect(compareCtx, func(db Database) (err error) {
 		if findings, err = compare(compareCtx, db, l); err != nil {
+			return err
+		}
+		if err = a.noteOutside(compareCtx, db, l, findings); err != nil {
 			return err
 		}
 		findings, err = a.takeBack(compareCtx, db, l, findings)

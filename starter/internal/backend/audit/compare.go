@@ -10,7 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/backend/trial"
 )
 
-// cause is why no proxy uses a resource.
+// cause is why a resource needs attention.
 type cause string
 
 const (
@@ -19,13 +19,16 @@ const (
 	abandoned    cause = "abandoned"    // its proxy was deleted, or has another instance
 	unmarked     cause = "unmarked"     // it names no owner
 	unmanaged    cause = "unmanaged"    // the providers file no longer leads to it
+	stranded     cause = "stranded"     // as unmanaged, but a proxy still has it
+	outside      cause = "outside"      // as stranded, but its provider can still read and delete it
 	ofSecondCopy cause = "ofSecondCopy" // it is unrecorded or abandoned, and another copy is creating instances
 )
 
-// finding is a resource that no proxy uses.
+// finding is a resource that no proxy uses, or that no current provider lists.
 type finding struct {
 	inventory.Resource
 	cause cause
+	proxy v1.Metadata // of one that is stranded or outside
 }
 
 // compare returns the resources that no proxy uses. It leaves out test instances, and those that are being deleted.
@@ -65,7 +68,7 @@ func compare(ctx context.Context, db Database, l inventory.Listing) (findings []
 			c = causeFromOwner(r, owner, hasTwin)
 		}
 		if c != inUse {
-			findings = append(findings, finding{r, c})
+			findings = append(findings, finding{Resource: r, cause: c})
 		}
 	}
 	return findings, nil

@@ -16,11 +16,13 @@ import (
 
 // report prints the findings if they differ from those that it printed last.
 func (a *Auditor) report(l inventory.Listing, findings []finding) {
-	names := map[[2]string]bool{}
+	names := map[[2]string]cause{}
 	for _, f := range findings {
-		names[[2]string{f.Provider.Name, f.ID}] = true
+		names[[2]string{f.Provider.Name, f.ID}] = f.cause
 	}
-	hasNews := slices.ContainsFunc(findings, func(f finding) bool { return !a.named[[2]string{f.Provider.Name, f.ID}] })
+	hasNews := slices.ContainsFunc(findings, func(f finding) bool {
+		return a.named[[2]string{f.Provider.Name, f.ID}] != f.cause
+	})
 	// If a backend has not answered, its instances are missing from the findings but may still exist.
 	hasChanged := l.CurrentErr() == nil && !maps.Equal(names, a.named)
 	if !hasNews && !hasChanged {
@@ -38,8 +40,9 @@ func (a *Auditor) report(l inventory.Listing, findings []finding) {
 // describe groups the findings by their cause, each group with its cost and its fix.
 func (a *Auditor) describe(findings []finding) string {
 	var groups []string
-	for c, resources := range byCause(findings) {
-		why, fix := a.explain(c, a.Command, "press Ctrl-C")
+	for _, group := range byCause(findings) {
+		resources := resourcesOf(group)
+		why, fix := a.explain(group, a.Command, "press Ctrl-C")
 		groups = append(groups, fmt.Sprintf("warning: %s. They are running%s:\n%s\n  %s",
 			why, inventory.Billing(resources), table(resources), fix))
 	}
@@ -55,8 +58,9 @@ func (a *Auditor) Problems() []v1.FleetProblem {
 }
 
 func (a *Auditor) problemsOf(findings []finding) (problems []v1.FleetProblem) {
-	for c, resources := range byCause(findings) {
-		why, fix := a.explain(c, "egressfleet", `stop "egressfleet up"`)
+	for c, group := range byCause(findings) {
+		resources := resourcesOf(group)
+		why, fix := a.explain(group, "egressfleet", `stop "egressfleet up"`)
 		fix = plaintext.CollapseSpace(fix)
 		first := resources[0]
 		p := status.Unowned(len(resources), fmt.Sprintf("%s%s. They are running%s. One is %s on %s.",
@@ -66,31 +70,38 @@ func (a *Auditor) problemsOf(findings []finding) (problems []v1.FleetProblem) {
 			p.Kind = v1.ProblemSecondCopy
 			p.Summary = "Another copy of this folder seems to have created " + explain.Plural(len(resources), "instance")
 		}
+		if c == stranded || c == outside {
+			p.Summary = "The providers file no longer covers " + explain.Plural(len(resources), "instance") + " in use"
+		}
 		p.Key = status.Key(p.Kind, string(c))
 		problems = append(problems, p)
 	}
 	return problems
 }
 
-// byCause yields each cause that occurs, with its resources.
-func byCause(findings []finding) iter.Seq2[cause, []inventory.Resource] {
-	return func(yield func(cause, []inventory.Resource) bool) {
-		for _, c := range []cause{ofSecondCopy, unrecorded, abandoned, unmarked, unmanaged} {
-			var resources []inventory.Resource
-			for _, f := range findings {
-				if f.cause == c {
-					resources = append(resources, f.Resource)
-				}
-			}
-			if len(resources) > 0 && !yield(c, resources) {
+// byCause yields each cause that occurs, with its findings.
+func byCause(findings []finding) iter.Seq2[cause, []finding] {
+	return func(yield func(cause, []finding) bool) {
+		for _, c := range []cause{ofSecondCopy, unrecorded, abandoned, unmarked, unmanaged, stranded, outside} {
+			group := slices.DeleteFunc(slices.Clone(findings), func(f finding) bool { return f.cause != c })
+			if len(group) > 0 && !yield(c, group) {
 				return
 			}
 		}
 	}
 }
 
-// explain describes a cause and its fix. command is the CLI, and stop says how the reader can end "egressfleet up".
-func (a *Auditor) explain(c cause, command, stop string) (why, fix string) {
+func resourcesOf(findings []finding) (resources []inventory.Resource) {
+	for _, f := range findings {
+		resources = append(resources, f.Resource)
+	}
+	return resources
+}
+
+// explain describes the cause of a group, and its fix. command is the CLI, and stop says how the reader can end
+// "egressfleet up".
+func (a *Auditor) explain(group []finding, command, stop string) (why, fix string) {
+	c := group[0].cause
 	if a.Restored && (c == unrecorded || c == abandoned) {
 		return "these instances cannot be taken back", "They are deleted as soon as every provider answers."
 	}
@@ -121,6 +132,12 @@ func (a *Auditor) explain(c cause, command, stop string) (why, fix string) {
 		return "these instances have lost the marks that name their proxy",
 			fmt.Sprintf(`Orphan collection keeps them. Delete them at the provider, or with the whole fleet by "%[1]s down".`,
 				command)
+	case outside:
+		return "these instances are in a place that their provider's settings no longer name", moveAdvice(command, group)
+	case stranded:
+		return "the providers file no longer leads to these instances",
+			fmt.Sprintf(`Put their provider back to manage them, or their host of kvm with "retired: true". Move or delete
+  their proxies before you remove it again; "%s rotate" moves a Pool off a retired host.`, command)
 	default:
 		return "the providers file no longer leads to these instances",
 			fmt.Sprintf(`Put their provider back to manage them, or delete them with the whole fleet by "%[1]s down".`,
