@@ -69,7 +69,8 @@ func (d *Doctor) recoverTrials(ctx context.Context) {
 
 func fixRemains(t *trial.Trial) string {
 	return fmt.Sprintf(`run "egressfleet doctor" again, which deletes it; if you delete it yourself and the backend `+
-		`stays out of reach, "egressfleet down --forget %s" drops the record along with the fleet`, t.Entry.Name)
+		`stays out of reach, "egressfleet down --forget %s" in this folder drops the record along with the fleet`,
+		t.Entry.Name)
 }
 
 // candidates returns the first use of each selected provider.

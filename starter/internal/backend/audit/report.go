@@ -112,7 +112,8 @@ func (a *Auditor) explain(group []finding, command, stop string) (why, fix strin
 		if isStillEmpty := a.NewDatabase && len(a.seen.proxies) == 0; isStillEmpty {
 			return why, fmt.Sprintf(
 				`If another copy of this folder runs them, %[2]s now. If the state was lost, take them back with
-  "%[1]s adopt --yes" and then "%[1]s apply -f pool.yaml", or delete them with "%[1]s down".`, command, stop)
+  "%[1]s adopt --yes" and then "%[1]s apply -f pool.yaml", or delete them with "%[1]s down"
+  in this fleet's folder.`, command, stop)
 		}
 		return why, fmt.Sprintf(
 			`If another copy of this folder runs them, %[2]s now. Otherwise take them back with
@@ -130,8 +131,8 @@ func (a *Auditor) explain(group []finding, command, stop string) (why, fix strin
   "%[1]s adopt --orphans --yes".`, command)
 	case unmarked:
 		return "these instances have lost the marks that name their proxy",
-			fmt.Sprintf(`Orphan collection keeps them. Delete them at the provider, or with the whole fleet by "%[1]s down".`,
-				command)
+			fmt.Sprintf(`Orphan collection keeps them. Delete them at the provider, or with the whole fleet by "%[1]s down"
+  in its folder.`, command)
 	case outside:
 		return "these instances are in a place that their provider's settings no longer name", moveAdvice(command, group)
 	case stranded:
@@ -140,8 +141,8 @@ func (a *Auditor) explain(group []finding, command, stop string) (why, fix strin
   their proxies before you remove it again; "%s rotate" moves a Pool off a retired host.`, command)
 	default:
 		return "the providers file no longer leads to these instances",
-			fmt.Sprintf(`Put their provider back to manage them, or delete them with the whole fleet by "%[1]s down".`,
-				command)
+			fmt.Sprintf(`Put their provider back to manage them, or delete them with the whole fleet by "%[1]s down"
+  in its folder.`, command)
 	}
 }
 
