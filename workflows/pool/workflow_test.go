@@ -169,9 +169,9 @@ func TestRun_RemembersThePlacesOfItsMembersWhileItIsIdle(t *testing.T) {
 		require.Equal(t, want, published())
 		f.SignalWorkflow(SignalUse, nil)
 	})
-	f.at(2*time.Hour+time.Second, func() {
+	f.at(2*time.Hour+settle/2, func() {
 		require.Equal(t, v1.PoolProgressing, f.status().Phase)
-		require.Equal(t, want, published(), "a client may be waiting for the second member")
+		require.Equal(t, want, f.status().Places, "a client may be waiting for the second member")
 		want = moveTo("asia", "asia")
 	})
 	f.at(2*time.Hour+time.Minute, func() { require.Equal(t, want, published()) })
