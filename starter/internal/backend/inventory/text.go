@@ -81,10 +81,14 @@ func (l Listing) AfterStop(command string) string {
 		text += fmt.Sprintf("These instances are still running%s:\n%s", Billing(l.Resources), Table(l.Resources))
 	}
 	if len(l.Unlisted) > 0 {
-		text += "These instances are not listed, so \"down\" will not delete them; look for them at the provider:\n"
+		text += "The database has these instances, which their provider does not list:\n"
 		for _, u := range l.Unlisted {
 			text += fmt.Sprintf("  %s  %s\n", u.Provider, u)
 		}
+	}
+	// Any other may be too new to be listed, or on its way out.
+	if slices.ContainsFunc(l.Unlisted, func(u *Unlisted) bool { return u.lostMarks }) {
+		text += "\"down\" will not delete an instance that has lost its labels or tags; delete it at the provider.\n"
 	}
 	if err != nil {
 		text += fmt.Sprintf("Instances may still be running and billed: %v\n", err)

@@ -58,7 +58,7 @@ func (u *Unlisted) String() string {
 	case u.lostMarks:
 		return terminal.Clean(name + " exists, but has lost the labels or tags that mark it as this fleet's")
 	case u.exists:
-		return terminal.Clean(name + " exists, but the provider does not list it; it may have lost a label or tag")
+		return terminal.Clean(name + " exists, but the provider does not list it; it is new, or has lost a label or tag")
 	case u.failure != nil:
 		return terminal.Clean(fmt.Sprintf("%s may still exist: %v", name, u.failure))
 	default:

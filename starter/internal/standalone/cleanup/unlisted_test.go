@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"github.com/stretchr/testify/require"
@@ -102,6 +103,27 @@ func TestDown_NamesAndKeepsAnInstanceWithoutMarks(t *testing.T) {
 			require.NotContains(t, out, "no instance is left")
 		})
 	}
+}
+
+func TestAfterStop_SaysThatDownSparesOnlyAnInstanceWithoutMarks(t *testing.T) {
+	const spares = `"down" will not delete`
+	afterStop := func(f *downFixture) string {
+		listing, err := inventory.OfFolder(t.Context(), f.state, allTypes())
+		require.NoError(t, err)
+		query := inventory.Query{Types: allTypes(), Installation: f.installation}
+		return query.WithUnlisted(t.Context(), listing, knowing(gcpInstance).proxies).AfterStop("ef")
+	}
+	f := newDownFixture(t)
+	cloud := f.gcp()
+
+	vm := cloud.Plant(gcpPlace(), &computepb.Instance{Labels: f.marks("a")})
+	vm.Hide(time.Hour) // as just after its create
+	require.Contains(t, afterStop(f), gcpInstance+" (default/a) may still exist")
+	require.NotContains(t, afterStop(f), spares)
+
+	vm.Vanish()
+	cloud.Plant(gcpPlace(), &computepb.Instance{})
+	require.Contains(t, afterStop(f), spares)
 }
 
 func TestDown_SucceedsOnceTheUserHasDeletedTheUnmarkedInstance(t *testing.T) {
