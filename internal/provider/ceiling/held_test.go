@@ -3,6 +3,8 @@ package ceiling
 import (
 	"context"
 	"errors"
+	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -88,5 +90,24 @@ func TestCreate_FreesNoSlotWhileTheProxiesCannotBeRead(t *testing.T) {
 		restarted := fleet.limit(b, 2, dir)
 		require.NoError(t, create(t, restarted, "a"))
 		requireRefused(t, restarted, "b")
+	})
+}
+
+func TestCreate_SharesOneWaitForSlowProxies(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		l := limit(newBackend(), 10, "")
+		l.CountHeld(func(context.Context, string) ([]providers.Instance, error) {
+			pass(heldTimeout - time.Second)
+			return nil, nil
+		})
+		start := time.Now()
+		errs := make([]error, 10)
+		var creates sync.WaitGroup
+		for i := range errs {
+			creates.Go(func() { errs[i] = create(t, l, fmt.Sprint(i)) })
+		}
+		creates.Wait()
+		require.NoError(t, errors.Join(errs...))
+		require.Less(t, time.Since(start), heldTimeout)
 	})
 }

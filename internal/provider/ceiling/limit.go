@@ -47,6 +47,7 @@ type Limit struct {
 
 	listing  chan struct{} // holds a value while a caller lists, and guards the rest
 	listedAt time.Time     // when the latest listing began
+	heldWait time.Duration // how long that listing waited for the proxies
 	omitted  []string      // by that listing
 }
 
@@ -150,7 +151,10 @@ func (l *Limit) refresh(ctx context.Context) (omitted []string, _ error) {
 
 	changedAt := l.changedAt.Load()
 	isOutdated := changedAt != nil && !l.listedAt.After(*changedAt)
-	if time.Since(l.listedAt) < listingLife && !isOutdated {
+	// The wait for the proxies does not age a listing. While Temporal is slow, each listing would otherwise be too old
+	// on arrival, and the creates would repeat that wait one after another.
+	age := time.Since(l.listedAt) - l.heldWait
+	if age < listingLife && !isOutdated {
 		return l.omitted, nil
 	}
 
@@ -163,7 +167,9 @@ func (l *Limit) refresh(ctx context.Context) (omitted []string, _ error) {
 		return slices.Contains(listing.Pending, entry) || !cloudapi.MayCreateIn(l.Provider, entry)
 	})
 
+	heldStart := time.Now()
 	listing.Instances, err = l.addHeld(ctx, listing.Instances)
+	heldWait := time.Since(heldStart)
 	if err != nil { // like a location that cannot be read, this frees no slot, and prevents only the first count
 		gap := fmt.Sprintf("the proxies in Temporal (%v)", err)
 		listing.Omitted = append(slices.Clone(listing.Omitted), gap)
@@ -179,6 +185,7 @@ func (l *Limit) refresh(ctx context.Context) (omitted []string, _ error) {
 	}
 
 	l.listedAt = start
+	l.heldWait = heldWait
 	l.omitted = unread
 	return l.omitted, nil
 }
