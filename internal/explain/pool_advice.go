@@ -115,6 +115,9 @@ func (x poolExplainer) isRolling() bool {
 
 // firstRoom completes quotaForReplacement. A Pool gives up no ready member while its creates fail, whatever its
 // maxUnavailable, and takes an hour to forget a failure. Unlike a quota, a ceiling is sure to have room after a delete.
+//
+// A Pool that is short of members is not told to give up another. It may just have followed this advice, which would
+// then name each member in turn, down to the last one.
 func (x poolExplainer) firstRoom() string {
 	_, hasDead := x.findMember(func(m v1.Proxy) bool { return isDown(m) && x.entryFails(m) })
 	oldest, found := v1.Proxy{}, false
@@ -124,7 +127,8 @@ func (x poolExplainer) firstRoom() string {
 			oldest, found = m, true
 		}
 	}
-	if hasDead || !found || !x.isRolling() {
+	isShort := x.countMembers(func(m v1.Proxy) bool { return m.Status.Serving() }) < x.Status.DesiredReplicas
+	if hasDead || isShort || !found || !x.isRolling() {
 		return ""
 	}
 	return "With maxSurge: 0, a stalled pool still needs room for its first new member, which " +
