@@ -111,3 +111,34 @@ func TestCreate_SharesOneWaitForSlowProxies(t *testing.T) {
 		require.Less(t, time.Since(start), heldTimeout)
 	})
 }
+
+func TestRoom_CountsAListedInstanceOnce(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		l := limit(newBackend("a", "b"), 3, "")
+		l.CountHeld(func(context.Context, string) ([]providers.Instance, error) {
+			return []providers.Instance{{ID: "a", UID: "no longer on it"}, {ID: "its predecessor", UID: "b"}}, nil
+		})
+		room, err := l.Room(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, 1, room)
+	})
+}
+
+func TestRoom_CountsAnUnlistedInstanceThatGetFindsAgain(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := newBackend("elsewhere")
+		b.unread = []string{"elsewhere"}
+		l := (&proxies{ids: []string{"elsewhere"}}).limit(b, 1, "")
+
+		b.getErr = failure(providers.ErrNotFound, providers.OpGet)
+		_, err := l.Get(t.Context(), "elsewhere")
+		require.ErrorIs(t, err, providers.ErrNotFound)
+		b.getErr = nil
+		_, err = l.Get(t.Context(), "elsewhere")
+		require.NoError(t, err)
+
+		room, err := l.Room(t.Context())
+		require.NoError(t, err)
+		require.Zero(t, room)
+	})
+}
