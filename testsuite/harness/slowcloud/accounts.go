@@ -1,6 +1,7 @@
 package slowcloud
 
 import (
+	"cmp"
 	"maps"
 	"path"
 	"slices"
@@ -78,6 +79,19 @@ func startDigitalOcean(t *testing.T, p Profile, listens func(guest.Machine) bool
 	}
 }
 
+// sellOutFirstZone takes the capacity of the zone that gets the first insert. The names of the VMs are random and
+// choose their zones, so a fixed zone might get none.
+func sellOutFirstZone(fake *gcefake.Server) {
+	var first string // the fake calls When with its lock held
+	isFirst := func(c gcefake.Call) bool {
+		first = cmp.Or(first, c.Zone)
+		return c.Zone == first
+	}
+	for _, zone := range []string{"us-central1-a", "us-central1-b"} {
+		fake.FailLate(gcefake.Late{Zone: zone, When: isFirst, Failure: gcefake.Failed("op-stockout", "", zone, "")})
+	}
+}
+
 func startGCE(t *testing.T, p Profile, listens func(guest.Machine) bool) account {
 	t.Helper()
 	pace := gcefake.Pace{
@@ -87,7 +101,7 @@ func startGCE(t *testing.T, p Profile, listens func(guest.Machine) bool) account
 	}
 	fake := guest.GCEWhere(t, gcefake.Options{Pace: pace}, listens)
 	if p.SoldOut || p.Late == LateStockout {
-		fake.Zone("us-central1-a").Stockout(gcefake.SoldOutLate)
+		sellOutFirstZone(fake)
 	}
 	if p.Late == LateInternalError {
 		fake.FailLate(gcefake.Late{Times: 1, Failure: gcefake.Failed("op-internal", "", "", "")})

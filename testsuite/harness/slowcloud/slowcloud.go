@@ -60,7 +60,7 @@ type LateFailure int
 
 // The late failures. Each strikes the first create.
 const (
-	// LateStockout is a lack of capacity. On gcp, the first zone stays sold out.
+	// LateStockout is a lack of capacity. On gcp, that create's zone stays sold out.
 	LateStockout LateFailure = iota + 1
 	LateInternalError
 )
