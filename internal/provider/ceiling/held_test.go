@@ -142,3 +142,17 @@ func TestRoom_CountsAnUnlistedInstanceThatGetFindsAgain(t *testing.T) {
 		require.Zero(t, room)
 	})
 }
+
+func TestMissedIDs_AreForgottenAfterTheirLife(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		var missed missedIDs
+		held := []providers.Instance{{ID: "old"}, {ID: "recent"}}
+		missed.add("old")
+		pass(missedLife)
+		missed.add("recent")
+		require.Empty(t, missed.without(held))
+		pass(time.Second)
+		missed.add("other")
+		require.Equal(t, held[:1], missed.without(held))
+	})
+}
