@@ -25,6 +25,16 @@ func TestOutput_ShowsInstanceOfBlockedProxy(t *testing.T) {
 	require.True(t, planProbes([]v1.Proxy{p})[0].Probed)
 }
 
+func TestWideTable_ShowsReportedPlaceAndType(t *testing.T) {
+	t.Parallel()
+	resized := v1.Proxy{
+		Spec:   v1.ProxySpec{Placement: v1.Placement{MachineType: "e2-micro"}},
+		Status: v1.ProxyStatus{Region: "us-central1", Zone: "us-central1-a", MachineType: "e2-standard-4"},
+	}
+	require.Contains(t, proxyRow(view{wide: true}, resized),
+		"region us-central1, zone us-central1-a, machine type e2-standard-4")
+}
+
 func TestReason_CoversProbesAndReplacements(t *testing.T) {
 	t.Parallel()
 	unhealthy := v1.Condition{Type: v1.ConditionHealthy, Status: v1.ConditionFalse, Reason: v1.ReasonRefused}

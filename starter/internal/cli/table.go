@@ -73,7 +73,7 @@ func proxyRow(v view, p v1.Proxy) []string {
 	}
 	if v.wide {
 		row = append(row, formatHealth(s.Healthy), untilNext(v.now, cmp.Or(s.DrainUntil, s.NextAttemptAt)), s.EgressIP,
-			formatPlacement(p.InstanceSpec().Placement), s.ProviderID, formatLabels(p.Metadata.Labels), p.Metadata.Pool)
+			formatPlacement(p.Placed()), s.ProviderID, formatLabels(p.Metadata.Labels), p.Metadata.Pool)
 	}
 	return row
 }
