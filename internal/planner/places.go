@@ -23,8 +23,8 @@ func PlacesOf(members iter.Seq[*v1.Proxy]) []v1.Place {
 	return distinctPlaces(places)
 }
 
-// NextPlaces returns PoolStatus.Places. A Pool that is idle, or still waking or changing, is not settled. It forgets
-// no place, because it may lack the very member that a client is waiting for.
+// NextPlaces returns PoolStatus.Places. A Pool that is idle, waking, changing or short of ready members is not settled.
+// It forgets no place, because it may lack the very member that a client is waiting for.
 func NextPlaces(previous, current []v1.Place, settled bool) []v1.Place {
 	if settled && len(current) > 0 {
 		return current

@@ -23,7 +23,7 @@ func (e *entity) setStatus(ctx workflow.Context, planned v1.PoolStatus, places [
 	s.Status = planned
 	s.Status.ObservedGeneration = s.Generation
 	s.setConditions(now, previous.Conditions, planned.Conditions)
-	settled := !s.Asleep && s.Status.Phase != v1.PoolProgressing
+	settled := s.Status.Phase == v1.PoolReady && s.Status.ReadyReplicas >= s.Status.DesiredReplicas
 	s.Status.Places = planner.NextPlaces(previous.Places, places, settled)
 	for _, c := range planned.Conditions {
 		old, _ := previous.Condition(c.Type)

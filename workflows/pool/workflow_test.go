@@ -178,6 +178,30 @@ func TestRun_RemembersThePlacesOfItsMembersWhileItIsIdle(t *testing.T) {
 	f.runAndDelete(2*time.Hour + 2*time.Minute)
 }
 
+func TestRun_KeepsThePlaceOfAMemberThatHasLostItsInstance(t *testing.T) {
+	f := newFixture(t, 2)
+	provider := f.spec.Template.Spec.Provider
+	want := []v1.Place{{Provider: provider, Region: "eu"}, {Provider: provider, Region: "us"}}
+	const lost = watchLease + 2*time.Minute
+	var members []*v1.Proxy
+	f.at(time.Minute, func() {
+		for i, name := range slices.Sorted(maps.Keys(f.proxies)) {
+			f.proxies[name].Status.Region = want[i].Region
+			members = append(members, f.proxies[name])
+		}
+	})
+	f.at(lost, func() {
+		require.Equal(t, want, f.status().Places)
+		members[0].Status = v1.ProxyStatus{Phase: v1.PhaseProvisioning, Since: f.Now()} // as after a preemption
+	})
+	f.at(lost+time.Minute, func() {
+		published := f.memos[len(f.memos)-1].Status
+		require.Equal(t, v1.PoolDegraded, published.Phase)
+		require.Equal(t, want, published.Places)
+	})
+	f.runAndDelete(lost + 2*time.Minute)
+}
+
 func TestRun_ContinuesAsNewWithItsMembers(t *testing.T) {
 	f := newFixture(t, 2)
 	next := f.runUntilContinued(Input{Spec: f.spec})
