@@ -56,8 +56,9 @@ func TestUpgrade_FindsTheRegionOfRunningProxies(t *testing.T) {
 			var found v1.Discovery
 			require.True(c, f.GetJSON("/v1/discovery?region=eu-central", &found))
 			require.Len(c, found.Proxies, len(members))
-			query := "ProxyRegion = 'eu-central' AND ExecutionStatus = 'Running'"
-			count, err := temporal.client.CountWorkflow(t.Context(), &workflowservice.CountWorkflowExecutionsRequest{Query: query})
+			const query = "ProxyRegion = 'eu-central' AND ExecutionStatus = 'Running'"
+			request := &workflowservice.CountWorkflowExecutionsRequest{Query: query}
+			count, err := temporal.client.CountWorkflow(t.Context(), request)
 			require.NoError(c, err)
 			require.EqualValues(c, len(members), count.GetCount())
 		}, fleettest.Timeout, fleettest.Tick)
