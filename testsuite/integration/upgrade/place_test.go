@@ -70,7 +70,7 @@ func TestUpgrade_FindsTheRegionOfRunningProxies(t *testing.T) {
 	// The release replays the new runs, and writes a memo without the place.
 	switchTo(released)
 	f.Run("starter", "hold", members[0])
-	f.Run("starter", "release", members[0])
+	f.Run("starter", "resume", members[0])
 	require.Empty(t, f.Get(members[0]).Status.Region)
 	switchTo(fleettest.Programs())
 	requireRegion()
