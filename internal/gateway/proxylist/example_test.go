@@ -75,3 +75,13 @@ func TestParse_HeaderWithSpacesLeavesOtherLinesAlone(t *testing.T) {
 	_, err := parseText(t, Options{}, "ip:port updated today\n"+ip+" ann plum")
 	require.ErrorIs(t, err, errUnnamedColumns, "a title must not turn a login into labels")
 }
+
+func TestParse_AllowsForASpaceInThePassword(t *testing.T) {
+	_, err := parseText(t, Options{}, ip+":ann:plum tree")
+	require.ErrorContains(t, err, "if the password contains a space")
+}
+
+func TestParse_SuggestsNoHeaderForVeryManyCells(t *testing.T) {
+	_, err := parseText(t, Options{}, "192.0.2.1;8080"+strings.Repeat(";word", maxExampleColumns))
+	require.ErrorIs(t, err, errNeedsHeader)
+}

@@ -114,3 +114,13 @@ func TestProxies_PricesEachInstanceAsItWasCreated(t *testing.T) {
 	marked := providers.Instance{SpecMark: `{"placement":{"machineType":"small"}}`, MachineType: "large"}
 	require.Equal(t, "large", price.MachineTypeOf(marked))
 }
+
+func TestUnpricedPlaces_AreNoneIfPricesHoldEverywhereOrNothingRuns(t *testing.T) {
+	t.Parallel()
+	l := price.Limits{Placements: []v1.Placement{{Region: "us"}}}
+	require.Empty(t, l.UnpricedPlaces())
+	l.Prices.Places = []string{"eu"}
+	require.Equal(t, []string{"us"}, l.UnpricedPlaces())
+	l.MaxInstances = new(0)
+	require.Empty(t, l.UnpricedPlaces())
+}

@@ -185,3 +185,7 @@ func exportOneSpan(t *testing.T, w io.Writer) {
 	span.End()
 	require.NoError(t, traces.provider.Shutdown(t.Context()))
 }
+
+func TestEndpoint_IsLeftToTheExporterWithoutAURL(t *testing.T) {
+	require.Empty(t, environment(func(string) string { return "" }).endpoint())
+}

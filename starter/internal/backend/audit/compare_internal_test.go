@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/activities/ownership"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
@@ -55,5 +56,24 @@ func TestCauseFromOwner_AgainstOrphanCollection(t *testing.T) {
 		r := inventory.Resource{Instance: providers.Instance{ID: "vm", UID: "uid", CreatedAt: c.createdAt}}
 		require.Equal(t, c.want, causeFromOwner(r, fleet.OwnerState(c.owner), c.hasTwin), name)
 		require.Equal(t, c.orphan, collection.Classify(ownership.ResourceOf(r.Instance), c.owner).Orphan, name)
+	}
+}
+
+func TestMoveAdvice_RotatesPoolsAndReplacesSingleProxies(t *testing.T) {
+	t.Parallel()
+	advice := moveAdvice("egressfleet", []finding{
+		{proxy: v1.Metadata{Namespace: "default", Name: "shop-a", Pool: "shop"}},
+		{proxy: v1.Metadata{Namespace: "default", Name: "shop-b", Pool: "shop"}},
+		{proxy: v1.Metadata{Namespace: "default", Name: "single"}},
+	})
+	require.Contains(t, advice, `with "egressfleet replace single" and "egressfleet rotate shop", unless`)
+}
+
+func TestProblemsOf_DoesNotCallAnInstanceInUseUnowned(t *testing.T) {
+	t.Parallel()
+	for _, c := range []cause{stranded, outside} {
+		problems := new(Auditor).problemsOf([]finding{{cause: c}})
+		require.Len(t, problems, 1)
+		require.Equal(t, "The providers file no longer covers 1 instance in use", problems[0].Summary)
 	}
 }

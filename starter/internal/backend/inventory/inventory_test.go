@@ -268,3 +268,17 @@ func TestAfterStop_NamesTheFolderInWhichToRunDown(t *testing.T) {
 	listing := inventory.Listing{Resources: []inventory.Resource{{}}}
 	require.Contains(t, listing.AfterStop("e"), "In "+dir+`, "e up" starts the fleet again, and "e down" deletes`)
 }
+
+func TestIsSameInstance_NeedsTheSameIDOwnerAndType(t *testing.T) {
+	t.Parallel()
+	resource := func(providerType, id, uid string) inventory.Resource {
+		return inventory.Resource{
+			Instance: providers.Instance{ID: id, UID: uid}, Provider: registry.Entry{Type: providerType}, HasAllocatedID: true,
+		}
+	}
+	r := resource("aws", "1", "a")
+	require.True(t, r.IsSameInstance(resource("aws", "1", "a")))
+	require.False(t, r.IsSameInstance(resource("aws", "2", "a")))
+	require.False(t, r.IsSameInstance(resource("aws", "1", "b")))
+	require.False(t, r.IsSameInstance(resource("hetzner", "1", "a")))
+}

@@ -91,6 +91,7 @@ func TestDown_NamesAndKeepsAnInstanceWithoutMarks(t *testing.T) {
 			id := plant(f)
 			require.ErrorContains(t, f.deleteKnowing(id), id+" (default/a) exists, but ")
 			require.Contains(t, f.downFails(), id+" (default/a) exists, but ", "the record is enough")
+			require.Contains(t, f.downFails(), "delete the others at the provider")
 
 			listing, err := inventory.OfFolder(t.Context(), f.state, allTypes())
 			require.NoError(t, err)
@@ -199,5 +200,18 @@ func TestDown_WaitsForTheDiskOfAnUnfinishedInsert(t *testing.T) {
 	}
 	cloud.Inject(gcefake.Fault{Method: "disks.delete", Times: 1, Answer: notReady})
 	f.downSucceeds()
+	require.Empty(t, cloud.Disks())
+}
+
+func TestAfterRuns_DeletesAnOldDiskWhoseOwnerIsUnknown(t *testing.T) {
+	f := newDownFixture(t)
+	cloud := f.gcp()
+	created := time.Now().Add(-2 * longestCreate).Format(time.RFC3339)
+	cloud.PlantDisk(gcpPlace(), &computepb.Disk{Labels: f.marks("earlier"), CreationTimestamp: &created})
+	c, err := folderCleaner(f.state, downOptions(), io.Discard)
+	require.NoError(t, err)
+	c.sparesUnknown = true
+	require.NoError(t, c.readDatabase(t.Context(), knowing("")))
+	require.NoError(t, c.deleteAll(t.Context()))
 	require.Empty(t, cloud.Disks())
 }
