@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -170,13 +169,15 @@ func (f *fixture) poll(in members.WatchInput, now time.Time) (out members.WatchR
 			out.Gone = append(out.Gone, name)
 		}
 	}
+	var all []*v1.Proxy
 	for _, name := range workflow.DeterministicKeys(f.proxies) {
+		all = append(all, f.proxies[name])
 		digest, known := in.Known[name]
 		if r := planner.ReportOf(*f.proxies[name], now); r.Digest() != digest && (known || !f.listingDown) {
 			out.Reports = append(out.Reports, r)
 		}
 	}
-	out.Places = planner.PlacesOf(maps.Values(f.proxies))
+	out.Places = planner.PlacesOf(slices.Values(all))
 	return out
 }
 
