@@ -8,7 +8,8 @@ import (
 )
 
 // maxCorrections limits how many statuses one sweep corrects. Each correction starts a new run of the proxy's workflow,
-// which reads its instance. After an upgrade that applies to every proxy, and a burst could use up the backend's rate.
+// which reads its instance. After an upgrade, every proxy needs one, and so many reads could exceed the backend's
+// rate limit.
 const maxCorrections = 100
 
 // misreported returns a hint for each running proxy whose status has another type or place than the listing, except

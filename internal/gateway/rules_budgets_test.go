@@ -120,6 +120,29 @@ func TestSpentProvider_WakesOnlyPoolsWithAnotherProvider(t *testing.T) {
 	})
 }
 
+func TestSpentProvider_WakesNoPoolForTheRegionOfItsMembers(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		mixed := poolIn(v1.PoolIdle, "mixed")
+		mixed.Spec.Spread = []v1.SpreadEntry{{Provider: "aws"}, {Provider: "local"}}
+		mixed.Status.Places = []v1.Place{{Provider: "aws", Region: "us"}, {Provider: "local", Region: "home"}}
+		l.pools.set(mixed)
+		l.start()
+		l.spend(providerBudget("aws"))
+		answered(t, l.send(protocolConnect, "region-us")).assertRule(t, v1.RuleBudget, "")
+		assert.Empty(t, l.pools.reports())
+
+		done := l.send(protocolConnect, "region-home")
+		advance(time.Second)
+		assert.Equal(t, []string{"mixed"}, l.pools.reports())
+		member := l.member("mixed", "local")
+		member.Spec.Placement = v1.Placement{}
+		member.Status.Region = "home"
+		l.setFleet(member)
+		assert.Equal(t, "local", answered(t, done).exit)
+	})
+}
+
 func TestSpentProvider_RequestWaitsForTheMembersOfAReadyPool(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, l *lab) {

@@ -8,8 +8,8 @@ import v1 "github.com/egressfleet/egressfleet/api/v1"
 //
 //   - Those of a new instance are read together with its creation time, and are published with that.
 //   - If they change alone, as after a resize, or were unknown to the worker that published last, the drift sweep finds
-//     that the memo differs from the listing. Its hint brings the listed values and renews the run. Every run starts by
-//     publishing everything, because nextInput forgets what was published.
+//     that the memo differs from the listing. Its hint brings the listed values and renews the run. The next run starts
+//     by publishing everything, because nextInput forgets what was published.
 
 // setReported stores the region, the zone and the type of the instance.
 func (s *State) setReported(p v1.Placement) {

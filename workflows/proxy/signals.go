@@ -18,7 +18,8 @@ type Hint struct {
 	ProviderChanged bool   `json:"providerChanged,omitempty"`
 	// Secret reports that the content of one of the spec's secrets changed.
 	Secret bool `json:"secret,omitempty"`
-	// Reported is the region, zone and type that a listing shows for the instance with InstanceID. It needs Renew.
+	// Reported is the region, zone and type that a listing shows for the instance with InstanceID.
+	// The workflow takes it only if Renew is set.
 	InstanceID string       `json:"instanceID,omitempty"`
 	Reported   v1.Placement `json:"reported,omitzero"`
 }

@@ -63,7 +63,7 @@ type KnownInstance struct {
 	UID      string `json:"uid,omitempty"`
 	Owner    string `json:"owner,omitempty"`
 	Deleting bool   `json:"deleting,omitempty"` // the worker may have deleted it
-	Gone     bool   `json:"gone,omitempty"`     // a clean has asked the right backend for it, in vain
+	Gone     bool   `json:"gone,omitempty"`     // its backend has confirmed that it does not exist
 }
 
 // ProvidersCopy is one version of a providers file.

@@ -20,6 +20,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/workflows/drift"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 // driftFleet restricts a sweep to the fixture's proxy.
@@ -110,6 +111,27 @@ func TestDrift_CorrectsTypeAndPlaceWithOneHint(t *testing.T) {
 		require.Eventually(t, func() bool { return fx.sweepDrift().Hinted == 0 }, waitFor, tick)
 	}
 	require.Equal(t, 1, fx.backend.Calls(providers.OpCreate))
+	fx.deleteAndVerify()
+}
+
+func TestDrift_CorrectionKeepsAHoldAndWaitsOutAFailingBackend(t *testing.T) {
+	fx := newDriftFixture(t)
+	fx.startRunning()
+	fx.update(proxy.UpdateHold, proxy.HoldInput{Reason: "Billing"})
+	before := fx.get().Status
+	placed := v1.Placement{Region: "eu", Zone: "eu-a", MachineType: "large"}
+	fx.placed.Store(&placed)
+	fx.getFails.Store(true)
+
+	require.Equal(t, 1, fx.sweepDrift().Hinted)
+	require.Eventually(t, func() bool { return fx.get().Placed() == placed }, waitFor, tick, "the hint is enough")
+	fx.getFails.Store(false)
+	fx.awaitRunning()
+	after := fx.get()
+	require.Equal(t, placed, after.Placed())
+	require.True(t, after.Status.Held)
+	require.Equal(t, before.ProviderID, after.Status.ProviderID)
+	require.Equal(t, before.IP, after.Status.IP)
 	fx.deleteAndVerify()
 }
 

@@ -106,6 +106,7 @@ type fixture struct {
 	// secrets is the secrets directory. emptyList hides all instances from listings.
 	secrets      string
 	emptyList    atomic.Bool
+	getFails     atomic.Bool
 	placed       atomic.Pointer[v1.Placement] // if set, the type and place of every instance
 	installation string
 	activities   []any // registered in addition to the instance activities
@@ -225,21 +226,26 @@ func (fx *fixture) startWorker() (stop func()) {
 func (fx *fixture) instances() *instance.Activities {
 	return &instance.Activities{
 		Lookup: func(name string) (providers.Provider, func(), bool) {
-			return &editedBackend{fx.backend, &fx.emptyList, &fx.placed}, func() {}, fx.hasProvider(name)
+			return &editedBackend{fx.backend, &fx.emptyList, &fx.getFails, &fx.placed}, func() {}, fx.hasProvider(name)
 		},
 		Installation: fx.installation, SecretsDir: fx.secrets, Getenv: fx.getenv,
 		HasProbeTarget: func(string) bool { return fx.hasProbeTarget },
 	}
 }
 
-// editedBackend lists no instances while emptyList is set, and reports the type and place in placed.
+// editedBackend lists no instances while emptyList is set, and fails each Get while getFails is set. It reports the
+// type and place in placed.
 type editedBackend struct {
 	*fake.Faults
 	emptyList *atomic.Bool
+	getFails  *atomic.Bool
 	placed    *atomic.Pointer[v1.Placement]
 }
 
 func (s *editedBackend) Get(ctx context.Context, id string) (*providers.Instance, error) {
+	if s.getFails.Load() {
+		return nil, providers.Wrap(providers.ErrTransient, providers.OpGet, "fake", id, context.DeadlineExceeded)
+	}
 	i, err := s.Faults.Get(ctx, id)
 	if i != nil {
 		s.place(i)

@@ -9,10 +9,10 @@ import (
 )
 
 // readUnlisted asks for each known instance that the sweeps have not seen disappear, and sets c.unlisted to those that
-// are not gone. It deletes none of them: whoever removed the marks may have meant to keep the instance.
+// are not gone. Such an instance is not deleted, because whoever removed its marks may have meant to keep it.
 //
-// It follows all the sweeps, because an instance that one backend of a provider does not list may be in the listing of
-// another, as after an edit of the regions.
+// readUnlisted runs after all the sweeps, because an instance that one backend of a provider does not list may be in
+// the listing of another, as after an edit of the regions.
 func (c *cleaner) readUnlisted(ctx context.Context, targets []*target) {
 	c.unlisted = map[string][]*inventory.Unlisted{}
 	failed := failedSweeps(targets)
