@@ -101,7 +101,7 @@ func (f *Follower) report(ctx context.Context, next config.Version) {
 	edited := next.Changed(f.applied)
 	live := slices.DeleteFunc(slices.Clone(edited), func(key string) bool { return !config.IsLive(key) })
 	if len(live) > 0 && f.deps.Apply != nil {
-		life.Notify(ctx, slog.LevelInfo, "applied the edited settings: "+strings.Join(live, ", "))
+		f.confirm(ctx, next, live)
 	}
 	for _, warning := range next.Warnings {
 		if !slices.Contains(f.applied.Warnings, warning) {
@@ -118,6 +118,17 @@ func (f *Follower) report(ctx context.Context, next config.Version) {
 		}
 		life.NotifyProblem(ctx, slog.LevelWarn, text)
 	}
+}
+
+// confirm says that the edits of keys in next are in force.
+func (f *Follower) confirm(ctx context.Context, next config.Version, keys []string) {
+	level := slog.LevelInfo
+	text := "applied the edited settings: " + strings.Join(keys, ", ")
+	if lost := next.Config.Gateway.Sites.LostSince(f.applied.Config.Gateway.Sites); lost != "" {
+		level = slog.LevelWarn
+		text += "; " + lost
+	}
+	f.deps.Life.Notify(ctx, level, text)
 }
 
 // awaitRestart returns the keys that v has changed, and that apply only at a start.

@@ -64,6 +64,38 @@ func TestSettingsFollower_WarnsOnceOfADoubtfulEdit(t *testing.T) {
 	})
 }
 
+func TestSettingsFollower_SaysWhenEverySiteLosesItsRateOrRobots(t *testing.T) {
+	t.Parallel()
+	const (
+		polite    = `[{match: "*", rate: 1/s, robots: obey}]`
+		confirmed = `level=INFO msg="applied the edited settings: gateway.sites"`
+		warned    = `level=WARN msg="applied the edited settings: gateway.sites; the gateway now `
+	)
+	for _, c := range []struct{ before, after, want string }{
+		{polite, `[{match: "*", banStatus: [403]}]`, warned + "has no rate limit and ignores robots.txt, unless"},
+		{polite, `[{match: a.example, rate: 1, robots: obey}]`, `restore rate and robots: obey for \"*\""`},
+		{polite, `[]`, warned + "has no rate limit and ignores robots.txt, unless"},
+		{polite, `[{match: "*", rate: 0, robots: obey}]`, warned + "has no rate limit, unless"},
+		{polite, `[{match: "*", rate: 1/s, robots: ignore}]`, warned + "ignores robots.txt, unless"},
+		{polite, `[{match: "*", rate: 5/s, robots: obey}]`, confirmed},
+		{polite, `[{match: "*", rate: 1/s, robots: obey}, {match: a.example, rate: 0, robots: ignore}]`, confirmed},
+		{`[{match: "*", banStatus: [403]}]`, `[]`, confirmed},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			settings := func(sites string) string {
+				return "gateway: {identity: {agent: ShopBot}, sites: " + sites + "}\n"
+			}
+			f, write := newFollower(t, settings(c.before))
+			var log output.Log
+			f.deps.Life = lifecycle.New(slog.New(slog.NewTextHandler(&log, nil)), nil)
+			f.deps.Apply = func(config.Config) error { return nil }
+
+			write(settings(c.after), reload.Quiet)
+			require.Contains(t, log.String(), c.want, c.after)
+		})
+	}
+}
+
 func TestSettingsFollower_ClearsItsGaugesWhenAnEditIsUndone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
