@@ -49,8 +49,8 @@ func TestDocs_LinksResolve(t *testing.T) {
 }
 
 // An installed release keeps naming these paths in its messages, help, alert rules, chart and samples, whatever this
-// tree links to. Add to the list at each release. Remove a line only if docs/runbooks/upgrade.md says how to replace
-// what names it.
+// tree links to. Add to the list at each release. Remove a line only if a list "Before you upgrade" in CHANGELOG.md
+// says how to replace what names it.
 func TestDocs_KeepPathsThatReleasesName(t *testing.T) {
 	t.Parallel()
 	paths := strings.Fields(read(t, "testsuite/integration/guides/testdata/released-paths.txt"))
