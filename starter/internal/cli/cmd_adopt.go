@@ -21,10 +21,10 @@ losing Temporal's database. The proxy keeps its instance and UID. Repeated and c
 runs are safe. The command fails if a provider cannot be listed or an instance cannot be
 adopted.
 
-An instance's marks store its placement, port, authRef, tls, pool and cloud-init source (only a digest
-if inline), but no labels, health check, deadlines or drainTimeout. Apply the specs again afterwards;
-an unchanged spec keeps its instance. Pools are not recreated: adopt names those whose members
-it found, and applying such a pool takes its members back.`
+An instance's marks store its placement, port, authRef, tls, pool and cloud-init source (only a
+digest if inline), but no labels, health check, deadlines or drainTimeout. Apply the specs again
+afterwards; an unchanged spec keeps its instance. Pools are not recreated: adopt names those whose
+members it found, and applying such a pool takes its members back.`
 
 func (a *app) adoptCommand() *cobra.Command {
 	var in adoption.Input

@@ -24,8 +24,8 @@ gateway's state other than the usage of budgets. It lacks the files outside the 
 settings name. If the folder is a home directory, as for the packaged service, it also lacks the
 hidden files there, such as .aws. A FILE inside the folder is added to its .gitignore.
 
-An earlier backup at FILE is replaced only once the new one is complete. One with a database is never
-replaced while the folder's own is missing or new.`
+An earlier backup at FILE is replaced only once the new one is complete. One with a database is
+never replaced while the folder's own is missing or new.`
 
 const restoreHelp = `Put the database of a backup into a fleet folder that is not running, or into an empty directory,
 and add the files that are missing there. Files that exist are kept, and so is the replaced

@@ -26,7 +26,8 @@ func (a *app) checkCommand() *cobra.Command {
 		},
 	})
 	cmd.Long = `Check that provider backends are usable. A running worker does that on a schedule, with a few reads.
-In a fleet folder, "egressfleet doctor" needs no worker, and also tests the files, the permissions and the quotas.`
+In a fleet folder, "egressfleet doctor" needs no worker, and also tests the files, the permissions
+and the quotas.`
 	return cmd
 }
 

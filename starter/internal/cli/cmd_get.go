@@ -22,8 +22,9 @@ pool no longer exists.
 -l takes the API's label selectors, such as "team=shop,tier in (gold,silver),!old". For pools it
 matches metadata.labels, not the template's. With --watch, what stops matching is shown as Gone.
 
-"get bans" lists the sites that have banned an exit, in every namespace unless -n or --pool is given.
-With --api it asks that process instead of Temporal, such as a gateway that keeps its own bans.`
+"get bans" lists the sites that have banned an exit, in every namespace unless -n or --pool is
+given. With --api it asks that process instead of Temporal, such as a gateway that keeps its own
+bans.`
 
 type getOptions struct {
 	allNamespaces, watch bool

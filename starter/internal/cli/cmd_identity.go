@@ -21,16 +21,16 @@ import (
 )
 
 const identityCreateHelp = `Write a new Ed25519 key as PKCS #8 PEM into FILE, by default identity.key, and print the
-settings to add. With this key, the gateway signs the requests to sites whose rule has sign: true, so
-that they can recognise the crawler at any address (Web Bot Auth).
+settings to add. With this key, the gateway signs the requests to sites whose rule has sign: true,
+so that they can recognise the crawler at any address (Web Bot Auth).
 
 A copy of the file can pose as your crawler. The command never overwrites a file. In a fleet folder,
 it adds the file to .gitignore.`
 
 const identityDirectoryHelp = `Print the public keys of gateway.identity.keys, with the headers that prove them to be
 yours. Serve that response at ` + botauth.DirectoryPath + ` on
-gateway.identity.directory. Its signatures expire, so publish a new one in time; "egressfleet status"
-reminds you.
+gateway.identity.directory. Its signatures expire, so publish a new one in time;
+"egressfleet status" reminds you.
 
 The settings are those of the fleet folder DIR, by default the one that you are in. With both --key
 and --directory, no folder is needed.`

@@ -21,8 +21,8 @@ The latest 1000 requests are kept. A terminal gets the last 20 of them, and a pi
 --follow then prints new requests until Ctrl-C, with -o json as one object a line. It outlasts an
 outage of the API, and says on the standard error if requests may have been missed.
 
-` + gatewaysHelp + ` A token that is restricted, or has only the
-scope gateway, sees only its own requests.`
+` + gatewaysHelp + `
+A token that is restricted, or has only the scope gateway, sees only its own requests.`
 
 const (
 	keptRequests       = 1000 // the most that /v1/requests returns

@@ -15,25 +15,23 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/run/runner"
 )
 
-const runHelp = `Run a crawler through the fleet of the folder DIR, or of the folder that you are in. The command runs
-in the working directory once its exits are ready, and keeps its terminal. A summary follows on stderr.
+const runHelp = `Run a crawler through the fleet of the folder DIR, or of the folder that you are in. The command
+runs in the working directory once its exits are ready, and keeps its terminal. A summary follows on
+stderr.
 
 run uses a running fleet, and leaves it running. Otherwise it starts the fleet, and afterwards
 deletes its instances, unless it had some before. Overlapping runs share the fleet, and the one that
 has started it waits for the others.
 
-The command gets a proxy URL without a login, and a CA that only it trusts, in the variables that most
-clients read. "egressfleet help clients" says which need a change. Hosts in --no-proxy, by default
-those of this machine, are reached directly. On Linux, only your user can use the URL, and run warns
-of a program that bypasses it.
+The command gets a proxy URL without a login, and a CA that only it trusts, in the variables that
+most clients read. "egressfleet help clients" says which need a change. Hosts in --no-proxy, by
+default those of this machine, are reached directly. On Linux, only your user can use the URL, and
+run warns of a program that bypasses it.
 
-After --timeout, the command gets SIGTERM, and a minute later SIGKILL. run then exits with 124. It
-ends the command in the same way if the fleet stops, or if no exit has worked for an hour, and then
-exits with 125.
+After --timeout, the command gets SIGTERM, and a minute later SIGKILL. run ends the command in the
+same way if the fleet stops, or if no exit has worked for an hour.
 
-Otherwise run exits with the command's code, or 128 plus the number of a signal that has ended it. It
-exits with 126 or 127 if it cannot execute or find the command, and with 125 for any failure of its
-own, such as instances that it could not delete.`
+run exits with the command's code, or with one of its own; see "egressfleet help exit-codes".`
 
 // defaultStartTimeout lets a Pool give up on a guest that never starts its proxy, and boot another.
 const defaultStartTimeout = v1.DefaultFirstHealthy + 10*time.Minute

@@ -121,6 +121,26 @@ func TestInit_WritesPoliteRulesForAnAgent(t *testing.T) {
 	}
 }
 
+func TestInit_SaysThatAFleetWithoutAnAgentIsNotPolite(t *testing.T) {
+	const notice = "\nThis fleet has no rate limit and ignores robots.txt; init --agent "
+	for _, source := range []string{"--provider local", "--provider hetzner", "--list proxies.txt"} {
+		t.Chdir(t.TempDir())
+		require.NoError(t, os.WriteFile("proxies.txt", []byte("http://192.0.2.1:3128\n"), 0o600))
+
+		out, stderr, code := runLine(t, nil, "init polite --agent ShopBot "+source)
+		require.Zero(t, code, stderr)
+		require.NotContains(t, out, notice, source)
+
+		out, stderr, code = runLine(t, nil, "init plain "+source)
+		require.Zero(t, code, stderr)
+		require.Contains(t, out, notice, source)
+		t.Chdir("plain")
+		rule := loadSettings(t).Sites.For("shop.example")
+		require.False(t, rule.ObeysRobots, source)
+		require.Zero(t, rule.Rate, source)
+	}
+}
+
 func TestInit_WritesACeilingThatLeavesRoomToRotate(t *testing.T) {
 	for _, provider := range folder.Types() {
 		t.Chdir(t.TempDir())

@@ -28,8 +28,8 @@ import (
 )
 
 const fleetStatusHelp = `Show whether the fleet is working: its proxy URL, Pools, traffic and cost, and then its
-problems, worst first, each with its cause and the next step. On a terminal, problems that do not fit
-the screen get one line each; -o wide shows all of them whole.
+problems, worst first, each with its cause and the next step. On a terminal, problems that do not
+fit the screen get one line each; -o wide shows all of them whole.
 
 It asks the API. If that does not answer, it shows what Temporal and "egressfleet up" know.
 It exits with 0 if all is well, 1 if there is a problem, and 5 if the API does not answer.`

@@ -61,7 +61,7 @@ func (a *app) tokenCreateCommand() *cobra.Command {
 		Args: exactly(1), ValidArgsFunction: cobra.NoFileCompletions,
 		Example: "  TOKEN=$(egressfleet token create crawler --scope gateway,discovery)\n" +
 			"  egressfleet token create prices --scope gateway --site shop.example,cdn.example\n" +
-			"  egressfleet token create shop --scope write -n shop --no-shared-secrets --file /etc/egressfleet/tokens.yaml",
+			"  egressfleet token create shop --scope write -n shop --no-shared-secrets --file tokens.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.entry.Name = args[0]
 			if err := refuseEmpty(cmd, "namespace", "labels", "site", "shared-secret", "file"); err != nil {

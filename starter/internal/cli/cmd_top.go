@@ -13,18 +13,18 @@ import (
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
-const topHelp = `Show what the gateways have carried, per site, exit or token. With a site, list every exit, and under
-STATE why any is not being used for that site. It exits with 3 if the site has had no traffic.
+const topHelp = `Show what the gateways have carried, per site, exit or token. With a site, list every exit, and
+under STATE why any is not being used for that site. It exits with 3 if the site has had no traffic.
 
 FAILED is the share of the last 10 minutes, CAUSE the most frequent of the latest failures, and
-THROUGH the exit with the most recent failures and the number of other failing exits. STATUSES counts
-the site's responses. RATE is the requests a second in the last minute and the limit on them, or the
-time left of a pause. REFUSED counts what deny, robots.txt, a budget or another rule did not allow, and
-RULES says what holds back the site now; both appear only when they have something to show. A narrow
-terminal gets fewer columns, and a pipe gets all.
+THROUGH the exit with the most recent failures and the number of other failing exits. STATUSES
+counts the site's responses. RATE is the requests a second in the last minute and the limit on them,
+or the time left of a pause. REFUSED counts what deny, robots.txt, a budget or another rule did not
+allow, and RULES says what holds back the site now; both appear only when they have something to
+show. A narrow terminal gets fewer columns, and a pipe gets all.
 
-` + gatewaysHelp + ` A token that is restricted, or has only the
-scope gateway, sees only its own traffic.`
+` + gatewaysHelp + `
+A token that is restricted, or has only the scope gateway, sees only its own traffic.`
 
 // The values of --by.
 const bySite, byExit, byToken = "site", "exit", "token"

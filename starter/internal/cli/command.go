@@ -108,12 +108,13 @@ func NewCommand(streams Streams, deps Deps) *cobra.Command {
 	a.Err = plaintext.Writer{W: streams.Err}
 
 	root := &cobra.Command{
-		Use: "egressfleet", Short: "Manage a fleet of egress proxies",
+		Use: "egressfleet", Short: "Run polite web crawls through a fleet of your own proxies",
 		Version: telemetry.Version(), SilenceUsage: true, SilenceErrors: true,
 		Args: onlySubcommands,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 
+	wrapFlagHelp(root)
 	a.addSharedFlags(root)
 	root.Flags().Bool("version", false, "print the version") // cobra's own would also take -v
 	root.SetFlagErrorFunc(flagError)
@@ -125,7 +126,7 @@ func NewCommand(streams Streams, deps Deps) *cobra.Command {
 
 	addGroups(root, a.commandGroups())
 	root.AddCommand(a.exitCodesTopic())
-	addHelpTopics(root)
+	a.addHelpTopics(root)
 	if err := a.registerCompletions(root); err != nil { // a flag is undefined or registered twice
 		root.RunE = func(*cobra.Command, []string) error { return err }
 	}

@@ -15,6 +15,9 @@ const otherGroup = "other"
 func (a *app) commandGroups() []commandGroup {
 	return []commandGroup{
 		{"everyday", "Everyday commands:", []*cobra.Command{
+			a.initCommand(),
+			a.doctorCommand(),
+			a.runCommand(),
 			a.fleetStatusCommand(),
 			a.topCommand(),
 			a.requestsCommand(),
@@ -23,9 +26,8 @@ func (a *app) commandGroups() []commandGroup {
 			a.applyCommand(),
 			a.scaleCommand(),
 		}},
-		{"folder", "Run a fleet on this machine:", []*cobra.Command{
-			a.initCommand(), a.doctorCommand(), a.runCommand(), a.upCommand(), a.restartCommand(), a.backupCommand(),
-			a.restoreCommand(), a.downCommand(),
+		{"folder", "Keep a fleet running on this machine:", []*cobra.Command{
+			a.upCommand(), a.restartCommand(), a.backupCommand(), a.restoreCommand(), a.downCommand(),
 		}},
 		{"sites", "When a site refuses requests:", []*cobra.Command{
 			a.unpauseCommand(), a.unbanCommand(),

@@ -21,7 +21,8 @@ func TestHelp_ListsCommandsInOrderOfUse(t *testing.T) {
 	t.Parallel()
 	out, errOut, code := runLine(t, nil, "--help")
 	require.Zero(t, code, errOut)
-	require.Regexp(t, `(?s)\[command\]\n\nEveryday commands:\n.*  init .*  doctor .*  up .*  down `, out)
+	require.Regexp(t, `(?s)\[command\]\n\nEveryday commands:\n.*  status .*  up .*  down `, out)
+	require.Regexp(t, `Everyday commands:\n  init .*\n  doctor .*\n  run `, out)
 	require.NotContains(t, out, "Additional Commands")
 }
 

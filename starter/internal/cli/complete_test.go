@@ -79,6 +79,7 @@ func TestHelp_ListsExitCodes(t *testing.T) {
 	for _, m := range exitMeanings() {
 		require.Contains(t, out, m.Meaning)
 	}
+	require.Regexp(t, `\n  124 .*\n  125 .*\n  126 .*\n  127 `, out)
 }
 
 func TestCompletion_RegistersTheNameItWasCalledBy(t *testing.T) {

@@ -43,10 +43,17 @@ func exitMeanings() []exitMeaning {
 		{exitConflict, "the request conflicts with the current state of the proxy or pool"},
 		{exitUnavailable, "Temporal, a worker or the API is unavailable; retry later"},
 		{exitTimeout, "the request was accepted but did not finish within --timeout"},
-		{runner.ExitFailure, "run has failed itself, or has left instances; otherwise run exits as its command does"},
+		{runner.ExitTimedOut, "run has ended its command after --timeout"},
+		{runner.ExitFailure, "run has failed itself, has lost its fleet or all exits, or has left instances"},
+		{runner.ExitCannotExecute, "run cannot execute its command"},
+		{runner.ExitNotFound, "run cannot find its command"},
 		{exitInterrupted, "interrupted; accepted requests continue"},
 	}
 }
+
+// otherRunCodes follows the list of exitMeanings.
+const otherRunCodes = `run has only the codes 124 to 127 of its own. Otherwise it exits with its command's code, or with
+128 plus the number of the signal that ended the command or the wait for an exit.`
 
 // usageError reports an invalid command line.
 type usageError struct{ error }
@@ -135,5 +142,6 @@ func (a *app) exitCodesTopic() *cobra.Command {
 	for _, m := range exitMeanings() {
 		fmt.Fprintf(&b, "  %3d  %s\n", m.Code, m.Meaning)
 	}
-	return &cobra.Command{Use: "exit-codes", Short: "List the exit codes", Long: strings.TrimSuffix(b.String(), "\n")}
+	b.WriteString("\n" + otherRunCodes)
+	return &cobra.Command{Use: "exit-codes", Short: "List the exit codes", Long: b.String()}
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"path"
 	"regexp"
 	"strings"
@@ -24,7 +25,7 @@ func helpTopics() []helpTopic {
 		{"", "clients", "What each HTTP client needs under run", "guides/run.md#Clients"},
 		{"", "site-rules", "Rates, pauses and bans for each site", "guides/sites.md"},
 		{"", "tls", "TLS between the gateway and the proxies", "guides/tls.md"},
-		{"providers", "common", "The providers file, cloud-init, and the settings of every cloud", "providers/README.md"},
+		{"providers", "common", "The providers file, cloud-init and shared settings", "providers/README.md"},
 	}
 	for _, name := range folder.Types() {
 		topics = append(topics, helpTopic{"providers", name, "Set-up and settings of " + name, "providers/" + name + ".md"})
@@ -36,11 +37,12 @@ func helpTopics() []helpTopic {
 }
 
 // addHelpTopics adds each topic under its parent, which root must already have.
-func addHelpTopics(root *cobra.Command) {
+func (a *app) addHelpTopics(root *cobra.Command) {
 	for _, topic := range helpTopics() {
 		cmd := &cobra.Command{Use: topic.name, Short: topic.short}
 		cmd.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
-			text, err := topic.text()
+			width := cmp.Or(a.screen().Width, helpWidth)
+			text, err := topic.text(min(width, helpWidth))
 			if err != nil {
 				cmd.PrintErrln(err)
 				return
@@ -83,10 +85,8 @@ func (t helpTopic) command() string {
 	return "egressfleet help " + strings.TrimSpace(t.parent+" "+t.name)
 }
 
-var markdownLink = regexp.MustCompile(`\[([^\]\[]+)\]\(([^)#\s]*)(?:#[^)\s]*)?\)`)
-
-// text returns the page. A link to another topic becomes its command, and a link to any other page just its text.
-func (t helpTopic) text() (string, error) {
+// text returns the topic for a terminal of that width.
+func (t helpTopic) text(width int) (string, error) {
 	file, section, hasSection := strings.Cut(t.file, "#")
 	content, err := docs.HelpPages.ReadFile(file)
 	if err != nil {
@@ -101,17 +101,23 @@ func (t helpTopic) text() (string, error) {
 		page, _, _ = strings.Cut(page, "\n## ")
 		page = "# " + section + "\n" + page
 	}
-	return markdownLink.ReplaceAllStringFunc(page, func(link string) string {
-		parts := markdownLink.FindStringSubmatch(link)
-		text, target := parts[1], parts[2]
-		if strings.Contains(target, "://") {
-			return link
+	page = markdownLink.ReplaceAllStringFunc(page, t.linkText)
+	return layOutPage(page, width), nil
+}
+
+var markdownLink = regexp.MustCompile(`\[([^\]\[]+)\]\(([^)#\s]*)(?:#[^)\s]*)?\)`)
+
+// linkText returns a link's text. A link to another topic also gets its command, and one to the web stays whole.
+func (t helpTopic) linkText(link string) string {
+	parts := markdownLink.FindStringSubmatch(link)
+	text, target := parts[1], parts[2]
+	if strings.Contains(target, "://") {
+		return link
+	}
+	for _, other := range helpTopics() {
+		if other.file == path.Join(path.Dir(t.file), target) {
+			return text + " (`" + other.command() + "`)"
 		}
-		for _, other := range helpTopics() {
-			if other.file == path.Join(path.Dir(t.file), target) {
-				return text + " (" + other.command() + ")"
-			}
-		}
-		return text
-	}), nil
+	}
+	return text
 }

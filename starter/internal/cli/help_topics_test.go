@@ -6,10 +6,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
+	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
 func TestHelp_PrintsEveryTopicWithoutLinksToFiles(t *testing.T) {
@@ -22,16 +26,47 @@ func TestHelp_PrintsEveryTopicWithoutLinksToFiles(t *testing.T) {
 		require.NotRegexp(t, `\]\([^:)]*\)`, out, topic.name)
 	}
 	out, _, _ := runLine(t, nil, "help providers aws")
-	require.Contains(t, out, "policy (egressfleet help providers aws-policy)")
+	require.Contains(t, out, "(`egressfleet help providers aws-policy`)")
 
 	out, _, _ = runLine(t, nil, "help clients")
-	require.Contains(t, out, "| aiohttp |")
+	require.Contains(t, out, "\naiohttp\n    What to add: ")
 	require.NotContains(t, out, "\n## ", "only its own section")
 
 	policy, err := os.ReadFile("../../../docs/samples/aws/policy.json")
 	require.NoError(t, err)
 	out, _, _ = runLine(t, nil, "help providers aws-policy")
 	require.Equal(t, string(policy), out)
+}
+
+func TestHelp_FitsEveryTopicAndCommandIntoOneHundredColumns(t *testing.T) {
+	t.Parallel()
+	var check func(cmd *cobra.Command)
+	check = func(cmd *cobra.Command) {
+		out, _, _ := runLine(t, nil, "help"+strings.TrimPrefix(cmd.CommandPath(), "egressfleet"))
+		require.NotEmpty(t, out, cmd.CommandPath())
+		for line := range strings.SplitSeq(out, "\n") {
+			assert.LessOrEqual(t, utf8.RuneCountInString(line), 100, "%s: %s", cmd.CommandPath(), line)
+		}
+		for _, sub := range cmd.Commands() {
+			check(sub)
+		}
+	}
+	check(NewCommand(Streams{}, Deps{}))
+}
+
+func TestHelp_WrapsATopicForANarrowTerminal(t *testing.T) {
+	t.Parallel()
+	topic := func(columns int) string {
+		var out strings.Builder
+		screen := func() terminal.Screen { return terminal.Screen{Width: columns} }
+		root := NewCommand(Streams{Out: &out, OutScreen: screen}, Deps{})
+		root.SetArgs([]string{"help", "tls"})
+		require.NoError(t, root.Execute())
+		return out.String()
+	}
+	inPipe := topic(0)
+	require.Greater(t, strings.Count(topic(60), "\n"), strings.Count(inPipe, "\n"))
+	require.Equal(t, inPipe, topic(200))
 }
 
 func TestInit_RefersOnlyToInstalledHelp(t *testing.T) {

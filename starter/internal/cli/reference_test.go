@@ -197,6 +197,7 @@ func commandReference(root *cobra.Command) string {
 	for _, m := range exitMeanings() {
 		fmt.Fprintf(&b, "| %d | %s |\n", m.Code, m.Meaning)
 	}
+	b.WriteString("\n" + otherRunCodes + "\n")
 	b.WriteString("\n## Global flags\n\nThe help of each command lists those that it [uses](#unused-flags).\n\n")
 	root.PersistentFlags().VisitAll(func(f *pflag.Flag) { b.WriteString(flagItem(root, f)) })
 

@@ -15,10 +15,10 @@ import (
 
 // The exit codes of a run other than its command's own. They are those of timeout, of env and of shells.
 const (
-	exitTimedOut      = 124
+	ExitTimedOut      = 124
 	ExitFailure       = 125
-	exitCannotExecute = 126
-	exitNotFound      = 127
+	ExitCannotExecute = 126
+	ExitNotFound      = 127
 	exitSignalBase    = 128
 )
 
@@ -34,9 +34,9 @@ type commandError struct{ error }
 
 func (e commandError) exitCode() int {
 	if errors.Is(e.error, exec.ErrNotFound) || errors.Is(e.error, fs.ErrNotExist) {
-		return exitNotFound
+		return ExitNotFound
 	}
-	return exitCannotExecute
+	return ExitCannotExecute
 }
 
 // name returns that of the program. It returns "" for a word that may be a variable or a whole command line.

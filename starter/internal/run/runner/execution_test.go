@@ -217,7 +217,7 @@ func TestMessage_IsSentUnlessAllIsWellOrSomeoneHasPressedCtrlC(t *testing.T) {
 		{want: "^$"},
 		{ending: ending{took: time.Minute}, want: "^WARNING: the run of crawl exited with 0, .*\nno request has arrived"},
 		{exitCode: 3, hasTerminal: true, want: "^FAILED: the run of crawl exited with 3\n"},
-		{exitCode: exitTimedOut, ending: ending{stoppedBy: timedOut}, want: "124\nthe crawl was cut short by --timeout\n"},
+		{exitCode: ExitTimedOut, ending: ending{stoppedBy: timedOut}, want: "124\nthe crawl was cut short by --timeout\n"},
 		{ending: ending{signal: syscall.SIGTERM}, hasTerminal: true, want: "cut short by SIGTERM"},
 		{ending: ending{signal: syscall.SIGINT}, want: "cut short by SIGINT"},
 		{ending: ending{signal: syscall.SIGINT}, hasTerminal: true, want: "^$"},

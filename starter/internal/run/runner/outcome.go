@@ -31,7 +31,7 @@ func (o outcome) exitCode() int {
 	case o.runErr != nil:
 		return ExitFailure
 	case o.stoppedBy == timedOut:
-		return exitTimedOut
+		return ExitTimedOut
 	default:
 		return *o.commandCode
 	}
