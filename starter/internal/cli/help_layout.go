@@ -38,7 +38,7 @@ func layOutPage(page string, width int) string {
 		switch first := lines[0]; {
 		case isFence(first):
 			code := linesUntil(lines[1:], isFence)
-			b.WriteString(layOutCode(code))
+			b.WriteString(layOutCode(code, paragraphHead.FindString(first)))
 			used = min(len(code)+2, len(lines))
 		case isTableRow(first):
 			rows := linesUntil(lines, func(line string) bool { return !isTableRow(line) })
@@ -78,11 +78,13 @@ func endsParagraph(line string) bool {
 	return isBlank || startsItem || isFence(line) || isTableRow(line)
 }
 
-// layOutCode indents a code block. It wraps no line, so that a reader can copy it.
-func layOutCode(lines []string) string {
+// layOutCode gives a code block helpIndent in place of the indent that it has in a list. It wraps no line, so that a
+// reader can copy it.
+func layOutCode(lines []string, indent string) string {
 	var b strings.Builder
 	for _, line := range lines {
-		b.WriteString(strings.TrimRight(helpIndent+line, " ") + "\n")
+		line = helpIndent + strings.TrimPrefix(line, indent)
+		b.WriteString(strings.TrimRight(line, " ") + "\n")
 	}
 	return b.String()
 }

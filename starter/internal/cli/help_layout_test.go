@@ -21,6 +21,10 @@ func TestLayOutPage_FitsEachKindOfBlock(t *testing.T) {
 			"Run:\n```sh\negressfleet run -- scrapy crawl shop\n\n| - cat\n```\nDone.",
 			"Run:\n    egressfleet run -- scrapy crawl shop\n\n    | - cat\nDone.\n",
 		},
+		"code in a list keeps only its own indentation": {
+			"1. Write:\n   ```yaml\n   a:\n     b: 1\n   ```",
+			"1. Write:\n    a:\n      b: 1\n",
+		},
 		"a span is broken only if no line can hold it": {
 			"Then run `egressfleet down`, or `egressfleet down --forget aws`.",
 			"Then run\n`egressfleet down`, or\n`egressfleet down\n--forget aws`.\n",
