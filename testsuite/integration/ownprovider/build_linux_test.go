@@ -1,10 +1,12 @@
 package ownprovider
 
 import (
+	"debug/buildinfo"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,42 +17,92 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
 
-const (
-	module = "github.com/egressfleet/egressfleet"
-	guide  = "docs/internals/adding-a-provider.md"
+const guide = "docs/internals/adding-a-provider.md"
+
+var (
+	// fileComment matches the first line of a code block that is a whole file.
+	fileComment  = regexp.MustCompile(`^// (\S+\.go)\n`)
+	godebugLine  = regexp.MustCompile(`(?m)^godebug (\S+)$`)
+	uncheckedRow = regexp.MustCompile(`\w+ is not checked: .*`)
 )
 
-// fileComment matches the first line of a code block that is a whole file.
-var fileComment = regexp.MustCompile(`^// (\S+\.go)\n`)
-
-// buildPrograms builds the guide's module without a network, and returns the directory of its programs.
+// buildPrograms follows the guide in an empty directory beside the checkout: it writes each file, and runs each block
+// of go commands. It returns the directory of the programs.
 func buildPrograms(t *testing.T) string {
 	t.Helper()
-	dir := t.TempDir()
-	write := func(name, text string) {
-		path := filepath.Join(dir, name)
-		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
-		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-	}
-	run := func(args ...string) {
-		cmd := exec.CommandContext(t.Context(), "go", args...)
-		cmd.Dir = dir
-		cmd.Env = append(os.Environ(), "GOPROXY=off", "GOWORK=off")
-		out, err := cmd.CombinedOutput()
-		require.NoError(t, err, "go %v\n%s", args, out)
-	}
+	parent := t.TempDir()
+	require.NoError(t, os.Symlink(fleettest.RepoPath(t, "."), filepath.Join(parent, "egressfleet")))
+	dir := filepath.Join(parent, "myfleet")
+	require.NoError(t, os.Mkdir(dir, 0o700))
+
 	for _, block := range manual.Blocks(fleettest.ReadRepoFile(t, guide)) {
-		if match := fileComment.FindStringSubmatch(block.Code); match != nil {
-			write(match[1], block.Code)
+		file := fileComment.FindStringSubmatch(block.Code)
+		isGoCommands := block.Language == "sh" && strings.HasPrefix(block.Code, "go ")
+		switch {
+		case file != nil:
+			path := filepath.Join(dir, file[1])
+			require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
+			require.NoError(t, os.WriteFile(path, []byte(block.Code), 0o600))
+		case isGoCommands:
+			runGoCommands(t, dir, block.Code)
 		}
 	}
-	// These stand in for "go mod tidy", which would download the tests of every dependency.
-	write("go.mod", fleettest.ReadRepoFile(t, "go.mod"))
-	write("go.sum", fleettest.ReadRepoFile(t, "go.sum"))
-	run("mod", "edit", "-module=example.com/myfleet", "-require="+module+"@v0.0.0",
-		"-replace="+module+"="+fleettest.RepoPath(t, "."))
-	run("build", "-buildvcs=false", "-ldflags=-s -w", "-o", "bin/", "./egressfleet", "./egressfleet-worker")
 	return filepath.Join(dir, "bin")
+}
+
+// runGoCommands returns the output of a script. Modules come only from Go's cache or from the module proxy. The proxy
+// is needed at most once, because "go mod tidy" also reads the modules that the tests of each dependency import.
+func runGoCommands(t *testing.T, dir, script string) string {
+	t.Helper()
+	proxies, err := exec.CommandContext(t.Context(), "go", "env", "GOPROXY").Output()
+	require.NoError(t, err)
+	onlyProxies := strings.TrimSuffix(strings.TrimSpace(string(proxies)), ",direct")
+
+	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", script)
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "GOPROXY="+onlyProxies, "GOSUMDB=off", "GOWORK=off")
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s\n%s", script, out)
+	return string(out)
+}
+
+// requireOurGodebug checks that a program has each godebug setting of our go.mod. Go reads those only from the main
+// module, so the guide must repeat them.
+func requireOurGodebug(t *testing.T, programFile string) {
+	t.Helper()
+	info, err := buildinfo.ReadFile(programFile)
+	require.NoError(t, err)
+	var built []string
+	for _, setting := range info.Settings {
+		if setting.Key == "DefaultGODEBUG" {
+			built = strings.Split(setting.Value, ",")
+		}
+	}
+
+	lines := godebugLine.FindAllStringSubmatch(fleettest.ReadRepoFile(t, "go.mod"), -1)
+	require.NotEmpty(t, lines, "go.mod has no godebug line")
+	for _, line := range lines {
+		require.Contains(t, built, line[1], "%s lacks a godebug line of go.mod", guide)
+	}
+}
+
+// requireUncheckedRowsAreShown runs the guide's command for the rows that the conformance suite has left out, and
+// looks for the lines that the guide quotes.
+func requireUncheckedRowsAreShown(t *testing.T) {
+	t.Helper()
+	quoted := 0
+	for _, block := range manual.Blocks(fleettest.ReadRepoFile(t, guide)) {
+		if block.Language != "console" {
+			continue
+		}
+		out := runGoCommands(t, fleettest.RepoPath(t, "."), block.Commands())
+		for _, line := range uncheckedRow.FindAllString(block.Code, -1) {
+			require.Contains(t, out, line)
+			quoted++
+		}
+		t.Log(out)
+	}
+	require.NotZero(t, quoted, "%s quotes no row that is not checked", guide)
 }
 
 // installOnPath returns a directory with Temporal, and with a worker that the CLI must not prefer to its own.

@@ -76,6 +76,10 @@ func TestOwnProvider_RunsAFleetAndLeavesNoInstance(t *testing.T) {
 	devserver.Need(t)
 	e := fleettest.New(t)
 	e.Bin = buildPrograms(t)
+	requireOurGodebug(t, filepath.Join(e.Bin, "egressfleet"))
+	requireOurGodebug(t, filepath.Join(e.Bin, "egressfleet-worker"))
+	requireUncheckedRowsAreShown(t)
+
 	e.ConfigureDev()
 	gatewayPort := fleettest.Port(t)
 	e.Setenv("EGRESSFLEET_GATEWAY_PORT", gatewayPort)
@@ -84,7 +88,9 @@ func TestOwnProvider_RunsAFleetAndLeavesNoInstance(t *testing.T) {
 	e.Setenv("SSL_CERT_FILE", e.Write("site.pem", string(certificate.PEM)))
 	site := startSite(t, certificate)
 
-	e.Run("egressfleet", "init", "crawl", "--provider", "local", "--health-target", site)
+	require.NoError(t, os.Symlink(e.Bin, e.Path("bin")))
+	initCommand := strings.TrimSpace(fleettest.ShellBlock(t, guide, "bin/egressfleet init"))
+	e.Shell(initCommand + " --health-target " + site)
 	e.Dir = e.Path("crawl")
 	e.InstanceDir = e.Path("state/instances")
 	require.NotRegexp(t, `(?m)^ *fallbackTarget`, e.Read("egressfleet.yaml"), "no probe may leave this machine")
