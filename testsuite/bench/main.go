@@ -3,6 +3,11 @@
 //
 // `make bench` runs every part, and `make bench-NAME` runs the parts named NAME or NAME-*.
 // `make bench-short` only checks that the parts work. See docs/internals/performance.md.
+//
+// Limits apply at a part's default size. The limit of 128 MiB of memory is a requirement. The
+// others guard against regressions, and are set from the measured figures and their noise. Between
+// runs, CPU times can differ by a factor of 1.8, and ratios by 0.3. The limits on CPU time must
+// allow for that, so the close guards are the counts of allocations and system calls.
 package main
 
 import (

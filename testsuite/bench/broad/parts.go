@@ -68,6 +68,7 @@ func (o outcome) samples(lost []string) runner.Samples {
 }
 
 // Crawl compares a crawl over HTTPS with the same crawler on the same exits, which is polite by itself.
+// Its time is close to the limit, so it needs an idle machine.
 func Crawl() runner.Part {
 	const atOnce = 100 // which leaves CPU to spare on two cores
 	return newPart("crawl", "A crawl of many HTTPS hosts, against a crawler that is polite by itself.", 10_000,

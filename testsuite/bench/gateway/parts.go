@@ -1,6 +1,10 @@
 // Package gateway measures the worker binary's gateway role beside HAProxy and goproxy. The
 // client, the proxy under test and a stub upstream are separate processes. The parts "distance"
 // and "run" have Squid instead of the stub.
+//
+// Besides its limits, a part fails after a failed request or a failover, if a response has the
+// wrong status, version or body, if TLS sessions are not resumed as the figure intends, or if the
+// site does not get each POST exactly once.
 package gateway
 
 import (

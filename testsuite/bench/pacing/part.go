@@ -4,6 +4,10 @@
 //
 // Each crawler has its own copy of five kinds of site, and one nginx is in front of all fifteen. They are crawled side
 // by side. A site's measurement begins with the first request for a page, so no crawler pays for its start.
+//
+// The limits apply to `run`. The healthy site must serve at least 95% of the pages that its rate allows. The slow site
+// must serve more pages than with AutoThrottle, and none of its other visitors may fail. The part also fails if the
+// comparison is void; see scoreTable.checkControls.
 package pacing
 
 import (
