@@ -4,7 +4,8 @@
 #
 # It works on a copy of the tree in which the portable files replace those for Linux, each test of runtime.GOOS says
 # "not Linux", and /proc cannot be found. The tests have only the address 127.0.0.1. As on macOS, the path of their
-# temporary directory is long and has a symbolic link in it.
+# temporary directory is long and has a symbolic link in it. With one address, the provider "local" runs the conformance
+# suite, but skips most of its other tests.
 set -eu
 
 scratch=$(mktemp -d)

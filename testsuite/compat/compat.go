@@ -1,6 +1,9 @@
 // Package compat compares the public surface of this tree with the last release.
 // Additions pass and removals fail. The baselines in testdata are committed, so the
 // checks need no git history; `make compat-record` rewrites them for a new release.
+//
+// go-api.txt has a line for each exported name, field and method, such as
+// "activities, Hint.Release: bool".
 package compat
 
 import (

@@ -2,7 +2,13 @@
 //
 // It has one test, called a row, for every MUST in docs/reference/provider-contract.md that is
 // observable through the interface. The provider's Profile selects the rows that apply. To use
-// it, fill in a Suite and call Run.
+// it, fill in a Suite and call Run. Run leaves out a row whose Lab hook is not set, and logs that
+// the row "is not checked", which only `go test -v` shows.
+//
+// Each row needs a mutant, which is the fake provider with one fault. The mutant must fail its
+// row, and no other row unless it declares that one too. Each row must also pass for at least one
+// provider. The fake provider also passes the rows when it is wrapped for metrics, for tracing
+// and by a maxInstances that no row reaches.
 package providertest
 
 import (

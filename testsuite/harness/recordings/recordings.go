@@ -1,5 +1,10 @@
 // Package recordings runs table tests over recorded answers of real clouds. The recordings come from
 // other projects' repositories, and are not part of this one.
+//
+// EGRESSFLEET_TEST_RECORDINGS names their directory, which holds aws.json, digitalocean.json, gcp.json
+// and hetzner.json. Each file maps a name to the "source", "status" and "body" of an answer, where an
+// AWS body is in boto3's parsed form. A recording fails the test unless it has a row in the provider's
+// recordings_test.go.
 package recordings
 
 import (

@@ -1,3 +1,21 @@
 // Package run tests "egressfleet run" on the real programs: with real clients against nginx, and through each of its
 // endings on a fake cloud. Run it with `make test-run`.
+//
+// # Outages
+//
+// The suite takes every exit away from a crawl in four ways:
+//
+//   - The machine has no route to its two VMs on the fake of Hetzner, to the cloud's API or to the health target.
+//   - Every packet to and from three Squids is dropped.
+//   - All three Squids stop, and start again.
+//   - "egressfleet replace" replaces the only VM, which drains for a minute before its successor boots.
+//
+// The first two change the routing rules and the firewall of a network namespace that the test has made. Each outage
+// meets six crawls: Scrapy with and without the middleware, over intercepted HTTPS, tunnels and plain HTTP. Scrapy and
+// the folder from "init --agent" keep their default time limits. Each crawl must print all its pages. By its site's
+// log, it may never be more than three requests ahead of the site's rate.
+//
+// The suite also changes the machine's address during two crawls, on the fake of each of the four clouds. The fake's
+// API speaks HTTP/2, and nftables enforces its firewall. Both crawls must print all their pages on the same VMs. The
+// test logs how long they were interrupted.
 package run
