@@ -100,7 +100,6 @@ func requireUncheckedRowsAreShown(t *testing.T) {
 			require.Contains(t, out, line)
 			quoted++
 		}
-		t.Log(out)
 	}
 	require.NotZero(t, quoted, "%s quotes no row that is not checked", guide)
 }

@@ -88,8 +88,8 @@ func TestOwnProvider_RunsAFleetAndLeavesNoInstance(t *testing.T) {
 	e.Setenv("SSL_CERT_FILE", e.Write("site.pem", string(certificate.PEM)))
 	site := startSite(t, certificate)
 
-	require.NoError(t, os.Symlink(e.Bin, e.Path("bin")))
 	initCommand := strings.TrimSpace(fleettest.ShellBlock(t, guide, "bin/egressfleet init"))
+	initCommand = strings.TrimPrefix(initCommand, "bin/") // Shell has the programs on its PATH
 	e.Shell(initCommand + " --health-target " + site)
 	e.Dir = e.Path("crawl")
 	e.InstanceDir = e.Path("state/instances")
