@@ -1,5 +1,17 @@
 // Package feedback batches client reports for the feedback workflow, and caches the resulting
 // bans of egress IPs by site.
+//
+// # How a ban spreads
+//
+// The process that takes a report applies its ban at once, and queues the report for the workflow. Other processes poll
+// the workflow's list, so they apply the ban within loadInterval. Gateways also tell their peers directly, which needs
+// no Temporal (peers.go). A ban is keyed by the egress IP, so it outlives the proxy that was reported.
+//
+// # Lifts
+//
+// A lift overrides every earlier report of its ban, even one that is still queued. Otherwise a batch that arrived late
+// would bring the ban back. Those reports also stop counting toward a replacement, but a replacement that has begun
+// continues. While no worker confirms a lift, the process drops the ban itself, and repeats the lift (lift.go).
 package feedback
 
 import (

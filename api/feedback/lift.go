@@ -31,6 +31,9 @@ func (b *Box) List() v1.BanList {
 
 // Restore adds bans from the List of an earlier process. It omits those that this process knows to be lifted, and
 // reports none of them again.
+//
+// Lifts are not saved with the bans. So without Temporal, a lifted ban can return from a peer that missed the lift,
+// after every gateway that knew of the lift has restarted.
 func (b *Box) Restore(bans []v1.Ban) {
 	// The time of a ban's report is not stored. Assume the earliest, so that any lift that a peer knows of wins.
 	reportedAt := b.clock.Now().Add(-b.policy.BanFor)
