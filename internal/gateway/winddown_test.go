@@ -17,7 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
-// The figures that docs/reference/run.md promises.
+// The limits of a wind-down. docs/reference/run.md promises the first.
 const (
 	maxWaitInWindDown = 3 * time.Second
 	maxLateWaits      = 32

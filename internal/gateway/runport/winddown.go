@@ -10,6 +10,9 @@ import (
 
 // This file shortens the waits of a run whose command has been asked to end. A crawler such as Scrapy saves its state
 // only once all its requests are answered, which can take minutes in a site's queue. It would be killed before that.
+//
+// A request whose wait is cut gets a 503, and is not sent. Inside a tunnel that is not intercepted, the gateway cannot
+// answer, so it closes the tunnel instead. Requests that have been sent finish as usual.
 
 const (
 	// MaxWaitInWindDown is enough for a last upload to a new host, which waits for robots.txt and then for one turn. It

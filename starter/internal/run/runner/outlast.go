@@ -139,6 +139,9 @@ func (m *membership) haveOthersEnded() bool {
 
 // doOthersWaitFor reports whether each other run depends on one of the pipes, which a script around this run keeps open
 // until this run exits. They are all part of one pipeline then, so that exit ends no job, and kills no host.
+//
+// Nothing outlasts the host after that exit. The host ends with the pipeline's service or job, even if a run of another
+// service has joined it since.
 func (m *membership) doOthersWaitFor(pipes []process.PipeEnd) bool {
 	pipeline := process.PipelineOf(pipes)
 	lease, err := m.locks.lease.Stat()

@@ -27,6 +27,10 @@ type Cost struct {
 }
 
 // Meter follows the instances of a fleet through the listings of a run.
+//
+// Listings are all that it knows. A deleted instance counts until the next listing that covers its provider, a resized
+// one has its new price from the next listing, and one that no listing shows is missed. A replaced instance, as after a
+// preemption, counts beside its replacement. A restarted one counts once, and is priced while it is off too.
 type Meter struct {
 	start time.Time
 

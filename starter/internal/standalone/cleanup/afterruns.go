@@ -23,6 +23,9 @@ var errTakenOver = errors.New(`"egressfleet up" has taken the fleet over`)
 
 // AfterRuns stops the fleet that "egressfleet run" has started in the working directory, and leaves the folder with
 // what it had before. It does nothing to any other fleet. After an error it can be repeated, and so can Down.
+//
+// Unlike Down, it can do without the answer of a provider that the runs have never asked for an instance. Only the
+// flags in the state directory show that. If that directory was removed during the run, every provider must answer.
 func AfterRuns(ctx context.Context, opts DownOptions, out io.Writer) (err error) {
 	defer func() { err = disk.Explain(folder.StateDir, err) }()
 	// "up" removes the mark before it can be found running, and "down" before it unlocks the folder. So the mark is read
