@@ -7,8 +7,13 @@ A request that waits here still takes one of the CONCURRENT_REQUESTS places. If 
 take them all, and every other site gets a request only when the slow one does. So a slow slot's further requests are
 parked in a backlog, and return one at a time as its downloads end.
 
+A slot is slow if its latest download took SLOW_AFTER, or if a request has since waited that long for a place. The cause
+does not matter: it may be a rate at the gateway, DOWNLOAD_DELAY, or the site itself. The request with the highest
+priority returns first, and requests of equal priority return in the order in which they were parked.
+
 Parking moves a site's whole queue into memory, and each request passes the scheduler twice. A fast slot is spared that,
-and so is a crawl of one site, which would gain nothing.
+and so is a crawl of one site, which would gain nothing. So parking begins once requests for a second site have been
+scheduled, or at once if start_urls names two hosts.
 
 A place is reserved for each request that returns from a backlog. The request passes the scheduler and the earlier
 middlewares again, and may not get as far as this one. If its reservation stayed, the slot would in time run out of
