@@ -29,6 +29,10 @@ const (
 //
 // The kernel's own limits do not suffice. Keep-alive stops while data is unacknowledged, as a request on a dead
 // connection is. TCP_USER_TIMEOUT covers that, but also ends an upload that a live peer has stopped reading.
+//
+// Two losses take longer to notice. If only one direction is lost, each packet of data from the peer starts maxSilence
+// again. And during an upload that the peer has stopped reading, the kernel's probes can be minutes apart on macOS, and
+// on Linux before 6.15.
 type Liveness struct {
 	socket *net.TCPConn // nil if the connection is of another kind, and is not watched
 	lost   atomic.Bool

@@ -15,6 +15,10 @@ import (
 // after the first alone, the network may have just returned, and before the second alone, it may have just gone. In
 // between, the host is in doubt, and its requests wait. A sequential crawler then sends nothing that could succeed, so
 // the balancer gets the evidence itself (networkcheck.go).
+//
+// Two failures of the exits' resolver are misjudged. If it answers but cannot resolve anything, Squid reports that
+// exactly as a vanished name, so the host is blamed for as long as the name that the check uses stays in a cache. If it
+// is silent, and Squid waits for it longer than attemptTimeout, a tunnel times out and fails after its attempts.
 
 const (
 	// maxOffline is how long exits can be taken to have lost their network, after their last success and after a host's

@@ -11,6 +11,9 @@ import (
 // A CSV reader cannot be left to do that. To it, a stray quote opens a cell and another one a hundred rows later closes
 // it, so the proxies between them would vanish without a word. Lines are therefore joined only if together they are one
 // row, and do not seem to be several. Otherwise each is read alone, and a stray quote costs only its own row.
+//
+// The price is that a note must not contain a whole row of the table. And if a note starts with a separator, a quote or
+// a line break, on the row of a stray quote or the next one, both rows may be skipped.
 
 // maxHeldBytes bounds the search for a closing quote. It is well above maxLineBytes, so that a row whose note is too
 // long is skipped for that reason.

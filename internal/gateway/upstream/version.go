@@ -12,6 +12,13 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
 )
 
+// A site can refuse a client's version of HTTP in several ways, after which the request is sent in the other version.
+//
+// Any request is sent again if the site refuses HTTP/1.1 in the TLS handshake or sends HTTP_1_1_REQUIRED, because the
+// site has then not processed it. The other signs do not prove that, so they apply only to GET, HEAD, OPTIONS and TRACE
+// without a body: a 505, a 426 with an Upgrade to HTTP/2, a protocol error or a header that HTTP/2 forbids, and a site
+// that selects no protocol in the handshake and then hangs up or answers in HTTP/2.
+
 // Version is a major version of HTTP.
 type Version int
 

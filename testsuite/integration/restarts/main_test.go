@@ -5,7 +5,7 @@
 //
 // The clients have sticky ids and no retries, and use both tunnels and interception. None may lose a page or change
 // its exit, and the statistics must match the site's own record. The one exception is a request that Chromium drops
-// without sending it; see docs/reference/tunnels.md#intercepted-tunnels.
+// without sending it; see docs/guides/intercept.md#differences-from-a-tunnel.
 package restarts
 
 import (
