@@ -1,5 +1,5 @@
-// Command profiles generates the table of provider profiles in docs/providers/README.md. `make
-// generate` runs it.
+// Command profiles generates the table of provider profiles in docs/reference/provider-contract.md.
+// `make generate` runs it.
 package main
 
 import (
@@ -36,7 +36,7 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(args[0], "docs", "providers", "README.md")
+	path := filepath.Join(args[0], "docs", "reference", "provider-contract.md")
 	page, err := os.ReadFile(path) //nolint:gosec // the page of this module
 	if err != nil {
 		return err
