@@ -46,6 +46,10 @@ var (
 const codeVerifying = "PendingVerification"
 
 // classify returns the class of an error from this package or from the SDK.
+//
+// Throttling, quotas, a lack of capacity and an account that AWS is still verifying are QuotaExceeded. Denied access,
+// an invalid or unsupported request and termination protection are Permanent. Expired credentials are Transient, like
+// any unknown error, because they can be renewed. Only Get reports NotFound.
 func classify(err error) providers.Class {
 	if class, ok := providerkit.ExplicitClass(err); ok {
 		return class

@@ -22,7 +22,8 @@ const maxUserData = 16 << 10
 // EC2 has no unique names, so three things keep a name to one instance. The name is looked up
 // first. The lookup can lag, so all callers try the zones in the same order with the same client
 // token. A token holds only within a zone, so callers that disagree on a zone's capacity can still
-// launch two instances; each therefore looks again afterwards and keeps only the oldest.
+// launch two instances; each therefore looks again afterwards and keeps only the oldest. A duplicate
+// that is not listed by then is left to orphan collection.
 type creation struct {
 	*Provider
 	req     providers.CreateRequest // with the provider's default placement

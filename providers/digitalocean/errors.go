@@ -37,6 +37,10 @@ var (
 )
 
 // classify leaves 404 Transient, since only Get can tell that it is about the Droplet.
+//
+// A 422 about the Droplet limit, or about a size or region that is not available, is QuotaExceeded, and so is a 429,
+// which budget.Observe has already classified. A create that is accepted and then fails is Transient, because
+// DigitalOcean gives no reason for it.
 func classify(err error) providers.Class {
 	if class, ok := providerkit.ExplicitClass(err); ok {
 		return class

@@ -27,6 +27,10 @@ const opCheck = "check"
 // classify returns the class of err; unknown errors are Transient. It relies on status, reason
 // and operation codes, and reads the message only to see which resource a 404 names. Contract
 // §5.
+//
+// A 429, and any error whose reason is a quota, a rate limit or capacity, is QuotaExceeded. A busy resource is
+// Transient whatever the status. Most other 4xx are Permanent, as for a missing project, zone, image or network, or
+// for deletion protection.
 func classify(err error, info callInfo) providers.Class {
 	if class, ok := providerkit.ExplicitClass(err); ok {
 		return class

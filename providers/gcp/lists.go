@@ -21,7 +21,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
-// pageSize is small because each listed instance includes up to 256 KiB of user-data.
+// pageSize is small because each listed instance includes up to 256 KiB of user-data. The API cannot
+// leave out one metadata key.
 const pageSize = 100
 
 // The fields that listings return. A sweep decodes every instance and disk, which is most of the CPU that

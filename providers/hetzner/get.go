@@ -95,7 +95,8 @@ func (p *Provider) explainAbsence(ctx context.Context, number int64) error {
 }
 
 // failedActions returns a server's failed actions with that command, the newest first. It searches the project's
-// latest failures, because a server's own actions cannot be listed once it is gone.
+// latest failures, because a server's own actions cannot be listed once it is gone. It reads only one page of
+// them, so it misses an older failure.
 func (p *Provider) failedActions(ctx context.Context, number int64, command string) ([]*hcloud.Action, error) {
 	failed, response, err := p.client.Server.Action.List(ctx, hcloud.ActionListOpts{
 		ListOpts: hcloud.ListOpts{PerPage: pageSize},

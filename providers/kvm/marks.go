@@ -127,6 +127,7 @@ type volumeMarks struct {
 }
 
 // volumeName encodes v as a volume name. It drops the owner if the name would be too long.
+// Orphan collection then reports the instance's leftover volumes, but does not delete them.
 func (v volumeMarks) volumeName() (string, error) {
 	name := strings.Join([]string{v.name, escape(v.uid), escape(v.installation), escape(v.owner)}, ",") + marksSuffix
 	switch {

@@ -14,6 +14,7 @@ const cancelGrace = time.Second
 // runDetached runs call in a goroutine and waits for at most grace after ctx is done, because a
 // context cannot interrupt file I/O. An abandoned call continues when the disk recovers, so
 // create and delete check ctx again after locking, before they start or stop an instance.
+// Until then, its goroutine stays blocked.
 func runDetached[T any](ctx context.Context, grace time.Duration, call func() (T, error)) (T, error) {
 	type result struct {
 		value T

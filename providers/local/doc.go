@@ -7,6 +7,7 @@
 //
 //	record.json  marks, placement, address, port and times; written before the process starts
 //	alive        locked by the running process; holds its PID, then "ready"
+//	login        a salted hash of the login, if there is one; never the password
 //	log          the process's stdout and stderr
 //
 // The flock on the alive file determines liveness. Unlike a PID it cannot be reused, and the

@@ -17,6 +17,8 @@ func (s system) awaitReady(ctx context.Context, dir string) (bool, error) {
 }
 
 // stop signals a PID only while the alive lock is held, because PIDs can be reused.
+//
+// macOS lacks pidfds, so there another process could still take over the PID just before the signal.
 func (s system) stop(ctx context.Context, dir string) error {
 	// A process that has just started may not have a recorded PID yet.
 	state, err := s.await(ctx, dir, s.exitWait, func(state processState) bool { return state.pid != 0 || !state.alive })

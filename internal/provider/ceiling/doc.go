@@ -13,7 +13,8 @@
 //     is being deleted is still listed, and so still counts.
 //   - An instance that a proxy has counts even if no listing shows it, until Get misses it (held.go).
 //   - A UID that has a slot is never refused, because its Create may be a repeat that only asks for the ID.
-//   - No slot is given out until one listing has covered every location that the settings allow.
+//   - No slot is given out until one listing has covered every location that the settings allow. After that, an outage
+//     of one location does not stop creates in the others.
 //
 // Workers that do not share a Ledger's file see each other's instances only in listings. Each keeps to the ceiling by
 // what it knows, so n of them can reach n times the ceiling if they all fill it at the same moment.

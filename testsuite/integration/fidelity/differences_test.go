@@ -10,7 +10,7 @@ import (
 
 const get10 = "GET http://SITE/ HTTP/1.0\n\n"
 
-// differences holds the limits that docs/providers/local.md lists, with both behaviours.
+// differences holds the messages that a proxy does not pass on unchanged, with both behaviours.
 func differences() scenarios {
 	refused := func(head, code string) func(*exchange) {
 		return func(x *exchange) {
