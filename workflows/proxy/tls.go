@@ -9,6 +9,9 @@ import (
 )
 
 // readCertificate reads the fingerprint of the spec's certificate, if it has one.
+//
+// Each instance records the fingerprint that it was created with. It therefore stays reachable after the secret has
+// changed, until its turn in the rollout, and a gateway does not need the secret.
 func (e *entity) readCertificate(ctx workflow.Context) error {
 	s := &e.state
 	if s.Spec.TLS == nil {
