@@ -14,6 +14,9 @@ const maxFallbackSize = 256 << 10
 
 // keepAsFallback makes the current spec the fallback. The planner cannot hold it, because its state is
 // written to the history with every plan.
+//
+// The fallback exists only in the workflow's state. A Pool that is terminated and applied again during a rollout
+// therefore has none until a member of the new template is established.
 func (s *State) keepAsFallback() {
 	s.Fallback = nil
 	if raw, err := json.Marshal(s.Spec); err == nil && len(raw) <= maxFallbackSize {
