@@ -1145,8 +1145,8 @@ paths:
         Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
         Its next refusal pauses it again.
         A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
-        token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
-        learn of it only through Temporal.
+        token, so a token with `namespaces` or `labels` may not lift it. A token with `sites` may lift the pauses of
+        those sites. The gateway's port also serves this route; other gateways then learn of it only through Temporal.
       requestBody:
         required: true
         content:
