@@ -167,7 +167,13 @@ func shellsComplete(m *machine) {
 }
 
 func createFleet(m *machine) *crawler {
-	m.run(fleettest.ShellBlock(m.t, installPage, "init --provider local"))
+	create, start, _ := strings.Cut(fleettest.ShellBlock(m.t, installPage, "init --provider local"), "\n")
+	m.run(create)
+	// At the rate of --agent, one request a second, the crawler could miss a port that closes for a moment.
+	const withoutRate = `'s/{match: "[*]", .*}/{match: "*", banStatus: [403]}/' `
+	m.run("sudo -u egressfleet sed -i " + withoutRate + fleetFolder + "/egressfleet.yaml")
+	m.run(start)
+
 	c := newCrawler(m, m.run(cli+"token create crawler --scope gateway 2>/dev/null"))
 	awaitFleet(m, c)
 	require.Equal(m.t, "egressfleet", m.run("stat --format %U /proc/"+unitProperty(m, "MainPID")))

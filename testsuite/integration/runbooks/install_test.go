@@ -26,23 +26,24 @@ func TestInstall_CreatesAndRemovesFleet(t *testing.T) {
 	s.uninstall()
 }
 
-// install runs every step except the build.
+// install runs the steps that start the first worker.
 func (s *session) install() {
 	s.T.Helper()
-	out := s.mustRun(s.block(installPage, "--retention 7d", "7233"))
+	out := s.mustRun(s.block(productionPage, "workflow count", "7233"))
 	require.Contains(s.T, out, "Total: 0", "the namespace is empty")
+	s.mustRun(s.block(productionPage, "--retention 7d"))
 	described := s.mustRun("bin/temporal operator namespace describe --namespace default --output json")
 	require.Contains(s.T, described, `"workflowExecutionRetentionTtl": "604800s"`)
-	s.mustRun(s.block(installPage, "> keys/2026-11"))
-	s.mustRun(s.block(installPage, "token create"))
-	s.mustRun(s.block(installPage, "> worker.yaml", "8081", "8444", "9465"))
-	s.mustRun(s.block(installPage, "egressfleet-worker --config"))
+	s.mustRun(s.block(productionPage, "> keys/2026-11"))
+	s.mustRun(s.block(productionPage, "token create"))
+	s.mustRun(s.block(productionPage, "> worker.yaml", "8081", "8444", "9465"))
+	s.mustRun(s.block(productionPage, "egressfleet-worker --config worker.yaml"))
 }
 
 // verifyInstall runs the verification block and checks the output of each command.
 func (s *session) verifyInstall() {
 	s.T.Helper()
-	out := strings.Split(s.mustRun(s.block(installPage, "/v1/providers", "3140", "8081")), "\n")
+	out := strings.Split(s.mustRun(s.block(productionPage, "/v1/providers", "3140", "8081")), "\n")
 	require.Greater(s.T, len(out), 4, out)
 	var loaded v1.ProviderList
 	require.NoError(s.T, json.Unmarshal([]byte(out[0]), &loaded), out[0])

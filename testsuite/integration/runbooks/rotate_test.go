@@ -14,7 +14,7 @@ import (
 
 const (
 	credentialsPage = "docs/runbooks/rotate-credentials.md"
-	codecKeysPage   = "docs/runbooks/rotate-codec-keys.md"
+	codecKeysPage   = "docs/runbooks/encryption.md"
 )
 
 func TestRotation_NeedsNoRestart(t *testing.T) {
@@ -32,7 +32,7 @@ func TestRotation_NeedsNoRestart(t *testing.T) {
 }
 
 func (f *fixture) setRetention() {
-	f.Shell(fleettest.ShellBlock(f.T, "docs/operations/production.md", "--retention"))
+	f.Shell(fleettest.ShellBlock(f.T, productionPage, "--retention"))
 	out := f.Shell("bin/temporal operator namespace describe --namespace default --output json")
 	require.Contains(f.T, out, `"workflowExecutionRetentionTtl": "604800s"`)
 }
