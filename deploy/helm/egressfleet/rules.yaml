@@ -5,6 +5,8 @@
 # has run a newer one, so "and on (...) ... == max" selects the newest.
 #
 # Scrapes may be up to two minutes apart. So a shorter window can be empty, and one sample can outlast a shorter delay.
+# Beyond 2.5 minutes, EgressfleetGatewayFailing and EgressfleetHealthTargetDown lack their two samples in five minutes.
+# Beyond 5 minutes, Prometheus forgets each series between scrapes, and EgressfleetNoWorkers can fire without cause.
 groups:
   - name: egressfleet
     rules:
@@ -270,6 +272,8 @@ groups:
       # details, so a fixed list of exceptions would leave gaps. This rule follows the others in order to see their
       # latest state. The window bridges short breaks, such as that between two pauses of a site. The latest
       # sample stands in when the window holds no scrape.
+      #
+      # ProxyFailing has many causes, so it fires even beside EgressfleetOpenProxy or EgressfleetBreakerOpen.
       - alert: EgressfleetCriticalProblem
         expr: |
           max by (kind) (

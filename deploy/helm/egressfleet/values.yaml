@@ -1,6 +1,7 @@
 # All chart values. values.schema.json rejects unknown keys.
 
-# A DNS label, one per Temporal namespace. Required.
+# A DNS label, one per Temporal namespace. Required. The worker refuses to start after a change, because the fleet's
+# instances would count as someone else's. Keep the release's name too: it is in the Deployments' immutable selectors.
 installation: ""
 
 # No image is published. docs/operations/helm.md shows how to build one.
@@ -50,10 +51,17 @@ api:
 # One proxy URL for the whole fleet; see docs/guides/gateway.md. Clients log in with a token from api.tokensFile.
 # Put its site rules and other settings under config.gateway, as in the example there. The replicas share each
 # site's rate and pauses, and the budgets. Each keeps its state in an emptyDir, unless config.gateway.stateDir is set.
+#
+# The chart sets gateway.peers to a headless Service of all replicas. To list other gateways, set config.gateway.peers.
+# The gateway's Pods mount no provider's Secret. They do mount cloudInitSecrets and namespaceSecrets, which hold the
+# proxies' logins. They have their own service account, or use "default" if serviceAccount.create is false.
 gateway:
   enabled: false
   replicas: 2
-  topologySpreadConstraints: [] # if empty, the replicas prefer different nodes; see docs/operations/helm.md
+  # If empty, the replicas prefer different nodes, and share one if they have to. An entry needs only its topologyKey,
+  # such as topology.kubernetes.io/zone. By default it selects the gateway's Pods, with maxSkew: 1 and
+  # whenUnsatisfiable: ScheduleAnyway.
+  topologySpreadConstraints: []
   port: 8888
   upstreamsFile: # optional Secret with bought proxies; see docs/guides/proxy-lists.md
     secret: ""
@@ -61,6 +69,8 @@ gateway:
   upstreamsURL: # instead of upstreamsFile: a Secret with the URL from which to download the list
     secret: ""
     key: url
+  # The API's Pods get this certificate too, but not its key. After a private CA renews the certificate, a gateway can
+  # be reported as not answering until the kubelet updates the Secret in both Pods.
   tls:
     secret: "" # Secret of type kubernetes.io/tls; if empty, tokens cross the network unencrypted
   intercept: # for clients with tls-intercept in their user name
@@ -99,6 +109,7 @@ metrics:
 #   rbac    for type kubernetes in this cluster. create adds the Role from deploy/kubernetes to each of the
 #           provider's namespaces, which must exist. nodes also allows checking whether a node is gone.
 # Without rbac.create, grant these permissions yourself; see deploy/kubernetes.
+# Adding the first kubernetes provider without a kubeconfig replaces the worker's Pods, to mount their account's token.
 # If a provider in this cluster sets allowedPods, the chart adds its own worker and gateway Pods to the list.
 providers: []
 # - name: gcp
@@ -175,8 +186,10 @@ podDisruptionBudget:
   enabled: true
 
 # Restricts ingress to the Pods. Egress is unrestricted unless rules are given. They must allow DNS, Temporal,
-# the backends, the probe target and every proxy that is probed or used by the gateway. Name Pods with
-# selectors: on Cilium and GKE Dataplane V2, an ipBlock matches none.
+# the backends, the health target and every proxy that is probed or used by the gateway. Name Pods with
+# selectors: on Cilium and GKE Dataplane V2, an ipBlock matches none. Cilium also needs either a policy of its own
+# that allows the Kubernetes API server, or policyCIDRMatchMode: nodes.
+# The Pods of the API and of the gateway can reach the gateways' port, whatever gatewayFrom and egress say.
 networkPolicy:
   enabled: false
   apiFrom: [] # NetworkPolicy peers; empty allows all
