@@ -67,8 +67,8 @@ func Enter(dir string) error {
 	err := statSettings()
 	if errors.Is(err, fs.ErrNotExist) {
 		here, _ := os.Getwd()
-		return fmt.Errorf("%s has no %s; change to a fleet folder, or create one with \"egressfleet init --provider TYPE\"",
-			here, SettingsFile)
+		const create = "egressfleet init --provider TYPE --agent NAME"
+		return fmt.Errorf("%s has no %s; change to a fleet folder, or create one with %q", here, SettingsFile, create)
 	}
 	return err
 }
