@@ -1,5 +1,9 @@
 # A single-machine demo with Temporal and monitoring; see docs/operations/compose.md.
 # The passwords and token are public and all ports are on loopback. Do not use it in production.
+#
+# No image here has been pulled from its registry. Each image's entry point, its user and the programs of its health
+# check were compared with its published Dockerfile: Grafana's of about version 12.0, and the others' of the pinned
+# versions. That nc and wget exist was inferred from the images' bases, which have BusyBox.
 name: egressfleet
 
 services:

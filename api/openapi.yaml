@@ -1023,7 +1023,7 @@ paths:
       tags: [discovery]
       summary: Report a ban or failure, and get another proxy
       description: |
-        `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+        `banned` and `captcha` ban the exit IP for the domain and its subdomains, for one hour by default.
         Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 
         A proxy reported for enough domains within a time window is later replaced or held, subject to a
@@ -1227,7 +1227,7 @@ paths:
           schema: { type: string }
         - name: exit
           in: query
-          description: An egress IP, or the ID of a proxy list entry.
+          description: An exit IP, or the ID of a proxy list entry.
           schema: { type: string }
         - name: namespace
           in: query
@@ -1411,7 +1411,7 @@ components:
       in: query
       required: false
       description: |
-        A site's host name. Omits proxies whose egress IP is banned by it or by a parent domain. Returns 503
+        A site's host name. Omits proxies whose exit IP is banned by it or by a parent domain. Returns 503
         until the ban list has loaded.
       schema: { type: string, maxLength: 512 }
       example: www.example.com
@@ -2533,7 +2533,7 @@ components:
         bannedUntil:
           type: string
           format: date-time
-          description: When the domain's ban on the egress IP expires.
+          description: When the domain's ban on the exit IP expires.
         proxy:
           description: Null for `rateLimited`, or if no proxy is usable, the session's exit is unknown, the list is over a minute old, or the token has only the `gateway` scope.
           type: object
@@ -2890,7 +2890,7 @@ components:
         a tunnel), a later request in a tunnel, or a request that got no exit. Fields may be added.
       required: [requests, failures, recentRequests, recentFailures, sentBytes, receivedBytes, cost, unpricedBytes]
       properties:
-        name: &name { type: string, description: "A site, an egress IP, a list entry's ID or a token's name." }
+        name: &name { type: string, description: "A site, an exit IP, a list entry's ID or a token's name." }
         proxy: &proxy { type: string, description: 'For an exit of the fleet, its proxy as namespace/name.' }
         address: &address { type: string, description: "A list entry's host:port. Absent if `token` is set." }
         requests: &requests { type: integer, format: int64 }
@@ -3037,7 +3037,7 @@ components:
       description: Whether the gateway uses an exit for a site.
       required: [name]
       properties:
-        name: { type: string, description: "An egress IP or a list entry's ID. Empty for a proxy without an address." }
+        name: { type: string, description: "An exit IP or a list entry's ID. Empty for a proxy without an address." }
         proxy: { type: string, description: 'For an exit of the fleet, its proxy as namespace/name.' }
         address: { type: string, description: "A list entry's host:port. Absent if `token` is set." }
         reason: { type: string, description: 'One word for why the exit is not used. Absent if it is in use.' }
@@ -3122,7 +3122,7 @@ components:
       description: One try through an exit.
       required: [exit]
       properties:
-        exit: { type: string, description: "An egress IP or a list entry's ID." }
+        exit: { type: string, description: "An exit IP or a list entry's ID." }
         proxy: { type: string, description: 'For an exit of the fleet, its proxy as namespace/name.' }
         error: { type: string, description: Why it failed. }
       x-go-type: v1.Attempt
@@ -3134,11 +3134,11 @@ components:
       required: [domain, exit, until]
       properties:
         domain: { type: string, description: The ban also covers its subdomains. }
-        exit: { type: string, description: 'An egress IP, or the ID of a proxy list entry.' }
+        exit: { type: string, description: 'An exit IP, or the ID of a proxy list entry.' }
         until: { type: string, format: date-time }
         proxies:
           type: array
-          description: The visible proxies that now have the egress IP, as namespace/name.
+          description: The visible proxies that now have the exit IP, as namespace/name.
           items: { type: string }
       x-go-type: v1.Ban
       x-go-type-import: *v1
@@ -3162,7 +3162,7 @@ components:
       required: [domain]
       properties:
         domain: { type: string, description: 'The domain of the ban. It does not match parent domains or subdomains.' }
-        exit: { type: string, description: 'An egress IP, or the ID of a proxy list entry.' }
+        exit: { type: string, description: 'An exit IP, or the ID of a proxy list entry.' }
         namespace: { type: string, description: 'Only exits of proxies in this namespace.' }
         pool: { type: string, description: 'Only exits of the members of Pools with this name.' }
         proxy: { type: string, description: 'Only exits of proxies with this name.' }

@@ -732,7 +732,7 @@ type ListBansParams struct {
 	// Domain The domain of the ban. It does not match parent domains or subdomains.
 	Domain *string `form:"domain,omitempty" json:"domain,omitempty"`
 
-	// Exit An egress IP, or the ID of a proxy list entry.
+	// Exit An exit IP, or the ID of a proxy list entry.
 	Exit *string `form:"exit,omitempty" json:"exit,omitempty"`
 
 	// Namespace Only exits of proxies in this namespace.
@@ -776,7 +776,7 @@ type GetDiscoveryParams struct {
 	// others, and `any` both.
 	Healthy *GetDiscoveryParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
-	// For A site's host name. Omits proxies whose egress IP is banned by it or by a parent domain. Returns 503
+	// For A site's host name. Omits proxies whose exit IP is banned by it or by a parent domain. Returns 503
 	// until the ban list has loaded.
 	For *FilterFor `form:"for,omitempty" json:"for,omitempty"`
 
@@ -827,7 +827,7 @@ type WatchDiscoveryParams struct {
 	// others, and `any` both.
 	Healthy *WatchDiscoveryParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
-	// For A site's host name. Omits proxies whose egress IP is banned by it or by a parent domain. Returns 503
+	// For A site's host name. Omits proxies whose exit IP is banned by it or by a parent domain. Returns 503
 	// until the ban list has loaded.
 	For *FilterFor `form:"for,omitempty" json:"for,omitempty"`
 
@@ -868,7 +868,7 @@ type PickProxyParams struct {
 	// others, and `any` both.
 	Healthy *PickProxyParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
-	// For A site's host name. Omits proxies whose egress IP is banned by it or by a parent domain. Returns 503
+	// For A site's host name. Omits proxies whose exit IP is banned by it or by a parent domain. Returns 503
 	// until the ban list has loaded.
 	For *FilterFor `form:"for,omitempty" json:"for,omitempty"`
 }
@@ -1477,7 +1477,7 @@ type ClientInterface interface {
 
 	// ReportProxyWithBody Report a ban or failure, and get another proxy
 	//
-	// `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+	// `banned` and `captcha` ban the exit IP for the domain and its subdomains, for one hour by default.
 	// Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 	//
 	// A proxy reported for enough domains within a time window is later replaced or held, subject to a
@@ -1496,7 +1496,7 @@ type ClientInterface interface {
 
 	// ReportProxy Report a ban or failure, and get another proxy
 	//
-	// `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+	// `banned` and `captcha` ban the exit IP for the domain and its subdomains, for one hour by default.
 	// Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 	//
 	// A proxy reported for enough domains within a time window is later replaced or held, subject to a
@@ -1820,8 +1820,8 @@ type ClientInterface interface {
 	// Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
 	// Its next refusal pauses it again.
 	// A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
-	// token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
-	// learn of it only through Temporal.
+	// token, so a token with `namespaces` or `labels` may not lift it. A token with `sites` may lift the pauses of
+	// those sites. The gateway's port also serves this route; other gateways then learn of it only through Temporal.
 	//
 	// Takes any type of body and a specified content type.
 	//
@@ -1833,8 +1833,8 @@ type ClientInterface interface {
 	// Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
 	// Its next refusal pauses it again.
 	// A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
-	// token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
-	// learn of it only through Temporal.
+	// token, so a token with `namespaces` or `labels` may not lift it. A token with `sites` may lift the pauses of
+	// those sites. The gateway's port also serves this route; other gateways then learn of it only through Temporal.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -2023,7 +2023,7 @@ func (c *Client) PickProxy(ctx context.Context, params *PickProxyParams, reqEdit
 
 // ReportProxyWithBody Report a ban or failure, and get another proxy
 //
-// `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+// `banned` and `captcha` ban the exit IP for the domain and its subdomains, for one hour by default.
 // Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 //
 // A proxy reported for enough domains within a time window is later replaced or held, subject to a
@@ -2052,7 +2052,7 @@ func (c *Client) ReportProxyWithBody(ctx context.Context, params *ReportProxyPar
 
 // ReportProxy Report a ban or failure, and get another proxy
 //
-// `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+// `banned` and `captcha` ban the exit IP for the domain and its subdomains, for one hour by default.
 // Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 //
 // A proxy reported for enough domains within a time window is later replaced or held, subject to a
@@ -2676,8 +2676,8 @@ func (c *Client) ListSites(ctx context.Context, params *ListSitesParams, reqEdit
 // Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
 // Its next refusal pauses it again.
 // A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
-// token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
-// learn of it only through Temporal.
+// token, so a token with `namespaces` or `labels` may not lift it. A token with `sites` may lift the pauses of
+// those sites. The gateway's port also serves this route; other gateways then learn of it only through Temporal.
 //
 // Takes any type of body and a specified content type.
 //
@@ -2699,8 +2699,8 @@ func (c *Client) UnpauseSiteWithBody(ctx context.Context, contentType string, bo
 // Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
 // Its next refusal pauses it again.
 // A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
-// token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
-// learn of it only through Temporal.
+// token, so a token with `namespaces` or `labels` may not lift it. A token with `sites` may lift the pauses of
+// those sites. The gateway's port also serves this route; other gateways then learn of it only through Temporal.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -5773,7 +5773,7 @@ type ClientWithResponsesInterface interface {
 
 	// ReportProxyWithBodyWithResponse Report a ban or failure, and get another proxy
 	//
-	// `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+	// `banned` and `captcha` ban the exit IP for the domain and its subdomains, for one hour by default.
 	// Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 	//
 	// A proxy reported for enough domains within a time window is later replaced or held, subject to a
@@ -5792,7 +5792,7 @@ type ClientWithResponsesInterface interface {
 
 	// ReportProxyWithResponse Report a ban or failure, and get another proxy
 	//
-	// `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+	// `banned` and `captcha` ban the exit IP for the domain and its subdomains, for one hour by default.
 	// Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 	//
 	// A proxy reported for enough domains within a time window is later replaced or held, subject to a
@@ -6142,8 +6142,8 @@ type ClientWithResponsesInterface interface {
 	// Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
 	// Its next refusal pauses it again.
 	// A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
-	// token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
-	// learn of it only through Temporal.
+	// token, so a token with `namespaces` or `labels` may not lift it. A token with `sites` may lift the pauses of
+	// those sites. The gateway's port also serves this route; other gateways then learn of it only through Temporal.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -6155,8 +6155,8 @@ type ClientWithResponsesInterface interface {
 	// Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
 	// Its next refusal pauses it again.
 	// A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
-	// token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
-	// learn of it only through Temporal.
+	// token, so a token with `namespaces` or `labels` may not lift it. A token with `sites` may lift the pauses of
+	// those sites. The gateway's port also serves this route; other gateways then learn of it only through Temporal.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -10199,7 +10199,7 @@ func (c *ClientWithResponses) PickProxyWithResponse(ctx context.Context, params 
 
 // ReportProxyWithBodyWithResponse Report a ban or failure, and get another proxy
 //
-// `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+// `banned` and `captcha` ban the exit IP for the domain and its subdomains, for one hour by default.
 // Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 //
 // A proxy reported for enough domains within a time window is later replaced or held, subject to a
@@ -10224,7 +10224,7 @@ func (c *ClientWithResponses) ReportProxyWithBodyWithResponse(ctx context.Contex
 
 // ReportProxyWithResponse Report a ban or failure, and get another proxy
 //
-// `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+// `banned` and `captcha` ban the exit IP for the domain and its subdomains, for one hour by default.
 // Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 //
 // A proxy reported for enough domains within a time window is later replaced or held, subject to a
@@ -10754,8 +10754,8 @@ func (c *ClientWithResponses) ListSitesWithResponse(ctx context.Context, params 
 // Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
 // Its next refusal pauses it again.
 // A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
-// token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
-// learn of it only through Temporal.
+// token, so a token with `namespaces` or `labels` may not lift it. A token with `sites` may lift the pauses of
+// those sites. The gateway's port also serves this route; other gateways then learn of it only through Temporal.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -10773,8 +10773,8 @@ func (c *ClientWithResponses) UnpauseSiteWithBodyWithResponse(ctx context.Contex
 // Ends the pause that a site has asked for with 429 or `Retry-After`, and its slowdown, on every gateway.
 // Its next refusal pauses it again.
 // A site without a pause is not an error, so the request is safe to repeat. A pause holds back every
-// token, so a restricted token may not lift it. The gateway's port also serves this route; other gateways then
-// learn of it only through Temporal.
+// token, so a token with `namespaces` or `labels` may not lift it. A token with `sites` may lift the pauses of
+// those sites. The gateway's port also serves this route; other gateways then learn of it only through Temporal.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //

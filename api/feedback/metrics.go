@@ -43,7 +43,7 @@ func (m *Metrics) registerGauges(b *Box) {
 	}
 	m.registry.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "egressfleet_feedback_bans", Help: "Active bans (domain and egress IP) in this process.",
+			Name: "egressfleet_feedback_bans", Help: "Active bans (domain and exit IP) in this process.",
 		}, func() float64 { return float64(b.bans.countActive(b.clock.Now())) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "egressfleet_feedback_waiting", Help: "Reports queued for sending to Temporal.",

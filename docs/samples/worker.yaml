@@ -36,7 +36,7 @@ metrics:
   host: 127.0.0.1
   port: 9464
 
-# The probe target for local proxies, served on loopback by the api role. If the worker
+# The health target for local proxies, served on loopback by the api role. If the worker
 # role runs in another process, set echo.certificate to a file that both can access.
 echo:
   port: 8443

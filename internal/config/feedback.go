@@ -9,7 +9,7 @@ import (
 
 // Feedback is the policy for client reports. The api role sends it with each batch.
 type Feedback struct {
-	BanFor    time.Duration // how long an egress IP is excluded for a domain
+	BanFor    time.Duration // how long an exit IP is excluded for a domain
 	Window    time.Duration // how long a report counts against a proxy
 	ReplaceAt int           // number of banning domains that triggers replacement; 0 disables
 	HoldAt    int           // number of slow domains that triggers a hold; 0 disables
@@ -30,7 +30,7 @@ const (
 func feedbackSettings() []setting {
 	return []setting{
 		{
-			"feedback.banFor", "feedback-ban-for", "1h", "how long an egress IP is excluded for a domain that " +
+			"feedback.banFor", "feedback-ban-for", "1h", "how long an exit IP is excluded for a domain that " +
 				"banned it; 1m to 168h",
 			func(c *Config, v string) error { return setFeedbackDuration(&c.Feedback.BanFor, v, maxBan) },
 		},

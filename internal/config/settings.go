@@ -119,7 +119,7 @@ func addressSettings() []setting {
 			func(c *Config, v string) error { c.Echo.Certificate = v; return nil },
 		},
 		{
-			"echo.port", "echo-port", "8443", "loopback port of the echo server, the probe target for local proxies; " +
+			"echo.port", "echo-port", "8443", "loopback port of the echo server, the health target for local proxies; " +
 				"0 picks a free one",
 			func(c *Config, v string) error { return setPort(&c.Echo.Port, v) },
 		},

@@ -46,12 +46,12 @@ const newCertificate = `In a fleet folder, "egressfleet certificate create" writ
 // fix returns the remedy for a reason of Stalled or SpreadDegraded.
 func (x poolExplainer) fix(c v1.Condition, help string) string {
 	noneReady := x.noneReady()
-	const ownSide = "the probe target, the workers' network and the firewall's sourceRanges"
+	const ownSide = "the health target, the workers' network and the firewall's sourceRanges"
 	switch c.Reason {
 	case v1.ReasonMembersNotReady:
 		if strings.Contains(c.Message, v1.ReasonInconclusive) {
 			return "The probes are inconclusive, so the template may be fine. " +
-				"Check that the probe target is up, and that the workers can reach it."
+				"Check that the health target is up, and that the workers can reach it."
 		}
 		return Sentences(help, onlyIf(noneReady, "Also check "+ownSide+"."))
 	case v1.ReasonMembersUnhealthy:

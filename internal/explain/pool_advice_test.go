@@ -109,7 +109,7 @@ func TestOfPool_PromisesOnlyWhatThePoolCanDo(t *testing.T) {
 		},
 		"no member is verified": {
 			[]change{complete, having(v1.ConditionMembersUnverified, v1.ReasonProbeTargetDown)},
-			"probe target.*No ready member is replaced", "for its age|every member now",
+			"health target.*No ready member is replaced", "for its age|every member now",
 		},
 		"stalled rollout": {
 			[]change{having(v1.ConditionProgressing, v1.ReasonRollingOut), stalledBy(v1.ReasonCreateLimitReached)},
@@ -160,10 +160,10 @@ func TestOfPool_SuggestsFixesThatCanWork(t *testing.T) {
 	fullSurge := func(s *scene) { s.Spec.Rollout.MaxSurge = "100%" }
 	quota := stalledBy(v1.ReasonQuotaExceeded)
 	checkAdvice(t, map[string]adviceCase{
-		"bad template": {[]change{stalledBy(v1.ReasonMembersNotReady, "a: Unreachable: x")}, "cloud-init", "probe target"},
-		"target down":  {[]change{stalledBy(v1.ReasonMembersNotReady, "a: Inconclusive: x")}, "probe target", "cloud-init"},
-		"entry down":   {[]change{stalledBy(v1.ReasonMembersUnhealthy)}, "add another", "probe target"},
-		"all down":     {[]change{noneReady, stalledBy(v1.ReasonMembersUnhealthy)}, "probe target.*sourceRanges", ""},
+		"bad template": {[]change{stalledBy(v1.ReasonMembersNotReady, "a: Unreachable: x")}, "cloud-init", "health target"},
+		"target down":  {[]change{stalledBy(v1.ReasonMembersNotReady, "a: Inconclusive: x")}, "health target", "cloud-init"},
+		"entry down":   {[]change{stalledBy(v1.ReasonMembersUnhealthy)}, "add another", "health target"},
+		"all down":     {[]change{noneReady, stalledBy(v1.ReasonMembersUnhealthy)}, "health target.*sourceRanges", ""},
 		"unstable":     {[]change{stalledBy(v1.ReasonMembersUnstable)}, "Set spec.rollout.minReady", ""},
 		"unstable with minReady": {
 			[]change{minReady, stalledBy(v1.ReasonMembersUnstable)}, "previous template", "Set spec.rollout.minReady",

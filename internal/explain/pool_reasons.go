@@ -132,12 +132,12 @@ func membersUnverified() map[string]reasonText {
 	const meanwhile = "No ready member is replaced until a probe has verified its replacement."
 	return map[string]reasonText{
 		v1.ReasonProbeTargetDown: {
-			why: "Members respond, but no probe target is up to verify them with", quoteMessage: true,
-			help: "Restore the probe target, or set health.fallbackTarget. " + meanwhile,
+			why: "Members respond, but no health target is up to verify them with", quoteMessage: true,
+			help: "Restore the health target, or set health.fallbackTarget. " + meanwhile,
 		},
 		v1.ReasonProbesInconclusive: {
 			why: "The probes cannot tell whether members work", quoteMessage: true,
-			help: `Check the workers' network and the probe target; "egressfleet explain MEMBER" shows what its probe found. ` +
+			help: `Check the workers' network and the health target; "egressfleet explain MEMBER" shows what its probe found. ` +
 				meanwhile,
 		},
 	}
@@ -209,7 +209,7 @@ func stalled() map[string]reasonText {
 		},
 		v1.ReasonWaitingForProbes: {
 			why: "No probe can verify new members, so they replace no others", quoteMessage: true,
-			help: "Restore the probe target, or correct the template's healthCheck.target.",
+			help: "Restore the health target, or correct the template's healthCheck.target.",
 		},
 		v1.ReasonWaitingForHolds: {
 			why: "Held members use up spec.rollout.maxUnavailable, and no surge is allowed", quoteMessage: true,

@@ -222,11 +222,11 @@ func healthy() map[string]reasonText {
 			why: "The last probe was inconclusive because of the target, the network or the prober", quoteMessage: true,
 		},
 		v1.ReasonResponding: {
-			why: "It responds, but no probe target is up to show that it carries traffic", quoteMessage: true,
-			help: "Check that the workers can reach the probe target, and set health.fallbackTarget.",
+			why: "It responds, but no health target is up to show that it carries traffic", quoteMessage: true,
+			help: "Check that the workers can reach the health target, and set health.fallbackTarget.",
 		},
 		v1.ReasonNoTarget: {
-			why: "It has no probe target, so nothing shows that it carries traffic", quoteMessage: true,
+			why: "It has no health target, so nothing shows that it carries traffic", quoteMessage: true,
 			help:      "Set the worker's health.target, or spec.healthCheck.target.",
 			editsSpec: true,
 		},
@@ -243,7 +243,7 @@ func openProxy() map[string]reasonText {
 		v1.ReasonClosed:         {why: "It rejects unauthorised clients"},
 		v1.ReasonNoSecondProber: {why: "The open-proxy check needs a worker with the outside role"},
 		v1.ReasonInconclusive:   {why: "The last open-proxy check was inconclusive", quoteMessage: true},
-		v1.ReasonNoTarget:       {why: "The open-proxy check has no probe target"},
+		v1.ReasonNoTarget:       {why: "The open-proxy check has no health target"},
 	}
 }
 

@@ -21,7 +21,7 @@ const adviceForQueue = "After a pause, let the crawler retry them. If requests a
 // AreManyLosses reports whether so many lost requests among all of a crawl are a reason to tell the owner.
 func AreManyLosses(lost, requests int64) bool { return lost > fewLosses && lost*lossShare >= requests }
 
-// DescribeLosses returns a text such as "8 of 90 requests were lost for want of an exit", or "" if they are too few to
+// DescribeLosses returns a text such as "8 of 90 requests were lost because no exit was available", or "" if they are too few to
 // tell the owner of. token may be "".
 func DescribeLosses(l v1.Losses, token string) string {
 	lost := l.InQueue + l.WithoutExit
@@ -34,9 +34,10 @@ func DescribeLosses(l v1.Losses, token string) string {
 	case l.WithoutExit == 0:
 		return text + " in the gateway's queue"
 	case l.InQueue == 0:
-		return text + " for want of an exit"
+		return text + " because no exit was available"
 	default:
-		return fmt.Sprintf("%s: %d in the gateway's queue, and %d for want of an exit", text, l.InQueue, l.WithoutExit)
+		return fmt.Sprintf("%s: %d in the gateway's queue, and %d because no exit was available",
+			text, l.InQueue, l.WithoutExit)
 	}
 }
 

@@ -732,7 +732,7 @@ type ListBansParams struct {
 	// Domain The domain of the ban. It does not match parent domains or subdomains.
 	Domain string `form:"domain,omitempty" json:"domain,omitempty"`
 
-	// Exit An egress IP, or the ID of a proxy list entry.
+	// Exit An exit IP, or the ID of a proxy list entry.
 	Exit string `form:"exit,omitempty" json:"exit,omitempty"`
 
 	// Namespace Only exits of proxies in this namespace.
@@ -776,7 +776,7 @@ type GetDiscoveryParams struct {
 	// others, and `any` both.
 	Healthy GetDiscoveryParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
-	// For A site's host name. Omits proxies whose egress IP is banned by it or by a parent domain. Returns 503
+	// For A site's host name. Omits proxies whose exit IP is banned by it or by a parent domain. Returns 503
 	// until the ban list has loaded.
 	For FilterFor `form:"for,omitempty" json:"for,omitempty"`
 
@@ -827,7 +827,7 @@ type WatchDiscoveryParams struct {
 	// others, and `any` both.
 	Healthy WatchDiscoveryParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
-	// For A site's host name. Omits proxies whose egress IP is banned by it or by a parent domain. Returns 503
+	// For A site's host name. Omits proxies whose exit IP is banned by it or by a parent domain. Returns 503
 	// until the ban list has loaded.
 	For FilterFor `form:"for,omitempty" json:"for,omitempty"`
 
@@ -868,7 +868,7 @@ type PickProxyParams struct {
 	// others, and `any` both.
 	Healthy PickProxyParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
-	// For A site's host name. Omits proxies whose egress IP is banned by it or by a parent domain. Returns 503
+	// For A site's host name. Omits proxies whose exit IP is banned by it or by a parent domain. Returns 503
 	// until the ban list has loaded.
 	For FilterFor `form:"for,omitempty" json:"for,omitempty"`
 }

@@ -47,7 +47,7 @@ func (a *app) unbanCommand() *cobra.Command {
 		},
 	}
 
-	cmd.Flags().StringVar(&s.Exit, "exit", "", "lift only the ban of this egress IP or list entry")
+	cmd.Flags().StringVar(&s.Exit, "exit", "", "lift only the ban of this exit IP or list entry")
 	cmd.Flags().StringVar(&s.Pool, "pool", "", "lift only the bans of this pool's members")
 	cmd.Flags().StringVar(&s.Proxy, "proxy", "", "lift only the ban of this proxy")
 	api.addFlags(cmd.Flags())

@@ -179,12 +179,12 @@ func TestConcerns_BeginAtOneInTwentyLostByTheFleet(t *testing.T) {
 		"beside refusals": {
 			114,
 			counts{runlink.LostWithoutExit: 6, runlink.LostToRule: 50},
-			"6 of 120 requests were lost for want of an exit",
+			"6 of 120 requests were lost because no exit was available",
 		},
 		"several causes": {
 			94,
 			counts{runlink.LostToPause: 2, runlink.LostToCrawlDelay: 2, runlink.LostWithoutExit: 2},
-			"6 of 100 requests were lost: 4 in the gateway's queue, and 2 for want of an exit",
+			"6 of 100 requests were lost: 4 in the gateway's queue, and 2 because no exit was available",
 		},
 	} {
 		all := hosts{"a.example": {Served: row.served}}
