@@ -38,6 +38,19 @@ func TestHelp_PrintsEveryTopicWithoutLinksToFiles(t *testing.T) {
 	require.Equal(t, string(policy), out)
 }
 
+func TestHelp_KeepsOnlyTheLinksThatATerminalCanFollow(t *testing.T) {
+	t.Parallel()
+	topic := helpTopic{file: "guides/sites.md"}
+	for link, want := range map[string]string{
+		"[TLS](tls.md#replace-the-certificate)": "TLS (`egressfleet help tls`)",
+		"[cost](cost.md)":                       "cost",
+		"[pauses](#pauses)":                     "pauses",
+		"[the RFC](https://rfc.example/9309)":   "[the RFC](https://rfc.example/9309)",
+	} {
+		require.Equal(t, want, topic.linkText(link))
+	}
+}
+
 func TestHelp_FitsEveryTopicAndCommandIntoOneHundredColumns(t *testing.T) {
 	t.Parallel()
 	var check func(cmd *cobra.Command)
