@@ -44,7 +44,7 @@ func AfterRuns(ctx context.Context, opts DownOptions, out io.Writer) (err error)
 		return nil
 	}
 	if err != nil {
-		return err
+		return stillBilled(err)
 	}
 	defer state.Close()
 	before, startedByRun := state.BeforeRun()
@@ -58,7 +58,7 @@ func AfterRuns(ctx context.Context, opts DownOptions, out io.Writer) (err error)
 
 	c, err := folderCleaner(state, opts, out)
 	if err != nil {
-		return err
+		return stillBilled(err)
 	}
 	c.sparesUnknown = true
 	c.flags = state.ProviderFlags()
@@ -81,6 +81,11 @@ func AfterRuns(ctx context.Context, opts DownOptions, out io.Writer) (err error)
 		return state.ForgetRuns()
 	}
 	return state.Clear(statedir.WithFleet)
+}
+
+// stillBilled is for an error that comes before any instance is deleted. Its own text may name only a file.
+func stillBilled(err error) error {
+	return fmt.Errorf("instances may still be running and billed: %w", err)
 }
 
 // reportInstances says what a fleet that has stopped again still has.

@@ -122,6 +122,24 @@ func TestAfterRuns_NeedsAnAnswerOnlyFromTheProvidersThatWereUsed(t *testing.T) {
 	}
 }
 
+func TestAfterRuns_SaysThatInstancesAreBilledIfTheDeletionCannotStart(t *testing.T) {
+	f := newDownFixture(t)
+	cloud := f.startByRun(statedir.HadNothing)
+	recordFile := f.state.Path(statedir.RecordFile)
+	record, err := os.ReadFile(recordFile)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(recordFile, []byte("{"), 0o600))
+
+	err = AfterRuns(t.Context(), downOptions(), new(strings.Builder))
+	require.ErrorContains(t, err, "instances may still be running and billed: ")
+	require.ErrorContains(t, err, statedir.RecordFile)
+	require.NotEmpty(t, cloud.Resources())
+
+	require.NoError(t, os.WriteFile(recordFile, record, 0o600))
+	require.NoError(t, AfterRuns(t.Context(), downOptions(), new(strings.Builder)))
+	require.Empty(t, cloud.Resources())
+}
+
 // The worker of an older release creates instances without clearing the flag.
 func TestAfterRuns_SweepsAnUnusedProviderThatAnswers(t *testing.T) {
 	f := newDownFixture(t)
