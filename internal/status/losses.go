@@ -21,8 +21,8 @@ const adviceForQueue = "After a pause, let the crawler retry them. If requests a
 // AreManyLosses reports whether so many lost requests among all of a crawl are a reason to tell the owner.
 func AreManyLosses(lost, requests int64) bool { return lost > fewLosses && lost*lossShare >= requests }
 
-// DescribeLosses returns a text such as "8 of 90 requests were lost because no exit was available", or "" if they are too few to
-// tell the owner of. token may be "".
+// DescribeLosses returns a text such as "8 of 90 requests were lost because no exit was available", or "" if they
+// are too few to tell the owner of. token may be "".
 func DescribeLosses(l v1.Losses, token string) string {
 	lost := l.InQueue + l.WithoutExit
 	if !AreManyLosses(lost, l.Requests) {
