@@ -26,28 +26,6 @@ func (rs Rules) Warnings() (warnings []string) {
 	return warnings
 }
 
-// LostSince says which protection of every site the earlier rules had and rs lacks, or returns "". That loss is easy
-// to miss: whoever pastes a list of rules for one site over their own also removes the rule for Any.
-func (rs Rules) LostSince(earlier Rules) string {
-	before := earlier.For(Any)
-	now := rs.For(Any)
-
-	var effects, fields []string
-	if before.Rate > 0 && now.Rate == 0 {
-		effects = append(effects, "has no rate limit")
-		fields = append(fields, "rate")
-	}
-	if before.ObeysRobots && !now.ObeysRobots {
-		effects = append(effects, "ignores robots.txt")
-		fields = append(fields, "robots: obey")
-	}
-	if len(effects) == 0 {
-		return ""
-	}
-	return fmt.Sprintf(`the gateway now %s, unless a site's own rule says otherwise; to undo that, restore %s for "*"`,
-		strings.Join(effects, " and "), strings.Join(fields, " and "))
-}
-
 // doubt returns what is probably wrong with a match and how to fix it, or "".
 func (rs Rules) doubt(match string) string {
 	host, err := hostname.Parse(match)

@@ -124,7 +124,7 @@ func (f *Follower) report(ctx context.Context, next config.Version) {
 func (f *Follower) confirm(ctx context.Context, next config.Version, keys []string) {
 	level := slog.LevelInfo
 	text := "applied the edited settings: " + strings.Join(keys, ", ")
-	if lost := next.Gateway.Sites.LostSince(f.applied.Gateway.Sites); lost != "" {
+	if lost := lostProtection(f.applied.Gateway, next.Gateway); lost != "" {
 		level = slog.LevelWarn
 		text += "; " + lost
 	}

@@ -68,18 +68,21 @@ func TestSettingsFollower_SaysWhenEverySiteLosesItsRateOrRobots(t *testing.T) {
 	t.Parallel()
 	const (
 		polite    = `[{match: "*", rate: 1/s, robots: obey}]`
+		bySetting = `[{match: "*", robots: obey}], siteRate: 1/s`
 		confirmed = `level=INFO msg="applied the edited settings: gateway.sites"`
 		warned    = `level=WARN msg="applied the edited settings: gateway.sites; the gateway now `
 	)
 	for _, c := range []struct{ before, after, want string }{
 		{polite, `[{match: "*", banStatus: [403]}]`, warned + "has no rate limit and ignores robots.txt, unless"},
-		{polite, `[{match: a.example, rate: 1, robots: obey}]`, `restore rate and robots: obey for \"*\""`},
+		{polite, `[{match: a.example, rate: 1, robots: obey}]`, `set rate and robots: obey for \"*\""`},
 		{polite, `[]`, warned + "has no rate limit and ignores robots.txt, unless"},
 		{polite, `[{match: "*", rate: 0, robots: obey}]`, warned + "has no rate limit, unless"},
 		{polite, `[{match: "*", rate: 1/s, robots: ignore}]`, warned + "ignores robots.txt, unless"},
 		{polite, `[{match: "*", rate: 5/s, robots: obey}]`, confirmed},
 		{polite, `[{match: "*", rate: 1/s, robots: obey}, {match: a.example, rate: 0, robots: ignore}]`, confirmed},
 		{`[{match: "*", banStatus: [403]}]`, `[]`, confirmed},
+		{polite, bySetting, `level=INFO msg="applied the edited settings: gateway.site`},
+		{bySetting, `[{match: "*", robots: obey}]`, "gateway.siteRate; the gateway now has no rate limit, unless"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			settings := func(sites string) string {
