@@ -38,8 +38,8 @@ func layOutPage(page string, width int) string {
 		switch first := lines[0]; {
 		case isFence(first):
 			code := linesUntil(lines[1:], isFence)
-			b.WriteString(layOutCode(code, paragraphHead.FindString(first)))
 			used = min(len(code)+2, len(lines))
+			b.WriteString(layOutCode(lines[:used], paragraphHead.FindString(first)))
 		case isTableRow(first):
 			rows := linesUntil(lines, func(line string) bool { return !isTableRow(line) })
 			b.WriteString(layOutTable(rows, width))
@@ -78,30 +78,31 @@ func endsParagraph(line string) bool {
 	return isBlank || startsItem || isFence(line) || isTableRow(line)
 }
 
-// layOutCode gives a code block helpIndent in place of the indent that it has in a list. It wraps no line, so that a
-// reader can copy it.
+// layOutCode removes the indent that a code block has in a list. It changes nothing else, so that a reader can paste
+// the code: an indent would break a here-document or a part of a YAML file. The fences set the block off instead.
 func layOutCode(lines []string, indent string) string {
 	var b strings.Builder
 	for _, line := range lines {
-		line = helpIndent + strings.TrimPrefix(line, indent)
-		b.WriteString(strings.TrimRight(line, " ") + "\n")
+		b.WriteString(strings.TrimPrefix(line, indent) + "\n")
 	}
 	return b.String()
 }
 
-// layOutTable writes each row as its first cell, followed by the others under the names of their columns.
+// layOutTable writes each row as a record, with the name of its column before each cell.
 func layOutTable(rows []string, width int) string {
 	columns := cellsOf(rows[0])
 	var records []string
 	for _, row := range rows[min(2, len(rows)):] { // the second row only underlines the first
 		var b strings.Builder
 		for i, cell := range cellsOf(row) {
-			switch {
-			case i == 0:
-				b.WriteString(wrapProse("", cell, width))
-			case cell != "" && i < len(columns):
-				b.WriteString(wrapProse(helpIndent, columns[i]+": "+cell, width))
+			if cell == "" || i >= len(columns) {
+				continue
 			}
+			indent := helpIndent
+			if i == 0 {
+				indent = ""
+			}
+			b.WriteString(wrapProse(indent, columns[i]+": "+cell, width))
 		}
 		records = append(records, b.String())
 	}

@@ -19,11 +19,11 @@ func TestLayOutPage_FitsEachKindOfBlock(t *testing.T) {
 		},
 		"code is not wrapped": {
 			"Run:\n```sh\negressfleet run -- scrapy crawl shop\n\n| - cat\n```\nDone.",
-			"Run:\n    egressfleet run -- scrapy crawl shop\n\n    | - cat\nDone.\n",
+			"Run:\n```sh\negressfleet run -- scrapy crawl shop\n\n| - cat\n```\nDone.\n",
 		},
 		"code in a list keeps only its own indentation": {
 			"1. Write:\n   ```yaml\n   a:\n     b: 1\n   ```",
-			"1. Write:\n    a:\n      b: 1\n",
+			"1. Write:\n```yaml\na:\n  b: 1\n```\n",
 		},
 		"a span is broken only if no line can hold it": {
 			"Then run `egressfleet down`, or `egressfleet down --forget aws`.",
@@ -31,7 +31,7 @@ func TestLayOutPage_FitsEachKindOfBlock(t *testing.T) {
 		},
 		"a table becomes records": {
 			"Keys:\n| Key | Default | Meaning |\n|---|---|---|\n| `a` | 1 | One two three four |\n| `b` | | `x\\|y` |",
-			"Keys:\n`a`\n    Default: 1\n    Meaning: One two\n    three four\n\n`b`\n    Meaning: `x|y`\n",
+			"Keys:\nKey: `a`\n    Default: 1\n    Meaning: One two\n    three four\n\nKey: `b`\n    Meaning: `x|y`\n",
 		},
 		"a comment is left out": {"<!-- generated -->\nOne.", "One.\n"},
 	} {

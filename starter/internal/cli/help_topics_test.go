@@ -29,13 +29,22 @@ func TestHelp_PrintsEveryTopicWithoutLinksToFiles(t *testing.T) {
 	require.Contains(t, out, "(`egressfleet help providers aws-policy`)")
 
 	out, _, _ = runLine(t, nil, "help clients")
-	require.Contains(t, out, "\naiohttp\n    What to add: ")
+	require.Contains(t, out, ": aiohttp\n    What to add: ")
 	require.NotContains(t, out, "\n## ", "only its own section")
 
 	policy, err := os.ReadFile("../../../docs/samples/aws/policy.json")
 	require.NoError(t, err)
 	out, _, _ = runLine(t, nil, "help providers aws-policy")
 	require.Equal(t, string(policy), out)
+}
+
+func TestHelp_PrintsCodeSoThatItCanBePasted(t *testing.T) {
+	t.Parallel()
+	out, _, _ := runLine(t, nil, "help providers gcp")
+	require.Contains(t, out, "\nEOF\n", "a shell ends a here-document only in the first column")
+
+	out, _, _ = runLine(t, nil, "help site-rules")
+	require.Contains(t, out, "\n    - {match: ads.example, deny: true}\n", "the indentation of init's list")
 }
 
 func TestHelp_KeepsOnlyTheLinksThatATerminalCanFollow(t *testing.T) {
