@@ -27,6 +27,9 @@ import (
 // orphans exceeds the number that GC deletes without --force.
 const orphans = 6
 
+// quotaWindow is how long the rule of EgressfleetQuotaExceeded remembers a failure.
+const quotaWindow = 2 * time.Minute
+
 const (
 	quotaProxy      = "quota-1" // its zone is out of quota
 	stuckProxy      = "stuck-1" // its deletion fails
@@ -59,11 +62,13 @@ func TestAlerts_FireAndResolve(t *testing.T) {
 		f.followRunbook(alert)
 	}
 	for _, alert := range []string{
-		"EgressfleetQuotaExceeded", "EgressfleetStuckDeleting", "EgressfleetTargetDown", "EgressfleetGCRefused",
+		"EgressfleetStuckDeleting", "EgressfleetTargetDown", "EgressfleetGCRefused",
 		"EgressfleetScheduleNotRun", "EgressfleetOpenProxy", "EgressfleetBreakerOpen",
 	} {
 		f.waitFiring(alert, false)
 	}
+	quotaResolved := func() bool { return f.firingIs("EgressfleetQuotaExceeded", false) }
+	require.Eventually(t, quotaResolved, quotaWindow+fleettest.Timeout, time.Second, "the quota alert resolves")
 	f.checkOutageAlerts()
 }
 
