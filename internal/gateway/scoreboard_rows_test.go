@@ -326,11 +326,17 @@ func rowsOfFaults() []row {
 	section := brokenSection(100, 20)
 	section502 := section.withStatus(http.StatusBadGateway)
 	down502 := flakyBetween(1, time.Minute, 16*time.Minute).withStatus(http.StatusBadGateway)
+	brief502 := func(length time.Duration) siteKind {
+		return flakyBetween(1, 20*time.Second, 20*time.Second+length).withStatus(http.StatusBadGateway)
+	}
 	nameless := namelessBetween(30*time.Second, 90*time.Second)
 
 	loop := threads(1, time.Minute)
 	linked := scrapy.of(200)
 	linked.links = 5
+	fromList := scrapy.of(240)
+	fromList.ahead = 8
+	retrying := crawl{workers: 4, tries: 4, timeout: 30 * time.Second, obeysRetryAfter: true, pages: 240}
 	// Without any pause, the 280 tries of that crawl take 4.7 minutes.
 	const sectionMinutes = 2.5 * 4.7
 	overfull := func(name string, took time.Duration, c crawl, bound score) row {
@@ -341,11 +347,20 @@ func rowsOfFaults() []row {
 			score{served: 220, refused: 60, minutes: sectionMinutes}),
 		newRow("20 in a row with 502, loop", section502, loop.of(240), score{served: 220, refused: 20}),
 		newRow("20 in a row with 502, 8 threads", section502, loop.with(8).of(240), score{served: 220, refused: 20}),
+		newRow("20 in a row with 502, Scrapy with start URLs", section502, fromList,
+			score{served: 220, refused: 60, minutes: sectionMinutes}),
+		newRow("20 in a row with 502, script", section502, script.of(240), score{served: 220, refused: 60, minutes: 13}),
+		newRow("20 in a row with 502, 4 threads that retry", section502, retrying,
+			score{served: 220, refused: 80, minutes: 13}),
 		newRow("20 in a row with 504, Scrapy", section.withStatus(http.StatusGatewayTimeout), scrapy.of(240),
 			score{served: 220, refused: 60, minutes: sectionMinutes}),
 		newRow("20 in a row with 503, Scrapy", section, scrapy.of(240),
 			score{served: 217, lost: 3, refused: 60, minutes: 22}),
 		newRow("20 in a row with 503, loop", section, loop.of(240), score{served: 218, lost: 2, refused: 20}),
+		newRow("502 for 2 minutes, Scrapy with 4 pages to go", brief502(2*time.Minute), scrapy.of(23),
+			score{served: 23, refused: 7, recovery: 1}),
+		newRow("502 for 4 minutes, Scrapy with 11 pages to go", brief502(4*time.Minute), scrapy.of(30),
+			score{served: 30, refused: 15, recovery: 1}),
 		newRow("502 for 15 minutes, Scrapy", down502, scrapy.of(1000), score{served: 1000, refused: 120, recovery: 1}),
 		newRow("502 for 15 minutes, loop", down502, loop.of(1000),
 			score{served: 880, lost: 120, refused: 120, recovery: 1}),

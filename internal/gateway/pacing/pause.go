@@ -17,6 +17,10 @@ const (
 	// section, whose URLs a crawler requests together. Only a request beyond them shows that the rest of the site works.
 	// A 503 keeps doubling, because many sites send it for a limit or a block.
 	maxGatewayErrorBackoff = 8 * time.Second
+	// maxRetryBackoff and earlyRetry are the exception for a crawler that knows only a few URLs; see gatewayErrorLimit.
+	// A longer backoff would cost the requests that wait behind it a try, by their timeout. Within earlyRetry, the
+	// pauses let about a dozen URLs through, which is fewer than the 16 that Scrapy starts before it retries one.
+	maxRetryBackoff, earlyRetry = 64 * time.Second, 100 * time.Second
 	// A rate-limit response continues a backoff if it follows the previous pause within that pause's length, or
 	// within minMemory.
 	minMemory = 10 * time.Second
@@ -137,13 +141,33 @@ func (p pause) after(r RateLimit) pause {
 func (p pause) nextBackoff(r RateLimit) time.Duration {
 	doubled := min(max(2*p.backoff, minBackoff), maxBackoff)
 	if r.Status == http.StatusBadGateway || r.Status == http.StatusGatewayTimeout {
-		doubled = min(doubled, maxGatewayErrorBackoff)
+		doubled = min(doubled, p.gatewayErrorLimit(r))
 	}
-	hasFailedBefore := r.earlier.rateLimits > 0 && r.earlier.firstAt.Before(p.slowdown.series.began)
-	if r.MayBeError && hasFailedBefore {
+	if r.MayBeError && p.hasFailedBefore(r) {
 		return max(p.backoff, min(doubled, r.earlier.backoff()))
 	}
 	return doubled
+}
+
+// hasFailedBefore reports whether the site has served other pages since it first refused that of r.
+func (p pause) hasFailedBefore(r RateLimit) bool {
+	return r.earlier.rateLimits > 0 && r.earlier.firstAt.Before(p.slowdown.series.began)
+}
+
+// gatewayErrorLimit returns the longest pause after a 502 or a 504.
+//
+// Short pauses get a crawler past a broken section, but each costs it a try. A crawler that follows links may know only
+// a few URLs. If it spends their tries in the first minute of an outage, the whole rest of the crawl is lost with them.
+// Such a crawler shows itself by retrying early in the outage. Its pauses keep doubling for as long as it sends only
+// retries, which could not show that the rest of the site works anyway.
+func (p pause) gatewayErrorLimit(r RateLimit) time.Duration {
+	isRetry := r.earlier.rateLimits > 0 && !p.hasFailedBefore(r)
+	isEarly := r.At.Sub(p.slowdown.series.began) < earlyRetry
+	followsRetry := p.backoff > maxGatewayErrorBackoff
+	if isRetry && (isEarly || followsRetry) {
+		return maxRetryBackoff
+	}
+	return maxGatewayErrorBackoff
 }
 
 // Source says how a process has learned of a rate-limit response.
