@@ -143,15 +143,11 @@ func (p pause) nextBackoff(r RateLimit) time.Duration {
 	if r.Status == http.StatusBadGateway || r.Status == http.StatusGatewayTimeout {
 		doubled = min(doubled, p.gatewayErrorLimit(r))
 	}
-	if r.MayBeError && p.hasFailedBefore(r) {
+	hasFailedBefore := r.earlier.rateLimits > 0 && r.earlier.firstAt.Before(p.slowdown.series.began)
+	if r.MayBeError && hasFailedBefore {
 		return max(p.backoff, min(doubled, r.earlier.backoff()))
 	}
 	return doubled
-}
-
-// hasFailedBefore reports whether the site has served other pages since it first refused that of r.
-func (p pause) hasFailedBefore(r RateLimit) bool {
-	return r.earlier.rateLimits > 0 && r.earlier.firstAt.Before(p.slowdown.series.began)
 }
 
 // gatewayErrorLimit returns the longest pause after a 502 or a 504.
@@ -161,7 +157,7 @@ func (p pause) hasFailedBefore(r RateLimit) bool {
 // Such a crawler shows itself by retrying early in the outage. Its pauses keep doubling for as long as it sends only
 // retries, which could not show that the rest of the site works anyway.
 func (p pause) gatewayErrorLimit(r RateLimit) time.Duration {
-	isRetry := r.earlier.rateLimits > 0 && !p.hasFailedBefore(r)
+	isRetry := r.earlier.rateLimits > 0
 	isEarly := r.At.Sub(p.slowdown.series.began) < earlyRetry
 	followsRetry := p.backoff > maxGatewayErrorBackoff
 	if isRetry && (isEarly || followsRetry) {
