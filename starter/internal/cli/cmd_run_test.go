@@ -122,7 +122,7 @@ func TestInit_WritesPoliteRulesForAnAgent(t *testing.T) {
 }
 
 func TestInit_SaysThatAFleetWithoutAnAgentIsNotPolite(t *testing.T) {
-	const notice = "\nThis fleet has no rate limit and ignores robots.txt. "
+	const notice = "\nThis fleet has no rate limit and ignores robots.txt. For both, init a new folder with --agent "
 	for _, source := range []string{"--provider local", "--provider hetzner", "--list proxies.txt"} {
 		t.Chdir(t.TempDir())
 		require.NoError(t, os.WriteFile("proxies.txt", []byte("http://192.0.2.1:3128\n"), 0o600))

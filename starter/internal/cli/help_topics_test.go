@@ -29,7 +29,7 @@ func TestHelp_PrintsEveryTopicWithoutLinksToFiles(t *testing.T) {
 	require.Contains(t, out, "(`egressfleet help providers aws-policy`)")
 
 	out, _, _ = runLine(t, nil, "help clients")
-	require.Contains(t, out, ": aiohttp\n    What to add: ")
+	require.Contains(t, out, "\nClient: aiohttp\n    What to add: ")
 	require.NotContains(t, out, "\n## ", "only its own section")
 
 	policy, err := os.ReadFile("../../../docs/samples/aws/policy.json")
