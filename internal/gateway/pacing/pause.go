@@ -17,10 +17,12 @@ const (
 	// section, whose URLs a crawler requests together. Only a request beyond them shows that the rest of the site works.
 	// A 503 keeps doubling, because many sites send it for a limit or a block.
 	maxGatewayErrorBackoff = 8 * time.Second
-	// maxRetryBackoff and earlyRetry are the exception for a crawler that knows only a few URLs; see gatewayErrorLimit.
-	// A longer backoff would cost the requests that wait behind it a try, by their timeout. Within earlyRetry, the
-	// pauses let about a dozen URLs through, which is fewer than the 16 that Scrapy starts before it retries one.
-	maxRetryBackoff, earlyRetry = 64 * time.Second, 100 * time.Second
+	// maxRetryBackoff replaces maxGatewayErrorBackoff for a crawler that knows only a few URLs; see gatewayErrorLimit.
+	// During a longer pause, the waiting requests would time out, and each would lose a try.
+	maxRetryBackoff = 64 * time.Second
+	// earlyRetryWindow is the start of an outage, in which a retry shows that the crawler knows only a few URLs. The
+	// pauses let about a dozen requests through in that time, and Scrapy starts 16 URLs before it retries one.
+	earlyRetryWindow = 100 * time.Second
 	// A rate-limit response continues a backoff if it follows the previous pause within that pause's length, or
 	// within minMemory.
 	minMemory = 10 * time.Second
@@ -158,7 +160,7 @@ func (p pause) nextBackoff(r RateLimit) time.Duration {
 // retries, which could not show that the rest of the site works anyway.
 func (p pause) gatewayErrorLimit(r RateLimit) time.Duration {
 	isRetry := r.earlier.rateLimits > 0
-	isEarly := r.At.Sub(p.slowdown.series.began) < earlyRetry
+	isEarly := r.At.Sub(p.slowdown.series.began) < earlyRetryWindow
 	followsRetry := p.backoff > maxGatewayErrorBackoff
 	if isRetry && (isEarly || followsRetry) {
 		return maxRetryBackoff

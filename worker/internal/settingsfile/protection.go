@@ -8,15 +8,16 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
 
-// lostProtection says which protection every site had before an edit and lacks after it, or returns "". That loss is
-// easy to miss: whoever pastes a list of rules for one site over their own also removes the rule for "*".
+// lostProtection returns a warning if an edit removes the default rate or stops obeying robots.txt by default.
+// Otherwise it returns "". Such an edit is often a mistake: a user who replaces gateway.sites with an example for one
+// site also deletes the rule for "*".
 func lostProtection(before, after config.Gateway) string {
 	var effects, fields []string
-	if limitsEverySite(before) && !limitsEverySite(after) {
+	if hasDefaultRate(before) && !hasDefaultRate(after) {
 		effects = append(effects, "has no rate limit")
 		fields = append(fields, "rate")
 	}
-	if obeysEverySite(before) && !obeysEverySite(after) {
+	if obeysRobotsByDefault(before) && !obeysRobotsByDefault(after) {
 		effects = append(effects, "ignores robots.txt")
 		fields = append(fields, "robots: obey")
 	}
@@ -27,10 +28,10 @@ func lostProtection(before, after config.Gateway) string {
 		strings.Join(effects, " and "), strings.Join(fields, " and "))
 }
 
-func limitsEverySite(g config.Gateway) bool {
+func hasDefaultRate(g config.Gateway) bool {
 	return g.Sites.For(siterule.Any).Rate > 0 || g.SiteRate > 0
 }
 
-func obeysEverySite(g config.Gateway) bool {
+func obeysRobotsByDefault(g config.Gateway) bool {
 	return g.Sites.For(siterule.Any).ObeysRobots
 }
