@@ -326,9 +326,6 @@ func rowsOfFaults() []row {
 	section := brokenSection(100, 20)
 	section502 := section.withStatus(http.StatusBadGateway)
 	down502 := flakyBetween(1, time.Minute, 16*time.Minute).withStatus(http.StatusBadGateway)
-	brief502 := func(length time.Duration) siteKind {
-		return flakyBetween(1, 20*time.Second, 20*time.Second+length).withStatus(http.StatusBadGateway)
-	}
 	nameless := namelessBetween(30*time.Second, 90*time.Second)
 
 	loop := threads(1, time.Minute)
@@ -347,9 +344,10 @@ func rowsOfFaults() []row {
 			score{served: 220, refused: 60, minutes: sectionMinutes}),
 		newRow("20 in a row with 502, loop", section502, loop.of(240), score{served: 220, refused: 20}),
 		newRow("20 in a row with 502, 8 threads", section502, loop.with(8).of(240), score{served: 220, refused: 20}),
+		// These three retry within the section, which then looks like an outage and gets its longer pauses.
 		newRow("20 in a row with 502, Scrapy with start URLs", section502, fromList,
-			score{served: 220, refused: 60, minutes: sectionMinutes}),
-		newRow("20 in a row with 502, script", section502, script.of(240), score{served: 220, refused: 60, minutes: 13}),
+			score{served: 220, refused: 60, minutes: 13}),
+		newRow("20 in a row with 502, script", section502, script.of(240), score{served: 220, refused: 60, minutes: 16}),
 		newRow("20 in a row with 502, 4 threads that retry", section502, retrying,
 			score{served: 220, refused: 80, minutes: 13}),
 		newRow("20 in a row with 504, Scrapy", section.withStatus(http.StatusGatewayTimeout), scrapy.of(240),
@@ -361,6 +359,12 @@ func rowsOfFaults() []row {
 			score{served: 23, refused: 7, recovery: 1}),
 		newRow("502 for 4 minutes, Scrapy with 11 pages to go", brief502(4*time.Minute), scrapy.of(30),
 			score{served: 30, refused: 15, recovery: 1}),
+		newRow("502 for 5 minutes, Scrapy with start URLs", brief502(5*time.Minute), fromList,
+			score{served: 240, refused: 22, recovery: 1}),
+		newRow("502 for 5 minutes, script", brief502(5*time.Minute), script.of(100),
+			score{served: 97, lost: 3, refused: 10, recovery: 1}),
+		newRow("502 for 15 minutes, script", down502, script.of(1000),
+			score{served: 970, lost: 30, refused: 90, recovery: 1}),
 		newRow("502 for 15 minutes, Scrapy", down502, scrapy.of(1000), score{served: 1000, refused: 120, recovery: 1}),
 		newRow("502 for 15 minutes, loop", down502, loop.of(1000),
 			score{served: 880, lost: 120, refused: 120, recovery: 1}),

@@ -17,12 +17,12 @@ const (
 	// section, whose URLs a crawler requests together. Only a request beyond them shows that the rest of the site works.
 	// A 503 keeps doubling, because many sites send it for a limit or a block.
 	maxGatewayErrorBackoff = 8 * time.Second
-	// maxRetryBackoff replaces maxGatewayErrorBackoff for a crawler that knows only a few URLs; see gatewayErrorLimit.
-	// During a longer pause, the waiting requests would time out, and each would lose a try.
+	// maxRetryBackoff replaces maxGatewayErrorBackoff once the crawler retries a URL; see gatewayErrorLimit. During a
+	// longer pause, the waiting requests would time out, and each would lose a try.
 	maxRetryBackoff = 64 * time.Second
-	// earlyRetryWindow is the start of an outage, in which a retry shows that the crawler knows only a few URLs. The
-	// pauses let about a dozen requests through in that time, and Scrapy starts 16 URLs before it retries one.
-	earlyRetryWindow = 100 * time.Second
+	// retryBackoffWindow is the start of an outage, in which maxRetryBackoff applies. It bounds the time that a broken
+	// section costs a crawler that retries at once.
+	retryBackoffWindow = 5 * time.Minute
 	// A rate-limit response continues a backoff if it follows the previous pause within that pause's length, or
 	// within minMemory.
 	minMemory = 10 * time.Second
@@ -156,13 +156,13 @@ func (p pause) nextBackoff(r RateLimit) time.Duration {
 //
 // Short pauses get a crawler past a broken section, but each costs it a try. A crawler that follows links may know only
 // a few URLs. If it spends their tries in the first minute of an outage, the whole rest of the crawl is lost with them.
-// Such a crawler shows itself by retrying early in the outage. Its pauses keep doubling for as long as it sends only
-// retries, which could not show that the rest of the site works anyway.
+// So the pauses go on doubling once a retry has failed. A first try does not shorten them again, because several
+// gateways, or a crawler's own queue, mix first tries among the retries.
 func (p pause) gatewayErrorLimit(r RateLimit) time.Duration {
 	isRetry := r.earlier.rateLimits > 0
-	isEarly := r.At.Sub(p.slowdown.series.began) < earlyRetryWindow
 	followsRetry := p.backoff > maxGatewayErrorBackoff
-	if isRetry && (isEarly || followsRetry) {
+	isEarly := r.At.Sub(p.slowdown.series.began) < retryBackoffWindow
+	if isEarly && (isRetry || followsRetry) {
 		return maxRetryBackoff
 	}
 	return maxGatewayErrorBackoff
