@@ -86,5 +86,7 @@ func TestQueue_AfterAPauseIsNotBlamedOnTheCrawlersPace(t *testing.T) {
 	requireProblems(t, status.Of(in).Problems, `The crawler sends more than`)
 
 	s.Failures = map[string]int64{"rateLimited": 1, "notSent": 8}
-	requireProblems(t, status.Of(in).Problems, `waited for a pause to end.*After a pause, let the crawler retry`)
+	s.Statuses = map[string]int64{"502": 1}
+	requireProblems(t, status.Of(in).Problems,
+		`site has refused requests\. .*502×1.*waited for a pause to end.*After a pause, let the crawler retry`)
 }

@@ -311,7 +311,9 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 			case isSlowed(s):
 				p.Cause = "The site's refusals have slowed it, so they timed out in the gateway's queue." + latest
 			case s.Failures["rateLimited"] > 0:
-				p.Cause = "They timed out in the gateway's queue, while they waited for a pause to end or for their turn." + latest
+				// The count includes the site's own refusals, and s.Cause is only that of the latest failures.
+				p.Cause = "The site has refused requests." + responses +
+					" Others timed out in the gateway's queue, while they waited for a pause to end or for their turn." + latest
 				p.Next = adviceForQueue
 			default:
 				p.Next += " If the site allows more, raise its limits in gateway.sites."
