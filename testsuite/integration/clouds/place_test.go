@@ -31,6 +31,8 @@ func TestRegion_SelectsMembersWhoseSpecNamesNone(t *testing.T) {
 	)
 	f.await("apply", "-f", f.writePool(4,
 		"spread: [{provider: gcp}, {provider: aws}, {provider: hetzner}, {provider: digitalocean}]"))
+	isListed := func(c *assert.CollectT) { assert.Len(c, f.Endpoints(), 4) }
+	require.EventuallyWithT(t, isListed, fleettest.Timeout, fleettest.Tick, "discovery follows the Pool after a delay")
 	gateway := f.StartGateway("--installation=clouds")
 	site := testsite.Start(t, testsite.Options{Answer: serveAddress}).Secure
 	temporal := f.DialTemporal()
