@@ -326,6 +326,9 @@ func rowsOfFaults() []row {
 	section := brokenSection(100, 20)
 	section502 := section.withStatus(http.StatusBadGateway)
 	down502 := flakyBetween(1, time.Minute, 16*time.Minute).withStatus(http.StatusBadGateway)
+	brief502 := func(length time.Duration) siteKind {
+		return flakyBetween(1, 20*time.Second, 20*time.Second+length).withStatus(http.StatusBadGateway)
+	}
 	nameless := namelessBetween(30*time.Second, 90*time.Second)
 
 	loop := threads(1, time.Minute)

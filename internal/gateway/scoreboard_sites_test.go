@@ -216,11 +216,6 @@ func flakyBetween(share float64, from, to time.Duration) siteKind {
 	}
 }
 
-// brief502 is down for a while, soon after the crawl has begun.
-func brief502(length time.Duration) siteKind {
-	return flakyBetween(1, 20*time.Second, 20*time.Second+length).withStatus(http.StatusBadGateway)
-}
-
 func limited(gap time.Duration, burst int) siteKind {
 	return func(*rand.Rand) server { return server{refuses: limitReq(gap, burst)} }
 }

@@ -311,7 +311,7 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 			case isSlowed(s):
 				p.Cause = "The site's refusals have slowed it, so they timed out in the gateway's queue." + latest
 			case s.Failures["rateLimited"] > 0:
-				// The count includes the site's own refusals, and s.Cause is only that of the latest failures.
+				// The summary also counts the site's refusals, while s.Cause describes only the latest failures.
 				p.Cause = "The site has refused requests." + responses +
 					" Others timed out in the gateway's queue, while they waited for a pause to end or for their turn." + latest
 				p.Next = adviceForQueue

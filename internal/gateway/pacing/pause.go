@@ -160,9 +160,9 @@ func (p pause) nextBackoff(r RateLimit) time.Duration {
 // gateways, or a crawler's own queue, mix first tries among the retries.
 func (p pause) gatewayErrorLimit(r RateLimit) time.Duration {
 	isRetry := r.earlier.rateLimits > 0
-	followsRetry := p.backoff > maxGatewayErrorBackoff
+	hasGrown := p.backoff > maxGatewayErrorBackoff
 	isEarly := r.At.Sub(p.slowdown.series.began) < retryBackoffWindow
-	if isEarly && (isRetry || followsRetry) {
+	if isEarly && (isRetry || hasGrown) {
 		return maxRetryBackoff
 	}
 	return maxGatewayErrorBackoff
