@@ -309,7 +309,8 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 				p.Cause = "The site's response time has lowered its rate, so they timed out in the gateway's queue." + latest
 				p.Next += " " + capitalize(adviceForSlowSite) + "."
 			case isSlowed(s):
-				p.Cause = "The site's refusals have slowed it, so they timed out in the gateway's queue." + latest
+				p.Cause = "The site's refusals have slowed it." + responses +
+					" Other requests timed out in the gateway's queue." + latest
 			case s.Failures["rateLimited"] > 0:
 				// The summary also counts the site's refusals, while s.Cause describes only the latest failures.
 				p.Cause = "The site has refused requests." + responses +
