@@ -52,6 +52,26 @@ func newTokenSource(s settings, base http.RoundTripper) *tokenSource {
 	}
 }
 
+// loadKey reads the configured file before the first request, so that there is a key to keep if the file is damaged
+// in between. It rejects an invalid file, so that a reload keeps the previous provider. A missing file is allowed,
+// because it may be mounted later.
+func (t *tokenSource) loadKey() error {
+	if t.file == "" {
+		return nil
+	}
+	content, err := readKey(t.file)
+	if err != nil {
+		return nil // the registry logs it, and each call rereads the file
+	}
+	creds, err := parseKey(content, t.client)
+	if err != nil {
+		return fmt.Errorf("credentialsFile: %q %w", t.file, err)
+	}
+	t.cached = creds
+	t.digest = sha256.Sum256(content)
+	return nil
+}
+
 // authorize returns a copy of r with an Authorization header. Its errors contain no secrets.
 func (t *tokenSource) authorize(r *http.Request) (*http.Request, error) {
 	if t.disabled {
@@ -75,7 +95,7 @@ func (t *tokenSource) authorize(r *http.Request) (*http.Request, error) {
 }
 
 // current returns the credentials to use. If the file becomes invalid, the last valid
-// credentials stay in use.
+// credentials stay in use. Removing the file withdraws them, and an invalid file does not bring them back.
 func (t *tokenSource) current(ctx context.Context) (*auth.Credentials, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -83,6 +103,9 @@ func (t *tokenSource) current(ctx context.Context) (*auth.Credentials, error) {
 		return t.defaultCredentials()
 	}
 	content, err := readKey(t.file)
+	if errors.Is(err, fs.ErrNotExist) {
+		t.cached = nil
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -35,6 +35,16 @@ func TestCredentials_InvalidFileKeepsPrevious(t *testing.T) {
 	require.Equal(t, []string{f.cfg.CredentialsFile}, f.Provider.(providers.Credentialed).CredentialFiles())
 }
 
+func TestCredentials_InvalidFileBeforeFirstCallKeepsPrevious(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	id := f.create(request())
+	reloaded := f.reopen(installation)
+	f.writeKey("no key at all")
+	_, err := reloaded.Get(t.Context(), id)
+	require.NoError(t, err, "the key that New accepted must stay in use")
+}
+
 func TestCredentials_NeverAppearInErrors(t *testing.T) {
 	t.Parallel()
 	valid := keyFile(t, "first")
@@ -47,12 +57,14 @@ func TestCredentials_NeverAppearInErrors(t *testing.T) {
 		"too long":      valid + strings.Repeat(" ", 1<<20),
 	} {
 		f := newFixture(t)
+		f.removeKey()
+		withoutKey := f.reopen(installation)
 		f.writeKey(content)
 		_, err := gcp.New(t.Context(), providerName, installation, f.cfg)
 		require.Error(t, err, name)
 		require.NotContains(t, strings.ToLower(err.Error()), "s3ntinel", name)
 		require.NotContains(t, err.Error(), privateKey()[60:90], name)
-		_, err = f.Get(t.Context(), "zones/"+zoneA+"/instances/proxy-a")
+		_, err = withoutKey.Get(t.Context(), "zones/"+zoneA+"/instances/proxy-a")
 		require.Equal(t, providers.ErrPermanent, providers.ClassOf(err), name)
 		require.NotContains(t, strings.ToLower(err.Error()), "s3ntinel", name)
 	}

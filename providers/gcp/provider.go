@@ -69,9 +69,6 @@ func New(ctx context.Context, name, installation string, cfg Config) (*Provider,
 	if err != nil {
 		return nil, err
 	}
-	if err := checkKey(settings.CredentialsFile); err != nil {
-		return nil, err
-	}
 	api, err := newRESTAPI(ctx, settings)
 	if err != nil {
 		return nil, err
@@ -91,22 +88,6 @@ func New(ctx context.Context, name, installation string, cfg Config) (*Provider,
 		keyFile:  keyFile,
 		reporter: providerkit.Reporter{Type: Type, Name: name},
 	}, nil
-}
-
-// checkKey rejects an invalid credential file, so that a reload keeps the previous provider. A
-// missing file is allowed, because it may be mounted later.
-func checkKey(path string) error {
-	if path == "" {
-		return nil
-	}
-	content, err := readKey(path)
-	if err != nil {
-		return nil // the registry logs it, and each call rereads the file
-	}
-	if _, err := parseKey(content, nil); err != nil {
-		return fmt.Errorf("credentialsFile: %q %w", path, err)
-	}
-	return nil
 }
 
 // CredentialFiles returns the configured file, or else that of the application default credentials if New found one.
