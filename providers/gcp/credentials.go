@@ -55,20 +55,14 @@ func newTokenSource(s settings, base http.RoundTripper) *tokenSource {
 // loadKey reads the configured file before the first request, so that there is a key to keep if the file is damaged
 // in between. It rejects an invalid file, so that a reload keeps the previous provider. A missing file is allowed,
 // because it may be mounted later.
-func (t *tokenSource) loadKey() error {
+func (t *tokenSource) loadKey(ctx context.Context) error {
 	if t.file == "" {
 		return nil
 	}
-	content, err := readKey(t.file)
-	if err != nil {
-		return nil // the registry logs it, and each call rereads the file
+	_, err := t.current(ctx)
+	if class, _ := providerkit.ExplicitClass(err); class == providers.ErrPermanent {
+		return err
 	}
-	creds, err := parseKey(content, t.client)
-	if err != nil {
-		return fmt.Errorf("credentialsFile: %q %w", t.file, err)
-	}
-	t.cached = creds
-	t.digest = sha256.Sum256(content)
 	return nil
 }
 
@@ -94,8 +88,8 @@ func (t *tokenSource) authorize(r *http.Request) (*http.Request, error) {
 	return r, nil
 }
 
-// current returns the credentials to use. If the file becomes invalid, the last valid
-// credentials stay in use. Removing the file withdraws them, and an invalid file does not bring them back.
+// current returns the credentials to use. If the file becomes invalid, the last valid credentials stay in use.
+// They are forgotten when the file is removed, so an invalid file that replaces a missing one is an error.
 func (t *tokenSource) current(ctx context.Context) (*auth.Credentials, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -85,7 +85,7 @@ func newRoundTripper(ctx context.Context, s settings, base http.RoundTripper) (h
 		return nil, fmt.Errorf("endpoint: %w", err)
 	}
 	tokens := newTokenSource(s, base)
-	if err := tokens.loadKey(); err != nil {
+	if err := tokens.loadKey(ctx); err != nil {
 		return nil, err
 	}
 	send := roundTrip(func(r *http.Request) (*http.Response, error) { //nolint:contextcheck // uses the request's context
