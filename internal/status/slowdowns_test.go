@@ -67,7 +67,7 @@ func TestSlowdown_OfSmallSitesIsAProblemOnlyIfTheyAddUp(t *testing.T) {
 	requireProblems(t, status.Of(in).Problems, "SiteSlowed: 13 sites are slowed")
 }
 
-func TestSlowdown_GetsNoAdviceToRaiseTheRate(t *testing.T) {
+func TestSlowdown_NamesTheRefusalsAndAdvisesNoHigherRate(t *testing.T) {
 	t.Parallel()
 	in := working()
 	s := addSite(&in, failing("a.example", "notSent", 9, 10))
@@ -75,17 +75,9 @@ func TestSlowdown_GetsNoAdviceToRaiseTheRate(t *testing.T) {
 	s.RateLimitSource = v1.RateSourceSlowdown
 	in.Requests = []v1.GatewayRequest{{Host: "a.example", Error: "cancelled", WaitSeconds: 10}}
 	requireProblems(t, status.Of(in).Problems, `refusals have slowed it.*siteWait to match\.$`)
-}
 
-func TestSlowdown_DoesNotBlameTheQueueForTheSitesRefusals(t *testing.T) {
-	t.Parallel()
-	in := working()
-	s := addSite(&in, failing("a.example", "notSent", 9, 10))
-	s.RateLimit = 0.1
-	s.RateLimitSource = v1.RateSourceSlowdown
 	s.Failures = map[string]int64{"rateLimited": 6, "notSent": 3}
 	s.Statuses = map[string]int64{"503": 6}
-	in.Requests = []v1.GatewayRequest{{Host: "a.example", Error: "cancelled", WaitSeconds: 10}}
 	requireProblems(t, status.Of(in).Problems, `refusals have slowed it\. .*503×6\. Other requests timed out`)
 }
 
