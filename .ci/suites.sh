@@ -23,11 +23,11 @@ group crawl
 suite run 'crawl with real clients under "run", through outages, and end it in every way on a fake cloud' \
 	flags='-v -parallel 5' timeout=30m \
 	needs='root nginx squid curl wget java chromium script setpriv scrapy conda-scrapy-python node npm
-		chromedriver chromium-headless-shell firefox-esr geckodriver php ruby perl aria2c ip nft unshare' \
+		chromedriver chromium-headless-shell firefox-esr geckodriver php ruby perl aria2c jq ip nft unshare' \
 	apt="nginx-light squid curl wget default-jdk-headless chromium bsdutils util-linux python3-scrapy
 		python3-requests python3-httpx python3-aiohttp python3-pycurl python3-selenium chromium-driver iproute2 nftables
 		chromium-headless-shell firefox-esr
-		aria2 php-cli php-curl php-guzzlehttp-guzzle ruby-mechanize liblwp-protocol-https-perl libhttpclient-java"
+		aria2 jq php-cli php-curl php-guzzlehttp-guzzle ruby-mechanize liblwp-protocol-https-perl libhttpclient-java"
 suite browser 'test the web page, the snippets and the completions with real browsers, clients, proxies and shells' \
 	make=test-tools \
 	needs='root squid tinyproxy xorriso ip unshare curl prometheus chromium scrapy node npm bash zsh fish' \

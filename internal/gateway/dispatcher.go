@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/timing"
@@ -76,6 +77,10 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 	}
 
 	r.site = d.admission.Site(to.Host, r.destination.Site)
+	if r.wanted != nil {
+		r.wanted.Site = strings.Clone(r.site.Name) // which may be part of the request's buffer
+		r.client.Run.BeginPage(r.wanted)
+	}
 	defer r.addWait(time.Now())
 	err = r.ticket.Admit(ctx, admission.Request{
 		InterceptedHost: r.interceptedHost(),
@@ -137,6 +142,7 @@ func (d *dispatcher) selection(r *request, userAgent string) *balancer.Selection
 
 // finish releases all that r holds, and records it.
 func (d *dispatcher) finish(ctx context.Context, r *request) {
+	d.failed(ctx, r, proxyerr.ErrCanceled) // unless it has its outcome
 	r.ticket.Release()
 	d.flush(r)
 	d.recorder.finish(ctx, r)
@@ -160,7 +166,7 @@ func (d *dispatcher) flush(r *request) {
 // reject records a client that was turned away before its request could be read.
 func (d *dispatcher) reject(ctx context.Context, p protocol, c *clientconn.Conn, e *proxyerr.Error) {
 	ctx, r := d.begin(ctx, p, c)
-	d.recorder.countResult(r, e)
+	d.failed(ctx, r, e)
 	d.finish(ctx, r)
 }
 

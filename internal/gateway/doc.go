@@ -18,8 +18,8 @@
 //     or omits a certificate that package sitecert can fetch (exchange.go). Package botauth signs each attempt.
 //  5. The status of a plain response can pause the site, or count towards a ban in package banwatch (denial.go).
 //     Package relay carries the response or the tunnel. Package closing ends a tunnel that must leave its exit.
-//  6. Once its outcome is known, the request is entered in package requestlog. Package sitestats has counted each
-//     attempt (recorder.go). At the end, the ticket is released and the access log written (dispatcher.finish).
+//  6. When its response has ended, the request gets its one outcome (outcome.go). The metrics, packages requestlog and
+//     sitestats, and its run all read that (recorder.go). Then the ticket is released, and the access log written.
 //
 // A tunnel with tls-intercept goes to package intercept after step 3. Each request inside it then takes
 // steps 2 to 6 as plain HTTP does.

@@ -82,7 +82,7 @@ func (h *plainHandler) exchange(req *http.Request, body *requestBody, s *balance
 		r.ticket.NotePage(x.sent, resp)
 	}
 	r.ticket.Answered()
-	h.recorder.countResponse(r, resp, time.Since(x.sent))
+	h.recorder.noteResponse(r, resp, time.Since(x.sent))
 	if len(rule.BanStatus) > 0 && rule.Serves(resp.StatusCode) {
 		h.banWatch.Served(r.destination.Host, exit)
 	}

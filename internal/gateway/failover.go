@@ -182,7 +182,7 @@ func (d *dispatcher) recordCancel(
 func (d *dispatcher) recordFailure(r *request, selection *balancer.Selection, failure *proxyerr.Error) {
 	exit := r.ticket.Exit()
 	ejected := selection.Failed(exit, failure, r.committed.Load())
-	if failure.Unreached == proxyerr.ForbiddenPort { // countFailure counts the request, unless another exit takes it
+	if failure.Unreached == proxyerr.ForbiddenPort { // outcome.place counts the request, unless another exit takes it
 		r.noteFailure(failure.Phrase())
 		r.isCounted = true
 		return
@@ -218,8 +218,8 @@ type undecidedAttempt struct {
 }
 
 func (d *dispatcher) countUndecided(r *request, outcome sitestats.Outcome) {
-	for _, attempt := range r.undecided {
-		d.recorder.addSample(r, attempt.exit, &sitestats.Sample{Outcome: outcome, Error: attempt.phrase})
+	for _, a := range r.undecided {
+		d.recorder.countAttempt(r, attempt{exit: a.exit, outcome: outcome, failure: a.phrase})
 	}
 	r.undecided = nil
 }

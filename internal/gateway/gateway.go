@@ -126,7 +126,7 @@ func New(opts Options) *Gateway {
 		balancer:  g.balancer,
 		dialer:    g.dialer,
 		transport: g.transport,
-		recorder:  newRecorder(opts, g.metrics, g.stats, g.requests, g.balancer),
+		recorder:  newRecorder(opts, g.metrics, g.stats, g.requests),
 		prober:    own,
 
 		robots:       g.robots,
@@ -188,7 +188,7 @@ func (g *Gateway) isInUse(token string, u *upstream.Proxy) bool {
 func (g *Gateway) Run(ctx context.Context, l net.Listener, routes http.Handler) error {
 	g.routes = routes
 	// Requests and background work outlive ctx by the grace period.
-	base, abort := context.WithCancel(context.WithoutCancel(ctx))
+	base, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	clients := clientconn.NewListener(l, clientconn.Options{
 		TLS:         g.opts.TLS,
 		Limit:       func() int { return g.settings.limits().MaxConnections },
@@ -241,7 +241,7 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener, routes http.Handler) 
 	}
 	g.windDown(base, clients)
 
-	abort()
+	abort(errShutDown)
 	g.admission.CancelAll()
 	clients.CloseAll()
 	background.Wait()

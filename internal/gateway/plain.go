@@ -40,8 +40,10 @@ func newPlainHandler(d *dispatcher, watch *banwatch.Watch, stopping *atomic.Bool
 		Transport:      h,
 		ModifyResponse: h.addProxyStatus,
 		ErrorHandler:   h.fail,
-		ResponseCut:    func(req *http.Request, err error) { d.recorder.countCut(requestOf(req), err) },
 		SinceHeld:      func(req *http.Request) time.Duration { return requestOf(req).ticket.SinceHeldForSite() },
+		ResponseEnded: func(req *http.Request, end relay.End, err error) {
+			d.answered(req.Context(), requestOf(req), end, err)
+		},
 		Count: func(req *http.Request, sent, received int64) {
 			d.recorder.countBytes(requestOf(req), sent, received)
 		},
@@ -127,10 +129,7 @@ func (h *plainHandler) forward(w http.ResponseWriter, req *http.Request, hostpor
 	r.path = req.URL.Path
 	r.isAsset = siterule.IsAsset(req)
 	if r.client.Run != nil {
-		r.purpose = purposeOf(req)
-		r.referral = referralOf(req, r.purpose)
-		r.link = linkOf(req)
-		r.page = pageOf(req, hostport)
+		r.intent = intentOf(req, hostport)
 	}
 	if err := h.admit(req.Context(), r, hostport); err != nil {
 		h.refuse(w, req, err)
@@ -170,7 +169,7 @@ func (h *plainHandler) forward(w http.ResponseWriter, req *http.Request, hostpor
 func (h *plainHandler) refuse(w http.ResponseWriter, req *http.Request, err error) {
 	r := requestOf(req)
 	e := r.explain(err)
-	h.recorder.countResult(r, e)
+	h.failed(req.Context(), r, e)
 	if req.ProtoMajor == 2 {
 		if e.Result == proxyerr.ResultLimited || e.Result == proxyerr.ResultCanceled {
 			e.RespondWithoutBody(w) // flow control could delay a body, and the other streams go on
@@ -185,7 +184,7 @@ func (h *plainHandler) refuse(w http.ResponseWriter, req *http.Request, err erro
 func (h *plainHandler) fail(w http.ResponseWriter, req *http.Request, err error) {
 	r := requestOf(req)
 	e := r.explain(err)
-	h.recorder.countResult(r, e)
+	h.failed(req.Context(), r, e)
 	if r.overTLS() && e.Unreached != "" { // without the gateway, the client would have no connection to keep
 		w.Header().Set("Connection", "close")
 	}
@@ -198,7 +197,6 @@ func (h *plainHandler) addProxyStatus(resp *http.Response) error {
 		return refusal
 	}
 	r.status = resp.StatusCode
-	h.recorder.countResult(r, nil)
 	exit := r.ticket.Exit()
 	if exit == nil { // the gateway's own response
 		return nil

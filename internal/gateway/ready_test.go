@@ -198,7 +198,7 @@ func TestAwaitExit_RefusesAWrongTokenOrUserName(t *testing.T) {
 	})
 }
 
-func TestAwaitExit_WarnsOfASpentBudgetAndWakesNothing(t *testing.T) {
+func TestAwaitExit_FailsUnderASpentBudgetAndWakesNothing(t *testing.T) {
 	t.Parallel()
 	for name, spent := range map[string]budget.Budget{"token": tokenBudget("shop"), "provider": providerBudget("aws")} {
 		t.Run(name, func(t *testing.T) {
@@ -208,8 +208,7 @@ func TestAwaitExit_WarnsOfASpentBudgetAndWakesNothing(t *testing.T) {
 				l.start()
 				l.spend(spent)
 				got := l.awaitExit(&runport.Port{Token: "shop"}).after(time.Second)
-				require.NoError(t, got.err)
-				assert.Contains(t, got.warning, "budget")
+				require.ErrorContains(t, got.err, "is spent until")
 				assert.Empty(t, l.pools.reports())
 			})
 		})

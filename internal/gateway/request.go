@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"sync/atomic"
@@ -19,7 +20,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 	"github.com/egressfleet/egressfleet/internal/gateway/username"
 	"github.com/egressfleet/egressfleet/internal/relay"
-	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
 type protocol string
@@ -54,14 +54,11 @@ type request struct {
 	site        *admission.Site
 	isAdmitted  bool
 	failOnPause bool
-	namesExit   bool            // see asksToNameExit
-	isAsset     bool            // see siterule.IsAsset
-	path        string          // of an HTTP request's URL
-	purpose     runlink.Purpose // set only for the client of a run
-	referral    referral        // likewise
-	link        uint64          // likewise; see linkOf
-	page        uint64          // likewise; see pageOf
-	isOwn       bool            // it is the gateway's fetch of a robots.txt, whose response no client sees
+	namesExit   bool   // see asksToNameExit
+	isAsset     bool   // see siterule.IsAsset
+	path        string // of an HTTP request's URL
+	isOwn       bool   // it is the gateway's fetch of a robots.txt, whose response no client sees
+	intent
 
 	// robotsPass is set before the first attempt, if the site's rule obeys robots.txt.
 	robotsPass robotsguard.Pass
@@ -109,6 +106,14 @@ func (r *request) host() string {
 		return ""
 	}
 	return to.Host
+}
+
+// siteName also names the site of a request that was turned away before that was looked up.
+func (r *request) siteName() string {
+	if r.site == nil {
+		return cmp.Or(r.destination.Site, r.host())
+	}
+	return r.site.Current().Name
 }
 
 // tokenName returns "" if r's login has not been accepted.

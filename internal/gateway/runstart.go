@@ -39,8 +39,8 @@ const (
 // keeps the connections that it opens at its start, so a later exit would be paid for and never used.
 //
 // It wakes the run's Pools, and reports its progress as in a runlink.Waiting. It fails if the run's token or user name
-// is wrong, or if no exit is on its way. If a budget is spent, no wait would help. The run may then start, and gets the
-// refusals of that rule.
+// is wrong, or if no exit is on its way. It also fails if a budget is spent, because a crawler that gets only refusals
+// still overwrites the results of its previous run.
 func (g *Gateway) AwaitExit(
 	ctx context.Context, port *runport.Port, progress func(text, cause string),
 ) (warning string, _ error) {
@@ -52,7 +52,7 @@ func (g *Gateway) AwaitExit(
 		return "", err
 	}
 	if s.outlook.Spent != nil {
-		return s.outlook.Spent.Details, nil
+		return "", g.explainSpent(s.outlook.Spent)
 	}
 	for _, p := range s.usable {
 		if e, isReady := v1.EndpointOf(*p); isReady {
@@ -66,6 +66,17 @@ func (g *Gateway) AwaitExit(
 		warnings = append(warnings, strings.TrimSuffix("going ahead with "+s.boot.String()+"; "+s.boot.LastProbe(), "; "))
 	}
 	return strings.Join(warnings, "\n"), nil
+}
+
+// explainSpent adds the cause of an unknown usage. The refusal leaves that to "egressfleet status", which a run's fleet
+// does not last long enough to answer.
+func (g *Gateway) explainSpent(refusal *proxyerr.Error) error {
+	for _, b := range g.opts.Ledger.Report() {
+		if b.State == v1.BudgetUnknown {
+			return errors.New(refusal.Phrase() + ": " + b.Error)
+		}
+	}
+	return errors.New(refusal.Details)
 }
 
 // runStart is one call of AwaitExit.

@@ -53,7 +53,7 @@ func TestSlowdown_IsToldOnceItHasLastedAndUntilItIsEnded(t *testing.T) {
 
 			l.crawlNewPagesFor(6 * time.Minute)
 			require.Len(t, l.problemsOfKind(v1.ProblemSiteSlowed), 1, backoff)
-			require.Regexp(t, `is still slowed to one request every [\d.]+s, from 1/s, .* 429\n.*unpause `+site,
+			require.Regexp(t, `is still slowed to one request every [\d.]+s, from 1/s, .* 429\n.*wears off`,
 				l.awaitExit(new(runport.Port)).after(time.Second).warning)
 
 			ended := l.Unpause(site)

@@ -40,6 +40,7 @@ func (h *tunnelHandler) serveConnect(w http.ResponseWriter, req *http.Request) {
 	r.requested = req.RequestURI
 	r.failOnPause = asksToFailOnPause(req)
 	r.namesExit = asksToNameExit(req)
+	r.mayBeIncidental = namesBrowser(req)
 	header := req.Header.Get("Proxy-Authorization")
 	r.identity, err = h.auth.fromHeader(c, header)
 	h.recorder.noteLogin(r, req, err)
@@ -69,7 +70,7 @@ func (h *tunnelHandler) serveSOCKS(ctx context.Context, c *clientconn.Conn) {
 		if authErr == nil {
 			authErr = proxyerr.BadRequest("invalid SOCKS5 handshake")
 		}
-		h.recorder.countResult(r, proxyerr.From(authErr))
+		h.failed(ctx, r, proxyerr.From(authErr))
 		h.finish(ctx, r)
 		c.CloseGracefully()
 		return
@@ -112,9 +113,10 @@ func (h *tunnelHandler) openIntercepted(ctx context.Context, r *request, hostpor
 			run.CountAbandoned(r.site.Current().Name)
 		}
 		if failure != nil {
-			failure = r.explain(failure)
+			h.failed(ctx, r, r.explain(failure))
+		} else {
+			h.opened(r)
 		}
-		h.recorder.countResult(r, failure)
 		h.finish(ctx, r)
 	})
 	if run != nil && h.interceptor.AwaitAbandoned(tunnel) {
@@ -131,7 +133,7 @@ func (h *tunnelHandler) open(ctx context.Context, r *request, hostport string) {
 		h.refuse(ctx, r, out, err)
 		return
 	}
-	h.recorder.countResult(r, nil)
+	h.opened(r)
 	h.startRelay(r, out, server, early) //nolint:contextcheck // the ticket's Cancel ends the tunnel
 }
 
@@ -163,7 +165,7 @@ func (h *tunnelHandler) dial(
 	if r.site.Rule.Sign {
 		h.noteUnsigned(r, v1.UnsignedTunnel)
 	}
-	h.recorder.countAttempt(r, sitestats.OK, time.Since(dialed))
+	r.answer = attempt{exit: r.ticket.Exit(), outcome: sitestats.OK, latency: time.Since(dialed)}
 	h.recorder.metrics.connectSeconds.Observe(time.Since(start).Seconds())
 	return server, early, nil
 }
@@ -247,7 +249,7 @@ func (g tunnelGate) Dropped(isFirst bool) { g.dispatcher.recorder.countDropped(g
 // refuse ends r, and writes the reply to out.
 func (h *tunnelHandler) refuse(ctx context.Context, r *request, out io.Writer, err error) {
 	e := r.explain(err)
-	h.recorder.countResult(r, e)
+	h.failed(ctx, r, e)
 	h.finish(ctx, r)
 	_ = r.client.SetWriteDeadline(time.Now().Add(h.settings.limits().HeaderTimeout))
 	_ = r.reply(out, nil, e)

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -22,8 +21,6 @@ const (
 	maxFrameData = 8 << 10
 	// gatherTime is how long the start of a response waits for the rest, so that a short one leaves in one write.
 	gatherTime = time.Millisecond
-	// minStall is the silence in a body after which a client that leaves has probably timed out.
-	minStall = 2 * time.Second
 )
 
 // download passes on a final response. If that is cut off, it panics with http.ErrAbortHandler, so that the client
@@ -35,9 +32,11 @@ func (x *exchange) download(res *http.Response) {
 		out := x.gather()
 		defer out.stop()
 		_, _ = res.Body.Read(make([]byte, 1))
+		x.reportEnd(Whole, nil)
 		return
 	}
-	err := x.copyBody(res)
+	end, err := x.copyBody(res)
+	defer x.reportEnd(end, err) // which may take a moment, and need not delay the client's error
 	unknownLength := res.ContentLength < 0
 	if err != nil || unknownLength {
 		_ = x.control.Flush() // or the server would drop the last bytes, or make up a length
@@ -107,7 +106,7 @@ func (x *exchange) responseHeader(site http.Header) http.Header {
 
 // copyBody sends each piece as it arrives, once gatherTime has passed. It leaves the last piece to the server, which
 // sends it after the handler has returned, so that the client's next request does not find this one still counted.
-func (x *exchange) copyBody(res *http.Response) error {
+func (x *exchange) copyBody(res *http.Response) (End, error) {
 	pool := buffers
 	if isIntercepted(x.r) {
 		pool = recordBuffers
@@ -124,26 +123,19 @@ func (x *exchange) copyBody(res *http.Response) error {
 		copied += int64(n)
 		isLast := readErr != nil || (copied == res.ContentLength && x.upload.complete.Load())
 		if err := out.write((*buffer)[:n], isLast); err != nil {
-			return err
+			return endAfterClientLeft(res, 0), err
 		}
-		if errors.Is(readErr, io.EOF) {
-			return nil
+		switch {
+		case readErr == nil:
+		case errors.Is(readErr, io.EOF):
+			return Whole, nil
+		case x.r.Context().Err() == nil:
+			return Broken, readErr
+		case copied == res.ContentLength: // the client has all of it, and has closed before the end was read
+			return Whole, readErr
+		default:
+			return endAfterClientLeft(res, time.Since(start)), readErr
 		}
-		if readErr != nil {
-			x.reportCut(res, readErr, time.Since(start))
-			return readErr
-		}
-	}
-}
-
-// reportCut handles a body that has failed after a silence. A client may stop reading whenever it likes, and that is
-// the only way in which an event stream ends.
-func (x *exchange) reportCut(res *http.Response, err error, silence time.Duration) {
-	clientWaits := x.r.Context().Err() == nil
-	isEventStream := strings.HasPrefix(res.Header.Get("Content-Type"), "text/event-stream")
-	hasStalled := silence >= minStall && !isEventStream
-	if x.ResponseCut != nil && (clientWaits || hasStalled) {
-		x.ResponseCut(x.r, err)
 	}
 }
 

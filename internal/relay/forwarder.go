@@ -22,9 +22,9 @@ type Forwarder struct {
 	ModifyResponse func(*http.Response) error
 	// ErrorHandler responds to a failure before the response head. The default is an empty 502.
 	ErrorHandler func(http.ResponseWriter, *http.Request, error)
-	// ResponseCut, if set, is called if the body of a response fails while the client still waits for it, or if the
-	// client gives up on a body that has stalled.
-	ResponseCut func(*http.Request, error)
+	// ResponseEnded, if set, is called when a final response has been passed on as far as it will be, or an upgrade has
+	// been accepted. The error is that of a Broken body. Exactly one of ResponseEnded and ErrorHandler is called.
+	ResponseEnded func(*http.Request, End, error)
 	// IdleTimeout ends an exchange without progress in either direction, with an error that wraps
 	// os.ErrDeadlineExceeded. Zero is no limit.
 	IdleTimeout time.Duration

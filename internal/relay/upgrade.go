@@ -26,6 +26,7 @@ func (x *exchange) upgrade(ctx context.Context, res *http.Response) error {
 	if err != nil {
 		return err
 	}
+	x.reportEnd(Whole, nil)
 	defer context.AfterFunc(ctx, func() {
 		_ = client.Close()
 		_ = server.Close()

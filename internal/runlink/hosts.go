@@ -49,12 +49,14 @@ type Loss struct {
 	// Unreached is a proxyerr.Unreached, with LostToError.
 	Unreached string `json:"unreached,omitempty"`
 	// LateAfter is set with LostToError if the client has left before the response, after a wait for its turn had taken
-	// most of its time. It names that wait, and the next two fields describe it as they would for such a Cause.
+	// most of its time. It names that wait, and the next fields describe it as they would for such a Cause.
 	LateAfter Cause `json:"lateAfter,omitempty"`
 	// InSlowdown is set with LostToPause if the pause was over, and its slowdown has held the requests back.
 	InSlowdown bool `json:"inSlowdown,omitempty"`
 	// ErrorStatus is set with LostToPause if server errors have caused the pause, and not the site's wish.
 	ErrorStatus int `json:"errorStatus,omitempty"`
+	// DelaySeconds is the Crawl-delay, with LostToCrawlDelay.
+	DelaySeconds float64 `json:"delaySeconds,omitempty"`
 
 	Count int64 `json:"count"`
 	// Recovered is the part of Count whose URL the command has got with a later request. In one message of a gateway, it
@@ -154,8 +156,20 @@ func (h *Host) AddLoss(more Loss) {
 	h.Losses[i].Recovered += more.Recovered
 }
 
-// ExcuseWaits moves the requests that were given up while they waited from Losses to Unsent.
-func (h *Host) ExcuseWaits() {
+// ExcuseWaits is for the traffic of a command that has been asked to end. What it has given up in the gateway is unsent.
+func (t *Traffic) ExcuseWaits() {
+	for _, host := range t.Hosts {
+		host.excuseWaits()
+	}
+	for i, page := range t.Pages {
+		if page.Miss.IsInWait() {
+			t.Pages[i].Miss = MissedUnsent
+		}
+	}
+}
+
+// excuseWaits moves the requests that were given up while they waited from Losses to Unsent.
+func (h *Host) excuseWaits() {
 	var kept []Loss
 	for _, loss := range h.Losses {
 		results := loss.Results()

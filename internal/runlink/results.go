@@ -1,6 +1,10 @@
 package runlink
 
-import v1 "github.com/egressfleet/egressfleet/api/v1"
+import (
+	"cmp"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
 
 // Results returns what l adds to the requests of a crawl, and to those that the fleet itself has lost.
 func (l Loss) Results() v1.Losses {
@@ -14,4 +18,10 @@ func (l Loss) Results() v1.Losses {
 	default:
 		return v1.Losses{Requests: l.Count}
 	}
+}
+
+// IsInQueue reports whether a wait for the site's limits, or for room in the gateway, has cost the requests.
+func (l Loss) IsInQueue() bool {
+	one := Loss{Cause: cmp.Or(l.LateAfter, l.Cause), Count: 1}
+	return one.Results().InQueue > 0
 }

@@ -106,6 +106,6 @@ func TestExcuseWaits_KeepsTheLossesThatWereNoWait(t *testing.T) {
 	refused := Loss{Cause: LostToRule, Count: 1}
 	failed := Loss{Cause: LostToError, Count: 2}
 	host := Host{Losses: []Loss{refused, {Cause: LostToRate, Count: 4}, failed, {Cause: LostWithoutExit, Count: 8}}}
-	host.ExcuseWaits()
+	host.excuseWaits()
 	require.Equal(t, Host{Unsent: 12, Losses: []Loss{refused, failed}}, host)
 }

@@ -25,6 +25,10 @@ type Traffic struct {
 	Sites map[string]*Site `json:"sites,omitempty"`
 	// Hosts is empty if the worker is of release 0.5.0.
 	Hosts map[string]*Host `json:"hosts,omitempty"`
+	// Pages is in the order in which the requests have ended. Add leaves it out, because it grows with each request.
+	Pages []Page `json:"pages,omitempty"`
+	// HasPages is false if the worker is of release 0.9.0 or earlier, and so never sends Pages.
+	HasPages bool `json:"hasPages,omitempty"`
 	// WithReferer has the schemes of the requests for a page that had a Referer.
 	WithReferer Schemes `json:"withReferer,omitempty"`
 	// Rejections counts by reason the requests that were turned away without counting for a site.
@@ -86,7 +90,7 @@ func NewSite() *Site {
 // IsEmpty reports whether there is nothing to tell the run.
 func (t *Traffic) IsEmpty() bool {
 	return len(t.Sites) == 0 && len(t.Hosts) == 0 && len(t.Rejections) == 0 && len(t.Exits) == 0 &&
-		len(t.Slowdowns) == 0 && len(t.Denials) == 0 && t.WithReferer == 0
+		len(t.Slowdowns) == 0 && len(t.Denials) == 0 && len(t.Pages) == 0 && t.WithReferer == 0
 }
 
 // ShowsWorkingExit reports whether an exit has passed on a site's answer, or has found a host to be down.

@@ -16,5 +16,8 @@ func TestTraffic_AddKeepsEveryField(t *testing.T) {
 	part := everyfield.Set[Traffic](at, nil)
 	var sum Traffic
 	sum.Add(&part)
-	require.Equal(t, everyfield.Set[Traffic](at, nil), sum)
+	want := everyfield.Set[Traffic](at, nil)
+	want.Pages = nil // the run adds these two up by itself
+	want.HasPages = false
+	require.Equal(t, want, sum)
 }

@@ -29,31 +29,20 @@ func DescribeSlowdown(s *v1.Slowdown) string {
 
 // SlowdownAdviceForRun returns a line of advice for each cause among the slowdowns of a run, which are by site.
 func SlowdownAdviceForRun(slowed map[string]*v1.Slowdown) (lines []string) {
-	var refusing []string
-	for site, s := range slowed {
+	refusing := 0
+	for _, s := range slowed {
 		if s.ResponseSeconds == 0 {
-			refusing = append(refusing, site)
+			refusing++
 		}
 	}
-	if len(refusing) > 0 {
-		lines = append(lines, refusalAdviceForRun(refusing))
+	if refusing > 0 {
+		lines = append(lines, "a slowdown wears off as the site serves requests. "+
+			capitalize(adviceForLimit)+". "+capitalize(adviceForErrors))
 	}
-	if len(refusing) < len(slowed) {
+	if refusing < len(slowed) {
 		lines = append(lines, "a slow site gets fewer requests until it is quick again. "+capitalize(adviceForSlowSite))
 	}
 	return lines
-}
-
-// refusalAdviceForRun allows for the time between two runs, when there may be no fleet for unpause to call, and the
-// slowdown waits in the saved state.
-func refusalAdviceForRun(sites []string) string {
-	site := "SITE"
-	if len(sites) == 1 {
-		site = sites[0]
-	}
-	return fmt.Sprintf(`a slowdown wears off as the site serves requests. %s. %s. Once the cause is gone, `+
-		`"egressfleet unpause %s" in the fleet's folder ends it, but only while a run or "egressfleet up" is under way`,
-		capitalize(adviceForLimit), capitalize(adviceForErrors), site)
 }
 
 // slowdownProblems leaves out a site without recent requests. It keeps one that is also paused or failing, since a

@@ -340,7 +340,7 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 		}
 		p.Next += fmt.Sprintf(`"egressfleet requests --failed --site %s" lists the failures.`, name)
 		if latest == "" { // a client's report counts in the statistics, but marks no request as failed
-			p.Next += " Failures inside an HTTPS tunnel are listed only in the crawler's log, as are responses that broke off."
+			p.Next += " Failures inside an HTTPS tunnel are listed only in the crawler's log."
 		}
 		if s.Signed {
 			p.Cause += " Some sites refuse a signed request by hanging up."

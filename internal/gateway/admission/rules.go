@@ -135,7 +135,7 @@ func (t *Ticket) checkArrival(ctx context.Context) error {
 	if refusal := c.hostsRefusal(t.request.Grant, t.hosts()); refusal != nil {
 		return refusal
 	}
-	if !c.opts.Ledger.HasBudgets() {
+	if !c.opts.Ledger.HasBudgets() || t.opensTunnelOfRun() {
 		return nil
 	}
 	// The wait comes before the Controller knows the ticket, because enforce treats unknown usage as spent.
@@ -146,6 +146,12 @@ func (t *Ticket) checkArrival(ctx context.Context) error {
 		return ctx.Err()
 	}
 	return t.checkRules()
+}
+
+// opensTunnelOfRun reports whether t is an intercepted tunnel of a run. A budget lets that open, which costs no traffic,
+// and refuses the requests inside it. Otherwise the run could not list their URLs as missing.
+func (t *Ticket) opensTunnelOfRun() bool {
+	return t.conn.Run != nil && t.request.InterceptedHost != "" && t.request.Path == ""
 }
 
 // checkRules returns the refusal that applies to t now, whatever its exit.
@@ -171,7 +177,7 @@ func (c *Controller) enforce() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for t := range c.tickets {
-		if t.Refusal() != nil {
+		if t.Refusal() != nil || t.opensTunnelOfRun() {
 			continue
 		}
 		refusal := c.requestRefusal(t.request.Grant, t.hosts())
@@ -184,7 +190,12 @@ func (c *Controller) enforce() {
 		}
 	}
 	for _, s := range c.slots {
-		if s.intercepted != nil && c.requestRefusal(s.grant, *s.intercepted) != nil {
+		if s.intercepted == nil {
+			continue
+		}
+		refusal := c.requestRefusal(s.grant, *s.intercepted)
+		staysOpen := refusal == nil || (refusal.Rule == v1.RuleBudget && s.conn.Run != nil) // see opensTunnelOfRun
+		if !staysOpen {
 			s.conn.CloseIfIdle(0)
 		}
 	}

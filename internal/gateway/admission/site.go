@@ -79,6 +79,9 @@ func (s *Site) request(client pacing.Client, kind pacing.Kind) pacing.Request {
 	}
 }
 
+// CrawlDelay returns that of the host's robots.txt, or 0.
+func (s *Site) CrawlDelay() time.Duration { return s.controller.opts.CrawlDelay(s.host) }
+
 // Rest returns how long an exit must not be used for the site.
 func (s *Site) Rest(exitID string) time.Duration {
 	s = s.Current()

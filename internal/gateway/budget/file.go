@@ -30,6 +30,19 @@ func StateFiles(dir string) []string {
 // the counts that it has.
 func NewMergedFile(dir string) string { return statestore.NewLateFile(dir, partName) }
 
+// ReadLedger returns a Ledger with the counts that some state directories have, and changes nothing there. It leaves out
+// a file that it cannot read, so a budget may be spent although the result has room.
+func ReadLedger(budgets []Budget, dirs []string) *Ledger {
+	file := &File{ledger: NewLedger(Options{})}
+	for _, dir := range dirs {
+		for _, path := range StateFiles(dir) {
+			_ = file.merge(path)
+		}
+	}
+	file.ledger.SetBudgets(budgets)
+	return file.ledger
+}
+
 // saved is stored, so its fields must keep their meaning.
 type saved struct {
 	Counts    usage.Record            `json:"counts"` // never null, so that a file without it is seen as damaged

@@ -13,10 +13,9 @@ const maxServedExits = 4_000
 // servedExits has the exit that each site has served last.
 type servedExits = lru.Cache[string, string]
 
-// CountAccess adds one response of a site to its runlink.Denials. None counts until the site has served a request.
-func (p *Port) CountAccess(site, exitID string, response runlink.Responses) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+// countAccess adds one response of a site to its runlink.Denials. None counts until the site has served a request. It
+// needs the lock.
+func (p *Port) countAccess(site, exitID string, response runlink.Responses) {
 	if p.served == nil {
 		p.served = lru.New[string, string](maxServedExits)
 	}

@@ -5,38 +5,32 @@ import (
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
-// maxLostPages bounds the memory at a few megabytes. A page that is forgotten stays lost.
+// maxLostPages bounds the memory at a few megabytes. The tries of a page that is forgotten stay lost.
 const maxLostPages = 10_000
 
-// lostPages has the losses of each URL that the command has not got since, by the hash of the URL.
+// lostPages has the losses of each URL that the command has not got since, by Result.Try.
 type lostPages = lru.Cache[uint64, []runlink.Loss]
 
-// NoteLostPage remembers a loss for TakeRecovered. page is the hash of its URL.
-func (p *Port) NoteLostPage(page uint64, loss runlink.Loss) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+// pairTries remembers a loss, or counts the earlier losses of a served URL as runlink.Loss.Recovered. It needs the lock.
+func (p *Port) pairTries(host *runlink.Host, r *Result) {
+	if r.Try == 0 {
+		return
+	}
 	if p.lost == nil {
 		p.lost = lru.New[uint64, []runlink.Loss](maxLostPages)
 	}
 	var tries runlink.Host
-	tries.Losses, _ = p.lost.Get(page)
-	tries.AddLoss(loss)
-	p.lost.Add(page, tries.Losses)
-}
+	tries.Losses, _ = p.lost.Get(r.Try)
 
-// TakeRecovered is for a page that has been served. It returns what to add to its host's losses, so that the earlier
-// tries count as runlink.Loss.Recovered.
-func (p *Port) TakeRecovered(page uint64) []runlink.Loss {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.lost == nil {
-		return nil
+	if r.Got.Served == 0 {
+		tries.Add(&r.Got)
+		p.lost.Add(r.Try, tries.Losses)
+		return
 	}
-	losses, _ := p.lost.Get(page)
-	p.lost.Remove(page)
-	for i, loss := range losses {
-		losses[i] = loss.Kind()
-		losses[i].Recovered = loss.Count
+	p.lost.Remove(r.Try)
+	for _, loss := range tries.Losses {
+		recovered := loss.Kind()
+		recovered.Recovered = loss.Count
+		host.AddLoss(recovered)
 	}
-	return losses
 }

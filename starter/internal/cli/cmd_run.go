@@ -31,7 +31,8 @@ After --timeout, the command gets SIGTERM, and a minute later SIGKILL. run ends 
 same way if the fleet stops, if no exit has worked for an hour, or if it sees the command connect to
 a site without the proxy. Where it cannot see that, as on macOS, it says so at the start.
 
-run exits with the command's code, or with one of its own; see "egressfleet help exit-codes".`
+run exits with the command's code, or with one of its own; see "egressfleet help exit-codes". If the
+command exits with 0, but the fleet has cost it a page, that is 123.`
 
 // defaultStartTimeout lets a Pool give up on a guest that never starts its proxy, and boot another.
 const defaultStartTimeout = v1.DefaultFirstHealthy + 10*time.Minute
@@ -81,6 +82,7 @@ func (a *app) runCommand() *cobra.Command {
 	flags.BoolVar(&opts.NoIntercept, "no-intercept", false, "leave HTTPS in tunnels, which hide it from some limits")
 	flags.StringVar(&opts.NoProxy, "no-proxy", clientenv.DefaultNoProxy, "hosts to reach directly, separated by commas")
 	flags.StringVar(&opts.SummaryFile, "summary", "", "also write the summary to this file, as JSON")
+	flags.StringVar(&opts.MissingFile, "missing", "", "write the pages that are missing to this file, as lines of JSON")
 	flags.DurationVar(&opts.StartTimeout, "start-timeout", defaultStartTimeout, "how long to wait for a ready exit")
 	durationFlag(flags, &opts.Timeout, "timeout", 0, "end the command after this long, such as 4h")
 	return cmd

@@ -30,6 +30,12 @@ func (d *Dir) CarryUsage(setting string) error {
 	return atomicfile.Write(d.Path(usageDirFile), []byte(setting), FileMode)
 }
 
+// UsageDirs returns the directories whose usage the next gateway will have, given the setting gateway.stateDir.
+func (d *Dir) UsageDirs(setting string) []string {
+	last, _ := os.ReadFile(d.Path(usageDirFile)) // CarryUsage reports the error
+	return []string{cmp.Or(string(last), d.Path(GatewayDir)), cmp.Or(setting, d.Path(GatewayDir))}
+}
+
 // MergeUsage leaves the usage in one gateway's directory for the next gateway in another, which adds the counts that it
 // lacks.
 func MergeUsage(from, to string) error {

@@ -88,11 +88,12 @@ func serveAddress(w http.ResponseWriter, _ *http.Request, v testsite.Visit) {
 	_, _ = io.WriteString(w, address)
 }
 
-// startCrawl starts a run, whose command first creates the file "began".
+// startCrawl starts a run, whose command first creates the file "began". It writes a line to "pages" for each page.
 func (f *fixture) startCrawl() *fleettest.Process {
-	script := fmt.Sprintf(`touch began; for c in $(seq %d); do curl -fsS "%s/page/$c/[1-%d]" >/dev/null & done; wait`,
+	script := fmt.Sprintf(`touch began; for c in $(seq %d); do curl -fsS -w '\n' "%s/page/$c/[1-%d]" >>pages & done; wait`,
 		connections, f.site.Secure.URL, pagesPerConnection)
-	return f.start("run", "--no-proxy", "", "--summary", "summary.json", "--", "sh", "-c", script)
+	return f.start("run", "--no-proxy", "", "--summary", "summary.json", "--missing", "missing.jsonl",
+		"--", "sh", "-c", script)
 }
 
 func (f *fixture) start(args ...string) *fleettest.Process {

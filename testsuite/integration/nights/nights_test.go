@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -137,6 +138,7 @@ func (n night) run(t *testing.T, providerType string) {
 		assert.NotZero(t, exitCode)
 		assert.Regexp(t, n.cause, f.alerts.String())
 		assert.NoFileExists(t, f.Path("began"))
+		assert.NoFileExists(t, f.Path("missing.jsonl"), "an empty list would say that the crawl is whole")
 		return
 	}
 	require.Zero(t, exitCode)
@@ -148,10 +150,12 @@ func (n night) run(t *testing.T, providerType string) {
 	}
 }
 
-// checkCrawl compares the site's log with the cloud's VMs, and with the summary.
+// checkCrawl compares the site's log with the cloud's VMs, the crawler's output, the missing pages and the summary.
 func (f *fixture) checkCrawl(minExits int) {
 	t := f.T
 	assert.Len(t, f.site.Visits(), connections*pagesPerConnection)
+	assert.Equal(t, connections*pagesPerConnection, strings.Count(f.Read("pages"), "\n"))
+	assert.Empty(t, f.Read("missing.jsonl"))
 	seen := testsite.CountBy(f.site.Visits(), testsite.Visit.Exit)
 	assert.GreaterOrEqual(t, len(seen), minExits, "%v", seen)
 	for exit := range seen {

@@ -144,6 +144,8 @@ func crawlSideBySide(t *testing.T, clients map[string][]string, pages int) {
 		slices.Sort(bodies)
 		assert.Len(t, slices.Compact(bodies), pages, name)
 
+		assert.Empty(t, r.missing(), name)
+
 		served := 0
 		for _, v := range s.visits(name + ".invalid") {
 			assert.NotEqual(t, http.StatusServiceUnavailable, v.status, "nginx has refused %s", name)

@@ -51,10 +51,14 @@ type summary struct {
 	CutShortBy      string
 	Direct          []struct{ Program, Address string }
 	Served, Lost    int
-	Total           traffic
-	Sites           []traffic
-	Incomplete      bool
-	Cost            struct {
+	Missing         struct {
+		Pages, ByFleet int
+		Incomplete     []string
+	}
+	Total      traffic
+	Sites      []traffic
+	Incomplete bool
+	Cost       struct {
 		Total     map[string]float64
 		Instances int
 	}
@@ -73,6 +77,7 @@ type started struct {
 	folder      *folder
 	pid         int
 	summaryFile string
+	missingFile string
 	stdin       io.WriteCloser
 }
 
@@ -81,7 +86,9 @@ func (f *folder) start(args ...string) *started {
 	f.T.Helper()
 	f.runs++
 	r := &started{folder: f, summaryFile: fmt.Sprintf("summary-%d.json", f.runs)}
-	cmd := f.Command("egressfleet", append([]string{"run", "--summary", r.summaryFile}, args...)...)
+	r.missingFile = fmt.Sprintf("missing-%d.jsonl", f.runs)
+	files := []string{"run", "--summary", r.summaryFile, "--missing", r.missingFile}
+	cmd := f.Command("egressfleet", append(files, args...)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	var err error
 	r.stdin, err = cmd.StdinPipe()

@@ -73,13 +73,17 @@ func TestLosses_InTheQueueAreExplained(t *testing.T) {
 	f := s.newFolder()
 	inbox := f.newInbox()
 	hasty := []string{"--", "sh", "-c", `curl --silent --parallel --max-time 5 "$@"; true`, "sh"}
-	summary := f.start(slices.Concat(hasty, s.urls(host, 30)[1:])...).awaitExit(0)
-	require.Len(t, summary.Warnings, 1)
+	pages := s.urls(host, 30)[1:]
+	r := f.start(slices.Concat(hasty, pages)...)
+	summary := r.awaitExit(123)
+	require.Len(t, s.requireListed(r, host, pages), summary.Missing.ByFleet)
+	// The overload may have been told during the crawl too.
+	last := summary.Warnings[len(summary.Warnings)-1]
 	// One turn begins at about the time that curl gives up, so that request may have been sent.
 	const late = `(, including 1 whose turn came too late for the site's answer)?`
 	require.Regexp(t, `^given up while waiting for a turn under the site's rate.* to hasty.invalid`+late+`; .*timeout`,
-		summary.Warnings[0])
-	require.Regexp(t, `exited with 0, .*\d+ of 30 requests have failed`, inbox.take())
+		last)
+	require.Regexp(t, `exited with 123.*\d+ of 30 requests have failed`, inbox.take())
 }
 
 func TestLosses_OfAScraperWithABrowsersHeadersAreCounted(t *testing.T) {

@@ -19,6 +19,7 @@ func TestOverload_IsToldDuringTheCrawl(t *testing.T) {
 	r := s.newFolder().start("--", "sh", "-c", workers, s.urls(host, 1)[1])
 	r.awaitOutput(warning)
 	require.NoError(t, syscall.Kill(r.pid, syscall.SIGTERM))
-	r.awaitExit(128 + int(syscall.SIGTERM))
+	summary := r.awaitExit(128 + int(syscall.SIGTERM))
+	require.Contains(t, "warning: "+strings.Join(summary.Warnings, "\nwarning: "), warning)
 	require.Equal(t, 1, strings.Count(r.Log.String(), warning))
 }

@@ -238,17 +238,36 @@ func TestNextRun_InheritsPausesAndBudgets(t *testing.T) {
 	f := newCloudFolder(t, hcloudfake.Options{})
 	f.Run("egressfleet", "token", "create", "shop", "--scope", "gateway")
 	f.Edit("egressfleet.yaml", "  sites:", "  budgets: [{token: shop, bytes: 500kB, per: month}]\n  sites:")
-	curl := func(flags, path string) summary {
+	curl := func(flags, path string) *started {
 		command := "curl -so /dev/null " + f.site.URL + path + " || true"
-		args := append(strings.Fields(flags), "--no-proxy", "", "--", "sh", "-c", command)
-		return f.start(args...).awaitExit(0)
+		return f.start(append(strings.Fields(flags), "--no-proxy", "", "--", "sh", "-c", command)...)
 	}
-	curl("--token shop", "/large")
-	require.Equal(t, map[string]int{"budget": 1}, curl("--token shop", "/after-budget").Total.Refusals)
-	require.False(t, f.wasAskedFor("/after-budget"))
+	spender := curl("--token shop", "/large -o /dev/null "+f.site.URL+"/last")
+	spender.awaitExit(123)
+	require.Equal(t, "budget", spender.missing()[f.site.URL+"/last"])
+	created := f.serversCreated()
+	refused := curl("--token shop", "/after-budget").awaitExit(125)
+	require.Contains(t, refused.Error, "for token shop is spent")
+	require.Nil(t, refused.CommandExitCode)
+	require.Equal(t, created, f.serversCreated())
 
-	require.Equal(t, map[string]int{"rateLimited": 1}, curl("", "/overloaded").Total.Failures)
-	require.Equal(t, map[string]int{"notSent": 1}, curl("", "/after-pause").Total.Failures)
+	require.Equal(t, map[string]int{"rateLimited": 1}, curl("", "/overloaded").awaitExit(0).Total.Failures)
+	require.Equal(t, map[string]int{"notSent": 1}, curl("", "/after-pause").awaitExit(123).Total.Failures)
 	require.False(t, f.wasAskedFor("/after-pause"))
+	f.requireNothingLeft()
+}
+
+func TestNextRun_CreatesNoVMOnceItsProvidersBudgetIsSpent(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, hcloudfake.Options{})
+	f.Edit("egressfleet.yaml", "  sites:", "  budgets: [{provider: hetzner, bytes: 500kB, per: month}]\n  sites:")
+	crawl := []string{"--no-proxy", "", "--", "sh", "-c", `curl -s "$0/large" "$0/last" >feed; true`, f.site.URL}
+	f.start(crawl...).awaitExit(123)
+	f.Write("feed", "yesterday")
+	created := f.serversCreated()
+
+	require.Contains(t, f.start(crawl...).awaitExit(125).Error, "for provider hetzner is spent")
+	require.Equal(t, "yesterday", f.Read("feed"))
+	require.Equal(t, created, f.serversCreated())
 	f.requireNothingLeft()
 }

@@ -67,6 +67,7 @@ type sites struct {
 	port    int
 	rootPEM []byte
 	exits   []string // proxy URLs
+	squids  []*testexit.Squid
 }
 
 func certificatePEM(n certificates.Node) []byte {
@@ -115,6 +116,7 @@ func startSites(t *testing.T, hosts ...string) *sites {
 	for _, exitIP := range []string{"127.0.0.2", "127.0.0.3", "127.0.0.4"} {
 		squid := testexit.StartSquid(t, testexit.SquidOptions{Config: fmt.Sprintf(squidConfig, exitIP), Files: files})
 		s.exits = append(s.exits, squid.URL)
+		s.squids = append(s.squids, squid)
 	}
 	return s
 }

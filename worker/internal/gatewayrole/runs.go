@@ -139,7 +139,16 @@ func (r *Role) serveRun(ctx context.Context, conn *net.UnixConn) {
 		}
 	}
 	var tasks sync.WaitGroup
-	tasks.Go(func() { timing.Every(ctx, countInterval, sendTraffic) })
+	tasks.Go(func() {
+		for ticks := time.Tick(countInterval); ctx.Err() == nil; {
+			select {
+			case <-ticks:
+			case <-port.Urgent:
+			case <-ctx.Done():
+			}
+			sendTraffic()
+		}
+	})
 	tasks.Go(func() { r.gateway.NoteSlowdowns(ctx, port) })
 	accepting, release := context.WithCancel(ctx)
 	if link.Hello.AwaitExit {
@@ -160,7 +169,7 @@ func (r *Role) serveRun(ctx context.Context, conn *net.UnixConn) {
 }
 
 func (r *Role) newRunPort(hello runlink.Hello) (_ *runport.Port, err error) {
-	port := &runport.Port{Token: hello.Token, User: hello.User, StartBy: hello.StartBy}
+	port := &runport.Port{Token: hello.Token, User: hello.User, StartBy: hello.StartBy, Urgent: make(chan struct{}, 1)}
 	port.Reports = r.reportsOfRun(port)
 	if hello.Certificate == nil {
 		return port, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/run/runsummary"
 )
 
 const (
@@ -43,6 +44,7 @@ type attachment struct {
 	mu         sync.Mutex
 	waitingFor string
 	traffic    runlink.Traffic
+	pages      runsummary.Pages
 	incomplete bool
 	links      []*runlink.RunSide // there are two while one worker replaces another
 	windDown   runlink.WindDown
@@ -186,9 +188,8 @@ func (a *attachment) count(traffic *runlink.Traffic) {
 	defer a.mu.Unlock()
 	// A terminal's Ctrl-C can end the command, with its waiting requests, before the gateway has heard of that.
 	if a.windDown.IsInForce() {
-		for _, host := range traffic.Hosts {
-			host.ExcuseWaits()
-		}
+		traffic.ExcuseWaits()
 	}
 	a.traffic.Add(traffic)
+	a.pages.Add(traffic)
 }

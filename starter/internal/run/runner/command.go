@@ -13,8 +13,9 @@ import (
 	"syscall"
 )
 
-// The exit codes of a run other than its command's own. They are those of timeout, of env and of shells.
+// The exit codes of a run other than its command's own. They are those of xargs, timeout, env and shells.
 const (
+	ExitPartial       = 123
 	ExitTimedOut      = 124
 	ExitFailure       = 125
 	ExitCannotExecute = 126

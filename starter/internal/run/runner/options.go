@@ -25,6 +25,7 @@ type Options struct {
 	NoIntercept  bool
 	NoProxy      string
 	SummaryFile  string
+	MissingFile  string
 	StartTimeout time.Duration
 	Timeout      time.Duration // of the command; 0 is none
 

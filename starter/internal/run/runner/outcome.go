@@ -11,6 +11,8 @@ type outcome struct {
 	runErr     error // before or during the command
 	cleanupErr error // instances may be left
 	reportErr  error // the summary's file could not be written
+	listErr    error // that of the missing pages could not
+	isPartial  bool  // a page is missing because of the fleet
 }
 
 // interruptedError means that a signal has ended the wait for the fleet.
@@ -22,7 +24,7 @@ func (o outcome) exitCode() int {
 	interrupted, isInterrupted := errors.AsType[interruptedError](o.runErr)
 	notRunnable, isNotRunnable := errors.AsType[commandError](o.runErr)
 	switch {
-	case o.cleanupErr != nil, o.reportErr != nil:
+	case o.cleanupErr != nil, o.reportErr != nil, o.listErr != nil:
 		return ExitFailure
 	case isInterrupted:
 		return exitSignalBase + int(interrupted.signal)
@@ -32,12 +34,14 @@ func (o outcome) exitCode() int {
 		return ExitFailure
 	case o.stoppedBy == timedOut:
 		return ExitTimedOut
+	case o.isPartial && *o.commandCode == 0:
+		return ExitPartial
 	default:
 		return *o.commandCode
 	}
 }
 
-func (o outcome) err() error { return errors.Join(o.runErr, o.cleanupErr, o.reportErr) }
+func (o outcome) err() error { return errors.Join(o.runErr, o.cleanupErr, o.listErr, o.reportErr) }
 
 // hasGotCtrlC reports whether the first signal for the run was SIGINT.
 func (o outcome) hasGotCtrlC() bool {

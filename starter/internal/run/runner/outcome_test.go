@@ -23,6 +23,10 @@ func TestOutcome_ExitCode(t *testing.T) {
 	}{
 		"the command's own":            {outcome{ending: exited}, 3},
 		"also after a signal":          {outcome{ending: ending{commandCode: new(0), signal: syscall.SIGTERM}}, 0},
+		"a missing page":               {outcome{ending: ending{commandCode: new(0)}, isPartial: true}, 123},
+		"beside the command's own":     {outcome{ending: exited, isPartial: true}, 3},
+		"beside the timeout":           {outcome{ending: late, isPartial: true}, 124},
+		"no list":                      {outcome{ending: exited, listErr: failure}, 125},
 		"the timeout":                  {outcome{ending: late}, 124},
 		"a failure after the timeout":  {outcome{ending: late, runErr: failure}, 125},
 		"a failed start":               {outcome{runErr: failure}, 125},

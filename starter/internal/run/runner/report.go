@@ -15,6 +15,18 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/run/runsummary"
 )
 
+// writeMissing leaves the previous list alone unless the command has run.
+func (r *run) writeMissing() error {
+	if r.ending.commandCode == nil && r.ending.cutShortBy() == "" {
+		return nil
+	}
+	err := r.missingFile.write(&r.pages)
+	if err == nil {
+		r.summary.MissingFile = r.MissingFile
+	}
+	return err
+}
+
 // printSummary first completes the summary, apart from what report adds.
 func (r *run) printSummary() {
 	s := &r.summary
@@ -25,7 +37,9 @@ func (r *run) printSummary() {
 	s.CutShortBy = r.ending.cutShortBy()
 	s.LeftBehind = r.ending.leftBehind
 	s.NoProxy = r.noProxy
+	s.SiteWait = r.settings.Gateway.SiteWait
 	s.SetTraffic(r.traffic)
+	s.SetMissing(&r.pages)
 	s.WarnOfIdleExits(runsummary.Crawl{Took: r.ending.took, MayRotate: r.mayRotate(), IsBilled: r.meter.IsBilled})
 	_, _ = io.WriteString(r.output, s.Text())
 }
@@ -33,7 +47,7 @@ func (r *run) printSummary() {
 // report writes the summary's file, and tells the owner if the outcome is bad. It returns o with any failure to write.
 func (r *run) report(ctx context.Context, o outcome) outcome {
 	r.setResult(o)
-	o.reportErr = r.summaryFile.write(&r.summary)
+	o.reportErr = r.summaryFile.write(r.summary.WithEarlierWarnings(r.warnings.all()))
 	r.setResult(o) // the message must have a failure to write too
 	r.notifyIfNeeded(ctx, o)
 	return o

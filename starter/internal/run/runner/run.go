@@ -69,7 +69,10 @@ type run struct {
 
 	summary     runsummary.Summary
 	summaryFile summaryFile
+	missingFile missingFile
 	traffic     runlink.Traffic
+	pages       runsummary.Pages
+	warnings    warningLog // that out has printed
 	ending      ending
 }
 
@@ -85,15 +88,17 @@ func Run(ctx context.Context, opts Options) (exitCode int, err error) {
 	r := &run{
 		Options: opts,
 		output:  out,
-		out:     prefixed{out},
 		signals: signals,
 		meter:   runsummary.NewMeter(start),
 		hasExit: make(chan struct{}),
 		summary: runsummary.Summary{StartedAt: start.UTC()},
 	}
+	r.out = io.MultiWriter(&r.warnings, prefixed{out})
 
 	o := r.carryOut(ctx)
+	o.listErr = r.writeMissing()
 	r.printSummary()
+	o.isPartial = r.summary.IsPartial()
 	o = r.report(ctx, o)
 
 	// The other runs may take hours, so the summary and the message have not waited for them.
@@ -159,13 +164,14 @@ func (r *run) enter() (*exec.Cmd, error) {
 		r.warn(containerWarning)
 	}
 	summaryErr := r.summaryFile.create(r.SummaryFile)
+	missingErr := r.missingFile.check(r.MissingFile, r.SummaryFile)
 	cmd, prepareErr := r.prepare()
 	// Whatever is wrong, the folder says whom to tell.
 	err := folder.Enter(cmp.Or(r.Dir, "."))
 	if err == nil {
 		r.settings = settings.InForce()
 	}
-	if err := cmp.Or(summaryErr, prepareErr, err); err != nil {
+	if err := cmp.Or(summaryErr, missingErr, prepareErr, err); err != nil {
 		return nil, err
 	}
 	if err := r.checkToken(r.settings.API.TokensFile); err != nil {
@@ -177,6 +183,9 @@ func (r *run) enter() (*exec.Cmd, error) {
 		return nil, err
 	}
 	state := statedir.At(stateDir)
+	if err := r.checkBudgets(state); err != nil {
+		return nil, err
+	}
 	locks, err := openLocks(state)
 	if err != nil {
 		return nil, err
@@ -224,6 +233,7 @@ func (r *run) runAttached(starting context.Context, cmd *exec.Cmd, state *stated
 	detach()
 	<-detached
 	r.traffic = a.traffic
+	r.pages = a.pages
 	r.summary.Incomplete = a.incomplete
 	return errors.Join(err, keepErr)
 }

@@ -14,6 +14,9 @@ func (s *Summary) Concerns(isCrawl bool) (concerns []string) {
 	if s.CutShortBy != "" {
 		concerns = append(concerns, s.cutShort())
 	}
+	if s.IsPartial() {
+		concerns = append(concerns, s.describePartial())
+	}
 	if s.hosts.lost(isOverBudget).requests > 0 {
 		concerns = append(concerns, "the crawl was cut short by a budget")
 	}

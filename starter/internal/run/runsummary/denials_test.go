@@ -36,7 +36,7 @@ func TestWarnings_NameAStickyIDOnlyWhereTheChangeOfExitIsDenied(t *testing.T) {
 			if row.isServed(n) {
 				response = runlink.Responses{Served: 1}
 			}
-			port.CountAccess("a.example", fmt.Sprint(n%exits), response)
+			port.Record(&runport.Result{Site: "a.example", ExitID: fmt.Sprint(n % exits), Access: response})
 			traffic.Add(new(port.Take()))
 			traffic.Site("a.example").Requests++
 		}

@@ -65,12 +65,10 @@ func TestWarnings_NameTheHostAndAFixForEachKindOfLoss(t *testing.T) {
 		"assetRate: 2 requests to a.example; .*siteWait$": {
 			1, failed(runlink.ForScript, runlink.LostToAssetRate),
 		},
-		"Crawl-delay: 2 requests to a.example; .*siteWait$": {
-			1, failed(runlink.ForScript, runlink.LostToCrawlDelay),
-		},
-		"to answer: 2 requests to a.example":     {1, failed(runlink.ForPage, runlink.LostToResponseTime)},
-		"had asked for: 2 requests to a.example": {1, failed(runlink.ForPage, runlink.LostToPause)},
-		"an exit: 2 requests to a.example":       {1, failed(runlink.ForPage, runlink.LostWithoutExit)},
+		"Crawl-delay: 2 requests to a.example; .*siteWait$": {1, failed(runlink.ForPage, runlink.LostToCrawlDelay)},
+		"to answer: 2 requests to a.example":                {1, failed(runlink.ForPage, runlink.LostToResponseTime)},
+		"had asked for: 2 requests to a.example":            {1, failed(runlink.ForPage, runlink.LostToPause)},
+		"an exit: 2 requests to a.example":                  {1, failed(runlink.ForPage, runlink.LostWithoutExit)},
 	} {
 		s := crawlOf(t, hosts{"a.example": {Served: row.served, Losses: []runlink.Loss{row.loss}}}, nil)
 		require.Len(t, s.Warnings, 1, want)

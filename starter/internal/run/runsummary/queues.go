@@ -62,12 +62,14 @@ func (s *Summary) queues() []queue {
 	slowSites := s.hosts.lost(waitedFor(runlink.LostToResponseTime)).named()
 	forSlowSite := forTurn + "; " + siterule.AdviceForSlowSite(slowSites...)
 
+	delay := s.hosts.withoutRecovered().crawlDelay()
+	forDelay := cmp.Or(delay.fix(s.workers, s.SiteWait), forTurn)
 	pauseAfterErrors := pausedBy{serverErrors: true}.matches
 	slowdownAfterErrors := pausedBy{serverErrors: true, inSlowdown: true}.matches
 	return []queue{
 		{waitedFor(runlink.LostToRate), "a turn under the site's rate or concurrency", forRate},
 		{waitedFor(runlink.LostToAssetRate), "a turn under the site's assetRate", forTurn},
-		{waitedFor(runlink.LostToCrawlDelay), "a turn under the site's Crawl-delay", forTurn},
+		{waitedFor(runlink.LostToCrawlDelay), "a turn under " + delay.describe(), forDelay},
 		{pausedBy{}.matches, "the end of a pause that the site had asked for", forPause},
 		{pauseAfterErrors, "the end of a pause, " + s.hosts.becauseOfErrors(pauseAfterErrors), forPause},
 		{pausedBy{inSlowdown: true}.matches, "a turn under a slowdown that the site had asked for", forTurn},

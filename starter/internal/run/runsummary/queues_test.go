@@ -3,6 +3,7 @@ package runsummary
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -95,4 +96,22 @@ func TestQueueWarnings_LeaveOutThePagesThatALaterTryHasGot(t *testing.T) {
 	require.Empty(t, afterLosses(8, runlink.Loss{Cause: runlink.LostToPause, Count: 9, Recovered: 9}).Warnings)
 	partly := afterLosses(8, runlink.Loss{Cause: runlink.LostToPause, Count: 9, Recovered: 6})
 	require.Contains(t, partly.Warnings[0], ": 3 requests to a.example")
+}
+
+func TestWarnings_GiveTheCrawlDelayAndAdviceThatFitsTheClient(t *testing.T) {
+	t.Parallel()
+	for want, row := range map[string]struct {
+		purpose runlink.Purpose
+		workers int
+	}{
+		`Crawl-delay of 30s: .*; give the client a timeout of at least 60s$`:              {runlink.ForPage, 1},
+		`one request at a time .* 60s; for 9 at once, .* 300s, and set gateway.siteWait`:  {runlink.ForPage, 9},
+		`Crawl-delay of 30s: .*files waits for that delay too, so let the browser block `: {runlink.ForScript, 1},
+	} {
+		loss := runlink.Loss{Purpose: row.purpose, Cause: runlink.LostToCrawlDelay, DelaySeconds: 30, Count: 1}
+		s := &Summary{SiteWait: 2 * time.Minute}
+		s.SetTraffic(runlink.Traffic{Workers: row.workers, Hosts: hosts{"a.example": {Losses: []runlink.Loss{loss}}}})
+		require.Len(t, s.Warnings, 1)
+		require.Regexp(t, want, s.Warnings[0])
+	}
 }

@@ -26,12 +26,12 @@ func TestWarnings_AdviseOnEachCauseOfASlowdown(t *testing.T) {
 	require.Regexp(t, `^slow.example was slowed .* 8s to answer through the exits\n.*concurrency: 8.*$`,
 		warnings(slowdowns))
 	slowdowns["a.example"] = &v1.Slowdown{SpacingSeconds: 20, Status: 429}
-	require.Regexp(t, `unpause a.example".*\n.*concurrency: 8.*$`, warnings(slowdowns))
+	require.Regexp(t, `leave them out\n.*concurrency: 8.*$`, warnings(slowdowns))
 }
 
 func TestWarnings_NameASlowdownThatHasMatteredToTheRun(t *testing.T) {
 	t.Parallel()
-	const warning = `^a.example was slowed to as little as one request every 20s, .* 429\n.*unpause a.example"`
+	const warning = `^a.example was slowed to as little as one request every 20s, .* 429\n.*leave them out$`
 	for name, row := range map[string]struct {
 		slowed, others int64
 		want           string

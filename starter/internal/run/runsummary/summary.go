@@ -36,6 +36,8 @@ type Summary struct {
 	// Unsent counts the requests that ended while they waited in the gateway, after the command was asked to end.
 	Unsent int64 `json:"unsent,omitempty"`
 
+	Missing Missing `json:"missing"`
+
 	Total runlink.Site `json:"total"`
 	// Sites has those with the most failures first, and then those with the most requests.
 	Sites []Site `json:"sites"`
@@ -55,8 +57,13 @@ type Summary struct {
 
 	// These are only for the warnings.
 	NoProxy       clientenv.NoProxy `json:"-"`
+	SiteWait      time.Duration     `json:"-"`
 	SetUpWarnings []string          `json:"-"`
 	LeftBehind    string            `json:"-"` // a program that has outlived the command
+
+	MissingFile string `json:"-"` // as typed
+
+	hasUnlistedFleetLoss bool
 
 	hosts       hosts
 	withReferer runlink.Schemes
@@ -130,6 +137,19 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic) {
 		s.Rejections = append(s.Rejections, Rejection{Reason: reason, Count: traffic.Rejections[reason]})
 	}
 	s.Warnings = s.warnings()
+}
+
+// WithEarlierWarnings returns a copy of s for its file, which also has the warnings that were printed before Text.
+func (s *Summary) WithEarlierWarnings(printed []string) *Summary {
+	whole := *s
+	whole.Warnings = []string{}
+	for _, warning := range printed {
+		if !slices.Contains(s.Warnings, warning) {
+			whole.Warnings = append(whole.Warnings, warning)
+		}
+	}
+	whole.Warnings = append(whole.Warnings, s.Warnings...)
+	return &whole
 }
 
 func isOthers(site Site) bool { return site.Name == runlink.Others }

@@ -39,6 +39,7 @@ func (s *Summary) Text() string {
 	if len(s.Sites) > 0 {
 		b.WriteString(terminal.Screen{}.Table("  ", s.rows()))
 	}
+	b.WriteString(s.missingText())
 	b.WriteString(s.failingHostsText())
 	b.WriteString(s.latestErrors())
 	b.WriteString(s.tlsErrorsText())

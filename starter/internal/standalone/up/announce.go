@@ -33,11 +33,11 @@ func (f *Fleet) announce(ctx context.Context, auditor *audit.Auditor) {
 		case report := <-f.processes.Reports():
 			lastReport = time.Now()
 			// The report repeats this process's problems, unless the worker has got no answer.
-			problems := slices.Concat(report.Problems, f.problems(ctx, auditor))
+			problems := f.adviseOwner(slices.Concat(report.Problems, f.problems(ctx, auditor)))
 			f.print(problems, !report.Stale, true)
 			f.notifier.Update(f.current.Load().folder.Config, problems, !report.Stale)
 		case <-time.After(ownInterval):
-			problems := f.problems(ctx, auditor)
+			problems := f.adviseOwner(f.problems(ctx, auditor))
 			f.print(problems, false, false)
 			if time.Since(lastReport) > reportPatience {
 				f.notifier.Update(f.current.Load().folder.Config, problems, false)
@@ -52,6 +52,7 @@ func (f *Fleet) announceFaultsAtStart(ctx context.Context) {
 	cfg := current.folder
 	faults := slices.Concat(f.processes.FaultsAtStart(), f.poolFile.problems(ctx, current.temporal))
 	faults = slices.DeleteFunc(faults, func(p v1.FleetProblem) bool { return !status.IsAboutFile(p) })
+	faults = f.adviseOwner(faults)
 	f.print(faults, false, true)
 	if f.owner == ownedByRuns {
 		cfg.Notify.After = 0

@@ -1,0 +1,379 @@
+package gateway
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
+	"github.com/egressfleet/egressfleet/internal/runlink"
+)
+
+const partialResponse = "HTTP/1.1 200 OK\r\nContent-Length: 100000\r\n\r\nthe start"
+
+// trickles sends a response that never ends, with a byte every so often.
+func trickles(head string, gap time.Duration) behaviour {
+	return httpProxy(func(_ *testUpstream, c net.Conn, _ *http.Request) {
+		go func() {
+			_, err := io.WriteString(c, head)
+			for ; err == nil; _, err = io.WriteString(c, ".") {
+				<-time.After(gap)
+			}
+		}()
+		_, _ = io.Copy(io.Discard, c)
+	})
+}
+
+// missesOf returns the Miss of each request that has ended, which is "" for an answer.
+func missesOf(traffic runlink.Traffic) (misses []runlink.Miss) {
+	for _, page := range traffic.Pages {
+		if !page.IsPending {
+			misses = append(misses, page.Miss)
+		}
+	}
+	return misses
+}
+
+func TestOutcome_OfACutResponseIsTheSameEverywhere(t *testing.T) {
+	t.Parallel()
+	flowing := trickles(partialResponse, time.Second)
+	for name, row := range map[string]struct {
+		exit   behaviour
+		end    func(*tlsLab, *testUpstream, *client)
+		result string
+		stats  string
+		miss   runlink.Miss
+		lost   bool
+	}{
+		"the site hangs up": {
+			exit:   responds(partialResponse),
+			end:    func(*tlsLab, *testUpstream, *client) {},
+			result: "target_error", stats: "siteError", miss: runlink.MissedBrokenOff, lost: true,
+		},
+		"the site stalls": {
+			exit:   trickles(partialResponse, 30*time.Second),
+			end:    func(_ *tlsLab, _ *testUpstream, c *client) { _ = c.Close() },
+			result: "target_error", stats: "siteError", miss: runlink.MissedBrokenOff, lost: true,
+		},
+		"the exit dies": {
+			exit: httpProxy(func(_ *testUpstream, c net.Conn, _ *http.Request) {
+				_, _ = io.WriteString(c, partialResponse)
+				<-time.After(10 * time.Second)
+			}),
+			end:    func(l *tlsLab, exit *testUpstream, _ *client) { l.setReachable(exit, false) },
+			result: "upstream_error", stats: "exitError", miss: runlink.MissedByCut, lost: true,
+		},
+		"a budget runs out": {
+			exit:   flowing,
+			end:    func(l *tlsLab, _ *testUpstream, _ *client) { l.spend(providerBudget("local")) },
+			result: "forbidden", stats: "ok", miss: runlink.MissedOverBudget, lost: true,
+		},
+		"the gateway stops": {
+			exit:   flowing,
+			end:    func(l *tlsLab, _ *testUpstream, _ *client) { l.stop() },
+			result: "canceled", stats: "canceled", miss: runlink.MissedByCut, lost: true,
+		},
+		"the client has had enough": {
+			exit:   flowing,
+			end:    func(_ *tlsLab, _ *testUpstream, c *client) { _ = c.Close() },
+			result: "canceled", stats: "ok", miss: runlink.MissedGivenUp,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulateSockets(t, func(t *testing.T, l *tlsLab) {
+				l.opts.AccessLog = true
+				exit := l.upstream("a", row.exit)
+				l.start(exit)
+				end := l.attach(new(runport.Port))
+				c := l.client()
+				c.send(plainRequest("GET", site, "/file"))
+				advance(5500 * time.Millisecond)
+				row.end(l, exit, c)
+				advance(time.Minute)
+
+				traffic := end()
+				require.Equal(t, []runlink.Miss{row.miss}, missesOf(traffic))
+				assert.Equal(t, http.StatusOK, traffic.Pages[0].Status)
+				host := traffic.Host(site)
+				assert.Zero(t, host.Served)
+				assert.Equal(t, row.lost, len(host.Losses) == 1)
+				assert.Equal(t, outcomeCounts{row.stats: 1}, outcomesOf(l.Statistics(everything).Total))
+				assert.Regexp(t, "result="+row.result+" .* status=200", l.logs.String())
+				assert.InDelta(t, 1, testutil.ToFloat64(l.metrics.requests.WithLabelValues("http", row.result)), 0)
+				failed, err := l.Requests(requestlog.Query{Failed: true})
+				require.NoError(t, err)
+				assert.Equal(t, row.lost, len(failed.Items) == 1)
+			})
+		})
+	}
+}
+
+func TestMissing_LeavesOutAResponseThatItsClientNeedNotRead(t *testing.T) {
+	t.Parallel()
+	for _, head := range []string{
+		"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\n",
+		"HTTP/1.1 302 Found\r\nContent-Length: 1000\r\n\r\n",
+		"HTTP/1.1 404 Not Found\r\nContent-Length: 1000\r\n\r\n",
+	} {
+		simulateSockets(t, func(t *testing.T, l *tlsLab) {
+			l.start(l.upstream("a", trickles(head, time.Second)))
+			end := l.attach(new(runport.Port))
+			c := l.client()
+			c.send(plainRequest("GET", site, "/"))
+			advance(5500 * time.Millisecond)
+			require.NoError(t, c.Close())
+			advance(time.Second)
+			traffic := end()
+			require.Equal(t, []runlink.Miss{""}, missesOf(traffic), head)
+			require.EqualValues(t, 1, traffic.Hosts[site].Served)
+		})
+	}
+}
+
+func TestMissing_TellsAnAnswerFromTheSitesFailure(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		exit   behaviour
+		want   runlink.Miss
+		status int
+	}{
+		{respondsStatus(200), "", 0},
+		{respondsStatus(301), "", 0},
+		{respondsStatus(401), "", 0},
+		{respondsStatus(404), "", 0},
+		{respondsStatus(403), runlink.MissedByBan, 403},
+		{respondsStatus(429), runlink.MissedByRateLimit, 429},
+		{respondsStatus(500), runlink.MissedByServerError, 500},
+		{respondsStatus(503), runlink.MissedByServerError, 503},
+		{squidError(503, "ERR_DNS_FAIL"), runlink.MissedUnreachable, 0},
+		{hangsUp, runlink.MissedUnanswered, 0},
+	} {
+		simulateSockets(t, func(t *testing.T, l *tlsLab) {
+			l.useSites(`[{match: "*", banStatus: [403], pauseStatus: [503]}]`)
+			l.start(l.upstream("a", row.exit))
+			end := l.attach(new(runport.Port))
+			l.client().send(plainRequest("GET", wwwHost, "/a%20b?c=d&e=\xff"))
+			advance(time.Minute)
+
+			pages := end().Pages
+			require.Len(t, pages, 1)
+			want := runlink.Page{ID: pages[0].ID, Miss: row.want, Status: row.status}
+			if row.want != "" {
+				want.URL = "http://" + wwwHost + "/a%20b?c=d&e=%FF"
+				want.Site = site
+			}
+			require.Equal(t, want, pages[0])
+			require.False(t, row.want.IsByFleet())
+		})
+	}
+}
+
+func TestMissing_TakesTheOwnersAndTheSitesRulesForAnswers(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(`[{match: "*", robots: obey}, {match: ads.invalid, deny: true}]`)
+		l.start(l.exits("a")...)
+		port := new(runport.Port)
+		end := l.attach(port)
+		l.client().roundTrip(plainRequest("GET", site, "/private"))
+		l.client().roundTrip(plainRequest("GET", "ads.invalid", "/"))
+		l.client().roundTrip(plainRequest("GET", "10.1.2.3", "/"))
+		l.serveStatus(http.StatusInternalServerError)
+		l.client().roundTrip(plainRequest("GET", "other.invalid", "/"))
+		l.client().roundTrip(plainRequest("GET", "other.invalid", "/robots.txt"))
+		require.Equal(t, []runlink.Miss{"", "", runlink.MissedRefused, runlink.MissedWithoutRobots}, missesOf(end()))
+	})
+}
+
+func TestMissing_BlamesTheQueueOnlyForWhatTheCrawlerStillWanted(t *testing.T) {
+	t.Parallel()
+	const browser, referer = "User-Agent: Mozilla/5.0", "Referer: http://" + site + "/"
+	queue := []runlink.Miss{runlink.MissedInQueue}
+	givenUp := []runlink.Miss{runlink.MissedGivenUp}
+	for name, row := range map[string]struct {
+		headers []string
+		waits   time.Duration
+		want    []runlink.Miss
+	}{
+		"a timeout":                  {waits: 5 * time.Second, want: queue},
+		"our 429":                    {waits: time.Minute, want: queue},
+		"a change of mind":           {waits: time.Second, want: givenUp},
+		"a browser's page":           {[]string{browser, "Sec-Fetch-Dest: document"}, 5 * time.Second, queue},
+		"its plain page":             {[]string{browser, referer, "Accept: text/html"}, 5 * time.Second, queue},
+		"its image":                  {[]string{browser, "Sec-Fetch-Dest: image"}, 5 * time.Second, nil},
+		"its frame":                  {[]string{browser, "Sec-Fetch-Dest: iframe"}, time.Minute, nil},
+		"its prefetch":               {[]string{browser, "Sec-Purpose: prefetch"}, time.Minute, nil},
+		"its plain image":            {[]string{browser, referer, "Accept: image/png"}, 5 * time.Second, givenUp},
+		"a script's request":         {[]string{browser, "Sec-Fetch-Dest: empty"}, 5 * time.Second, givenUp},
+		"our 429 to such a request":  {[]string{browser, "Sec-Fetch-Dest: empty"}, time.Minute, queue},
+		"a crawler that has Referer": {[]string{referer}, 5 * time.Second, queue},
+	} {
+		simulateRobots(t, func(t *testing.T, l *robotsLab) {
+			l.useSites(`[{match: "*", rate: 0.01}]`)
+			l.start(l.exits("a")...)
+			l.get("/", "")
+			end := l.attach(new(runport.Port))
+			c := l.client()
+			c.send(plainRequest("GET", site, "/page", row.headers...))
+			advance(row.waits)
+			require.NoError(t, c.Close())
+			advance(2 * time.Second)
+			require.Equal(t, row.want, missesOf(end()), name)
+		})
+	}
+}
+
+func TestMissing_KnowsThatNoTimeoutIsShorterThanAWaitThatItsClientHasSatThrough(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		agent string
+		waits time.Duration
+		want  runlink.Miss
+	}{
+		{"patient", 5 * time.Second, runlink.MissedGivenUp},
+		{"patient", 9800 * time.Millisecond, runlink.MissedInQueue},
+		{"other", 5 * time.Second, runlink.MissedInQueue},
+	} {
+		simulateRobots(t, func(t *testing.T, l *robotsLab) {
+			l.useSites(`[{match: "*", rate: 0.1}]`)
+			l.start(l.exits("a")...)
+			end := l.attach(new(runport.Port))
+			for range 2 { // the second waits for ten seconds
+				l.client().roundTrip(plainRequest("GET", site, "/", "User-Agent: patient"))
+			}
+			c := l.client()
+			c.send(plainRequest("GET", site, "/page", "User-Agent: "+row.agent))
+			advance(row.waits)
+			require.NoError(t, c.Close())
+			advance(2 * time.Second)
+			require.Equal(t, []runlink.Miss{"", "", row.want}, missesOf(end()), row)
+		})
+	}
+}
+
+func TestMissing_HasAPageThatWasPutOffUntilItIsFetched(t *testing.T) {
+	t.Parallel()
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.useSites(`[{match: "*", backoff: site}]`)
+		exit := l.upstream("a", responds("HTTP/1.1 429 Wait\r\nRetry-After: 60\r\nConnection: close\r\n\r\n"))
+		l.start(exit)
+		end := l.attach(new(runport.Port))
+		request := plainRequest("GET", site, "/", "Proxy-Connection: fail-on-pause")
+		l.client().roundTrip(request)
+		l.client().roundTrip(request)
+		exit.set(working)
+		advance(2 * time.Minute)
+		l.client().roundTrip(request)
+
+		traffic := end()
+		require.Equal(t, []runlink.Miss{runlink.MissedByRateLimit, runlink.MissedInPause, ""}, missesOf(traffic))
+		require.Equal(t, traffic.Pages[1].ID, traffic.Pages[2].ID)
+		require.EqualValues(t, 1, traffic.Sites[site].Refusals[v1.RulePause])
+	})
+}
+
+func TestMissing_BlamesTheFleetForALackOfExits(t *testing.T) {
+	t.Parallel()
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.start(l.upstream("a", nil))
+		port := new(runport.Port)
+		end := l.attach(port)
+		hasty := l.client()
+		hasty.send(plainRequest("GET", site, "/"))
+		advance(time.Second)
+		require.NoError(t, hasty.Close())
+		l.client().roundTrip("CONNECT " + site + ":443 HTTP/1.1\r\n\r\n")
+
+		l.client().send(plainRequest("GET", site, "/last"))
+		advance(time.Second)
+		port.WindDown(runlink.WindDown{Until: time.Now().Add(time.Minute)})
+		advance(10 * time.Second)
+
+		traffic := end()
+		want := []runlink.Miss{runlink.MissedWithoutExit, runlink.MissedWithoutExit, runlink.MissedUnsent}
+		require.Equal(t, want, missesOf(traffic))
+		require.Equal(t, runlink.Page{ID: traffic.Pages[1].ID, IsShared: true, Miss: want[1], Site: site}, traffic.Pages[1])
+	})
+}
+
+func TestMissing_HasTheURLsThatATokensBudgetRefuses(t *testing.T) {
+	t.Parallel()
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.useTokens("one: scopes: [gateway]")
+		l.start(l.exits("a")...)
+		port := &runport.Port{Token: "one"}
+		end := l.attachIntercepting(port)
+		l.spend(tokenBudget("one"))
+		_, err := l.AwaitExit(t.Context(), port, func(_, _ string) {})
+		require.ErrorContains(t, err, "for token one is spent")
+
+		tunnel := l.rawTunnel(site + ":443")
+		advance(2 * time.Second) // in which the rules are enforced
+		require.NoError(t, tunnel.SetReadDeadline(time.Now().Add(time.Second)))
+		_, err = tunnel.Read(make([]byte, 1))
+		require.NotErrorIs(t, err, io.EOF)
+
+		l.crawler(noLogin).get("/page").assertRefused(t, http.StatusForbidden, "rule=budget")
+		missed := slices.DeleteFunc(end().Pages, func(p runlink.Page) bool { return p.Miss == "" })
+		require.Len(t, missed, 1)
+		require.Equal(t, runlink.MissedOverBudget, missed[0].Miss)
+		require.Equal(t, "https://"+site+"/page", missed[0].URL)
+	})
+}
+
+func TestMissing_TellsUploadsApartAsFarAsTheirHeadsDo(t *testing.T) {
+	t.Parallel()
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.start(l.upstream("a", respondsStatus(500)))
+		end := l.attach(new(runport.Port))
+		for _, body := range []string{"a", "b", "longer"} {
+			l.upload(http.MethodPost, body)
+		}
+		l.client().roundTrip(plainRequest("GET", site, "/"))
+
+		var kinds []string
+		pages := end().Pages
+		for _, page := range pages {
+			first := slices.IndexFunc(pages, func(p runlink.Page) bool { return p.ID == page.ID })
+			kinds = append(kinds, fmt.Sprint(first, page.IsShared, page.Method))
+		}
+		require.Equal(t, "0 truePOST, 0 truePOST, 2 truePOST, 3 false", strings.Join(kinds, ", "))
+	})
+}
+
+func TestMissing_IsToldOfAPendingPageInCaseTheWorkerDies(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(`[{match: "*", rate: 0.1}]`)
+		l.start(l.exits("a")...)
+		port := &runport.Port{Urgent: make(chan struct{}, 1)}
+		end := l.attach(port)
+		l.get("/", "")
+		require.Empty(t, port.Urgent)
+		port.Take()
+
+		l.client().send(plainRequest("GET", site, "/page"))
+		advance(time.Second)
+		pending := port.Take().Pages
+		id := pending[0].ID
+		require.Equal(t, []runlink.Page{
+			{ID: id, Miss: runlink.MissedByCut, IsPending: true, URL: "http://" + site + "/page", Site: site},
+		}, pending)
+		require.Empty(t, port.Take().Pages)
+
+		advance(time.Minute)
+		require.Len(t, port.Urgent, 1)
+		require.Equal(t, []runlink.Page{{ID: id}}, end().Pages)
+	})
+}

@@ -1,0 +1,102 @@
+package runner
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/run/runsummary"
+)
+
+// missingFileMode keeps the list private, because URLs can hold secrets.
+const missingFileMode = 0o600
+
+// missingFile is the file of --missing. The zero missingFile writes nothing.
+//
+// Unlike the summary, it changes only once the command has run. The command may be reading the previous list to fetch
+// those pages, and after a failed start they are still missing. An empty file would say that none is.
+type missingFile struct {
+	path string // absolute, because the run enters its folder later
+}
+
+// check reports a wrong path before the crawl.
+func (f *missingFile) check(path, summaryPath string) error {
+	if path == "" {
+		return nil
+	}
+	absolute, err := filepath.Abs(path)
+	if err == nil {
+		err = checkWritable(absolute)
+	}
+	if err != nil {
+		return fmt.Errorf("--missing: %w%s", err, ownerAdvice(path))
+	}
+	if isSameRegularFile(absolute, summaryPath) {
+		return errors.New("--missing and --summary name the same file; give each its own")
+	}
+	f.path = absolute
+	return nil
+}
+
+// checkWritable leaves path as it is.
+func checkWritable(path string) error {
+	info, err := os.Stat(path)
+	isNew := errors.Is(err, fs.ErrNotExist)
+	if err == nil && info.Mode()&fs.ModeNamedPipe != 0 { // its reader would take the close for the end of the list
+		return nil
+	}
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, missingFileMode) //nolint:gosec // the user's own choice
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if !isNew {
+		return makePrivate(file)
+	}
+	created, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return err
+	}
+	return os.Remove(created)
+}
+
+func isSameRegularFile(path, other string) bool {
+	info, err := os.Stat(path)
+	otherInfo, otherErr := os.Stat(other)
+	return err == nil && otherErr == nil && info.Mode().IsRegular() && os.SameFile(info, otherInfo)
+}
+
+// makePrivate leaves a device or a pipe alone, and also a file system that has no modes.
+func makePrivate(file *os.File) error {
+	info, err := file.Stat()
+	if err != nil || !info.Mode().IsRegular() || info.Mode().Perm() == missingFileMode {
+		return err
+	}
+	if err := file.Chmod(missingFileMode); !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	return nil
+}
+
+func (f *missingFile) write(pages *runsummary.Pages) error {
+	if f.path == "" {
+		return nil
+	}
+	file, err := os.OpenFile(f.path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, missingFileMode)
+	if err != nil {
+		return fmt.Errorf("--missing: %w", err)
+	}
+	folder.GiveToOwner(filepath.Dir(f.path), filepath.Base(f.path)) // or one run with sudo would fail all later ones
+
+	err = makePrivate(file) // the command may have replaced it
+	if err == nil {
+		err = pages.WriteMissing(file)
+	}
+	if err := errors.Join(err, file.Close()); err != nil {
+		return fmt.Errorf("--missing: %w", err)
+	}
+	return nil
+}
