@@ -258,6 +258,24 @@ func TestStatistics_CountRequestsThatLeaveTheQueue(t *testing.T) {
 	}
 }
 
+func TestStatus_DoesNotBlameTheRateForClientsThatLeaveWithoutAnExit(t *testing.T) {
+	t.Parallel()
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.useSites(`[{match: "*", rate: 1}]`)
+		l.start(l.upstream("a", nil))
+		for range 5 {
+			c := l.client()
+			c.send(plainRequest("GET", site, "/"))
+			advance(5 * time.Second)
+			require.NoError(t, c.Close())
+		}
+		advance(time.Second)
+		problems := l.problemsOfKind(v1.ProblemSiteFailing)
+		require.Len(t, problems, 1)
+		require.Contains(t, problems[0].Cause, "the lack of an exit")
+	})
+}
+
 func TestStatistics_CountRequestThatATunnelDrops(t *testing.T) {
 	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {

@@ -183,6 +183,9 @@ func (in Input) waitsForDelay(s v1.SiteTraffic) bool {
 
 // waitedInQueue reports whether a site's requests are not sent because its rate holds them back.
 func (in Input) waitedInQueue(s v1.SiteTraffic) bool {
+	if in.hasLostOnlyWithoutExit() { // a client that leaves that wait gets no status either
+		return false
+	}
 	for _, r := range in.latestRequests(s.Name) {
 		if r.Error != "" {
 			gotNoTurn := r.Status == 0 || r.Status == statusTooManyRequests

@@ -41,6 +41,16 @@ func DescribeLosses(l v1.Losses, token string) string {
 	}
 }
 
+// hasLostOnlyWithoutExit reports whether requests were recently lost for lack of an exit, and none in a queue.
+func (in Input) hasLostOnlyWithoutExit() bool {
+	var withoutExit, inQueue int64
+	for _, t := range in.Statistics.Tokens {
+		withoutExit += t.RecentLosses.WithoutExit
+		inQueue += t.RecentLosses.InQueue
+	}
+	return withoutExit > 0 && inQueue == 0
+}
+
 // lossProblems describes the tokens whose requests the fleet has lost, over all their sites.
 //
 // Unlike a run of failures, such a problem stays for as long as the losses are recent, and no other problem replaces

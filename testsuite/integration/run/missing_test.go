@@ -115,22 +115,19 @@ func TestMissing_ListsWhatAKilledWorkerHasTakenWithIt(t *testing.T) {
 	t.Parallel()
 	const host = "killed.invalid"
 	s := startSites(t, host)
-	s.write("root/robots.txt", "User-agent: *\nCrawl-delay: 15\n")
+	s.write("root/robots.txt", "User-agent: *\nCrawl-delay: 100\n")
 	f := s.newFolder()
-	pages := s.urls(host, 1)[1:]
-	r := f.start(slices.Concat(lenientLoop, pages)...)
-	r.WaitUntil(func() bool { return len(s.visits(host)) > 0 })
-	// The worker tells the run of the waiting page at its next count, long before it answers another command.
-	for range 10 {
-		f.Run("egressfleet", "top", "-o", "json")
-	}
+	pages := s.urls(host, 2)[1:]
+	// By the time that the second request gives up, the worker has told the run of the first.
+	r := f.start("--", "sh", "-c", `curl -s "$0" & curl -s --max-time 5 "$1"; echo "gave up"; wait`, pages[0], pages[1])
+	r.awaitOutput("gave up")
 	_, after, _ := strings.Cut(f.Read("state/log/worker.log"), " pid=")
 	worker, err := strconv.Atoi(strings.Fields(after)[0])
 	require.NoError(t, err)
 	require.NoError(t, syscall.Kill(worker, syscall.SIGKILL))
 
 	summary := r.awaitExit(123)
-	require.Equal(t, map[string]string{pages[0]: "cut"}, s.requireListed(r, host, pages))
+	require.Equal(t, "cut", s.requireListed(r, host, pages)[pages[0]])
 	require.Equal(t, []string{"workerDied"}, summary.Missing.Incomplete)
 }
 
