@@ -41,9 +41,11 @@ write_files:
       acl internal dst 172.16.0.0/12 192.0.0.0/24 192.0.2.0/24 192.88.99.0/24 192.168.0.0/16
       acl internal dst 198.18.0.0/15 198.51.100.0/24 203.0.113.0/24 224.0.0.0/4 240.0.0.0/4
       # Squid stores IPv4 addresses in ::ffff:0:0/96, so a range that covers it would deny all of IPv4.
-      acl internal dst ::/96 ::ffff:0:0:0/96 64:ff9b:1::/48 2001::/23 2001:db8::/32 2002::/16 3fff::/20
+      acl internal6 dst ::/96 ::ffff:0:0:0/96 64:ff9b:1::/48 2001::/23 2001:db8::/32 2002::/16 3fff::/20
       # The rest of IPv6 outside 2000::/3, which includes fc00::/7, fe80::/10 and multicast.
-      acl internal dst 100::/8 200::/7 400::/6 800::/5 1000::/4 4000::/2 8000::/1
+      acl internal6 dst 100::/8 200::/7 400::/6 800::/5 1000::/4 4000::/2 8000::/1
+      acl has_ipv4 dst 1.0.0.0-223.255.255.255
+      acl has_ipv6 dst 2000::/3 64:ff9b::/96
 
       # The first match applies.
       http_access deny !logged_in
@@ -51,7 +53,14 @@ write_files:
       http_access deny tunnel !tunnel_ports
       http_access deny !tunnel !plain_ports
       http_access deny internal
+      http_access deny internal6 !has_ipv4
       http_access allow all
+
+      # A site with a stray private AAAA record is served over IPv4. Only a name without such a record
+      # gets a usable IPv6 source. No machine has 100::1, so a connection from it fails at once.
+      # Keep these two lines with the last deny rule, which relies on them.
+      tcp_outgoing_address :: has_ipv6 !internal6
+      tcp_outgoing_address 100::1
 
       # Hide the proxy from sites. Squid would add its own max-age and keep-alive, and ping them.
       via off

@@ -14,10 +14,10 @@ import (
 	"github.com/egressfleet/egressfleet/docs/samples"
 )
 
-// rangesOf returns the ranges of a Squid ACL.
+// rangesOf returns the ranges of a Squid ACL, and of the one for IPv6 whose name has a 6 appended.
 func rangesOf(t *testing.T, text, acl string) (all []netip.Prefix) {
 	t.Helper()
-	for _, line := range regexp.MustCompile(`(?m)^ *acl `+acl+` dst (.*)$`).FindAllStringSubmatch(text, -1) {
+	for _, line := range regexp.MustCompile(`(?m)^ *acl `+acl+`6? dst (.*)$`).FindAllStringSubmatch(text, -1) {
 		for field := range strings.FieldsSeq(line[1]) {
 			prefix, err := netip.ParsePrefix(field)
 			require.NoError(t, err)
