@@ -73,6 +73,7 @@ func newOwnServer(t *testing.T) *ownServer {
 	public.StartTLS() // its certificate names example.com
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: public.Certificate().Raw})
 	s.env.Setenv("CURL_CA_BUNDLE", s.env.Write("site.crt", string(certificate)))
+	s.env.Setenv("SSL_CERT_FILE", s.env.Path("site.crt")) // for the gateway, which fetches robots.txt
 	s.newSite(s.target, ":80").Start()
 	s.newSite(s.proxies, ":80").Start()
 	return s

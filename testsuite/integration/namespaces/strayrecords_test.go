@@ -179,9 +179,7 @@ func TestStrayRecords_AreSkippedByALocalProxy(t *testing.T) {
 	l := newStrayLab(t)
 	self, err := os.Executable()
 	require.NoError(t, err)
-	const address = "127.0.0.1:3128"
-	l.env.Setenv(envLocalExit, address)
-	// The proxy listens only on loopback, so the lab waits for sshd's port instead.
-	l.setUpServer("'"+self+"' &\nuntil curl -s "+address+"; do sleep 0.1; done\n/usr/sbin/sshd -D -e &\n", "22")
-	l.requireServedOnlyAtPublicAddresses("-x " + address + " --proxy-header '" + target.FilterHeader + ": public'")
+	l.env.Setenv(envLocalExit, "0.0.0.0:3128")
+	l.setUpServer("'"+self+"' &\n", "3128")
+	l.requireServedOnlyAtPublicAddresses("-x 127.0.0.1:3128 --proxy-header '" + target.FilterHeader + ": public'")
 }
