@@ -46,7 +46,8 @@ type Gateway struct {
 	HasSiteRate            bool           // the owner has written it, even if as 0
 	Sites                  siterule.Rules // with the built-in rule
 	SiteWait               time.Duration
-	SpareConnections       bool
+	SpareConnections       bool // at the fleet's own proxies
+	SparesAtList           bool // at list entries too
 	SharedRate             bool // rates are for all of Peers together, if there are any
 
 	Identity Identity
@@ -67,6 +68,7 @@ type Source struct {
 const (
 	keySources        = "gateway.sources"
 	keySites          = "gateway.sites"
+	keySpares         = "gateway.spareConnections"
 	keyPrivateTargets = "gateway.allowPrivateTargets"
 )
 
@@ -174,6 +176,19 @@ func setTargetFilter(dst *target.Filter, text string) error {
 	return nil
 }
 
+// setSpareConnections gives list entries spares only on request. A vendor may limit its connections, and refuse the
+// excess in a way that cannot be told from a failing site.
+func (g *Gateway) setSpareConnections(text string) error {
+	if text == "" {
+		g.SpareConnections = true
+		g.SparesAtList = false
+		return nil
+	}
+	err := setBool(&g.SpareConnections, text)
+	g.SparesAtList = g.SpareConnections
+	return err
+}
+
 func gatewayLimitSettings() []setting {
 	return []setting{
 		{
@@ -187,9 +202,10 @@ func gatewayLimitSettings() []setting {
 			func(c *Config, v string) error { return setUpTo(&c.Gateway.MaxConnectionsPerToken, v, maxPerToken) },
 		},
 		{
-			"gateway.spareConnections", "gateway-spare-connections", on, "keep connections to busy exits ready, which " +
-				"saves each new tunnel up to two round trips",
-			func(c *Config, v string) error { return setBool(&c.Gateway.SpareConnections, v) },
+			keySpares, "gateway-spare-connections", "", "keep connections to busy exits ready, which " +
+				"saves each new tunnel up to two round trips; unset does so for the fleet's own proxies, and true also " +
+				"for a proxy list",
+			func(c *Config, v string) error { return c.Gateway.setSpareConnections(v) },
 		},
 		{
 			"gateway.maxSites", "gateway-max-sites", auto, "sites whose robots.txt, rate and pause are remembered, " +

@@ -53,6 +53,26 @@ func TestLoad_AllowPrivateTargetsIsABooleanOrLoopback(t *testing.T) {
 	require.ErrorContains(t, err, `gateway.allowPrivateTargets: "lan" is not true, false or loopback`)
 }
 
+func TestLoad_SpareConnectionsCoverAListOnlyIfAsked(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		file            string
+		args            []string
+		atFleet, atList bool
+	}{
+		{atFleet: true},
+		{file: "gateway: {spareConnections: true}", atFleet: true, atList: true},
+		{args: []string{"--gateway-spare-connections"}, atFleet: true, atList: true},
+		{file: "gateway: {spareConnections: false}"},
+		{file: "gateway: {spareConnections: true}", args: []string{"--gateway-spare-connections=false"}},
+	} {
+		got, err := load(t, "installation: dev\nprovidersFile: p.yaml\n"+row.file, nil, row.args)
+		require.NoError(t, err, row)
+		require.Equal(t, row.atFleet, got.Gateway.SpareConnections, row)
+		require.Equal(t, row.atList, got.Gateway.SparesAtList, row)
+	}
+}
+
 func TestLoad_StandaloneNeedsListAndNoInstallation(t *testing.T) {
 	t.Parallel()
 	const list = "gateway: {upstreamsFile: list.txt}"

@@ -29,7 +29,7 @@ func AddFlags(flags *pflag.FlagSet) {
 		switch {
 		case s.key == "roles" || s.key == keySources || s.key == keyPeers:
 			flags.StringSlice(s.flag, strings.FieldsFunc(s.def, func(r rune) bool { return r == ',' }), usage)
-		case s.key == keyPrivateTargets: // a boolean with a third value
+		case s.key == keyPrivateTargets || s.key == keySpares: // booleans with a third value
 			flags.String(s.flag, s.def, usage)
 			flags.Lookup(s.flag).NoOptDefVal = on
 		case s.def == off || s.def == on:

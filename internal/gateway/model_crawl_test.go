@@ -85,6 +85,7 @@ func newCrawlModel(l *tlsLab, seed uint64) *crawlModel {
 	l.opts.Limits.MaxConnectionsPerToken = crawlTokenLimit
 	l.opts.Limits.SiteRate = crawlSiteRate
 	l.opts.SpareConnections = seed%6 != 5
+	l.opts.SparesAtList = l.opts.SpareConnections
 	l.opts.Limits.MaxTunnelAge = 40 * time.Second
 	l.pools.set(poolIn(v1.PoolProgressing, "slow"))
 	for _, name := range []string{"a", "b", "c"} {

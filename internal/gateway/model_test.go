@@ -73,6 +73,7 @@ func newModel(l *lab, seed uint64) *model {
 	m := &model{lab: l, rand: rand.New(rand.NewPCG(seed, 0)), pins: map[int]*modelExit{}}
 	m.protocol = []protocol{protocolConnect, protocolHTTP, protocolSOCKS}[seed%3]
 	l.opts.SpareConnections = seed%6 >= 3
+	l.opts.SparesAtList = l.opts.SpareConnections
 	l.decidesLate = true
 	for _, u := range l.upstreams(working, "a", "b", "c", "d", "e") {
 		m.exits = append(m.exits, &modelExit{testUpstream: u, listed: true})

@@ -83,8 +83,8 @@ type Settings struct {
 	Budgets  []budget.Budget
 	// SharedRate makes each rate a limit for all peers together.
 	SharedRate bool
-	// SpareConnections keeps connections to busy exits ready.
-	SpareConnections bool
+	// SpareConnections keeps connections ready at the fleet's busy proxies, and SparesAtList at busy list entries.
+	SpareConnections, SparesAtList bool
 	// CA signs the certificates of intercepted tunnels. If it is nil, clients cannot ask for interception.
 	CA *ca.Issuer
 	// SiteRoots verifies the sites of intercepted tunnels. If it is nil, the system's roots do.

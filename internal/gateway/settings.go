@@ -40,6 +40,7 @@ func (g *Gateway) Reconfigure(s Settings) {
 		AttemptTimeout: s.Limits.AttemptTimeout,
 		MaxTunnelAge:   s.Limits.MaxTunnelAge,
 		Spares:         s.SpareConnections,
+		SparesAtList:   s.SparesAtList,
 	})
 	g.closing.SetMaxAge(s.Limits.MaxTunnelAge)
 	g.server.SetLimits(s.Limits.serverLimits())

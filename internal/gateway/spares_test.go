@@ -37,6 +37,7 @@ type farLab struct {
 func simulateFar(t *testing.T, test func(*testing.T, *farLab)) {
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.opts.SpareConnections = true
+		l.opts.SparesAtList = true
 		test(t, &farLab{tlsLab: l})
 	})
 }
@@ -138,6 +139,25 @@ func TestSpares_AreNotKeptForExitsThatAreRarelyUsed(t *testing.T) {
 			advance(9 * time.Second)
 		}
 		assert.EqualValues(t, 12, l.dials.Load())
+	})
+}
+
+func TestSpares_AreKeptAtAListEntryOnlyIfAsked(t *testing.T) {
+	t.Parallel()
+	simulateFar(t, func(t *testing.T, l *farLab) {
+		l.opts.SparesAtList = false
+		own, bought := l.upstream("own", working), l.upstream("bought", working)
+		l.useList(bought.addr)
+		l.start(own)
+		l.burst(10, "")
+		assert.Positive(t, own.open.Load())
+		assert.NotEmpty(t, bought.received())
+		assert.Zero(t, bought.open.Load())
+
+		l.opts.SparesAtList = true
+		l.reconfigure()
+		l.burst(10, "")
+		assert.Positive(t, bought.open.Load())
 	})
 }
 

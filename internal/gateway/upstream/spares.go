@@ -27,6 +27,16 @@ type SpareMetrics struct {
 	Used, Dead, Unused prometheus.Counter
 }
 
+// spareScope says which kinds of proxy get spares.
+type spareScope struct{ fleet, list bool }
+
+func (s spareScope) includes(u *Proxy) bool {
+	if u.Listed {
+		return s.list
+	}
+	return s.fleet
+}
+
 // spares keeps connections ready, so that a request need not wait for the round trips that open one.
 //
 // Each request that needs a connection leaves one more spare than it found ready: it replaces the one that it takes,
@@ -45,7 +55,7 @@ type spares struct {
 	metrics   SpareMetrics
 
 	mu      sync.Mutex
-	enabled bool
+	scope   spareScope
 	shares  map[shareKey][]*spare // oldest first, including those that are being opened
 	total   int
 	lastUse *lru.Cache[spareKey, time.Time]
@@ -57,7 +67,7 @@ type spares struct {
 func (p *spares) take(key spareKey, u *Proxy, open openFunc) (taken *spare) {
 	allowed := p.allowance(key.token)
 	p.mu.Lock()
-	if !p.enabled {
+	if !p.scope.includes(u) {
 		p.mu.Unlock()
 		return nil
 	}
@@ -127,10 +137,10 @@ func (p *spares) sweep(isInUse InUseFunc) {
 	}
 }
 
-// reset closes every spare, and says whether there may be new ones.
-func (p *spares) reset(enabled bool) {
+// reset closes every spare, and says where there may be new ones.
+func (p *spares) reset(scope spareScope) {
 	p.mu.Lock()
-	p.enabled = enabled
+	p.scope = scope
 	p.mu.Unlock()
 	p.drop(func(*spare) bool { return true })
 }

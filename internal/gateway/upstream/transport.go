@@ -22,8 +22,9 @@ type TransportSettings struct {
 	// MaxTunnelAge is how long a connection through a list entry is used, if it is not 0. A vendor's rotating
 	// endpoint changes its address only for a new connection.
 	MaxTunnelAge time.Duration
-	// Spares lets the Transport open connections before they are needed.
-	Spares bool
+	// Spares lets the Transport open connections to the fleet's proxies before they are needed, and SparesAtList to
+	// list entries.
+	Spares, SparesAtList bool
 }
 
 // Transport sends HTTP requests through upstreams. It is safe for concurrent use.
@@ -72,7 +73,7 @@ func NewTransport(d *Dialer, allowance func(token string) Allowance, metrics Spa
 // Configure applies to new connections. A change forgets the TLS sessions with sites, which other roots may
 // have verified. Each call closes the spares, because the site of one may now be denied.
 func (t *Transport) Configure(s TransportSettings) {
-	t.spares.reset(s.Spares)
+	t.spares.reset(spareScope{fleet: s.Spares, list: s.SparesAtList})
 	if old := t.settings.Load(); old != nil && old.TransportSettings == s {
 		return
 	}
@@ -90,7 +91,7 @@ func (t *Transport) Run(ctx context.Context, isInUse InUseFunc) {
 		t.pool.sweep(isInUse)
 		t.spares.sweep(isInUse)
 	})
-	t.spares.reset(false)
+	t.spares.reset(spareScope{})
 	t.pool.close()
 }
 

@@ -58,7 +58,9 @@ func egressfleet(stub encryption, flags ...string) subject {
 		if err := os.WriteFile(file, list, 0o600); err != nil {
 			return err
 		}
-		g, err := workerproc.NewGateway(b.dir, append([]string{"--gateway-upstreams-file", file}, flags...)...)
+		// The list stands in for a fleet's own proxies, which get spares by default. A later flag can turn them off.
+		asFleet := []string{"--gateway-upstreams-file", file, "--gateway-spare-connections"}
+		g, err := workerproc.NewGateway(b.dir, append(asFleet, flags...)...)
 		if err != nil {
 			return err
 		}

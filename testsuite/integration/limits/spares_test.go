@@ -54,7 +54,7 @@ func newSpareLab(t *testing.T, scheme, squidOptions string) *spareLab {
 	f.Setenv("SSL_CERT_FILE", f.Write("exits.pem", string(testsite.CA(t).PEM)))
 	_, flags := fleettest.CreateCA(t)
 	flags = append(flags,
-		"--gateway-access-log",
+		"--gateway-access-log", "--gateway-spare-connections",
 		"--config", f.Write("gateway.yaml", "gateway: {sites: "+fleettest.NoLimits+"}\n"),
 		"--gateway-upstreams-file", f.Write("list.txt", l.squid.URL))
 	l.gateway = f.StartGateway(flags...)

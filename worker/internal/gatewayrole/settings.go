@@ -126,6 +126,7 @@ func (s liveSettings) forGateway(content fileContent) gateway.Settings {
 		Budgets:          g.Budgets,
 		SharedRate:       g.SharedRate && len(g.Peers) > 0,
 		SpareConnections: g.SpareConnections,
+		SparesAtList:     g.SparesAtList,
 		CA:               s.issuer,
 		SiteRoots:        content.siteRoots,
 	}
