@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/egressfleet/egressfleet/internal/base/stopsignal"
 	"github.com/egressfleet/egressfleet/internal/policy/disruption"
 	"github.com/egressfleet/egressfleet/internal/secrets"
 )
@@ -293,5 +294,7 @@ func codecSettings() []setting {
 
 // otherVariables returns the variables that only the CLI reads.
 func otherVariables() []string {
-	return []string{EnvAPIToken, EnvDevDir, EnvUIPort, EnvRun, EnvRunGateway, EnvRunCA, EnvRunCAKeyHash}
+	return []string{
+		EnvAPIToken, EnvDevDir, EnvUIPort, EnvRun, EnvRunGateway, EnvRunCA, EnvRunCAKeyHash, stopsignal.Variable,
+	}
 }

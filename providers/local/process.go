@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/stopsignal"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
@@ -109,6 +110,9 @@ func environment() []string {
 		if value, ok := os.LookupEnv(key); ok { //nolint:forbidigo // Go runtime settings for the child
 			env = append(env, key+"="+value)
 		}
+	}
+	if stopsignal.IsShielded() { // a gateway that outlasts a SIGTERM needs its exits to do so too
+		env = append(env, stopsignal.Shield())
 	}
 	return env
 }

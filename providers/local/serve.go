@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/egressfleet/egressfleet/internal/base/peer"
+	"github.com/egressfleet/egressfleet/internal/base/stopsignal"
 )
 
 // Command is the first argument of a process started as an instance. The program's main function
@@ -35,7 +36,7 @@ const (
 )
 
 // Main runs the proxy process and returns its exit code. It serves on the inherited socket until
-// it receives SIGTERM or SIGINT or its directory is removed.
+// package stopsignal ends it, or its directory is removed.
 func Main(args []string) int {
 	flags := flag.NewFlagSet(Command, flag.ContinueOnError)
 	dir := flags.String("dir", "", "instance directory")
@@ -46,7 +47,7 @@ func Main(args []string) int {
 	closeLeakedFDs()
 	// Survive a closed terminal or pipe.
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
+	ctx, stop := stopsignal.NotifyContext(context.Background())
 	defer stop()
 	log := slog.New(slog.NewTextHandler(&cappedWriter{dst: os.Stderr, remaining: logLimit}, nil))
 	if err := runInstance(ctx, *dir, *login, log); err != nil {

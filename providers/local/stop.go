@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/stopsignal"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
@@ -45,7 +46,7 @@ func (s system) stop(ctx context.Context, dir string) error {
 			dir, aliveFile, state.pid, current.pid)
 	}
 
-	for _, signal := range []os.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+	for _, signal := range []os.Signal{stopsignal.Stop, syscall.SIGKILL} {
 		if exited, err := s.signal(ctx, dir, process, signal); exited || err != nil {
 			return err
 		}

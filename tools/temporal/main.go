@@ -16,11 +16,11 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/signal"
-	"syscall"
 	_ "time/tzdata" // for schedules, on a machine without a time zone database
 
 	"github.com/temporalio/cli/temporalcli"
+
+	"github.com/egressfleet/egressfleet/internal/base/stopsignal"
 )
 
 const (
@@ -36,7 +36,7 @@ func main() {
 		return
 	}
 
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := stopsignal.NotifyContext(context.Background())
 	err := runServer(ctx, parseOptions(os.Args[2:]))
 	stop()
 	if err != nil {

@@ -6,9 +6,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -157,6 +161,93 @@ func TestEnding_ReachesTheCrawlerInAScriptOnceAndServesIt(t *testing.T) {
 			require.Contains(t, terminal.Log.String(), "served 200")
 			require.True(t, f.wasAskedFor("/last"))
 			require.Regexp(t, row.wantMessage, inbox.take())
+			f.requireNothingLeft()
+		})
+	}
+}
+
+// descendants returns a process and all below it, with parents first.
+func descendants(pid int) []int {
+	all := []int{pid}
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
+	for _, list := range lists {
+		text, _ := os.ReadFile(list)
+		for field := range strings.FieldsSeq(string(text)) {
+			child, _ := strconv.Atoi(field)
+			all = append(all, descendants(child)...)
+		}
+	}
+	return all
+}
+
+// stopAsUnit sends SIGTERM to a run and all that it has started, as a default systemd unit does, and returns those.
+func (r *started) stopAsUnit() []int {
+	unit := descendants(r.pid)
+	for _, pid := range unit {
+		_ = syscall.Kill(pid, syscall.SIGTERM) // it may have exited
+	}
+	return unit
+}
+
+func TestEnding_OfAUnitReachesTheCommandOnceServesItAndLeavesNoVM(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, hcloudfake.Options{})
+	r := f.start("--no-proxy", "", "--", "python3", "-c", finishesItsCrawl, f.site.URL+"/last")
+	r.awaitOutput("listening")
+	r.stopAsUnit()
+	require.Equal(t, "SIGTERM", r.awaitExit(0).CutShortBy)
+	require.Contains(t, r.Log.String(), "got ['SIGTERM']")
+	require.Contains(t, r.Log.String(), "served 200")
+	require.NotContains(t, r.Log.String(), "exited unexpectedly")
+	f.requireNothingLeft()
+}
+
+func TestEnding_OfAUnitLeavesLocalProxiesToTheCommand(t *testing.T) {
+	t.Parallel()
+	f := newFolder(t)
+	site := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer site.Close()
+	f.Setenv("EGRESSFLEET_GATEWAY_ALLOW_PRIVATE_TARGETS", true)
+	f.Run("egressfleet", "init", "--provider", "local", "--agent", "ShopBot")
+	r := f.start("--no-proxy", "", "--", "python3", "-c", finishesItsCrawl, site.URL)
+	r.awaitOutput("listening")
+	unit := r.stopAsUnit()
+	r.awaitExit(0)
+	require.Contains(t, r.Log.String(), "got ['SIGTERM']")
+	require.Contains(t, r.Log.String(), "served 200")
+
+	isRunning := func(pid int) bool {
+		command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // which is empty for a zombie
+		return len(command) > 0
+	}
+	fleettest.Eventually(t, func() bool { return !slices.ContainsFunc(unit, isRunning) })
+}
+
+func TestEnding_OfAUnitBeforeAnExitIsReadyLeavesNoVM(t *testing.T) {
+	t.Parallel()
+	f := newCloudFolder(t, neverBoots)
+	r := f.start("--", "true")
+	r.WaitUntil(func() bool { return f.serversCreated() > 0 })
+	r.stopAsUnit()
+	r.awaitExit(143)
+	f.requireNothingLeft()
+}
+
+func TestEnding_BySIGTERMForTheGroupReachesTheCommandOnce(t *testing.T) {
+	t.Parallel()
+	const run = "bin/egressfleet run -- python3 crawler.py"
+	for name, row := range map[string]struct{ line, stop string }{
+		"kill %1": {"echo $$ >pid; exec " + run, "kill -- -$(<pid)"},
+		"timeout": {"echo $$ >pid; exec timeout 1h " + run, "kill -ALRM $(<pid)"}, // as when its time has passed
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newCloudFolder(t, hcloudfake.Options{})
+			f.Write("crawler.py", countsSignals)
+			terminal, _ := f.startOnTerminal(row.line)
+			f.Shell(row.stop)
+			require.Error(t, terminal.Wait())
+			require.Contains(t, terminal.Log.String(), "got ['SIGTERM']")
 			f.requireNothingLeft()
 		})
 	}

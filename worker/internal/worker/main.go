@@ -11,10 +11,9 @@ import (
 	"io"
 	"log"
 	"os"
-	"os/signal"
-	"syscall"
 
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
+	"github.com/egressfleet/egressfleet/internal/base/stopsignal"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/worker/internal/heaplimit"
@@ -35,7 +34,7 @@ func Main(factories []registry.Factory) int {
 	}
 	log.SetOutput(siteDataFilter{log.Writer()})
 	heaplimit.Set()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := stopsignal.NotifyContext(context.Background())
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal kills the process
 	go heaplimit.BoundGrowth(ctx)

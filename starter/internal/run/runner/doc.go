@@ -26,6 +26,7 @@
 //	a fleet that has stopped                     patienceWithHost or patienceWithUp, which ends the command
 //	a working exit, or a worker that restarts    deadExitsLimit, which ends the command
 //	the command, once the run has ended it       SIGKILL after stopGrace
+//	the command, after SIGTERM for all processes the same
 //	the command, after SIGKILL                   killTimeout
 //	the worker's last counts                     endTimeout
 //	a listing for the cost                       meterTimeout
@@ -52,5 +53,7 @@
 //     too, the next run does so before it starts.
 //   - Runs join and leave one at a time. So none joins a fleet that is being deleted, and of two that end together,
 //     exactly one is the last.
+//   - The fleet outlasts a SIGTERM for every process, as at the stop of a systemd unit (package stopsignal). The runs
+//     stop it as usual, once their commands have ended.
 //   - No signal interrupts the deletion. A second Ctrl-C is usually meant for the command.
 package runner

@@ -37,6 +37,9 @@ type execution struct {
 	cmd    *exec.Cmd
 	exited <-chan struct{} // closed when the command itself has
 	out    io.Writer
+
+	witnesses witnesses
+	judgedAt  time.Time // the reach of the latest SIGTERM
 }
 
 // limits bound an execution.
@@ -103,6 +106,7 @@ func start(cmd *exec.Cmd, ownVariable string, out io.Writer) (*execution, error)
 	if err != nil {
 		return nil, commandError{fmt.Errorf("cannot run %q: %w", cmd.Args[0], err)}
 	}
+	e.witnesses = startWitnesses()
 	return e, nil
 }
 
@@ -111,12 +115,16 @@ func start(cmd *exec.Cmd, ownVariable string, out io.Writer) (*execution, error)
 //
 // The timeout and the reasons from stops all end the command in the same way, and the first of them counts. A user's
 // signal leads to no kill, because the command may be meant to survive it.
+//
+// A SIGTERM for every process does lead to one. systemd follows it with SIGKILL after 90 seconds by default, and a
+// command that took all of that time would leave the instances billed.
 func (e *execution) wait(
 	signals chan os.Signal, stops <-chan stopReason, l limits, windDown func(runlink.WindDown),
 ) (end ending) {
 	signal.Notify(signals, syscall.SIGQUIT) // which a JVM answers with a thread dump, and survives
 	began := time.Now()
 	defer func() { end.took = time.Since(began) }()
+	defer func() { e.witnesses.dismiss() }()
 
 	var timeout, kill, giveUp, poll <-chan time.Time
 	if l.timeout > 0 {
@@ -129,16 +137,37 @@ func (e *execution) wait(
 		isEnding = true
 		poll = time.After(familyPollInterval)
 	}
+	setDeadline := func(why string) {
+		if kill != nil {
+			return
+		}
+		e.say("%s; the command has %s to finish", why, explain.Duration(l.grace))
+		windDown(runlink.WindDown{Until: time.Now().Add(l.grace), EndsInKill: true})
+		kill = time.After(l.grace)
+	}
 	stop := func(reason stopReason) {
 		if end.stoppedBy != "" {
 			return
 		}
 		end.stoppedBy = reason
-		e.say("%s; the command has %s to finish", stopNotices[reason], explain.Duration(l.grace))
-		windDown(runlink.WindDown{Until: time.Now().Add(l.grace), EndsInKill: true})
+		setDeadline(stopNotices[reason])
 		send(order{signal: syscall.SIGTERM, isOwn: true})
 		send(order{signal: syscall.SIGCONT}) // a process that has been stopped could not finish
-		kill = time.After(l.grace)
+	}
+	passOn := func(number syscall.Signal) {
+		if e.isRepetition(number) {
+			return
+		}
+		reached := e.reachOf(number)
+		if asksForEnd(number) {
+			end.signal = cmp.Or(end.signal, number)
+			if reached == reachedAll {
+				setDeadline("every process has got SIGTERM, as when a service is stopped")
+			} else {
+				windDown(runlink.WindDown{Until: time.Now().Add(l.grace), EndsInKill: kill != nil})
+			}
+		}
+		send(order{signal: number, reached: reached})
 	}
 	announce := sync.OnceFunc(func() { e.say("waiting for the processes that the command has started …") })
 
@@ -147,12 +176,7 @@ func (e *execution) wait(
 		select {
 		case received := <-signals:
 			number, _ := received.(syscall.Signal)
-			if asksForEnd(number) {
-				end.signal = cmp.Or(end.signal, number)
-				windDown(runlink.WindDown{Until: time.Now().Add(l.grace), EndsInKill: end.stoppedBy != ""})
-			}
-			isKey := number == syscall.SIGINT || number == syscall.SIGQUIT
-			send(order{signal: number, isFromTerminal: isKey && isInForeground()})
+			passOn(number)
 		case reason := <-stops:
 			stop(reason)
 		case <-timeout:
@@ -183,6 +207,29 @@ func (e *execution) wait(
 			poll = time.After(familyPollInterval)
 		}
 	}
+}
+
+// isRepetition reports whether a signal belongs to the previous one. timeout sends SIGTERM to its child, and then to its
+// whole process group.
+func (e *execution) isRepetition(number syscall.Signal) bool {
+	return number == syscall.SIGTERM && time.Since(e.judgedAt) < witnessLag
+}
+
+// reachOf returns who else has got a signal that this process has just received. It can block for witnessLag.
+func (e *execution) reachOf(number syscall.Signal) reach {
+	isKey := number == syscall.SIGINT || number == syscall.SIGQUIT
+	if isKey && isInForeground() {
+		return reachedGroup
+	}
+	if number != syscall.SIGTERM {
+		return reachedRun
+	}
+
+	reached := e.witnesses.reachOfSIGTERM()
+	e.witnesses.dismiss()
+	e.witnesses = startWitnesses()
+	e.judgedAt = time.Now()
+	return reached
 }
 
 // failure returns the run's own failure in an ending. deadErr counts only if the exits have ended the command.

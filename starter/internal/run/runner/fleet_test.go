@@ -37,12 +37,14 @@ func TestMembership_GivesUpOnARunThatKeepsTheDoor(t *testing.T) {
 
 func TestStopHost_KillsOneThatDoesNotStop(t *testing.T) {
 	t.Parallel()
+	_, stop := catchSignals() // as a run does; otherwise the script could inherit that SIGINT is ignored
+	defer stop()
 	for script, row := range map[string]struct {
 		timeout time.Duration
 		want    string
 	}{
-		"echo; exec sleep 1000":               {time.Hour, "signal: terminated"},
-		"trap '' TERM; echo; exec sleep 1000": {time.Millisecond, "signal: killed"},
+		"echo; exec sleep 1000":              {time.Hour, "signal: interrupt"},
+		"trap '' INT; echo; exec sleep 1000": {time.Millisecond, "signal: killed"},
 	} {
 		host := exec.Command("sh", "-c", script)
 		out, err := host.StdoutPipe()

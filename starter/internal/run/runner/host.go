@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/internal/base/stopsignal"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
@@ -66,8 +68,12 @@ func (o *hostOutput) tell(news hostNews) {
 
 // Host runs the fleet of the folder in the working directory until ctx is done, which is how its last run stops it. If
 // every run is killed instead, or the last one is killed while it cleans up, the host cleans up after them.
+//
+// SIGTERM does not stop it. That comes from a service manager, which has sent it to the runs too, and their commands
+// need the fleet to finish.
 func Host(ctx context.Context, types providertype.Table, toRun, log io.Writer) error {
 	defer child.CatchSIGPIPE()()
+	outlastSIGTERM()
 	releaseInheritedPipes() // which are meant for the command, and which the fleet would keep open for hours
 	out := &hostOutput{log: log, run: json.NewEncoder(toRun)}
 	locks, err := openLocks(statedir.At(folder.StateDir))
@@ -119,6 +125,13 @@ func Host(ctx context.Context, types providertype.Table, toRun, log io.Writer) e
 	}
 	notifyOwner(ctx, cfg, text, out)
 	return errors.Join(err, cleanupErr)
+}
+
+// outlastSIGTERM takes SIGTERM away from whatever is waiting for it. It then catches the signal again, because other
+// programs would inherit that it is ignored.
+func outlastSIGTERM() {
+	signal.Ignore(syscall.SIGTERM)
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGTERM)
 }
 
 // startHost returns once a new host has started the fleet. After an error, the host has exited. Its text goes to out,
@@ -175,7 +188,7 @@ func startHost(ctx context.Context, state *statedir.Dir, out io.Writer) (gone <-
 // stopHost returns once a host has exited. One that is stuck can be killed without losing an instance: its worker then
 // gets SIGTERM, and the deletion waits for that.
 func stopHost(host *os.Process, exited <-chan struct{}, timeout time.Duration) {
-	_ = host.Signal(syscall.SIGTERM)
+	_ = host.Signal(stopsignal.Stop)
 	select {
 	case <-exited:
 	case <-time.After(timeout):

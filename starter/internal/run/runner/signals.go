@@ -15,8 +15,9 @@ import (
 //
 // With a terminal, the command stays in this process group, so that it can read the terminal and Ctrl-Z stops both. The
 // terminal then sends Ctrl-C to the whole group, and it is passed on only to the processes that have left that, as
-// timeout does. Without a terminal, a signal may have been sent to this process or to its group, and nothing tells
-// which. So the command gets a group of its own, and every signal is passed on.
+// timeout does. Without a terminal, a signal may have been sent to this process or to its group. So the command gets a
+// group of its own, and the signal is passed on either way. SIGTERM may also have been sent to every process, which
+// witness.go finds out.
 //
 // Two kinds of process are spared at first, because the crawler needs them to finish:
 //
@@ -47,9 +48,8 @@ type sparedReader struct {
 
 // order is a signal to pass on.
 type order struct {
-	signal syscall.Signal
-	// isFromTerminal means that this process's group has got it already.
-	isFromTerminal bool
+	signal  syscall.Signal
+	reached reach // the processes that have got it already
 	// isOwn is set if the run itself sends the signal, as after --timeout. A process that is already ending is spared.
 	isOwn bool
 }
@@ -72,7 +72,7 @@ func (s *signaller) send(o order) {
 	var inGroup, apart []process.Process
 	sparesSome := false
 	for _, p := range members {
-		hasGotIt := p.Group == group && o.isFromTerminal && !s.hasOwnGroup
+		hasGotIt := o.reached == reachedAll || (p.Group == group && s.hasReachedCommand(o))
 		switch {
 		case hasGotIt:
 			s.note(p, o.signal)
@@ -89,7 +89,7 @@ func (s *signaller) send(o order) {
 		}
 	}
 	// A signal for the group also reaches a process that has started since the listing.
-	toWholeGroup := s.hasOwnGroup && !sparesSome
+	toWholeGroup := s.hasOwnGroup && !sparesSome && !s.hasReachedCommand(o)
 	if toWholeGroup {
 		_ = syscall.Kill(-group, o.signal)
 	}
@@ -104,15 +104,20 @@ func (s *signaller) send(o order) {
 	}
 }
 
+// hasReachedCommand reports whether the command's process group has got a signal from its sender.
+func (s *signaller) hasReachedCommand(o order) bool {
+	sharesGroup := !s.hasOwnGroup
+	return o.reached == reachedAll || (o.reached == reachedGroup && sharesGroup)
+}
+
 // sendBlindly is for a system whose processes cannot be listed.
 func (s *signaller) sendBlindly(o order) {
 	target := s.command
 	if s.hasOwnGroup {
 		target = -target
 	}
-	hasGotIt := o.isFromTerminal && !s.hasOwnGroup
 	isSecond := o.isOwn && s.hasAsked
-	if !hasGotIt && !isSecond {
+	if !s.hasReachedCommand(o) && !isSecond {
 		_ = syscall.Kill(target, o.signal)
 	}
 	s.hasAsked = s.hasAsked || asksForEnd(o.signal)

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/stopsignal"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 )
@@ -30,6 +31,8 @@ type Program struct {
 	Log          string     // receives stdout and stderr
 	ContinuesLog bool       // an earlier process of this run has written to it
 	Files        []*os.File // inherited, from descriptor 3 on
+	// Shielded makes it outlast a SIGTERM for as long as this process lives. The program must use package stopsignal.
+	Shielded bool
 }
 
 // Process is a supervised process.
@@ -63,6 +66,9 @@ func Start(p Program) (*Process, error) {
 	c := &Process{Program: p, logStart: logfile.Size(p.Log)}
 	c.cmd = exec.Command(p.Path, p.Args...) //nolint:gosec // a sibling binary, terminated by Stop
 	c.cmd.Env = p.Env
+	if p.Shielded {
+		c.cmd.Env = append(c.cmd.Environ(), stopsignal.Shield())
+	}
 	c.cmd.Dir = p.Dir
 	c.cmd.ExtraFiles = p.Files
 	c.cmd.Stdout = log
@@ -114,11 +120,15 @@ func (c *Process) Exited() bool {
 	}
 }
 
-// Stop sends SIGTERM, and kills the process after grace or when killCtx is done. It returns once
-// the process has exited.
+// Stop asks the process to stop, and kills it after grace or when killCtx is done. It returns once the process has
+// exited.
 func (c *Process) Stop(killCtx context.Context, grace time.Duration) {
 	c.stopping.Store(true)
-	_ = c.cmd.Process.Signal(syscall.SIGTERM) // fails only if the process has already exited
+	request := syscall.SIGTERM
+	if c.Shielded {
+		request = stopsignal.Stop
+	}
+	_ = c.cmd.Process.Signal(request) // fails only if the process has already exited
 	timer := time.NewTimer(grace)
 	defer timer.Stop()
 	select {

@@ -55,7 +55,7 @@ func tryOpenDatabase(
 		return noDatabase{}, stop, nil
 	}
 
-	server := temporal.Server{State: state}
+	server := temporal.Server{State: state, Shielded: true} // the stop of a service must not cut a deletion short
 	var errs [3]error
 	server.Keys, errs[0] = codec.Open(keys)
 	server.Program, errs[1] = companion.Temporal(ctx)

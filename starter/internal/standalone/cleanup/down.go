@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/internal/base/stopsignal"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
@@ -148,11 +149,12 @@ func stopFleet(
 	}
 }
 
+// terminate does not use SIGTERM, which the fleet of "egressfleet run" outlasts.
 func terminate(pid int) error {
 	if pid <= 0 { // these address groups of processes
 		return nil
 	}
-	if err := syscall.Kill(pid, syscall.SIGTERM); !errors.Is(err, syscall.ESRCH) {
+	if err := syscall.Kill(pid, stopsignal.Stop); !errors.Is(err, syscall.ESRCH) {
 		return err
 	}
 	return nil

@@ -33,6 +33,7 @@ type Worker struct {
 	MemoryFile     string // as in supervision.Start
 	IgnoresMemory  bool   // as in supervision.Start, for the first worker
 	LivenessURL    string // needed only for Keep
+	Shielded       bool   // as in child.Program
 }
 
 // serveWebUI opens the Web UI's port.

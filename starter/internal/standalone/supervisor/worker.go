@@ -79,6 +79,7 @@ func (s *workerService) spawn(opts workerOptions) (*workerProcess, error) {
 		Log:          s.state.Path(statedir.LogDir, statedir.WorkerLog),
 		ContinuesLog: !opts.startsLog,
 		Files:        files,
+		Shielded:     worker.Shielded,
 		Env: append(slices.Clone(worker.Environ),
 			"TEMPORAL_ADDRESS="+opts.config.Temporal.Address(), "TEMPORAL_NAMESPACE="+temporal.Namespace,
 			"TEMPORAL_CONFIG_FILE="+os.DevNull, supervision.Variable+"=1"),

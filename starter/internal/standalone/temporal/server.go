@@ -38,6 +38,8 @@ type Server struct {
 	Durable bool        // a machine crash must not lose commits
 	Keys    *codec.Ring // that clients encrypt payloads with; may be empty
 	WebUI   *WebUI      // nil for a server without its Web UI
+	// Shielded is as in child.Program.
+	Shielded bool
 }
 
 // Address returns the host and port on which the server listens.
@@ -123,6 +125,8 @@ func (s Server) program(ctx context.Context) (child.Program, error) {
 		Env:   environ,
 		Log:   s.State.Path(statedir.LogDir, statedir.ServerLog),
 		Files: files,
+
+		Shielded: s.Shielded,
 	}, err
 }
 

@@ -136,6 +136,9 @@ func (f *Fleet) prepare(ctx context.Context, cfg settings.Folder) error {
 		return err
 	}
 
+	// The commands of runs need their fleet to finish after a SIGTERM. The worker is shielded along with Temporal.
+	first.temporal.Shielded = f.owner == ownedByRuns
+
 	// A clone lacks the cloud's credentials too, so its listing would fail first, with less useful advice.
 	found := findings{hasFleet: hasFleet, entries: entries}
 	if err := f.checkSecrets(cfg, found); err != nil {

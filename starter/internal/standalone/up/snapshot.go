@@ -127,6 +127,7 @@ func (s *snapshot) supervisorConfig() supervisor.Config {
 		ProblemsSocket: control.ProblemsSocket,
 		RunsSocket:     folder.RunsSocket,
 		LivenessURL:    settings.LocalURL(s.folder.Metrics, config.TLS{}) + "/healthz",
+		Shielded:       s.temporal.Shielded,
 	}
 	return supervisor.Config{Temporal: s.temporal, Worker: worker, Ports: s.ports}
 }
