@@ -1,8 +1,8 @@
 // Package stopsignal lets a process outlast a SIGTERM that is meant for its whole service.
 //
 // A default systemd unit is stopped by SIGTERM for all its processes at once. A crawl in that unit then still needs its
-// fleet to finish, and the fleet must stop in order, before its instances are deleted. So a parent can shield its child:
-// the child then acts on SIGTERM only once that parent has exited, and the parent stops it with Stop instead.
+// fleet to finish, and the fleet must stop in order, before its instances are deleted. So a parent can shield its
+// child: the child then acts on SIGTERM only once that parent has exited, and the parent stops it with Stop instead.
 //
 // The SIGTERM is postponed rather than ignored. That keeps the signal for a parent's death working, and a child that is
 // meant to outlive its parent does not hold up the unit's stop until systemd kills it.

@@ -209,8 +209,8 @@ func (e *execution) wait(
 	}
 }
 
-// isRepetition reports whether a signal belongs to the previous one. timeout sends SIGTERM to its child, and then to its
-// whole process group.
+// isRepetition reports whether a signal belongs to the previous one. timeout sends SIGTERM to its child, and then to
+// its whole process group.
 func (e *execution) isRepetition(number syscall.Signal) bool {
 	return number == syscall.SIGTERM && time.Since(e.judgedAt) < witnessLag
 }

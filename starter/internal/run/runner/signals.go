@@ -68,11 +68,15 @@ func (s *signaller) send(o order) {
 		s.sendBlindly(o)
 		return
 	}
+	if o.reached == reachedAll {
+		s.noteAll(members, o.signal)
+		return
+	}
 
 	var inGroup, apart []process.Process
 	sparesSome := false
 	for _, p := range members {
-		hasGotIt := o.reached == reachedAll || (p.Group == group && s.hasReachedCommand(o))
+		hasGotIt := p.Group == group && s.hasReachedCommand(o)
 		switch {
 		case hasGotIt:
 			s.note(p, o.signal)
@@ -89,7 +93,7 @@ func (s *signaller) send(o order) {
 		}
 	}
 	// A signal for the group also reaches a process that has started since the listing.
-	toWholeGroup := s.hasOwnGroup && !sparesSome && !s.hasReachedCommand(o)
+	toWholeGroup := s.hasOwnGroup && !sparesSome
 	if toWholeGroup {
 		_ = syscall.Kill(-group, o.signal)
 	}
@@ -148,6 +152,12 @@ func (s *signaller) sendTo(p process.Process, signal syscall.Signal) {
 func (s *signaller) note(p process.Process, signal syscall.Signal) {
 	if asksForEnd(signal) && !p.Ignores(signal) {
 		s.asked[p.ID] = true
+	}
+}
+
+func (s *signaller) noteAll(members []process.Process, signal syscall.Signal) {
+	for _, p := range members {
+		s.note(p, signal)
 	}
 }
 
