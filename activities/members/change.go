@@ -35,6 +35,8 @@ type Removal struct {
 	Name  string        `json:"name"`
 	UID   string        `json:"uid"`
 	Cause planner.Cause `json:"cause,omitempty"`
+	// Extendable lets gateways extend the member's drain. Without it, an extension that is under way ends.
+	Extendable bool `json:"extendable,omitempty"`
 }
 
 // ChangeResult is the result of ChangeMembers.
@@ -53,7 +55,11 @@ func (a *Activities) ChangeMembers(ctx context.Context, in ChangeInput) (ChangeR
 	group.SetLimit(concurrency)
 	for _, r := range in.Delete {
 		group.Go(func() error {
-			return a.Fleet.DeleteMember(groupCtx, in.Pool.member(r.Name, r.UID), in.deletion(r), in.Force)
+			member := in.Pool.member(r.Name, r.UID)
+			if r.Extendable {
+				return a.Fleet.RetireMember(groupCtx, member, in.deletion(r).Reason)
+			}
+			return a.Fleet.DeleteMember(groupCtx, member, in.deletion(r), in.Force)
 		})
 	}
 	for i, m := range in.Create {

@@ -39,9 +39,11 @@ type Fleet interface {
 	// StartMember creates a member and returns its UID. It is idempotent. It returns "" if the
 	// name belongs to another proxy, or to one that has been deleted.
 	StartMember(ctx context.Context, p v1.Proxy) (uid string, err error)
-	// ApplyMember and DeleteMember do nothing unless the proxy has the given UID.
+	// ApplyMember, DeleteMember and RetireMember do nothing unless the proxy has the given UID.
 	ApplyMember(ctx context.Context, p v1.Proxy) error
 	DeleteMember(ctx context.Context, m v1.Metadata, d v1.Deletion, force bool) error
+	// RetireMember is a DeleteMember whose drain gateways may extend.
+	RetireMember(ctx context.Context, m v1.Metadata, reason string) error
 }
 
 // Ref names a Pool.

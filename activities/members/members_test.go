@@ -70,6 +70,11 @@ func (f *fakeFleet) DeleteMember(_ context.Context, m v1.Metadata, d v1.Deletion
 	return nil
 }
 
+func (f *fakeFleet) RetireMember(_ context.Context, m v1.Metadata, reason string) error {
+	f.log("retire %s: %s", m.UID, reason)
+	return nil
+}
+
 func member(name, pool string) *v1.Proxy {
 	return new(activitytest.Proxy(name, func(p *v1.Proxy) {
 		p.Metadata.Namespace, p.Metadata.Pool, p.Metadata.UID = "default", pool, "uid-"+name

@@ -144,8 +144,11 @@ const (
 // ReasonCertificateExpiring is the reason of CertificateExpiring.
 const ReasonCertificateExpiring = "CertificateExpiring"
 
-// ReasonRotationBehind is the reason of MaxAgeExceeded.
-const ReasonRotationBehind = "RotationBehind"
+// Reasons of MaxAgeExceeded.
+const (
+	ReasonRotationBehind      = "RotationBehind"
+	ReasonWaitingForResponses = "WaitingForResponses" // an extended drain explains the delay, which is no fault
+)
 
 // The reasons of ExitsReused.
 const (

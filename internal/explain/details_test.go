@@ -101,6 +101,32 @@ func TestOf_AnnouncesProbesUnlessDisabled(t *testing.T) {
 	require.NotContains(t, strings.Join(explain.Of(p, nil, noon).Next, " "), "probed once a minute")
 }
 
+func TestOf_ShowsThatADrainWaitsForAResponse(t *testing.T) {
+	t.Parallel()
+	p := newProxy(v1.PhaseDeleting, v1.Condition{
+		Type: v1.ConditionDeleting, Status: v1.ConditionTrue, Reason: v1.ReasonDraining,
+	})
+	p.Metadata.Pool = "shop"
+	p.Spec.DrainTimeout = "60s"
+	p.Status.Since = noon.Add(-45 * time.Minute)
+	p.Status.DrainUntil = noon.Add(time.Minute)
+
+	e := explain.Of(p, []v1.Event{{Reason: "DrainExtended"}}, noon)
+	require.Len(t, e.Why, 1)
+	require.Contains(t, e.Why[0], "a response that still flows")
+	require.Contains(t, e.Next[0], "at the latest in 15 minutes")
+	require.Empty(t, explain.ProxyFaults(p, noon))
+
+	pool := v1.Pool{Status: v1.PoolStatus{Phase: v1.PoolProgressing, Conditions: []v1.Condition{
+		{Type: v1.ConditionProgressing, Status: v1.ConditionTrue, Reason: v1.ReasonRollingOut},
+		{Type: v1.ConditionMaxAgeExceeded, Status: v1.ConditionTrue, Reason: v1.ReasonWaitingForResponses},
+	}}}
+	pool.Metadata = v1.Metadata{Namespace: p.Metadata.Namespace, Name: "shop"}
+	members := []v1.Proxy{p}
+	require.Contains(t, strings.Join(explain.OfPool(pool, members, noon).Next, " "), "while a response flows through it")
+	require.Empty(t, explain.PoolFaults(pool, members, noon))
+}
+
 func TestOf_ShowsEndOfDrain(t *testing.T) {
 	t.Parallel()
 	for phase, command := range map[v1.Phase]string{v1.PhaseDeleting: "delete", v1.PhaseReplacing: "replace"} {

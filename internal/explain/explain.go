@@ -146,6 +146,9 @@ func (x explainer) cause() string {
 		return ""
 	}
 	reason, known := lookupCause(x.Status, c)
+	if x.DrainExtended() {
+		reason.why = "The deletion is waiting for a response that still flows through the instance"
+	}
 	if !known {
 		return fmt.Sprintf("The reason is %s%s; this CLI does not know it and may be older than the workers.%s",
 			c.Reason, x.since(c), Quoted("Details", c.Message))
@@ -206,11 +209,12 @@ func (x explainer) probeResult(c v1.Condition) string {
 }
 
 // lastRequest describes the latest request to the proxy: the newest event that is not an error,
-// a condition change, a timeout or the end of a drain.
+// a condition change, a timeout or a step of a drain.
 func (x explainer) lastRequest() string {
 	for i := len(x.timeline) - 1; i >= 0; i-- {
 		e := x.timeline[i]
-		if e.Class == "" && !isReason(e.Reason) && !strings.HasSuffix(e.Reason, "Timeout") && e.Reason != "DrainEnded" {
+		isAboutDrain := e.Reason == "DrainExtended" || e.Reason == "DrainEnded"
+		if e.Class == "" && !isReason(e.Reason) && !strings.HasSuffix(e.Reason, "Timeout") && !isAboutDrain {
 			return fmt.Sprintf("The last request was %s, %s ago.%s",
 				e.Reason, Duration(x.now.Sub(e.At)), Quoted("Reason given", e.Detail))
 		}

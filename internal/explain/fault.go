@@ -88,7 +88,7 @@ func PoolFaults(p v1.Pool, members []v1.Proxy, now time.Time) (faults []Fault) {
 	x.showsListedCount = true
 	routine := []string{v1.ConditionAvailable, v1.ConditionProgressing, v1.ConditionIdle, v1.ConditionDeleting}
 	// A shared exit is how some providers work, and no step changes it.
-	minor := []string{v1.ReasonEntryDown, v1.ReasonMostExitsBanned, v1.ReasonSharedExit}
+	minor := []string{v1.ReasonEntryDown, v1.ReasonMostExitsBanned, v1.ReasonSharedExit, v1.ReasonWaitingForResponses}
 	for _, c := range x.conditions() {
 		if slices.Contains(routine, c.Type) || slices.Contains(minor, c.Reason) {
 			continue

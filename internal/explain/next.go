@@ -21,8 +21,12 @@ func (x explainer) afterDrain() string {
 		command, then = "delete", "the proxy is removed"
 	}
 	end := x.Status.DrainUntil
+	when := x.due(end)
+	if x.DrainExtended() {
+		when = " once no response flows through it, and at the latest" + x.due(x.Status.Since.Add(v1.MaxExtendedDrain))
+	}
 	return fmt.Sprintf("The instance is deleted%s; then %s. \"egressfleet %s %s -n %s --force\" ends the wait.%s",
-		x.due(end), then, command, x.Metadata.Name, x.Metadata.Namespace, x.overdue(end))
+		when, then, command, x.Metadata.Name, x.Metadata.Namespace, x.overdue(end))
 }
 
 // nextAction describes what the workflow will do without intervention.

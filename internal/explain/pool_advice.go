@@ -20,9 +20,14 @@ func (x poolExplainer) advice(c v1.Condition, help string) string {
 	case v1.ConditionSpreadDegraded:
 		return Sentences(x.fix(c, help), x.failover())
 	case v1.ConditionMaxAgeExceeded:
+		if c.Reason == v1.ReasonWaitingForResponses {
+			return help
+		}
 		return x.rotationAdvice()
-	case v1.ConditionAvailable, v1.ConditionProgressing:
+	case v1.ConditionAvailable:
 		return x.routine(c.Reason, help)
+	case v1.ConditionProgressing:
+		return Sentences(x.routine(c.Reason, help), x.extendedDrain())
 	case v1.ConditionExitsReused:
 		return Sentences(help, onlyIf(c.Reason == v1.ReasonRetriesExhausted && x.canReplace(),
 			`A later "egressfleet rotate POOL" may get other addresses.`))
@@ -221,6 +226,16 @@ func (x poolExplainer) routine(reason, help string) string {
 	default:
 		return help
 	}
+}
+
+// extendedDrain names a member that can delay other replacements.
+func (x poolExplainer) extendedDrain() string {
+	for _, m := range x.members {
+		if m.DrainExtended() {
+			return "Member " + m.Metadata.Name + " keeps its place while a response flows through it, for up to an hour."
+		}
+	}
+	return ""
 }
 
 func (x poolExplainer) rotationAdvice() string {

@@ -104,6 +104,10 @@ func poolReasonTexts() map[string]map[string]reasonText {
 		},
 		v1.ConditionMaxAgeExceeded: {
 			v1.ReasonRotationBehind: {why: "Members are well past spec.rotation.maxAge", quoteMessage: true},
+			v1.ReasonWaitingForResponses: {
+				why:  "Members are past spec.rotation.maxAge, because a retired member still carries a response",
+				help: "Rotation continues when the response ends, and within an hour.",
+			},
 		},
 		v1.ConditionCertificateExpiring: {
 			v1.ReasonCertificateExpiring: {

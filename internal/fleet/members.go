@@ -83,6 +83,13 @@ func (m Members) DeleteMember(ctx context.Context, meta v1.Metadata, d v1.Deleti
 	})
 }
 
+// RetireMember is like DeleteMember, but lets gateways extend the drain.
+func (m Members) RetireMember(ctx context.Context, meta v1.Metadata, reason string) error {
+	return m.c.signal(ctx, v1.Proxy{Metadata: meta}, proxy.SignalDelete, proxy.DeleteInput{
+		Only: proxy.Only{IfUID: meta.UID}, Reason: reason, Extendable: true,
+	})
+}
+
 // TerminateMember closes a member's workflow without a worker, and so without deleting an instance.
 func (m Members) TerminateMember(ctx context.Context, meta v1.Metadata, reason string) error {
 	err := m.c.temporal.TerminateWorkflow(ctx, proxy.WorkflowID(meta.Namespace, meta.Name), "", reason)

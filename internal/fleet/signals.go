@@ -29,6 +29,12 @@ func (c *Client) ReportOpenProxy(ctx context.Context, p v1.Proxy, r proxy.OpenPr
 	return c.signal(ctx, p, proxy.SignalOpenProxy, r)
 }
 
+// ExtendDrain signals that a response still flows through the instance of a draining member. The workflow decides
+// whether that extends the drain, and by how much. A deleted proxy is not an error.
+func (c *Client) ExtendDrain(ctx context.Context, p v1.Proxy) error {
+	return c.signal(ctx, p, proxy.SignalExtendDrain, proxy.SubjectOf(p))
+}
+
 func (c *Client) signal(ctx context.Context, p v1.Proxy, name string, arg any) error {
 	id := proxy.WorkflowID(p.Metadata.Namespace, p.Metadata.Name)
 	err := fleeterr.Translate(c.temporal.SignalWorkflow(ctx, id, "", name, arg))

@@ -25,7 +25,8 @@
 //  5. It becomes outdated when the template changes, when it is lost, or when it is retired for its
 //     age, its health, its bans, its exit or the balance of the spread (round.outdated). It no longer
 //     counts towards the replicas, but serves for as long as it can. A Held member is never outdated.
-//  6. remove marks it Leaving, and the workflow deletes its proxy, which drains first.
+//  6. remove marks it Leaving, and the workflow deletes its proxy, which drains first. Gateways
+//     can extend that drain (drains.go).
 //
 // # The order of a round
 //
@@ -44,7 +45,8 @@
 //  6. removeReplaced follows create, because a member may go ahead of its replacement only if that
 //     replacement is under way or can be created.
 //  7. makeRoomForRepairs and makeRoom are the last resort. They act on the shortfall that step 5 has
-//     left, and count the deletes of step 6 as room that is on its way.
+//     left, and count the deletes of step 6 as room that is on its way. hurryDrains then sees to
+//     it that this room does not take an hour, if the Pool lacks members that serve.
 //  8. applySettings updates only the members that remain. trackChange and status then describe the
 //     result.
 //

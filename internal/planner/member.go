@@ -11,6 +11,8 @@ type Member struct {
 	Leaving    bool  `json:"leaving,omitempty"`
 	DeleteSent bool  `json:"deleteSent,omitempty"`
 	AppliedAt  int64 `json:"appliedAt,omitempty"` // Unix time of an apply that has not shown yet
+	// Hurried is set once the member may no longer wait for responses (round.hurryDrains).
+	Hurried bool `json:"hurried,omitempty"`
 	// ToldAt is the Unix time of a delete that has not shown yet, and Unanswered is set once it is overdue.
 	ToldAt     int64 `json:"toldAt,omitempty"`
 	Unanswered bool  `json:"unanswered,omitempty"`

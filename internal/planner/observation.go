@@ -48,6 +48,8 @@ type Observation struct {
 	// Unverified is the reason of a Ready member's Healthy condition if its latest probe has not passed:
 	// Responding or Inconclusive.
 	Unverified string `json:"unverified,omitempty"`
+	// DrainExtended is true while a Deleting member waits for a response that still flows through it.
+	DrainExtended bool `json:"drainExtended,omitempty"`
 	Revision
 }
 
@@ -119,6 +121,7 @@ func (r *Report) classify(p v1.Proxy, now time.Time) {
 	switch {
 	case s.Phase == v1.PhaseDeleting:
 		r.State = Deleting
+		r.DrainExtended = p.DrainExtended()
 		if failing := r.setProblem(s, v1.ConditionDeleting); failing {
 			r.Vacant = s.ProviderID == ""
 		} else {

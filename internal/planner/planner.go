@@ -98,6 +98,7 @@ func (r *round) decide() {
 	r.removeReplaced()
 	r.makeRoomForRepairs()
 	r.makeRoom()
+	r.hurryDrains()
 	r.applySettings()
 	r.trackChange()
 	r.plan.Status = r.status()

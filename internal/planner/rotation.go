@@ -50,15 +50,24 @@ func (r *round) maxAgeExceeded(stalled v1.Condition) v1.Condition {
 		return c
 	}
 	limit := maxAge + min(maxAge, maxRotationDelay) + r.target.minReady()
-	late := r.filter(func(m *Member) bool { return m.ready() && r.reached(time.Unix(m.Created, 0).Add(limit)) })
+	olderThan := func(age time.Duration) []*Member {
+		return r.filter(func(m *Member) bool { return m.ready() && r.reached(time.Unix(m.Created, 0).Add(age)) })
+	}
+	late := olderThan(limit)
 	if len(late) == 0 {
 		return c
 	}
-	cause := "replacements take too long; raise spec.rollout.maxSurge or maxAge"
-	if stalled.Reason != "" {
-		cause = "the pool is stalled (" + stalled.Reason + ")"
-	}
+
 	c.Reason = v1.ReasonRotationBehind
+	cause := "replacements take too long; raise spec.rollout.maxSurge or maxAge"
+	switch {
+	case stalled.Reason != "":
+		cause = "the pool is stalled (" + stalled.Reason + ")"
+	// One extended drain is no fault, but a series of them can keep a Pool behind for good.
+	case r.count((*Member).awaitsResponses) > 0 && len(olderThan(limit+v1.MaxExtendedDrain)) == 0:
+		c.Reason = v1.ReasonWaitingForResponses
+		cause = "a retired member keeps its place while a response flows through it"
+	}
 	c.Message = fmt.Sprintf("a maxAge of %s is exceeded by %s, such as %s; %s",
 		r.target.Spec.Rotation.MaxAge, memberCount(len(late)), late[0].Name, cause)
 	return c

@@ -74,6 +74,7 @@ type simProxy struct {
 	readyAt, goneAt     time.Time
 	heldUntil, listedAt time.Time
 	crashed             bool
+	streams             bool      // a gateway extends its drain for as long as it may
 	hung                bool      // its workflow does nothing, so its status stays as it is
 	toldAt              time.Time // when it was first told to delete itself
 	overdue             bool      // it hangs, and should have been gone by now

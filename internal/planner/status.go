@@ -122,6 +122,9 @@ func (r *round) progressing() v1.Condition {
 		c.Status = v1.ConditionFalse
 		c.Reason = v1.ReasonComplete
 	}
+	if waiting := r.count((*Member).awaitsResponses); waiting > 0 && c.Status == v1.ConditionTrue {
+		c.Message += "; responses still flow through " + memberCount(waiting) + " that the pool has retired"
+	}
 	return c
 }
 

@@ -56,6 +56,12 @@ func (s *simulator) refuse(p *simProxy, conditionType, reason string) {
 }
 
 func (s *simulator) advanceDelete(p *simProxy) {
+	if m := s.state.Find(p.Metadata.Name); p.streams && m != nil && !m.Hurried {
+		p.goneAt = p.Status.Since.Add(v1.MaxExtendedDrain)
+		p.Status.DrainUntil = p.goneAt
+	} else if p.streams {
+		p.goneAt = s.now
+	}
 	switch provider := p.Spec.Provider; {
 	case s.blocked[provider] != "":
 		s.refuse(p, v1.ConditionDeleting, s.blocked[provider])

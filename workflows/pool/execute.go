@@ -86,7 +86,7 @@ func (e *entity) watchInput(now time.Time, within time.Duration) members.WatchIn
 		if m.State == planner.Unobserved && !m.Leaving && now.Before(until) {
 			in.New[m.Name] = until.Unix()
 		}
-		if m.Changing() {
+		if m.Changing() && !m.DrainExtended { // which can last for an hour
 			in.Hold = min(in.Hold, busyHold)
 		}
 	}
@@ -146,7 +146,8 @@ func (e *entity) takeDeletes() members.ChangeInput {
 		// Without a UID the name was taken, and the next watch reports the member as gone.
 		if m.Leaving && !m.DeleteSent && m.UID != "" && len(in.Delete) < planner.MaxBatch {
 			m.DeleteSent = true
-			in.Delete = append(in.Delete, members.Removal{Name: m.Name, UID: m.UID, Cause: m.Retire})
+			extendable := d == nil && !m.Hurried
+			in.Delete = append(in.Delete, members.Removal{Name: m.Name, UID: m.UID, Cause: m.Retire, Extendable: extendable})
 		}
 	}
 	return in

@@ -149,7 +149,7 @@ func (e *entity) requestDelete(ctx workflow.Context, in DeleteInput) {
 		in.SkipCleanup = in.SkipCleanup || d.SkipCleanup
 	}
 	s.Deletion = &in
-	for i := range s.Planner.Members { // draining members must learn of force and skipCleanup
+	for i := range s.Planner.Members { // draining members must learn of it, and of force and skipCleanup
 		s.Planner.Members[i].DeleteSent = false
 	}
 	e.retarget(ctx, eventDeleteRequested, in.Reason)

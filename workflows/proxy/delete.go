@@ -32,8 +32,8 @@ func (e *entity) onDelete(in DeleteInput) {
 }
 
 // requestDelete starts the deletion for an update, a signal or a cancel request. It is final, and a
-// later request can only add force or skipCleanup. It sets the phase itself, so that the proxy leaves
-// discovery at once, even if a provider call keeps the next round from starting.
+// later request can only hasten it. It sets the phase itself, so that the proxy leaves discovery at
+// once, even if a provider call keeps the next round from starting.
 func (e *entity) requestDelete(ctx workflow.Context, in DeleteInput) {
 	now, reason := workflow.Now(ctx), truncate(in.Reason, maxMessageLen)
 	if in.SkipCleanup && e.state.SkipCleanup == "" && e.version >= versionDeadlines {
@@ -41,7 +41,10 @@ func (e *entity) requestDelete(ctx workflow.Context, in DeleteInput) {
 		e.wake(ctx, "SkipCleanupRequested", reason)
 	}
 	if e.state.Deleting {
-		if in.Force || in.SkipCleanup {
+		endsExtension := !in.Extendable && e.state.isDrainExtended()
+		e.state.Extendable = e.state.Extendable && in.Extendable
+		e.dirty = e.dirty || endsExtension
+		if in.Force || in.SkipCleanup || endsExtension {
 			e.requestDrain(ctx, in.Force)
 		}
 		return
@@ -50,6 +53,7 @@ func (e *entity) requestDelete(ctx workflow.Context, in DeleteInput) {
 		e.state.Force = false // it belonged to a replacement that could not proceed
 	}
 	e.state.Deleting = true
+	e.state.Extendable = in.Extendable && e.state.isMember()
 	e.state.Began = now
 	e.state.Overdue = ""
 	e.state.Status.Phase = v1.PhaseDeleting

@@ -13,7 +13,7 @@ import (
 // A drain keeps an instance running, but out of discovery, for spec.drainTimeout before a planned
 // Delete. decide plans that Delete as usual, and deferForDrain turns the plan into a wait until the
 // time has passed. Each round decides afresh, so a drain ends early if the instance dies, and is
-// called off if the change that caused it is reverted.
+// called off if the change that caused it is reverted. Gateways can extend some drains (extension.go).
 
 // eventDrainEnded is the timeline entry that follows each v1.ReasonDraining.
 const eventDrainEnded = "DrainEnded"
@@ -30,6 +30,14 @@ func (s *State) noteServed() {
 
 // drainEnd returns the end of the drain under way, or of one that would start now.
 func (s State) drainEnd(now time.Time) time.Time {
+	if s.isDrainExtended() {
+		return s.ExtendedUntil
+	}
+	return s.drainTimeoutEnd(now)
+}
+
+// drainTimeoutEnd is drainEnd without an extension.
+func (s State) drainTimeoutEnd(now time.Time) time.Time {
 	return cmp.Or(s.DrainFrom, now).Add(s.Spec.DrainTimeout.Or(0))
 }
 
@@ -138,6 +146,7 @@ func (e *entity) finishDrain(ctx workflow.Context) {
 
 func (e *entity) endDrain(ctx workflow.Context, detail string) {
 	e.state.DrainFrom = time.Time{}
+	e.state.ExtendedUntil = time.Time{}
 	e.state.Status.DrainUntil = time.Time{}
 	e.dirty = true
 	e.state.setReplacementConditions(workflow.Now(ctx))
@@ -146,13 +155,17 @@ func (e *entity) endDrain(ctx workflow.Context, detail string) {
 
 // drainOutcome explains why a drain is over.
 func (s State) drainOutcome(now time.Time) string {
+	isOver := !now.Before(s.drainEnd(now))
+	wasExtended := !s.ExtendedUntil.IsZero()
 	switch {
-	case !now.Before(s.drainEnd(now)):
+	case isOver && !wasExtended:
 		return "spec.drainTimeout has passed"
 	case s.SkipCleanup != "":
 		return "skipCleanup ended the drain early"
 	case s.Force:
 		return "force ended the drain early"
+	case isOver:
+		return s.extensionOutcome()
 	default:
 		return "the instance is no longer running"
 	}
@@ -162,6 +175,9 @@ func (s State) drainOutcome(now time.Time) string {
 func (s State) drainMessage(f *failure) string {
 	text := "open connections may finish until " + s.Status.DrainUntil.UTC().Format(time.RFC3339) +
 		"; then the instance is deleted"
+	if s.isDrainExtended() {
+		text = s.extensionMessage()
+	}
 	if f != nil {
 		text += "; reading it failed: " + f.Text
 	}

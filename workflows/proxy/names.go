@@ -27,6 +27,8 @@ const (
 	SignalHint   = "hint"
 	// SignalOpenProxy carries an OpenProxyReport.
 	SignalOpenProxy = "openProxy"
+	// SignalExtendDrain carries the Subject through which a gateway still receives a response.
+	SignalExtendDrain = "extendDrain"
 
 	QueryStatus   = "status"
 	QueryTimeline = "timeline"

@@ -72,6 +72,8 @@ type DeleteInput struct {
 	Reason      string `json:"reason,omitempty"`
 	SkipCleanup bool   `json:"skipCleanup,omitempty"`
 	Force       bool   `json:"force,omitempty"` // skip or end the drain
+	// Extendable lets gateways extend the drain. A Pool sets it, and any later delete without it takes that back.
+	Extendable bool `json:"extendable,omitempty"`
 }
 
 // HoldInput is the input of hold. Without For, the hold lasts until resume.

@@ -33,6 +33,7 @@ type signals struct {
 	ctx                  workflow.Context // the root context, which a cancel request cancels
 	delete, health, hint workflow.ReceiveChannel
 	openProxy            workflow.ReceiveChannel
+	extendDrain          workflow.ReceiveChannel
 }
 
 func newSignals(ctx workflow.Context) signals {
@@ -42,7 +43,8 @@ func newSignals(ctx workflow.Context) signals {
 		health: workflow.GetSignalChannel(ctx, SignalHealth),
 		hint:   workflow.GetSignalChannel(ctx, SignalHint),
 
-		openProxy: workflow.GetSignalChannel(ctx, SignalOpenProxy),
+		openProxy:   workflow.GetSignalChannel(ctx, SignalOpenProxy),
+		extendDrain: workflow.GetSignalChannel(ctx, SignalExtendDrain),
 	}
 }
 
@@ -56,6 +58,7 @@ func (e *entity) handleSignals() {
 	receiveAll(e, e.signals.health, e.onHealth)
 	receiveAll(e, e.signals.hint, e.onHint)
 	receiveAll(e, e.signals.openProxy, e.onOpenProxy)
+	receiveAll(e, e.signals.extendDrain, e.onExtendDrain)
 	resource.DiscardUnknownSignals(e.signals.ctx, e.onInvalidSignal)
 	if e.signals.ctx.Err() != nil {
 		e.requestDelete(e.signals.ctx, DeleteInput{Reason: "cancelled"})

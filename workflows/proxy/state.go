@@ -86,6 +86,9 @@ type State struct {
 	Served    bool      `json:"served,omitempty"`   // the instance may have client connections
 	Force     bool      `json:"force,omitempty"`    // it is deleted without a drain
 	DrainFrom time.Time `json:"drainFrom,omitzero"` // start of the drain under way
+	// Extendable is set while gateways may extend the drain, and ExtendedUntil once one has; see extension.go.
+	Extendable    bool      `json:"extendable,omitempty"`
+	ExtendedUntil time.Time `json:"extendedUntil,omitzero"`
 
 	// Login, TLS and Secret are the digests of the spec's authRef, tls and secretRef. SecretStale
 	// requests another read of them all.

@@ -28,7 +28,7 @@ var (
 	poolUnavailableDesc = prometheus.NewDesc("egressfleet_pool_unavailable",
 		"1 while a Pool has too few ready members (condition Available is false).", []string{"pool"}, nil)
 	poolMaxAgeDesc = prometheus.NewDesc("egressfleet_pool_max_age_exceeded",
-		"1 while members of a Pool are well past rotation.maxAge (condition MaxAgeExceeded).", []string{"pool"}, nil)
+		"1 while members of a Pool are well past rotation.maxAge (reason RotationBehind).", []string{"pool"}, nil)
 	poolMissingDesc = prometheus.NewDesc("egressfleet_pool_missing_members",
 		"Members of a Pool that has no workflow.", []string{"pool"}, nil)
 )
@@ -93,7 +93,11 @@ func (s poolSums) addPool(pool string, status v1.PoolStatus) {
 	stalled, _ := status.Condition(v1.ConditionStalled)
 	s.add(poolPhaseDesc, 1, pool, string(status.Phase), stalled.Reason)
 	s.add(poolUnavailableDesc, conditionGauge(status, v1.ConditionAvailable, v1.ConditionFalse), pool)
-	s.add(poolMaxAgeDesc, conditionGauge(status, v1.ConditionMaxAgeExceeded, v1.ConditionTrue), pool)
+	behind := conditionGauge(status, v1.ConditionMaxAgeExceeded, v1.ConditionTrue)
+	if c, _ := status.Condition(v1.ConditionMaxAgeExceeded); c.Reason == v1.ReasonWaitingForResponses {
+		behind = 0
+	}
+	s.add(poolMaxAgeDesc, behind, pool)
 }
 
 // conditionGauge returns 1 if a condition has the given status, unless the Pool is being deleted.

@@ -101,6 +101,15 @@ func TestPoolMetrics_MaxAgeIsNotExceededWithoutConditionOrWhileDeleting(t *testi
 	})
 }
 
+func TestPoolMetrics_MaxAgeIsNotExceededBecauseOfAnExtendedDrain(t *testing.T) {
+	t.Parallel()
+	p := stalledPool("shop")
+	p.Status.Conditions = []v1.Condition{
+		{Type: v1.ConditionMaxAgeExceeded, Status: v1.ConditionTrue, Reason: v1.ReasonWaitingForResponses},
+	}
+	require.Subset(t, poolGauges(t, listedFleet{pools: []v1.Pool{p}}), map[string]float64{"max_age_exceeded a/shop": 0})
+}
+
 func TestPoolMetrics_NoneMissingBeforePoolsLoad(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, poolGauges(t, listedFleet{poolErr: fleet.ErrUnavailable, proxies: []v1.Proxy{runningMemberOf("a")}}))
