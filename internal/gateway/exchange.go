@@ -82,6 +82,9 @@ func (h *plainHandler) exchange(req *http.Request, body *requestBody, s *balance
 		r.ticket.NotePage(x.sent, resp)
 	}
 	r.ticket.Answered()
+	if resp.StatusCode == http.StatusSwitchingProtocols {
+		r.ticket.NoteUpgraded()
+	}
 	h.recorder.noteResponse(r, resp, time.Since(x.sent))
 	if len(rule.BanStatus) > 0 && rule.Serves(resp.StatusCode) {
 		h.banWatch.Served(r.destination.Host, exit)

@@ -50,6 +50,7 @@ type Gateway struct {
 	robots      *robotsguard.Guard
 	robotsCache *robots.Cache
 	closing     *closing.Tracker
+	extender    *closing.Extender
 	interceptor *intercept.Server
 	server      *h1server.Server
 
@@ -117,6 +118,13 @@ func New(opts Options) *Gateway {
 		Closed: g.metrics.tunnelsClosed,
 		Cut:    g.metrics.tunnelsCut,
 	})
+	g.extender = closing.NewExtender(closing.ExtenderOptions{
+		View:     opts.View,
+		Tunnels:  g.closing,
+		Requests: g.admission,
+		Extend:   opts.ExtendDrain,
+		Logger:   opts.Logger,
+	})
 
 	g.dispatcher = &dispatcher{
 		opts:      &g.opts,
@@ -171,8 +179,11 @@ func (g *Gateway) SessionExit(grant *access.Grant, id string) (exit, egressIP st
 	return g.balancer.SessionExit(grant, id)
 }
 
-// Busy reports whether an authenticated request arrived, or a run waited for an exit, in the last ten seconds.
-func (g *Gateway) Busy() bool { return g.dispatcher.lastRequest.Within(busyWindow) }
+// Busy reports whether an authenticated request arrived, or a run waited for an exit, in the last ten seconds. The
+// gateway is also busy while a long response flows through a member, whose drain it must then learn of in time.
+func (g *Gateway) Busy() bool {
+	return g.dispatcher.lastRequest.Within(busyWindow) || g.extender.HasResponses()
+}
 
 // isInUse is an upstream.InUseFunc.
 func (g *Gateway) isInUse(token string, u *upstream.Proxy) bool {
@@ -205,6 +216,7 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener, routes http.Handler) 
 	background.Go(func() { g.balancer.Run(base) })
 	background.Go(func() { g.transport.Run(base, g.isInUse) })
 	background.Go(func() { g.banWatch.Run(base) })
+	background.Go(func() { g.extender.Run(base) })
 	background.Go(func() { g.robots.Run(base) })
 	background.Go(func() { g.opts.Peers.Run(base) })
 	background.Go(func() { g.opts.Directory.Run(base) })

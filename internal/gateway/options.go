@@ -53,6 +53,9 @@ type Options struct {
 	// Probe, if set, requests a health check of a fleet proxy. Calls are sequential,
 	// rate-limited and off the request path.
 	Probe func(ctx context.Context, namespace, name string) error
+	// ExtendDrain, if set, tells a draining member that a response still flows through it. Calls are concurrent and off
+	// the request path.
+	ExtendDrain func(ctx context.Context, member v1.Proxy) error
 	// HealthTarget, if set, is the host:port to which list entries are probed in the background. An exit that may have
 	// lost its network is checked against it too.
 	HealthTarget string

@@ -59,6 +59,8 @@ type Ticket struct {
 	exitWait   exitWait
 	// choosing is set during Next, when exit is that of an attempt which is over.
 	choosing atomic.Bool
+	// upgraded is set once the site has switched protocols.
+	upgraded atomic.Bool
 	// waitsToSend is set while the client's request has arrived, and waits to be sent.
 	waitsToSend atomic.Bool
 	// leftUnnoticed is set if only a check has found that the client has left. clientSeenAfter is the time.Duration from

@@ -22,6 +22,7 @@ const (
 type causes struct {
 	drainEnd, shutdownAt     time.Time
 	overdue                  bool // drainEnd has passed, but the view is stale
+	overtime                 bool // the tunnel has outlasted its exit's drainTimeout, to finish a response
 	banned, ejected, expired bool
 	leaveGraceOver           bool // mustLeave has held for leaveGrace
 	finalGraceOver           bool // the exit has been banned, or ejected, for finalGrace
@@ -37,8 +38,8 @@ func (c causes) mustLeave() bool { return c.banned || c.ejected || c.expired }
 // goal returns the zero Goal if the tunnel may stay open. The reason is that of the deadline, if any.
 func (c causes) goal() (relay.Goal, reason) {
 	goal := relay.Goal{
-		Soon:            c.mustLeave() || c.limited || c.replaced || c.crowded,
-		LastRequest:     c.leaveGraceOver,
+		Soon:            c.mustLeave() || c.limited || c.replaced || c.crowded || c.overtime,
+		LastRequest:     c.leaveGraceOver || c.overtime,
 		NoControlFrames: c.finalGraceOver,
 		ServerDown:      c.exitDown,
 	}

@@ -1,5 +1,5 @@
 // Package closing decides which open tunnels should close, and by when. Each tunnel's relay.Closer then
-// finds a moment between two requests.
+// finds a moment between two requests. The package also extends the drain of an exit that still carries a response.
 package closing
 
 import (
@@ -56,6 +56,7 @@ type openTunnel struct {
 	reason   reason
 	overdue  bool // see causes
 	crowded  bool // likewise
+	overtime bool // likewise
 
 	// A ban and an ejection are timed by themselves, because they end transfers that age does not. On a shared
 	// clock, a tunnel that has long been over-age would have used up their grace before they began.
@@ -182,6 +183,7 @@ func (c *Tracker) updateGoal(t *openTunnel, now time.Time) {
 	current := causes{
 		drainEnd:   t.drainEnd,
 		overdue:    t.overdue,
+		overtime:   t.overtime,
 		crowded:    t.crowded,
 		shutdownAt: c.shutdownAt,
 		banned:     selection.IsBanned(exit),

@@ -62,6 +62,7 @@ func fixedOptions(cfg config.Config, deps Deps, secret peerlist.Secret) (options
 		options.View = deps.View.Fleet
 		options.Pools = deps.View.PoolUse
 		options.Probe = deps.Fleet.RequestProbe
+		options.ExtendDrain = deps.Fleet.ExtendDrain
 	}
 	if !deps.HealthTarget.IsZero() {
 		options.HealthTarget = deps.HealthTarget.Address()

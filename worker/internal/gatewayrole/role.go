@@ -161,7 +161,7 @@ func (r *Role) Ready() bool { return r.gateway.Ready() }
 // Reporter returns the source of the status that the gateway's port serves.
 func (r *Role) Reporter() status.Reporter { return r.status }
 
-// Busy reports whether a request has arrived lately.
+// Busy reports whether a request has arrived lately, or a long response is under way.
 func (r *Role) Busy() bool { return r.gateway.Busy() }
 
 // HandOver implements lifecycle.Lingering.
