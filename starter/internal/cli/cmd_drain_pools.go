@@ -116,7 +116,8 @@ func isMember(p v1.Proxy, pool v1.Pool) bool {
 // leftToPool reports whether p needs no request from drain. A Pool leaves held members alone, so
 // drain deletes those once the Pool can no longer recreate them on a drained provider.
 func (d *drainer) leftToPool(p v1.Proxy, plans []poolPlan) bool {
-	if d.force && p.Status.Draining() && p.Status.Phase == v1.PhaseDeleting {
+	isRetired := p.Status.Draining() && p.Status.Phase == v1.PhaseDeleting
+	if isRetired && (d.force || p.DrainExtended()) { // a delete ends the wait for responses
 		return false
 	}
 	return slices.ContainsFunc(plans, func(plan poolPlan) bool {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -132,5 +133,21 @@ func TestDrain_KeepsMembersThatCannotMove(t *testing.T) {
 		require.Equal(t, exitTimeout, code)
 		require.Regexp(t, `(?s)pool/shop .* wait .*shop-1`, out)
 		require.NotContains(t, f.calls, "delete default/shop-1 because egressfleet drain")
+	})
+}
+
+func TestDrain_EndsTheWaitForResponses(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newPoolDrainFleet()
+		f.stalled = true
+		waiting := runningProxy("shop-waiting", "shop", "gcp")
+		waiting.Spec.DrainTimeout = "60s"
+		waiting.Status.Phase = v1.PhaseDeleting
+		waiting.Status.Since = time.Now().Add(-10 * time.Minute)
+		waiting.Status.DrainUntil = time.Now().Add(time.Minute)
+		f.proxies = append(f.proxies, waiting)
+		runLine(t, f, "drain --provider gcp --yes")
+		require.Contains(t, f.calls, "delete default/shop-waiting because egressfleet drain")
 	})
 }
