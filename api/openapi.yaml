@@ -2043,7 +2043,7 @@ components:
         drainUntil:
           type: string
           format: date-time
-          description: Present while the instance drains. It is deleted at this time.
+          description: Present while the instance drains. It is deleted at this time, unless a gateway extends the drain.
       x-go-type: v1.ProxyStatus
       x-go-type-import: *v1
 
