@@ -23,7 +23,11 @@ var remedies = []struct {
 	}},
 	{[]string{"node"}, []Remedy{
 		{"an agent of your own (Node 22.21 or later, which fetch needs too)", `proxyEnv: process.env`},
-		{"Crawlee", `proxyConfiguration: new ProxyConfiguration({ proxyUrls: [process.env.https_proxy] })`},
+		{
+			"Crawlee",
+			`proxyConfiguration: new ProxyConfiguration({ proxyUrls: [process.env.https_proxy] }), ` +
+				`maxConcurrency: 8, navigationTimeoutSecs: 180`,
+		},
 		{"Crawlee's sitemaps", `Sitemap.load(url, process.env.https_proxy)`},
 	}},
 	{[]string{"chrom", "headless_shell"}, []Remedy{

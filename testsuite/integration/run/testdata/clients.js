@@ -18,6 +18,8 @@ const clients = {
     const { HttpCrawler, ProxyConfiguration } = await import('@crawlee/http')
     const crawler = new HttpCrawler({
       proxyConfiguration: new ProxyConfiguration({ proxyUrls: [process.env.https_proxy] }),
+      maxConcurrency: 8,
+      navigationTimeoutSecs: 180,
       requestHandler: ({ body }) => console.log(body.toString()),
     })
     await crawler.run(pages)
