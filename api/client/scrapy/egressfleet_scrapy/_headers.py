@@ -83,13 +83,17 @@ def exit_of(status: str) -> str | None:
 
 
 def retry_after(headers: Headers) -> float:
+    """Returns requested_wait, but no more than the gateway honours."""
+    return min(requested_wait(headers), MAX_PAUSE)
+
+
+def requested_wait(headers: Headers) -> float:
     """Returns the longest Retry-After (RFC 9110, section 10.2.3) in seconds, or 0 if it is missing or invalid."""
     # The site's clock may be wrong, so a date is compared with the response's own.
     dates = split_values(b",".join(headers.getlist("Date")))
     sent = timestamp(dates[0]) if dates else None
     now = time() if sent is None else sent
-    longest = max((_delay_of_line(line, now) for line in headers.getlist("Retry-After")), default=0)
-    return min(longest, MAX_PAUSE)
+    return max((_delay_of_line(line, now) for line in headers.getlist("Retry-After")), default=0)
 
 
 def _delay_of_line(line: bytes, now: float) -> float:

@@ -38,9 +38,11 @@ from ._requests import (
     host_of,
     is_proxied,
     is_repeated_by_twisted,
+    mark_scheduled,
     rescheduled,
     set_proxy,
     switch_on,
+    take_scheduled_mark,
     undo_changes,
     unset_proxy,
 )
@@ -52,7 +54,6 @@ from ._verdicts import Judge, Verdict
 
 # Keys of Request.meta.
 EXIT = "egressfleet_exit"
-_SCHEDULED = "_egressfleet_scheduled"  # has the URL, so that it means nothing in a copy for another page
 _REFETCH = "_egressfleet_refetch"
 
 # Scrapy connects only to the gateway, so these mean that it is down and that nothing was sent.
@@ -104,7 +105,7 @@ class GatewayMiddleware:
         self._admission = Admission(self._gateway, pauses, self._parking, self._robots, self._slots)
         self._feedback = Feedback(crawler, self._gateway, pauses, self._tunnels)
         self._attempts: WeakKeyDictionary[Request, _Attempt] = WeakKeyDictionary()
-        crawler.signals.connect(self._request_scheduled, signals.request_scheduled)
+        crawler.signals.connect(mark_scheduled, signals.request_scheduled)
         crawler.signals.connect(self._request_reached_downloader, signals.request_reached_downloader)
         crawler.signals.connect(self._response_downloaded, signals.response_downloaded)
         crawler.signals.connect(self._request_left_downloader, signals.request_left_downloader)
@@ -114,9 +115,6 @@ class GatewayMiddleware:
     def from_crawler(cls, crawler: Crawler) -> GatewayMiddleware:
         return cls(crawler)
 
-    def _request_scheduled(self, request: Request) -> None:
-        request.meta[_SCHEDULED] = request.url
-
     async def process_request(self, request: Request, spider: Spider | None = None) -> Request | None:
         if request in self._attempts:
             # A spider may yield one object twice. Two downloads must not share its meta and headers.
@@ -124,7 +122,7 @@ class GatewayMiddleware:
         undo_changes(request)
         self._slots.request_arrived(request)
         request.meta.pop(EXIT, None)
-        scheduled = request.meta.pop(_SCHEDULED, None) == request.url
+        scheduled = take_scheduled_mark(request)
         attempt = _Attempt(skips_cache=_REFETCH in request.meta)
         uses_gateway = self._gateway.carries(request)
         if uses_gateway:

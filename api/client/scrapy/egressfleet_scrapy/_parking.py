@@ -14,18 +14,22 @@ from pathlib import Path
 from typing import NoReturn
 
 from scrapy import Request, Spider, signals
+from scrapy.core.scheduler import Scheduler
 from scrapy.crawler import Crawler
+from scrapy.dupefilters import BaseDupeFilter
 from scrapy.exceptions import DontCloseSpider, IgnoreRequest
+from scrapy.utils.misc import load_object
 from scrapy.utils.request import request_from_dict
 from twisted.internet.task import LoopingCall
 
 from ._gateway import logger
 from ._pauses import Pauses
-from ._requests import host_of, rescheduled
+from ._requests import host_of, mark_scheduled, rescheduled, undo_changes
+from ._settings import has_default_scheduler
 
 MAX_PARKED = 100_000  # the scheduler's queue may be on disk, or endless
 RELEASE_INTERVAL = 0.1  # seconds
-JOB_FILE = "egressfleet.parked"
+JOB_FILE = "egressfleet.parked"  # for a scheduler other than Scrapy's own
 
 
 class Parked(IgnoreRequest):
@@ -81,6 +85,17 @@ class Parking:
             if not self._pauses.is_paused(host):
                 self._schedule(host)
 
+    def release_one(self) -> None:
+        """Schedules a request of a paused host, if there is any, although the pause goes on."""
+        host = next(iter(self._requests), None)
+        if host is None:
+            return
+        request = self._requests[host].pop()
+        if not self._requests[host]:
+            del self._requests[host]
+        self._count -= 1
+        self._crawler.engine.crawl(request)
+
     def _add(self, request: Request, host: str) -> None:
         self._requests.setdefault(host, []).append(request)
         self._count += 1
@@ -102,18 +117,51 @@ class Parking:
         if self._count > 0:
             raise DontCloseSpider
 
-    def _spider_closed(self, spider: Spider) -> None:
+    def _spider_closed(self, spider: Spider, reason: str) -> None:
         """Keeps the requests for the next run. Scrapy sends no signal before it closes its own queue in JOBDIR."""
         if self._timer.running:
             self._timer.stop()
         for slot, backlog in self._backlogs.items():
             self._requests.setdefault(slot, []).extend(request for _, _, request in sorted(backlog))
         self._backlogs.clear()
-        if self._job_file:
+
+        if self._job_file is None:
+            for host in list(self._requests):  # the scheduler's queue may be in a database
+                self._schedule(host)
+        elif has_default_scheduler(self._crawler.settings):
+            self._add_to_saved_queue(spider, reason)
+            self._job_file.unlink(missing_ok=True)
+        else:
             self._job_file.write_bytes(pickle.dumps(self._records(spider)))
+
+    def _add_to_saved_queue(self, spider: Spider, reason: str) -> None:
+        """Opens Scrapy's queue in JOBDIR again, so that a crawl which resumes without this package has every request.
+
+        That crawl would undo none of our changes to a request. So they are undone here, and the scheduler gets no
+        duplicate filter, which would drop the requests.
+        """
+        if not self._requests:
             return
-        for host in list(self._requests):  # the scheduler's queue may be in a database
-            self._schedule(host)
+        settings = self._crawler.settings
+        scheduler = Scheduler(
+            dupefilter=BaseDupeFilter(),
+            jobdir=str(settings["JOBDIR"]),
+            dqclass=load_object(settings["SCHEDULER_DISK_QUEUE"]),
+            mqclass=load_object(settings["SCHEDULER_MEMORY_QUEUE"]),
+            logunser=True,
+            stats=self._crawler.stats,
+            pqclass=load_object(settings["SCHEDULER_PRIORITY_QUEUE"]),
+            crawler=self._crawler,
+        )
+        scheduler.open(spider)
+        try:
+            for requests in self._requests.values():
+                for request in requests:
+                    undo_changes(request)
+                    mark_scheduled(request)
+                    scheduler.enqueue_request(request)
+        finally:
+            scheduler.close(reason)
 
     def _records(self, spider: Spider) -> list[bytes]:
         records = []

@@ -12,6 +12,7 @@ _SWITCHED_ON = "_egressfleet_switched_on"
 _FILTERED = "_egressfleet_filtered"
 _PROXIED = "_egressfleet_proxied"
 _PRIORITY = "_egressfleet_priority"
+_SCHEDULED = "_egressfleet_scheduled"  # has the URL, so that it means nothing in a copy for another page
 
 _FIRST = 2**31 - 1  # a priority above any that a spider would use
 
@@ -23,6 +24,16 @@ def host_of(request: Request) -> str:
 def is_repeated_by_twisted(request: Request) -> bool:
     """Reports whether Twisted sends request again, without telling Scrapy, if a used connection closes under it."""
     return request.method in ("GET", "HEAD") and not request.body
+
+
+def mark_scheduled(request: Request) -> None:
+    request.meta[_SCHEDULED] = request.url
+
+
+def take_scheduled_mark(request: Request) -> bool:
+    """Undoes mark_scheduled, and returns whether request has come from the scheduler."""
+    url: str | None = request.meta.pop(_SCHEDULED, None)
+    return url is not None and url == request.url
 
 
 def switch_on(request: Request, key: str) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from scrapy import Request
 from scrapy.core.scheduler import Scheduler
 from scrapy.downloadermiddlewares.robotstxt import RobotsTxtMiddleware
-from scrapy.settings import Settings
+from scrapy.settings import Settings, default_settings
 from scrapy.utils.misc import load_object
 
 
@@ -61,6 +61,38 @@ def robots_middleware(settings: Settings) -> type[RobotsTxtMiddleware] | None:
 def has_own_queue(settings: Settings) -> bool:
     """Reports whether the scheduler is Scrapy's. Another one may share its queue with other processes."""
     return issubclass(load_object(settings["SCHEDULER"]), Scheduler)
+
+
+def has_default_scheduler(settings: Settings) -> bool:
+    return load_object(settings["SCHEDULER"]) is Scheduler
+
+
+def has_default_downloader(settings: Settings) -> bool:
+    """Reports whether HTTP and HTTPS go through Scrapy's own downloader and handlers, on Twisted's reactor."""
+    handlers = settings.getwithbase("DOWNLOAD_HANDLERS")
+    defaults = default_settings.DOWNLOAD_HANDLERS_BASE
+    return (
+        all(handlers.get(scheme) == defaults[scheme] for scheme in ("http", "https"))
+        and settings["DOWNLOADER"] == default_settings.DOWNLOADER
+        and bool(settings.getbool("TWISTED_REACTOR_ENABLED", True))
+    )
+
+
+def has_gateway_middleware(settings: Settings) -> bool:
+    """Reports whether GatewayMiddleware or a subclass is enabled.
+
+    It goes by the name, because the project has another copy of this package, perhaps of another version.
+    """
+    for name, order in settings.getwithbase("DOWNLOADER_MIDDLEWARES").items():
+        if order is None:
+            continue
+        try:
+            component = load_object(name)
+        except (ImportError, NameError, ValueError):  # Scrapy reports it
+            continue
+        if any(base.__name__ == "GatewayMiddleware" for base in getattr(component, "__mro__", ())):
+            return True
+    return False
 
 
 def check_reactor(settings: Settings) -> None:

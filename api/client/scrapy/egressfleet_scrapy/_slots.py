@@ -220,6 +220,7 @@ class Slots:
 
     def _spider_opened(self, spider: Spider) -> None:
         self._timer.start(CHECK_INTERVAL, now=False)
+        self._concurrency = getattr(spider, "max_concurrent_requests", self._concurrency)  # as in Scrapy's downloader
         # Before 2.13, Scrapy schedules a start URL only when it has a free place, so it may not reach the second site.
         urls = getattr(spider, "start_urls", None)
         if isinstance(urls, (list, tuple)):  # reading a generator would use it up
