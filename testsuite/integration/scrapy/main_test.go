@@ -1,7 +1,7 @@
 //go:build tools
 
-// Package scrapy runs the Scrapy middleware's unit tests and one crawl, on two versions of Scrapy.
-// Run it with `make test-scrapy`.
+// Package scrapy runs the Scrapy middleware's unit tests and one crawl, and tries what "egressfleet run" gives
+// Scrapy, on two versions of Scrapy. Run it with `make test-scrapy`.
 package scrapy
 
 import (

@@ -10,7 +10,10 @@ The path of one request, which _middleware drives:
    redirects (_requests).
 4. Rate limits and bans are reported to the gateway (_feedback, _bans, _refusals).
 
-The package replaces no part of Scrapy or Twisted, and uses none of their private names.
+"egressfleet run" has a copy of the package. Through _entry and _commands, it gives a project without this middleware
+one that only holds requests back (_holding).
+
+The package patches no part of Scrapy or Twisted, and uses none of their private names.
 """
 
 from ._middleware import GatewayMiddleware

@@ -16,6 +16,7 @@ import (
 
 const (
 	fileMode     = 0o600
+	dirMode      = 0o700
 	maxFileBytes = 16 << 20
 )
 
@@ -65,7 +66,7 @@ func New(environ []string, o Options) ([]string, error) {
 	env.setJava(o, files)
 	env.setChromium(o)
 	env.setFirefox()
-	if err := errors.Join(env.setPHP(o), env.setWget(o, files)); err != nil {
+	if err := errors.Join(env.setPHP(o), env.setWget(o, files), env.setScrapy(o)); err != nil {
 		return nil, err
 	}
 
