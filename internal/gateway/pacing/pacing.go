@@ -14,6 +14,13 @@
 // A limit that several gateways share adds one condition: the turn must start within a window, which this gateway
 // has reserved for itself (window.go) in the Calendar of one of them. The gateways also tell each other what they
 // learn of a site (news.go), and share its lower rate in the same way (gaps.go).
+//
+// # The rules are frozen
+//
+// A response cannot tell an outage from a broken section, or a limit from an overload. So a rule that is fitted to one
+// simulated site only moves the loss to another. A change of pace must therefore remove a rule or a constant, or else
+// answer the log of a real site. Try it on the scoreboard, also at five times a row's size, and judge it by its worst
+// row. Leave other losses to the crawler, which alone can put a URL back into its queue.
 package pacing
 
 import (

@@ -1,7 +1,6 @@
 package pacing
 
 import (
-	"net/http"
 	"strings"
 	"time"
 
@@ -13,16 +12,10 @@ const (
 	MaxPause = 15 * time.Minute
 	// Without a Retry-After, a pause doubles from minBackoff to maxBackoff while the site keeps refusing.
 	minBackoff, maxBackoff = time.Second, 5 * time.Minute
-	// maxGatewayErrorBackoff replaces maxBackoff after a 502 or a 504. Those often come from the dead backend of one
-	// section, whose URLs a crawler requests together. Only a request beyond them shows that the rest of the site works.
-	// A 503 keeps doubling, because many sites send it for a limit or a block.
-	maxGatewayErrorBackoff = 8 * time.Second
-	// maxRetryBackoff replaces maxGatewayErrorBackoff once the crawler retries a URL; see gatewayErrorLimit. During a
-	// longer pause, the waiting requests would time out, and each would lose a try.
-	maxRetryBackoff = 64 * time.Second
-	// retryBackoffWindow is the start of an outage, in which maxRetryBackoff applies. It bounds the time that a broken
-	// section costs a crawler that retries at once.
-	retryBackoffWindow = 5 * time.Minute
+	// maxErrorBackoff replaces maxBackoff after a server error. That may come from an outage, or from the dead backend of
+	// one section, and only a request beyond that section tells which. Shorter pauses would spend the crawler's tries in
+	// an outage, and longer ones would keep it in the section until its working pages time out.
+	maxErrorBackoff = 32 * time.Second
 	// A rate-limit response continues a backoff if it follows the previous pause within that pause's length, or
 	// within minMemory.
 	minMemory = 10 * time.Second
@@ -139,33 +132,19 @@ func (p pause) after(r RateLimit) pause {
 // nextBackoff returns the length of a pause without a Retry-After.
 //
 // Scrapy puts its retries last, so a crawl ends with all of its broken pages in a row. That is no outage, because they
-// have already failed while the site served others. If each doubled the pause, each would soon cost maxBackoff.
+// have already failed while the site served others. If each doubled the pause, each would soon cost the longest one.
 func (p pause) nextBackoff(r RateLimit) time.Duration {
-	doubled := min(max(2*p.backoff, minBackoff), maxBackoff)
-	if r.Status == http.StatusBadGateway || r.Status == http.StatusGatewayTimeout {
-		doubled = min(doubled, p.gatewayErrorLimit(r))
-	}
+	next := max(2*p.backoff, minBackoff)
 	hasFailedBefore := r.earlier.rateLimits > 0 && r.earlier.firstAt.Before(p.slowdown.series.began)
 	if r.MayBeError && hasFailedBefore {
-		return max(p.backoff, min(doubled, r.earlier.backoff()))
+		next = max(p.backoff, min(next, r.earlier.backoff()))
 	}
-	return doubled
-}
 
-// gatewayErrorLimit returns the longest pause after a 502 or a 504.
-//
-// Short pauses get a crawler past a broken section, but each costs it a try. A crawler that follows links may know only
-// a few URLs. If it spends their tries in the first minute of an outage, the whole rest of the crawl is lost with them.
-// So the pauses go on doubling once a retry has failed. A first try does not shorten them again, because several
-// gateways, or a crawler's own queue, mix first tries among the retries.
-func (p pause) gatewayErrorLimit(r RateLimit) time.Duration {
-	isRetry := r.earlier.rateLimits > 0
-	hasGrown := p.backoff > maxGatewayErrorBackoff
-	isEarly := r.At.Sub(p.slowdown.series.began) < retryBackoffWindow
-	if isEarly && (isRetry || hasGrown) {
-		return maxRetryBackoff
+	isServerError := r.MayBeError && r.Status != 0 // a report has no status, and may be of a 429
+	if isServerError {
+		return min(next, maxErrorBackoff)
 	}
-	return maxGatewayErrorBackoff
+	return min(next, maxBackoff)
 }
 
 // Source says how a process has learned of a rate-limit response.
