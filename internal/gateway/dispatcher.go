@@ -90,6 +90,7 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 		Asset:           r.isAsset,
 		Path:            r.path,
 		Page:            r.page,
+		ClientKind:      r.clientKind,
 		FailOnPause:     r.failOnPause,
 		OnReview: func() {
 			d.flush(r)

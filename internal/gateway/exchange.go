@@ -79,7 +79,7 @@ func (h *plainHandler) exchange(req *http.Request, body *requestBody, s *balance
 	r.observe(x.sent, resp)
 	x.noteResponseTime(resp)
 	if r.path != robots.Path {
-		r.ticket.NotePage(x.sent, resp)
+		r.ticket.NotePage(resp)
 	}
 	r.ticket.Answered()
 	if resp.StatusCode == http.StatusSwitchingProtocols {

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"encoding/json"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/runlink"
@@ -87,13 +89,58 @@ func TestLongPause_HoldsARequestThatAlsoNeedsRobots(t *testing.T) {
 	})
 }
 
-func TestLongPause_HoldsNoRunThatTheSiteHasNotServed(t *testing.T) {
+// restart replaces the gateway with one that has only its saved pauses, and the run's holds.
+func (l *pauseLab) restart() {
+	stored, err := json.Marshal(l.admission.SavePauses())
+	require.NoError(l.t, err)
+	holds := l.port.TakeHolds()
+	l.stop()
+	<-l.stopped
+
+	l.lab = l.successor()
+	l.buffered = true
+	l.start(l.exits("b")...)
+	var saved admission.SavedPauses
+	require.NoError(l.t, json.Unmarshal(stored, &saved))
+	l.admission.RestorePauses(saved)
+	l.startRun()
+	l.port.ResumeHolds(holds)
+}
+
+func TestLongPause_HoldsALaterRunUnlessTheSiteHasAskedForTooLong(t *testing.T) {
+	t.Parallel()
+	for seconds, want := range map[string]int{"900": http.StatusOK, "901": http.StatusTooManyRequests} {
+		for _, beginLaterRun := range []func(*pauseLab){(*pauseLab).startRun, (*pauseLab).restart} {
+			simulatePause(t, func(t *testing.T, l *pauseLab) {
+				l.client.get("/busy?" + seconds)
+				beginLaterRun(l)
+				l.client.get("/").assertRefused(t, http.StatusTooManyRequests, "paused")
+				require.Equal(t, want, l.client.get("/").status, seconds)
+			})
+		}
+	}
+}
+
+func TestLongPause_HoldsAtOnceAfterARestart(t *testing.T) {
 	t.Parallel()
 	simulatePause(t, func(t *testing.T, l *pauseLab) {
 		l.beginPause()
-		l.startRun()
+		l.statusLater("https://" + site + "/")
+		advance(time.Minute)
+		l.restart()
+		require.Equal(t, http.StatusOK, l.client.get("/").status)
+		require.EqualValues(t, 3, l.pages.Load())
+	})
+}
+
+func TestLongPause_HoldsNoRelayedTunnelOfALaterRun(t *testing.T) {
+	t.Parallel()
+	simulatePause(t, func(t *testing.T, l *pauseLab) {
+		l.beginPause()
+		l.attach(new(runport.Port))
 		for range 3 {
-			l.client.get("/").assertRefused(t, http.StatusTooManyRequests, "paused")
+			_, got := l.relayed(site + ":443")
+			require.Equal(t, http.StatusTooManyRequests, got.status)
 		}
 	})
 }

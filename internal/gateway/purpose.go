@@ -11,6 +11,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/gateway/robots"
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 	"github.com/egressfleet/egressfleet/internal/relay"
 	"github.com/egressfleet/egressfleet/internal/runlink"
@@ -20,8 +21,9 @@ import (
 
 // intent is what the client of a run wants of a request. It is zero for any other client.
 type intent struct {
-	purpose  runlink.Purpose
-	referral referral
+	purpose    runlink.Purpose
+	referral   referral
+	clientKind runport.ClientKind
 	// mayBeIncidental is set if a browser may have sent the request for a page or for itself, and not for the crawler.
 	// A browser drops such a request whenever it leaves the page.
 	mayBeIncidental bool
@@ -37,6 +39,7 @@ type intent struct {
 // intentOf takes a request with an absolute URL.
 func intentOf(req *http.Request, hostport string) intent {
 	in := intent{purpose: purposeOf(req), link: linkOf(req), page: pageOf(req, hostport)}
+	in.clientKind = runport.ClientKindOf(req.Header)
 	in.referral = referralOf(req, in.purpose)
 	// Clients often give an upload another timeout than a page.
 	in.caller = xxhash.Sum64String(req.UserAgent()) ^ xxhash.Sum64String(req.Method)

@@ -12,6 +12,7 @@
 //	worker → run   Counted, whenever there has been traffic
 //	worker → run   Overloaded, if the command sends a site more at once than fits its timeout
 //	worker → run   NoExit, again and again while the command's requests find no working exit
+//	worker → run   Holding, whenever it has let requests wait for a site's long pause
 //	run → worker   a WindDown, each time that the command is asked to end
 //	worker → run   Released, if it is stopping or being replaced; the run opens a second link, to its successor
 //	run → worker   closes its sending side, or dies; the gateway cuts the run's connections

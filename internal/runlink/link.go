@@ -24,6 +24,8 @@ type Hello struct {
 	AwaitExit bool `json:"awaitExit,omitempty"`
 	// StartBy, if set, is when the run gives up. The wait for further exits must end before that.
 	StartBy time.Time `json:"startBy,omitzero"`
+	// Holds are those that earlier workers have sent.
+	Holds []Hold `json:"holds,omitempty"`
 }
 
 // WindDown says that the command has been asked to end, so that its requests must not wait for long.
@@ -57,6 +59,8 @@ const (
 	// NoExit says that a request of the command is waiting for a working exit, or has failed for want of one. Text
 	// says why there is none. The Counted of the same period follows it.
 	NoExit Kind = "noExit"
+	// Holding has Holds, which the run must pass on in its next Hello.
+	Holding Kind = "holding"
 )
 
 // Message is what a worker sends.
@@ -65,6 +69,7 @@ type Message struct {
 	Text    string   `json:"text,omitempty"`
 	Cause   string   `json:"cause,omitempty"`   // with Waiting: what to add to Text if the run gives up
 	Traffic *Traffic `json:"traffic,omitempty"` // since the previous Counted
+	Holds   []Hold   `json:"holds,omitempty"`   // with Holding
 }
 
 // RunSide is a run's end of a link.

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
@@ -17,9 +16,15 @@ import (
 func (t *Ticket) beginWork() {
 	r := t.request
 	opensIntercepted := r.InterceptedHost != "" && r.Path == ""
-	if t.conn.Run != nil && !r.Asset && !opensIntercepted {
-		t.worker = t.conn.Run.BeginWork(r.Site.Name, r.Page)
+	run := t.conn.Run
+	if run == nil || r.Asset || opensIntercepted {
+		return
 	}
+	// A relayed tunnel is never held, because the gateway cannot see whether its site serves the run.
+	if !r.Tunnel && !run.KnowsSite(r.Site.Name) {
+		run.NoteFirstRequest(r.Site.Name, r.Site.pauseCause().IsPaused)
+	}
+	t.worker = run.BeginWork(r.Site.Name, r.ClientKind, r.Page)
 }
 
 func (t *Ticket) endWork() {
@@ -28,8 +33,8 @@ func (t *Ticket) endWork() {
 }
 
 // NotePage records the site's response to a client's request for anything but robots.txt, which many sites serve even
-// to a crawler that they block. sent is when the request was.
-func (t *Ticket) NotePage(sent time.Time, resp *http.Response) {
+// to a crawler that they block.
+func (t *Ticket) NotePage(resp *http.Response) {
 	run := t.conn.Run
 	if run == nil {
 		return
@@ -37,12 +42,10 @@ func (t *Ticket) NotePage(sent time.Time, resp *http.Response) {
 	site := t.request.Site.Current()
 	retryAfter, _ := RateLimitOf(site.Rule, resp, time.Now())
 	switch {
-	case retryAfter > pacing.MaxPause:
-		run.NoteDismissed(site.Name)
 	case retryAfter > 0:
 		t.worker.NoteRetryAfter(retryAfter)
 	case isPage(resp.StatusCode):
-		run.NoteServed(site.Name, sent)
+		run.NoteServed(site.Name)
 	}
 }
 
@@ -57,6 +60,16 @@ func (t *Ticket) mayBeHeld() bool {
 	return t.conn.Run != nil && !t.request.FailOnPause && !t.outlivesClient
 }
 
+// holdsThroughPause reports whether the request should wait for its site's pause, of which so much is left. A site that
+// has asked for more time than the gateway gives it would only refuse the request again, whichever run it has asked.
+func (t *Ticket) holdsThroughPause(left time.Duration) bool {
+	site := t.request.Site.Current()
+	if site.pauseCause().IsCapped {
+		return false
+	}
+	return t.conn.Run.HoldsThroughPause(site.Name, t.request.ClientKind, left)
+}
+
 // newPatience returns how long the request may wait for its turn, counted from now.
 func (t *Ticket) newPatience() patience {
 	now := time.Now()
@@ -65,8 +78,7 @@ func (t *Ticket) newPatience() patience {
 		return wait
 	}
 	// A pause that ends just before the deadline would otherwise leave no time for the queue that has built up.
-	site := t.request.Site.Current()
-	if left := site.Paused(""); left > 0 && t.conn.Run.HoldsThroughPause(site.Name, left) {
+	if left := t.request.Site.Paused(""); left > 0 && t.holdsThroughPause(left) {
 		wait.deadline = wait.deadline.Add(left)
 	}
 	return wait
@@ -80,7 +92,7 @@ func (t *Ticket) holdsInsteadOf(err error) (left time.Duration, holds bool) {
 		return 0, false
 	}
 	left = refusal.RetryAfter
-	if t.conn.Run.HoldsThroughPause(t.request.Site.Current().Name, left) {
+	if t.holdsThroughPause(left) {
 		return left, true
 	}
 	t.worker.NoteRefused(left)

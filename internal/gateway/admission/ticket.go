@@ -31,6 +31,8 @@ type Request struct {
 	Path string
 	// Page is the hash of the URL of a run's GET, and otherwise 0.
 	Page uint64
+	// ClientKind is set for an HTTP request of a run.
+	ClientKind runport.ClientKind
 	// FailOnPause is set if the client has other work, and would rather be told of a pause than wait for its end.
 	FailOnPause bool
 	// OnReview is called in each Review until the ticket is released. It must not block.

@@ -36,6 +36,7 @@ type pause struct {
 	slowdown search
 	schedule schedule // of the slowdown
 	lifted   bool     // by Unpause; the slowdown is then not the site's wish
+	isCapped bool     // the site has asked for more than MaxPause
 	counts   Counts
 	replica
 }
@@ -109,6 +110,7 @@ func (p pause) after(r RateLimit) pause {
 		// one that has carried them.
 		isOfUnknownTraffic := r.Source == Relayed && p.counts.Started == 0
 		p.counts = Counts{}
+		p.isCapped = false
 		if served > 0 || isOfUnknownTraffic || elapsed > max(p.length, minMemory) {
 			p.backoff = 0
 		}
@@ -122,6 +124,9 @@ func (p pause) after(r RateLimit) pause {
 		}
 	}
 
+	if r.RetryAfter > MaxPause {
+		p.isCapped = true
+	}
 	if until := r.At.Add(length); until.After(p.until) {
 		p.until = until
 		p.length = length

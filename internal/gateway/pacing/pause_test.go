@@ -61,3 +61,32 @@ func TestPause_AfterAServerErrorIsLimitedDespiteALongerSavedBackoff(t *testing.T
 		assert.Equal(t, []int{32}, p.failPages(http.StatusServiceUnavailable, 1))
 	})
 }
+
+func TestPause_StaysCappedUntilItEnds(t *testing.T) {
+	t.Parallel()
+	simulateTwo(t, func(t *testing.T, p, peer *Pacer) {
+		p.Pause("shop", "", RateLimit{At: time.Now(), RetryAfter: time.Hour})
+		tell(t, p, peer)
+		<-time.After(time.Second)
+		peer.Pause("shop", "", RateLimit{At: time.Now(), RetryAfter: MaxPause})
+		tell(t, peer, p)
+		assert.True(t, p.Cause("shop", false).IsCapped, "after a peer has extended it")
+		<-time.After(time.Second)
+		p.Pause("shop", "", RateLimit{At: time.Now(), RetryAfter: MaxPause})
+		assert.True(t, p.Cause("shop", false).IsCapped, "after a request in flight has extended it")
+
+		<-time.After(MaxPause + time.Second)
+		p.Pause("shop", "", RateLimit{At: time.Now(), RetryAfter: MaxPause})
+		assert.False(t, p.Cause("shop", false).IsCapped)
+	})
+}
+
+func TestRestorePause_CapsAPauseThatHasBeenRelayedFirst(t *testing.T) {
+	t.Parallel()
+	simulateTwo(t, func(t *testing.T, before, after *Pacer) {
+		before.Pause("shop", "", RateLimit{At: time.Now(), RetryAfter: time.Hour})
+		after.Pause("shop", "", RateLimit{At: time.Now(), RetryAfter: MaxPause, Source: Relayed})
+		after.RestorePause(before.SavePauses()[0])
+		assert.True(t, after.Cause("shop", false).IsCapped)
+	})
+}

@@ -28,6 +28,9 @@ type SavedPause struct {
 	Unreported   int     `json:"unreported,omitempty"`
 	RecentServed float64 `json:"recentServed,omitempty"`
 	RecentSeries float64 `json:"recentSeries,omitempty"`
+
+	// Releases up to 0.9.0 have not stored this.
+	IsCapped bool `json:"isCapped,omitempty"`
 }
 
 // SavePauses returns the pauses that can still affect a request, sorted.
@@ -42,6 +45,7 @@ func (p *Pacer) SavePauses() (saved []SavedPause) {
 				Usual: v.slowdown.usual, Demanded: v.slowdown.demanded, Since: v.slowdown.since, Status: v.slowdown.status,
 				Served: v.counts.Served, Unreported: max(v.counts.Unreported, 0),
 				RecentServed: v.slowdown.errors.served, RecentSeries: v.slowdown.errors.series,
+				IsCapped: v.isCapped,
 			})
 		}
 	}
@@ -56,7 +60,7 @@ func (p *Pacer) SavePauses() (saved []SavedPause) {
 func (p *Pacer) RestorePause(s SavedPause) {
 	// The bound covers a clock that has been set back. Adding to the present also gives a monotonic time.
 	until := time.Now().Add(min(time.Until(s.Until), MaxPause))
-	restored := pause{until: until, length: s.Length, backoff: s.Backoff}
+	restored := pause{until: until, length: s.Length, backoff: s.Backoff, isCapped: s.IsCapped}
 	restored.counts = Counts{Served: s.Served, Unreported: s.Unreported}
 	restored.slowdown = s.search(restored.refusedAt())
 	p.mu.Lock()
@@ -65,9 +69,14 @@ func (p *Pacer) RestorePause(s SavedPause) {
 		return
 	}
 	key := pauseKey{s.Site, s.Exit}
-	if known := p.pauses.get(key); s.Until.After(known.until) {
+	known := p.pauses.get(key)
+	switch {
+	case s.Until.After(known.until):
 		restored.replica = p.revise(key, known.version.amended(p.id), 0)
 		p.setPause(key, restored)
+	case s.IsCapped && until.After(time.Now()): // Temporal or a peer has told of the same pause first, but not of this
+		known.isCapped = true
+		p.pauses.set(key, known)
 	}
 }
 

@@ -166,6 +166,7 @@ func (p *Pacer) HearPause(s SharedPause) (length time.Duration) {
 	}
 
 	heard.schedule = known.schedule
+	heard.isCapped = known.isCapped && known.until.After(now) // peers do not tell each other
 	if known.until.After(now) && known.until.After(heard.until) {
 		// Two gateways have been refused at once, and the other does not know of the longer pause.
 		heard.until = known.until

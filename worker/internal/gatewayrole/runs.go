@@ -134,6 +134,9 @@ func (r *Role) serveRun(ctx context.Context, conn *net.UnixConn) {
 		if reason := port.TakeNoExit(); reason != "" {
 			link.Send(runlink.Message{Kind: runlink.NoExit, Text: reason})
 		}
+		if holds := port.TakeHolds(); len(holds) > 0 {
+			link.Send(runlink.Message{Kind: runlink.Holding, Holds: holds})
+		}
 		if traffic := port.Take(); !traffic.IsEmpty() {
 			link.Send(runlink.Message{Kind: runlink.Counted, Traffic: &traffic})
 		}
@@ -170,6 +173,7 @@ func (r *Role) serveRun(ctx context.Context, conn *net.UnixConn) {
 
 func (r *Role) newRunPort(hello runlink.Hello) (_ *runport.Port, err error) {
 	port := &runport.Port{Token: hello.Token, User: hello.User, StartBy: hello.StartBy, Urgent: make(chan struct{}, 1)}
+	port.ResumeHolds(hello.Holds)
 	port.Reports = r.reportsOfRun(port)
 	if hello.Certificate == nil {
 		return port, nil

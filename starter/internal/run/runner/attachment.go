@@ -48,6 +48,7 @@ type attachment struct {
 	incomplete bool
 	links      []*runlink.RunSide // there are two while one worker replaces another
 	windDown   runlink.WindDown
+	holds      runlink.Holds
 }
 
 func (a *attachment) isReady() bool { return isClosed(a.ready) }
@@ -65,6 +66,7 @@ func (a *attachment) keep(ctx context.Context) error {
 	for {
 		hello := a.hello
 		hello.AwaitExit = !a.isReady()
+		hello.Holds = a.listHolds()
 		if link, err := runlink.Dial(ctx, folder.RunsSocket, hello, a.port); err == nil {
 			released := make(chan error, 1)
 			links.Go(func() { a.follow(ctx, link, released) })
@@ -119,6 +121,8 @@ func (a *attachment) follow(ctx context.Context, link *runlink.RunSide, released
 			a.count(m.Traffic)
 		case runlink.NoExit:
 			a.exits.noteLack(m.Text)
+		case runlink.Holding:
+			a.addHolds(m.Holds)
 		case runlink.Overloaded:
 			a.overloadOnce.Do(func() { _, _ = fmt.Fprintln(a.out, "warning: "+m.Text) })
 		case runlink.Released:
@@ -146,6 +150,18 @@ func (a *attachment) removeLink(link *runlink.RunSide) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.links = slices.DeleteFunc(a.links, func(other *runlink.RunSide) bool { return other == link })
+}
+
+func (a *attachment) addHolds(holds []runlink.Hold) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.holds.Add(holds...)
+}
+
+func (a *attachment) listHolds() []runlink.Hold {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.holds.List()
 }
 
 // beginWindDown tells the present and future workers that the command has been asked to end.

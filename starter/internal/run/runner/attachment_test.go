@@ -72,6 +72,21 @@ func TestAttachment_TellsEveryWorkerOfAWindDown(t *testing.T) {
 	}
 }
 
+func TestAttachment_PassesTheLatestHoldsToTheNextWorker(t *testing.T) {
+	_, nextWorker, detach := attachToWorkers(t, io.Discard)
+	defer detach()
+	now := time.Now().UTC()
+	ended := runlink.Hold{Site: "news.example", Until: now.Add(-time.Hour)}
+	earlier := runlink.Hold{Site: "shop.example", ClientKind: 1, Until: now.Add(time.Hour)}
+	latest := runlink.Hold{Site: "shop.example", ClientKind: 1, Until: now.Add(2 * time.Hour)}
+
+	first := nextWorker()
+	first.Send(runlink.Message{Kind: runlink.Holding, Holds: []runlink.Hold{ended, earlier}})
+	first.Send(runlink.Message{Kind: runlink.Holding, Holds: []runlink.Hold{latest}})
+	first.Send(runlink.Message{Kind: runlink.Released})
+	require.Equal(t, []runlink.Hold{latest}, nextWorker().Hello.Holds)
+}
+
 func TestAttachment_DoesNotBlameTheQueueForWhatASignalHasEnded(t *testing.T) {
 	t.Parallel()
 	a := new(attachment)
