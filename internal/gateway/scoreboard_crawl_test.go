@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -44,12 +45,17 @@ type crawl struct {
 	// reports makes the crawler behave like the Scrapy middleware in tunnels that are not intercepted: it reports the
 	// site's rate-limit responses, which the gateway cannot see, and waits after the gateway's 429 without using a try.
 	reports bool
+	header  http.Header // that its HTTP library adds to each request
 
 	pages int // 0 goes on for an hour, and then finishes the pages that it has begun
 	// links is how many further pages each one names. With 0, the crawler knows all of them from the start.
 	links int
 	// pagesPerSite, if set, divides the pages among several sites.
 	pagesPerSite int
+	// sitesInTurn, if set, deals the pages out to so many sites instead.
+	sitesInTurn int
+	// isOfOtherSite sends all requests to otherSite instead.
+	isOfOtherSite bool
 
 	rules      string        // of the gateway; empty is rulesOfInit
 	siteWait   time.Duration // 0 is that of "init --agent"
@@ -68,10 +74,16 @@ func (c crawl) of(pages int) crawl {
 }
 
 func (c crawl) hostOf(page int) string {
-	if c.pagesPerSite == 0 {
+	switch {
+	case c.pagesPerSite > 0:
+		return fmt.Sprintf("site%d.example", page/c.pagesPerSite)
+	case c.sitesInTurn > 0:
+		return fmt.Sprintf("site%d.example", page%c.sitesInTurn)
+	case c.isOfOtherSite:
+		return otherSite
+	default:
 		return site
 	}
-	return fmt.Sprintf("site%d.example", page/c.pagesPerSite)
 }
 
 // try is one request for a page.
@@ -275,6 +287,7 @@ func (r *runningCrawl) fetch(transports []*http.Transport, t try) answer {
 	address := fmt.Sprintf("https://%s/%d", r.hostOf(t.page), t.page)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	assert.NoError(r.lab.t, err)
+	maps.Copy(req.Header, r.header)
 	req.Header.Set("X-Try", strconv.Itoa(t.number))
 
 	resp, err := transports[gateway].RoundTrip(req)

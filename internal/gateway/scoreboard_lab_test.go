@@ -51,7 +51,9 @@ func simulateCrawls(t *testing.T, c crawl, gateways int, test func(*testing.T, *
 				_, _ = fmt.Fprintf(w, "User-agent: *\nCrawl-delay: %g\n", c.crawlDelay.Seconds())
 				return
 			}
-			l.servePage(w, req)
+			if req.Host != otherSite { // which serves every request, and has no log
+				l.servePage(w, req)
+			}
 		}
 		l.upstreams = []*testUpstream{l.upstream("a", l.behindNetwork(l.tunnelsToSite("a")))}
 

@@ -10,11 +10,19 @@ import (
 
 var (
 	script     = crawl{workers: 1, tries: 3, timeout: 3 * time.Minute}
-	scrapy     = crawl{workers: 8, tries: 3, timeout: 3 * time.Minute}
+	scrapy     = crawl{workers: 8, tries: 3, timeout: 3 * time.Minute, header: headerOfScrapy}
 	middleware = crawl{workers: 8, tries: 3, timeout: 3 * time.Minute, reports: true}
 	swarm      = crawl{workers: 64, tries: 3, timeout: 3 * time.Minute}
 	// wget repeats no request that has got a status.
-	wget = crawl{workers: 1, tries: 1, timeout: 15 * time.Minute}
+	wget = crawl{workers: 1, tries: 1, timeout: 15 * time.Minute, header: headerOfWget}
+	// obedient is a script with urllib3's retries.
+	obedient = crawl{workers: 4, tries: 4, timeout: 30 * time.Second, obeysRetryAfter: true, header: headerOfRequests}
+)
+
+var (
+	headerOfScrapy   = http.Header{"Accept-Encoding": {"gzip, deflate"}, "Accept-Language": {"en"}}
+	headerOfRequests = http.Header{"Accept-Encoding": {"gzip, deflate"}}
+	headerOfWget     = http.Header{"Accept-Encoding": {"identity"}}
 )
 
 // threads is a script that tries each page once.
@@ -31,7 +39,7 @@ const rateOnly = `[{match: "*", rate: 1}]`
 
 func allRows() []row {
 	return slices.Concat(rowsOfErrors(), rowsOfCosts(), rowsOfLimits(), rowsOfCrowds(), rowsOfSlowSites(),
-		rowsOfPauses(), rowsOfBlocks(), rowsOfBroadCrawls(), rowsOfFaults())
+		rowsOfPauses(), rowsOfLaterRuns(), rowsOfMixedRuns(), rowsOfBlocks(), rowsOfBroadCrawls(), rowsOfFaults())
 }
 
 func newRow(name string, site siteKind, c crawl, bound score) row {
@@ -56,8 +64,8 @@ func rowsOfErrors() []row {
 		newRow("5% by chance with Retry-After", flaky(0.05).withRetryAfter(1), script, score{served: 2540, refused: 157}),
 		newRow("5% by chance, reported", flaky(0.05), middleware, score{served: 2540, lost: 2, refused: 156}),
 		newRow("40% for 3 minutes", spell, script, score{served: 2770, lost: 2, recovery: 12, refused: 20}),
-		newRow("down for 5 minutes", outage, script, score{served: 2960, lost: 4, recovery: 4, refused: 10}),
-		newRow("down for 5 minutes, Scrapy", outage, scrapy, score{served: 2960, recovery: 4, refused: 10}),
+		newRow("down for 5 minutes", outage, script, score{served: 3150, lost: 4, recovery: 1, refused: 15}),
+		newRow("down for 5 minutes, Scrapy", outage, scrapy, score{served: 3150, recovery: 1, refused: 15}),
 		newRow("502 for 45 seconds", restart, script, score{served: 3390, lost: 3, recovery: 1, refused: 8}),
 		newRow("502 for 45 seconds, reported", restart, middleware, score{served: 3390, recovery: 1, refused: 7}),
 	}
@@ -228,7 +236,7 @@ func rowsOfPauses() []row {
 	fromList := scrapy.of(100)
 	fromList.ahead = 8
 	byExit := scrapy.of(48).under(`[{match: "*", rate: 1, backoff: exit}]`)
-	obedient := crawl{workers: 4, tries: 4, timeout: 30 * time.Second, obeysRetryAfter: true, pages: 48}
+	obedient := obedient.of(48)
 	tasks := obedient.with(48)
 	tasks.startGap = 2 * time.Second
 	tasks.thinks = 10 * time.Minute
@@ -264,22 +272,68 @@ func rowsOfPauses() []row {
 		newRow("Retry-After: 900, Scrapy", fifteen, scrapy.of(48), score{served: 48, refused: 2, minutes: 16}),
 		newRow("Retry-After: 900, loop", fifteen, threads(1, 0).of(48), score{served: 46, lost: 2, refused: 1, told: 1}),
 		newRow("503 for 5 minutes, Scrapy", down, scrapy.of(100),
-			score{served: 100, refused: 10, told: 8, recovery: 4}),
+			score{served: 100, refused: 15, told: 8, recovery: 1}),
 		newRow("503 for 5 minutes, Scrapy with start URLs", down, fromList,
-			score{served: 100, refused: 10, recovery: 4}),
+			score{served: 100, refused: 15, recovery: 1}),
 		newRow("Retry-After: 300, Scrapy with start URLs", five, fromList, score{served: 100, refused: 1}),
-		newRow("Retry-After: 900, Scrapy with start URLs", fifteen, fromList, score{served: 86, lost: 14, refused: 2}),
+		newRow("Retry-After: 900, Scrapy with start URLs", fifteen, fromList, score{served: 90, lost: 10, refused: 2}),
 		newRow("503 for 5 minutes, 8 threads without retries", down, threads(8, 0).of(300),
-			score{served: 285, lost: 15, refused: 10, recovery: 4}),
-		// These three lose pages to their own timeout in the first, short pauses. If they were held, they would lose more.
+			score{served: 281, lost: 19, refused: 15, recovery: 1}),
+		// These three lose pages to their own timeout in pauses that are too short for the gateway's 429.
 		newRow("503 for 5 minutes, 4 threads that obey Retry-After", down, obedient,
-			score{served: 43, lost: 5, refused: 10, recovery: 4}),
+			score{served: 36, lost: 12, refused: 15, recovery: 1}),
 		newRow("503 for 5 minutes, 8 threads that obey it and sleep", down, sleepy,
-			score{served: 32, lost: 16, refused: 10, recovery: 7}),
+			score{served: 31, lost: 17, refused: 15, recovery: 2}),
 		newRow("503 for 5 minutes, a task every 2 s that obeys it", down, tasks,
-			score{served: 13, lost: 35, refused: 10, recovery: 7}),
+			score{served: 10, lost: 38, refused: 12, recovery: 1}),
 		newRow("503 for 5 minutes, wget", down, wget.of(100),
-			score{served: 90, lost: 10, refused: 10, told: 1, recovery: 4}),
+			score{served: 86, lost: 14, refused: 15, told: 1, recovery: 1}),
+	}
+}
+
+// rowsOfLaterRuns has runs that begin during the pause that an earlier one has met.
+func rowsOfLaterRuns() []row {
+	five := asksToWait(5 * time.Minute)
+	chain := scrapy.of(16)
+	chain.links = 15
+	byExit := chain.under(`[{match: "*", rate: 1, backoff: exit}]`)
+	loop := threads(1, 0).of(50)
+	later := func(name string, site siteKind, c crawl, bound score) row {
+		return row{name: "in a pause, " + name, site: site, earlier: new(wget.of(4)), crawl: c, bound: bound}
+	}
+	return []row{
+		later("Retry-After: 300, Scrapy", five, chain, score{served: 16, told: 1, minutes: 6}),
+		later("Retry-After: 300, Scrapy, backoff exit", five, byExit, score{served: 16, told: 1, minutes: 6}),
+		later("Retry-After: 300, wget", five, wget.of(48), score{served: 47, lost: 1, told: 1}),
+		later("Retry-After: 300, 4 threads that obey it", five, obedient.of(48), score{served: 48}),
+		// Each of the gateway's 429s takes ten seconds, so the loop needs 8.4 minutes if it is not held.
+		later("Retry-After: 3600, loop", asksToWait(time.Hour), loop, score{lost: 50, minutes: 8.4}),
+		later("blocks, and asks for 15 minutes", blocks(0).withRetryAfter(900), loop,
+			score{refused: 1, minutes: 8.4 + 15}),
+	}
+}
+
+// rowsOfMixedRuns has runs with workers at other sites than the paused one. Those of another crawler must change
+// nothing. Those of the same crawler may come to the site one by one, and must not pass for one that ignores the pause.
+func rowsOfMixedRuns() []row {
+	five := asksToWait(5 * time.Minute)
+	loop := threads(1, 0).of(48)
+	loop.header = headerOfRequests
+	manySites := obedient.of(400)
+	manySites.sitesInTurn = 20
+	manySites.thinks = 3 * time.Second
+	beside := func(name string, c, other crawl, bound score) row {
+		return row{name: "Retry-After: 300, " + name, site: five, crawl: c, beside: &other, bound: bound}
+	}
+	asAlone := score{served: 46, lost: 2, refused: 1, told: 1}
+	return []row{
+		beside("wget beside Scrapy", wget.of(48), scrapy.of(400), asAlone),
+		beside("wget beside a Scrapy that has finished", wget.of(48), scrapy.of(8), asAlone),
+		beside("wget beside 4 threads", wget.of(48), obedient.of(400), asAlone),
+		beside("loop beside Scrapy", loop, scrapy.of(400), asAlone),
+		beside("4 threads that obey it, beside wget", obedient.of(48), wget.of(400), score{served: 48, refused: 1, told: 3}),
+		newRow("Retry-After: 300 at one of 20 sites, 4 threads that obey it", five.firstOf(20), manySites,
+			score{served: 400, refused: 1}),
 	}
 }
 
@@ -299,7 +353,7 @@ func rowsOfBlocks() []row {
 			score{served: 10, refused: 13, minutes: 48 + 20}),
 		newRow("blocks", blocks(10), loop.of(200), score{served: 10, refused: 21, minutes: 51 + 20}),
 		newRow("blocks with 502", blocks(10).withStatus(http.StatusBadGateway), loop.of(200),
-			score{served: 10, refused: 190, minutes: 26}),
+			score{served: 10, refused: 190, minutes: 100}),
 	}
 }
 
@@ -336,9 +390,8 @@ func rowsOfFaults() []row {
 	linked.links = 5
 	fromList := scrapy.of(240)
 	fromList.ahead = 8
-	retrying := crawl{workers: 4, tries: 4, timeout: 30 * time.Second, obeysRetryAfter: true, pages: 240}
 	// Without any pause, the 280 tries of that crawl take 4.7 minutes.
-	const sectionMinutes = 2.5 * 4.7
+	const sectionMinutes = 4.5 * 4.7
 	overfull := func(name string, took time.Duration, c crawl, bound score) row {
 		return row{name: name, site: large(1, took), crawl: c.of(200), bound: bound, warns: true}
 	}
@@ -347,30 +400,36 @@ func rowsOfFaults() []row {
 			score{served: 220, refused: 60, minutes: sectionMinutes}),
 		newRow("20 in a row with 502, loop", section502, loop.of(240), score{served: 220, refused: 20}),
 		newRow("20 in a row with 502, 8 threads", section502, loop.with(8).of(240), score{served: 220, refused: 20}),
-		// These three retry within the section, which then looks like an outage and gets its longer pauses.
+		// The working pages at the end of a section wait behind its last broken ones, and can time out.
+		newRow("30 in a row with 502, 8 threads", brokenSection(20, 30).withStatus(http.StatusBadGateway),
+			loop.with(8).of(120), score{served: 87, lost: 3, refused: 15}),
+		// These three retry within the section.
 		newRow("20 in a row with 502, Scrapy with start URLs", section502, fromList,
-			score{served: 220, refused: 60, minutes: 13}),
-		newRow("20 in a row with 502, script", section502, script.of(240), score{served: 220, refused: 60, minutes: 16}),
-		newRow("20 in a row with 502, 4 threads that retry", section502, retrying,
+			score{served: 220, refused: 60, minutes: sectionMinutes}),
+		newRow("20 in a row with 502, script", section502, script.of(240), score{served: 220, refused: 60, minutes: 35}),
+		newRow("20 in a row with 502, 4 threads that retry", section502, obedient.of(240),
 			score{served: 220, refused: 80, minutes: 13}),
 		newRow("20 in a row with 504, Scrapy", section.withStatus(http.StatusGatewayTimeout), scrapy.of(240),
 			score{served: 220, refused: 60, minutes: sectionMinutes}),
 		newRow("20 in a row with 503, Scrapy", section, scrapy.of(240),
-			score{served: 217, lost: 3, refused: 60, minutes: 22}),
-		newRow("20 in a row with 503, loop", section, loop.of(240), score{served: 218, lost: 2, refused: 20}),
+			score{served: 220, refused: 60, minutes: sectionMinutes}),
+		newRow("20 in a row with 503, loop", section, loop.of(240), score{served: 220, refused: 20}),
+		newRow("100 in a row with 503, Scrapy", brokenSection(50, 100), scrapy.of(300),
+			score{served: 197, lost: 3, refused: 200, minutes: 85}),
 		newRow("502 for 2 minutes, Scrapy with 4 pages to go", brief502(2*time.Minute), scrapy.of(23),
-			score{served: 23, refused: 7, recovery: 1}),
+			score{served: 23, refused: 8, recovery: 1}),
 		newRow("502 for 4 minutes, Scrapy with 11 pages to go", brief502(4*time.Minute), scrapy.of(30),
 			score{served: 30, refused: 15, recovery: 1}),
 		newRow("502 for 5 minutes, Scrapy with start URLs", brief502(5*time.Minute), fromList,
 			score{served: 240, refused: 22, recovery: 1}),
 		newRow("502 for 5 minutes, script", brief502(5*time.Minute), script.of(100),
-			score{served: 97, lost: 3, refused: 10, recovery: 1}),
+			score{served: 96, lost: 4, refused: 15, recovery: 1}),
 		newRow("502 for 15 minutes, script", down502, script.of(1000),
-			score{served: 970, lost: 30, refused: 90, recovery: 1}),
-		newRow("502 for 15 minutes, Scrapy", down502, scrapy.of(1000), score{served: 1000, refused: 120, recovery: 1}),
+			score{served: 988, lost: 12, refused: 35, recovery: 1}),
+		newRow("502 for 15 minutes, Scrapy", down502, scrapy.of(1000), score{served: 1000, refused: 35, recovery: 1}),
 		newRow("502 for 15 minutes, loop", down502, loop.of(1000),
-			score{served: 880, lost: 120, refused: 120, recovery: 1}),
+			score{served: 965, lost: 35, refused: 35, recovery: 1}),
+		newRow("502 for 15 minutes, wget", down502, wget.of(300), score{served: 265, lost: 35, refused: 35, recovery: 1}),
 		newRow("no name for a minute, Scrapy", nameless, linked, score{served: 200}),
 		newRow("no name for a minute, loop", nameless, loop.of(200), score{served: 140, lost: 60}),
 		overfull("always 7.9 s, 20 threads, timeout of 60 s", 7900*time.Millisecond, threads(20, time.Minute),

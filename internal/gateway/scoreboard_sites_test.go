@@ -152,6 +152,16 @@ func (kind siteKind) withRetryAfter(seconds int) siteKind {
 	}
 }
 
+// firstOf limits the refusals to the first of so many sites, for a crawl with sitesInTurn.
+func (kind siteKind) firstOf(sites int) siteKind {
+	return func(random *rand.Rand) server {
+		s := kind(random)
+		refuses := s.refuses
+		s.refuses = func(page int) bool { return page%sites == 0 && refuses(page) }
+		return s
+	}
+}
+
 func broken(share float64) siteKind {
 	return func(random *rand.Rand) server {
 		isBroken := brokenPages(share, random)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -60,6 +61,9 @@ type row struct {
 	site  siteKind
 	crawl crawl
 	bound score
+
+	earlier *crawl // a run that crawls the site just before; it is not scored
+	beside  *crawl // a second crawler in the same run, at otherSite; likewise
 
 	usual time.Duration // the spacing without a slowdown, for score.excess
 	seeds uint64        // 0 is 11
@@ -122,6 +126,17 @@ func medianOf[T any, F cmp.Ordered](items []T, figure func(T) F) F {
 func (r row) play(l *scoreLab, random *rand.Rand) score {
 	start := time.Now()
 	site := r.site(random)
+	if r.earlier != nil {
+		l.play(*r.earlier, site)
+		l.startRun()
+	}
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	if r.beside != nil {
+		other := *r.beside
+		other.isOfOtherSite = true
+		beside.Go(func() { other.run(l) })
+	}
 	output, log := l.play(r.crawl, site)
 
 	if r.warns {
@@ -169,7 +184,7 @@ func (c crawl) excess(t *testing.T, log []logLine, usual time.Duration) float64 
 			needed += usual
 			continue
 		}
-		pause = min(max(2*pause, time.Second), 5*time.Minute)
+		pause = min(max(2*pause, time.Second), c.longestErrorPause())
 		if c.workers > 1 && line.number > 0 {
 			pause = min(pause, time.Second<<line.number)
 		}
@@ -179,9 +194,17 @@ func (c crawl) excess(t *testing.T, log []logLine, usual time.Duration) float64 
 	return float64(log[len(log)-1].at.Sub(log[0].at)) / float64(needed)
 }
 
+// longestErrorPause is the limit of a pause after a server error. A report does not tell that it is one.
+func (c crawl) longestErrorPause() time.Duration {
+	if c.reports {
+		return 5 * time.Minute
+	}
+	return 32 * time.Second
+}
+
 // rowsOfGate has one row of each kind that takes an hour, and those that take only minutes.
 func rowsOfGate(t *testing.T) []row {
-	rows := slices.Concat(rowsOfPauses(), rowsOfBlocks(), rowsOfFaults())
+	rows := slices.Concat(rowsOfPauses(), rowsOfLaterRuns(), rowsOfMixedRuns(), rowsOfBlocks(), rowsOfFaults())
 	all := allRows()
 	for _, name := range []string{
 		"healthy, 64 workers", "2% broken, Scrapy", "down for 5 minutes, Scrapy", "502 for 45 seconds, reported",

@@ -60,7 +60,7 @@ func TestPause_DoublesThroughAnOutage(t *testing.T) {
 			c.pages = 4
 			log := l.logOf(c, server{refuses: func(int) bool { return true }})
 			for i := range len(log) - 1 {
-				require.GreaterOrEqual(t, log[i+1].at.Sub(log[i].at), min(time.Second<<i, 5*time.Minute))
+				require.GreaterOrEqual(t, log[i+1].at.Sub(log[i].at), min(time.Second<<i, c.longestErrorPause()))
 			}
 			require.LessOrEqual(t, l.admission.Slowdowns()[site][""].Spacing, 2*time.Second)
 		})
