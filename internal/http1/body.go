@@ -55,6 +55,9 @@ func (w *BodyWriter) Write(p []byte) (int, error) {
 	}
 }
 
+// IsComplete reports whether the body has reached its announced length.
+func (w *BodyWriter) IsComplete() bool { return w.left == 0 }
+
 // End completes the body, or fails if it is too short. Only chunks can be followed by a trailer.
 func (w *BodyWriter) End(trailer http.Header) error {
 	if w.left > 0 {

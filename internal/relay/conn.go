@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/http"
 	"syscall"
+
+	"github.com/egressfleet/egressfleet/internal/http1"
 )
 
 // Hijack takes the listener's connection from the HTTP server, without deadlines. buffered holds
@@ -37,15 +39,7 @@ func CloseWrite(c io.Closer) error {
 }
 
 // Reset closes c with a TCP reset, so that the peer cannot take a cut stream for a complete one.
-func Reset(c io.Closer) {
-	switch c := c.(type) {
-	case interface{ SetLinger(seconds int) error }:
-		_ = c.SetLinger(0)
-	case wrapper:
-		Reset(c.NetConn()) // first, or TLS would announce a clean end
-	}
-	_ = c.Close()
-}
+func Reset(c io.Closer) { http1.Reset(c) }
 
 // IsLost reports whether c, or a connection beneath it, says that its peer has stopped answering.
 func IsLost(c io.Closer) bool {

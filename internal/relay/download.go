@@ -42,9 +42,6 @@ func (x *exchange) download(res *http.Response) {
 		_ = x.control.Flush() // or the server would drop the last bytes, or make up a length
 	}
 	if err != nil {
-		if unknownLength && http1.IsHTTP10(x.r) { // without chunks, a normal close marks the end of the body
-			x.resetClient()
-		}
 		panic(http.ErrAbortHandler)
 	}
 	x.setTrailer(res.Trailer)
@@ -61,13 +58,6 @@ func (x *exchange) setTrailer(trailer http.Header) {
 		}
 		x.w.Header().Del(name) // net/http would repeat a header of that name as a trailer
 		x.w.Header()[http.TrailerPrefix+name] = values
-	}
-}
-
-func (x *exchange) resetClient() {
-	x.upload.stop()
-	if conn, _, err := Hijack(x.w); err == nil {
-		Reset(conn)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -173,7 +174,7 @@ func TestForwarder_RejectedResponseBecomesBadGateway(t *testing.T) {
 
 func TestForwarder_ResponseWithOwnReasonPhraseShowsWhetherItWasCut(t *testing.T) {
 	const chunk = "HTTP/1.1 200 Fine\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n"
-	for response, want := range map[string]error{chunk: io.ErrUnexpectedEOF, chunk + "0\r\n\r\n": nil} {
+	for response, want := range map[string]error{chunk: syscall.ECONNRESET, chunk + "0\r\n\r\n": nil} {
 		client, site, _ := forward(t.Context(), t, &Forwarder{}, get+"\r\n")
 		respond(site, response)
 		require.NoError(t, site.Close())

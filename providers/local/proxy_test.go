@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -134,7 +135,7 @@ func TestProxy_CutOffPageIsAnError(t *testing.T) {
 	t.Cleanup(site.Close)
 	res := sendRaw(t, newFixture(t).createRunning("u"), "GET "+site.URL+" HTTP/1.1\r\nHost: x\r\n\r\n")
 	body, err := io.ReadAll(res.Body)
-	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+	require.ErrorIs(t, err, syscall.ECONNRESET)
 	require.Equal(t, "half a page", string(body))
 }
 

@@ -14,6 +14,7 @@ import (
 type clientIO struct {
 	socket net.Conn
 	left   func() // called when a read or a write fails
+	ahead  ahead
 
 	watched      chan struct{} // closed when the background read has ended; nil without one
 	interrupting atomic.Bool   // stopWatching is making the background read fail
@@ -30,6 +31,9 @@ func (c *clientIO) Read(p []byte) (int, error) {
 }
 
 func (c *clientIO) Write(p []byte) (int, error) {
+	if c.ahead.done != nil {
+		return c.writeRest(p)
+	}
 	n, err := c.socket.Write(p)
 	if err != nil {
 		c.left()

@@ -36,6 +36,8 @@ type conn struct {
 	rw     *bufio.ReadWriter
 	// hijacked is set once the handler owns the socket.
 	hijacked bool
+	// unfinished is the response that has not been sent whole, or nil.
+	unfinished *response
 }
 
 func (s *Server) serve(ctx context.Context, socket net.Conn) {
@@ -50,9 +52,7 @@ func (s *Server) serve(ctx context.Context, socket net.Conn) {
 	c.rw.Reader.Reset(c.client)
 	c.rw.Writer.Reset(c.client)
 	defer func() {
-		if !c.hijacked {
-			_ = socket.Close()
-		}
+		c.close()
 		s.untrack(c)
 	}()
 	defer s.logPanic(ctx)
@@ -69,6 +69,19 @@ func (s *Server) serve(ctx context.Context, socket net.Conn) {
 	c.rw.Reader.Reset(nil)
 	c.rw.Writer.Reset(nil)
 	buffers.Put(c.rw)
+}
+
+// close ends the connection. After a panic or a failed write, a part of a response must not pass for all of it.
+func (c *conn) close() {
+	switch w := c.unfinished; {
+	case c.hijacked:
+	case w != nil && w.isCutOff():
+		http1.Abort(c.socket)
+	case c.client.ahead.done != nil: // after a normal close, a part of a status line could pass for a page
+		http1.Reset(c.socket)
+	default:
+		_ = c.socket.Close()
+	}
 }
 
 // logPanic keeps a handler's panic to its connection. It must be deferred.
@@ -98,12 +111,17 @@ func (c *conn) serveRequest(ctx context.Context) bool {
 	req = req.WithContext(ctx)
 	req.RemoteAddr = c.remote
 	w := newResponse(c, req)
+	c.unfinished = w
 	c.server.opts.Handler.ServeHTTP(w, req)
 	if c.hijacked {
 		return false
 	}
 
-	if reusable := w.finish(); reusable {
+	if err := w.finish(); err != nil {
+		return false
+	}
+	c.unfinished = nil
+	if reusable := !w.isLast && w.requestBody.complete.Load(); reusable {
 		_ = c.socket.SetWriteDeadline(time.Time{})
 		return ctx.Err() == nil
 	}

@@ -2,6 +2,7 @@ package h1server
 
 import (
 	"bufio"
+	"cmp"
 	"io"
 	"maps"
 	"net"
@@ -166,8 +167,8 @@ func (w *response) abandonsRequest() bool {
 	return w.handlerDone || neverAsked || w.code >= http.StatusBadRequest
 }
 
-// finish completes the response after the handler has returned, and reports whether another may follow.
-func (w *response) finish() (reusable bool) {
+// finish completes the response after the handler has returned. It fails if the client has not been sent all of it.
+func (w *response) finish() error {
 	w.handlerDone = true
 	w.WriteStatus(http.StatusOK, "200 OK")
 	trailer := http.Header{}
@@ -191,7 +192,22 @@ func (w *response) finish() (reusable bool) {
 	responseBuffers.Put(w.out)
 	w.out = nil
 	w.body = io.Discard // a late Write must not reach the next user of the buffer
-	return err == nil && tooShort == nil && !w.isLast && w.requestBody.complete.Load()
+	return cmp.Or(err, tooShort)
+}
+
+// isCutOff reports whether a response that has not finished may have reached the client in part.
+//
+// A handler may fail after the last byte that it has announced, as if an HTTP/2 site never ends its stream. That
+// response is whole, and a reset could destroy its end.
+func (w *response) isCutOff() bool {
+	if w.body == nil {
+		return false
+	}
+	framed, isFramed := w.body.(*http1.BodyWriter)
+	if !isFramed || !framed.IsComplete() {
+		return true
+	}
+	return w.out.Flush() != nil
 }
 
 func (w *response) FlushError() error {

@@ -180,7 +180,7 @@ func beyondTinyproxy() scenarios {
 			x.request(get)
 			x.respond(status, "half")
 			x.site.reset()
-			x.client.expectEnd("half", io.ErrUnexpectedEOF)
+			x.expectCut("half", io.ErrUnexpectedEOF)
 		}
 		all[kind+" response to HTTP 1.0 cut"] = func(x *exchange) {
 			x.client.send(get10)
@@ -189,7 +189,7 @@ func beyondTinyproxy() scenarios {
 			x.client.expectStatus("200")
 			x.client.expect("half")
 			require.NoError(x.t, x.site.Close())
-			x.client.expectEnd("", syscall.ECONNRESET)
+			x.expectCut("", syscall.ECONNRESET)
 		}
 	}
 	return all

@@ -8,6 +8,7 @@ import (
 	"net/http/httputil"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -39,6 +40,8 @@ type proxy struct {
 	demandsHTTP2 bool
 	// codesOnly is set if HTTP/2 is involved, which has no reason phrases.
 	codesOnly bool
+	// http2Client is set if the script's client is a bridge to HTTP/2.
+	http2Client bool
 }
 
 func (p proxy) runAll(t *testing.T) {
@@ -106,6 +109,21 @@ func (x *exchange) request(head string, body ...string) {
 func (x *exchange) respond(head string, body ...string) {
 	x.site.send(head + "\n" + strings.Join(body, ""))
 	x.client.expectHead(head)
+}
+
+// expectCut requires the rest of a body, and then a failure of the connection. Through tinyproxy or a bridge, the
+// client gets only the error that it derives from the framing, if any.
+func (x *exchange) expectCut(want string, byFraming error) {
+	switch {
+	case x.reference || x.http2Client:
+		x.client.expectEnd(want, byFraming)
+	case x.client.inTunnel:
+		got, err := io.ReadAll(x.client.body)
+		require.ErrorContains(x.t, err, "local error: tls:")
+		require.Equal(x.t, want, string(got))
+	default:
+		x.client.expectEnd(want, syscall.ECONNRESET)
+	}
 }
 
 // either returns what is expected of the proxy under test.

@@ -60,6 +60,7 @@ func intercepting(t *testing.T, clientProtocol, siteProtocol string) proxy {
 	return proxy{
 		addr:         g.addr,
 		codesOnly:    clientProtocol == h2 || siteProtocol == h2,
+		http2Client:  clientProtocol == h2,
 		demandsHTTP2: clientProtocol == h1 && siteProtocol == h2,
 		wrapClient: func(p *peer) {
 			p.send("CONNECT SITE HTTP/1.1\nHost: SITE\nProxy-Authorization: Basic " + login + "\n\n")

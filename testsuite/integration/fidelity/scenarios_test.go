@@ -205,13 +205,13 @@ func cutOffs() scenarios {
 				x.site.send(status + c.header + "\n" + c.sent)
 				require.NoError(x.t, x.site.Close())
 				x.client.expectHead(status + c.header)
-				x.client.expectEnd(c.want, c.err)
+				x.expectCut(c.want, c.err)
 			}
 			all[kind+" response reset "+name] = func(x *exchange) {
 				x.request(get)
 				x.respond(status+c.header, c.sent)
 				x.site.reset()
-				x.client.expectEnd(c.want, c.err)
+				x.expectCut(c.want, c.err)
 			}
 		}
 	}
