@@ -174,7 +174,7 @@ func (h *tunnelHandler) dial(
 func (h *tunnelHandler) startRelay(r *request, out io.Writer, server net.Conn, early []byte) {
 	c := r.client
 	abort := func() {
-		relay.Reset(c.Conn)
+		c.Abort()
 		_ = server.Close()
 	}
 	// The context in which the tunnel was dialled would keep the HTTP server's state alive.
@@ -198,6 +198,7 @@ func (h *tunnelHandler) startRelay(r *request, out io.Writer, server net.Conn, e
 	tunnel := relay.Tunnel{
 		IdleTimeout:      h.settings.limits().IdleTimeout,
 		HalfCloseTimeout: h.settings.limits().HalfCloseTimeout,
+		ShowsCuts:        true,
 		Count: func(sent, received int64) {
 			h.recorder.countBytes(r, sent, received)
 			if received > 0 {
@@ -207,6 +208,7 @@ func (h *tunnelHandler) startRelay(r *request, out io.Writer, server net.Conn, e
 	}
 	closer, start := tunnel.Prepare(c.Conn, server, c.Pending)
 	c.Pending = nil
+	c.NoteRelayed(closer)
 	r.closer.Store(closer)
 	closer.SetGate(tunnelGate{Gate: gate, dispatcher: h.dispatcher, request: r})
 	untrack := h.closing.Track(closing.Tunnel{Closer: closer, Ticket: r.ticket, Gate: gate, Client: c})

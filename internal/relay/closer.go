@@ -334,9 +334,11 @@ func (c *Closer) close() {
 // streamEnded records that s stopped copying because of err, and returns the error to act on.
 func (c *Closer) streamEnded(s *stream, err error) error {
 	fromSite := s == &c.pair.down
+	wasHeld := false
 	if fromSite {
 		c.out.Lock()
 		defer c.out.Unlock()
+		wasHeld = c.held
 		err = c.releaseAtEnd(err)
 	}
 	c.mu.Lock()
@@ -354,6 +356,9 @@ func (c *Closer) streamEnded(s *stream, err error) error {
 	}
 	if fromSite && c.outcome == Closed {
 		return io.EOF // a reset from the exit must not reach a client that is still reading
+	}
+	if fromSite && !wasHeld && c.isCutAtDeadline() {
+		c.pair.aborted.Store(true)
 	}
 	return err
 }

@@ -19,6 +19,9 @@ type Tunnel struct {
 	HalfCloseTimeout time.Duration
 	// Count, if set, is called concurrently with increments. Sent bytes go from client to server.
 	Count func(sent, received int64)
+	// ShowsCuts makes it an error in the client if the tunnel ends, other than by the server's close, while a response may
+	// be under way; see cut.go.
+	ShowsCuts bool
 }
 
 // Start relays in the background until both directions have ended, then closes both connections
@@ -75,6 +78,9 @@ func (p *pair) expire() {
 	if p.up.writing.Load() || p.down.writing.Load() {
 		p.aborted.Store(true) // bytes are lost
 	}
+	if p.ShowsCuts && p.closer.mayBeInResponse() {
+		p.aborted.Store(true) // the site may have stalled in the middle of it
+	}
 	p.close()
 }
 
@@ -82,8 +88,8 @@ func (p *pair) close() {
 	p.closeOnce.Do(func() {
 		p.closed.Store(true)
 		if p.aborted.Load() {
-			Reset(p.up.src)
 			Reset(p.up.dst)
+			p.abortClient()
 			return
 		}
 		_ = p.up.src.Close()

@@ -24,6 +24,10 @@ type Conn struct {
 	closed      atomic.Bool
 	hasMadeRoom atomic.Bool // it no longer counts toward the limit
 	uploading   atomic.Bool // an admitted request was answered before the end of its body
+
+	// These tell Abort what c carries.
+	relayed       atomic.Pointer[relay.Closer]
+	hasHTTP1InTLS atomic.Bool
 }
 
 // socket returns the connection beneath any TLS.

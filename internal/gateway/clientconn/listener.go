@@ -185,18 +185,10 @@ func (l *Listener) Wait(ctx context.Context) {
 	}
 }
 
-// CloseAll resets every open connection.
-func (l *Listener) CloseAll() {
-	for _, c := range l.open() {
-		relay.Reset(c.Conn)
-	}
-}
+// CloseAll aborts every open connection.
+func (l *Listener) CloseAll() { abortAll(l.open()) }
 
-// CloseRun resets the open connections of a run.
+// CloseRun aborts the open connections of a run.
 func (l *Listener) CloseRun(run *runport.Port) {
-	for _, c := range l.open() {
-		if c.Run == run {
-			relay.Reset(c.Conn)
-		}
-	}
+	abortAll(slices.DeleteFunc(l.open(), func(c *Conn) bool { return c.Run != run }))
 }

@@ -72,6 +72,7 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 		return secure, nil // net/http serves HTTP/2 only on a bare *tls.Conn
 	}
 
+	t.Client.NoteHTTP1InTLS()
 	inner := &tunnelConn{PrefixedConn: relay.PrefixedConn{Conn: secure}, tunnel: t}
 	failure := inner.expectRequest(s.limits.Load().MaxHeaderBytes)
 	if failure != nil && errors.Is(failure, proxyerr.ErrCanceled) && ctx.Err() == nil {

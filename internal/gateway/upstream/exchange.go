@@ -122,6 +122,9 @@ func (x *exchange) run(ctx context.Context) (*http.Response, error) {
 	if resp.StatusCode != http.StatusSwitchingProtocols {
 		resp.Body = &explainedBody{ReadCloser: resp.Body, socket: c.socket}
 	}
+	if x.to.TLSName != "" {
+		x.dialer.watchEnd(ctx, resp, c.socket)
+	}
 	relay.OnEnd(resp, func() { x.release(c) })
 	if isReused && !x.isRerun && relay.RejectsConnection(resp) {
 		x.pool.retire(c)

@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"errors"
+	"io"
 	"net"
 	"sync/atomic"
 
@@ -25,6 +26,8 @@ type meteredConn struct {
 	proxy  *Proxy
 	token  string
 	closed atomic.Bool
+	// hasReadEOF is set once Read has met the end of the upstream's data.
+	hasReadEOF atomic.Bool
 
 	liveness relay.Liveness
 }
@@ -40,6 +43,9 @@ func (c *meteredConn) Count(bytes int) {
 func (c *meteredConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.Count(n)
+	if errors.Is(err, io.EOF) {
+		c.hasReadEOF.Store(true)
+	}
 	return n, c.explain(err)
 }
 
