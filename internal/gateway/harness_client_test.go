@@ -79,6 +79,9 @@ func (c *client) roundTrip(request string) response {
 
 func (c *client) Dial(_, _ string) (net.Conn, error) { return c.Conn, nil }
 
+// wgetHeaders get a client the gateway's error pages also under a run, so that a test can read their reasons.
+const wgetHeaders = "Accept: */*\r\nAccept-Encoding: identity\r\nConnection: Keep-Alive\r\n"
+
 // request sends one request for host. userinfo is "user:password", "user" or empty.
 func (c *client) request(p protocol, host, userinfo string) response {
 	var auth *proxy.Auth
@@ -91,7 +94,7 @@ func (c *client) request(p protocol, host, userinfo string) response {
 	case protocolConnect:
 		return c.roundTrip("CONNECT " + host + ":443 HTTP/1.1\r\n" + header + "\r\n")
 	case protocolHTTP:
-		return c.roundTrip("GET http://" + host + "/page?key=private HTTP/1.1\r\n" + header + "\r\n")
+		return c.roundTrip("GET http://" + host + "/page?key=private HTTP/1.1\r\n" + header + wgetHeaders + "\r\n")
 	default:
 		socks, err := proxy.SOCKS5("tcp", "gateway:1", auth, c)
 		require.NoError(c.t, err)

@@ -149,7 +149,8 @@ func TestInsecure_DoesNotFollowARedirectToAnotherHost(t *testing.T) {
 		end := l.attach(&runport.Port{Issuer: l.opts.CA})
 
 		const otherRule = "{match: other.invalid, insecure: true}"
-		l.crawler(intercepted).get("/page").assertRefused(t, http.StatusBadGateway, otherRule)
+		_, err := l.crawler(intercepted).Get("https://" + site + "/page")
+		require.Error(t, err)
 		assert.Len(t, l.visitsTo(""), 1)
 		assert.Contains(t, end().Hosts[site].TLSError, otherRule)
 	})

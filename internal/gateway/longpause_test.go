@@ -286,9 +286,9 @@ func TestIdleTimeout_CountsFromTheEndOfAHold(t *testing.T) {
 		l.handler = func(_ http.ResponseWriter, req *http.Request) { <-req.Context().Done() }
 		status := l.statusLater("https://" + site + "/")
 		advance(590*time.Second + l.opts.Limits.IdleTimeout - time.Second)
-		require.Empty(t, status)
+		require.Equal(t, 1, l.underWay())
 		advance(2 * time.Second)
-		require.Len(t, status, 1)
-		require.Equal(t, http.StatusGatewayTimeout, <-status)
+		require.Zero(t, l.underWay())
+		require.Zero(t, <-status, "under a run, a timeout is a connection error")
 	})
 }

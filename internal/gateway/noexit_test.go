@@ -80,7 +80,7 @@ func TestRun_TellsALackOfExitsFromOtherFailures(t *testing.T) {
 				// The first requests may be needed to show that the exit is at fault.
 				for range 3 {
 					observeExits(port)
-					require.NotEqual(t, http.StatusOK, l.get("/", "").status)
+					require.NotEqual(t, http.StatusOK, l.get("/", wgetHeaders).status)
 					advance(time.Second)
 				}
 				lack, hasWorked := observeExits(port)

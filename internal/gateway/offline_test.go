@@ -151,6 +151,7 @@ func (l *networkLab) isServed(p protocol, host string) bool {
 		defer c.CloseIdleConnections()
 		req, err := http.NewRequestWithContext(l.t.Context(), http.MethodGet, "https://"+host+"/page", nil)
 		require.NoError(l.t, err)
+		req.Header.Set("User-Agent", "Wget/1.21") // which gets the error page also under a run
 		return c.do(req).status == http.StatusOK
 	}
 

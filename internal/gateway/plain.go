@@ -185,6 +185,9 @@ func (h *plainHandler) fail(w http.ResponseWriter, req *http.Request, err error)
 	r := requestOf(req)
 	e := r.explain(err)
 	h.failed(req.Context(), r, e)
+	if r.getsConnectionError(req, e) {
+		panic(http.ErrAbortHandler)
+	}
 	if r.overTLS() && e.Unreached != "" { // without the gateway, the client would have no connection to keep
 		w.Header().Set("Connection", "close")
 	}
