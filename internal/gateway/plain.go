@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
+	"github.com/egressfleet/egressfleet/internal/http1/h1server"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
@@ -130,6 +131,9 @@ func (h *plainHandler) forward(w http.ResponseWriter, req *http.Request, hostpor
 	r.isAsset = siterule.IsAsset(req)
 	if r.client.Run != nil {
 		r.intent = intentOf(req, hostport)
+	}
+	if client, isHTTP1 := w.(h1server.AheadSender); isHTTP1 {
+		r.ticket.KeepWaiting(client)
 	}
 	if err := h.admit(req.Context(), r, hostport); err != nil {
 		h.refuse(w, req, err)

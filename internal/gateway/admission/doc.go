@@ -38,6 +38,8 @@
 //	              none for the pause in Gate.Delay
 //	ForIssuer     AttemptTimeout, and as much to fetch it  that of the next attempt's handshake
 //
+// During ForTurn and ForRest, the first bytes of its response keep an HTTP/1.1 client waiting (ahead.go).
+//
 // # The end of a request
 //
 // A rule that refuses the request, such as deny or a budget, ends it before step 1 or at any later time (rules.go).

@@ -59,6 +59,7 @@ type Ticket struct {
 
 	latestWait waitRecord
 	exitWait   exitWait
+	ahead      aheadRecord
 	// choosing is set during Next, when exit is that of an attempt which is over.
 	choosing atomic.Bool
 	// upgraded is set once the site has switched protocols.
@@ -156,6 +157,7 @@ func (t *Ticket) review() {
 	if t.waitsToSend.Load() {
 		t.cancelIfClientLeft()
 	}
+	t.sendAheadInWait()
 	if selection := t.Selection(); selection != nil {
 		selection.TouchSession()
 	}

@@ -68,6 +68,10 @@ func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*bala
 		unpaused := t.controller.pacer.NextUnpause()
 		exit, err := t.claimExit(selection, kind)
 		if err == nil {
+			// The time of an earlier attempt is no wait: at a silent host, the client's timeout holds as it does without us.
+			if isFirstAttempt := t.Exit() == nil; isFirstAttempt || turn.Waited() {
+				t.sendAheadAtTurn()
+			}
 			turn.NoteTaken()
 			t.turn = turn
 			t.exit.Store(exit)
@@ -122,6 +126,7 @@ func (t *Ticket) pacingRequest(kind pacing.Kind) pacing.Request {
 	site := t.request.Site.Current()
 	r := site.request(pacing.Client{Token: t.request.Grant.Name, Addr: t.conn.Addr, Run: t.conn.Run.ID()}, kind)
 	r.Arrived = t.arrival(kind)
+	r.TurnRestartsReads = t.ahead.client != nil
 	if r.Limits.FollowsResponseTime {
 		r.Path = pacing.PathOf(site.host, t.request.Path)
 	}
@@ -196,6 +201,7 @@ func (t *Ticket) AwaitSend(ctx context.Context) (held time.Duration, _ error) {
 			t.NotSent()
 			return 0, err
 		}
+		t.sendAheadAtTurn()
 	}
 	if t.request.Site.Paused(t.Exit().ExitID) > 0 {
 		t.NotSent()

@@ -64,6 +64,12 @@ func (w *waitRecord) setHeld(isHeld bool) {
 	}
 }
 
+func (w *waitRecord) isHeld() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return !w.heldSince.IsZero()
+}
+
 // BeginWait must precede each wait in the gateway, so that LastWait can name it and runport.Port.WindDown can cut it.
 // The wait lasts until the next EndWait or Release. A call before then changes only its reason.
 func (t *Ticket) BeginWait(reason Reason) {

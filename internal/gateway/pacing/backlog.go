@@ -25,6 +25,8 @@ const (
 	timeoutSlack = time.Second
 	// minTimeout tells a timeout from a client that no longer wants the response.
 	minTimeout = 500 * time.Millisecond
+	// minLeaveAfterTurn tells a client that has left after its turn from one whose leaving has crossed that turn.
+	minLeaveAfterTurn = 10 * time.Millisecond
 
 	keptResponses = 20
 	keptTurns     = 50
@@ -49,6 +51,8 @@ type backlog struct {
 	timeout  time.Duration // 0 if the client has shown none
 	outlived time.Duration // the age from which a request evidently does not have that timeout
 	learntAt time.Time
+	// wastedAtAge is the age of the latest request that was given up after its turn.
+	wastedAtAge time.Duration
 	// isConfirmed is set once the timeout has shown on a second occasion. A browser that leaves a page also gives up many
 	// requests of one age, but only once.
 	isConfirmed bool
@@ -235,6 +239,12 @@ func (b *backlog) updateReserve() {
 	// A request needs a quarter more time than nine in ten of the latest responses have taken.
 	slow := sorted[inTime*9/10]
 	b.reserve = min(slow+slow/4, b.timeout*9/10) // a new request must always qualify
+}
+
+// timeoutOutlastsTurn reports whether the timeout goes on running after a request's turn, as one for the whole request
+// does. A client shows that by leaving at the usual age, although its request has been sent.
+func (b *backlog) timeoutOutlastsTurn() bool {
+	return b.wastedAtAge >= b.timeout-timeoutSlack && b.wastedAtAge <= b.outlived
 }
 
 // passOverFor returns for how long a request of some age should get no turn, or 0. Its client will have left by then.

@@ -90,6 +90,8 @@ type Request struct {
 	Path   Path // for Limits.FollowsResponseTime
 	// Arrived, if set, is when the client began to wait. The turn is then passed over if it is too late; see backlog.
 	Arrived time.Time
+	// TurnRestartsReads is set if the client is sent a byte with its turn, which restarts a timeout for each read.
+	TurnRestartsReads bool
 	// MaxPause, if set, ends the wait as soon as the site is paused for longer.
 	MaxPause time.Duration
 	// GiveUpAt, if set, is the time from which the wait ends as soon as the site is paused beyond the deadline.

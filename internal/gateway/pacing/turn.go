@@ -27,6 +27,8 @@ type Turn struct {
 	grantedAt time.Time
 	isTaken   bool // see NoteTaken
 
+	restartsReads bool // see Request.TurnRestartsReads
+
 	site, domain    string
 	rates           []limit // as in Limits
 	places          []place // as in Limits, but never empty
@@ -45,6 +47,7 @@ type Turn struct {
 func (p *Pacer) newTurn(r Request) *Turn {
 	t := &Turn{kind: r.Kind, maxPause: r.MaxPause, site: strings.Clone(r.Site), domain: strings.Clone(r.domain())}
 	t.arrived = r.Arrived
+	t.restartsReads = r.TurnRestartsReads
 	t.followsResponseTime = r.Limits.FollowsResponseTime && r.Kind == PlainRequest
 	hasPeers := p.peers != nil
 	for _, rate := range r.Limits.Rates {
@@ -123,6 +126,9 @@ func (t *Turn) passOverFor(now time.Time) time.Duration {
 	if t.backlog == nil {
 		return 0
 	}
+	if t.restartsReads && !t.backlog.timeoutOutlastsTurn() { // even the latest turn leaves it time for the response
+		return 0
+	}
 	return t.backlog.passOverFor(now.Sub(t.arrived))
 }
 
@@ -164,6 +170,9 @@ func (t *Turn) NoteWasted() {
 	t.queue.pacer.mu.Lock()
 	defer t.queue.pacer.mu.Unlock()
 	t.backlog.addWaste(time.Since(t.grantedAt))
+	if time.Since(t.grantedAt) >= minLeaveAfterTurn {
+		t.backlog.wastedAtAge = time.Since(t.arrived)
+	}
 	t.backlog = nil
 }
 
