@@ -36,7 +36,7 @@ func (x *exchange) download(res *http.Response) {
 		return
 	}
 	end, err := x.copyBody(res)
-	defer x.reportEnd(end, err) // which may take a moment, and need not delay the client's error
+	x.reportEnd(end, err)
 	unknownLength := res.ContentLength < 0
 	if err != nil || unknownLength {
 		_ = x.control.Flush() // or the server would drop the last bytes, or make up a length
