@@ -123,8 +123,6 @@ func TestClients_GetAPageWhoseFirstBytesHaveComeAhead(t *testing.T) {
 	}
 }
 
-const lwpFailsOnError = `$r = LWP::UserAgent->new->get(@ARGV); exit($r->is_error || $r->header("X-Died") ? 1 : 0)`
-
 // Debian's urllib3 does not check the length of a body, and its Python takes a reset for the end of TLS.
 func TestClients_FailOnAResponseThatIsMissingOrCutOff(t *testing.T) {
 	t.Parallel()
@@ -132,7 +130,6 @@ func TestClients_FailOnAResponseThatIsMissingOrCutOff(t *testing.T) {
 		"requests":  clients["requests"],
 		"urllib3":   furtherClients["urllib3"],
 		"mechanize": furtherClients["mechanize"],
-		"lwp":       {"perl", "-MLWP::UserAgent", "-e", lwpFailsOnError},
 		"curl":      {"curl", "--silent", "--http1.1"},
 	}
 	for _, scheme := range []string{"http", "https"} {
@@ -147,6 +144,15 @@ func TestClients_FailOnAResponseThatIsMissingOrCutOff(t *testing.T) {
 			})
 		}
 	}
+}
+
+// LWP takes a part of a status line for a page, whatever follows it.
+func TestLWP_FailsIfTheSiteHangsUpAfterAWait(t *testing.T) {
+	t.Parallel()
+	const script = "exit LWP::UserAgent->new->get(@ARGV)->is_error"
+	lwp := map[string][]string{"lwp": {"perl", "-MLWP::UserAgent", "-e", script}}
+	s := startFaultySites(t, lwp)
+	assert.Error(t, s.crawl(s.newFolder(), lwp, "http", "/hangs-up")["lwp"].Wait())
 }
 
 func TestWget_TriesADeadLinkOnce(t *testing.T) {
