@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/http1"
 )
 
 // getsConnectionError reports whether req ends without a response, in place of the error page for e.
@@ -23,8 +24,8 @@ func (r *request) getsConnectionError(req *http.Request, e *proxyerr.Error) bool
 //
 // A mirror often has a User-Agent of its own, so this also looks for wget's other headers, as it spells them.
 func isFromDownloader(req *http.Request) bool {
-	switch product, _, _ := strings.Cut(req.UserAgent(), "/"); product {
-	case "Wget", "wget2", "aria2":
+	product, _, _ := strings.Cut(req.UserAgent(), "/")
+	if product == "Wget" || product == "aria2" || http1.IsFromWget2(req) {
 		return true
 	}
 	h := req.Header

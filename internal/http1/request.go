@@ -142,3 +142,8 @@ func WriteRequestHead(w *bufio.Writer, req *http.Request, target string) error {
 	writeFields(w, h)
 	return nil
 }
+
+// IsFromWget2 also recognises wget2 under a User-Agent of the crawl's own, by an encoding that no other client offers.
+func IsFromWget2(r *http.Request) bool {
+	return strings.HasPrefix(r.UserAgent(), "wget2/") || strings.Contains(r.Header.Get("Accept-Encoding"), "lzma")
+}

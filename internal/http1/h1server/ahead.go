@@ -36,8 +36,8 @@ func (w *response) CanSendAhead() bool {
 // Perl's LWP takes a part of a status line for a page in HTTP/0.9, even if a reset follows. It offers deflate in TE,
 // whatever its User-Agent. wget2 1.99 misses the end of a head whose first byte has arrived alone.
 func misreadsSlowStatusLine(req *http.Request) bool {
-	product, _, _ := strings.Cut(req.UserAgent(), "/")
-	return product == "libwww-perl" || product == "wget2" || strings.HasPrefix(req.Header.Get("Te"), "deflate")
+	isLWP := strings.HasPrefix(req.UserAgent(), "libwww-perl/") || strings.HasPrefix(req.Header.Get("Te"), "deflate")
+	return isLWP || http1.IsFromWget2(req)
 }
 
 func (w *response) SendAhead() {

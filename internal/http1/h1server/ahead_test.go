@@ -47,6 +47,7 @@ func TestSendAhead_SendsOnlyWhereItIsSafe(t *testing.T) {
 		"GET / HTTP/1.0||": "",
 		"GET / HTTP/1.1|Host: a|TE: deflate,gzip;q=0.3||":                 "",
 		"GET / HTTP/1.1|Host: a|User-Agent: wget2/1.99.1||":               "",
+		"GET / HTTP/1.1|Host: a|Accept-Encoding: gzip, xz, lzma||":        "",
 		"GET / HTTP/1.1|Host: a|Connection: Upgrade|Upgrade: websocket||": "",
 		"CONNECT a:443 HTTP/1.1|Host: a:443||":                            "",
 	} {

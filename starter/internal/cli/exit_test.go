@@ -53,5 +53,5 @@ func TestExitCode_MeaningsAreUnique(t *testing.T) {
 		require.False(t, seen[m.Code], "%d", m.Code)
 		seen[m.Code] = true
 	}
-	require.Len(t, seen, 12)
+	require.Len(t, seen, 13)
 }
