@@ -97,7 +97,7 @@ func escapeInvalidUTF8(path string) string {
 // purposeOf returns what a request is for, as far as its head shows that.
 func purposeOf(req *http.Request) runlink.Purpose {
 	switch {
-	case isBrowsersOwn(req.Header):
+	case isBrowsersOwn(req):
 		return runlink.ForBrowser
 	case req.Header.Get("Sec-Fetch-Dest") == "script":
 		return runlink.ForScript
@@ -115,8 +115,10 @@ func purposeOf(req *http.Request) runlink.Purpose {
 // Sec-Fetch-Site: none says that no page has caused the request, but that is not enough. Scrapers copy it from a
 // navigation, with or without the other headers, and Node's fetch then replaces the mode with its own. A request that
 // is wrongly left out hides a lost page, so all three headers must be those of Chromium's own requests.
-func isBrowsersOwn(h http.Header) bool {
-	if h.Get("X-Goog-Update-Updater") != "" { // Chromium also sends this over plain HTTP, unlike Sec-Fetch-*
+func isBrowsersOwn(req *http.Request) bool {
+	h := req.Header
+	// Chromium asks for updates and for the time over plain HTTP too, and then sends no Sec-Fetch-*.
+	if h.Get("X-Goog-Update-Updater") != "" || strings.HasPrefix(req.URL.RawQuery, "cup2key=") {
 		return true
 	}
 	return h.Get("Sec-Fetch-Site") == "none" && h.Get("Sec-Fetch-Mode") == "no-cors" && h.Get("Sec-Fetch-Dest") == "empty"

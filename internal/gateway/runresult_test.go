@@ -3,6 +3,7 @@ package gateway
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -39,6 +40,7 @@ func TestRun_CountsWhatEachRequestHasGotByHost(t *testing.T) {
 			plainRequest("POST", "updates.invalid", "/private",
 				"Sec-Fetch-Site: none", "Sec-Fetch-Mode: no-cors", "Sec-Fetch-Dest: empty"),
 			plainRequest("POST", "updates.invalid", "/private", "X-Goog-Update-Updater: chrome"),
+			plainRequest("GET", "updates.invalid", "/time?cup2key=1"),
 			plainRequest("GET", "10.1.2.3", "/"),
 			"CONNECT ads.invalid:443 HTTP/1.1\r\n\r\n",
 		} {
@@ -149,7 +151,8 @@ func TestPurposeOf_TakesCopiedHeadersForAPage(t *testing.T) {
 		{"", ""},
 	} {
 		header := http.Header{"Sec-Fetch-Site": {"none"}, "Sec-Fetch-Mode": {row.mode}, "Sec-Fetch-Dest": {row.destination}}
-		require.Equal(t, runlink.ForPage, purposeOf(&http.Request{Method: http.MethodGet, Header: header}), row)
+		req := &http.Request{Method: http.MethodGet, URL: new(url.URL), Header: header}
+		require.Equal(t, runlink.ForPage, purposeOf(req), row)
 	}
 }
 
