@@ -184,8 +184,9 @@ func TestRun_BlamesAnEmptyCAStoreOnThisMachine(t *testing.T) {
 	f.Run("egressfleet", "init", "--provider", "local", "--health-target", "127.0.0.1:443")
 	r := f.startShell()
 	require.Contains(t, r.Log.String(), "warning: this machine has no CA certificates")
-	require.Contains(t, r.ask("curl -si "+site.URL), "the gateway's machine has no CA certificates")
+	require.Equal(t, "failed", r.ask("curl -s "+site.URL+" || echo failed"))
 	r.end(0)
+	require.Regexp(t, "TLS error for .*the gateway's machine has no CA certificates", r.Log.String())
 }
 
 func TestUsers_UpContinuesItsFleetDespiteAFileOfRoot(t *testing.T) {
