@@ -27,9 +27,7 @@ func (d *dispatcher) lossBy(r *request, e *proxyerr.Error) runlink.Loss {
 	case r.wasGivenUp(e):
 		loss = lossInQueue(r)
 	case r.gotTurnTooLate(e):
-		loss = lossInQueue(r)
-		loss.LateAfter = loss.Cause
-		loss.Cause = runlink.LostToError
+		loss = lossAfterLateTurn(r)
 	default:
 		loss.Cause = runlink.LostToError
 		loss.Unreached = string(e.Unreached)
@@ -96,6 +94,13 @@ func (r *request) gotTurnTooLate(e *proxyerr.Error) bool {
 	}
 	held := r.ticket.HeldForSite()
 	return held >= minAbandonedWait && held > time.Since(r.start)/2
+}
+
+func lossAfterLateTurn(r *request) runlink.Loss {
+	loss := lossInQueue(r)
+	loss.LateAfter = loss.Cause
+	loss.Cause = runlink.LostToError
+	return loss
 }
 
 // lossInQueue describes r by its latest wait.

@@ -199,6 +199,7 @@ func TestMissing_TakesTheOwnersAndTheSitesRulesForAnswers(t *testing.T) {
 func TestMissing_BlamesTheQueueOnlyForWhatTheCrawlerStillWanted(t *testing.T) {
 	t.Parallel()
 	const browser, referer = "User-Agent: Mozilla/5.0", "Referer: http://" + site + "/"
+	beacon := []string{referer, "Sec-Fetch-Dest: empty", "Sec-Fetch-Mode: no-cors"}
 	queue := []runlink.Miss{runlink.MissedInQueue}
 	givenUp := []runlink.Miss{runlink.MissedGivenUp}
 	for name, row := range map[string]struct {
@@ -214,7 +215,10 @@ func TestMissing_BlamesTheQueueOnlyForWhatTheCrawlerStillWanted(t *testing.T) {
 		"its image":                  {[]string{browser, "Sec-Fetch-Dest: image"}, 5 * time.Second, nil},
 		"its frame":                  {[]string{browser, "Sec-Fetch-Dest: iframe"}, time.Minute, nil},
 		"its prefetch":               {[]string{browser, "Sec-Purpose: prefetch"}, time.Minute, nil},
-		"its plain image":            {[]string{browser, referer, "Accept: image/png"}, 5 * time.Second, givenUp},
+		"its plain image":            {[]string{browser, referer, "Accept: image/png"}, 5 * time.Second, nil},
+		"its plain script":           {[]string{browser, referer, "Accept: */*"}, 5 * time.Second, givenUp},
+		"its beacon":                 {beacon, time.Minute, nil},
+		"a timeout of two seconds":   {waits: 1900 * time.Millisecond, want: queue},
 		"a script's request":         {[]string{browser, "Sec-Fetch-Dest: empty"}, 5 * time.Second, givenUp},
 		"our 429 to such a request":  {[]string{browser, "Sec-Fetch-Dest: empty"}, time.Minute, queue},
 		"a crawler that has Referer": {[]string{referer}, 5 * time.Second, queue},
@@ -325,20 +329,21 @@ func TestMissing_HasTheURLsThatATokensBudgetRefuses(t *testing.T) {
 		require.NotErrorIs(t, err, io.EOF)
 
 		l.crawler(noLogin).get("/page").assertRefused(t, http.StatusForbidden, "rule=budget")
-		missed := slices.DeleteFunc(end().Pages, func(p runlink.Page) bool { return p.Miss == "" })
+		missed := slices.DeleteFunc(end().Pages, func(p runlink.Page) bool { return p.URL == "" })
 		require.Len(t, missed, 1)
 		require.Equal(t, runlink.MissedOverBudget, missed[0].Miss)
 		require.Equal(t, "https://"+site+"/page", missed[0].URL)
 	})
 }
 
-func TestMissing_TellsUploadsApartAsFarAsTheirHeadsDo(t *testing.T) {
+func TestMissing_TellsUploadsApartByTheirBodies(t *testing.T) {
 	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
-		l.start(l.upstream("a", respondsStatus(500)))
+		l.start(l.upstream("a", working))
 		end := l.attach(new(runport.Port))
-		for _, body := range []string{"a", "b", "longer"} {
-			l.upload(http.MethodPost, body)
+		large := strings.Repeat("x", maxReplayBytes)
+		for _, body := range []string{"a", "b", "a", large + "a", large + "b"} {
+			require.Equal(t, body, l.upload(http.MethodPost, body).body)
 		}
 		l.client().roundTrip(plainRequest("GET", site, "/"))
 
@@ -346,10 +351,87 @@ func TestMissing_TellsUploadsApartAsFarAsTheirHeadsDo(t *testing.T) {
 		pages := end().Pages
 		for _, page := range pages {
 			first := slices.IndexFunc(pages, func(p runlink.Page) bool { return p.ID == page.ID })
-			kinds = append(kinds, fmt.Sprint(first, page.IsShared, page.Method))
+			kinds = append(kinds, fmt.Sprint(first, page.IsShared))
 		}
-		require.Equal(t, "0 truePOST, 0 truePOST, 2 truePOST, 3 false", strings.Join(kinds, ", "))
+		require.Equal(t, []string{"0 false", "1 false", "0 false", "3 true", "3 true", "5 false"}, kinds)
 	})
+}
+
+func TestMissing_KnowsAShorterTimeoutByItsSecondRequest(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(`[{match: "*", rate: 0.05}]`)
+		l.start(l.exits("a")...)
+		end := l.attach(new(runport.Port))
+		for range 2 { // the second waits for twenty seconds
+			l.client().roundTrip(plainRequest("GET", site, "/"))
+		}
+		for _, waits := range []time.Duration{3 * time.Second, 5 * time.Second, 5 * time.Second} {
+			c := l.client()
+			c.send(plainRequest("GET", site, "/page"))
+			advance(waits)
+			require.NoError(t, c.Close())
+			advance(0)
+		}
+		givenUp := runlink.MissedGivenUp
+		require.Equal(t, []runlink.Miss{"", "", givenUp, givenUp, runlink.MissedInQueue}, missesOf(end()))
+	})
+}
+
+func TestMissing_BlamesTheQueueForATimeoutThatEndsInTheBody(t *testing.T) {
+	t.Parallel()
+	for readsFor, want := range map[time.Duration]runlink.Miss{
+		100 * time.Millisecond: runlink.MissedGivenUp,
+		3 * time.Second:        runlink.MissedInQueue,
+		30 * time.Second:       runlink.MissedGivenUp,
+	} {
+		simulateSockets(t, func(t *testing.T, l *tlsLab) {
+			l.useSites(`[{match: "*", rate: 0.1}]`)
+			exit := l.upstream("a", working)
+			l.start(exit)
+			l.get("/", "")
+			exit.set(trickles(partialResponse, time.Second))
+			end := l.attach(new(runport.Port))
+			c := l.client()
+			c.send(plainRequest("GET", site, "/file"))
+			advance(10*time.Second + readsFor)
+			require.NoError(t, c.Close())
+			advance(time.Second)
+			traffic := end()
+			require.Equal(t, []runlink.Miss{want}, missesOf(traffic), readsFor)
+			require.Equal(t, want.IsByFleet(), len(traffic.Host(site).Losses) == 1)
+		})
+	}
+}
+
+func TestMissing_BlamesAnExitThatDiesBeforeTheResponse(t *testing.T) {
+	t.Parallel()
+	for dies, want := range map[bool]runlink.Miss{true: runlink.MissedByCut, false: runlink.MissedUnanswered} {
+		simulateSockets(t, func(t *testing.T, l *tlsLab) {
+			// A process that is killed closes its connections and its listener one after another.
+			dying := l.upstream("a", httpProxy(func(u *testUpstream, _ net.Conn, _ *http.Request) {
+				time.AfterFunc(10*time.Millisecond, func() { l.setReachable(u, !dies) })
+			}))
+			l.start(dying, l.upstream("b", working))
+			end := l.attach(new(runport.Port))
+			l.client().send(plainRequest("POST", site, "/", "Content-Length: 0"))
+			advance(time.Minute)
+			require.Equal(t, []runlink.Miss{want}, missesOf(end()))
+		})
+	}
+}
+
+func TestMissing_HasATunnelThatCarriedNothingUnlessABrowserHasOpenedIt(t *testing.T) {
+	t.Parallel()
+	for agent, want := range map[string][]runlink.Miss{"curl/8": {runlink.MissedUnanswered}, "Mozilla/5.0": nil} {
+		simulateSockets(t, func(t *testing.T, l *tlsLab) {
+			l.start(l.exits("a")...)
+			end := l.attachIntercepting(new(runport.Port))
+			l.client().send("CONNECT " + site + ":443 HTTP/1.1\r\nUser-Agent: " + agent + "\r\n\r\n")
+			advance(time.Minute)
+			require.Equal(t, want, missesOf(end()), agent)
+		})
+	}
 }
 
 func TestMissing_IsToldOfAPendingPageInCaseTheWorkerDies(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
@@ -61,6 +62,13 @@ const (
 	unsent   // its command was asked to end; neither the site nor the fleet has failed
 )
 
+const (
+	// exitDeathTime is how long a proxy that has been killed may still accept connections, after it has closed others.
+	exitDeathTime = 250 * time.Millisecond
+	// minReadTime tells a client that has been reading a body from one that only wanted to see its head.
+	minReadTime = 500 * time.Millisecond
+)
+
 // errShutDown is the cause of the context of a request that was still open when the gateway stopped.
 var errShutDown = errors.New("the gateway has stopped")
 
@@ -102,13 +110,23 @@ func (d *dispatcher) failed(ctx context.Context, r *request, e *proxyerr.Error) 
 		o.loss = d.lossBy(r, e)
 	}
 	if r.client.Run != nil {
-		o.run = d.resultOfFailure(r, &o, e)
-		o.run.Miss = r.missBy(e, &o)
-		if isCanceled && o.fate == lost && wasShutDown(ctx) {
-			o.run.Miss = runlink.MissedByCut
+		miss := r.missBy(e, &o)
+		if o.fate == lost && d.wasCutBeforeResponse(ctx, r, e, miss) {
+			miss = runlink.MissedByCut
+			o.loss = runlink.Loss{Purpose: r.purpose, Cause: runlink.LostToCut}
 		}
+		o.run = d.resultOfFailure(r, &o, e)
+		o.run.Miss = miss
 	}
 	d.recorder.record(r, &o)
+}
+
+// wasCutBeforeResponse reports whether the gateway or the exit has gone away under a request that seems to have miss.
+func (d *dispatcher) wasCutBeforeResponse(ctx context.Context, r *request, e *proxyerr.Error, miss runlink.Miss) bool {
+	if e.Result == proxyerr.ResultCanceled && wasShutDown(ctx) {
+		return true
+	}
+	return miss == runlink.MissedUnanswered && d.isExitGone(ctx, r)
 }
 
 func wasShutDown(ctx context.Context) bool { return errors.Is(context.Cause(ctx), errShutDown) }
@@ -199,9 +217,7 @@ func (d *dispatcher) answered(ctx context.Context, r *request, end relay.End, er
 	case cut != nil: // the status has lost the page already
 		o.errorKind = cut.Kind
 	case end == relay.ClientLeft && isSuccess && o.fate == served: // of any other response, the status says enough
-		o.result = proxyerr.ResultCanceled
-		o.fate = dropped
-		miss = runlink.MissedGivenUp
+		miss = o.leftBy(r)
 	}
 
 	if !r.isPartOfCrawl() {
@@ -212,6 +228,27 @@ func (d *dispatcher) answered(ctx context.Context, r *request, end relay.End, er
 		o.run.Miss = miss
 	}
 	d.recorder.record(r, &o)
+}
+
+// leftBy describes a response whose client has left while it flowed. The client has had enough, unless it was still
+// reading when a timeout ended that our queue had mostly used up.
+func (o *outcome) leftBy(r *request) runlink.Miss {
+	o.result = proxyerr.ResultCanceled
+	o.fate = dropped
+	readFor := time.Since(r.start) - r.waited - o.attempt.latency
+	if r.client.Run == nil || readFor < minReadTime || !r.gotTurnTooLate(proxyerr.ErrCanceled) {
+		return runlink.MissedGivenUp
+	}
+
+	loss := lossAfterLateTurn(r)
+	miss := r.missInQueue(loss, true)
+	if miss.IsByFleet() {
+		o.fate = lost
+		o.loss = loss
+		o.failure = "the client gave up during the response, after a long wait for its turn"
+		o.attempt.outcome = sitestats.Canceled
+	}
+	return miss
 }
 
 // explainEnd returns what has cut a response off. It returns nil if that is whole, or if its client has had enough.
@@ -234,10 +271,15 @@ func (d *dispatcher) explainEnd(ctx context.Context, r *request, end relay.End, 
 	}
 }
 
-// isExitGone asks r's exit, because a connection ends in the same way whether the site has hung up or the exit has died.
+// isExitGone asks r's exit, because a connection ends or falls silent in the same way whether the site or the exit has
+// failed.
 func (d *dispatcher) isExitGone(ctx context.Context, r *request) bool {
 	exit := r.ticket.Exit()
-	return exit != nil && d.dialer.Ping(context.WithoutCancel(ctx), exit.Proxy) != nil
+	if exit == nil {
+		return false
+	}
+	<-time.After(exitDeathTime)
+	return d.dialer.Ping(context.WithoutCancel(ctx), exit.Proxy) != nil
 }
 
 // cutBy turns a response that began well into a loss.
@@ -265,6 +307,7 @@ func (o *outcome) cutBy(cut *proxyerr.Error) runlink.Miss {
 		o.attempt.outcome = sitestats.Canceled
 	}
 	o.attempt.failure = o.failure
+	o.loss.Cause = runlink.LostToCut
 	return runlink.MissedByCut
 }
 

@@ -1,7 +1,10 @@
 package gateway
 
 import (
+	"bytes"
 	"cmp"
+	"fmt"
+	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -36,7 +39,7 @@ type intent struct {
 	wanted *runlink.Page
 }
 
-// intentOf takes a request with an absolute URL.
+// intentOf takes a request with an absolute URL. It may replace its Body.
 func intentOf(req *http.Request, hostport string) intent {
 	in := intent{purpose: purposeOf(req), link: linkOf(req), page: pageOf(req, hostport)}
 	in.clientKind = runport.ClientKindOf(req.Header)
@@ -44,16 +47,32 @@ func intentOf(req *http.Request, hostport string) intent {
 	// Clients often give an upload another timeout than a page.
 	in.caller = xxhash.Sum64String(req.UserAgent()) ^ xxhash.Sum64String(req.Method)
 
-	// Scrapers copy "empty" from the requests of a page's scripts. Any other destination is a part of a page.
-	destination := req.Header.Get("Sec-Fetch-Dest")
-	isPartOfPage := destination != "" && destination != "document" && destination != "empty"
-	isPrefetch := req.Header.Get("Sec-Purpose") != ""
-	if isPartOfPage || isPrefetch || in.purpose == runlink.ForBrowser || req.URL.Path == robots.Path {
+	if isPartOfPage(req) || in.purpose == runlink.ForBrowser || req.URL.Path == robots.Path {
 		return in
 	}
 	in.wanted = wantedPage(req)
+	destination := req.Header.Get("Sec-Fetch-Dest")
 	in.mayBeIncidental = destination == "empty" || (destination == "" && mayBeUnmarkedAsset(req))
 	return in
+}
+
+// isPartOfPage reports whether it is certain that a browser has sent a request for a page, and not for the crawler.
+func isPartOfPage(req *http.Request) bool {
+	h := req.Header
+	if h.Get("Sec-Purpose") != "" || (namesBrowser(req) && relay.IsUpgrade(req)) { // a prefetch, or a WebSocket
+		return true
+	}
+	switch h.Get("Sec-Fetch-Dest") {
+	case "document":
+		return false
+	case "empty": // which scrapers copy from the requests of a page's scripts, though hardly from a beacon
+		return h.Get("Sec-Fetch-Mode") == "no-cors" && req.Referer() != ""
+	case "":
+		accept := h.Get("Accept")
+		return mayBeUnmarkedAsset(req) && (strings.HasPrefix(accept, "image/") || strings.HasPrefix(accept, "text/css"))
+	default:
+		return true
+	}
 }
 
 // mayBeUnmarkedAsset is for plain HTTP, over which browsers send no Sec-Fetch-Dest.
@@ -71,11 +90,31 @@ func wantedPage(req *http.Request) *runlink.Page {
 		return page
 	}
 
-	// The body is not read until the request has its turn, so its length is all that tells two such pages apart.
+	// The pages of a search or of a GraphQL API share their URL. Without the body, only its length tells them apart.
+	body, isKnown := peekBody(req)
 	page.Method = strings.Clone(req.Method)
-	page.IsShared = req.Method != http.MethodHead
-	page.ID = xxhash.Sum64String(req.Method + " " + page.URL + " " + strconv.FormatInt(req.ContentLength, 10))
+	page.IsShared = !isKnown
+	page.ID = xxhash.Sum64(fmt.Appendf(nil, "%s %s %d %s", req.Method, page.URL, req.ContentLength, body))
 	return page
+}
+
+// peekBody returns a small body, and leaves it to be read again. It leaves out a form with parts, whose boundary
+// differs in each try.
+func peekBody(req *http.Request) (body []byte, isKnown bool) {
+	hasParts := strings.HasPrefix(req.Header.Get("Content-Type"), "multipart/")
+	switch {
+	case req.ContentLength == 0:
+		return nil, true
+	case hasParts, req.ContentLength < 0, req.ContentLength > maxReplayBytes, req.Header.Get("Expect") != "":
+		return nil, false
+	}
+	body, err := io.ReadAll(req.Body)
+	rest := io.Reader(http.NoBody)
+	if err != nil {
+		rest = req.Body // which fails again
+	}
+	req.Body = io.NopCloser(io.MultiReader(bytes.NewReader(body), rest))
+	return body, err == nil
 }
 
 // escapeInvalidUTF8 keeps the bytes of a path in another encoding, which JSON would replace.

@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
@@ -18,8 +19,12 @@ import (
 
 // This file builds the part of an outcome that only a run reads: what the host has given, and why a page is missing.
 
-// patienceMargin allows for the time that a client's timeout has run before its request arrives.
-const patienceMargin = 500 * time.Millisecond
+const (
+	// patienceMargin allows for the time that a client's timeout has run before its request arrives.
+	patienceMargin = 500 * time.Millisecond
+	// shortestTimeout is what is left of a timeout of two seconds by then.
+	shortestTimeout = minAbandonedWait - patienceMargin
+)
 
 // resultOf has what follows from o's fate and loss alone.
 func (r *request) resultOf(o *outcome) runport.Result {
@@ -68,7 +73,9 @@ func schemeOf(r *request) runlink.Schemes {
 // resultOfFailure is resultOf for a request that has failed with e.
 func (d *dispatcher) resultOfFailure(r *request, o *outcome, e *proxyerr.Error) runport.Result {
 	result := r.resultOf(o)
-	if r.protocol.isTunnel() && o.fate != unimportant {
+	// Only a browser opens a tunnel in advance. Any other client had a page in mind, even if it never got to say which.
+	wasWanted := o.fate != unimportant || (!r.mayBeIncidental && e != intercept.ErrAbandoned)
+	if r.protocol.isTunnel() && r.host() != "" && wasWanted {
 		result.Page = r.pageInTunnel()
 	}
 	if r.wanted != nil && r.site == nil { // it was turned away before admit could name its site
@@ -163,6 +170,8 @@ func (r *request) missBy(e *proxyerr.Error, o *outcome) runlink.Miss {
 		return r.missInQueue(o.loss, isCanceled)
 	case e.Unreached != "":
 		return runlink.MissedUnreachable
+	case isCanceled && r.opensIntercepted(): // its client may have waited for a worker to accept the connection
+		return runlink.MissedUnanswered
 	case isCanceled && time.Since(r.start) < minAbandonedWait:
 		return runlink.MissedGivenUp
 	case r.attempts == 0 && r.ticket.LastWait().RobotsFailure != nil:
@@ -188,16 +197,19 @@ func (r *request) missInQueue(loss runlink.Loss, hasClientLeft bool) runlink.Mis
 }
 
 // mayHaveTimedOut tells a client whose time our queue has used up from one that no longer wants the page, as when a
-// crawler has found what it was looking for. Both only close their connection. But no timeout is shorter than a wait
-// that the same client has sat through.
+// crawler has found what it was looking for. Both only close their connection. But a timeout ends each request at the
+// same age, and is no shorter than a wait that the client has sat through, unless that was under another timeout.
 func (r *request) mayHaveTimedOut(loss runlink.Loss) bool {
 	// The requests in an open tunnel have no times of their own.
 	if r.closer.Load() != nil {
 		return !r.mayBeIncidental
 	}
 	age := time.Since(r.start)
-	if r.mayBeIncidental || age < minAbandonedWait {
+	if r.mayBeIncidental || age < shortestTimeout {
 		return false
+	}
+	if isRepeat := r.client.Run.NoteGiveUp(r.caller, age); isRepeat {
+		return true
 	}
 	patience := r.client.Run.PatienceOf(r.caller)
 	if loss.LateAfter != "" {

@@ -92,6 +92,7 @@ const (
 	LostAsPrivate Cause = "private"
 	LostToStatus  Cause = "status" // the site has answered with an error, a ban or a rate limit
 	LostToError   Cause = "error"  // the site has not answered
+	LostToCut     Cause = "cut"    // its exit or the gateway has gone away
 )
 
 // The request was given up while it waited in the gateway.
@@ -156,7 +157,7 @@ func (h *Host) AddLoss(more Loss) {
 	h.Losses[i].Recovered += more.Recovered
 }
 
-// ExcuseWaits is for the traffic of a command that has been asked to end. What it has given up in the gateway is unsent.
+// ExcuseWaits is for the traffic of a command that was asked to end. What it has given up in the gateway is unsent.
 func (t *Traffic) ExcuseWaits() {
 	for _, host := range t.Hosts {
 		host.excuseWaits()

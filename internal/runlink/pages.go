@@ -6,7 +6,7 @@ package runlink
 type Page struct {
 	// ID is the same for the tries of one page.
 	ID uint64 `json:"id"`
-	// IsShared is set if other pages may have the same ID: the request is not a GET or a HEAD, or its URL is hidden.
+	// IsShared is set if other pages may have the same ID: the request's URL or its body is unknown.
 	IsShared bool `json:"shared,omitempty"`
 	// Miss is empty if the request has got a whole answer. The fields below are then empty too.
 	Miss Miss `json:"miss,omitempty"`

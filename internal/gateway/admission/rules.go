@@ -148,7 +148,7 @@ func (t *Ticket) checkArrival(ctx context.Context) error {
 	return t.checkRules()
 }
 
-// opensTunnelOfRun reports whether t is an intercepted tunnel of a run. A budget lets that open, which costs no traffic,
+// opensTunnelOfRun reports whether t is an intercepted tunnel of a run. A budget lets that open, at no cost,
 // and refuses the requests inside it. Otherwise the run could not list their URLs as missing.
 func (t *Ticket) opensTunnelOfRun() bool {
 	return t.conn.Run != nil && t.request.InterceptedHost != "" && t.request.Path == ""

@@ -30,8 +30,8 @@ func StateFiles(dir string) []string {
 // the counts that it has.
 func NewMergedFile(dir string) string { return statestore.NewLateFile(dir, partName) }
 
-// ReadLedger returns a Ledger with the counts that some state directories have, and changes nothing there. It leaves out
-// a file that it cannot read, so a budget may be spent although the result has room.
+// ReadLedger returns a Ledger with the counts that some state directories have, and changes nothing there. It leaves
+// out a file that it cannot read, so a budget may be spent although the result has room.
 func ReadLedger(budgets []Budget, dirs []string) *Ledger {
 	file := &File{ledger: NewLedger(Options{})}
 	for _, dir := range dirs {

@@ -11,7 +11,7 @@ const maxLostPages = 10_000
 // lostPages has the losses of each URL that the command has not got since, by Result.Try.
 type lostPages = lru.Cache[uint64, []runlink.Loss]
 
-// pairTries remembers a loss, or counts the earlier losses of a served URL as runlink.Loss.Recovered. It needs the lock.
+// pairTries remembers a loss, or counts the earlier losses of a served URL as recovered. It needs the lock.
 func (p *Port) pairTries(host *runlink.Host, r *Result) {
 	if r.Try == 0 {
 		return

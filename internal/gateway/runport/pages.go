@@ -1,11 +1,6 @@
 package runport
 
-import (
-	"time"
-
-	"github.com/egressfleet/egressfleet/internal/base/lru"
-	"github.com/egressfleet/egressfleet/internal/runlink"
-)
+import "github.com/egressfleet/egressfleet/internal/runlink"
 
 // This file tells a run of the pages that are still under way. If the worker is killed, their requests get no outcome,
 // and the run would otherwise take a crawl for whole that has lost a page for each of its workers.
@@ -52,34 +47,4 @@ func (p *Port) endPage(r *Result) {
 		default:
 		}
 	}
-}
-
-// maxClients has room for the programs of a run. A crawler that makes up a User-Agent for each request shows nothing.
-const maxClients = 1_000
-
-// Patience is how long a client has waited for a response that it then got. Its timeout is longer than that.
-type Patience struct {
-	InQueue time.Duration
-	InAll   time.Duration
-}
-
-// PatienceOf returns the longest waits of a Result.Client.
-func (p *Port) PatienceOf(client uint64) (longest Patience) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.patience != nil {
-		longest, _ = p.patience.Peek(client)
-	}
-	return longest
-}
-
-// notePatience needs the lock.
-func (p *Port) notePatience(client uint64, shown Patience) {
-	if p.patience == nil {
-		p.patience = lru.New[uint64, Patience](maxClients)
-	}
-	longest, _ := p.patience.Get(client)
-	longest.InQueue = max(longest.InQueue, shown.InQueue)
-	longest.InAll = max(longest.InAll, shown.InAll)
-	p.patience.Add(client, longest)
 }

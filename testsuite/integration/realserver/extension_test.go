@@ -52,9 +52,9 @@ func (p *poolFixture) keepExtending(member v1.Proxy) {
 func (p *poolFixture) renewMember(member v1.Proxy) {
 	p.t.Helper()
 	runID := func() string {
-		described, err := p.temporal.DescribeWorkflowExecution(p.t.Context(), memberID(member), "")
+		described, err := p.temporal.DescribeWorkflow(p.t.Context(), memberID(member), "")
 		require.NoError(p.t, err)
-		return described.WorkflowExecutionInfo.Execution.RunId
+		return described.WorkflowExecution.RunID
 	}
 	first := runID()
 	require.NoError(p.t, p.Hint(p.t.Context(), member, proxy.Hint{Renew: true}))

@@ -90,7 +90,8 @@ func TestMissing_ListsWhatDeadExitsHaveCostAndTheGuideFetchesIt(t *testing.T) {
 		squid.Start()
 	}
 	guide := fleettest.ReadRepoFile(t, "docs/guides/missing-pages.md")
-	command := regexp.MustCompile(`(?m)^egressfleet run --missing missing.jsonl -- sh -c '(.*)'$`).FindStringSubmatch(guide)
+	refetch := regexp.MustCompile(`(?m)^egressfleet run --missing missing.jsonl -- sh -c '(.*)'$`)
+	command := refetch.FindStringSubmatch(guide)
 	require.NotNil(t, command)
 	require.NoError(t, os.Rename(f.Path(r.missingFile), f.Path("missing.jsonl")))
 	visitsBefore := len(s.visits(host))

@@ -17,8 +17,8 @@ import (
 )
 
 // checkBudgets fails if the saved usage shows that the gateway would refuse every request of the run. The gateway says
-// so itself, but by then a fleet that the run has started is creating instances. Whatever this cannot read, it leaves to
-// the gateway.
+// so itself, but by then a fleet that the run has started is creating instances. Whatever this cannot read, it leaves
+// to the gateway.
 func (r *run) checkBudgets(state *statedir.Dir) error {
 	gateway := r.settings.Gateway
 	if _, running := isRunning(); running || len(gateway.Budgets) == 0 {

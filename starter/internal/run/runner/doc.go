@@ -9,8 +9,8 @@
 //     process look for connections that bypass the port. Such a connection (direct.go), the timeout, a lost fleet and
 //     dead exits (deadexits.go) all end the command in one way (execution.go).
 //  4. It takes the port back, and leaves the fleet. The last run to leave a host's fleet calls cleanup.AfterRuns.
-//  5. It lists the missing pages, prints its summary, and tells the owner if its outcome is bad (missing.go, outcome.go,
-//     report.go, notify.go).
+//  5. It lists the missing pages, prints its summary, and tells the owner if its outcome is bad (missing.go,
+//     outcome.go, report.go, notify.go).
 //  6. If it has started the host, it waits for the runs that are still using that (outlast.go).
 //
 // The fleet is not in the first run's own process, because it must outlive a kill of that run.

@@ -20,6 +20,8 @@ const missingFileMode = 0o600
 // those pages, and after a failed start they are still missing. An empty file would say that none is.
 type missingFile struct {
 	path string // absolute, because the run enters its folder later
+	// stream is set in place of path if that is the run's own output, as /dev/stdout is. It may be a log.
+	stream *os.File
 }
 
 // check reports a wrong path before the crawl.
@@ -27,6 +29,11 @@ func (f *missingFile) check(path, summaryPath string) error {
 	if path == "" {
 		return nil
 	}
+	f.stream = ownStream(path)
+	if f.stream != nil {
+		return nil
+	}
+
 	absolute, err := filepath.Abs(path)
 	if err == nil {
 		err = checkWritable(absolute)
@@ -41,7 +48,20 @@ func (f *missingFile) check(path, summaryPath string) error {
 	return nil
 }
 
-// checkWritable leaves path as it is.
+func ownStream(path string) *os.File {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil
+	}
+	for _, stream := range []*os.File{os.Stdout, os.Stderr} {
+		if own, err := stream.Stat(); err == nil && os.SameFile(info, own) {
+			return stream
+		}
+	}
+	return nil
+}
+
+// checkWritable leaves what path has as it is.
 func checkWritable(path string) error {
 	info, err := os.Stat(path)
 	isNew := errors.Is(err, fs.ErrNotExist)
@@ -82,12 +102,23 @@ func makePrivate(file *os.File) error {
 }
 
 func (f *missingFile) write(pages *runsummary.Pages) error {
-	if f.path == "" {
-		return nil
+	var err error
+	switch {
+	case f.stream != nil:
+		err = pages.WriteMissing(f.stream)
+	case f.path != "":
+		err = f.replace(pages)
 	}
-	file, err := os.OpenFile(f.path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, missingFileMode)
 	if err != nil {
 		return fmt.Errorf("--missing: %w", err)
+	}
+	return nil
+}
+
+func (f *missingFile) replace(pages *runsummary.Pages) error {
+	file, err := os.OpenFile(f.path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, missingFileMode)
+	if err != nil {
+		return err
 	}
 	folder.GiveToOwner(filepath.Dir(f.path), filepath.Base(f.path)) // or one run with sudo would fail all later ones
 
@@ -95,8 +126,5 @@ func (f *missingFile) write(pages *runsummary.Pages) error {
 	if err == nil {
 		err = pages.WriteMissing(file)
 	}
-	if err := errors.Join(err, file.Close()); err != nil {
-		return fmt.Errorf("--missing: %w", err)
-	}
-	return nil
+	return errors.Join(err, file.Close())
 }

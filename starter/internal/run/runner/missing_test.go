@@ -41,6 +41,26 @@ func TestMissingFile_KeepsThePreviousListUntilTheCommandHasRun(t *testing.T) {
 	require.EqualValues(t, 0o600, info.Mode().Perm())
 }
 
+// The test is not parallel, because it replaces the process's output.
+func TestMissingFile_AddsToALogThatIsTheRunsOwnOutput(t *testing.T) {
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	require.NoError(t, err)
+	defer log.Close()
+	stdout := os.Stdout
+	os.Stdout = log
+	defer func() { os.Stdout = stdout }()
+	_, _ = fmt.Fprintln(log, "earlier")
+
+	var file missingFile
+	var pages runsummary.Pages
+	pages.Add(&runlink.Traffic{Pages: []runlink.Page{{ID: 1, Miss: runlink.MissedInQueue, URL: "http://a.example/"}}})
+	require.NoError(t, file.check(log.Name(), ""))
+	require.NoError(t, file.write(&pages))
+	text, err := os.ReadFile(log.Name())
+	require.NoError(t, err)
+	require.Regexp(t, "^earlier\n.*a.example", string(text))
+}
+
 func TestMissingFile_RefusesAWrongPathBeforeTheCrawl(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -90,6 +90,7 @@ func describeCause(cause string) string {
 		string(runlink.LostAsPrivate):        "private address",
 		string(runlink.LostToStatus):         "error status",
 		string(runlink.LostToError):          "no response",
+		string(runlink.LostToCut):            "cut by the fleet",
 		string(runlink.LostWithoutExit):      "no exit",
 	}[cause], "given up in the queue")
 }

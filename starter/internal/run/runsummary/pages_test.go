@@ -79,9 +79,11 @@ func TestPages_ListEachURLOnceInTheOrderOfTheirLoss(t *testing.T) {
 
 	var list strings.Builder
 	require.NoError(t, pages.WriteMissing(&list))
-	require.Equal(t, `{"url":"https://a.example/?a&p=7","cause":"serverError","status":500}
-{"url":"https://a.example/?a&p=3","cause":"noExit","method":"HEAD"}
-`, list.String())
+	require.Equal(t, []string{
+		`{"url":"https://a.example/?a&p=7","cause":"serverError","status":500}`,
+		`{"url":"https://a.example/?a&p=3","cause":"noExit","method":"HEAD"}`,
+		"",
+	}, strings.Split(list.String(), "\n"))
 
 	require.Contains(t, s.Text(), `
   Missing: at least 3 pages, 2 because of the fleet; with --missing FILE, a run lists them

@@ -54,6 +54,7 @@ func (s *Summary) queues() []queue {
 	}
 	// A pause lasts as long for one request as for many, and a run waits for it beyond gateway.siteWait.
 	const forPause = "give the client a longer timeout or more retries, or crawl that site later"
+	const forExit = `check the proxies of your list, or test a VM with "egressfleet doctor --create"`
 
 	forRate := forTurn
 	if assets := s.hosts.lost(isAssetUnderRate); assets.requests > 0 {
@@ -76,7 +77,7 @@ func (s *Summary) queues() []queue {
 		{slowdownAfterErrors, "a turn under a slowdown, " + s.hosts.becauseOfErrors(slowdownAfterErrors), forTurn},
 		{waitedFor(runlink.LostToResponseTime), "a turn at a site that is slow to answer", forSlowSite},
 		{waitedFor(runlink.LostToConnectionLimit), "room in the gateway", forRoom},
-		{waitedFor(runlink.LostWithoutExit), "an exit", `"egressfleet doctor" checks the exits`},
+		{waitedFor(runlink.LostWithoutExit), "an exit", forExit},
 	}
 }
 
