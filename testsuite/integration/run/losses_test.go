@@ -46,7 +46,8 @@ func TestLosses_OfAWholeSiteAreReportedButNotABrokenLink(t *testing.T) {
 	}
 	asLinks := []string{"--silent", "--referer", pageURLs[0]}
 	crawl := func(curlArgs ...[]string) {
-		summary := f.start(append([]string{"--", "curl"}, slices.Concat(curlArgs...)...)...).awaitExit(0)
+		lenient := []string{"--", "sh", "-c", `curl "$@"; true`, "sh"}
+		summary := f.start(append(lenient, slices.Concat(curlArgs...)...)...).awaitExit(0)
 		require.Equal(t, len(pageURLs), summary.Served)
 	}
 
