@@ -124,7 +124,9 @@ func (r runTest) crawlsOnBesidePausedSite() {
 		return held >= pages-1 && strings.Count(log, "Scraped from") == len(healthyURLs)+1
 	})
 	first.Signal(syscall.SIGTERM)
-	require.NoError(r, first.Wait())
+	_ = first.Wait() // 123, unless each request that Scrapy has sent was ahead of the pause
+	require.Contains(r, first.Log.String(), "its command exited with 0")
+	require.Contains(r, first.Log.String(), "Missing: ")
 	require.ElementsMatch(r, append(healthyURLs, pausedURLs[0]), r.urlsInFeed("first.json"))
 	require.NotRegexp(r, `noticed (idle|exception|failure)|Traceback`, first.Log.String())
 	for _, url := range healthyURLs {
