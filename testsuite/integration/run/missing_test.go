@@ -118,9 +118,10 @@ func TestMissing_ListsWhatAKilledWorkerHasTakenWithIt(t *testing.T) {
 	s := startSites(t, host)
 	s.write("root/robots.txt", "User-agent: *\nCrawl-delay: 100\n")
 	f := s.newFolder()
-	pages := s.urls(host, 2)[1:]
-	// By the time that the second request gives up, the worker has told the run of the first.
-	r := f.start("--", "sh", "-c", `curl -s "$0" & curl -s --max-time 5 "$1"; echo "gave up"; wait`, pages[0], pages[1])
+	pages := s.urls(host, 3)[1:]
+	// The first request takes the only turn. When the third gives up, the worker has told the run of the second.
+	const script = `curl -s "$0"; curl -s "$1" & curl -s --max-time 5 "$2"; echo "gave up"; wait`
+	r := f.start(slices.Concat([]string{"--", "sh", "-c", script}, pages)...)
 	r.awaitOutput("gave up")
 	_, after, _ := strings.Cut(f.Read("state/log/worker.log"), " pid=")
 	worker, err := strconv.Atoi(strings.Fields(after)[0])
@@ -128,7 +129,7 @@ func TestMissing_ListsWhatAKilledWorkerHasTakenWithIt(t *testing.T) {
 	require.NoError(t, syscall.Kill(worker, syscall.SIGKILL))
 
 	summary := r.awaitExit(123)
-	require.Equal(t, "cut", s.requireListed(r, host, pages)[pages[0]])
+	require.Equal(t, "cut", s.requireListed(r, host, pages)[pages[1]])
 	require.Equal(t, []string{"workerDied"}, summary.Missing.Incomplete)
 }
 
