@@ -228,9 +228,11 @@ func TestConnection_StaysOnOneExitUnlessAskedOtherwise(t *testing.T) {
 	require.Len(t, connections("stay.invalid"), 1)
 	require.Equal(t, []string{"127.0.0.2", "127.0.0.3", "127.0.0.4"}, connections("spread.invalid"))
 
-	// This also shows that nginx would refuse a crawl that the gateway did not pace.
+	// This also shows that nginx would refuse a crawl that the gateway did not pace. In a tunnel, it cannot tell apart
+	// the requests that are sent together.
 	f.Setenv("CURL_CA_BUNDLE", f.Path("site-root.pem"))
-	summary := curl("tunnel.invalid", "--no-intercept").awaitExit(0)
+	together := []string{"--no-intercept", "--", "curl", "--silent", "--parallel"}
+	summary := f.start(slices.Concat(together, s.urls("tunnel.invalid", n)[1:])...).awaitExit(0)
 	require.Contains(t, fmt.Sprint(s.visits("tunnel.invalid")), "503 /pages/")
 	require.Contains(t, summary.Warnings[0], "from the rate and the paths of robots.txt; leave out --no-intercept")
 }
