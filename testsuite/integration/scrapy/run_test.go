@@ -4,6 +4,7 @@ package scrapy
 
 import (
 	"encoding/json"
+	"maps"
 	"net/http"
 	"os"
 	"slices"
@@ -83,6 +84,27 @@ func (r runTest) urlsInFeed(name string) (urls []string) {
 	return urls
 }
 
+// awaitMissing returns the causes in the list of a run whose command exits with 0, by URL. How many requests are ahead
+// of a site's pause varies, and with that the exit code. It must be 123 exactly if the pause has cost a page.
+func (r runTest) awaitMissing(p *fleettest.Process) map[string]string {
+	r.Helper()
+	err := p.Wait()
+	require.Contains(r, p.Log.String(), "its command exited with 0")
+
+	causes := map[string]string{}
+	for line := range strings.Lines(r.files.Read("missing.jsonl")) {
+		var page struct{ URL, Cause string }
+		require.NoError(r, json.Unmarshal([]byte(line), &page))
+		causes[page.URL] = page.Cause
+	}
+	if slices.Contains(slices.Collect(maps.Values(causes)), "pause") {
+		require.ErrorContains(r, err, "exit status 123")
+	} else {
+		require.NoError(r, err)
+	}
+	return causes
+}
+
 // startShop starts a site whose front page links to its n pages, which get answer. It returns the URLs of all of them.
 func (r runTest) startShop(robots string, n int, answer testsite.Answer) (*testsite.Site, []string) {
 	site := testsite.StartOwn(r.T, func(w http.ResponseWriter, req *http.Request, v testsite.Visit) {
@@ -111,7 +133,8 @@ func (r runTest) crawlsOnBesidePausedSite() {
 	// Scrapy saves the proxy's port with a retry. A user name of their own keeps other runs from taking that port.
 	user := "--user=session-" + strings.ReplaceAll(paused.IP, ".", "x")
 
-	first := r.start("exec "+command+"-O first.json -a urls="+pausedURLs[0]+","+healthyURLs[0], user)
+	first := r.start("exec "+command+"-O first.json -a urls="+pausedURLs[0]+","+healthyURLs[0],
+		user, "--missing=missing.jsonl")
 	first.WaitUntil(func() bool {
 		log := first.Log.String()
 		held := 0
@@ -124,9 +147,9 @@ func (r runTest) crawlsOnBesidePausedSite() {
 		return held >= pages-1 && strings.Count(log, "Scraped from") == len(healthyURLs)+1
 	})
 	first.Signal(syscall.SIGTERM)
-	_ = first.Wait() // 123, unless each request that Scrapy has sent was ahead of the pause
-	require.Contains(r, first.Log.String(), "its command exited with 0")
-	require.Contains(r, first.Log.String(), "Missing: ")
+	missing := r.awaitMissing(first)
+	require.Contains(r, slices.Collect(maps.Values(missing)), "rateLimited")
+	require.Subset(r, pausedURLs[1:], slices.Collect(maps.Keys(missing)))
 	require.ElementsMatch(r, append(healthyURLs, pausedURLs[0]), r.urlsInFeed("first.json"))
 	require.NotRegexp(r, `noticed (idle|exception|failure)|Traceback`, first.Log.String())
 	for _, url := range healthyURLs {
@@ -165,11 +188,21 @@ func (r runTest) usesNoRetryForCrawlDelay() {
 
 func (r runTest) givesUpSiteThatBlocks() {
 	const pages = 4
-	_, blocked := r.startShop("", pages, testsite.RespondWith(http.StatusTooManyRequests, "Retry-After", "3600"))
+	blocking, blocked := r.startShop("", pages, testsite.RespondWith(http.StatusTooManyRequests, "Retry-After", "3600"))
 	denying, denied := r.startShop("", 1, testsite.Forbid)
 
-	p := r.start("$scrapy runspider project.py -s RETRY_TIMES=0 -a urls=" + blocked[0] + "," + denied[0])
-	_ = p.Wait() // the exit code says that pages are missing
+	p := r.start("$scrapy runspider project.py -s RETRY_TIMES=0 -a urls="+blocked[0]+","+denied[0],
+		"--missing=missing.jsonl")
+	missing := r.awaitMissing(p)
+	want := map[string]string{}
+	visits := testsite.CountBy(blocking.Visits(), testsite.ByPath)
+	for _, url := range blocked[1:] {
+		want[url] = "pause"
+		if visits[strings.TrimPrefix(url, blocking.Secure.URL)] > 0 {
+			want[url] = "rateLimited"
+		}
+	}
+	require.Equal(r, want, missing)
 	require.Contains(r, p.Log.String(), "Spider closed (finished)")
 	require.Equal(r, pages+1, strings.Count(p.Log.String(), "noticed failure HttpError"))
 	require.Equal(r, 1, strings.Count(p.Log.String(), "noticed request "+denied[1]))
