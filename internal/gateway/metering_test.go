@@ -19,8 +19,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
+	"github.com/egressfleet/egressfleet/internal/http1"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
-	"github.com/egressfleet/egressfleet/internal/relay"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
@@ -235,6 +235,6 @@ func TestMetering_PassesAClientsResetOnToTheExit(t *testing.T) {
 		_, err := io.ReadAll(c)
 		ended <- err
 	})))
-	relay.Reset(l.openTunnel("").Conn)
+	http1.Reset(l.openTunnel("").Conn)
 	require.ErrorIs(t, <-ended, syscall.ECONNRESET)
 }

@@ -272,7 +272,8 @@ func (d *dispatcher) explainEnd(ctx context.Context, r *request, end relay.End, 
 }
 
 // isExitGone asks r's exit, because a connection ends or falls silent in the same way whether the site or the exit has
-// failed.
+// failed. The request has failed either way, and its client learns that exitDeathTime later. If it learned sooner, a
+// crawler could end its run before the outcome is recorded.
 func (d *dispatcher) isExitGone(ctx context.Context, r *request) bool {
 	exit := r.ticket.Exit()
 	if exit == nil {

@@ -109,12 +109,13 @@ func peekBody(req *http.Request) (body []byte, isKnown bool) {
 		return nil, false
 	}
 	body, err := io.ReadAll(req.Body)
-	rest := io.Reader(http.NoBody)
 	if err != nil {
-		rest = req.Body // which fails again
+		// The next reader must meet the error too, or it would send a part of the body as if that were all.
+		req.Body = io.NopCloser(io.MultiReader(bytes.NewReader(body), req.Body))
+		return body, false
 	}
-	req.Body = io.NopCloser(io.MultiReader(bytes.NewReader(body), rest))
-	return body, err == nil
+	req.Body = io.NopCloser(bytes.NewReader(body))
+	return body, true
 }
 
 // escapeInvalidUTF8 keeps the bytes of a path in another encoding, which JSON would replace.

@@ -54,7 +54,7 @@ func Reset(c io.Closer) {
 
 // SetResetOnClose decides whether a close of c is a reset. That holds also if the process is killed.
 func SetResetOnClose(c net.Conn, resets bool) {
-	socket, ok := socketOf(c).(lingerer)
+	socket, ok := SocketOf(c).(lingerer)
 	if !ok {
 		return
 	}
@@ -71,8 +71,9 @@ func SetResetOnClose(c net.Conn, resets bool) {
 // A reset is not enough, because Python 3.11 takes it for the end of a TLS stream. And crypto/tls sends no alert on
 // request other than that for a clean end.
 func BreakTLS(c net.Conn) {
-	socket := socketOf(c)
-	// This is no deadline, because whoever else is ending the connection may set one, to interrupt a write.
+	socket := SocketOf(c)
+	// A timer bounds the write. A write deadline would not, because another goroutine that is closing the connection can
+	// replace it. The loop below clears such deadlines.
 	giveUp := time.AfterFunc(maxBreakTime, func() { Reset(socket) })
 	defer giveUp.Stop()
 
@@ -89,8 +90,8 @@ func BreakTLS(c net.Conn) {
 	_ = c.Close()
 }
 
-// socketOf returns the connection beneath all wrappers.
-func socketOf(c net.Conn) net.Conn {
+// SocketOf returns the connection beneath all wrappers.
+func SocketOf(c net.Conn) net.Conn {
 	for {
 		outer, isWrapper := c.(wrapper)
 		if !isWrapper {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/http1"
 )
 
 type closable struct {
@@ -185,7 +187,7 @@ func TestCloser_ClosesSocketsWithoutReset(t *testing.T) {
 func TestCloser_DeliversByteWhenExitResets(t *testing.T) {
 	onSockets(t, func(t *testing.T, l legs) {
 		r := holdLargeResponse(t, l)
-		Reset(r.server)
+		http1.Reset(r.server)
 		require.Equal(t, "!", rest(t, r.client))
 	})
 }

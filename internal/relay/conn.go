@@ -6,8 +6,6 @@ import (
 	"net"
 	"net/http"
 	"syscall"
-
-	"github.com/egressfleet/egressfleet/internal/http1"
 )
 
 // Hijack takes the listener's connection from the HTTP server, without deadlines. buffered holds
@@ -37,9 +35,6 @@ func CloseWrite(c io.Closer) error {
 	}
 	return errors.ErrUnsupported
 }
-
-// Reset closes c with a TCP reset, so that the peer cannot take a cut stream for a complete one.
-func Reset(c io.Closer) { http1.Reset(c) }
 
 // IsLost reports whether c, or a connection beneath it, says that its peer has stopped answering.
 func IsLost(c io.Closer) bool {

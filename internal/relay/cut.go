@@ -51,6 +51,6 @@ func (p *pair) abortClient() {
 	if isConn && needsBrokenTLS {
 		http1.BreakTLS(client)
 	} else {
-		Reset(p.up.src)
+		http1.Reset(p.up.src)
 	}
 }

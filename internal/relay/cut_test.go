@@ -49,7 +49,7 @@ func requireBrokenTLS(t *testing.T, err error) {
 func TestTunnel_ShowsACutInAResponse(t *testing.T) {
 	for name, cut := range map[string]func(watchedTunnel){
 		"abort":        watchedTunnel.Abort,
-		"reset":        func(w watchedTunnel) { Reset(w.site) },
+		"reset":        func(w watchedTunnel) { http1.Reset(w.site) },
 		"idle timeout": func(w watchedTunnel) { w.pair.expire() },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -76,7 +76,7 @@ func TestTunnel_ShowsTheCloseOfAnExitThatWasDueToStop(t *testing.T) {
 func TestTunnel_ResetsARequestWithoutAResponse(t *testing.T) {
 	w := beginResponse(t, true)
 	transfer(t, w.client, w.site, 100)
-	Reset(w.site)
+	http1.Reset(w.site)
 	require.ErrorIs(t, drain(w.client), syscall.ECONNRESET)
 }
 

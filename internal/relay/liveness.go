@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/http1"
 )
 
 const (
@@ -84,7 +86,7 @@ func (l *Liveness) check() {
 	})
 	if peer.isOverdue && peer.silence >= maxSilence && unread == 0 {
 		l.lost.Store(true)
-		Reset(l.socket) // after a plain close, the kernel would still deliver the request if the network came back
+		http1.Reset(l.socket) // after a plain close, the kernel would still deliver the request if the network came back
 		return
 	}
 	l.timer.Reset(max(maxSilence-peer.silence, time.Second))

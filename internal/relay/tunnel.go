@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/http1"
 )
 
 // Tunnel holds the settings for relaying between pairs of connections. A zero timeout is no limit.
@@ -88,7 +90,7 @@ func (p *pair) close() {
 	p.closeOnce.Do(func() {
 		p.closed.Store(true)
 		if p.aborted.Load() {
-			Reset(p.up.dst)
+			http1.Reset(p.up.dst)
 			p.abortClient()
 			return
 		}

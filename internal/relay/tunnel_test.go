@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/http1"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
@@ -183,7 +184,7 @@ func TestTunnel_PassesOnResets(t *testing.T) {
 			a, b := l.start(t, Tunnel{}), l.start(t, Tunnel{})
 			for from, to := range map[net.Conn]net.Conn{a.client: a.server, b.server: b.client} {
 				transfer(t, from, to, size)
-				Reset(from)
+				http1.Reset(from)
 				require.ErrorIs(t, drain(to), syscall.ECONNRESET)
 			}
 			await(t, a.done)

@@ -8,8 +8,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Nobody has asked for the moment at which a Pool retires a member, so that should not cost a download. A gateway
-// through which a response still flows therefore extends the member's drain, with a signal.
+// This file extends the drain of a member that its Pool has retired. The Pool has chosen that moment, not the user, so it
+// must not cut a download. While a response flows through the member, the gateway sends signals that extend the drain.
 //
 // Each signal buys only a short time, and no message says that a response has ended. The workflow thus needs to know
 // neither how many gateways there are, nor whether they are alive: once the signals stop, for whatever reason, the

@@ -32,7 +32,7 @@ func (c *Conn) Abort() {
 func abortAll(conns []*Conn) {
 	giveUp := time.AfterFunc(LingerTimeout, func() {
 		for _, c := range conns {
-			relay.Reset(c.Conn)
+			http1.Reset(c.Conn)
 		}
 	})
 	defer giveUp.Stop()

@@ -64,8 +64,8 @@ func (t *openTunnel) needsExtension() bool {
 	return underWay && (lasted >= longResponse || t.overtime)
 }
 
-// exitsWithResponses returns the exit of each tunnel that needs an extension, should that exit drain.
-func (c *Tracker) exitsWithResponses() (exits []*balancer.Candidate) {
+// exitsOfBusyTunnels returns the exit of each tunnel that needs an extension, should that exit drain.
+func (c *Tracker) exitsOfBusyTunnels() (exits []*balancer.Candidate) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for t := range c.tunnels {

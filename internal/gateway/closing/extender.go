@@ -74,7 +74,7 @@ func (e *Extender) Run(ctx context.Context) {
 // membersInUse returns the instances of members through which a long response flows.
 func (e *Extender) membersInUse() map[instance]bool {
 	inUse := map[instance]bool{}
-	exits := slices.Concat(e.opts.Tunnels.exitsWithResponses(), e.opts.Requests.ExitsWithResponses(longResponse))
+	exits := slices.Concat(e.opts.Tunnels.exitsOfBusyTunnels(), e.opts.Requests.ExitsWithResponses(longResponse))
 	for _, exit := range exits {
 		if exit.Attrs.Pool != "" {
 			inUse[instanceOf(exit.Resource)] = true

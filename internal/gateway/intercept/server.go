@@ -16,6 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/gateway/username"
+	"github.com/egressfleet/egressfleet/internal/http1"
 	"github.com/egressfleet/egressfleet/internal/http1/h1server"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
@@ -109,7 +110,7 @@ func (s *Server) Check(c *clientconn.Conn, t target.Target) error {
 // negotiated once it is known whether t carries HTTP. If so, t's requests are served in the background.
 func (s *Server) Open(ctx context.Context, t *Tunnel, accept func() error, negotiated func(*proxyerr.Error)) {
 	c := t.Client
-	stop := context.AfterFunc(ctx, func() { relay.Reset(c.Conn) })
+	stop := context.AfterFunc(ctx, func() { http1.Reset(c.Conn) })
 	_ = c.SetDeadline(time.Now().Add(s.limits.Load().HeaderTimeout))
 	endWait := func() { _ = c.SetReadDeadline(time.Now()) }
 	stopWatching := context.AfterFunc(s.stopped, endWait) //nolint:contextcheck // it is the server's, not the request's

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/timing"
+	"github.com/egressfleet/egressfleet/internal/http1"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
@@ -63,7 +64,7 @@ func (w *exitWatch) check() {
 		return
 	}
 	w.isFrozen.Store(true)
-	relay.Reset(w.Conn)
+	http1.Reset(w.Conn)
 }
 
 func (w *exitWatch) Close() error {

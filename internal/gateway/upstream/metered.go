@@ -71,7 +71,7 @@ func (c *meteredConn) CloseWrite() error { return relay.CloseWrite(c.Conn) }
 // IsLost serves relay.IsLost.
 func (c *meteredConn) IsLost() bool { return c.liveness.IsLost() }
 
-// SetLinger lets relay.Reset work through Close.
+// SetLinger lets http1.Reset work through Close.
 func (c *meteredConn) SetLinger(seconds int) error {
 	if socket, ok := c.Conn.(interface{ SetLinger(seconds int) error }); ok {
 		return socket.SetLinger(seconds)

@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/http"
 	"syscall"
+
+	"github.com/egressfleet/egressfleet/internal/http1"
 )
 
 // closeDelimitedBody is the body of a response over TLS that ends with its connection. It fails with ErrLost if that
@@ -26,7 +28,7 @@ func (d *Dialer) watchEnd(ctx context.Context, resp *http.Response, socket net.C
 	if !endsWithClose {
 		return
 	}
-	if metered := meteredOf(socket); metered != nil {
+	if metered, ok := http1.SocketOf(socket).(*meteredConn); ok {
 		exitRefuses := func() bool { return d.refusesConnections(ctx, metered.proxy) }
 		resp.Body = &closeDelimitedBody{ReadCloser: resp.Body, socket: metered, exitRefuses: exitRefuses}
 	}
@@ -41,7 +43,8 @@ func (b *closeDelimitedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// refusesConnections is false for a proxy that is merely slow, because a whole response must not fail.
+// refusesConnections is stricter than a failed Ping. It is false for a proxy that is merely slow, because its answer
+// turns a response that may be whole into an error.
 func (d *Dialer) refusesConnections(ctx context.Context, u *Proxy) bool {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout()/2)
 	defer cancel()
@@ -50,16 +53,4 @@ func (d *Dialer) refusesConnections(ctx context.Context, u *Proxy) bool {
 		_ = conn.Close()
 	}
 	return errors.Is(err, syscall.ECONNREFUSED)
-}
-
-// meteredOf returns the socket beneath c, or nil.
-func meteredOf(c net.Conn) *meteredConn {
-	switch c := c.(type) {
-	case *meteredConn:
-		return c
-	case interface{ NetConn() net.Conn }:
-		return meteredOf(c.NetConn())
-	default:
-		return nil
-	}
 }

@@ -1,7 +1,10 @@
 """Decides whether a site is worth waiting for.
 
-Waiting is a bet that the site will serve the crawl again, and the bill runs meanwhile. The rule is the one by which the
-gateway holds the requests of a run, in internal/gateway/runport.
+Waiting is a bet that the site will serve the crawl again, and the bill runs meanwhile. So the site must have served
+this crawl lately, as it must for the gateway to hold the requests of a run (internal/gateway/runport).
+
+The gateway also holds them in a pause that began before the run. Only the gateway can tell such a pause from one that
+this crawl has caused, so those requests go to Scrapy's retries, and wait in the gateway.
 """
 
 from __future__ import annotations

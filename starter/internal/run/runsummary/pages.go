@@ -95,8 +95,8 @@ func (p *Pages) addMiss(page runlink.Page) {
 	switch {
 	case page.IsPending && (isKnown || isFull):
 		return
-	case isKnown && page.IsShared && entry.kind.Value().hidesFleetLossFrom(page.Miss):
-		return
+	case isKnown && page.IsShared && entry.kind.Value().isLostByFleet() && !page.Miss.IsByFleet():
+		return // the entry stands for several pages, so the later miss may be that of another one
 	case !isKnown && isFull:
 		p.beyondBound++
 		if page.Miss.IsByFleet() {
@@ -115,9 +115,9 @@ func (p *Pages) addMiss(page runlink.Page) {
 	p.missing[page.ID] = entry
 }
 
-// hidesFleetLossFrom reports whether the fleet has lost a page, and a later miss would no longer say so.
-func (k missKind) hidesFleetLossFrom(later runlink.Miss) bool {
-	return k.cause.IsByFleet() && !k.isPending && !later.IsByFleet()
+// isLostByFleet reports whether a request has ended, and the fleet is the cause of its miss.
+func (k missKind) isLostByFleet() bool {
+	return k.cause.IsByFleet() && !k.isPending
 }
 
 // listed returns each missing URL once, in the order in which they first failed. Of several methods, it keeps the one
