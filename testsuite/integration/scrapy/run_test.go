@@ -194,7 +194,7 @@ func (r runTest) givesUpSiteThatBlocks() {
 	p := r.start("$scrapy runspider project.py -s RETRY_TIMES=0 -a urls="+blocked[0]+","+denied[0],
 		"--missing=missing.jsonl")
 	missing := r.awaitMissing(p)
-	want := map[string]string{}
+	want := map[string]string{denied[1]: "banned"}
 	visits := testsite.CountBy(blocking.Visits(), testsite.ByPath)
 	for _, url := range blocked[1:] {
 		want[url] = "pause"
