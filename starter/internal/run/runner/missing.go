@@ -14,6 +14,8 @@ import (
 // missingFileMode keeps the list private, because URLs can hold secrets.
 const missingFileMode = 0o600
 
+var errSameFile = errors.New("--summary names the same file; give each its own")
+
 // missingFile is the file of --missing. The zero missingFile writes nothing.
 //
 // Unlike the summary, it changes only once the command has run. The command may be reading the previous list to fetch
@@ -36,13 +38,10 @@ func (f *missingFile) check(path, summaryPath string) error {
 
 	absolute, err := filepath.Abs(path)
 	if err == nil {
-		err = checkWritable(absolute)
+		err = checkWritable(absolute, summaryPath)
 	}
 	if err != nil {
 		return fmt.Errorf("--missing: %w%s", err, ownerAdvice(path))
-	}
-	if isSameRegularFile(absolute, summaryPath) {
-		return errors.New("--missing and --summary name the same file; give each its own")
 	}
 	f.path = absolute
 	return nil
@@ -62,7 +61,7 @@ func ownStream(path string) *os.File {
 }
 
 // checkWritable leaves what path has as it is.
-func checkWritable(path string) error {
+func checkWritable(path, summaryPath string) error {
 	info, err := os.Stat(path)
 	isNew := errors.Is(err, fs.ErrNotExist)
 	if err == nil && info.Mode()&fs.ModeNamedPipe != 0 { // its reader would take the close for the end of the list
@@ -73,14 +72,18 @@ func checkWritable(path string) error {
 		return err
 	}
 	defer file.Close()
-	if !isNew {
-		return makePrivate(file)
+	if isNew {
+		created, err := filepath.EvalSymlinks(path)
+		if err != nil {
+			return err
+		}
+		defer os.Remove(created)
 	}
-	created, err := filepath.EvalSymlinks(path)
-	if err != nil {
-		return err
+
+	if isSameRegularFile(path, summaryPath) {
+		return errSameFile
 	}
-	return os.Remove(created)
+	return makePrivate(file)
 }
 
 func isSameRegularFile(path, other string) bool {

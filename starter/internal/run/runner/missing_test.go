@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -69,10 +70,27 @@ func TestMissingFile_RefusesAWrongPathBeforeTheCrawl(t *testing.T) {
 	for path, want := range map[string]string{
 		dir:                              "is a directory",
 		filepath.Join(dir, "no", "such"): "no such file",
-		summary:                          "name the same file",
+		summary:                          "names the same file",
 	} {
 		require.ErrorContains(t, new(missingFile).check(path, summary), want)
 	}
+}
+
+func TestCreateReports_LeavesAFileAloneThatBothFlagsName(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "missing.jsonl")
+	createReports := func() error {
+		r := &run{Options: Options{SummaryFile: path, MissingFile: path}}
+		return errors.Join(r.createReports(), r.summaryFile.write(new(runsummary.Summary)))
+	}
+	require.ErrorIs(t, createReports(), errSameFile)
+	require.NoFileExists(t, path)
+
+	require.NoError(t, os.WriteFile(path, []byte("the previous list"), 0o600))
+	require.ErrorIs(t, createReports(), errSameFile)
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.Equal(t, "the previous list", string(text))
 }
 
 func TestWarningLog_GivesTheSummaryEachWarningOnce(t *testing.T) {

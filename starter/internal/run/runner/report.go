@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -80,6 +81,15 @@ func (f *summaryFile) create(path string) (err error) {
 	}
 	folder.GiveToOwner(filepath.Dir(f.path), filepath.Base(f.path)) // or one run with sudo would fail all later ones
 	return nil
+}
+
+// createReports begins the files of --summary and --missing.
+func (r *run) createReports() error {
+	missingErr := r.missingFile.check(r.MissingFile, r.SummaryFile)
+	if errors.Is(missingErr, errSameFile) { // a summary would replace the previous list
+		return missingErr
+	}
+	return cmp.Or(r.summaryFile.create(r.SummaryFile), missingErr)
 }
 
 // ownerAdvice returns "" unless path is a file of another user.

@@ -163,15 +163,14 @@ func (r *run) enter() (*exec.Cmd, error) {
 	if isInit := os.Getpid() == 1; isInit {
 		r.warn(containerWarning)
 	}
-	summaryErr := r.summaryFile.create(r.SummaryFile)
-	missingErr := r.missingFile.check(r.MissingFile, r.SummaryFile)
+	reportsErr := r.createReports()
 	cmd, prepareErr := r.prepare()
 	// Whatever is wrong, the folder says whom to tell.
 	err := folder.Enter(cmp.Or(r.Dir, "."))
 	if err == nil {
 		r.settings = settings.InForce()
 	}
-	if err := cmp.Or(summaryErr, missingErr, prepareErr, err); err != nil {
+	if err := cmp.Or(reportsErr, prepareErr, err); err != nil {
 		return nil, err
 	}
 	if err := r.checkToken(r.settings.API.TokensFile); err != nil {
