@@ -89,7 +89,7 @@ func (s *Summary) SetMissing(p *Pages) {
 		doubt Doubt
 		holds bool
 	}{
-		{DoubtTunnels, s.Total.Hidden || hasHiddenURL},
+		{DoubtTunnels, s.Total.Hidden || hasHiddenURL || s.sitesWhere(isDistrusted) != ""},
 		{DoubtRetries, p.hasAssumedRetry && !s.Total.Hidden},
 		{DoubtBound, p.beyondBound > 0 || (p.hasForgottenAnswers && m.Pages > 0)},
 		{DoubtWorker, s.Incomplete},

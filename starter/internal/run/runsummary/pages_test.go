@@ -109,6 +109,16 @@ func TestMissing_SaysNothingOfAWholeCrawlUnlessItCannotTell(t *testing.T) {
 	require.False(t, s.IsPartial())
 }
 
+func TestPages_AreInDoubtIfEveryTunnelToASiteWasClosedWithoutARequest(t *testing.T) {
+	t.Parallel()
+	for requests, want := range map[int64][]Doubt{0: {DoubtTunnels}, 1: {}} {
+		s, pages := missingAfter()
+		s.Sites = []Site{{Name: "a.example", AbandonedTunnels: 2, Requests: requests}}
+		s.SetMissing(pages)
+		require.Equal(t, want, s.Missing.Incomplete)
+	}
+}
+
 func TestPages_StillBlameTheFleetBeyondTheirBound(t *testing.T) {
 	t.Parallel()
 	s, pages := missingAfter()
