@@ -13,7 +13,8 @@ import (
 )
 
 // This file keeps track of a request's attempts, which the statistics count one by one. One that fails is counted at
-// once. One that the site answers is counted with the request's outcome, because its body may still fail.
+// once. One that the site answers is counted with the request's outcome, because its body may still fail. So is one
+// that has ended the request without a response, because its exit may turn out to be gone.
 
 // attempt is one entry of the statistics. The zero attempt is none.
 type attempt struct {
@@ -83,21 +84,20 @@ func (r *request) takeAnswer() attempt {
 // countSuperseded counts a response that the client will not get, if r has one.
 func (rec *recorder) countSuperseded(r *request) { rec.countAttempt(r, r.takeAnswer()) }
 
-// countAbandoned counts an attempt that outlasted its client. The gateway waits for a response for as long as the
+// noteAbandoned records an attempt that outlasted its client. The gateway waits for a response for as long as the
 // client does, so this is the only sign of a site that hangs.
-func (rec *recorder) countAbandoned(r *request, waited time.Duration) {
+func (r *request) noteAbandoned(waited time.Duration) {
 	r.noteFailure("the client gave up after " + waited.Round(time.Second).String() + " without a response")
-	rec.countFailedAttempt(r, sitestats.SiteError)
+	r.finalFailure = r.takeFailure(sitestats.SiteError)
 }
 
-// countFailedAttempt counts an attempt that noteFailure has just listed.
-func (rec *recorder) countFailedAttempt(r *request, outcome sitestats.Outcome) {
+// takeFailure returns the attempt that noteFailure has just listed. The caller must see that it is counted.
+func (r *request) takeFailure(outcome sitestats.Outcome) attempt {
 	if r.isOwn { // the request that waits for the file counts instead, and only once
-		return
+		return attempt{}
 	}
-	phrase := r.failures[len(r.failures)-1].Error
 	r.isCounted = true
-	rec.countAttempt(r, attempt{exit: r.ticket.Exit(), outcome: outcome, failure: phrase})
+	return attempt{exit: r.ticket.Exit(), outcome: outcome, failure: r.failures[len(r.failures)-1].Error}
 }
 
 func (rec *recorder) countAttempt(r *request, a attempt) {

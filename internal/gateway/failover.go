@@ -175,7 +175,7 @@ func (d *dispatcher) recordCancel(
 		return
 	}
 	selection.Abandoned(r.ticket.Exit(), r.overTLS())
-	d.recorder.countAbandoned(r, waited)
+	r.noteAbandoned(waited)
 }
 
 // recordFailure tells the balancer and the statistics that r's latest attempt has failed.
@@ -207,7 +207,11 @@ func (d *dispatcher) recordFailure(r *request, selection *balancer.Selection, fa
 		r.undecided = append(r.undecided, undecidedAttempt{exit: exit, phrase: failure.Phrase()})
 		return
 	}
-	d.recorder.countFailedAttempt(r, outcome)
+	if r.committed.Load() { // no attempt will follow
+		r.finalFailure = r.takeFailure(outcome)
+		return
+	}
+	d.recorder.countAttempt(r, r.takeFailure(outcome))
 }
 
 // undecidedAttempt has failed either through its site's fault, or because its exit has lost its network. It is counted

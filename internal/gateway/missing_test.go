@@ -378,6 +378,29 @@ func TestMissing_KnowsAShorterTimeoutByItsSecondRequest(t *testing.T) {
 	})
 }
 
+func TestMissing_KnowsAVeryShortTimeoutByItsSecondOccasion(t *testing.T) {
+	t.Parallel()
+	simulateRobots(t, func(t *testing.T, l *robotsLab) {
+		l.useSites(`[{match: "*", rate: 0.05}]`)
+		l.start(l.exits("a")...)
+		l.get("/", "")
+		end := l.attach(new(runport.Port))
+		for range 2 {
+			clients := []*client{l.client(), l.client(), l.client()}
+			for _, c := range clients {
+				c.send(plainRequest("GET", site, "/page"))
+			}
+			advance(time.Second)
+			for _, c := range clients {
+				require.NoError(t, c.Close())
+			}
+			advance(0)
+		}
+		givenUp, queue := runlink.MissedGivenUp, runlink.MissedInQueue
+		require.Equal(t, []runlink.Miss{givenUp, givenUp, givenUp, queue, queue, queue}, missesOf(end()))
+	})
+}
+
 func TestMissing_BlamesTheQueueForATimeoutThatEndsInTheBody(t *testing.T) {
 	t.Parallel()
 	for readsFor, want := range map[time.Duration]runlink.Miss{
@@ -406,7 +429,13 @@ func TestMissing_BlamesTheQueueForATimeoutThatEndsInTheBody(t *testing.T) {
 
 func TestMissing_BlamesAnExitThatDiesBeforeTheResponse(t *testing.T) {
 	t.Parallel()
-	for dies, want := range map[bool]runlink.Miss{true: runlink.MissedByCut, false: runlink.MissedUnanswered} {
+	for dies, want := range map[bool]struct {
+		miss  runlink.Miss
+		stats string
+	}{
+		true:  {runlink.MissedByCut, "exitError"},
+		false: {runlink.MissedUnanswered, "siteError"},
+	} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			// A process that is killed closes its connections and its listener one after another.
 			dying := l.upstream("a", httpProxy(func(u *testUpstream, _ net.Conn, _ *http.Request) {
@@ -416,7 +445,8 @@ func TestMissing_BlamesAnExitThatDiesBeforeTheResponse(t *testing.T) {
 			end := l.attach(new(runport.Port))
 			l.client().send(plainRequest("POST", site, "/", "Content-Length: 0"))
 			advance(time.Minute)
-			require.Equal(t, []runlink.Miss{want}, missesOf(end()))
+			require.Equal(t, []runlink.Miss{want.miss}, missesOf(end()))
+			require.Equal(t, outcomeCounts{want.stats: 1}, outcomesOf(l.Statistics(everything).Total))
 		})
 	}
 }

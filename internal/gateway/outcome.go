@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -31,6 +32,8 @@ type outcome struct {
 	// attempt is the last one, or stands for a request that has made none. It is zero if that is in the statistics
 	// already, or does not belong there.
 	attempt attempt
+	// finalFailure is the attempt that has ended the request without a response, if one has.
+	finalFailure attempt
 	// refusedBy is the rule under which the statistics count a refusal.
 	refusedBy v1.Rule
 	// rejection is why the request was turned away, if it counts for no site.
@@ -97,6 +100,7 @@ func (d *dispatcher) failed(ctx context.Context, r *request, e *proxyerr.Error) 
 	e = r.explainCancel(e)
 	o := outcome{verdict: verdict{result: e.Result, status: e.Status, errorKind: e.Kind, rule: e.Rule}}
 	o.failure = e.Phrase()
+	o.finalFailure = r.finalFailure
 	isCanceled := e.Result == proxyerr.ResultCanceled
 	if isCanceled {
 		o.status = 0
@@ -111,9 +115,8 @@ func (d *dispatcher) failed(ctx context.Context, r *request, e *proxyerr.Error) 
 	}
 	if r.client.Run != nil {
 		miss := r.missBy(e, &o)
-		if o.fate == lost && d.wasCutBeforeResponse(ctx, r, e, miss) {
-			miss = runlink.MissedByCut
-			o.loss = runlink.Loss{Purpose: r.purpose, Cause: runlink.LostToCut}
+		if o.fate == lost {
+			miss = d.correctForCut(ctx, r, &o, miss)
 		}
 		o.run = d.resultOfFailure(r, &o, e)
 		o.run.Miss = miss
@@ -121,12 +124,26 @@ func (d *dispatcher) failed(ctx context.Context, r *request, e *proxyerr.Error) 
 	d.recorder.record(r, &o)
 }
 
-// wasCutBeforeResponse reports whether the gateway or the exit has gone away under a request that seems to have miss.
-func (d *dispatcher) wasCutBeforeResponse(ctx context.Context, r *request, e *proxyerr.Error, miss runlink.Miss) bool {
-	if e.Result == proxyerr.ResultCanceled && wasShutDown(ctx) {
-		return true
+// correctForCut returns miss, unless the gateway or the exit has gone away under r. Then it clears the site of blame.
+func (d *dispatcher) correctForCut(ctx context.Context, r *request, o *outcome, miss runlink.Miss) runlink.Miss {
+	var blame sitestats.Outcome
+	switch {
+	case o.result == proxyerr.ResultCanceled && wasShutDown(ctx):
+		blame = sitestats.Canceled
+		o.failure = "the gateway stopped before the response"
+	case miss == runlink.MissedUnanswered && d.isExitGone(ctx, r):
+		blame = sitestats.ExitError
+		o.failure = cmp.Or(o.finalFailure.failure, o.failure) + ", because the exit has stopped working"
+	default:
+		return miss
 	}
-	return miss == runlink.MissedUnanswered && d.isExitGone(ctx, r)
+
+	if o.finalFailure.outcome == sitestats.SiteError {
+		o.finalFailure.outcome = blame
+		o.finalFailure.failure = o.failure
+	}
+	o.loss = runlink.Loss{Purpose: r.purpose, Cause: runlink.LostToCut}
+	return runlink.MissedByCut
 }
 
 func wasShutDown(ctx context.Context) bool { return errors.Is(context.Cause(ctx), errShutDown) }

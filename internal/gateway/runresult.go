@@ -204,8 +204,15 @@ func (r *request) mayHaveTimedOut(loss runlink.Loss) bool {
 	if r.closer.Load() != nil {
 		return !r.mayBeIncidental
 	}
+	if r.mayBeIncidental {
+		return false
+	}
+	if r.ticket.HasTimedOut() { // the run may have printed a warning that says so
+		return true
+	}
+
 	age := time.Since(r.start)
-	if r.mayBeIncidental || age < shortestTimeout {
+	if age < shortestTimeout {
 		return false
 	}
 	if isRepeat := r.client.Run.NoteGiveUp(r.caller, age); isRepeat {

@@ -64,7 +64,9 @@ func (t *Ticket) noteGiveUp(ctx context.Context, kind pacing.Kind) {
 	}
 
 	c := t.controller
-	overload := c.pacer.NoteGiveUp(r, leftAt.Sub(r.Arrived))
+	age := leftAt.Sub(r.Arrived)
+	overload := c.pacer.NoteGiveUp(r, age)
+	t.hasTimedOut.Store(overload != nil || c.pacer.IsTimeout(r, age))
 	if overload == nil || t.request.Asset { // a browser has no setting for how many files it loads at once
 		return
 	}
@@ -77,6 +79,9 @@ func (t *Ticket) noteGiveUp(ctx context.Context, kind pacing.Kind) {
 		slog.String("fix", advice))
 	t.conn.Run.NoteOverload(fmt.Sprintf("requests to %s time out while they wait for their turn; %s", r.Site, advice))
 }
+
+// HasTimedOut reports whether the client has left at the age at which it keeps leaving the site's queue.
+func (t *Ticket) HasTimedOut() bool { return t.hasTimedOut.Load() }
 
 // adviceFor takes the most requests that the client has sent at once, or 0 if that is unknown.
 func adviceFor(o *pacing.Overload, siteWait time.Duration, workers int) string {
