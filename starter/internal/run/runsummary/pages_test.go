@@ -131,6 +131,22 @@ func TestPages_StillBlameTheFleetBeyondTheirBound(t *testing.T) {
 	pages.Add(&runlink.Traffic{Pages: []runlink.Page{miss(3, runlink.MissedInQueue)}})
 	s.SetMissing(pages)
 	require.True(t, s.IsPartial())
+	require.Contains(t, s.Concerns(true), "the fleet has lost pages beyond those that a run keeps track of")
+}
+
+func TestMissing_CountsTheSitesBeyondItsBoundTogether(t *testing.T) {
+	t.Parallel()
+	var tries []runlink.Page
+	for id := range uint64(maxMissingSites + 3) {
+		page := miss(id, runlink.MissedUnreachable)
+		page.Site = fmt.Sprint(id, ".example")
+		tries = append(tries, page)
+	}
+	s, _ := missingAfter(tries...)
+	require.Len(t, s.Missing.Sites, maxMissingSites+1)
+	require.Equal(t, runlink.Others, s.Missing.Sites[0].Name)
+	require.Equal(t, int64(3), s.Missing.Sites[0].Pages)
+	require.Contains(t, s.Text(), "Missing: 10003 pages, none because of the fleet")
 }
 
 // The test is not parallel, because it measures the process's heap.
