@@ -8,8 +8,9 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// This file extends the drain of a member that its Pool has retired. The Pool has chosen that moment, not the user, so it
-// must not cut a download. While a response flows through the member, the gateway sends signals that extend the drain.
+// This file extends the drain of a member that its Pool has retired. The Pool has chosen that moment, not the user, so
+// it must not cut a download. While a response flows through the member, the gateway sends signals that extend the
+// drain.
 //
 // Each signal buys only a short time, and no message says that a response has ended. The workflow thus needs to know
 // neither how many gateways there are, nor whether they are alive: once the signals stop, for whatever reason, the
