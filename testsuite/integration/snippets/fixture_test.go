@@ -50,6 +50,7 @@ func newFixture(t *testing.T) *fixture {
 	env.InstanceDir = env.Path("dev/instances")
 	env.Setenv("EGRESSFLEET_DEV_DIR", env.Path("dev"))
 	env.Setenv("EGRESSFLEET_SECRET_EXITS_LOGIN", upstreamUser+":"+upstreamPassword)
+	env.Setenv("EGRESSFLEET_GATEWAY_INTERCEPT_SITE_CA", f.site.roots) // the gateway fetches the site's robots.txt
 	env.StartDev()
 	env.Run("starter", "delete", "pool", "sample", "--force", "--wait") // the checks hold and count the two proxies
 
