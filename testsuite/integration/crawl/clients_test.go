@@ -18,9 +18,10 @@ var crawlClients = []crawler.Client{
 	{Name: "Scrapy", Command: []string{crawler.SystemPython, "spider.py", "keep-alive"}, Chains: 3, Lossless: true},
 	{Name: "requests", Command: []string{crawler.SystemPython, "clients.py", "requests"}, Chains: 3, Lossless: true},
 	{Name: "httpx", Command: []string{crawler.SystemPython, "clients.py", "httpx"}, Chains: 3, Lossless: true},
-	{Name: "undici", Command: []string{"node", "clients.mjs", "undici"}, Chains: 3, Lossless: true},
+	{Name: "undici, HTTP/1.1", Command: []string{"node", "clients.mjs", "undici-http1"}, Chains: 3, Lossless: true},
 	{Name: "aiohttp", Command: []string{crawler.SystemPython, "clients.py", "aiohttp"}, Chains: 3},
 	// These use HTTP/2, so all of a client's chains share one tunnel.
+	{Name: "undici", Command: []string{"node", "clients.mjs", "undici"}, Chains: 3},
 	{Name: "Go", Command: []string{"../gocrawl"}, Chains: 1},
 	{Name: "Go, concurrent", Command: []string{"../gocrawl"}, Chains: 3},
 	{Name: "Playwright", Command: []string{"node", "clients.mjs", "playwright-insecure"}, Chains: 1},

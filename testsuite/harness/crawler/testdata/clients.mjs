@@ -19,10 +19,10 @@ async function follow(chain, get) {
 
 const crawl = (get) => Promise.all(chains.map((chain) => follow(chain, get)))
 
-async function undici() {
+async function undici(options) {
   const { fetch, ProxyAgent } = await import('undici')
   console.log(`version ${createRequire(import.meta.url)('undici/package.json').version}`)
-  const dispatcher = new ProxyAgent(proxy.href)
+  const dispatcher = new ProxyAgent({ uri: proxy.href, ...options })
   await crawl(async (url) => (await fetch(url, { dispatcher })).text())
   await dispatcher.close()
 }
@@ -66,6 +66,7 @@ async function playwright(get, pageOptions) {
 
 await {
   undici,
+  'undici-http1': () => undici({ allowH2: false }),
   playwright: () => playwright(overFetch),
   'playwright-insecure': () => playwright(overFetch, { ignoreHTTPSErrors: true }),
   'playwright-websocket': () => playwright(overWebSocket),
