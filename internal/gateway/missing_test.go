@@ -464,23 +464,6 @@ func TestMissing_HasATunnelThatCarriedNothingUnlessABrowserHasOpenedIt(t *testin
 	}
 }
 
-func TestMissing_HasARequestThatARelayedTunnelHasDropped(t *testing.T) {
-	t.Parallel()
-	simulateSockets(t, func(t *testing.T, l *tlsLab) {
-		l.useSites(`[{match: "*", rate: 0.1}]`)
-		l.start(l.upstream("a", working))
-		end := l.attach(new(runport.Port))
-		c := l.openTunnel("")
-		require.True(t, c.echoes())
-		advance(time.Second)
-		c.send("second\n")
-		advance(time.Second)
-		require.NoError(t, c.Close())
-		advance(20 * time.Second)
-		require.Equal(t, []runlink.Miss{"", runlink.MissedInQueue}, missesOf(end()))
-	})
-}
-
 func TestMissing_IsToldOfAPendingPageInCaseTheWorkerDies(t *testing.T) {
 	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {

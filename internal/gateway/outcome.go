@@ -124,7 +124,8 @@ func (d *dispatcher) failed(ctx context.Context, r *request, e *proxyerr.Error) 
 	d.recorder.record(r, &o)
 }
 
-// correctForCut returns miss, unless the gateway or the exit has gone away under r. Then it clears the site of blame.
+// correctForCut returns MissedByCut if the gateway or the exit has stopped while r awaited its response, and otherwise
+// miss. After such a stop, it also changes o so that the statistics do not count an error of the site.
 func (d *dispatcher) correctForCut(ctx context.Context, r *request, o *outcome, miss runlink.Miss) runlink.Miss {
 	var blame sitestats.Outcome
 	switch {

@@ -16,7 +16,9 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
+	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
@@ -276,11 +278,12 @@ func TestStatus_DoesNotBlameTheRateForClientsThatLeaveWithoutAnExit(t *testing.T
 	})
 }
 
-func TestStatistics_CountRequestThatATunnelDrops(t *testing.T) {
+func TestOutcome_OfARequestThatATunnelDropsIsCountedAndMissing(t *testing.T) {
 	t.Parallel()
 	simulateSockets(t, func(t *testing.T, l *tlsLab) {
 		l.useSites(`[{match: "*", rate: 0.1}]`)
 		l.start(l.upstream("a", working))
+		end := l.attach(new(runport.Port))
 		c := l.openTunnel("")
 		require.True(t, c.echoes())
 		advance(time.Second)
@@ -289,6 +292,7 @@ func TestStatistics_CountRequestThatATunnelDrops(t *testing.T) {
 		require.NoError(t, c.Close())
 		advance(20 * time.Second)
 		require.Equal(t, outcomeCounts{"ok": 1, "notSent": 1}, outcomesOf(l.Statistics(everything).Total))
+		require.Equal(t, []runlink.Miss{"", runlink.MissedInQueue}, missesOf(end()))
 	})
 }
 

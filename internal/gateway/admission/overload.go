@@ -80,7 +80,8 @@ func (t *Ticket) noteGiveUp(ctx context.Context, kind pacing.Kind) {
 	t.conn.Run.NoteOverload(fmt.Sprintf("requests to %s time out while they wait for their turn; %s", r.Site, advice))
 }
 
-// HasTimedOut reports whether the client has left at the age at which it keeps leaving the site's queue.
+// HasTimedOut reports whether the client has given up the request after about the same wait as its earlier requests to
+// the site. That wait is then the client's timeout.
 func (t *Ticket) HasTimedOut() bool { return t.hasTimedOut.Load() }
 
 // adviceFor takes the most requests that the client has sent at once, or 0 if that is unknown.

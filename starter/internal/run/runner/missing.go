@@ -60,7 +60,7 @@ func ownStream(path string) *os.File {
 	return nil
 }
 
-// checkWritable leaves what path has as it is.
+// checkWritable fails unless path can be written, and is not the summary's file. It does not change the file's content.
 func checkWritable(path, summaryPath string) error {
 	info, err := os.Stat(path)
 	isNew := errors.Is(err, fs.ErrNotExist)

@@ -85,11 +85,12 @@ func (s *Summary) SetMissing(p *Pages) {
 		return cmp.Or(cmp.Compare(b.Pages, a.Pages), cmp.Compare(a.Name, b.Name))
 	})
 
+	hasOnlyUnusedTunnels := slices.ContainsFunc(s.Sites, func(site Site) bool { return isDistrusted(site.Site) })
 	for _, row := range []struct {
 		doubt Doubt
 		holds bool
 	}{
-		{DoubtTunnels, s.Total.Hidden || hasHiddenURL || s.sitesWhere(isDistrusted) != ""},
+		{DoubtTunnels, s.Total.Hidden || hasHiddenURL || hasOnlyUnusedTunnels},
 		{DoubtRetries, p.hasAssumedRetry && !s.Total.Hidden},
 		{DoubtBound, p.beyondBound > 0 || (p.hasForgottenAnswers && m.Pages > 0)},
 		{DoubtWorker, s.Incomplete},
