@@ -3,6 +3,7 @@ package gateway
 import (
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -61,6 +62,20 @@ func TestRun_KeepsTheErrorPageOnlyForDownloaders(t *testing.T) {
 			} else {
 				assert.Empty(t, got, headers)
 			}
+		})
+	}
+}
+
+func TestRun_LeavesItsClientNoConnectionToADeadHost(t *testing.T) {
+	t.Parallel()
+	for _, how := range []carriage{asIntercepted, asStreams} {
+		simulateRobots(t, func(t *testing.T, l *robotsLab) {
+			l.start(l.upstream("a", findsNoSite))
+			c := l.startRun(how)
+			_, err := c.Get(c.origin + "/page")
+			require.Error(t, err)
+			advance(3 * time.Second)
+			assert.Zero(t, l.connections(), how)
 		})
 	}
 }

@@ -189,10 +189,16 @@ func (h *plainHandler) fail(w http.ResponseWriter, req *http.Request, err error)
 	r := requestOf(req)
 	e := r.explain(err)
 	h.failed(req.Context(), r, e)
+
+	// Without the gateway, the client would have no connection to keep.
+	isDeadHost := r.overTLS() && e.Unreached != ""
 	if r.getsConnectionError(req, e) {
+		if isDeadHost && req.ProtoMajor == 2 { // the panic ends only this stream
+			r.client.RetireSoon()
+		}
 		panic(http.ErrAbortHandler)
 	}
-	if r.overTLS() && e.Unreached != "" { // without the gateway, the client would have no connection to keep
+	if isDeadHost {
 		w.Header().Set("Connection", "close")
 	}
 	e.Respond(w)

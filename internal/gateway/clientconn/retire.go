@@ -64,6 +64,11 @@ func (c *Conn) Retire(d time.Duration) (retired bool) {
 	return true
 }
 
+// RetireSoon retires c after the request that is about to end, unless its client goes on using it.
+func (c *Conn) RetireSoon() {
+	time.AfterFunc(2*MinIdleTime, func() { c.Retire(0) })
+}
+
 // closeWhenIdle follows a farewell. A client that ignores it would otherwise keep a connection that no longer counts.
 func (c *Conn) closeWhenIdle() {
 	if isClosing := c.CloseIfIdle(0); !isClosing && !c.IsClosed() {
