@@ -50,6 +50,7 @@ conda_program() {
 	moto_server) conda_install moto "$1" ;;
 	node | npm) conda_install nodejs "$1" ;; # Debian's is older than Node.js 26
 	conda-scrapy-python) conda_install scrapy python "$1" ;;
+	conda-kubectl) conda_install kubernetes-client kubectl "$1" ;;
 	conda-temporal) conda_install temporalio-cli temporal "$1" ;;
 	esac
 }

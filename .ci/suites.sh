@@ -92,7 +92,7 @@ suite kvm 'test the kvm provider on real libvirt' \
 		fdisk syslinux syslinux-common mtools ipxe xorriso curl'
 suite kubernetes 'test the kubernetes provider on real clusters' \
 	make=test-integration-kubernetes \
-	needs='root etcd containerd ctr runc debootstrap ip unshare nsenter /usr/lib/cni/bridge' \
+	needs='root etcd containerd ctr runc debootstrap ip unshare nsenter /usr/lib/cni/bridge conda-kubectl' \
 	apt='etcd-server containerd runc containernetworking-plugins debootstrap iproute2 iptables util-linux'
 suite netns 'test open-proxy detection, lost connections and your own servers as exits, in network namespaces' \
 	make=test-netns \
@@ -128,7 +128,7 @@ suite macos 'vet the code for macOS, and run its tests here with one loopback ad
 suite modules 'check that every go.mod is tidy' make=tidy
 
 group operate
-suite operator "terminate, cancel, reset, delete and pause each workflow and schedule with Temporal's CLI; try tctl" \
+suite operator "terminate, cancel, reset, delete and pause each workflow and schedule with Temporal's CLI; try tctl and jobs" \
 	flags='-v -parallel 7' timeout=45m build='tool-temporal tool-tctl build' \
 	needs=conda-temporal
 suite runbooks 'run the install, upgrade and rotation runbooks' needs='curl openssl' apt='curl openssl'

@@ -112,8 +112,8 @@ func TestCreate_SetsOwnerReferences(t *testing.T) {
 	pods := f.server.Pods(t)
 	require.Len(t, pods, 2)
 	for _, pod := range pods {
-		require.Equal(t, []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: owner, UID: found.UID}},
-			pod.OwnerReferences)
+		want := metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: owner, UID: found.UID, Controller: new(true)}
+		require.Equal(t, []metav1.OwnerReference{want}, pod.OwnerReferences)
 	}
 }
 

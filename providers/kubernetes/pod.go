@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -29,7 +28,6 @@ const (
 	// graceSeconds is longer than squid's shutdown_lifetime.
 	graceSeconds          = 10
 	firstUnprivilegedPort = 1024
-	scratchSizeLimit      = "64Mi"
 )
 
 // podParams holds the inputs of buildPod.
@@ -117,6 +115,7 @@ func buildPod(p podParams) (*corev1.Pod, error) {
 	}
 	pod.Name = ref.name
 	pod.Namespace = ref.namespace
+	p.owner.Controller = new(true) // "kubectl drain" refuses a Pod that nothing would create again
 	pod.OwnerReferences = []metav1.OwnerReference{p.owner}
 	setMarks(pod, p)
 	if !p.req.Login.IsZero() {
@@ -215,8 +214,8 @@ func containerSecurity() *corev1.SecurityContext {
 	}
 }
 
-// podVolumes mounts the configuration annotations, and scratch directories because the root file
-// system is read-only.
+// podVolumes mounts the configuration annotations. Squid is configured to write no file, because "kubectl drain" refuses
+// a Pod with an emptyDir.
 func podVolumes(login bool) ([]corev1.Volume, []corev1.VolumeMount) {
 	files := []corev1.DownwardAPIVolumeFile{annotationFile(configFile, annotationConf)}
 	if login {
@@ -226,15 +225,6 @@ func podVolumes(login bool) ([]corev1.Volume, []corev1.VolumeMount) {
 		DownwardAPI: &corev1.DownwardAPIVolumeSource{Items: files},
 	}}}
 	mounts := []corev1.VolumeMount{{Name: "config", MountPath: configDir, ReadOnly: true}}
-	limit := resource.MustParse(scratchSizeLimit)
-	for _, scratch := range []struct{ name, path string }{
-		{"tmp", "/tmp"}, {"run", "/run"}, {"log", "/var/log/squid"}, {"spool", "/var/spool/squid"},
-	} {
-		volumes = append(volumes, corev1.Volume{Name: scratch.name, VolumeSource: corev1.VolumeSource{
-			EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: &limit},
-		}})
-		mounts = append(mounts, corev1.VolumeMount{Name: scratch.name, MountPath: scratch.path})
-	}
 	return volumes, mounts
 }
 

@@ -51,7 +51,7 @@ func TestPod_MeetsRestrictedStandard(t *testing.T) {
 	require.Equal(t, corev1.SeccompProfileTypeRuntimeDefault, security.SeccompProfile.Type)
 	require.Empty(t, security.Sysctls, "a high port needs none")
 	for _, v := range pod.Spec.Volumes {
-		require.True(t, v.EmptyDir != nil && v.EmptyDir.SizeLimit != nil || v.DownwardAPI != nil, v.Name)
+		require.NotNil(t, v.DownwardAPI, v.Name)
 	}
 	require.Len(t, pod.Spec.Containers, 1)
 	c := pod.Spec.Containers[0]
@@ -123,10 +123,10 @@ func TestPodTemplate_MergesButKeepsMarks(t *testing.T) {
 		"spec": {
 			"terminationGracePeriodSeconds": 1,
 			"tolerations": [{"key": "egress", "operator": "Exists"}],
-			"volumes": [{"name": "spool", "$patch": "delete"}],
+			"volumes": [{"name": "spool", "$patch": "delete"}, {"name": "tmp", "emptyDir": {}}],
 			"containers": [
 				{"name": "proxy", "imagePullPolicy": "Never",
-				 "volumeMounts": [{"mountPath": "/var/spool/squid", "$patch": "delete"}]},
+				 "volumeMounts": [{"mountPath": "/var/spool/squid", "$patch": "delete"}, {"mountPath": "/tmp", "name": "tmp"}]},
 				{"name": "side", "image": "example/side:1"}
 			]
 		}}`))
@@ -142,10 +142,10 @@ func TestPodTemplate_MergesButKeepsMarks(t *testing.T) {
 		if c.Name == "proxy" {
 			require.Equal(t, corev1.PullNever, c.ImagePullPolicy)
 			require.NotEmpty(t, c.Command, "fields absent from the template must be preserved")
-			require.Len(t, c.VolumeMounts, 4)
+			require.Len(t, c.VolumeMounts, 2)
 		}
 	}
-	require.Len(t, pod.Spec.Volumes, 4)
+	require.Len(t, pod.Spec.Volumes, 2)
 	require.Equal(t, providers.NameFromUID("u"), pod.Name)
 	require.Len(t, pod.OwnerReferences, 1)
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
@@ -155,6 +156,7 @@ func TestFleet_SurvivesPodAndNodeFailures(t *testing.T) {
 	l.checkOOMKill()
 	l.checkPodDeletion("p1")
 	l.checkNodePartition(zonePrefix + "b")
+	l.checkDrain("p0")
 
 	l.remove(l.names...)
 	require.Eventually(t, func() bool { return l.tracker.alive() == 0 }, timeout, tick)
@@ -267,6 +269,20 @@ func (l *lab) checkNodePartition(zone string) {
 	require.Eventually(l.T, func() bool { return l.tracker.totalCreated() == created+len(lost) }, timeout, tick)
 	l.waitServing(l.names...)
 	require.Equal(l.T, wantReal, l.tracker.alive())
+}
+
+// checkDrain drains a proxy's node with kubectl's defaults.
+func (l *lab) checkDrain(name string) {
+	l.T.Helper()
+	before := l.pod(name)
+	for _, verb := range []string{"drain", "uncordon"} {
+		cmd := exec.CommandContext(l.T.Context(), "conda-kubectl", "--kubeconfig", l.cluster.AdminFile(),
+			"--cache-dir", l.T.TempDir(), verb, before.Spec.NodeName)
+		out, err := cmd.CombinedOutput()
+		require.NoError(l.T, err, "%s", out)
+	}
+	l.waitServing(l.names...)
+	require.NotEqual(l.T, before.UID, l.pod(name).UID)
 }
 
 // evicted returns the number of terminating Pods on a node.
