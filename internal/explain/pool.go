@@ -164,7 +164,7 @@ func (x poolExplainer) retries() (all []string) {
 	if !x.canCreate() {
 		return nil
 	}
-	waitsLong := false
+	var waitingLong []v1.SpreadStatus
 	for _, s := range x.Status.Spread {
 		place := strings.Join(nonEmpty(s.Provider, cmp.Or(s.Placement.Zone, s.Placement.Region)), " ")
 		switch {
@@ -173,14 +173,40 @@ func (x poolExplainer) retries() (all []string) {
 			all = append(all, "It tries no new member on "+place+" while members that cannot be deleted there use up the surge.")
 		case s.RetryAt.After(x.clock.now):
 			all = append(all, "It tries one new member on "+place+x.clock.due(s.RetryAt)+", at the earliest.")
-			waitsLong = waitsLong || s.RetryAt.Sub(x.clock.now) > longBackoff
+			if s.RetryAt.Sub(x.clock.now) > longBackoff {
+				waitingLong = append(waitingLong, s)
+			}
 		}
 	}
-	if waitsLong {
-		all = append(all, x.withName(
-			`Once the cause is fixed, "egressfleet rotate POOL" ends the wait, but also replaces every member.`))
+	return append(all, x.endOfWait(waitingLong))
+}
+
+// endOfWait says how to end the wait of some failing entries. A member that comes up on one of them does that too.
+func (x poolExplainer) endOfWait(entries []v1.SpreadStatus) string {
+	failing := slices.DeleteFunc(slices.Clone(x.members), func(m v1.Proxy) bool {
+		isOnEntry := slices.ContainsFunc(entries, func(s v1.SpreadStatus) bool { return isOn(m, s) })
+		return !isOnEntry || !isUnready(m) || m.Status.Serving()
+	})
+	switch {
+	case len(failing) > 0:
+		return "Once the cause is fixed, " + RetryCommand(failing) + " ends the wait."
+	case len(entries) > 0 && x.Status.ReadyReplicas == 0: // so it replaces no member that works
+		return x.withName(`Once the cause is fixed, "egressfleet rotate POOL" ends the wait.`)
+	default:
+		return ""
 	}
-	return all
+}
+
+// maxRetried keeps a suggested command readable. The next one names the proxies that are left.
+const maxRetried = 10
+
+// RetryCommand returns the quoted command that retries some proxies of one namespace.
+func RetryCommand(proxies []v1.Proxy) string {
+	var names []string
+	for _, p := range proxies[:min(len(proxies), maxRetried)] {
+		names = append(names, p.Metadata.Name)
+	}
+	return `"egressfleet retry ` + strings.Join(names, " ") + NamespaceFlag(proxies[0].Metadata) + `"`
 }
 
 // rotation gives the time of the next rotation only while nothing else takes the surge. The Pool cannot

@@ -213,7 +213,7 @@ func (x poolExplainer) routine(reason, help string) string {
 		// The message of ExitsBanned says whether banned members are replaced.
 		return onlyIf(x.canReplace() && !x.has(v1.ConditionExitsBanned), help)
 	case v1.ReasonComplete:
-		return onlyIf(x.canReplace(), help)
+		return onlyIf(x.canReplace() && !x.has(v1.ConditionSpreadDegraded), help) // or it would read as the remedy
 	case v1.ReasonScaling:
 		minReady := x.Spec.Rollout.MinReady
 		return onlyIf(!x.has(v1.ConditionStalled), Sentences(help,

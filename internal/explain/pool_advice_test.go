@@ -122,8 +122,18 @@ func TestOfPool_PromisesOnlyWhatThePoolCanDo(t *testing.T) {
 		"refused crawl": {
 			[]change{available, having(v1.ConditionExitsBanned, v1.ReasonSiteRefusesCrawl)}, "Slow the crawl", "It replaces",
 		},
-		"none ready":     {[]change{noneReady, stalledBy(v1.ReasonMembersNotReady)}, "No member is ready", "keep serving"},
-		"others fill in": {[]change{quota}, `(?s)The other entries fill in.*tries one new member on gcp.*ends the wait`, ""},
+		"none ready": {[]change{noneReady, stalledBy(v1.ReasonMembersNotReady)}, "No member is ready", "keep serving"},
+		"others fill in": {
+			[]change{available, complete, quota}, `(?s)The other entries fill in.*tries one new member on gcp`, "rotate",
+		},
+		"a member waits for quota": {
+			[]change{
+				quota, member("a", "gcp", v1.ConditionProvisioned, v1.ReasonQuotaExceeded),
+				member("b", "rack", v1.ConditionProvisioned, v1.ReasonQuotaExceeded),
+			},
+			`"egressfleet retry a -n crawl" ends the wait`, "rotate",
+		},
+		"nothing works, and no member is left to retry": {[]change{quota, noneReady}, `rotate shop -n crawl" ends the wait`, ""},
 		"others at their max": {
 			[]change{quota, func(s *scene) { s.Spec.Spread[1].Max = 3 }}, "cannot fill in", "entries fill in",
 		},

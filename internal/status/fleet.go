@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -14,9 +13,6 @@ import (
 
 // listingLag is how long a member may be listed before its Pool is.
 const listingLag = time.Minute
-
-// maxRetried keeps a suggested command readable. The next status names the proxies that are left.
-const maxRetried = 10
 
 // group is the members of a Pool, or the proxies of a namespace that have no Pool.
 type group struct {
@@ -383,17 +379,11 @@ func (s *sharedFault) describeProvisioning() string {
 // retryStep returns "" unless a proxy is Blocked. A fix at the backend, such as a new permission, leaves it so for up
 // to an hour.
 func retryStep(proxies []v1.Proxy) string {
-	var names []string
-	for _, p := range proxies {
-		if p.Status.Phase == v1.PhaseBlocked && len(names) < maxRetried {
-			names = append(names, p.Metadata.Name)
-		}
-	}
-	if len(names) == 0 {
+	blocked := slices.DeleteFunc(slices.Clone(proxies), func(p v1.Proxy) bool { return p.Status.Phase != v1.PhaseBlocked })
+	if len(blocked) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(`If that is done and this stays, run "egressfleet retry %s%s".`,
-		strings.Join(names, " "), explain.NamespaceFlag(proxies[0].Metadata))
+	return "If that is done and this stays, run " + explain.RetryCommand(blocked) + "."
 }
 
 // unresponsiveFix tells a hung proxy from a closed firewall, which a probe cannot: if another proxy of the provider
