@@ -34,7 +34,7 @@
 //	a removed state directory                    repairTimeout
 //	the fleet's stop, and the deletion           the limits of cleanup.AfterRuns
 //	the delivery of a message                    three attempts
-//	the reader of its output                     stalledAfter
+//	the reader of its output                     terminal.Output
 //
 // Four waits have no limit, on purpose:
 //

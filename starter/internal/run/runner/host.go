@@ -25,6 +25,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/up"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
 // HostFlag is the hidden flag with which "egressfleet up" calls Host.
@@ -74,8 +75,10 @@ func (o *hostOutput) tell(news hostNews) {
 func Host(ctx context.Context, types providertype.Table, toRun, log io.Writer) error {
 	defer child.CatchSIGPIPE()()
 	outlastSIGTERM()
-	releaseInheritedPipes() // which are meant for the command, and which the fleet would keep open for hours
-	out := &hostOutput{log: log, run: json.NewEncoder(toRun)}
+	releaseInheritedPipes()           // which are meant for the command, and which the fleet would keep open for hours
+	news := terminal.NewOutput(toRun) // a run reads nothing after Ctrl-Z
+	defer news.Close()
+	out := &hostOutput{log: log, run: json.NewEncoder(news)}
 	locks, err := openLocks(statedir.At(folder.StateDir))
 	if err != nil {
 		return err

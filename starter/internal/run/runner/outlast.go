@@ -71,7 +71,7 @@ func (r *run) releasePipes() []process.PipeEnd {
 	if isErrorPipe() {
 		_, _ = fmt.Fprintln(r.out, "closing the output, so that nothing waits for it; further lines go to "+log)
 	}
-	r.output.flush()
+	r.output.Flush()
 
 	pipes := process.PipeEnds(os.Getpid())
 	releaseStreams(log)
@@ -155,4 +155,13 @@ func (m *membership) doOthersWaitFor(pipes []process.PipeEnd) bool {
 	})
 	isIndependent := func(pid int) bool { return !slices.Contains(pipeline, pid) }
 	return len(others) > 0 && !slices.ContainsFunc(others, isIndependent)
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
 }

@@ -53,8 +53,8 @@ const containerWarning = "run is process 1, as in a container, whose stop leaves
 // run is one call of Run.
 type run struct {
 	Options
-	output  *output   // writes to Options.Out
-	out     io.Writer // output, with a prefix
+	output  *terminal.Output // writes to Options.Out
+	out     io.Writer        // output, with a prefix
 	signals chan os.Signal
 	noProxy clientenv.NoProxy
 	meter   *runsummary.Meter
@@ -83,8 +83,8 @@ func Run(ctx context.Context, opts Options) (exitCode int, err error) {
 	signals, stop := catchSignals()
 	defer stop()
 	start := time.Now()
-	out := &output{to: opts.Out}
-	defer out.flush()
+	out := terminal.NewOutput(opts.Out)
+	defer out.Flush()
 	r := &run{
 		Options: opts,
 		output:  out,

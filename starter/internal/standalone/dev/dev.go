@@ -17,16 +17,19 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/temporal"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
 // Run starts the fleet and blocks until ctx is done or a child exits. Cancellation after startup
-// is not an error. Progress is written to out.
-func Run(ctx context.Context, s Settings, keys *codec.Ring, out io.Writer) error {
+// is not an error. Progress is written to stdout.
+func Run(ctx context.Context, s Settings, keys *codec.Ring, stdout io.Writer) error {
+	defer child.CatchSIGPIPE()()
+	out := terminal.NewOutput(stdout)
+	defer out.Close()
 	return disk.WithSpace(s.dir, func() error { return runSamples(ctx, s, keys, out) })
 }
 
 func runSamples(ctx context.Context, s Settings, keys *codec.Ring, out io.Writer) error {
-	defer child.CatchSIGPIPE()()
 	state, err := statedir.OpenDev(s.dir)
 	if err != nil {
 		return err

@@ -15,12 +15,15 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/supervisor"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
 // Run runs the fleet until ctx is done or the start fails, and then reports the instances that remain. Cancellation
 // after the start is not an error.
-func Run(ctx context.Context, types providertype.Table, out io.Writer) error {
+func Run(ctx context.Context, types providertype.Table, stdout io.Writer) error {
 	defer child.CatchSIGPIPE()()
+	out := terminal.NewOutput(stdout)
+	defer out.Close()
 	cfg := settings.InForce()
 	if err := checkMachine(ctx, cfg, ownedByUser, out); err != nil {
 		return err
