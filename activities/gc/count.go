@@ -10,20 +10,28 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Census counts the instances without a proxy for the drift sweep, by the rules of orphan collection. It deletes
-// nothing, and so needs no minimum age.
+// Census finds the instances without a proxy for the drift sweep, by the rules of orphan collection.
+//
+// It deletes only those whose proxy has ended with its job. That is their owner's wish, and their own closed workflow
+// is the proof. So it needs neither the minimum age nor the limit that guard against a wrong or lost database.
 type Census struct {
 	Owners       ownership.Reader
 	Installation string
 	Provider     string
 	// Living has UIDs that are known to have a proxy, which saves their lookups.
 	Living map[string]bool
+	Plan   bool // dry run
 }
 
-// Unowned counts those of the instances, which p has listed, by machine type. It returns nil if it cannot tell.
-func (c Census) Unowned(ctx context.Context, p providers.Provider, instances []providers.Instance) map[string]int {
+// Take examines the instances that p has listed. It returns those whose proxy has ended with its job, and counts the
+// others that have no proxy by machine type. The counts are nil if it cannot tell.
+func (c Census) Take(
+	ctx context.Context, p providers.Provider, instances []providers.Instance,
+) (ofJobs []Finding, unowned map[string]int) {
 	s := &sweeper{
 		Activities: &Activities{Owners: c.Owners},
+		in:         Input{Provider: c.Provider},
+		provider:   p,
 		resources:  resourcesOf(providers.Inventory{Instances: instances}),
 		policy: policy{
 			Snapshot: ownership.Snapshot{Installation: c.Installation, Living: c.Living},
@@ -32,6 +40,38 @@ func (c Census) Unowned(ctx context.Context, p providers.Provider, instances []p
 	}
 	s.decideAll(ctx)
 	findings := s.findings()
+	due, others := c.splitByJob(ctx, findings)
+	if !c.Plan {
+		s.deleteAll(ctx, due)
+	}
+	for _, f := range due {
+		ofJobs = append(ofJobs, f.Finding)
+		others = append(others, *f) // which counts it if it is not deleted
+	}
+	return ofJobs, c.count(ctx, p, others, instances)
+}
+
+// splitByJob returns the orphans that have drained since their job has ended, and the findings that have no such job.
+// One that is still draining is in neither.
+func (c Census) splitByJob(ctx context.Context, findings []entry) (due []*entry, others []entry) {
+	for i, f := range findings {
+		var drained time.Time
+		if f.Why == ownership.ReasonOwnerClosed || f.Why == ownership.ReasonOwnerReplaced {
+			drained, _ = c.Owners.DrainedAfterJob(ctx, f.Owner, f.UID) // the next sweep asks again
+		}
+		switch {
+		case drained.IsZero():
+			others = append(others, f)
+		case drained.Before(time.Now()):
+			due = append(due, &findings[i])
+		}
+	}
+	return due, others
+}
+
+func (c Census) count(
+	ctx context.Context, p providers.Provider, findings []entry, instances []providers.Instance,
+) map[string]int {
 	if slices.ContainsFunc(findings, func(f entry) bool { return f.Why == ownership.ReasonLookupFailed }) {
 		return nil
 	}

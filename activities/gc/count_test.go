@@ -43,10 +43,48 @@ func TestCensus_CountsOnlyInstancesThatAreSureToHaveNoProxy(t *testing.T) {
 				Installation: fake.DefaultInstallation, Provider: "lab", Living: map[string]bool{"uid-0": true},
 			}
 			got, err := activitytest.Run[map[string]int](t, func(ctx context.Context) (map[string]int, error) {
-				return census.Unowned(ctx, activitytest.Backend(tc.stillHas), listed), nil
+				_, unowned := census.Take(ctx, activitytest.Backend(tc.stillHas), listed)
+				return unowned, nil
 			})
 			require.NoError(t, err)
 			require.Equal(t, tc.want, got)
 		})
+	}
+}
+
+func TestCensus_DeletesOnlyWhatHasDrainedSinceItsJobEnded(t *testing.T) {
+	t.Parallel()
+	closed := ownership.State{Found: true, Ended: true}
+	replaced := ownership.State{Found: true, Running: true, UID: "next", Ended: true}
+	adopted := ownership.State{Found: true, Running: true, UID: "uid-0"}
+	past := time.Now().Add(-time.Second)
+	for name, tc := range map[string]struct {
+		owner         ownership.State
+		drained       time.Time
+		plan          bool
+		left, unowned int
+	}{
+		"it has drained":            {owner: closed, drained: past},
+		"the next job has its name": {owner: replaced, drained: past},
+		"it is draining":            {owner: closed, drained: time.Now().Add(time.Hour), left: 1},
+		"a person has ended it":     {owner: closed, left: 1, unowned: 1},
+		"a person has adopted it":   {owner: adopted, drained: past, left: 1},
+		"a dry run":                 {owner: closed, drained: past, plan: true, left: 1, unowned: 1},
+	} {
+		backend := activitytest.Backend(1)
+		census := gc.Census{
+			Owners: &activitytest.Owners{
+				States:  map[string]ownership.State{"default/p0": tc.owner},
+				Drained: map[string]time.Time{"default/p0": tc.drained},
+			},
+			Installation: fake.DefaultInstallation, Provider: "lab", Plan: tc.plan,
+		}
+		unowned, err := activitytest.Run[map[string]int](t, func(ctx context.Context) (map[string]int, error) {
+			_, unowned := census.Take(ctx, backend, backend.Instances())
+			return unowned, nil
+		})
+		require.NoError(t, err, name)
+		require.Len(t, backend.Instances(), tc.left, name)
+		require.Equal(t, tc.unowned, unowned[""], name)
 	}
 }

@@ -22,6 +22,9 @@ type Reader interface {
 	// Owner reads the workflow of owner (namespace/name) from primary storage. uid is the UID
 	// marked on the resource.
 	Owner(ctx context.Context, owner, uid string) (State, error)
+	// DrainedAfterJob returns when the instance of a proxy that Temporal has ended with its job has drained. It is
+	// zero for any other proxy.
+	DrainedAfterJob(ctx context.Context, owner, uid string) (time.Time, error)
 	// Birth returns the start time of the installation record, or zero if there is none.
 	Birth(ctx context.Context) (time.Time, error)
 }

@@ -49,6 +49,7 @@ type Owners struct {
 	States      map[string]ownership.State
 	Err         error
 	InstalledAt time.Time
+	Drained     map[string]time.Time // by owner
 }
 
 // LivingUIDs implements ownership.Reader.
@@ -62,6 +63,11 @@ func (o *Owners) Owner(_ context.Context, owner, _ string) (ownership.State, err
 		o.OnLookup(owner)
 	}
 	return o.States[owner], o.Err
+}
+
+// DrainedAfterJob implements ownership.Reader.
+func (o *Owners) DrainedAfterJob(_ context.Context, owner, _ string) (time.Time, error) {
+	return o.Drained[owner], o.Err
 }
 
 // Birth implements ownership.Reader.

@@ -61,3 +61,12 @@ func sampleProxy(t *testing.T, typ string) (p v1.Proxy) {
 	require.NoError(t, decoder.Decode(&p))
 	return p
 }
+
+// The suite "operator" runs that file.
+func TestSamples_TheTemporalGuideShowsTheJobThatIsTested(t *testing.T) {
+	t.Parallel()
+	_, shown, found := strings.Cut(read(t, "docs", "guides", "temporal.md"), "```go\n")
+	require.True(t, found)
+	shown, _, _ = strings.Cut(shown, "```")
+	require.Contains(t, read(t, "docs", "samples", "crawljob", "crawljob.go"), shown)
+}
