@@ -158,7 +158,7 @@ func TestRun_ContinuesAfterListError(t *testing.T) {
 	require.Contains(t, r.Providers[0].Fault.Text, "no route to host")
 	require.Nil(t, r.Providers[1].Fault)
 	require.Equal(t, []adoptionact.Input{{Provider: "b"}}, s.inputs)
-	require.Contains(t, r.Markdown(), "skipped: ")
+	require.Contains(t, r.Markdown(), "- a was **skipped**: `a: list")
 }
 
 func TestRun_LimitsResultSize(t *testing.T) {

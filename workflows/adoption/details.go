@@ -3,6 +3,8 @@ package adoption
 import (
 	"fmt"
 	"strings"
+
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // maxShown limits the findings shown in the Temporal UI.
@@ -11,15 +13,15 @@ const maxShown = 20
 // Markdown renders the result for the Temporal UI.
 func (r *Result) Markdown() string {
 	var b strings.Builder
-	b.WriteString("| provider | listed | owned | adoptable | adopted | skipped | orphans | |\n" +
-		"|---|---|---|---|---|---|---|---|\n")
+	b.WriteString("| provider | listed | owned | adoptable | adopted | skipped | orphans |\n|---|---|---|---|---|---|---|\n")
 	for _, p := range r.Providers {
-		note := ""
+		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %d | %d |\n",
+			p.Provider, p.Listed, p.Living, p.Adoptable, p.Adopted, p.Left, p.Orphans)
+	}
+	for _, p := range r.Providers {
 		if p.Fault != nil {
-			note = "skipped: " + strings.NewReplacer("|", "\\|", "\n", " ").Replace(p.Fault.Text)
+			fmt.Fprintf(&b, "\n- %s was **skipped**: %s", p.Provider, plaintext.CodeSpan(p.Fault.Text))
 		}
-		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %d | %d | %s |\n",
-			p.Provider, p.Listed, p.Living, p.Adoptable, p.Adopted, p.Left, p.Orphans, note)
 	}
 
 	left := maxShown
@@ -27,14 +29,14 @@ func (r *Result) Markdown() string {
 		shown := p.Claims[:min(left, len(p.Claims))]
 		left -= len(shown)
 		for _, c := range shown {
-			fmt.Fprintf(&b, "\n- `%s` of %s: **%s**", c.ID, c.Owner, c.Why)
+			fmt.Fprintf(&b, "\n- %s of %s: **%s**", plaintext.CodeSpan(c.ID), plaintext.CodeSpan(c.Owner), c.Why)
 			switch {
 			case c.Adopted:
 				b.WriteString(", adopted")
 			case c.Error != "":
-				b.WriteString(", " + c.Error)
+				b.WriteString(", " + plaintext.CodeSpan(c.Error))
 			case c.Proof != "":
-				b.WriteString(", " + c.Proof)
+				b.WriteString(", " + plaintext.CodeSpan(c.Proof))
 			}
 		}
 	}

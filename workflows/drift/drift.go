@@ -1,5 +1,6 @@
 // Package drift implements the workflow that detects drift between proxies and their instances.
-// It only sends hints: each proxy rechecks its instance before it acts.
+// It sends hints, and each proxy rechecks its instance before it acts. It deletes only the instance of a proxy that has
+// ended with its job.
 package drift
 
 import (
@@ -15,6 +16,7 @@ import (
 	gcact "github.com/egressfleet/egressfleet/activities/gc"
 	"github.com/egressfleet/egressfleet/activities/payload"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // Names stored in Temporal, which must not change.
@@ -102,20 +104,25 @@ const maxShown = 20
 // Markdown renders the result for the Temporal UI.
 func (r Result) Markdown() string {
 	var b strings.Builder
-	b.WriteString("| provider | running | listed | hints | deferred | |\n|---|---|---|---|---|---|\n")
+	b.WriteString("| provider | running | listed | hints | deferred |\n|---|---|---|---|---|\n")
 	for _, s := range r.Sweeps {
-		note := ""
-		if s.Fault != nil {
-			note = "skipped: " + strings.NewReplacer("|", "\\|", "\n", " ").Replace(s.Fault.Text)
-		}
-		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %s |\n", s.Provider, s.Running, s.Listed, s.Hinted, s.Deferred, note)
+		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d |\n", s.Provider, s.Running, s.Listed, s.Hinted, s.Deferred)
 	}
+	for _, s := range r.Sweeps {
+		if s.Fault != nil {
+			fmt.Fprintf(&b, "\n- %s was **skipped**: %s", s.Provider, plaintext.CodeSpan(s.Fault.Text))
+		}
+		if s.EndedWithJobs > 0 {
+			fmt.Fprintf(&b, "\n- %s: instances to delete, because their jobs have ended: %d", s.Provider, s.EndedWithJobs)
+		}
+	}
+
 	left := maxShown
 	for _, s := range r.Sweeps {
 		shown := s.Hints[:min(left, len(s.Hints))]
 		left -= len(shown)
 		for _, h := range shown {
-			fmt.Fprintf(&b, "\n- %s: `%s` %s", h.Proxy, h.ID, h.Reason)
+			fmt.Fprintf(&b, "\n- %s: %s", h.Proxy, plaintext.CodeSpan(h.ID+" "+h.Reason))
 			if h.Deferred != "" {
 				fmt.Fprintf(&b, " (deferred: %s)", h.Deferred)
 			}

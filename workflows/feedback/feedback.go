@@ -13,6 +13,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities"
 	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // The workflow's change ID and its versions.
@@ -198,7 +199,7 @@ func (e *entity) markdown(decisions []feedbackact.Decision) string {
 		if v.Refused != "" {
 			outcome = "refused: " + v.Refused
 		}
-		text += fmt.Sprintf("\n- %s `%s`: %s", v.Do, v.Key(), outcome)
+		text += fmt.Sprintf("\n- %s `%s`: %s", v.Do, v.Key(), plaintext.CodeSpan(outcome))
 	}
 	return text
 }

@@ -3,6 +3,8 @@ package gc
 import (
 	"fmt"
 	"strings"
+
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // maxShown limits the findings shown in the Temporal UI.
@@ -11,27 +13,29 @@ const maxShown = 20
 // Markdown renders the result for the Temporal UI.
 func (r *Result) Markdown() string {
 	var b strings.Builder
-	b.WriteString("| provider | listed | recent | uncertain | orphans | deleted | |\n" +
-		"|---|---|---|---|---|---|---|\n")
+	b.WriteString("| provider | listed | recent | uncertain | orphans | deleted |\n|---|---|---|---|---|---|\n")
 	for _, s := range r.Sweeps {
-		note := s.Refused
-		if s.Fault != nil {
-			note = "skipped: " + s.Fault.Text
-		}
-		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %d | %s |\n",
-			s.Provider, s.Listed, s.Young, s.Doubts, s.Convicts, s.Deleted, escapeCell(note))
+		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %d |\n", s.Provider, s.Listed, s.Young, s.Doubts, s.Convicts, s.Deleted)
 	}
+	for _, s := range r.Sweeps {
+		if s.Fault != nil {
+			fmt.Fprintf(&b, "\n- %s was **skipped**: %s", s.Provider, plaintext.CodeSpan(s.Fault.Text))
+		}
+		if s.Refused != "" {
+			fmt.Fprintf(&b, "\n- %s: %s", s.Provider, s.Refused)
+		}
+	}
+
 	left := maxShown
 	for _, s := range r.Sweeps {
 		for _, f := range s.Findings[:min(left, len(s.Findings))] {
-			fmt.Fprintf(&b, "\n- `%s` (%s) of %s: **%s**, %s", f.ID, f.Kind, f.Owner, f.Why, f.Proof)
+			fmt.Fprintf(&b, "\n- %s (%s) of %s: **%s** %s",
+				plaintext.CodeSpan(f.ID), f.Kind, plaintext.CodeSpan(f.Owner), f.Why, plaintext.CodeSpan(f.Proof))
 			if f.Error != "" {
-				fmt.Fprintf(&b, "; not deleted: %s", f.Error)
+				fmt.Fprintf(&b, "; not deleted: %s", plaintext.CodeSpan(f.Error))
 			}
 			left--
 		}
 	}
 	return b.String()
 }
-
-func escapeCell(text string) string { return strings.NewReplacer("|", "\\|", "\n", " ").Replace(text) }

@@ -119,6 +119,6 @@ func TestMarkdown_SaysWhyASweepOrADeleteFailed(t *testing.T) {
 		{Fault: &providererr.Fault{Text: "no\naccess"}},
 		{SweepReport: gcact.SweepReport{Findings: []gcact.Finding{{ID: "x", Error: "it is locked"}}}},
 	}}
-	require.Contains(t, r.Markdown(), "| skipped: no access |")
-	require.Contains(t, r.Markdown(), "; not deleted: it is locked")
+	require.Contains(t, r.Markdown(), "**skipped**: `no access`")
+	require.Contains(t, r.Markdown(), "; not deleted: `it is locked`")
 }

@@ -9,6 +9,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	healthact "github.com/egressfleet/egressfleet/activities/health"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // failingOf returns a provider's candidates for replacement, longest failing first.
@@ -45,10 +46,10 @@ func (r Result) Markdown() string {
 	}
 	b.WriteString("\n")
 	for _, c := range r.Changed {
-		fmt.Fprintf(&b, "\n- %s: **%s** %s", c.Proxy, c.Reason, c.Text)
+		fmt.Fprintf(&b, "\n- %s: **%s** %s", c.Proxy, c.Reason, plaintext.CodeSpan(c.Text))
 	}
 	for _, f := range r.Faults {
-		fmt.Fprintf(&b, "\n- a batch failed: %s", f.Text)
+		fmt.Fprintf(&b, "\n- a batch failed: %s", plaintext.CodeSpan(f.Text))
 	}
 	return b.String()
 }

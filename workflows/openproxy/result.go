@@ -8,6 +8,7 @@ import (
 
 	openproxyact "github.com/egressfleet/egressfleet/activities/openproxy"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // Result summarises a check. Asked is the number of proxies covered.
@@ -57,10 +58,10 @@ func (r Result) Markdown() string {
 		fmt.Fprintf(&b, "\n- **open**: %s", name)
 	}
 	for _, c := range r.Changed {
-		fmt.Fprintf(&b, "\n- changed: %s is **%s** %s", c.Proxy, c.Reason, c.Text)
+		fmt.Fprintf(&b, "\n- changed: %s is **%s** %s", c.Proxy, c.Reason, plaintext.CodeSpan(c.Text))
 	}
 	for _, f := range r.Faults {
-		fmt.Fprintf(&b, "\n- a page failed: %s", f.Text)
+		fmt.Fprintf(&b, "\n- a page failed: %s", plaintext.CodeSpan(f.Text))
 	}
 	return b.String()
 }

@@ -187,7 +187,7 @@ func details(p v1.Pool) string {
 	for _, c := range s.Conditions {
 		fmt.Fprintf(&b, "\n- %s: **%s** (%s)", c.Type, c.Status, c.Reason)
 		if c.Message != "" {
-			fmt.Fprintf(&b, ": %s", c.Message)
+			fmt.Fprintf(&b, ": %s", plaintext.CodeSpan(c.Message))
 		}
 	}
 	return b.String()

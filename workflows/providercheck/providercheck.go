@@ -12,6 +12,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities"
 	providercheckact "github.com/egressfleet/egressfleet/activities/providercheck"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -114,14 +115,13 @@ func reasons(results []providercheckact.Result) (byTarget map[[2]string]string, 
 // Markdown renders the result for the Temporal UI.
 func (r Result) Markdown() string {
 	var b strings.Builder
-	b.WriteString("| provider | target | | reason | |\n|---|---|---|---|---|\n")
 	for _, h := range r.Providers {
 		if !h.Supported {
-			fmt.Fprintf(&b, "| %s | | | unsupported | it has no check |\n", h.Provider)
+			fmt.Fprintf(&b, "- %s has no check\n", h.Provider)
 		}
 		for _, t := range h.Targets {
-			fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", h.Provider, t.Target, readyLabel(t), t.Reason,
-				strings.NewReplacer("|", "\\|", "\n", " ").Replace(t.Message))
+			fmt.Fprintf(&b, "- %s, %s: %s (%s) %s\n",
+				h.Provider, plaintext.CodeSpan(t.Target), readyLabel(t), t.Reason, plaintext.CodeSpan(t.Message))
 		}
 	}
 	return b.String()

@@ -124,7 +124,7 @@ func (e *entity) waitResult(ctx workflow.Context) *observation {
 // startFuture starts the activity or timer of w.
 func (e *entity) startFuture(ctx workflow.Context, w wait) workflow.Future {
 	if w.hasTimer() {
-		options := workflow.TimerOptions{Summary: w.interval.summary(e.state.Status)}
+		options := workflow.TimerOptions{Summary: e.state.withCause(w.interval.summary(e.state.Status))}
 		return workflow.NewTimerWithOptions(ctx, e.remaining(ctx, w), options)
 	}
 	e.state.Wait = nil
@@ -142,7 +142,8 @@ func (e *entity) startFuture(ctx workflow.Context, w wait) workflow.Future {
 func (e *entity) startWatch(ctx workflow.Context, w wait) workflow.Future {
 	interval := e.timing.of(w.interval)
 	ctx = activities.WithWatch(ctx, activities.Call{
-		Limits: e.timing.watchLimits(interval), Summary: w.interval.summary(e.state.Status), Attempts: e.timing.Looks,
+		Limits: e.timing.watchLimits(interval), Attempts: e.timing.Looks,
+		Summary: e.state.withCause(w.interval.summary(e.state.Status)),
 	})
 	return workflow.ExecuteActivity(ctx, instances.AwaitChange, instance.WatchInput{
 		Ref: e.ref(), Known: e.state.Known, Fresh: e.knownIsCurrent,
