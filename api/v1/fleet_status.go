@@ -93,6 +93,8 @@ const (
 	ProblemCertificateExpiring = "CertificateExpiring"
 	ProblemUnownedInstances    = "UnownedInstances"
 	ProblemScheduleStopped     = "ScheduleStopped"
+	ProblemWorkflowFailing     = "WorkflowFailing"
+	ProblemKeyMissing          = "KeyMissing"
 	ProblemWorkflowPaused      = "WorkflowPaused" // or one of its activities
 	ProblemUnappliedEdit       = "UnappliedEdit"
 	ProblemProcessRestarted    = "ProcessRestarted"

@@ -148,15 +148,17 @@ func ValidateLabels(labels map[string]string) error {
 	return nil
 }
 
+// NameRule says in words what IsName accepts.
+const NameRule = "a DNS label: 1 to 63 of a-z, 0-9 and -, beginning and ending with a letter or digit"
+
 func validateName(field, value string) error {
-	const form = "a DNS label: 1 to 63 of a-z, 0-9 and -, beginning and ending with a letter or digit"
 	switch {
 	case IsName(value):
 		return nil
 	case value == "":
-		return &FieldError{field, "", "is required; use " + form}
+		return &FieldError{field, "", "is required; use " + NameRule}
 	default:
-		return &FieldError{field, truncate(value), "is not " + form}
+		return &FieldError{field, truncate(value), "is not " + NameRule}
 	}
 }
 

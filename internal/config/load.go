@@ -15,6 +15,9 @@ import (
 	"github.com/egressfleet/egressfleet/internal/document"
 )
 
+// NoProviders is a line of Sources.Environ for a command that reads a worker's settings, but not its providers file.
+const NoProviders = EnvPrefix + "PROVIDERS_FILE=" + os.DevNull
+
 // Sources are the inputs of Load, in increasing order of precedence.
 type Sources struct {
 	File    string   // optional YAML or JSON file

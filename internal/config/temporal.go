@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"slices"
 
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/contrib/envconfig"
@@ -40,6 +41,8 @@ func (s *Server) RequireOwner() {
 
 // Dial connects to the server. If RequireOwner is the reason for a failure, the error is a *peer.StrangerError.
 func (s Server) Dial(ctx context.Context) (client.Client, error) {
+	connection := &s.Options.ConnectionOptions
+	connection.DialOptions = append(slices.Clip(connection.DialOptions), EscapeWorkflowIDs())
 	c, err := client.DialContext(ctx, s.Options)
 	if err == nil || !s.requiresOwner {
 		return c, err

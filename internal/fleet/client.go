@@ -36,6 +36,9 @@ type Client struct {
 	bans         *banCache
 }
 
+// onOwnQueue returns the Visibility condition that leaves out the other applications of the namespace.
+func (c *Client) onOwnQueue() string { return "TaskQueue = '" + c.taskQueue + "'" }
+
 // Option configures a Client.
 type Option func(*Client)
 

@@ -20,13 +20,19 @@ import (
 // EnsureSearchAttributes registers the proxies' search attributes in a Temporal namespace. It is
 // idempotent. If registration fails, the error includes the equivalent CLI command.
 func (c *Client) EnsureSearchAttributes(ctx context.Context, namespace string) error {
+	_, err := c.addSearchAttributes(ctx, namespace)
+	return err
+}
+
+// addSearchAttributes also reports whether one was found missing, even if it cannot be added.
+func (c *Client) addSearchAttributes(ctx context.Context, namespace string) (wereMissing bool, _ error) {
 	op := c.temporal.OperatorService()
 	existing, err := op.ListSearchAttributes(ctx, &operatorservice.ListSearchAttributesRequest{Namespace: namespace})
 	switch {
 	case fleeterr.HasType[*serviceerror.PermissionDenied](err), fleeterr.HasType[*serviceerror.Unimplemented](err):
 		return c.probeSearchAttributes(ctx, namespace, err)
 	case err != nil:
-		return attributesHint(namespace, requiredAttributes(), fleeterr.Translate(err))
+		return false, attributesHint(namespace, requiredAttributes(), fleeterr.Translate(err))
 	}
 	missing := map[string]enums.IndexedValueType{}
 	for name, kind := range requiredAttributes() {
@@ -34,25 +40,26 @@ func (c *Client) EnsureSearchAttributes(ctx context.Context, namespace string) e
 		case !known:
 			missing[name] = kind
 		case actual != kind:
-			return fmt.Errorf("search attribute %s of namespace %q has type %s, but must be %s", name, namespace, actual, kind)
+			return true, fmt.Errorf("search attribute %s of namespace %q has type %s, but must be %s",
+				name, namespace, actual, kind)
 		}
 	}
 	if len(missing) == 0 {
-		return nil
+		return false, nil
 	}
 	_, err = op.AddSearchAttributes(ctx, &operatorservice.AddSearchAttributesRequest{
 		Namespace: namespace, SearchAttributes: missing,
 	})
 	if _, exists := errors.AsType[*serviceerror.AlreadyExists](err); err == nil || exists {
-		return nil
+		return true, nil
 	}
-	return attributesHint(namespace, missing, fleeterr.Translate(err))
+	return true, attributesHint(namespace, missing, fleeterr.Translate(err))
 }
 
 // probeSearchAttributes checks that the attributes exist by using them in a query. It cannot
 // check their types. It is the fallback when the operator API is unavailable, as on Temporal
 // Cloud, or forbidden.
-func (c *Client) probeSearchAttributes(ctx context.Context, namespace string, operatorErr error) error {
+func (c *Client) probeSearchAttributes(ctx context.Context, namespace string, operatorErr error) (bool, error) {
 	var terms []string
 	for _, key := range proxy.SearchAttributes() {
 		terms = append(terms, key.GetName()+" IS NOT NULL")
@@ -63,12 +70,12 @@ func (c *Client) probeSearchAttributes(ctx context.Context, namespace string, op
 	switch {
 	case fleeterr.HasType[*serviceerror.InvalidArgument](err):
 		hint := attributesHint(namespace, requiredAttributes(), errors.Join(fleeterr.Translate(operatorErr), err))
-		return fmt.Errorf("%w\non Temporal Cloud, run this instead, without any attribute that already exists: %s",
+		return true, fmt.Errorf("%w\non Temporal Cloud, run this instead, without any attribute that already exists: %s",
 			hint, cloudAttributesCommand(namespace))
 	case err != nil: // the attributes may well exist
-		return fmt.Errorf("checking the search attributes of namespace %q: %w", namespace, fleeterr.Translate(err))
+		return false, fmt.Errorf("checking the search attributes of namespace %q: %w", namespace, fleeterr.Translate(err))
 	default:
-		return nil
+		return false, nil
 	}
 }
 
@@ -120,7 +127,8 @@ func (c *Client) EnsureInstallation(ctx context.Context) error {
 
 func (c *Client) checkNoOtherInstallation(ctx context.Context) error {
 	page, err := c.temporal.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{
-		Query: fmt.Sprintf("WorkflowType = '%s' AND ExecutionStatus = 'Running'", installation.WorkflowType),
+		Query: fmt.Sprintf("WorkflowType = '%s' AND %s AND ExecutionStatus = 'Running'",
+			installation.WorkflowType, c.onOwnQueue()),
 	})
 	if err != nil {
 		return fmt.Errorf("checking for other installations: %w", fleeterr.Translate(err))

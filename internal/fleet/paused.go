@@ -22,7 +22,7 @@ type Pause struct {
 
 // Pauses returns the first few pauses in the workflows of c's task queue. It is eventually consistent.
 func Pauses(ctx context.Context, c *Client) (pauses []Pause, _ error) {
-	query := fmt.Sprintf("TemporalPauseInfo IS NOT NULL AND TaskQueue = '%s' AND %s", c.taskQueue, visibility.NotClosed)
+	query := fmt.Sprintf("TemporalPauseInfo IS NOT NULL AND %s AND %s", c.onOwnQueue(), visibility.NotClosed)
 	for info, err := range c.reader.Scan(ctx, query) {
 		if err != nil {
 			return nil, err

@@ -46,6 +46,16 @@ func TemporalDown(failure string, since time.Time, fix string) v1.FleetProblem {
 	}
 }
 
+// KeyMissing describes a fleet that Temporal has listed, but that reader cannot decrypt.
+func KeyMissing(reader, failure string, since time.Time, fix string) v1.FleetProblem {
+	return v1.FleetProblem{
+		Severity: v1.SeverityCritical, Kind: v1.ProblemKeyMissing, Since: since,
+		Summary: reader + " cannot decrypt the Pools and proxies",
+		Cause:   "Temporal answers, but the right encryption key is missing." + explain.Quoted("Error", failure),
+		Next:    fix,
+	}
+}
+
 // TemporalFix returns the step of TemporalDown.
 func (p Process) TemporalFix() string {
 	if p.Supervised {

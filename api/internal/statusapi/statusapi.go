@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/sitesapi"
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 	"github.com/egressfleet/egressfleet/internal/status"
 )
@@ -184,14 +185,20 @@ func (h *Handler) addFleet(grant *access.Grant, process status.Process, in *stat
 		in.Known = append(in.Known, status.WorkerStarting())
 	default:
 		failure := ""
-		if err := cmp.Or(h.View.Failure(), poolsFailure); err != nil && grant.SeesEverything() {
+		err := cmp.Or(h.View.Failure(), poolsFailure)
+		if err != nil && grant.SeesEverything() {
 			failure = err.Error()
 		}
 		var since time.Time
 		if loaded && !state.Restored {
 			since = state.At
 		}
-		in.Known = append(in.Known, status.TemporalDown(failure, since, process.TemporalFix()))
+		problem := status.TemporalDown(failure, since, process.TemporalFix())
+		if codec.IsUnreadable(err) {
+			problem = status.KeyMissing("The worker", failure, since,
+				"Put the key into the directory of codec.keys. A worker that was started without that setting needs a restart.")
+		}
+		in.Known = append(in.Known, problem)
 	}
 
 	if !loaded || state.Restored { // a restored view has only what a gateway needs

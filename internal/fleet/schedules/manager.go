@@ -62,7 +62,12 @@ func (m *Manager) EnsureSchedules(ctx context.Context, desired ...Schedule) erro
 	var wg sync.WaitGroup
 	for i, s := range desired {
 		wg.Go(func() {
-			if verb, err := m.ensureSchedule(ctx, s); err != nil {
+			verb, err := m.ensureSchedule(ctx, s)
+			switch {
+			case errors.Is(err, errForeign):
+				errs[i] = fmt.Errorf("schedule %s: %w; give that schedule another ID, or this fleet another Temporal namespace",
+					s.ID, err)
+			case err != nil:
 				errs[i] = fmt.Errorf("schedule %s: %w; with this fleet's --address and --namespace, run: temporal schedule %s",
 					s.ID, fleeterr.Translate(err), m.cliArgs(verb, s))
 			}
@@ -108,6 +113,8 @@ func (m *Manager) ensureSchedule(ctx context.Context, s Schedule) (verb string, 
 		return "create", createErr
 	case err != nil:
 		return "update", err
+	case m.isForeign(s, existing.Schedule):
+		return "", errForeign
 	case m.upToDate(s, existing.Schedule):
 		return "", nil // even if this client may not create schedules
 	}
@@ -129,6 +136,14 @@ func (m *Manager) cliArgs(verb string, s Schedule) string {
 	return fmt.Sprintf("%s --schedule-id %s --interval %s --jitter %s --overlap-policy Skip --catchup-window %s "+
 		"--workflow-id %s --type %s --task-queue %s --execution-timeout %s",
 		verb, s.ID, s.Every, s.Every/jitterDivisor, catchUpWindow, s.ID, s.Workflow, m.taskQueue, s.Within)
+}
+
+var errForeign = errors.New("another application has a schedule with this ID")
+
+// isForeign requires two differences, so that an operator's edit of one is still undone.
+func (m *Manager) isForeign(s Schedule, actual client.Schedule) bool {
+	action, ok := actual.Action.(*client.ScheduleWorkflowAction)
+	return ok && action.Workflow != s.Workflow && action.TaskQueue != m.taskQueue
 }
 
 func (m *Manager) upToDate(s Schedule, actual client.Schedule) bool {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	schedulepb "go.temporal.io/api/schedule/v1"
 	"go.temporal.io/api/serviceerror"
+	"go.temporal.io/api/taskqueue/v1"
 	"go.temporal.io/api/workflow/v1"
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
@@ -93,7 +94,9 @@ func TestEnsureSchedules_ErrorIncludesCLICommand(t *testing.T) {
 // forgetfulManager has a real SDK. Its server describes an outdated schedule fullAnswers times, and then omits it.
 func forgetfulManager(t *testing.T, fullAnswers int) *Manager {
 	t.Helper()
-	start := &schedulepb.ScheduleAction_StartWorkflow{StartWorkflow: new(workflow.NewWorkflowExecutionInfo)}
+	start := &schedulepb.ScheduleAction_StartWorkflow{StartWorkflow: &workflow.NewWorkflowExecutionInfo{
+		TaskQueue: &taskqueue.TaskQueue{Name: "egressfleet"},
+	}}
 	answer := func(_ context.Context, _ string, _, reply any, _ *grpc.ClientConn, _ grpc.UnaryInvoker,
 		_ ...grpc.CallOption,
 	) error {

@@ -68,7 +68,9 @@ func scheduledRuns(schedule string) string {
 
 func (m *Manager) latest(ctx context.Context, runs, status string) (*workflow.WorkflowExecutionInfo, error) {
 	page, err := m.temporal.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{
-		Query: fmt.Sprintf("%s AND ExecutionStatus = '%s'", runs, status), PageSize: 1,
+		// Another application's workflow may have a similar ID.
+		Query:    fmt.Sprintf("%s AND TaskQueue = '%s' AND ExecutionStatus = '%s'", runs, m.taskQueue, status),
+		PageSize: 1,
 	})
 	if err != nil || len(page.GetExecutions()) == 0 {
 		return nil, fleeterr.Translate(err)

@@ -12,6 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/server"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/worker/internal/followed"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
@@ -40,7 +41,7 @@ type Role struct {
 	server    *server.Server
 	address   string
 	schedules *ScheduleMetrics
-	pauses    *pauseWatch
+	stalls    []*stallWatch
 }
 
 // New serves the API. Until the connection to Temporal is open, /healthz succeeds and fleet requests return 503.
@@ -58,11 +59,16 @@ func New(ctx context.Context, cfg config.Config, deps Deps) (*Role, error) {
 		server:    server.New(deps.Temporal.Fleet, options), //nolint:contextcheck // handlers use the request context
 		address:   l.Addr().String(),
 		schedules: NewScheduleMetrics(deps.Temporal.Fleet.ScheduleState, deps.Log),
-		pauses:    &pauseWatch{fleet: deps.Temporal.Fleet, log: deps.Log},
+		stalls: []*stallWatch{
+			watchPauses(deps.Temporal.Fleet, deps.Log),
+			watchTasks(fleet.NewTaskFinder(deps.Temporal.Fleet, deps.Temporal.Namespace()), deps.Log),
+		},
 	}
 	deps.Metrics.MustRegister(options.View, r.schedules) // only this role exports the fleet's gauges
 	deps.Problems.Add(r.schedules)
-	deps.Problems.Add(r.pauses)
+	for _, watch := range r.stalls {
+		deps.Problems.Add(watch)
+	}
 	deps.Life.ServeClients(ctx, "API", lifecycle.UntilHandOver, func(ctx context.Context) error {
 		return r.server.Run(ctx, l)
 	})
@@ -99,10 +105,12 @@ func (r *Role) Address() string { return r.address }
 // Watched reports whether a client is waiting for the fleet to change.
 func (r *Role) Watched() bool { return r.server.Watched() }
 
-// WatchTemporal begins to read the schedules and the pauses. The connection to Temporal must be open.
+// WatchTemporal begins to read the schedules and the stalled workflows. The connection to Temporal must be open.
 func (r *Role) WatchTemporal(ctx context.Context) {
 	r.life.Serve(ctx, "schedules", lifecycle.UntilHandOver, r.schedules.run)
-	r.life.Go(ctx, lifecycle.UntilHandOver, r.pauses.run)
+	for _, watch := range r.stalls {
+		r.life.Go(ctx, lifecycle.UntilHandOver, watch.run)
+	}
 }
 
 // Reporter returns the source of the status that the API serves.

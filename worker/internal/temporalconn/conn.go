@@ -61,7 +61,7 @@ func New(opts Options) (*Conn, error) {
 	// Requests are small, and each active compressor costs 0.8 MiB.
 	options.ConnectionOptions.GrpcCompression = &client.GrpcCompressionNone{}
 	options.ConnectionOptions.DialOptions = append(options.ConnectionOptions.DialOptions,
-		grpc.WithChainUnaryInterceptor(gate.intercept))
+		grpc.WithChainUnaryInterceptor(gate.intercept), config.EscapeWorkflowIDs())
 	opts.Keys.Secure(options)
 	interceptors, err := addTracing(options, opts.Traces)
 	if err != nil {

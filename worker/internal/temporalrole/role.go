@@ -121,6 +121,8 @@ func (r *Role) Start(ctx context.Context) error {
 	r.Life.Go(ctx, lifecycle.UntilHandOver, r.reprobeAfterFirewallUpdates)
 	r.Life.Go(ctx, lifecycle.UntilHandOver, r.announceFights)
 	r.Life.Go(ctx, lifecycle.UntilHandOver, r.keepRecords)
+	r.Life.Go(ctx, lifecycle.UntilHandOver, r.keepSearchAttributes)
+	r.Life.Go(ctx, lifecycle.UntilHandOver, r.clearEndedPools)
 	r.Life.Go(ctx, lifecycle.UntilHandOver, func(ctx context.Context) {
 		keepSchedules(ctx, r.fleet.Manager, r.Log, configuredSchedules(r.cfg.Intervals)...)
 	})

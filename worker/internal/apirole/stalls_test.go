@@ -11,18 +11,16 @@ import (
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/mocks"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
-func TestPauseWatch_WarnsOnceForEachSeriesOfFailures(t *testing.T) {
+func TestStallWatch_WarnsOnceForEachSeriesOfFailures(t *testing.T) {
 	t.Parallel()
 	server := mocks.NewClient(t)
 	var log strings.Builder
-	watch := &pauseWatch{
-		fleet:  fleet.New(server, "test"),
-		log:    slog.New(slog.NewTextHandler(&log, nil)),
-		pauses: []fleet.Pause{{WorkflowID: "pool"}},
-	}
+	watch := watchPauses(fleet.New(server, "test"), slog.New(slog.NewTextHandler(&log, nil)))
+	watch.problems = make([]v1.FleetProblem, 1)
 	poll := func(err error) {
 		server.On("ListWorkflow", mock.Anything, mock.Anything).
 			Return(&workflowservice.ListWorkflowExecutionsResponse{}, err).Once()
