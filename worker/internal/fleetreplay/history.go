@@ -55,8 +55,23 @@ func completedPart(events []*history.HistoryEvent) []*history.HistoryEvent {
 func hasFailedTask(events []*history.HistoryEvent) bool {
 	later := events[len(completedPart(events)):]
 	return slices.ContainsFunc(later, func(event *history.HistoryEvent) bool {
-		return event.GetEventType() == enums.EVENT_TYPE_WORKFLOW_TASK_FAILED
+		failed := event.GetWorkflowTaskFailedEventAttributes()
+		return failed != nil && !isDiscarded(failed.GetCause())
 	})
+}
+
+// isDiscarded reports whether Temporal has dropped a task for a reason of its own, which it also records as a failure.
+func isDiscarded(cause enums.WorkflowTaskFailedCause) bool {
+	switch cause {
+	case enums.WORKFLOW_TASK_FAILED_CAUSE_RESET_WORKFLOW,
+		enums.WORKFLOW_TASK_FAILED_CAUSE_RESET_STICKY_TASK_QUEUE,
+		enums.WORKFLOW_TASK_FAILED_CAUSE_UNHANDLED_COMMAND,
+		enums.WORKFLOW_TASK_FAILED_CAUSE_FORCE_CLOSE_COMMAND,
+		enums.WORKFLOW_TASK_FAILED_CAUSE_FAILOVER_CLOSE_COMMAND:
+		return true
+	default:
+		return false
+	}
 }
 
 // recordsCommand reports whether an event of an open run stands for a command of the workflow. The list is that of the
@@ -86,12 +101,17 @@ func recordsCommand(event *history.HistoryEvent) bool {
 
 // closesRun reports whether an event is the last one of a run.
 func closesRun(event *history.HistoryEvent) bool {
+	kind := event.GetEventType()
+	isTerminated := kind == enums.EVENT_TYPE_WORKFLOW_EXECUTION_TERMINATED
+	return isTerminated || kind == enums.EVENT_TYPE_WORKFLOW_EXECUTION_TIMED_OUT || recordsReturn(event)
+}
+
+// recordsReturn reports whether an event says that the workflow's own code has ended the run.
+func recordsReturn(event *history.HistoryEvent) bool {
 	switch event.GetEventType() {
 	case enums.EVENT_TYPE_WORKFLOW_EXECUTION_COMPLETED,
 		enums.EVENT_TYPE_WORKFLOW_EXECUTION_FAILED,
 		enums.EVENT_TYPE_WORKFLOW_EXECUTION_CANCELED,
-		enums.EVENT_TYPE_WORKFLOW_EXECUTION_TERMINATED,
-		enums.EVENT_TYPE_WORKFLOW_EXECUTION_TIMED_OUT,
 		enums.EVENT_TYPE_WORKFLOW_EXECUTION_CONTINUED_AS_NEW:
 		return true
 	default:

@@ -21,12 +21,13 @@ type progress struct {
 	out        io.Writer
 	isTerminal bool
 	total      int
+	unit       unit
 	shownWidth int // of the line on the terminal, or 0
 }
 
-func newProgress(out io.Writer, total int) *progress {
+func newProgress(out io.Writer, total int, u unit) *progress {
 	file, isFile := out.(*os.File)
-	return &progress{out: out, total: total, isTerminal: isFile && term.IsTerminal(int(file.Fd()))}
+	return &progress{out: out, total: total, unit: u, isTerminal: isFile && term.IsTerminal(int(file.Fd()))}
 }
 
 func (p *progress) interval() time.Duration {
@@ -37,7 +38,7 @@ func (p *progress) interval() time.Duration {
 }
 
 func (p *progress) show(finished int) {
-	line := fmt.Sprintf("checked %d of %s", finished, countOpen(p.total))
+	line := fmt.Sprintf("checked %d of %s", finished, p.unit.count(p.total))
 	if !p.isTerminal {
 		_, _ = fmt.Fprintln(p.out, line)
 		return

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 
 	"go.temporal.io/api/history/v1"
 	"go.temporal.io/sdk/interceptor"
@@ -13,9 +14,12 @@ import (
 	"go.temporal.io/sdk/workflow"
 )
 
-// replayOpen returns the reason why this build cannot continue an open run, or nil. The reason quotes no payload.
-func (o Options) replayOpen(id string, events []*history.HistoryEvent) error {
-	events = completedPart(events)
+// replay returns the reason why this build cannot continue a run, or nil. The reason quotes no payload.
+func (o Options) replay(id string, events []*history.HistoryEvent) error {
+	hasEnded := slices.ContainsFunc(events, recordsReturn) // as only an exported history can
+	if !hasEnded {
+		events = completedPart(events)
+	}
 	if len(events) == 0 {
 		return nil // whichever worker takes the first task will run the workflow from its beginning
 	}
@@ -36,7 +40,9 @@ func (o Options) replayOpen(id string, events []*history.HistoryEvent) error {
 	err = replayer.ReplayWorkflowHistoryWithOptions(quiet, &history.History{Events: events},
 		worker.ReplayWorkflowHistoryOptions{OriginalExecution: workflow.Execution{ID: id}})
 	switch {
-	case err != nil && observer.hasReturned:
+	case err == nil && hasEnded:
+		return nil
+	case err != nil && observer.hasReturned && !hasEnded:
 		return fmt.Errorf("%s: %s", describeEnd(observer.result), withoutPayloads(err.Error()))
 	case err != nil:
 		return errors.New(withoutPayloads(err.Error()))

@@ -59,7 +59,7 @@ func TestReplayOpen_AcceptsEveryMomentOfARunAndLeavesNoGoroutine(t *testing.T) {
 			if n < len(events) && recordsCommand(events[n]) {
 				continue // Temporal stores a task's commands together with its completion
 			}
-			require.NoError(t, thisBuild(t).replayOpen(id, events[:n]), "%s up to event %d", path, n)
+			require.NoError(t, thisBuild(t).replay(id, events[:n]), "%s up to event %d", path, n)
 		}
 	}
 
@@ -74,7 +74,7 @@ func TestReplayOpen_FailsForAnUnknownWorkflowType(t *testing.T) {
 	t.Parallel()
 	id, events := recordedOpenRun(t, recordedProxy)
 	events[0].GetWorkflowExecutionStartedEventAttributes().WorkflowType.Name = "OfALaterRelease"
-	require.ErrorContains(t, thisBuild(t).replayOpen(id, events), "OfALaterRelease")
+	require.ErrorContains(t, thisBuild(t).replay(id, events), "OfALaterRelease")
 }
 
 // The SDK compares no commands here, because the first task has none.
@@ -84,7 +84,7 @@ func TestReplayOpen_FailsForAnInputThatDoesNotDecode(t *testing.T) {
 	events = events[:slices.IndexFunc(events, recordsCommand)]
 	events[0].GetWorkflowExecutionStartedEventAttributes().WorkflowType.Name = sampleType // whose input is a string
 	o := Options{Keys: noKeys(t), Register: buildWith(doNothing)}
-	require.EqualError(t, o.replayOpen(id, events),
+	require.EqualError(t, o.replay(id, events),
 		"this build would fail the open run, because it cannot decode the input")
 }
 
@@ -96,7 +96,7 @@ func TestReplayOpen_NamesBothActivitiesOfAMismatch(t *testing.T) {
 			scheduled.ActivityType.Name = "Former"
 		}
 	}
-	err := thisBuild(t).replayOpen(id, events)
+	err := thisBuild(t).replay(id, events)
 	require.Error(t, err)
 	require.Regexp(t, `ActivityTaskScheduled \(Former\), replay command is ScheduleActivityTask \(\w+\)$`, err.Error())
 }
@@ -120,7 +120,7 @@ func TestWithoutPayloads(t *testing.T) {
 func TestReport_EscapesAWorkflowID(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	r := newReport(&out, newProgress(&out, 1))
+	r := newReport(&out, newProgress(&out, 1, openWorkflow))
 	r.add(finding{id: "a\x1b[2J\nb", verdict: unreadable, reason: os.ErrInvalid})
 	require.Equal(t, `a\u001b[2J b was not checked: invalid argument`+"\n", out.String())
 }
@@ -128,7 +128,7 @@ func TestReport_EscapesAWorkflowID(t *testing.T) {
 func TestProgress_KeepsOneLineOnATerminal(t *testing.T) {
 	t.Parallel()
 	var screen strings.Builder
-	r := newReport(&screen, &progress{out: &screen, isTerminal: true, total: 2})
+	r := newReport(&screen, &progress{out: &screen, isTerminal: true, total: 2, unit: openWorkflow})
 	r.showProgress()
 	r.add(finding{id: "a", verdict: doesNotReplay, reason: os.ErrInvalid})
 	r.showProgress()

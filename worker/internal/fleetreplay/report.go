@@ -62,12 +62,12 @@ func (r *report) conclude(stoppedBy error) error {
 	var problems []error
 	if incompatible > 0 {
 		problems = append(problems, fmt.Errorf("%w: it does not replay %d of %s; keep the current workers running",
-			ErrIncompatible, incompatible, countOpen(open)))
+			ErrIncompatible, incompatible, r.progress.unit.count(open)))
 	}
 	if stoppedBy != nil {
-		problems = append(problems, fmt.Errorf("could not check %d of %s: %w", unchecked, countOpen(open), stoppedBy))
+		problems = append(problems, fmt.Errorf("could not check %d of %s: %w", unchecked, r.progress.unit.count(open), stoppedBy))
 	} else if unchecked > 0 {
-		problems = append(problems, fmt.Errorf("could not check %d of %s", unchecked, countOpen(open)))
+		problems = append(problems, fmt.Errorf("could not check %d of %s", unchecked, r.progress.unit.count(open)))
 	}
 	if len(problems) > 0 {
 		return errors.Join(problems...)
@@ -80,13 +80,21 @@ func (r *report) conclude(stoppedBy error) error {
 	for _, name := range slices.Sorted(maps.Keys(r.byType)) {
 		counts = append(counts, fmt.Sprintf("%d %s", r.byType[name], name))
 	}
-	r.printLine(fmt.Sprintf("every open workflow replays: %s", strings.Join(counts, ", ")))
+	r.printLine(fmt.Sprintf("every %s replays: %s", r.progress.unit, strings.Join(counts, ", ")))
 	return nil
 }
 
-func countOpen(n int) string {
+// unit is what a replay counts.
+type unit string
+
+const (
+	openWorkflow unit = "open workflow"
+	exportedRun  unit = "exported run"
+)
+
+func (u unit) count(n int) string {
 	if n == 1 {
-		return "1 open workflow"
+		return "1 " + string(u)
 	}
-	return fmt.Sprintf("%d open workflows", n)
+	return fmt.Sprintf("%d %ss", n, u)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"go.temporal.io/api/history/v1"
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/worker"
@@ -94,8 +95,8 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 
-	r := newReport(o.Out, newProgress(o.Progress, len(ids)))
-	stoppedBy := o.checkAll(ctx, ids, r)
+	r := newReport(o.Out, newProgress(o.Progress, len(ids), openWorkflow))
+	stoppedBy := checkAll(ctx, ids, r, o.check)
 	return r.conclude(stoppedBy)
 }
 
@@ -130,7 +131,7 @@ func (o Options) checkInstallation(ids []string) error {
 
 // checkAll adds a finding for each workflow to r, or returns why it has stopped early. It does not then wait for the
 // replays that are under way, because nothing can interrupt a workflow's code.
-func (o Options) checkAll(ctx context.Context, ids []string, r *report) error {
+func checkAll(ctx context.Context, ids []string, r *report, check func(context.Context, string) finding) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
@@ -144,7 +145,7 @@ func (o Options) checkAll(ctx context.Context, ids []string, r *report) error {
 		go func() {
 			for id := range queue {
 				select {
-				case findings <- o.check(ctx, id):
+				case findings <- check(ctx, id):
 				case <-ctx.Done():
 					return
 				}
@@ -189,7 +190,11 @@ func (o Options) check(ctx context.Context, id string) finding {
 	case len(events) == 0:
 		return finding{id: id, verdict: unreadable, reason: errors.New("its history is empty")}
 	}
+	return o.checkEvents(ctx, id, events)
+}
 
+// checkEvents replays a history that is not empty.
+func (o Options) checkEvents(ctx context.Context, id string, events []*history.HistoryEvent) finding {
 	workflowType := events[0].GetWorkflowExecutionStartedEventAttributes().GetWorkflowType().GetName()
 	hasRun := len(completedPart(events)) > 0
 	if !hasRun && !o.registers(workflowType) {
@@ -200,7 +205,7 @@ func (o Options) check(ctx context.Context, id string) finding {
 	if err := checkReadable(ctx, o.Keys, events); err != nil {
 		return finding{id: id, verdict: unreadable, reason: err}
 	}
-	if err := o.replayOpen(id, events); err != nil {
+	if err := o.replay(id, events); err != nil {
 		return finding{id: id, verdict: doesNotReplay, reason: err}
 	}
 	return finding{id: id, verdict: replays, workflowType: workflowType, hasFailedTask: hasFailedTask(events)}

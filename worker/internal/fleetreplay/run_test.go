@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.temporal.io/api/common/v1"
 	"go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
@@ -108,6 +109,16 @@ func TestRun_FindsAChangeInTheLastCompletedTask(t *testing.T) {
 		&workflowservice.RespondWorkflowTaskFailedRequest{Namespace: client.DefaultNamespace, TaskToken: token})
 	require.NoError(t, err)
 	checkWhileHistoryEndsIn(enums.EVENT_TYPE_WORKFLOW_TASK_FAILED)
+
+	const firstTask = 4
+	_, err = fx.temporal.ResetWorkflowExecution(t.Context(), &workflowservice.ResetWorkflowExecutionRequest{
+		Namespace: client.DefaultNamespace, WorkflowExecution: &common.WorkflowExecution{WorkflowId: "sample"},
+		WorkflowTaskFinishEventId: firstTask, RequestId: "reset",
+	})
+	require.NoError(t, err)
+	out, err := run(t.Context(), fx.options(recordSecret))
+	require.NoError(t, err)
+	require.NotContains(t, out, "warning", "a reset is recorded as a failed task")
 }
 
 func TestRun_ChecksOnlyTheInstallationsWorkflows(t *testing.T) {

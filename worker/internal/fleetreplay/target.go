@@ -23,9 +23,6 @@ import (
 
 const dialTimeout = 10 * time.Second
 
-// noProviders satisfies the rule that the role "worker" has a providers file. A replay never reads that file.
-const noProviders = config.EnvPrefix + "PROVIDERS_FILE=" + os.DevNull
-
 // Target is the fleet to replay.
 type Target struct {
 	Config config.Config
@@ -42,7 +39,7 @@ func FindTarget(flags *pflag.FlagSet, file string) (Target, error) {
 		return folderTarget(flags, dir)
 	}
 
-	cfg, err := config.Sources{File: file, Environ: append(os.Environ(), noProviders), Flags: flags}.Load()
+	cfg, err := config.Sources{File: file, Environ: append(os.Environ(), config.NoProviders), Flags: flags}.Load()
 	if err != nil && file == "" {
 		return Target{}, fmt.Errorf("%w\nrun this command in a fleet folder, or name the worker's settings with "+
 			"--config FILE", err)
@@ -59,6 +56,17 @@ func FindTarget(flags *pflag.FlagSet, file string) (Target, error) {
 	}
 	keys, err := openKeys(cfg.Codec, followed.MemoryFile(cfg, supervision.Start{}))
 	return Target{Config: cfg, Server: server, Keys: keys}, err
+}
+
+// FindSettings is FindTarget for exported histories. It needs no installation, and returns no Server.
+func FindSettings(flags *pflag.FlagSet, file string) (Target, error) {
+	environ := append(os.Environ(), config.NoProviders, config.EnvPrefix+"INSTALLATION=exported")
+	cfg, err := config.Sources{File: file, Environ: environ, Flags: flags}.Load()
+	if err != nil {
+		return Target{}, err
+	}
+	keys, err := codec.Open(codec.Options{Dir: cfg.Codec.Keys, Current: cfg.Codec.Current})
+	return Target{Config: cfg, Keys: keys}, err
 }
 
 func folderTarget(flags *pflag.FlagSet, dir string) (Target, error) {
@@ -83,7 +91,7 @@ func folderTarget(flags *pflag.FlagSet, dir string) (Target, error) {
 		config.EnvPrefix + "TEMPORAL_NAMESPACE=" + client.DefaultNamespace,
 		config.EnvCodecKeys + "=" + running.CodecKeys,
 		config.EnvCodecCurrent + "=" + running.CodecCurrent,
-		noProviders,
+		config.NoProviders,
 	}
 	cfg, err := config.Sources{File: filepath.Join(dir, folderSettingsFile), Environ: environ, Flags: flags}.Load()
 	if err != nil {

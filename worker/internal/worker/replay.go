@@ -16,7 +16,7 @@ import (
 )
 
 func newReplayCommand() *cobra.Command {
-	var file string
+	var file, histories string
 	cmd := &cobra.Command{
 		Use: "replay", Short: "Exit 0 if this build can continue the open workflows of a running fleet",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -27,9 +27,15 @@ func newReplayCommand() *cobra.Command {
 		},
 		Long: "Replay runs the history of every open workflow through the code of this build, and changes nothing.\n" +
 			"Before an upgrade, run the new build's replay in the fleet folder, or with the settings of the workers.\n" +
+			"With --histories, it replays exported histories instead, and needs no Temporal.\n" +
 			"It exits with 0 if all workflows replay, with 1 if one does not, and with 2 if it could not tell.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			err := replayFleet(cmd, file)
+			var err error
+			if cmd.Flags().Changed("histories") {
+				err = replayFiles(cmd, file, histories)
+			} else {
+				err = replayFleet(cmd, file)
+			}
 			if err == nil || errors.Is(err, fleetreplay.ErrIncompatible) {
 				return err
 			}
@@ -38,6 +44,7 @@ func newReplayCommand() *cobra.Command {
 	}
 
 	cmd.Flags().StringVar(&file, "config", "", "configuration file, in YAML; in a fleet folder, the default is its own")
+	cmd.Flags().StringVar(&histories, "histories", "", "directory of histories that were exported as JSON")
 	config.AddFlags(cmd.Flags())
 	return cmd
 }
@@ -55,13 +62,26 @@ func replayFleet(cmd *cobra.Command, file string) error {
 	}
 	defer temporal.Close()
 
+	options := replayOptions(cmd, target)
+	options.Temporal = temporal
+	return fleetreplay.Run(cmd.Context(), options)
+}
+
+func replayFiles(cmd *cobra.Command, file, dir string) error {
+	target, err := fleetreplay.FindSettings(cmd.Flags(), file)
+	if err != nil {
+		return err
+	}
+	return fleetreplay.RunFiles(cmd.Context(), replayOptions(cmd, target), dir)
+}
+
+func replayOptions(cmd *cobra.Command, target fleetreplay.Target) fleetreplay.Options {
 	timing := proxy.DefaultTiming().WithSteadyPoll(target.Config.SteadyPoll)
-	return fleetreplay.Run(cmd.Context(), fleetreplay.Options{
-		Temporal:     temporal,
+	return fleetreplay.Options{
 		Installation: target.Config.Installation,
 		Keys:         target.Keys,
 		Register:     func(r worker.WorkflowRegistry) { workflows.Register(r, timing) },
 		Out:          cmd.OutOrStdout(),
 		Progress:     cmd.ErrOrStderr(),
-	})
+	}
 }
