@@ -14,6 +14,8 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/codec"
+	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
@@ -96,7 +98,8 @@ func (a *app) fleetStatus(ctx context.Context, o apiOptions) (_ v1.FleetStatus, 
 		return v1.FleetStatus{}, false, ctx.Err()
 	}
 	if err != nil {
-		return a.statusWithoutAPI(ctx, o.addr, namesAPI, err), false, ctx.Err()
+		s, err := a.statusWithoutAPI(ctx, o.addr, namesAPI, err)
+		return s, false, err
 	}
 	defer func() { _ = res.Body.Close() }()
 
@@ -111,7 +114,8 @@ func (a *app) fleetStatus(ctx context.Context, o apiOptions) (_ v1.FleetStatus, 
 	case res.StatusCode == http.StatusNotFound:
 		return s, false, fmt.Errorf("status: %s has no /v1/status; upgrade that worker, or check --api", o.addr)
 	case res.StatusCode >= http.StatusInternalServerError: // also from a load balancer without a backend
-		return a.statusWithoutAPI(ctx, o.addr, namesAPI, err), false, ctx.Err()
+		s, err = a.statusWithoutAPI(ctx, o.addr, namesAPI, err)
+		return s, false, err
 	case err == nil && s.At.IsZero():
 		return s, false, fmt.Errorf("status: %s is not the API of a fleet; check --api", o.addr)
 	default:
@@ -168,7 +172,7 @@ func (a *app) mayHaveInstances() bool {
 
 // statusWithoutAPI asks the others who know something. If the user has named an API but no Temporal, the default one
 // may belong to another fleet, and so may the folder.
-func (a *app) statusWithoutAPI(ctx context.Context, addr string, namesAPI bool, failure error) v1.FleetStatus {
+func (a *app) statusWithoutAPI(ctx context.Context, addr string, namesAPI bool, failure error) (v1.FleetStatus, error) {
 	in := status.Input{Stale: true}
 	var process status.Process
 	var temporalErr error
@@ -188,17 +192,24 @@ func (a *app) statusWithoutAPI(ctx context.Context, addr string, namesAPI bool, 
 	in.Known = process.Problems
 	in.Audited = process.Supervised
 	if !process.Has(v1.ProblemWorkerDown) {
-		fix := `Start it: "egressfleet up" in a fleet folder does. For a fleet elsewhere, give --api.`
+		fix := `Start it: "egressfleet up" in a fleet folder does. For a fleet elsewhere, give --api or --config.`
 		if process.Supervised {
 			fix = `Wait a minute: "egressfleet up" restarts it. If this lasts, state/log/worker.log says why.`
 		}
 		cause := "The API at " + addr + " gives no status." + explain.Quoted("Error", failure.Error())
 		in.Known = append(in.Known, status.WorkerDown(cause, fix))
 	}
-	if temporalErr != nil && !process.Has(v1.ProblemTemporalDown) {
+	switch {
+	case temporalErr == nil:
+	case exitCodeOf(temporalErr) == exitUsage: // such as an unusable key, so Temporal was not asked
+		return v1.FleetStatus{}, temporalErr
+	case codec.IsUnreadable(temporalErr):
+		fix := "Name the worker's settings with --config FILE, or its keys with " + config.EnvCodecKeys + "."
+		in.Known = append(in.Known, status.KeyMissing("This command", temporalErr.Error(), time.Time{}, fix))
+	case !process.Has(v1.ProblemTemporalDown):
 		in.Known = append(in.Known, status.TemporalDown(temporalErr.Error(), time.Time{}, process.TemporalFix()))
 	}
-	return status.Of(in)
+	return status.Of(in), ctx.Err()
 }
 
 // readFleet adds what Temporal has stored, which needs no worker.

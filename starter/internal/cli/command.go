@@ -85,10 +85,11 @@ const callTimeout = 15 * time.Second
 type app struct {
 	Streams
 	Deps
-	temporal  Temporal
-	namespace string
-	output    string
-	progress  progress
+	temporal   Temporal
+	configFile string
+	namespace  string
+	output     string
+	progress   progress
 	// manifests are the files of -f, which may say which fleet is meant.
 	manifests []string
 	// chosen is nil until the command connects.

@@ -23,7 +23,14 @@ import (
 
 // Temporal holds the connection flags. Empty fields fall back to the fleet folder that chooseFleet has
 // entered, then to the TEMPORAL_* variables, and then to 127.0.0.1 and EGRESSFLEET_TEMPORAL_PORT.
-type Temporal struct{ Address, Namespace string }
+type Temporal struct {
+	Address, Namespace string
+	// Worker is nil without --config. It takes the place of a folder, and of the defaults.
+	Worker *config.Config
+}
+
+// namesFleet reports whether the flags say where the fleet is, so that no folder does.
+func (t Temporal) namesFleet() bool { return t.Address != "" || t.Worker != nil }
 
 const connectTimeout = 10 * time.Second
 
@@ -42,7 +49,7 @@ func connect(ctx context.Context, t Temporal) (Fleet, func(), error) {
 
 // resolveFleet returns the server and the encryption keys to use.
 func resolveFleet(t Temporal) (config.Server, *codec.Ring, error) {
-	if running, isFolder, err := folder.Current(); isFolder && t.Address == "" {
+	if running, isFolder, err := folder.Current(); isFolder && !t.namesFleet() {
 		if err != nil {
 			return config.Server{}, nil, codedError{err, exitUnavailable}
 		}
@@ -52,12 +59,19 @@ func resolveFleet(t Temporal) (config.Server, *codec.Ring, error) {
 		server.RequireOwner()
 		return server, keys, err
 	}
-	keys, err := env.Keys(os.Getenv)
+	keys, err := t.keys()
 	if err != nil {
 		return config.Server{}, nil, usageError{err}
 	}
 	server, err := resolveServer(t)
 	return server, keys, err
+}
+
+func (t Temporal) keys() (*codec.Ring, error) {
+	if t.Worker == nil {
+		return env.Keys(os.Getenv)
+	}
+	return codec.Open(codec.Options{Dir: t.Worker.Codec.Keys, Current: t.Worker.Codec.Current})
 }
 
 func dial(ctx context.Context, server config.Server, keys *codec.Ring) (client.Client, error) {
@@ -95,6 +109,9 @@ func resolveServer(t Temporal) (config.Server, error) {
 	if err != nil {
 		return config.Server{}, err
 	}
+	if t.Worker != nil {
+		fallback = t.Worker.Temporal
+	}
 	server, err := fallback.Server(nil, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return config.Server{}, err
@@ -102,7 +119,7 @@ func resolveServer(t Temporal) (config.Server, error) {
 	if t.Address != "" {
 		server.From = "from --temporal-address"
 	}
-	if t.Address == "" && server.IsDefault {
+	if !t.namesFleet() && server.IsDefault {
 		server.RequireOwner()
 	}
 	server.Options.HostPort = cmp.Or(t.Address, server.Options.HostPort)

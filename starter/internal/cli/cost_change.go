@@ -29,7 +29,7 @@ func (a *app) printCostChanges(
 
 func (a *app) providersOfFolder(ctx context.Context, changes []plancost.Change) (_ plancost.Providers, ok bool) {
 	_, isRunning, _ := folder.Current() // connecting has reported an error
-	if !isRunning || a.temporal.Address != "" {
+	if !isRunning || a.temporal.namesFleet() {
 		return nil, false
 	}
 	return plancost.OfFolder(ctx, a.Types, settings.InForce(), changes)

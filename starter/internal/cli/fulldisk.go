@@ -12,7 +12,7 @@ import (
 // directory, and its disk is full.
 func checkDisk(t Temporal) error {
 	switch _, isFolder, _ := folder.Current(); {
-	case t.Address != "":
+	case t.namesFleet():
 		return nil
 	case isFolder:
 		return disk.Check(folder.StateDir)

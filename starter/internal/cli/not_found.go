@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
@@ -24,6 +25,10 @@ func (a *app) proxyError(ctx context.Context, f Fleet, verb, name string, err er
 	case strings.Contains(name, "/"):
 		word, _, _ := strings.Cut(name, "/")
 		hint = cmp.Or(kindHint(word), "; write NAME or KIND/NAME, and use -n for the namespace")
+	case !v1.IsName(a.namespace):
+		hint = "; a namespace is " + v1.NameRule
+	case !v1.IsName(name):
+		hint = cmp.Or(kindHint(name), "; a name is "+v1.NameRule)
 	default:
 		hint = kindHint(name)
 	}

@@ -28,14 +28,28 @@ type flagRule struct {
 // flagRules are the rules of one command. temporal is for both --temporal-address and --temporal-namespace.
 type flagRules struct{ namespace, output, temporal flagRule }
 
-func (r flagRules) of(f *pflag.Flag) flagRule {
+func (r flagRules) of(cmd *cobra.Command, f *pflag.Flag) flagRule {
 	switch f.Name {
+	case configFlag:
+		return r.config(cmd)
 	case "namespace":
 		return r.namespace
 	case "output":
 		return r.output
 	default:
 		return r.temporal
+	}
+}
+
+// config returns the rule for a worker's settings, which name both Temporal and the API.
+func (r flagRules) config(cmd *cobra.Command) flagRule {
+	switch {
+	case r.temporal.used, cmd.Flags().Lookup("api") != nil:
+		return flagRule{used: true}
+	case r == flagRules{}: // it touches no fleet
+		return flagRule{}
+	default:
+		return flagRule{refusal: "works on this machine's files, and not through a worker; omit --config"}
 	}
 }
 
@@ -117,13 +131,17 @@ func (a *app) addSharedFlags(root *cobra.Command) {
 	flags.StringVarP(&a.output, "output", "o", outputTable, "output format: table, wide, json, yaml or name")
 	flags.StringVar(&a.temporal.Address, "temporal-address", "", "host:port of Temporal (TEMPORAL_ADDRESS)")
 	flags.StringVar(&a.temporal.Namespace, "temporal-namespace", "", "Temporal namespace (TEMPORAL_NAMESPACE)")
+	flags.StringVar(&a.configFile, configFlag, "", "a worker's settings file, for its Temporal, keys and API")
 
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Name() == cobra.ShellCompRequestCmd {
 			completed, _, _ := root.Find(args) // an error leaves the nearest command
 			hideUnusedFlags(completed)
 		}
-		return a.checkSharedFlags(cmd)
+		if err := a.checkSharedFlags(cmd); err != nil {
+			return err
+		}
+		return a.useWorkerSettings(cmd)
 	}
 
 	printUsage := root.UsageFunc()
@@ -137,7 +155,7 @@ func (a *app) addSharedFlags(root *cobra.Command) {
 // hideUnusedFlags prepares the shared flags for the help or the completions of cmd.
 func hideUnusedFlags(cmd *cobra.Command) {
 	rules, _ := flagRulesOf(cmd)
-	cmd.Root().PersistentFlags().VisitAll(func(f *pflag.Flag) { f.Hidden = !rules.of(f).used })
+	cmd.Root().PersistentFlags().VisitAll(func(f *pflag.Flag) { f.Hidden = !rules.of(cmd, f).used })
 }
 
 // checkSharedFlags applies the rules of cmd to the flags that were passed.
@@ -145,7 +163,7 @@ func (a *app) checkSharedFlags(cmd *cobra.Command) error {
 	rules, _ := flagRulesOf(cmd)
 	var refusal error
 	cmd.Root().PersistentFlags().VisitAll(func(f *pflag.Flag) {
-		switch rule := rules.of(f); {
+		switch rule := rules.of(cmd, f); {
 		case !f.Changed:
 		case rule.refusal != "":
 			refusal = usagef("%s: %s", cmd.CommandPath(), rule.refusal)

@@ -60,7 +60,7 @@ func TestSharedFlags_EveryCommandObeysRefusesOrHidesEach(t *testing.T) {
 
 		for _, flag := range []string{"namespace", "output", "temporal-address", "temporal-namespace"} {
 			line := name + " --" + flag
-			rule := rules.of(root.Flag(flag))
+			rule := rules.of(cmd, root.Flag(flag))
 			require.Equal(t, rule.used, strings.Contains(help, "--"+flag+" string"), line)
 			require.Equal(t, rule.used, strings.Contains(completions, "--"+flag+"\t"), line)
 
@@ -103,7 +103,7 @@ func TestSharedFlags_CommandsConnectToTheTemporalThatTheyName(t *testing.T) {
 		root := NewCommand(Streams{In: in, Out: &out, Err: &out}, deps)
 		root.SetArgs(strings.Fields("--temporal-address a:1 " + commandName(cmd) + " --temporal-namespace b " + args))
 		err := root.ExecuteContext(t.Context())
-		require.Equal(t, Temporal{"a:1", "b"}, dialled, "%s: %v", commandName(cmd), err)
+		require.Equal(t, Temporal{Address: "a:1", Namespace: "b"}, dialled, "%s: %v", commandName(cmd), err)
 	}
 }
 

@@ -151,7 +151,7 @@ func parsePrefixed(s syntax, args []string) (t target, _ error) {
 func (t target) checkNames() error {
 	for _, o := range t.objects {
 		if !v1.IsName(o.name) {
-			return usagef("%q is not a %s name; use a DNS label, and -n for the namespace", o.name, o.kind)
+			return usagef("%q is not a %s name; use %s, and -n for the namespace", o.name, o.kind, v1.NameRule)
 		}
 	}
 	return nil

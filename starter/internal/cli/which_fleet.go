@@ -18,7 +18,7 @@ import (
 // This file decides on which fleet a command acts. Most fleets have the default ports, so an address alone does not
 // say whose VMs a command would delete. The first of these that applies decides:
 //
-//  1. --temporal-address, or --api.
+//  1. --temporal-address, --api or --config.
 //  2. The working directory, if it is a fleet folder.
 //  3. An address in the environment.
 //  4. The folder above the working directory, or above the files of -f. If they differ, the command is refused.
@@ -63,6 +63,12 @@ func (a *app) connectToChosen(ctx context.Context) (_ Fleet, done func(), _ erro
 
 // chooseFleet also enters the fleet's folder, if it has one.
 func (a *app) chooseFleet() (choice, error) {
+	if err := a.loadWorkerSettings(); err != nil { // completion has not done that
+		return choice{}, err
+	}
+	if worker := a.temporal.Worker; worker != nil {
+		return choice{installation: worker.Installation, isEvident: true}, nil
+	}
 	if a.temporal.Address != "" {
 		return choice{isEvident: true}, nil
 	}
@@ -198,7 +204,8 @@ func enterRunning(found folder.Found) (folder.Running, error) {
 // running: in a container, whose ports are not this machine's, or while its Temporal restarts.
 func (a *app) checkInstallation(ctx context.Context, f Fleet) error {
 	namesOtherNamespace := a.temporal.Namespace != "" && a.temporal.Namespace != "default"
-	if a.chosen.installation == "" || namesOtherNamespace {
+	leavesFolder := namesOtherNamespace && a.temporal.Worker == nil
+	if a.chosen.installation == "" || leavesFolder {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
@@ -214,6 +221,10 @@ func (a *app) checkInstallation(ctx context.Context, f Fleet) error {
 		return nil
 	}
 
+	if a.temporal.Worker != nil {
+		return codedError{fmt.Errorf("%s belongs to the installation %s, but %s answers; set %s and TEMPORAL_NAMESPACE as "+
+			"for that worker", a.configFile, a.chosen.installation, answered, envTemporalAddress), exitUnavailable}
+	}
 	found := a.chosen.folder
 	address := "the default address"
 	fix := `start it with "egressfleet up", or name the fleet that you mean with --temporal-address`
