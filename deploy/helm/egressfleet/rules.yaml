@@ -25,9 +25,11 @@ groups:
       # increase() misses the first failure, which creates the series. A failed scrape must not make it look new again.
       - alert: EgressfleetWorkflowTaskFailures
         expr: |
-          sum by (workflow_type, failure_reason) (increase(temporal_workflow_task_execution_failed_total[15m])) > 0
-            or sum by (workflow_type, failure_reason) (temporal_workflow_task_execution_failed_total
-            unless last_over_time(temporal_workflow_task_execution_failed_total[5m] offset 15m)) > 0
+          sum by (workflow_type, failure_reason) (
+            increase(temporal_workflow_task_execution_failed_total{task_queue="egressfleet"}[15m])) > 0
+          or sum by (workflow_type, failure_reason) (
+            temporal_workflow_task_execution_failed_total{task_queue="egressfleet"}
+            unless last_over_time(temporal_workflow_task_execution_failed_total{task_queue="egressfleet"}[5m] offset 15m)) > 0
         for: 1m
         labels: {severity: critical}
         annotations:

@@ -69,7 +69,7 @@ func symptoms() map[string][]symptom {
 		"NoWorkers": {
 			gauge(`temporal_num_pollers{task_queue="egressfleet", poller_type="workflow_task"}`, "2", "0"),
 		},
-		"WorkflowTaskFailures": {faultCounter(`temporal_workflow_task_execution_failed_total`)},
+		"WorkflowTaskFailures": {faultCounter(`temporal_workflow_task_execution_failed_total{task_queue="egressfleet"}`)},
 		"GCRefused":            {gauge(`egressfleet_gc_refused`, "0", "1"), {`egressfleet_gc_timestamp_seconds`, clock}},
 		"BreakerOpen": {
 			gauge(`egressfleet_health_breaker_open`, "0", "1"),

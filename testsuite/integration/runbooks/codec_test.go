@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
@@ -36,6 +37,9 @@ func (f *fixture) runCodecBlock(substr string) string {
 }
 
 func (f *fixture) rotateCodecKeys() {
+	// Another application shares the namespace.
+	f.Shell(`temporal schedule create --schedule-id invoices --cron '0 2 * * *' --type Invoice --task-queue billing
+		temporal workflow start --workflow-id proxy/default/theirs --type Proxy --task-queue billing`)
 	old := f.keysByWorkflow()
 	require.Equal(f.T, []string{"2026-11"}, old["proxy/default/pod"])
 	f.runCodecBlock("> $K/keys/2026-12")
@@ -55,7 +59,16 @@ func (f *fixture) rotateCodecKeys() {
 		return rotated == proxyCount
 	}, "every proxy uses only the new key")
 
+	require.NotContains(f.T, f.Shell("temporal workflow show --workflow-id proxy/default/theirs"), "Signaled")
+
 	f.runCodecBlock("schedule delete")
+	f.Shell("temporal schedule describe --schedule-id invoices")
+	for _, s := range []schedules.Schedule{
+		schedules.OrphanGC(), schedules.DriftSweep(), schedules.ProviderCheck(), schedules.HealthRound(),
+		schedules.OpenProxyCheck(),
+	} {
+		require.Contains(f.T, fleettest.ShellBlock(f.T, codecKeysPage, "schedule delete"), " "+s.ID)
+	}
 	f.Worker.Kill()
 	f.StartWorker()
 	status := f.Shell("bin/egressfleet gc status")

@@ -34,9 +34,9 @@ func (s *session) install() {
 	s.mustRun(s.block(productionPage, "--retention 7d"))
 	described := s.mustRun("bin/temporal operator namespace describe --namespace default --output json")
 	require.Contains(s.T, described, `"workflowExecutionRetentionTtl": "604800s"`)
-	s.mustRun(s.block(productionPage, "> keys/2026-11"))
 	s.mustRun(s.block(productionPage, "token create"))
-	s.mustRun(s.block(productionPage, "> worker.yaml", "8081", "8444", "9465"))
+	s.mustRun(s.block(productionPage, "installation: production", "8081", "8444", "9465"))
+	s.mustRun(s.block(productionPage, "> keys/2026-11", "8233"))
 	s.mustRun(s.block(productionPage, "egressfleet-worker --config worker.yaml"))
 }
 
@@ -57,6 +57,23 @@ func (s *session) verifyInstall() {
 	require.Regexp(s.T, `(?m)^next run: +in `, strings.Join(out[3:], "\n"))
 	require.Equal(s.T, "401", out[len(out)-1])
 	require.Len(s.T, s.instances(), 1)
+
+	decoded := s.mustRun("temporal workflow query --workflow-id proxy/default/first --type status " +
+		"--codec-endpoint http://127.0.0.1:" + s.port("8081") + `/codec --codec-auth "Bearer $CODEC_TOKEN"`)
+	require.Contains(s.T, decoded, `"phase":"Running"`)
+	require.Contains(s.T, s.mustRun("EGRESSFLEET_API_TOKEN=$TOKEN egressfleet status --config worker.yaml"), "All is well")
+	s.replayExport()
+}
+
+// replayExport replays the histories of the encrypting fleet as a CI job would, which cannot reach Temporal.
+func (s *session) replayExport() {
+	s.T.Helper()
+	s.mustRun(s.block(upgradePage, "mkdir -p histories"))
+	replay := "TEMPORAL_ADDRESS=127.0.0.1:1 " + strings.TrimSpace(s.block(upgradePage, "--histories"))
+	out, _ := s.tryRun(replay + " || echo exit $?")
+	require.Contains(s.T, out, `was not checked: the payload is encrypted with key "2026-11"`)
+	require.Contains(s.T, out, "exit 2")
+	require.Regexp(s.T, `every exported run replays: .*1 Installation, .*1 Proxy`, s.mustRun(replay+" --codec-keys keys"))
 }
 
 // uninstall drains the fleet and stops the most recently started worker.

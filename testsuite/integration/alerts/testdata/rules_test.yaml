@@ -32,7 +32,7 @@ tests:
   - name: workflow tasks fail for the first time
     interval: 1m
     input_series:
-      - {series: 'temporal_workflow_task_execution_failed_total{workflow_type="Proxy", failure_reason="NonDeterminismError", instance="a"}', values: '_x20 1x40'}
+      - {series: 'temporal_workflow_task_execution_failed_total{task_queue="egressfleet", workflow_type="Proxy", failure_reason="NonDeterminismError", instance="a"}', values: '_x20 1x40'}
     promql_expr_test:
       - {expr: 'ALERTS{alertname="EgressfleetWorkflowTaskFailures", alertstate="firing"}', eval_time: 20m, exp_samples: []}
       - expr: ALERTS{alertname="EgressfleetWorkflowTaskFailures", alertstate="firing"}
@@ -42,7 +42,8 @@ tests:
   - name: workflow tasks fail again
     interval: 1m
     input_series:
-      - {series: 'temporal_workflow_task_execution_failed_total{workflow_type="Proxy", failure_reason="WorkflowError", instance="a"}', values: '1x40 2x10'}
+      - {series: 'temporal_workflow_task_execution_failed_total{task_queue="egressfleet", workflow_type="Proxy", failure_reason="WorkflowError", instance="a"}', values: '1x40 2x10'}
+      - {series: 'temporal_workflow_task_execution_failed_total{task_queue="billing", workflow_type="Invoice", failure_reason="WorkflowError", instance="b"}', values: '1+1x50'}
     promql_expr_test:
       - {expr: 'ALERTS{alertname="EgressfleetWorkflowTaskFailures"}', eval_time: 30m, exp_samples: []}
       - expr: ALERTS{alertname="EgressfleetWorkflowTaskFailures", alertstate="firing"}
