@@ -24,7 +24,7 @@ func (s State) withCause(step string) string {
 	case s.Deleting:
 		return step
 	case s.Known.CreateFailed && s.hasFailure(v1.FailedCreate):
-		return step + "; the create failed late: " + quoteCause(s.Status.Failure.Message)
+		return step + "; the create failed late (" + s.Status.Failure.Reason + ")"
 	case s.hasFailure(v1.FailedRun):
 		return step + "; the instance has stopped: " + quoteCause(s.Status.Failure.Message)
 	case s.hasStopped():

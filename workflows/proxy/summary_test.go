@@ -13,15 +13,11 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func failedLate(message string) State {
-	failure := &v1.Failure{Operation: v1.FailedCreate, Message: message}
-	return State{Known: instance.Snapshot{CreateFailed: true}, Status: v1.ProxyStatus{Failure: failure}}
-}
-
 func TestWithCause_SaysWhatHasHappenedToTheInstance(t *testing.T) {
 	t.Parallel()
 	preempted := instance.Snapshot{State: providers.StateStopped, Reason: "preempted by <Google>"}
 	hung := v1.ProxyStatus{Failure: &v1.Failure{Operation: v1.FailedRun, Message: "node lost"}}
+	refused := v1.ProxyStatus{Failure: &v1.Failure{Operation: v1.FailedCreate, Reason: v1.ReasonQuotaExceeded}}
 	for _, tc := range []struct {
 		state State
 		want  string
@@ -31,7 +27,8 @@ func TestWithCause_SaysWhatHasHappenedToTheInstance(t *testing.T) {
 		{State{Known: preempted, AskedAt: time.Unix(1, 0)}, "step"},
 		{State{Known: preempted, Deleting: true}, "step"},
 		{State{Status: hung}, "step; the instance has stopped: `node lost`"},
-		{failedLate("no CPUS"), "step; the create failed late: `no CPUS`"},
+		{State{Status: refused}, "step"},
+		{State{Status: refused, Known: instance.Snapshot{CreateFailed: true}}, "step; the create failed late (QuotaExceeded)"},
 	} {
 		require.Equal(t, tc.want, tc.state.withCause("step"))
 	}
@@ -40,7 +37,8 @@ func TestWithCause_SaysWhatHasHappenedToTheInstance(t *testing.T) {
 func TestWithCause_StaysWithinTemporalsLimit(t *testing.T) {
 	t.Parallel()
 	for _, letter := range []string{"a", "<", "`", "\x1b", "語"} {
-		encoded, err := json.Marshal(failedLate(strings.Repeat(letter, 1024)).withCause(intervalSecret.summary(v1.ProxyStatus{})))
+		s := State{Known: instance.Snapshot{State: providers.StateStopped, Reason: strings.Repeat(letter, 1024)}}
+		encoded, err := json.Marshal(s.withCause(intervalSecret.summary(s.Status)))
 		require.NoError(t, err)
 		require.Less(t, len(encoded), 250, letter)
 		require.Greater(t, len(encoded), 150, letter)

@@ -91,7 +91,8 @@ func (s *session) startSecondWorker() {
 	for _, documented := range []string{"8081", "8444", "9465"} {
 		delete(s.ports, documented)
 	}
-	s.mustRun(s.block(productionPage, "> worker.yaml", "8081", "8444", "9465"))
+	s.mustRun(s.block(productionPage, "installation: production", "8081", "8444", "9465"))
+	s.mustRun("echo 'codec: {keys: keys}' >> worker.yaml")
 	s.mustRun("bin/egressfleet-worker --config worker.yaml &\nNEW=$!")
 	s.ports["9464"] = s.port("9465") // the two runbooks use different metrics ports
 	fleettest.Eventually(s.T, func() bool {
