@@ -133,7 +133,7 @@ func TestOfPool_PromisesOnlyWhatThePoolCanDo(t *testing.T) {
 			},
 			`"egressfleet retry a -n crawl" ends the wait`, "rotate",
 		},
-		"nothing works, and no member is left to retry": {[]change{quota, noneReady}, `rotate shop -n crawl" ends the wait`, ""},
+		"no member works or can be retried": {[]change{quota, noneReady}, `rotate shop -n crawl" ends the wait`, ""},
 		"others at their max": {
 			[]change{quota, func(s *scene) { s.Spec.Spread[1].Max = 3 }}, "cannot fill in", "entries fill in",
 		},

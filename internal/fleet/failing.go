@@ -114,7 +114,9 @@ func (f *TaskFinder) candidates(ctx context.Context) (ids []string, _ error) {
 
 // causeOf leaves out the failure's message, which may quote a spec. Only the first of a series of failures is in the
 // history.
-func (f *TaskFinder) causeOf(ctx context.Context, run *common.WorkflowExecution) (enums.WorkflowTaskFailedCause, error) {
+func (f *TaskFinder) causeOf(
+	ctx context.Context, run *common.WorkflowExecution,
+) (enums.WorkflowTaskFailedCause, error) {
 	const maxEvents = 200
 	page, err := f.c.temporal.WorkflowService().GetWorkflowExecutionHistoryReverse(ctx,
 		&workflowservice.GetWorkflowExecutionHistoryReverseRequest{

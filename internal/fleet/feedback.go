@@ -60,7 +60,8 @@ func (c *Client) Installation(ctx context.Context) (string, error) {
 	if c.installation != "" {
 		return c.installation, nil
 	}
-	query := fmt.Sprintf("WorkflowType = '%s' AND %s AND %s", installation.WorkflowType, c.onOwnQueue(), visibility.NotClosed)
+	query := fmt.Sprintf("WorkflowType = '%s' AND %s AND %s",
+		installation.WorkflowType, c.onOwnQueue(), visibility.NotClosed)
 	for info, err := range c.reader.Scan(ctx, query) {
 		if err != nil {
 			return "", err

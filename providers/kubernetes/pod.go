@@ -214,8 +214,8 @@ func containerSecurity() *corev1.SecurityContext {
 	}
 }
 
-// podVolumes mounts the configuration annotations. Squid is configured to write no file, because "kubectl drain" refuses
-// a Pod with an emptyDir.
+// podVolumes mounts the configuration annotations. Squid is configured to write no file, because "kubectl drain"
+// refuses a Pod with an emptyDir.
 func podVolumes(login bool) ([]corev1.Volume, []corev1.VolumeMount) {
 	files := []corev1.DownwardAPIVolumeFile{annotationFile(configFile, annotationConf)}
 	if login {

@@ -1,7 +1,6 @@
 package terminal
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -83,16 +82,12 @@ func (o *Output) enqueue(text []byte) {
 }
 
 // Flush returns once all text is written.
-func (o *Output) Flush() { o.flush(context.Background()) }
+func (o *Output) Flush() { o.flush(nil) }
 
 // Close is like Flush, but gives up on a reader that stays stuck. It is for a service that has been told to stop.
-func (o *Output) Close() {
-	ctx, cancel := context.WithTimeout(context.Background(), lastPatience)
-	defer cancel()
-	o.flush(ctx)
-}
+func (o *Output) Close() { o.flush(time.After(lastPatience)) }
 
-func (o *Output) flush(ctx context.Context) {
+func (o *Output) flush(giveUp <-chan time.Time) {
 	o.mu.Lock()
 	o.reportDropped()
 	written := o.written
@@ -102,7 +97,7 @@ func (o *Output) flush(ctx context.Context) {
 	}
 	select {
 	case <-written:
-	case <-ctx.Done():
+	case <-giveUp:
 	}
 }
 

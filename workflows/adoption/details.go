@@ -13,7 +13,8 @@ const maxShown = 20
 // Markdown renders the result for the Temporal UI.
 func (r *Result) Markdown() string {
 	var b strings.Builder
-	b.WriteString("| provider | listed | owned | adoptable | adopted | skipped | orphans |\n|---|---|---|---|---|---|---|\n")
+	b.WriteString("| provider | listed | owned | adoptable | adopted | skipped | orphans |\n" +
+		"|---|---|---|---|---|---|---|\n")
 	for _, p := range r.Providers {
 		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %d | %d |\n",
 			p.Provider, p.Listed, p.Living, p.Adoptable, p.Adopted, p.Left, p.Orphans)

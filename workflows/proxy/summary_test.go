@@ -28,7 +28,10 @@ func TestWithCause_SaysWhatHasHappenedToTheInstance(t *testing.T) {
 		{State{Known: preempted, Deleting: true}, "step"},
 		{State{Status: hung}, "step; the instance has stopped: `node lost`"},
 		{State{Status: refused}, "step"},
-		{State{Status: refused, Known: instance.Snapshot{CreateFailed: true}}, "step; the create failed late (QuotaExceeded)"},
+		{
+			State{Status: refused, Known: instance.Snapshot{CreateFailed: true}},
+			"step; the create failed late (QuotaExceeded)",
+		},
 	} {
 		require.Equal(t, tc.want, tc.state.withCause("step"))
 	}

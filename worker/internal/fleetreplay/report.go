@@ -58,16 +58,17 @@ func (r *report) conclude(stoppedBy error) error {
 	open := r.progress.total - r.byVerdict[closedMeanwhile]
 	incompatible := r.byVerdict[doesNotReplay]
 	unchecked := open - incompatible - r.byVerdict[replays]
+	all := r.progress.unit.count(open)
 
 	var problems []error
 	if incompatible > 0 {
 		problems = append(problems, fmt.Errorf("%w: it does not replay %d of %s; keep the current workers running",
-			ErrIncompatible, incompatible, r.progress.unit.count(open)))
+			ErrIncompatible, incompatible, all))
 	}
 	if stoppedBy != nil {
-		problems = append(problems, fmt.Errorf("could not check %d of %s: %w", unchecked, r.progress.unit.count(open), stoppedBy))
+		problems = append(problems, fmt.Errorf("could not check %d of %s: %w", unchecked, all, stoppedBy))
 	} else if unchecked > 0 {
-		problems = append(problems, fmt.Errorf("could not check %d of %s", unchecked, r.progress.unit.count(open)))
+		problems = append(problems, fmt.Errorf("could not check %d of %s", unchecked, all))
 	}
 	if len(problems) > 0 {
 		return errors.Join(problems...)
