@@ -62,6 +62,7 @@ type WatchInput struct {
 // idle workflow picks up new code.
 func (a *Activities) AwaitChange(ctx context.Context, in WatchInput) (Observation, error) {
 	const unchanged = "the instance is unchanged"
+	in = in.fitTo(activity.GetInfo(ctx).ScheduleToCloseTimeout)
 	if in.Fresh && activity.GetInfo(ctx).Attempt == 1 {
 		return Observation{}, invoke.RetryAfter(in.capDelay(ctx, in.Poll), unchanged)
 	}
@@ -74,6 +75,18 @@ func (a *Activities) AwaitChange(ctx context.Context, in WatchInput) (Observatio
 		return Observation{}, invoke.RetryAfter(delay, "the provider's error is unchanged")
 	}
 	return Observation{}, invoke.RetryAfter(delay, unchanged)
+}
+
+// fitTo makes a watch return well before its timeout, if Temporal has shortened that to the workflow's own.
+//
+// Temporal fails an activity at once if its next retry would come too late. The workflow would then start another, and
+// so call the provider without a pause.
+func (in WatchInput) fitTo(timeout time.Duration) WatchInput {
+	isShortened := timeout > 0 && timeout < 2*(in.Lease+in.MaxPoll)
+	if isShortened && (in.Within <= 0 || in.Within > timeout/2) {
+		in.Within = timeout / 2
+	}
+	return in
 }
 
 // due reports whether Within has passed. It uses server time, because a worker with a fast clock

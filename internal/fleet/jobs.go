@@ -12,6 +12,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
 	"github.com/egressfleet/egressfleet/workflows/pool"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -22,12 +23,27 @@ import (
 //
 // Only the closed run, as read from primary storage, is proof of that. A workflow that is missing proves nothing: it
 // may have left retention, or the database may be empty or restored.
+//
+// A restored database can also fire a timeout that its Pool has since been rid of. So nothing is deleted while orphan
+// collection is paused, which is the first step of a restore.
 
 // parentCloseReason is the reason that the server records when it applies a parent close policy. Nothing else in a
 // child's history tells that from a person's terminate, or from one for the size of the history.
 const parentCloseReason = "by parent close policy"
 
-// jobEnd returns how Temporal has ended a run with its job, as a predicate, or "" if it has not.
+// dueJobEnd is like jobEnd, but returns "" while orphan collection is paused.
+func (c *Client) dueJobEnd(ctx context.Context, info *workflow.WorkflowExecutionInfo) (string, error) {
+	how, err := c.jobEnd(ctx, info)
+	if how == "" {
+		return "", err
+	}
+	if paused, err := c.SchedulePaused(ctx, schedules.OrphanGC().ID); paused || err != nil {
+		return "", err
+	}
+	return how, nil
+}
+
+// jobEnd returns how Temporal has ended a run with its job, such as "timed out", or "" if it has not.
 func (c *Client) jobEnd(ctx context.Context, info *workflow.WorkflowExecutionInfo) (string, error) {
 	if info.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_TIMED_OUT {
 		return "timed out", nil
@@ -113,11 +129,14 @@ func (m Members) stayingByPool(ctx context.Context) (map[string][]*v1.Proxy, err
 func (m Members) deleteIfPoolEnded(ctx context.Context, id string, members []*v1.Proxy) (EndedPool, error) {
 	result := EndedPool{WorkflowID: id}
 	latest, err := m.c.describeLatest(ctx, id)
-	if err != nil {
+	if err != nil || isOpen(latest.GetWorkflowExecutionInfo()) {
 		return result, err
 	}
-	closed := latest.GetWorkflowExecutionInfo()
-	result.How, err = m.c.jobEnd(ctx, closed)
+	closed, err := m.c.lastRunWhere(ctx, latest.GetWorkflowExecutionInfo(), m.hasRunAsPool)
+	if closed == nil {
+		return result, err
+	}
+	result.How, err = m.c.dueJobEnd(ctx, closed)
 	if result.How == "" {
 		return result, err
 	}
@@ -144,6 +163,18 @@ func (m Members) deleteIfPoolEnded(ctx context.Context, id string, members []*v1
 	return result, nil
 }
 
+// hasRunAsPool reports false for a run that no worker has taken, or that has failed for its input. Such a run has not
+// taken the members over, so its end says nothing about them.
+func (m Members) hasRunAsPool(info *workflow.WorkflowExecutionInfo) (bool, error) {
+	memo, ok := info.GetMemo().GetFields()[pool.MemoPool]
+	if !ok {
+		return false, nil
+	}
+	var p v1.Pool
+	err := m.c.reader.Converter.FromPayload(memo, &p)
+	return p.Metadata.UID != "", err
+}
+
 // belongsTo reports false for a member that was adopted after its Pool had closed. After a restore, that is the member
 // of a later Pool, which the database has never seen. Any other member that is younger was being created at the close.
 func (m Members) belongsTo(ctx context.Context, closed *workflow.WorkflowExecutionInfo, p *v1.Proxy) (bool, error) {
@@ -163,40 +194,62 @@ func (m Members) belongsTo(ctx context.Context, closed *workflow.WorkflowExecuti
 // DrainedAfterJob returns the end of the drain of a proxy that has ended with its job, which began when its workflow
 // closed. It returns the zero time for any other proxy. owner is its namespace/name.
 func (c *Client) DrainedAfterJob(ctx context.Context, owner, uid string) (time.Time, error) {
-	last, p, err := c.lastRunOf(ctx, proxy.IDPrefix("")+owner, uid)
+	id := proxy.IDPrefix("") + owner
+	if _, _, err := proxy.NamesOf(id); err != nil {
+		return time.Time{}, fmt.Errorf("owner mark: %w", err)
+	}
+	latest, err := c.describeLatest(ctx, id)
+	if err != nil {
+		return time.Time{}, err
+	}
+
+	hasUID := func(info *workflow.WorkflowExecutionInfo) (bool, error) { return c.publishedUID(info) == uid, nil }
+	last, err := c.lastRunWhere(ctx, latest.GetWorkflowExecutionInfo(), hasUID)
 	if last == nil {
 		return time.Time{}, err
 	}
-	how, err := c.jobEnd(ctx, last)
-	if how == "" {
+	if how, err := c.dueJobEnd(ctx, last); how == "" {
+		return time.Time{}, err
+	}
+	p, err := c.reader.Memo(last)
+	if err != nil {
 		return time.Time{}, err
 	}
 	return last.GetCloseTime().AsTime().Add(p.Spec.DrainTimeout.Or(0)), nil
 }
 
-// lastRunOf returns the latest run of the proxy with a UID, and its memo. It returns nil if it finds none.
-func (c *Client) lastRunOf(ctx context.Context, id, uid string) (*workflow.WorkflowExecutionInfo, v1.Proxy, error) {
-	if _, _, err := proxy.NamesOf(id); err != nil {
-		return nil, v1.Proxy{}, fmt.Errorf("owner mark: %w", err)
-	}
-	latest, err := c.describeLatest(ctx, id)
+// lastRunWhere returns latest if it matches, or else the last earlier run of its workflow ID that does. It returns nil
+// if it finds none.
+//
+// Only a listing finds the earlier runs, newest first. One that lags could skip the run that counts, so it is believed
+// only if it has latest, which is younger than all of them.
+func (c *Client) lastRunWhere(
+	ctx context.Context, latest *workflow.WorkflowExecutionInfo,
+	matches func(*workflow.WorkflowExecutionInfo) (bool, error),
+) (*workflow.WorkflowExecutionInfo, error) {
+	isMatch, err := matches(latest)
 	if err != nil {
-		return nil, v1.Proxy{}, err
+		return nil, err
 	}
-	if p, err := c.reader.Memo(latest.GetWorkflowExecutionInfo()); err == nil && p.Metadata.UID == uid {
-		return latest.GetWorkflowExecutionInfo(), p, nil
+	if isMatch {
+		return latest, nil
 	}
 
-	// The next job has taken the name. Only a listing finds the earlier runs, which it has in the order of their closes.
-	query := fmt.Sprintf("WorkflowId = '%s' AND ExecutionStatus != 'ContinuedAsNew' AND %s", id, visibility.ClosedRuns())
-	for listed, err := range c.reader.Scan(ctx, query) {
+	id := latest.GetExecution().GetWorkflowId()
+	hasLatest := false
+	for listed, err := range c.reader.Scan(ctx, "WorkflowId = '"+id+"'") {
 		if err != nil {
-			return nil, v1.Proxy{}, err
+			return nil, err
 		}
-		if p, err := c.reader.Memo(listed); err == nil && p.Metadata.UID == uid {
-			info, err := c.describe(ctx, id, listed.GetExecution().GetRunId())
-			return info, p, err
+		run := listed.GetExecution().GetRunId()
+		hasLatest = hasLatest || run == latest.GetExecution().GetRunId()
+		isMatch, err := matches(listed)
+		switch {
+		case err != nil, isMatch && !hasLatest:
+			return nil, err
+		case isMatch:
+			return c.describe(ctx, id, run)
 		}
 	}
-	return nil, v1.Proxy{}, nil
+	return nil, nil
 }

@@ -80,6 +80,21 @@ func NewAttributeKeeper(c *Client, namespace string, log *slog.Logger) *Attribut
 	return &AttributeKeeper{c: c, namespace: namespace, log: log}
 }
 
+// Register is EnsureSearchAttributes for a worker's start. It leaves the renewal to Repair, and asks for none in a new
+// namespace, whose first proxies have nothing to correct.
+func (k *AttributeKeeper) Register(ctx context.Context) error {
+	areMissing, err := k.c.addSearchAttributes(ctx, k.namespace)
+	if areMissing {
+		page, listErr := k.c.reader.ListPage(ctx, k.ownProxies(), 1, nil)
+		k.wereMissing = listErr != nil || len(page.GetExecutions()) > 0
+	}
+	return err
+}
+
+func (k *AttributeKeeper) ownProxies() string {
+	return visibility.OpenRuns("") + " AND " + k.c.onOwnQueue()
+}
+
 // Repair checks the attributes once.
 //
 // An SQL store may give an attribute another column than it had, so that queries by phase or provider miss the proxies.
@@ -100,7 +115,7 @@ func (k *AttributeKeeper) Repair(ctx context.Context) error {
 
 func (k *AttributeKeeper) renewProxies(ctx context.Context) error {
 	ids := map[string]bool{} // list first, because each renewal adds a run
-	for info, err := range k.c.reader.Scan(ctx, visibility.OpenRuns("")+" AND "+k.c.onOwnQueue()) {
+	for info, err := range k.c.reader.Scan(ctx, k.ownProxies()) {
 		if err != nil {
 			return err
 		}

@@ -22,9 +22,10 @@ import (
 func Crawl(ctx workflow.Context, spec v1.PoolSpec, page string) (status int, err error) {
 	name := "job-" + workflow.GetInfo(ctx).OriginalRunID[24:] // the random end of a UUID
 	ctx = workflow.WithChildOptions(ctx, workflow.ChildWorkflowOptions{
-		WorkflowID:        "pool/default/" + name,
-		TaskQueue:         "egressfleet",
-		ParentClosePolicy: enums.PARENT_CLOSE_POLICY_REQUEST_CANCEL,
+		WorkflowID:               "pool/default/" + name,
+		TaskQueue:                "egressfleet",
+		ParentClosePolicy:        enums.PARENT_CLOSE_POLICY_REQUEST_CANCEL,
+		WorkflowExecutionTimeout: time.Hour, // longer than the job; it ends the Pool if someone resets the job
 	})
 	pool := workflow.ExecuteChildWorkflow(ctx, "Pool", map[string]any{"spec": spec})
 

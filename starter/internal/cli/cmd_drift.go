@@ -20,7 +20,7 @@ func (a *app) driftCommand() *cobra.Command {
 		use: "drift", short: "Detect drift between proxies and their instances", schedule: schedules.DriftSweep(),
 		plan: func() *cobra.Command { return a.sweepDriftCommand("plan", "List drift without acting on it", true) },
 		run: func() *cobra.Command {
-			return a.sweepDriftCommand("run", "Detect drift now and signal the affected proxies", false)
+			return a.sweepDriftCommand("run", "Detect drift now and act on it", false)
 		},
 		last: func() (any, func(time.Time) string) {
 			var r drift.Result

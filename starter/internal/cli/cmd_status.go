@@ -80,7 +80,8 @@ func (a *app) fleetStatusCommand() *cobra.Command {
 	return cmd
 }
 
-// fleetStatus returns an error only if the command line or the token is wrong. Any other failure is a problem.
+// fleetStatus returns an error only if the command line, the token or the fleet that answers is wrong. Any other
+// failure is a problem.
 func (a *app) fleetStatus(ctx context.Context, o apiOptions) (_ v1.FleetStatus, answered bool, _ error) {
 	namesAPI := o.addr != ""
 	api, err := o.newClient()
@@ -199,9 +200,10 @@ func (a *app) statusWithoutAPI(ctx context.Context, addr string, namesAPI bool, 
 		cause := "The API at " + addr + " gives no status." + explain.Quoted("Error", failure.Error())
 		in.Known = append(in.Known, status.WorkerDown(cause, fix))
 	}
+	_, isOtherFleet := errors.AsType[otherFleetError](temporalErr)
 	switch {
 	case temporalErr == nil:
-	case exitCodeOf(temporalErr) == exitUsage: // such as an unusable key, so Temporal was not asked
+	case isOtherFleet, exitCodeOf(temporalErr) == exitUsage: // such as an unusable key; Temporal is not at fault
 		return v1.FleetStatus{}, temporalErr
 	case codec.IsUnreadable(temporalErr):
 		fix := "Name the worker's settings with --config FILE, or its keys with " + config.EnvCodecKeys + "."

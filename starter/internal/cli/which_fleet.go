@@ -200,6 +200,13 @@ func enterRunning(found folder.Found) (folder.Running, error) {
 	return running, codedError{err, exitUnavailable}
 }
 
+// otherFleetError says that Temporal has answered, but for another installation.
+type otherFleetError struct{ error }
+
+func otherFleetf(format string, args ...any) error {
+	return codedError{otherFleetError{fmt.Errorf(format, args...)}, exitUnavailable}
+}
+
 // checkInstallation fails if another fleet than the chosen one has answered. That can happen even to a folder that is
 // running: in a container, whose ports are not this machine's, or while its Temporal restarts.
 func (a *app) checkInstallation(ctx context.Context, f Fleet) error {
@@ -222,8 +229,8 @@ func (a *app) checkInstallation(ctx context.Context, f Fleet) error {
 	}
 
 	if a.temporal.Worker != nil {
-		return codedError{fmt.Errorf("%s belongs to the installation %s, but %s answers; set %s and TEMPORAL_NAMESPACE as "+
-			"for that worker", a.configFile, a.chosen.installation, answered, envTemporalAddress), exitUnavailable}
+		return otherFleetf("%s belongs to the installation %s, but %s answers; set %s and TEMPORAL_NAMESPACE as "+
+			"for that worker", a.configFile, a.chosen.installation, answered, envTemporalAddress)
 	}
 	found := a.chosen.folder
 	address := "the default address"
@@ -235,8 +242,8 @@ func (a *app) checkInstallation(ctx context.Context, f Fleet) error {
 	case found.IsForeign:
 		fix = "another user owns that folder, so run this command in it, or name the fleet with --temporal-address"
 	}
-	return codedError{fmt.Errorf("%s belongs to the installation %s, but %s answers at %s; %s",
-		found.Dir, a.chosen.installation, answered, address, fix), exitUnavailable}
+	return otherFleetf("%s belongs to the installation %s, but %s answers at %s; %s",
+		found.Dir, a.chosen.installation, answered, address, fix)
 }
 
 // changeFleet is withFleet for a command that changes something. Unless the fleet is evident, it first names the

@@ -54,7 +54,11 @@ func newOperator(f *fleettest.Env, program, address string) *operator {
 // startOperatedFolder starts a fleet under "up", with the default intervals.
 func startOperatedFolder(t *testing.T) (*cloudfleet.Fleet, *operator) {
 	t.Helper()
-	f := cloudfleet.NewOn(t, gcefake.Options{Clock: laggingClock{}})
+	return operateFolder(cloudfleet.NewOn(t, gcefake.Options{Clock: laggingClock{}}))
+}
+
+func operateFolder(f *cloudfleet.Fleet) (*cloudfleet.Fleet, *operator) {
+	f.T.Helper()
 	f.Edit("pool.yaml", "replaceAfter: 10s", "replaceAfter: 30m")
 	f.Start()
 	f.WaitProblems()

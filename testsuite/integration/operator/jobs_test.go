@@ -78,8 +78,7 @@ func requireOnly(f *cloudfleet.Fleet, vms []string) {
 
 func TestJob_OfTheGuideLeavesNoVMHoweverItEnds(t *testing.T) {
 	t.Parallel()
-	f, o := startOperatedFolder(t)
-	f.CLI("gc", "pause") // the VMs look old enough for it
+	f, o := operateFolder(cloudfleet.New(t)) // whose VMs are too new for orphan collection
 	before := f.WaitOneSet(fleettest.StatusTimeout)
 	gateway, err := url.Parse(f.PoolURL(f.Read("token")))
 	require.NoError(t, err)
@@ -132,8 +131,7 @@ func TestJob_OfTheGuideLeavesNoVMHoweverItEnds(t *testing.T) {
 
 func TestJob_TakesItsPoolOrProxyWithIt(t *testing.T) {
 	t.Parallel()
-	f, o := startOperatedFolder(t)
-	f.CLI("gc", "pause")
+	f, o := operateFolder(cloudfleet.New(t))
 	before := f.WaitOneSet(fleettest.StatusTimeout)
 	o.startJobWorker()
 

@@ -102,19 +102,24 @@ func TestStall_EndsByItselfAfterSearchAttributesAreRemoved(t *testing.T) {
 	o, _ := startOnBareTemporal(t)
 	o.createLocal("before")
 	o.waitFound(1)
-	first := o.waitRun("proxy/default/before")
 
 	// Another application takes the first column that has become free.
+	remove := func(theirs string) {
+		o.temporal("operator", "search-attribute", "remove", "--yes",
+			"--name", "ProxyPhase", "--name", "ProxyProvider", "--name", "ProxyReason")
+		o.temporal("operator", "search-attribute", "create", "--name", theirs, "--type", "Keyword")
+	}
 	o.Worker.Signal(syscall.SIGSTOP)
-	o.temporal("operator", "search-attribute", "remove", "--yes",
-		"--name", "ProxyPhase", "--name", "ProxyProvider", "--name", "ProxyReason")
-	o.temporal("operator", "search-attribute", "create", "--name", "Customer", "--type", "Keyword")
+	remove("Customer")
 	o.Worker.Signal(syscall.SIGCONT)
-
 	o.createLocal("after")
 	o.waitFound(2)
-	require.NotEqual(t, first, o.waitRun("proxy/default/before"))
 	o.WaitProblems()
+
+	o.Worker.Interrupt()
+	remove("Invoice")
+	o.StartWorker()
+	o.waitFound(2)
 }
 
 func TestStall_OfATaskIsAProblemUntilItEnds(t *testing.T) {
@@ -152,6 +157,9 @@ func TestStall_OfATaskIsAProblemUntilItEnds(t *testing.T) {
 	require.Contains(t, o.CLI("--config", "worker.yaml", "get", "pools"), "shop")
 	o.Write("other.yaml", strings.Replace(o.Read("worker.yaml"), "e2e", "other", 1))
 	require.Contains(t, o.CLIFails("delete", "a", "--config", "other.yaml"), "belongs to the installation other")
+	out = o.CLIFails("status", "--config", "other.yaml", "--api", "127.0.0.1:1")
+	require.Contains(t, out, "belongs to the installation other")
+	require.NotContains(t, out, "Temporal does not answer")
 
 	o.Worker.Interrupt()
 	o.WriteConfig("e2e", "roles: [api]\n")

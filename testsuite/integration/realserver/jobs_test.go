@@ -16,6 +16,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/workflows/pool"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -68,6 +69,20 @@ func (p *poolFixture) clearEnded(n int) (deleted int) {
 	return deleted
 }
 
+// timeOutWithoutWorker returns once a new run of the Pool's name is listed as timed out.
+func (p *poolFixture) timeOutWithoutWorker() {
+	_, err := p.temporal.ExecuteWorkflow(p.t.Context(), client.StartWorkflowOptions{
+		ID: p.poolID(), TaskQueue: "misspelt", WorkflowExecutionTimeout: time.Second,
+	}, pool.WorkflowType, pool.Input{Spec: p.spec})
+	require.NoError(p.t, err)
+	require.EventuallyWithT(p.t, func(c *assert.CollectT) {
+		query := &workflowservice.CountWorkflowExecutionsRequest{Query: "ExecutionStatus = 'TimedOut'"}
+		count, err := p.temporal.CountWorkflow(p.t.Context(), query)
+		require.NoError(c, err)
+		require.Positive(c, count.GetCount())
+	}, waitFor, tick)
+}
+
 func (p *poolFixture) deleteWorkflow(id string) {
 	_, err := p.temporal.WorkflowService().DeleteWorkflowExecution(p.t.Context(),
 		&workflowservice.DeleteWorkflowExecutionRequest{
@@ -103,6 +118,23 @@ func TestJob_TakesThePoolsMembersOnlyIfTemporalHasEndedIt(t *testing.T) {
 			endParent()
 			p.applyPool()
 			p.terminateByHand(p.poolID())
+		}, false},
+		"the next Pool of that name never runs": {func(p *poolFixture, endParent func()) {
+			endParent()
+			p.timeOutWithoutWorker()
+		}, true},
+		"a person terminates it, and the next never runs": {func(p *poolFixture, _ func()) {
+			p.terminateByHand(p.poolID())
+			p.timeOutWithoutWorker()
+		}, false},
+		"orphan collection is paused, as after a restore": {func(p *poolFixture, endParent func()) {
+			require.EventuallyWithT(p.t, func(c *assert.CollectT) {
+				require.NoError(c, p.EnsureSchedules(p.t.Context(), schedules.OrphanGC()))
+				require.NoError(c, p.PauseSchedule(p.t.Context(), schedules.OrphanGC().ID, "restored"))
+				paused, _ := p.SchedulePaused(p.t.Context(), schedules.OrphanGC().ID)
+				require.True(c, paused)
+			}, waitFor, tick)
+			endParent()
 		}, false},
 		"the closed run is gone": {func(p *poolFixture, endParent func()) {
 			endParent()
@@ -146,13 +178,11 @@ func TestJob_TakesALateMemberButNotOneAdoptedAfterARestore(t *testing.T) {
 	fx.isolate()
 	fx.unrecordable = true
 	p := poolOn(fx, 0)
-	run, err := p.temporal.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{
-		ID: p.poolID(), TaskQueue: p.queue, WorkflowExecutionTimeout: time.Second,
-	}, pool.WorkflowType, pool.Input{Spec: p.spec})
-	require.NoError(t, err)
-	require.Error(t, run.Get(t.Context(), nil))
-
 	p.start()
+	endParent := p.startAsChild(p.poolID(), pool.WorkflowType, pool.Input{Spec: p.spec})
+	p.awaitComplete()
+	endParent()
+
 	for name, uid := range map[string]string{"late": "", "adopted": "of-a-later-pool"} {
 		_, err := p.temporal.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{
 			ID: proxy.WorkflowID("default", p.name+"-"+name), TaskQueue: p.queue,
@@ -191,4 +221,18 @@ func TestJob_GivesASingleProxyItsDrain(t *testing.T) {
 	require.EventuallyWithT(t, func(c *assert.CollectT) { require.Equal(c, want, drained(c, ofJob)) }, waitFor, tick)
 	fx.terminateByHand(fx.id())
 	require.Zero(t, drained(t, next.Metadata.UID))
+}
+
+// Temporal shortens an activity's timeout to that of its workflow, here to less than the hour between two polls.
+func TestJob_WithAShortTimeoutStillWaitsBetweenPolls(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.unrecordable = true
+	fx.startWorker()
+	_, err := fx.temporal.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{
+		ID: fx.id(), TaskQueue: fx.queue, WorkflowExecutionTimeout: 30 * time.Minute,
+	}, proxy.WorkflowType, proxy.Input{Spec: spec})
+	require.NoError(t, err)
+	fx.awaitRunning()
+	_, byType := fx.countEvents(fx.runID())
+	require.Zero(t, byType[enums.EVENT_TYPE_ACTIVITY_TASK_FAILED])
 }

@@ -29,8 +29,7 @@ func (r *Role) keepRecords(ctx context.Context) {
 // keepSearchAttributes registers them again, as after Temporal has come back empty. Without them, every task of a proxy
 // fails.
 func (r *Role) keepSearchAttributes(ctx context.Context) {
-	keeper := fleet.NewAttributeKeeper(r.fleet, r.Temporal.Namespace(), r.Log)
-	timing.Every(ctx, recordsInterval, repairStep(ctx, r.Log, "search attributes", keeper.Repair))
+	timing.Every(ctx, recordsInterval, repairStep(ctx, r.Log, "search attributes", r.attributes.Repair))
 }
 
 // keepSchedules creates the schedules that have been deleted. It updates none, or workers with different settings would

@@ -52,9 +52,10 @@ type Deps struct {
 // Role is the role "worker".
 type Role struct {
 	Deps
-	cfg      config.Config
-	fleet    *fleet.Client
-	capacity Capacity
+	cfg        config.Config
+	fleet      *fleet.Client
+	capacity   Capacity
+	attributes *fleet.AttributeKeeper
 
 	noTargetWarning sync.Once
 }
@@ -65,7 +66,10 @@ func New(ctx context.Context, cfg config.Config, deps Deps) *Role {
 	deps.Life.Go(ctx, lifecycle.UntilHandOver, func(ctx context.Context) {
 		deps.Upkeep.firewalls.Run(ctx, deps.Providers)
 	})
-	return &Role{Deps: deps, cfg: cfg, fleet: deps.Temporal.Fleet, capacity: CapacityOf(cfg)}
+	return &Role{
+		Deps: deps, cfg: cfg, fleet: deps.Temporal.Fleet, capacity: CapacityOf(cfg),
+		attributes: fleet.NewAttributeKeeper(deps.Temporal.Fleet, deps.Temporal.Namespace(), deps.Log),
+	}
 }
 
 // Prepare creates the search attributes, the installation record and the schedules
@@ -73,7 +77,7 @@ func New(ctx context.Context, cfg config.Config, deps Deps) *Role {
 func (r *Role) Prepare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, temporalconn.StepTimeout)
 	defer cancel()
-	if err := r.fleet.EnsureSearchAttributes(ctx, r.Temporal.Namespace()); err != nil {
+	if err := r.attributes.Register(ctx); err != nil {
 		return err
 	}
 	if err := r.fleet.EnsureInstallation(ctx); err != nil {
