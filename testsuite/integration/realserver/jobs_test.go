@@ -223,13 +223,13 @@ func TestJob_GivesASingleProxyItsDrain(t *testing.T) {
 	require.Zero(t, drained(t, next.Metadata.UID))
 }
 
-// Temporal shortens an activity's timeout to that of its workflow, here to less than the hour between two polls.
+// Temporal shortens an activity's timeout to that of its workflow, here to less than the time until the next poll.
 func TestJob_WithAShortTimeoutStillWaitsBetweenPolls(t *testing.T) {
 	fx := newFixture(t, fastTiming())
 	fx.unrecordable = true
 	fx.startWorker()
 	_, err := fx.temporal.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{
-		ID: fx.id(), TaskQueue: fx.queue, WorkflowExecutionTimeout: 30 * time.Minute,
+		ID: fx.id(), TaskQueue: fx.queue, WorkflowExecutionTimeout: 10 * time.Minute,
 	}, proxy.WorkflowType, proxy.Input{Spec: spec})
 	require.NoError(t, err)
 	fx.awaitRunning()
