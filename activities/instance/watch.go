@@ -77,14 +77,15 @@ func (a *Activities) AwaitChange(ctx context.Context, in WatchInput) (Observatio
 	return Observation{}, invoke.RetryAfter(delay, unchanged)
 }
 
-// fitTo makes a watch return well before its timeout, if Temporal has shortened that to the workflow's own.
+// fitTo makes a watch return before its timeout, if Temporal has shortened that to the workflow's own.
 //
 // Temporal fails an activity at once if its next retry would come too late. The workflow would then start another, and
 // so call the provider without a pause.
 func (in WatchInput) fitTo(timeout time.Duration) WatchInput {
 	isShortened := timeout > 0 && timeout < 2*(in.Lease+in.MaxPoll)
-	if isShortened && (in.Within <= 0 || in.Within > timeout/2) {
-		in.Within = timeout / 2
+	latest := timeout - timeout/10 // which leaves time for the last poll
+	if isShortened && (in.Within <= 0 || in.Within > latest) {
+		in.Within = latest
 	}
 	return in
 }

@@ -64,3 +64,12 @@ func TestOutput_BoundsWhatWaitsForAStuckReader(t *testing.T) {
 		require.Equal(t, want, readAfterFlush(t, out, reader, writer))
 	})
 }
+
+func TestOutput_NeedNotWaitIfNothingWasWritten(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		NewOutput(io.Discard).Close()
+		require.Zero(t, time.Since(start))
+	})
+}

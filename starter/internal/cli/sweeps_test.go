@@ -342,3 +342,9 @@ func TestSweeps_Status(t *testing.T) {
 	require.True(t, object.Paused)
 	require.Equal(t, checkResult(), object.Result)
 }
+
+func TestDriftTable_SaysThatTheInstancesOfEndedJobsAreDeleted(t *testing.T) {
+	t.Parallel()
+	r := drift.Result{Sweeps: []drift.Sweep{{Provider: "gcp", EndedWithJobs: 2}}}
+	require.Contains(t, driftTable(view{}, r), "gcp: 2 found whose job has ended")
+}

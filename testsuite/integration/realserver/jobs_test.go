@@ -1,7 +1,9 @@
 package realserver
 
 import (
+	"cmp"
 	"crypto/rand"
+	"strings"
 	"testing"
 	"time"
 
@@ -50,6 +52,15 @@ func (fx *fixture) terminateByHand(id string) {
 	require.NoError(fx.t, fx.temporal.TerminateWorkflow(fx.t.Context(), id, "", "test"))
 }
 
+// sweepThrough makes clearEnded call before ahead of each of its requests.
+func (p *poolFixture) sweepThrough(before func(request any)) {
+	c := dialWithHook(p.t, p.namespace, nil, func(_ string, request any, call func() error) error {
+		before(request)
+		return call()
+	})
+	p.sweeper = fleet.New(c, "test", fleet.WithTaskQueue(p.queue))
+}
+
 // clearEnded waits until n proxies are listed, and returns how many of them a worker's sweep deletes.
 func (p *poolFixture) clearEnded(n int) (deleted int) {
 	p.t.Helper()
@@ -61,7 +72,7 @@ func (p *poolFixture) clearEnded(n int) (deleted int) {
 		pools, _ := p.ListPools(p.t.Context(), "")
 		require.Equal(c, err == nil, len(pools) == 1, "the listing lags")
 	}, waitFor, tick)
-	ended, err := fleet.MembersOf(p.Client).DeleteMembersOfEndedPools(p.t.Context())
+	ended, err := fleet.MembersOf(cmp.Or(p.sweeper, p.Client)).DeleteMembersOfEndedPools(p.t.Context())
 	require.NoError(p.t, err)
 	for _, e := range ended {
 		deleted += e.Members
@@ -126,6 +137,27 @@ func TestJob_TakesThePoolsMembersOnlyIfTemporalHasEndedIt(t *testing.T) {
 		"a person terminates it, and the next never runs": {func(p *poolFixture, _ func()) {
 			p.terminateByHand(p.poolID())
 			p.timeOutWithoutWorker()
+		}, false},
+		"a new Pool starts during the sweep": {func(p *poolFixture, endParent func()) {
+			endParent()
+			p.sweepThrough(func(request any) {
+				if _, isLastCheck := request.(*workflowservice.DescribeScheduleRequest); isLastCheck {
+					p.applyPool()
+				}
+			})
+		}, false},
+		"the listing lacks the run that a person has terminated": {func(p *poolFixture, endParent func()) {
+			endParent()
+			ofJob := p.temporal.GetWorkflow(p.t.Context(), p.poolID(), "").GetRunID()
+			p.applyPool()
+			p.terminateByHand(p.poolID())
+			p.timeOutWithoutWorker()
+			p.sweepThrough(func(request any) {
+				list, isList := request.(*workflowservice.ListWorkflowExecutionsRequest)
+				if isList && strings.Contains(list.GetQuery(), p.poolID()) {
+					list.Query += " AND RunId = '" + ofJob + "'"
+				}
+			})
 		}, false},
 		"orphan collection is paused, as after a restore": {func(p *poolFixture, endParent func()) {
 			require.EventuallyWithT(p.t, func(c *assert.CollectT) {

@@ -32,7 +32,8 @@ type poolFixture struct {
 	spec        v1.PoolSpec
 	portsClosed atomic.Bool
 	fleet       *faultyFleet
-	peak        atomic.Int64 // the most instances that have existed at once
+	sweeper     *fleet.Client // if set, clearEnded uses it
+	peak        atomic.Int64  // the most instances that have existed at once
 }
 
 // faultyFleet injects faults into the calls of a Pool's activities.

@@ -65,5 +65,5 @@ func TestRunFiles_CannotTellFromWhatIsNoHistoryOfTheFleet(t *testing.T) {
 	}
 
 	_, err := replayFiles(t, nil)
-	requireCouldNotTell(t, err, "nothing was checked")
+	requireCouldNotTell(t, err, "has no file whose name ends in .json")
 }
