@@ -152,6 +152,7 @@ func TestJob_TakesItsPoolOrProxyWithIt(t *testing.T) {
 		o.temporal("workflow", "signal", "--name", "done", "--workflow-id", "parent-pool")
 		o.temporal("workflow", "signal", "--name", "done", "--workflow-id", "parent-proxy")
 	})
+	f.ExpectOutput("running again", func() { f.Signal(fleettest.TemporalProgram, syscall.SIGKILL) })
 	o.eventually(func(c *assert.CollectT) {
 		require.NotNil(c, o.describe(c, "proxy/default/bounded").GetWorkflowExecutionInfo().GetCloseTime())
 	})
