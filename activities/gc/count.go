@@ -23,11 +23,11 @@ type Census struct {
 	Plan   bool // dry run
 }
 
-// Take examines the instances that p has listed. It returns those whose proxy has ended with its job, and counts the
-// others that have no proxy by machine type. The counts are nil if it cannot tell.
+// Take examines the instances that p has listed. endedWithJobs counts those that it deletes, or would in a dry
+// run. unowned counts those that are left without a proxy, by machine type, and is nil if it cannot tell.
 func (c Census) Take(
 	ctx context.Context, p providers.Provider, instances []providers.Instance,
-) (ofJobs []Finding, unowned map[string]int) {
+) (endedWithJobs int, unowned map[string]int) {
 	s := &sweeper{
 		Activities: &Activities{Owners: c.Owners},
 		in:         Input{Provider: c.Provider},
@@ -45,10 +45,9 @@ func (c Census) Take(
 		s.deleteAll(ctx, due)
 	}
 	for _, f := range due {
-		ofJobs = append(ofJobs, f.Finding)
-		others = append(others, *f) // which counts it if it is not deleted
+		others = append(others, *f) // count leaves it out if it was deleted
 	}
-	return ofJobs, c.count(ctx, p, others, instances)
+	return len(due), c.count(ctx, p, others, instances)
 }
 
 // splitByJob returns the orphans that have drained since their job has ended, and the findings that have no such job.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/activities/gc"
@@ -59,17 +60,17 @@ func TestCensus_DeletesOnlyWhatHasDrainedSinceItsJobEnded(t *testing.T) {
 	adopted := ownership.State{Found: true, Running: true, UID: "uid-0"}
 	past := time.Now().Add(-time.Second)
 	for name, tc := range map[string]struct {
-		owner         ownership.State
-		drained       time.Time
-		plan          bool
-		left, unowned int
+		owner                ownership.State
+		drained              time.Time
+		plan                 bool
+		ended, left, unowned int
 	}{
-		"it has drained":            {owner: closed, drained: past},
-		"the next job has its name": {owner: replaced, drained: past},
+		"it has drained":            {owner: closed, drained: past, ended: 1},
+		"the next job has its name": {owner: replaced, drained: past, ended: 1},
 		"it is draining":            {owner: closed, drained: time.Now().Add(time.Hour), left: 1},
 		"a person has ended it":     {owner: closed, left: 1, unowned: 1},
 		"a person has adopted it":   {owner: adopted, drained: past, left: 1},
-		"a dry run":                 {owner: closed, drained: past, plan: true, left: 1, unowned: 1},
+		"a dry run":                 {owner: closed, drained: past, plan: true, ended: 1, left: 1, unowned: 1},
 	} {
 		backend := activitytest.Backend(1)
 		census := gc.Census{
@@ -80,7 +81,8 @@ func TestCensus_DeletesOnlyWhatHasDrainedSinceItsJobEnded(t *testing.T) {
 			Installation: fake.DefaultInstallation, Provider: "lab", Plan: tc.plan,
 		}
 		unowned, err := activitytest.Run[map[string]int](t, func(ctx context.Context) (map[string]int, error) {
-			_, unowned := census.Take(ctx, backend, backend.Instances())
+			ended, unowned := census.Take(ctx, backend, backend.Instances())
+			assert.Equal(t, tc.ended, ended, name)
 			return unowned, nil
 		})
 		require.NoError(t, err, name)

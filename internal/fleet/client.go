@@ -36,8 +36,7 @@ type Client struct {
 	bans         *banCache
 }
 
-// onOwnQueue returns the Visibility condition that leaves out the other applications of the namespace.
-func (c *Client) onOwnQueue() string { return "TaskQueue = '" + c.taskQueue + "'" }
+func (c *Client) onOwnQueue() string { return visibility.OnQueue(c.taskQueue) }
 
 // Option configures a Client.
 type Option func(*Client)

@@ -24,8 +24,8 @@ import (
 // Only the closed run, as read from primary storage, is proof of that. A workflow that is missing proves nothing: it
 // may have left retention, or the database may be empty or restored.
 //
-// A restored database can also fire a timeout that its Pool has since been rid of. So nothing is deleted while orphan
-// collection is paused, which is the first step of a restore.
+// A restored database can also time out a Pool that was started again, without a timeout, after the backup. So nothing
+// is deleted while orphan collection is paused, which is the first step of a restore.
 
 // parentCloseReason is the reason that the server records when it applies a parent close policy. Nothing else in a
 // child's history tells that from a person's terminate, or from one for the size of the history.
@@ -191,12 +191,12 @@ func (m Members) belongsTo(ctx context.Context, closed *workflow.WorkflowExecuti
 	return m.c.publishedUID(info) == info.GetFirstRunId(), nil // an adopted proxy has the UID of its instance
 }
 
-// DrainedAfterJob returns the end of the drain of a proxy that has ended with its job, which began when its workflow
-// closed. It returns the zero time for any other proxy. owner is its namespace/name.
+// DrainedAfterJob returns when the instance of a proxy that has ended with its job may be deleted: drainTimeout after
+// its workflow closed. It returns the zero time for any other proxy. owner is the proxy's namespace/name.
 func (c *Client) DrainedAfterJob(ctx context.Context, owner, uid string) (time.Time, error) {
-	id := proxy.IDPrefix("") + owner
-	if _, _, err := proxy.NamesOf(id); err != nil {
-		return time.Time{}, fmt.Errorf("owner mark: %w", err)
+	id, err := workflowIDOfOwner(owner)
+	if err != nil {
+		return time.Time{}, err
 	}
 	latest, err := c.describeLatest(ctx, id)
 	if err != nil {
@@ -245,10 +245,12 @@ func (c *Client) lastRunWhere(
 		hasLatest = hasLatest || run == latest.GetExecution().GetRunId()
 		isMatch, err := matches(listed)
 		switch {
-		case err != nil, isMatch && !hasLatest:
+		case err != nil:
 			return nil, err
-		case isMatch:
+		case isMatch && hasLatest:
 			return c.describe(ctx, id, run)
+		case isMatch:
+			return nil, nil // the listing lags
 		}
 	}
 	return nil, nil

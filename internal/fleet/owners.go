@@ -44,12 +44,21 @@ func (c *Client) LivingUIDs(ctx context.Context) (map[string]bool, error) {
 	return uids, nil
 }
 
+// workflowIDOfOwner checks an owner mark, which comes from a backend and goes into queries.
+func workflowIDOfOwner(owner string) (string, error) {
+	id := proxy.IDPrefix("") + owner
+	if _, _, err := proxy.NamesOf(id); err != nil {
+		return "", fmt.Errorf("owner mark: %w", err)
+	}
+	return id, nil
+}
+
 // Owner reads the latest workflow of owner, a namespace/name, and reports whether the proxy with
 // the given UID has closed. It is strongly consistent.
 func (c *Client) Owner(ctx context.Context, owner, uid string) (OwnerState, error) {
-	id := proxy.IDPrefix("") + owner
-	if _, _, err := proxy.NamesOf(id); err != nil {
-		return OwnerState{}, fmt.Errorf("owner mark: %w", err)
+	id, err := workflowIDOfOwner(owner)
+	if err != nil {
+		return OwnerState{}, err
 	}
 
 	latest, err := c.describeLatest(ctx, id)

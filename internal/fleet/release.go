@@ -60,20 +60,23 @@ func (c *Client) release(ctx context.Context, provider, query, why string) (Rele
 	if err := checkName("provider", provider); err != nil {
 		return Released{}, err
 	}
+	return c.hintAll(ctx, query, proxy.Hint{ProviderChanged: true, Reason: why})
+}
 
-	var ids []string // list first, because signalled proxies drop out of the query
+// hintAll signals each proxy that a Visibility query finds, once.
+func (c *Client) hintAll(ctx context.Context, query string, hint proxy.Hint) (Released, error) {
+	ids := map[string]bool{} // list first, because a signal changes what the query finds
 	for info, err := range c.reader.Scan(ctx, query) {
 		if err != nil {
 			return Released{}, err
 		}
-		ids = append(ids, info.GetExecution().GetWorkflowId())
+		ids[info.GetExecution().GetWorkflowId()] = true
 	}
 
-	hint := proxy.Hint{ProviderChanged: true, Reason: why}
 	var signalled atomic.Int64
 	var group errgroup.Group
 	group.SetLimit(releaseConcurrency)
-	for _, id := range ids {
+	for id := range ids {
 		group.Go(func() error {
 			err := c.hint(ctx, id, hint)
 			if err == nil {

@@ -46,7 +46,7 @@ func TemporalDown(failure string, since time.Time, fix string) v1.FleetProblem {
 	}
 }
 
-// KeyMissing describes a fleet that Temporal has listed, but that reader cannot decrypt.
+// KeyMissing describes a fleet that cannot be decrypted. reader says who has tried, such as "This command".
 func KeyMissing(reader, failure string, since time.Time, fix string) v1.FleetProblem {
 	return v1.FleetProblem{
 		Severity: v1.SeverityCritical, Kind: v1.ProblemKeyMissing, Since: since,

@@ -14,8 +14,8 @@ const (
 	stalledAfter = 2 * time.Second
 	// maxQueued bounds the writes that wait, because a fleet can run for months.
 	maxQueued = 5000
-	// lastPatience is how long Close waits for the reader.
-	lastPatience = 10 * time.Second
+	// closeTimeout is how long Close waits for the reader.
+	closeTimeout = 10 * time.Second
 )
 
 // Output passes text on in order, without letting its reader hold up the writer. It is safe for concurrent use.
@@ -85,7 +85,7 @@ func (o *Output) enqueue(text []byte) {
 func (o *Output) Flush() { o.flush(nil) }
 
 // Close is like Flush, but gives up on a reader that stays stuck. It is for a service that has been told to stop.
-func (o *Output) Close() { o.flush(time.After(lastPatience)) }
+func (o *Output) Close() { o.flush(time.After(closeTimeout)) }
 
 func (o *Output) flush(giveUp <-chan time.Time) {
 	o.mu.Lock()

@@ -113,7 +113,7 @@ func (r Result) Markdown() string {
 			fmt.Fprintf(&b, "\n- %s was **skipped**: %s", s.Provider, plaintext.CodeSpan(s.Fault.Text))
 		}
 		if s.EndedWithJobs > 0 {
-			fmt.Fprintf(&b, "\n- %s: %d found whose job has ended; a sweep deletes those", s.Provider, s.EndedWithJobs)
+			fmt.Fprintf(&b, "\n- %s: instances to delete because their job has ended: %d", s.Provider, s.EndedWithJobs)
 		}
 	}
 

@@ -11,6 +11,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 
@@ -69,7 +70,7 @@ func scheduledRuns(schedule string) string {
 func (m *Manager) latest(ctx context.Context, runs, status string) (*workflow.WorkflowExecutionInfo, error) {
 	page, err := m.temporal.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{
 		// Another application's workflow may have a similar ID.
-		Query:    fmt.Sprintf("%s AND TaskQueue = '%s' AND ExecutionStatus = '%s'", runs, m.taskQueue, status),
+		Query:    fmt.Sprintf("%s AND %s AND ExecutionStatus = '%s'", runs, visibility.OnQueue(m.taskQueue), status),
 		PageSize: 1,
 	})
 	if err != nil || len(page.GetExecutions()) == 0 {

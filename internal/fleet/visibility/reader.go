@@ -46,6 +46,9 @@ func SortUnique(all []v1.Proxy) []v1.Proxy {
 const NotClosed = "ExecutionStatus NOT IN " +
 	"('Completed', 'Failed', 'Canceled', 'Terminated', 'ContinuedAsNew', 'TimedOut')"
 
+// OnQueue returns the condition that a run is on a task queue. It leaves out the other applications of the namespace.
+func OnQueue(name string) string { return "TaskQueue = '" + name + "'" }
+
 // OpenRuns returns the query for the proxies of a namespace, or of all namespaces for "".
 func OpenRuns(namespace string) string {
 	return runsQuery("=", namespace)

@@ -88,7 +88,7 @@ func driftTable(v view, r drift.Result) string {
 			notef(&notes, "\n%s: %d deferred to a later sweep\n", s.Provider, s.Deferred)
 		}
 		if s.EndedWithJobs > 0 {
-			notef(&notes, "\n%s: %d found whose job has ended; a sweep deletes those\n", s.Provider, s.EndedWithJobs)
+			notef(&notes, "\n%s: instances to delete because their job has ended: %d\n", s.Provider, s.EndedWithJobs)
 		}
 		if s.Unlisted > 0 {
 			notef(&notes, "\n%s: %d more are not listed\n", s.Provider, s.Unlisted)

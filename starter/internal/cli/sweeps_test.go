@@ -346,5 +346,5 @@ func TestSweeps_Status(t *testing.T) {
 func TestDriftTable_SaysThatTheInstancesOfEndedJobsAreDeleted(t *testing.T) {
 	t.Parallel()
 	r := drift.Result{Sweeps: []drift.Sweep{{Provider: "gcp", EndedWithJobs: 2}}}
-	require.Contains(t, driftTable(view{}, r), "gcp: 2 found whose job has ended")
+	require.Contains(t, driftTable(view{}, r), "gcp: instances to delete because their job has ended: 2")
 }

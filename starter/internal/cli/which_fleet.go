@@ -211,8 +211,8 @@ func otherFleetf(format string, args ...any) error {
 // running: in a container, whose ports are not this machine's, or while its Temporal restarts.
 func (a *app) checkInstallation(ctx context.Context, f Fleet) error {
 	namesOtherNamespace := a.temporal.Namespace != "" && a.temporal.Namespace != "default"
-	leavesFolder := namesOtherNamespace && a.temporal.Worker == nil
-	if a.chosen.installation == "" || leavesFolder {
+	overridesFolder := namesOtherNamespace && a.temporal.Worker == nil
+	if a.chosen.installation == "" || overridesFolder {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)

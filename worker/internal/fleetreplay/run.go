@@ -34,7 +34,7 @@ const (
 //
 // A Temporal namespace has at most one installation, and other applications in it have other task queues. The query
 // names no workflow types, so that it also finds one that this build does not know.
-const openWorkflows = "TaskQueue = '" + proxy.TaskQueue + "' AND " + visibility.NotClosed
+var openWorkflows = visibility.OnQueue(proxy.TaskQueue) + " AND " + visibility.NotClosed
 
 // ErrIncompatible is in the error of Run if this build cannot continue some workflow. Any other error means that Run
 // could not tell.
