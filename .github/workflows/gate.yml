@@ -21,7 +21,7 @@ jobs:
           go-version: "1.27"
           check-latest: true
           cache-dependency-path: "**/go.sum"
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: |
             ~/.cache/egressfleet
@@ -31,5 +31,5 @@ jobs:
       - run: >-
           sudo apt-get update -q && sudo apt-get install -y -q --no-install-recommends
           flake8 mypy python3-typeshed python3-httpx python3-aiohttp python3-scrapy
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: .ci/run
