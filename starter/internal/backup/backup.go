@@ -45,7 +45,15 @@ type Summary struct {
 // Write backs up the folder in the working directory to path. The fleet may be running. It replaces an earlier backup
 // only once the new one is complete, and never replaces another file.
 func Write(ctx context.Context, path string, types providertype.Table) (Summary, error) {
-	if err := checkReplaceable(path); err != nil {
+	summary, err := write(ctx, path, types)
+	if err != nil && ctx.Err() != nil { // err may call the database damaged, because its check has failed
+		return Summary{}, fmt.Errorf("%s was not written: %w", path, context.Cause(ctx))
+	}
+	return summary, err
+}
+
+func write(ctx context.Context, path string, types providertype.Table) (Summary, error) {
+	if err := checkReplaceable(ctx, path); err != nil {
 		return Summary{}, err
 	}
 
@@ -78,7 +86,7 @@ func Write(ctx context.Context, path string, types providertype.Table) (Summary,
 }
 
 // checkReplaceable also protects an earlier backup from a scheduled run that follows the loss of the database.
-func checkReplaceable(path string) error {
+func checkReplaceable(ctx context.Context, path string) error {
 	info, err := os.Stat(path)
 	switch {
 	case err != nil: // writing reports any other cause than a new name
@@ -87,7 +95,7 @@ func checkReplaceable(path string) error {
 		return nil
 	case !isBackup(path):
 		return fmt.Errorf("%s exists and is not a backup; choose another name", path)
-	case !statedir.At(folder.StateDir).HasFleet() && mayHaveDatabase(path):
+	case !statedir.At(folder.StateDir).HasFleet() && mayHaveDatabase(ctx, path):
 		return fmt.Errorf("%s was kept, because the folder's database is missing or new; "+
 			"restore that backup if the database was lost, or choose another name", path)
 	default:
@@ -136,10 +144,10 @@ func (a *archive) addState(ctx context.Context, scratch string, types providerty
 		case file.Pattern == statedir.DatabaseFile:
 			err = a.addDatabase(ctx, state.Path(statedir.DatabaseFile), scratch)
 		case file.Pattern == statedir.UsageFiles:
-			err = a.addUsage()
+			err = a.addUsage(ctx)
 		default:
 			err = eachFile(state, file.Pattern, func(name string) error {
-				return a.addFile(state.Path(name), state.Path(name))
+				return a.addFile(ctx, state.Path(name), state.Path(name))
 			})
 		}
 		if err != nil {
@@ -157,14 +165,14 @@ func (a *archive) addDatabase(ctx context.Context, database, scratch string) err
 	if err := sqlitefile.Check(ctx, copied); err != nil {
 		return fmt.Errorf("%s is damaged: %w", database, err)
 	}
-	return a.addFile(database, copied)
+	return a.addFile(ctx, database, copied)
 }
 
 // addUsage adds the counts of budgets. The database has them too, but a folder has none between its runs.
-func (a *archive) addUsage() error {
+func (a *archive) addUsage(ctx context.Context) error {
 	for _, path := range budget.StateFiles(a.gatewayDir) {
 		name := filepath.Join(folder.StateDir, statedir.GatewayDir, filepath.Base(path))
-		if err := a.addFile(name, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := a.addFile(ctx, name, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
@@ -199,7 +207,7 @@ func (a *archive) addUserFiles(ctx context.Context) error {
 			return a.addLink(path)
 		case entry.Type().IsRegular() && !isBackup(path):
 			a.Files++
-			return a.addFile(path, path)
+			return a.addFile(ctx, path, path)
 		default:
 			return nil
 		}
@@ -225,7 +233,7 @@ func (a *archive) addLink(path string) error {
 }
 
 // addFile stores the file at path under name. Of a file that grows meanwhile, it stores what was there at the start.
-func (a *archive) addFile(name, path string) error {
+func (a *archive) addFile(ctx context.Context, name, path string) error {
 	f, err := os.Open(path) //nolint:gosec // a file of the user's folder
 	if err != nil {
 		return err
@@ -239,7 +247,7 @@ func (a *archive) addFile(name, path string) error {
 	if err := a.tar.WriteHeader(header); err != nil {
 		return err
 	}
-	_, err = io.CopyN(a.tar, f, info.Size())
+	_, err = io.CopyN(a.tar, interruptible{ctx, f}, info.Size())
 	if errors.Is(err, io.EOF) {
 		return fmt.Errorf("%s changed while it was read; try again", name)
 	}

@@ -31,11 +31,12 @@ func extract(ctx context.Context, r io.Reader, dir string) (made time.Time, _ er
 		return made, err
 	}
 	defer root.Close()
-	entries := tar.NewReader(zipped)
-	for ctx.Err() == nil {
+	unzipped := interruptible{ctx, zipped}
+	entries := tar.NewReader(unzipped)
+	for {
 		header, err := entries.Next()
 		if errors.Is(err, io.EOF) {
-			_, err = io.Copy(io.Discard, zipped) //nolint:gosec // verifies the checksum, and stores nothing
+			_, err = io.Copy(io.Discard, unzipped) // verifies the checksum, and stores nothing
 			return zipped.ModTime, describeDamage(err)
 		}
 		if err == nil {
@@ -45,7 +46,6 @@ func extract(ctx context.Context, r io.Reader, dir string) (made time.Time, _ er
 			return made, describeDamage(err)
 		}
 	}
-	return made, ctx.Err()
 }
 
 // describeDamage tells the errors of the archive from those of the disk to which it is extracted.
@@ -73,8 +73,7 @@ func extractEntry(root *os.Root, header *tar.Header, content io.Reader) error {
 		if err != nil {
 			return err
 		}
-		_, err = io.Copy(f, content)
-		return errors.Join(err, f.Sync(), f.Close())
+		return fill(f, content)
 	default:
 		return fmt.Errorf("%q has an unexpected type", name)
 	}

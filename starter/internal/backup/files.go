@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"io"
@@ -15,6 +16,19 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
+
+// interruptible is a reader that fails once ctx has ended. A folder may hold a crawl's output of many gigabytes.
+type interruptible struct {
+	ctx context.Context //nolint:containedctx // Read takes none
+	r   io.Reader
+}
+
+func (i interruptible) Read(p []byte) (int, error) {
+	if err := i.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return i.r.Read(p)
+}
 
 // isBackup reports whether the file at path starts like a backup of any format.
 func isBackup(path string) bool {
@@ -31,7 +45,7 @@ func isBackup(path string) bool {
 }
 
 // mayHaveDatabase is false only if the whole backup at path can be read, and has no database.
-func mayHaveDatabase(path string) bool {
+func mayHaveDatabase(ctx context.Context, path string) bool {
 	f, err := os.Open(path) //nolint:gosec // the user's own file
 	if err != nil {
 		return true
@@ -41,7 +55,7 @@ func mayHaveDatabase(path string) bool {
 	if err != nil {
 		return true
 	}
-	for entries := tar.NewReader(zipped); ; {
+	for entries := tar.NewReader(interruptible{ctx, zipped}); ; {
 		header, err := entries.Next()
 		if err != nil {
 			return !errors.Is(err, io.EOF)
@@ -80,31 +94,31 @@ func eachFile(state *statedir.Dir, pattern string, visit func(name string) error
 }
 
 // sameContent reports whether two paths are equal files, or equal symbolic links.
-func sameContent(a, b string) bool {
+func sameContent(ctx context.Context, a, b string) bool {
 	targetA, errA := os.Readlink(a)
 	targetB, errB := os.Readlink(b)
 	if errA == nil || errB == nil {
 		return targetA == targetB
 	}
-	digestA, errA := digest(a)
-	digestB, errB := digest(b)
+	digestA, errA := digest(ctx, a)
+	digestB, errB := digest(ctx, b)
 	return errA == nil && errB == nil && bytes.Equal(digestA, digestB)
 }
 
-func digest(path string) ([]byte, error) {
+func digest(ctx context.Context, path string) ([]byte, error) {
 	f, err := os.Open(path) //nolint:gosec // the user's own file
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
 	hash := sha256.New()
-	_, err = io.Copy(hash, f)
+	_, err = io.Copy(hash, interruptible{ctx, f})
 	return hash.Sum(nil), err
 }
 
 // copyEntry copies a file or a symbolic link. A rename would not do, because the state directory, in which a backup is
 // unpacked, may be on another file system.
-func copyEntry(from, to string) error {
+func copyEntry(ctx context.Context, from, to string) error {
 	if target, err := os.Readlink(from); err == nil {
 		return os.Symlink(target, to)
 	}
@@ -117,7 +131,7 @@ func copyEntry(from, to string) error {
 	if err != nil {
 		return err
 	}
-	return writeWhole(to, source, info.Mode())
+	return writeWhole(to, interruptible{ctx, source}, info.Mode())
 }
 
 // writeWhole gives a file its name only once it is complete. One that was cut short would be kept by the next restore.
@@ -132,9 +146,17 @@ func writeWhole(path string, content io.Reader, mode fs.FileMode) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(f, content)
-	if err := errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
+	if err := errors.Join(f.Chmod(mode), fill(f, content)); err != nil {
 		return err
 	}
 	return os.Rename(f.Name(), path)
+}
+
+// fill writes content to the disk, and closes f. After an error it does not wait for the disk, which can take long.
+func fill(f *os.File, content io.Reader) error {
+	_, err := io.Copy(f, content)
+	if err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
 }

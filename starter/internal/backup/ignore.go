@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
@@ -36,7 +37,7 @@ func ignoreNewState() error {
 //
 // If dir has an ignore file, that may be a new repository's, or older than a key in the backup. It gets the rules that
 // it lacks. They go above its own, which therefore still have the last word.
-func (r *restore) addIgnoreRules(savedDir, dir string) error {
+func (r *restore) addIgnoreRules(ctx context.Context, savedDir, dir string) error {
 	source := filepath.Join(savedDir, folder.IgnoreFile)
 	if info, err := os.Lstat(source); err != nil || !info.Mode().IsRegular() { // git reads no link
 		return nil
@@ -46,7 +47,7 @@ func (r *restore) addIgnoreRules(savedDir, dir string) error {
 	info, err := os.Lstat(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		r.Added = append(r.Added, name)
-		return copyEntry(source, name)
+		return copyEntry(ctx, source, name)
 	}
 	if err != nil || !info.Mode().IsRegular() {
 		return err

@@ -78,13 +78,23 @@ func Restore(ctx context.Context, path string, types providertype.Table) (Result
 	if r.Made, err = extract(ctx, f, unpacked); err == nil {
 		err = r.check(ctx, types)
 	}
+	if ctx.Err() != nil { // err may call the backup damaged
+		err = context.Cause(ctx)
+	}
 	if err != nil {
 		return Result{}, fmt.Errorf("nothing was restored from %s: %w", path, err)
 	}
-	if err := cmp.Or(r.addMissingFiles(ctx), ctx.Err()); err != nil {
+
+	err = r.addMissingFiles(ctx)
+	if ctx.Err() != nil {
+		return Result{}, fmt.Errorf("the restore is unfinished: %w; run it again", context.Cause(ctx))
+	}
+	if err != nil {
 		return Result{}, err
 	}
-	if err := errors.Join(r.mergeUsage(), r.addLogins()); err != nil {
+
+	// The rest is quick, and is best done whole.
+	if err := errors.Join(r.mergeUsage(), r.addLogins(context.WithoutCancel(ctx))); err != nil {
 		return Result{}, err
 	}
 	r.LacksProviders = !state.Has(statedir.RecordFile) && slices.Contains(r.Added, folder.ProvidersFile)
@@ -210,14 +220,14 @@ func (r *restore) addMissingFiles(ctx context.Context) error {
 			return filepath.SkipDir
 		}
 		if entry.IsDir() {
-			return r.prepareDir(source, name)
+			return r.prepareDir(ctx, source, name)
 		}
 		_, err = os.Lstat(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			r.Added = append(r.Added, name)
-			return copyEntry(source, name)
+			return copyEntry(ctx, source, name)
 		}
-		if err == nil && !sameContent(source, name) {
+		if err == nil && !sameContent(ctx, source, name) {
 			r.Kept = append(r.Kept, name)
 		}
 		return err
@@ -225,12 +235,12 @@ func (r *restore) addMissingFiles(ctx context.Context) error {
 }
 
 // prepareDir makes the folder's directory dir ready for the files of the backup's directory savedDir.
-func (r *restore) prepareDir(savedDir, dir string) error {
+func (r *restore) prepareDir(ctx context.Context, savedDir, dir string) error {
 	if err := os.MkdirAll(dir, statedir.DirMode); err != nil {
 		return err
 	}
 	removeAbandoned(dir)
-	return r.addIgnoreRules(savedDir, dir)
+	return r.addIgnoreRules(ctx, savedDir, dir)
 }
 
 // mergeUsage leaves the backup's counts of budgets for the next gateway, which adds those that it lacks.
@@ -242,13 +252,13 @@ func (r *restore) mergeUsage() error {
 }
 
 // addLogins may overwrite a file, because its name is a digest of its content.
-func (r *restore) addLogins() error {
+func (r *restore) addLogins(ctx context.Context) error {
 	removeAbandoned(r.state.Path(statedir.LoginsDir))
 	return eachFile(r.saved, statedir.LoginsDir, func(name string) error {
 		if err := os.MkdirAll(r.state.Path(statedir.LoginsDir), statedir.DirMode); err != nil {
 			return err
 		}
-		return copyEntry(r.saved.Path(name), r.state.Path(name))
+		return copyEntry(ctx, r.saved.Path(name), r.state.Path(name))
 	})
 }
 
