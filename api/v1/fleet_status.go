@@ -73,6 +73,7 @@ const (
 const (
 	ProblemFleetStopped        = "FleetStopped" // the folder's "egressfleet up" is not running
 	ProblemStorage             = "Storage"      // the disk is full, or the database is gone
+	ProblemTooManyOpenFiles    = "TooManyOpenFiles"
 	ProblemWorkerDown          = "WorkerDown"
 	ProblemWorkerStarting      = "WorkerStarting"
 	ProblemTemporalDown        = "TemporalDown"

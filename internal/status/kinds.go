@@ -29,6 +29,7 @@ type kind struct {
 var kinds = []kind{
 	{name: v1.ProblemFleetStopped, scope: OfFleet},
 	{name: v1.ProblemStorage, scope: OfFleet},
+	{name: v1.ProblemTooManyOpenFiles, scope: OfProcess},
 	{name: v1.ProblemWorkerDown, scope: OfFleet},
 	{name: v1.ProblemWorkerStarting, scope: OfFleet},
 	{name: v1.ProblemTemporalDown, scope: OfProcess},

@@ -36,6 +36,17 @@ func WorkerStarting() v1.FleetProblem {
 	}
 }
 
+// TooManyOpenFiles describes a process that has no file descriptor left.
+func TooManyOpenFiles(failure string) v1.FleetProblem {
+	return v1.FleetProblem{
+		Severity: v1.SeverityCritical, Kind: v1.ProblemTooManyOpenFiles,
+		Summary: "The fleet can open no more files or connections",
+		Cause:   "New connections fail, and edits of its files apply only once this has passed." + explain.Quoted("Error", failure),
+		Next: `Let the crawlers open fewer connections, or raise the hard limit on open files and start the fleet again: ` +
+			`"ulimit -Hn" shows it, and a systemd service sets it with LimitNOFILE.`,
+	}
+}
+
 // TemporalDown describes a failed call to Temporal. fix is the step that suits the installation.
 func TemporalDown(failure string, since time.Time, fix string) v1.FleetProblem {
 	return v1.FleetProblem{

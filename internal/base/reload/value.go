@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -18,6 +19,12 @@ const (
 	// Quiet is how long a file must stay the same before an edit applies.
 	Quiet = time.Second
 )
+
+// LacksDescriptors reports whether err comes from a process or a system that can open no more files. Such an error says
+// nothing about the file that was to be read, so a Value leaves its State as it is, and tries again.
+func LacksDescriptors(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+}
 
 // Texts is the content of files that belong together, such as a certificate and its key.
 type Texts [][]byte
@@ -201,6 +208,10 @@ func (v *Value[T]) read() {
 	// The clock comes first. If the process stalled after the read, a later time would count the stall as quiet.
 	now := v.source.Now()
 	latest := v.source.read()
+	if LacksDescriptors(latest.err) {
+		v.readAt = now
+		return
+	}
 	if !latest.equal(v.seen) {
 		v.seen = latest
 		v.changedAt = changeTime(v.source.Paths, v.readAt, v.source.Now())
@@ -220,8 +231,11 @@ func (v *Value[T]) read() {
 	if !isNew && !retries {
 		return
 	}
+	value, err := v.source.parse(v.seen)
+	if LacksDescriptors(err) { // for a file that this one names
+		return
+	}
 	v.judged = v.seen
-	value, err := v.source.parse(v.judged)
 	if err != nil {
 		v.reject(err)
 		return

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -185,4 +186,40 @@ func TestResume_ReportsAMissingFileAtOnce(t *testing.T) {
 	value := Resume(source, nil, 1)
 	require.ErrorIs(t, value.Err(), fs.ErrNotExist)
 	require.Equal(t, 1, value.Current())
+}
+
+func TestValue_DoesNotBlameAFileForALackOfDescriptors(t *testing.T) {
+	t.Parallel()
+	for _, step := range []string{"read", "parse"} {
+		f := newNumberFile(t, "1")
+		failing := ""
+		lack := &fs.PathError{Op: "open", Path: f.path, Err: syscall.EMFILE}
+		plain := f.source()
+		source := f.source()
+		source.Read = func() (Texts, error) {
+			if failing == "read" {
+				return nil, lack
+			}
+			return plain.Read()
+		}
+		source.Parse = func(texts Texts) (int, error) {
+			if failing == "parse" {
+				return 0, lack
+			}
+			return plain.Parse(texts)
+		}
+		v := mustOpen(t, source, nil)
+
+		failing = step
+		f.write("2")
+		for range 3 {
+			f.pass(Quiet)
+			require.NoError(t, v.Err(), step)
+			require.Equal(t, 1, v.Current(), step)
+		}
+
+		failing = ""
+		f.pass(Quiet)
+		require.Equal(t, 2, v.Current(), step)
+	}
 }

@@ -3,11 +3,14 @@ package problems
 
 import (
 	"context"
+	"errors"
+	"os"
 	"slices"
 	"sync"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/internal/supervision"
 )
@@ -63,6 +66,10 @@ func (l *List) collect(ctx context.Context) (result status.Process, spared []str
 		result = status.Process{Problems: problems, Supervised: err == nil}
 		spared = found.Spared
 	}
+	if err := tryDescriptor(); reload.LacksDescriptors(err) {
+		result.Problems = append(result.Problems, status.TooManyOpenFiles(errors.Unwrap(err).Error()))
+	}
+
 	l.mu.Lock()
 	sources := l.sources
 	l.mu.Unlock()
@@ -70,4 +77,13 @@ func (l *List) collect(ctx context.Context) (result status.Process, spared []str
 		result.Problems = append(result.Problems, s.Problems()...)
 	}
 	return result, spared
+}
+
+// tryDescriptor takes a file descriptor, and gives it back.
+func tryDescriptor() error {
+	f, err := os.Open(os.DevNull)
+	if err != nil {
+		return err
+	}
+	return f.Close()
 }

@@ -2,6 +2,7 @@ package problems
 
 import (
 	"net"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -30,4 +31,18 @@ func TestMayHaveSecondCopy_IsFalseOnlyIfTheSupervisorSaysSo(t *testing.T) {
 	require.False(t, given(supervision.Findings{Spared: []string{"aws"}}))
 	require.True(t, given(supervision.Findings{Spared: []string{"gcp"}}))
 	require.True(t, given(supervision.Findings{Problems: []v1.FleetProblem{{Kind: v1.ProblemSecondCopy}}}))
+}
+
+func TestCollect_ReportsALackOfDescriptorsWhileItLasts(t *testing.T) {
+	list := NewList("")
+	var limit syscall.Rlimit
+	require.NoError(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
+
+	require.NoError(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 0, Max: limit.Max}))
+	meanwhile := list.Collect(t.Context())
+	require.NoError(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit))
+
+	require.Len(t, meanwhile.Problems, 1)
+	require.Equal(t, v1.ProblemTooManyOpenFiles, meanwhile.Problems[0].Kind)
+	require.Empty(t, list.Collect(t.Context()).Problems)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/status"
@@ -59,6 +60,9 @@ func (w *poolFileWatch) begin(state *statedir.Dir, entries []manifest.Entry, wit
 func (w *poolFileWatch) problems(ctx context.Context, server temporal.Server) []v1.FleetProblem {
 	advice := `run "egressfleet apply -f ` + folder.PoolFile + `"`
 	entries, err := settings.LoadPoolFile()
+	if reload.LacksDescriptors(err) {
+		return []v1.FleetProblem{status.TooManyOpenFiles(err.Error())}
+	}
 	if err != nil {
 		return []v1.FleetProblem{{
 			Severity: v1.SeverityWarning, Kind: v1.ProblemInvalidEdit, Cause: explain.Clean(err.Error()),
