@@ -23,6 +23,6 @@ func (e Explanation) WithBans(bans []v1.Ban, now time.Time) Explanation {
 		e.Now = append(e.Now, "It is also banned for "+Plural(more, "other site")+".")
 	}
 	e.Next = append(e.Next, "A ban expires unless it is reported again. To lift a site's bans now, "+
-		"run egressfleet unban SITE.")
+		`run "egressfleet unban SITE".`)
 	return e
 }

@@ -12,6 +12,7 @@ import (
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
 
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 	"github.com/egressfleet/egressfleet/workflows/installation"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -89,7 +90,7 @@ func requiredAttributes() map[string]enums.IndexedValueType {
 
 func attributesHint(namespace string, missing map[string]enums.IndexedValueType, err error) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "temporal operator search-attribute create --namespace %s", namespace)
+	fmt.Fprintf(&b, "temporal operator search-attribute create --namespace %s", shellquote.Word(namespace))
 	for _, key := range proxy.SearchAttributes() {
 		if kind, ok := missing[key.GetName()]; ok {
 			fmt.Fprintf(&b, " --name %s --type %s", key.GetName(), kind)
@@ -101,7 +102,7 @@ func attributesHint(namespace string, missing map[string]enums.IndexedValueType,
 // cloudAttributesCommand uses tcld, because "temporal operator" needs the operator API, which Temporal Cloud lacks.
 func cloudAttributesCommand(namespace string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "tcld namespace search-attributes add --namespace %s", namespace)
+	fmt.Fprintf(&b, "tcld namespace search-attributes add --namespace %s", shellquote.Word(namespace))
 	for _, key := range proxy.SearchAttributes() {
 		fmt.Fprintf(&b, " --search-attribute %s=%s", key.GetName(), key.GetValueType())
 	}

@@ -2,6 +2,7 @@ package status
 
 import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
@@ -35,4 +36,9 @@ func UnsignedAdvice(reason v1.UnsignedReason) Advice {
 	default:
 		return TunnelAdvice()
 	}
+}
+
+// failedRequestsOf returns the quoted command that lists a site's failed requests.
+func failedRequestsOf(site string) string {
+	return shellquote.Advice("requests", "--failed", "--site", site)
 }

@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
@@ -91,7 +92,7 @@ func excludedSite(s v1.SiteTraffic) v1.FleetProblem {
 		Summary: "Requests to " + name + " are refused, because its rule leaves them no exit",
 		Cause:   rule + ", and that matches no exit which the client's user name and token allow.",
 		Next: "Correct exits in gateway.sites or the client's user name, or add such an exit. " +
-			fmt.Sprintf(`"egressfleet requests --failed --site %s" shows which token is refused.`, name),
+			failedRequestsOf(name) + " shows which token is refused.",
 	}
 }
 
@@ -128,7 +129,7 @@ func (in Input) unreachableRobots(s v1.SiteTraffic) (_ v1.FleetProblem, found bo
 		Cause:   "The gateway obeys an earlier copy.",
 		Next: "Check the site's name and port by trying " + origin + "/robots.txt without the proxy. " +
 			"The gateway tries again at a later request. " +
-			fmt.Sprintf(`"egressfleet top %s" shows the state of each exit.`, explain.Clean(s.Name)),
+			shellquote.SiteAdvice("top", s.Name) + " shows the state of each exit.",
 	}
 
 	if file.DisallowsAll {

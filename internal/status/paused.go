@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/explain"
 )
 
@@ -16,10 +17,11 @@ func Paused(workflowID, activityID, activityType string) v1.FleetProblem {
 		Key:     Key(v1.ProblemWorkflowPaused, workflowID, activityID),
 		Summary: "The workflow " + workflowID + " is paused",
 	}
-	command := "workflow unpause --workflow-id " + workflowID
+	command := shellquote.Join("workflow", "unpause", "--workflow-id", workflowID)
 	if activityID != "" {
 		p.Summary = fmt.Sprintf("The activity %s of the workflow %s is paused", explain.Clean(activityType), workflowID)
-		command = fmt.Sprintf("activity unpause --workflow-id %s --activity-id %s", workflowID, explain.Clean(activityID))
+		command = shellquote.Join(
+			"activity", "unpause", "--workflow-id", workflowID, "--activity-id", explain.Clean(activityID))
 	}
 	effect := "its work is not done"
 	switch kind, name, _ := strings.Cut(workflowID, "/"); kind {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
@@ -63,8 +64,8 @@ func (in Input) slowdownProblems() []v1.FleetProblem {
 			Summary: name + " is slowed to " + traffictext.SlowedPace(s.Slowdown),
 			Cause: "The site " + traffictext.SlowdownCause(s.Slowdown) + ". " +
 				"The gateway speeds up again as the site serves requests.",
-			Next: fmt.Sprintf(`%s. %s. Once the cause is gone, "egressfleet unpause %s" ends the slowdown.`,
-				capitalize(adviceForLimit), capitalize(adviceForErrors), name),
+			Next: fmt.Sprintf(`%s. %s. Once the cause is gone, %s ends the slowdown.`,
+				capitalize(adviceForLimit), capitalize(adviceForErrors), shellquote.SiteAdvice("unpause", s.Name)),
 		}
 		if s.Slowdown.ResponseSeconds > 0 {
 			p.Cause = "The site " + traffictext.SlowdownCause(s.Slowdown) + ". It gets fewer requests until it is quick again."

@@ -411,6 +411,12 @@ func TestOf_Traffic(t *testing.T) {
 			},
 			[]string{`^critical SitePaused: shop.example is paused for another 10 minutes .*"egressfleet unpause shop.example"`},
 		},
+		"a site that looks like a flag": {
+			func(in *status.Input) {
+				addSite(in, failing("-shop.example", "rateLimited", 9, 9)).PausedUntil = now.Add(time.Minute)
+			},
+			[]string{`^critical SitePaused: .*"egressfleet unpause -- -shop.example"`},
+		},
 		"a broad crawl": {
 			func(in *status.Input) {
 				for i := range 10 {

@@ -11,6 +11,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
@@ -249,7 +250,7 @@ func (in Input) pausedSite(s v1.SiteTraffic) v1.FleetProblem {
 		p.Cause = "The site has answered with server errors, so the gateway holds back its requests. " +
 			"It may be down or overloaded, or may limit the crawl in that way."
 		p.Next = "Wait. If it happens again and again, give the site a lower rate in gateway.sites. " +
-			fmt.Sprintf(`Once the site works, "egressfleet unpause %s" ends the pause.`, explain.Clean(s.Name))
+			"Once the site works, " + shellquote.SiteAdvice("unpause", s.Name) + " ends the pause."
 	}
 	return p
 }
@@ -276,7 +277,7 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 	case "denied":
 		p.Cause = "The site refuses them." + responses
 		p.Next = "Check the crawler's login, and that the site allows the crawl; slow it down or stop it if not. " +
-			fmt.Sprintf(`"egressfleet top %s" shows whether only some exits are refused.`, name)
+			shellquote.SiteAdvice("top", name) + " shows whether only some exits are refused."
 		if s.Statuses["200"] > 0 {
 			p.Next += ` If its links are tied to an address, keep to one exit with the user name session-1, ` +
 				`as in "egressfleet run --user session-1".`
@@ -294,12 +295,12 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 		}
 	case "exitError":
 		p.Cause = "The exits fail, so the site may be fine." + latest
-		p.Next = fmt.Sprintf(`Fix the proxies first. "egressfleet top %s" shows the state of each exit.`, name) +
+		p.Next = "Fix the proxies first. " + shellquote.SiteAdvice("top", name) + " shows the state of each exit." +
 			" But if they only find no name or no route for this site, it may be gone, or may reject the crawl."
 	case "notSent":
 		p.Cause = "The gateway did not send them, because of a pause, a limit or the lack of an exit." + latest +
 			in.fewerExitsNote(s)
-		p.Next = fmt.Sprintf(`"egressfleet top %s" shows why each exit is not used. `, name) +
+		p.Next = shellquote.SiteAdvice("top", name) + " shows why each exit is not used. " +
 			"After a pause, give the site a lower rate in gateway.sites. For a limit, send fewer at once."
 		if in.waitedInQueue(s) {
 			p.Cause = "The crawler sends more than the site's limits allow, so they timed out in the gateway's queue." + latest
@@ -322,7 +323,7 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 		}
 		if in.lacksRuleExits(s) {
 			p.Next = "Check the spelling of exits in the site's rule, and that what it names has a ready proxy. " +
-				fmt.Sprintf(`"egressfleet top %s" shows why each exit is not used.`, name)
+				shellquote.SiteAdvice("top", name) + " shows why each exit is not used."
 		}
 	case "canceled":
 		p.Cause = "The crawler gave up before the site had responded."
@@ -331,20 +332,20 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 			p.Next = "Send fewer requests at once, or give the crawler a longer timeout. " +
 				capitalize(adviceForSlowSite) + ". "
 		}
-		p.Next += fmt.Sprintf(`"egressfleet requests --failed --site %s" shows how long each request waited.`, name)
+		p.Next += failedRequestsOf(name) + " shows how long each request waited."
 	default:
 		p.Cause = "The site fails, or the exits cannot reach it." + cmp.Or(latest, responses)
 		p.Next = "Check its name and port, and try it without the proxy. "
 		if len(s.Statuses) > 0 { // a host that never answers is not helped by that
 			p.Next += "If it is overloaded, slow down or try later. "
 		}
-		p.Next += fmt.Sprintf(`"egressfleet requests --failed --site %s" lists the failures.`, name)
+		p.Next += failedRequestsOf(name) + " lists the failures."
 		if latest == "" { // a client's report counts in the statistics, but marks no request as failed
 			p.Next += " Failures inside an HTTPS tunnel are listed only in the crawler's log."
 		}
 		if s.Signed {
 			p.Cause += " Some sites refuse a signed request by hanging up."
-			p.Next = fmt.Sprintf(`"egressfleet requests --failed --site %s" lists the failures. `, name) + signedRefusalFix
+			p.Next = failedRequestsOf(name) + " lists the failures. " + signedRefusalFix
 		}
 	}
 
@@ -402,6 +403,6 @@ func (in Input) banProblem(domain string, bans []v1.Ban) v1.FleetProblem {
 		Cause: fmt.Sprintf("The site refused %s, so the gateway avoids %s there for another %s.",
 			exits, agree(len(bans), "it", "them"), explain.Duration(last.Until.Sub(in.Now))),
 		Next: "Give the site a lower rate in gateway.sites, and wait; a Pool with rotation.maxBans replaces the exit. " +
-			fmt.Sprintf(`If the ban is a mistake, "egressfleet unban %s" lifts it.`, explain.Clean(domain)),
+			"If the ban is a mistake, " + shellquote.SiteAdvice("unban", domain) + " lifts it.",
 	}
 }

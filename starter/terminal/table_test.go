@@ -110,3 +110,10 @@ func TestParagraph_WrapsBetweenWords(t *testing.T) {
 		terminal.Screen{}.Paragraph("Why: ", "one two three 計 http://a.long.one four", 13))
 	require.Equal(t, "Why: one two\n", terminal.Screen{}.Paragraph("Why: ", "one  two", 12))
 }
+
+func TestParagraph_KeepsAQuotedCommandOnOneLine(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, "Run\n(\"gc run --force\").\nThen wait.\n",
+		terminal.Screen{}.Paragraph("", `Run ("gc run --force"). Then wait.`, 12))
+	require.Equal(t, "a \"lone\nquote\n", terminal.Screen{}.Paragraph("", `a "lone quote`, 8))
+}

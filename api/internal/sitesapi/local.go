@@ -37,7 +37,7 @@ func (h *Handler) localStatistics(ctx context.Context, p openapi.ListSitesParams
 	}
 	if h.Gateway == nil {
 		return v1.Statistics{}, problem.NoGateway.New("this process has no gateway, and each gateway keeps its own " +
-			"statistics; ask a gateway's port, as in egressfleet top --api HOST:8888")
+			`statistics; ask a gateway's port, as in "egressfleet top --api HOST:8888"`)
 	}
 	q.Grant = access.Of(ctx)
 	q.Token = onlyTokenOf(q.Grant)
@@ -61,7 +61,7 @@ func (h *Handler) localRequests(ctx context.Context, p openapi.ListRequestsParam
 	}
 	if h.Gateway == nil {
 		return v1.GatewayRequestList{}, problem.NoGateway.New("this process has no gateway, and each gateway keeps its " +
-			"own requests; ask a gateway's port, as in egressfleet requests --api HOST:8888")
+			`own requests; ask a gateway's port, as in "egressfleet requests --api HOST:8888"`)
 	}
 	q.Token = onlyTokenOf(access.Of(ctx))
 	list, err := h.Gateway.Requests(q)
@@ -81,7 +81,7 @@ func (h *Handler) localUnpause(ctx context.Context, s v1.SiteSelector) (v1.Unpau
 	}
 	if h.Gateway == nil {
 		return v1.Unpaused{}, problem.NoGateway.New("this process has no gateway; ask a gateway's port, " +
-			"as in egressfleet unpause SITE --api HOST:8888")
+			`as in "egressfleet unpause SITE --api HOST:8888"`)
 	}
 	return h.Gateway.Unpause(host), nil
 }

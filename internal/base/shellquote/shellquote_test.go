@@ -1,7 +1,9 @@
 package shellquote_test
 
 import (
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -24,4 +26,22 @@ func TestJoin_ShellReadsTheSameWords(t *testing.T) {
 	out, err := cmd.Output()
 	require.NoError(t, err)
 	require.Equal(t, strings.Join(words, "\x00")+"\x00", string(out))
+}
+
+func TestChangeDir_EntersADirectoryOfAnyName(t *testing.T) {
+	parent := t.TempDir()
+	for _, name := range []string{"-", "-P", "my crawl", "it's", "~", "$HOME"} {
+		require.NoError(t, os.Mkdir(filepath.Join(parent, name), 0o700))
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", shellquote.ChangeDir(name)+" && : >here")
+		cmd.Dir = parent
+		cmd.Env = []string{"HOME=" + t.TempDir()}
+		require.NoError(t, cmd.Run(), name)
+		require.FileExists(t, filepath.Join(parent, name, "here"))
+	}
+}
+
+func TestSiteAdvice_KeepsASiteFromBeingAFlagOrAPattern(t *testing.T) {
+	require.Equal(t, `"egressfleet top shop.example"`, shellquote.SiteAdvice("top", "shop.example"))
+	require.Equal(t, `"egressfleet top -- -shop.example"`, shellquote.SiteAdvice("top", "-shop.example"))
+	require.Equal(t, `"egressfleet top '[::1]'"`, shellquote.SiteAdvice("top", "[::1]"))
 }

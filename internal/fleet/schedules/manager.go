@@ -14,6 +14,7 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/temporal"
 
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 )
 
@@ -135,7 +136,7 @@ func (m *Manager) cliArgs(verb string, s Schedule) string {
 	}
 	return fmt.Sprintf("%s --schedule-id %s --interval %s --jitter %s --overlap-policy Skip --catchup-window %s "+
 		"--workflow-id %s --type %s --task-queue %s --execution-timeout %s",
-		verb, s.ID, s.Every, s.Every/jitterDivisor, catchUpWindow, s.ID, s.Workflow, m.taskQueue, s.Within)
+		verb, s.ID, s.Every, s.Every/jitterDivisor, catchUpWindow, s.ID, s.Workflow, shellquote.Word(m.taskQueue), s.Within)
 }
 
 var errForeign = errors.New("another application has a schedule with this ID")

@@ -169,7 +169,7 @@ func banSection(v view, bans []v1.Ban) string {
 	}
 	text := "\nBans:\n" + banTable(v, "  ", bans[:min(len(bans), maxDescribedBans)])
 	if more := len(bans) - maxDescribedBans; more > 0 {
-		text += fmt.Sprintf("  and %d more; see egressfleet get bans\n", more)
+		text += fmt.Sprintf("  and %d more; see \"egressfleet get bans\"\n", more)
 	}
 	return text
 }

@@ -90,7 +90,7 @@ func certificateText(dir string, created []folder.NewCertificate) string {
 	}
 	b.WriteString("\nThen replace the proxies, and keep the old files until that has finished:\n")
 	if dir != "." {
-		b.WriteString("  cd " + shellquote.Word(dir) + "\n")
+		b.WriteString("  " + shellquote.ChangeDir(dir) + "\n")
 	}
 	return b.String() + "  egressfleet apply -f " + folder.PoolFile + " --wait\n"
 }

@@ -71,7 +71,7 @@ func (a *app) devCleanCommand() *cobra.Command {
 			if err != nil {
 				return usageError{err}
 			}
-			opts := cleanup.CleanOptions{Types: a.Types, Dir: dir, Providers: file, Forget: forget}
+			opts := cleanup.CleanOptions{Types: a.Types, Program: a.Program, Dir: dir, Providers: file, Forget: forget}
 			return forgetUsage(cmd, cleanup.Clean(cmd.Context(), opts, a.Out))
 		},
 	}

@@ -43,7 +43,7 @@ func (a *app) runCommand() *cobra.Command {
 	// the usual exit code could be taken for the command's own.
 	run := func(cmd *cobra.Command) error {
 		exitCode, err := runner.Run(cmd.Context(), opts)
-		ExitCode(a.rawErr, err) // prints it
+		ExitCode(a.Err, err) // prints it
 		runner.DieIfInterrupted(exitCode)
 		return reportedError{exitCode}
 	}

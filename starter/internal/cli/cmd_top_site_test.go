@@ -86,7 +86,7 @@ func TestTop_CountsSeveralPauses(t *testing.T) {
 	s := pausedShop()
 	s.Sites = append(s.Sites, v1.SiteTraffic{Traffic: v1.Traffic{Name: "a.example"}, PausedUntil: noon.Add(time.Hour)})
 	out, _, _ := runLine(t, nil, "top"+apiFlag(t, answerWith(s)))
-	require.Regexp(t, `(?s)2 of these sites are paused.*egressfleet unpause SITE\n.* paused 9m\n.* paused 1h\n`, out)
+	require.Regexp(t, `(?s)2 of these sites are paused.*egressfleet unpause SITE".\n.* paused 9m\n.* paused 1h\n`, out)
 }
 
 func TestTop_ListsEveryExitOfSiteWithItsState(t *testing.T) {
@@ -98,7 +98,7 @@ func TestTop_ListsEveryExitOfSiteWithItsState(t *testing.T) {
 shop.example  1200      1%      rate limited  200×1185 429×12 +1 more  paused 9m
 All statuses: 200×1185 429×12 404×3
 shop.example is paused for another 9m, at its own request.
-To lift the pause: egressfleet unpause shop.example
+To lift the pause, run "egressfleet unpause shop.example".
 
 EXIT             REQUESTS  FAILED  STATE
 203.0.113.8      100       0%      banned, 50m left: the site refuses it

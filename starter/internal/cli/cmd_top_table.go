@@ -83,7 +83,7 @@ func pauseNotes(v view, sites []v1.SiteTraffic) string {
 			cause = ", after server errors or at their own request"
 		}
 		return fitSentence(v, fmt.Sprintf("%d of these sites are paused%s.", len(paused), cause)) +
-			fitSentence(v, "To lift a pause: egressfleet unpause SITE")
+			fitSentence(v, `To lift a pause, run "egressfleet unpause SITE".`)
 	}
 }
 
@@ -96,7 +96,7 @@ func pauseFact(v view, site v1.SiteTraffic) string {
 }
 
 func unpauseHint(site v1.SiteTraffic) string {
-	return "To lift the pause: egressfleet unpause " + shellquote.Word(site.Name)
+	return "To lift the pause, run " + shellquote.SiteAdvice("unpause", site.Name) + "."
 }
 
 func (o topOptions) emptyText(v view, s v1.Statistics) string {

@@ -72,7 +72,7 @@ func (a *apiOptions) liftBans(ctx context.Context, s v1.BanSelector) (lifted v1.
 func (a *app) printLifted(s v1.BanSelector, lifted v1.LiftedBans) error {
 	if len(lifted.Items) == 0 {
 		return codedError{
-			fmt.Errorf("unban: no ban of %q matches; egressfleet get bans lists them", s.Domain), exitNotFound,
+			fmt.Errorf(`unban: no ban of %q matches; "egressfleet get bans" lists them`, s.Domain), exitNotFound,
 		}
 	}
 	var text strings.Builder

@@ -11,6 +11,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
@@ -39,6 +40,8 @@ type Deps struct {
 	After func(time.Duration) <-chan time.Time
 	// CalledAs is os.Args[0].
 	CalledAs string
+	// Program is put into the commands that messages advise.
+	Program shellquote.Program
 	// Args is the rest of os.Args.
 	Args []string
 	// CheckDisk returns an error if the fleet runs on this machine and its disk is full. It may be nil.
@@ -105,8 +108,8 @@ func NewCommand(streams Streams, deps Deps) *cobra.Command {
 	a := &app{Streams: streams, Deps: deps, progress: progress{out: streams.Err, screen: streams.ErrScreen}}
 	a.rawOut = streams.Out
 	a.rawErr = streams.Err
-	a.Out = plaintext.Writer{W: streams.Out}
-	a.Err = plaintext.Writer{W: streams.Err}
+	a.Out = deps.Program.Writer(plaintext.Writer{W: streams.Out})
+	a.Err = deps.Program.Writer(plaintext.Writer{W: streams.Err})
 
 	root := &cobra.Command{
 		Use: "egressfleet", Short: "Run polite web crawls through a fleet of your own proxies",
@@ -122,7 +125,7 @@ func NewCommand(streams Streams, deps Deps) *cobra.Command {
 
 	root.CompletionOptions.DisableDefaultCmd = true
 	root.SetIn(streams.In)
-	root.SetOut(a.Out)
+	root.SetOut(plaintext.Writer{W: streams.Out}) // the help and the completions are the same for everyone
 	root.SetErr(a.Err)
 
 	addGroups(root, a.commandGroups())
@@ -164,6 +167,9 @@ func (a *app) print(text string) error { return a.printRaw(a.screen().Escape(tex
 
 // printRaw writes text whose untrusted parts are already escaped.
 func (a *app) printRaw(text string) (err error) {
+	if a.isTableOutput() {
+		text = a.Program.Into(text)
+	}
 	a.progress.clearAndRun(func() { _, err = io.WriteString(a.rawOut, text) })
 	return err
 }

@@ -43,11 +43,11 @@ func (a *app) completionCommand() *cobra.Command {
 		}
 		switch args[0] {
 		case "bash":
-			return root.GenBashCompletionV2(a.Out, true)
+			return root.GenBashCompletionV2(cmd.OutOrStdout(), true)
 		case "zsh":
-			return root.GenZshCompletion(a.Out)
+			return root.GenZshCompletion(cmd.OutOrStdout())
 		case "fish":
-			return root.GenFishCompletion(a.Out, true)
+			return root.GenFishCompletion(cmd.OutOrStdout(), true)
 		default:
 			return usagef("%s: %q is not supported; use bash, zsh or fish", path, args[0])
 		}

@@ -236,7 +236,7 @@ func TestUnknownCommand_SuggestsTheNearest(t *testing.T) {
 		require.Equal(t, exitUsage, code, args)
 	}
 	_, errOut, _ := run(t.Context(), nil, "", "frob")
-	require.Contains(t, errOut, "see egressfleet --help")
+	require.Contains(t, errOut, `see "egressfleet --help"`)
 	_, errOut, _ = run(t.Context(), nil, "", "dev", "--providers", "file", "--frob")
 	require.Contains(t, errOut, "unknown flag: --frob")
 }

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/terminal"
@@ -21,6 +22,7 @@ func Main(types providertype.Table) int {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), signals...)
 	defer stop()
+	program := shellquote.FindProgram(os.Args[0])
 	cmd := NewCommand(Streams{
 		In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
 		OutScreen: func() terminal.Screen { return terminal.Of(os.Stdout, os.Getenv) },
@@ -28,10 +30,10 @@ func Main(types providertype.Table) int {
 	}, Deps{
 		Types:   types,
 		Connect: connect, CheckDisk: checkDisk, Now: time.Now, Every: newTicker, After: time.After,
-		CalledAs: os.Args[0], Args: os.Args[1:],
+		CalledAs: os.Args[0], Program: program, Args: os.Args[1:],
 		Interactive: func() bool { return terminal.Is(os.Stdin) && terminal.Is(os.Stderr) },
 	})
-	return ExitCode(os.Stderr, settings.ExplainDenial(cmd.ExecuteContext(ctx)))
+	return ExitCode(program.Writer(os.Stderr), settings.ExplainDenial(cmd.ExecuteContext(ctx)))
 }
 
 func newTicker(d time.Duration) (<-chan time.Time, func()) {

@@ -28,9 +28,9 @@ func onlySubcommands(cmd *cobra.Command, args []string) error {
 		meant, _, _ := cmd.Find([]string{name})
 		return usagef("unknown command %q; did you mean %q?\n  %s: %s", args[0], meant.CommandPath(), name, meant.Short)
 	case cmd.HasParent(): // the word is not quoted, because after "token" it may be a token
-		return usagef("%s: unknown subcommand; see %[1]s --help", cmd.CommandPath())
+		return usagef(`%s: unknown subcommand; see "%[1]s --help"`, cmd.CommandPath())
 	default:
-		return usagef("unknown command %q; see %s --help", args[0], cmd.CommandPath())
+		return usagef(`unknown command %q; see "%s --help"`, args[0], cmd.CommandPath())
 	}
 }
 
@@ -69,9 +69,9 @@ func flagHint(cmd *cobra.Command, err error) string {
 
 // slip returns the error for a wrong command line. meant is the line that the user probably wanted, or "".
 func slip(cmd *cobra.Command, problem, meant string) error {
-	next := fmt.Sprintf("See %s --help", cmd.CommandPath())
+	next := fmt.Sprintf(`See "%s --help"`, cmd.CommandPath())
 	if meant != "" {
-		next = "Did you mean: " + meant
+		next = "Did you mean:\n  " + meant
 	}
 	return usagef("%s: %s\nUsage: %s\n%s", cmd.CommandPath(), problem, cmd.UseLine(), next)
 }
@@ -89,7 +89,7 @@ func probablyMeant(cmd *cobra.Command, args []string) string {
 	case len(args) > 1, flags.Lookup("api") == nil:
 		return ""
 	case folderAmong(args) != "":
-		return "cd " + shellquote.Word(args[0]) + " && " + withArgsAs(cmd, "", nil)
+		return shellquote.ChangeDir(args[0]) + " &&\n  " + withArgsAs(cmd, "", nil)
 	case flags.Lookup("site") != nil:
 		return withArgsAs(cmd, "--site", args)
 	case cmd.Name() != "status":

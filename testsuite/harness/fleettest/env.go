@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -113,13 +114,19 @@ func (e *Env) Setenv(name string, value any) {
 	e.Vars = append(e.Vars, fmt.Sprintf("%s=%v", name, value))
 }
 
+// environ puts e.Bin on PATH, as an installation does. The CLI otherwise gives its path in the commands that it advises.
+func (e *Env) environ() []string {
+	path := "PATH=" + e.Bin + string(os.PathListSeparator) + os.Getenv("PATH")
+	return slices.Concat(os.Environ(), []string{path}, e.Vars)
+}
+
 // Command returns a command that runs a binary from e.Bin.
 func (e *Env) Command(name string, args ...string) *exec.Cmd {
 	e.T.Helper()
 	path := filepath.Join(e.Bin, name)
 	require.FileExists(e.T, path, "run this suite through its make target, which builds the binaries")
 	cmd := exec.Command(path, args...) //nolint:gosec // arguments come from the test
-	cmd.Dir, cmd.Env = e.Dir, append(os.Environ(), e.Vars...)
+	cmd.Dir, cmd.Env = e.Dir, e.environ()
 	return cmd
 }
 
@@ -146,7 +153,7 @@ func (e *Env) Run(name string, args ...string) string {
 // output runs a command that is killed if the test ends first.
 func (e *Env) output(argv ...string) (string, error) {
 	cmd := exec.CommandContext(e.T.Context(), argv[0], argv[1:]...) //nolint:gosec // arguments come from the test
-	cmd.Dir, cmd.Env = e.Dir, append(os.Environ(), e.Vars...)
+	cmd.Dir, cmd.Env = e.Dir, e.environ()
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }

@@ -54,7 +54,6 @@ type Options struct {
 	// Interval returns the time between comparisons.
 	Interval func() time.Duration
 	Logf     func(format string, args ...any)
-	Command  string // the CLI, for the commands that messages suggest
 
 	// NewDatabase is true if nothing has been applied to the database yet.
 	NewDatabase bool

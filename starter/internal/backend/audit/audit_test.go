@@ -66,23 +66,23 @@ func TestAuditor_NamesWhatNoProxyUses(t *testing.T) {
 		want    string
 		known   bool
 	}{
-		"no record":    {func(w *world) { w.instance("x") }, `"ef adopt --orphans --yes"`, false},
-		"no such Pool": {func(w *world) { w.instance("news-x") }, `"ef adopt --orphans --yes"`, false},
+		"no record":    {func(w *world) { w.instance("x") }, `"egressfleet adopt --orphans --yes"`, false},
+		"no such Pool": {func(w *world) { w.instance("news-x") }, `"egressfleet adopt --orphans --yes"`, false},
 		"damaged mark": {func(w *world) { w.instance("shop-x").SpecMark = "{" }, "does not know", false},
 		"no owner":     {func(w *world) { w.instance("x").Owner = "" }, "lost the marks", true},
 		"deleted proxy": {func(w *world) {
 			w.instance("shop-x")
 			w.ended["shop-x"] = true
-		}, `"ef gc run --force"`, true},
+		}, `"egressfleet gc run --force"`, true},
 		"name reused": {func(w *world) {
 			w.instance("x")
 			w.proxy("x").Metadata.UID = "later"
-		}, `"ef gc run --force"`, true},
+		}, `"egressfleet gc run --force"`, true},
 		"twin": {func(w *world) {
 			w.instance("x")
 			w.instance("x").ID = "used"
 			w.proxy("x").Status.ProviderID = "used"
-		}, `"ef gc run --force"`, true},
+		}, `"egressfleet gc run --force"`, true},
 		"provider removed": {func(w *world) {
 			w.instance("x").Former = true
 			w.proxy("x")
@@ -109,7 +109,7 @@ func TestAuditor_AdvisesAdoptionAfterLosingTheDatabase(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		w.instance("news-a")
 		require.False(t, w.start(t, audit.Options{NewDatabase: true}))
-		require.Contains(t, w.after(0), `"ef adopt --yes" and then "ef apply -f pool.yaml"`)
+		require.Contains(t, w.after(0), `"egressfleet adopt --yes" and then "egressfleet apply -f pool.yaml"`)
 	})
 }
 

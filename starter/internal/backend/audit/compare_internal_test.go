@@ -61,7 +61,7 @@ func TestCauseFromOwner_AgainstOrphanCollection(t *testing.T) {
 
 func TestMoveAdvice_RotatesPoolsAndReplacesSingleProxies(t *testing.T) {
 	t.Parallel()
-	advice := moveAdvice("egressfleet", []finding{
+	advice := moveAdvice([]finding{
 		{proxy: v1.Metadata{Namespace: "default", Name: "shop-a", Pool: "shop"}},
 		{proxy: v1.Metadata{Namespace: "default", Name: "shop-b", Pool: "shop"}},
 		{proxy: v1.Metadata{Namespace: "default", Name: "single"}},

@@ -110,7 +110,6 @@ func (w *world) start(t *testing.T, opts audit.Options) (known bool) {
 	}
 	opts.Interval = func() time.Duration { return interval }
 	opts.Logf = func(format string, args ...any) { fmt.Fprintf(&w.out, format+"\n", args...) }
-	opts.Command = "ef"
 	opts.EndRestore = func() error {
 		w.restoreEnded = true
 		return nil

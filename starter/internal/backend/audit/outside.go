@@ -77,14 +77,14 @@ func (a *Auditor) reaches(ctx context.Context, l inventory.Listing, p v1.Proxy) 
 const maxMoveCommands = 3
 
 // moveAdvice says how to replace the instances that are outside.
-func moveAdvice(command string, findings []finding) string {
+func moveAdvice(findings []finding) string {
 	commands := map[string]bool{}
 	for _, f := range findings {
 		step := "replace " + f.proxy.Name
 		if f.proxy.Pool != "" {
 			step = "rotate " + f.proxy.Pool
 		}
-		commands[fmt.Sprintf(`"%s %s%s"`, command, step, explain.NamespaceFlag(f.proxy))] = true
+		commands[fmt.Sprintf(`"egressfleet %s%s"`, step, explain.NamespaceFlag(f.proxy))] = true
 	}
 	sorted := slices.Sorted(maps.Keys(commands))
 	text := strings.Join(sorted[:min(len(sorted), maxMoveCommands)], " and ")

@@ -42,7 +42,7 @@ func (a *Auditor) describe(findings []finding) string {
 	var groups []string
 	for _, group := range byCause(findings) {
 		resources := resourcesOf(group)
-		why, fix := a.explain(group, a.Command, "press Ctrl-C")
+		why, fix := a.explain(group, "press Ctrl-C")
 		groups = append(groups, fmt.Sprintf("warning: %s. They are running%s:\n%s\n  %s",
 			why, inventory.Billing(resources), table(resources), fix))
 	}
@@ -60,7 +60,7 @@ func (a *Auditor) Problems() []v1.FleetProblem {
 func (a *Auditor) problemsOf(findings []finding) (problems []v1.FleetProblem) {
 	for c, group := range byCause(findings) {
 		resources := resourcesOf(group)
-		why, fix := a.explain(group, "egressfleet", `stop "egressfleet up"`)
+		why, fix := a.explain(group, `stop "egressfleet up"`)
 		fix = plaintext.CollapseSpace(fix)
 		first := resources[0]
 		p := status.Unowned(len(resources), fmt.Sprintf("%s%s. They are running%s. One is %s on %s.",
@@ -98,9 +98,8 @@ func resourcesOf(findings []finding) (resources []inventory.Resource) {
 	return resources
 }
 
-// explain describes the cause of a group, and its fix. command is the CLI, and stop says how the reader can end
-// "egressfleet up".
-func (a *Auditor) explain(group []finding, command, stop string) (why, fix string) {
+// explain describes the cause of a group, and its fix. stop says how the reader can end "egressfleet up".
+func (a *Auditor) explain(group []finding, stop string) (why, fix string) {
 	c := group[0].cause
 	if a.Restored && (c == unrecorded || c == abandoned) {
 		return "these instances cannot be taken back", "They are deleted as soon as every provider answers."
@@ -111,38 +110,38 @@ func (a *Auditor) explain(group []finding, command, stop string) (why, fix strin
 		why = "the database does not know these instances"
 		if isStillEmpty := a.NewDatabase && len(a.seen.proxies) == 0; isStillEmpty {
 			return why, fmt.Sprintf(
-				`If another copy of this folder runs them, %[2]s now. If the state was lost, take them back with
-  "%[1]s adopt --yes" and then "%[1]s apply -f pool.yaml", or delete them with "%[1]s down"
-  in this fleet's folder.`, command, stop)
+				`If another copy of this folder runs them, %s now. If the state was lost, take them back with
+  "egressfleet adopt --yes" and then "egressfleet apply -f pool.yaml", or delete them with
+  "egressfleet down" in this fleet's folder.`, stop)
 		}
 		return why, fmt.Sprintf(
-			`If another copy of this folder runs them, %[2]s now. Otherwise take them back with
-  "%[1]s adopt --orphans --yes", or delete those older than ten minutes with
-  "%[1]s gc run --force --include-unproven".`, command, stop)
+			`If another copy of this folder runs them, %s now. Otherwise take them back with
+  "egressfleet adopt --orphans --yes", or delete those older than ten minutes with
+  "egressfleet gc run --force --include-unproven".`, stop)
 	case ofSecondCopy:
 		return "these instances are not this fleet's, and some have appeared while it ran, as if from another copy",
-			fmt.Sprintf(`Orphan collection keeps them. Stop the other copy with Ctrl-C, and never start it again; its
-  "%[1]s down" would delete this fleet's VMs too. Then delete those older than ten minutes with
-  "%[1]s gc run --force --include-unproven".`, command)
+			`Orphan collection keeps them. Stop the other copy with Ctrl-C, and never start it again; its
+  "egressfleet down" would delete this fleet's VMs too. Then delete those older than ten minutes with
+  "egressfleet gc run --force --include-unproven".`
 	case abandoned:
 		return "no proxy uses these instances any more",
-			fmt.Sprintf(`Orphan collection deletes them when they are ten minutes old. If they are too many for it, run
-  "%[1]s gc run --force". If their workflows were terminated by mistake, take them back with
-  "%[1]s adopt --orphans --yes".`, command)
+			`Orphan collection deletes them when they are ten minutes old. If they are too many for it, run
+  "egressfleet gc run --force". If their workflows were terminated by mistake, take them back with
+  "egressfleet adopt --orphans --yes".`
 	case unmarked:
 		return "these instances have lost the marks that name their proxy",
-			fmt.Sprintf(`Orphan collection keeps them. Delete them at the provider, or with the whole fleet by "%[1]s down"
-  in its folder.`, command)
+			`Orphan collection keeps them. Delete them at the provider, or with the whole fleet by "egressfleet down"
+  in its folder.`
 	case outside:
-		return "these instances are in a place that their provider's settings no longer name", moveAdvice(command, group)
+		return "these instances are in a place that their provider's settings no longer name", moveAdvice(group)
 	case stranded:
 		return "the providers file no longer leads to these instances",
-			fmt.Sprintf(`Put their provider back to manage them, or their host of kvm with "retired: true". Move or delete
-  their proxies before you remove it again; "%s rotate" moves a Pool off a retired host.`, command)
+			`Put their provider back to manage them, or their host of kvm with "retired: true". Move or delete
+  their proxies before you remove it again; "egressfleet rotate" moves a Pool off a retired host.`
 	default:
 		return "the providers file no longer leads to these instances",
-			fmt.Sprintf(`Put their provider back to manage them, or delete them with the whole fleet by "%[1]s down"
-  in its folder.`, command)
+			`Put their provider back to manage them, or delete them with the whole fleet by "egressfleet down"
+  in its folder.`
 	}
 }
 

@@ -80,7 +80,7 @@ func TestList_CoversFormerProvidersAndTestInstances(t *testing.T) {
 	require.ElementsMatch(t, []string{"removed/a (former)", "after/b", "after/doctor-c"}, names(l))
 	require.True(t, l.Covers("after"))
 	require.False(t, l.Covers("removed"))
-	require.Contains(t, l.AfterStop("e"), `test instance of "doctor --create"`)
+	require.Contains(t, l.AfterStop(), `test instance of "doctor --create"`)
 }
 
 func TestList_ReportsEachBackendThatFails(t *testing.T) {
@@ -89,7 +89,7 @@ func TestList_ReportsEachBackendThatFails(t *testing.T) {
 	former.Reject(http.StatusUnauthorized, "unauthorized", "unable to authenticate")
 	l := query(t, former.Provider("former"), working.Provider("working")).List(t.Context())
 	require.NoError(t, l.CurrentErr())
-	text := l.AfterStop("e")
+	text := l.AfterStop()
 	require.Contains(t, text, `may still be running and billed: the former provider "former"`)
 	require.NotContains(t, text, "no instance")
 }
@@ -98,7 +98,7 @@ func TestList_IsIncompleteIfTestInstancesCannotBeListed(t *testing.T) {
 	t.Parallel()
 	gce := gcefake.Start(t, gcefake.Options{})
 	q := query(t, strings.TrimPrefix(string(gcefake.Providers(gce.URL)), "providers:\n"))
-	require.Equal(t, "stopped; no instance is left on gcp\n", q.List(t.Context()).AfterStop("e"))
+	require.Equal(t, "stopped; no instance is left on gcp\n", q.List(t.Context()).AfterStop())
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -223,7 +223,7 @@ func TestAfterStop_DoesNotRuleOutAPendingCreate(t *testing.T) {
 	t.Parallel()
 	l := inventory.Listing{Backends: []inventory.Backend{{Pending: []string{"proxy-a"}}}}
 	require.NoError(t, l.Err())
-	require.Regexp(t, "may still be running.* have not finished: proxy-a", l.AfterStop("e"))
+	require.Regexp(t, "may still be running.* have not finished: proxy-a", l.AfterStop())
 }
 
 func TestList_AsksForPricesOnlyOnRequest(t *testing.T) {
@@ -254,19 +254,19 @@ func TestAfterStop_SaysWhatIsBilledPerDay(t *testing.T) {
 	}
 	large := vm
 	large.SpecMark = `{"placement": {"machineType": "large"}}`
-	text := inventory.Listing{Resources: []inventory.Resource{vm, large}}.AfterStop("e")
-	require.Regexp(t, `(?s)billed about 11.00 USD a day:.*gcp +zones/a/instances/b +default/x.*"e down"`, text)
+	text := inventory.Listing{Resources: []inventory.Resource{vm, large}}.AfterStop()
+	require.Regexp(t, `(?s)billed about 11.00 USD a day:.*gcp +zones/a/instances/b +default/x.*"egressfleet down"`, text)
 	require.NotContains(t, text, "\x1b")
 
 	vm.Prices = price.Free()
-	require.NotContains(t, inventory.Listing{Resources: []inventory.Resource{vm}}.AfterStop("e"), "billed")
+	require.NotContains(t, inventory.Listing{Resources: []inventory.Resource{vm}}.AfterStop(), "billed")
 }
 
 func TestAfterStop_NamesTheFolderInWhichToRunDown(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	listing := inventory.Listing{Resources: []inventory.Resource{{}}}
-	require.Contains(t, listing.AfterStop("e"), "In "+dir+`, "e up" starts the fleet again, and "e down" deletes`)
+	require.Contains(t, listing.AfterStop(), "In "+dir+`, "egressfleet up" starts the fleet again, and "egressfleet down" deletes`)
 }
 
 func TestIsSameInstance_NeedsTheSameIDOwnerAndType(t *testing.T) {

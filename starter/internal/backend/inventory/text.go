@@ -60,8 +60,8 @@ func NoneLeft(backends []statedir.Backend) string {
 	return "no instance is left on " + strings.Join(slices.Compact(names), ", ")
 }
 
-// AfterStop tells a user who has stopped the fleet what still exists. command is the CLI.
-func (l Listing) AfterStop(command string) string {
+// AfterStop tells a user who has stopped the fleet what still exists.
+func (l Listing) AfterStop() string {
 	err := errors.Join(l.Err(), l.PendingErr())
 	if len(l.Resources) == 0 && len(l.Backends) > 0 && l.ProxiesErr != nil {
 		err = errors.Join(err, fmt.Errorf("none is listed, but the database could not be asked: %w", l.ProxiesErr))
@@ -93,6 +93,6 @@ func (l Listing) AfterStop(command string) string {
 	if err != nil {
 		text += fmt.Sprintf("Instances may still be running and billed: %v\n", err)
 	}
-	return text + fmt.Sprintf("In %s, \"%s up\" starts the fleet again, and \"%[2]s down\" deletes its instances.\n",
-		folder.Here(), command)
+	return text + "In " + folder.Here() +
+		`, "egressfleet up" starts the fleet again, and "egressfleet down" deletes its instances.` + "\n"
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/explain"
@@ -102,7 +101,7 @@ func reportInstances(ctx context.Context, state *statedir.Dir, opts DownOptions,
 		listing = withUnlisted(ctx, listing, state, opts)
 	}
 	_, _ = fmt.Fprintln(out, "this fleet was there before the run, so it keeps its instances")
-	_, _ = io.WriteString(out, listing.AfterStop(os.Args[0]))
+	_, _ = io.WriteString(out, listing.AfterStop())
 }
 
 // withUnlisted completes a listing with the instances that only the database knows.

@@ -1,6 +1,7 @@
 package cleanup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
@@ -20,6 +22,7 @@ import (
 // CleanOptions configures "egressfleet dev clean".
 type CleanOptions struct {
 	Types     providertype.Table
+	Program   shellquote.Program
 	Dir       string   // the dev directory; absolute
 	Providers string   // a file that stands in for the recorded ones; absolute, or empty
 	Forget    []string // providers that may stay unverified
@@ -77,9 +80,10 @@ func devCleaner(opts CleanOptions, state *statedir.Dir, out io.Writer) (*cleaner
 	c.shared = true
 	c.forget = opts.Forget
 	c.keys = codec.Options{Dir: os.Getenv(config.EnvCodecKeys), Current: os.Getenv(config.EnvCodecCurrent)}
-	c.command = []string{os.Args[0], "dev", "clean"}
+	c.command = []string{shellquote.Name, "dev", "clean"}
 	if os.Getenv(config.EnvDevDir) != "" {
-		c.command = slices.Insert(c.command, 0, "env", config.EnvDevDir+"="+opts.Dir)
+		program := cmp.Or(opts.Program, shellquote.Name) // the CLI would not find it in the middle of a line
+		c.command = []string{"env", config.EnvDevDir + "=" + opts.Dir, string(program), "dev", "clean"}
 	}
 	if _, err := record.AddFlag(recorder.EditedProviders(state, opts.Types)); err != nil {
 		return nil, err

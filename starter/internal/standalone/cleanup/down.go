@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"syscall"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/base/stopsignal"
 	"github.com/egressfleet/egressfleet/internal/explain"
@@ -185,9 +185,9 @@ func folderCleaner(state *statedir.Dir, opts DownOptions, out io.Writer) (*clean
 	c.installation = record.Installation
 	c.forget = opts.Forget
 	c.keys = f.CodecOptions()
-	c.command = []string{os.Args[0], "down"}
+	c.command = []string{shellquote.Name, "down"}
 	if opts.Dir != "" {
-		c.command = append(c.command, opts.Dir)
+		c.command = append(c.command, shellquote.Path(opts.Dir))
 	}
 
 	if err != nil {

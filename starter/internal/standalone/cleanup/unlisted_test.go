@@ -96,7 +96,7 @@ func TestDown_NamesAndKeepsAnInstanceWithoutMarks(t *testing.T) {
 			listing, err := inventory.OfFolder(t.Context(), f.state, allTypes())
 			require.NoError(t, err)
 			query := inventory.Query{Types: allTypes(), Installation: f.installation}
-			stopped := query.WithUnlisted(t.Context(), listing, knowing(id).proxies).AfterStop("ef")
+			stopped := query.WithUnlisted(t.Context(), listing, knowing(id).proxies).AfterStop()
 			require.Contains(t, stopped, id+" (default/a) exists, but ")
 
 			out := f.downSucceeds("cloud")
@@ -112,7 +112,7 @@ func TestAfterStop_SaysThatDownSparesOnlyAnInstanceWithoutMarks(t *testing.T) {
 		listing, err := inventory.OfFolder(t.Context(), f.state, allTypes())
 		require.NoError(t, err)
 		query := inventory.Query{Types: allTypes(), Installation: f.installation}
-		return query.WithUnlisted(t.Context(), listing, knowing(gcpInstance).proxies).AfterStop("ef")
+		return query.WithUnlisted(t.Context(), listing, knowing(gcpInstance).proxies).AfterStop()
 	}
 	f := newDownFixture(t)
 	cloud := f.gcp()

@@ -123,7 +123,7 @@ func (s Settings) exitMessage() string {
 	if s.ephemeral() {
 		return "stopped; nothing is left"
 	}
-	return "stopped; instances and the state in " + s.dir + " are kept; \"" + s.command + " dev clean\" removes them"
+	return "stopped; instances and the state in " + s.dir + ` are kept; "egressfleet dev clean" removes them`
 }
 
 // removeStaleState removes the database left by an ephemeral run that was killed.

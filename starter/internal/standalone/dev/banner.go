@@ -7,6 +7,7 @@ import (
 	"strings"
 	"text/template"
 
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/summary"
 	"github.com/egressfleet/egressfleet/starter/internal/env"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
@@ -24,7 +25,6 @@ type banner struct {
 	Proxies                    []string // ip:port of each sample
 	Pools                      []string // gateway URL of each Pool
 	Starter                    string   // command line that connects to this fleet
-	Command                    string   // the CLI
 	CurlFlags                  string
 	Ephemeral                  bool // instances and state are removed on exit
 }
@@ -53,11 +53,13 @@ Fetch an HTTPS site (uses CONNECT):
 {{end}}{{with .Direct}}Use one proxy directly:
   curl{{$.CurlFlags}} -x http://{{.}} http://{{$.API}}/healthz
 {{end}}
-List them:   {{.Starter}} get
-{{if .Pools}}             {{.Starter}} get pools
-{{end}}{{if .Ephemeral}}Stop:        Ctrl-C; instances and state are removed
+List them:
+  {{.Starter}} get
+{{if .Pools}}  {{.Starter}} get pools
+{{end}}
+{{if .Ephemeral}}Stop:        Ctrl-C; instances and state are removed
 {{else}}Stop:        Ctrl-C; instances and state are kept for the next run
-Clean up:    {{.Command}} dev clean
+Clean up:    "egressfleet dev clean" removes them
 {{end}}
 ` + apply.ReadyLine + "\n"
 
@@ -75,7 +77,7 @@ func (r *runner) printBanner(ctx context.Context) error {
 	s := r.settings
 	p := banner{
 		API: s.API.Address(), Metrics: s.Metrics.Address(), Temporal: s.Temporal.Address(), UI: s.UI.Address(),
-		Dir: s.dir, Command: s.command, Starter: s.starterCommand(), CurlFlags: settings.NoProxyFlags(os.Getenv),
+		Dir: s.dir, Starter: s.starterCommand(), CurlFlags: settings.NoProxyFlags(os.Getenv),
 		Ephemeral: s.ephemeral(), Gateway: s.Gateway.URL(), GatewayFlags: s.Gateway.CurlFlags(),
 	}
 
@@ -109,7 +111,7 @@ func (r *runner) printBanner(ctx context.Context) error {
 // starterCommand returns the command line that connects to this run's Temporal server.
 func (s Settings) starterCommand() string {
 	if s.Temporal.Number == env.DefaultTemporalPort {
-		return s.command
+		return shellquote.Name
 	}
-	return s.command + " --temporal-address " + s.Temporal.Address()
+	return shellquote.Join(shellquote.Name, "--temporal-address", s.Temporal.Address())
 }

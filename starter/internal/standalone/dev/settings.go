@@ -16,7 +16,6 @@ type Settings struct {
 	settings.Ports
 	backend
 	dir      string // absolute
-	command  string // the CLI's name in hints
 	programs programs
 	types    providertype.Table
 }
@@ -37,7 +36,7 @@ func RunSettings(types providertype.Table, providers, proxies string, beside []s
 func settingsFromEnv(getenv func(string) string) (Settings, error) {
 	ports, portsErr := settings.DevPorts(getenv)
 	dir, dirErr := statedir.DevPath(getenv)
-	return Settings{Ports: ports, dir: dir, command: os.Args[0]}, errors.Join(portsErr, dirErr)
+	return Settings{Ports: ports, dir: dir}, errors.Join(portsErr, dirErr)
 }
 
 // programs holds the paths of the child processes.

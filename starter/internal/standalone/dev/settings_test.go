@@ -32,7 +32,7 @@ func TestSettings_Defaults(t *testing.T) {
 	here, err := os.Getwd()
 	require.NoError(t, err)
 	require.Equal(t, filepath.Join(here, ".dev"), s.dir)
-	require.Equal(t, os.Args[0], s.starterCommand())
+	require.Equal(t, "egressfleet", s.starterCommand())
 }
 
 func TestSettings_FromEnvironment(t *testing.T) {
@@ -45,7 +45,7 @@ func TestSettings_FromEnvironment(t *testing.T) {
 	require.Equal(t, "/x/dev", s.dir)
 	require.Equal(t, []int{1, 2, 3, 4, 5},
 		[]int{s.API.Number, s.Metrics.Number, s.Temporal.Number, s.UI.Number, s.Echo.Number})
-	require.Equal(t, os.Args[0]+" --temporal-address 127.0.0.1:3", s.starterCommand())
+	require.Equal(t, "egressfleet --temporal-address 127.0.0.1:3", s.starterCommand())
 }
 
 // Only a wildcard listener conflicts with a sample; a listener on 127.0.0.1 does not.
@@ -118,8 +118,7 @@ func TestBanner_Golden(t *testing.T) {
 	t.Parallel()
 	text, err := banner{
 		API: "127.0.0.1:8080", Metrics: "127.0.0.1:9464", Temporal: "127.0.0.1:7233", UI: "127.0.0.1:8233",
-		Dir: "/somewhere/.dev", Proxies: []string{"127.64.0.1:3128", "127.64.0.2:3129"}, Starter: "bin/egressfleet",
-		Command:   "bin/egressfleet",
+		Dir: "/somewhere/.dev", Proxies: []string{"127.64.0.1:3128", "127.64.0.2:3129"}, Starter: "egressfleet",
 		CurlFlags: settings.NoProxyFlags(fakeEnv(nil)), Gateway: "http://127.0.0.1:8888", Direct: "127.64.0.1:3128",
 	}.text()
 	require.NoError(t, err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/egressfleet/egressfleet/starter/internal/sqlitefile"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
@@ -34,20 +33,20 @@ func (s Server) ExplainDamage(ctx context.Context, err error) error {
 	}
 	path := s.database()
 	if damage := sqlitefile.Check(context.WithoutCancel(ctx), path); damage != nil {
-		return &DamageError{path: path, command: os.Args[0], damage: damage}
+		return &DamageError{path: path, damage: damage}
 	}
 	return err
 }
 
 // DamageError reports a database that SQLite cannot read.
 type DamageError struct {
-	path, command string
-	damage        error
+	path   string
+	damage error
 }
 
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("%s cannot be read: %v\nRun \"%s restore FILE\" if you have a backup. "+
-		"Otherwise move the file away; \"%[3]s up\" then says how to take back the instances.", e.path, e.damage, e.command)
+	return fmt.Sprintf("%s cannot be read: %v\nRun \"egressfleet restore FILE\" if you have a backup. "+
+		"Otherwise move the file away; \"egressfleet up\" then says how to take back the instances.", e.path, e.damage)
 }
 
 // MergeWriteAheadLog leaves the database of a stopped server in one file. Temporal does not, and SQLite would apply the

@@ -28,22 +28,22 @@ Logs      %s
 
 In another terminal, in this folder:
   curl%s -x "%s" https://example.com/
-  %[8]s status    # shows whether it works, and what is wrong
-  %[8]s token create crawler --scope gateway    # gives a crawler a token that can only use the gateway
+  egressfleet status    # shows whether it works, and what is wrong
+  egressfleet token create crawler --scope gateway    # gives a crawler a token that can only use the gateway
 
-`, s.ports.Gateway.URL(), settings.LocalURL(s.folder.API.Listen, s.folder.API.TLS), tokenPlace(f.command),
+`, s.ports.Gateway.URL(), settings.LocalURL(s.folder.API.Listen, s.folder.API.TLS), tokenPlace(),
 		s.ports.UI.Address(), f.state.Path(statedir.LogDir),
-		settings.NoProxyFlags(os.Getenv)+s.ports.Gateway.CurlFlags(), url, f.command)
+		settings.NoProxyFlags(os.Getenv)+s.ports.Gateway.CurlFlags(), url)
 }
 
 // tokenPlace says where the token of the folder in the working directory is. The file is optional.
-func tokenPlace(command string) string {
+func tokenPlace() string {
 	path, err := filepath.Abs(folder.TokenFile)
 	if err == nil {
 		_, err = os.Stat(path)
 	}
 	if err != nil {
-		return fmt.Sprintf(`not in the file %s; "%s token create NAME --scope write" makes one`, folder.TokenFile, command)
+		return "not in the file " + folder.TokenFile + `; "egressfleet token create NAME --scope write" makes one`
 	}
 	return "in the file " + path
 }

@@ -13,8 +13,8 @@ import (
 func TestFolderBanner_SaysWhereTheTokenIs(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
-	require.Contains(t, tokenPlace("egressfleet"), `"egressfleet token create NAME --scope write" makes one`)
+	require.Contains(t, tokenPlace(), `"egressfleet token create NAME --scope write" makes one`)
 
 	require.NoError(t, os.WriteFile(folder.TokenFile, []byte("hunter2\n"), 0o600))
-	require.Equal(t, "in the file "+filepath.Join(dir, "token"), tokenPlace("egressfleet"))
+	require.Equal(t, "in the file "+filepath.Join(dir, "token"), tokenPlace())
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -28,7 +27,6 @@ import (
 type Fleet struct {
 	types     providertype.Table
 	out       io.Writer
-	command   string // the CLI's name in hints
 	state     *statedir.Dir
 	record    *recorder.Folder
 	found     findings
@@ -96,7 +94,6 @@ func newFleet(state *statedir.Dir, types providertype.Table, out io.Writer) *Fle
 	return &Fleet{
 		types:     types,
 		out:       out,
-		command:   os.Args[0],
 		state:     state,
 		record:    recorder.NewFolder(state, types),
 		recorders: map[string]func(){},
@@ -200,7 +197,7 @@ func (f *Fleet) listen(ctx context.Context) (err error) {
 	}
 	f.control, err = control.Listen(ctx)
 	if err != nil {
-		f.logf("warning: \"%s restart\" will not work: %v", f.command, err)
+		f.logf(`warning: "egressfleet restart" will not work: %v`, err)
 	}
 	f.followProviders(first.folder)
 	if err := f.publish(); err != nil {

@@ -128,7 +128,7 @@ func (found findings) unaccountedError() error {
 // takeOverFromRuns makes the fleet of a killed "egressfleet run" the user's, so that no later run deletes it.
 func (f *Fleet) takeOverFromRuns() error {
 	if before, startedByRun := f.state.BeforeRun(); startedByRun && before != statedir.HadInstances {
-		f.logf(`taking over the fleet of an unfinished "%s run"; from now on, only "%[1]s down" deletes it`, f.command)
+		f.logf(`taking over the fleet of an unfinished "egressfleet run"; from now on, only "egressfleet down" deletes it`)
 	}
 	return f.state.ForgetRuns()
 }

@@ -38,8 +38,8 @@ func (f *Fleet) warnOfInvalidCloudInits(cfg settings.Folder, entries []manifest.
 			text, _ = store.Read(*cloudInit.SecretRef) // the worker reports one that cannot be read
 		}
 		if err := userdata.CheckYAML(text); err != nil {
-			f.logf(`warning: new VMs of %s will ignore their cloud-init, because %v; "%s doctor" names the file`,
-				e.Name(), err, f.command)
+			f.logf(`warning: new VMs of %s will ignore their cloud-init, because %v; `+
+				`"egressfleet doctor" names the file`, e.Name(), err)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/internal/supervision"
@@ -48,8 +49,8 @@ func (f *Fleet) Start(ctx context.Context) ([]manifest.Entry, error) {
 		}
 		applied, err = f.applyPoolFile(ctx)
 		if err != nil && ctx.Err() == nil {
-			f.logf("warning: not applied: %v\n  The rest of the fleet runs. Fix the cause, and run \"%s apply -f %s\".",
-				err, f.command, folder.PoolFile)
+			f.logf("warning: not applied: %v\n  The rest of the fleet runs. Fix the cause, and run %s.",
+				err, shellquote.Advice("apply", "-f", folder.PoolFile))
 		}
 	} else {
 		f.logf("%s is not applied, because that could create a second set of instances", folder.PoolFile)
