@@ -243,8 +243,8 @@ func (in Input) pausedSite(s v1.SiteTraffic) v1.FleetProblem {
 		Summary: fmt.Sprintf("%s is paused for another %s",
 			explain.Clean(s.Name), explain.Duration(max(s.PausedUntil.Sub(in.Now), time.Second))),
 		Cause: "The site asked for fewer requests, with 429 or Retry-After, so the gateway holds them back.",
-		Next: fmt.Sprintf("Wait, and give the site a lower rate in gateway.sites. "+
-			`If you have already slowed down, "egressfleet unpause %s" ends the pause.`, explain.Clean(s.Name)),
+		Next: "Wait, and give the site a lower rate in gateway.sites. " +
+			"If you have already slowed down, " + shellquote.SiteAdvice("unpause", s.Name) + " ends the pause.",
 	}
 	if s.PausedAfterErrors {
 		p.Cause = "The site has answered with server errors, so the gateway holds back its requests. " +

@@ -4,6 +4,9 @@ package operator
 
 import (
 	"encoding/base64"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"slices"
@@ -25,6 +28,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/cloudfleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -197,6 +201,14 @@ func TestStall_OfItsOutputDoesNotStopUp(t *testing.T) {
 	_, err = writer.Write(make([]byte, 16<<20))
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded, "the pipe is full")
 
+	var alerts output.Log
+	webhook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(&alerts, r.Body)
+	}))
+	defer webhook.Close()
+	f.Setenv("EGRESSFLEET_NOTIFY_URL", webhook.URL)
+	f.Setenv("EGRESSFLEET_NOTIFY_AFTER", "10s")
+
 	up := f.Command("starter", "up")
 	up.Stdout = writer
 	require.NoError(t, up.Start())
@@ -205,6 +217,9 @@ func TestStall_OfItsOutputDoesNotStopUp(t *testing.T) {
 	f.Signal(fleettest.WorkerProgram, syscall.SIGKILL)
 	f.WaitProblems(v1.ProblemProcessRestarted)
 	f.RequireEveryMemberServes()
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		require.Contains(c, alerts.String(), "was restarted")
+	}, fleettest.StatusTimeout, time.Second)
 
 	require.NoError(t, up.Process.Signal(syscall.SIGTERM))
 	require.NoError(t, up.Wait())
