@@ -1651,7 +1651,7 @@ components:
     Labels:
       type: object
       description: |
-        Kubernetes-style labels. A key has up to 63 characters and an optional DNS prefix that ends in `/`.
+        Kubernetes-style labels, at most 100 in a request. A key has up to 63 characters and an optional DNS prefix that ends in `/`.
         Keys that begin with `proxy-operator-` are reserved.
       additionalProperties:
         type: string

@@ -337,7 +337,7 @@ type InstancePrice = v1.InstancePrice
 // Example: 25%
 type IntOrPercent = v1.IntOrPercent
 
-// Labels Kubernetes-style labels. A key has up to 63 characters and an optional DNS prefix that ends in `/`.
+// Labels Kubernetes-style labels, at most 100 in a request. A key has up to 63 characters and an optional DNS prefix that ends in `/`.
 // Keys that begin with `proxy-operator-` are reserved.
 //
 // Example: {"example.com/tier":"gold","team":"crawlers"}

@@ -45,6 +45,9 @@ func (in *Input) validate(ctx workflow.Context, namespace, name string) error {
 		}
 	default:
 		p := v1.Pool{Metadata: v1.Metadata{Namespace: namespace, Name: name, Labels: in.Labels}, Spec: in.Spec}
+		if err := startcheck.Refuse(ctx, speccheck.PoolLabelCount(p)); err != nil {
+			return err
+		}
 		if err := p.Validate(); err != nil {
 			return err
 		}

@@ -18,7 +18,7 @@ func (e *entity) validateApply(in ApplyInput) error {
 	}
 	spec, err := in.Spec.Restored(e.state.Spec)
 	if err == nil {
-		err = errors.Join(e.validateSpec(spec, in.Only), v1.ValidateLabels(in.Labels))
+		err = errors.Join(e.validateSpec(spec, in.Only), e.validateLabels(in.Labels, in.Only))
 	}
 	if err != nil {
 		return rejectInvalid(err)
@@ -36,11 +36,23 @@ func (e *entity) validateApply(in ApplyInput) error {
 // version, because a replay skips validators. A Pool, which always names its member's UID, gets only
 // the basic checks: its template was accepted earlier, and must keep working.
 func (e *entity) validateSpec(spec v1.ProxySpec, only Only) error {
-	if e.state.isMember() && only.IfUID != "" {
+	if e.isFromPool(only) {
 		return spec.ValidateIn(e.namespace)
 	}
 	return speccheck.ProxySpec(spec, e.namespace)
 }
+
+// validateLabels is validateSpec for the labels.
+func (e *entity) validateLabels(labels map[string]string, only Only) error {
+	if !e.isFromPool(only) {
+		if err := speccheck.LabelCount(labels); err != nil {
+			return err
+		}
+	}
+	return v1.ValidateLabels(labels)
+}
+
+func (e *entity) isFromPool(only Only) bool { return e.state.isMember() && only.IfUID != "" }
 
 // handleApply stores the spec and labels. Whether the instance has to be replaced is left to the
 // next round.

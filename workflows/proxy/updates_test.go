@@ -3,6 +3,7 @@ package proxy
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -181,6 +182,7 @@ func TestApply_RejectsInvalidInput(t *testing.T) {
 		"a mark as a label": {
 			"metadata.labels", ApplyInput{Spec: spec, Labels: map[string]string{providers.MarkUID: "x"}},
 		},
+		"too many labels":     {"metadata.labels", ApplyInput{Spec: spec, Labels: tooManyLabels()}},
 		"unknown placeholder": {"spec.cloudInit.inline", ApplyInput{Spec: redacted}},
 		"no port":             {"spec.port", ApplyInput{Spec: v1.ProxySpec{Provider: "fake"}}},
 		"unusable target":     {"spec.healthCheck.target", ApplyInput{Spec: unusableSpec}},
@@ -203,16 +205,26 @@ func TestApply_RejectsInvalidInput(t *testing.T) {
 // unusableSpec is valid, but package speccheck refuses it.
 var unusableSpec = v1.ProxySpec{Provider: "fake", Port: 3128, HealthCheck: v1.HealthCheck{Target: "https://a"}}
 
+// tooManyLabels returns labels that are valid, but that package speccheck refuses.
+func tooManyLabels() map[string]string {
+	labels := map[string]string{}
+	for i := range 101 {
+		labels[fmt.Sprint("key", i)] = "value"
+	}
+	return labels
+}
+
 func TestRun_AcceptsStoredSpecThatAdmissionRefuses(t *testing.T) {
 	for name, in := range map[string]Input{
-		"continued": {State: &State{Spec: unusableSpec, Generation: 1}},
-		"member":    {Spec: unusableSpec, Pool: "shop"},
+		"continued": {State: &State{Spec: unusableSpec, Labels: tooManyLabels(), Generation: 1}},
+		"member":    {Spec: unusableSpec, Labels: tooManyLabels(), Pool: "shop"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
 			f.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: WorkflowID("default", "shop-a"), TaskQueue: TaskQueue})
 			if in.Pool != "" {
-				f.at(time.Second, func() { f.update(UpdateApply, "m", ApplyInput{Only: Only{IfUID: testUID}, Spec: in.Spec}) })
+				fromPool := ApplyInput{Only: Only{IfUID: testUID}, Spec: in.Spec, Labels: in.Labels}
+				f.at(time.Second, func() { f.update(UpdateApply, "m", fromPool) })
 			}
 			f.deleteAt(2 * time.Second)
 			f.ExecuteWorkflow(WorkflowType, in)

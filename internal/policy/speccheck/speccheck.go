@@ -18,9 +18,40 @@ import (
 // update-with-start carries the spec twice.
 const maxSpecBytes = 900 << 10
 
+// maxLabels limits each set of labels. A Pool has two sets, and update-with-start carries each three times. With
+// the longest keys and values, they still fit beside a spec of maxSpecBytes.
+const maxLabels = 100
+
 // Proxy returns nil or a *v1.FieldError about the metadata or the spec.
 func Proxy(p v1.Proxy) error {
-	return cmp.Or(p.Metadata.Validate(), ProxySpec(p.Spec, p.Metadata.Namespace))
+	return cmp.Or(Metadata(p.Metadata), ProxySpec(p.Spec, p.Metadata.Namespace))
+}
+
+// Metadata returns nil or a *v1.FieldError about the names or the labels.
+func Metadata(m v1.Metadata) error {
+	if err := LabelCount(m.Labels); err != nil {
+		return err
+	}
+	return m.Validate()
+}
+
+// LabelCount returns nil or a *v1.FieldError about the number of a resource's labels. Call it before their syntax is
+// checked: for as many as Temporal delivers, that takes long enough to trip a workflow's deadlock detector.
+func LabelCount(labels map[string]string) error { return checkLabelCount("metadata.labels", labels) }
+
+// PoolLabelCount is LabelCount for the labels of a Pool and of its template.
+func PoolLabelCount(p v1.Pool) error {
+	return cmp.Or(LabelCount(p.Metadata.Labels), checkLabelCount("spec.template.labels", p.Spec.Template.Labels))
+}
+
+func checkLabelCount(field string, labels map[string]string) error {
+	if len(labels) > maxLabels {
+		return &v1.FieldError{
+			Field: field, Value: fmt.Sprintf("%d labels", len(labels)),
+			Problem: fmt.Sprintf("is more than %d; remove some", maxLabels),
+		}
+	}
+	return nil
 }
 
 // ProxySpec returns nil or a *v1.FieldError about the spec of a proxy in the given namespace.
@@ -33,6 +64,9 @@ func ProxySpec(s v1.ProxySpec, namespace string) error {
 
 // Pool returns nil or a *v1.FieldError about the kind, the metadata or the spec.
 func Pool(p v1.Pool) error {
+	if err := PoolLabelCount(p); err != nil {
+		return err
+	}
 	if err := p.Validate(); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package speccheck_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -44,4 +45,31 @@ func TestAdmission_RefusesWhatCouldNeverWork(t *testing.T) {
 		require.ErrorContains(t, proxyErr, "spec."+want)
 		require.ErrorContains(t, poolErr, "spec.template.spec."+want)
 	}
+}
+
+func manyLabels(n int) map[string]string {
+	labels := map[string]string{}
+	for i := range n {
+		labels[fmt.Sprint("key", i)] = "value"
+	}
+	return labels
+}
+
+func TestAdmission_LimitsEachSetOfLabels(t *testing.T) {
+	t.Parallel()
+	spec := v1.ProxySpec{Provider: "local", Port: 3128}
+	pool := v1.Pool{
+		Metadata: v1.Metadata{Namespace: "default", Name: "a", Labels: manyLabels(100)},
+		Spec:     v1.PoolSpec{Replicas: new(1), Template: v1.PoolTemplate{Labels: manyLabels(100), Spec: spec}},
+	}
+	require.NoError(t, speccheck.Pool(pool))
+	require.NoError(t, speccheck.Proxy(v1.Proxy{Metadata: pool.Metadata, Spec: spec}))
+
+	const problem = `.labels: "101 labels" is more than 100; remove some`
+	pool.Spec.Template.Labels = manyLabels(101)
+	require.EqualError(t, speccheck.Pool(pool), "spec.template"+problem)
+	pool.Metadata.Labels = manyLabels(101)
+	require.EqualError(t, speccheck.Pool(pool), "metadata"+problem)
+	require.EqualError(t, speccheck.Proxy(v1.Proxy{Metadata: pool.Metadata, Spec: spec}), "metadata"+problem)
+	require.NoError(t, pool.Validate(), "a stored Pool stays valid")
 }

@@ -158,7 +158,8 @@ func (d *decoder) proxy(v document.Value) (*v1.Proxy, error) {
 	}
 	p := &v1.Proxy{Metadata: o.Metadata.Metadata, Spec: o.Spec, Status: o.Status}
 	p.Metadata.Namespace = cmp.Or(p.Metadata.Namespace, d.namespace)
-	return p, withLines(v, errors.Join(p.Metadata.Validate(), speccheck.ProxySpec(p.Spec, p.Metadata.Namespace)))
+	err := errors.Join(speccheck.Metadata(p.Metadata), speccheck.ProxySpec(p.Spec, p.Metadata.Namespace))
+	return p, withLines(v, err)
 }
 
 func (d *decoder) pool(v document.Value) (*v1.Pool, error) {

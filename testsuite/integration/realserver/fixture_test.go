@@ -433,22 +433,27 @@ func (fx *fixture) replay(id string) (runs int) {
 	d, err := fx.temporal.DescribeWorkflow(fx.t.Context(), id, "")
 	require.NoError(fx.t, err)
 	for run := d.RawResponse.WorkflowExecutionInfo.FirstRunId; run != ""; runs++ {
-		r, err := worker.NewWorkflowReplayerWithOptions(worker.WorkflowReplayerOptions{
-			Interceptors: fx.interceptors, DataConverter: fx.keys.DataConverter(), FailureConverter: fx.keys.FailureConverter(),
-			DisableDeadlockDetection: true,
-		})
-		require.NoError(fx.t, err)
-		workflows.Register(r, proxy.DefaultTiming())
 		execution := workflow.Execution{ID: id, RunID: run}
 		h := fetchHistory(fx.t, fx.temporal, execution)
-		require.NoError(fx.t, r.ReplayWorkflowHistoryWithOptions(devserver.Quiet(), h, worker.ReplayWorkflowHistoryOptions{
-			OriginalExecution: execution, // the ID is part of the input
-		}))
+		fx.replayHistory(execution, h)
 		last := h.Events[len(h.Events)-1]
 		run = last.GetWorkflowExecutionContinuedAsNewEventAttributes().GetNewExecutionRunId()
 	}
 	require.Positive(fx.t, runs)
 	return runs
+}
+
+func (fx *fixture) replayHistory(execution workflow.Execution, h *history.History) {
+	fx.t.Helper()
+	r, err := worker.NewWorkflowReplayerWithOptions(worker.WorkflowReplayerOptions{
+		Interceptors: fx.interceptors, DataConverter: fx.keys.DataConverter(), FailureConverter: fx.keys.FailureConverter(),
+		DisableDeadlockDetection: true,
+	})
+	require.NoError(fx.t, err)
+	workflows.Register(r, proxy.DefaultTiming())
+	require.NoError(fx.t, r.ReplayWorkflowHistoryWithOptions(devserver.Quiet(), h, worker.ReplayWorkflowHistoryOptions{
+		OriginalExecution: execution, // the ID is part of the input
+	}))
 }
 
 func (fx *fixture) history(run string) *history.History {

@@ -3,8 +3,8 @@ package startcheck
 
 import "go.temporal.io/sdk/workflow"
 
-// The version marker of a run whose spec package speccheck refused. A stricter check needs a new
-// change ID, or the runs that passed this one could not replay.
+// The version marker of a run whose spec package speccheck refused. A stricter check needs no new
+// change ID: a run that passed an earlier check has no marker, so its replay gets the default version.
 const (
 	changeID       = "admission"
 	versionRefused = 1
