@@ -99,7 +99,7 @@ func FuzzReadResponse(f *testing.F) {
 			req.Method = http.MethodHead
 		}
 		in := rawReader(text)
-		res, err := ReadResponse(in, req)
+		res, err := ReadResponse(in, req, new(InterimBudget))
 		if err != nil {
 			return
 		}

@@ -70,7 +70,7 @@ func TestReadResponse_AcceptsWhatBrowsersDo(t *testing.T) {
 		for _, in := range []*bufio.Reader{
 			reader(c.text + following), bufio.NewReader(iotest.OneByteReader(reader(c.text + following))),
 		} {
-			res, err := ReadResponse(in, acceptsGzip)
+			res, err := ReadResponse(in, acceptsGzip, new(InterimBudget))
 			require.NoError(t, err, c.text)
 			require.NoError(t, iotest.TestReader(res.Body, []byte("page")), c.text)
 			assert.NoError(t, iotest.TestReader(in, []byte(following)), c.text)
@@ -84,7 +84,7 @@ func TestReadResponse_EndsWithTheConnection(t *testing.T) {
 	for text, want := range map[string]string{
 		ok + "|page": "page", ok + inChunks + "|4|page|0|": "page", "HTTP/1.1 204 No Content|" + sized: "",
 	} {
-		res, err := ReadResponse(reader(text), acceptsGzip)
+		res, err := ReadResponse(reader(text), acceptsGzip, new(InterimBudget))
 		require.NoError(t, err)
 		body, err := io.ReadAll(res.Body)
 		require.NoError(t, err)
@@ -127,7 +127,7 @@ func requestError(text string) error {
 }
 
 func responseError(text string) error {
-	res, err := ReadResponse(reader(text), acceptsGzip)
+	res, err := ReadResponse(reader(text), acceptsGzip, new(InterimBudget))
 	if err == nil {
 		_, err = io.ReadAll(res.Body)
 	}
@@ -208,7 +208,7 @@ func TestRead_AcceptsALongBodyOfSmallSignedChunks(t *testing.T) {
 func TestReadResponse_WithoutABodyLosesMisleadingFraming(t *testing.T) {
 	for _, status := range []string{"HTTP/1.1 204 A|", "HTTP/1.1 304 A|"} {
 		for _, fields := range []string{inChunks, "Content-Length: 0|Content-Length: 9|"} {
-			res, err := ReadResponse(reader(status+fields+"|"), acceptsGzip)
+			res, err := ReadResponse(reader(status+fields+"|"), acceptsGzip, new(InterimBudget))
 			require.NoError(t, err)
 			assert.True(t, res.Close)
 			assert.Equal(t, status+"|",

@@ -15,7 +15,9 @@ const MaxResponseHead = 300 << 10
 // and fills its Trailer. Close is final only at the end of the body.
 //
 // Malformed header lines are dropped. Unlike in net/http, the Header keeps Trailer and Transfer-Encoding.
-func ReadResponse(in *bufio.Reader, req *http.Request) (*http.Response, error) {
+//
+// An interim response is charged to interim, which must be the same for all responses to req.
+func ReadResponse(in *bufio.Reader, req *http.Request, interim *InterimBudget) (*http.Response, error) {
 	first, err := in.Peek(1)
 	if err != nil {
 		return nil, unexpectedEOF(err)
@@ -36,6 +38,11 @@ func ReadResponse(in *bufio.Reader, req *http.Request) (*http.Response, error) {
 	res.Header, err = head.header()
 	if err != nil {
 		return nil, err
+	}
+	if IsInterim(res.StatusCode) {
+		if err := interim.Spend(MaxResponseHead - head.left); err != nil {
+			return nil, err
+		}
 	}
 
 	f, err := responseFraming(res, head.repairedFraming)

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"net/textproto"
 	"net/url"
 	"strings"
 	"sync/atomic"
@@ -98,10 +99,18 @@ func (*http2Conn) version() Version { return HTTP2 }
 
 func (c *http2Conn) send(ctx context.Context, req *http.Request, _ *Route) (*http.Response, error) {
 	var written atomic.Bool
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaders: func() { written.Store(true) }})
+	trace := &httptrace.ClientTrace{WroteHeaders: func() { written.Store(true) }}
+	ctx = httptrace.WithClientTrace(ctx, trace)
+	// This hook is set last, because WithClientTrace would chain it to the caller's and drop its error.
+	interim := &http2Interim{forward: trace.Got1xxResponse}
+	trace.Got1xxResponse = interim.receive
+
 	resp, err := c.RoundTrip(http2Request(ctx, req))
 	if err == nil {
 		return resp, nil
+	}
+	if interim.isTooLarge.Load() { // net/http makes it a protocol error, which would be tried again in HTTP/1
+		return nil, http1.ErrInterimTooLarge
 	}
 
 	// RFC 9113, section 8.7, has the two ways in which a site declares that it has not processed a request.
@@ -123,6 +132,31 @@ func (c *http2Conn) send(ctx context.Context, req *http.Request, _ *Route) (*htt
 		failure.wrongVersion = notice.code == http2.ErrCodeHTTP11Required
 	}
 	return nil, failure
+}
+
+// http2Interim limits the 1xx responses to one request. net/http leaves that to a caller who asks to see them.
+type http2Interim struct {
+	forward    func(code int, header textproto.MIMEHeader) error // may be nil
+	budget     http1.InterimBudget
+	isTooLarge atomic.Bool
+}
+
+func (i *http2Interim) receive(code int, header textproto.MIMEHeader) error {
+	const fieldOverhead = 32 // RFC 9113, section 6.5.2
+	size := len(":status100") + fieldOverhead
+	for name, values := range header {
+		for _, value := range values {
+			size += len(name) + len(value) + fieldOverhead
+		}
+	}
+	if err := i.budget.Spend(size); err != nil {
+		i.isTooLarge.Store(true)
+		return err
+	}
+	if i.forward == nil {
+		return nil
+	}
+	return i.forward(code, header)
 }
 
 // http2Request returns req in the form that net/http sends unchanged.

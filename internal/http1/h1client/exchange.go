@@ -70,12 +70,13 @@ func (x *exchange) roundTrip(target string, trace *httptrace.ClientTrace) (*http
 	if err := c.awaitFirstByte(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoResponse, c.fail(err))
 	}
+	var interim http1.InterimBudget
 	for {
-		res, err := http1.ReadResponse(c.in, x.req)
+		res, err := http1.ReadResponse(c.in, x.req, &interim)
 		if err != nil {
 			return nil, c.fail(err)
 		}
-		isFinal := res.StatusCode >= http.StatusOK || res.StatusCode == http.StatusSwitchingProtocols
+		isFinal := !http1.IsInterim(res.StatusCode)
 		if !isFinal && trace != nil && trace.Got1xxResponse != nil {
 			if err := trace.Got1xxResponse(res.StatusCode, textproto.MIMEHeader(res.Header)); err != nil {
 				return nil, c.fail(err)
