@@ -47,7 +47,7 @@ func (a *Activities) DigestCloudInit(ctx context.Context, in DigestInput) (Secre
 	}
 	isEdit := in.Known != "" && v1.Digest(content) != in.Known
 	if err == nil && isEdit {
-		err = a.checkFormat(in, content)
+		err = a.checkDeliverable(in, content)
 	}
 	if err != nil {
 		return SecretDigest{}, invoke.LimitRetries(ctx, providererr.Encode(err))
@@ -56,15 +56,15 @@ func (a *Activities) DigestCloudInit(ctx context.Context, in DigestInput) (Secre
 	return SecretDigest{Ref: in.Ref, SHA256: v1.Digest(content), Bytes: len(content)}, nil
 }
 
-// checkFormat treats content that the provider would refuse as unreadable. Otherwise the proxy would
+// checkDeliverable treats content that the provider would refuse as unreadable. Otherwise the proxy would
 // delete its working instance, and learn only from the next create that it cannot have another.
-func (a *Activities) checkFormat(in DigestInput, content []byte) error {
+func (a *Activities) checkDeliverable(in DigestInput, content []byte) error {
 	p, release, ok := a.Lookup(in.Provider)
 	if !ok {
 		return nil // the next call of the provider reports that
 	}
 	defer release()
-	if err := userdata.Check(content, userdata.FormatOf(p)); err != nil {
+	if err := userdata.CheckFor(p, content); err != nil {
 		return contentError(in.Provider, cloudInitField, in.Ref, err)
 	}
 	return nil

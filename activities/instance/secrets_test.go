@@ -12,6 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/activitytest"
 )
@@ -196,4 +197,21 @@ func TestDigestCloudInit_RefusesAnEditThatTheBackendWouldCorrupt(t *testing.T) {
 	require.NotContains(t, err.Error(), "sentinel")
 	require.NoError(t, digest(v1.Digest([]byte(content))), "an instance already runs with this content")
 	require.NoError(t, digest(""), "an adopted instance may run with it")
+}
+
+// smallBackend takes up to 20 bytes of user-data.
+type smallBackend struct{ providers.Provider }
+
+func (smallBackend) CheckUserData(content []byte) error {
+	return providerkit.CheckUserData(content, 20, providers.UserDataBinary)
+}
+
+func TestDigestCloudInit_RefusesAnEditThatIsTooLargeForTheBackend(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t)
+	fx.acts.Lookup = func(string) (providers.Provider, func(), bool) { return smallBackend{fx.backend}, func() {}, true }
+	fx.setEnv(map[string]string{instance.SecretVariable(userData): "#cloud-config\n# too long\n"})
+	in := instance.DigestInput{Provider: "fake", Ref: userData, Known: v1.Digest([]byte("#cloud-config\n"))}
+	_, err := activitytest.Run[instance.SecretDigest](t, fx.acts.DigestCloudInit, in)
+	require.ErrorContains(t, err, "25 bytes exceed the backend's limit of 20")
 }

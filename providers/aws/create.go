@@ -46,13 +46,18 @@ func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (str
 	return created.String(), nil
 }
 
+// CheckUserData implements providers.UserDataChecker.
+func (*Provider) CheckUserData(userData []byte) error {
+	return providerkit.CheckUserData(userData, maxUserData, providers.UserDataBinary)
+}
+
 func (p *Provider) newCreation(req providers.CreateRequest) (*creation, error) {
 	req.Placement.MachineType = cmp.Or(req.Placement.MachineType, p.settings.MachineType)
 	req.Placement.Image = cmp.Or(req.Placement.Image, p.settings.Image)
 	regions, regionErr := p.regionsFor(req)
 	return &creation{p, req, regions}, cmp.Or(
 		providerkit.CheckRequest(req),
-		providerkit.CheckUserData(req.CloudInit, maxUserData, providers.UserDataBinary),
+		p.CheckUserData(req.CloudInit),
 		regionErr,
 		checkMachineType("spec.placement.machineType", req.Placement.MachineType),
 		checkImage("spec.placement.image", req.Placement.Image),

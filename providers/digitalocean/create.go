@@ -49,6 +49,11 @@ func (f untaggedFailure) Error() string {
 	return fmt.Sprintf("the create of Droplet %d has failed", f.number)
 }
 
+// CheckUserData implements providers.UserDataChecker.
+func (*Provider) CheckUserData(userData []byte) error {
+	return providerkit.CheckUserData(userData, maxUserData, providers.UserDataASCII)
+}
+
 // Create implements providers.Provider. It returns once the Droplet has its tags, or its create has failed.
 func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
 	at, placementErr := p.settings.resolvePlacement(req.Placement)
@@ -224,7 +229,7 @@ func (c *creation) submit(ctx context.Context) (id int, err error) {
 	// The API accepts any text, but users report that other characters than ASCII reach the Droplet corrupted,
 	// and that cloud-init then discards the whole file. The check comes after the lookup, so that a repeated
 	// create still finds a Droplet that an earlier release has made from such a file.
-	if err := providerkit.CheckUserData(c.req.CloudInit, maxUserData, providers.UserDataASCII); err != nil {
+	if err := c.CheckUserData(c.req.CloudInit); err != nil {
 		return 0, err
 	}
 	if _, err := cloudapi.IPv4Ranges(c.settings.ranges); err != nil {

@@ -41,6 +41,9 @@ func checkRequest(req providers.CreateRequest) error {
 	return checkUserData(req.CloudInit)
 }
 
+// CheckUserData implements providers.UserDataChecker.
+func (*Provider) CheckUserData(userData []byte) error { return checkUserData(userData) }
+
 func checkUserData(data []byte) error {
 	if utf8.Valid(data) && len(data) > maxUserData {
 		return providerkit.Permanentf("cloudInit: %d bytes exceeds Compute Engine's limit of %d", len(data), maxUserData)

@@ -33,6 +33,11 @@ func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (str
 	return id, nil
 }
 
+// CheckUserData implements providers.UserDataChecker.
+func (*Provider) CheckUserData(userData []byte) error {
+	return providerkit.CheckUserData(userData, maxUserData, providers.UserDataText)
+}
+
 func (p *Provider) create(ctx context.Context, req providers.CreateRequest) (*hcloud.Server, error) {
 	if err := providerkit.CheckRequest(req); err != nil {
 		return nil, err
@@ -41,7 +46,7 @@ func (p *Provider) create(ctx context.Context, req providers.CreateRequest) (*hc
 	if err != nil {
 		return nil, err
 	}
-	if err := providerkit.CheckUserData(req.CloudInit, maxUserData, providers.UserDataText); err != nil {
+	if err := p.CheckUserData(req.CloudInit); err != nil {
 		return nil, err
 	}
 

@@ -53,8 +53,15 @@ func checkRequest(req providers.CreateRequest) error {
 	if err := providerkit.CheckRequest(req); err != nil {
 		return err
 	}
-	if len(req.CloudInit) > maxCloudInit {
-		return providerkit.Permanentf("cloudInit: %d bytes exceeds the limit of %d", len(req.CloudInit), maxCloudInit)
+	return checkUserData(req.CloudInit)
+}
+
+// CheckUserData implements providers.UserDataChecker.
+func (*Provider) CheckUserData(userData []byte) error { return checkUserData(userData) }
+
+func checkUserData(userData []byte) error {
+	if len(userData) > maxCloudInit {
+		return providerkit.Permanentf("cloudInit: %d bytes exceeds the limit of %d", len(userData), maxCloudInit)
 	}
 	return nil
 }

@@ -144,6 +144,10 @@ func tooLargeCloudInit(f *fixture) {
 	for _, want := range []string{"cloudInit", strconv.Itoa(size), strconv.Itoa(f.suite.Lab.MaxCloudInit)} {
 		require.ErrorContains(f, err, want, "the error must name the field, size and limit")
 	}
+	if checker, ok := providers.As[providers.UserDataChecker](f.p); ok {
+		require.Error(f, checker.CheckUserData(req.CloudInit), "CheckUserData must refuse what Create refuses")
+		require.NoError(f, checker.CheckUserData(req.CloudInit[1:]), "CheckUserData must accept what Create accepts")
+	}
 	require.Empty(f, f.listByUID(req.UID), "a rejected Create must create nothing")
 }
 

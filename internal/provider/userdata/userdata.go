@@ -11,12 +11,17 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// FormatOf returns the kind of user-data that p delivers unchanged.
-func FormatOf(p providers.Provider) providers.UserData {
+// CheckFor returns an error if p says that it cannot deliver content, because of its format or its size.
+func CheckFor(p providers.Provider, content []byte) error {
 	if profiler, ok := providers.As[providers.Profiler](p); ok {
-		return profiler.Profile().UserData
+		if err := Check(content, profiler.Profile().UserData); err != nil {
+			return err
+		}
 	}
-	return providers.UserDataBinary
+	if checker, ok := providers.As[providers.UserDataChecker](p); ok {
+		return checker.CheckUserData(content)
+	}
+	return nil
 }
 
 // Check returns an error unless content has the format. The error quotes nothing of content, not

@@ -190,6 +190,22 @@ func TestCheck_RefusesCloudInitThatTheBackendWouldCorrupt(t *testing.T) {
 	}
 }
 
+func TestCheck_RefusesCloudInitThatIsTooLargeForTheCloud(t *testing.T) {
+	const file = "secrets/proxy/cloud-init"
+	limits := map[string]int{"aws": 16 << 10, "digitalocean": 64 << 10, "gcp": 256 << 10, "hetzner": 32 << 10}
+	for providerType, limit := range limits {
+		t.Run(providerType, func(t *testing.T) {
+			f := newFixture(t, providerType)
+			usual := f.read(file)
+			largest := usual + strings.Repeat("#", limit-len(usual))
+			f.write(file, largest)
+			f.requireFindings(providers.FindingFailed)
+			f.write(file, largest+"#")
+			f.requireFindings(providers.FindingFailed, fmt.Sprintf("cloud-init.* %d bytes .* %d.*edit %s", limit+1, limit, file))
+		})
+	}
+}
+
 func TestCheck_TellsWhetherSourceRangesAdmitThisMachine(t *testing.T) {
 	for _, c := range []struct {
 		ranges      string

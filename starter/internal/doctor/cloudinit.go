@@ -35,8 +35,7 @@ var (
 // checkCloudInit compares the user-data with what the backend can deliver, and with the spec's port,
 // login and certificate.
 func (d *Doctor) checkCloudInit(u *use, b *backend) []providers.Finding {
-	format := userdata.FormatOf(b.provider)
-	if err := cmp.Or(userdata.Check(u.userData, format), userdata.CheckYAML(u.userData)); err != nil {
+	if err := cmp.Or(userdata.CheckFor(b.provider, u.userData), userdata.CheckYAML(u.userData)); err != nil {
 		source := "spec.cloudInit in " + folder.PoolFile
 		if ref := u.spec.CloudInit.SecretRef; ref != nil {
 			source = d.secretPath(*ref)
