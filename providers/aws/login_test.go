@@ -164,6 +164,38 @@ func TestLogin_IsBlamedOnlyForTheValidationExceptionOfItsRenewal(t *testing.T) {
 	}
 }
 
+func TestLogin_IsTheSourceOfARole(t *testing.T) {
+	const (
+		session  = "arn:aws:iam::123456789012:user/person"
+		loginKey = "ASIALOGIN"
+		source   = "source_profile = console\n[profile console]\nlogin_session = " + session + "\n"
+	)
+	var hasEnded atomic.Bool
+	f := newRoleFixture(t, source, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/":
+			assert.Contains(t, r.Header.Get("Authorization"), "Credential="+loginKey+"/")
+			assumedRole(w, r)
+		case hasEnded.Load():
+			w.Header().Set("X-Amzn-Errortype", "ValidationException")
+			w.WriteHeader(http.StatusBadRequest)
+		default:
+			_, _ = fmt.Fprintf(w, `{"expiresIn": 900, "refreshToken": "r", "tokenType": "aws_sigv4", "accessToken":
+				{"accessKeyId": %q, "secretAccessKey": "s", "sessionToken": "t"}}`, loginKey)
+		}
+	})
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("AWS_ENDPOINT_URL_SIGNIN", os.Getenv("AWS_ENDPOINT_URL_STS"))
+	storeConsoleToken(t, session)
+
+	hasEnded.Store(true)
+	_, err := f.ListByTag(t.Context())
+	require.ErrorContains(t, err, `run "aws login --profile console"`)
+
+	hasEnded.Store(false)
+	f.create(newRequest()) // the fake accepts only the role's key
+}
+
 func TestChain_AsksEachIssuerInItsRegionAndEC2InTheProxies(t *testing.T) {
 	const (
 		session = "arn:aws:iam::123456789012:user/person"
