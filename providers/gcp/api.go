@@ -37,6 +37,8 @@ type computeAPI interface {
 	getMachineType(ctx context.Context, zone, name string) (*computepb.MachineType, error)
 	// getImage takes the full path of an image, or of a family for its newest image.
 	getImage(ctx context.Context, path string) (*computepb.Image, error)
+	getNetwork(ctx context.Context, project, name string) (*computepb.Network, error)
+	getSubnetwork(ctx context.Context, project, region, name string) (*computepb.Subnetwork, error)
 	// testPermissions returns the subset of permissions that the caller has on project.
 	testPermissions(ctx context.Context, project string, permissions []string) ([]string, error)
 

@@ -143,6 +143,9 @@ func TestGuide_RoleMatchesRequiredPermissions(t *testing.T) {
 	for line := range strings.Lines(role) {
 		listed = append(listed, strings.TrimSpace(strings.TrimPrefix(line, "- ")))
 	}
-	forDoctor := []string{"compute.machineTypes.get", "compute.instances.getSerialPortOutput"}
+	forDoctor := []string{
+		"compute.machineTypes.get", "compute.networks.get", "compute.subnetworks.get",
+		"compute.instances.getSerialPortOutput",
+	}
 	require.ElementsMatch(t, append(gcp.RequiredPermissions(f.Provider), forDoctor...), listed)
 }

@@ -21,14 +21,16 @@ const (
 	subjectZones   = "zones"
 	subjectMachine = "machine type"
 	subjectImage   = "image"
+	subjectNetwork = "network"
 	subjectQuota   = "quota"
 )
 
-// Diagnose reports what Check cannot know without a plan: whether the placement has zones, whether
-// they offer the machine type, whether the image suits it, and whether the quotas hold the instances.
+// Diagnose reports what Check cannot know without a plan: whether the placement has zones, whether the network
+// reaches them, whether they offer the machine type, whether the image suits it, and whether the quotas hold the
+// instances.
 func (p *Provider) Diagnose(ctx context.Context, plan providers.Plan) []providers.Finding {
 	zones, finding := p.diagnoseZones(ctx, plan.Placement)
-	findings := []providers.Finding{finding}
+	findings := append([]providers.Finding{finding}, p.diagnoseNetwork(ctx, zones)...)
 	if len(zones) == 0 {
 		return append(findings, p.diagnoseImage(ctx, plan.Placement, nil))
 	}

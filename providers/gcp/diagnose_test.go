@@ -112,6 +112,7 @@ func TestDiagnose_ReportsWhatItCannotReadAsUnknown(t *testing.T) {
 	for permission, want := range map[string]string{
 		"compute.machineTypes.get":     `^machine type unknown: .*grant compute.machineTypes.get.*\nCPU quota unknown.*$`,
 		"compute.images.getFromFamily": `^image unknown: .*grant compute.images.get.*$`,
+		"compute.networks.get":         `^network unknown: .*grant compute.networks.get.*$`,
 		"compute.regions.get":          `^quota unknown: .*grant compute.regions.get.*$`,
 		"compute.projects.get":         `^quota unknown: .*grant compute.projects.get.*$`,
 		"compute.instances.list":       `^quota unknown: .*grant compute.instances.list.*$`,
@@ -120,7 +121,7 @@ func TestDiagnose_ReportsWhatItCannotReadAsUnknown(t *testing.T) {
 		f.cloud.Forbid(permission)
 		require.Regexp(t, want, f.problems(t.Context(), providers.Placement{Zone: zoneA}))
 	}
-	const allUnknown = `^machine type unknown.*\nimage unknown.*\nquota unknown.*$`
+	const allUnknown = `^network unknown.*\nmachine type unknown.*\nimage unknown.*\nquota unknown.*$`
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.Regexp(t, allUnknown, newFixture(t).problems(ctx, providers.Placement{Zone: zoneA}))
@@ -135,4 +136,40 @@ func TestDiagnose_DoesNotCallDisabledBillingAMissingPermission(t *testing.T) {
 	problems := f.problems(t.Context(), providers.Placement{Zone: zoneA})
 	require.Contains(t, problems, "has billing disabled")
 	require.NotContains(t, problems, "grant")
+}
+
+func TestDiagnose_ChecksTheNetworkAndTheSubnetwork(t *testing.T) {
+	t.Parallel()
+	const (
+		shared    = "projects/" + hostProject + "/global/networks/custom"
+		elsewhere = "projects/" + project + "/regions/europe-west1/subnetworks/far"
+	)
+	for name, c := range map[string]struct{ network, subnetwork, forbidden, want string }{
+		"auto mode":            {"default", "", "", `^$`},
+		"automatic subnetwork": {"default", "default", "", `^$`},
+		"custom mode":          {"custom", "near", "", `^$`},
+		"shared subnetwork":    {shared, "near", "compute.networks.get", `^$`},
+		"missing network":      {"nope", "", "", `^network failed: .* has no network nope;.*$`},
+		"no subnetwork is set": {"custom", "", "", `^network failed: custom is in custom mode.*$`},
+		"missing subnetwork":   {"custom", "far", "", `^network failed: us-central1 has no subnetwork far;.*$`},
+		"another region":       {"custom", elsewhere, "", `^network failed: instances go to us-central1, but.*$`},
+		"another network":      {"default", "near", "", `^network failed: .*belongs to the network custom.*$`},
+		"unreadable subnetwork": {
+			"custom", "near", "compute.subnetworks.get", `^network unknown: .*grant compute.subnetworks.get.*$`,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, func(cfg *gcp.Config) {
+				cfg.Network = c.network
+				cfg.Subnetwork = c.subnetwork
+			})
+			f.cloud.AddSubnetwork("custom", region, "near")
+			f.cloud.AddSubnetwork("custom", "europe-west1", "far")
+			if c.forbidden != "" {
+				f.cloud.Forbid(c.forbidden)
+			}
+			require.Regexp(t, c.want, f.problems(t.Context(), providers.Placement{Region: region}))
+		})
+	}
 }

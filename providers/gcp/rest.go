@@ -125,6 +125,20 @@ func (r *restAPI) getImage(ctx context.Context, path string) (*computepb.Image, 
 	})
 }
 
+func (r *restAPI) getNetwork(ctx context.Context, project, name string) (*computepb.Network, error) {
+	return invoke(ctx, r, func(ctx context.Context) (*computepb.Network, error) {
+		return r.networkClient.Get(ctx, &computepb.GetNetworkRequest{Project: project, Network: name}, noRetry())
+	})
+}
+
+func (r *restAPI) getSubnetwork(ctx context.Context, project, region, name string) (*computepb.Subnetwork, error) {
+	return invoke(ctx, r, func(ctx context.Context) (*computepb.Subnetwork, error) {
+		return r.subnetClient.Get(ctx, &computepb.GetSubnetworkRequest{
+			Project: project, Region: region, Subnetwork: name,
+		}, noRetry())
+	})
+}
+
 func (r *restAPI) getRule(ctx context.Context, project, name string) (*computepb.Firewall, error) {
 	return invoke(ctx, r, func(ctx context.Context) (*computepb.Firewall, error) {
 		return r.firewallClient.Get(ctx, &computepb.GetFirewallRequest{Project: project, Firewall: name}, noRetry())

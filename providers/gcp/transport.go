@@ -27,6 +27,8 @@ type clients struct {
 	firewallClient  *compute.FirewallsClient
 	machineClient   *compute.MachineTypesClient
 	imageClient     *compute.ImagesClient
+	networkClient   *compute.NetworksClient
+	subnetClient    *compute.SubnetworksClient
 }
 
 func newClients(ctx context.Context, s settings) (clients, error) {
@@ -68,6 +70,10 @@ func (c *clients) connect(ctx context.Context, roundTripper http.RoundTripper) (
 	c.machineClient, e = compute.NewMachineTypesRESTClient(ctx, opts...)
 	keepFirst(e)
 	c.imageClient, e = compute.NewImagesRESTClient(ctx, opts...)
+	keepFirst(e)
+	c.networkClient, e = compute.NewNetworksRESTClient(ctx, opts...)
+	keepFirst(e)
+	c.subnetClient, e = compute.NewSubnetworksRESTClient(ctx, opts...)
 	keepFirst(e)
 	return err
 }

@@ -19,7 +19,8 @@
 //
 // The fake differs from Google's API in these ways:
 //
-//   - Networks and subnetworks are only names, and disks can be created only through initializeParams.
+//   - Networks have no ranges, and an insert does not check that its subnetwork exists.
+//   - Disks can be created only through initializeParams.
 //   - There are no instance groups, reservations, snapshots or IPv6 addresses, and there is no metadata
 //     server.
 //   - The quotas for CPUs, instances, addresses and disk size are enforced, but always asynchronously.

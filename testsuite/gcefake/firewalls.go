@@ -79,13 +79,6 @@ func mixesFamilies(ranges []string) bool {
 	return len(ipv4) > 0 && len(ipv4) < len(ranges)
 }
 
-// AddNetwork adds a network to every project.
-func (s *Server) AddNetwork(name string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.resources.networks[name] = true
-}
-
 // AddDefaultRules adds the rules that the default network of a new project has.
 // https://cloud.google.com/firewall/docs/firewalls#more_rules_default_vpc
 func (s *Server) AddDefaultRules(project string) {

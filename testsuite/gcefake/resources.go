@@ -35,7 +35,7 @@ func newResources(o Options) resources {
 		projects: map[string]bool{}, zones: map[string]bool{}, machines: defaultMachineTypes(),
 		images: map[key]*computepb.Image{}, networks: map[string]bool{"default": true},
 		instances: map[key]*instance{}, disks: map[key]*disk{}, firewalls: map[key]*computepb.Firewall{},
-		limits: map[quotaKey]float64{},
+		limits: map[quotaKey]float64{}, subnetworks: map[subnetworkKey]string{},
 	}
 	for _, p := range o.Projects {
 		r.projects[p] = true

@@ -75,6 +75,8 @@ func catalogueRoutes() []route {
 		{"GET " + inGlobal + "/images/family/{name}", "images.getFromFamily", getFamily},
 		{"GET " + inZone + "/machineTypes", "machineTypes.list", listMachines},
 		{"GET " + inZone + "/machineTypes/{name}", "machineTypes.get", getMachine},
+		{"GET " + inGlobal + "/networks/{name}", "networks.get", getNetwork},
+		{"GET " + inRegion + "/subnetworks/{name}", "subnetworks.get", getSubnetwork},
 		{"GET " + inProject + "/zones", "zones.list", listZones},
 		{"GET " + inZone, "zones.get", getZone},
 		{"GET " + inProject + "/regions", "regions.list", listRegions},

@@ -40,6 +40,8 @@ type resources struct {
 	disks     map[key]*disk
 	firewalls map[key]*computepb.Firewall
 	limits    map[quotaKey]float64
+
+	subnetworks map[subnetworkKey]string // the network of each
 }
 
 // Options configures a Server.
