@@ -6,6 +6,8 @@ import (
 
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // apiOptions returns the middleware that every client of the SDK needs.
@@ -36,4 +38,19 @@ func hideWriteTo(ctx context.Context, in middleware.FinalizeInput, next middlewa
 		in.Request = plain
 	}
 	return next.HandleFinalize(ctx, in)
+}
+
+// limitIssuerResponses limits what the chain reads from STS and the other issuers of credentials. It is middleware,
+// because the chain applies AWS_CA_BUNDLE only to the SDK's own kind of HTTP client.
+func limitIssuerResponses(stack *middleware.Stack) error {
+	return stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("LimitBody", limitIssuerBody), middleware.After)
+}
+
+func limitIssuerBody(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler,
+) (middleware.DeserializeOutput, middleware.Metadata, error) {
+	out, metadata, err := next.HandleDeserialize(ctx, in)
+	if response, isHTTP := out.RawResponse.(*smithyhttp.Response); isHTTP && err == nil {
+		providerkit.LimitBody(response.Response, providerkit.MaxCredentialsBytes)
+	}
+	return out, metadata, err
 }

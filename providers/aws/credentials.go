@@ -114,7 +114,7 @@ func (c *credentialSource) loadChainIn(ctx context.Context, region string) (*sdk
 	chain, err := config.LoadDefaultConfig(ctx, config.WithRegion(region),
 		config.WithSharedConfigProfile(c.profile), config.WithLogger(logging.Nop{}),
 		config.WithDefaultsMode(sdk.DefaultsModeStandard), config.WithRetryMaxAttempts(1),
-		config.WithAPIOptions(apiOptions()))
+		config.WithAPIOptions(append(apiOptions(), limitIssuerResponses)))
 	return &chain, err
 }
 

@@ -141,14 +141,19 @@ func (p *Provider) listTags(ctx context.Context) (names []string, _ error) {
 func allPages[T any](
 	ctx context.Context, list func(context.Context, *godo.ListOptions) ([]T, *godo.Response, error),
 ) (all []T, pages int, _ error) {
+	var paging providerkit.Paging
 	for {
 		pages++
 		page, response, err := list(ctx, &godo.ListOptions{Page: pages, PerPage: pageSize})
 		if err := checkPage(response, err); err != nil {
 			return nil, 0, err
 		}
-		if all = append(all, page...); len(page) == 0 || response.Links == nil || response.Links.IsLastPage() {
+		all = append(all, page...)
+		if len(page) == 0 || response.Links == nil || response.Links.IsLastPage() {
 			return all, pages, nil
+		}
+		if err := paging.Continue(response.Links.Pages.Next, len(all)); err != nil {
+			return nil, 0, err
 		}
 	}
 }

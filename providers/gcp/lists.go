@@ -45,14 +45,24 @@ func aggregatedParams(scopeFields string) url.Values {
 
 // listOptions returns client options that tie each request to ctx, with a timeout per page.
 // Google's iterators drop their context, which would lose cancellation and the parent span.
-// params are query parameters that the client has no field for. beforePage runs before each request.
-func (r *restAPI) listOptions(ctx context.Context, params url.Values, beforePage func()) []option.ClientOption {
+// params are query parameters that the client has no field for. beforePage runs before each request,
+// and returns the number of entries so far.
+//
+// The limits on paging are applied here, because the iterators follow pages without items by themselves.
+func (r *restAPI) listOptions(ctx context.Context, params url.Values, beforePage func() int) []option.ClientOption {
+	var paging providerkit.Paging
 	return append(slices.Clone(r.options), option.WithHTTPClient(&http.Client{
 		Transport: roundTrip(func(request *http.Request) (*http.Response, error) {
-			beforePage()
+			entries := beforePage()
+			query := request.URL.Query()
+			if token := query.Get("pageToken"); token != "" {
+				if err := paging.Continue(token, entries); err != nil {
+					return nil, err
+				}
+			}
+
 			ctx, cancel := r.withTimeout(ctx)
 			request = request.Clone(ctx)
-			query := request.URL.Query()
 			maps.Copy(query, params)
 			request.URL.RawQuery = query.Encode()
 			resp, err := r.roundTripper.RoundTrip(request)
@@ -81,7 +91,7 @@ func (e cancelOnClose) Close() error {
 // may name the project by ID or by number, so the filter is a regular expression, which must match all of
 // it. Google does not promise that the operator ":" matches a substring.
 func (r *restAPI) listOperations(ctx context.Context, ref instanceRef) (all []*computepb.Operation, _ error) {
-	client, err := compute.NewZoneOperationsRESTClient(ctx, r.listOptions(ctx, nil, func() {})...)
+	client, err := compute.NewZoneOperationsRESTClient(ctx, r.listOptions(ctx, nil, func() int { return len(all) })...)
 	if err != nil {
 		return nil, err
 	}
@@ -219,7 +229,11 @@ func (r *restAPI) listInstances(
 		resp, _ := it.Response.(*computepb.InstanceAggregatedList)
 		all.noteGaps(resp.GetUnreachables(), resp.GetWarning())
 	}
-	client, err := compute.NewInstancesRESTClient(ctx, r.listOptions(ctx, aggregatedParams(instanceFields), notePage)...)
+	options := r.listOptions(ctx, aggregatedParams(instanceFields), func() int {
+		notePage()
+		return len(all.found)
+	})
+	client, err := compute.NewInstancesRESTClient(ctx, options...)
 	if err != nil {
 		return all, err
 	}
@@ -241,7 +255,11 @@ func (r *restAPI) listDisks(
 		resp, _ := it.Response.(*computepb.DiskAggregatedList)
 		all.noteGaps(resp.GetUnreachables(), resp.GetWarning())
 	}
-	client, err := compute.NewDisksRESTClient(ctx, r.listOptions(ctx, aggregatedParams(diskFields), notePage)...)
+	options := r.listOptions(ctx, aggregatedParams(diskFields), func() int {
+		notePage()
+		return len(all.found)
+	})
+	client, err := compute.NewDisksRESTClient(ctx, options...)
 	if err != nil {
 		return all, err
 	}

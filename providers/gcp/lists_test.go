@@ -1,11 +1,13 @@
 package gcp_test
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,6 +15,8 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/gcp"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/testsuite/harness/httpfault"
 )
 
 // A listing asks for some fields only, while Get reads them all.
@@ -140,4 +144,39 @@ func TestDelete_KeepsTheFirewallRuleAfterAnUnexplainedPartialList(t *testing.T) 
 	require.NoError(t, f.Delete(t.Context(), first))
 	f.waitGone(first)
 	require.Len(t, f.cloud.Firewalls(), 2, "the second instance still needs the rules")
+}
+
+func TestList_FailsIfTheAnswerHasNoEnd(t *testing.T) {
+	t.Parallel()
+	var tokens atomic.Int64
+	for want, handler := range map[string]http.HandlerFunc{
+		"larger than the limit of 64 MiB": httpfault.Oversized("application/json", "{", providerkit.MaxResponseBytes, "}"),
+		"repeats a page": func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = fmt.Fprint(w, `{"nextPageToken": "same"}`)
+		},
+		"more than 2000 pages": func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = fmt.Fprintf(w, `{"nextPageToken": "%d"}`, tokens.Add(1))
+		},
+	} {
+		for _, collection := range []string{"disks", "instances"} {
+			t.Run(want+"/"+collection, func(t *testing.T) {
+				if testing.Short() && want != "repeats a page" {
+					t.Skip("it reads up to the limit")
+				}
+				f := newFixture(t)
+				f.create(request())
+				f.gateway.override(func(w http.ResponseWriter, r *http.Request) {
+					if strings.HasSuffix(r.URL.Path, "/aggregated/"+collection) {
+						handler(w, r)
+						return
+					}
+					f.cloud.ServeHTTP(w, r)
+				})
+				found, err := f.ListByTag(t.Context())
+				require.ErrorContains(t, err, want)
+				require.ErrorIs(t, err, providers.ErrTransient)
+				require.Empty(t, found)
+			})
+		}
+	}
 }

@@ -81,10 +81,7 @@ func (p *Provider) missingPermissions(
 	return missing, perResource, nil
 }
 
-const (
-	resourceManager  = "https://cloudresourcemanager.googleapis.com"
-	maxResponseBytes = 1 << 20
-)
+const resourceManager = "https://cloudresourcemanager.googleapis.com"
 
 // testPermissions calls Resource Manager, because Compute Engine can only test existing
 // resources. The call needs no permission, and uses plain HTTP to avoid another client library.
@@ -107,7 +104,7 @@ func (r *restAPI) testPermissions(ctx context.Context, project string, permissio
 			return nil, err
 		}
 		defer func() { _ = resp.Body.Close() }()
-		text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
+		text, err := io.ReadAll(resp.Body) // roundTripper limits it
 		if err != nil {
 			return nil, err
 		}

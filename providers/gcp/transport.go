@@ -80,17 +80,17 @@ func (c *clients) connect(ctx context.Context, roundTripper http.RoundTripper) (
 
 func (c *clients) close() { c.base.CloseIdleConnections() }
 
-// newRoundTripper adds authentication, logging and tracing to base. Requests without a parent
+// newRoundTripper adds authentication, logging, tracing and limits to base. Requests without a parent
 // span bypass Google's transport, which would start a new trace. The Authorization header is set
 // here because Google's transport caches a token across key rotation.
 func newRoundTripper(ctx context.Context, s settings, base http.RoundTripper) (http.RoundTripper, error) {
-	logged := withWireLog(base)
+	logged := withWireLog(providerkit.LimitResponses(base, providerkit.MaxResponseBytes))
 	traced, err := transport.NewTransport(ctx, withSpanName(logged),
 		option.WithoutAuthentication(), option.WithLogger(discardLogger()))
 	if err != nil {
 		return nil, fmt.Errorf("endpoint: %w", err)
 	}
-	tokens := newTokenSource(s, base)
+	tokens := newTokenSource(s, providerkit.LimitResponses(base, providerkit.MaxCredentialsBytes))
 	if err := tokens.loadKey(ctx); err != nil {
 		return nil, err
 	}

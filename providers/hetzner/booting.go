@@ -15,9 +15,12 @@ func (p *Provider) isBooting(server *hcloud.Server) bool {
 func (p *Provider) listedAsBooting(ctx context.Context, number int64) (*hcloud.Server, error) {
 	return p.booting.Lookup(ctx, p.now, number, func() (map[int64]*hcloud.Server, error) {
 		// An entry that is skipped between pages only costs a request.
-		servers, err := p.client.Server.AllWithOpts(ctx, hcloud.ServerListOpts{
-			ListOpts: p.listOpts(),
-			Status:   []hcloud.ServerStatus{hcloud.ServerStatusInitializing, hcloud.ServerStatusStarting},
+		servers, err := allPages(func(opts hcloud.ListOpts) ([]*hcloud.Server, *hcloud.Response, error) {
+			opts.LabelSelector = p.selector()
+			return p.client.Server.List(ctx, hcloud.ServerListOpts{
+				ListOpts: opts,
+				Status:   []hcloud.ServerStatus{hcloud.ServerStatusInitializing, hcloud.ServerStatusStarting},
+			})
 		})
 		listed := map[int64]*hcloud.Server{}
 		for _, server := range servers {

@@ -6,11 +6,13 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
 	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 const pageSize = 50 // the API's maximum
@@ -72,13 +74,22 @@ func (p *Provider) listServers(ctx context.Context) (map[int64]*hcloud.Server, e
 		if err != nil {
 			return nil, err
 		}
-		if pagination.NextPage <= last {
+		if pagination.NextPage == 0 {
 			break
 		}
+		if pagination.NextPage <= last {
+			return nil, providerkit.ErrRepeatedPage
+		}
 		last = max(pagination.NextPage, pagination.LastPage) // last_page may be null
+		if err := providerkit.CheckListing(last, len(servers)); err != nil {
+			return nil, err
+		}
 	}
 
 	for number := last - 1; number > 0; number-- {
+		if err := providerkit.CheckListing(last, len(servers)); err != nil {
+			return nil, err
+		}
 		if _, err := read(number); err != nil {
 			return nil, err
 		}
@@ -89,13 +100,19 @@ func (p *Provider) listServers(ctx context.Context) (map[int64]*hcloud.Server, e
 // allPages returns every entry of a list. Unlike the SDK's All methods, it does not take a
 // gateway's empty JSON for an empty list.
 func allPages[T any](list func(hcloud.ListOpts) ([]T, *hcloud.Response, error)) (all []T, _ error) {
+	var paging providerkit.Paging
 	for number := 1; ; number++ {
 		page, response, err := list(hcloud.ListOpts{Page: number, PerPage: pageSize})
 		if err := checkPage(response, err); err != nil {
 			return nil, err
 		}
-		if all = append(all, page...); response.Meta.Pagination.NextPage <= number {
+		all = append(all, page...)
+		next := response.Meta.Pagination.NextPage
+		if next == 0 {
 			return all, nil
+		}
+		if err := paging.Continue(strconv.Itoa(next), len(all)); err != nil {
+			return nil, err
 		}
 	}
 }

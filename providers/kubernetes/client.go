@@ -103,7 +103,7 @@ func newClient(cfg *rest.Config, limiter flowcontrol.RateLimiter) (api, func(), 
 	cfg.ContentType = runtime.ContentTypeJSON // readable in audit logs and captures
 	cfg.WarningHandlerWithContext = warningLogger{}
 	cfg.WrapTransport = func(rt http.RoundTripper) http.RoundTripper { return withTracing(loggingTransport{rt}) }
-	wrapped, err := rest.HTTPWrappersForConfig(cfg, base)
+	wrapped, err := rest.HTTPWrappersForConfig(cfg, providerkit.LimitResponses(base, providerkit.MaxResponseBytes))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -31,9 +31,7 @@ func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
 			all.Omitted = append(all.Omitted, namespace)
 			continue
 		}
-		for i := range pods {
-			all.Instances = append(all.Instances, toInstance(&pods[i], p.now()))
-		}
+		all.Instances = append(all.Instances, pods...)
 	}
 	if len(all.Omitted) == len(p.settings.namespaces) {
 		return providers.Inventory{}, p.fail(ctx, providers.OpList, "", failed[all.Omitted[0]])
@@ -49,7 +47,7 @@ func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
 }
 
 // listPods returns all of the installation's Pods in a namespace, never a partial list.
-func (p *Provider) listPods(ctx context.Context, namespace string) (pods []corev1.Pod, err error) {
+func (p *Provider) listPods(ctx context.Context, namespace string) (pods []providers.Instance, err error) {
 	for range maxListAttempts {
 		pods, err = p.listPages(ctx, namespace)
 		if !apierrors.IsResourceExpired(err) {
@@ -59,8 +57,10 @@ func (p *Provider) listPods(ctx context.Context, namespace string) (pods []corev
 	return nil, err
 }
 
-func (p *Provider) listPages(ctx context.Context, namespace string) (pods []corev1.Pod, _ error) {
+// listPages converts each Pod as its page arrives, because a whole Pod takes many times as much memory.
+func (p *Provider) listPages(ctx context.Context, namespace string) (pods []providers.Instance, _ error) {
 	options := metav1.ListOptions{LabelSelector: selectorOf(p.installation), Limit: pageSize}
+	var paging providerkit.Paging
 	for {
 		page, err := call(ctx, p, func(ctx context.Context, c api) (*corev1.PodList, error) {
 			return c.Pods(namespace).List(ctx, options)
@@ -73,12 +73,15 @@ func (p *Provider) listPages(ctx context.Context, namespace string) (pods []core
 		}
 		for _, pod := range page.Items {
 			if p.inInstallation(&pod) { // do not rely on the server's filter
-				pods = append(pods, pod)
+				pods = append(pods, toInstance(&pod, p.now()))
 			}
 		}
 		options.Continue = page.Continue
 		if options.Continue == "" {
 			return pods, nil
+		}
+		if err := paging.Continue(options.Continue, len(pods)); err != nil {
+			return nil, err
 		}
 	}
 }

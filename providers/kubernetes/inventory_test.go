@@ -13,6 +13,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kubernetes"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/testsuite/harness/httpfault"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
 )
 
@@ -147,4 +149,24 @@ func TestCeiling_CountsThePodOfARemovedNamespaceUntilItIsGone(t *testing.T) {
 		_, err := limit.Create(t.Context(), request("next"))
 		return err == nil
 	}, time.Minute, 10*time.Millisecond)
+}
+
+func TestList_FailsIfTheAnswerHasNoEnd(t *testing.T) {
+	t.Parallel()
+	const start = `{"kind": "PodList", "apiVersion": "v1", "metadata": {"resourceVersion": "1"`
+	for want, handler := range map[string]http.HandlerFunc{
+		"larger than the limit of 64 MiB": httpfault.Oversized("application/json", start, providerkit.MaxResponseBytes, "}}"),
+		"repeats a page":                  httpfault.Oversized("application/json", start, 0, `, "continue": "same"}}`),
+	} {
+		t.Run(want, func(t *testing.T) {
+			f := newFixture(t, func(cfg *kubernetes.Config) { cfg.MachineTypes = nil })
+			f.server.Break(kubeapi.Only("list", "pods", func(w http.ResponseWriter, r *http.Request, _ kubeapi.Action) bool {
+				handler(w, r)
+				return true
+			}))
+			_, err := f.ListByTag(t.Context())
+			require.ErrorContains(t, err, want)
+			require.ErrorIs(t, err, providers.ErrTransient)
+		})
+	}
 }

@@ -102,11 +102,11 @@ func (c *creator) virtualSize(vol libvirt.StorageVol) (uint64, error) {
 		_, _, length, err := c.client.StorageVolGetInfoFlags(vol, uint32(libvirt.StorageVolGetPhysical))
 		return length, err
 	}
-	var header bytes.Buffer
+	header := prefixWriter{size: qcow2HeaderSize}
 	if err := c.client.StorageVolDownload(vol, &header, 0, qcow2HeaderSize, 0); err != nil {
 		return 0, err
 	}
-	data := header.Bytes()
+	data := header.kept
 	if len(data) < qcow2HeaderSize || !bytes.HasPrefix(data, []byte(qcow2Magic)) {
 		return 0, providerkit.Permanentf("images.%s.format: the file is not in %s format", c.plan.image.Name, formatQCOW2)
 	}
@@ -120,4 +120,17 @@ func imageErrorClass(err error) (providers.Class, bool) {
 		return "", false
 	}
 	return imageErr.Class, true
+}
+
+// prefixWriter keeps the first size bytes, because go-libvirt passes on more than a download has asked for. It
+// discards the rest without an error, which would leave the stream unread.
+type prefixWriter struct {
+	size int
+	kept []byte
+}
+
+func (w *prefixWriter) Write(p []byte) (int, error) {
+	room := w.size - len(w.kept)
+	w.kept = append(w.kept, p[:min(len(p), room)]...)
+	return len(p), nil
 }

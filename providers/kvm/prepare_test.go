@@ -143,3 +143,14 @@ func TestPrepare_ErrorClasses(t *testing.T) {
 		require.NoError(t, p.Close())
 	}
 }
+
+func TestPrefixWriter_DiscardsWhatWasNotAskedFor(t *testing.T) {
+	t.Parallel()
+	w := prefixWriter{size: 5}
+	for range 3 {
+		n, err := w.Write([]byte("abc"))
+		require.NoError(t, err)
+		require.Equal(t, 3, n)
+	}
+	require.Equal(t, "abcab", string(w.kept))
+}

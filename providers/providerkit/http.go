@@ -34,9 +34,10 @@ func NewTransport() *http.Transport {
 
 // Instrument logs the requests of next, and starts a child span "TYPE.OPERATION" for each one that
 // has a parent span. operation must return one of a bounded set of names. Headers and bodies are
-// omitted, because they hold credentials and user-data.
+// omitted, because they hold credentials and user-data. It also limits each response to MaxResponseBytes.
 func Instrument(providerType string, operation func(*http.Request) string, next http.RoundTripper) http.RoundTripper {
-	return otelhttp.NewTransport(loggingTransport{providerType, operation, next},
+	limited := LimitResponses(next, MaxResponseBytes)
+	return otelhttp.NewTransport(loggingTransport{providerType, operation, limited},
 		otelhttp.WithFilter(func(r *http.Request) bool { return trace.SpanContextFromContext(r.Context()).IsValid() }),
 		otelhttp.WithSpanNameFormatter(func(_ string, r *http.Request) string {
 			return providerType + "." + operation(r)

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 const (
@@ -71,7 +71,8 @@ func (t *Transport) send(r *http.Request, token string) (*http.Response, error) 
 	}
 	defer response.Body.Close()
 	throttled := t.Budget.Observe(response)
-	body, err := limitfile.ReadAll(response.Body, "the response", maxResponseBytes)
+	providerkit.LimitBody(response, maxResponseBytes)
+	body, err := io.ReadAll(response.Body)
 	switch status := response.StatusCode; {
 	case throttled != nil:
 		return nil, throttled

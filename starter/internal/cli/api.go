@@ -190,9 +190,12 @@ func isMissingRoute(p *client.Problem) bool {
 
 // decodeResponse decodes a 200 response into result, and turns any other status into an error.
 func (a *apiOptions) decodeResponse(res *http.Response, result any) error {
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxResponseBytes))
+	body, err := io.ReadAll(io.LimitReader(res.Body, maxResponseBytes+1))
 	if err != nil {
 		return passingError{fmt.Errorf("the API at %s: %w", a.addr, err)}
+	}
+	if len(body) > maxResponseBytes {
+		return fmt.Errorf("the API at %s sent more than the limit of %d MiB; check the address", a.addr, maxResponseBytes>>20)
 	}
 	if res.StatusCode == http.StatusOK {
 		return json.Unmarshal(body, result)

@@ -108,6 +108,11 @@ func TestProviders_ReportsAPIErrors(t *testing.T) {
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, errOut, `returned 502 Bad Gateway: 502 Bad Gateway: "no route to the API\n"`)
 
+	oversized := stubAPI(t, http.StatusOK, strings.Repeat("a", maxResponseBytes))
+	_, errOut, code = run(t.Context(), nil, "", "providers", "--api", oversized)
+	require.Equal(t, exitFailure, code)
+	require.Contains(t, errOut, "sent more than the limit of 16 MiB")
+
 	closed := httptest.NewServer(nil)
 	closed.Close()
 	_, errOut, code = run(t.Context(), nil, "", "providers", "--api", strings.TrimPrefix(closed.URL, "http://"))

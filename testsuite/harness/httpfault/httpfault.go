@@ -3,6 +3,7 @@
 package httpfault
 
 import (
+	"bytes"
 	"io"
 	"net/http"
 	"slices"
@@ -61,4 +62,18 @@ func (i *Injector) Stall() (release func()) {
 		restore()
 		close(released)
 	})
+}
+
+// Oversized responds with start, then size bytes of spaces, and then end. That makes a document of any size which is
+// still valid, so a client fails only if it has a limit.
+func Oversized(contentType, start string, size int, end string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", contentType)
+		_, err := io.WriteString(w, start)
+		spaces := bytes.Repeat([]byte(" "), 64<<10)
+		for left := size; left > 0 && err == nil; left -= len(spaces) {
+			_, err = w.Write(spaces[:min(left, len(spaces))])
+		}
+		_, _ = io.WriteString(w, end)
+	}
 }
