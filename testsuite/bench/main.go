@@ -25,6 +25,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/create"
 	"github.com/egressfleet/egressfleet/testsuite/bench/folder"
 	"github.com/egressfleet/egressfleet/testsuite/bench/gateway"
+	"github.com/egressfleet/egressfleet/testsuite/bench/inputs"
 	"github.com/egressfleet/egressfleet/testsuite/bench/memory"
 	"github.com/egressfleet/egressfleet/testsuite/bench/pacing"
 	"github.com/egressfleet/egressfleet/testsuite/bench/pool"
@@ -42,6 +43,7 @@ func parts() []runner.Part {
 		gateway.Counts(), gateway.Run(), folder.Start(), folder.Idle(),
 		broad.Crawl(), broad.Growth(), broad.Small(), broad.Scrapy(), gateway.NewHosts(), pacing.Part(),
 		create.Part(), cost.Part(), cost.Crawl(), cost.Detection(), pool.Part(), scale.Part(), replay.Part(),
+		inputs.Part(),
 	}
 }
 
