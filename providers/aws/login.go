@@ -8,6 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	signin "github.com/aws/aws-sdk-go-v2/service/signin/types"
 
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
@@ -41,9 +42,9 @@ func isRefusedRenewal(err error) bool {
 func renewalCommand(chain *sdk.Config) string {
 	switch {
 	case uses(chain, sdk.CredentialSourceProfileSSO), uses(chain, sdk.CredentialSourceProfileSSOLegacy):
-		return "aws sso login --profile " + loginProfile(chain).Profile
+		return "aws sso login --profile " + shellquote.Word(loginProfile(chain).Profile)
 	case uses(chain, sdk.CredentialSourceProfileLogin):
-		return "aws login --profile " + loginProfile(chain).Profile
+		return "aws login --profile " + shellquote.Word(loginProfile(chain).Profile)
 	default:
 		return ""
 	}
