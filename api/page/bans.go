@@ -4,6 +4,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
@@ -65,14 +67,14 @@ type BanProxy struct{ Name, Path string }
 func NewBans(in BansInput) Bans {
 	all := in.List.Items
 	b := Bans{
-		Count: thousands(len(all)), Note: in.Unavailable, Notice: liftNotices[in.Done],
+		Count: humanize.Comma(int64(len(all))), Note: in.Unavailable, Notice: liftNotices[in.Done],
 		MayWrite: in.Viewer.MayWrite, Back: in.Path,
 	}
 	if in.List.Stale && len(all) > 0 {
 		b.Note = "The bans could not be refreshed, and may be out of date."
 	}
 	if len(all) > maxBanRows {
-		b.Count = "the first " + thousands(maxBanRows) + " of " + b.Count + "; egressfleet get bans lists all"
+		b.Count = "the first " + humanize.Comma(int64(maxBanRows)) + " of " + b.Count + "; egressfleet get bans lists all"
 	}
 	for _, ban := range all[:min(len(all), maxBanRows)] {
 		shown := ban.Proxies[:min(len(ban.Proxies), maxBanProxies)]

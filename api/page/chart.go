@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
@@ -40,7 +42,7 @@ func chartsOf(now time.Time, total v1.Traffic, history v1.TrafficHistory) []char
 		failures += n
 	}
 	if failures > 0 {
-		requests.Failed = thousands(int(failures))
+		requests.Failed = humanize.Comma(failures)
 	}
 	if history.StepSeconds <= 0 || len(history.Points) == 0 {
 		return []chart{requests, bytes}
@@ -60,7 +62,7 @@ func chartsOf(now time.Time, total v1.Traffic, history v1.TrafficHistory) []char
 	requests.Width = len(b.points) * barWidth
 	counts := b.column(func(p v1.TrafficPoint) int64 { return p.Requests })
 	peak := slices.Max(counts)
-	requests.Peak = thousands(int(peak)) + perBar
+	requests.Peak = humanize.Comma(peak) + perBar
 	requests.Values = b.values(counts, requestsText)
 	requests.Bars = barsPath(counts, peak, barWidth, barHeight)
 	counts = b.column(func(p v1.TrafficPoint) int64 { return p.Failures })
@@ -128,10 +130,10 @@ func recentBars(t v1.Traffic, history v1.TrafficHistory) (b bars, holdAll bool) 
 // barsOf needs a history with a step and at least one point. Its last bar contains the present.
 func barsOf(now time.Time, history v1.TrafficHistory) bars {
 	step := time.Duration(history.StepSeconds) * time.Second
-	span := min(history.Points[len(history.Points)-1].At.Sub(history.Points[0].At), day)
+	span := min(history.Points[len(history.Points)-1].At.Sub(history.Points[0].At), humanize.Day)
 	stepsPerBar := max(1, (int(span/step)+maxBars-1)/maxBars)
 	b := bars{length: time.Duration(stepsPerBar) * step}
-	count := int(day/b.length) + 1 // the present bar has only begun
+	count := int(humanize.Day/b.length) + 1 // the present bar has only begun
 	b.points = make([]v1.TrafficPoint, count)
 	present := now.Truncate(b.length)
 	for _, p := range history.Points {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
@@ -31,11 +33,11 @@ type barValue struct {
 type pointText func(v1.TrafficPoint) (value, description string)
 
 func requestsText(p v1.TrafficPoint) (value, description string) {
-	value = thousands(int(p.Requests))
+	value = humanize.Comma(p.Requests)
 	if p.Failures == 0 {
 		return value, value
 	}
-	return value, fmt.Sprintf("%s (%s failed)", value, thousands(int(p.Failures)))
+	return value, fmt.Sprintf("%s (%s failed)", value, humanize.Comma(p.Failures))
 }
 
 func bytesText(p v1.TrafficPoint) (value, description string) {

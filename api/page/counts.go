@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/dustin/go-humanize"
+
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
@@ -25,7 +27,7 @@ func statusBadges(t v1.Traffic, limit int) (badges countBadges) {
 	statuses := mostFrequentFirst(t.Statuses)
 	for _, status := range statuses[:min(limit, len(statuses))] {
 		badge := Badge{status, statusTone(status)}
-		badges.Items = append(badges.Items, countBadge{badge, thousands(int(t.Statuses[status]))})
+		badges.Items = append(badges.Items, countBadge{badge, humanize.Comma(t.Statuses[status])})
 	}
 	badges.More = len(statuses) - len(badges.Items)
 	return badges
@@ -35,7 +37,7 @@ func statusBadges(t v1.Traffic, limit int) (badges countBadges) {
 func refusalBadges(t v1.Traffic) (badges countBadges) {
 	for _, rule := range mostFrequentFirst(t.Refusals) {
 		badge := Badge{string(rule), Warn}
-		badges.Items = append(badges.Items, countBadge{badge, thousands(int(t.Refusals[rule]))})
+		badges.Items = append(badges.Items, countBadge{badge, humanize.Comma(t.Refusals[rule])})
 	}
 	return badges
 }

@@ -4,8 +4,9 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"strconv"
 	"time"
+
+	"github.com/dustin/go-humanize"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
@@ -97,7 +98,7 @@ type Field struct{ ID, Label, Value, Hint string }
 func NewFleet(in FleetInput) Fleet {
 	f := Fleet{
 		Viewer: in.Viewer, Title: "Fleet", Address: fleetURL(in.Query), Reset: "/",
-		Total: thousands(len(in.All)), Found: thousands(in.Found), Search: in.Query.Get("q"),
+		Total: humanize.Comma(int64(len(in.All))), Found: humanize.Comma(int64(in.Found)), Search: in.Query.Get("q"),
 		AsOf: in.AsOf.UTC().Format("15:04:05 UTC"), Stale: in.Stale, Facets: facets(in.All, in.Query),
 		Paused: in.Query.Get("live") == "off", Providers: in.Providers, Orphans: in.Orphans, WebUI: in.Workflow != nil,
 	}
@@ -199,16 +200,7 @@ func countText(found, total int, filtered bool) string {
 		noun = " proxy"
 	}
 	if !filtered {
-		return thousands(total) + noun
+		return humanize.Comma(int64(total)) + noun
 	}
-	return thousands(found) + " of " + thousands(total) + noun
-}
-
-// thousands formats n with digit grouping.
-func thousands(n int) string {
-	text := strconv.Itoa(n)
-	for i := len(text) - 3; i > 0; i -= 3 {
-		text = text[:i] + "\u202f" + text[i:] // narrow no-break space
-	}
-	return text
+	return humanize.Comma(int64(found)) + " of " + humanize.Comma(int64(total)) + noun
 }

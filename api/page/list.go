@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
@@ -26,7 +28,7 @@ func (p listPanel) HasAddresses() bool {
 }
 
 func listPanelOf(now time.Time, s v1.Statistics) listPanel {
-	panel := listPanel{Count: thousands(s.ListEntryCount) + " entries"}
+	panel := listPanel{Count: humanize.Comma(int64(s.ListEntryCount)) + " entries"}
 	switch {
 	case s.ListEntryCount == 1:
 		panel.Count = "1 entry"

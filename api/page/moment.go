@@ -1,8 +1,10 @@
 package page
 
 import (
-	"fmt"
+	"math"
 	"time"
+
+	"github.com/dustin/go-humanize"
 )
 
 // Moment is a formatted time. The zero value renders as nothing.
@@ -31,17 +33,17 @@ func momentOf(now, at time.Time) Moment {
 // staleSeconds returns the age of stale data. It is at least 1, because 0 stands for current data.
 func staleSeconds(now, asOf time.Time) int { return max(1, int(now.Sub(asOf).Seconds())) }
 
-const day = 24 * time.Hour
+// durationUnits are short, because most durations are in tables. Each applies to the durations below D.
+var durationUnits = []humanize.RelTimeMagnitude{
+	{D: time.Second, Format: "1 s"},
+	{D: time.Minute, Format: "%d s", DivBy: time.Second},
+	{D: time.Hour, Format: "%d min", DivBy: time.Minute},
+	{D: humanize.Day, Format: "%d h", DivBy: time.Hour},
+	{D: math.MaxInt64, Format: "%d d", DivBy: humanize.Day},
+}
 
 // formatDuration rounds d down to its largest unit.
 func formatDuration(d time.Duration) string {
-	for _, unit := range []struct {
-		size time.Duration
-		name string
-	}{{day, "d"}, {time.Hour, "h"}, {time.Minute, "min"}} {
-		if d >= unit.size {
-			return fmt.Sprintf("%d %s", d/unit.size, unit.name)
-		}
-	}
-	return fmt.Sprintf("%d s", max(1, d/time.Second))
+	var start time.Time
+	return humanize.CustomRelTime(start, start.Add(d), "", "", durationUnits)
 }

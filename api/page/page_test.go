@@ -159,8 +159,8 @@ func TestFleet_CountText(t *testing.T) {
 	}{
 		"none":              {"", "0 proxies", 0, 0},
 		"one":               {"", "1 proxy", 1, 1},
-		"many":              {"", "2\u202f000 proxies", 2000, 2000},
-		"some":              {"phase=Running", "7 of 2\u202f000 proxies", 2000, 7},
+		"many":              {"", "2,000 proxies", 2000, 2000},
+		"some":              {"phase=Running", "7 of 2,000 proxies", 2000, 7},
 		"paged, unfiltered": {"continue=v1.x&live=off", "12 proxies", 12, 12},
 	} {
 		values, _ := url.ParseQuery(c.query)

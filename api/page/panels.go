@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 )
@@ -58,7 +60,8 @@ func checksOf(p v1.Provider) (all []Check) {
 		all = append(all, c)
 	}
 	if p.Check.Unlisted > 0 {
-		all = append(all, Check{p.Name, p.Type, "and " + thousands(p.Check.Unlisted) + " more", Badge{"not listed", Off}, ""})
+		more := "and " + humanize.Comma(int64(p.Check.Unlisted)) + " more"
+		all = append(all, Check{p.Name, p.Type, more, Badge{"not listed", Off}, ""})
 	}
 	return all
 }

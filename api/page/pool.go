@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 )
@@ -161,7 +163,7 @@ func poolFacts(now time.Time, p v1.Pool) []Fact {
 		facts = append(facts, Fact{"When unused", fmt.Sprintf("shrinks to %d after %s", spec.Idle.Replicas, spec.Idle.After)})
 	}
 	if limit := p.Status.MaxCreatesPerHour; limit > 0 {
-		facts = append(facts, Fact{"Create limit", thousands(limit) + " per hour"})
+		facts = append(facts, Fact{"Create limit", humanize.Comma(int64(limit)) + " per hour"})
 	}
 	return nonEmpty(append(facts,
 		Fact{"Port", strconv.Itoa(member.Port)},

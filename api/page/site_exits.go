@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
@@ -67,6 +69,6 @@ func siteExits(now time.Time, site v1.SiteTraffic) trafficTable {
 	}
 	return trafficTable{
 		Kind: "Exit", HasStates: true, Rows: slices.Concat(unused, used, gone),
-		Count: thousands(len(used)) + " of " + thousands(len(states)) + " in use",
+		Count: humanize.Comma(int64(len(used))) + " of " + humanize.Comma(int64(len(states))) + " in use",
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
@@ -101,10 +103,10 @@ func NewSites(in SitesInput) Sites {
 	s.Total.StatusBadges = statusBadges(total, len(total.Statuses))
 	s.Statuses = traffictext.Statuses(total, len(total.Statuses))
 	for _, cause := range traffictext.Causes(total) {
-		s.Causes = append(s.Causes, failureCount{traffictext.Cause(cause), thousands(int(total.Failures[cause]))})
+		s.Causes = append(s.Causes, failureCount{traffictext.Cause(cause), humanize.Comma(total.Failures[cause])})
 	}
 	if stats.ForgottenRequests > 0 {
-		s.Forgotten = thousands(int(stats.ForgottenRequests))
+		s.Forgotten = humanize.Comma(stats.ForgottenRequests)
 	}
 	return s
 }
@@ -161,7 +163,7 @@ func (t trafficTable) HasLimits() bool {
 }
 
 func (in SitesInput) table(kind string, list []v1.Traffic) trafficTable {
-	t := trafficTable{Kind: kind, Count: thousands(len(list))}
+	t := trafficTable{Kind: kind, Count: humanize.Comma(int64(len(list)))}
 	if len(list) == in.Limit {
 		t.Count = "the first " + t.Count
 		t.More = in.longerList()
@@ -176,7 +178,7 @@ func (in SitesInput) table(kind string, list []v1.Traffic) trafficTable {
 func (in SitesInput) siteTable(rows int, back string) trafficTable {
 	sites, count := in.Statistics.Sites, in.Statistics.SiteCount
 	sites = sites[:min(len(sites), rows)]
-	t := trafficTable{Kind: "Site", Count: thousands(count), HasRates: !in.proxy}
+	t := trafficTable{Kind: "Site", Count: humanize.Comma(int64(count)), HasRates: !in.proxy}
 	if in.Statistics.ForgottenRequests > 0 {
 		t.Count = "at least " + t.Count
 	}

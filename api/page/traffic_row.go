@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
@@ -84,9 +86,9 @@ func trafficRowOf(now time.Time, t v1.Traffic) trafficRow {
 // requestCount marks a count that may lack the requests in some tunnels.
 func requestCount(t v1.Traffic) string {
 	if t.UncountedAt.IsZero() {
-		return thousands(int(t.Requests))
+		return humanize.Comma(t.Requests)
 	}
-	return "≥" + thousands(int(t.Requests))
+	return "≥" + humanize.Comma(t.Requests)
 }
 
 func failureTone(now time.Time, t v1.Traffic) Tone {
