@@ -51,7 +51,12 @@ func (a *Authenticator) login(c *echo.Context) error {
 		c.Response().Header().Set(echo.HeaderRetryAfter, "1")
 		return renderLogin(c, http.StatusTooManyRequests, "Too many login attempts. Try again in a second.")
 	}
-	token := r.PostFormValue("token")
+	if !browserKeepsSession(r) {
+		return renderLogin(c, http.StatusForbidden,
+			"A login needs HTTPS or a loopback address. Open this page with https://, or at 127.0.0.1 through an SSH tunnel.")
+	}
+
+	token := strings.TrimSpace(r.PostFormValue("token"))
 	grant := a.keys.Find(token)
 	if grant == nil {
 		return renderLogin(c, http.StatusUnauthorized, "Unknown token.")
@@ -132,7 +137,7 @@ func nextPage(c *echo.Context) string {
 	}
 	path, _, _ := strings.Cut(next, "?")
 	isList := path == "/" || path == "/sites" || path == "/requests"
-	if isList || strings.HasPrefix(path, "/proxies/") || strings.HasPrefix(path, "/pools/") {
+	if isList || path == "/docs" || strings.HasPrefix(path, "/proxies/") || strings.HasPrefix(path, "/pools/") {
 		return next
 	}
 	return "/"

@@ -159,13 +159,23 @@ func pageAddress(r *http.Request) *url.URL {
 	return origin
 }
 
+// browserKeepsSession reports whether the browser that posts r will accept the session's cookie.
+func browserKeepsSession(r *http.Request) bool {
+	address := pageAddress(r)
+	return address.Scheme != "http" || localhost.IsLoopback(address.Host)
+}
+
 func setSessionCookie(c *echo.Context, value string, maxAge int) {
+	address := pageAddress(c.Request())
 	name := sessionCookiePrefix
-	if port := pageAddress(c.Request()).Port(); port != "" {
+	if port := address.Port(); port != "" {
 		name += "_" + port
 	}
-	c.SetCookie(&http.Cookie{
+	// Safari discards a Secure cookie from http://127.0.0.1 (WebKit bug 281149). The attribute protects nothing there,
+	// because the other browsers send such a cookie over plain HTTP to every loopback port.
+	isPlainLoopback := address.Scheme == "http" && localhost.IsLoopback(address.Host)
+	c.SetCookie(&http.Cookie{ //nolint:gosec // Secure wherever the cookie could cross a network
 		Name: name, Value: value, Path: "/", MaxAge: maxAge,
-		HttpOnly: true, Secure: true, SameSite: http.SameSiteStrictMode,
+		HttpOnly: true, Secure: !isPlainLoopback, SameSite: http.SameSiteStrictMode,
 	})
 }
