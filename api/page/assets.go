@@ -20,7 +20,7 @@ type Asset struct {
 }
 
 // served excludes the licence and version files.
-var served = []string{"htmx.min.js", "icon.svg", "live.js", "page.css", "page.js"}
+var served = []string{"forms.js", "htmx.min.js", "icon.svg", "live.js", "page.css", "page.js"}
 
 // Assets returns the static files by name.
 var Assets = sync.OnceValue(func() map[string]Asset {

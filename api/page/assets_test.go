@@ -28,7 +28,7 @@ func TestHTMX_MatchesRecordedChecksum(t *testing.T) {
 
 func TestAssets_AreEmbedded(t *testing.T) {
 	t.Parallel()
-	require.Len(t, page.Assets(), 5)
+	require.Len(t, page.Assets(), 6)
 	for name, asset := range page.Assets() {
 		require.NotEmpty(t, asset.Content, name)
 		require.NotEmpty(t, asset.Type, name)

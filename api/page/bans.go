@@ -29,7 +29,8 @@ var liftNotices = map[string]Badge{
 	DoneLiftPending: {
 		"The ban is lifted in this process. Others keep it until a worker of this release confirms the lift.", "warn",
 	},
-	DoneLiftNothing: {"That ban had already ended.", ""},
+	// The second request of a double click finds no ban, so this must read as a success too.
+	DoneLiftNothing: {"The ban has ended.", Good},
 }
 
 // BansInput holds the data of the bans panel.

@@ -32,6 +32,8 @@ type FleetInput struct {
 	Prices    map[string]*v1.ProviderPrices // by provider
 	NoProxies string                        // why All is unavailable
 	Done      string                        // the action just completed, if any
+	// Rejected is a filter with an invalid input. The form shows it, and Query then selects every proxy.
+	Rejected Submission
 
 	Problems []v1.FleetProblem // worst first
 	// ProblemsChecked is true if an empty list of Problems means that all is well.
@@ -83,6 +85,7 @@ type Fleet struct {
 	OnlyList bool
 	// StaleSeconds is the age of the proxies if they are Stale, and otherwise 0.
 	StaleSeconds int
+	FilterError  string
 }
 
 // Control is a drop-down in the filter form.
@@ -92,13 +95,16 @@ type Control struct {
 }
 
 // Field is a text input in the filter form.
-type Field struct{ ID, Label, Value, Hint string }
+type Field struct {
+	ID, Label, Value, Hint string
+	IsInvalid              bool
+}
 
 // NewFleet builds the overview page.
 func NewFleet(in FleetInput) Fleet {
 	f := Fleet{
 		Viewer: in.Viewer, Title: "Fleet", Address: fleetURL(in.Query), Reset: "/",
-		Total: humanize.Comma(int64(len(in.All))), Found: humanize.Comma(int64(in.Found)), Search: in.Query.Get("q"),
+		Total: humanize.Comma(int64(len(in.All))), Found: humanize.Comma(int64(in.Found)),
 		AsOf: in.AsOf.UTC().Format("15:04:05 UTC"), Stale: in.Stale, Facets: facets(in.All, in.Query),
 		Paused: in.Query.Get("live") == "off", Providers: in.Providers, Orphans: in.Orphans, WebUI: in.Workflow != nil,
 	}
@@ -155,6 +161,15 @@ func (f *Fleet) setPagination(in FleetInput) {
 }
 
 func (f *Fleet) setFilterForm(in FleetInput) {
+	typed := in.Query
+	var mistake FormError
+	if len(in.Rejected.Errors) > 0 {
+		typed = in.Rejected.Values
+		mistake = in.Rejected.Errors[0]
+	}
+	f.Search = typed.Get("q")
+	f.FilterError = filterError(mistake)
+
 	namespaces, pools := map[string]bool{}, map[string]bool{}
 	for _, p := range in.All {
 		namespaces[p.Metadata.Namespace], pools[p.Metadata.Pool] = true, true
@@ -162,19 +177,22 @@ func (f *Fleet) setFilterForm(in FleetInput) {
 	for _, p := range in.Pools.Items {
 		pools[p.Metadata.Name] = true
 	}
-	f.Controls = append(f.Controls, controlOf("namespace", "Namespace", namespaces, in.Query))
+	f.Controls = append(f.Controls, controlOf("namespace", "Namespace", namespaces, typed))
 	if in.Pools.Supported {
-		f.Controls = append(f.Controls, controlOf("pool", "Pool", pools, in.Query))
+		f.Controls = append(f.Controls, controlOf("pool", "Pool", pools, typed))
 	}
 	for _, facet := range f.Facets {
-		f.Controls = append(f.Controls, Control{facet.Param, facet.Title, in.Query.Get(facet.Param), facet.Choices})
+		f.Controls = append(f.Controls, facetControl(facet, typed))
 	}
 	f.More = []Field{
-		{"labels", "Labels", in.Query.Get("labels"), "team=crawlers,tier in (gold)"},
-		{"region", "Region", in.Query.Get("region"), "europe-west1"},
-		{"reason", "Reason", in.Query.Get("reason"), "QuotaExceeded"},
+		{ID: "labels", Label: "Labels", Hint: "team=crawlers,tier in (gold)"},
+		{ID: "region", Label: "Region", Hint: "europe-west1"},
+		{ID: "reason", Label: "Reason", Hint: "QuotaExceeded"},
 	}
-	for _, field := range f.More {
+	for i := range f.More {
+		field := &f.More[i]
+		field.Value = typed.Get(field.ID)
+		field.IsInvalid = field.ID == mistake.Field
 		f.Open = f.Open || field.Value != ""
 	}
 	for name := range in.Query {
@@ -189,6 +207,21 @@ func controlOf(id, label string, values map[string]bool, query url.Values) Contr
 	delete(values, "")
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		c.Choices = append(c.Choices, Choice{Label: name, Value: name, Chosen: name == c.Value})
+	}
+	return c
+}
+
+// facetControl offers the choices of a facet, and the current value even if no proxy has it.
+func facetControl(facet Facet, query url.Values) Control {
+	c := Control{ID: facet.Param, Label: facet.Title, Value: query.Get(facet.Param)}
+	isOffered := c.Value == ""
+	for _, choice := range facet.Choices {
+		choice.Chosen = choice.Value == c.Value
+		isOffered = isOffered || choice.Chosen
+		c.Choices = append(c.Choices, choice)
+	}
+	if !isOffered {
+		c.Choices = append(c.Choices, Choice{Label: c.Value, Value: c.Value, Chosen: true})
 	}
 	return c
 }

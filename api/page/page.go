@@ -60,28 +60,3 @@ func (f Fleet) Write(w io.Writer) error { return write(w, "fleet", f) }
 
 // Write renders the page as HTML.
 func (p Proxy) Write(w io.Writer) error { return write(w, "proxy", p) }
-
-// Ask is the view model of a confirmation page.
-type Ask struct {
-	Viewer
-	Title, Namespace, Name string
-	Path                   string // URL of the proxy's or Pool's page
-	Action, Label          string
-	Says                   []string // paragraphs that describe the action
-	Key                    string   // idempotency key of the form
-	Danger                 bool
-}
-
-// Write renders the page as HTML.
-func (a Ask) Write(w io.Writer) error { return write(w, "confirm", a) }
-
-// Sorry is the view model of an error page.
-type Sorry struct {
-	Viewer
-	Status        int
-	Title, Detail string
-	Says          string // advice for the user
-}
-
-// Write renders the page as HTML.
-func (s Sorry) Write(w io.Writer) error { return write(w, "error", s) }

@@ -311,7 +311,7 @@ func TestNewProviders_BeforeFirstCheck(t *testing.T) {
 func TestNewProxy_NewestEventFirst(t *testing.T) {
 	t.Parallel()
 	p := page.NewProxy(page.ProxyInput{
-		Now: now, Done: "hold", Proxy: proxy("a", func(p *v1.Proxy) { p.Metadata.Generation = 2 }),
+		Now: now, Proxy: proxy("a", func(p *v1.Proxy) { p.Metadata.Generation = 2 }),
 		Events: []v1.Event{{Reason: "Applied"}, {Reason: "Failed", Class: "Transient"}, {Reason: "Created"}},
 	})
 	var reasons []string
@@ -320,9 +320,8 @@ func TestNewProxy_NewestEventFirst(t *testing.T) {
 	}
 	require.Equal(t, []string{"Created", "Failed", "Applied"}, reasons)
 	require.Equal(t, "Failed", p.LastError.Reason)
-	require.Contains(t, p.Notice, "out of discovery")
 	require.Contains(t, p.Facts, page.Fact{Label: "Generation", Value: "2 (observed: 0)"})
-	require.Empty(t, page.NewProxy(page.ProxyInput{Done: "<b>anything"}).Notice)
+	require.Empty(t, page.NewProxy(page.ProxyInput{Done: "<b>anything"}).Notice.Text)
 }
 
 func TestNewAsk_ConfirmsDestructiveActions(t *testing.T) {
@@ -335,6 +334,7 @@ func TestNewAsk_ConfirmsDestructiveActions(t *testing.T) {
 
 // views returns an example of each page.
 func views() map[string]view {
+	hold, _ := page.NewAsk(page.Viewer{}, "default", "a", "hold", "K")
 	confirm, _ := page.NewAsk(page.Viewer{MayWrite: true}, "default", "a", "delete", "K")
 	viewer := page.Viewer{MayWrite: true, Known: true, Who: "me"}
 	held := proxy("a", func(p *v1.Proxy) { p.Status.Held = true })
@@ -353,6 +353,7 @@ func views() map[string]view {
 		"create": page.NewPoolForm(viewer, []string{"gcp"}, "K", page.Submission{}).
 			StartFrom([]v1.Pool{pool(nil)}, ""),
 		"site": sitePage(viewer, pausedSite()), "requests": page.Requests{List: latestRequests(), Limit: 50},
+		"hold":  hold.Rejected(page.Submission{Values: url.Values{}, Errors: []page.FormError{{Field: "for", Text: "for"}}}),
 		"error": page.NewSorry(viewer, 403, "Not allowed", "no"),
 	}
 }

@@ -21,8 +21,9 @@ var unpauseNotices = map[string]Badge{
 	"unpause":          {"The pause is lifted. If the site refuses again, it is paused again.", Good},
 	"unpause-both":     {"The pause is lifted, and its slowdown too. If the site refuses again, both return.", Good},
 	"unpause-slowdown": {"The slowdown has ended. If the site refuses again, it is slowed again.", Good},
-	"unpause-nothing":  {"That pause had already ended.", Off},
 	"unpause-partial":  {"A gateway did not answer, and may still keep the pause. Try again.", Warn},
+	// The second request of a double click finds no pause, so this must read as a success too.
+	"unpause-nothing": {"The site is unpaused. If it refuses again, it is paused or slowed again.", Good},
 }
 
 // timeLeft returns a text such as "9 min left", which is empty if until has passed.

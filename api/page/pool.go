@@ -31,8 +31,8 @@ type PoolInput struct {
 	Gateway     *url.URL       // nil if unknown
 	WorkflowURL string
 	Done        string // the action just completed, if any
+	IsRefresh   bool   // of a page that is already open
 	Key         string // idempotency key for the page's forms
-	Scale       Submission
 	Bans        Bans
 	Prices      map[string]*v1.ProviderPrices // by provider
 	Providers   []v1.Provider                 // with their checks
@@ -56,7 +56,7 @@ type Pool struct {
 	NoMembers   string
 	Events      []Event // newest first
 	NoEvents    string
-	Notice      string
+	Notice      actionNotice
 	Scale       Form
 	Bans        Bans
 	Gone        bool // being deleted, so no action is offered
@@ -83,8 +83,9 @@ func NewPool(in PoolInput) Pool {
 		WorkflowURL: in.WorkflowURL, Facts: poolFacts(in.Now, in.Pool), Labels: labelPairs(in.Pool.Spec.Template.Labels),
 		Spread: spreadOf(in.Now, in.Pool), Table: tableOf(in.Now, shown, nil), NoMembers: in.NoMembers,
 		Count: countText(len(shown), len(in.Members), len(shown) < len(in.Members)), NoEvents: in.NoEvents,
-		Notice: poolNotices[in.Done], Gone: in.Pool.Status.Phase == v1.PoolDeleting, Bans: in.Bans,
+		Notice: poolNotice(in.Done, in.Pool), Gone: in.Pool.Status.Phase == v1.PoolDeleting, Bans: in.Bans,
 	}
+	p.Notice.TakesFocus = !in.IsRefresh
 	p.Cost = costOf(price.ByProvider(in.Prices).Pool(in.Pool, in.Members))
 	p.Costs = costTable{Cost: p.Cost, Rows: costRows(in.Prices, in.Members, nil, nil)}
 	p.Firewalls = firewallProblems(in.Providers, in.Pool.Spec.Entries())
@@ -94,10 +95,7 @@ func NewPool(in PoolInput) Pool {
 	// The same in every row.
 	p.Table.Pools = false
 	p.Table.Labels = false
-	p.Scale = formOf(in.Key, in.Scale, []Input{{
-		ID: "replicas", Label: "Replicas", Value: strconv.Itoa(in.Pool.Spec.Size()), Numeric: true, Required: true,
-		paths: []string{"replicas", "spec.replicas"},
-	}})
+	p.Scale = Form{Key: in.Key, Inputs: []Input{replicasInput(strconv.Itoa(in.Pool.Spec.Size()))}}
 	for _, c := range in.Pool.Status.Conditions {
 		p.Conditions = append(p.Conditions, Condition{
 			c.Type, c.Reason, c.Message, Badge{string(c.Status), poolConditionTone(c)}, momentOf(in.Now, c.LastTransitionTime),
@@ -172,42 +170,4 @@ func poolFacts(now time.Time, p v1.Pool) []Fact {
 		Fact{"Created", momentOf(now, p.Metadata.CreatedAt).Text},
 		Fact{"Generation", generation(p.Metadata.Generation, p.Status.ObservedGeneration)},
 	))
-}
-
-// poolNotices maps each action to its confirmation message.
-var poolNotices = map[string]string{
-	"create": "Created: members join the gateway and discovery as they become ready.",
-	"scale":  "Scaled: the Pool adds or drains members to match.",
-	"rotate": "Rotating: every current member will be replaced.",
-	"delete": "Deleting: the Pool will disappear once its members are deleted.",
-}
-
-// NewPoolAsk builds the confirmation page for rotate or delete.
-func NewPoolAsk(viewer Viewer, p v1.Pool, action, key string) Ask {
-	namespace, name := p.Metadata.Namespace, p.Metadata.Name
-	a := Ask{
-		Viewer: viewer, Namespace: namespace, Name: name, Path: PoolPath(namespace, name), Action: action, Key: key,
-	}
-	members := countText(0, p.Status.Replicas, false)
-	if action == "delete" {
-		a.Title = "Delete the Pool " + name + "?"
-		a.Label = "Delete the Pool"
-		a.Danger = true
-		a.Says = []string{
-			"This drains and deletes its " + members + ", and then the Pool.",
-			"It cannot be undone. To keep the Pool without members, scale it to 0 instead.",
-		}
-		return a
-	}
-	surge, unavailable := p.Spec.Rollout.Limits(p.Spec.Size())
-	a.Title = "Rotate the Pool " + name + "?"
-	a.Label = "Rotate the Pool"
-	a.Says = []string{
-		"This replaces its " + members + " with new ones. Old members drain before they are deleted.",
-		fmt.Sprintf("At any time, at most %d can be extra and %d unavailable.", surge, unavailable),
-	}
-	if minReady := p.Spec.Rollout.MinReady; minReady.Or(0) > 0 {
-		a.Says = append(a.Says, "A new member must stay ready for "+string(minReady)+" before it replaces an old one.")
-	}
-	return a
 }

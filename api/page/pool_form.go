@@ -29,8 +29,8 @@ type PoolForm struct {
 	Open    bool    // expands More
 	Sources poolSources
 
-	providers []string
-	submitted bool
+	providers  []string
+	isRejected bool // its values are the user's to correct
 }
 
 // NewPoolForm builds the page that creates a Pool. It suggests the given providers.
@@ -39,7 +39,7 @@ func NewPoolForm(viewer Viewer, providers []string, key string, s Submission) Po
 	secrets := secretPoolInputs()
 	f := PoolForm{
 		Viewer: viewer, Title: "Create a Pool", Form: formOf(key, s, slices.Concat(common, secrets, morePoolInputs())),
-		providers: providers, submitted: s.Values != nil,
+		providers: providers, isRejected: len(s.Errors) > 0,
 	}
 	all := f.Inputs
 	f.Inputs = all[:len(common)]
@@ -145,9 +145,9 @@ func morePoolInputs() []Input {
 	}
 }
 
-// ParsePool reads a submitted PoolForm. It returns a *v1.FieldError for text that it cannot
+// ParsePool reads a submitted PoolForm. It returns a *v1.FieldError for each text that it cannot
 // convert, and leaves validation to the API.
-func ParsePool(form url.Values) (v1.Pool, error) {
+func ParsePool(form url.Values) (v1.Pool, []error) {
 	get := func(id string) string { return strings.TrimSpace(form.Get(id)) }
 	scale, replicasErr := ParseScale(form)
 	port, portErr := parseInt(templatePath+"port", get("port"))
@@ -157,6 +157,8 @@ func ParsePool(form url.Values) (v1.Pool, error) {
 	login, loginErr := parseSecretRef(templatePath+"authRef", get("authRef"))
 	certificate, tlsErr := parseSecretRef(templatePath+"tls", get("tls"))
 	probeLogin, probeLoginErr := parseSecretRef(healthPath+"proxyAuthRef", get("healthAuthRef"))
+	errs := []error{replicasErr, portErr, labelsErr, cloudInitErr, loginErr, tlsErr, probeLoginErr, maxBansErr}
+	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 
 	return v1.Pool{
 		Kind: v1.KindPool, Metadata: v1.Metadata{Namespace: get("namespace"), Name: get("name")},
@@ -180,7 +182,7 @@ func ParsePool(form url.Values) (v1.Pool, error) {
 				MinReady: v1.Duration(get("minReady")),
 			},
 		},
-	}, cmp.Or(replicasErr, portErr, labelsErr, cloudInitErr, loginErr, tlsErr, probeLoginErr, maxBansErr)
+	}, errs
 }
 
 // ParseScale reads the replicas of a submitted form.

@@ -1,7 +1,6 @@
 package page
 
 import (
-	"cmp"
 	"net/url"
 	"slices"
 	"strconv"
@@ -16,8 +15,8 @@ type poolSources struct {
 	InlineOf string
 }
 
-// StartFrom returns the form with the provider, port, secrets, health check and rotation of one of the pools:
-// the one that from names as namespace/name, or else the best source. The values of a submitted form stay.
+// StartFrom returns the form with the namespace, provider, port, secrets, health check and rotation of one of the
+// pools: the one that from names as namespace/name, or else the best source. A rejected form keeps all its values.
 func (f PoolForm) StartFrom(pools []v1.Pool, from string) PoolForm {
 	if len(pools) == 0 {
 		return f
@@ -28,13 +27,16 @@ func (f PoolForm) StartFrom(pools []v1.Pool, from string) PoolForm {
 	}
 	for _, p := range pools {
 		key := poolKey(p)
-		f.Sources.Choices = append(f.Sources.Choices,
-			Choice{Label: key + " on " + firstProvider(p), Value: key, Chosen: key == poolKey(source)})
+		label := key + " on " + firstProvider(p)
+		if p.Status.Phase == v1.PoolStalled {
+			label += " (stalled)"
+		}
+		f.Sources.Choices = append(f.Sources.Choices, Choice{Label: label, Value: key, Chosen: key == poolKey(source)})
 	}
 	if cloudInit := source.Spec.Template.Spec.CloudInit; cloudInit.Inline != "" || cloudInit.InlineBase64 != "" {
 		f.Sources.InlineOf = poolKey(source)
 	}
-	if !f.submitted {
+	if !f.isRejected {
 		values := copiedValues(source)
 		f.Inputs = withValues(f.Inputs, values)
 		f.Secrets = withValues(f.Secrets, values)
@@ -44,22 +46,35 @@ func (f PoolForm) StartFrom(pools []v1.Pool, from string) PoolForm {
 	return f
 }
 
-// bestSource prefers a Pool on one of the providers, and then the one with the most secrets.
+// bestSource prefers a Pool on one of the providers, then the one that is most likely to work, and then the one with
+// the most secrets.
 func bestSource(pools []v1.Pool, providers []string) v1.Pool {
-	rank := func(p v1.Pool) (n int) {
+	rank := func(p v1.Pool) []int {
+		var onProvider, secrets int
+		if slices.Contains(providers, firstProvider(p)) {
+			onProvider = 1
+		}
 		spec := p.Spec.Template.Spec
-		secrets := []*v1.SecretRef{spec.CloudInit.SecretRef, spec.AuthRef, spec.TLS}
-		for _, ref := range secrets {
+		for _, ref := range []*v1.SecretRef{spec.CloudInit.SecretRef, spec.AuthRef, spec.TLS} {
 			if ref != nil {
-				n++
+				secrets++
 			}
 		}
-		if slices.Contains(providers, firstProvider(p)) {
-			n += len(secrets) + 1
-		}
-		return n
+		return []int{onProvider, evidenceOfWorking(p), secrets}
 	}
-	return slices.MaxFunc(pools, func(a, b v1.Pool) int { return cmp.Compare(rank(a), rank(b)) })
+	return slices.MaxFunc(pools, func(a, b v1.Pool) int { return slices.Compare(rank(a), rank(b)) })
+}
+
+// evidenceOfWorking is positive if a Pool's template has made a ready proxy, and negative if the Pool is stalled.
+func evidenceOfWorking(p v1.Pool) int {
+	switch {
+	case p.Status.Phase == v1.PoolStalled:
+		return -1
+	case p.Status.ReadyReplicas > 0:
+		return 1
+	default:
+		return 0
+	}
 }
 
 func poolKey(p v1.Pool) string { return p.Metadata.Namespace + "/" + p.Metadata.Name }
@@ -74,6 +89,7 @@ func copiedValues(p v1.Pool) url.Values {
 		"cloudInit": {refText(spec.CloudInit.SecretRef)}, "authRef": {refText(spec.AuthRef)}, "tls": {refText(spec.TLS)},
 		"healthTarget": {spec.HealthCheck.Target}, "replaceAfter": {string(spec.HealthCheck.ReplaceAfter)},
 		"healthAuthRef": {refText(spec.HealthCheck.ProxyAuthRef)}, "maxAge": {string(p.Spec.Rotation.MaxAge)},
+		"maxBans": {""}, "healthDisabled": {""},
 	}
 	if maxBans := p.Spec.Rotation.MaxBans; maxBans > 0 {
 		values.Set("maxBans", strconv.Itoa(maxBans))
@@ -87,7 +103,9 @@ func copiedValues(p v1.Pool) url.Values {
 func withValues(inputs []Input, values url.Values) []Input {
 	inputs = slices.Clone(inputs)
 	for i := range inputs {
-		inputs[i].Value = cmp.Or(values.Get(inputs[i].ID), inputs[i].Value)
+		if id := inputs[i].ID; values.Has(id) {
+			inputs[i].Value = values.Get(id)
+		}
 	}
 	return inputs
 }

@@ -99,8 +99,9 @@ func TestPool_ShowsStandbyMinReadyAndStrandedMembers(t *testing.T) {
 	require.Contains(t, html.String(), "3 stranded")
 	require.Regexp(t, `(?s)Minimum ready time.{0,20}2m`, html.String())
 	require.Equal(t, 1, strings.Count(html.String(), "standby"))
-	require.Regexp(t, `<th scope="row">kvm .*standby`, html.String())
-	require.Contains(t, strings.Join(page.NewPoolAsk(page.Viewer{}, p, "rotate", "K").Says, " "), "ready for 2m")
+	require.Regexp(t, `<th scope="row" class="named brief">kvm .*standby`, html.String())
+	ask := page.NewPoolAsk(page.Viewer{}, "crawl", "shop", "rotate", "K").Describing(p)
+	require.Contains(t, strings.Join(ask.Says, " "), "ready for 2m")
 	for _, c := range view.Conditions {
 		require.Equal(t, page.Warn, c.Status.Tone, c.Type)
 	}
@@ -137,8 +138,8 @@ func TestParsePool_ReadsEveryInput(t *testing.T) {
 	require.NoError(t, err)
 	view := page.NewPoolForm(page.Viewer{}, nil, "K", page.Submission{})
 	require.Len(t, form, len(view.Inputs)+len(view.Secrets)+len(view.More))
-	p, err := page.ParsePool(form)
-	require.NoError(t, err)
+	p, errs := page.ParsePool(form)
+	require.Empty(t, errs)
 	require.Equal(t, v1.Pool{Kind: v1.KindPool, Metadata: v1.Metadata{Namespace: "crawl", Name: "shop"}, Spec: v1.PoolSpec{
 		Replicas: new(0), Rotation: v1.Rotation{MaxAge: "1h", MaxBans: 2}, Idle: v1.Idle{After: "30m"},
 		Rollout: v1.Rollout{MaxSurge: "50%", MaxUnavailable: "1", MinReady: "2m"},
@@ -180,8 +181,8 @@ func TestPoolForm_StartsFromAnExistingPool(t *testing.T) {
 		for _, in := range append(form.Inputs, form.Secrets...) {
 			values.Set(in.ID, in.Value)
 		}
-		p, err := page.ParsePool(values)
-		require.NoError(t, err)
+		p, errs := page.ParsePool(values)
+		require.Empty(t, errs)
 		require.Equal(t, "crawl", p.Metadata.Namespace)
 		return p.Spec.Template.Spec, textOf(t, form)
 	}
@@ -198,6 +199,29 @@ func TestPoolForm_StartsFromAnExistingPool(t *testing.T) {
 	require.Contains(t, text, "The cloud-init of crawl/inline is inline, so it is hidden and cannot be copied")
 
 	typed := url.Values{"namespace": {"crawl"}, "replicas": {"1"}, "port": {"1"}}
-	spec, _ = submit(nil, "crawl/full", page.Submission{Values: typed})
+	spec, _ = submit(nil, "crawl/full", page.Submission{Values: typed, Errors: []page.FormError{{Text: "no"}}})
 	require.Equal(t, v1.ProxySpec{Port: 1}, spec, "a field that was emptied stays empty")
+}
+
+func TestPoolForm_PrefersASourceThatWorks(t *testing.T) {
+	t.Parallel()
+	source := func(name string, phase v1.PoolPhase, ready int) v1.Pool {
+		p := pool(nil)
+		p.Metadata.Name = name
+		p.Status = v1.PoolStatus{Phase: phase, ReadyReplicas: ready}
+		return p
+	}
+	stalled := source("stalled", v1.PoolStalled, 1)
+	stalled.Spec.Template.Spec.AuthRef = &v1.SecretRef{Name: "proxy", Key: "logn"}
+	untried := source("untried", v1.PoolProgressing, 0)
+	working := source("working", v1.PoolReady, 1)
+	for want, pools := range map[string][]v1.Pool{
+		"crawl/working on gcp":           {stalled, untried, working},
+		"crawl/untried on gcp":           {stalled, untried},
+		"crawl/stalled on gcp (stalled)": {stalled},
+	} {
+		choices := page.NewPoolForm(page.Viewer{}, nil, "K", page.Submission{}).StartFrom(pools, "").Sources.Choices
+		require.Equal(t, want, choices[len(choices)-1].Label)
+		require.True(t, choices[len(choices)-1].Chosen, want)
+	}
 }

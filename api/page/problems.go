@@ -17,7 +17,7 @@ type problemsPanel struct {
 	Unchecked     string
 	Count         int
 	First, Folded []problemRow
-	Health        []Choice // the proxies by health, without the states that none has
+	Health        []Choice // see headline
 }
 
 type problemRow struct {
@@ -63,14 +63,40 @@ func problemsOf(in FleetInput) problemsPanel {
 			panel.Folded = append(panel.Folded, row)
 		}
 	}
+	panel.Health = headline(in.All)
+	return panel
+}
+
+// headline counts the proxies that can be used, and then the others. A proxy that is held or draining still passes its
+// probes, so health alone would overstate the first number.
+func headline(all []v1.Proxy) []Choice {
+	if len(all) == 0 {
+		return nil
+	}
 	// The counts cover the whole fleet, so their links drop the current filter.
-	for _, c := range healthFacet(in.All).Choices {
-		if c.Count > 0 {
-			c.URL = urlWith(nil, "health", c.Value) + "#table-title"
-			panel.Health = append(panel.Health, c)
+	const table = "#table-title"
+	ready := Choice{Label: "ready", Tone: Off, URL: "/" + table}
+	failing := Choice{Label: unhealthy, Tone: Bad, URL: urlWith(nil, "health", "false") + table}
+	others := Choice{Label: "out of use", Tone: Off, URL: "/" + table}
+	for _, p := range all {
+		_, isReady := v1.EndpointOf(p)
+		switch {
+		case isReady:
+			ready.Count++
+			ready.Tone = Good
+		case HealthOf(p) == "false":
+			failing.Count++
+		default:
+			others.Count++
 		}
 	}
-	return panel
+	counts := []Choice{ready}
+	for _, c := range []Choice{failing, others} {
+		if c.Count > 0 {
+			counts = append(counts, c)
+		}
+	}
+	return counts
 }
 
 // subjectOf links to the most specific subject.

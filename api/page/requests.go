@@ -21,13 +21,17 @@ type Requests struct {
 	List   v1.GatewayRequestList
 	Query  url.Values // the parameters site, failed, limit and live, already validated and without empty values
 	Limit  int        // that applied to List
+	// Rejected is a filter with an invalid site. The form shows it, and Query then selects every request.
+	Rejected Submission
 }
 
 type requestsView struct {
 	Viewer
 	Title, Token  string
-	Site          string
-	Failed        bool
+	Site          string // as in the form
+	Failed        bool   // likewise
+	Filtered      bool
+	FilterError   string
 	Rows          []requestRow // newest first
 	Silent        []v1.Gateway
 	Live          bool
@@ -49,10 +53,17 @@ type attempt struct{ Exit, Proxy, ProxyPath, Error string }
 
 // Write renders the page as HTML.
 func (r Requests) Write(w io.Writer) error {
+	typed := r.Query
+	var mistake FormError
+	if len(r.Rejected.Errors) > 0 {
+		typed = r.Rejected.Values
+		mistake = r.Rejected.Errors[0]
+	}
 	view := requestsView{
 		Viewer: r.Viewer, Title: "Requests", Token: r.List.Token, Silent: silentGateways(r.List.Gateways),
-		Site: r.Query.Get("site"), Failed: r.Query.Get("failed") == "true", Live: r.Query.Get("live") != "off",
-		Address: requestsURL(r.Query),
+		Site: typed.Get("site"), Failed: typed.Get("failed") == "true", Live: r.Query.Get("live") != "off",
+		Address: requestsURL(r.Query), FilterError: filterError(mistake),
+		Filtered: r.Query.Has("site") || r.Query.Get("failed") == "true",
 	}
 	turned := url.Values{}
 	maps.Copy(turned, r.Query)

@@ -25,6 +25,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
+	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/internal/status"
 )
 
@@ -76,6 +77,8 @@ type Options struct {
 	// Providers, if set, returns this process's providers, or false if it has no providers file.
 	// It must not block.
 	Providers func() (v1.ProviderList, bool)
+	// Secrets, if set, holds the secrets that the workers read. The page checks a new Pool's references against it.
+	Secrets *secrets.Store
 	// Keys authenticates requests. If it is nil, no token is required, and only this process's Unix user and root are
 	// admitted.
 	Keys Keys

@@ -348,7 +348,7 @@ func TestPage_AssetsAreCacheable(t *testing.T) {
 	s := newLoadedFixture(t)
 	body := s.do(t, "GET", "/", "").Body.String()
 	loaded := regexp.MustCompile(`(?:src|href)="(/assets/[^"]+)"`).FindAllStringSubmatch(body, -1)
-	require.Len(t, loaded, 5)
+	require.Len(t, loaded, 6)
 	for _, l := range loaded {
 		u, err := url.Parse(l[1])
 		require.NoError(t, err)

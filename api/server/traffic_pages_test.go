@@ -63,7 +63,7 @@ func TestUnpauseForm_NeedsWriteAndIsAudited(t *testing.T) {
 		resp := s.submit(t, "editor", target, "site=busy.test&back="+url.QueryEscape(back))
 		require.Equal(t, want, resp.Header().Get("Location"))
 		body := s.view(t, "editor", want)
-		require.Contains(t, body, "That pause had already ended")
+		require.Contains(t, body, "The site is unpaused")
 		require.NotContains(t, body, "done=", "a refresh does not repeat the notice")
 	}
 	require.Len(t, g.unpaused, 3)

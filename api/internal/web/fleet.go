@@ -30,20 +30,29 @@ var fleetParameters = append([]string{"q", "namespace", "live", "done"}, rest.Li
 func (h *Handler) showFleet(c *echo.Context) error {
 	query, canonicalURL := page.Clean(c.QueryParams())
 	switch {
-	case c.Request().Header.Get("HX-Request") != "":
+	case isRefresh(c):
 		c.Response().Header().Set("HX-Replace-Url", canonicalURL)
 	case len(query) != len(c.QueryParams()): // forms submit their empty fields too
 		return c.Redirect(http.StatusSeeOther, canonicalURL)
 	}
-	if err := request.CheckQuery(c.Request().URL, fleetParameters); err != nil {
-		return err
-	}
 	ctx := c.Request().Context()
 	query.Del("done") // links and refreshes must not repeat the notice
-	in, err := h.table(c, query)
+	var in page.FleetInput
+	err := request.CheckQuery(c.Request().URL, fleetParameters)
+	if err == nil {
+		in, err = h.table(c, query)
+	}
+	code := http.StatusOK
+	if isAboutInput(err, "labels", "region", "reason") {
+		var filter page.Submission
+		code, filter = rejected(c, query, err)
+		in, err = h.table(c, withoutFilter(query))
+		in.Rejected = filter
+	}
 	if err != nil {
 		return err
 	}
+
 	in.Viewer = h.viewer(c)
 	in.Workflow = h.WorkflowURL
 	in.Done = c.QueryParam("done")
@@ -70,7 +79,7 @@ func (h *Handler) showFleet(c *echo.Context) error {
 	}
 	in.Traffic, in.Gateway.Note = h.trafficPanel(c, openapi.ListSitesParams{})
 	wg.Wait()
-	return render(c, http.StatusOK, page.NewFleet(in))
+	return render(c, code, page.NewFleet(in))
 }
 
 // table reads the fleet view, so refreshing it puts no load on Temporal.

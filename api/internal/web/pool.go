@@ -36,10 +36,6 @@ func (h *Handler) visiblePools(ctx context.Context) (visible []v1.Pool) {
 }
 
 func (h *Handler) showPool(c *echo.Context) error {
-	return h.renderPool(c, http.StatusOK, page.Submission{})
-}
-
-func (h *Handler) renderPool(c *echo.Context, status int, scale page.Submission) error {
 	ctx, namespace, name := c.Request().Context(), c.Param("namespace"), c.Param("name")
 	p, err := h.REST.Pool(ctx, namespace, name)
 	if err != nil {
@@ -47,7 +43,7 @@ func (h *Handler) renderPool(c *echo.Context, status int, scale page.Submission)
 	}
 	in := page.PoolInput{
 		Viewer: h.viewer(c), Now: h.Clock.Now(), Pool: p, Gateway: h.gatewayURL(c),
-		Done: c.QueryParam("done"), Key: rand.Text(), Scale: scale, Prices: h.REST.Prices(ctx),
+		Done: c.QueryParam("done"), IsRefresh: isRefresh(c), Key: rand.Text(), Prices: h.REST.Prices(ctx),
 		Bans: h.bansPanel(c, v1.BanSelector{Namespace: namespace, Pool: name}),
 	}
 	if list, ok := h.REST.Providers(ctx); ok {
@@ -69,7 +65,7 @@ func (h *Handler) renderPool(c *echo.Context, status int, scale page.Submission)
 	if in.Events, err = h.REST.PoolTimeline(ctx, namespace, name); err != nil {
 		in.NoEvents = "The timeline could not be loaded: " + problem.From(c, err).Detail() + "."
 	}
-	return render(c, status, page.NewPool(in))
+	return render(c, http.StatusOK, page.NewPool(in))
 }
 
 // visibleMembers returns the members that the token may see, sorted by name.

@@ -27,7 +27,7 @@ func (h *Handler) showProxy(c *echo.Context) error {
 	}
 	in := page.ProxyInput{
 		Viewer: h.viewer(c), Now: h.Clock.Now(), Proxy: p, Workflow: h.WorkflowURL,
-		Done: c.QueryParam("done"), Key: rand.Text(),
+		Done: c.QueryParam("done"), IsRefresh: isRefresh(c), Key: rand.Text(),
 		Bans: h.bansPanel(c, v1.BanSelector{Namespace: namespace, Proxy: name}),
 	}
 	if list, ok := h.REST.Providers(ctx); ok {
@@ -61,7 +61,8 @@ func (h *Handler) submitAction(c *echo.Context) error {
 	}
 	namespace, name, action := c.Param("namespace"), c.Param("name"), c.Param("action")
 	if err := h.runAction(c.Request().Context(), namespace, name, action, form); err != nil {
-		return err
+		ask, _ := page.NewAsk(h.viewer(c), namespace, name, action, rand.Text())
+		return showAgain(c, ask, form, err)
 	}
 	return c.Redirect(http.StatusSeeOther, page.Path(namespace, name)+"?done="+action)
 }

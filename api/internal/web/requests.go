@@ -26,10 +26,20 @@ func (h *Handler) showRequests(c *echo.Context) error {
 	}
 	limit, _ := strconv.Atoi(query.Get("limit")) // CheckParameters has validated it; 0 if absent
 	limit = cmp.Or(limit, requestRows)
-	list, err := h.Sites.Requests(c.Request().Context(),
+
+	ctx := c.Request().Context()
+	view := page.Requests{Viewer: h.viewer(c), Query: query, Limit: limit}
+	code := http.StatusOK
+	list, err := h.Sites.Requests(ctx,
 		openapi.ListRequestsParams{Site: query.Get("site"), Failed: failed == "true", Limit: limit})
+	if isAboutInput(err, "site") {
+		code, view.Rejected = rejected(c, query, err)
+		view.Query = withoutFilter(query)
+		list, err = h.Sites.Requests(ctx, openapi.ListRequestsParams{Limit: limit})
+	}
 	if err != nil {
 		return err
 	}
-	return render(c, http.StatusOK, page.Requests{Viewer: h.viewer(c), List: list, Query: query, Limit: limit})
+	view.List = list
+	return render(c, code, view)
 }

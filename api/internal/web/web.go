@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/labstack/echo/v5"
 
@@ -21,6 +20,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/page"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/secrets"
 )
 
 const (
@@ -28,6 +28,7 @@ const (
 	proxyRoute    = "/proxies/:namespace/:name"
 	poolRoute     = "/pools/:namespace/:name"
 	newPoolRoute  = "/pools/new"
+	fillPoolRoute = "/pools/fill"
 	sitesRoute    = "/sites"
 	unpauseRoute  = "/sites/unpause"
 	requestsRoute = "/requests"
@@ -55,6 +56,7 @@ type Handler struct {
 	WorkflowURL, PoolWorkflowURL func(namespace, name string) string
 	Pools                        func() ([]v1.Pool, bool) // see fleetview.View.Pools
 	GatewayURL                   *url.URL
+	Secrets                      *secrets.Store // those that the workers read
 	// Status returns the fleet's status, as far as the request's token may see it.
 	Status func(ctx context.Context) v1.FleetStatus
 }
@@ -82,6 +84,8 @@ func (h *Handler) Register(e *echo.Echo) {
 	e.GET(poolRoute, h.showPool, read, request.CheckParameters([]string{"done"}))
 	e.GET(newPoolRoute, h.showPoolForm, write, request.CheckParameters([]string{"from"}))
 	e.POST(newPoolRoute, h.submitPool, write, auth.RequireSameOrigin, request.CheckParameters(nil))
+	e.GET(fillPoolRoute, h.showPoolForm, write, request.CheckParameters(nil))
+	e.POST(fillPoolRoute, h.fillPoolForm, write, auth.RequireSameOrigin, request.CheckParameters(nil))
 
 	// Each form has its own route, so that the audit log names the action.
 	for route, form := range map[string]struct{ show, submit echo.HandlerFunc }{
@@ -91,36 +95,6 @@ func (h *Handler) Register(e *echo.Echo) {
 	} {
 		e.GET(route, form.show, write, request.CheckParameters(nil))
 		e.POST(route, form.submit, write, auth.RequireSameOrigin, request.CheckParameters(nil))
-	}
-}
-
-// IsPage reports whether a route belongs to the web UI.
-func IsPage(route string) bool {
-	switch route {
-	case fleetRoute, newPoolRoute, assetRoute, page.LiftPath, sitesRoute, unpauseRoute, requestsRoute:
-		return true
-	default:
-		return strings.HasPrefix(route, proxyRoute) || strings.HasPrefix(route, poolRoute)
-	}
-}
-
-// RenderErrors is middleware that renders the errors of page routes as HTML.
-func (h *Handler) RenderErrors(next echo.HandlerFunc) echo.HandlerFunc {
-	return func(c *echo.Context) error {
-		err := next(c)
-		if err == nil || !IsPage(c.Path()) || response.Of(c).Committed {
-			return err
-		}
-		p := problem.Record(c, err)
-		if p.Kind == problem.Unauthenticated && h.LoginRequired {
-			c.Response().Header().Set("HX-Refresh", "true") // makes an open page show the login form
-			return auth.ShowLogin(c)
-		}
-		sorry := page.NewSorry(h.viewer(c), p.Kind.Status, p.Kind.Title, p.Detail())
-		if p.Kind == problem.Forbidden && auth.Identity(c) == nil {
-			return auth.ShowRefusal(c, sorry.Detail)
-		}
-		return render(c, p.Kind.Status, sorry)
 	}
 }
 
@@ -138,6 +112,9 @@ func render(c *echo.Context, status int, view interface{ Write(w io.Writer) erro
 	header.Set(echo.HeaderReferrerPolicy, "same-origin")
 	return c.HTMLBlob(status, buf.Bytes())
 }
+
+// isRefresh reports whether an open page has sent the request, to update a part of itself.
+func isRefresh(c *echo.Context) bool { return c.Request().Header.Get("HX-Request") != "" }
 
 func parseForm(c *echo.Context) (url.Values, error) {
 	r := c.Request()

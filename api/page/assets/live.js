@@ -16,6 +16,7 @@ const byID = (id) => document.getElementById(id);
 let loadedAt = Date.now(); // when the data on the page was requested
 let catchUpAt = null; // when the data was found to be overdue
 let failure = null; // of the latest refresh: {reason, isGone}
+let isFilterWaiting = false; // for a server that has failed to apply it
 
 document.addEventListener("htmx:before:request", ({ detail: { ctx } }) => {
   ctx.requestedAt = Date.now();
@@ -42,13 +43,23 @@ document.addEventListener("htmx:after:swap", ({ detail: { ctx } }) => {
     location.replace(byID("live").getAttribute("hx-get"));
     return;
   }
-  if (isFilter(ctx)) setText("filter-error", "");
+  if (isFilter(ctx)) {
+    isFilterWaiting = false;
+    showFilterError("");
+  }
   loadedAt = ctx.requestedAt;
   catchUpAt = null;
   failure = null;
 });
 
-document.addEventListener("htmx:finally:request", render);
+document.addEventListener("htmx:finally:request", ({ detail: { ctx } }) => {
+  render();
+  const isServerBack = !isFilter(ctx) && !failure;
+  if (isFilterWaiting && isServerBack) {
+    isFilterWaiting = false;
+    htmx.trigger(byID("filter"), "change");
+  }
+});
 document.addEventListener("visibilitychange", tick);
 setInterval(tick, 1000);
 render();
@@ -59,6 +70,9 @@ function failureOf(ctx) {
   const { status } = ctx.response;
   const page = new DOMParser().parseFromString(ctx.text, "text/html");
   if (status === 200 && page.getElementById("live")) return null;
+
+  const mistake = page.getElementById("filter-error")?.textContent;
+  if (mistake) return { reason: mistake, isMistake: true, inputID: page.querySelector("[aria-invalid]")?.id };
 
   const detail = page.getElementById("error-detail");
   if (!detail) return { reason: `The answer (HTTP ${status}) is not a page of egressfleet.` };
@@ -72,9 +86,18 @@ function isFilter(ctx) {
 // recordFailure keeps a filter's error beside its form, because a mistyped filter says nothing about the data.
 function recordFailure(ctx, found) {
   if (isFilter(ctx)) {
-    setText("filter-error", `The filter was not applied. ${found.reason}`);
+    isFilterWaiting = !found.isMistake;
+    showFilterError(found.isMistake ? found.reason : `The filter was not applied. ${found.reason}`, found.inputID);
   } else if (!failure?.isGone) { // an outage must not bring a deleted object back
     failure = found;
+  }
+}
+
+// showFilterError marks the input that is at fault, if there is one.
+function showFilterError(text, inputID) {
+  setText("filter-error", text);
+  for (const input of byID("filter").querySelectorAll("input")) {
+    input.ariaInvalid = input.id === inputID ? "true" : null;
   }
 }
 

@@ -2,9 +2,11 @@ package worker
 
 import (
 	"context"
+	"os"
 
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/worker/internal/apirole"
 	"github.com/egressfleet/egressfleet/worker/internal/gatewayrole"
 	"github.com/egressfleet/egressfleet/worker/internal/settingsfile"
@@ -60,6 +62,9 @@ func newRoles(ctx context.Context, cfg config.Config, opts Options, s shared) (r
 
 	var echoTarget probe.Target
 	if cfg.HasRole(config.RoleAPI) {
+		if cfg.HasRole(config.RoleWorker) { // a process with only the API need not have the secrets
+			routes.Secrets = &secrets.Store{Dir: cfg.SecretsDir, Getenv: os.Getenv}
+		}
 		r.api, err = apirole.New(ctx, cfg, apirole.Deps{
 			Life:           s.life,
 			Temporal:       s.temporal,
