@@ -174,6 +174,24 @@ func (w *Window) Press(keys string) error { return chromedp.Do(w.ctx, chromedp.K
 // Click moves the mouse to an element, and clicks it.
 func (w *Window) Click(selector string) error { return chromedp.Do(w.ctx, chromedp.Click(selector)) }
 
+// Point is a position in the viewport.
+type Point struct{ X, Y float64 }
+
+// Locate scrolls an element into view, and returns its centre.
+func (w *Window) Locate(selector string) (Point, error) {
+	return Eval[Point](w, fmt.Sprintf(`{
+		const element = document.querySelector(%q);
+		element.scrollIntoView({block: "center"});
+		const box = element.getBoundingClientRect();
+		({X: box.x + box.width / 2, Y: box.y + box.height / 2})
+	}`, selector))
+}
+
+// ClickAt clicks whatever is at p. The count is 1 for the first click of a double click, and 2 for the second.
+func (w *Window) ClickAt(p Point, count int) error {
+	return chromedp.Do(w.ctx, chromedp.MouseClickXY(p.X, p.Y, chromedp.ClickCount(count)))
+}
+
 // Screenshot saves the viewport, or the full page, as name.png in dir.
 func (w *Window) Screenshot(dir, name string, fullPage bool) error {
 	capture := chromedp.CaptureScreenshot()

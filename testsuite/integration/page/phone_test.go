@@ -41,6 +41,27 @@ func (f *fakeFleet) withLongNames() *fakeFleet {
 	return f
 }
 
+func TestPage_KeepsEveryColumnInViewWithLongNames(t *testing.T) {
+	usual := func() *fakeFleet { return newFakeFleet(time.Now(), 25).withPools().withStrandedPool() }
+	long := usual().withLongNames()
+	for _, i := range []int{0, 4} { // members are named after their Pool
+		long.proxies[i].Metadata.Name = longName(long.proxies[i].Metadata.Name[5:])
+	}
+	w := open(t, browser.Options{Width: 1280, Height: 900})
+	fits := func(page, address string) {
+		visit(t, w, address)
+		unfold(t, w)
+		assert.Empty(t, eval[[]string](t, w, "[...document.querySelectorAll('.scroll')]"+
+			".filter(e => e.scrollWidth > e.clientWidth).map(e => e.ariaLabel)"), "%s scrolls sideways", page)
+		require.NoError(t, w.Screenshot(screenshotDir, page+"-1280", true))
+	}
+	fits("fleet", serve(t, usual(), nil))
+	address := serve(t, long, nil)
+	fits("long-fleet", address)
+	fits("long-pool", address+"/pools/"+longName("cra")+"/"+longName("sho"))
+	fits("long-proxy", address+"/proxies/"+longName("cra")+"/"+longName("exi"))
+}
+
 func TestPage_FitsAPhoneWhenLoggedIn(t *testing.T) {
 	f := newFakeFleet(time.Now(), 47).withPools().withStrandedPool().withLongNames()
 	f.proxies[20].Metadata.Pool = longName("lost")

@@ -42,11 +42,11 @@ func TestPoolPage_CreatesScalesRotatesAndDeletes(t *testing.T) {
 			press(t, w, "#minReady", "2m")
 			press(t, w, "#labels", "team=shop"+kb.Enter)
 			waitText(t, w, "#authRef-note", "the proxies would have no login")
-			press(t, w, "#withoutSecrets", " "+kb.Enter)
 			waitText(t, w, "#maxAge-note", `Maximum age: "hourly"`)
 			require.NoError(t, w.WaitFor("document.activeElement.matches('#maxAge[aria-invalid]')"))
 			require.NoError(t, w.Screenshot(screenshotDir, "create-error", true))
-			require.NoError(t, w.Press(kb.End+strings.Repeat(kb.Backspace, len("hourly"))+"1h"+kb.Enter))
+			require.NoError(t, w.Press(kb.End+strings.Repeat(kb.Backspace, len("hourly"))+"1h"))
+			press(t, w, "#withoutSecrets", " "+kb.Enter)
 			waitText(t, w, ".notice", "Created")
 			created, err := f.GetPool(t.Context(), "default", "shop")
 			require.NoError(t, err)
@@ -81,6 +81,7 @@ func TestPoolPage_CreatesFromAnotherPool(t *testing.T) {
 	f := newFakeFleet(time.Now(), 15).withPools()
 	source, err := f.changePool("default", "search", func(p *v1.Pool) {
 		p.Spec.Rotation = v1.Rotation{MaxAge: "168h", MaxBans: 2}
+		p.Status.Phase = v1.PoolReady
 		p.Spec.Template.Spec = v1.ProxySpec{
 			Provider: "gcp-eu", Port: 8443, CloudInit: v1.CloudInit{SecretRef: &v1.SecretRef{Name: "proxy", Key: "init"}},
 			AuthRef: &v1.SecretRef{Name: "proxy", Key: "login"}, TLS: &v1.SecretRef{Name: "proxy", Key: "tls"},

@@ -202,10 +202,13 @@ func TestFilter_ErrorAppearsAtTheFormWithoutABanner(t *testing.T) {
 	press(t, w, "#labels", "("+kb.Enter)
 	waitText(t, w, "#filter-error", "The filter was not applied. Labels")
 	require.True(t, eval[bool](t, w, noBanner))
+	require.Equal(t, "labels", eval[string](t, w, "document.querySelector('[aria-invalid]').id"))
+	require.NoError(t, w.Screenshot(screenshotDir, "filter-error", true))
 
 	require.NoError(t, w.Press(kb.Backspace+"team=pricing"+kb.Enter))
 	waitText(t, w, "#count", "1 of 2 proxies")
 	require.NoError(t, w.WaitFor("document.querySelector('#filter-error').innerText === ''"))
+	require.Zero(t, eval[int](t, w, "document.querySelectorAll('[aria-invalid]').length"))
 }
 
 func TestProxyPage_ActionsFollowTheStateAndKeepTypedText(t *testing.T) {
