@@ -182,7 +182,7 @@ func TestProblems_LeadThePageAndUnpause(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := open(t, browser.Options{Width: 1280, Height: 900, NoScripts: noScripts})
 			visit(t, w, serve(t, newFakeFleet(time.Now(), 15).withPools(), nil)+"/")
-			waitText(t, w, "#health", "unhealthy")
+			waitText(t, w, "#headline", "unhealthy")
 			require.Less(t, eval[float64](t, w, "document.querySelector('#problems').getBoundingClientRect().bottom"), 900.0)
 			press(t, w, "#problems .unpause button", kb.Enter)
 			waitText(t, w, ".notice", "The pause is lifted")
