@@ -1557,10 +1557,10 @@ components:
             type: urn:egressfleet:problem:unknown-field
             title: Unknown field
             status: 400
-            detail: 'spec.placement.zon: "europe-west1-b" is not a known field; use one of region, zone, machineType, image'
+            detail: 'spec.placement.zon is not a known field; use one of region, zone, machineType, image'
             instance: /v1/namespaces/default/proxies/a
             field: spec.placement.zon
-            value: europe-west1-b
+            value: (hidden)
     NotFound:
       description: The proxy or Pool does not exist (`not-found`).
       content:
@@ -3513,6 +3513,6 @@ components:
           x-order: 7
           x-go-type-skip-optional-pointer: false
           description: |
-            The offending value, truncated to 80 characters. `{…}` stands for an object, `[…]` for an array
-            and `(hidden)` for a possible secret.
+            The offending value, truncated to 80 characters. `(hidden)` stands for a value that may be secret, which
+            includes any value of a body that cannot be decoded.
           example: '65536'

@@ -467,8 +467,8 @@ type Problem struct {
 	// Example: spec.port
 	Field *string `json:"field,omitempty"`
 
-	// Value The offending value, truncated to 80 characters. `{…}` stands for an object, `[…]` for an array
-	// and `(hidden)` for a possible secret.
+	// Value The offending value, truncated to 80 characters. `(hidden)` stands for a value that may be secret, which
+	// includes any value of a body that cannot be decoded.
 	//
 	//
 	// Example: 65536

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/api/server/openapi"
@@ -72,6 +73,8 @@ func withName(name string, want apiError) badRequest {
 	return badRequest{"PUT", "/v1/namespaces/default/proxies/" + name, minimalBody, nil, want}
 }
 
+const hidden = "(hidden)"
+
 var (
 	malformed = apiError{400, "malformed-request", "", ""}
 	noRoute   = apiError{404, "no-such-route", "", ""}
@@ -100,6 +103,49 @@ func TestBadRequests_NameFieldAndValue(t *testing.T) {
 			require.Empty(t, s.fleet.actions, "the fleet must not be called")
 		})
 	}
+}
+
+func TestBadBodies_SayWhatToCorrect(t *testing.T) {
+	t.Parallel()
+	const wrongSurge = `; use a whole number, or a percentage such as "25%"`
+	for _, tt := range []struct{ body, want string }{
+		{" \n", "the body is empty"},
+		{`{"spec": `, "the body ends unexpectedly"},
+		{"{\n\t\"status\": \"ü\" ü}", "the body is not JSON at line 2, column 16"},
+		{"{}\n {}", "the body is not JSON at line 2, column 2"},
+		{"{\"kind\": \"ü\xc3\"}", "the body is not JSON at line 1, column 12"},
+		{`null`, "body is null; use an object"},
+		{`{"spec": {"replicas": null}}`, "spec.replicas is null; use a whole number"},
+		{`{"spec": {"replicas": "3"}}`, "spec.replicas is a string; use a whole number"},
+		{`{"spec": {"replicas": 3.0}}`, "spec.replicas has a fraction or an exponent; use a whole number"},
+		{`{"spec": {"replicas": 99999999999999999999}}`, "spec.replicas is out of range"},
+		{`{"spec": {"spread": {}}}`, "spec.spread is an object; use an array"},
+		{`{"spec": {"spread": [null]}}`, "spec.spread[0] is null; use an object"},
+		{`{"spec": {"spread": [{}, null]}}`, "spec.spread[1] is null; use an object"},
+		{`{"spec": {"spread": [{}, {"standby": 1}]}}`, "spec.spread[1].standby is a number; use true or false"},
+		{`{"spec": {"spread": [{"max": 1, "max": 2}]}}`, "spec.spread[0].max appears more than once"},
+		{`{"spec": {"rotation": {"maxAge": null}}}`, "spec.rotation.maxAge is null; use a string"},
+		{`{"spec": {"rotation": {"maxAge": 60}}}`, "spec.rotation.maxAge is a number; use a string"},
+		{`{"spec": {"rollout": {"maxSurge": null}}}`, "spec.rollout.maxSurge is null" + wrongSurge},
+		{`{"spec": {"rollout": {"maxSurge": [1]}}}`, "spec.rollout.maxSurge is an array" + wrongSurge},
+		{`{"spec": {"template": {"spec": {"tls": null}}}}`, "spec.template.spec.tls is null; use an object"},
+		{`{"metadata": {"labels": {"tier": null}}}`, "metadata.labels.tier is null; use a string"},
+		{`{"metadata": {"labels": {"7": true}}}`, "metadata.labels.7 is true; use a string"},
+		{`{"spec": {"rotation": {"maxage": "1h"}}}`, "spec.rotation.maxage is not a known field; use one of maxAge, maxBans"},
+		{`{"spec": {"rotation": {"123456": 1}}}`, "spec.rotation.(hidden) is not a known field; use one of maxAge, maxBans"},
+	} {
+		var document openapi.Problem
+		resp := newFixture().do(t, "PUT", shopPath, tt.body)
+		require.NoError(t, json.Unmarshal(resp.Body.Bytes(), &document))
+		assert.Equal(t, tt.want, document.Detail, tt.body)
+	}
+}
+
+func TestPut_IgnoresAnyValueOfTheServersFields(t *testing.T) {
+	t.Parallel()
+	resp := newFixture().do(t, "PUT", proxyA, `{"status": {"new": [null, 1e999]},
+		"metadata": {"uid": null, "generation": "x", "createdAt": 1, "pool": {}}, "spec": {"provider": "gcp", "port": 1}}`)
+	require.Less(t, resp.Code, 300, resp.Body)
 }
 
 // parseError checks that a response is a complete problem document and summarises it.

@@ -57,15 +57,15 @@ func TestApplyPool_NamesInvalidField(t *testing.T) {
 
 		`"replicas": 1, "rollout": {"maxSurge": "101%"}`: {422, invalid, "spec.rollout.maxSurge", "101%"},
 		`"replicas": 1, "rollout": {"maxSurge": 0.25}`:   {422, invalid, "spec.rollout.maxSurge", "0.25"},
-		`"replicas": 1, "rollout": {"maxSurge": null}`:   {400, wrongType, "spec.rollout.maxSurge", "null"},
+		`"replicas": 1, "rollout": {"maxSurge": null}`:   {400, wrongType, "spec.rollout.maxSurge", hidden},
 		`"replicas": 1, "rotation": {"maxAge": "5s"}`:    {422, invalid, "spec.rotation.maxAge", "5s"},
-		`"replicas": 1, "spread": [{}, {"weight": "2"}]`: {400, wrongType, "spec.spread[1].weight", "2"},
+		`"replicas": 1, "spread": [{}, {"weight": "2"}]`: {400, wrongType, "spec.spread[1].weight", hidden},
 		`"replicas": 3, "spread": [{"max": 2}]`:          {422, invalid, "spec.replicas", "3"},
 
 		`"replicas": 1, "rollout": {"minReady": "2d"}`:   {422, invalid, "spec.rollout.minReady", "48h"},
-		`"replicas": 1, "rollout": {"minReady": 30}`:     {400, wrongType, "spec.rollout.minReady", "30"},
+		`"replicas": 1, "rollout": {"minReady": 30}`:     {400, wrongType, "spec.rollout.minReady", hidden},
 		`"replicas": 1, "spread": [{"standby": true}]`:   {422, invalid, "spec.spread[0].standby", "true"},
-		`"replicas": 1, "spread": [{"standby": "true"}]`: {400, wrongType, "spec.spread[0].standby", "true"},
+		`"replicas": 1, "spread": [{"standby": "true"}]`: {400, wrongType, "spec.spread[0].standby", hidden},
 	} {
 		s := newFixture()
 		require.Equal(t, want, parseError(t, s.do(t, "PUT", shopPath, `{"spec": {`+poolTemplate+`, `+members+`}}`)), members)

@@ -205,7 +205,7 @@ func TestReport_RejectsInvalidBody(t *testing.T) {
 		"no body":         {"", malformed},
 		"empty object":    {`{}`, invalid("proxy", "")},
 		"unknown field":   {body(a, site, "slow", `, "url": "x"`), apiError{400, "unknown-field", "url", ""}},
-		"a number":        {`{"proxy": 7, "domain": "example.com", "kind": "slow"}`, wrongType("proxy", "7")},
+		"a number":        {`{"proxy": 7, "domain": "example.com", "kind": "slow"}`, wrongType("proxy", hidden)},
 		"no domain":       {body(a, "", "slow", ""), invalid("domain", "")},
 		"a URL":           {body(a, "https://example.com/", "slow", ""), invalid("domain", "https://example.com/")},
 		"a port":          {body(a, "example.com:443", "slow", ""), invalid("domain", "example.com:443")},

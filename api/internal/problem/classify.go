@@ -10,7 +10,6 @@ import (
 
 	"github.com/labstack/echo/v5"
 
-	"github.com/egressfleet/egressfleet/api/server/strictjson"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 )
@@ -22,25 +21,11 @@ func From(c *echo.Context, err error) *Error {
 		Internal.New("internal error; see the server's log"))
 }
 
-var jsonKinds = map[strictjson.Kind]Kind{
-	strictjson.Duplicate:  DuplicateField,
-	strictjson.Unknown:    UnknownField,
-	strictjson.WrongType:  WrongType,
-	strictjson.OutOfRange: InvalidField,
-}
-
 func fromInput(err error) *Error {
 	if e, ok := errors.AsType[*v1.FieldError](err); ok {
 		return InvalidField.ForField(e.Field, e.Value, e.Problem)
 	}
-	switch e, ok := errors.AsType[*strictjson.Error](err); {
-	case !ok:
-		return nil
-	case e.Kind == strictjson.Malformed:
-		return MalformedRequest.New("the body " + e.Problem)
-	default:
-		return jsonKinds[e.Kind].ForField(e.Field, e.Value, e.Problem)
-	}
+	return nil
 }
 
 // fromRouter handles the errors of echo and the generated code.

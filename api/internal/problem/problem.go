@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/api/server/openapi"
-	"github.com/egressfleet/egressfleet/api/server/strictjson"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
@@ -51,6 +50,9 @@ var (
 // typePrefix makes a type a URN, because there is no page to link to.
 const typePrefix = "urn:egressfleet:problem:"
 
+// Hidden stands for a value or a name that may be secret.
+const Hidden = "(hidden)"
+
 // Limits on client input that is repeated in responses and logs.
 const (
 	MaxValueRunes = 80
@@ -85,7 +87,7 @@ func (e *Error) Detail() string {
 	if strings.ContainsFunc(field, func(r rune) bool { return !strconv.IsPrint(r) }) { // the client named it
 		field = strconv.Quote(field)
 	}
-	if e.value == strictjson.Hidden || (&v1.FieldError{Problem: e.detail}).Missing() {
+	if e.value == Hidden || (&v1.FieldError{Problem: e.detail}).Missing() {
 		return field + " " + e.detail
 	}
 	return fmt.Sprintf("%s: %q %s", field, Truncate(e.value, MaxValueRunes), e.detail)

@@ -2,7 +2,7 @@ package request
 
 import (
 	"cmp"
-	"encoding/json"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -16,7 +16,6 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	"github.com/egressfleet/egressfleet/api/internal/response"
-	"github.com/egressfleet/egressfleet/api/server/strictjson"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
 )
@@ -45,7 +44,7 @@ func (b Binder) Bind(c *echo.Context, target any) error {
 	case *v1.Pool:
 		return decodePool(body, target)
 	default:
-		return strictjson.Decode(body, target, bodyRules)
+		return decode(body, target)
 	}
 }
 
@@ -68,7 +67,7 @@ func decodeProxy(body []byte, into *v1.Proxy) error {
 		Kind       string `json:"kind"`
 		v1.Proxy
 	}
-	err := strictjson.Decode(body, &document, bodyRules)
+	err := decode(body, &document)
 	*into = document.Proxy
 	return cmp.Or(err, checkAPIVersion(document.APIVersion))
 }
@@ -82,7 +81,7 @@ func decodePool(body []byte, into *v1.Pool) error {
 		APIVersion string `json:"apiVersion"`
 		v1.Pool
 	}
-	err := strictjson.Decode(body, &document, bodyRules)
+	err := decode(body, &document)
 	*into = document.Pool
 	return cmp.Or(err, checkAPIVersion(document.APIVersion))
 }
@@ -95,12 +94,13 @@ func checkAPIVersion(version string) error {
 }
 
 // checkKind rejects a document of another kind, before its fields are reported as unknown. It
-// leaves all other errors to strictjson.
+// leaves all other errors to decode.
 func checkKind(body []byte, want string) error {
-	var members map[string]json.RawMessage
-	var kind string
-	_ = json.Unmarshal(body, &members)
-	_ = json.Unmarshal(members["kind"], &kind)
+	var document struct {
+		Kind string `json:"kind"`
+	}
+	_ = json.Unmarshal(body, &document)
+	kind := document.Kind
 	if kind == "" || kind == want {
 		return nil
 	}
@@ -141,7 +141,7 @@ func (b Binder) read(c *echo.Context) ([]byte, error) {
 	case err == nil:
 		return body, nil
 	case errors.As(err, &tooLarge):
-		return nil, problem.BodyTooLarge.ForField(strictjson.Root, describeLength(c.Request()),
+		return nil, problem.BodyTooLarge.ForField(wholeBody, describeLength(c.Request()),
 			fmt.Sprintf("is more than %d bytes", b.MaxBytes))
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return nil, problem.BodyTooSlow.New("the body did not arrive in time")
@@ -155,29 +155,4 @@ func describeLength(r *http.Request) string {
 		return "of unknown length"
 	}
 	return fmt.Sprintf("%d bytes", r.ContentLength)
-}
-
-// bodyRules ignore server-owned fields, so that a GET response can be sent back with PUT, even
-// to an older server.
-var bodyRules = strictjson.Rules{
-	Ignored: []string{"status", "metadata.uid", "metadata.generation", "metadata.createdAt", "metadata.pool"},
-	Hidden:  mayBeSecret,
-}
-
-// mayBeSecret reports whether a path holds cloud-init content, or could hold misplaced content:
-// an unknown field at the top level or in the spec. A Pool's template has the layout of a proxy.
-func mayBeSecret(path string, known bool) bool {
-	path = strings.TrimPrefix(path, "spec.template.")
-	inSpec, isSpec := strings.CutPrefix(path, "spec.")
-	inCloudInit, isCloudInit := strings.CutPrefix(path, "spec.cloudInit.")
-	switch {
-	case strings.HasSuffix(path, "inline"), strings.HasSuffix(path, "inlineBase64"), path == "spec.cloudInit":
-		return true
-	case isCloudInit: // a reference is not secret
-		return !known || !strings.HasPrefix(inCloudInit, "secretRef.")
-	case isSpec:
-		return !known && !strings.Contains(inSpec, ".")
-	default:
-		return !known && !strings.Contains(path, ".")
-	}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/labstack/echo/v5"
 
 	"github.com/egressfleet/egressfleet/api/internal/problem"
-	"github.com/egressfleet/egressfleet/api/server/strictjson"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
@@ -70,7 +69,7 @@ func CheckQuery(u *url.URL, allowed []string) error {
 // maskToken keeps tokens out of error responses.
 func maskToken(name, value string) string {
 	if strings.EqualFold(name, TokenParameter) {
-		return strictjson.Hidden
+		return problem.Hidden
 	}
 	return value
 }
