@@ -119,8 +119,7 @@ func read(t *testing.T, file string) *history.History {
 // traced returns the interceptors of a worker with tracing enabled.
 func traced(t *testing.T) []interceptor.WorkerInterceptor {
 	t.Helper()
-	traces, err := tracing.New(t.Context(), "test")
-	require.NoError(t, err)
+	traces := tracing.New(t.Context(), "test")
 	forClient, forWorker, err := traces.Interceptors(tracing.TemporalOptions{})
 	require.NoError(t, err)
 	return []interceptor.WorkerInterceptor{forClient.(interceptor.WorkerInterceptor), forWorker}

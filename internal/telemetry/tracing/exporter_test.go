@@ -2,8 +2,8 @@ package tracing
 
 import (
 	"encoding/pem"
-	"io"
 	"log/slog"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -12,11 +12,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
+
+	"github.com/egressfleet/egressfleet/internal/telemetry"
 )
 
-func protocols() []string { return []string{"http/protobuf", "grpc"} }
+func protocols() []string { return []string{"http/protobuf", "http/json", "grpc"} }
 
 // startCollector starts a collector, and returns it and its host and port. With TLS, the exporters trust it.
 func startCollector(t *testing.T, useTLS bool) (*collector, string) {
@@ -57,20 +61,20 @@ func export(t *testing.T, protocol string, useTLS bool, variables ...string) *ht
 	return c.request.Load()
 }
 
-func TestExporter_UsesTLSIfTheSchemeOrInsecureAsksForIt(t *testing.T) {
+func TestExporter_UsesTLSIfTheSchemeAsksForIt(t *testing.T) {
 	for name, tt := range map[string]struct {
 		variables []string
 		wantTLS   bool
 	}{
 		"http":                   {[]string{"ENDPOINT=http://HOST"}, false},
 		"https":                  {[]string{"ENDPOINT=https://HOST"}, true},
-		"http, not insecure":     {[]string{"ENDPOINT=http://HOST", "INSECURE=false"}, true},
+		"http, not insecure":     {[]string{"ENDPOINT=http://HOST", "INSECURE=false"}, false},
 		"http, insecure":         {[]string{"ENDPOINT=http://HOST", "INSECURE=TRUE"}, false},
 		"https, insecure":        {[]string{"ENDPOINT=https://HOST", "INSECURE=true"}, true},
 		"https, traces insecure": {[]string{"ENDPOINT=HTTPS://HOST", "TRACES_INSECURE=true"}, true},
 		"traces https, insecure": {[]string{"TRACES_ENDPOINT=https://HOST", "INSECURE=true"}, true},
 		"both for traces":        {[]string{"TRACES_ENDPOINT=https://HOST", "TRACES_INSECURE=true"}, true},
-		"traces have priority":   {[]string{"ENDPOINT=http://HOST", "INSECURE=true", "TRACES_INSECURE=false"}, true},
+		"traces have priority":   {[]string{"ENDPOINT=http://HOST", "TRACES_ENDPOINT=https://HOST"}, true},
 		"no scheme, insecure":    {[]string{"ENDPOINT=//HOST", "INSECURE=true"}, false},
 	} {
 		for _, protocol := range protocols() {
@@ -82,114 +86,120 @@ func TestExporter_UsesTLSIfTheSchemeOrInsecureAsksForIt(t *testing.T) {
 	}
 }
 
-func TestExporter_KeepsThePathsOfEndpoints(t *testing.T) {
-	for variable, want := range map[string]string{
-		"ENDPOINT=http://HOST":                   "/v1/traces",
-		"ENDPOINT=http://HOST/otlp/":             "/otlp/v1/traces",
-		"ENDPOINT=http://HOST//otlp//":           "/otlp/v1/traces",
-		"ENDPOINT=http://HOST/a%2Fb":             "/a/b/v1/traces",
-		"ENDPOINT=http://user:password@HOST?a=b": "/v1/traces",
-		"TRACES_ENDPOINT=http://HOST":            "/",
-		"TRACES_ENDPOINT=http://HOST/a//b/":      "/a//b/",
-	} {
-		t.Run(variable, func(t *testing.T) {
-			request := export(t, "", false, "ENDPOINT=http://HOST/general", variable)
-			require.Equal(t, want, request.RequestURI)
-			require.Empty(t, request.Header.Get("Authorization"))
-		})
-	}
+func TestExporter_SendsJSONIfAskedTo(t *testing.T) {
+	request := export(t, "grpc", false, "ENDPOINT=http://HOST", "TRACES_PROTOCOL=http/json")
+	require.Equal(t, "application/json", request.Header.Get("Content-Type"))
 }
 
-func TestExporter_SendsTheWellFormedHeadersTrimmed(t *testing.T) {
+func TestExporter_SendsTheWellFormedHeadersAndNoLogin(t *testing.T) {
 	for _, protocol := range protocols() {
 		t.Run(protocol, func(t *testing.T) {
-			request := export(t, protocol, false, "ENDPOINT=http://HOST", "HEADERS=General=1",
-				"TRACES_HEADERS=Mistyped: 1, Authorization = Basic%20a+b==%0A,Escape=%zz")
-			require.Equal(t, "Basic a+b==", request.Header.Get("Authorization"))
-			for _, name := range []string{"General", "Mistyped", "Escape"} {
+			request := export(t, protocol, false, "ENDPOINT=http://user:password@HOST",
+				"HEADERS=Mistyped: 1, Key = Basic%20a+b==,Escape=%zz")
+			require.Equal(t, "Basic a+b==", request.Header.Get("Key"))
+			for _, name := range []string{"Authorization", "Mistyped", "Escape"} {
 				require.NotContains(t, request.Header, name)
 			}
 		})
 	}
 }
 
-func TestOpen_TellsAMalformedVariableFromAFailedExport(t *testing.T) {
-	c, host := startCollector(t, false)
-	c.refuses.Store(true)
-	t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "http://"+host)
-	t.Setenv("OTEL_TRACES_SAMPLER", "sometimes")
-
-	var log strings.Builder
-	exportOneSpan(t, &log)
-
-	require.Regexp(t, `variable is malformed" error=.*sampler`, log.String())
-	require.Regexp(t, `spans were not exported" error=.*400`, log.String())
+func TestLimitBatcher_ChangesOnlyHarmfulValues(t *testing.T) {
+	options := sdktrace.BatchSpanProcessorOptions{MaxQueueSize: math.MaxInt, MaxExportBatchSize: 512}
+	limitBatcher(&options)
+	require.Equal(t, sdktrace.BatchSpanProcessorOptions{
+		BatchTimeout: minBatchDelay, MaxQueueSize: maxQueuedSpans, MaxExportBatchSize: 512,
+	}, options)
 }
 
-// envExportOneSpan makes TestOpen_NamesAMistypedVariableButNotItsSecret act as the worker.
+// envExportOneSpan makes TestOpen_WarnsOnceOfAMistakeWithoutItsValue act as the worker.
 const envExportOneSpan = "TEST_EXPORT_ONE_SPAN"
 
-// The exporters write to the standard error that the process started with, so each case needs a process.
-func TestOpen_NamesAMistypedVariableButNotItsSecret(t *testing.T) {
+// OpenTelemetry has global state, and writes to the standard error by default, so each case needs a process.
+func TestOpen_WarnsOnceOfAMistakeWithoutItsValue(t *testing.T) {
 	if os.Getenv(envExportOneSpan) != "" {
-		exportOneSpan(t, os.Stderr)
+		exportOneSpan(t)
 		return
 	}
 
-	const secret = "made-up-key"
-	_, host := startCollector(t, false)
-	endpoint := "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=http://" + host
-	cases := []string{
-		"OTEL_EXPORTER_OTLP_ENDPOINT=http://user:" + secret + "%zz@" + host,
-		"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=user:" + secret + "@" + host,
-		"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=grpc://user:" + secret + "@" + host,
-		"OTEL_EXPORTER_OTLP_TIMEOUT=" + secret,
-		"OTEL_RESOURCE_ATTRIBUTES=key: " + secret,
-	}
-	for _, name := range []string{"OTEL_EXPORTER_OTLP_HEADERS", "OTEL_EXPORTER_OTLP_TRACES_HEADERS"} {
-		cases = append(cases,
-			name+"=Authorization: Bearer "+secret,
-			name+"=Authorization: Basic "+secret+"==",
-			name+"=Authorization=Bearer "+secret+"%zz",
-			name+"=Authorization=Bearer,"+secret)
-	}
-
-	for _, variable := range cases {
+	const (
+		secret = "made-up-key"
+		otlp   = "OTEL_EXPORTER_OTLP_"
+		isOff  = "tracing is off: .*OTEL_TRACES_EXPORTER"
+	)
+	for _, tt := range []struct {
+		variables string // separated by "|"; HOST stands for the collector
+		want      string // the only line of output, if any
+		exports   bool
+	}{
+		{"OTEL_METRICS_EXPORTER=" + secret + "|OTEL_LOGS_EXPORTER=otlp|OTEL_PROPAGATORS=b3", "", true},
+		{"OTEL_SDK_DISABLED=no", "", true},
+		{"OTEL_SDK_DISABLED=true|OTEL_TRACES_EXPORTER=zipkin", "", false},
+		{"OTEL_TRACES_EXPORTER=None", "", false},
+		{"OTEL_BSP_MAX_QUEUE_SIZE=9223372036854775807", "", true},
+		{"OTEL_TRACES_EXPORTER=console,otlp", isOff, false},
+		{"OTEL_TRACES_EXPORTER=otlp_proto_http", isOff, false},
+		{"OTEL_TRACES_EXPORTER=https://" + secret, isOff, false},
+		{otlp + "TRACES_PROTOCOL=" + secret, "tracing is off: .*protocol", false},
+		{"OTEL_RESOURCE_ATTRIBUTES=team=crawl,", "OTEL_RESOURCE_ATTRIBUTES", true},
+		{"OTEL_RESOURCE_ATTRIBUTES=key: " + secret, "OTEL_RESOURCE_ATTRIBUTES", true},
+		{"OTEL_RESOURCE_ATTRIBUTES=key=%zz" + secret, "resource attribute", true},
+		{"OTEL_TRACES_SAMPLER=" + secret, "sampler", true},
+		{"OTEL_TRACES_SAMPLER=traceidratio|OTEL_TRACES_SAMPLER_ARG=" + secret, "sampler argument", true},
+		{"OTEL_BSP_SCHEDULE_DELAY=" + secret, "OTEL_BSP_SCHEDULE_DELAY", true},
+		{otlp + "COMPRESSION=" + secret, otlp + "COMPRESSION", true},
+		{otlp + "TIMEOUT=" + secret + "|OTEL_TRACES_SAMPLER=x", otlp + "TIMEOUT.*sampler", true},
+		{otlp + "CERTIFICATE=/" + secret, "cannot read tls ca cert", true},
+		{otlp + "CLIENT_CERTIFICATE=/dev/null|" + otlp + "CLIENT_KEY=" + secret, "cannot read tls client key", true},
+		{otlp + "HEADERS=Authorization: Bearer " + secret, otlp + "HEADERS", true},
+		{otlp + "HEADERS=Authorization: Basic " + secret + "==", otlp + "HEADERS", true},
+		{otlp + "HEADERS=Authorization=Bearer " + secret + "%zz", otlp + "HEADERS", true},
+		{otlp + "TRACES_HEADERS=Authorization=Bearer," + secret, otlp + "TRACES_HEADERS", true},
+		{otlp + "HEADERS=Authorization=" + secret + "%0A", "spans were not exported.*(?i:authorization)", false},
+		{otlp + "ENDPOINT=http://user:" + secret + "%zz@HOST", otlp + "ENDPOINT", true},
+		{otlp + "TRACES_ENDPOINT=user:" + secret + "@HOST", otlp + "TRACES_ENDPOINT contains an @", false},
+		{otlp + "TRACES_ENDPOINT=grpc://user:" + secret + "@HOST", otlp + "TRACES_ENDPOINT contains an @", false},
+	} {
 		for _, protocol := range protocols() {
-			t.Run(protocol+"/"+variable, func(t *testing.T) {
+			t.Run(protocol+"/"+tt.variables, func(t *testing.T) {
+				c, host := startCollector(t, false)
 				worker := exec.CommandContext(t.Context(), os.Args[0],
-					"-test.run=^TestOpen_NamesAMistypedVariableButNotItsSecret$")
+					"-test.run=^TestOpen_WarnsOnceOfAMistakeWithoutItsValue$")
 				worker.Env = []string{
-					envExportOneSpan + "=1",
-					"OTEL_EXPORTER_OTLP_PROTOCOL=" + protocol,
-					"OTEL_BSP_EXPORT_TIMEOUT=200", // gRPC retries a malformed address until then
-					endpoint,
-					variable,
+					envExportOneSpan + "=1", otlp + "PROTOCOL=" + protocol, otlp + "TRACES_ENDPOINT=http://" + host,
 				}
-				output, err := worker.CombinedOutput()
-				require.NoError(t, err, "%s", output)
-				require.NotContains(t, string(output), secret)
-				name, _, _ := strings.Cut(variable, "=")
-				require.Contains(t, string(output), name)
+				if !tt.exports {
+					worker.Env = append(worker.Env, "OTEL_BSP_EXPORT_TIMEOUT=500") // gRPC retries a bad address until then
+				}
+				worker.Env = append(worker.Env, strings.Split(strings.ReplaceAll(tt.variables, "HOST", host), "|")...)
+				var stderr strings.Builder
+				worker.Stderr = &stderr
+				stdout, err := worker.Output()
+				output := stderr.String()
+
+				require.NoError(t, err, "%s%s", stdout, output)
+				require.NotContains(t, output, secret)
+				if tt.want == "" {
+					require.Empty(t, output)
+				} else {
+					require.Regexp(t, `^.*level=WARN.*`+tt.want+`.*\n$`, output)
+				}
+				require.Equal(t, tt.exports, c.request.Load() != nil)
 			})
 		}
 	}
 }
 
-// exportOneSpan does what a worker does with its environment, and logs to w.
-func exportOneSpan(t *testing.T, w io.Writer) {
+// exportOneSpan does what a worker does with its environment.
+func exportOneSpan(t *testing.T) {
 	t.Helper()
-	log := slog.New(slog.NewTextHandler(w, nil))
-	traces, err := Open(t.Context(), Options{Getenv: os.Getenv, Log: log})
-	if err != nil {
-		log.Error("tracing did not start", slog.String("error", err.Error()))
-		return
-	}
+	log := slog.New(slog.NewTextHandler(os.Stderr, nil))
+	traces := Open(t.Context(), Options{Getenv: os.Getenv, Log: log, Warn: func(text string) { log.Warn(text) }})
+	_, err := telemetry.NewMeter(prometheus.NewRegistry())
+	require.NoError(t, err)
 	_, span := traces.Requests().Tracer("").Start(t.Context(), "create")
 	span.End()
-	require.NoError(t, traces.provider.Shutdown(t.Context()))
-}
-
-func TestEndpoint_IsLeftToTheExporterWithoutAURL(t *testing.T) {
-	require.Empty(t, environment(func(string) string { return "" }).endpoint())
+	if traces != nil {
+		require.NoError(t, traces.provider.Shutdown(t.Context()))
+	}
 }

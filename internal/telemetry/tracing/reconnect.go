@@ -41,7 +41,7 @@ func (e *reconnectingExporter) ExportSpans(ctx context.Context, spans []sdktrace
 	// The exporter for gRPC owns its connection.
 	next, openErr := e.env.newExporter(context.WithoutCancel(ctx))
 	if openErr != nil {
-		return errors.Join(err, openErr)
+		return errors.Join(err, e.env.hideLogin(openErr))
 	}
 	_ = e.current.Shutdown(ctx) // closes the connection even if ctx is done
 	e.current = next

@@ -4,11 +4,11 @@ package tracing
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"strings"
 	"time"
 
+	"github.com/go-logr/logr"
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/sdk/resource"
@@ -23,6 +23,9 @@ const (
 	// flushTimeout keeps an unreachable collector from delaying shutdown.
 	flushTimeout = 5 * time.Second
 	scope        = "github.com/egressfleet/egressfleet"
+
+	minBatchDelay  = 10 * time.Millisecond
+	maxQueuedSpans = 1 << 20
 )
 
 // Traces provides a process's tracer providers. A nil *Traces is valid and records nothing.
@@ -33,50 +36,72 @@ type Options struct {
 	Getenv  func(string) string // the OTEL_* variables; required
 	Version string
 	Log     *slog.Logger // required; receives export errors
+	Warn    func(string) // required; called at most once, with the mistakes in the variables
 }
 
 // Open configures the exporter, sampler, limits and resource from the OTEL_* variables. It
 // returns nil if tracing is not enabled. It does not connect to the collector.
-func Open(ctx context.Context, o Options) (*Traces, error) {
+//
+// A mistake in the variables costs at most the traces. "egressfleet run" shares its environment with a crawler, whose
+// SDK may know other values.
+func Open(ctx context.Context, o Options) *Traces {
 	if !Enabled(o.Getenv) {
-		return nil, nil // tracing is optional
+		return nil
 	}
-	// During the set-up, OpenTelemetry reports only mistakes in the variables, which do not stop the export.
-	logErrors(o.Log, "an OTEL_* variable is malformed")
-	defer logErrors(o.Log, "spans were not exported")
+
+	found := new(mistakes)
+	otel.SetErrorHandler(found)
+	otel.SetLogger(logr.New(found))
+	defer logExportErrors(o.Log, found)
 
 	env := environment(o.Getenv)
 	exporter, err := env.newExporter(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("OTEL_TRACES_EXPORTER=%q, OTEL_EXPORTER_OTLP_PROTOCOL=%q: %w",
-			o.Getenv("OTEL_TRACES_EXPORTER"), o.Getenv("OTEL_EXPORTER_OTLP_PROTOCOL"), err)
+		o.Warn("egressfleet's own tracing is off: " + env.hideLogin(err).Error() +
+			"; check OTEL_TRACES_EXPORTER (one of otlp, console and none) and OTEL_EXPORTER_OTLP_*")
+		return nil
 	}
-	return New(ctx, o.Version, sdktrace.WithBatcher(&reconnectingExporter{env: env, current: exporter}))
+	traces := New(ctx, o.Version, sdktrace.WithBatcher(&reconnectingExporter{env: env, current: exporter}, limitBatcher))
+	if summary := found.summary(); summary != "" {
+		o.Warn("egressfleet's own tracing ignores mistakes in the OTEL_* variables: " + summary)
+	}
+	return traces
 }
 
-// logErrors logs OpenTelemetry's errors with the given message from now on.
-func logErrors(log *slog.Logger, message string) {
+// logExportErrors logs OpenTelemetry's errors from now on, except for the mistakes that have been reported.
+func logExportErrors(log *slog.Logger, reported *mistakes) {
+	otel.SetLogger(logr.Discard()) // each new exporter would repeat the mistakes
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
-		log.Warn(message, slog.String("error", err.Error()))
+		if !reported.has(err) {
+			log.Warn("spans were not exported", slog.String("error", err.Error()))
+		}
 	}))
 }
 
+// limitBatcher keeps the OTEL_BSP_* variables from harming the worker. The SDK spins if there is no delay, and
+// allocates the whole queue at once.
+func limitBatcher(o *sdktrace.BatchSpanProcessorOptions) {
+	o.BatchTimeout = max(o.BatchTimeout, minBatchDelay)
+	o.MaxQueueSize = min(o.MaxQueueSize, maxQueuedSpans)
+	o.MaxExportBatchSize = min(o.MaxExportBatchSize, maxQueuedSpans)
+}
+
 // New returns Traces with the given provider options.
-func New(ctx context.Context, version string, opts ...sdktrace.TracerProviderOption) (*Traces, error) {
+func New(ctx context.Context, version string, opts ...sdktrace.TracerProviderOption) *Traces {
 	// WithFromEnv comes last, so that the environment overrides the defaults.
 	res, err := resource.New(ctx, resource.WithTelemetrySDK(),
 		resource.WithAttributes(attribute.String("service.name", serviceName),
 			attribute.String("service.version", version)), resource.WithFromEnv())
 	if err != nil {
-		return nil, fmt.Errorf("OTEL_RESOURCE_ATTRIBUTES: %w", err)
+		otel.Handle(err) // res has the well-formed attributes
 	}
-	return &Traces{sdktrace.NewTracerProvider(append(opts, sdktrace.WithResource(res))...)}, nil
+	return &Traces{sdktrace.NewTracerProvider(append(opts, sdktrace.WithResource(res))...)}
 }
 
 // Enabled reports whether the variables set an exporter or endpoint and do not disable tracing.
 func Enabled(getenv func(string) string) bool {
 	exporter := getenv("OTEL_TRACES_EXPORTER")
-	if strings.EqualFold(getenv("OTEL_SDK_DISABLED"), "true") || exporter == "none" {
+	if strings.EqualFold(getenv("OTEL_SDK_DISABLED"), "true") || strings.EqualFold(exporter, "none") {
 		return false
 	}
 	return exporter != "" || getenv("OTEL_EXPORTER_OTLP_ENDPOINT") != "" ||

@@ -50,8 +50,7 @@ func TestEnabled_FollowsEnvironment(t *testing.T) {
 
 func TestTraces_NilIsNoOp(t *testing.T) {
 	t.Parallel()
-	traces, err := tracing.Open(t.Context(), tracing.Options{Getenv: func(string) string { return "" }})
-	require.NoError(t, err)
+	traces := tracing.Open(t.Context(), tracing.Options{Getenv: func(string) string { return "" }})
 	require.Nil(t, traces)
 	clientInterceptor, workerInterceptor, err := traces.Interceptors(tracing.TemporalOptions{})
 	require.NoError(t, err)
@@ -65,9 +64,7 @@ func TestTraces_NilIsNoOp(t *testing.T) {
 func newRecorder(t *testing.T) (*tracing.Traces, *tracetest.SpanRecorder) {
 	t.Helper()
 	spans := tracetest.NewSpanRecorder()
-	traces, err := tracing.New(t.Context(), "test", sdktrace.WithSpanProcessor(spans))
-	require.NoError(t, err)
-	return traces, spans
+	return tracing.New(t.Context(), "test", sdktrace.WithSpanProcessor(spans)), spans
 }
 
 func TestWork_StartsNoTrace(t *testing.T) {

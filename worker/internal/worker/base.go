@@ -32,10 +32,7 @@ type base struct {
 func openBase(
 	ctx context.Context, cfg config.Config, opts Options, life *lifecycle.Process, log *slog.Logger,
 ) (base, error) {
-	traces, err := openTraces(ctx, life, log)
-	if err != nil {
-		return base{}, lifecycle.Usage(err)
-	}
+	traces := openTraces(ctx, life, log)
 
 	l, err := life.Listen(ctx, cfg.Metrics, "metrics", config.EnvMetricsPort)
 	if err != nil {
@@ -67,10 +64,13 @@ func openBase(
 
 // openTraces must run before anything that creates spans. The global provider, which libraries
 // use, creates only child spans.
-func openTraces(ctx context.Context, life *lifecycle.Process, log *slog.Logger) (*tracing.Traces, error) {
-	traces, err := tracing.Open(ctx, tracing.Options{Getenv: os.Getenv, Version: telemetry.Version(), Log: log})
-	if err != nil || traces == nil {
-		return nil, err
+func openTraces(ctx context.Context, life *lifecycle.Process, log *slog.Logger) *tracing.Traces {
+	traces := tracing.Open(ctx, tracing.Options{
+		Getenv: os.Getenv, Version: telemetry.Version(), Log: log,
+		Warn: func(text string) { life.Notify(ctx, slog.LevelWarn, text) },
+	})
+	if traces == nil {
+		return nil
 	}
 	otel.SetTracerProvider(traces.Work())
 	life.OnStop(lifecycle.UntilExit, func() error {
@@ -79,5 +79,5 @@ func openTraces(ctx context.Context, life *lifecycle.Process, log *slog.Logger) 
 		}
 		return nil
 	})
-	return traces, nil
+	return traces
 }
