@@ -8,14 +8,13 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"math/big"
 	"net"
 	"os"
-	"path/filepath"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 )
 
@@ -64,16 +63,10 @@ func selfSigned(hosts []string) (tls.Certificate, error) {
 // processes.
 func (s *Server) WriteCertificate(path string) error {
 	text := pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: s.certificate.Certificate[0]})
-	f, err := os.CreateTemp(filepath.Dir(path), ".echo-*")
-	if err != nil {
+	if err := atomicfile.Write(path, text, certificateMode); err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(f.Name()) }() // no-op after a successful rename
-	_, err = f.Write(text)
-	if err = errors.Join(err, f.Chmod(certificateMode), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return os.Chmod(path, certificateMode) // whatever the umask, because a prober may be another user
 }
 
 // ReadRoots reads a file written by WriteCertificate. Call it before each probe round, because

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -16,9 +17,8 @@ import (
 // Files in an instance directory.
 const (
 	recordFile = "record.json"
-	recordTemp = "record.json.tmp" // a fixed name is safe under the directory lock
-	aliveFile  = "alive"           // locked while the process runs
-	loginFile  = "login"           // present if clients must log in
+	aliveFile  = "alive" // locked while the process runs
+	loginFile  = "login" // present if clients must log in
 	logFile    = "log"
 )
 
@@ -196,29 +196,9 @@ func (s store) write(r record) error {
 	if err != nil {
 		return err
 	}
-	temp := s.file(r.Name, recordTemp)
-	if err := writeSynced(temp, data); err != nil {
-		return fmt.Errorf("record %s: %w", temp, err)
+	path := s.file(r.Name, recordFile)
+	if err := atomicfile.Write(path, data, fileMode); err != nil {
+		return fmt.Errorf("record %s: %w", path, err)
 	}
-	if err := os.Rename(temp, s.file(r.Name, recordFile)); err != nil {
-		return err
-	}
-	return syncDir(s.dir(r.Name))
-}
-
-func writeSynced(path string, data []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, fileMode) //nolint:gosec // validated name
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	return errors.Join(err, f.Sync(), f.Close())
-}
-
-func syncDir(path string) error {
-	dir, err := os.Open(path) //nolint:gosec // validated name
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return atomicfile.SyncDir(s.dir(r.Name))
 }
