@@ -16,6 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/ownership"
 	"github.com/egressfleet/egressfleet/activities/payload"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -193,7 +194,7 @@ func (r *run) adopt(ctx context.Context, n int) {
 		d.cloudInit = cloudInit
 		log.Info("instance already has an owner", slog.String("why", d.reason))
 	default:
-		d.errText = payload.Truncate(fmt.Sprintf("not adopted: %s; it is safe to retry", err), payload.MaxDetail)
+		d.errText = plaintext.Truncate(fmt.Sprintf("not adopted: %s; it is safe to retry", err), payload.MaxDetail)
 		log.Warn("failed to adopt instance", slog.String("error", d.errText))
 	}
 }

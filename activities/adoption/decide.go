@@ -8,6 +8,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/ownership"
 	"github.com/egressfleet/egressfleet/activities/payload"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -156,7 +157,7 @@ func (r *run) report() AdoptReport {
 		i, d := r.instances[n], r.decisions[n]
 		findings = append(findings, Finding{
 			ID: i.ID, UID: i.UID, Owner: i.Owner, CreatedAt: i.CreatedAt, CloudInit: d.cloudInit,
-			Why: d.reason, Proof: payload.Truncate(d.detail, payload.MaxDetail), Adopt: d.outcome == outcomeAdopt,
+			Why: d.reason, Proof: plaintext.Truncate(d.detail, payload.MaxDetail), Adopt: d.outcome == outcomeAdopt,
 			Adopted: d.adopted, Error: d.errText,
 		})
 	}

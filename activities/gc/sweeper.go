@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/ownership"
 	"github.com/egressfleet/egressfleet/activities/payload"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
 )
@@ -159,7 +160,7 @@ func (s *sweeper) findings() (all []entry) {
 		res := s.resources[i]
 		f := entry{resource: res, ended: d.Ended, Finding: Finding{
 			ID: res.ID, Kind: res.Kind, UID: res.UID, Owner: res.Owner, CreatedAt: res.CreatedAt,
-			Why: d.Reason, Proof: payload.Truncate(d.Detail, payload.MaxDetail), Convict: d.Orphan,
+			Why: d.Reason, Proof: plaintext.Truncate(d.Detail, payload.MaxDetail), Convict: d.Orphan,
 		}}
 		switch {
 		case d.Orphan:
@@ -207,7 +208,7 @@ func (s *sweeper) delete(ctx context.Context, f *entry) {
 		err = errors.Join(errors.New("the sweep ran out of time"), err)
 	}
 	if err != nil {
-		f.Error = payload.Truncate(err.Error(), payload.MaxDetail)
+		f.Error = plaintext.Truncate(err.Error(), payload.MaxDetail)
 		log.Warn("failed to delete orphan", slog.String("error", f.Error))
 		return
 	}
@@ -238,7 +239,7 @@ func (s *sweeper) lookUpOwner(ctx context.Context, res ownership.Resource) owner
 	state, err := s.Owners.Owner(ctx, res.Owner, res.UID)
 	if err != nil {
 		return ownership.Decision{
-			Reason: ownership.ReasonLookupFailed, Uncertain: true, Detail: payload.Truncate(err.Error(), payload.MaxDetail),
+			Reason: ownership.ReasonLookupFailed, Uncertain: true, Detail: plaintext.Truncate(err.Error(), payload.MaxDetail),
 		}
 	}
 	return s.policy.decide(res, state)

@@ -14,6 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/payload"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/policy/disruption"
 	"github.com/egressfleet/egressfleet/internal/policy/healthrule"
 	"github.com/egressfleet/egressfleet/providers"
@@ -220,7 +221,7 @@ func withSetupError(r probe.Ruling, err error) probe.Ruling {
 		return r
 	}
 	r.Changed = false
-	r.Verdict = probe.Verdict{Reason: v1.ReasonInconclusive, Text: payload.Truncate(err.Error(), payload.MaxMessage)}
+	r.Verdict = probe.Verdict{Reason: v1.ReasonInconclusive, Text: plaintext.Truncate(err.Error(), payload.MaxMessage)}
 	return r
 }
 
@@ -266,6 +267,6 @@ func (r *BatchReport) signal(ctx context.Context, fleet Fleet, p v1.Proxy, repor
 	}
 	r.Changed = append(r.Changed, Change{
 		Proxy: p.Metadata.Namespace + "/" + p.Metadata.Name, Healthy: report.Healthy, Reason: report.Reason,
-		Text: payload.Truncate(report.Message, payload.MaxDetail),
+		Text: plaintext.Truncate(report.Message, payload.MaxDetail),
 	})
 }

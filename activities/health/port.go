@@ -6,6 +6,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/payload"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // checkPort completes the NoTarget report of a Pool member, which is ready only once its port
@@ -13,7 +14,7 @@ import (
 func (a *Activities) checkPort(ctx context.Context, proxy probe.Proxy, r Report) Report {
 	if err := a.Prober.Connect(ctx, proxy.Address); err != nil {
 		r.Reason = v1.ReasonUnreachable // still undecided: the worker may have no route
-		r.Message = payload.Truncate("the port does not accept connections: "+err.Error(), payload.MaxMessage)
+		r.Message = plaintext.Truncate("the port does not accept connections: "+err.Error(), payload.MaxMessage)
 		return r
 	}
 	r.PortOpen = true

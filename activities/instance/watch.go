@@ -10,6 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/payload"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -35,7 +36,7 @@ type Snapshot struct {
 func SnapshotOf(inst *providers.Instance) Snapshot {
 	k := Snapshot{State: inst.State, IP: inst.IP, EgressIP: inst.EgressIP, Deleting: inst.Deleting}
 	if inst.State != providers.StateRunning {
-		k.Reason = payload.Truncate(inst.Reason, payload.MaxError)
+		k.Reason = plaintext.Truncate(inst.Reason, payload.MaxError)
 	}
 	return k
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/payload"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/planner"
 )
 
@@ -130,7 +131,7 @@ func diff(in WatchInput, members memberSet, unlisted map[string]bool, now time.T
 		case len(out.Reports) == maxReports:
 			out.Incomplete = true
 		default:
-			r.Message = payload.Truncate(r.Message, payload.MaxMessage)
+			r.Message = plaintext.Truncate(r.Message, payload.MaxMessage)
 			if r.State == planner.Failing && !explained[r.Entry] {
 				explained[r.Entry] = true
 			} else {

@@ -69,5 +69,5 @@ func (a *Activities) readSecrets(refs SecretRefs) (s Secrets) {
 }
 
 func secretError(field string, err error) Secrets {
-	return Secrets{Error: payload.Truncate(fmt.Sprintf("spec.template.spec.%s %v", field, err), payload.MaxMessage)}
+	return Secrets{Error: plaintext.Truncate(fmt.Sprintf("spec.template.spec.%s %v", field, err), payload.MaxMessage)}
 }

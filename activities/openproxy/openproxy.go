@@ -10,6 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/payload"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -197,7 +198,7 @@ func (r *BatchReport) record(ctx context.Context, fleet Fleet, p v1.Proxy, res p
 		return
 	}
 	r.Changed = append(r.Changed, Change{
-		Proxy: name, Status: res.Status, Reason: res.Reason, Text: payload.Truncate(res.Text, payload.MaxDetail),
+		Proxy: name, Status: res.Status, Reason: res.Reason, Text: plaintext.Truncate(res.Text, payload.MaxDetail),
 	})
 }
 

@@ -5,7 +5,8 @@ package payload
 import (
 	"encoding/json"
 	"fmt"
-	"strings"
+
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // MaxMessage limits a status message, in bytes.
@@ -48,15 +49,7 @@ func SummarizeOmitted(omitted []string) (names []string) {
 		if i == maxOmitted {
 			return append(names, fmt.Sprintf("and %d more", len(omitted)-i))
 		}
-		names = append(names, Truncate(location, MaxDetail))
+		names = append(names, plaintext.Truncate(location, MaxDetail))
 	}
 	return names
-}
-
-// Truncate cuts text to limit bytes without splitting a rune, and marks the cut with an ellipsis.
-func Truncate(text string, limit int) string {
-	if len(text) <= limit {
-		return text
-	}
-	return strings.ToValidUTF8(text[:limit], "") + "…"
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/payload"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
 )
@@ -57,7 +58,7 @@ func readPrices(ctx context.Context, name string, p providers.Provider, done fun
 	if len(stated) > 0 {
 		prices = cmp.Or((<-stated).API(), prices)
 	}
-	prices.Error = payload.Truncate(r.Err.Error(), payload.MaxDetail)
+	prices.Error = plaintext.Truncate(r.Err.Error(), payload.MaxDetail)
 	return prices
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/payload"
 	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
@@ -106,7 +107,7 @@ func (a *Activities) checkWithWorkerTargets(ctx context.Context, name string) Re
 	res := a.check(ctx, name)
 	group.Wait()
 	for _, target := range more {
-		target.Message = payload.Truncate(target.Message, payload.MaxMessage)
+		target.Message = plaintext.Truncate(target.Message, payload.MaxMessage)
 		res.Supported = true
 		res.Targets = append(res.Targets, target)
 	}
@@ -161,7 +162,7 @@ func (a *Activities) check(ctx context.Context, name string) (res Result) {
 
 	res.Targets = slices.Clone(res.Targets) // the provider may retain the slice
 	for i := range res.Targets {
-		res.Targets[i].Message = payload.Truncate(res.Targets[i].Message, payload.MaxMessage)
+		res.Targets[i].Message = plaintext.Truncate(res.Targets[i].Message, payload.MaxMessage)
 	}
 	return res
 }
@@ -209,7 +210,7 @@ func truncateResults(results []Result) {
 			}
 		},
 		func(t *providers.TargetStatus) {
-			t.Message, t.Details = payload.Truncate(t.Message, payload.MaxDetail), nil
+			t.Message, t.Details = plaintext.Truncate(t.Message, payload.MaxDetail), nil
 		},
 	} {
 		for _, res := range results {

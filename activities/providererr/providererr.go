@@ -11,6 +11,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/payload"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/providers"
 )
@@ -40,7 +41,7 @@ var ErrNotListed = errors.New("this provider could not be listed when the run st
 // ToFault converts an error returned by a provider. A rate limit that ends within RetryWindow
 // becomes transient, so that it is retried in seconds and does not make a Pool fail over.
 func ToFault(err error) Fault {
-	f := Fault{Class: providers.ClassOf(err), Text: payload.Truncate(err.Error(), payload.MaxError)}
+	f := Fault{Class: providers.ClassOf(err), Text: plaintext.Truncate(err.Error(), payload.MaxError)}
 	if delay := providers.RetryAfter(err); delay > 0 && delay <= RetryWindow && f.Class == providers.ErrQuotaExceeded {
 		f.Class = providers.ErrTransient
 		f.Reason = v1.ReasonQuotaExceeded
@@ -58,7 +59,7 @@ func ToFault(err error) Fault {
 	}
 	if missing, ok := errors.AsType[*providers.NotPreparedError](err); ok {
 		f.Reason = v1.ReasonNotPrepared
-		f.Text = payload.Truncate(missing.What, payload.MaxError)
+		f.Text = plaintext.Truncate(missing.What, payload.MaxError)
 	}
 	if _, reached := errors.AsType[*ceiling.ReachedError](err); reached {
 		f.Reason = v1.ReasonMaxInstancesReached
@@ -96,7 +97,7 @@ func (f Fault) Err(retryable bool) error {
 func Decode(err error) Fault {
 	app, _ := errors.AsType[*temporal.ApplicationError](err)
 	if !HasClass(err) {
-		return Fault{Class: providers.ErrTransient, Text: payload.Truncate(rootText(err), payload.MaxError)}
+		return Fault{Class: providers.ErrTransient, Text: plaintext.Truncate(rootText(err), payload.MaxError)}
 	}
 	f := Fault{Class: providers.Class(app.Type()), Text: app.Message(), RetryAfter: app.NextRetryDelay()}
 	if app.HasDetails() {

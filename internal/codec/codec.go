@@ -10,6 +10,8 @@ import (
 	"go.temporal.io/api/common/v1"
 	"go.temporal.io/sdk/converter"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // The metadata of an encrypted payload. Stored in histories: never change one.
@@ -95,11 +97,11 @@ func (r *Ring) decrypt(p *common.Payload) (*common.Payload, error) {
 	id := string(p.GetMetadata()[metadataKeyID])
 	if got := string(p.GetMetadata()[metadataCipher]); got != cipherName {
 		return nil, fmt.Errorf("payload with key %q: %s is %q, not %q",
-			truncate(id), metadataCipher, truncate(got), cipherName)
+			plaintext.Truncate(id, maxQuotedBytes), metadataCipher, plaintext.Truncate(got, maxQuotedBytes), cipherName)
 	}
 	key := r.decryptionKey(id)
 	if key == nil {
-		return nil, &UnknownKeyError{ID: truncate(id)}
+		return nil, &UnknownKeyError{ID: plaintext.Truncate(id, maxQuotedBytes)}
 	}
 	raw, err := key.Open(nil, nil, p.GetData(), additionalData(id))
 	if err != nil {
@@ -121,5 +123,3 @@ func additionalData(id string) (data []byte) {
 	}
 	return data
 }
-
-func truncate(s string) string { return s[:min(len(s), maxQuotedBytes)] }

@@ -55,9 +55,5 @@ func Clean(text string) string {
 	} {
 		text, _, _ = strings.Cut(text, plaintext.JoinFix("", suffix))
 	}
-	runes := []rune(text)
-	if len(runes) > maxQuotedRunes {
-		return string(runes[:maxQuotedRunes]) + "…"
-	}
-	return string(runes)
+	return plaintext.TruncateRunes(text, maxQuotedRunes)
 }

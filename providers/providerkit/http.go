@@ -3,13 +3,13 @@ package providerkit
 import (
 	"log/slog"
 	"net/http"
-	"strings"
 	"time"
 
 	"go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/egressfleet/egressfleet/internal/base/keepalive"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -69,9 +69,4 @@ func (t loggingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 const maxMessageBytes = 2000
 
 // Truncate shortens text from a response so that it can be part of an error.
-func Truncate(text string) string {
-	if len(text) > maxMessageBytes {
-		return strings.ToValidUTF8(text[:maxMessageBytes], "") + "…"
-	}
-	return text
-}
+func Truncate(text string) string { return plaintext.Truncate(text, maxMessageBytes) }

@@ -6,6 +6,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/members"
 	"github.com/egressfleet/egressfleet/activities/payload"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/planner"
 	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -93,6 +94,6 @@ func contentHasher(refs members.SecretRefs, secrets members.Secrets) func(v1.Pro
 }
 
 func (s *State) addEvent(e v1.PoolEvent) {
-	e.Detail = payload.Truncate(e.Detail, payload.MaxMessage)
+	e.Detail = plaintext.Truncate(e.Detail, payload.MaxMessage)
 	s.Timeline = resource.AppendLatest(s.Timeline, e, maxTimeline)
 }

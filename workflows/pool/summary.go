@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/activities/members"
-	"github.com/egressfleet/egressfleet/activities/payload"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/planner"
 )
 
@@ -60,7 +60,7 @@ func (s summary) text(prefix string) string {
 			return text
 		}
 	}
-	return payload.Truncate(text, maxSummary-len("…"))
+	return plaintext.Truncate(text, maxSummary-len("…"))
 }
 
 // listNames lists up to limit names, and counts the others.

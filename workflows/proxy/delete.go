@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // validateDelete accepts repeated deletes.
@@ -35,7 +36,7 @@ func (e *entity) onDelete(in DeleteInput) {
 // later request can only hasten it. It sets the phase itself, so that the proxy leaves discovery at
 // once, even if a provider call keeps the next round from starting.
 func (e *entity) requestDelete(ctx workflow.Context, in DeleteInput) {
-	now, reason := workflow.Now(ctx), truncate(in.Reason, maxMessageLen)
+	now, reason := workflow.Now(ctx), plaintext.Truncate(in.Reason, maxMessageLen)
 	if in.SkipCleanup && e.state.SkipCleanup == "" && e.version >= versionDeadlines {
 		e.state.SkipCleanup = reason
 		e.wake(ctx, "SkipCleanupRequested", reason)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // Status.Failure is not behind a version. A worker of 0.8.0 drops it, and the two must replay each other's histories.
@@ -22,7 +23,7 @@ func (s *State) noteFailure(now time.Time, p plan, f *failure, previous v1.Proxy
 	case isNewError:
 		s.setFailure(now, v1.Failure{Operation: f.Operation, Class: string(f.Class), Reason: f.reason(), Message: f.Text})
 	case hasServed && isNotRunning:
-		message := cmp.Or(truncate(s.Known.Reason, maxDetailLen), "the backend gives no reason")
+		message := cmp.Or(plaintext.Truncate(s.Known.Reason, maxDetailLen), "the backend gives no reason")
 		s.setFailure(now, v1.Failure{Operation: v1.FailedRun, Reason: v1.ReasonInstanceNotRunning, Message: message})
 	}
 

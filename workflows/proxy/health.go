@@ -4,6 +4,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // HealthReport is the payload of the health signal, sent when a probe verdict changes.
@@ -70,8 +71,8 @@ func (s *State) clearVerdict() {
 func (e *entity) recordVerdict(r HealthReport) {
 	s := &e.state.Status
 	r.Undecided = r.Undecided && e.version >= versionDeadlines
-	r.Reason, r.EgressIP = truncate(r.Reason, maxReasonLen), truncate(r.EgressIP, maxReasonLen)
-	r.Message = truncate(r.Message, maxMessageLen)
+	r.Reason, r.EgressIP = plaintext.Truncate(r.Reason, maxReasonLen), plaintext.Truncate(r.EgressIP, maxReasonLen)
+	r.Message = plaintext.Truncate(r.Message, maxMessageLen)
 	c := r.condition()
 	previous, _ := s.Condition(v1.ConditionHealthy)
 	at := workflow.Now(e.signals.ctx)

@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // camelCase matches a hold reason that can be used as a condition reason.
@@ -21,7 +22,7 @@ func (e *entity) validateHold(in HoldInput) error {
 		return nil
 	}
 	if e.version < versionDeadlines {
-		return reject(ErrConflict, Refusal{"for", truncate(string(in.For), maxReasonLen), unsupportedByRun})
+		return reject(ErrConflict, Refusal{"for", plaintext.Truncate(string(in.For), maxReasonLen), unsupportedByRun})
 	}
 	return rejectInvalid(v1.Hold{For: in.For}.Validate()) // a long reason is truncated later
 }
@@ -29,7 +30,7 @@ func (e *entity) validateHold(in HoldInput) error {
 // handleHold takes the proxy out of discovery without calling the provider. A new hold replaces
 // the current one, including its expiry.
 func (e *entity) handleHold(ctx workflow.Context, in HoldInput) {
-	now, reason, message := workflow.Now(ctx), "HoldRequested", truncate(in.Reason, maxMessageLen)
+	now, reason, message := workflow.Now(ctx), "HoldRequested", plaintext.Truncate(in.Reason, maxMessageLen)
 	if camelCase.MatchString(in.Reason) {
 		reason, message = in.Reason, ""
 	}
@@ -49,7 +50,7 @@ func (e *entity) handleHold(ctx workflow.Context, in HoldInput) {
 func (e *entity) validateResume(Why) error { return e.rejectIfDeleting() }
 
 func (e *entity) handleResume(ctx workflow.Context, in Why) {
-	e.endHold(ctx, truncate(in.Reason, maxMessageLen))
+	e.endHold(ctx, plaintext.Truncate(in.Reason, maxMessageLen))
 }
 
 func (e *entity) endHold(ctx workflow.Context, detail string) {

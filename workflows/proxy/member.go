@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // validatePool checks the owner in a new Proxy's input.
@@ -14,7 +15,8 @@ func validatePool(pool, name string) error {
 		return nil
 	}
 	return &v1.FieldError{
-		Field: "pool", Value: truncate(pool, maxReasonLen), Problem: "is set only by a Pool, on its members; remove it",
+		Field: "pool", Value: plaintext.Truncate(pool, maxReasonLen),
+		Problem: "is set only by a Pool, on its members; remove it",
 	}
 }
 
@@ -35,7 +37,7 @@ func (e *entity) retire(ctx workflow.Context, reason string) {
 	}
 	e.state.Status.SetCondition(workflow.Now(ctx), v1.Condition{
 		Type: v1.ConditionRetiring, Status: v1.ConditionTrue, Reason: v1.ReasonReplaceRequested,
-		Message: truncate(reason, maxMessageLen),
+		Message: plaintext.Truncate(reason, maxMessageLen),
 	})
 	e.dirty = true
 	e.addEvent(ctx, v1.ConditionRetiring, "", reason)

@@ -147,7 +147,7 @@ func (s *State) backendReason() string {
 	if s.Known.Reason == "" {
 		return ""
 	}
-	return " (" + truncate(s.Known.Reason, maxDetailLen) + ")"
+	return " (" + plaintext.Truncate(s.Known.Reason, maxDetailLen) + ")"
 }
 
 func (s *State) nextAttempt() string { return s.Status.NextAttemptAt.UTC().Format(time.RFC3339) }

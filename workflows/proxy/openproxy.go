@@ -4,6 +4,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // OpenProxyReport is the payload of the openProxy signal.
@@ -23,7 +24,7 @@ func (e *entity) onOpenProxy(r OpenProxyReport) {
 	}
 	c := v1.Condition{
 		Type: v1.ConditionOpenProxy, Status: v1.ConditionUnknown,
-		Reason: truncate(r.Reason, maxReasonLen), Message: truncate(r.Message, maxMessageLen),
+		Reason: plaintext.Truncate(r.Reason, maxReasonLen), Message: plaintext.Truncate(r.Message, maxMessageLen),
 	}
 	if r.Status == v1.ConditionTrue || r.Status == v1.ConditionFalse {
 		c.Status = r.Status

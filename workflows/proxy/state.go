@@ -1,11 +1,11 @@
 package proxy
 
 import (
-	"strings"
 	"time"
 
 	"github.com/egressfleet/egressfleet/activities/instance"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 )
@@ -172,14 +172,6 @@ func (s State) phase() v1.Phase {
 }
 
 func (s *State) addEvent(e v1.Event) {
-	e.Detail = truncate(e.Detail, maxDetailLen)
+	e.Detail = plaintext.Truncate(e.Detail, maxDetailLen)
 	s.Timeline = resource.AppendLatest(s.Timeline, e, maxTimeline)
-}
-
-// truncate cuts text to at most limit bytes at a rune boundary, and adds an ellipsis.
-func truncate(text string, limit int) string {
-	if len(text) <= limit {
-		return text
-	}
-	return strings.ToValidUTF8(text[:limit], "") + "…"
 }

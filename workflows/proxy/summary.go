@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 
-	"github.com/egressfleet/egressfleet/activities/payload"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/providers"
@@ -43,7 +42,7 @@ func (s State) hasStopped() bool {
 
 func quoteCause(text string) string {
 	for limit := maxCause; ; limit = limit * 3 / 4 {
-		quoted := plaintext.CodeSpan(payload.Truncate(text, limit))
+		quoted := plaintext.CodeSpan(plaintext.Truncate(text, limit))
 		encoded, _ := json.Marshal(quoted) // cannot fail
 		if len(encoded) <= maxCause {
 			return quoted

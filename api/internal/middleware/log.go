@@ -14,6 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/request"
 	"github.com/egressfleet/egressfleet/api/internal/response"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // Log logs each request, and adds an audit line for each write. It never logs a body, a
@@ -76,7 +77,7 @@ func requestAttrs(c *echo.Context, duration time.Duration) []slog.Attr {
 	if p != nil {
 		attrs = append(attrs, slog.String("problem", p.Kind.Name))
 		if p.Field != "" {
-			attrs = append(attrs, slog.String("field", problem.Truncate(p.Field, problem.MaxFieldRunes)))
+			attrs = append(attrs, slog.String("field", plaintext.TruncateRunes(p.Field, problem.MaxFieldRunes)))
 		}
 	}
 	if cause != nil {
@@ -99,7 +100,7 @@ func auditAttrs(c *echo.Context) []slog.Attr {
 }
 
 func routeAttrs(c *echo.Context) []slog.Attr {
-	method := problem.Truncate(c.Request().Method, problem.MaxValueRunes)
+	method := plaintext.TruncateRunes(c.Request().Method, problem.MaxValueRunes)
 	return []slog.Attr{slog.String("method", method), slog.String("route", c.Path())}
 }
 

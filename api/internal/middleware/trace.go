@@ -12,6 +12,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	"github.com/egressfleet/egressfleet/api/internal/response"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 const traceparent = "Traceparent"
@@ -39,7 +40,7 @@ func Trace(provider trace.TracerProvider) echo.MiddlewareFunc {
 				return next(c)
 			}
 
-			method, route := problem.Truncate(r.Method, problem.MaxValueRunes), cmp.Or(c.Path(), noRoute)
+			method, route := plaintext.TruncateRunes(r.Method, problem.MaxValueRunes), cmp.Or(c.Path(), noRoute)
 			ctx, span := tracer.Start(ctx, method+" "+route, trace.WithSpanKind(trace.SpanKindServer),
 				trace.WithAttributes(attribute.String("http.request.method", method), attribute.String("http.route", route)))
 			defer span.End()

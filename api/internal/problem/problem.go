@@ -9,6 +9,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // Kind is a problem type. Clients branch on Name, so it must never change.
@@ -83,35 +84,26 @@ func (e *Error) Detail() string {
 	if e.Field == "" {
 		return e.detail
 	}
-	field := Truncate(e.Field, MaxFieldRunes)
+	field := plaintext.TruncateRunes(e.Field, MaxFieldRunes)
 	if strings.ContainsFunc(field, func(r rune) bool { return !strconv.IsPrint(r) }) { // the client named it
 		field = strconv.Quote(field)
 	}
 	if e.value == Hidden || (&v1.FieldError{Problem: e.detail}).Missing() {
 		return field + " " + e.detail
 	}
-	return fmt.Sprintf("%s: %q %s", field, Truncate(e.value, MaxValueRunes), e.detail)
+	return fmt.Sprintf("%s: %q %s", field, plaintext.TruncateRunes(e.value, MaxValueRunes), e.detail)
 }
 
 func (e *Error) document(r *http.Request) openapi.Problem {
 	doc := openapi.Problem{
 		Type: typePrefix + e.Kind.Name, Title: e.Kind.Title, Status: e.Kind.Status,
-		Detail: e.Detail(), Field: Truncate(e.Field, MaxFieldRunes),
+		Detail: e.Detail(), Field: plaintext.TruncateRunes(e.Field, MaxFieldRunes),
 	}
 	if path := r.URL.EscapedPath(); len(path) <= maxPathBytes {
 		doc.Instance = path
 	}
 	if e.Field != "" { // include the value even if it is empty
-		doc.Value = new(Truncate(e.value, MaxValueRunes))
+		doc.Value = new(plaintext.TruncateRunes(e.value, MaxValueRunes))
 	}
 	return doc
-}
-
-// Truncate makes untrusted text valid UTF-8 and shortens it to maxRunes and an ellipsis.
-func Truncate(s string, maxRunes int) string {
-	s = strings.ToValidUTF8(s, "\uFFFD")
-	if runes := []rune(s); len(runes) > maxRunes {
-		return string(runes[:maxRunes]) + "…"
-	}
-	return s
 }

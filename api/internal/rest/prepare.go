@@ -9,6 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
@@ -25,7 +26,8 @@ func desiredMetadata(namespace, name string, body v1.Metadata) (v1.Metadata, err
 		if pair.body != "" && pair.body != pair.path {
 			return v1.Metadata{}, &v1.FieldError{
 				Field: pair.field, Value: pair.body,
-				Problem: "does not match " + strconv.Quote(problem.Truncate(pair.path, problem.MaxValueRunes)) + " in the path",
+				Problem: "does not match " + strconv.Quote(plaintext.TruncateRunes(pair.path, problem.MaxValueRunes)) +
+					" in the path",
 			}
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/page"
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
@@ -144,7 +145,8 @@ func (h *Handler) orphansPanel(ctx context.Context, now time.Time) page.Orphans 
 	case errors.Is(err, fleet.ErrNoSchedule):
 		return page.Orphans{OrphansNote: "No worker has created the schedule yet."}
 	case err != nil:
-		return page.Orphans{OrphansNote: "The last run could not be loaded: " + problem.Truncate(err.Error(), maxErrorRunes)}
+		reason := plaintext.TruncateRunes(err.Error(), maxErrorRunes)
+		return page.Orphans{OrphansNote: "The last run could not be loaded: " + reason}
 	default:
 		return page.NewOrphans(now, last)
 	}

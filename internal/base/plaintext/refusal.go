@@ -29,10 +29,7 @@ func Refusal(body io.Reader, secret *url.URL) string {
 		}
 		return w
 	})
-	if runes := []rune(line); len(runes) > maxRunes {
-		return string(runes[:maxRunes]) + "…"
-	}
-	return line
+	return TruncateRunes(line, maxRunes)
 }
 
 // queryName matches the "token=" of "token=SECRET", which a reason such as "invalid_token" may well have.

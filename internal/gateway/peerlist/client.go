@@ -153,8 +153,5 @@ func (c *Client) explain(ctx context.Context, err error) error {
 
 // Printable turns text that a peer may have chosen into an error of one short line.
 func Printable(text string) error {
-	if runes := []rune(text); len(runes) > maxErrorRunes {
-		text = string(runes[:maxErrorRunes]) + "…"
-	}
-	return errors.New(plaintext.OneLine(text))
+	return errors.New(plaintext.OneLine(plaintext.TruncateRunes(text, maxErrorRunes)))
 }
