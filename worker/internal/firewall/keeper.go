@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cenkalti/backoff/v7"
+
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/provider/rivals"
 	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
@@ -96,27 +98,30 @@ func (k *Keeper) Run(ctx context.Context, all Providers) {
 	var updates sync.WaitGroup
 	defer updates.Wait()
 	markStarted := sync.OnceFunc(func() { close(k.started) })
+	delays := retryDelays()
 	for ctx.Err() == nil {
 		if managed := managedRanges(all); len(managed) > 0 {
 			k.learn(ctx, usesAuto(managed))
 		}
 		k.startUpdates(ctx, all, &updates)
 		markStarted()
+
+		delay := lookupInterval
+		if k.knowledge().failures > 0 {
+			delay = delays.NextBackOff()
+		} else {
+			delays.Reset()
+		}
 		select {
 		case <-ctx.Done():
 		case <-k.wake:
-		case <-time.After(retryDelay(k.knowledge().failures)):
+		case <-time.After(delay):
 		}
 	}
 }
 
-// retryDelay doubles from minRetry to lookupInterval, which is also the delay without a failure.
-func retryDelay(failures int) time.Duration {
-	if failures == 0 {
-		return lookupInterval
-	}
-	const maxDoublings = 10 // prevents an overflow
-	return min(minRetry<<min(failures-1, maxDoublings), lookupInterval)
+func retryDelays() *backoff.ExponentialBackOff {
+	return &backoff.ExponentialBackOff{InitialInterval: minRetry, Multiplier: 2, MaxInterval: lookupInterval}
 }
 
 func (k *Keeper) knowledge() knowledge {

@@ -82,6 +82,7 @@ func (k *Keeper) runUpdate(ctx context.Context, all Providers, name string, u *u
 
 // syncUntilDone returns false if ctx is done before an attempt succeeds.
 func (k *Keeper) syncUntilDone(ctx context.Context, all Providers, name string, u *update) bool {
+	delays := retryDelays()
 	for failures := 1; ; failures++ {
 		err := syncOnce(ctx, all, name)
 		if ctx.Err() != nil {
@@ -99,7 +100,7 @@ func (k *Keeper) syncUntilDone(ctx context.Context, all Providers, name string, 
 		if failures == 1 {
 			k.log.Warn("cannot update the firewall; retrying", slog.String("provider", name), slog.String("error", err.Error()))
 		}
-		if sleep.For(ctx, retryDelay(failures)) != nil {
+		if sleep.For(ctx, delays.NextBackOff()) != nil {
 			return false
 		}
 	}

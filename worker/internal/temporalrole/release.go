@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cenkalti/backoff/v7"
+
 	"github.com/egressfleet/egressfleet/activities/providercheck"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
@@ -149,19 +151,17 @@ func (r *releaser) releaseWithRetry(ctx context.Context, name string, release re
 	}
 }
 
-// retry calls fn until it succeeds, with exponential backoff. It returns the last error.
-func retry(ctx context.Context, attempts int, fn func(context.Context) error) error {
-	for attempt, backoff := 1, initialBackoff; ; attempt, backoff = attempt+1, min(2*backoff, maxBackoff) {
-		attemptCtx, cancel := context.WithTimeout(ctx, attemptTimeout)
-		err := fn(attemptCtx)
-		cancel()
-		if err == nil || attempt == attempts {
-			return err
-		}
-		if sleep.For(ctx, backoff) != nil {
-			return err
-		}
+// retry calls fn until it succeeds, with exponential backoff. Its error wraps the last one of fn.
+func retry(ctx context.Context, attempts uint, fn func(context.Context) error) error {
+	attempt := func() (struct{}, error) {
+		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+		defer cancel()
+		return struct{}{}, fn(ctx)
 	}
+	delays := &backoff.ExponentialBackOff{InitialInterval: initialBackoff, Multiplier: 2, MaxInterval: maxBackoff}
+	_, err := backoff.Retry(ctx, attempt,
+		backoff.WithBackOff(delays), backoff.WithMaxTries(attempts), backoff.WithMaxElapsedTime(0))
+	return err
 }
 
 func (r *Role) releaseBlocked(ctx context.Context) {
