@@ -56,7 +56,7 @@ func syntaxProblem(body []byte, e *jsontext.SyntacticError) *problem.Error {
 	case errors.Is(e, io.ErrUnexpectedEOF):
 		return problem.MalformedRequest.New("the body ends unexpectedly")
 	}
-	before := body[:min(int(e.ByteOffset), len(body))]
+	before := body[:min(e.ByteOffset, int64(len(body)))]
 	line := bytes.Count(before, []byte("\n")) + 1
 	column := utf8.RuneCount(before[bytes.LastIndexByte(before, '\n')+1:]) + 1
 	return problem.MalformedRequest.New(fmt.Sprintf("the body is not JSON at line %d, column %d", line, column))
