@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -65,4 +66,24 @@ func TestRun_WorksInAFolderWithAnyOrdinaryName(t *testing.T) {
 	entries, err := os.ReadDir(home)
 	require.NoError(t, err)
 	require.Len(t, entries, 1)
+}
+
+func TestRun_LeavesTheCrawlerItsTelemetryVariablesAndItsOutput(t *testing.T) {
+	t.Parallel()
+	f := fleettest.NewFolder(t, "--provider", "local")
+	// The write to the API makes spans.
+	const crawler = `curl -fsS --noproxy '*' -H "Authorization: Bearer $(cat token)" -d '{"replicas": 2}' "$0" >&2 &&
+		echo "$OTEL_TRACES_EXPORTER $OTEL_RESOURCE_ATTRIBUTES"`
+	scale := fmt.Sprintf("http://127.0.0.1:%d/v1/namespaces/default/pools/default/scale", f.APIPort)
+	cmd := f.Command("starter", "run", "--", "sh", "-c", crawler, scale)
+	cmd.Env = append(cmd.Env, "OTEL_TRACES_EXPORTER=console", "OTEL_RESOURCE_ATTRIBUTES=team=crawl,")
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	stdout, err := cmd.Output()
+
+	require.NoError(t, err, stderr.String())
+	require.Equal(t, "console team=crawl,\n", string(stdout))
+	require.Equal(t, 1, strings.Count(stderr.String(), "OTEL_RESOURCE_ATTRIBUTES"), stderr.String())
+	require.NotContains(t, stderr.String(), "SpanContext")
+	require.Contains(t, f.Read("state/log/worker.log"), "SpanContext")
 }
