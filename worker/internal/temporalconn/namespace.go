@@ -10,6 +10,7 @@ import (
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/api/workflowservice/v1"
 
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 )
 
@@ -73,7 +74,8 @@ func awaitNamespace(
 				return err
 			}
 			return fmt.Errorf("temporal.namespace: %q does not exist after waiting %s; "+
-				"create it with `temporal operator namespace create --namespace %s`: %w", namespace, timeout, namespace, err)
+				"create it with `temporal operator namespace create --namespace %s`: %w",
+				namespace, timeout, shellquote.Word(namespace), err)
 		case <-time.After(dialRetryInterval):
 		}
 	}
