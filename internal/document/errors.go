@@ -1,6 +1,7 @@
 package document
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strconv"
@@ -34,6 +35,11 @@ func (e *Error) Error() string {
 
 func errorAt(line int, format string, args ...any) error {
 	return &Error{Line: line, Problem: fmt.Sprintf(format, args...)}
+}
+
+// lineAfter returns the line of the byte that follows before.
+func lineAfter(before []byte) int {
+	return 1 + bytes.Count(before, []byte("\n")) + bytes.Count(before, []byte("\r")) - bytes.Count(before, []byte("\r\n"))
 }
 
 // Quote quotes text from a file for an error, escaping control characters and cutting it short.

@@ -2,34 +2,42 @@ package userdata
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"regexp"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
+
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
-var (
-	cloudConfig = regexp.MustCompile(`^\s*#cloud-config\s`) // but not #cloud-config-archive, which is a list
-	errorLine   = regexp.MustCompile(`^yaml: (line \d+):`)
-)
+var cloudConfig = regexp.MustCompile(`^\s*#cloud-config\s`) // but not #cloud-config-archive, which is a list
+
+// lastDash matches a dash that ends an item, as in [apt-key, add, -]. cloud-init reads YAML 1.1, which allows that
+// item. The parser here does not.
+var lastDash = regexp.MustCompile(`-([,\]])`)
 
 // CheckYAML refuses a #cloud-config that cloud-init would skip, leaving a VM without a proxy. Like cloud-init, it
 // accepts a repeated key. Of the parser's error it keeps only the line, because the rest can quote a secret.
 func CheckYAML(userData []byte) error {
-	if !cloudConfig.Match(userData) {
+	if !cloudConfig.Match(plaintext.Decode(userData)) {
 		return nil
 	}
+	if !cloudConfig.Match(userData) {
+		return errors.New("it has a byte order mark before #cloud-config; save it as UTF-8 without one")
+	}
+
 	var root yaml.Node
-	documents := yaml.NewDecoder(bytes.NewReader(userData))
+	documents := yaml.NewDecoder(bytes.NewReader(lastDash.ReplaceAll(userData, []byte("_$1"))))
 	err := documents.Decode(&root)
 	if errors.Is(err, io.EOF) { // it has only comments
 		return nil
 	}
 	if err != nil {
-		if line := errorLine.FindStringSubmatch(err.Error()); line != nil {
-			return fmt.Errorf("it is not valid YAML, at or after %s", line[1])
+		if syntax, ok := errors.AsType[*yaml.LoadError](err); ok && syntax.Mark.Line > 0 {
+			return fmt.Errorf("it is not valid YAML, at or after line %d", cmp.Or(syntax.ContextMark.Line, syntax.Mark.Line))
 		}
 		return errors.New("it is not valid YAML")
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"sigs.k8s.io/yaml"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/shellquote"
@@ -106,6 +105,6 @@ func refYAML(ref v1.SecretRef) string {
 
 // yamlWord quotes a name that YAML would read as a number or a Boolean.
 func yamlWord(name string) string {
-	text, _ := yaml.Marshal(name) // a string cannot fail
+	text, _ := dumpYAML(name) // a string cannot fail
 	return strings.TrimSpace(string(text))
 }

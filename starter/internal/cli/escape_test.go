@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"reflect"
 	"regexp"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/document"
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
@@ -101,5 +103,28 @@ func TestOutput_EscapingKeepsJSONAndYAMLValues(t *testing.T) {
 			require.NoError(t, yaml.Unmarshal([]byte(out), &p))
 			require.Equal(t, message, p.Status.Conditions[0].Message, format)
 		}
+	}
+}
+
+func TestMarshalYAML_KeepsTextForEveryReader(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{
+		"no", "y", "Off", "null", "~", "", "007", "0o7", "1_000", "1e3", "1:30", "2026-01-31", "<<", "-", "!gold", "a: b",
+		" a", "a\n", "a \n b", "\n", "\ta\nb", "a\r\nb", "😀", "a\n\ufeffb", strings.Repeat("word  ", 40), hostile,
+	} {
+		want := map[string][]string{"key": {text}, text: {"value"}}
+		printed, err := marshalYAML(want)
+		require.NoError(t, err)
+
+		var byKubectl, byApply map[string][]string
+		asJSON, err := yaml.YAMLToJSON(printed) // reads YAML 1.1
+		require.NoError(t, err, "%s", printed)
+		require.NoError(t, json.Unmarshal(asJSON, &byKubectl), "%s", printed)
+		assert.Equal(t, want, byKubectl)
+
+		root, err := document.Format{Limit: 1 << 20}.One(printed)
+		require.NoError(t, err, "%s", printed)
+		require.NoError(t, root.Decode(&byApply), "%s", printed)
+		assert.Equal(t, want, byApply)
 	}
 }

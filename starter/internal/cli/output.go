@@ -1,18 +1,15 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
-	"errors"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	yamlv3 "go.yaml.in/yaml/v3"
-	"sigs.k8s.io/yaml"
+	"go.yaml.in/yaml/v4"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
@@ -202,27 +199,34 @@ func marshalYAML(value any) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The YAML parser refuses some control characters that JSON leaves bare.
-	if text, err = yaml.JSONToYAML([]byte(plaintext.Escape(string(text)))); err != nil || isPlain(string(text)) {
+	// JSON is YAML, except that the YAML parser refuses some control characters that JSON leaves bare.
+	var tree any
+	if err := yaml.Load([]byte(plaintext.Escape(string(text))), &tree); err != nil {
+		return nil, err
+	}
+	text, err = dumpYAML(tree)
+	if err != nil || isPlain(string(text)) {
 		return text, err
 	}
-	var doc yamlv3.Node
-	if err := yamlv3.Unmarshal(text, &doc); err != nil {
+
+	var doc yaml.Node
+	if err := yaml.Load(text, &doc); err != nil {
 		return nil, err
 	}
 	quoteUnlessPlain(&doc)
-	var out bytes.Buffer
-	encoder := yamlv3.NewEncoder(&out)
-	encoder.SetIndent(2)
-	err = errors.Join(encoder.Encode(&doc), encoder.Close())
-	return out.Bytes(), err
+	return dumpYAML(&doc)
+}
+
+// dumpYAML quotes as kubectl does. That includes strings such as "no", which YAML 1.1 would read as Booleans.
+func dumpYAML(value any) ([]byte, error) {
+	return yaml.Dump(value, yaml.WithQuotePreference(yaml.QuoteLegacy))
 }
 
 func isPlain(text string) bool { return plaintext.Escape(text) == text }
 
-func quoteUnlessPlain(n *yamlv3.Node) {
+func quoteUnlessPlain(n *yaml.Node) {
 	if !isPlain(n.Value) {
-		n.Style = yamlv3.DoubleQuotedStyle
+		n.Style = yaml.DoubleQuotedStyle
 	}
 	for _, child := range n.Content {
 		quoteUnlessPlain(child)

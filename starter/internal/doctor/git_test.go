@@ -130,7 +130,7 @@ func TestCheck_RefusesACloudConfigThatIsNotYAML(t *testing.T) {
 	valid := f.read(path)
 	for text, failures := range map[string][]string{
 		valid + "\tbad: [":              {`not valid YAML, at or after line \d+`},
-		"#cloud-config\na: *password\n": {"not valid YAML[^,:]"},
+		"#cloud-config\na: *password\n": {`not valid YAML, at or after line 2\b`},
 		"#cloud-config\n- a\n":          {"not a YAML mapping"},
 		valid + "---\na: 1\n":           {"more than one YAML document"},
 		"#cloud-config\n---\na: 1\n":    nil,

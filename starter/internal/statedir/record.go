@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"sigs.k8s.io/yaml"
-
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/document"
 	"github.com/egressfleet/egressfleet/providers/registry"
@@ -122,15 +120,17 @@ func (r *Record) infer(d *Dir) error {
 	if err != nil {
 		return err
 	}
-	var worker struct {
-		ProvidersFile string `json:"providersFile"`
+	worker, err := document.Format{Limit: MaxFileBytes}.One(text)
+	if err != nil {
+		return document.In(WorkerFile, err)
 	}
-	if err := yaml.Unmarshal(text, &worker); err != nil {
-		return fmt.Errorf("%s: %w", WorkerFile, err)
+	providersFile, err := worker.Get("providersFile").Text()
+	if err != nil {
+		return document.In(WorkerFile, err)
 	}
 	r.Partial = true
-	if worker.ProvidersFile != d.Path(ProvidersFile) {
-		r.Files = []ProvidersCopy{{Path: worker.ProvidersFile}}
+	if providersFile != d.Path(ProvidersFile) {
+		r.Files = []ProvidersCopy{{Path: providersFile}}
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func TestDelete_KeepsTheRestOfTheFile(t *testing.T) {
 		left, err := tokens.Delete(path, "old")
 		require.NoError(t, err, name)
 		assert.Equal(t, 1, left, name)
-		assert.Equal(t, c.before+c.after, read(t, path), name)
+		assert.Equal(t, strings.TrimPrefix(c.before, "\ufeff")+c.after, read(t, path), name) // an edit writes plain UTF-8
 	}
 }
 

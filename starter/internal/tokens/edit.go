@@ -7,11 +7,11 @@ import (
 	"io"
 	"regexp"
 	"strings"
-	"unicode/utf8"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // item is an Entry as the file holds it.
@@ -37,6 +37,7 @@ type file struct {
 var errUnknownLayout = errors.New("cannot edit this layout; write one YAML document with the key tokens")
 
 func parse(text []byte) *file {
+	text = plaintext.Decode(text)
 	f := &file{text: text}
 	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var doc yaml.Node
@@ -99,7 +100,7 @@ var documentEnd = regexp.MustCompile(`(?m)^(---|\.\.\.)`)
 // blockIndent returns the indentation of the list, if it is a block sequence that ends the text.
 func (f *file) blockIndent() (string, bool) {
 	lines := strings.Split(string(f.text), "\n")
-	if f.list.Kind != yaml.SequenceNode || f.list.Style != 0 || !utf8.Valid(f.text) || f.list.Line > len(lines) {
+	if f.list.Kind != yaml.SequenceNode || f.list.Style != 0 || f.list.Line > len(lines) {
 		return "", false
 	}
 	indent, rest := strings.Repeat(" ", f.list.Column-1), strings.Join(lines[f.list.Line-1:], "\n")

@@ -1,10 +1,11 @@
 package dev
 
 import (
+	"encoding/json"
 	"net/http"
 	"os"
 
-	"sigs.k8s.io/yaml"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
@@ -49,8 +50,12 @@ func (s *Settings) writeConfig(state *statedir.Dir) error {
 		return err
 	}
 	own := recorder.OwnProvider(state)
+	var block m
+	if err := json.Unmarshal(own.Block, &block); err != nil {
+		return err
+	}
 	return writeYAML(state.Path(statedir.ProvidersFile), m{"providers": []m{{
-		"name": own.Name, "type": own.Type, own.Type: own.Block,
+		"name": own.Name, "type": own.Type, own.Type: block,
 	}}})
 }
 
@@ -72,7 +77,7 @@ func privateTargets(state *statedir.Dir) string {
 const generatedHeader = "# Written by \"egressfleet dev\" at every start; changes are lost.\n"
 
 func writeYAML(path string, value any) error {
-	text, err := yaml.Marshal(value)
+	text, err := yaml.Dump(value, yaml.WithQuotePreference(yaml.QuoteLegacy))
 	if err != nil {
 		return err
 	}
