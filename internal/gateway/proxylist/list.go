@@ -8,8 +8,13 @@ import (
 	"slices"
 )
 
-// hashesPerCollection bounds the garbage of deriveIDs to 64 MiB.
-const hashesPerCollection = (64 << 10) / idMemoryKiB
+const (
+	// minHashesPerCollection leaves 64 MiB of garbage between the collections of deriveIDs.
+	minHashesPerCollection = (64 << 10) / idMemoryKiB
+	// entriesPerHash makes them rarer in a longer list. A collection visits every entry of both versions of the list,
+	// so with a fixed interval, the time of a reload would grow with the square of the list's length.
+	entriesPerHash = 400
+)
 
 type badLine struct {
 	number int
@@ -99,6 +104,7 @@ func (l *list) deriveIDs(ctx context.Context, inUse int) error {
 	}
 	collect()       // the text of the file
 	defer collect() // the gateway builds its table next
+	hashesPerCollection := max(minHashesPerCollection, (inUse+len(l.entries))/entriesPerHash)
 	hashes := 0
 	for i := range l.entries {
 		if err := ctx.Err(); err != nil {
