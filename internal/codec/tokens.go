@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/base/reload"
 )
 
@@ -53,7 +54,7 @@ func (t tokenFile) read() (sums [][]byte, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("codec.tokensFile: %w", err)
 	}
-	lines := bufio.NewScanner(bytes.NewReader(text))
+	lines := bufio.NewScanner(bytes.NewReader(plaintext.Decode(text)))
 	for n := 1; lines.Scan(); n++ {
 		line, _, _ := strings.Cut(lines.Text(), "#")
 		if line = strings.TrimSpace(line); line == "" {

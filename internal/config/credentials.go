@@ -13,6 +13,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/keypair"
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/base/reload"
 )
 
@@ -82,7 +83,7 @@ func apiKeySource(path string, log *slog.Logger) reload.Source[string] {
 			return reload.Texts{text}, nil
 		},
 		Parse: func(texts reload.Texts) (string, error) {
-			key := strings.TrimSpace(string(texts[0]))
+			key := strings.TrimSpace(string(plaintext.Decode(texts[0])))
 			if key == "" || strings.ContainsFunc(key, unprintable) {
 				return "", fmt.Errorf("temporal.apiKeyFile: %s: must contain the key on a single line", path)
 			}

@@ -147,6 +147,26 @@ func TestServer_ReloadsClientCertificate(t *testing.T) {
 		"new connections use the rotated certificate")
 }
 
+func TestServer_ReadsCredentialsWithAByteOrderMark(t *testing.T) {
+	t.Parallel()
+	g := serve(t)
+	dir := t.TempDir()
+	certificate, key, apiKey := filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key"), filepath.Join(dir, "key")
+	g.trust(certificates.Write(t, certificate, key))
+	require.NoError(t, os.WriteFile(apiKey, []byte("first\r\n"), 0o600))
+	for _, path := range []string{certificate, key, apiKey} {
+		text, err := os.ReadFile(path)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(path, append([]byte("\ufeff"), text...), 0o600))
+	}
+
+	server := resolveServer(t, config.Temporal{APIKeyFile: apiKey}, g.environ(environment{
+		"TEMPORAL_TLS_CLIENT_CERT_PATH": certificate, "TEMPORAL_TLS_CLIENT_KEY_PATH": key,
+	}))
+	require.NoError(t, dial(t, server))
+	require.Equal(t, []string{"Bearer first"}, g.authorization())
+}
+
 func TestServer_ReloadsAPIKeyFile(t *testing.T) {
 	t.Parallel()
 	g := serve(t)

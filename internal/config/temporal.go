@@ -13,8 +13,10 @@ import (
 	"go.temporal.io/sdk/contrib/envconfig"
 	"google.golang.org/grpc"
 
+	"github.com/egressfleet/egressfleet/internal/base/keypair"
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/base/peer"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/base/reload"
 )
 
@@ -67,7 +69,7 @@ func (t Temporal) Server(environment envconfig.EnvLookup, log *slog.Logger) (Ser
 	if err != nil {
 		return Server{}, fmt.Errorf("the TEMPORAL_* variables or their profile file: %w", err)
 	}
-	options, err := profile.ToClientOptions(envconfig.ToClientOptionsRequest{})
+	options, err := clientOptions(profile)
 	if err != nil {
 		return Server{}, fmt.Errorf("the TEMPORAL_* variables or their profile file: %w", err)
 	}
@@ -87,7 +89,7 @@ func (t Temporal) Server(environment envconfig.EnvLookup, log *slog.Logger) (Ser
 
 const maxProfileBytes = 1 << 20
 
-// loadProfile is envconfig's loader, with a limit on each file that envconfig would read whole.
+// loadProfile is envconfig's loader, with a limit on the file, which envconfig would read whole.
 func loadProfile(environment envconfig.EnvLookup) (profile envconfig.ClientConfigProfile, err error) {
 	if environment == nil {
 		environment = envconfig.EnvLookupOS
@@ -97,25 +99,40 @@ func loadProfile(environment envconfig.EnvLookup) (profile envconfig.ClientConfi
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return profile, err
 	}
-	profile, err = envconfig.LoadClientConfigProfile(envconfig.LoadClientConfigProfileOptions{
-		EnvLookup: environment, ConfigFileData: append(text, '\n'), // empty data would mean "read the file"
+	text = append(plaintext.Decode(text), '\n') // empty data would mean "read the file"
+	return envconfig.LoadClientConfigProfile(envconfig.LoadClientConfigProfileOptions{
+		EnvLookup: environment, ConfigFileData: text,
 	})
-	if err != nil || profile.TLS == nil || profile.TLS.Disabled {
-		return profile, err
-	}
-	return profile, limitTLSFiles(profile.TLS)
 }
 
-// limitTLSFiles leaves errors other than the size to envconfig.
-func limitTLSFiles(c *envconfig.ClientConfigTLS) error {
-	for _, path := range []string{c.ClientCertPath, c.ClientKeyPath} {
-		if _, err := limitfile.Read(path, limitfile.MaxPEM); limitfile.IsTooLarge(err) {
+// clientOptions leaves the paths in the caller's profile, from which the client certificate is reloaded.
+func clientOptions(profile envconfig.ClientConfigProfile) (client.Options, error) {
+	if profile.TLS != nil && !profile.TLS.Disabled {
+		profile.TLS = new(*profile.TLS)
+		if err := readTLSFiles(profile.TLS); err != nil {
+			return client.Options{}, err
+		}
+	}
+	return profile.ToClientOptions(envconfig.ToClientOptionsRequest{})
+}
+
+// readTLSFiles puts the text of each file in the place of its path. It leaves errors other than the size to envconfig.
+func readTLSFiles(c *envconfig.ClientConfigTLS) error {
+	certificate, certificateErr := keypair.ReadPEM(c.ClientCertPath)
+	key, keyErr := keypair.ReadPEM(c.ClientKeyPath)
+	roots, rootsErr := keypair.ReadPEM(c.ServerCACertPath)
+	for _, err := range []error{certificateErr, keyErr, rootsErr} {
+		if limitfile.IsTooLarge(err) {
 			return err
 		}
 	}
-	roots, err := limitfile.Read(c.ServerCACertPath, limitfile.MaxPEM)
-	if limitfile.IsTooLarge(err) {
-		return err
+
+	hasPairData := len(c.ClientCertData) > 0 || len(c.ClientKeyData) > 0
+	if len(certificate) > 0 && len(key) > 0 && !hasPairData {
+		c.ClientCertPath = ""
+		c.ClientKeyPath = ""
+		c.ClientCertData = certificate
+		c.ClientKeyData = key
 	}
 	if len(roots) > 0 && len(c.ServerCACertData) == 0 { // a pipe can be read only once
 		c.ServerCACertPath = ""

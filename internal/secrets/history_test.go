@@ -3,6 +3,7 @@ package secrets_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,4 +38,18 @@ func TestLoginOf_FindsAnEarlierLoginAfterARestart(t *testing.T) {
 		require.Equal(t, "new", login.Password)
 	}
 	require.Empty(t, secrets.HistoryIn(""))
+}
+
+func TestLoginOf_KeepsAByteOrderMarkThatAnInstanceWasCreatedWith(t *testing.T) {
+	t.Parallel()
+	store := &secrets.Store{Getenv: func(string) string { return "u:p" }, HistoryDir: t.TempDir()}
+	_, current, err := store.InstanceLogin("a", ref)
+	require.NoError(t, err)
+	earlier := strings.Repeat("0", len(current))
+	require.NoError(t, os.WriteFile(filepath.Join(store.HistoryDir, earlier), []byte("\ufeffu:p"), 0o600))
+
+	login, known, err := store.LoginOf("a", ref, earlier)
+	require.NoError(t, err)
+	require.True(t, known)
+	require.Equal(t, "\ufeffu", login.User)
 }

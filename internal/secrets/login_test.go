@@ -57,3 +57,22 @@ func TestStore_InstanceLoginEnforcesLimits(t *testing.T) {
 		require.NoError(t, err, "proxyAuthRef has no such limits")
 	}
 }
+
+func TestLogin_DecodesTheFileWithoutChangingThePassword(t *testing.T) {
+	t.Parallel()
+	login := func(file string) (user, password string, err error) {
+		return (&secrets.Store{Getenv: func(string) string { return file }}).Login(ref)
+	}
+	for file, want := range map[string]string{
+		"\ufeffu:plüm\r\n":           "u:plüm",
+		"\xff\xfeu\x00:\x00\xfc\x00": "u:ü",
+		"u:pl\xfcm":                  "u:pl\xfcm",
+	} {
+		user, password, err := login(file)
+		require.NoError(t, err)
+		require.Equal(t, want, user+":"+password)
+	}
+
+	_, _, err := login("\xff\xfeu\x00:\x00p\x00\n")
+	require.ErrorContains(t, err, "not valid UTF-16")
+}

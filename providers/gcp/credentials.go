@@ -17,6 +17,7 @@ import (
 	"cloud.google.com/go/auth/credentials"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -172,7 +173,7 @@ func readKey(path string) ([]byte, error) {
 	if err != nil && !limitfile.IsTooLarge(err) {
 		return nil, providerkit.Transientf("credentialsFile: %q cannot be read: %w", path, stripPath(err))
 	}
-	return content, nil
+	return plaintext.Decode(content), nil
 }
 
 // stripPath unwraps a PathError for messages that already name the file.

@@ -17,6 +17,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -202,5 +203,5 @@ func (r *hashingReader) readFile(path string) ([]byte, error) {
 	}
 	_, _ = fmt.Fprintf(r.sum, "%s %d ", path, len(content))
 	_, _ = r.sum.Write(content)
-	return content, nil
+	return plaintext.Decode(content), nil
 }

@@ -2,12 +2,12 @@
 package keypair
 
 import (
-	"bytes"
 	"crypto/tls"
 	"fmt"
 	"log/slog"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/base/reload"
 )
 
@@ -52,9 +52,8 @@ func (f Files) Source(name string, log *slog.Logger) reload.Source[Pair] {
 	return reload.Source[Pair]{Name: name, Paths: []string{f.Certificate, f.Key}, Read: f.Read, Parse: f.Parse, Log: log}
 }
 
-// ReadPEM reads a PEM file without the byte order marks that some editors write. encoding/pem
-// silently skips a block that follows one, and joining files leaves them between blocks too.
+// ReadPEM returns the text of a PEM file.
 func ReadPEM(path string) ([]byte, error) {
 	text, err := limitfile.Read(path, limitfile.MaxPEM)
-	return bytes.ReplaceAll(text, []byte("\ufeff"), nil), err
+	return plaintext.Decode(text), err
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 const certificateBlock = "CERTIFICATE"
@@ -36,8 +37,10 @@ func parseCertificates(text []byte) ([]*x509.Certificate, error) {
 	}
 	certificates := make([]*x509.Certificate, len(parts))
 	for i, part := range parts {
-		block, _ := pem.Decode(append(bytes.Clone(begin), part...))
-		if block == nil || block.Type != certificateBlock {
+		// If joined files lacked their last line ends, the next one begins on the line of END.
+		body, _, hasEnd := bytes.Cut(part, end)
+		block, _ := pem.Decode(slices.Concat(begin, body, end))
+		if !hasEnd || block == nil || block.Type != certificateBlock {
 			return nil, fmt.Errorf("certificate %d is cut short or is not valid PEM; copy it again", i+1)
 		}
 		var err error

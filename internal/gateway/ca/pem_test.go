@@ -29,10 +29,11 @@ func TestSiteRoots_AddsEveryCertificateToTheSystems(t *testing.T) {
 	want.AddCert(second.certificate)
 	a, b := string(first.chainPEM), string(second.chainPEM)
 	for name, text := range map[string]string{
-		"plain":              a + b,
-		"comments and a key": "# first\n" + a + string(first.keyPEM) + "\nsubject=second\n" + b,
-		"joined on Windows":  strings.ReplaceAll("\ufeff"+a+"\ufeff"+b, "\n", "\r\n"),
-		"no final line ends": strings.TrimSpace(a) + strings.TrimSpace(b),
+		"plain":               a + b,
+		"comments and a key":  "# first\n" + a + string(first.keyPEM) + "\nsubject=second\n" + b,
+		"joined on Windows":   strings.ReplaceAll("\ufeff"+a+"\ufeff"+b, "\n", "\r\n"),
+		"marks, no line ends": "\ufeff" + strings.TrimSpace(a) + "\ufeff" + strings.TrimSpace(b),
+		"no final line ends":  strings.TrimSpace(a) + strings.TrimSpace(b),
 	} {
 		got, err := siteRootsFrom(t, text)
 		require.NoError(t, err, name)

@@ -94,7 +94,7 @@ func download(
 }
 
 func endsWithLineEnd(content []byte) bool {
-	content = bytes.TrimSuffix(content, []byte{0}) // UTF-16
+	content = plaintext.Decode(content)
 	return bytes.HasSuffix(content, []byte("\n")) || bytes.HasSuffix(content, []byte("\r"))
 }
 

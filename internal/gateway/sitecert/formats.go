@@ -1,10 +1,11 @@
 package sitecert
 
 import (
-	"bytes"
 	"crypto/x509"
 	"encoding/asn1"
 	"encoding/pem"
+
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // signedData is the start of a PKCS #7 message (RFC 5652, sections 3 and 5.1), as in a .p7c file.
@@ -22,7 +23,7 @@ type signedData struct {
 // authorities serve PEM.
 func parseCertificates(file []byte) []*x509.Certificate {
 	certificates := parseDER(file)
-	file = bytes.ReplaceAll(file, []byte("\ufeff"), nil) // encoding/pem skips a block after a byte order mark
+	file = plaintext.Decode(file)
 	for {
 		var block *pem.Block
 		block, file = pem.Decode(file)

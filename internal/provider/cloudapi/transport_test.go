@@ -189,6 +189,8 @@ func TestUnready_ReportsAnEmptyBudgetOnlyWhenRateLimited(t *testing.T) {
 func TestCheckTokenFile_RejectsOnlyMalformedContent(t *testing.T) {
 	t.Parallel()
 	require.NoError(t, cloudapi.CheckTokenFile(writeToken(t, " "+token+"\r\n")))
+	require.NoError(t, cloudapi.CheckTokenFile(writeToken(t, "\ufeff"+token+"\r\n")))
+	require.NoError(t, cloudapi.CheckTokenFile(writeToken(t, "\xff\xfea\x00b\x00")))
 	require.NoError(t, cloudapi.CheckTokenFile(filepath.Join(t.TempDir(), "mounted-later")))
 	for _, content := range []string{"", "token: " + token, token + "\nmore", strings.Repeat(token, limitfile.MaxToken)} {
 		err := cloudapi.CheckTokenFile(writeToken(t, content))

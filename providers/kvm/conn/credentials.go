@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 const (
@@ -63,7 +64,7 @@ func (h *Host) loadSigner() (ssh.Signer, error) {
 	if err != nil {
 		return nil, err
 	}
-	signer, err := ssh.ParsePrivateKey(content)
+	signer, err := ssh.ParsePrivateKey(plaintext.Decode(content))
 	if _, encrypted := errors.AsType[*ssh.PassphraseMissingError](err); encrypted {
 		return nil, h.fileError("keyFile", path, "is encrypted", "use a key without a passphrase")
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/internal/provider/traits"
@@ -135,6 +136,7 @@ func (d *Doctor) readCredentials(b *backend) {
 	}
 	for _, path := range credentialed.CredentialFiles() {
 		content, _ := limitfile.Read(path, maxFileBytes) // the provider's check reports the error
+		content = plaintext.Decode(content)
 		d.redactor.addKeys(content)
 		isCertificate := bytes.HasPrefix(content, []byte("-----BEGIN CERT")) && !bytes.Contains(content, []byte("KEY-----"))
 		// kvm checks its keys itself, and its other files are public.

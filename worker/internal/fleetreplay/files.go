@@ -11,10 +11,9 @@ import (
 
 	"go.temporal.io/api/history/v1"
 	"go.temporal.io/sdk/client"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -69,9 +68,7 @@ func readFile(path string) ([]*history.HistoryEvent, error) {
 	if err != nil {
 		return nil, err
 	}
-	// PowerShell's ">" writes UTF-16.
-	decoded := transform.NewReader(bytes.NewReader(text), unicode.BOMOverride(transform.Nop))
-	h, err := client.HistoryFromJSON(decoded, client.HistoryJSONOptions{})
+	h, err := client.HistoryFromJSON(bytes.NewReader(plaintext.Decode(text)), client.HistoryJSONOptions{})
 	if err != nil { // which may quote a payload
 		return nil, errors.New("it is not a whole history in JSON; " + exportAdvice)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"software.sslmate.com/src/go-pkcs12"
 
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/config"
 )
 
@@ -103,6 +104,7 @@ func (env variables) trustedAlready(o Options) (roots []*x509.Certificate) {
 }
 
 func parseCertificates(text []byte) (certificates []*x509.Certificate) {
+	text = plaintext.Decode(text)
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
 			certificates = append(certificates, certificate)
