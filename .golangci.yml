@@ -204,6 +204,14 @@ linters:
             - pkg: github.com/egressfleet/egressfleet/providers/gcp
             - pkg: github.com/egressfleet/egressfleet/providers/hetzner
             - pkg: github.com/egressfleet/egressfleet/providers/kubernetes
+        # The product has one YAML library. The rule "product" keeps sigs.k8s.io/yaml to tests.
+        one-yaml:
+          list-mode: lax
+          files: ["$all"]
+          allow: [go.yaml.in/yaml/v4]
+          deny:
+            - {pkg: go.yaml.in/yaml/, desc: use internal/document or go.yaml.in/yaml/v4}
+            - {pkg: gopkg.in/yaml, desc: use internal/document or go.yaml.in/yaml/v4}
         # Test code stays out of the binaries.
         product:
           list-mode: lax
@@ -212,6 +220,7 @@ linters:
             - pkg: github.com/egressfleet/egressfleet/testsuite
             - pkg: github.com/egressfleet/egressfleet/tools
             - pkg: github.com/stretchr/testify
+            - {pkg: sigs.k8s.io/yaml, desc: use internal/document or go.yaml.in/yaml/v4}
 
     forbidigo:
       analyze-types: true

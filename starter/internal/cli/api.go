@@ -21,7 +21,9 @@ import (
 	"github.com/egressfleet/egressfleet/api/client"
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/base/peer"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/starter/internal/env"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
@@ -104,7 +106,7 @@ func (a *apiOptions) useFolder() error {
 	if a.tokenFile != "" && !found.IsWorkingDir {
 		err := limitfile.CheckName(a.tokenFile)
 		if err == nil {
-			a.tokenFile, err = folder.Anchor(a.tokenFile)
+			a.tokenFile, err = fleetdir.Anchor(a.tokenFile)
 		}
 		if err != nil {
 			return usagef("--api-token-file: %w", err)
@@ -162,7 +164,9 @@ func readToken(file string, getenv func(string) string) (string, error) {
 		if err != nil {
 			return "", usagef("--api-token-file: %w", err)
 		}
-		if token, from = strings.TrimSpace(string(text)), "--api-token-file: "+file; token == "" {
+		token = strings.TrimSpace(string(plaintext.Decode(text)))
+		from = "--api-token-file: " + file
+		if token == "" {
 			return "", usagef("%s is empty", from)
 		}
 	}
@@ -211,7 +215,7 @@ func (a *apiOptions) decodeResponse(res *http.Response, result any) error {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		err = fmt.Errorf("%w; set %s or --api-token-file to a token with the %s scope",
 			err, config.EnvAPIToken, a.neededScope())
-		if _, isFolder, _ := folder.Current(); !isFolder {
+		if _, isFolder, _ := fleetdir.Current(); !isFolder {
 			return fmt.Errorf(`%w, or, for a fleet of "egressfleet up", run this command in its folder`, err)
 		}
 		return err

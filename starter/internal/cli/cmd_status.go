@@ -18,6 +18,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/internal/supervision"
@@ -85,7 +86,7 @@ func (a *app) fleetStatusCommand() *cobra.Command {
 func (a *app) fleetStatus(ctx context.Context, o apiOptions) (_ v1.FleetStatus, answered bool, _ error) {
 	namesAPI := o.addr != ""
 	api, err := o.newClient()
-	if errors.Is(err, folder.ErrNotRunning) {
+	if errors.Is(err, fleetdir.ErrNotRunning) {
 		return status.Of(status.Input{Now: a.Now(), Stale: true, Known: []v1.FleetProblem{a.fleetStopped()}}), false, nil
 	}
 	if err != nil {

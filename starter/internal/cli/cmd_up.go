@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/run/runner"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
@@ -128,7 +129,7 @@ func (a *app) enterFolder(cmd *cobra.Command, dir string) error {
 	if a.temporal == (Temporal{}) {
 		return nil
 	}
-	running, _, _ := folder.Current() // empty if the fleet is stopped
+	running, _, _ := fleetdir.Current() // empty if the fleet is stopped
 	if address, err := netip.ParseAddrPort(running.Temporal); err == nil {
 		return a.checkOwnTemporal(cmd, int(address.Port()))
 	}

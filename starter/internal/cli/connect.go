@@ -17,6 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/starter/internal/env"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
@@ -49,7 +50,7 @@ func connect(ctx context.Context, t Temporal) (Fleet, func(), error) {
 
 // resolveFleet returns the server and the encryption keys to use.
 func resolveFleet(t Temporal) (config.Server, *codec.Ring, error) {
-	if running, isFolder, err := folder.Current(); isFolder && !t.namesFleet() {
+	if running, isFolder, err := fleetdir.Current(); isFolder && !t.namesFleet() {
 		if err != nil {
 			return config.Server{}, nil, codedError{err, exitUnavailable}
 		}

@@ -3,8 +3,8 @@ package cli
 import (
 	"context"
 
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
-	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/plancost"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
@@ -28,7 +28,7 @@ func (a *app) printCostChanges(
 }
 
 func (a *app) providersOfFolder(ctx context.Context, changes []plancost.Change) (_ plancost.Providers, ok bool) {
-	_, isRunning, _ := folder.Current() // connecting has reported an error
+	_, isRunning, _ := fleetdir.Current() // connecting has reported an error
 	if !isRunning || a.temporal.namesFleet() {
 		return nil, false
 	}

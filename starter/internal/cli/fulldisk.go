@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
@@ -11,7 +12,7 @@ import (
 // checkDisk returns an error if t selects a fleet that "up" or "dev" runs from the working
 // directory, and its disk is full.
 func checkDisk(t Temporal) error {
-	switch _, isFolder, _ := folder.Current(); {
+	switch _, isFolder, _ := fleetdir.Current(); {
 	case t.namesFleet():
 		return nil
 	case isFolder:

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
@@ -34,7 +35,7 @@ type choice struct {
 	// installation is the one that must answer. It is empty if any may.
 	installation string
 	// folder is where the command has learned of the fleet. It is the zero value for an address.
-	folder folder.Found
+	folder fleetdir.Found
 	// isRunning is set if the address is that of the folder's running fleet.
 	isRunning bool
 	// isEvident is set if the user stands in the fleet's folder, or has given its address and no sign of a folder.
@@ -99,15 +100,15 @@ func (a *app) chooseFleet() (choice, error) {
 }
 
 // candidateFolders returns the folder of the working directory, and then those of the files, as far as they have one.
-func candidateFolders(files []string) (all []folder.Found) {
-	if found, ok := folder.Find(); ok && !devRunsNearerThan(found) {
+func candidateFolders(files []string) (all []fleetdir.Found) {
+	if found, ok := fleetdir.Find(); ok && !devRunsNearerThan(found) {
 		all = append(all, found)
 	}
 	for _, file := range files {
 		if file == standardInput {
 			continue
 		}
-		if found, ok := folder.FindForFile(file); ok {
+		if found, ok := fleetdir.FindForFile(file); ok {
 			all = append(all, found)
 		}
 	}
@@ -116,7 +117,7 @@ func candidateFolders(files []string) (all []folder.Found) {
 
 // devRunsNearerThan reports whether "egressfleet dev" runs in the working directory, or between that and a folder. Its
 // user means that fleet, which has the default address.
-func devRunsNearerThan(found folder.Found) bool {
+func devRunsNearerThan(found fleetdir.Found) bool {
 	dir, err := folder.RealPath(".")
 	if err != nil {
 		return false
@@ -140,7 +141,7 @@ func devRunsIn(dir string) bool {
 }
 
 // onlyFolder fails if the candidates are of two fleets. A clone is of the same fleet as its original.
-func onlyFolder(candidates []folder.Found) (folder.Found, error) {
+func onlyFolder(candidates []fleetdir.Found) (fleetdir.Found, error) {
 	chosen := candidates[0]
 	for _, other := range candidates[1:] {
 		sameInstallation := other.Installation != "" && other.Installation == chosen.Installation
@@ -150,7 +151,7 @@ func onlyFolder(candidates []folder.Found) (folder.Found, error) {
 		case sameInstallation && !chosen.HasState:
 			chosen = other
 		default:
-			return folder.Found{}, usagef("this command could mean the fleet of %s or that of %s; run it in the folder "+
+			return fleetdir.Found{}, usagef("this command could mean the fleet of %s or that of %s; run it in the folder "+
 				`that you mean, and pass a file of the other one as "-f - < FILE"`, chosen.Dir, other.Dir)
 		}
 	}
@@ -158,7 +159,7 @@ func onlyFolder(candidates []folder.Found) (folder.Found, error) {
 }
 
 // environmentNamesTemporal reports whether a variable or Temporal's profile file takes the place of a folder.
-func environmentNamesTemporal(found folder.Found) bool {
+func environmentNamesTemporal(found fleetdir.Found) bool {
 	if os.Getenv(envTemporalAddress) != "" {
 		return true
 	}
@@ -181,18 +182,18 @@ func namesOtherPort(variable, address string) bool {
 }
 
 // enterRunning makes a folder the working directory, and fails unless its fleet is running.
-func enterRunning(found folder.Found) (folder.Running, error) {
+func enterRunning(found fleetdir.Found) (fleetdir.Running, error) {
 	if !found.IsWorkingDir {
 		if err := os.Chdir(found.Dir); err != nil {
-			return folder.Running{}, err
+			return fleetdir.Running{}, err
 		}
 	}
-	running, _, err := folder.Current()
+	running, _, err := fleetdir.Current()
 	if err == nil {
 		return running, nil
 	}
 	if !found.IsWorkingDir {
-		if errors.Is(err, folder.ErrNotRunning) {
+		if errors.Is(err, fleetdir.ErrNotRunning) {
 			err = fmt.Errorf("%w there", err)
 		}
 		err = fmt.Errorf("%s: %w", found.Dir, err)

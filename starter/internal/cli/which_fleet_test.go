@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
@@ -96,7 +97,7 @@ func (m *fleetMachine) start(name, temporal string) (stop func()) {
 	}))
 	m.t.Cleanup(api.Close)
 	m.t.Chdir(filepath.Join(m.root, name))
-	stop, err := folder.Running{Installation: name, Temporal: temporal, API: api.URL}.Publish()
+	stop, err := fleetdir.Running{Installation: name, Temporal: temporal, API: api.URL}.Publish()
 	require.NoError(m.t, err)
 	return stop
 }
@@ -161,7 +162,7 @@ func TestCommands_ChangeOnlyTheFleetThatIsMeant(t *testing.T) {
 		{"", "trial-clone", "delete pool shop", "", exitUnavailable, "installation trial, but prod answers"},
 		{"", "trial-clone/spiders", scale, "", exitUnavailable, "installation trial, but prod answers"},
 		{"", ".", "apply -f trial-clone/pool.yaml", "", exitUnavailable, "installation trial, but prod answers"},
-		{"", "conflicted", scale, "", exitUsage, "is not valid YAML"},
+		{"", "conflicted", scale, "", exitUsage, "invalid YAML"},
 		{"", "prod-clone", scale, "prod", 0, "installation prod"},
 		{"", "unnamed", scale, "prod", 0, "installation prod"},
 		{"", "staging", "apply -f ../staging-clone/pool.yaml", "staging", 0, ""},
@@ -288,7 +289,7 @@ func TestAPICommands_UseTheFolderAbove(t *testing.T) {
 	_, _, errOut, _ := m.run("staging/spiders", "unpause shop.example")
 	require.Contains(t, errOut, "127.0.0.1:1 cannot be reached")
 
-	found, _ := folder.Find()
+	found, _ := fleetdir.Find()
 	t.Setenv(config.EnvAPIPort, strings.TrimPrefix(found.LastRun().API, "http://127.0.0.1:"))
 	m.write("staging/spiders/token", "own-token")
 	for flag, token := range map[string]string{"": "staging-token", " --api-token-file token": "own-token"} {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
@@ -88,7 +89,7 @@ func TestCheck_RefusesAnInvalidFallbackTarget(t *testing.T) {
 func TestCheck_AcceptsThePortsOfItsRunningFleet(t *testing.T) {
 	f := newFixture(t, "local")
 	f.occupyAPIPort()
-	withdraw, err := folder.Running{PID: os.Getpid()}.Publish()
+	withdraw, err := fleetdir.Running{PID: os.Getpid()}.Publish()
 	require.NoError(t, err)
 	defer withdraw()
 	f.requireFindings(providers.FindingFailed)

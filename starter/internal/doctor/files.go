@@ -14,10 +14,13 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/egressfleet/egressfleet/internal/base/keypair"
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
@@ -56,7 +59,10 @@ func (d *Doctor) checkKeyPair(setting string, pair config.TLS) {
 	if pair.Key == "" {
 		return
 	}
-	if _, err := tls.LoadX509KeyPair(pair.Certificate, pair.Key); err != nil {
+	certificate, certificateErr := keypair.ReadPEM(pair.Certificate)
+	key, keyErr := keypair.ReadPEM(pair.Key)
+	_, pairErr := tls.X509KeyPair(certificate, key)
+	if err := cmp.Or(certificateErr, keyErr, pairErr); err != nil {
 		d.add("", failed(setting, err.Error(), "name a PEM certificate and its key in "+folder.SettingsFile))
 	}
 	d.checkPrivate(pair.Key)
@@ -124,7 +130,7 @@ func (d *Doctor) checkList() {
 
 func (d *Doctor) checkTokens() {
 	token, _ := limitfile.Read(folder.TokenFile, maxFileBytes) // the file is optional
-	token = bytes.TrimSpace(token)
+	token = bytes.TrimSpace(plaintext.Decode(token))
 	d.redactor.addValue(string(token))
 	d.checkPrivate(folder.TokenFile)
 	path := d.config.API.TokensFile
@@ -136,6 +142,7 @@ func (d *Doctor) checkTokens() {
 	const create = `"egressfleet token create NAME --scope admin"`
 	entries, err := tokens.List(path)
 	text, _ := limitfile.Read(path, maxFileBytes) // List has read it
+	text = plaintext.Decode(text)
 	switch {
 	case err != nil:
 		d.add("", failed("tokens", err.Error(), "correct "+path+", or write a new one with "+create))
@@ -167,7 +174,7 @@ func (d *Doctor) checkMachine(ctx context.Context) {
 	if !d.settingsLoaded {
 		return
 	}
-	if running, isFolder, err := folder.Current(); isFolder && err == nil {
+	if running, isFolder, err := fleetdir.Current(); isFolder && err == nil {
 		d.add("", diagnosis.Pass("ports", fmt.Sprintf("this fleet is running (process %d)", running.PID)))
 	} else if err := d.config.CheckPorts(ctx); err != nil {
 		d.add("", failed("ports", err.Error(), "stop the other program, or choose other ports in "+folder.SettingsFile))

@@ -10,15 +10,17 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/base/reload"
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 )
 
 // Paths within a folder.
 const (
-	SettingsFile  = "egressfleet.yaml" // the worker's settings
+	SettingsFile  = fleetdir.SettingsFile // the worker's settings
 	PoolFile      = "pool.yaml"
 	TokenFile     = "token"
-	StateDir      = "state"
+	StateDir      = fleetdir.StateDir
 	ProvidersFile = "providers.yaml" // as init writes it; the settings may name another
 	IgnoreFile    = ".gitignore"
 
@@ -34,9 +36,8 @@ const (
 	fileMode = 0o600
 )
 
-// MemoryFile has the last good versions of the files. It stays there whatever gateway.stateDir says, because the
-// settings may be what is invalid.
-const MemoryFile = StateDir + "/gateway/" + reload.MemoryFile
+// MemoryFile has the last good versions of the files.
+const MemoryFile = fleetdir.MemoryFile
 
 // Memory returns the content of MemoryFile, or nil if that is missing or unusable. The worker reports the latter.
 func Memory() reload.Memory {
@@ -52,7 +53,7 @@ const Placeholder = "CHANGE-ME"
 // not select the folder around it.
 func Enter(dir string) error {
 	if dir == "." && errors.Is(statSettings(), fs.ErrNotExist) {
-		found, ok := Find()
+		found, ok := fleetdir.Find()
 		if ok && found.IsForeign {
 			return fmt.Errorf("the fleet folder %s belongs to another user; if you trust it, run the command there", found.Dir)
 		}
@@ -100,7 +101,7 @@ func CheckEdited(path string) error {
 		return err
 	}
 	var errs []error
-	for _, line := range placeholderLines(string(text)) {
+	for _, line := range placeholderLines(string(plaintext.Decode(text))) {
 		errs = append(errs, fmt.Errorf("%s:%s", path, line))
 	}
 	if len(errs) > 0 {

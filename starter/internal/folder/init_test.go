@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
 	"github.com/egressfleet/egressfleet/internal/secrets"
@@ -191,26 +192,26 @@ func TestInstallationName_IsDNSLabel(t *testing.T) {
 func TestCurrent_FollowsRunningFleet(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile(SettingsFile, nil, 0o600))
-	_, isFolder, err := Current()
+	_, isFolder, err := fleetdir.Current()
 	require.NoError(t, err)
 	require.False(t, isFolder, "a worker's settings file may have the same name")
 
 	require.NoError(t, os.Remove(SettingsFile))
 	_, err = Init(".", Options{Provider: "local"})
 	require.NoError(t, err)
-	_, isFolder, err = Current()
+	_, isFolder, err = fleetdir.Current()
 	require.True(t, isFolder)
-	require.ErrorIs(t, err, ErrNotRunning)
+	require.ErrorIs(t, err, fleetdir.ErrNotRunning)
 
-	want := Running{PID: 7, Temporal: "127.0.0.1:1", API: "http://127.0.0.1:2"}
+	want := fleetdir.Running{PID: 7, Temporal: "127.0.0.1:1", API: "http://127.0.0.1:2"}
 	withdraw, err := want.Publish()
 	require.NoError(t, err)
-	got, _, err := Current()
+	got, _, err := fleetdir.Current()
 	require.NoError(t, err)
 	require.Equal(t, want, got)
 	withdraw()
-	_, _, err = Current()
-	require.ErrorIs(t, err, ErrNotRunning)
+	_, _, err = fleetdir.Current()
+	require.ErrorIs(t, err, fleetdir.ErrNotRunning)
 }
 
 func TestKeepOutOfGit_DoesNothingOutsideAFolder(t *testing.T) {

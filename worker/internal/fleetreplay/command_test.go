@@ -70,7 +70,7 @@ func TestCommand_FindsTheFleetOfItsFolder(t *testing.T) {
 	require.Contains(t, requireExit(t, 2, fromBelow()), "cannot connect to Temporal at 127.0.0.1:"+unusedPort)
 	f.Vars = nil
 	requireExit(t, 0, fromBelow())
-	require.NoError(t, os.Chmod(f.Dir, 0o777))
+	require.NoError(t, os.Chmod(f.Dir, os.ModeSticky|0o777)) // as /tmp
 	require.Contains(t, requireExit(t, 2, fromBelow()), "run this command in a fleet folder")
 	require.NoError(t, os.Chmod(f.Dir, 0o700))
 

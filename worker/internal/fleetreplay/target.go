@@ -17,6 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/worker/internal/followed"
 )
@@ -35,7 +36,11 @@ type Target struct {
 // In a fleet folder, that is the folder's own fleet. As for "egressfleet up" and the other commands there, variables
 // cannot select another one; only a flag can.
 func FindTarget(flags *pflag.FlagSet, file string) (Target, error) {
-	if dir, found := folderOf(file); found {
+	dir, err := folderOf(file)
+	if err != nil {
+		return Target{}, err
+	}
+	if dir != "" {
 		return folderTarget(flags, dir)
 	}
 
@@ -69,8 +74,41 @@ func FindSettings(flags *pflag.FlagSet, file string) (Target, error) {
 	return Target{Config: cfg, Keys: keys}, err
 }
 
+// folderOf returns the fleet folder that a settings file belongs to, or "".
+//
+// Without a file, it looks where the CLI does: in the working directory, and then in each parent unless
+// TEMPORAL_ADDRESS names a fleet.
+func folderOf(settingsFile string) (string, error) {
+	if settingsFile != "" {
+		dir := filepath.Dir(settingsFile)
+		_, isFolder, _ := fleetdir.RunningIn(dir) // folderTarget reports the error
+		if !isFolder || filepath.Base(settingsFile) != fleetdir.SettingsFile {
+			return "", nil
+		}
+		return dir, nil
+	}
+
+	found, _ := fleetdir.Find()
+	usesVariable := !found.IsWorkingDir && os.Getenv("TEMPORAL_ADDRESS") != ""
+	switch {
+	case !found.HasState || usesVariable:
+		return "", nil
+	case found.IsForeign:
+		return "", fmt.Errorf("the fleet folder %s belongs to another user; if you trust it, run the command there",
+			found.Dir)
+	default:
+		return found.Dir, nil
+	}
+}
+
+// folderTarget takes the address and the keys from the running fleet. The settings file would not do: variables can
+// give "up" another port and other keys, and "run" moves ports that are taken.
 func folderTarget(flags *pflag.FlagSet, dir string) (Target, error) {
-	running, err := readRunning(dir)
+	running, _, err := fleetdir.RunningIn(dir)
+	if errors.Is(err, fleetdir.ErrNotRunning) { // another fleet may have taken its port since
+		return Target{}, errors.New("the fleet of this folder is not running, so its Temporal cannot be read; " +
+			`start it with "egressfleet up" of the release that it last ran on`)
+	}
 	if err != nil {
 		return Target{}, err
 	}
@@ -80,7 +118,7 @@ func folderTarget(flags *pflag.FlagSet, dir string) (Target, error) {
 
 	host, port, err := net.SplitHostPort(running.Temporal)
 	if err != nil {
-		return Target{}, fmt.Errorf("%s: the address of Temporal: %w", filepath.Join(dir, folderRunningFile), err)
+		return Target{}, fmt.Errorf("%s: the address of Temporal: %w", filepath.Join(dir, fleetdir.RunningFile), err)
 	}
 
 	// The running fleet takes the place of the environment: it overrides the file, and flags override it.
@@ -93,7 +131,7 @@ func folderTarget(flags *pflag.FlagSet, dir string) (Target, error) {
 		config.EnvCodecCurrent + "=" + running.CodecCurrent,
 		config.NoProviders,
 	}
-	cfg, err := config.Sources{File: filepath.Join(dir, folderSettingsFile), Environ: environ, Flags: flags}.Load()
+	cfg, err := config.Sources{File: filepath.Join(dir, fleetdir.SettingsFile), Environ: environ, Flags: flags}.Load()
 	if err != nil {
 		return Target{}, err
 	}
@@ -106,7 +144,7 @@ func folderTarget(flags *pflag.FlagSet, dir string) (Target, error) {
 	} else {
 		server.From = "from the command line"
 	}
-	keys, err := openKeys(cfg.Codec, filepath.Join(dir, folderMemoryFile))
+	keys, err := openKeys(cfg.Codec, filepath.Join(dir, fleetdir.MemoryFile))
 	return Target{Config: cfg, Server: server, Keys: keys}, err
 }
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/internal/runlink"
-	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/run/runsummary"
 )
 
@@ -67,7 +67,7 @@ func (a *attachment) keep(ctx context.Context) error {
 		hello := a.hello
 		hello.AwaitExit = !a.isReady()
 		hello.Holds = a.listHolds()
-		if link, err := runlink.Dial(ctx, folder.RunsSocket, hello, a.port); err == nil {
+		if link, err := runlink.Dial(ctx, fleetdir.RunsSocket, hello, a.port); err == nil {
 			released := make(chan error, 1)
 			links.Go(func() { a.follow(ctx, link, released) })
 			if err := <-released; err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
@@ -22,8 +23,8 @@ func attachToWorkers(t *testing.T, out io.Writer) (
 	a *attachment, nextWorker func() *runlink.WorkerSide, detach func(),
 ) {
 	t.Chdir(t.TempDir())
-	require.NoError(t, os.MkdirAll(filepath.Dir(folder.RunsSocket), 0o700))
-	socket, err := net.ListenUnix("unix", &net.UnixAddr{Name: folder.RunsSocket})
+	require.NoError(t, os.MkdirAll(filepath.Dir(fleetdir.RunsSocket), 0o700))
+	socket, err := net.ListenUnix("unix", &net.UnixAddr{Name: fleetdir.RunsSocket})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = socket.Close() })
 	port, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -133,7 +134,7 @@ func TestAttachment_EndsWithoutAWorker(t *testing.T) {
 		require.ErrorIs(t, err, errFleetStopped)
 	})
 
-	withdraw, err := folder.Running{}.Publish()
+	withdraw, err := fleetdir.Running{}.Publish()
 	require.NoError(t, err)
 	defer withdraw()
 	synctest.Test(t, func(t *testing.T) {

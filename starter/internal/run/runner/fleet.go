@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
-	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
@@ -46,8 +46,8 @@ type membership struct {
 }
 
 // isRunning reports whether a process is supervising the folder's fleet.
-func isRunning() (folder.Running, bool) {
-	running, isFolder, err := folder.Current()
+func isRunning() (fleetdir.Running, bool) {
+	running, isFolder, err := fleetdir.Current()
 	return running, isFolder && err == nil
 }
 
@@ -103,7 +103,7 @@ func (m *membership) cleanUpEarlierRun(ctx context.Context) error {
 	return nil
 }
 
-func checkTakesRuns(fleet folder.Running) error {
+func checkTakesRuns(fleet fleetdir.Running) error {
 	if !fleet.TakesRuns {
 		return errors.New(`the running "egressfleet up" is of release 0.4.0 or earlier; stop it and start it again`)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
@@ -33,7 +34,7 @@ func TestHaveOthersEnded_WaitsForTheHostAndForEachRun(t *testing.T) {
 	close(hostExited)
 	require.False(t, first.haveOthersEnded(), "the second run is ending its command")
 
-	withdraw, err := folder.Running{}.Publish()
+	withdraw, err := fleetdir.Running{}.Publish()
 	require.NoError(t, err)
 	require.True(t, first.haveOthersEnded(), "another process has taken over the fleet")
 	withdraw()

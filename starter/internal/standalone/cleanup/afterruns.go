@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/trial"
@@ -29,7 +30,7 @@ func AfterRuns(ctx context.Context, opts DownOptions, out io.Writer) (err error)
 	defer func() { err = disk.Explain(folder.StateDir, err) }()
 	// "up" removes the mark before it can be found running, and "down" before it unlocks the folder. So the mark is read
 	// again after each of those two steps.
-	checkMark := func(folder.Running) error {
+	checkMark := func(fleetdir.Running) error {
 		if _, startedByRun := statedir.At(folder.StateDir).BeforeRun(); !startedByRun {
 			return errTakenOver
 		}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/internal/supervision"
-	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/foldertest"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
@@ -59,7 +59,7 @@ func TestAfterRuns_DoesNothingToAFleetThatIsTakenOverWhileItWaits(t *testing.T) 
 	for name, goOn := range map[string]func(t *testing.T, locked *statedir.Dir){
 		"and has stopped": func(_ *testing.T, locked *statedir.Dir) { locked.Close() },
 		"and runs": func(t *testing.T, _ *statedir.Dir) {
-			withdraw, err := folder.Running{PID: math.MaxInt32}.Publish() // no process has that ID
+			withdraw, err := fleetdir.Running{PID: math.MaxInt32}.Publish() // no process has that ID
 			require.NoError(t, err)
 			t.Cleanup(withdraw)
 		},

@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/base/stopsignal"
 	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
@@ -96,8 +97,8 @@ func deleteFleet(ctx context.Context, state *statedir.Dir, opts DownOptions, tri
 }
 
 // announceStop returns the beforeStop of stopFleet for Down.
-func announceStop(out io.Writer) func(folder.Running) error {
-	return func(running folder.Running) error {
+func announceStop(out io.Writer) func(fleetdir.Running) error {
+	return func(running fleetdir.Running) error {
 		name := `"egressfleet up"`
 		if _, startedByRun := statedir.At(folder.StateDir).BeforeRun(); startedByRun {
 			name = `the fleet of "egressfleet run"`
@@ -111,7 +112,7 @@ func announceStop(out io.Writer) func(folder.Running) error {
 // because that may be starting, or about to write again the files of a state directory that was removed. If beforeStop
 // returns an error, the fleet goes on.
 func stopFleet(
-	ctx context.Context, cfg settings.Folder, out io.Writer, beforeStop func(folder.Running) error,
+	ctx context.Context, cfg settings.Folder, out io.Writer, beforeStop func(fleetdir.Running) error,
 ) (*statedir.Dir, error) {
 	workerTimeout := supervisor.WorkerStopTimeout(statedir.At(folder.StateDir), cfg.Gateway.ShutdownGrace)
 	ctx, cancel := wait.WithTimeout(ctx, workerTimeout+afterWorkerTimeout)
@@ -125,7 +126,7 @@ func stopFleet(
 			return state, err
 		}
 
-		running, isFolder, currentErr := folder.Current()
+		running, isFolder, currentErr := fleetdir.Current()
 		isRunning := isFolder && currentErr == nil
 		switch {
 		case stopped:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/foldertest"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
@@ -31,7 +32,7 @@ func TestRepairState_WritesTheRecordOfBackendsAgain(t *testing.T) {
 			require.NoError(t, f.repairState(false))
 			require.Equal(t, before, foldertest.RecordText(t))
 			require.False(t, f.state.Lost())
-			running, _, err := folder.Current()
+			running, _, err := fleetdir.Current()
 			require.NoError(t, err)
 			require.Equal(t, os.Getpid(), running.PID)
 		})

@@ -7,6 +7,7 @@ import (
 	"io"
 	"path/filepath"
 
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/control"
@@ -20,12 +21,12 @@ import (
 // Restart makes the "egressfleet up" of the folder in the working directory use the current settings, and the programs
 // that are installed with this CLI. It returns when the new worker is ready.
 func Restart(ctx context.Context, out io.Writer) error {
-	running, wasStarted, err := folder.Current()
+	running, wasStarted, err := fleetdir.Current()
 	if err != nil {
 		return err
 	}
 	if !wasStarted {
-		return folder.ErrNotRunning
+		return fleetdir.ErrNotRunning
 	}
 	if running.Version == "" {
 		return errors.New(`the running "egressfleet up" is of release 0.3.0 or earlier; stop it and start it again`)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/control"
@@ -125,7 +126,7 @@ func (s *snapshot) supervisorConfig() supervisor.Config {
 		Environ:        environ,
 		Sockets:        s.workerPorts(),
 		ProblemsSocket: control.ProblemsSocket,
-		RunsSocket:     folder.RunsSocket,
+		RunsSocket:     fleetdir.RunsSocket,
 		LivenessURL:    settings.LocalURL(s.folder.Metrics, config.TLS{}) + "/healthz",
 		Shielded:       s.temporal.Shielded,
 	}
@@ -145,8 +146,8 @@ func (s *snapshot) workerPorts() []sockets.Port {
 	}
 }
 
-func (s *snapshot) running() folder.Running {
-	return folder.Running{
+func (s *snapshot) running() fleetdir.Running {
+	return fleetdir.Running{
 		PID: os.Getpid(), Temporal: s.temporal.Address(), API: settings.LocalURL(s.folder.API.Listen, s.folder.API.TLS),
 		CodecKeys: s.folder.Codec.Keys, CodecCurrent: s.folder.Codec.Current, Version: telemetry.Version(),
 		TakesRuns: true, GuardsTemporal: true, Installation: s.folder.Installation,

@@ -1,4 +1,4 @@
-package folder
+package fleetdir
 
 import (
 	"encoding/json"
@@ -12,18 +12,21 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 )
 
-// runningFile is valid only while its writer holds a lock on it. It is never removed, because it
+// RunningFile is valid only while its writer holds a lock on it. It is never removed, because it
 // tells a fleet folder from a directory that merely has a settings file of the same name.
-const runningFile = StateDir + "/running.json"
+const RunningFile = StateDir + "/running.json"
 
-const maxRunningBytes = 64 << 10
+const (
+	maxRunningBytes = 64 << 10
+	fileMode        = 0o600
+)
 
 // RunsSocket is where the worker listens for "egressfleet run". It is relative, because the path of a socket may have
 // only about 100 bytes.
 const RunsSocket = StateDir + "/runs.sock"
 
 // Running tells other commands how to reach the "egressfleet up" of a folder. Default ports would
-// not do, because another folder's fleet may be using them. The worker's package fleetreplay reads it too.
+// not do, because another folder's fleet may be using them.
 type Running struct {
 	PID          int    `json:"pid"`
 	Version      string `json:"version,omitempty"`      // empty up to release 0.3.0
@@ -42,7 +45,7 @@ var ErrNotRunning = errors.New("the fleet of this folder is not running; start i
 
 // Publish makes r the result of Current until withdraw is called or the process exits.
 func (r Running) Publish() (withdraw func(), err error) {
-	f, err := os.OpenFile(runningFile, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, fileMode)
+	f, err := os.OpenFile(RunningFile, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, fileMode)
 	if err != nil {
 		return nil, err
 	}
@@ -57,10 +60,14 @@ func (r Running) Publish() (withdraw func(), err error) {
 
 // Current returns the fleet that runs in the working directory. The result is false if that is
 // not a fleet folder.
-func Current() (r Running, isFolder bool, err error) {
-	f, err := os.Open(runningFile)
+func Current() (r Running, isFolder bool, err error) { return RunningIn(".") }
+
+// RunningIn is Current for any directory.
+func RunningIn(dir string) (r Running, isFolder bool, err error) {
+	path := filepath.Join(dir, RunningFile)
+	f, err := os.Open(path) //nolint:gosec // the user's own folder
 	if err != nil {
-		if _, statErr := os.Stat(SettingsFile); statErr != nil || errors.Is(err, fs.ErrNotExist) {
+		if _, statErr := os.Stat(filepath.Join(dir, SettingsFile)); statErr != nil || errors.Is(err, fs.ErrNotExist) {
 			return r, false, nil
 		}
 		return r, true, err
@@ -69,12 +76,12 @@ func Current() (r Running, isFolder bool, err error) {
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB); !errors.Is(err, syscall.EWOULDBLOCK) {
 		return r, true, errors.Join(ErrNotRunning, err)
 	}
-	text, err := limitfile.ReadAll(f, runningFile, maxRunningBytes)
+	text, err := limitfile.ReadAll(f, path, maxRunningBytes)
 	if err == nil {
 		err = json.Unmarshal(text, &r)
 	}
 	if err != nil {
-		return r, true, fmt.Errorf("%s: %w", runningFile, err)
+		return r, true, fmt.Errorf("%s: %w", path, err)
 	}
 	return r, true, nil
 }
@@ -85,7 +92,7 @@ func (f Found) LastRun() (r Running) {
 	if !f.HasOwnTemporal() {
 		return r
 	}
-	text, _ := limitfile.Read(filepath.Join(f.Dir, runningFile), maxRunningBytes)
+	text, _ := limitfile.Read(filepath.Join(f.Dir, RunningFile), maxRunningBytes)
 	_ = json.Unmarshal(text, &r) // the file is empty until the first start
 	return r
 }

@@ -1,16 +1,25 @@
-package folder
+// Package fleetdir finds a fleet folder, and the fleet that runs in it, for both the CLI and the worker.
+package fleetdir
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
 
-	"sigs.k8s.io/yaml"
-
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/reload"
+	"github.com/egressfleet/egressfleet/internal/document"
+)
+
+// Paths within a folder. They cannot change, because "up" may be of an older release than the commands beside it.
+const (
+	SettingsFile = "egressfleet.yaml"
+	StateDir     = "state"
+	// MemoryFile has the last good versions of the files. It stays there whatever gateway.stateDir says, because the
+	// settings may be what is invalid.
+	MemoryFile = StateDir + "/gateway/" + reload.MemoryFile
 )
 
 // Found is a directory that belongs to a fleet: it has the state of one, or settings that name an installation.
@@ -89,7 +98,7 @@ func inspect(dir string) (_ Found, ok bool) {
 	}
 
 	settings := filepath.Join(dir, SettingsFile)
-	running := filepath.Join(dir, runningFile)
+	running := filepath.Join(dir, RunningFile)
 	_, settingsErr := os.Stat(settings)
 	_, runningErr := os.Stat(running)
 	hasClosedState := settingsErr == nil && errors.Is(runningErr, fs.ErrPermission)
@@ -116,13 +125,15 @@ func readInstallation(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var settings struct {
-		Installation string `json:"installation"`
+	settings, err := document.Format{Limit: maxBytes}.One(text)
+	if err != nil {
+		return "", document.In(path, err)
 	}
-	if err := yaml.Unmarshal(text, &settings); err != nil {
-		return "", fmt.Errorf("%s is not valid YAML", path) // the parser's error could quote a secret
+	if _, err := settings.Members(); err != nil {
+		return "", document.In(path, err)
 	}
-	return settings.Installation, nil
+	installation, err := settings.Get("installation").Text()
+	return installation, document.In(path, err)
 }
 
 // isShared reports whether dir is one such as /tmp, in which every user has files that are unrelated to each other.
@@ -143,7 +154,7 @@ func hasForeign(paths ...string) bool {
 	return false
 }
 
-// physicalPath is RealPath for a path that may have "..". It follows that as the system does, to the real parent.
+// physicalPath returns an absolute path without links. It follows ".." as the system does, to the real parent.
 func physicalPath(path string) (string, error) {
 	path, err := Anchor(path)
 	if err != nil {
