@@ -15,9 +15,26 @@ import (
 
 var cloudConfig = regexp.MustCompile(`^\s*#cloud-config\s`) // but not #cloud-config-archive, which is a list
 
-// lastDash matches a dash that ends an item, as in [apt-key, add, -]. cloud-init reads YAML 1.1, which allows that
-// item. The parser here does not.
-var lastDash = regexp.MustCompile(`-([,\]])`)
+// cloud-init reads YAML 1.1, and allows two forms that our parser refuses.
+var (
+	lastDash        = regexp.MustCompile(`-([,\]])`)       // as in [apt-key, add, -]
+	attachedComment = regexp.MustCompile(`(["'\]}|>+-])#`) // as in "text"#comment
+)
+
+// Parsable returns a #cloud-config without the forms that only cloud-init can parse. Every line keeps its number, but
+// values may change, so the result is only for inspection.
+func Parsable(userData []byte) []byte {
+	if isYAML(userData) {
+		return userData
+	}
+	userData = lastDash.ReplaceAll(userData, []byte("_$1"))
+	if isYAML(userData) {
+		return userData
+	}
+	return attachedComment.ReplaceAll(userData, []byte("$1 #"))
+}
+
+func isYAML(text []byte) bool { return yaml.Unmarshal(text, new(yaml.Node)) == nil }
 
 // CheckYAML refuses a #cloud-config that cloud-init would skip, leaving a VM without a proxy. Like cloud-init, it
 // accepts a repeated key. Of the parser's error it keeps only the line, because the rest can quote a secret.
@@ -30,7 +47,7 @@ func CheckYAML(userData []byte) error {
 	}
 
 	var root yaml.Node
-	documents := yaml.NewDecoder(bytes.NewReader(lastDash.ReplaceAll(userData, []byte("_$1"))))
+	documents := yaml.NewDecoder(bytes.NewReader(Parsable(userData)))
 	err := documents.Decode(&root)
 	if errors.Is(err, io.EOF) { // it has only comments
 		return nil

@@ -13,6 +13,7 @@ func TestCheckYAML_RefusesOnlyWhatCloudInitWouldSkip(t *testing.T) {
 	const head = "#cloud-config\n"
 	for _, text := range []string{
 		head, head + "a: 1\na: 2\n", head + "runcmd:\n- [apt-key, add, -]\n- [wget, -O, -, url]\n",
+		head + "a: 'b'#c\nd: |#e\n  f\ng: [h]#i\n", head + "runcmd: [[echo, a-#b], [add, -]]\n",
 		"#!/bin/sh\n[", "\x1f\x8b\x08\x00",
 	} {
 		assert.NoError(t, userdata.CheckYAML([]byte(text)), text)

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/egressfleet/egressfleet/internal/provider/userdata"
 )
 
 // Paths on a proxy.
@@ -98,7 +100,7 @@ func parseCloudConfig(lines []string) (*cloudConfig, error) {
 		List yaml.Node `yaml:"write_files"`
 	}
 	// The parser's errors can quote the login or the key.
-	if yaml.Unmarshal([]byte(text), &top) != nil {
+	if yaml.Unmarshal(userdata.Parsable([]byte(text)), &top) != nil {
 		return nil, errors.New("it is not a valid YAML mapping")
 	}
 	c := &cloudConfig{lines: lines, list: top.List}
