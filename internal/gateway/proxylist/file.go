@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 )
 
 const (
@@ -99,7 +101,8 @@ func (f *File) Reload(ctx context.Context) (changed bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	changed, err := f.load(ctx)
-	if err != nil && !errors.Is(err, errNotDue) && ctx.Err() == nil {
+	isListsFault := err != nil && !errors.Is(err, errNotDue) && !reload.LacksDescriptors(err)
+	if isListsFault && ctx.Err() == nil {
 		f.recordFailure(err)
 	}
 	return changed
