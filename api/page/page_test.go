@@ -353,7 +353,9 @@ func views() map[string]view {
 		"create": page.NewPoolForm(viewer, []string{"gcp"}, "K", page.Submission{}).
 			StartFrom([]v1.Pool{pool(nil)}, ""),
 		"site": sitePage(viewer, pausedSite()), "requests": page.Requests{List: latestRequests(), Limit: 50},
-		"hold":     hold.Rejected(page.Submission{Values: url.Values{}, Errors: []page.FormError{{Field: "for", Text: "for"}}}),
+		"hold": hold.Rejected(page.Submission{
+			Values: url.Values{}, Errors: []page.FormError{{Field: "for", Text: "for"}},
+		}),
 		"headline": page.NewFleet(page.FleetInput{All: []v1.Proxy{held}, ProblemsChecked: true}),
 		"error":    page.NewSorry(viewer, 403, "Not allowed", "no"),
 	}

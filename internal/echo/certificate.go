@@ -66,7 +66,8 @@ func (s *Server) WriteCertificate(path string) error {
 	if err := atomicfile.Write(path, text, certificateMode); err != nil {
 		return err
 	}
-	return os.Chmod(path, certificateMode) // whatever the umask, because a prober may be another user
+	// The umask must not apply, because a prober may be another user.
+	return os.Chmod(path, certificateMode) //nolint:gosec // a certificate is public
 }
 
 // ReadRoots reads a file written by WriteCertificate. Call it before each probe round, because

@@ -41,7 +41,8 @@ func TooManyOpenFiles(failure string) v1.FleetProblem {
 	return v1.FleetProblem{
 		Severity: v1.SeverityCritical, Kind: v1.ProblemTooManyOpenFiles,
 		Summary: "The fleet can open no more files or connections",
-		Cause:   "New connections fail, and edits of its files apply only once this has passed." + explain.Quoted("Error", failure),
+		Cause: "New connections fail, and edits of its files apply only once this has passed." +
+			explain.Quoted("Error", failure),
 		Next: `Let the crawlers open fewer connections, or raise the hard limit on open files and start the fleet again: ` +
 			`"ulimit -Hn" shows it, and a systemd service sets it with LimitNOFILE.`,
 	}

@@ -26,12 +26,13 @@ func TestUp_BlamesNoFileForALackOfDescriptors(t *testing.T) {
 	require.NoError(t, unix.Prlimit(worker, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: limit.Max}, nil))
 	f.Edit("egressfleet.yaml", "  port: 8888", "  port: 8888\n  maxHeaderBytes: 2048")
 
+	reads := time.Tick(reload.Interval)
 	for range 10 { // a failed read would count as an edit after reload.Quiet
+		<-reads
 		status := f.GetAsAdmin(statusURL)
 		require.Contains(t, status, v1.ProblemTooManyOpenFiles)
 		require.NotContains(t, status, v1.ProblemInvalidEdit)
 		require.NotContains(t, status, v1.ProblemListFailing)
-		time.Sleep(reload.Quiet / 2)
 	}
 
 	require.NoError(t, unix.Prlimit(worker, unix.RLIMIT_NOFILE, &limit, nil))

@@ -114,7 +114,7 @@ func (e *Env) Setenv(name string, value any) {
 	e.Vars = append(e.Vars, fmt.Sprintf("%s=%v", name, value))
 }
 
-// environ puts e.Bin on PATH, as an installation does. The CLI otherwise gives its path in the commands that it advises.
+// environ puts e.Bin on PATH, as an installation does. The CLI's advice would otherwise have its path.
 func (e *Env) environ() []string {
 	path := "PATH=" + e.Bin + string(os.PathListSeparator) + os.Getenv("PATH")
 	return slices.Concat(os.Environ(), []string{path}, e.Vars)

@@ -266,7 +266,8 @@ func TestAfterStop_NamesTheFolderInWhichToRunDown(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	listing := inventory.Listing{Resources: []inventory.Resource{{}}}
-	require.Contains(t, listing.AfterStop(), "In "+dir+`, "egressfleet up" starts the fleet again, and "egressfleet down" deletes`)
+	require.Contains(t, listing.AfterStop(),
+		"In "+dir+`, "egressfleet up" starts the fleet again, and "egressfleet down" deletes`)
 }
 
 func TestIsSameInstance_NeedsTheSameIDOwnerAndType(t *testing.T) {
