@@ -33,8 +33,12 @@ func (a *Activities) poll(
 		return WatchResult{}, nil, err
 	}
 	out := diff(in, members, unlisted, time.Now())
-	out.Secrets = a.readSecrets(in.Refs)
-	out.FallbackSecrets = a.readSecrets(in.FallbackRefs)
+	if out.Secrets, err = a.readSecrets(in.Refs); err != nil {
+		return WatchResult{}, nil, err
+	}
+	if out.FallbackSecrets, err = a.readSecrets(in.FallbackRefs); err != nil {
+		return WatchResult{}, nil, err
+	}
 	out.ListingDown = down
 	if from, ok := a.banReader(in); ok {
 		out.Bans, out.Banned = a.readBans(ctx, from, members, bansSince)

@@ -9,6 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/payload"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/certpin"
 	"github.com/egressfleet/egressfleet/internal/provider/userdata"
 )
@@ -31,7 +32,8 @@ type Secrets struct {
 	Error  string `json:"error,omitempty"`
 }
 
-func (a *Activities) readSecrets(refs SecretRefs) (s Secrets) {
+// readSecrets fails only for an error that says nothing about the secrets. Any other is part of the result.
+func (a *Activities) readSecrets(refs SecretRefs) (s Secrets, _ error) {
 	store := instance.Secrets(a.Instances)
 	var content []byte
 	if ref := refs.CloudInit; ref != nil {
@@ -65,9 +67,13 @@ func (a *Activities) readSecrets(refs SecretRefs) (s Secrets) {
 		s.Certificate = certificate.SHA256
 		s.Expiry = certpin.Warning(certificate, time.Now())
 	}
-	return s
+	return s, nil
 }
 
-func secretError(field string, err error) Secrets {
-	return Secrets{Error: plaintext.Truncate(fmt.Sprintf("spec.template.spec.%s %v", field, err), payload.MaxMessage)}
+func secretError(field string, err error) (Secrets, error) {
+	if reload.LacksDescriptors(err) {
+		return Secrets{}, err
+	}
+	message := fmt.Sprintf("spec.template.spec.%s %v", field, err)
+	return Secrets{Error: plaintext.Truncate(message, payload.MaxMessage)}, nil
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
-// quotaErrnos indicate resource exhaustion, which is unlikely to clear within seconds.
+// quotaErrnos indicate resource exhaustion, which is unlikely to clear within seconds. A lack of descriptors is not
+// among them: it is the worker's own trouble, and passes when connections close.
 var quotaErrnos = []syscall.Errno{
 	syscall.ENOSPC, syscall.EDQUOT, // disk
-	syscall.EMFILE, syscall.ENFILE, // descriptors
 	syscall.ENOMEM, syscall.ENOBUFS, // memory
 	syscall.EAGAIN, // processes: fork past RLIMIT_NPROC
 }

@@ -57,8 +57,8 @@ func TestClassify(t *testing.T) {
 		"the call ran out of time":       {fmt.Errorf("lock: %w", context.DeadlineExceeded), providers.ErrTransient},
 		"disk full":                      {path(syscall.ENOSPC), providers.ErrQuotaExceeded},
 		"disk quota":                     {path(syscall.EDQUOT), providers.ErrQuotaExceeded},
-		"process descriptor limit":       {path(syscall.EMFILE), providers.ErrQuotaExceeded},
-		"system descriptor limit":        {path(syscall.ENFILE), providers.ErrQuotaExceeded},
+		"process descriptor limit":       {path(syscall.EMFILE), providers.ErrTransient},
+		"system descriptor limit":        {path(syscall.ENFILE), providers.ErrTransient},
 		"processes":                      {fork(syscall.EAGAIN), providers.ErrQuotaExceeded},
 		"memory":                         {fork(syscall.ENOMEM), providers.ErrQuotaExceeded},
 		"buffers":                        {os.NewSyscallError("socket", syscall.ENOBUFS), providers.ErrQuotaExceeded},
@@ -97,7 +97,7 @@ func TestBindError_SuggestsFix(t *testing.T) {
 		"blocked by policy":   {"127.0.0.1:3128", bind(syscall.EPERM), providers.ErrPermanent, "spec.port: 3128"},
 		"unavailable address": {"127.64.0.1:3128", bind(syscall.EADDRNOTAVAIL), providers.ErrPermanent, singleAddressRange},
 		"real bind error":     {"192.0.2.1:0", realErrors(t)["noAddress"], providers.ErrPermanent, "addressRange"},
-		"no descriptors":      {"127.0.0.1:3128", bind(syscall.EMFILE), providers.ErrQuotaExceeded, "too many"},
+		"no descriptors":      {"127.0.0.1:3128", bind(syscall.EMFILE), providers.ErrTransient, "too many"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -60,7 +60,7 @@ func TestCreate_CleansUpAfterBindFailure(t *testing.T) {
 			"tried 16, last error: listen: bind: address already in use; " +
 				"check for a listener on every address (0.0.0.0:80)", 17,
 		},
-		"descriptor limit": {syscall.EMFILE, linuxRange, providers.ErrQuotaExceeded, "too many", 1},
+		"descriptor limit": {syscall.EMFILE, linuxRange, providers.ErrTransient, "too many", 1},
 		"unexpected error": {syscall.EPROTO, linuxRange, providers.ErrTransient, "protocol error", 1},
 	} {
 		t.Run(name, func(t *testing.T) {

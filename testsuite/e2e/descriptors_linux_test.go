@@ -26,6 +26,7 @@ func TestUp_BlamesNoFileForALackOfDescriptors(t *testing.T) {
 	require.NoError(t, unix.Prlimit(worker, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: limit.Max}, nil))
 	f.Edit("egressfleet.yaml", "  port: 8888", "  port: 8888\n  maxHeaderBytes: 2048")
 
+	f.CLI("scale", "default", "--replicas", "1") // which makes the Pool read its secrets again
 	reads := time.Tick(reload.Interval)
 	for range 10 { // a failed read would count as an edit after reload.Quiet
 		<-reads
@@ -33,6 +34,7 @@ func TestUp_BlamesNoFileForALackOfDescriptors(t *testing.T) {
 		require.Contains(t, status, v1.ProblemTooManyOpenFiles)
 		require.NotContains(t, status, v1.ProblemInvalidEdit)
 		require.NotContains(t, status, v1.ProblemListFailing)
+		require.NotContains(t, f.CLI("explain", "pool", "default"), "secret")
 	}
 
 	require.NoError(t, unix.Prlimit(worker, unix.RLIMIT_NOFILE, &limit, nil))
