@@ -16,6 +16,11 @@ document.addEventListener("click", (event) => {
   }
 }
 
+// "Fill in" and a rejected form are answers to a POST, to which the browser could not go back.
+if (["/pools/fill", "/pools/new"].includes(location.pathname)) {
+  history.replaceState(history.state, "", "/pools/new" + location.search);
+}
+
 // A refresh leaves the forms alone, so that it keeps what was typed. This copies the parts that the user has not touched.
 document.addEventListener("htmx:after:swap", ({ detail: { ctx } }) => {
   const page = new DOMParser().parseFromString(ctx.text, "text/html");

@@ -101,6 +101,19 @@ func TestPoolPage_CreatesFromAnotherPool(t *testing.T) {
 	require.Equal(t, source.Spec.Rotation, created.Spec.Rotation)
 }
 
+func TestPoolPage_BackLeadsToTheFormAfterFillIn(t *testing.T) {
+	w := open(t, browser.Options{})
+	visit(t, w, serve(t, newFakeFleet(time.Now(), 15).withPools(), nil)+"/pools/new")
+	eval[bool](t, w, "window.isFirstPage = true")
+	require.NoError(t, w.Click(".source button"))
+	require.NoError(t, w.WaitFor(`!window.isFirstPage && document.readyState === "complete"`))
+	require.NoError(t, w.Click("a.button.plain"))
+	waitText(t, w, "main", "Pools")
+
+	eval[bool](t, w, "history.back(), true")
+	waitText(t, w, "h1", "Create a Pool")
+}
+
 func TestPoolPage_RefreshKeepsTypedText(t *testing.T) {
 	f := newFakeFleet(time.Now(), 15).withPools()
 	w := open(t, browser.Options{})
