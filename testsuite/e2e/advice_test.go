@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,9 +38,18 @@ func TestAdvice_WorksWhenPastedThoughTheProgramIsNotOnPath(t *testing.T) {
 	paste(up.Log.String(), `(?m)^ +(.* token create .*)`)
 	require.Contains(t, f.CLI("token", "list"), "crawler")
 
+	const reason = `ran "egressfleet rotate" by hand`
+	member := strings.Fields(f.CLI("get", "-o", "name"))[0]
+	f.CLI("hold", member, "--reason", reason)
+	for _, command := range []string{"timeline", "describe"} {
+		require.Contains(t, f.CLI(command, member), reason, command)
+	}
+	require.Contains(t, f.CLI("explain", member), `"egressfleet rotate"`)
+	f.CLI("resume", member)
+
 	// This advice comes from the worker.
 	f.CLI("gc", "pause")
-	problem := f.WaitFirstProblem(v1.ProblemScheduleStopped, "is paused")
+	_, problem := f.WaitProblem(v1.ProblemScheduleStopped, "is paused")
 	require.Contains(t, problem.Next, `"egressfleet gc resume"`, "JSON is for programs, and the same for everyone")
 	require.Contains(t, paste(f.CLIFails("status"), `"(.* gc resume)"`), "resumed")
 

@@ -13,7 +13,8 @@ import (
 const Name = "egressfleet"
 
 // commandStart matches the start of a command in a message, in the two forms that the package's comment gives.
-var commandStart = regexp.MustCompile("(?m)(?:[\"“`]|^ +)" + Name + " ")
+// It also matches a whole quotation in curly quotes, which is someone else's text, so that Into skips it.
+var commandStart = regexp.MustCompile("(?m)“[^”]*”|(?:[\"`]|^ +)" + Name + " ")
 
 // Program is the word that starts the running CLI in the user's shell, before quoting. Empty means Name.
 type Program string
@@ -53,6 +54,9 @@ func (p Program) Into(text string) string {
 		return text
 	}
 	return commandStart.ReplaceAllStringFunc(text, func(start string) string {
+		if strings.HasPrefix(start, "“") {
+			return start
+		}
 		return strings.Replace(start, Name, Word(string(p)), 1)
 	})
 }

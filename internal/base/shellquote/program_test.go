@@ -35,7 +35,8 @@ func TestFindProgram_UsesANameOnlyIfPathLeadsToThisProgram(t *testing.T) {
 }
 
 func TestInto_ChangesOnlyCommands(t *testing.T) {
-	const prose = "egressfleet is ready\negressfleet: held by egressfleet hold; see \"egressfleet-worker replay\"\n"
+	const prose = "egressfleet is ready\negressfleet: held by egressfleet hold; see \"egressfleet-worker replay\"\n" +
+		"Reason given: “ran\n  \"egressfleet rotate\" by hand”.\n"
 	got := shellquote.Program("/My $1/egressfleet").Into(prose + "Run \"egressfleet up\", or:\n  egressfleet down\n")
 	require.Equal(t, prose+"Run \"'/My $1/egressfleet' up\", or:\n  '/My $1/egressfleet' down\n", got)
 }

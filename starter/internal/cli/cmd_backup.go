@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/starter/internal/backup"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
@@ -100,13 +101,13 @@ func (a *app) restoreCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("restore: %w", err)
 			}
-			_, err = io.WriteString(a.Out, restoreText(result))
+			_, err = io.WriteString(a.Out, restoreText(result, dir))
 			return err
 		},
 	}
 }
 
-func restoreText(r backup.Result) string {
+func restoreText(r backup.Result, dir string) string {
 	made := r.Made.UTC().Format(time.DateTime) + " UTC"
 	text := "restored the database of " + made + "\n"
 	if !r.HasDatabase {
@@ -133,7 +134,11 @@ func restoreText(r backup.Result) string {
 	}
 
 	if r.HasDatabase {
-		text += `Make sure that no other copy of this folder is running, and run "egressfleet up". ` +
+		up := shellquote.Advice("up")
+		if dir != "." {
+			up = shellquote.Advice("up", shellquote.Path(dir))
+		}
+		text += "Make sure that no other copy of this folder is running, and run " + up + ". " +
 			"It takes back the newer instances.\n"
 	}
 	return text

@@ -47,7 +47,7 @@ func (a *app) describePool(ctx context.Context, f Fleet, name string) error {
 	if d.Timeline, err = f.PoolTimeline(ctx, a.namespace, name); err != nil {
 		d.timelineErr = fmt.Errorf("timeline: %w", err)
 	}
-	return errors.Join(a.printResult(d, d.text(a.view())), d.membersErr, d.timelineErr)
+	return errors.Join(a.printWithReasons(d, d.text(a.view())), d.membersErr, d.timelineErr)
 }
 
 func (d poolDescription) text(v view) string {

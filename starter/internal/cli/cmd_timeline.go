@@ -27,7 +27,7 @@ func (a *app) timeline(ctx context.Context, f Fleet, name string) error {
 	list := struct {
 		Items []v1.Event `json:"items"`
 	}{append([]v1.Event{}, events...)} // [] rather than null
-	return a.printResult(list, eventTable(a.view(), "", events))
+	return a.printWithReasons(list, eventTable(a.view(), "", events))
 }
 
 func (a *app) timelinePool(ctx context.Context, f Fleet, name string) error {
@@ -40,7 +40,7 @@ func (a *app) timelinePool(ctx context.Context, f Fleet, name string) error {
 	list := struct {
 		Items []v1.PoolEvent `json:"items"`
 	}{append([]v1.PoolEvent{}, events...)} // [] rather than null
-	return a.printResult(list, poolEventTable(a.view(), "", events))
+	return a.printWithReasons(list, poolEventTable(a.view(), "", events))
 }
 
 func poolEventTable(v view, indent string, events []v1.PoolEvent) string {

@@ -166,10 +166,15 @@ func (a *app) warn(format string, args ...any) {
 func (a *app) print(text string) error { return a.printRaw(a.screen().Escape(text)) }
 
 // printRaw writes text whose untrusted parts are already escaped.
-func (a *app) printRaw(text string) (err error) {
+func (a *app) printRaw(text string) error {
 	if a.isTableOutput() {
 		text = a.Program.Into(text)
 	}
+	return a.write(text)
+}
+
+// write is printRaw, but leaves the commands in text as they are.
+func (a *app) write(text string) (err error) {
 	a.progress.clearAndRun(func() { _, err = io.WriteString(a.rawOut, text) })
 	return err
 }

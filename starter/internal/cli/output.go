@@ -58,6 +58,14 @@ func (a *app) printResult(object any, text string) error {
 	}
 }
 
+// printWithReasons is printResult for a text with the reasons that users have given, which must stay as they were typed.
+func (a *app) printWithReasons(object any, text string) error {
+	if !a.isTableOutput() {
+		return a.printResult(object, text)
+	}
+	return a.write(a.screen().Escape(text))
+}
+
 func (a *app) printProxies(proxies []v1.Proxy) error {
 	if a.isTableOutput() {
 		return a.print(proxyTable(a.view(), proxies))

@@ -137,7 +137,7 @@ func (a *app) status(ctx context.Context, f Fleet, s sweep) error {
 	if err == nil {
 		status.Result, text = result, text+"\n"+table(at)
 	}
-	return a.printResult(status, text)
+	return a.printWithReasons(status, text)
 }
 
 func failureText(failure error) string {

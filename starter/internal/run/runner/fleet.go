@@ -105,7 +105,7 @@ func (m *membership) cleanUpEarlierRun(ctx context.Context) error {
 
 func checkTakesRuns(fleet fleetdir.Running) error {
 	if !fleet.TakesRuns {
-		return errors.New(`the running "egressfleet up" is of release 0.4.0 or earlier; stop it and start it again`)
+		return errors.New(`the running "up" is of release 0.4.0 or earlier; stop it and start it again`)
 	}
 	return nil
 }

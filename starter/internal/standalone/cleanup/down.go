@@ -99,9 +99,9 @@ func deleteFleet(ctx context.Context, state *statedir.Dir, opts DownOptions, tri
 // announceStop returns the beforeStop of stopFleet for Down.
 func announceStop(out io.Writer) func(fleetdir.Running) error {
 	return func(running fleetdir.Running) error {
-		name := `"egressfleet up"`
+		name := `"up"`
 		if _, startedByRun := statedir.At(folder.StateDir).BeforeRun(); startedByRun {
-			name = `the fleet of "egressfleet run"`
+			name = `the fleet of "run"`
 		}
 		_, _ = fmt.Fprintf(out, "stopping %s (process %d) …\n", name, running.PID)
 		return nil

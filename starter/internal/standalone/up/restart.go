@@ -29,7 +29,7 @@ func Restart(ctx context.Context, out io.Writer) error {
 		return fleetdir.ErrNotRunning
 	}
 	if running.Version == "" {
-		return errors.New(`the running "egressfleet up" is of release 0.3.0 or earlier; stop it and start it again`)
+		return errors.New(`the running "up" is of release 0.3.0 or earlier; stop it and start it again`)
 	}
 	request := control.Restart{Version: telemetry.Version()}
 	if request.Worker, err = companion.Worker(); err != nil {
@@ -44,14 +44,14 @@ func Restart(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	if server.FollowsOldRelease() {
-		return fmt.Errorf(`the running "egressfleet up" is too old to migrate the database for Temporal server %s; `+
+		return fmt.Errorf(`the running "up" is too old to migrate the database for Temporal server %s; `+
 			"stop it and start it again", server.Version())
 	}
 	if err := request.Send(ctx, out); err != nil {
 		return err
 	}
 	if !running.GuardsTemporal {
-		_, _ = fmt.Fprintln(out, `warning: the running "egressfleet up" is of release 0.9.0 or earlier, so its Temporal `+
+		_, _ = fmt.Fprintln(out, `warning: the running "up" is of release 0.9.0 or earlier, so its Temporal `+
 			"still admits every user of this machine; stop it and start it again")
 	}
 	return nil
