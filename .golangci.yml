@@ -139,7 +139,7 @@ linters:
         # These packages do no I/O.
         deterministic:
           list-mode: lax
-          files: ["${base-path}/workflows/**", "${base-path}/internal/policy/disruption/*", "${base-path}/internal/planner/*", "${base-path}/internal/explain/*", "${base-path}/internal/status/*", "${base-path}/starter/explain/*", "!$test"]
+          files: ["${base-path}/workflows/**", "${base-path}/internal/policy/disruption/*", "${base-path}/internal/planner/*", "${base-path}/internal/explain/*", "${base-path}/internal/status/*", "!$test"]
           deny:
             - pkg: net$
             - pkg: net/http
@@ -162,7 +162,7 @@ linters:
         # The API and the gateway use Temporal only through internal/fleet.
         no-temporal:
           list-mode: lax
-          files: ["${base-path}/api/**", "${base-path}/internal/gateway/**", "${base-path}/internal/traffictext/*", "${base-path}/internal/relay/*", "${base-path}/activities/probe/*", "${base-path}/internal/policy/disruption/*", "${base-path}/internal/explain/*", "${base-path}/internal/status/*", "${base-path}/starter/explain/*", "${base-path}/starter/terminal/*", "!$test"]
+          files: ["${base-path}/api/**", "${base-path}/internal/gateway/**", "${base-path}/internal/traffictext/*", "${base-path}/internal/relay/*", "${base-path}/activities/probe/*", "${base-path}/internal/policy/disruption/*", "${base-path}/internal/explain/*", "${base-path}/internal/status/*", "${base-path}/starter/terminal/*", "!$test"]
           deny:
             - pkg: go.temporal.io
             - pkg: github.com/egressfleet/egressfleet/workflows
@@ -171,7 +171,7 @@ linters:
         # These packages work without the HTTP server and with any provider.
         no-server:
           list-mode: lax
-          files: ["${base-path}/internal/**", "${base-path}/api/access/*", "${base-path}/api/client/*", "${base-path}/api/feedback/*", "${base-path}/api/page/*", "${base-path}/starter/fleet/*", "!$test"]
+          files: ["${base-path}/internal/**", "${base-path}/api/access/*", "${base-path}/api/client/*", "${base-path}/api/feedback/*", "${base-path}/api/page/*", "!$test"]
           allow:
             - github.com/egressfleet/egressfleet/providers/providerkit # helpers, without a backend
           deny:
@@ -188,7 +188,7 @@ linters:
         # Providers are passed in, so only main packages choose them.
         factories:
           list-mode: lax
-          files: ["$all", "!${base-path}/starter/main.go", "!${base-path}/starter/egressfleet/*", "!${base-path}/worker/main.go", "!${base-path}/worker/egressfleet-worker/*", "!${base-path}/tools/contract/*", "!${base-path}/tools/profiles/*", "!$test"]
+          files: ["$all", "!${base-path}/starter/egressfleet/*", "!${base-path}/worker/egressfleet-worker/*", "!${base-path}/tools/contract/*", "!${base-path}/tools/profiles/*", "!$test"]
           deny:
             - pkg: github.com/egressfleet/egressfleet/providers/all$
               desc: take the factories as a parameter

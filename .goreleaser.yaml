@@ -8,11 +8,11 @@ snapshot:
 # Targets cannot be templated, so each platform has its own builds, which PLATFORMS can skip.
 builds:
   - &linux-amd64
-    id: worker-linux-amd64
+    id: egressfleet-worker-linux-amd64
     targets: [linux_amd64_v1]
     skip: '{{ not (contains .Env.PLATFORMS "linux-amd64") }}'
     main: ./worker/egressfleet-worker
-    binary: worker-{{ .Os }}-{{ .Arch }}
+    binary: egressfleet-worker-{{ .Os }}-{{ .Arch }}
     no_unique_dist_dir: true
     # For reproducibility, leave out local settings, paths, VCS data and the build ID.
     env: [CGO_ENABLED=0, GOFLAGS=, GOEXPERIMENT=, GOWORK=off, GODEBUG=]
@@ -20,17 +20,17 @@ builds:
     ldflags: -s -w -buildid= -X github.com/egressfleet/egressfleet/internal/telemetry.stamped={{ .Env.VERSION }}
   - &linux-arm64
     <<: *linux-amd64
-    id: worker-linux-arm64
+    id: egressfleet-worker-linux-arm64
     targets: [linux_arm64_v8.0]
     skip: '{{ not (contains .Env.PLATFORMS "linux-arm64") }}'
   - &darwin-arm64
     <<: *linux-amd64
-    id: worker-darwin-arm64
+    id: egressfleet-worker-darwin-arm64
     targets: [darwin_arm64_v8.0]
     skip: '{{ not (contains .Env.PLATFORMS "darwin-arm64") }}'
-  - {<<: *linux-amd64, id: starter-linux-amd64, main: ./starter/egressfleet, binary: starter-linux-amd64}
-  - {<<: *linux-arm64, id: starter-linux-arm64, main: ./starter/egressfleet, binary: starter-linux-arm64}
-  - {<<: *darwin-arm64, id: starter-darwin-arm64, main: ./starter/egressfleet, binary: starter-darwin-arm64}
+  - {<<: *linux-amd64, id: egressfleet-linux-amd64, main: ./starter/egressfleet, binary: egressfleet-linux-amd64}
+  - {<<: *linux-arm64, id: egressfleet-linux-arm64, main: ./starter/egressfleet, binary: egressfleet-linux-arm64}
+  - {<<: *darwin-arm64, id: egressfleet-darwin-arm64, main: ./starter/egressfleet, binary: egressfleet-darwin-arm64}
 
 # tools/release.sh packs these binaries into the tar.gz archives and the .deb and .rpm packages.
 archives:

@@ -59,12 +59,9 @@ run: tool-temporal build ## run Temporal, the worker, the API, the gateway, two 
 clean-dev: tool-temporal build ## delete the proxies and state of `make run`
 	@exec bin/egressfleet dev clean
 
-build: ## build bin/egressfleet and bin/egressfleet-worker, also called bin/starter and bin/worker
+build: ## build bin/egressfleet and bin/egressfleet-worker
 	@test -x bin/egressfleet || echo "building the CLI and the worker; the first time, this step takes about 5 minutes on two cores"
-	@test ! -L bin/egressfleet || rm bin/egressfleet
 	@$(FAST_GC) go build -buildvcs=$(STAMP) $(if $(DWARF),,-ldflags=-w) -o bin/ ./starter/egressfleet ./worker/egressfleet-worker
-	@ln -sf egressfleet bin/starter
-	@ln -sf egressfleet-worker bin/worker
 
 install: tool-temporal build ## install the CLI, the worker and Temporal under PREFIX=/usr/local; DESTDIR stages them
 	@tools/install.sh install "$(DEST)" "$$(go env GOOS)-$$(go env GOARCH)" bin/egressfleet bin/egressfleet-worker bin/temporal
@@ -101,7 +98,7 @@ run-gcp-fake: tool-temporal build ## like run, with a fake Compute Engine and te
 	--providers docs/samples/gcp/fake.yaml --proxies docs/samples/gcp/fake-proxies.yaml --beside 'gcefaked -guests'
 
 worker-static:
-	@CGO_ENABLED=0 go build -buildvcs=$(STAMP) -ldflags='-s -w' -o bin/worker-static ./worker
+	@CGO_ENABLED=0 go build -buildvcs=$(STAMP) -ldflags='-s -w' -o bin/worker-static ./worker/egressfleet-worker
 
 PICTURE_PACKAGES := chromium curl fonts-dejavu-core iproute2 nginx-light pngquant termtosvg util-linux
 pictures: tool-temporal build ## remake the screenshots and the recording in docs/images, in about half an hour

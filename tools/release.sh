@@ -133,7 +133,7 @@ packages() (
 # check_version DIST verifies the version stamp of the binaries that can run on this machine.
 check_version() {
 	[[ $PLATFORMS == *$host* ]] || return 0
-	for binary in "$1"/{worker,starter}-"$host"; do
+	for binary in "$1"/egressfleet{,-worker}-"$host"; do
 		[ "$("$binary" version)" = "$VERSION" ] || die "$binary does not report version $VERSION"
 	done
 }
@@ -166,9 +166,9 @@ dist() {
 	check_version dist
 	for platform in ${PLATFORMS//,/ }; do
 		base=egressfleet-$VERSION-$platform
-		archive "dist/$base.tar.gz" "$platform" "dist/starter-$platform" "dist/worker-$platform"
+		archive "dist/$base.tar.gz" "$platform" "dist/egressfleet-$platform" "dist/egressfleet-worker-$platform"
 		if [[ $platform == linux-* ]]; then
-			packages "dist/$base" "$platform" "dist/starter-$platform" "dist/worker-$platform"
+			packages "dist/$base" "$platform" "dist/egressfleet-$platform" "dist/egressfleet-worker-$platform"
 		fi
 		bin/cyclonedx-gomod bin -json -std -notimestamp -noserial -output "dist/temporal-$platform.cdx.json" "$tmp/$platform/temporal"
 		(cd dist && sha256sum "$base".* "temporal-$platform.cdx.json" >>SHA256SUMS)
@@ -190,7 +190,7 @@ check() {
 	(cd "$first" && goreleaser build --snapshot)
 	(cd "$second" && GOCACHE=$tmp/cache HOME=$tmp TZ=Pacific/Auckland LANG=C goreleaser build --snapshot)
 	check_version "$first/dist"
-	for binary in {worker,starter}-"$host"; do
+	for binary in egressfleet{,-worker}-"$host"; do
 		cmp "$first/dist/$binary" "$second/dist/$binary" || die "$binary is not reproducible"
 	done
 	echo "release: binaries=2 builds=2 different=0"

@@ -10,18 +10,12 @@ import (
 type GatewayInput struct {
 	URL  *url.URL // scheme, host and port; nil if unknown
 	Note string   // why there are no statistics, if the viewer should know
-
-	// Deprecated: it is ignored. The charts show FleetInput.Traffic.
-	Traffic []TrafficSample
 }
 
 // Gateway is the gateway panel.
 type Gateway struct {
 	URL  string
 	Note string
-
-	// Deprecated: it is always empty.
-	Charts []Chart
 }
 
 func gatewayOf(in GatewayInput, viewer Viewer) Gateway {

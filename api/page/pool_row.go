@@ -18,22 +18,12 @@ type PoolsInput struct {
 	Supported bool      // false hides the panel
 	Loaded    bool      // false until the Pools have been listed
 	Items     []v1.Pool // visible to the viewer
-
-	// Deprecated: it is not shown. FleetInput.Problems names the missing Pools.
-	Missing []v1.MissingPool
 }
 
 // Pools is the overview's Pools panel.
 type Pools struct {
 	Supported, Loaded bool
 	Rows              []PoolRow
-	Missing           []MissingPool
-}
-
-// MissingPool is a Pool that has members but no workflow.
-type MissingPool struct {
-	Namespace, Name string
-	Count, Members  string // such as "3 proxies", and the URL that lists them
 }
 
 // PoolRow summarises a Pool.
@@ -85,10 +75,6 @@ func poolsOf(in FleetInput) Pools {
 		row := poolRowOf(in.Now, p, in.Gateway.URL, in.Viewer)
 		row.Cost = costOf(price.ByProvider(in.Prices).Pool(p, members.Of(p)))
 		panel.Rows = append(panel.Rows, row)
-	}
-	for _, m := range in.Pools.Missing {
-		panel.Missing = append(panel.Missing,
-			MissingPool{m.Namespace, m.Name, countText(0, m.Members, false), membersURL(m.Namespace, m.Name)})
 	}
 	return panel
 }

@@ -29,20 +29,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/status"
 )
 
-// Fleet is a Server's backend. The Client of package starter/fleet implements it. Methods
-// must return that package's errors or a *v1.FieldError; any other error becomes a 500. They
-// must return promptly when their context is done. Another implementation must also follow
-// these rules:
-//
-//   - Writes with the same Request.ID take effect once.
-//   - In Apply, a redacted cloud-init stands for the stored one.
-//   - Methods that take a proxy's name return ErrNotFound if it does not exist.
-//   - List may return any order, and "" means all namespaces. If the list is unknown, List and
-//     Follow return an error, never an empty list.
-//   - Follow changes its revision whenever the proxies change, or always returns revision 0.
-//   - Timeline returns the oldest event first.
-//
-// Package starter/fleet exports the internal types in the signatures; its name for Listing is Living.
+// Fleet is the part of *fleet.Client that a Server uses.
 type Fleet interface {
 	rest.Fleet
 	web.Fleet
@@ -127,8 +114,6 @@ type Options struct {
 	Signs func(grant *access.Grant, host string) bool
 	// List, if set, is the gateway's proxy list.
 	List *proxylist.File
-	// Deprecated: GatewayMetrics is ignored. The page's charts come from Statistics.
-	GatewayMetrics prometheus.Gatherer
 	// Statistics, if set, is the source of /v1/sites, and counts the reports that are accepted.
 	Statistics sitesapi.Gateway
 	// GatewayAddress is the host:port by which responses name that gateway.

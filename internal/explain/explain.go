@@ -1,5 +1,5 @@
 // Package explain describes in sentences why a proxy or a Pool is in its phase and what happens
-// next. It does no I/O: the result depends only on the arguments. Package starter/explain is its public facade.
+// next. It does no I/O: the result depends only on the arguments.
 package explain
 
 import (

@@ -21,7 +21,7 @@ func gcpFakeArgs(f *fleettest.Env) (args []string, fake string) {
 	t.Helper()
 	makefile := fleettest.ReadRepoFile(t, "Makefile")
 	flags := regexp.MustCompile(`--providers (\S+) --proxies (\S+) --beside '(.+)'`).FindStringSubmatch(makefile)
-	require.NotNil(t, flags, "starter flags of run-gcp-fake not found in the Makefile")
+	require.NotNil(t, flags, "CLI flags of run-gcp-fake not found in the Makefile")
 	copyReplacing := func(name string, oldnew ...string) string {
 		text := fleettest.ReadRepoFile(t, name)
 		for n := 0; n < len(oldnew); n += 2 {

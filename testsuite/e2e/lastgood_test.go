@@ -16,7 +16,7 @@ import (
 func TestUp_StartsWithTheFaultsThatItRanWith(t *testing.T) {
 	t.Parallel()
 	f := fleettest.NewSupervised(t)
-	printed, err := f.Command("starter", "token", "create", "old", "--scope", "gateway").Output()
+	printed, err := f.Command("egressfleet", "token", "create", "old", "--scope", "gateway").Output()
 	require.NoError(t, err)
 	revoked := strings.TrimSpace(string(printed))
 	f.Start()

@@ -27,7 +27,9 @@ spec:
   spread: [{provider: local}, {provider: other}]
   rollout: {maxSurge: 2}
 `, fleettest.Port(t)))
-	t.Cleanup(func() { _, _ = f.TryRun("starter", "delete", "pool", "shop", "--force", "--wait", "--timeout", "10s") })
+	t.Cleanup(func() {
+		_, _ = f.TryRun("egressfleet", "delete", "pool", "shop", "--force", "--wait", "--timeout", "10s")
+	})
 
 	require.Contains(t, f.CLI("apply", "-f", file, "--wait"), "pool default/shop is Ready: 1 of 1 ready")
 	require.Contains(t, f.CLI("scale", "shop", "--replicas", "2", "--wait"), "2 of 2 ready")

@@ -31,7 +31,7 @@ func TestPorts_AllRefuseAStranger(t *testing.T) {
 		// A run has all the ports of "up", and one of its own.
 		"run": func(t *testing.T) (*fleettest.Env, *fleettest.Process) {
 			f := fleettest.NewFolder(t, "--provider", "local")
-			cmd := f.Command("starter", "run", "--", "sh", "-c", "echo the command runs; cat")
+			cmd := f.Command("egressfleet", "run", "--", "sh", "-c", "echo the command runs; cat")
 			stdin, err := cmd.StdinPipe()
 			require.NoError(t, err)
 			run := fleettest.Start(t, cmd)

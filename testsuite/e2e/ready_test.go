@@ -60,7 +60,7 @@ func TestUp_IsReadyOnceAProxyOfItsListAnswers(t *testing.T) {
 	f := fleettest.NewFolder(t, "--provider", "local")
 	require.NoError(t, os.Remove(f.Path("pool.yaml")))
 	f.Setenv("EGRESSFLEET_GATEWAY_UPSTREAMS_FILE", f.Write("list", exit.Address+"\n"))
-	up := fleettest.Start(t, f.Command("starter", "up"))
+	up := fleettest.Start(t, f.Command("egressfleet", "up"))
 	t.Cleanup(func() { _ = up.Stop(os.Interrupt) }) // lets it stop its children
 	up.WaitUntil(func() bool { return strings.Contains(up.Log.String(), "no exit has answered yet") })
 	require.NotContains(t, up.Log.String(), "egressfleet is ready")

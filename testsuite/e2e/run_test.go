@@ -23,7 +23,7 @@ func TestRun_SharesTheFleetAndDeletesItAfterTheLastCommand(t *testing.T) {
 	f := fleettest.NewFolder(t, "--provider", "local")
 	proxyURL := regexp.MustCompile(`proxy (http://\S+)\n`)
 	start := func() (_ *fleettest.Process, proxy string, stdin io.Closer) {
-		cmd := f.Command("starter", "run", "--", "sh", "-c", "echo proxy $http_proxy; cat; exit 3")
+		cmd := f.Command("egressfleet", "run", "--", "sh", "-c", "echo proxy $http_proxy; cat; exit 3")
 		stdin, err := cmd.StdinPipe()
 		require.NoError(t, err)
 		run := fleettest.Start(t, cmd)
@@ -75,7 +75,7 @@ func TestRun_LeavesTheCrawlerItsTelemetryVariablesAndItsOutput(t *testing.T) {
 	const crawler = `curl -fsS --noproxy '*' -H "Authorization: Bearer $(cat token)" -d '{"replicas": 2}' "$0" >&2 &&
 		echo "$OTEL_TRACES_EXPORTER $OTEL_RESOURCE_ATTRIBUTES"`
 	scale := fmt.Sprintf("http://127.0.0.1:%d/v1/namespaces/default/pools/default/scale", f.APIPort)
-	cmd := f.Command("starter", "run", "--", "sh", "-c", crawler, scale)
+	cmd := f.Command("egressfleet", "run", "--", "sh", "-c", crawler, scale)
 	cmd.Env = append(cmd.Env, "OTEL_TRACES_EXPORTER=console", "OTEL_RESOURCE_ATTRIBUTES=team=crawl,")
 	var stderr strings.Builder
 	cmd.Stderr = &stderr

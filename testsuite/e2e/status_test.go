@@ -21,7 +21,7 @@ func TestStatus_FollowsEditsAndDeadProcesses(t *testing.T) {
 	f.Start()
 	f.WaitProblems()
 	require.EventuallyWithT(t, func(c *assert.CollectT) { // the phase follows the members
-		out, _ := f.TryRun("starter", "status")
+		out, _ := f.TryRun("egressfleet", "status")
 		want := `Proxy URL +http://` + f.GatewayAddress + `\nPools +default: Ready, 2 of 2 ready\n(?s:.*)All is well`
 		require.Regexp(c, want, out)
 	}, fleettest.StatusTimeout, time.Second)

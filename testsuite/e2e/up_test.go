@@ -112,7 +112,7 @@ func TestDown_KeepsRecordsOfRemovedProviderUntilItReturns(t *testing.T) {
 	local := f.Read("providers.yaml")
 	f.Write("providers.yaml", local+cloud.Provider("cloud"))
 	fleettest.Eventually(t, func() bool {
-		out, _ := f.TryRun("starter", "providers")
+		out, _ := f.TryRun("egressfleet", "providers")
 		return strings.Contains(out, "cloud")
 	})
 	f.CLI("apply", "--wait", "-f", f.Write("vm.yaml",
@@ -124,7 +124,7 @@ func TestDown_KeepsRecordsOfRemovedProviderUntilItReturns(t *testing.T) {
 	require.Contains(t, f.CLIFails("down", "--forget", "clod"), "use one of: cloud, local")
 	require.Contains(t, f.CLI("get"), "vm", "a typo does not stop the fleet")
 
-	out, err := f.TryRun("starter", "down")
+	out, err := f.TryRun("egressfleet", "down")
 	require.ErrorContains(t, err, "exit status 1")
 	require.Regexp(t, `(?s)"cloud" is unverified.*unable to authenticate.*default/vm.*down --forget cloud`, out)
 	require.NoError(t, up.Wait())

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/starter/explain"
+	"github.com/egressfleet/egressfleet/internal/explain"
 )
 
 func TestExplain_PrintsParagraphs(t *testing.T) {

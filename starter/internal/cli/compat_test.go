@@ -10,7 +10,6 @@ import (
 func TestCompat_CommandLine(t *testing.T) {
 	t.Parallel()
 	root := NewCommand(Streams{}, Deps{})
-	root.Use = "starter" // its name in 0.1.0
 	names := compat.CommandNames(root)
 	for name, code := range map[string]int{
 		"ok": exitOK, "failure": exitFailure, "usage": exitUsage, "not found": exitNotFound, "conflict": exitConflict,
@@ -18,5 +17,5 @@ func TestCompat_CommandLine(t *testing.T) {
 	} {
 		names = append(names, fmt.Sprintf("exit %d: %s", code, name))
 	}
-	compat.CheckNames(t, "starter", names)
+	compat.CheckNames(t, "egressfleet", names)
 }

@@ -85,7 +85,8 @@ func TestHelp_ListsExitCodes(t *testing.T) {
 func TestCompletion_RegistersTheNameItWasCalledBy(t *testing.T) {
 	t.Parallel()
 	for calledAs, want := range map[string]string{
-		"bin/starter": "starter", "./starter-linux-amd64": "starter-linux-amd64", "egressfleet (1)": "egressfleet",
+		"bin/ef": "ef", "./egressfleet-linux-amd64": "egressfleet-linux-amd64",
+		"egressfleet (1)": "egressfleet",
 	} {
 		var out strings.Builder
 		cmd := NewCommand(Streams{Out: &out}, Deps{CalledAs: calledAs})

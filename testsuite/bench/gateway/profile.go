@@ -29,7 +29,7 @@ func withProfile(ctx context.Context, worker *program.Program, name string) (sto
 	worker.Argv[0] = filepath.Join(dir, "worker")
 	worker.Env = append(worker.Env, "PROFILE_PREFIX="+filepath.Join(dir, name))
 	build := exec.CommandContext(ctx, "go", "build", "-buildvcs=false", //nolint:gosec // a path chosen by the user
-		"-overlay", "testsuite/bench/gateway/testdata/overlay.json", "-o", worker.Argv[0], "./worker")
+		"-overlay", "testsuite/bench/gateway/testdata/overlay.json", "-o", worker.Argv[0], "./worker/egressfleet-worker")
 	if build.Dir, err = devserver.Root(); err != nil {
 		return nil, err
 	}

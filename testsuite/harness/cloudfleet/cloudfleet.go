@@ -99,7 +99,7 @@ func (f *Fleet) VMs() (names []string) {
 
 // read decodes the output of "get".
 func (f *Fleet) read(c require.TestingT, result any, args ...string) {
-	out, err := f.Command("starter", append([]string{"get", "-o", "json"}, args...)...).Output()
+	out, err := f.Command("egressfleet", append([]string{"get", "-o", "json"}, args...)...).Output()
 	require.NoError(c, err)
 	require.NoError(c, json.Unmarshal(out, result), "%s", out)
 }

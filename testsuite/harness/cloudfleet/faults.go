@@ -21,7 +21,7 @@ func (f *Fleet) KillDoctor() {
 	// The doctor cannot delete its VM, however late the kill comes. Nor can the fleet delete any meanwhile.
 	allowDeletes := f.Primary.Inject(gcefake.Fault{Method: "instances.delete", Hang: true})
 	defer allowDeletes()
-	doctor := fleettest.Start(f.T, f.Command("starter", "doctor", "--create", "--yes", "--provider", "primary"))
+	doctor := fleettest.Start(f.T, f.Command("egressfleet", "doctor", "--create", "--yes", "--provider", "primary"))
 	doctor.WaitUntil(func() bool { return len(f.Primary.Instances()) > before })
 	doctor.Kill()
 }

@@ -21,9 +21,6 @@ const (
 	WorkerPackage = "./worker/egressfleet-worker"
 )
 
-// formerNames maps a main package to the name of its program in release 0.1.0.
-var formerNames = map[string]string{CLIPackage: "starter", WorkerPackage: "worker"}
-
 var (
 	builtPrograms string
 	skipReason    string // see Skip
@@ -84,8 +81,7 @@ func Install(ctx context.Context, dir string, packages ...string) error {
 	return Build(ctx, dir, append([]string{CLIPackage, WorkerPackage}, packages...)...)
 }
 
-// Build compiles main packages into the existing directory dir. Like `make build`, it links the programs' former
-// names to them.
+// Build compiles main packages into the existing directory dir.
 //
 // Linking takes seconds, so Build starts from copies of the programs in bin/. The go command keeps a copy whose build
 // ID matches the sources and the flags, and replaces any other. Running bin/ itself would test an outdated program
@@ -105,15 +101,7 @@ func Build(ctx context.Context, dir string, packages ...string) error {
 			return err
 		}
 	}
-	if err := runIn(ctx, root, append([]string{"go", "build", "-ldflags=-w", "-o", dir}, packages...)...); err != nil {
-		return err
-	}
-	for _, pkg := range packages {
-		if former, ok := formerNames[pkg]; ok {
-			err = errors.Join(err, os.Symlink(filepath.Base(pkg), filepath.Join(dir, former)))
-		}
-	}
-	return err
+	return runIn(ctx, root, append([]string{"go", "build", "-ldflags=-w", "-o", dir}, packages...)...)
 }
 
 // ShortenMinutes gives e programs whose "run" counts a second for each minute of its limits that take hours.
@@ -122,7 +110,6 @@ func (e *Env) ShortenMinutes() {
 	const flags = "-ldflags=-w -X github.com/egressfleet/egressfleet/starter/internal/run/runner.shortMinute=1s"
 	dir := e.T.TempDir()
 	require.NoError(e.T, runIn(e.T.Context(), RepoPath(e.T, "."), "go", "build", flags, "-o", dir, CLIPackage))
-	require.NoError(e.T, os.Symlink(filepath.Base(CLIPackage), filepath.Join(dir, formerNames[CLIPackage])))
 	for _, name := range []string{filepath.Base(WorkerPackage), "temporal"} {
 		require.NoError(e.T, os.Symlink(filepath.Join(e.Bin, name), filepath.Join(dir, name)))
 	}

@@ -24,7 +24,7 @@ const RecoveryTimeout = 10 * time.Minute
 // CLI runs the CLI, requires success and returns its output.
 func (e *Env) CLI(args ...string) string {
 	e.T.Helper()
-	return e.Run("starter", args...)
+	return e.Run("egressfleet", args...)
 }
 
 // CLIAfterRestart is like CLI, but repeats the command once if it exits with the code for "retry later".
@@ -34,7 +34,7 @@ func (e *Env) CLI(args ...string) string {
 // as long before the worker polls again.
 func (e *Env) CLIAfterRestart(args ...string) {
 	e.T.Helper()
-	out, err := e.TryRun("starter", args...)
+	out, err := e.TryRun("egressfleet", args...)
 	if err != nil {
 		require.EqualError(e.T, err, "exit status 5", out)
 		e.CLI(args...)
@@ -45,7 +45,7 @@ func (e *Env) CLIAfterRestart(args ...string) {
 func (e *Env) CLIJSON(args ...string) []byte {
 	e.T.Helper()
 	var stderr strings.Builder
-	cmd := e.Command("starter", append(args, "-o", "json")...)
+	cmd := e.Command("egressfleet", append(args, "-o", "json")...)
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	require.NoError(e.T, err, "%v\n%s", args, &stderr)
@@ -55,14 +55,14 @@ func (e *Env) CLIJSON(args ...string) []byte {
 // CLIFails runs the CLI, expects it to fail and returns its output.
 func (e *Env) CLIFails(args ...string) string {
 	e.T.Helper()
-	out, err := e.TryRun("starter", args...)
+	out, err := e.TryRun("egressfleet", args...)
 	require.Error(e.T, err, out)
 	return out
 }
 
 // FleetStatus runs "status", and requires an exit code that agrees with its problems.
 func (e *Env) FleetStatus(c require.TestingT) (s v1.FleetStatus) {
-	out, err := e.Command("starter", "status", "-o", "json").Output()
+	out, err := e.Command("egressfleet", "status", "-o", "json").Output()
 	require.NoError(c, json.Unmarshal(out, &s), "%v: %s", err, out)
 	require.Equal(c, len(s.Problems) > 0, err != nil, "%v: %s", err, out)
 	return s
@@ -79,7 +79,7 @@ func (e *Env) WaitProblem(kind, pattern string) (s v1.FleetStatus, p v1.FleetPro
 		require.GreaterOrEqual(c, i, 0, "no %s matches %s in %+v", kind, pattern, s.Problems)
 		p = s.Problems[i]
 	}, StatusTimeout, time.Second)
-	text, _ := e.TryRun("starter", "status")
+	text, _ := e.TryRun("egressfleet", "status")
 	e.T.Log("\n" + text)
 	return s, p
 }

@@ -221,7 +221,7 @@ echo: {port: %d, certificate: %s}
 // LaunchWorker starts a worker with a configuration file in e.Dir, without waiting for it.
 func (e *Env) LaunchWorker(config string) *Process {
 	e.T.Helper()
-	e.Worker = Start(e.T, e.Command("worker", "--config", e.Path(config)))
+	e.Worker = Start(e.T, e.Command("egressfleet-worker", "--config", e.Path(config)))
 	return e.Worker
 }
 
@@ -256,7 +256,7 @@ func (e *Env) StartDev(args ...string) *Process {
 // StartFleet runs `egressfleet dev` or `egressfleet up`, and waits until it is ready.
 func (e *Env) StartFleet(args ...string) *Process {
 	e.T.Helper()
-	dev := Start(e.T, e.Command("starter", args...))
+	dev := Start(e.T, e.Command("egressfleet", args...))
 	e.T.Cleanup(func() { _ = dev.Stop(os.Interrupt) }) // lets it stop its children
 	dev.waitUntil(fleetTimeout, func() bool { return strings.Contains(dev.Log.String(), devReadyLine) })
 	return dev

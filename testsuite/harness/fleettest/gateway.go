@@ -56,7 +56,7 @@ func (e *Env) StartGateway(args ...string) *Gateway {
 // Launch runs the gateway without waiting for it.
 func (g *Gateway) Launch() {
 	g.env.T.Helper()
-	g.Process = Start(g.env.T, g.env.Command("worker", append([]string{"--role=" + g.Roles}, g.Args...)...))
+	g.Process = Start(g.env.T, g.env.Command("egressfleet-worker", append([]string{"--role=" + g.Roles}, g.Args...)...))
 }
 
 // Start runs the gateway, waits until it logs that it is up, and returns it.

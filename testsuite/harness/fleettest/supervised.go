@@ -55,7 +55,7 @@ func (f *Supervised) InstallRelease(programs string) {
 	}
 	f.programs = programs
 	// The CLI looks for the other programs beside its own file, so a symbolic link would not do.
-	cli := filepath.Join(f.Bin, "starter")
+	cli := filepath.Join(f.Bin, "egressfleet")
 	require.NoError(f.T, os.RemoveAll(cli))
 	require.NoError(f.T, os.Link(filepath.Join(programs, "egressfleet"), cli))
 	f.Install(TemporalProgram, "")
@@ -78,7 +78,7 @@ func (f *Supervised) Start() { f.Up = f.StartFleet("up") }
 // StartAgain waits only for the start, because the Pool may not become ready.
 func (f *Supervised) StartAgain() {
 	f.T.Helper()
-	f.Up = Start(f.T, f.Command("starter", "up"))
+	f.Up = Start(f.T, f.Command("egressfleet", "up"))
 	up := f.Up
 	f.T.Cleanup(func() { _ = up.Stop(os.Interrupt) })
 	f.WaitOutput("Gateway ")

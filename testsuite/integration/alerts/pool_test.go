@@ -33,8 +33,8 @@ func TestPoolAlerts_FireAndResolveWhenDeletesFail(t *testing.T) {
 	f := newFixture(t)
 	f.cloud.Addresses(func(n uint64) string { return fmt.Sprintf("127.0.9.%d", n%250+1) })
 	f.cloud.Inject(gcefake.Fault{Method: "instances.delete", Answer: gcefake.Captured("get-503-backend")})
-	f.Run("starter", "apply", "--wait", "-f", f.selectPoolWith(name, fmt.Sprintf(spec, "1m")))
-	f.Run("starter", "rotate", name)
+	f.Run("egressfleet", "apply", "--wait", "-f", f.selectPoolWith(name, fmt.Sprintf(spec, "1m")))
+	f.Run("egressfleet", "rotate", name)
 	f.waitFiring(stranded, true)
 	require.Eventually(t, func() bool { return f.firingIs(maxAge, true) }, maxAgeTimeout, time.Second, maxAge)
 
@@ -68,8 +68,8 @@ func (f *fixture) selectPoolWith(name, spec string) (file string) {
 }
 
 func (f *fixture) causePoolAlerts() {
-	f.Run("starter", "apply", "-f", f.selectPool(stalledPool, "unknown"))
-	f.Run("starter", "apply", "--wait", "-f", f.selectPool(missingPool, "local"))
+	f.Run("egressfleet", "apply", "-f", f.selectPool(stalledPool, "unknown"))
+	f.Run("egressfleet", "apply", "--wait", "-f", f.selectPool(missingPool, "local"))
 	require.NoError(f.T, f.temporal.TerminateWorkflow(f.T.Context(),
 		pool.WorkflowID("default", missingPool), "", "trigger the alert"))
 	for _, alert := range []string{"EgressfleetPoolStalled", "EgressfleetPoolUnavailable", "EgressfleetPoolMissing"} {

@@ -42,7 +42,7 @@ func TestPool_StaysWithinHetznerRateLimit(t *testing.T) {
 	logRequests("rotation")
 
 	costly := f.writePool(replicas, "spread: [{provider: hetzner}]\n  rotation: {maxAge: 10m}")
-	require.Contains(t, f.Run("starter", "apply", "-f", costly, "--dry-run"), "bills every started 60 minutes")
+	require.Contains(t, f.Run("egressfleet", "apply", "-f", costly, "--dry-run"), "bills every started 60 minutes")
 
 	f.await("delete", "pool", "shop")
 	requireCleanedUp(t, cloud, nil)

@@ -44,7 +44,7 @@ func testCertificateRollouts(t *testing.T, provider string) {
 
 	defer f.sendRequests()()
 	for _, key := range []string{"certificate-2", "certificate-3"} {
-		printed := f.Run("starter", "certificate", "create")
+		printed := f.Run("egressfleet", "certificate", "create")
 		f.Write("pool.yaml", cloudInitLines.ReplaceAllString(tlsLine.ReplaceAllString(f.Read("pool.yaml"), ""),
 			tlsLine.FindString(printed)+cloudInitLines.FindString(printed)))
 		require.NotContains(t, f.await("apply", "-f", "pool.yaml"), "warning")

@@ -23,12 +23,12 @@ func TestCloudInit_RefusedEditAndNewSecretsLoseNoRequest(t *testing.T) {
 
 	f.Edit("secrets/proxy/cloud-init", "#cloud-config\n", "#cloud-config\n# a \u2014 b\n")
 	fleettest.Eventually(t, func() bool {
-		out, _ := f.TryRun("starter", "describe", "pool", "default")
+		out, _ := f.TryRun("egressfleet", "describe", "pool", "default")
 		return strings.Contains(strings.Join(strings.Fields(out), " "), "line 2 has a character that is not ASCII")
 	}, "the Pool does not name the line")
 
 	// These are the steps in docs/providers/README.md that give a folder the current cloud-init.
-	f.Run("starter", "init", "fresh", "--provider", "digitalocean")
+	f.Run("egressfleet", "init", "fresh", "--provider", "digitalocean")
 	require.NoError(t, os.Rename(f.Path("fresh/secrets/proxy"), f.Path("secrets/proxy-2")))
 	require.NoError(t, os.RemoveAll(f.Path("fresh")))
 	f.Write("pool.yaml", strings.ReplaceAll(f.Read("pool.yaml"), "{name: proxy,", "{name: proxy-2,"))

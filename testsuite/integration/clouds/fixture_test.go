@@ -50,7 +50,7 @@ spec:
 // await runs a CLI command and waits for its effect.
 func (f *fixture) await(args ...string) string {
 	f.T.Helper()
-	return f.Run("starter", append(args, "--wait", "--timeout", "10m")...)
+	return f.Run("egressfleet", append(args, "--wait", "--timeout", "10m")...)
 }
 
 func (f *fixture) status() v1.PoolStatus {

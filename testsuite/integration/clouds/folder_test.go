@@ -40,7 +40,7 @@ func newFolderFixture(t *testing.T, provider string) folderFixture {
 	f.Setenv("EGRESSFLEET_GATEWAY_ALLOW_PRIVATE_TARGETS", true) // the site is on loopback
 	f.Setenv("AWS_EC2_METADATA_DISABLED", true)
 	f.Trust(site)
-	f.Run("starter", "init", "--provider", provider, "--health-target", f.site.Listener.Addr().String())
+	f.Run("egressfleet", "init", "--provider", provider, "--health-target", f.site.Listener.Addr().String())
 	f.LiftLimits("egressfleet.yaml")
 	return f
 }
@@ -77,7 +77,7 @@ func (f folderFixture) waitServing(old map[string]v1.Proxy) (members map[string]
 	f.T.Helper()
 	fleettest.Eventually(f.T, func() bool {
 		var list struct{ Items []v1.Proxy }
-		out, _ := f.TryRun("starter", "get", "-o", "json")
+		out, _ := f.TryRun("egressfleet", "get", "-o", "json")
 		_ = json.Unmarshal([]byte(out), &list)
 		members = map[string]v1.Proxy{}
 		for _, p := range list.Items {

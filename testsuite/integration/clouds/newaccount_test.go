@@ -70,7 +70,7 @@ func TestInit_PoolStartsRotatesAndGoesAwayOnNewAccount(t *testing.T) {
 			f.await("rotate", "default")
 			f.waitServing(first)
 
-			f.Run("starter", "down")
+			f.Run("egressfleet", "down")
 			require.NoError(t, up.Wait())
 			require.ElementsMatch(t, initial, account.Resources())
 		})
@@ -97,7 +97,7 @@ func TestInit_GCPAdmitsOnlyThisMachineToTheProxysPort(t *testing.T) {
 		require.Equal(t, []string{publicAddress + " to 3128"}, open)
 	}
 
-	require.NotContains(t, f.Run("starter", "down"), "firewall")
+	require.NotContains(t, f.Run("egressfleet", "down"), "firewall")
 	require.NoError(t, up.Wait())
 	require.ElementsMatch(t, initial, account.Resources())
 }
@@ -114,11 +114,11 @@ func TestRun_InACloneNamesEachMissingFileWithoutRetrying(t *testing.T) {
 			require.NoError(t, os.RemoveAll(f.Path("secrets")))
 
 			for _, want := range []string{`"egressfleet init" makes the missing secrets`, "secrets/key"} {
-				out, err := f.TryRun("starter", "run", "--start-timeout", "1m", "--", "true")
+				out, err := f.TryRun("egressfleet", "run", "--start-timeout", "1m", "--", "true")
 				require.Error(t, err)
 				require.Contains(t, out, want)
 				require.NotContains(t, out, "retrying")
-				f.Run("starter", "init")
+				f.Run("egressfleet", "init")
 			}
 		})
 	}

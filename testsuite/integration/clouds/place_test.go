@@ -54,7 +54,7 @@ func TestRegion_SelectsMembersWhoseSpecNamesNone(t *testing.T) {
 		require.True(t, f.GetJSON("/v1/proxies?region="+want.region, &listed))
 		require.Len(t, listed.Items, 1, provider)
 		require.Equal(t, exit.IP, fleettest.FetchSite(t, fleettest.WithLogin(gateway.URL, "region-"+want.region+":"), site))
-		require.Contains(t, f.Run("starter", "describe", exit.Name), "region "+want.region+", zone "+exit.Zone)
+		require.Contains(t, f.Run("egressfleet", "describe", exit.Name), "region "+want.region+", zone "+exit.Zone)
 		require.Contains(t, string(f.Expect(http.StatusOK, http.MethodGet, "/?q="+want.region, nil)), exit.Name)
 		require.Contains(t, f.status().Places, v1.Place{Provider: provider, Region: want.region, Zone: exit.Zone})
 		require.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -64,5 +64,5 @@ func TestRegion_SelectsMembersWhoseSpecNamesNone(t *testing.T) {
 			require.EqualValues(c, 1, count.GetCount())
 		}, fleettest.Timeout, fleettest.Tick)
 	}
-	require.NotContains(t, f.Run("starter", "drift", "run"), "type or place", "listings agree with Get")
+	require.NotContains(t, f.Run("egressfleet", "drift", "run"), "type or place", "listings agree with Get")
 }

@@ -45,10 +45,10 @@ func TestPowerOff_UpAnnouncesItAndRunRecoversFromIt(t *testing.T) {
 			require.Contains(t, up.Log.String(), "each instance powers itself off 24 to 48 hours after its last request")
 
 			powerOffGuests(account)
-			out := f.Run("starter", "run", "--no-proxy", "", "--", "curl", "-fsS", f.site.URL)
+			out := f.Run("egressfleet", "run", "--no-proxy", "", "--", "curl", "-fsS", f.site.URL)
 			require.Contains(t, out, afterRun)
 
-			f.Run("starter", "down", "--yes")
+			f.Run("egressfleet", "down", "--yes")
 			require.ElementsMatch(t, initial, account.Resources())
 		})
 	}

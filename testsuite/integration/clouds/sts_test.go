@@ -72,12 +72,12 @@ func TestRole_RotationAndDownOutlastAnOutageOfSTS(t *testing.T) {
 	first := f.waitServing(nil)
 
 	stopRequests := f.sendRequests()
-	sts.failDuring(t, func() { f.Run("starter", "rotate", "default", "--wait=false") })
+	sts.failDuring(t, func() { f.Run("egressfleet", "rotate", "default", "--wait=false") })
 	f.waitServing(first)
 	stopRequests()
 
 	var down *fleettest.Process
-	sts.failDuring(t, func() { down = fleettest.Start(t, f.Command("starter", "down")) })
+	sts.failDuring(t, func() { down = fleettest.Start(t, f.Command("egressfleet", "down")) })
 	require.NoError(t, down.Wait())
 	require.NoError(t, up.Wait())
 	require.Empty(t, account.Resources())

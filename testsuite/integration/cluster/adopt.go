@@ -51,7 +51,7 @@ type adoptionCounts struct{ Adoptable, Adopted int }
 
 func (s *suite) starterAdopt(ctx context.Context, args ...string) (sum adoptionCounts, err error) {
 	args = append([]string{"adopt", "-o", "json"}, args...)
-	cmd := exec.CommandContext(ctx, s.binPath("starter"), args...) //nolint:gosec // trusted path
+	cmd := exec.CommandContext(ctx, s.binPath("egressfleet"), args...) //nolint:gosec // trusted path
 	cmd.Env = append(os.Environ(), fmt.Sprintf("TEMPORAL_ADDRESS=%s:%d", frontends, frontendPort),
 		"TEMPORAL_NAMESPACE="+temporalNamespace)
 	var output bytes.Buffer

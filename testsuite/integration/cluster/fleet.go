@@ -96,7 +96,7 @@ func (s *suite) openFleet(ctx context.Context) error {
 			if err := s.write(name+".yaml", text); err != nil {
 				return err
 			}
-			*p.dst = program.New(s.dir, name, s.binPath("worker"), "--config", filepath.Join(s.dir, name+".yaml"))
+			*p.dst = program.New(s.dir, name, s.binPath("egressfleet-worker"), "--config", filepath.Join(s.dir, name+".yaml"))
 		}
 	}
 	return s.startFleet(ctx)

@@ -24,7 +24,7 @@ func newDoctorFixture(t *testing.T, image string) *fixture {
 	f.serveTarget()
 	f.Setenv("SSL_CERT_FILE", f.Path("target.pem"))
 	f.Setenv("EGRESSFLEET_UI_PORT", fleettest.Port(t))
-	f.Run("starter", "init", "fleet", "--provider", "kvm", "--health-target", kvmlab.TargetIP+":443")
+	f.Run("egressfleet", "init", "fleet", "--provider", "kvm", "--health-target", kvmlab.TargetIP+":443")
 	config, err := json.Marshal(map[string]any{
 		"providers": []any{map[string]any{"name": "kvm", "type": "kvm", "kvm": f.cfg}},
 	})
@@ -34,13 +34,13 @@ func newDoctorFixture(t *testing.T, image string) *fixture {
 		f.Read("fleet/egressfleet.yaml"), func(string) string { return fmt.Sprint("port: ", fleettest.Port(t)) }))
 	f.Write("fleet/pool.yaml", strings.NewReplacer("machineType: small", "machineType: "+image,
 		"image: debian-13", "image: "+image, "replicas: 2", "replicas: 1").Replace(f.Read("fleet/pool.yaml")))
-	t.Cleanup(func() { _ = f.Command("starter", "down", "fleet", "--yes").Run() }) // after a failure
+	t.Cleanup(func() { _ = f.Command("egressfleet", "down", "fleet", "--yes").Run() }) // after a failure
 	return f
 }
 
 // doctorCreate has no timeout of its own, because a guest takes minutes to boot.
 func (f *fixture) doctorCreate() *exec.Cmd {
-	return f.Command("starter", "doctor", "fleet", "--create", "--yes")
+	return f.Command("egressfleet", "doctor", "fleet", "--create", "--yes")
 }
 
 func (f *fixture) requireNoTestInstance() {
@@ -53,7 +53,7 @@ func (f *fixture) requireNoTestInstance() {
 
 func TestDoctor_TestsTheGuestThatInitDescribes(t *testing.T) {
 	f := newDoctorFixture(t, debian)
-	f.Run("starter", "doctor", "fleet")
+	f.Run("egressfleet", "doctor", "fleet")
 	f.requireNoTestInstance()
 
 	out, err := f.doctorCreate().CombinedOutput()
@@ -82,6 +82,6 @@ func TestDown_DeletesTheGuestOfAKilledDoctor(t *testing.T) {
 	p.Kill()
 	require.Len(t, f.uuids(), 1)
 	f.Write("fleet/providers.yaml", "providers: []")
-	require.Contains(t, f.Run("starter", "down", "fleet", "--yes"), "deleted the test instance")
+	require.Contains(t, f.Run("egressfleet", "down", "fleet", "--yes"), "deleted the test instance")
 	f.requireNoTestInstance()
 }

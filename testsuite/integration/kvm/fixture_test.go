@@ -47,7 +47,7 @@ func newFixture(t *testing.T) *fixture {
 	f.fleet = fleet.New(f.DialTemporal(), installation)
 	f.serveTarget()
 	f.Setenv("SSL_CERT_FILE", f.Path("target.pem"))
-	f.Run("starter", "init", "fleet", "--provider", "kvm", "--health-target", kvmlab.TargetIP+":443")
+	f.Run("egressfleet", "init", "fleet", "--provider", "kvm", "--health-target", kvmlab.TargetIP+":443")
 	f.login = strings.TrimSpace(f.Read("fleet/secrets/proxy/login"))
 	// The Pool refers to these names in init's providers file. KVM_RELEASE decides which Debian really boots.
 	f.cfg.Images["debian-13"], f.cfg.MachineTypes["small"] = f.cfg.Images[debian], f.cfg.MachineTypes[debian]

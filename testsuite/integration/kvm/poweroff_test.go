@@ -83,7 +83,7 @@ type powerOffFixture struct {
 func newPowerOffFixture(t *testing.T) powerOffFixture {
 	t.Helper()
 	f := &fixture{Env: fleettest.New(t), backend: newBackend(t)}
-	f.Run("starter", "init", "--provider", "gcp", "--health-target", kvmlab.TargetIP+":443")
+	f.Run("egressfleet", "init", "--provider", "gcp", "--health-target", kvmlab.TargetIP+":443")
 	f.Edit(cloudInitFile, "OnBootSec=24h", "OnBootSec=5s")
 	f.Edit(cloudInitFile, "OnUnitActiveSec=24h", "OnUnitActiveSec=5s\n      AccuracySec=1s")
 	f.login = strings.TrimSpace(f.Read("secrets/proxy/login"))

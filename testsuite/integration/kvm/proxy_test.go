@@ -29,9 +29,9 @@ func TestInitPool_ServesOverTLSAndSurvivesHostPartition(t *testing.T) {
 	f := newFixture(t)
 	f.checkTrace()
 	start := time.Now()
-	f.Run("starter", "apply", "-f", "fleet/pool.yaml")
+	f.Run("egressfleet", "apply", "-f", "fleet/pool.yaml")
 	// The second member would start only after the first is healthy, and double the time.
-	f.Run("starter", "scale", "default", "--replicas", "1")
+	f.Run("egressfleet", "scale", "default", "--replicas", "1")
 	p := f.waitHealthy(f.waitListed(1)[0].Metadata.Name)
 	putToHealthy := time.Since(start)
 	endpoint := fmt.Sprintf("https://%s:3128", p.Status.IP)
@@ -55,7 +55,7 @@ func TestInitPool_ServesOverTLSAndSurvivesHostPartition(t *testing.T) {
 	t.Run("accepts any characters in a login", g.testUnusualLogin)
 	t.Run("stays closed without its key", g.testMissingKey)
 	t.Run("stays closed without a login", g.testUneditedLogin)
-	f.Run("starter", "delete", "pool", "default", "--wait", "--timeout", "10m")
+	f.Run("egressfleet", "delete", "pool", "default", "--wait", "--timeout", "10m")
 	domains, volumes := f.leftovers()
 	f.report(fmt.Sprintf("kvm: put_to_healthy=%.0fs replaced_during_partition=%d left_domains=%d left_volumes=%d",
 		putToHealthy.Seconds(), replaced, len(domains), len(volumes)))

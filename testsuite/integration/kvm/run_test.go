@@ -17,7 +17,7 @@ func TestRun_CrawlsThroughTheGuestsThatInitDescribes(t *testing.T) {
 	f.LiftLimits("fleet/egressfleet.yaml")
 	script := `for page in 1 2 3 4; do echo "seen as $(curl -fsS "$0")"; done`
 	// It has no timeout of its own, because a guest takes minutes to boot.
-	out, err := f.TryRun("starter", "run", "fleet", "--", "sh", "-c", script, "https://"+kvmlab.TargetIP+"/")
+	out, err := f.TryRun("egressfleet", "run", "fleet", "--", "sh", "-c", script, "https://"+kvmlab.TargetIP+"/")
 	t.Log(out)
 	require.NoError(t, err)
 

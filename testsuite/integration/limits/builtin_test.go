@@ -78,7 +78,7 @@ func TestBuiltInRule_HoldsInABareFolderUntilOneLineLiftsIt(t *testing.T) {
 			`\{match:\s+"?` + site.ip + `"?,\s+rate:\s+5/s\}`
 	}
 	status := func() string {
-		out, _ := f.TryRun("starter", "status") // it fails while a site is paused
+		out, _ := f.TryRun("egressfleet", "status") // it fails while a site is paused
 		require.Contains(t, out, "Proxy URL")
 		return out
 	}

@@ -43,7 +43,7 @@ func TestDoctor_KeepsAFailedVMThroughARun(t *testing.T) {
 	takeTurn(t)
 	run := f.startCrawl()
 	f.await(run, func() bool { return f.cloud.VMs() == 2 })
-	status, _ := f.TryRun("starter", "status")
+	status, _ := f.TryRun("egressfleet", "status")
 	require.Contains(t, status, `"doctor --keep" has left`)
 	require.Zero(t, f.exitCode(run))
 	require.Regexp(t, `(?s)is kept until the next.*except for the test instance`, run.Log.String())

@@ -97,7 +97,7 @@ func (f *fixture) startCrawl() *fleettest.Process {
 }
 
 func (f *fixture) start(args ...string) *fleettest.Process {
-	return fleettest.Start(f.T, f.Command("starter", args...))
+	return fleettest.Start(f.T, f.Command("egressfleet", args...))
 }
 
 // await returns once the condition holds, or p has exited.

@@ -197,7 +197,7 @@ func (o *operator) ban(proxy, site string) {
 func (o *operator) waitBan(site string) {
 	o.T.Helper()
 	o.eventually(func(c *assert.CollectT) {
-		out, _ := o.TryRun("starter", "get", "bans")
+		out, _ := o.TryRun("egressfleet", "get", "bans")
 		require.Contains(c, out, site)
 	})
 }

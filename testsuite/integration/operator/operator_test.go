@@ -228,7 +228,7 @@ func allSchedules() []schedules.Schedule {
 func (o *operator) startOutsideProber() {
 	config := o.Write("outside.yaml",
 		fmt.Sprintf("installation: e2e\nroles: [outside]\nmetrics: {port: %d}\n", fleettest.Port(o.T)))
-	fleettest.Start(o.T, o.Command("worker", "--config", config))
+	fleettest.Start(o.T, o.Command("egressfleet-worker", "--config", config))
 	o.scheduleState(schedules.OpenProxyCheck())
 }
 
@@ -331,7 +331,7 @@ func TestOperator_ActsOnAnAdoption(t *testing.T) {
 	o, cloud := startOperatedCluster(t)
 	for _, action := range []string{"terminate", "cancel", "delete", "reset", "pause"} {
 		revive := cloud.Inject(gcefake.Fault{Drop: true})
-		adopt := fleettest.Start(t, o.Command("starter", "adopt", "--yes"))
+		adopt := fleettest.Start(t, o.Command("egressfleet", "adopt", "--yes"))
 		o.act(action, id)
 		revive()
 		switch action {

@@ -209,7 +209,7 @@ func TestStall_OfItsOutputDoesNotStopUp(t *testing.T) {
 	f.Setenv("EGRESSFLEET_NOTIFY_URL", webhook.URL)
 	f.Setenv("EGRESSFLEET_NOTIFY_AFTER", "10s")
 
-	up := f.Command("starter", "up")
+	up := f.Command("egressfleet", "up")
 	up.Stdout = writer
 	require.NoError(t, up.Start())
 	t.Cleanup(func() { _ = up.Process.Kill() })

@@ -134,10 +134,10 @@ func buildPackages(t *testing.T, dir, release string) {
 		fleettest.CLIPackage, fleettest.WorkerPackage)
 	// In dist/ the CLI has another name, which must not end up in the completions.
 	platform := "linux-" + runtime.GOARCH
-	starter := filepath.Join(bin, "starter-"+platform)
-	require.NoError(t, os.Rename(filepath.Join(bin, "egressfleet"), starter))
+	cli := filepath.Join(bin, "egressfleet-"+platform)
+	require.NoError(t, os.Rename(filepath.Join(bin, "egressfleet"), cli))
 	onHost(t, "env", "VERSION="+release, "tools/release.sh", "packages", filepath.Join(dir, release),
-		platform, starter, filepath.Join(bin, "egressfleet-worker"))
+		platform, cli, filepath.Join(bin, "egressfleet-worker"))
 }
 
 func installStartsNothing(m *machine, f format) {

@@ -55,7 +55,7 @@ func startStickyCrawlers(f *fleettest.Supervised) []stickyCrawler {
 		if c.intercepted {
 			id += ",tls-intercept"
 		}
-		secret, err := f.Command("starter", "token", "create", c.token, "--scope", "gateway").Output()
+		secret, err := f.Command("egressfleet", "token", "create", c.token, "--scope", "gateway").Output()
 		require.NoError(f.T, err)
 		c.Start(f.T, dir, f.StickyURL(id, string(secret)), c.ChainURLs(), "REQUESTS_CA_BUNDLE="+roots)
 	}

@@ -83,7 +83,7 @@ func TestNeverStops_FollowsTheFilesThatTheSettingsName(t *testing.T) {
 	f.Edit("egressfleet.yaml", "tokens.yaml", "other.yaml")
 	f.Edit("egressfleet.yaml", "  port: 8888", "  port: 8888\n  upstreamsURL: "+vendor.URL)
 	f.ExpectOutput("The list of upstreams cannot be loaded", func() { f.CLI("restart") })
-	token, err := f.Command("starter", "token", "create", "new", "--scope", "gateway").Output()
+	token, err := f.Command("egressfleet", "token", "create", "new", "--scope", "gateway").Output()
 	require.NoError(t, err)
 	require.Contains(t, fleettest.FetchSite(t, f.PoolURL(string(token)), site), "hello")
 

@@ -36,7 +36,6 @@ func newUsersFolder(t *testing.T) *folder {
 		out, err := exec.Command("cp", "-L", filepath.Join(f.Bin, name), programs).CombinedOutput()
 		require.NoError(t, err, "%s", out)
 	}
-	require.NoError(t, os.Symlink("egressfleet", filepath.Join(programs, "starter")))
 	f.Bin = programs
 	require.NoError(t, os.Chmod(filepath.Dir(f.Dir), 0o755))
 	require.NoError(t, os.Remove(f.Path("bin")))

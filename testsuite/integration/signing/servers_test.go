@@ -66,7 +66,7 @@ func startSigningFleet(t *testing.T) *signingFleet {
 	f.CLI("ca", "create")
 	f.createKey("identity.key")
 	for _, scope := range []string{"sign", "gateway"} {
-		secret, err := f.Command("starter", "token", "create", scope, "--scope", scope).Output()
+		secret, err := f.Command("egressfleet", "token", "create", scope, "--scope", scope).Output()
 		require.NoError(t, err)
 		f.tokens[scope] = strings.TrimSpace(string(secret))
 	}

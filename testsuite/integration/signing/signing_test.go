@@ -258,7 +258,7 @@ func TestSigning_StatusAndDoctorWarnBeforeDirectoryExpires(t *testing.T) {
 	t.Parallel()
 	f := startSigningFleet(t)
 	doctor := func() string {
-		out, _ := f.TryRun("starter", "doctor")
+		out, _ := f.TryRun("egressfleet", "doctor")
 		require.NotRegexp(t, f.keyPattern(), out)
 		return out
 	}

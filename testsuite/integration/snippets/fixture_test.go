@@ -52,10 +52,10 @@ func newFixture(t *testing.T) *fixture {
 	env.Setenv("EGRESSFLEET_SECRET_EXITS_LOGIN", upstreamUser+":"+upstreamPassword)
 	env.Setenv("EGRESSFLEET_GATEWAY_INTERCEPT_SITE_CA", f.site.roots) // the gateway fetches the site's robots.txt
 	env.StartDev()
-	env.Run("starter", "delete", "pool", "sample", "--force", "--wait") // the checks hold and count the two proxies
+	env.Run("egressfleet", "delete", "pool", "sample", "--force", "--wait") // the checks hold and count the two proxies
 
 	// Wait for the first probes, which would otherwise move sticky keys during a test.
-	env.Run("starter", "health", "run")
+	env.Run("egressfleet", "health", "run")
 	fleettest.Eventually(t, func() bool {
 		f.egressIPs = nil
 		for _, p := range f.discovery().Proxies {

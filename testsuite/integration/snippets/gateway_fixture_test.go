@@ -45,7 +45,7 @@ func (g *gatewayFixture) run(t *testing.T, name string, upstreams, flags []strin
 			"--gateway-sites", fleettest.NoLimits,
 			"--gateway-upstreams-file", g.env.Write("upstreams.txt", strings.Join(upstreams, "\n")+"\n"),
 		}, flags...)
-		worker := fleettest.Start(t, g.env.Command("worker", args...))
+		worker := fleettest.Start(t, g.env.Command("egressfleet-worker", args...))
 		worker.WaitUntil(fleettest.NewAPI(t, "http://127.0.0.1:9464").Ready)
 		f := g.forSubtest(t)
 		f.setProxy(f.snippet(gatewayGuide, "url"))

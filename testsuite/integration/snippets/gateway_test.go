@@ -235,7 +235,7 @@ func TestGateway_ServesDevFleet(t *testing.T) {
 	require.ElementsMatch(t, f.egressIPs, f.exits(strings.Repeat(request, sampleCount), shell))
 	checkStickyID(f, route{"http", "https"})
 
-	f.env.Run("starter", "apply", "-f", f.env.Write("proxy.yaml", proxyWithLogin))
+	f.env.Run("egressfleet", "apply", "-f", f.env.Write("proxy.yaml", proxyWithLogin))
 	var exit v1.Endpoint
 	fleettest.Eventually(t, func() bool {
 		for _, exit = range f.discovery().Proxies {

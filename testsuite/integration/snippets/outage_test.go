@@ -38,7 +38,7 @@ func TestSnippets_NeverGoDirectWhenDiscoveryFails(t *testing.T) {
 // startAPI starts an API without Temporal and checks the status that discovery returns.
 func (f *fixture) startAPI(wantStatus int, flags ...string) {
 	f.T.Helper()
-	cmd := f.env.Command("worker", append([]string{"--role", "api", "--installation", "test"}, flags...)...)
+	cmd := f.env.Command("egressfleet-worker", append([]string{"--role", "api", "--installation", "test"}, flags...)...)
 	fleettest.Start(f.T, cmd).WaitUntil(func() bool { return fleettest.Listening(apiAddress) })
 	f.Expect(wantStatus, http.MethodGet, "/v1/discovery", nil)
 }

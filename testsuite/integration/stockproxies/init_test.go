@@ -33,7 +33,7 @@ type initSquid struct {
 func installInitSquid(t *testing.T) initSquid {
 	t.Helper()
 	env := fleettest.New(t)
-	env.Run("starter", "init", "--provider", "hetzner", "--health-target", unusedIP+":443")
+	env.Run("egressfleet", "init", "--provider", "hetzner", "--health-target", unusedIP+":443")
 	pin, err := certpin.Parse([]byte(env.Read("secrets/proxy/certificate")), time.Now())
 	require.NoError(t, err)
 	s := initSquid{

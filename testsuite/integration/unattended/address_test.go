@@ -59,7 +59,7 @@ func TestUp_FirewallFollowsThisMachinesAddress(t *testing.T) {
 
 	// Without an address nothing is created, and each place says why.
 	const unknown = "public address is unknown"
-	up := fleettest.Start(t, f.Command("starter", "up"))
+	up := fleettest.Start(t, f.Command("egressfleet", "up"))
 	t.Cleanup(func() { _ = up.Stop(os.Interrupt) }) // lets it stop its children
 	printed := func(text string) { up.WaitUntil(func() bool { return strings.Contains(up.Log.String(), text) }) }
 	explains := func(text string, args ...string) bool {
@@ -91,7 +91,7 @@ func TestUp_FirewallFollowsThisMachinesAddress(t *testing.T) {
 
 	// A worker without Temporal starts while the target fails, and follows once it answers.
 	answer.Store(new(""))
-	worker := fleettest.Start(t, f.Command("worker", "--config", "egressfleet.yaml", "--role", "worker,gateway",
+	worker := fleettest.Start(t, f.Command("egressfleet-worker", "--config", "egressfleet.yaml", "--role", "worker,gateway",
 		"--temporal-port", fmt.Sprint(fleettest.Port(t))))
 	worker.WaitUntil(func() bool { return strings.Contains(worker.Log.String(), "leaving the firewalls as they are") })
 	require.True(t, admits("198.51.100.9"), admitted())

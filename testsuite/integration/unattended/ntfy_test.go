@@ -140,7 +140,7 @@ func TestUnattended_NtfyTellsOfTheInstancesThatAKilledRunKeeps(t *testing.T) {
 
 func killRun(t *testing.T, f *fleettest.Supervised) {
 	t.Helper()
-	run := fleettest.Start(t, f.Command("starter", "run", "--", "sh", "-c", "echo crawling; exec sleep 30"))
+	run := fleettest.Start(t, f.Command("egressfleet", "run", "--", "sh", "-c", "echo crawling; exec sleep 30"))
 	run.WaitUntil(func() bool { return strings.Contains(run.Log.String(), "crawling") })
 	run.Kill()
 }

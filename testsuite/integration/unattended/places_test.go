@@ -44,12 +44,12 @@ func TestUnattended_DownNamesAVMThatHasLostItsLabels(t *testing.T) {
 
 	fleettest.Eventually(t, func() bool {
 		f.CLI("drift", "run")
-		out, _ := f.Command("starter", "status").CombinedOutput() // it fails if there is a problem
+		out, _ := f.Command("egressfleet", "status").CombinedOutput() // it fails if there is a problem
 		return strings.Contains(string(out), "has lost the labels")
 	})
 
 	for range 2 {
-		out, err := f.Command("starter", "down").CombinedOutput()
+		out, err := f.Command("egressfleet", "down").CombinedOutput()
 		require.Error(t, err, "%s", out)
 		require.Regexp(t, name+` \(.*\) exists, but has lost the labels`, string(out))
 		require.Equal(t, []string{name}, f.VMs())

@@ -36,7 +36,7 @@ func TestRun_ReportsASlipAndCreatesNothingFromOldFiles(t *testing.T) {
 		t.Helper()
 		for _, file := range []string{"tokens.yaml", "providers.yaml", "pool.yaml", "egressfleet.yaml"} {
 			withSlip(file, func() {
-				out, err := f.TryRun("starter", "run", "--", "true")
+				out, err := f.TryRun("egressfleet", "run", "--", "true")
 				require.ErrorContains(t, err, "exit status 125", out)
 				require.NotRegexp(t, `deleted [1-9]`, out)
 				require.Empty(t, f.Instances())

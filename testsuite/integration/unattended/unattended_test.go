@@ -75,7 +75,7 @@ func TestUnattended_CeilingHoldsThroughATypoAndAKill(t *testing.T) {
 }
 
 func doctor(f *cloudfleet.Fleet, args ...string) string {
-	out, _ := f.TryRun("starter", append([]string{"doctor"}, args...)...)
+	out, _ := f.TryRun("egressfleet", append([]string{"doctor"}, args...)...)
 	return strings.Join(strings.Fields(out), " ")
 }
 

@@ -32,7 +32,7 @@ func TestWorkers_ReportAFightOverAFirewallOnEveryAPI(t *testing.T) {
 
 	start := func(args ...string) fleettest.API {
 		port, metricsPort := fleettest.Port(t), fleettest.Port(t)
-		process := fleettest.Start(t, e.Command("worker", append(args, "--installation=fight", "--echo-port=0",
+		process := fleettest.Start(t, e.Command("egressfleet-worker", append(args, "--installation=fight", "--echo-port=0",
 			fmt.Sprint("--api-port=", port), fmt.Sprint("--metrics-port=", metricsPort))...))
 		api := fleettest.NewAPI(t, fleettest.LocalURL(port))
 		process.WaitUntil(fleettest.NewAPI(t, fleettest.LocalURL(metricsPort)).Ready)
@@ -69,7 +69,7 @@ func TestWorkers_ReportAFightOverAFirewallOnEveryAPI(t *testing.T) {
 
 	e.Edit("providers.yaml", "[auto]", "[203.0.113.7/32, 198.51.100.9/32]")
 	fleettest.Eventually(t, func() bool {
-		_, _ = e.TryRun("starter", "check", "run") // fails until the worker has reloaded the file
+		_, _ = e.TryRun("egressfleet", "check", "run") // fails until the worker has reloaded the file
 		return !slices.ContainsFunc(apis, isReported)
 	}, "CIDRs end the report")
 }

@@ -42,7 +42,7 @@ func TestUpgrade_FindsTheRegionOfRunningProxies(t *testing.T) {
 	f.Bin = released
 	f.StartWorker()
 	temporal := workflows{t.Context(), f.DialTemporal()}
-	f.Run("starter", "apply", "-f", f.Write("pool.yaml", hetznerPool), "--wait")
+	f.Run("egressfleet", "apply", "-f", f.Write("pool.yaml", hetznerPool), "--wait")
 	members := f.WaitMembers(2)
 	resources := cloud.Resources()
 	switchTo := func(bin string) {
@@ -52,7 +52,7 @@ func TestUpgrade_FindsTheRegionOfRunningProxies(t *testing.T) {
 	}
 	requireRegion := func() {
 		require.EventuallyWithT(t, func(c *assert.CollectT) {
-			f.Run("starter", "drift", "run")
+			f.Run("egressfleet", "drift", "run")
 			var found v1.Discovery
 			require.True(c, f.GetJSON("/v1/discovery?region=eu-central", &found))
 			require.Len(c, found.Proxies, len(members))
@@ -69,8 +69,8 @@ func TestUpgrade_FindsTheRegionOfRunningProxies(t *testing.T) {
 
 	// The release replays the new runs, and writes a memo without the place.
 	switchTo(released)
-	f.Run("starter", "hold", members[0])
-	f.Run("starter", "resume", members[0])
+	f.Run("egressfleet", "hold", members[0])
+	f.Run("egressfleet", "resume", members[0])
 	require.Empty(t, f.Get(members[0]).Status.Region)
 	switchTo(fleettest.Programs())
 	requireRegion()

@@ -88,6 +88,8 @@ func (r release) build(t *testing.T) string {
 		mkdir -p "$2"
 		git archive "$1" | tar -x -C "$2"
 		make -C "$2" tool-temporal build
+		test -e "$2/bin/egressfleet" || ln -s starter "$2/bin/egressfleet" # 0.1.0
+		test -e "$2/bin/egressfleet-worker" || ln -s worker "$2/bin/egressfleet-worker"
 		mv "$2/bin/temporal" "$2/bin/temporal-cli"
 		printf '#!/bin/sh\nTEMPORAL_VERSION_CHECK_DISABLED=1 exec "%s" "$@"\n' "$2/bin/temporal-cli" >"$2/bin/temporal"
 		chmod +x "$2/bin/temporal"

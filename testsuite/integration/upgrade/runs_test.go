@@ -22,7 +22,7 @@ import (
 func startRun(t *testing.T, f *fleettest.Supervised) (_ *fleettest.Process, proxy string, end func() error) {
 	t.Helper()
 	proxyURL := regexp.MustCompile(`proxy (http://\S+)\n`)
-	cmd := f.Command("starter", "run", "--", "sh", "-c", "echo proxy $http_proxy; exec cat >/dev/null 2>&1")
+	cmd := f.Command("egressfleet", "run", "--", "sh", "-c", "echo proxy $http_proxy; exec cat >/dev/null 2>&1")
 	stdin, err := cmd.StdinPipe()
 	require.NoError(t, err)
 	run := fleettest.Start(t, cmd)

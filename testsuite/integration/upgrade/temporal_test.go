@@ -92,7 +92,7 @@ func TestUpgrade_TemporalMigratesOnEveryKindOfStart(t *testing.T) {
 		"crash":   (*fleettest.Supervised).KillTemporal,
 		"run": func(f *fleettest.Supervised) {
 			f.Stop()
-			f.CLI("run", "--", filepath.Join(f.Bin, "starter"), "gc", "status")
+			f.CLI("run", "--", filepath.Join(f.Bin, "egressfleet"), "gc", "status")
 			f.Start()
 		},
 		"restore": func(f *fleettest.Supervised) {
@@ -111,7 +111,7 @@ func TestUpgrade_TemporalMigratesOnEveryKindOfStart(t *testing.T) {
 		"killed trial": func(f *fleettest.Supervised) {
 			f.Stop()
 			installNewerTemporal(f, "kill -9 $PPID; exit")
-			_, err := f.TryRun("starter", "up")
+			_, err := f.TryRun("egressfleet", "up")
 			require.Error(f.T, err)
 			require.DirExists(f.T, f.Path(trialDir))
 			installNewerTemporal(f, "")
@@ -145,7 +145,7 @@ func TestUpgrade_TemporalRecordedByReleaseIsRepaired(t *testing.T) {
 			f.Stop()
 			recorded := f.Read(versionFile)
 			installNewerTemporal(f, "")
-			f.Up = fleettest.Start(t, f.Command("starter", "up"))
+			f.Up = fleettest.Start(t, f.Command("egressfleet", "up"))
 			f.Up.WaitUntil(func() bool { return f.Read(versionFile) != recorded })
 			f.CLIFails("gc", "status")
 			_ = f.Up.Stop(os.Interrupt) // it may not have become ready
@@ -277,7 +277,7 @@ func installNewerTemporal(f *fleettest.Supervised, onCopy string) {
 func requireTemporalWorks(f *fleettest.Supervised) {
 	f.T.Helper()
 	require.EventuallyWithT(f.T, func(c *assert.CollectT) {
-		out, err := f.TryRun("starter", "gc", "status")
+		out, err := f.TryRun("egressfleet", "gc", "status")
 		require.NoError(c, err, out)
 	}, fleettest.Timeout, fleettest.Tick)
 	require.Contains(f.T, f.CLI("get"), "Running")

@@ -10,12 +10,11 @@ import (
 func TestCompat_CommandLine(t *testing.T) {
 	t.Parallel()
 	root := NewCommand(Run)
-	root.Use = "worker" // its name in 0.1.0
 	names := compat.CommandNames(root)
 	for name, code := range map[string]int{"ok": exitOK, "failure": exitFailure, "usage": exitUsage} {
 		names = append(names, fmt.Sprintf("exit %d: %s", code, name))
 	}
-	compat.CheckNames(t, "worker", names)
+	compat.CheckNames(t, "egressfleet-worker", names)
 }
 
 func TestCompat_Metrics(t *testing.T) {
