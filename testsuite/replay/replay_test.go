@@ -60,7 +60,7 @@ func TestReplay_CoversEveryWorkflowType(t *testing.T) {
 
 func TestReplay_DetectsChangedCommands(t *testing.T) {
 	t.Parallel()
-	h := read(t, "../../workflows/proxy/testdata/replay/create-run-delete.0.json")
+	h := read(t, "../../workflows/proxy/testdata/replay/create-run-delete.v12.0.json")
 	for _, ev := range h.Events {
 		if a := ev.GetActivityTaskScheduledEventAttributes(); a != nil {
 			a.ActivityType.Name = "SomethingElse"
@@ -72,7 +72,7 @@ func TestReplay_DetectsChangedCommands(t *testing.T) {
 func TestReplay_KeepsSpecThatAdmissionRefuses(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{
-		"proxy/testdata/replay/create-run-delete.0.json", "proxy/testdata/replay/create-run-delete.v12.0.json",
+		"proxy/testdata/replay/create-run-delete.v8.0.json", "proxy/testdata/replay/create-run-delete.v12.0.json",
 		"pool/testdata/replay/wake-and-cancel.v1.0.json",
 	} {
 		h := read(t, "../../workflows/"+file)

@@ -92,7 +92,8 @@ func (r *Result) findConflicts(ctx workflow.Context, names []string) (contested 
 		keysByProvider[i] = keys
 	}
 	contested = sharedKeys(keysByProvider)
-	if len(contested) > adoptionact.PageSize && paginated(ctx) {
+	if len(contested) > adoptionact.PageSize {
+		markPages(ctx)
 		r.failAll(fmt.Sprintf("%d owners and UIDs are listed by more than one provider; "+
 			"check whether two providers use the same backend", len(contested)))
 		return nil
@@ -105,12 +106,8 @@ func requestPage(ctx workflow.Context, provider, after string) workflow.Future {
 	return workflow.ExecuteActivity(ctx, acts.RollCall, provider, after)
 }
 
-// changePages versions the pagination of RollCall. Older runs fetched only the first page.
-const changePages = "pages"
-
-func paginated(ctx workflow.Context) bool {
-	return workflow.GetVersion(ctx, changePages, workflow.DefaultVersion, 1) >= 1
-}
+// markPages records the marker without which a released worker would replay this run as one of a single page.
+func markPages(ctx workflow.Context) { workflow.GetVersion(ctx, "pages", 1, 1) }
 
 // collectPages returns the keys of all pages, given the future of the first.
 func collectPages(ctx workflow.Context, provider string, future workflow.Future) (keys []string, err error) {
@@ -120,9 +117,10 @@ func collectPages(ctx workflow.Context, provider string, future workflow.Future)
 			return nil, err
 		}
 		keys = append(keys, page...)
-		if !hasNextPage(page, after) || !paginated(ctx) {
+		if !hasNextPage(page, after) {
 			return keys, nil
 		}
+		markPages(ctx)
 		after = page[len(page)-1]
 	}
 }

@@ -343,3 +343,8 @@ func TestDecideAll_HoldsMembersWithinTheirPoolsBudget(t *testing.T) {
 		}
 	}
 }
+
+func (s *State) applyAndPrune(now time.Time, b Batch) {
+	s.apply(now, b)
+	s.prune(now)
+}

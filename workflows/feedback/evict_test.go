@@ -56,7 +56,7 @@ func TestState_FloodKeepsReleasedBans(t *testing.T) {
 
 func TestRun_SharesCandidatesFromVersionFair(t *testing.T) {
 	t.Parallel()
-	for _, version := range []workflow.Version{versionPruneOnce, versionFair} {
+	for _, version := range []workflow.Version{versionFirst, versionFair} {
 		t.Run(fmt.Sprint(version), func(t *testing.T) {
 			s := newTestEnv(t)
 			s.OnGetVersion(changeRun, versionFirst, versionNewest).Return(version)

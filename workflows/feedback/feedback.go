@@ -19,10 +19,8 @@ import (
 // The workflow's change ID and its versions.
 const (
 	changeRun        = "run"
-	versionFirst     = 1
-	versionPruneOnce = 2 // prune once per workflow task instead of once per batch
-	versionFair      = 3 // equal shares for namespaces; the disruption budget applies
-	versionPools     = 4 // a Pool's own budget applies to its members
+	versionFirst     = 2 // release 0.1.0
+	versionFair      = 4 // equal shares for namespaces; the budgets of providers and Pools apply
 	versionPoolHolds = 5 // and also to holds of its members; a lifted ban stops counting
 	versionNewest    = versionPoolHolds
 )
@@ -120,10 +118,6 @@ func (e *entity) drainSignals(ctx workflow.Context) {
 		if !e.signals.ReceiveAsync(&b) {
 			break
 		}
-		if e.version < versionPruneOnce {
-			e.state.applyAndPrune(now, b)
-			continue
-		}
 		e.state.apply(now, b)
 		received = true
 	}
@@ -160,8 +154,6 @@ func (e *entity) evaluate(ctx workflow.Context) {
 
 	if e.version < versionFair {
 		capacity.Slots = nil // a released worker must be able to replay this run
-	}
-	if e.version < versionPools {
 		capacity.Members = nil
 	}
 

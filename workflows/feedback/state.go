@@ -76,11 +76,6 @@ type Act struct {
 	At       time.Time `json:"at"`
 }
 
-func (s *State) applyAndPrune(now time.Time, b Batch) {
-	s.apply(now, b)
-	s.prune(now)
-}
-
 // apply adds a batch in time proportional to its size. The caller must call prune afterwards.
 func (s *State) apply(now time.Time, b Batch) {
 	s.Policy = b.Policy.clamped()

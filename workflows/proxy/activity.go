@@ -25,16 +25,14 @@ func (e *entity) runActivity(ctx workflow.Context, activity, arg any) (workflow.
 	hasNewVerdict := func() bool { return e.signals.health.Len() > deferred }
 	for {
 		_ = workflow.Await(ctx, func() bool {
-			if e.version >= versionDeadlines {
-				receiveAll(e, e.signals.delete, e.onDelete) // skipCleanup can arrive as a signal
-			}
-			return over() || e.needsPublish() || hasNewVerdict()
+			receiveAll(e, e.signals.delete, e.onDelete) // skipCleanup can arrive as a signal
+			return over() || e.dirty || hasNewVerdict()
 		})
 		if !over() && hasNewVerdict() {
 			deferred = e.takeVerdicts(ctx)
 		}
 		switch {
-		case e.needsPublish():
+		case e.dirty: // publishing at once lets the sender read its own write
 			e.publish(ctx)
 		case over():
 			return f, cancel
@@ -51,10 +49,6 @@ func (e *entity) takeVerdicts(ctx workflow.Context) (deferred int) {
 	}
 	return e.signals.health.Len()
 }
-
-// needsPublish reports whether a message changed the proxy during a call. Publishing at once
-// lets the sender read its own write.
-func (e *entity) needsPublish() bool { return e.dirty && e.version >= versionEagerPublish }
 
 var errAbandoned = errors.New("call abandoned because of skipCleanup")
 
@@ -76,7 +70,7 @@ func (e *entity) callContext(ctx workflow.Context, summary string, priority int)
 
 func (e *entity) ref() instance.Ref {
 	ref := instance.Ref{Provider: e.state.Spec.Provider, ID: e.state.Status.ProviderID}
-	if !e.state.beforeV9 {
+	if !e.state.version8 {
 		ref.UID = e.uid
 		ref.Deleting = e.state.Deleting
 	}

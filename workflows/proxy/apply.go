@@ -98,7 +98,7 @@ func (e *entity) handleApply(ctx workflow.Context, in ApplyInput) {
 // countLabelEdit starts a new generation, so that If-Match covers labels. Labels need no
 // round, so a status that was up to date remains so.
 func (s *State) countLabelEdit() {
-	if s.beforeV9 {
+	if s.version8 {
 		return
 	}
 	if s.Status.ObservedGeneration == s.Generation {
@@ -116,7 +116,7 @@ func (s *State) setSpec(spec v1.ProxySpec) {
 		s.Status.Failure = nil
 	}
 	mayHaveInstance := s.Status.ProviderID != "" || s.Creating
-	if !s.beforeV9 && mayHaveInstance {
+	if !s.version8 && mayHaveInstance {
 		s.setInstanceSpec(instance)
 	}
 }

@@ -52,9 +52,6 @@ func (d deadline) overdue(now time.Time) bool { return d.name != "" && !now.Befo
 
 // updateOverdue records a missed deadline and reports whether it is newly missed.
 func (e *entity) updateOverdue(now time.Time) (missed bool) {
-	if e.version < versionDeadlines {
-		return false
-	}
 	d := e.state.deadline()
 	previous := e.state.Overdue
 	e.state.Overdue = ""
@@ -84,7 +81,7 @@ func (s State) overdueSuffix() string {
 // pendingDeadline returns the next deadline, or the zero time.
 func (e *entity) pendingDeadline(now time.Time) time.Time {
 	d := e.state.deadline()
-	if e.version < versionDeadlines || d.name == "" || d.overdue(now) {
+	if d.name == "" || d.overdue(now) {
 		return time.Time{}
 	}
 	return d.at

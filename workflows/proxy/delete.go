@@ -16,9 +16,6 @@ func (e *entity) validateDelete(in DeleteInput) error {
 	if in.SkipCleanup && strings.TrimSpace(in.Reason) == "" {
 		return reject(ErrInvalid, Refusal{"reason", "", "is empty; skipCleanup needs a reason"})
 	}
-	if in.SkipCleanup && e.version < versionDeadlines {
-		return reject(ErrConflict, Refusal{"skipCleanup", "true", unsupportedByRun})
-	}
 	return nil
 }
 
@@ -37,7 +34,7 @@ func (e *entity) onDelete(in DeleteInput) {
 // once, even if a provider call keeps the next round from starting.
 func (e *entity) requestDelete(ctx workflow.Context, in DeleteInput) {
 	now, reason := workflow.Now(ctx), plaintext.Truncate(in.Reason, maxMessageLen)
-	if in.SkipCleanup && e.state.SkipCleanup == "" && e.version >= versionDeadlines {
+	if in.SkipCleanup && e.state.SkipCleanup == "" {
 		e.state.SkipCleanup = reason
 		e.wake(ctx, "SkipCleanupRequested", reason)
 	}

@@ -111,14 +111,6 @@ func TestDelete_DoesNotCancelSteadyWatch(t *testing.T) {
 		f.runToEnd()
 		require.Empty(t, *cancelled)
 	})
-	t.Run("delete in an old version", func(t *testing.T) {
-		f := newFixture(t)
-		f.useVersion(versionPrepare)
-		cancelled := f.cancelled()
-		f.deleteAt(time.Hour / 2)
-		f.runToEnd()
-		require.Equal(t, []string{"AwaitChange"}, *cancelled)
-	})
 	t.Run("replace", func(t *testing.T) {
 		f := newFixture(t)
 		cancelled := f.cancelled()

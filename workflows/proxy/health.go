@@ -33,10 +33,10 @@ func (e *entity) onHealth(r HealthReport) {
 	}
 	// Without a target no probe could ever lift an unhealthy verdict.
 	healthy := s.Status.Healthy != nil && *s.Status.Healthy
-	if !s.beforeV9 && r.Reason == v1.ReasonNoTarget && !healthy {
+	if !s.version8 && r.Reason == v1.ReasonNoTarget && !healthy {
 		s.clearVerdict()
 	}
-	if hasVerdict := s.Status.Healthy != nil; e.version >= versionDeadlines && r.Undecided && hasVerdict {
+	if hasVerdict := s.Status.Healthy != nil; r.Undecided && hasVerdict {
 		return
 	}
 	if r.Healthy {
@@ -53,12 +53,12 @@ func (e *entity) onHealth(r HealthReport) {
 // one can fail after another has passed. Either verdict would take a working proxy out of discovery.
 func (e *entity) isObsolete(r HealthReport) bool {
 	s := &e.state
-	aboutAnotherInstance := e.version >= versionDeadlines && !r.matches(e.uid, s.Status)
+	aboutAnotherInstance := !r.matches(e.uid, s.Status)
 	if s.Status.ProviderID == "" || aboutAnotherInstance {
 		return true
 	}
 	failedWhileBooting := r.Initial && !r.Healthy && s.EverHealthy
-	return !s.beforeV9 && (s.Spec.HealthCheck.Disabled || failedWhileBooting)
+	return !s.version8 && (s.Spec.HealthCheck.Disabled || failedWhileBooting)
 }
 
 // clearVerdict returns the instance to unprobed when nothing will probe it again.
@@ -70,7 +70,6 @@ func (s *State) clearVerdict() {
 
 func (e *entity) recordVerdict(r HealthReport) {
 	s := &e.state.Status
-	r.Undecided = r.Undecided && e.version >= versionDeadlines
 	r.Reason, r.EgressIP = plaintext.Truncate(r.Reason, maxReasonLen), plaintext.Truncate(r.EgressIP, maxReasonLen)
 	r.Message = plaintext.Truncate(r.Message, maxMessageLen)
 	c := r.condition()

@@ -97,20 +97,6 @@ func TestOpenProxy_SetsCondition(t *testing.T) {
 	f.runToEnd()
 }
 
-func TestOpenProxy_IgnoredByOldVersion(t *testing.T) {
-	f := newFixture(t)
-	f.useVersion(versionDeadlines)
-	f.at(time.Minute, func() {
-		f.SignalWorkflow(SignalOpenProxy, OpenProxyReport{Status: v1.ConditionTrue, Reason: v1.ReasonOpenProxy})
-	})
-	f.at(2*time.Minute, func() {
-		_, known := f.openProxy()
-		require.False(t, known, "an old version must ignore the signal")
-	})
-	f.deleteAt(time.Hour)
-	f.runToEnd()
-}
-
 func TestHealth_NewReasonKeepsTransitionTime(t *testing.T) {
 	f := newFixture(t)
 	var since time.Time

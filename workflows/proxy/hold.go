@@ -21,9 +21,6 @@ func (e *entity) validateHold(in HoldInput) error {
 	if in.For == "" {
 		return nil
 	}
-	if e.version < versionDeadlines {
-		return reject(ErrConflict, Refusal{"for", plaintext.Truncate(string(in.For), maxReasonLen), unsupportedByRun})
-	}
 	return rejectInvalid(v1.Hold{For: in.For}.Validate()) // a long reason is truncated later
 }
 
@@ -35,7 +32,7 @@ func (e *entity) handleHold(ctx workflow.Context, in HoldInput) {
 		reason, message = in.Reason, ""
 	}
 	e.state.HoldUntil = time.Time{}
-	if in.For != "" && e.version >= versionDeadlines {
+	if in.For != "" {
 		e.state.HoldUntil = now.Add(in.For.Or(0))
 		message = strings.TrimPrefix(message+"; until "+e.state.HoldUntil.UTC().Format(time.RFC3339), "; ")
 	}

@@ -8,13 +8,13 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
-// template is the format of a condition message, and its wording before version 10.
+// template is the format of a condition message, and its wording in version 8.
 //
 // A run inherits its conditions from the previous run and upserts the memo only if they
 // change. Rewording a message that every round sets would therefore add a command during
 // replay, so it needs a new version. The same holds for such text outside the templates, for
 // example in overdueSuffix, interpret and setReplacementConditions.
-type template struct{ current, beforeV10 string }
+type template struct{ current, version8 string }
 
 var (
 	msgCreated = template{
@@ -64,8 +64,8 @@ var (
 )
 
 func (s *State) format(t template, args ...any) string {
-	if s.beforeV10 {
-		return fmt.Sprintf(t.beforeV10, args...)
+	if s.version8 {
+		return fmt.Sprintf(t.version8, args...)
 	}
 	return fmt.Sprintf(t.current, args...)
 }

@@ -28,7 +28,7 @@ func (e *entity) observe(ctx workflow.Context) observation {
 	// changed secret, or a message that arrived while it was read, may since have made that Create
 	// obsolete. Going on with the empty observation would leak its instance.
 	becameObsolete := o.empty() && e.state.hasObsoleteCreate()
-	if !e.state.beforeV9 && becameObsolete && e.state.SkipCleanup == "" {
+	if !e.state.version8 && becameObsolete && e.state.SkipCleanup == "" {
 		o = e.readInstance(ctx)
 		e.observeSecrets(ctx, o)
 	}

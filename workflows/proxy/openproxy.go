@@ -19,7 +19,7 @@ type OpenProxyReport struct {
 func (e *entity) onOpenProxy(r OpenProxyReport) {
 	s := &e.state.Status
 	aboutAnotherAddress := r.IP != "" && r.IP != s.IP
-	if e.version < versionOpenProxy || s.ProviderID == "" || aboutAnotherAddress {
+	if s.ProviderID == "" || aboutAnotherAddress {
 		return
 	}
 	c := v1.Condition{

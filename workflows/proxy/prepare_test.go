@@ -163,16 +163,3 @@ func TestPrepare_FailureFollowsErrorClass(t *testing.T) {
 		})
 	}
 }
-
-func TestPrepare_SkippedByOldVersion(t *testing.T) {
-	f := newPrepareFixture(t)
-	f.useVersion(versionEagerPublish)
-	f.at(time.Minute, func() {
-		provisioned := f.condition(v1.ConditionProvisioned)
-		require.Equal(t, v1.ReasonNotPrepared, provisioned.Reason)
-		require.Contains(t, provisioned.Message, someImage)
-	})
-	f.deleteAt(time.Hour)
-	f.runToEnd()
-	require.Zero(t, f.fetches)
-}

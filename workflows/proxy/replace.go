@@ -50,12 +50,12 @@ func (e *entity) handleReplace(ctx workflow.Context, in ReplaceInput) {
 	case s.isMember():
 		e.retire(ctx, in.Reason)
 		return
-	case !s.beforeV9 && s.neverHealthy() && !alreadyRequested:
+	case !s.version8 && s.neverHealthy() && !alreadyRequested:
 		s.Status.FailedInstances++
 	}
 	s.Replace = v1.ReasonReplaceRequested
 	e.wake(ctx, s.Replace, in.Reason)
-	if !s.beforeV9 {
+	if !s.version8 {
 		s.SecretStale = true
 		s.Status.Phase = v1.PhaseReplacing
 		s.Status.Since = workflow.Now(ctx)
@@ -80,7 +80,7 @@ func (s State) replacementStopped() bool {
 // are excluded: their error class sets the retry interval.
 func (s State) crashLooping() bool {
 	createFailed := s.Lapsed == s.Attempt
-	return !s.beforeV9 && s.Makes >= crashLoopAfter && !s.EverHealthy && !createFailed
+	return !s.version8 && s.Makes >= crashLoopAfter && !s.EverHealthy && !createFailed
 }
 
 // pendingReplacement returns why the instance is waiting to be replaced, or "".
@@ -89,7 +89,7 @@ func (s State) pendingReplacement() string {
 	// Until newly named secrets have been read, matchesSpec cannot tell, and a change is assumed.
 	specChanged := !s.matchesSpec() || s.Status.InstanceSpec != nil || !s.digestsKnown()
 	switch {
-	case s.beforeV9 || nothingToReplace:
+	case s.version8 || nothingToReplace:
 		return ""
 	case s.Replace != "":
 		return v1.ReasonReplaceRequested

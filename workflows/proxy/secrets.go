@@ -20,7 +20,7 @@ import (
 func (e *entity) observeSecrets(ctx workflow.Context, o *observation) {
 	s := &e.state
 	e.replayMarkWithoutTLS(ctx, o.Mark)
-	if !s.beforeV9 && s.mayReplace(*o) {
+	if !s.version8 && s.mayReplace(*o) {
 		s.SecretStale = true
 	}
 	for o.Secret == nil && s.needsDigests() {
@@ -35,7 +35,7 @@ func (s State) mayReplace(o observation) bool {
 		return o.Gone && lossMayBeConfirmed
 	}
 	otherSpec := o.Mark != nil && o.Mark.SpecHash != s.MadeFrom
-	otherLogin := !s.beforeV11 && o.Mark != nil && o.Mark.LoginDigest != s.Status.LoginDigest
+	otherLogin := !s.lacksDrain && o.Mark != nil && o.Mark.LoginDigest != s.Status.LoginDigest
 	otherCertificate := o.Mark != nil && o.Mark.Certificate.SHA256 != s.Status.Certificate.SHA256
 	return otherSpec || otherLogin || otherCertificate || s.pendingReplacement() != ""
 }
@@ -83,7 +83,7 @@ func (e *entity) readCloudInitDigest(ctx workflow.Context) error {
 	if err := e.runActivityInto(ctx, instances.DigestCloudInit, in, &digest); err != nil {
 		return err
 	}
-	if !e.state.beforeV9 && digest.SHA256 != in.Known {
+	if !e.state.version8 && digest.SHA256 != in.Known {
 		e.state.resetBackoff()
 	}
 	e.state.Secret = &digest

@@ -85,10 +85,10 @@ func (e *entity) onHint(h Hint) {
 		e.renew = true
 		s.takeReported(h)
 	}
-	if h.Secret && e.version >= versionDeadlines {
+	if h.Secret {
 		s.SecretStale = true
 	}
-	configArrived := h.ProviderChanged && e.version >= versionUnblock && s.awaitsNewConfig()
+	configArrived := h.ProviderChanged && s.awaitsNewConfig()
 	secretArrived := h.Secret && s.awaitsNewSecret()
 	switch {
 	case configArrived:
@@ -104,7 +104,7 @@ func (e *entity) onHint(h Hint) {
 func (s State) awaitsNewSecret() bool {
 	blockedWithoutInstance := s.Status.Phase == v1.PhaseBlocked && !s.Status.Serving()
 	changeUnread := s.matchesSpec() // the failed Create matches the stored digests until they are read again
-	return !s.beforeV9 && blockedWithoutInstance && changeUnread
+	return !s.version8 && blockedWithoutInstance && changeUnread
 }
 
 // awaitsNewConfig reports whether a new provider configuration may unblock the proxy. It must

@@ -97,21 +97,6 @@ func TestSkipCleanup_BySignal(t *testing.T) {
 	require.NotEmpty(t, f.result().Left)
 }
 
-func TestUpdate_OldVersionRejectsNewOptions(t *testing.T) {
-	f := newFixture(t, fake.WithSlowDelete())
-	f.useVersion(versionFirst)
-	f.at(time.Minute, func() {
-		f.UpdateWorkflow(UpdateDelete, "a", rejected(t, "older release"), skipCleanup)
-		f.UpdateWorkflow(UpdateHold, "b", rejected(t, "older release"), HoldInput{For: "1h"})
-		f.SignalWorkflow(SignalDelete, skipCleanup) // falls back to a normal delete
-	})
-	f.at(time.Hour, func() {
-		require.Equal(t, v1.PhaseDeleting, f.status().Phase)
-		f.backend.FinishDeletes()
-	})
-	f.runToEnd()
-}
-
 // For a host removed from the configuration, Get and Delete both fail permanently.
 func TestDelete_ReportsInstanceOnRemovedHost(t *testing.T) {
 	f := newFixture(t)

@@ -111,7 +111,7 @@ type State struct {
 
 	// These reflect the run's version; see versions.go. They are part of the state so that
 	// decisions stay pure, and are not serialised.
-	beforeV9, beforeV10, beforeV11 bool
+	version8, lacksDrain bool
 }
 
 // pendingTimer is a timer that survives continue-as-new. It is serialised.

@@ -87,7 +87,7 @@ func (s *State) countFailure(f *failure, p plan) {
 // setAddress publishes the address only while the instance is known to be running.
 func (s *State) setAddress(p plan) {
 	s.Status.IP = ""
-	deleted := !s.beforeV9 && (s.Removing || s.MaybeDeleted)
+	deleted := !s.version8 && (s.Removing || s.MaybeDeleted)
 	inUse := p.Phase == v1.PhaseRunning || p.Phase == v1.PhaseBlocked || s.Status.Draining()
 	if s.Known.State == providers.StateRunning && !deleted && inUse {
 		s.Status.IP = s.Known.IP
@@ -109,7 +109,7 @@ func (s *State) setConditions(now time.Time, p plan, f *failure) {
 
 // setHealthyCondition keeps the last verdict and appends a missed deadline to it.
 func (s *State) setHealthyCondition(now time.Time) {
-	if !s.beforeV9 && s.Spec.HealthCheck.Disabled {
+	if !s.version8 && s.Spec.HealthCheck.Disabled {
 		s.clearVerdict()
 	}
 	c, ok := s.Status.Condition(v1.ConditionHealthy)

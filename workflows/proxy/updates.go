@@ -10,10 +10,6 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 )
 
-// unsupportedByRun explains the rejection of an option that is newer than the run's version.
-const unsupportedByRun = "is not supported by a run that an older release started; send the signal hint with " +
-	`{"renew": true} and retry`
-
 // register installs the update and query handlers. It must run before the workflow first blocks,
 // or the apply that started the workflow would find no handler.
 func (e *entity) register(ctx workflow.Context) error {

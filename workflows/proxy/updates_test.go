@@ -76,19 +76,6 @@ func TestBlocked_RetriesOnlyOnRelevantMessages(t *testing.T) {
 	}
 }
 
-func TestProviderChanged_IgnoredByOldVersion(t *testing.T) {
-	f := newFixture(t)
-	f.useVersion(versionFirst)
-	f.backend.Before(providers.OpCreate, fake.Failing(providers.ErrPermanent))
-	f.at(20*time.Minute, func() { f.SignalWorkflow(SignalHint, Hint{ProviderChanged: true}) })
-	f.at(30*time.Minute, func() {
-		require.Equal(t, 1, f.backend.Calls(providers.OpCreate), "an old version must ignore the hint")
-		f.backend.Heal()
-	})
-	f.deleteAt(3 * time.Hour)
-	f.runToEnd()
-}
-
 func TestProviderChanged_UnblocksButKeepsBackoff(t *testing.T) {
 	f := newFixture(t)
 	f.backend.Before(providers.OpCreate, fake.Failing(providers.ErrQuotaExceeded))

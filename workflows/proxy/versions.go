@@ -13,26 +13,15 @@ import (
 // behind a version. A run takes the newest version when it starts and keeps it until it continues as
 // new, within MaxRunAge.
 //
-// To learn what the workflow does today, read every comparison of entity.version as if it were
-// versionNewest, and State.beforeV9, beforeV10 and beforeV11 as false. The other branches serve the
-// runs that older workers started.
+// Only two versions have been released. To learn what the workflow does today, read State.version8
+// and State.lacksDrain as false. The other branches serve the runs that release 0.1.0 started.
 const (
-	versionFirst        = 1
-	versionUnblock      = 2 // Hint.ProviderChanged retries a blocked proxy
-	versionDeadlines    = 3 // deadlines, timed holds and skipCleanup
-	versionOpenProxy    = 4 // the openProxy signal
-	versionEagerPublish = 5 // changes are published during provider calls
-	versionPrepare      = 6 // Prepare follows a Create that needs it
-	versionChanged      = 7 // the ProxyChanged search attribute
-	versionKeepWatch    = 8 // a delete does not cancel the steady watch
-	// Spec marks and NotFound are verified, new instances wait for a probe, replacements wait
-	// for their secret and back off, and labels count as a generation.
-	versionVerified = 9
-	versionMessages = 10 // reworded condition messages
-	versionDrain    = 11 // drainTimeout and authRef; see upgradeFor
-	versionPool     = 12 // members of Pools
-	versionNewest   = versionPool
+	versionFirst  = 8  // release 0.1.0
+	versionNewest = 12 // since release 0.2.0
 )
+
+// markerUpgrade is the value of the marker that upgradeFor records.
+const markerUpgrade = 11
 
 // changeID is the GetVersion change ID of a run's version.
 const changeID = "round"
@@ -49,13 +38,10 @@ func pinVersion(ctx workflow.Context) workflow.Version {
 // that run does decode them, and would issue commands that the old one never did. So the fields of
 // later versions are cleared here.
 func (s *State) setVersion(v workflow.Version) {
-	s.beforeV9 = v < versionVerified
-	s.beforeV10 = v < versionMessages
-	s.beforeV11 = v < versionDrain
-	if v < versionPool {
+	s.version8 = v == versionFirst
+	s.lacksDrain = s.version8
+	if s.version8 {
 		s.Pool = ""
-	}
-	if v < versionDrain {
 		s.Spec.AuthRef = nil
 		s.Spec.DrainTimeout = ""
 		s.Status.LoginDigest = ""
@@ -69,7 +55,7 @@ func (s *State) setVersion(v workflow.Version) {
 
 // upgradeFor returns an applied spec as this run must see it.
 //
-// A run from before version 11 may be sent a spec with authRef, drainTimeout or tls. Ignoring them until
+// A run of version 8 may be sent a spec with authRef, drainTimeout or tls. Ignoring them until
 // the run ends would leave a proxy without its login for days. The run therefore takes them at once,
 // and continues as new before its next round, which makes that round the newest version's.
 //
@@ -80,18 +66,18 @@ func (s *State) setVersion(v workflow.Version) {
 // writes other markers than the ones in released histories.
 func (e *entity) upgradeFor(ctx workflow.Context, spec v1.ProxySpec) v1.ProxySpec {
 	needsUpgrade := spec.AuthRef != nil || spec.DrainTimeout != "" || spec.TLS != nil
-	if !e.state.beforeV11 || !needsUpgrade {
+	if !e.state.lacksDrain || !needsUpgrade {
 		return spec
 	}
 	e.upgrades++
 	id := "upgrade-" + strconv.Itoa(e.upgrades)
-	handledByOldWorker := workflow.GetVersion(ctx, id, workflow.DefaultVersion, versionDrain) == workflow.DefaultVersion
+	handledByOldWorker := workflow.GetVersion(ctx, id, workflow.DefaultVersion, markerUpgrade) == workflow.DefaultVersion
 	if handledByOldWorker {
 		spec.AuthRef = nil
 		spec.DrainTimeout = ""
 		return spec
 	}
-	e.state.beforeV11 = false
+	e.state.lacksDrain = false
 	e.renew = true
 	return spec
 }

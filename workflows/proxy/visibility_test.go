@@ -109,13 +109,3 @@ func TestPublish_TimestampsUnchangedRun(t *testing.T) {
 	require.NotEmpty(t, *times)
 	require.Less(t, *memos, len(*times), "the inherited memo must not be written again")
 }
-
-func TestPublish_OldVersionSetsNoTimestamp(t *testing.T) {
-	f := newFixture(t)
-	f.useVersion(versionPrepare)
-	times, memos := f.recordUpserts()
-	f.deleteAt(time.Hour)
-	f.runToEnd()
-	require.Empty(t, *times)
-	require.NotZero(t, *memos)
-}

@@ -38,7 +38,7 @@ func (e *entity) startWait(ctx workflow.Context, plan wait) {
 // a delete can leave it running: cancelling it would cost another workflow task.
 func (e *entity) waitContext(ctx workflow.Context) workflow.Context {
 	w := e.waiting
-	if e.version < versionKeepWatch || w.plan != watch(intervalSteady) {
+	if w.plan != watch(intervalSteady) {
 		return w.context(ctx)
 	}
 	ctx, w.cancelWatch = workflow.WithCancel(ctx)

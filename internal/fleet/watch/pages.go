@@ -31,7 +31,7 @@ func (p nameRange) encode() []byte {
 	return append([]byte(rangePrefix), raw...)
 }
 
-// parseRange decodes a token from Pages. Older workers planned rounds with Visibility tokens.
+// parseRange decodes a token from Pages.
 func parseRange(token []byte) (p nameRange, ok bool) {
 	raw, ok := bytes.CutPrefix(token, []byte(rangePrefix))
 	return p, ok && json.Unmarshal(raw, &p) == nil
@@ -66,7 +66,7 @@ func (c *Cache) Pages(ctx context.Context, size int) (pages [][]byte, err error)
 func (c *Cache) Page(ctx context.Context, size int, token []byte) (proxies []v1.Proxy, err error) {
 	bounds, ok := parseRange(token)
 	if !ok {
-		return c.legacyPage(ctx, size, token)
+		return nil, errors.New("the token is not that of a page")
 	}
 	proxies = make([]v1.Proxy, 0, max(size, 0))
 	err = c.eachServing(ctx, func(p v1.Proxy) {
@@ -100,18 +100,4 @@ func (c *Cache) eachServing(ctx context.Context, visit func(v1.Proxy)) error {
 		}
 	}
 	return nil
-}
-
-// legacyPage reads a page by its Visibility token.
-func (c *Cache) legacyPage(ctx context.Context, size int, token []byte) (proxies []v1.Proxy, err error) {
-	page, err := c.reader.ListPage(ctx, servingQuery(), size, token)
-	if err != nil {
-		return nil, err
-	}
-	for _, info := range page.GetExecutions() {
-		if p, err := c.reader.Proxy(info); err == nil && p.Status.Serving() {
-			proxies = append(proxies, p)
-		}
-	}
-	return proxies, nil
 }

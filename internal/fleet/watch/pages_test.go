@@ -65,13 +65,6 @@ func TestPages_EmptyFleetAndErrors(t *testing.T) {
 	require.ErrorContains(t, err, "unreachable")
 }
 
-// Older workers planned rounds with Visibility tokens.
-func TestPage_AcceptsVisibilityToken(t *testing.T) {
-	t.Parallel()
-	_, c := newTestCache(t, "a", "b", "c", "d")
-	require.Equal(t, [][]string{{"a", "b", "c"}, {"d"}}, pageNames(t, c, 3, [][]byte{nil, make([]byte, perPage)}))
-}
-
 // partlyKeylessConverter has no key for payloads that contain text.
 type partlyKeylessConverter struct {
 	converter.DataConverter

@@ -102,10 +102,10 @@ func TestAuthRef_UpgradesOlderRunAndStaysOutOfHistory(t *testing.T) {
 	const password = "plum-of-the-proxy"
 	fx := newFixture(t, fastTiming())
 	fx.getenv = func(string) string { return "ann:" + password }
-	fx.interceptors = firstRunOn(proxy.WorkflowType, 10)
+	fx.interceptors = firstRunOn(proxy.WorkflowType, 8)
 	fx.startRunning()
 	first := fx.runID()
-	require.Equal(t, 10, versionOf(t, fx.history(first)))
+	require.Equal(t, 8, versionOf(t, fx.history(first)))
 	edited := specWithDrain("1s")
 	edited.AuthRef = &v1.SecretRef{Name: "login", Key: "k"}
 	fx.apply("edit", edited)

@@ -128,7 +128,7 @@ func TestOlderWorker_DropsAuthRef(t *testing.T) {
 	lacksUpgrade := func(_ *workflow.Info, changeID string) (workflow.Version, bool) {
 		return workflow.DefaultVersion, strings.HasPrefix(changeID, "upgrade-")
 	}
-	fx.interceptors = append(firstRunOn(proxy.WorkflowType, 10), &olderWorker{newest: lacksUpgrade})
+	fx.interceptors = append(firstRunOn(proxy.WorkflowType, 8), &olderWorker{newest: lacksUpgrade})
 	fx.startRunning()
 	edited := spec
 	edited.AuthRef = &v1.SecretRef{Name: "login", Key: "k"}

@@ -15,7 +15,7 @@ import (
 func TestTLS_UpgradesOlderRunAndKeepsAKeyOutOfHistory(t *testing.T) {
 	fx, c := newFixture(t, fastTiming()), certificates.New(t, time.Hour)
 	fx.getenv = func(string) string { return string(c.KeyPEM) + string(c.PEM) }
-	fx.interceptors = firstRunOn(proxy.WorkflowType, 10)
+	fx.interceptors = firstRunOn(proxy.WorkflowType, 8)
 	fx.startRunning()
 	first := fx.runID()
 	edited := spec
