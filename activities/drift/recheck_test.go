@@ -48,7 +48,7 @@ func newRechecked(t *testing.T) *rechecked {
 	return r
 }
 
-func (r *rechecked) Running(context.Context, string) (all []drift.Expected, _ error) {
+func (r *rechecked) Expected(context.Context, string) (all []drift.Expected, _ error) {
 	for i := range recheckFleet {
 		name := fmt.Sprintf("p%d", i)
 		all = append(all, drift.Expected{Name: name, ID: fake.ID(name), UID: fmt.Sprintf("uid-%d", i), IP: recheckIP})

@@ -20,7 +20,7 @@ type latchedFleet struct {
 	releases int
 }
 
-func (f *latchedFleet) Running(context.Context, string) ([]Expected, error) {
+func (f *latchedFleet) Expected(context.Context, string) ([]Expected, error) {
 	return []Expected{f.proxy}, nil
 }
 

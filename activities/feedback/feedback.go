@@ -47,6 +47,8 @@ type Fleet interface {
 	// instance has been replaced or the proxy rejects the request.
 	Hold(ctx context.Context, a Accused, h v1.Hold, requestID string) (requested bool, err error)
 	Replace(ctx context.Context, a Accused, reason, requestID string) (requested bool, err error)
+	// FindPool returns the zero Pool if there is none.
+	FindPool(ctx context.Context, namespace, name string) (v1.Pool, error)
 }
 
 // Accused identifies a proxy instance that clients have reported. MadeAt is its creation time.

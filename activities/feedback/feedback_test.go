@@ -155,3 +155,5 @@ func TestLookAtPool_ReportsFreeSlots(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, map[string]int{"gcp": 2}, got.Slots)
 }
+
+func (*stubFleet) FindPool(context.Context, string, string) (v1.Pool, error) { return v1.Pool{}, nil }

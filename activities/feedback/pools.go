@@ -8,12 +8,6 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// PoolFinder is an optional interface of a Fleet. Without it, feedback holds no member of a Pool.
-type PoolFinder interface {
-	// FindPool returns the zero Pool if there is none.
-	FindPool(ctx context.Context, namespace, name string) (v1.Pool, error)
-}
-
 // PoolCapacity is what one Pool can spare.
 type PoolCapacity struct {
 	// Members holds the keys of its reported instances.
@@ -44,15 +38,11 @@ func (l lister) proxies(ctx context.Context, provider string) ([]v1.Proxy, error
 func (f *Activities) poolCapacities(
 	ctx context.Context, l lister, members []v1.Proxy, leaving []string,
 ) (pools []PoolCapacity, err error) {
-	finder, ok := f.Fleet.(PoolFinder)
-	if !ok {
-		return nil, nil
-	}
 	index := map[string]int{}
 	for _, m := range members {
 		key := m.Metadata.Namespace + "/" + m.Metadata.Pool
 		if _, known := index[key]; !known {
-			pool, err := finder.FindPool(ctx, m.Metadata.Namespace, m.Metadata.Pool)
+			pool, err := f.Fleet.FindPool(ctx, m.Metadata.Namespace, m.Metadata.Pool)
 			if err != nil {
 				return nil, fmt.Errorf("reading pool %s: %w", key, err)
 			}

@@ -53,11 +53,17 @@ type Fleet interface {
 	Page(ctx context.Context, size int, cursor []byte) ([]v1.Proxy, error)
 	// Report signals a probe result to a proxy. A missing proxy is not an error.
 	Report(ctx context.Context, p v1.Proxy, r Report) error
-	// Busy returns how many of a provider's proxies have no running instance.
-	Busy(ctx context.Context, provider string) (int, error)
 	// Replace requests a replacement of the probed instance and is idempotent per requestID. It
 	// returns false and no error if that instance is already gone.
 	Replace(ctx context.Context, f Failing, reason, requestID string) (requested bool, err error)
+	// OfProvider returns the proxies of a provider in every phase.
+	OfProvider(ctx context.Context, provider string) ([]v1.Proxy, error)
+	// Find returns a proxy, or the zero Proxy if it does not exist.
+	Find(ctx context.Context, namespace, name string) (v1.Proxy, error)
+	// RoundsPaused reports whether the health schedule is paused.
+	RoundsPaused(ctx context.Context) (bool, error)
+	// CheckInstance prompts a proxy to check its instance, unless the drift schedule is paused.
+	CheckInstance(ctx context.Context, p v1.Proxy) error
 }
 
 // Report is the probe result sent to a proxy.

@@ -4,38 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
-	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/policy/disruption"
 )
 
-// ProxyLister is an optional interface of a Fleet. Without it, health replacements are limited
-// by ReplaceInput.Budget and Fleet.Busy instead of the disruption budget.
-type ProxyLister interface {
-	// OfProvider returns the proxies of a provider in every phase.
-	OfProvider(ctx context.Context, provider string) ([]v1.Proxy, error)
-}
-
 func (a *Activities) budget(ctx context.Context, in ReplaceInput) (*disruption.Budget, error) {
-	if fleet, ok := a.Fleet.(ProxyLister); ok {
-		proxies, err := fleet.OfProvider(ctx, in.Provider)
-		return disruption.ForProxies(a.Disruption, proxies, time.Now()), err
-	}
-	busy, err := a.Fleet.Busy(ctx, in.Provider)
-	budget := disruption.ForProxies(disruption.Size{Count: in.Budget}, nil, time.Now())
-	for i := range busy {
-		budget.Take(strconv.Itoa(i))
-	}
-	return budget, err
+	proxies, err := a.Fleet.OfProvider(ctx, in.Provider)
+	return disruption.ForProxies(a.Disruption, proxies, time.Now()), err
 }
 
 // ReplaceInput is the input of ReplaceFailing.
 type ReplaceInput struct {
 	Provider string    `json:"provider"`
 	Failing  []Failing `json:"failing"` // longest failing first
-	Budget   int       `json:"budget"`  // used only without a ProxyLister
+	Budget   int       `json:"budget"`  // read only by release 0.1.0
 	Round    string    `json:"round"`   // idempotency key
 }
 

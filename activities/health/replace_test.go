@@ -14,10 +14,8 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/activitytest"
 )
 
-// countingFleet has one busy proxy. It accepts replacements, except of "gone" and "broken".
+// countingFleet accepts replacements, except of "gone" and "broken".
 type countingFleet struct{ health.Fleet }
-
-func (countingFleet) Busy(context.Context, string) (int, error) { return 1, nil }
 
 func (countingFleet) Replace(_ context.Context, f health.Failing, _, _ string) (bool, error) {
 	if f.Name == "broken" {
@@ -38,7 +36,7 @@ func (f listingFleet) OfProvider(context.Context, string) ([]v1.Proxy, error) {
 
 func TestReplaceFailing_StaysWithinBudget(t *testing.T) {
 	t.Parallel()
-	in := health.ReplaceInput{Budget: 2}
+	in := health.ReplaceInput{}
 	for _, name := range []string{"gone", "broken", "a", "b", "c"} {
 		in.Failing = append(in.Failing, health.Failing{Namespace: "default", Name: name})
 	}
@@ -47,13 +45,12 @@ func TestReplaceFailing_StaysWithinBudget(t *testing.T) {
 		fleet health.Fleet
 		want  []string
 	}{
-		"idle":           {listingFleet{proxy: activitytest.Proxy("x", nil)}, []string{a, b}},
-		"one under way":  {listingFleet{proxy: activitytest.ProxyInPhase("x", v1.PhaseReplacing, 0)}, []string{a}},
-		"retried":        {listingFleet{proxy: activitytest.ProxyInPhase("c", v1.PhaseReplacing, 0)}, []string{a, c}},
-		"pending":        {listingFleet{proxy: activitytest.ProxyInPhase("x", v1.PhasePending, 0)}, []string{a}},
-		"stuck pending":  {listingFleet{proxy: activitytest.ProxyInPhase("x", v1.PhasePending, time.Hour)}, []string{a, b}},
-		"listing fails":  {listingFleet{err: errors.New("unavailable")}, nil},
-		"no ProxyLister": {countingFleet{}, []string{a}},
+		"idle":          {listingFleet{proxy: activitytest.Proxy("x", nil)}, []string{a, b}},
+		"one under way": {listingFleet{proxy: activitytest.ProxyInPhase("x", v1.PhaseReplacing, 0)}, []string{a}},
+		"retried":       {listingFleet{proxy: activitytest.ProxyInPhase("c", v1.PhaseReplacing, 0)}, []string{a, c}},
+		"pending":       {listingFleet{proxy: activitytest.ProxyInPhase("x", v1.PhasePending, 0)}, []string{a}},
+		"stuck pending": {listingFleet{proxy: activitytest.ProxyInPhase("x", v1.PhasePending, time.Hour)}, []string{a, b}},
+		"listing fails": {listingFleet{err: errors.New("unavailable")}, nil},
 	} {
 		a := health.Activities{Fleet: tc.fleet, Disruption: disruption.Size{Count: 2}}
 		out, err := a.ReplaceFailing(t.Context(), in)

@@ -16,23 +16,10 @@ import (
 // banInterval is how often a worker reads the bans while its Pools are quiet.
 const banInterval = 10 * time.Second
 
-// banReader is a Fleet that also tells which site has banned an exit. With any other Fleet, Pools
-// have no ExitsBanned condition and ignore rotation.maxBans.
-type banReader interface {
-	// BansByExit returns Unix expiry times by egress IP and domain.
-	BansByExit(ctx context.Context) (map[string]map[string]int64, error)
-}
-
-// banReader returns the source of a watch's bans by site, if it has and wants one.
-func (a *Activities) banReader(in WatchInput) (banReader, bool) {
-	from, ok := a.Fleet.(banReader)
-	return from, ok && in.WatchBans
-}
-
 // banCache shares one read of the bans, or its failure, among all watches of a worker.
 type banCache struct {
 	mu   sync.Mutex
-	last *banRead // a pointer, so that Activities stays comparable
+	last *banRead
 }
 
 type banRead struct {
@@ -42,7 +29,7 @@ type banRead struct {
 }
 
 // get returns the outcome of a read that started at since or later. Callers must not modify it.
-func (c *banCache) get(ctx context.Context, from banReader, since time.Time) (map[string]map[string]int64, error) {
+func (c *banCache) get(ctx context.Context, from Fleet, since time.Time) (map[string]map[string]int64, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.last == nil || c.last.start.Before(since) || time.Since(c.last.start) >= banInterval {
@@ -58,7 +45,7 @@ func (c *banCache) get(ctx context.Context, from banReader, since time.Time) (ma
 // readBans returns the bans on the members' exits as of since or later, and the banned members. The
 // list is nil if the bans cannot be read.
 func (a *Activities) readBans(
-	ctx context.Context, from banReader, members memberSet, since time.Time,
+	ctx context.Context, from Fleet, members memberSet, since time.Time,
 ) (list *planner.BanList, banned []string) {
 	list = &planner.BanList{}
 	if len(members) == 0 {

@@ -33,8 +33,6 @@ type Fleet interface {
 	ProxiesSince(ctx context.Context, t time.Time) ([]*v1.Proxy, error)
 	// Find reads a proxy with strong consistency. It returns the zero Proxy if there is none.
 	Find(ctx context.Context, namespace, name string) (v1.Proxy, error)
-	// BannedExits returns the egress IPs that any site has banned.
-	BannedExits(ctx context.Context) (map[string]bool, error)
 
 	// StartMember creates a member and returns its UID. It is idempotent. It returns "" if the
 	// name belongs to another proxy, or to one that has been deleted.
@@ -44,6 +42,8 @@ type Fleet interface {
 	DeleteMember(ctx context.Context, m v1.Metadata, d v1.Deletion, force bool) error
 	// RetireMember is a DeleteMember whose drain gateways may extend.
 	RetireMember(ctx context.Context, m v1.Metadata, reason string) error
+	// BansByExit returns Unix expiry times by egress IP and domain.
+	BansByExit(ctx context.Context) (map[string]map[string]int64, error)
 }
 
 // Ref names a Pool.

@@ -22,7 +22,6 @@ var shop = Ref{Namespace: "default", Name: "shop"}
 // fakeFleet has a listing that may differ from primary storage.
 type fakeFleet struct {
 	listed, stored []*v1.Proxy
-	banned         map[string]bool
 	findErr        error
 	onList         func(context.Context) error // optional
 
@@ -43,7 +42,7 @@ func (f *fakeFleet) ProxiesSince(ctx context.Context, _ time.Time) ([]*v1.Proxy,
 	return f.listed, nil
 }
 
-func (f *fakeFleet) BannedExits(context.Context) (map[string]bool, error) { return f.banned, nil }
+func (*fakeFleet) BansByExit(context.Context) (map[string]map[string]int64, error) { return nil, nil }
 
 func (f *fakeFleet) Find(_ context.Context, _, name string) (v1.Proxy, error) {
 	f.log("find %s", name)
@@ -97,7 +96,6 @@ func TestWatchMembers_ConfirmsWhatTheListingAloneSuggests(t *testing.T) {
 	f := &fakeFleet{
 		listed: []*v1.Proxy{same, unknown, member("ghost", "shop"), member("foreign", "other")},
 		stored: []*v1.Proxy{same, unlisted, unknown, member("reused", "")},
-		banned: map[string]bool{"192.0.2.1": true},
 	}
 	out, err := watch(t, f, WatchInput{
 		Known: map[string]string{"same": digest(same), "unlisted": digest(unlisted), "gone": "", "reused": "", "new": ""},
@@ -107,7 +105,6 @@ func TestWatchMembers_ConfirmsWhatTheListingAloneSuggests(t *testing.T) {
 	require.Equal(t, []string{"gone", "reused"}, out.Gone)
 	require.Len(t, out.Reports, 1)
 	require.Equal(t, "unknown", out.Reports[0].Name)
-	require.Equal(t, []string{"same", "unknown", "unlisted"}, out.Banned)
 	require.ElementsMatch(t, []string{"find unknown", "find ghost", "find unlisted", "find gone", "find reused"}, f.calls)
 }
 

@@ -1,14 +1,12 @@
 package members
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
-	"go.temporal.io/sdk/activity"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/egressfleet/egressfleet/activities/payload"
@@ -40,33 +38,14 @@ func (a *Activities) poll(
 		return WatchResult{}, nil, err
 	}
 	out.ListingDown = down
-	if from, ok := a.banReader(in); ok {
-		out.Bans, out.Banned = a.readBans(ctx, from, members, bansSince)
+	if in.WatchBans {
+		out.Bans, out.Banned = a.readBans(ctx, a.Fleet, members, bansSince)
 	}
 	return out, members, nil
 }
 
 // memberSet holds a Pool's members by name, with nil for those that are gone.
 type memberSet map[string]*v1.Proxy
-
-// banned returns the members whose exit some site has banned. Bans only refine the Pool's
-// choices, so it goes on without them after an error.
-func (a *Activities) banned(ctx context.Context, members memberSet) (names []string) {
-	if len(members) == 0 {
-		return nil
-	}
-	exits, err := a.Fleet.BannedExits(ctx)
-	if err != nil {
-		activity.GetLogger(ctx).Warn("failed to read the bans", "error", err)
-	}
-	for name, p := range members {
-		if p != nil && exits[cmp.Or(p.Status.EgressIP, p.Status.IP)] {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
-}
 
 // readMembers returns a Pool's members, and which of its recorded ones the listing lacks. Listings
 // lag, so a member that only the listing or only the Pool knows is read from primary storage.

@@ -88,9 +88,6 @@ func (a *Activities) WatchMembers(ctx context.Context, in WatchInput) (WatchResu
 		case err != nil:
 			return WatchResult{}, err
 		case out.differsFrom(in) || elapsed >= in.Within:
-			if _, read := a.banReader(in); !read {
-				out.Banned = a.banned(ctx, members)
-			}
 			out.Places = planner.PlacesOf(maps.Values(members))
 			return out, nil
 		case !hasSlot || out.ListingDown:

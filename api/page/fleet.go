@@ -178,9 +178,7 @@ func (f *Fleet) setFilterForm(in FleetInput) {
 		pools[p.Metadata.Name] = true
 	}
 	f.Controls = append(f.Controls, controlOf("namespace", "Namespace", namespaces, typed))
-	if in.Pools.Supported {
-		f.Controls = append(f.Controls, controlOf("pool", "Pool", pools, typed))
-	}
+	f.Controls = append(f.Controls, controlOf("pool", "Pool", pools, typed))
 	for _, facet := range f.Facets {
 		f.Controls = append(f.Controls, facetControl(facet, typed))
 	}

@@ -343,7 +343,7 @@ func views() map[string]view {
 		"proxy": page.NewProxy(page.ProxyInput{Now: now, Proxy: held, Events: []v1.Event{{Reason: "x"}}, Viewer: viewer}),
 		"held":  page.NewProxy(page.ProxyInput{Now: now, Proxy: proxy("b", nil), Viewer: viewer}),
 		"pools": overview(page.FleetInput{
-			Viewer: viewer, Pools: page.PoolsInput{Supported: true, Loaded: true, Items: []v1.Pool{pool(nil)}},
+			Viewer: viewer, Pools: page.PoolsInput{Loaded: true, Items: []v1.Pool{pool(nil)}},
 			Gateway: page.GatewayInput{URL: gateway}, Traffic: pausedSite(),
 			Problems: []v1.FleetProblem{pauseProblem}, ProblemsChecked: true,
 		}),

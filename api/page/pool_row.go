@@ -15,15 +15,14 @@ import (
 
 // PoolsInput is the input of the overview's Pools panel.
 type PoolsInput struct {
-	Supported bool      // false hides the panel
-	Loaded    bool      // false until the Pools have been listed
-	Items     []v1.Pool // visible to the viewer
+	Loaded bool      // false until the Pools have been listed
+	Items  []v1.Pool // visible to the viewer
 }
 
 // Pools is the overview's Pools panel.
 type Pools struct {
-	Supported, Loaded bool
-	Rows              []PoolRow
+	Loaded bool
+	Rows   []PoolRow
 }
 
 // PoolRow summarises a Pool.
@@ -69,7 +68,7 @@ func membersURL(namespace, name string) string {
 }
 
 func poolsOf(in FleetInput) Pools {
-	panel := Pools{Supported: in.Pools.Supported, Loaded: in.Pools.Loaded}
+	panel := Pools{Loaded: in.Pools.Loaded}
 	members := price.GroupMembers(in.All)
 	for _, p := range in.Pools.Items {
 		row := poolRowOf(in.Now, p, in.Gateway.URL, in.Viewer)

@@ -13,7 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
-var _ server.PoolFleet = (*fleet.Client)(nil)
+var _ server.Fleet = (*fleet.Client)(nil)
 
 // fakePools holds the Pools of a fakeFleet, whose lock guards it.
 type fakePools struct {

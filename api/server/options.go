@@ -34,12 +34,6 @@ type Fleet interface {
 	rest.Fleet
 	web.Fleet
 	fleetview.Source
-}
-
-// PoolFleet is an optional interface of a Fleet, with the same rules. Without it, the Pool routes
-// respond 404. Methods that take a Pool's name return ErrNoPool if it does not exist.
-type PoolFleet interface {
-	rest.PoolFleet
 	// UsePool wakes a Pool or keeps it awake. A deleted Pool is not an error.
 	UsePool(ctx context.Context, namespace, name string) error
 }

@@ -107,10 +107,6 @@ func TestPoolPage_OmitsWhatProcessLacks(t *testing.T) {
 	s.restart(t, s.fleet, server.Options{})
 	require.Contains(t, s.view(t, "editor", "/"), "The Pools have not loaded yet")
 	require.NotContains(t, s.view(t, "editor", "/"), "is missing")
-
-	s.restart(t, struct{ server.Fleet }{s.fleet}, server.Options{})
-	require.NotContains(t, s.view(t, "editor", "/"), "pools-title")
-	require.Equal(t, http.StatusNotFound, s.do(t, "GET", newPoolPage, "", session("editor")...).Code)
 }
 
 func TestPoolPage_EnforcesToken(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/api/server"
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
@@ -289,20 +288,6 @@ func TestPoolFilter_SelectsMembers(t *testing.T) {
 	require.Empty(t, s.names(t, "/v1/discovery?pool=nobody"))
 	require.Nil(t, decodeBody[v1.Pick](t, s.do(t, "GET", "/v1/discovery/pick?pool=nobody", "")).Proxy)
 	require.Nil(t, s.report(t, reportPath+"?pool=shop", "default/shop-1", "example.com", v1.ReportSlow).Proxy)
-}
-
-func TestPoolRoutes_NeedPoolFleet(t *testing.T) {
-	t.Parallel()
-	s := newFixture(sampleProxies()...)
-	s.server = newServer(struct{ server.Fleet }{s.fleet}, server.Options{Clock: s.clock})
-	s.server.Refresh(t.Context())
-	for name, c := range poolWrites {
-		require.Equal(t, "no-such-route", parseError(t, s.do(t, c.method, c.target, c.body)).kind, name)
-	}
-	for _, target := range []string{"/v1/pools", shopPath, shopPath + "/timeline"} {
-		require.Equal(t, "no-such-route", parseError(t, s.do(t, "GET", target, "")).kind, target)
-	}
-	require.Empty(t, s.names(t, "/v1/discovery?pool=shop"))
 }
 
 func TestDiscovery_IsUnavailableForNamedPoolUntilPoolsLoad(t *testing.T) {

@@ -121,10 +121,7 @@ func (s *Server) registerRoutes(fleet Fleet, opts Options) {
 		Fleet: fleet, REST: proxies, Bans: discovery, Current: discovery.Current, Clock: opts.Clock,
 		LoginRequired: s.auth.Enabled(), WorkflowURL: opts.WorkflowURL, PoolWorkflowURL: opts.PoolWorkflowURL,
 		GatewayURL: opts.GatewayURL, Sites: sites, Status: status.Status, Collection: status.Collection,
-		Secrets: opts.Secrets,
-	}
-	if _, ok := fleet.(PoolFleet); ok {
-		pages.Pools = s.view.Pools
+		Secrets: opts.Secrets, Pools: s.view.Pools,
 	}
 
 	s.echo.Use(

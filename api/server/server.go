@@ -49,9 +49,7 @@ func New(fleet Fleet, opts Options) *Server {
 		s.view = fleetview.New(fleet, fleetview.Options{
 			Policy: opts.Feedback, Metrics: opts.FeedbackMetrics, Logger: opts.Logger, Clock: opts.Clock,
 		})
-		if pools, ok := fleet.(PoolFleet); ok {
-			s.poolUse = pooluse.New(s.view, pools.UsePool, opts.Logger)
-		}
+		s.poolUse = pooluse.New(s.view, fleet.UsePool, opts.Logger)
 		if opts.Metrics != nil {
 			opts.Metrics.MustRegister(s.view)
 		}

@@ -51,7 +51,7 @@ func Clean(text string) string {
 	text = plaintext.PrintableLine(text)
 	for _, suffix := range []string{
 		plaintext.NextAttempt, plaintext.RetryingUntil, plaintext.FixTheSpec,
-		"no more calls until ", "looking again until ", // before workflow version 10
+		"no more calls until ", "looking again until ", // in workflow version 8
 	} {
 		text, _, _ = strings.Cut(text, plaintext.JoinFix("", suffix))
 	}

@@ -8,30 +8,24 @@ import (
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/sdk/client"
 
+	"github.com/egressfleet/egressfleet/activities/adoption"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// Marked describes an instance by the ownership marks stored on it.
-type Marked struct {
-	Provider, ID, UID, Owner, SpecMark string
-	// Orphan allows adoption even if the owner has a closed workflow.
-	Orphan bool
-}
-
 // FromMarks reconstructs a proxy from an instance's marks, without calling Temporal. The proxy
 // has the instance's UID and no user-data content. An error names the invalid mark.
-func FromMarks(m Marked) (v1.Proxy, error) {
-	p, _, err := m.proxy()
+func FromMarks(m adoption.Marks) (v1.Proxy, error) {
+	p, _, err := proxyOfMarks(m)
 	return p, err
 }
 
 // Adopt starts the proxy described by an instance's marks. The workflow takes over the instance
 // and its UID, and observes the instance before changing anything.
 // Errors: *ConflictError if the workflow exists, ErrUnavailable, or those of FromMarks.
-func (c *Client) Adopt(ctx context.Context, m Marked) error {
-	p, in, err := m.proxy()
+func (c *Client) Adopt(ctx context.Context, m adoption.Marks) error {
+	p, in, err := proxyOfMarks(m)
 	if err != nil {
 		return err
 	}
@@ -53,7 +47,7 @@ func (c *Client) Adopt(ctx context.Context, m Marked) error {
 	return fleeterr.Translate(err)
 }
 
-func (m Marked) proxy() (v1.Proxy, proxy.Input, error) {
+func proxyOfMarks(m adoption.Marks) (v1.Proxy, proxy.Input, error) {
 	namespace, name, ok := v1.NamesOf(m.Owner)
 	if !ok {
 		return v1.Proxy{}, proxy.Input{}, fmt.Errorf("owner mark: %.80q is not <namespace>/<name> of two DNS labels", m.Owner)

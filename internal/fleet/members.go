@@ -119,18 +119,6 @@ func (m Members) RenewPools(ctx context.Context) error {
 	return group.Wait()
 }
 
-// BannedExits returns the egress IPs that any site has banned.
-func (m Members) BannedExits(ctx context.Context) (map[string]bool, error) {
-	bans, err := m.c.Bans(ctx, 0)
-	exits, now := map[string]bool{}, time.Now().Unix()
-	for _, byExit := range bans.Bans {
-		for exit, until := range byExit {
-			exits[exit] = exits[exit] || until > now
-		}
-	}
-	return exits, err
-}
-
 // BansByExit returns the Unix expiry times of the bans, by egress IP and domain. Some may have passed.
 func (m Members) BansByExit(ctx context.Context) (map[string]map[string]int64, error) {
 	bans, err := m.c.Bans(ctx, 0)

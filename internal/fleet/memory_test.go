@@ -66,8 +66,8 @@ func TestList_HoldsOnePageAtATime(t *testing.T) {
 			all, err := c.OfProvider(ctx, "local")
 			return len(all), err
 		},
-		"running": func(ctx context.Context, c *Client) (int, error) {
-			all, err := Running(ctx, c, "local", func(p v1.Proxy) string { return p.Metadata.Name })
+		"names": func(ctx context.Context, c *Client) (int, error) {
+			all, err := AllPhases(ctx, c, "local", func(p v1.Proxy) string { return p.Metadata.Name })
 			return len(all), err
 		},
 		"UIDs": func(ctx context.Context, c *Client) (int, error) {

@@ -10,23 +10,11 @@ import (
 	"go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/workflow/v1"
 
+	"github.com/egressfleet/egressfleet/activities/ownership"
 	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
 	"github.com/egressfleet/egressfleet/workflows/installation"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
-
-// OwnerState describes an instance's owner, as read from primary storage.
-type OwnerState struct {
-	Found   bool
-	Running bool   // the latest workflow with the owner's name is open
-	UID     string // its effective UID; empty until a worker publishes it
-	Status  string // its Temporal execution status
-	// Ended is true if the proxy with the requested UID is known to have closed.
-	Ended bool
-	// InstanceID is the instance that a settled proxy runs on, and Provider its provider.
-	// Both are empty while the proxy may be creating, replacing or deleting an instance.
-	Provider, InstanceID string
-}
 
 // LivingUIDs returns the UIDs of all open proxies. It is eventually consistent.
 func (c *Client) LivingUIDs(ctx context.Context) (map[string]bool, error) {
@@ -55,23 +43,23 @@ func workflowIDOfOwner(owner string) (string, error) {
 
 // Owner reads the latest workflow of owner, a namespace/name, and reports whether the proxy with
 // the given UID has closed. It is strongly consistent.
-func (c *Client) Owner(ctx context.Context, owner, uid string) (OwnerState, error) {
+func (c *Client) Owner(ctx context.Context, owner, uid string) (ownership.State, error) {
 	id, err := workflowIDOfOwner(owner)
 	if err != nil {
-		return OwnerState{}, err
+		return ownership.State{}, err
 	}
 
 	latest, err := c.describeLatest(ctx, id)
 	if errors.Is(err, ErrNotFound) {
-		return OwnerState{}, nil
+		return ownership.State{}, nil
 	}
 	if err != nil {
-		return OwnerState{}, err
+		return ownership.State{}, err
 	}
 
 	info := latest.GetWorkflowExecutionInfo()
 	open := isOpen(info)
-	state := OwnerState{Found: true, Running: open, UID: c.publishedUID(info), Status: info.GetStatus().String()}
+	state := ownership.State{Found: true, Running: open, UID: c.publishedUID(info), Status: info.GetStatus().String()}
 	switch {
 	case open:
 		state.Provider, state.InstanceID = c.instanceInUse(info)
@@ -85,7 +73,7 @@ func (c *Client) Owner(ctx context.Context, owner, uid string) (OwnerState, erro
 		state.Ended, err = c.hasFirstRun(ctx, id, uid)
 	}
 	if err != nil {
-		return OwnerState{}, err
+		return ownership.State{}, err
 	}
 	return state, nil
 }

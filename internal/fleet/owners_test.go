@@ -13,6 +13,7 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/converter"
 
+	"github.com/egressfleet/egressfleet/activities/ownership"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -55,24 +56,24 @@ func TestOwner_ConfirmsClosedRun(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		responses []runState
-		want      OwnerState
+		want      ownership.State
 		wantErr   string
 	}{
-		"runs": {[]runState{{"1", running}}, OwnerState{Found: true, Running: true, Status: "Running"}, ""},
+		"runs": {[]runState{{"1", running}}, ownership.State{Found: true, Running: true, Status: "Running"}, ""},
 		"closed": {
-			[]runState{{"1", terminated}, {"1", terminated}}, OwnerState{Found: true, Ended: true, Status: "Terminated"}, "",
+			[]runState{{"1", terminated}, {"1", terminated}}, ownership.State{Found: true, Ended: true, Status: "Terminated"}, "",
 		},
-		"not found": {nil, OwnerState{}, ""},
+		"not found": {nil, ownership.State{}, ""},
 		"continued as new during the read": {
-			[]runState{{"1", continued}, {"2", running}}, OwnerState{Found: true, Running: true, Status: "Running"}, "",
+			[]runState{{"1", continued}, {"2", running}}, ownership.State{Found: true, Running: true, Status: "Running"}, "",
 		},
 		"reset during the read": {
-			[]runState{{"1", terminated}, {"2", running}}, OwnerState{Found: true, Running: true, Status: "Running"}, "",
+			[]runState{{"1", terminated}, {"2", running}}, ownership.State{Found: true, Running: true, Status: "Running"}, "",
 		},
 		"continued as new, next run not visible": {
-			[]runState{{"1", continued}, {"1", continued}}, OwnerState{Found: true, Status: "ContinuedAsNew"}, "",
+			[]runState{{"1", continued}, {"1", continued}}, ownership.State{Found: true, Status: "ContinuedAsNew"}, "",
 		},
-		"keeps continuing": {[]runState{{"1", continued}, {"2", continued}}, OwnerState{}, "started another run"},
+		"keeps continuing": {[]runState{{"1", continued}, {"2", continued}}, ownership.State{}, "started another run"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -99,7 +100,7 @@ func TestOwner_NamesInstanceOnlyWhenSettled(t *testing.T) {
 			d := &describeClient{responses: []runState{{"1", running}}, memo: map[string]*common.Payload{proxy.MemoProxy: memo}}
 			got, err := New(d, "test").Owner(t.Context(), "default/a", "life")
 			require.NoError(t, err)
-			want := OwnerState{Found: true, Running: true, Status: "Running"}
+			want := ownership.State{Found: true, Running: true, Status: "Running"}
 			if phase == v1.PhaseRunning && generation == 1 {
 				want.Provider, want.InstanceID = "lab", "zone/a"
 			}

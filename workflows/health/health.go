@@ -31,10 +31,6 @@ const (
 	batchTotalTimeout   = 2 * time.Minute
 	shortTimeout        = 30 * time.Second
 
-	// BudgetPerProvider limits concurrent replacements on a worker that does not apply the
-	// disruption budget. See healthact.ProxyLister.
-	BudgetPerProvider = 1
-
 	// maxCandidates limits the failing proxies passed to ReplaceFailing. Some may be gone or may
 	// reject the request.
 	maxCandidates = 20
@@ -108,7 +104,7 @@ func replace(ctx workflow.Context, p Provider, failing []healthact.Failing) Prov
 	}
 	var out healthact.ReplaceResult
 	in := healthact.ReplaceInput{
-		Provider: p.Name, Failing: failing[:min(len(failing), maxCandidates)], Budget: BudgetPerProvider,
+		Provider: p.Name, Failing: failing[:min(len(failing), maxCandidates)],
 		Round: workflow.GetInfo(ctx).WorkflowExecution.RunID,
 	}
 	actCtx := activities.WithBackground(ctx, "replace unhealthy proxies on "+p.Name, shortTimeout, shortTimeout)

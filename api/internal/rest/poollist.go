@@ -49,9 +49,6 @@ func (h *Handler) listPools(
 		return list, err
 	}
 
-	if _, none := h.poolFleet.(noPools); none {
-		return list, errNoPools
-	}
 	pools, err := h.view.ListPools(ctx)
 	if err != nil {
 		return list, err

@@ -23,8 +23,7 @@ type Fleet interface {
 	Hold(ctx context.Context, namespace, name string, h v1.Hold, r fleet.Request) (v1.Proxy, error)
 	Resume(ctx context.Context, namespace, name, reason string, r fleet.Request) (v1.Proxy, error)
 	Timeline(ctx context.Context, namespace, name string) ([]v1.Event, error)
-	// List is part of the released server.Fleet. Lists are served from the view.
-	List(ctx context.Context, namespace string) ([]v1.Proxy, error)
+	PoolFleet
 	LastChecks(ctx context.Context) (time.Time, map[string]v1.ProviderCheck, error)
 	Ready(ctx context.Context) error
 }
@@ -51,11 +50,8 @@ func New(
 	f Fleet, view *fleetview.View, clock fleetview.Clock,
 	providers func() (v1.ProviderList, bool), shutdown <-chan struct{},
 ) *Handler {
-	h := &Handler{poolFleet: noPools{}, view: view, clock: clock, shutdown: shutdown}
+	h := &Handler{poolFleet: f, view: view, clock: clock, shutdown: shutdown}
 	h.Catalog = NewCatalog(f.LastChecks, clock, providers)
-	if pools, ok := f.(PoolFleet); ok {
-		h.poolFleet = pools
-	}
 	h.proxies, h.pools = proxyResource(f, view), h.poolResource()
 	h.fleet = writeThrough{f, view, h.proxies}
 	return h

@@ -17,11 +17,8 @@ import (
 
 // poolsPanel reads the fleet view.
 func (h *Handler) poolsPanel(ctx context.Context) page.PoolsInput {
-	if h.Pools == nil {
-		return page.PoolsInput{}
-	}
 	_, loaded := h.Pools()
-	return page.PoolsInput{Supported: true, Loaded: loaded, Items: h.visiblePools(ctx)}
+	return page.PoolsInput{Loaded: loaded, Items: h.visiblePools(ctx)}
 }
 
 // visiblePools returns the Pools that the token may see. It is empty until they have been listed.

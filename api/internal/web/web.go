@@ -78,9 +78,6 @@ func (h *Handler) Register(e *echo.Echo) {
 	e.POST(proxyRoute+"/:action", h.submitAction, write, auth.RequireSameOrigin, request.CheckParameters(nil))
 	e.POST(page.LiftPath, h.submitLift, write, auth.RequireSameOrigin, request.CheckParameters(nil))
 
-	if h.Pools == nil {
-		return
-	}
 	e.GET(poolRoute, h.showPool, read, request.CheckParameters([]string{"done"}))
 	e.GET(newPoolRoute, h.showPoolForm, write, request.CheckParameters([]string{"from"}))
 	e.POST(newPoolRoute, h.submitPool, write, auth.RequireSameOrigin, request.CheckParameters(nil))

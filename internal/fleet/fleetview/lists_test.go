@@ -19,7 +19,6 @@ import (
 // countingSource has as many proxies and Pools as it has been listed. A listing takes 100 ms.
 type countingSource struct {
 	Source
-	PoolSource
 	follows               atomic.Int64
 	throttled, noPoolList atomic.Bool
 }

@@ -19,7 +19,6 @@ import (
 // limitedSource makes one call per listing. Like the SDK, it retries a call that the limit refuses.
 type limitedSource struct {
 	Source
-	PoolSource
 	limit                       *rate.Limiter
 	follows, poolLists, refused atomic.Int64
 }

@@ -17,7 +17,6 @@ import (
 // listedFleet is a Source with fixed listings.
 type listedFleet struct {
 	Source
-	PoolSource
 	proxies []v1.Proxy
 	pools   []v1.Pool
 	poolErr error

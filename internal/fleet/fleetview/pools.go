@@ -25,12 +25,6 @@ const (
 	poolFollowFor = 15 * time.Second
 )
 
-// PoolSource is an optional interface of a Source. Without it, the view has no Pools.
-type PoolSource interface {
-	ListPools(ctx context.Context, namespace string) ([]v1.Pool, error)
-	GetPool(ctx context.Context, namespace, name string) (v1.Pool, error)
-}
-
 // poolCache holds the Pools. Each refresh lists them all, since there are few.
 type poolCache struct {
 	current atomic.Pointer[[]v1.Pool] // nil until a listing succeeds
@@ -84,13 +78,9 @@ func (v *View) RecordPool(ctx context.Context, receipt v1.Pool) {
 
 // readPool reads primary storage. It returns nil for a deleted Pool, and fallback after an error.
 func (v *View) readPool(ctx context.Context, key proxyKey, fallback *v1.Pool) *v1.Pool {
-	source, ok := v.source.(PoolSource)
-	if !ok {
-		return fallback
-	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	switch p, err := source.GetPool(ctx, key.namespace, key.name); {
+	switch p, err := v.source.GetPool(ctx, key.namespace, key.name); {
 	case err == nil:
 		return &p
 	case errors.Is(err, fleet.ErrNotFound):
@@ -113,14 +103,11 @@ func (v *View) refreshPools(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout(true, time.Duration(v.lastDuration.Load())))
 	defer cancel()
-	var listed []v1.Pool
-	if source, ok := v.source.(PoolSource); ok {
-		var err error
-		if listed, err = source.ListPools(ctx, ""); err != nil {
-			v.log.LogAttrs(ctx, slog.LevelWarn, "cannot refresh the pool list", slog.String("error", err.Error()))
-			v.pools.setError(err)
-			return
-		}
+	listed, err := v.source.ListPools(ctx, "")
+	if err != nil {
+		v.log.LogAttrs(ctx, slog.LevelWarn, "cannot refresh the pool list", slog.String("error", err.Error()))
+		v.pools.setError(err)
+		return
 	}
 	for key, w := range written {
 		v.pools.store(key, writtenPool{v.readPool(ctx, key, w.pool), w.at})

@@ -37,6 +37,8 @@ type Source interface {
 	Follow(ctx context.Context) (fleet.Listing, error)
 	Get(ctx context.Context, namespace, name string) (v1.Proxy, error)
 	Timeline(ctx context.Context, namespace, name string) ([]v1.Event, error)
+	ListPools(ctx context.Context, namespace string) ([]v1.Pool, error)
+	GetPool(ctx context.Context, namespace, name string) (v1.Pool, error)
 }
 
 // Options configures a View and its bans. Logger and Clock are required.

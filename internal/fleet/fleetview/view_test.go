@@ -56,7 +56,7 @@ func TestOverdue_AllowsForSlowRefresh(t *testing.T) {
 
 // slowSource lists one proxy, and takes a second to read it.
 type slowSource struct {
-	Source
+	withoutPools
 	proxy v1.Proxy
 }
 
@@ -101,7 +101,7 @@ func TestView_EarlierReadDoesNotUndoWrite(t *testing.T) {
 
 // storedSource lists nothing, and has one proxy in primary storage.
 type storedSource struct {
-	Source
+	withoutPools
 	stored *v1.Proxy
 }
 
@@ -144,3 +144,8 @@ func TestListProxies_ShowsWritesThatChangeNoEndpoint(t *testing.T) {
 		}
 	})
 }
+
+// withoutPools is a Source that lists no Pool.
+type withoutPools struct{ Source }
+
+func (withoutPools) ListPools(context.Context, string) ([]v1.Pool, error) { return nil, nil }

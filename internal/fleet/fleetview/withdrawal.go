@@ -12,7 +12,7 @@ import (
 const replaceGrace = 2 * time.Minute
 
 // withdrawal is an acknowledged write that the proxy's status does not show yet: a delete
-// sent as a signal because no worker responded, or a replace in a run before version 9.
+// sent as a signal because no worker responded, or a replace in a run of version 8.
 type withdrawal struct {
 	phase   v1.Phase // Deleting or Replacing
 	receipt v1.Proxy

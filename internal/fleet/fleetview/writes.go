@@ -28,7 +28,7 @@ func (v *View) RecordReplace(ctx context.Context, receipt v1.Proxy) v1.Proxy {
 		v.RecordUpdate(ctx, receipt)
 		return receipt
 	}
-	// The receipt shows either the old instance, in a run before version 9, or the new one,
+	// The receipt shows either the old instance, in a run of version 8, or the new one,
 	// if a key was repeated after continue-as-new. The timeline tells them apart.
 	queryCtx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()

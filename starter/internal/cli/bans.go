@@ -11,17 +11,11 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/client"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/policy/banlist"
 )
 
 // maxDescribedBans limits the table in describe; JSON and YAML have all of them.
 const maxDescribedBans = 20
-
-// banSource is an optional interface of a Fleet. One without it has no bans.
-type banSource interface {
-	Bans(ctx context.Context, revision int64) (fleet.Bans, error)
-}
 
 // asksForBans reports whether the arguments of get name the list of bans. "bans/" does so even
 // if a proxy is named "bans".
@@ -95,11 +89,7 @@ func (a *app) getStoredBans(ctx context.Context, f Fleet, s v1.BanSelector) erro
 }
 
 func (a *app) readBans(ctx context.Context, f Fleet, proxies []v1.Proxy, s v1.BanSelector) ([]v1.Ban, error) {
-	source, ok := f.(banSource)
-	if !ok {
-		return []v1.Ban{}, nil
-	}
-	stored, err := source.Bans(ctx, 0)
+	stored, err := f.Bans(ctx, 0)
 	if err != nil {
 		return nil, fmt.Errorf("the bans could not be read, which needs a worker: %w", err)
 	}

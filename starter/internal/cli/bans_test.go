@@ -15,7 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 )
 
-var _ banSource = (*fleet.Client)(nil)
+func (*fakeFleet) Bans(context.Context, int64) (fleet.Bans, error) { return fleet.Bans{}, nil }
 
 // bannedFleet has a ban of the Pool's address, one of a list entry, and keys that are not bans.
 type bannedFleet struct {

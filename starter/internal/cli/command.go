@@ -66,6 +66,7 @@ type Fleet interface {
 	Installation(ctx context.Context) (string, error)
 	Pools
 	Sweeps
+	Bans(ctx context.Context, revision int64) (fleet.Bans, error)
 }
 
 // Pools is the part of the fleet client that manages Pools.

@@ -6,14 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/egressfleet/egressfleet/activities/drift"
-	"github.com/egressfleet/egressfleet/activities/health"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
-)
-
-// The activities fall back to other code paths if these optional interfaces are missing.
-var (
-	_ drift.ExpectedLister = faultyDriftFleet{}
-	_ health.ProxyLister   = faultyHealthFleet{}
 )
 
 // visibilityFaults makes Visibility lag or appear empty without returning an error.

@@ -38,7 +38,7 @@ func (p fixedIPProvider) Get(ctx context.Context, id string) (*providers.Instanc
 }
 
 // probeFleet adapts the fleet client for the probe activities, and never replaces a proxy.
-type probeFleet struct{ *fleet.Client }
+type probeFleet struct{ fleetadapter.Health }
 
 func (f probeFleet) Report(ctx context.Context, p v1.Proxy, r healthact.Report) error {
 	return f.Client.Report(ctx, p, proxy.HealthReport{
@@ -70,7 +70,7 @@ func (nw *network) startFleet(target probe.Target) *testFleet {
 	env.StartTemporal()
 	c := env.DialTemporal()
 	f := &testFleet{Client: fleet.New(c, "test"), t: nw.t}
-	adapter, backend := probeFleet{f.Client}, fixedIPProvider{fake.New("fake")}
+	adapter, backend := probeFleet{fleetadapter.Health{Client: f.Client}}, fixedIPProvider{fake.New("fake")}
 	targetOf := func(string) probe.Target { return target }
 
 	instances := &instance.Activities{
@@ -106,7 +106,7 @@ func (f *testFleet) createProxies() {
 		require.NoError(f.t, err)
 	}
 	fleettest.Eventually(f.t, func() bool {
-		running, err := fleetadapter.Drift{Client: f.Client}.Running(f.t.Context(), "fake")
+		running, err := fleetadapter.Drift{Client: f.Client}.Expected(f.t.Context(), "fake")
 		return err == nil && len(running) == len(stock())
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
-var _ server.PoolFleet = (*fakeFleet)(nil)
+var _ server.Fleet = (*fakeFleet)(nil)
 
 func (f *fakeFleet) changePool(namespace, name string, change func(*v1.Pool)) (v1.Pool, error) {
 	f.mu.Lock()

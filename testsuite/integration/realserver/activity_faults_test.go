@@ -127,7 +127,7 @@ func (f manyPages) Page(ctx context.Context, size int, cursor []byte) ([]v1.Prox
 
 func TestOpenProxy_OutlastsFailedActivities(t *testing.T) {
 	h := newHealthFixture(t)
-	h.addOpenProxyActivities(manyPages{singleProxyFleet{h.fixture}})
+	h.addOpenProxyActivities(manyPages{singleProxyFleet{fx: h.fixture}})
 	h.failActivity("TellNoSecondProber")
 	h.failActivity("NoteOpenProxies")
 	h.startProxy(v1.HealthCheck{})

@@ -384,8 +384,8 @@ func TestAdopt_ContinuesAfterProviderError(t *testing.T) {
 }
 
 // plantMarked adds an instance for the fixture's proxy, without a workflow.
-func (g *gcFixture) plantMarked() fleet.Marked {
-	m := fleet.Marked{
+func (g *gcFixture) plantMarked() adoptionact.Marks {
+	m := adoptionact.Marks{
 		Provider: "fake", ID: fake.ID(providers.NameFromUID(fakeUID(g.name))), UID: fakeUID(g.name),
 		Owner:    "default/" + g.name,
 		SpecMark: proxy.SpecMark(spec, ""),

@@ -161,3 +161,7 @@ func TestFeedback_AppliesEachReportOnceUnderLoad(t *testing.T) {
 	require.Error(t, fx.temporal.GetWorkflow(t.Context(), feedback.WorkflowID(fx.name), "").Get(t.Context(), nil))
 	require.GreaterOrEqual(t, fx.replay(feedback.WorkflowID(fx.name)), stormRuns, "the load must span several runs")
 }
+
+func (*countingFleet) FindPool(context.Context, string, string) (v1.Pool, error) {
+	return v1.Pool{}, nil
+}

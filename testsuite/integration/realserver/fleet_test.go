@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/egressfleet/egressfleet/activities/adoption"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
@@ -199,7 +200,7 @@ func TestList_ReadsEveryPage(t *testing.T) {
 	fx.isolate()
 	for i := range n { // no worker runs them, which keeps them cheap
 		name := "p" + strconv.Itoa(i)
-		require.NoError(t, fx.Adopt(t.Context(), fleet.Marked{
+		require.NoError(t, fx.Adopt(t.Context(), adoption.Marks{
 			Provider: "fake", ID: name, UID: fakeUID(name), Owner: "default/" + name, SpecMark: proxy.SpecMark(spec, ""),
 		}))
 	}

@@ -44,7 +44,7 @@ func newHealthFixture(t *testing.T) *healthFixture {
 	h.port = h.serveProxy()
 	h.secrets = t.TempDir()
 	h.acts = &healthact.Activities{
-		Instances: h.instances(), Fleet: singleProxyFleet{h.fixture}, TargetOf: func(string) probe.Target { return h.target },
+		Instances: h.instances(), Fleet: singleProxyFleet{fx: h.fixture}, TargetOf: func(string) probe.Target { return h.target },
 		Prober: &probe.Prober{
 			// No test here is about a slow proxy.
 			Limits:     probe.Limits{Dial: waitFor, Answer: waitFor, Handshake: waitFor, Request: waitFor, Total: waitFor},
@@ -102,7 +102,10 @@ func (h *healthFixture) loggedIn(r *http.Request) bool {
 }
 
 // singleProxyFleet restricts a round to the fixture's proxy.
-type singleProxyFleet struct{ fx *fixture }
+type singleProxyFleet struct {
+	healthact.Fleet
+	fx *fixture
+}
 
 func (a singleProxyFleet) Pages(context.Context, int) ([][]byte, error) { return [][]byte{{}}, nil }
 
@@ -110,7 +113,9 @@ func (a singleProxyFleet) Page(context.Context, int, []byte) ([]v1.Proxy, error)
 	return []v1.Proxy{a.fx.get()}, nil
 }
 
-func (a singleProxyFleet) Busy(context.Context, string) (int, error) { return 0, nil }
+func (a singleProxyFleet) OfProvider(context.Context, string) ([]v1.Proxy, error) {
+	return []v1.Proxy{a.fx.get()}, nil
+}
 
 func (a singleProxyFleet) Report(ctx context.Context, p v1.Proxy, r healthact.Report) error {
 	return fleetadapter.Health{Client: a.fx.Client}.Report(ctx, p, r)

@@ -28,7 +28,7 @@ func newOpenProxyFixture(t *testing.T) *healthFixture {
 	t.Helper()
 	h := newHealthFixture(t)
 	h.denies.Store(true)
-	h.addOpenProxyActivities(singleProxyFleet{h.fixture})
+	h.addOpenProxyActivities(singleProxyFleet{fx: h.fixture})
 	return h
 }
 
@@ -44,7 +44,7 @@ func (h *healthFixture) startSecondProber() (stop func()) {
 	options := worker.Options{DisableWorkflowWorker: true, Interceptors: h.interceptors}
 	w := worker.New(h.temporal, openproxy.QueueOf(h.queue), options)
 	w.RegisterActivity(&openproxyact.Outside{
-		Fleet: singleProxyFleet{h.fixture}, Prober: &probe.Prober{},
+		Fleet: singleProxyFleet{fx: h.fixture}, Prober: &probe.Prober{},
 		Echo: func(t probe.Target) probe.Target { t.Roots = h.target.Roots; return t },
 	})
 	require.NoError(h.t, w.Start())

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/client"
 
+	"github.com/egressfleet/egressfleet/activities/adoption"
 	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
@@ -141,7 +142,7 @@ func TestPool_TakesBackAdoptedMembers(t *testing.T) {
 	// One member survives, and the other is restored from its marks.
 	lost := p.backend.Instances()[0]
 	require.NoError(t, p.temporal.TerminateWorkflow(t.Context(), proxy.IDPrefix("")+lost.Owner, "", "test"))
-	require.NoError(t, p.Adopt(t.Context(), fleet.Marked{
+	require.NoError(t, p.Adopt(t.Context(), adoption.Marks{
 		Provider: "fake", ID: lost.ID, UID: lost.UID, Owner: lost.Owner, SpecMark: lost.SpecMark, Orphan: true,
 	}))
 	require.Eventually(t, func() bool {

@@ -57,6 +57,4 @@ func TestFirewallAwareFleet_KeepsAnUnreachableProxyWhileTheFirewallIsBehind(t *t
 	requested, err := fleet.Replace(t.Context(), health.Failing{Provider: "gcp", Reason: v1.ReasonUnreachable}, "", "")
 	require.NoError(t, err)
 	require.False(t, requested)
-	require.Implements(t, (*health.ProxyLister)(nil), fleet)
-	require.Implements(t, (*health.ProxyChecker)(nil), fleet)
 }

@@ -7,10 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/egressfleet/egressfleet/activities/adoption"
+	"github.com/egressfleet/egressfleet/activities/ownership"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/explain"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
@@ -35,10 +36,10 @@ const (
 // Database is the part of the fleet client that an Auditor uses.
 type Database interface {
 	LivingUIDs(ctx context.Context) (map[string]bool, error)
-	Owner(ctx context.Context, owner, uid string) (fleet.OwnerState, error)
+	Owner(ctx context.Context, owner, uid string) (ownership.State, error)
 	List(ctx context.Context, namespace string) ([]v1.Proxy, error)
 	GetPool(ctx context.Context, namespace, name string) (v1.Pool, error)
-	Adopt(ctx context.Context, m fleet.Marked) error
+	Adopt(ctx context.Context, m adoption.Marks) error
 	TerminateMember(ctx context.Context, meta v1.Metadata, reason string) error
 	RunSweep(ctx context.Context, s schedules.Schedule, input, result any) error
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/ownership"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/trial"
 )
@@ -79,7 +78,7 @@ func compare(ctx context.Context, db Database, l inventory.Listing) (findings []
 //
 // It follows orphan collection, but gives that no time of installation. An instance without a workflow is then never an
 // orphan, however new it is: a restored database lacks exactly the newest instances, and must take them back.
-func causeFromOwner(r inventory.Resource, owner fleet.OwnerState, hasTwin bool) cause {
+func causeFromOwner(r inventory.Resource, owner ownership.State, hasTwin bool) cause {
 	decision := ownership.Snapshot{}.Classify(ownership.ResourceOf(r.Instance), ownership.State(owner))
 	usesAnother := hasTwin && owner.InstanceID != "" && owner.InstanceID != r.ID
 	switch {

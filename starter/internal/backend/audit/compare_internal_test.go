@@ -8,7 +8,6 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/ownership"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 )
@@ -54,7 +53,7 @@ func TestCauseFromOwner_AgainstOrphanCollection(t *testing.T) {
 		"the twin not in use": {owner: running("uid", "other-vm"), hasTwin: true, want: abandoned},
 	} {
 		r := inventory.Resource{Instance: providers.Instance{ID: "vm", UID: "uid", CreatedAt: c.createdAt}}
-		require.Equal(t, c.want, causeFromOwner(r, fleet.OwnerState(c.owner), c.hasTwin), name)
+		require.Equal(t, c.want, causeFromOwner(r, ownership.State(c.owner), c.hasTwin), name)
 		require.Equal(t, c.orphan, collection.Classify(ownership.ResourceOf(r.Instance), c.owner).Orphan, name)
 	}
 }

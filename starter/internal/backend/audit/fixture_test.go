@@ -11,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/egressfleet/egressfleet/activities/adoption"
+	"github.com/egressfleet/egressfleet/activities/ownership"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
@@ -143,13 +145,13 @@ func (w *world) LivingUIDs(context.Context) (map[string]bool, error) {
 	return living, nil
 }
 
-func (w *world) Owner(_ context.Context, owner, uid string) (fleet.OwnerState, error) {
+func (w *world) Owner(_ context.Context, owner, uid string) (ownership.State, error) {
 	for _, p := range w.proxies {
 		if "default/"+p.Metadata.Name == owner {
-			return fleet.OwnerState{Found: true, Running: true, UID: p.Metadata.UID, InstanceID: p.Status.ProviderID}, nil
+			return ownership.State{Found: true, Running: true, UID: p.Metadata.UID, InstanceID: p.Status.ProviderID}, nil
 		}
 	}
-	return fleet.OwnerState{Found: w.ended[uid], Ended: w.ended[uid]}, nil
+	return ownership.State{Found: w.ended[uid], Ended: w.ended[uid]}, nil
 }
 
 func (w *world) List(context.Context, string) ([]v1.Proxy, error) {
@@ -168,7 +170,7 @@ func (w *world) GetPool(_ context.Context, _, name string) (v1.Pool, error) {
 	return v1.Pool{}, nil
 }
 
-func (w *world) Adopt(ctx context.Context, m fleet.Marked) error {
+func (w *world) Adopt(ctx context.Context, m adoption.Marks) error {
 	if owner, _ := w.Owner(ctx, m.Owner, m.UID); owner.Running {
 		return &fleet.ConflictError{Field: "owner mark", Value: m.Owner, Problem: "already has a workflow"}
 	}

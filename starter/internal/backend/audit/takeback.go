@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egressfleet/egressfleet/activities/adoption"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
@@ -85,7 +86,7 @@ func (a *Auditor) adopt(ctx context.Context, db Database, f finding) (_ v1.Proxy
 	if a.IsWithheld != nil && a.IsWithheld(f.Provider.Name) {
 		return v1.Proxy{}, false, nil
 	}
-	marks := fleet.Marked{
+	marks := adoption.Marks{
 		Provider: f.Provider.Name, ID: f.ID, UID: f.UID, Owner: f.Owner, SpecMark: f.SpecMark, Orphan: true,
 	}
 	p, err := fleet.FromMarks(marks)

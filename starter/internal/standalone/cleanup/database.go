@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/egressfleet/egressfleet/activities/ownership"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/fleet"
@@ -23,7 +24,7 @@ import (
 // name, so only the database identifies a directory's instances.
 type proxyDatabase interface {
 	List(ctx context.Context, namespace string) ([]v1.Proxy, error)
-	Owner(ctx context.Context, owner, uid string) (fleet.OwnerState, error)
+	Owner(ctx context.Context, owner, uid string) (ownership.State, error)
 }
 
 // databaseTimeout bounds the start of Temporal, and the listing of its proxies.
@@ -104,6 +105,6 @@ var errNoDatabase = retry.Final(errors.New("without its " + statedir.DatabaseFil
 
 func (noDatabase) List(context.Context, string) ([]v1.Proxy, error) { return nil, nil }
 
-func (noDatabase) Owner(_ context.Context, owner, _ string) (fleet.OwnerState, error) {
-	return fleet.OwnerState{}, fmt.Errorf("cannot tell whether %s belongs to this directory %w", owner, errNoDatabase)
+func (noDatabase) Owner(_ context.Context, owner, _ string) (ownership.State, error) {
+	return ownership.State{}, fmt.Errorf("cannot tell whether %s belongs to this directory %w", owner, errNoDatabase)
 }

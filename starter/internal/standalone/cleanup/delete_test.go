@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/activities/ownership"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
@@ -38,8 +38,8 @@ func newDevFixture(t *testing.T) *devFixture {
 
 func (f *devFixture) List(context.Context, string) ([]v1.Proxy, error) { return f.proxies, nil }
 
-func (*devFixture) Owner(_ context.Context, _, uid string) (fleet.OwnerState, error) {
-	return fleet.OwnerState{Found: true, UID: "unlisted", Ended: uid == "closed"}, nil
+func (*devFixture) Owner(_ context.Context, _, uid string) (ownership.State, error) {
+	return ownership.State{Found: true, UID: "unlisted", Ended: uid == "closed"}, nil
 }
 
 // run does what "dev --providers file" does, for a local provider in the relative dir.
