@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/activities/drift"
-	"github.com/egressfleet/egressfleet/activities/internal/sweepturn"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/harness/activitytest"
 )
@@ -22,7 +21,7 @@ func TestDrift_HoldsUpOtherSweepUntilItEnds(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			start := time.Now()
-			endTurn := sweepturn.Await(ctx, r.acts.Instances, "fake")
+			endTurn := r.acts.Instances.SweepTurns.Await(ctx, "fake")
 			endTurn()
 			return time.Since(start) > 0
 		}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
-	"github.com/egressfleet/egressfleet/activities/internal/sweepturn"
 	"github.com/egressfleet/egressfleet/activities/ownership"
 	"github.com/egressfleet/egressfleet/activities/payload"
 	"github.com/egressfleet/egressfleet/providers"
@@ -87,7 +86,7 @@ func (a *Activities) SweepOrphans(ctx context.Context, in Input) (SweepReport, e
 	sweep := func(ctx context.Context, p providers.Provider) (SweepReport, error) {
 		ctx, cancel := invoke.SweepContext(ctx)
 		defer cancel()
-		endTurn := sweepturn.Await(ctx, a.Instances, in.Provider)
+		endTurn := a.Instances.SweepTurns.Await(ctx, in.Provider)
 		defer endTurn()
 
 		all, err := invoke.List(ctx, in.Provider, p)

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/activities/gc"
-	"github.com/egressfleet/egressfleet/activities/internal/sweepturn"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/harness/activitytest"
 )
@@ -25,7 +24,7 @@ func TestGC_HoldsUpOtherSweepWhileListingButNotWhileDeleting(t *testing.T) {
 				ctx, cancel := context.WithTimeout(ctx, time.Second)
 				defer cancel()
 				start := time.Now()
-				endTurn := sweepturn.Await(ctx, instances, "lab")
+				endTurn := instances.SweepTurns.Await(ctx, "lab")
 				endTurn()
 				heldUp[op] = time.Since(start) > 0
 				return nil

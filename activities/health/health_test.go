@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -286,7 +287,7 @@ func TestHealth_UsesLoginOfCurrentInstance(t *testing.T) {
 		old:      {InstanceSpec: &v1.InstanceSpec{AuthRef: old}, LoginDigest: digest},
 		fallback: {InstanceSpec: &v1.InstanceSpec{}},
 	} {
-		want, err := probe.ParseCredentials("user:" + instance.SecretVariable(ref))
+		want, err := probe.ParseCredentials("user:" + secrets.Variable(ref))
 		require.NoError(t, err)
 		var job probe.Job
 		require.NoError(t, a.setLogin(&job, v1.Proxy{Spec: spec, Status: status}))

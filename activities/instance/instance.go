@@ -12,6 +12,7 @@ import (
 	"go.temporal.io/sdk/activity"
 
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
+	"github.com/egressfleet/egressfleet/activities/internal/sweepturn"
 	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/secrets"
@@ -27,12 +28,14 @@ type Activities struct {
 	Installation string
 	// SecretsDir optionally holds secrets as <name>/<key>.
 	SecretsDir string
-	// Getenv optionally reads the variables named by SecretVariable.
+	// Getenv optionally reads the variables named by secrets.Variable.
 	Getenv func(string) string
 	// LoginsDir optionally keeps earlier logins, so that the instances that still have one can be probed.
 	LoginsDir string
 	// HasProbeTarget reports whether a provider has a default probe target; nil for none.
 	HasProbeTarget func(provider string) bool
+	// SweepTurns is shared by the sweeps of a worker.
+	SweepTurns sweepturn.Turns
 
 	listingGates sync.Map // by provider
 	secrets      secrets.Store

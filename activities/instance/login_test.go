@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
@@ -51,7 +52,7 @@ func TestCreateInstance_CreatesNothingWithoutUsableLogin(t *testing.T) {
 		"a:s3nt1nel\nb:c": "control character",
 	} {
 		fx := newFixture(t)
-		fx.setEnv(map[string]string{instance.SecretVariable(authRef): content})
+		fx.setEnv(map[string]string{secrets.Variable(authRef): content})
 		_, digestErr := fx.digestLogin()
 		for _, err := range []error{digestErr, fx.createWithLogin("")} {
 			require.ErrorContains(t, err, `spec.authRef "proxy", key "login": `)

@@ -9,11 +9,6 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// SecretVariable returns the environment variable that may hold a secret, such as
-// EGRESSFLEET_SECRET_INIT_USER_DATA for key user-data of secret init. A variable cannot hold NUL
-// bytes or, on Linux, more than 128 KiB.
-func SecretVariable(ref v1.SecretRef) string { return secrets.Variable(ref) }
-
 // Secrets returns the store for a's SecretsDir, Getenv and LoginsDir, which must not change afterwards.
 // It is not a method, because exported methods become activities.
 func Secrets(a *Activities) *secrets.Store {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
@@ -74,7 +75,7 @@ func TestSecretVariable_NormalisesName(t *testing.T) {
 		{Name: "init", Key: "user-data"}: "EGRESSFLEET_SECRET_INIT_USER_DATA",
 		{Name: "a.b-c", Key: "D_e.f"}:    "EGRESSFLEET_SECRET_A_B_C_D_E_F",
 	} {
-		require.Equal(t, want, instance.SecretVariable(ref))
+		require.Equal(t, want, secrets.Variable(ref))
 	}
 }
 
@@ -82,7 +83,7 @@ func TestSecret_RejectsBothFileAndVariable(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t)
 	activitytest.WriteSecret(t, fx.acts.SecretsDir, userData, []byte("s3nt1nel-file"))
-	env := map[string]string{instance.SecretVariable(userData): "s3nt1nel-variable"}
+	env := map[string]string{secrets.Variable(userData): "s3nt1nel-variable"}
 	fx.setEnv(env)
 	_, err := fx.digest(userData)
 	require.Equal(t, providers.ErrPermanent, providererr.ClassOf(err))
@@ -115,7 +116,7 @@ func TestSecret_RejectsVariableCollision(t *testing.T) {
 func TestSecret_MissingErrorNamesBothSources(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t)
-	fx.setEnv(map[string]string{instance.SecretVariable(userData): ""})
+	fx.setEnv(map[string]string{secrets.Variable(userData): ""})
 	_, err := fx.digest(userData)
 	require.Equal(t, providers.ErrTransient, providererr.ClassOf(err), "the file may be mounted later")
 	require.ErrorContains(t, err, "it is not in secretsDir")
@@ -124,14 +125,14 @@ func TestSecret_MissingErrorNamesBothSources(t *testing.T) {
 	fx.acts.SecretsDir = ""
 	_, err = fx.digest(userData)
 	require.Equal(t, providers.ErrPermanent, providererr.ClassOf(err), "the environment cannot change")
-	require.ErrorContains(t, err, "no secretsDir configured, and the variable "+instance.SecretVariable(userData))
+	require.ErrorContains(t, err, "no secretsDir configured, and the variable "+secrets.Variable(userData))
 }
 
 func TestSecret_UnreadableFileDoesNotFallBack(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t)
 	require.NoError(t, os.MkdirAll(filepath.Join(fx.acts.SecretsDir, userData.Name, userData.Key), 0o700))
-	fx.setEnv(map[string]string{instance.SecretVariable(userData): "s3nt1nel"})
+	fx.setEnv(map[string]string{secrets.Variable(userData): "s3nt1nel"})
 	_, err := fx.digest(userData)
 	require.Equal(t, providers.ErrTransient, providererr.ClassOf(err))
 	require.NotContains(t, err.Error(), "s3nt1nel")
@@ -186,7 +187,7 @@ func TestDigestCloudInit_RefusesAnEditThatTheBackendWouldCorrupt(t *testing.T) {
 		p.UserData = providers.UserDataASCII
 	})))
 	const content = "#cloud-config\n# sentinel \u2014\n"
-	fx.setEnv(map[string]string{instance.SecretVariable(userData): content})
+	fx.setEnv(map[string]string{secrets.Variable(userData): content})
 	digest := func(known string) error {
 		in := instance.DigestInput{Provider: "fake", Ref: userData, RefuseBlank: true, Known: known}
 		_, err := activitytest.Run[instance.SecretDigest](t, fx.acts.DigestCloudInit, in)
@@ -210,7 +211,7 @@ func TestDigestCloudInit_RefusesAnEditThatIsTooLargeForTheBackend(t *testing.T) 
 	t.Parallel()
 	fx := newFixture(t)
 	fx.acts.Lookup = func(string) (providers.Provider, func(), bool) { return smallBackend{fx.backend}, func() {}, true }
-	fx.setEnv(map[string]string{instance.SecretVariable(userData): "#cloud-config\n# too long\n"})
+	fx.setEnv(map[string]string{secrets.Variable(userData): "#cloud-config\n# too long\n"})
 	in := instance.DigestInput{Provider: "fake", Ref: userData, Known: v1.Digest([]byte("#cloud-config\n"))}
 	_, err := activitytest.Run[instance.SecretDigest](t, fx.acts.DigestCloudInit, in)
 	require.ErrorContains(t, err, "25 bytes exceed the backend's limit of 20")

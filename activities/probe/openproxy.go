@@ -36,14 +36,11 @@ const (
 	accessUnclear     access = "unclear"
 )
 
-// OpenProxy requests two tunnels without credentials, both of which the proxy should refuse: one
-// to the target and one to port 25. The second also uses the target's host, so that no
-// third-party mail server is contacted. Call it from an address that the proxy should reject.
-func (p *Prober) OpenProxy(ctx context.Context, target Target, proxy Proxy) Openness {
-	return p.openness(ctx, target, proxy, func() Control { return p.Control(ctx, target) })
-}
-
-// OpenProxies runs OpenProxy for the jobs concurrently and returns the results in order. Each
+// OpenProxies requests two tunnels of each job's proxy without credentials, both of which the proxy should refuse: one
+// to the target and one to port 25. The second also uses the target's host, so that no third-party mail server is
+// contacted. Call it from an address that the proxies should reject.
+//
+// It runs the jobs concurrently and returns the results in order. Each
 // distinct target gets one control probe. Jobs unfinished when ctx is done are Unknown.
 func (p *Prober) OpenProxies(ctx context.Context, jobs []Job) []Openness {
 	direct, slots := p.startControls(ctx, jobs), make(chan struct{}, p.concurrency())
@@ -60,7 +57,7 @@ func (p *Prober) OpenProxies(ctx context.Context, jobs []Job) []Openness {
 	return results
 }
 
-// openness implements OpenProxy. It calls direct only if it needs the control probe.
+// openness does one job. It calls direct only if it needs the control probe.
 func (p *Prober) openness(ctx context.Context, target Target, proxy Proxy, direct func() Control) Openness {
 	if target.IsZero() {
 		return Openness{Status: v1.ConditionUnknown, Reason: v1.ReasonNoTarget, Text: "no target is configured"}

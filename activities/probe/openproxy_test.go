@@ -57,7 +57,7 @@ func TestOpenProxy_ClassifiesResponses(t *testing.T) {
 			if c.direct {
 				p.Dial = tgt.dialer(tgt.address)
 			}
-			got := p.OpenProxy(t.Context(), tgt.Target, proxy)
+			got := p.OpenProxies(t.Context(), []probe.Job{{Target: tgt.Target, Proxy: proxy}})[0]
 			require.Equal(t, c.status, got.Status, got.Text)
 			require.Equal(t, c.reason, got.Reason, got.Text)
 			require.Contains(t, got.Text, "target.example:443")
@@ -109,7 +109,7 @@ func TestOpenProxy_UnknownWithoutProberOrTarget(t *testing.T) {
 	got := probe.NoSecondProber()
 	require.Equal(t, v1.ConditionUnknown, got.Status)
 	require.Equal(t, v1.ReasonNoSecondProber, got.Reason)
-	got = new(probe.Prober).OpenProxy(t.Context(), probe.Target{}, probe.Proxy{})
+	got = new(probe.Prober).OpenProxies(t.Context(), []probe.Job{{Target: probe.Target{}, Proxy: probe.Proxy{}}})[0]
 	require.Equal(t, v1.ConditionUnknown, got.Status)
 	require.Equal(t, v1.ReasonNoTarget, got.Reason)
 }

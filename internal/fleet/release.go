@@ -45,12 +45,6 @@ func (c *Client) ReleaseAtStart(ctx context.Context, provider string) (Released,
 	return c.release(ctx, provider, query, why)
 }
 
-// ReleaseUnconfigured is like Release, but only for proxies blocked with ProviderNotConfigured.
-func (c *Client) ReleaseUnconfigured(ctx context.Context, provider string) (Released, error) {
-	query := proxy.LatchedOn(provider, v1.ReasonProviderNotConfigured)
-	return c.release(ctx, provider, query, configurationChanged(provider))
-}
-
 func configurationChanged(provider string) string {
 	return fmt.Sprintf("the configuration of provider %q changed", provider)
 }

@@ -8,18 +8,17 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/internal/sweepturn"
 )
 
 func TestAwait_WaitsForOtherSweepOfProvider(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := new(instance.Activities)
+		var turns sweepturn.Turns
 		wait := func(provider string) (done func(), waited time.Duration) {
 			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Second)
 			defer cancel()
 			start := time.Now()
-			done = sweepturn.Await(ctx, a, provider)
+			done = turns.Await(ctx, provider)
 			return done, time.Since(start)
 		}
 

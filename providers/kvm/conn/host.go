@@ -93,21 +93,3 @@ func (h *Host) Close() error {
 	return nil
 }
 
-// Doer is Host.Do or Host.Probe.
-type Doer func(ctx context.Context, fn func(*libvirt.Libvirt) error) error
-
-// Call runs fn through do and returns its result, or the zero value on error.
-func Call[T any](ctx context.Context, do Doer, fn func(*libvirt.Libvirt) (T, error)) (result T, err error) {
-	results := make(chan T, 1)
-	err = do(ctx, func(l *libvirt.Libvirt) error {
-		value, err := fn(l)
-		if err == nil {
-			results <- value
-		}
-		return err
-	})
-	if err == nil {
-		result = <-results
-	}
-	return result, err
-}

@@ -309,18 +309,6 @@ func TestDo_ReturnsErrorsUnchanged(t *testing.T) {
 	require.Equal(t, 1, s.dialled())
 }
 
-func TestCall_ReturnsResult(t *testing.T) {
-	t.Parallel()
-	s := newSSHD(t)
-	host := s.host()
-	number, err := conn.Call(t.Context(), host.Do, (*libvirt.Libvirt).ConnectGetLibVersion)
-	require.NoError(t, err)
-	require.EqualValues(t, 9_000_000, number)
-	number, err = conn.Call(t.Context(), host.Probe, func(*libvirt.Libvirt) (uint64, error) { return 7, io.EOF })
-	require.ErrorIs(t, err, io.EOF)
-	require.Zero(t, number)
-}
-
 func TestDo_PropagatesPanic(t *testing.T) {
 	t.Parallel()
 	s := newSSHD(t)

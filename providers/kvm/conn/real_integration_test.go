@@ -147,12 +147,12 @@ func TestLibvirtd_Bridges(t *testing.T) {
 	} {
 		host := d.sshd().host(mutate)
 		for _, do := range []conn.Doer{host.Do, host.Probe} {
-			found, err := conn.Call(t.Context(), do, listDomains)
+			found, err := call(t.Context(), do, listDomains)
 			require.NoError(t, err, name)
 			require.Len(t, found, 1, name)
 			require.Equal(t, "test", found[0].Name)
 		}
-		_, err := conn.Call(t.Context(), host.Do, func(l *libvirt.Libvirt) (libvirt.Domain, error) {
+		_, err := call(t.Context(), host.Do, func(l *libvirt.Libvirt) (libvirt.Domain, error) {
 			return l.DomainLookupByName("nobody")
 		})
 		require.True(t, libvirt.IsNotFound(err), "%s: %v", name, err)
@@ -199,7 +199,7 @@ func TestLibvirtd_SurvivesRejectedUploads(t *testing.T) {
 	d := newDaemon(t)
 	s := d.sshd()
 	host := s.host(func(c *conn.Config) { c.URI = "storage:///session" })
-	volume, err := conn.Call(t.Context(), host.Do, func(l *libvirt.Libvirt) (libvirt.StorageVol, error) {
+	volume, err := call(t.Context(), host.Do, func(l *libvirt.Libvirt) (libvirt.StorageVol, error) {
 		pool, err := l.StoragePoolCreateXML(fmt.Sprintf(
 			`<pool type="dir"><name>p</name><target><path>%s/pool</path></target></pool>`, d.dir), 0)
 		if err != nil {
@@ -247,4 +247,22 @@ func TestLibvirtd_DisconnectsGracefully(t *testing.T) {
 	log, err := os.ReadFile(filepath.Join(d.dir, "home/log"))
 	require.NoError(t, err)
 	require.LessOrEqual(t, bytes.Count(log, []byte("End of file")), 1, "only the start-up poll may disconnect abruptly")
+}
+
+// call runs fn through do, which is Host.Do or Host.Probe, and returns its result.
+func call[T any](
+	ctx context.Context, do func(context.Context, func(*libvirt.Libvirt) error) error, fn func(*libvirt.Libvirt) (T, error),
+) (result T, err error) {
+	results := make(chan T, 1) // fn may outlast do
+	err = do(ctx, func(l *libvirt.Libvirt) error {
+		value, err := fn(l)
+		if err == nil {
+			results <- value
+		}
+		return err
+	})
+	if err == nil {
+		result = <-results
+	}
+	return result, err
 }

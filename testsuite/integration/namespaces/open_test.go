@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
@@ -68,11 +69,11 @@ func TestOpenProxy_TreatsFirewalledProxyAsClosed(t *testing.T) {
 	nw.serve("tinyproxy", anyClient)
 	ip(t, "-n", string(nw.outsider), "route", "add", "unreachable", proxyIP)
 	proxy := nw.proxy("tinyproxy")
-	got := nw.outsider.prober().OpenProxy(t.Context(), target, proxy)
+	got := nw.outsider.prober().OpenProxies(t.Context(), []probe.Job{{Target: target, Proxy: proxy}})[0]
 	require.Equal(t, v1.ConditionFalse, got.Status, got.Text)
 	require.Contains(t, got.Text, "absent: ")
 
 	ip(t, "-n", string(nw.outsider), "route", "delete", "default")
-	got = nw.outsider.prober().OpenProxy(t.Context(), target, proxy)
+	got = nw.outsider.prober().OpenProxies(t.Context(), []probe.Job{{Target: target, Proxy: proxy}})[0]
 	require.Equal(t, v1.ConditionUnknown, got.Status, "a prober without a network proves nothing: %s", got.Text)
 }

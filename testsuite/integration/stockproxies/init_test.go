@@ -78,7 +78,7 @@ func TestInitSquid_RequiresTLSAndLogin(t *testing.T) {
 	requireVerdict(t, v1.ReasonHealthy, p.Probe(t.Context(), dest, withAuth(t, secure, s.login)))
 	requireVerdict(t, v1.ReasonAuthRequired, p.Probe(t.Context(), dest, secure))
 	requireVerdict(t, v1.ReasonAuthRequired, p.Probe(t.Context(), dest, withAuth(t, secure, s.login+"x")))
-	require.Equal(t, v1.ConditionFalse, p.OpenProxy(t.Context(), dest, secure).Status)
+	require.Equal(t, v1.ConditionFalse, p.OpenProxies(t.Context(), []probe.Job{{Target: dest, Proxy: secure}})[0].Status)
 	require.NotContains(t, []string{v1.ReasonHealthy, v1.ReasonAuthRequired},
 		p.Probe(t.Context(), dest, withAuth(t, plain, s.login)).Reason)
 }

@@ -136,21 +136,21 @@ func TestSquid_OpenProxyDetection(t *testing.T) {
 	t.Parallel()
 	dest := target(t, address(), 443)
 	closed := squid(t, restrictiveRules)
-	got := proberFrom(outsider).OpenProxy(t.Context(), dest, closed)
+	got := proberFrom(outsider).OpenProxies(t.Context(), []probe.Job{{Target: dest, Proxy: closed}})[0]
 	require.Equal(t, v1.ConditionFalse, got.Status, got.Text)
 	requireVerdict(t, v1.ReasonRefused, proberFrom(client).Probe(t.Context(), dest, closed)) // denied by to_localhost
 
 	forClients := squid(t, strings.Replace(restrictiveRules, "http_access deny to_localhost\n", "", 1))
 	requireVerdict(t, v1.ReasonHealthy, proberFrom(client).Probe(t.Context(), dest, forClients))
 	requireVerdict(t, v1.ReasonRefused, proberFrom(outsider).Probe(t.Context(), dest, forClients))
-	got = proberFrom(outsider).OpenProxy(t.Context(), dest, forClients)
+	got = proberFrom(outsider).OpenProxies(t.Context(), []probe.Job{{Target: dest, Proxy: forClients}})[0]
 	require.Equal(t, v1.ConditionFalse, got.Status, got.Text)
 
 	open := squid(t, "acl SSL_ports port 443\nhttp_access deny CONNECT !SSL_ports\nhttp_access allow all\n")
-	got = proberFrom(outsider).OpenProxy(t.Context(), dest, open)
+	got = proberFrom(outsider).OpenProxies(t.Context(), []probe.Job{{Target: dest, Proxy: open}})[0]
 	require.Equal(t, v1.ConditionTrue, got.Status, got.Text)
 
 	mail := squid(t, "acl mail port 25\nhttp_access allow mail\nhttp_access deny all\n")
-	got = proberFrom(outsider).OpenProxy(t.Context(), dest, mail)
+	got = proberFrom(outsider).OpenProxies(t.Context(), []probe.Job{{Target: dest, Proxy: mail}})[0]
 	require.Equal(t, v1.ConditionTrue, got.Status, "the proxy tried to connect to port 25: %s", got.Text)
 }

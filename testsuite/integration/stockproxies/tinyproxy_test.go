@@ -48,7 +48,7 @@ func TestTinyproxy_StockConfig(t *testing.T) {
 	require.Equal(t, client, v.EgressIP)
 
 	requireVerdict(t, v1.ReasonRefused, proberFrom(outsider).Probe(t.Context(), dest, proxy))
-	got := proberFrom(outsider).OpenProxy(t.Context(), dest, proxy)
+	got := proberFrom(outsider).OpenProxies(t.Context(), []probe.Job{{Target: dest, Proxy: proxy}})[0]
 	require.Equal(t, v1.ConditionFalse, got.Status, got.Text)
 
 	unreachable := dest
@@ -80,11 +80,11 @@ func TestTinyproxy_BasicAuth(t *testing.T) {
 func TestTinyproxy_OpenProxyDetection(t *testing.T) {
 	t.Parallel()
 	dest := target(t, address(), 443)
-	got := proberFrom(outsider).OpenProxy(t.Context(), dest, tinyproxy(t, plainTinyproxy))
+	got := proberFrom(outsider).OpenProxies(t.Context(), []probe.Job{{Target: dest, Proxy: tinyproxy(t, plainTinyproxy)}})[0]
 	require.Equal(t, v1.ConditionTrue, got.Status, got.Text)
 
 	onlyMail := tinyproxy(t, plainTinyproxy+"ConnectPort 25\n")
-	got = proberFrom(outsider).OpenProxy(t.Context(), dest, onlyMail)
+	got = proberFrom(outsider).OpenProxies(t.Context(), []probe.Job{{Target: dest, Proxy: onlyMail}})[0]
 	require.Equal(t, v1.ConditionTrue, got.Status, "port 25 was tried: %s", got.Text)
 	require.True(t, strings.HasPrefix(got.Text, "denied: "), got.Text)
 }
