@@ -113,8 +113,7 @@ func (b *Box) sendLifts(ctx context.Context, lifts []fleet.FeedbackLift) error {
 	return b.fleet.SendFeedback(ctx, fleet.FeedbackBatch{Policy: b.policy, Lifts: lifts})
 }
 
-// resendLifts repeats the lifts that the workflow has not applied. A worker of an earlier release
-// consumes the signal and ignores them.
+// resendLifts repeats the lifts that the workflow has not applied. Their signal may have failed.
 func (b *Box) resendLifts(ctx context.Context, now time.Time) {
 	if b.fleet == nil || b.loadFailed.Load() || !isDue(b.lastResend, now, resendInterval) {
 		return

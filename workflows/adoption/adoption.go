@@ -117,7 +117,7 @@ func collectPages(ctx workflow.Context, provider string, future workflow.Future)
 			return nil, err
 		}
 		keys = append(keys, page...)
-		if !hasNextPage(page, after) {
+		if len(page) < adoptionact.PageSize {
 			return keys, nil
 		}
 		markPages(ctx)
@@ -125,17 +125,12 @@ func collectPages(ctx workflow.Context, provider string, future workflow.Future)
 	}
 }
 
-// hasNextPage also detects an older worker, which ignores the cursor and repeats its response.
-func hasNextPage(page []string, after string) bool {
-	return len(page) >= adoptionact.PageSize && page[0] > after
-}
-
 // sharedKeys returns the sorted keys that occur under more than one provider.
 func sharedKeys(keysByProvider [][]string) (contested []string) {
 	var all []string
 	for _, keys := range keysByProvider {
 		slices.Sort(keys)
-		all = append(all, slices.Compact(keys)...) // an older worker repeats keys
+		all = append(all, slices.Compact(keys)...)
 	}
 	slices.Sort(all)
 	for i := 1; i < len(all); i++ {

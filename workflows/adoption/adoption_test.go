@@ -116,24 +116,13 @@ func makeKeys(from, count int) (keys []string) {
 func TestRun_FetchesAllPages(t *testing.T) {
 	t.Parallel()
 	const count = 2*adoptionact.PageSize + 3
-	for name, tc := range map[string]struct {
-		unpaged   bool
-		pageSizes []int
-	}{
-		"paginated":    {false, []int{1, 3, adoptionact.PageSize, adoptionact.PageSize}},
-		"older worker": {true, []int{1, count, count}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			last := makeKeys(count-1, 1)
-			s := &stubs{keys: map[string][]string{"a": makeKeys(0, count), "b": last}, unpaged: tc.unpaged}
-			s.run(t, adoption.Input{})
-			slices.Sort(s.pageSizes)
-			require.Equal(t, tc.pageSizes, s.pageSizes)
-			require.Len(t, s.inputs, 2)
-			require.Equal(t, last, s.inputs[0].Contested, "the conflict is on the last page")
-		})
-	}
+	last := makeKeys(count-1, 1)
+	s := &stubs{keys: map[string][]string{"a": makeKeys(0, count), "b": last}}
+	s.run(t, adoption.Input{})
+	slices.Sort(s.pageSizes)
+	require.Equal(t, []int{1, 3, adoptionact.PageSize, adoptionact.PageSize}, s.pageSizes)
+	require.Len(t, s.inputs, 2)
+	require.Equal(t, last, s.inputs[0].Contested, "the conflict is on the last page")
 }
 
 func TestRun_RefusesTooManyConflicts(t *testing.T) {

@@ -87,16 +87,12 @@ func LatchedReasons() []string {
 }
 
 // LatchedOn returns a Visibility query for the proxies that need a new configuration of
-// provider, optionally limited to one reason. provider must be a DNS label.
-func LatchedOn(provider, reason string) string {
-	query := fmt.Sprintf("WorkflowType = '%s' AND ExecutionStatus = 'Running' AND %s = '%s' AND "+
+// provider, which must be a DNS label.
+func LatchedOn(provider string) string {
+	return fmt.Sprintf("WorkflowType = '%s' AND ExecutionStatus = 'Running' AND %s = '%s' AND "+
 		"(%s = '%s' OR (%s = '%s' AND %s IN ('%s')))",
 		WorkflowType, attrProvider.GetName(), provider, attrPhase.GetName(), v1.PhaseBlocked,
 		attrPhase.GetName(), v1.PhaseDeleting, attrReason.GetName(), strings.Join(LatchedReasons(), "', '"))
-	if reason != "" {
-		query += fmt.Sprintf(" AND %s = '%s'", attrReason.GetName(), reason)
-	}
-	return query
 }
 
 // WorkflowID returns the workflow ID of a proxy.

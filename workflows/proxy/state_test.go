@@ -90,6 +90,5 @@ func TestLatchedOn(t *testing.T) {
 	t.Parallel()
 	all := "WorkflowType = 'Proxy' AND ExecutionStatus = 'Running' AND ProxyProvider = 'gcp' AND " +
 		"(ProxyPhase = 'Blocked' OR (ProxyPhase = 'Deleting' AND ProxyReason IN ('ProviderNotConfigured', 'PermanentError')))"
-	require.Equal(t, all, LatchedOn("gcp", ""))
-	require.Equal(t, all+" AND ProxyReason = 'ProviderNotConfigured'", LatchedOn("gcp", v1.ReasonProviderNotConfigured))
+	require.Equal(t, all, LatchedOn("gcp"))
 }

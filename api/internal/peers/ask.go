@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/egressfleet/egressfleet/api/internal/problem"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
 )
@@ -87,10 +86,8 @@ func ask[T any](ctx context.Context, c *Client, m message) []Answer[T] {
 			if answer.Err != nil {
 				return
 			}
-			if answer.ID != "" {
-				if first := claim(answer.ID, i); !first {
-					return
-				}
+			if first := claim(answer.ID, i); !first {
+				return
 			}
 			answer.Value, answer.Err = fetch[T](ctx, c, peer, m)
 		})
@@ -143,10 +140,6 @@ func (c *Client) greet(ctx context.Context, peer peerlist.Peer) (id string, err 
 	id = r.Header.Get(idHeader)
 	if r.Status == http.StatusNoContent && id != "" {
 		return id, nil
-	}
-	// Release 0.3.0 asks for a token, or without a tokens file finds no such route.
-	if kind, _ := problemOf(r); kind == problem.Unauthenticated.Name || kind == problem.NoSuchRoute.Name {
-		return "", nil
 	}
 	return "", refusal(r)
 }

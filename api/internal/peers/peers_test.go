@@ -97,17 +97,6 @@ func TestGet_NamesWhatIsWrong(t *testing.T) {
 	}
 }
 
-func TestGet_AsksOlderRelease(t *testing.T) {
-	t.Parallel()
-	mux := http.NewServeMux()
-	mux.Handle("/", problem(http.StatusUnauthorized, "unauthenticated", ""))
-	mux.Handle("/v1/sites", respond(http.StatusOK, "7"))
-	a := serve(t, mux, nil)
-	b := serve(t, mux, nil)
-	want := []peers.Answer[int]{{Name: a, Value: 7}, {Name: b, Value: 7}}
-	require.Equal(t, want, peers.Get[int](t.Context(), clientOf(a, b), "/v1/sites"))
-}
-
 func TestGet_VerifiesCertificate(t *testing.T) {
 	t.Parallel()
 	ca := certificates.Node{}.Sign(t, certificates.Request{Name: "CA"})

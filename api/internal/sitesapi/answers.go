@@ -4,7 +4,6 @@ import (
 	"errors"
 	"maps"
 	"net/url"
-	"slices"
 
 	"github.com/egressfleet/egressfleet/api/internal/peers"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
@@ -40,17 +39,6 @@ func checkAnswer(wellFormed bool, token, wantToken string) error {
 	default:
 		return nil
 	}
-}
-
-// repeatsOlderRelease reports whether answer comes from a second address of a gateway that has no ID. The
-// nanosecond at which it began to count identifies it instead.
-func repeatsOlderRelease(earlier []peers.Answer[v1.Statistics], answer peers.Answer[v1.Statistics]) bool {
-	if answer.ID != "" || answer.Err != nil {
-		return false
-	}
-	return slices.ContainsFunc(earlier, func(e peers.Answer[v1.Statistics]) bool {
-		return e.ID == "" && e.Value.Since.Equal(answer.Value.Since)
-	})
 }
 
 func valuesOf[T any](answers []peers.Answer[T]) []T {

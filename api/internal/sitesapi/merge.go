@@ -237,7 +237,7 @@ func sumTraffic(parts []v1.Traffic) v1.Traffic {
 	return sum
 }
 
-// mergeHistories uses the longest step, in case releases differ. Release 0.3.0 has no history.
+// mergeHistories uses the longest step, in case releases differ.
 func mergeHistories(parts []v1.TrafficHistory) v1.TrafficHistory {
 	var merged v1.TrafficHistory
 	for _, part := range parts {

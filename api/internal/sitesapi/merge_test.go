@@ -135,7 +135,7 @@ func TestMergeHistories_AddsPointsOfOneStep(t *testing.T) {
 	}
 	got := mergeHistories([]v1.TrafficHistory{
 		{StepSeconds: 600, Points: []v1.TrafficPoint{point(10, 1), point(30, 2)}},
-		{}, // release 0.3.0
+		{}, // no traffic yet
 		{StepSeconds: 300, Points: []v1.TrafficPoint{point(0, 4), point(10, 8), point(15, 16)}},
 	})
 	want := []v1.TrafficPoint{point(0, 4), point(10, 25), point(30, 2)}

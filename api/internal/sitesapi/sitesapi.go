@@ -84,9 +84,7 @@ func (h *Handler) Statistics(ctx context.Context, p openapi.ListSitesParams) (v1
 		if answer.Err == nil {
 			answer.Err = checkAnswer(!answer.Value.Since.IsZero(), answer.Value.Token, token)
 		}
-		if !repeatsOlderRelease(answers, answer) {
-			answers = append(answers, answer)
-		}
+		answers = append(answers, answer)
 	}
 	s := mergeStatistics(valuesOf(answers), q.Order, q.Limit)
 	s.Since = cmp.Or(s.Since, time.Now().UTC()) // if no gateway answered

@@ -15,20 +15,17 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// servePeer starts a gateway's port that responds with s. Without an id, it is one of release 0.3.0.
+// servePeer starts a gateway's port that responds with s.
 func servePeer(t *testing.T, id string, s v1.Statistics) (address string) {
 	t.Helper()
-	var h http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/v1/sites" || r.URL.Query().Has("proxy") {
 			http.Error(w, `{"type": "urn:egressfleet:problem:no-such-route"}`, http.StatusNotFound)
 			return
 		}
 		assert.NoError(t, json.NewEncoder(w).Encode(s))
 	})
-	if id != "" {
-		h = peers.Greet(id, h)
-	}
-	server := httptest.NewServer(h)
+	server := httptest.NewServer(peers.Greet(id, h))
 	t.Cleanup(server.Close)
 	return server.Listener.Addr().String()
 }
@@ -39,9 +36,9 @@ func TestStatistics_CountsOnlySoundAnswersOnce(t *testing.T) {
 		return v1.Statistics{Since: minute(since), Total: v1.Traffic{Requests: requests}, Token: token}
 	}
 	entries := []string{
-		servePeer(t, "new", traffic(1, 1, "")),
-		servePeer(t, "", traffic(2, 10, "")),
-		servePeer(t, "", traffic(2, 10, "")), // its second address
+		servePeer(t, "once", traffic(1, 1, "")),
+		servePeer(t, "twice", traffic(2, 10, "")),
+		servePeer(t, "twice", traffic(2, 10, "")), // its second address
 		servePeer(t, "empty", v1.Statistics{}),
 		servePeer(t, "otherTokens", traffic(3, 100, "crawler")),
 	}

@@ -80,7 +80,7 @@ groups:
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetstuckdeleting
 
       # egressfleet_proxies_failing also has the errors that come after a request was accepted, and keeps them during a
-      # retry. An API of 0.8.0 lacks it. Both gauges count a request that is refused at once, so the larger is taken.
+      # retry. Both gauges count a request that is refused at once, so the larger is taken.
       # A Pool deletes a failed member some seconds before it creates the next, and the window bridges that gap.
       - alert: EgressfleetQuotaExceeded
         expr: |

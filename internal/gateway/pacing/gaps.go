@@ -23,7 +23,7 @@ const (
 	placeLife = askAgainAfter + bookingHorizon
 )
 
-// Slowed is the part of a Claim that a slowed site adds. A Calendar of release 0.7.0 or earlier ignores it.
+// Slowed is the part of a Claim that a slowed site adds.
 type Slowed struct {
 	Site string `json:"site"` // the name of its pauses
 	// AfterRateLimits is the spacing of the slowdown, which all of the site's requests keep.

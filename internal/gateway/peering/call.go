@@ -19,7 +19,6 @@ const callTimeout = time.Second
 var (
 	errNoAnswer  = errors.New("it does not answer")
 	errNotListed = errors.New("it does not list this gateway; give all gateways the same gateway.peers")
-	errTooOld    = errors.New("it runs a release that cannot share limits, or is not a gateway's port; upgrade it")
 	errReplaced  = errors.New("it is stopping or has been replaced; " +
 		"if this lasts, list each gateway's own port in gateway.peers, not a load balancer")
 )
@@ -89,8 +88,6 @@ func refusal(status int) error {
 		return errNotListed
 	case http.StatusGone:
 		return errReplaced
-	case http.StatusUnauthorized, http.StatusNotFound: // release 0.3.0, with and without a tokens file
-		return errTooOld
 	default:
 		return peerlist.ErrWrongAnswer
 	}

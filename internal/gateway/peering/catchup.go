@@ -43,5 +43,5 @@ func (g *Group) expectsNewsFrom(l *link) bool {
 		return errors.Is(l.err, errNotListed) // it has not noticed this gateway yet
 	}
 	c := g.contacts[l.id]
-	return c != nil && !c.paces.isUpToDate && !c.paces.isTooOld
+	return c != nil && !c.paces.isUpToDate
 }

@@ -30,7 +30,6 @@ type contact struct {
 type pacesState struct {
 	heard, told pacing.Position // as in contact
 	isUpToDate  bool            // this gateway has once had all of the other's news
-	isTooOld    bool            // the other lacks the route
 }
 
 func (c *contact) isLeaving() bool { return c != nil && time.Since(c.leavingAt) < inTouchFor }
@@ -71,9 +70,7 @@ func (g *Group) noteCall(caller string, message exchange) {
 		c.leavingAt = c.seenAt
 	}
 	c.noteHas(message.Counts)
-	if message.News != nil {
-		c.told = message.News.Heard
-	}
+	c.told = message.News.Heard
 }
 
 func (g *Group) leavingContacts() (ids []string) {

@@ -11,9 +11,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
 )
 
-// greetOldEvery spares the log of an older release, which reports each request that it refuses.
-const greetOldEvery = 10 * time.Second
-
 // link is one address of gateway.peers. The Group's lock guards the fields below client.
 type link struct {
 	peer   peerlist.Peer
@@ -22,7 +19,6 @@ type link struct {
 	id       string // of the process that last answered a greeting
 	isMember bool
 	err      error // of the latest call
-	calledAt time.Time
 	// apartSince is when it stopped taking part, or was first listed. It is zero while it takes part.
 	apartSince time.Time
 	logged     bool
@@ -86,8 +82,7 @@ func (g *Group) callLink(ctx context.Context, l *link, own ownUsage) {
 	before := *l
 	g.mu.Unlock()
 	isOwnPort := before.id == g.id && !g.leaving.Load()
-	isOld := errors.Is(before.err, errTooOld) && time.Since(before.calledAt) < greetOldEvery
-	if isOwnPort || isOld {
+	if isOwnPort {
 		return
 	}
 
@@ -112,7 +107,6 @@ func (g *Group) callLink(ctx context.Context, l *link, own ownUsage) {
 	}
 	l.isMember = (err == nil && id != g.id) || missedOneCall
 	l.err = err
-	l.calledAt = time.Now()
 }
 
 func (g *Group) greet(ctx context.Context, l *link) (id string, err error) {

@@ -39,7 +39,7 @@ func TestUnreachable_NamesEachReasonOnceItLasts(t *testing.T) {
 			{Name: address(2), Error: refused},
 			{Name: address(3), Error: errNotListed.Error()},
 			{Name: address(4), Error: errNotListed.Error()},
-			{Name: address(5), Error: errTooOld.Error()},
+			{Name: address(5), Error: peerlist.ErrWrongAnswer.Error()},
 			{Name: address(6), Error: peerlist.ErrWrongAnswer.Error()},
 		}, n.Unreachable())
 		require.InDelta(t, 3.5, n.Stretch(), 0)

@@ -141,25 +141,10 @@ func TestNews_OfALeavingGatewayArrivesUntilItsEnd(t *testing.T) {
 	})
 }
 
-func TestNews_LeavesRelease040AMember(t *testing.T) {
-	t.Parallel()
-	simulate(t, func(t *testing.T, c *cluster) {
-		c.list(1, 2, 3)
-		a := c.startWithNews(1)
-		b := c.startWithNews(2)
-		c.servePeer(3, `{"complete": true}`)
-		a.seePauses(1)
-		advance(time.Minute)
-		require.InDelta(t, 1, a.Stretch(), 0)
-		require.Empty(t, a.Unreachable())
-		require.JSONEq(t, `{}`, a.postExchange(b.node, `{"complete": true}`).Body.String())
-	})
-}
-
 func TestNews_KeepsItsWireFormat(t *testing.T) {
 	t.Parallel()
 	ban := sitenews.Event{Kind: sitenews.Ban, Domain: "shop.example", Exit: "static-0a", Length: 3, Stamp: 4}
-	text, err := json.Marshal(exchange{News: &news{Heard: 1, Through: 2, Facts: []sitenews.Told{{Event: ban, Age: 5}}}})
+	text, err := json.Marshal(exchange{News: news{Heard: 1, Through: 2, Facts: []sitenews.Told{{Event: ban, Age: 5}}}})
 	require.NoError(t, err)
 	require.JSONEq(t, `{"news": {"heard": 1, "through": 2, "facts": [
 		{"kind": "ban", "domain": "shop.example", "exit": "static-0a", "length": 3, "stamp": 4, "age": 5}]}}`,

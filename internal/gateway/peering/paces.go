@@ -2,7 +2,6 @@ package peering
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"sync"
 	"time"
@@ -108,7 +107,7 @@ func (g *Group) sendPaces(ctx context.Context, c *client, id string) (hasMore bo
 		state = callee.paces
 	}
 	g.mu.Unlock()
-	if callee == nil || state.isTooOld {
+	if callee == nil {
 		return false
 	}
 
@@ -130,7 +129,6 @@ func (g *Group) sendPaces(ctx context.Context, c *client, id string) (hasMore bo
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !isValid {
-		callee.paces.isTooOld = errors.Is(err, errTooOld)
 		return false
 	}
 	callee.paces.told = max(callee.paces.told, message.Through)

@@ -111,20 +111,6 @@ func TestPaces_AreSentAgainAfterAFailure(t *testing.T) {
 	})
 }
 
-func TestPaces_AreOfferedOnceToRelease070(t *testing.T) {
-	t.Parallel()
-	simulate(t, func(t *testing.T, c *cluster) {
-		nodes := c.startAll(2)
-		calls := nodes[1].failPaces(http.StatusNotFound)
-		for i := range 60 {
-			nodes[0].isRefused(fmt.Sprint("shop", i), time.Second, 0)
-			advance(time.Second)
-		}
-		require.EqualValues(t, 1, calls.Load())
-		require.InDelta(t, 1, nodes[0].Stretch(), 0, "it stays a member")
-	})
-}
-
 func TestPaces_ReachAndLeaveAGatewayThatDrains(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, c *cluster) {

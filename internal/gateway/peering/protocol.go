@@ -15,7 +15,7 @@ const (
 	greetPath    = pathPrefix + "greet"    // returns a greeting
 	exchangePath = pathPrefix + "exchange" // takes and returns an exchange
 	reservePath  = pathPrefix + "reserve"  // takes a pacing.Claim, and returns a booking
-	pacesPath    = pathPrefix + "paces"    // takes and returns paces; releases up to 0.7.0 lack it
+	pacesPath    = pathPrefix + "paces"    // takes and returns paces
 
 	secretHeader = "Egressfleet-Peer-Secret" //nolint:gosec // the name of a header
 	// calleeHeader has the ID that the caller expects. What it sends depends on what that process already has.
@@ -41,13 +41,11 @@ type exchange struct {
 	Leaving bool `json:"leaving,omitempty"`
 	// Introduces has, in an answer, the IDs of such callers.
 	Introduces []string `json:"introduces,omitempty"`
-	// News is nil in the messages of release 0.4.0, which ignores it.
-	News *news `json:"news,omitempty"`
+	News news `json:"news"`
 }
 
 func (e exchange) isTooLarge() bool {
-	hasTooManyFacts := e.News != nil && len(e.News.Facts) > maxFacts
-	return hasTooManyFacts || len(e.Counts) > maxCounts
+	return len(e.News.Facts) > maxFacts || len(e.Counts) > maxCounts
 }
 
 // news carries pauses, unpauses, bans and lifts.

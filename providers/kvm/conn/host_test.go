@@ -313,7 +313,7 @@ func TestDo_PropagatesPanic(t *testing.T) {
 	t.Parallel()
 	s := newSSHD(t)
 	host := s.host()
-	for name, do := range map[string]conn.Doer{"do": host.Do, "probe": host.Probe} {
+	for name, do := range map[string]doer{"do": host.Do, "probe": host.Probe} {
 		require.PanicsWithValue(t, "on purpose", func() {
 			_ = do(t.Context(), func(*libvirt.Libvirt) error { panic("on purpose") })
 		}, name)
@@ -372,7 +372,7 @@ func TestClose_RejectsLaterCalls(t *testing.T) {
 		require.NoError(t, host.Close())
 		require.Equal(t, 1, s.libvirtd.calls(procClose), "graceful disconnects")
 		require.NoError(t, host.Close())
-		for _, do := range []conn.Doer{host.Do, host.Probe} {
+		for _, do := range []doer{host.Do, host.Probe} {
 			require.Equal(t, conn.Closed, connError(t, do(t.Context(), getVersion)).Reason)
 		}
 		require.Equal(t, 1, s.dialled(), "must not dial after Close")
@@ -507,3 +507,6 @@ func TestHost_DoesNotLeakGoroutines(t *testing.T) {
 		require.Less(t, runtime.NumGoroutine(), start+100)
 	})
 }
+
+// doer is Host.Do or Host.Probe.
+type doer func(ctx context.Context, fn func(*libvirt.Libvirt) error) error

@@ -146,7 +146,7 @@ func TestLibvirtd_Bridges(t *testing.T) {
 		"virt-ssh-helper": func(c *conn.Config) { c.Bridge, c.Command = "command", "virt-ssh-helper qemu:///session" },
 	} {
 		host := d.sshd().host(mutate)
-		for _, do := range []conn.Doer{host.Do, host.Probe} {
+		for _, do := range []doer{host.Do, host.Probe} {
 			found, err := call(t.Context(), do, listDomains)
 			require.NoError(t, err, name)
 			require.Len(t, found, 1, name)
@@ -249,10 +249,8 @@ func TestLibvirtd_DisconnectsGracefully(t *testing.T) {
 	require.LessOrEqual(t, bytes.Count(log, []byte("End of file")), 1, "only the start-up poll may disconnect abruptly")
 }
 
-// call runs fn through do, which is Host.Do or Host.Probe, and returns its result.
-func call[T any](
-	ctx context.Context, do func(context.Context, func(*libvirt.Libvirt) error) error, fn func(*libvirt.Libvirt) (T, error),
-) (result T, err error) {
+// call runs fn through do, and returns its result.
+func call[T any](ctx context.Context, do doer, fn func(*libvirt.Libvirt) (T, error)) (result T, err error) {
 	results := make(chan T, 1) // fn may outlast do
 	err = do(ctx, func(l *libvirt.Libvirt) error {
 		value, err := fn(l)

@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/client"
-	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
@@ -148,43 +147,37 @@ func TestFollow_SeesEveryChange(t *testing.T) {
 	f.remove("c")
 }
 
-// legacyWorkflow imitates a release that updates the memo but not ProxyChanged. The signal
-// "change" sets its IP, and the IP "renew" makes it continue as new.
-func legacyWorkflow(ctx workflow.Context, p v1.Proxy) error {
+// undatedWorkflow updates the memo but not ProxyChanged, which its namespace lacks. The signal "change" sets its IP.
+func undatedWorkflow(ctx workflow.Context, p v1.Proxy) error {
 	if err := workflow.UpsertMemo(ctx, map[string]any{proxy.MemoProxy: p}); err != nil {
 		return err
 	}
 	for {
 		workflow.GetSignalChannel(ctx, "change").Receive(ctx, &p.Status.IP)
-		if p.Status.IP == "renew" {
-			return workflow.NewContinueAsNewError(ctx, proxy.WorkflowType, p)
-		}
 		if err := workflow.UpsertMemo(ctx, map[string]any{proxy.MemoProxy: p}); err != nil {
 			return err
 		}
 	}
 }
 
-// startLegacyProxy runs legacyWorkflow and returns a function that signals it.
-func (f *followFixture) startLegacyProxy(
-	c client.Client, attributes ...temporal.SearchAttributeUpdate,
-) (change func(ip string)) {
+// startUndatedProxy runs undatedWorkflow and returns a function that signals it.
+func (f *followFixture) startUndatedProxy(c client.Client) (change func(ip string)) {
 	f.t.Helper()
 	w := worker.New(c, f.queue, worker.Options{DeadlockDetectionTimeout: waitFor})
-	w.RegisterWorkflowWithOptions(legacyWorkflow, workflow.RegisterOptions{Name: proxy.WorkflowType})
+	w.RegisterWorkflowWithOptions(undatedWorkflow, workflow.RegisterOptions{Name: proxy.WorkflowType})
 	require.NoError(f.t, w.Start())
 	f.t.Cleanup(w.Stop)
 	p := v1.Proxy{Metadata: v1.Metadata{Namespace: "default", Name: "old", UID: "uid"}}
 	p.Status.Phase = v1.PhaseRunning
 	id := proxy.WorkflowID("default", "old")
 	_, err := c.ExecuteWorkflow(f.t.Context(), client.StartWorkflowOptions{
-		ID: id, TaskQueue: f.queue, TypedSearchAttributes: temporal.NewSearchAttributes(attributes...),
+		ID: id, TaskQueue: f.queue,
 	}, proxy.WorkflowType, p)
 	require.NoError(f.t, err)
 	return func(ip string) { require.NoError(f.t, c.SignalWorkflow(f.t.Context(), id, "", "change", ip)) }
 }
 
-// checkFullScans changes a legacy proxy until the follower has switched to full scans, and checks that
+// checkFullScans changes an undated proxy until the follower has switched to full scans, and checks that
 // it sees each change before and after the switch.
 //
 // The switch has no fixed time. It follows the first verification that finds the run older than the lag,
@@ -209,24 +202,6 @@ func (f *followFixture) checkFullScans(change func(ip string)) {
 	}
 }
 
-func TestFollow_SeesLegacyProxy(t *testing.T) {
-	f := newFollowFixture(t)
-	f.checkFullScans(f.startLegacyProxy(f.temporal))
-}
-
-// Search attributes survive continue-as-new, so a downgraded run has a stale ProxyChanged.
-func TestFollow_SeesProxyAfterDowngrade(t *testing.T) {
-	f := newFollowFixture(t)
-	at := time.Now().Add(visibilityLag)
-	change := f.startLegacyProxy(f.temporal, temporal.NewSearchAttributeKeyTime("ProxyChanged").ValueSet(at))
-	f.awaitView(func(view map[string]v1.Proxy) bool {
-		return view["old"].Metadata.UID == "uid" && time.Now().After(at)
-	})
-	change("renew")
-	f.awaitView(func(view map[string]v1.Proxy) bool { return view["old"].Status.IP == "renew" }, "old")
-	f.checkFullScans(change)
-}
-
 func TestFollow_ScansWithoutSearchAttribute(t *testing.T) {
 	f := newFollowFixture(t)
 	namespace := f.newNamespace()
@@ -239,7 +214,7 @@ func TestFollow_ScansWithoutSearchAttribute(t *testing.T) {
 	}, waitFor, tick)
 	c, err := client.NewClientFromExisting(f.temporal, client.Options{Namespace: namespace, Logger: devserver.Quiet()})
 	require.NoError(t, err)
-	f.checkFullScans(f.startLegacyProxy(c))
+	f.checkFullScans(f.startUndatedProxy(c))
 }
 
 func TestDiscovery_DropsDeletedProxy(t *testing.T) {

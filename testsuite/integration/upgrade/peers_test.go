@@ -23,7 +23,7 @@ import (
 // There are many sites, so each gateway almost certainly owns some.
 func TestUpgrade_PeersOfTwoReleasesShareRatesAndPauses(t *testing.T) {
 	t.Parallel()
-	forReleasesSince(t, firstWithSharedPauses, func(t *testing.T, from release) {
+	forReleasesSince(t, previousRelease(t).version, func(t *testing.T, from release) {
 		const siteCount, requests, spacing = 8, 4, 500 * time.Millisecond
 		const settings = `gateway: {sharedRate: true, sites: [{match: "*", rate: 2, robots: ignore}]}`
 		exit := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(*httputil.ProxyRequest) {}})

@@ -29,8 +29,6 @@ const (
 	firstWithState   = "0.4.0" // of the gateway; also budgets, backups and restart
 	firstWithRuns    = "0.5.0"
 
-	firstWithSharedPauses = "0.5.0" // between peers
-
 	firstWithLongSlowdowns = "0.6.0"
 	firstWithShares        = "0.6.0" // of sites in a run
 	firstWithKeptVMs       = "0.6.0"
@@ -59,6 +57,13 @@ func releasesSince(t *testing.T, version string) (releases []release) {
 	first := slices.IndexFunc(releases, func(r release) bool { return r.version == version })
 	require.NotEqual(t, -1, first, "%s has no release %s", releasesFile, version)
 	return releases[first:]
+}
+
+// previousRelease returns the only release whose processes may run beside those of this tree.
+func previousRelease(t *testing.T) release {
+	t.Helper()
+	releases := releasesSince(t, firstRelease)
+	return releases[len(releases)-1]
 }
 
 // forReleasesSince runs test as a parallel subtest for each of releasesSince.
