@@ -62,16 +62,16 @@ type AdoptReport struct {
 	Provider  string   `json:"provider"`
 	Listed    int      `json:"listed"`            // instances of this installation
 	Omitted   []string `json:"omitted,omitempty"` // locations that could not be listed
-	Living    int      `json:"living,omitempty"`  // already have a running workflow
+	Owned     int      `json:"living,omitempty"`  // already have a running workflow
 	Adoptable int      `json:"adoptable"`
 	Adopted   int      `json:"adopted"`
 	Orphans   int      `json:"orphans,omitempty"` // left to garbage collection
-	Leaving   int      `json:"leaving,omitempty"` // being deleted by the backend
-	// Left counts the unowned instances that could not be adopted.
-	Left int `json:"left,omitempty"`
-	// Claims lists failures first, then adoptable instances, then the rest. Unlisted counts the
+	Deleting  int      `json:"leaving,omitempty"` // being deleted by the backend
+	// NotAdoptable counts the unowned instances that could not be adopted.
+	NotAdoptable int `json:"left,omitempty"`
+	// Findings lists failures first, then adoptable instances, then the rest. Unlisted counts the
 	// entries dropped to limit the payload size.
-	Claims   []Finding `json:"claims,omitempty"`
+	Findings []Finding `json:"claims,omitempty"`
 	Unlisted int       `json:"unlisted,omitempty"`
 }
 
@@ -83,8 +83,8 @@ type Finding struct {
 	CreatedAt time.Time `json:"createdAt,omitzero"`
 	// CloudInit is one of the CloudInit constants.
 	CloudInit string `json:"cloudInit,omitempty"`
-	Why       string `json:"why"`
-	Proof     string `json:"proof,omitempty"`
+	Reason    string `json:"why"`
+	Detail    string `json:"proof,omitempty"`
 	Adopt     bool   `json:"adopt,omitempty"` // selected for adoption
 	Adopted   bool   `json:"adopted,omitempty"`
 	Error     string `json:"error,omitempty"` // why adoption failed

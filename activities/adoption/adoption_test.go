@@ -85,8 +85,8 @@ func TestAdopt_LostRaceIsNotAnError(t *testing.T) {
 			r, err := runAdopt(t, activitytest.Backend(1), a, adoption.Input{})
 			require.NoError(t, err)
 			require.Zero(t, r.Adopted)
-			require.Equal(t, tc.want, []int{r.Living, r.Left, r.Orphans})
-			for _, c := range r.Claims {
+			require.Equal(t, tc.want, []int{r.Owned, r.NotAdoptable, r.Orphans})
+			for _, c := range r.Findings {
 				require.Empty(t, c.Error)
 			}
 		})
@@ -99,7 +99,7 @@ func TestAdopt_ReportsFailureAndCanBeRetried(t *testing.T) {
 	r, err := runAdopt(t, activitytest.Backend(2), a, adoption.Input{})
 	require.NoError(t, err)
 	require.Equal(t, []int{2, 0}, []int{r.Adoptable, r.Adopted})
-	require.Contains(t, r.Claims[0].Error, "connection refused")
+	require.Contains(t, r.Findings[0].Error, "connection refused")
 	a.adoptErr = nil
 	r, err = runAdopt(t, activitytest.Backend(2), a, adoption.Input{})
 	require.NoError(t, err)
@@ -123,9 +123,9 @@ func TestAdopt_TruncatesReportWithFailuresFirst(t *testing.T) {
 	backend.Plant(providers.Instance{ID: fake.ID("z"), UID: "z", Installation: fake.DefaultInstallation})
 	r, err := runAdopt(t, backend, &fakeAdopter{Owners: &activitytest.Owners{}}, adoption.Input{})
 	require.NoError(t, err)
-	require.Equal(t, []int{3_000, 1}, []int{r.Adopted, r.Left})
-	require.Equal(t, ownership.ReasonNoOwner, r.Claims[0].Why)
-	require.Equal(t, 3_001, len(r.Claims)+r.Unlisted)
+	require.Equal(t, []int{3_000, 1}, []int{r.Adopted, r.NotAdoptable})
+	require.Equal(t, ownership.ReasonNoOwner, r.Findings[0].Reason)
+	require.Equal(t, 3_001, len(r.Findings)+r.Unlisted)
 	raw, err := json.Marshal(r)
 	require.NoError(t, err)
 	require.Less(t, len(raw), 256<<10)

@@ -157,13 +157,13 @@ func (r *run) report() AdoptReport {
 		i, d := r.instances[n], r.decisions[n]
 		findings = append(findings, Finding{
 			ID: i.ID, UID: i.UID, Owner: i.Owner, CreatedAt: i.CreatedAt, CloudInit: d.cloudInit,
-			Why: d.reason, Proof: plaintext.Truncate(d.detail, payload.MaxDetail), Adopt: d.outcome == outcomeAdopt,
+			Reason: d.reason, Detail: plaintext.Truncate(d.detail, payload.MaxDetail), Adopt: d.outcome == outcomeAdopt,
 			Adopted: d.adopted, Error: d.errText,
 		})
 	}
 	budget := payload.NewBudget()
-	out.Claims = payload.Take(&budget, findings)
-	out.Unlisted = len(findings) - len(out.Claims)
+	out.Findings = payload.Take(&budget, findings)
+	out.Unlisted = len(findings) - len(out.Findings)
 	return out
 }
 
@@ -174,17 +174,17 @@ func (r *AdoptReport) count(d decision) {
 	r.Listed++
 	switch d.outcome {
 	case outcomeOwned:
-		r.Living++
+		r.Owned++
 	case outcomeOrphan:
 		r.Orphans++
 	case outcomeDeleting:
-		r.Leaving++
+		r.Deleting++
 	case outcomeAdopt:
 		r.Adoptable++
 		if d.adopted {
 			r.Adopted++
 		}
 	case outcomeSkipped, outcomeForeign:
-		r.Left++
+		r.NotAdoptable++
 	}
 }

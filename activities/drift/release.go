@@ -63,7 +63,7 @@ func (a *Activities) release(ctx context.Context, in Input, proxies []Expected, 
 		if last, ok := before[e.UID]; ok && e.NotRunning {
 			used[e.UID] = last
 		}
-		if !e.Latched {
+		if !e.AwaitsConfig {
 			continue
 		}
 

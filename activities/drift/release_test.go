@@ -65,13 +65,13 @@ func TestSweepDrift_ReleasesALatchedProxyOnceForEachEvidence(t *testing.T) {
 }
 
 func (f *latchedFleet) arrange(sweep string, backend *fake.Faults) {
-	f.proxy = Expected{Name: "p0", UID: "uid-0", ID: fake.ID("p0"), NotRunning: true, Latched: true}
+	f.proxy = Expected{Name: "p0", UID: "uid-0", ID: fake.ID("p0"), NotRunning: true, AwaitsConfig: true}
 	f.err = nil
 	switch sweep {
 	case "uncreated":
 		f.proxy.ID = ""
 	case "retrying", "running":
-		f.proxy.Latched = false
+		f.proxy.AwaitsConfig = false
 		f.proxy.NotRunning = sweep == "retrying"
 	case "edited":
 		f.proxy.Generation++

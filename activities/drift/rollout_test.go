@@ -55,7 +55,7 @@ func (r *rollout) setSecret(secret, content string) {
 
 func (r *rollout) replace(e *drift.Expected) {
 	used := v1.Digest([]byte(r.content))
-	e.Made = func(digest string) bool { return digest == used }
+	e.MatchesDigest = func(digest string) bool { return digest == used }
 	e.LoginDigest = r.login
 	e.NotRunning, e.Member.State = false, disruption.Ready
 	if r.content == "bad" {

@@ -46,7 +46,7 @@ func (e Expected) madeWith(s secret, digest string) bool {
 	case kindCertificate:
 		return digest == e.Certificate
 	default:
-		return e.Made(digest)
+		return e.MatchesDigest(digest)
 	}
 }
 

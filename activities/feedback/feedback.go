@@ -45,32 +45,32 @@ type Fleet interface {
 	Proxies(ctx context.Context, provider string) ([]v1.Proxy, error)
 	// Hold and Replace are idempotent per requestID. They return false and no error if the
 	// instance has been replaced or the proxy rejects the request.
-	Hold(ctx context.Context, a Accused, h v1.Hold, requestID string) (requested bool, err error)
-	Replace(ctx context.Context, a Accused, reason, requestID string) (requested bool, err error)
+	Hold(ctx context.Context, a ReportedInstance, h v1.Hold, requestID string) (requested bool, err error)
+	Replace(ctx context.Context, a ReportedInstance, reason, requestID string) (requested bool, err error)
 	// FindPool returns the zero Pool if there is none.
 	FindPool(ctx context.Context, namespace, name string) (v1.Pool, error)
 }
 
-// Accused identifies a proxy instance that clients have reported. MadeAt is its creation time.
-type Accused struct {
+// ReportedInstance identifies a proxy instance that clients have reported. MadeAt is its creation time.
+type ReportedInstance struct {
 	Provider  string    `json:"provider"`
 	Namespace string    `json:"namespace"`
 	Name      string    `json:"name"`
 	UID       string    `json:"uid"`
-	MadeAt    time.Time `json:"madeAt,omitzero"`
+	CreatedAt time.Time `json:"madeAt,omitzero"`
 }
 
 // Key returns namespace/name.
-func (a Accused) Key() string { return a.Namespace + "/" + a.Name }
+func (a ReportedInstance) Key() string { return a.Namespace + "/" + a.Name }
 
 // Is reports whether both are the same instance.
-func (a Accused) Is(b Accused) bool {
-	return a.Key() == b.Key() && a.UID == b.UID && a.MadeAt.Equal(b.MadeAt)
+func (a ReportedInstance) Is(b ReportedInstance) bool {
+	return a.Key() == b.Key() && a.UID == b.UID && a.CreatedAt.Equal(b.CreatedAt)
 }
 
 // CapacityInput is the input of LookAtPool.
 type CapacityInput struct {
-	Accused []Accused `json:"accused"`
+	Instances []ReportedInstance `json:"accused"`
 	// Leaving holds the keys of recently held or replaced proxies. They count as unusable even
 	// if the listing lags.
 	Leaving []string `json:"leaving,omitempty"`
@@ -85,8 +85,8 @@ type Counts struct {
 // Capacity is the result of LookAtPool.
 type Capacity struct {
 	Providers map[string]Counts `json:"providers,omitempty"`
-	// There holds the keys of the reported instances that are still usable.
-	There []string `json:"there,omitempty"`
+	// StillUsable holds the keys of the reported instances that are still usable.
+	StillUsable []string `json:"there,omitempty"`
 	// Slots is the free disruption budget by provider. Results recorded by older releases
 	// have no entry, which means no limit.
 	Slots map[string]int `json:"slots,omitempty"`
@@ -98,8 +98,8 @@ type Capacity struct {
 
 // Decision is the action chosen for a reported instance.
 type Decision struct {
-	Accused
-	Do      string      `json:"do"`
+	ReportedInstance
+	Action  string      `json:"do"`
 	Domains int         `json:"domains"`
 	Refused string      `json:"refused,omitempty"` // empty if the action is allowed
 	Reason  string      `json:"reason,omitempty"`
@@ -108,13 +108,13 @@ type Decision struct {
 
 // ActInput is the input of ActOnFeedback. Request is an idempotency key.
 type ActInput struct {
-	Verdicts []Decision `json:"verdicts"`
-	Request  string     `json:"request"`
+	Decisions []Decision `json:"verdicts"`
+	Request   string     `json:"request"`
 }
 
 // ActResult holds the keys of the proxies that accepted a request.
 type ActResult struct {
-	Asked []string `json:"asked,omitempty"`
+	Accepted []string `json:"asked,omitempty"`
 }
 
 // LookAtPool returns the capacity of every provider that has a reported instance. "Pool" in its
@@ -123,7 +123,7 @@ func (f *Activities) LookAtPool(ctx context.Context, in CapacityInput) (Capacity
 	out := Capacity{Providers: map[string]Counts{}, Slots: map[string]int{}}
 	l := lister{f.Fleet, map[string][]v1.Proxy{}}
 	var members []v1.Proxy
-	for _, a := range in.Accused {
+	for _, a := range in.Instances {
 		if _, known := out.Providers[a.Provider]; known {
 			continue
 		}
@@ -133,10 +133,10 @@ func (f *Activities) LookAtPool(ctx context.Context, in CapacityInput) (Capacity
 		}
 		var usableKeys []string
 		out.Providers[a.Provider], usableKeys = countUsable(proxies, in)
-		out.There = append(out.There, usableKeys...)
+		out.StillUsable = append(out.StillUsable, usableKeys...)
 		out.Slots[a.Provider] = f.freeSlots(proxies, in.Leaving)
 		for _, p := range proxies {
-			if id := accusedOf(p); p.Metadata.Pool != "" && slices.ContainsFunc(in.Accused, id.Is) {
+			if id := accusedOf(p); p.Metadata.Pool != "" && slices.ContainsFunc(in.Instances, id.Is) {
 				out.Members, members = append(out.Members, id.Key()), append(members, p)
 			}
 		}
@@ -168,7 +168,7 @@ func countUsable(proxies []v1.Proxy, in CapacityInput) (s Counts, usableKeys []s
 			continue
 		}
 		s.Usable++
-		if id := accusedOf(p); slices.ContainsFunc(in.Accused, id.Is) {
+		if id := accusedOf(p); slices.ContainsFunc(in.Instances, id.Is) {
 			usableKeys = append(usableKeys, id.Key())
 		}
 	}
@@ -182,17 +182,17 @@ func staysUsable(p v1.Proxy, leaving []string) bool {
 	return usable && !retiring && !slices.Contains(leaving, accusedOf(p).Key())
 }
 
-func accusedOf(p v1.Proxy) Accused {
-	return Accused{
+func accusedOf(p v1.Proxy) ReportedInstance {
+	return ReportedInstance{
 		Provider: p.Spec.Provider, Namespace: p.Metadata.Namespace, Name: p.Metadata.Name,
-		UID: p.Metadata.UID, MadeAt: p.Status.InstanceCreatedAt,
+		UID: p.Metadata.UID, CreatedAt: p.Status.InstanceCreatedAt,
 	}
 }
 
 // ActOnFeedback applies the decisions and writes an audit log entry for each accepted request.
 func (f *Activities) ActOnFeedback(ctx context.Context, in ActInput) (out ActResult, err error) {
 	var errs []error
-	for _, d := range in.Verdicts {
+	for _, d := range in.Decisions {
 		if d.Refused != "" {
 			f.Metrics.refused(d)
 			continue
@@ -204,20 +204,20 @@ func (f *Activities) ActOnFeedback(ctx context.Context, in ActInput) (out ActRes
 		if !requested {
 			continue
 		}
-		out.Asked = append(out.Asked, d.Key())
+		out.Accepted = append(out.Accepted, d.Key())
 		f.Metrics.acted(d)
-		activity.GetLogger(ctx).Info("audit", "who", "feedback", "action", d.Do, "namespace", d.Namespace, "name", d.Name,
+		activity.GetLogger(ctx).Info("audit", "who", "feedback", "action", d.Action, "namespace", d.Namespace, "name", d.Name,
 			"provider", d.Provider, "reason", d.Reason)
 	}
-	if len(out.Asked) > 0 {
+	if len(out.Accepted) > 0 {
 		return out, nil // later reports will retry the failed ones
 	}
 	return out, errors.Join(errs...)
 }
 
 func (f *Activities) apply(ctx context.Context, d Decision, requestID string) (requested bool, err error) {
-	if d.Do == ActionHold {
-		return f.Fleet.Hold(ctx, d.Accused, v1.Hold{Reason: d.Reason, For: d.For}, requestID)
+	if d.Action == ActionHold {
+		return f.Fleet.Hold(ctx, d.ReportedInstance, v1.Hold{Reason: d.Reason, For: d.For}, requestID)
 	}
-	return f.Fleet.Replace(ctx, d.Accused, d.Reason, requestID)
+	return f.Fleet.Replace(ctx, d.ReportedInstance, d.Reason, requestID)
 }

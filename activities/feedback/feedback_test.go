@@ -33,15 +33,15 @@ func (fleet *stubFleet) Proxies(_ context.Context, provider string) ([]v1.Proxy,
 	return fleet.proxies[provider], nil
 }
 
-func (fleet *stubFleet) Hold(_ context.Context, a feedback.Accused, h v1.Hold, request string) (bool, error) {
+func (fleet *stubFleet) Hold(_ context.Context, a feedback.ReportedInstance, h v1.Hold, request string) (bool, error) {
 	return fleet.record("hold", a, string(h.For)+" "+h.Reason, request)
 }
 
-func (fleet *stubFleet) Replace(_ context.Context, a feedback.Accused, reason, request string) (bool, error) {
+func (fleet *stubFleet) Replace(_ context.Context, a feedback.ReportedInstance, reason, request string) (bool, error) {
 	return fleet.record("replace", a, reason, request)
 }
 
-func (fleet *stubFleet) record(action string, a feedback.Accused, reason, request string) (bool, error) {
+func (fleet *stubFleet) record(action string, a feedback.ReportedInstance, reason, request string) (bool, error) {
 	fleet.calls = append(fleet.calls, strings.Join([]string{action, a.Name, reason, request}, "|"))
 	if err := fleet.errs[a.Name]; !errors.Is(err, errReplaced) {
 		return err == nil, err
@@ -49,9 +49,9 @@ func (fleet *stubFleet) record(action string, a feedback.Accused, reason, reques
 	return false, nil
 }
 
-func reported(provider, name string) feedback.Accused {
-	return feedback.Accused{
-		Provider: provider, Namespace: "default", Name: name, UID: "uid-" + name, MadeAt: activitytest.CreatedAt,
+func reported(provider, name string) feedback.ReportedInstance {
+	return feedback.ReportedInstance{
+		Provider: provider, Namespace: "default", Name: name, UID: "uid-" + name, CreatedAt: activitytest.CreatedAt,
 	}
 }
 
@@ -68,13 +68,13 @@ func TestLookAtPool_CountsUsableProxies(t *testing.T) {
 	}}}}
 	in := feedback.CapacityInput{Leaving: []string{"default/left"}}
 	for _, name := range []string{"a", "left", "held", "unhealthy", "other", "missing"} {
-		in.Accused = append(in.Accused, reported("gcp", name))
+		in.Instances = append(in.Instances, reported("gcp", name))
 	}
-	in.Accused = append(in.Accused, reported("empty", "x"))
+	in.Instances = append(in.Instances, reported("empty", "x"))
 	got, err := f.LookAtPool(t.Context(), in)
 	require.NoError(t, err)
 	require.Equal(t, feedback.Capacity{
-		Providers: map[string]feedback.Counts{"gcp": {Total: 7, Usable: 3}, "empty": {}}, There: []string{"default/a"},
+		Providers: map[string]feedback.Counts{"gcp": {Total: 7, Usable: 3}, "empty": {}}, StillUsable: []string{"default/a"},
 		Slots: map[string]int{"gcp": 0, "empty": 1},
 	}, got)
 	_, err = (&feedback.Activities{Fleet: &stubFleet{}}).LookAtPool(t.Context(), in)
@@ -92,9 +92,9 @@ func TestActOnFeedback_AppliesCountsAndAudits(t *testing.T) {
 	f := &feedback.Activities{Fleet: fleet, Metrics: feedback.NewMetrics(registry)}
 	env.RegisterActivity(f)
 	decision := func(name, fn, refused string) feedback.Decision {
-		return feedback.Decision{Accused: reported("gcp", name), Do: fn, Refused: refused, Reason: "why", For: "5m"}
+		return feedback.Decision{ReportedInstance: reported("gcp", name), Action: fn, Refused: refused, Reason: "why", For: "5m"}
 	}
-	in := feedback.ActInput{Request: "r", Verdicts: []feedback.Decision{
+	in := feedback.ActInput{Request: "r", Decisions: []feedback.Decision{
 		decision("stuck", "replace", ""), decision("a", "replace", ""), decision("b", "hold", ""),
 		decision("gone", "replace", ""), decision("c", "hold", feedback.RefusedFloor),
 		decision("d", "replace", feedback.RefusedBudget),
@@ -103,7 +103,7 @@ func TestActOnFeedback_AppliesCountsAndAudits(t *testing.T) {
 	require.NoError(t, err, "one failure must not fail the activity")
 	var done feedback.ActResult
 	require.NoError(t, value.Get(&done))
-	require.Equal(t, []string{"default/a", "default/b"}, done.Asked)
+	require.Equal(t, []string{"default/a", "default/b"}, done.Accepted)
 	require.Equal(t, []string{
 		"replace|stuck|why|r", "replace|a|why|r", "hold|b|5m why|r", "replace|gone|why|r",
 	}, fleet.calls)
@@ -149,8 +149,8 @@ func TestLookAtPool_ReportsFreeSlots(t *testing.T) {
 		activitytest.Proxy("held", func(p *v1.Proxy) { p.Status.Held = true }),
 	}}}}
 	got, err := f.LookAtPool(t.Context(), feedback.CapacityInput{
-		Accused: []feedback.Accused{reported("gcp", "a")},
-		Leaving: []string{"default/shown", "default/lagging", "default/held", "default/elsewhere"},
+		Instances: []feedback.ReportedInstance{reported("gcp", "a")},
+		Leaving:   []string{"default/shown", "default/lagging", "default/held", "default/elsewhere"},
 	})
 	require.NoError(t, err)
 	require.Equal(t, map[string]int{"gcp": 2}, got.Slots)

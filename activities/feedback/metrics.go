@@ -22,12 +22,12 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 
 func (m *Metrics) acted(d Decision) {
 	if m != nil {
-		m.actions.WithLabelValues(d.Provider, d.Do).Inc()
+		m.actions.WithLabelValues(d.Provider, d.Action).Inc()
 	}
 }
 
 func (m *Metrics) refused(d Decision) {
 	if m != nil {
-		m.refusals.WithLabelValues(d.Provider, d.Do, d.Refused).Inc()
+		m.refusals.WithLabelValues(d.Provider, d.Action, d.Refused).Inc()
 	}
 }

@@ -55,7 +55,7 @@ func (c Census) Take(
 func (c Census) splitByJob(ctx context.Context, findings []entry) (due []*entry, others []entry) {
 	for i, f := range findings {
 		var drained time.Time
-		if f.Why == ownership.ReasonOwnerClosed || f.Why == ownership.ReasonOwnerReplaced {
+		if f.Reason == ownership.ReasonOwnerClosed || f.Reason == ownership.ReasonOwnerReplaced {
 			drained, _ = c.Owners.DrainedAfterJob(ctx, f.Owner, f.UID) // the next sweep asks again
 		}
 		switch {
@@ -71,7 +71,7 @@ func (c Census) splitByJob(ctx context.Context, findings []entry) (due []*entry,
 func (c Census) count(
 	ctx context.Context, p providers.Provider, findings []entry, instances []providers.Instance,
 ) map[string]int {
-	if slices.ContainsFunc(findings, func(f entry) bool { return f.Why == ownership.ReasonLookupFailed }) {
+	if slices.ContainsFunc(findings, func(f entry) bool { return f.Reason == ownership.ReasonLookupFailed }) {
 		return nil
 	}
 	counts := countUnowned(findings, instances)

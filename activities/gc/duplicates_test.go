@@ -76,9 +76,9 @@ func TestGC_CollectsOnlyProvenDuplicates(t *testing.T) {
 				gc.Input{Force: true, Unproven: true})
 			require.NoError(t, err)
 			require.Equal(t, tc.deleted, backend.Calls(providers.OpDelete))
-			require.Equal(t, tc.uncertain, report.Doubts)
+			require.Equal(t, tc.uncertain, report.Uncertain)
 			if tc.deleted > 0 {
-				require.Equal(t, gc.ReasonDuplicate, report.Findings[0].Why)
+				require.Equal(t, gc.ReasonDuplicate, report.Findings[0].Reason)
 				require.Len(t, backend.Instances(), 1)
 				require.Equal(t, d.used.ID, backend.Instances()[0].ID)
 			}
@@ -111,6 +111,6 @@ func TestGC_KeepsResourcesThatDuplicatedProxyMayNeed(t *testing.T) {
 		}
 		report, err := runSweep(t, acts, gc.Input{})
 		require.NoError(t, err)
-		require.Zero(t, report.Convicts, name)
+		require.Zero(t, report.Orphans, name)
 	}
 }

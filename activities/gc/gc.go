@@ -43,14 +43,14 @@ type Input struct {
 // SweepReport is the result of SweepOrphans. It counts resources that are too new to collect
 // (Young), owned (Living), orphaned (Convicts) and of uncertain ownership (Doubts).
 type SweepReport struct {
-	Provider string   `json:"provider"`
-	Listed   int      `json:"listed"`            // this installation's instances and leftovers
-	Omitted  []string `json:"omitted,omitempty"` // locations that could not be listed
-	Young    int      `json:"young,omitempty"`
-	Living   int      `json:"living,omitempty"`
-	Convicts int      `json:"convicts"`
-	Deleted  int      `json:"deleted"`
-	Doubts   int      `json:"doubts"`
+	Provider  string   `json:"provider"`
+	Listed    int      `json:"listed"`            // this installation's instances and leftovers
+	Omitted   []string `json:"omitted,omitempty"` // locations that could not be listed
+	TooNew    int      `json:"young,omitempty"`
+	Owned     int      `json:"living,omitempty"`
+	Orphans   int      `json:"convicts"`
+	Deleted   int      `json:"deleted"`
+	Uncertain int      `json:"doubts"`
 	// Findings lists the orphans, then the uncertain resources. Unlisted counts the entries
 	// dropped to limit the payload size.
 	Findings []Finding `json:"findings,omitempty"`
@@ -70,9 +70,9 @@ type Finding struct {
 	UID       string    `json:"uid,omitempty"`
 	Owner     string    `json:"owner,omitempty"`
 	CreatedAt time.Time `json:"createdAt,omitzero"`
-	Why       string    `json:"why"`
-	Proof     string    `json:"proof,omitempty"`
-	Convict   bool      `json:"convict,omitempty"`
+	Reason    string    `json:"why"`
+	Detail    string    `json:"proof,omitempty"`
+	IsOrphan  bool      `json:"convict,omitempty"`
 	Deleted   bool      `json:"deleted,omitempty"`
 	Error     string    `json:"error,omitempty"` // why the delete failed
 }

@@ -47,7 +47,7 @@ func TestGC_HandlesLargeFleet(t *testing.T) {
 	report, backend, err := sweep(t, 10_000, o, gc.Input{})
 	require.NoError(t, err)
 	require.Equal(t, 100, report.Deleted)
-	require.Equal(t, 9_900, report.Living)
+	require.Equal(t, 9_900, report.Owned)
 	require.Len(t, backend.Instances(), 9_900)
 	raw, err := json.Marshal(report)
 	require.NoError(t, err)
@@ -58,7 +58,7 @@ func TestGC_TruncatesFindings(t *testing.T) {
 	t.Parallel()
 	report, _, err := sweep(t, 3_000, &activitytest.Owners{}, gc.Input{})
 	require.NoError(t, err)
-	require.Equal(t, 3_000, report.Doubts)
+	require.Equal(t, 3_000, report.Uncertain)
 	require.LessOrEqual(t, len(report.Findings), 500)
 	require.Equal(t, 3_000, len(report.Findings)+report.Unlisted)
 	raw, err := json.Marshal(report)
@@ -85,7 +85,7 @@ func TestGC_RefusesMassDeletionUnlessForced(t *testing.T) {
 			t.Parallel()
 			report, backend, err := sweep(t, tc.listed, &activitytest.Owners{InstalledAt: yesterday()}, tc.in)
 			require.NoError(t, err)
-			require.Equal(t, tc.listed, report.Convicts)
+			require.Equal(t, tc.listed, report.Orphans)
 			require.Equal(t, tc.deleted, report.Deleted)
 			require.Equal(t, tc.refused, report.Refused != "")
 			require.Len(t, backend.Instances(), tc.listed-tc.deleted)
@@ -101,8 +101,8 @@ func TestGC_KeepsInstancesAfterDatabaseLoss(t *testing.T) {
 		report, backend, err := sweep(t, n, o, gc.Input{Force: true})
 		require.NoError(t, err)
 		require.Zero(t, report.Deleted)
-		require.Equal(t, n, report.Doubts)
-		require.Equal(t, ownership.ReasonAdoptable, report.Findings[0].Why)
+		require.Equal(t, n, report.Uncertain)
+		require.Equal(t, ownership.ReasonAdoptable, report.Findings[0].Reason)
 		require.Len(t, backend.Instances(), n)
 
 		report, backend, err = sweep(t, n, o, gc.Input{Force: true, Unproven: true})
@@ -117,8 +117,8 @@ func TestGC_KeepsInstanceWhenOwnerLookupFails(t *testing.T) {
 	o := &activitytest.Owners{InstalledAt: yesterday(), Err: errors.New("connection refused")}
 	report, backend, err := sweep(t, 3, o, gc.Input{Unproven: true})
 	require.NoError(t, err)
-	require.Equal(t, ownership.ReasonLookupFailed, report.Findings[0].Why)
-	require.Contains(t, report.Findings[0].Proof, "connection refused")
+	require.Equal(t, ownership.ReasonLookupFailed, report.Findings[0].Reason)
+	require.Contains(t, report.Findings[0].Detail, "connection refused")
 	require.Len(t, backend.Instances(), 3)
 }
 

@@ -54,7 +54,7 @@ func (m *SweepMetrics) observe(r SweepReport) {
 		return
 	}
 	for kind, n := range map[string]int{
-		"listed": r.Listed, "living": r.Living, "young": r.Young, "doubts": r.Doubts, "orphans": r.Convicts,
+		"listed": r.Listed, "living": r.Owned, "young": r.TooNew, "doubts": r.Uncertain, "orphans": r.Orphans,
 	} {
 		m.found.WithLabelValues(r.Provider, kind).Set(float64(n))
 	}

@@ -113,7 +113,7 @@ func TestGC_CollectsLeftovers(t *testing.T) {
 	require.True(t, report.Findings[0].Deleted)
 	require.Equal(t, "volume", report.Findings[0].Kind)
 	require.Equal(t, []int{5, 1, 1, 1, 2},
-		[]int{report.Listed, report.Deleted, report.Young, report.Living, report.Doubts})
+		[]int{report.Listed, report.Deleted, report.TooNew, report.Owned, report.Uncertain})
 }
 
 func TestGC_KeepsInstanceAdoptedBeforeDelete(t *testing.T) {
@@ -201,7 +201,7 @@ func TestGC_KeepsOwnedInstancesUnderProviderAlias(t *testing.T) {
 		report, err := sweepProvider(t, backend, o, gc.Input{Provider: name})
 		require.NoError(t, err)
 		require.Equal(t, 1-i, report.Deleted, "only the first sweep finds the orphan")
-		require.Equal(t, 2, report.Living, name)
+		require.Equal(t, 2, report.Owned, name)
 	}
 	require.Len(t, backend.Instances(), 2)
 }
@@ -236,8 +236,8 @@ func TestGC_KeepsOrphansWhileASecondCopyRunsUnlessForced(t *testing.T) {
 	report, err := runSweep(t, acts, gc.Input{})
 	require.NoError(t, err)
 	require.Len(t, backend.Instances(), 3)
-	require.Equal(t, 2, report.Doubts)
-	require.Contains(t, report.Findings[0].Proof, "another copy of the fleet may be using it")
+	require.Equal(t, 2, report.Uncertain)
+	require.Contains(t, report.Findings[0].Detail, "another copy of the fleet may be using it")
 
 	acts.HasSecondCopy = nil
 	acts.MayHaveSecondCopy = func(_ context.Context, provider string) bool { return provider == report.Provider }
@@ -267,5 +267,5 @@ func TestGC_NeitherCountsNorComparesInstancesOfAnotherInstallation(t *testing.T)
 	}}
 	report, err := sweepProvider(t, withForeignTwin{activitytest.Backend(1)}, o, gc.Input{})
 	require.NoError(t, err)
-	require.Equal(t, gc.SweepReport{Provider: "lab", Listed: 1, Living: 1}, report)
+	require.Equal(t, gc.SweepReport{Provider: "lab", Listed: 1, Owned: 1}, report)
 }

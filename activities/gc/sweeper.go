@@ -97,7 +97,7 @@ func (s *sweeper) collect(ctx context.Context, instances []providers.Instance) S
 func countUnowned(findings []entry, instances []providers.Instance) map[string]int {
 	unowned := map[string]bool{}
 	for _, f := range findings {
-		switch f.Why {
+		switch f.Reason {
 		case ownership.ReasonListed, ownership.ReasonRunning, ownership.ReasonTooNew,
 			ownership.ReasonNotPublished, ownership.ReasonLookupFailed: // a proxy has it, or may have
 		default:
@@ -125,13 +125,13 @@ func (r *SweepReport) count(decisions []ownership.Decision) {
 		r.Listed++
 		switch {
 		case d.Orphan:
-			r.Convicts++
+			r.Orphans++
 		case d.Uncertain:
-			r.Doubts++
+			r.Uncertain++
 		case d.Reason == ownership.ReasonTooNew:
-			r.Young++
+			r.TooNew++
 		case d.Reason == ownership.ReasonListed, d.Reason == ownership.ReasonRunning:
-			r.Living++
+			r.Owned++
 		}
 	}
 }
@@ -145,7 +145,7 @@ type entry struct {
 
 func orphansIn(findings []entry) (orphans []*entry) {
 	for i, f := range findings {
-		if f.Convict {
+		if f.IsOrphan {
 			orphans = append(orphans, &findings[i])
 		}
 	}
@@ -160,7 +160,7 @@ func (s *sweeper) findings() (all []entry) {
 		res := s.resources[i]
 		f := entry{resource: res, ended: d.Ended, Finding: Finding{
 			ID: res.ID, Kind: res.Kind, UID: res.UID, Owner: res.Owner, CreatedAt: res.CreatedAt,
-			Why: d.Reason, Proof: plaintext.Truncate(d.Detail, payload.MaxDetail), Convict: d.Orphan,
+			Reason: d.Reason, Detail: plaintext.Truncate(d.Detail, payload.MaxDetail), IsOrphan: d.Orphan,
 		}}
 		switch {
 		case d.Orphan:
@@ -197,7 +197,7 @@ func (s *sweeper) deleteAll(ctx context.Context, orphans []*entry) int {
 // decision. The next sweep retries a failed delete.
 func (s *sweeper) delete(ctx context.Context, f *entry) {
 	log := providers.Logger(ctx).With(slog.String("id", f.ID), slog.String("uid", f.UID),
-		slog.String("owner", f.Owner), slog.String("why", f.Why), slog.String("proof", f.Proof))
+		slog.String("owner", f.Owner), slog.String("why", f.Reason), slog.String("proof", f.Detail))
 	_, err := invoke.WithTimeout(ctx, deleteTimeout, s.in.Provider, func(ctx context.Context) (struct{}, error) {
 		if recheck := s.lookUpOwner(ctx, f.resource); !recheck.Orphan {
 			return struct{}{}, fmt.Errorf("kept after rechecking the owner: %s %s", recheck.Reason, recheck.Detail)

@@ -82,13 +82,13 @@ type Tally = probe.Tally
 
 // BatchReport is the result of ProbeBatch. Unlisted counts the entries dropped from Changed.
 type BatchReport struct {
-	Probed   int              `json:"probed"`
-	Tallies  map[string]Tally `json:"tallies,omitempty"` // by provider
-	Reasons  map[string]int   `json:"reasons,omitempty"`
-	Changed  []Change         `json:"changed,omitempty"`
-	Failing  []Failing        `json:"failing,omitempty"` // candidates for replacement
-	Unlisted int              `json:"unlisted,omitempty"`
-	Untold   int              `json:"untold,omitempty"` // failed signals, which the next round retries
+	Probed        int              `json:"probed"`
+	Tallies       map[string]Tally `json:"tallies,omitempty"` // by provider
+	Reasons       map[string]int   `json:"reasons,omitempty"`
+	Changed       []Change         `json:"changed,omitempty"`
+	Failing       []Failing        `json:"failing,omitempty"` // candidates for replacement
+	Unlisted      int              `json:"unlisted,omitempty"`
+	FailedSignals int              `json:"untold,omitempty"` // failed signals, which the next round retries
 }
 
 // Change is a proxy whose probe result has changed.
@@ -105,7 +105,7 @@ type Failing struct {
 	Namespace string    `json:"namespace"`
 	Name      string    `json:"name"`
 	UID       string    `json:"uid"`
-	MadeAt    time.Time `json:"madeAt,omitzero"` // creation time of the instance
+	CreatedAt time.Time `json:"madeAt,omitzero"` // creation time of the instance
 	Reason    string    `json:"reason"`
 	Since     time.Time `json:"since"`
 	Pool      string    `json:"pool,omitempty"`
@@ -222,7 +222,7 @@ func (a *Activities) setLogin(job *probe.Job, p v1.Proxy) (err error) {
 }
 
 // withSetupError makes r inconclusive if the probe could not be set up.
-func withSetupError(r probe.Ruling, err error) probe.Ruling {
+func withSetupError(r probe.RoundResult, err error) probe.RoundResult {
 	if err == nil {
 		return r
 	}
@@ -243,7 +243,7 @@ func healthOf(p v1.Proxy) probe.Health {
 }
 
 // record adds a result to r and signals the proxy if the result has changed.
-func (a *Activities) record(ctx context.Context, r *BatchReport, p v1.Proxy, res probe.Ruling) {
+func (a *Activities) record(ctx context.Context, r *BatchReport, p v1.Proxy, res probe.RoundResult) {
 	r.Probed++
 	r.Reasons[res.Verdict.Reason]++
 	tally := r.Tallies[p.Spec.Provider]
@@ -256,7 +256,7 @@ func (a *Activities) record(ctx context.Context, r *BatchReport, p v1.Proxy, res
 	if overdue && healthrule.Replaceable(p) && len(r.Failing) < maxListed {
 		r.Failing = append(r.Failing, Failing{
 			Provider: p.Spec.Provider, Namespace: p.Metadata.Namespace, Name: p.Metadata.Name,
-			UID: p.Metadata.UID, MadeAt: p.Status.InstanceCreatedAt,
+			UID: p.Metadata.UID, CreatedAt: p.Status.InstanceCreatedAt,
 			Reason: res.Verdict.Reason, Since: since, Pool: p.Metadata.Pool,
 		})
 	}
@@ -264,7 +264,7 @@ func (a *Activities) record(ctx context.Context, r *BatchReport, p v1.Proxy, res
 
 func (r *BatchReport) signal(ctx context.Context, fleet Fleet, p v1.Proxy, report Report) {
 	if err := fleet.Report(ctx, p, report); err != nil {
-		r.Untold++
+		r.FailedSignals++
 		return
 	}
 	if len(r.Changed) >= maxListed {

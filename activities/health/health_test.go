@@ -31,8 +31,8 @@ var (
 	longAgo  = probedAt.Add(-time.Hour)
 )
 
-func probed(health probe.Health, changed bool, reason string) probe.Ruling {
-	return probe.Ruling{Health: health, Changed: changed, Verdict: probe.Verdict{Reason: reason, EgressIP: "203.0.113.1"}}
+func probed(health probe.Health, changed bool, reason string) probe.RoundResult {
+	return probe.RoundResult{Health: health, Changed: changed, Verdict: probe.Verdict{Reason: reason, EgressIP: "203.0.113.1"}}
 }
 
 func TestReportFor_SignalsOnlyChanges(t *testing.T) {
@@ -46,7 +46,7 @@ func TestReportFor_SignalsOnlyChanges(t *testing.T) {
 	newEgressIP.Verdict.EgressIP = "203.0.113.2"
 	tests := map[string]struct {
 		proxy  v1.Proxy
-		result probe.Ruling
+		result probe.RoundResult
 		reason string // empty if no report is expected
 	}{
 		"first pass":         {unprobed, probed(probe.HealthHealthy, true, v1.ReasonHealthy), v1.ReasonHealthy},
@@ -116,7 +116,7 @@ func TestReportFor_SaysWhenAProxyIsUnverified(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			report, changed := reportFor(tc.proxy, probe.Ruling{Health: healthOf(tc.proxy), Verdict: tc.verdict}, probedAt)
+			report, changed := reportFor(tc.proxy, probe.RoundResult{Health: healthOf(tc.proxy), Verdict: tc.verdict}, probedAt)
 			got := ""
 			switch {
 			case !changed:
@@ -162,7 +162,7 @@ func TestOverdueSince_HonoursReplaceAfter(t *testing.T) {
 	}
 	tests := map[string]struct {
 		proxy  v1.Proxy
-		result probe.Ruling
+		result probe.RoundResult
 		want   bool
 	}{
 		"fails for an hour": {with(func(*v1.Proxy) {}), fails, true},

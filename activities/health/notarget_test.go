@@ -94,7 +94,7 @@ func (f *targetlessFleet) activities() *Activities {
 		return all
 	}
 	return &Activities{
-		Fleet: f, Prober: &probe.Prober{Dial: f.dial, Witnesses: witnesses},
+		Fleet: f, Prober: &probe.Prober{Dial: f.dial, OtherAddresses: witnesses},
 		TargetOf: func(string) probe.Target { return probe.Target{} },
 	}
 }

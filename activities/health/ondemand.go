@@ -32,7 +32,7 @@ func (a *Activities) ProbeProxy(ctx context.Context, in ProbeInput) (BatchReport
 		return BatchReport{}, nil
 	}
 	report := a.probeAll(ctx, []v1.Proxy{p}, func() {})
-	if report.Untold > 0 {
+	if report.FailedSignals > 0 {
 		return BatchReport{}, errors.New("the result could not be signalled to the proxy")
 	}
 	return report, nil

@@ -24,8 +24,8 @@ type ReplaceInput struct {
 
 // ReplaceResult holds the keys of the proxies that accepted a replacement.
 type ReplaceResult struct {
-	Asked []string `json:"asked,omitempty"`
-	Busy  int      `json:"busy"` // replacements that were already under way
+	Accepted []string `json:"asked,omitempty"`
+	Busy     int      `json:"busy"` // replacements that were already under way
 }
 
 // ReplaceFailing requests as many replacements as the disruption budget allows. Members take no
@@ -51,13 +51,13 @@ func (a *Activities) ReplaceFailing(ctx context.Context, in ReplaceInput) (out R
 		if !requested {
 			continue
 		}
-		out.Asked = append(out.Asked, key)
+		out.Accepted = append(out.Accepted, key)
 		if f.Pool == "" {
 			budget.Take(key)
 		}
 	}
 
-	if len(out.Asked) > 0 {
+	if len(out.Accepted) > 0 {
 		return out, nil // the next round retries the failed ones
 	}
 	return out, errors.Join(errs...)

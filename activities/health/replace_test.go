@@ -54,7 +54,7 @@ func TestReplaceFailing_StaysWithinBudget(t *testing.T) {
 	} {
 		a := health.Activities{Fleet: tc.fleet, Disruption: disruption.Size{Count: 2}}
 		out, err := a.ReplaceFailing(t.Context(), in)
-		require.Equal(t, tc.want, out.Asked, name)
+		require.Equal(t, tc.want, out.Accepted, name)
 		require.Equal(t, tc.want == nil, err != nil, name)
 	}
 }
@@ -67,5 +67,5 @@ func TestReplaceFailing_MembersTakeNoSlot(t *testing.T) {
 	a := health.Activities{Fleet: listingFleet{proxy: activitytest.Proxy("x", nil)}, Disruption: disruption.Size{Count: 1}}
 	out, err := a.ReplaceFailing(t.Context(), in)
 	require.NoError(t, err)
-	require.Equal(t, []string{"/shop-1", "/a", "/shop-2"}, out.Asked)
+	require.Equal(t, []string{"/shop-1", "/a", "/shop-2"}, out.Accepted)
 }

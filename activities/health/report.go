@@ -11,7 +11,7 @@ import (
 
 // reportFor returns the report for a probe result, and whether it would change the proxy's
 // status. An inconclusive result never takes a proxy out of discovery.
-func reportFor(p v1.Proxy, r probe.Ruling, now time.Time) (Report, bool) {
+func reportFor(p v1.Proxy, r probe.RoundResult, now time.Time) (Report, bool) {
 	current, _ := p.Status.Condition(v1.ConditionHealthy)
 	report := Report{
 		Healthy: r.Health == probe.HealthHealthy, Reason: r.Verdict.Reason,

@@ -238,7 +238,7 @@ func TestAwaitChange_ToleratesBriefOutage(t *testing.T) {
 	running := instance.SnapshotOf(&fx.backend.Instances()[0])
 	fx.backend.Before(providers.OpGet, fake.Once(providers.ErrTransient))
 	_, err := activitytest.Run[instance.Observation](t, fx.acts.AwaitChange, instance.WatchInput{
-		Ref: ref, Known: running, Poll: poll, MaxPoll: poll, Lease: time.Hour, Outlast: time.Minute,
+		Ref: ref, Known: running, Poll: poll, MaxPoll: poll, Lease: time.Hour, TolerateErrorsFor: time.Minute,
 	})
 	require.ErrorContains(t, err, "unchanged", "the second poll succeeds")
 	require.Equal(t, 2, fx.backend.Calls(providers.OpGet))

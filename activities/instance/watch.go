@@ -49,8 +49,8 @@ type WatchInput struct {
 	Poll    time.Duration `json:"poll"`
 	MaxPoll time.Duration `json:"maxPoll"`
 	Lease   time.Duration `json:"lease"`
-	// Outlast is how long transient errors are retried before they are reported.
-	Outlast time.Duration `json:"outlast"`
+	// TolerateErrorsFor is how long transient errors are retried before they are reported.
+	TolerateErrorsFor time.Duration `json:"outlast"`
 	// Fresh means that Known was just observed, so the first poll waits one interval. This
 	// prevents a busy loop on an instance that changes at every poll.
 	Fresh bool `json:"fresh,omitempty"`
@@ -109,7 +109,7 @@ func (in WatchInput) capDelay(ctx context.Context, delay time.Duration) time.Dur
 func (a *Activities) pollWithRetry(ctx context.Context, in WatchInput) (Observation, error) {
 	ctx, stop := invoke.Heartbeat(ctx)
 	defer stop()
-	deadline := time.Now().Add(in.Outlast)
+	deadline := time.Now().Add(in.TolerateErrorsFor)
 	for delay := initialBackoff; ; delay = min(2*delay, maxBackoff) {
 		out, err := a.pollOnce(ctx, in.Ref)
 		newOutage := err != nil && providererr.ClassOf(err) == providers.ErrTransient &&

@@ -15,8 +15,8 @@ type Metrics struct {
 // Summary is the input of NoteOpenProxies.
 type Summary struct {
 	Counts map[string]Counts `json:"counts,omitempty"` // by provider
-	// Whole is true if the second prober checked every proxy.
-	Whole bool `json:"whole"`
+	// Complete is true if the second prober checked every proxy.
+	Complete bool `json:"whole"`
 }
 
 // NewMetrics creates the metrics and registers them with r.
@@ -40,12 +40,12 @@ func (m *Metrics) observe(n Summary) {
 	if m == nil {
 		return
 	}
-	if n.Whole {
+	if n.Complete {
 		m.open.Reset()
 		m.lastRun.Set(float64(time.Now().Unix()))
 	}
 	for provider, counts := range n.Counts {
-		if n.Whole || counts.Open > 0 {
+		if n.Complete || counts.Open > 0 {
 			m.open.WithLabelValues(provider).Set(float64(counts.Open))
 		}
 	}

@@ -47,8 +47,8 @@ const BatchSize = 200
 // Plan holds the page cursors and targets of one check.
 type Plan struct {
 	Pages [][]byte `json:"pages,omitempty"`
-	// Aims maps providers to targets. The key "" covers providers that are no longer configured.
-	Aims map[string]Target `json:"aims"`
+	// Targets maps providers to targets. The key "" covers providers that are no longer configured.
+	Targets map[string]Target `json:"aims"`
 }
 
 // PlanOpenProxies plans a check for the second prober, which has no provider configuration.
@@ -57,9 +57,9 @@ func (o *Activities) PlanOpenProxies(ctx context.Context) (Plan, error) {
 	if err != nil {
 		return Plan{}, fmt.Errorf("listing the running proxies: %w", err)
 	}
-	plan := Plan{Pages: pages, Aims: map[string]Target{"": encodeTarget(o.TargetOf(""))}}
+	plan := Plan{Pages: pages, Targets: map[string]Target{"": encodeTarget(o.TargetOf(""))}}
 	for _, name := range o.Names() {
-		plan.Aims[name] = encodeTarget(o.TargetOf(name))
+		plan.Targets[name] = encodeTarget(o.TargetOf(name))
 	}
 	return plan, nil
 }
@@ -101,8 +101,8 @@ type Outside struct {
 
 // BatchInput is the input of AskAsStranger. Begins is a page cursor.
 type BatchInput struct {
-	Begins []byte            `json:"begins,omitempty"`
-	Aims   map[string]Target `json:"aims"`
+	Cursor  []byte            `json:"begins,omitempty"`
+	Targets map[string]Target `json:"aims"`
 }
 
 // Counts holds one provider's check results.
@@ -114,11 +114,11 @@ type Counts struct {
 
 // BatchReport is the result for one page. Asked is the number of proxies checked.
 type BatchReport struct {
-	Asked   int               `json:"asked"`
-	Counts  map[string]Counts `json:"counts,omitempty"` // by provider
-	Open    []string          `json:"open,omitempty"`   // namespace/name
-	Changed []Change          `json:"changed,omitempty"`
-	Untold  int               `json:"untold,omitempty"` // failed signals, which the next check retries
+	Probed        int               `json:"asked"`
+	Counts        map[string]Counts `json:"counts,omitempty"` // by provider
+	Open          []string          `json:"open,omitempty"`   // namespace/name
+	Changed       []Change          `json:"changed,omitempty"`
+	FailedSignals int               `json:"untold,omitempty"` // failed signals, which the next check retries
 }
 
 // Change is a proxy whose OpenProxy condition has changed.
@@ -132,7 +132,7 @@ type Change struct {
 // AskAsStranger probes one page of proxies as an unauthorised client and signals those whose
 // result has changed. It runs on the second prober's task queue.
 func (o *Outside) AskAsStranger(ctx context.Context, in BatchInput) (BatchReport, error) {
-	page, err := o.Fleet.Page(ctx, BatchSize, in.Begins)
+	page, err := o.Fleet.Page(ctx, BatchSize, in.Cursor)
 	if err != nil {
 		return BatchReport{}, fmt.Errorf("listing the running proxies: %w", err)
 	}
@@ -158,9 +158,9 @@ func (o *Outside) AskAsStranger(ctx context.Context, in BatchInput) (BatchReport
 
 // target returns a proxy's probe target, or the zero Target if it is invalid.
 func (o *Outside) target(in BatchInput, p v1.Proxy) probe.Target {
-	spec, configured := in.Aims[p.Spec.Provider]
+	spec, configured := in.Targets[p.Spec.Provider]
 	if !configured {
-		spec = in.Aims[""]
+		spec = in.Targets[""]
 	}
 	if override := p.Spec.HealthCheck.Target; override != "" {
 		spec = Target{Address: override}
@@ -194,7 +194,7 @@ func (r *BatchReport) record(ctx context.Context, fleet Fleet, p v1.Proxy, res p
 			slog.String("found", res.Text))
 	}
 	if err := fleet.ReportOpenProxy(ctx, p, res); err != nil {
-		r.Untold++
+		r.FailedSignals++
 		return
 	}
 	r.Changed = append(r.Changed, Change{
@@ -203,7 +203,7 @@ func (r *BatchReport) record(ctx context.Context, fleet Fleet, p v1.Proxy, res p
 }
 
 func (r *BatchReport) count(provider, name string, status v1.ConditionStatus) {
-	r.Asked++
+	r.Probed++
 	n := r.Counts[provider]
 	switch status {
 	case v1.ConditionTrue:

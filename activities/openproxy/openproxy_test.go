@@ -73,12 +73,12 @@ func TestOutside_ResolvesTargets(t *testing.T) {
 	require.Equal(t, map[string]Target{
 		"": {Address: "target.example:443"}, "gcp": {Address: "target.example:443"},
 		"laptop": {Address: "127.0.0.1:8443", Echo: true},
-	}, plan.Aims)
+	}, plan.Targets)
 
 	outside := Outside{Echo: func(t probe.Target) probe.Target { t.Roots = roots; return t }}
 	targetOf := func(provider, override string) probe.Target {
 		p := v1.Proxy{Spec: v1.ProxySpec{Provider: provider, HealthCheck: v1.HealthCheck{Target: override}}}
-		return outside.target(BatchInput{Aims: plan.Aims}, p)
+		return outside.target(BatchInput{Targets: plan.Targets}, p)
 	}
 	require.Equal(t, probe.Target{Host: "127.0.0.1", Port: 8443, Roots: roots}, targetOf("laptop", ""))
 	require.Equal(t, probe.Target{Host: "target.example", Port: 443}, targetOf("gcp", ""))
@@ -158,13 +158,13 @@ func TestOutside_SignalsAndLogsOnlyChanges(t *testing.T) {
 	env.SetWorkerOptions(worker.Options{BackgroundActivityContext: providers.WithLogger(
 		t.Context(), slog.New(slog.NewTextHandler(&log, nil)))})
 	env.RegisterActivity(&Outside{Fleet: f, Prober: &probe.Prober{}})
-	v, err := env.ExecuteActivity("AskAsStranger", BatchInput{Aims: map[string]Target{"": {Address: "target.invalid"}}})
+	v, err := env.ExecuteActivity("AskAsStranger", BatchInput{Targets: map[string]Target{"": {Address: "target.invalid"}}})
 	require.NoError(t, err)
 	var r BatchReport
 	require.NoError(t, v.Get(&r))
 	require.Equal(t, []string{"newly-open OpenProxy", "fixed Closed"}, f.reports)
-	require.Equal(t, 1, r.Untold)
-	require.Equal(t, 4, r.Asked)
+	require.Equal(t, 1, r.FailedSignals)
+	require.Equal(t, 4, r.Probed)
 	require.Equal(t, map[string]Counts{"p": {Open: 3, Closed: 1}}, r.Counts)
 	require.Equal(t, []string{"default/newly-open", "default/open-still", "default/unreachable"}, r.Open)
 	require.Len(t, r.Changed, 2)
@@ -204,7 +204,7 @@ func TestMetrics_ResetOnlyAfterCompleteCheck(t *testing.T) {
 	r := prometheus.NewRegistry()
 	o := Activities{Metrics: NewMetrics(r)}
 	observe := func(counts map[string]Counts, complete bool) string {
-		require.NoError(t, o.NoteOpenProxies(t.Context(), Summary{Counts: counts, Whole: complete}))
+		require.NoError(t, o.NoteOpenProxies(t.Context(), Summary{Counts: counts, Complete: complete}))
 		var b strings.Builder
 		families, err := r.Gather()
 		require.NoError(t, err)
@@ -220,5 +220,5 @@ func TestMetrics_ResetOnlyAfterCompleteCheck(t *testing.T) {
 	require.Equal(t, "a=2 b=1 ", observe(map[string]Counts{"a": {Unknown: 2}, "b": {Open: 1}}, false))
 	require.InDelta(t, 1, testutil.ToFloat64(o.Metrics.lastRun), 0, "a partial check keeps the timestamp")
 	require.Equal(t, "b=0 ", observe(map[string]Counts{"b": {Closed: 3}}, true), "a has no proxies any more")
-	require.NoError(t, (&Activities{}).NoteOpenProxies(t.Context(), Summary{Whole: true}), "nil metrics")
+	require.NoError(t, (&Activities{}).NoteOpenProxies(t.Context(), Summary{Complete: true}), "nil metrics")
 }

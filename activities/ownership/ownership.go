@@ -16,17 +16,17 @@ const MaxConcurrentLookups = 8
 
 // Reader reads the state of proxy workflows from Temporal.
 type Reader interface {
-	// LivingUIDs returns the UIDs that Visibility lists as running. The list lags and may be
+	// OpenUIDs returns the UIDs that Visibility lists as running. The list lags and may be
 	// empty, so absence from it proves nothing.
-	LivingUIDs(ctx context.Context) (map[string]bool, error)
+	OpenUIDs(ctx context.Context) (map[string]bool, error)
 	// Owner reads the workflow of owner (namespace/name) from primary storage. uid is the UID
 	// marked on the resource.
 	Owner(ctx context.Context, owner, uid string) (State, error)
 	// DrainedAfterJob returns when the instance of a proxy that Temporal has ended with its job has drained. It is
 	// zero for any other proxy.
 	DrainedAfterJob(ctx context.Context, owner, uid string) (time.Time, error)
-	// Birth returns the start time of the installation record, or zero if there is none.
-	Birth(ctx context.Context) (time.Time, error)
+	// InstallationTime returns the start time of the installation record, or zero if there is none.
+	InstallationTime(ctx context.Context) (time.Time, error)
 }
 
 // State describes the latest workflow with an owner's name.
@@ -46,18 +46,18 @@ type State struct {
 // Snapshot holds the facts that all resources of one sweep are classified by.
 type Snapshot struct {
 	Installation string
-	InstalledAt  time.Time // from Reader.Birth
+	InstalledAt  time.Time // from Reader.InstalledAt
 	MinAge       time.Duration
-	Living       map[string]bool // from Reader.LivingUIDs
+	Living       map[string]bool // from Reader.OpenUIDs
 }
 
 // Load reads a Snapshot. Call it after listing the resources, so that their owners already exist.
 func Load(ctx context.Context, r Reader, installation string, minAge time.Duration) (Snapshot, error) {
-	living, err := r.LivingUIDs(ctx)
+	living, err := r.OpenUIDs(ctx)
 	if err != nil {
 		return Snapshot{}, fmt.Errorf("listing the proxies: %w", err)
 	}
-	installedAt, err := r.Birth(ctx)
+	installedAt, err := r.InstallationTime(ctx)
 	if err != nil {
 		return Snapshot{}, fmt.Errorf("reading the installation record: %w", err)
 	}

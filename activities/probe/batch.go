@@ -36,13 +36,13 @@ func (j Job) onlyPings() bool { return j.Target.IsZero() && j.PingWithoutTarget 
 //
 // Batch returns within a second of ctx being done; unfinished jobs are Inconclusive. If progress
 // is not nil, it is called after every attempt, never concurrently.
-func (p *Prober) Batch(ctx context.Context, jobs []Job, progress func(done, total int)) []Ruling {
+func (p *Prober) Batch(ctx context.Context, jobs []Job, progress func(done, total int)) []RoundResult {
 	b := &batch{
 		prober: p, jobs: jobs, progress: progress, slots: make(chan struct{}, p.concurrency()),
 		initialControls: p.startControls(ctx, jobs),
 		initialReach:    sync.OnceValue(func() outage.Distance { return p.reach(ctx, jobs) }),
 	}
-	results := make([]Ruling, len(jobs))
+	results := make([]RoundResult, len(jobs))
 	targets := make([]Target, len(jobs))
 	var group sync.WaitGroup
 	for i := range jobs {
@@ -102,7 +102,7 @@ type batch struct {
 }
 
 // runJob probes one proxy, and returns its result and the target that it used.
-func (b *batch) runJob(ctx context.Context, j Job) (Ruling, Target) {
+func (b *batch) runJob(ctx context.Context, j Job) (RoundResult, Target) {
 	defer func() { b.reportProgress(int(b.done.Add(1))) }()
 	if b.needsFallback(j) {
 		viaFallback := j
@@ -128,7 +128,7 @@ func (b *batch) needsFallback(j Job) bool {
 }
 
 // probeUntilFinal makes attempts until Judge needs no more.
-func (b *batch) probeUntilFinal(ctx context.Context, j Job) Ruling {
+func (b *batch) probeUntilFinal(ctx context.Context, j Job) RoundResult {
 	t := b.prober.thresholds()
 	var attempts []Verdict
 	for {
@@ -185,7 +185,7 @@ func (b *batch) try(ctx context.Context, j Job) Verdict {
 
 // recheck sets TargetDown on unhealthy results, and repeats the check that each of them relied on. A
 // target or a network that went down during the batch must not make proxies unhealthy.
-func (b *batch) recheck(ctx context.Context, results []Ruling, targets []Target) {
+func (b *batch) recheck(ctx context.Context, results []RoundResult, targets []Target) {
 	var reliedOnTarget, reliedOnNetwork []int
 	var recheckJobs []Job
 	for i := range results {
@@ -226,7 +226,7 @@ func (b *batch) recheck(ctx context.Context, results []Ruling, targets []Target)
 }
 
 // withdraw makes a failure inconclusive and restores the previous health.
-func withdraw(before Health, r Ruling, why string) Ruling {
+func withdraw(before Health, r RoundResult, why string) RoundResult {
 	r.TargetDown = true
 	r.Health = before
 	r.Changed = false

@@ -11,7 +11,7 @@ type Tally struct {
 }
 
 // Add counts a result by its final health, so one failed attempt is not a failure.
-func (t *Tally) Add(r Ruling) {
+func (t *Tally) Add(r RoundResult) {
 	switch {
 	case !r.Verdict.Passed() && !r.Verdict.Failed():
 		t.Undecided++

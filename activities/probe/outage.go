@@ -133,10 +133,10 @@ func (p *Prober) reach(ctx context.Context, jobs []Job) outage.Distance {
 // witnesses returns the distinct addresses that reach connects to.
 func (p *Prober) witnesses(ctx context.Context, jobs []Job) []string {
 	var addresses []string
-	if p.Witnesses != nil {
+	if p.OtherAddresses != nil {
 		listCtx, cancel := context.WithTimeout(ctx, p.limits().Dial)
 		defer cancel()
-		addresses = append(addresses, p.Witnesses(listCtx)...)
+		addresses = append(addresses, p.OtherAddresses(listCtx)...)
 	}
 	for _, j := range jobs {
 		for _, target := range []Target{j.Target, j.Fallback} {

@@ -73,12 +73,12 @@ const (
 )
 
 // probeInOutage probes a healthy proxy at cloudProxy while neither of its targets works.
-func probeInOutage(t *testing.T, network memoryNetwork, usesTLS bool) (r probe.Ruling) {
+func probeInOutage(t *testing.T, network memoryNetwork, usesTLS bool) (r probe.RoundResult) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		p := probe.Prober{
-			Dial:      network.dial,
-			Witnesses: func(context.Context) []string { return []string{otherCloud, lanProxy} },
+			Dial:           network.dial,
+			OtherAddresses: func(context.Context) []string { return []string{otherCloud, lanProxy} },
 		}
 		r = p.Batch(t.Context(), []probe.Job{{
 			Proxy: probe.Proxy{Address: cloudProxy, TLS: usesTLS}, Before: probe.HealthHealthy,

@@ -37,10 +37,10 @@ type Prober struct {
 	Concurrency int
 	// Dial defaults to a net.Dialer, which ignores HTTP_PROXY.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Witnesses, if set, returns more addresses whose reply shows that the prober's own network works.
+	// OtherAddresses, if set, returns more addresses whose reply shows that the prober's own network works.
 	// A batch asks for them only if neither a proxy nor its target can be reached. They make its
 	// result independent of which other proxies it happens to hold.
-	Witnesses func(ctx context.Context) []string
+	OtherAddresses func(ctx context.Context) []string
 	// TargetFailed, if set, is called when the control probe of a target fails. Calls may be concurrent.
 	TargetFailed func(Target)
 }

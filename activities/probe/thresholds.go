@@ -24,8 +24,8 @@ type Thresholds struct {
 // health.
 func DefaultThresholds() Thresholds { return Thresholds{Fall: 3, Rise: 2, Pause: 5 * time.Second} }
 
-// Ruling is the combined result of a proxy's attempts in one round.
-type Ruling struct {
+// RoundResult is the combined result of a proxy's attempts in one round.
+type RoundResult struct {
 	Health  Health  `json:"health"`            // after the round
 	Changed bool    `json:"changed,omitempty"` // Health differs from before the round
 	Verdict Verdict `json:"verdict"`           // of the last attempt
@@ -38,8 +38,8 @@ type Ruling struct {
 // Judge applies the thresholds to a round's attempts, oldest first, and reports whether another
 // attempt is needed. The first attempt decides for an unprobed proxy, so that one that never
 // worked is not served. An inconclusive attempt ends the round without a change.
-func Judge(before Health, attempts []Verdict, t Thresholds) (r Ruling, retry bool) {
-	r = Ruling{Health: before, Tries: len(attempts)}
+func Judge(before Health, attempts []Verdict, t Thresholds) (r RoundResult, retry bool) {
+	r = RoundResult{Health: before, Tries: len(attempts)}
 	passes, fails := 0, 0 // consecutive
 	for _, v := range attempts {
 		r.Verdict = v

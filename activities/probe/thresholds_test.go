@@ -94,11 +94,11 @@ func TestTally_MassFailureOpensBreaker(t *testing.T) {
 func TestTally_CountsFinalHealth(t *testing.T) {
 	t.Parallel()
 	var a, b probe.Tally
-	a.Add(probe.Ruling{Health: probe.HealthHealthy, Verdict: passed})
-	a.Add(probe.Ruling{Health: probe.HealthUnhealthy, Verdict: failed})
-	a.Add(probe.Ruling{Health: probe.HealthHealthy, Verdict: inconclusive})
-	b.Add(probe.Ruling{Health: probe.HealthUnhealthy, Verdict: noTarget})
-	b.Add(probe.Ruling{Health: probe.HealthUnhealthy, Verdict: refused})
+	a.Add(probe.RoundResult{Health: probe.HealthHealthy, Verdict: passed})
+	a.Add(probe.RoundResult{Health: probe.HealthUnhealthy, Verdict: failed})
+	a.Add(probe.RoundResult{Health: probe.HealthHealthy, Verdict: inconclusive})
+	b.Add(probe.RoundResult{Health: probe.HealthUnhealthy, Verdict: noTarget})
+	b.Add(probe.RoundResult{Health: probe.HealthUnhealthy, Verdict: refused})
 	require.Equal(t, probe.Tally{Passed: 1, Failed: 2, Undecided: 2}, a.Plus(b))
 }
 

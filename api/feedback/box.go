@@ -39,8 +39,8 @@ type Clock interface {
 }
 
 const (
-	// Beat is the interval at which Run checks for due work.
-	Beat = 400 * time.Millisecond
+	// tick is the interval at which Run checks for due work.
+	tick = 400 * time.Millisecond
 	// sendInterval spaces out batches, because each adds an event to the workflow's history.
 	sendInterval = time.Second
 	// Bans are polled every loadInterval, or every fastLoadInterval while a client is watching.
@@ -64,8 +64,8 @@ type Options struct {
 	Metrics *Metrics             // may be nil
 }
 
-// Box queues reports and caches bans. It is safe for concurrent use.
-type Box struct {
+// Store queues reports and caches bans. It is safe for concurrent use.
+type Store struct {
 	fleet    Fleet
 	policy   fleet.FeedbackPolicy
 	log      *slog.Logger
@@ -93,11 +93,11 @@ type Box struct {
 
 // New returns a Box. It makes no calls until Run or Load. With a nil Fleet the bans reach no
 // workflow, and Run only expires them.
-func New(f Fleet, o Options) *Box {
+func New(f Fleet, o Options) *Store {
 	if o.Policy == (fleet.FeedbackPolicy{}) {
 		o.Policy = DefaultPolicy()
 	}
-	b := &Box{
+	b := &Store{
 		fleet: f, policy: o.Policy, log: o.Logger, clock: o.Clock, metrics: o.Metrics, bans: newBans(),
 		sessions: newBans(), queue: newQueue(), stored: new(storedList),
 	}
@@ -108,7 +108,7 @@ func New(f Fleet, o Options) *Box {
 // Take queues a report and applies its ban locally at once. It returns the ban's expiry, or the
 // zero time for kinds that do not ban. Queued reports are lost if the process is killed.
 // A report without a Name only bans: it counts toward no hold or replacement.
-func (b *Box) Take(r fleet.FeedbackReport) (until time.Time) {
+func (b *Store) Take(r fleet.FeedbackReport) (until time.Time) {
 	b.metrics.countReport(r.Kind)
 	if r.Kind.Bans() {
 		k := banKey{r.Domain, r.EgressIP}
@@ -123,7 +123,7 @@ func (b *Box) Take(r fleet.FeedbackReport) (until time.Time) {
 	return until
 }
 
-func (b *Box) enqueue(r fleet.FeedbackReport) {
+func (b *Store) enqueue(r fleet.FeedbackReport) {
 	if b.fleet != nil && b.queue.add(r) {
 		b.metrics.countLost()
 	}
@@ -131,7 +131,7 @@ func (b *Box) enqueue(r fleet.FeedbackReport) {
 
 // For returns a function that reports whether a site currently bans an egress IP. The domain
 // must be normalised by Domain.
-func (b *Box) For(domain string) (banned func(ip string) bool) {
+func (b *Store) For(domain string) (banned func(ip string) bool) {
 	names := withParents(domain)
 	return func(ip string) bool {
 		_, until := b.bans.latest(names, ip)
@@ -140,12 +140,12 @@ func (b *Box) For(domain string) (banned func(ip string) bool) {
 }
 
 // Known reports whether the bans have been loaded. Until then For sees only local reports.
-func (b *Box) Known() bool { return b.fleet == nil || b.loaded.Load() }
+func (b *Store) Known() bool { return b.fleet == nil || b.loaded.Load() }
 
 // Run sends reports and polls the bans until ctx is done, then flushes the queue. It polls
 // faster while watched returns true.
-func (b *Box) Run(ctx context.Context, watched func() bool) {
-	ticks, stop := b.clock.Ticker(Beat)
+func (b *Store) Run(ctx context.Context, watched func() bool) {
+	ticks, stop := b.clock.Ticker(tick)
 	defer stop()
 	defer b.loads.Wait()
 	for {
@@ -159,7 +159,7 @@ func (b *Box) Run(ctx context.Context, watched func() bool) {
 	}
 }
 
-func (b *Box) tick(ctx context.Context, watched bool) {
+func (b *Store) tick(ctx context.Context, watched bool) {
 	now, interval := b.clock.Now(), loadInterval
 	if watched {
 		interval = fastLoadInterval
@@ -185,7 +185,7 @@ func isDue(since, now time.Time, d time.Duration) bool {
 }
 
 // Load fetches the bans. On failure the cached ones remain.
-func (b *Box) Load(ctx context.Context) {
+func (b *Store) Load(ctx context.Context) {
 	if b.fleet == nil {
 		b.merge(nil, nil)
 		return
@@ -206,7 +206,7 @@ func (b *Box) Load(ctx context.Context) {
 }
 
 // merge adds the workflow's list, which is nil if unchanged, and removes expired entries.
-func (b *Box) merge(stored, lifted map[string]map[string]int64) {
+func (b *Store) merge(stored, lifted map[string]map[string]int64) {
 	now := b.clock.Now()
 	b.applyUnpauses(stored)
 	b.applyRateLimits(stored)
@@ -217,7 +217,7 @@ func (b *Box) merge(stored, lifted map[string]map[string]int64) {
 }
 
 // send sends one batch and reports success. A failed batch stays queued.
-func (b *Box) send(ctx context.Context) bool {
+func (b *Store) send(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	batch := b.queue.peek()
@@ -235,10 +235,10 @@ func (b *Box) send(ctx context.Context) bool {
 	return true
 }
 
-func (b *Box) flush(ctx context.Context) {
+func (b *Store) flush(ctx context.Context) {
 	for sent := true; sent && b.queued() > 0; {
 		sent = b.send(ctx)
 	}
 }
 
-func (b *Box) queued() int { return b.queue.size() }
+func (b *Store) queued() int { return b.queue.size() }

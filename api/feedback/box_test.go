@@ -27,7 +27,7 @@ var epoch = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
 // fixture is a Box together with its fake Fleet and Clock.
 type fixture struct {
-	*feedback.Box
+	*feedback.Store
 	registry *prometheus.Registry
 	ticks    chan time.Time
 	log      bytes.Buffer
@@ -42,7 +42,7 @@ type fixture struct {
 
 func newFixture() *fixture {
 	f := &fixture{now: epoch, registry: prometheus.NewRegistry(), ticks: make(chan time.Time)}
-	f.Box = feedback.New(f, feedback.Options{
+	f.Store = feedback.New(f, feedback.Options{
 		Logger: slog.New(slog.NewTextHandler(&f.log, nil)), Clock: f, Metrics: feedback.NewMetrics(f.registry),
 	})
 	return f

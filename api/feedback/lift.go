@@ -25,7 +25,7 @@ type lift struct {
 
 // List returns the active bans without their proxies, in no order. They are stale if the latest
 // attempt to load them failed.
-func (b *Box) List() v1.BanList {
+func (b *Store) List() v1.BanList {
 	return v1.BanList{Items: b.bans.active(b.clock.Now()), Stale: b.loadFailed.Load()}
 }
 
@@ -34,7 +34,7 @@ func (b *Box) List() v1.BanList {
 //
 // Lifts are not saved with the bans. So without Temporal, a lifted ban can return from a peer that missed the lift,
 // after every gateway that knew of the lift has restarted.
-func (b *Box) Restore(bans []v1.Ban) {
+func (b *Store) Restore(bans []v1.Ban) {
 	// The time of a ban's report is not stored. Assume the earliest, so that any lift that a peer knows of wins.
 	reportedAt := b.clock.Now().Add(-b.policy.BanFor)
 	for _, ban := range b.bans.restore(bans) {
@@ -63,7 +63,7 @@ func (b *bans) restore(bans []v1.Ban) (restored []v1.Ban) {
 //
 // Unlike a report, a lift is not queued: after an error this process keeps the bans, so the
 // caller can see them and try again. The signal may still have reached Temporal.
-func (b *Box) Lift(ctx context.Context, bans []v1.Ban) (v1.LiftedBans, error) {
+func (b *Store) Lift(ctx context.Context, bans []v1.Ban) (v1.LiftedBans, error) {
 	n := min(len(bans), fleet.MaxFeedback)
 	result := v1.LiftedBans{Items: bans[:n], Remaining: len(bans) - n}
 	if n == 0 {
@@ -91,7 +91,7 @@ func (b *Box) Lift(ctx context.Context, bans []v1.Ban) (v1.LiftedBans, error) {
 }
 
 // applyLifts applies lifts that this process has made, and tells its peers.
-func (b *Box) applyLifts(lifts []fleet.FeedbackLift) {
+func (b *Store) applyLifts(lifts []fleet.FeedbackLift) {
 	b.bans.lift(lifts)
 	for _, l := range lifts {
 		b.note(sitenews.Lift, l.Domain, l.Key, l.At, time.Unix(l.Through, 0).Sub(l.At))
@@ -99,7 +99,7 @@ func (b *Box) applyLifts(lifts []fleet.FeedbackLift) {
 }
 
 // noteStoredLifts passes the workflow's lifts on to peers. Otherwise a peer without Temporal would keep the bans.
-func (b *Box) noteStoredLifts(lifted map[string]map[string]int64) {
+func (b *Store) noteStoredLifts(lifted map[string]map[string]int64) {
 	for domain, exits := range lifted {
 		for exit, nanos := range exits {
 			b.note(sitenews.Lift, domain, exit, time.Unix(0, nanos), b.policy.BanFor)
@@ -107,14 +107,14 @@ func (b *Box) noteStoredLifts(lifted map[string]map[string]int64) {
 	}
 }
 
-func (b *Box) sendLifts(ctx context.Context, lifts []fleet.FeedbackLift) error {
+func (b *Store) sendLifts(ctx context.Context, lifts []fleet.FeedbackLift) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	return b.fleet.SendFeedback(ctx, fleet.FeedbackBatch{Policy: b.policy, Lifts: lifts})
 }
 
 // resendLifts repeats the lifts that the workflow has not applied. Their signal may have failed.
-func (b *Box) resendLifts(ctx context.Context, now time.Time) {
+func (b *Store) resendLifts(ctx context.Context, now time.Time) {
 	if b.fleet == nil || b.loadFailed.Load() || !isDue(b.lastResend, now, resendInterval) {
 		return
 	}

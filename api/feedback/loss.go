@@ -34,7 +34,7 @@ func (s *storedList) update(got fleet.Bans) (lost map[string]map[string]int64) {
 
 // storeAgain queues entries with the times of their reports, so that each ends when it would have. They count toward
 // no hold or replacement.
-func (b *Box) storeAgain(lost map[string]map[string]int64) {
+func (b *Store) storeAgain(lost map[string]map[string]int64) {
 	var reports []fleet.FeedbackReport
 	for domain, keys := range lost {
 		for key, until := range keys {

@@ -37,7 +37,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	return m
 }
 
-func (m *Metrics) registerGauges(b *Box) {
+func (m *Metrics) registerGauges(b *Store) {
 	if m == nil {
 		return
 	}

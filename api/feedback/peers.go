@@ -11,7 +11,7 @@ const peersOwner = ":peers"
 
 // News returns the log through which the worker's gateway exchanges rate limits, unpauses, bans and lifts with its
 // peers. The Box keeps that log only from the first call on.
-func (b *Box) News() *sitenews.Log {
+func (b *Store) News() *sitenews.Log {
 	b.news.CompareAndSwap(nil, sitenews.NewLog(sitenews.Options{
 		Now:    b.clock.Now,
 		BanFor: b.policy.BanFor,
@@ -21,12 +21,12 @@ func (b *Box) News() *sitenews.Log {
 }
 
 // note puts a fact into the log, if there is one. It returns the time with which the fact applies in this process.
-func (b *Box) note(kind sitenews.Kind, domain, exit string, at time.Time, length time.Duration) time.Time {
+func (b *Store) note(kind sitenews.Kind, domain, exit string, at time.Time, length time.Duration) time.Time {
 	return b.news.Load().Note(sitenews.NewFact(kind, domain, exit, at, length))
 }
 
 // applyFromPeer queues nothing for Temporal, which is the job of the process that saw the event.
-func (b *Box) applyFromPeer(f sitenews.Fact) {
+func (b *Store) applyFromPeer(f sitenews.Fact) {
 	switch f.Kind {
 	case sitenews.Pause:
 		b.applyRateLimit(RateLimit{Domain: f.Domain, Exit: f.Exit, At: f.At, RetryAfter: f.Length, Relayed: true})

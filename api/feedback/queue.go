@@ -37,7 +37,7 @@ func keyOf(r fleet.FeedbackReport) key {
 	if subject.Kind != banlist.Unpause {
 		subject = banlist.Key{Kind: subject.Kind, Name: subject.Name}
 	}
-	return key{r.Namespace, r.Name, r.UID, r.Domain, subject, r.Kind, r.MadeAt.UnixNano()}
+	return key{r.Namespace, r.Name, r.UID, r.Domain, subject, r.Kind, r.CreatedAt.UnixNano()}
 }
 
 func newQueue() *queue { return &queue{queued: map[key]time.Time{}, counts: map[string]int{}} }

@@ -23,24 +23,24 @@ const limitOwner = ":limits"
 
 // OnRateLimit has f called with the rate limits that this or any other process takes. It may get one more
 // than once, also after it has ended. f replaces an earlier function, and must not block.
-func (b *Box) OnRateLimit(f func(RateLimit)) { b.onRateLimit.Store(&f) }
+func (b *Store) OnRateLimit(f func(RateLimit)) { b.onRateLimit.Store(&f) }
 
 // TakeRateLimit applies l in this process before it returns, and queues it for the others.
-func (b *Box) TakeRateLimit(l RateLimit) {
+func (b *Store) TakeRateLimit(l RateLimit) {
 	b.applyRateLimit(l)
 	b.note(sitenews.Pause, l.Domain, l.Exit, l.At, l.RetryAfter)
 	key := banlist.Key{Kind: banlist.Pause, Name: l.Exit, At: l.At, RetryAfter: l.RetryAfter}
 	b.enqueue(fleet.FeedbackReport{Namespace: limitOwner, Domain: l.Domain, EgressIP: key.String(), At: l.At.UTC()})
 }
 
-func (b *Box) applyRateLimit(l RateLimit) {
+func (b *Store) applyRateLimit(l RateLimit) {
 	if f := b.onRateLimit.Load(); f != nil {
 		(*f)(l)
 	}
 }
 
 // applyRateLimits applies those in the workflow's list.
-func (b *Box) applyRateLimits(stored map[string]map[string]int64) {
+func (b *Store) applyRateLimits(stored map[string]map[string]int64) {
 	for domain, keys := range stored {
 		for text := range keys {
 			key := banlist.ParseKey(text)

@@ -15,7 +15,7 @@ const staticOwner = ":static"
 func ReportOf(p v1.Proxy, domain string, kind v1.ReportKind, at time.Time) fleet.FeedbackReport {
 	return fleet.FeedbackReport{
 		Provider: p.Spec.Provider, Namespace: p.Metadata.Namespace, Name: p.Metadata.Name, UID: p.Metadata.UID,
-		MadeAt: p.Status.InstanceCreatedAt, EgressIP: cmp.Or(p.Status.EgressIP, p.Status.IP),
+		CreatedAt: p.Status.InstanceCreatedAt, EgressIP: cmp.Or(p.Status.EgressIP, p.Status.IP),
 		Domain: domain, Kind: kind, At: at.UTC(),
 	}
 }
@@ -26,7 +26,7 @@ func StaticReport(id, domain string, kind v1.ReportKind, at time.Time) fleet.Fee
 }
 
 // BanStatic bans a proxy list entry for a domain in every process, and returns the expiry.
-func (b *Box) BanStatic(id, domain string) time.Time {
+func (b *Store) BanStatic(id, domain string) time.Time {
 	return b.Take(StaticReport(id, domain, v1.ReportBanned, b.clock.Now()))
 }
 

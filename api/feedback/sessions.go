@@ -17,7 +17,7 @@ func sessionKey(token, id string) string {
 
 // ForwardSession passes a ban report on to whichever gateway has pinned a sticky id of the named
 // token. It returns false if the Box reaches no other process.
-func (b *Box) ForwardSession(token, id, domain string) bool {
+func (b *Store) ForwardSession(token, id, domain string) bool {
 	if b.fleet == nil {
 		return false
 	}
@@ -32,7 +32,7 @@ func (b *Box) ForwardSession(token, id, domain string) bool {
 
 // SessionReportedAt returns the latest forwarded report about a sticky id of the named token,
 // for host or a parent domain. It returns zero values if there is none.
-func (b *Box) SessionReportedAt(token, id, host string) (domain string, at time.Time) {
+func (b *Store) SessionReportedAt(token, id, host string) (domain string, at time.Time) {
 	if b.sessions.empty() {
 		return "", time.Time{}
 	}

@@ -44,7 +44,7 @@ func TestForwardSession_ReachesAnotherBox(t *testing.T) {
 func TestBox_WorksWithoutFleet(t *testing.T) {
 	t.Parallel()
 	f := newFixture()
-	f.Box = feedback.New(nil, feedback.Options{Logger: slog.New(slog.DiscardHandler), Clock: f})
+	f.Store = feedback.New(nil, feedback.Options{Logger: slog.New(slog.DiscardHandler), Clock: f})
 	require.True(t, f.Known())
 	require.False(t, f.ForwardSession("crawler", "cart7", "example.com"))
 	require.Equal(t, epoch.Add(time.Hour), f.BanStatic("static-0a", "example.com"))

@@ -22,7 +22,7 @@ import (
 // The caller runs both.
 //
 // The handler accepts no sessions. Without opts.Keys, the caller must keep other Unix users away from its port.
-func NewReportHandler(bans *feedback.Box, opts Options) http.Handler {
+func NewReportHandler(bans *feedback.Store, opts Options) http.Handler {
 	opts = opts.withDefaults()
 	discovery := &discoveryapi.Handler{
 		View: opts.View, Bans: bans, Clock: opts.Clock, Sessions: opts.Sessions, List: opts.List, OnGateway: true,

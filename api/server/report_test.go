@@ -146,7 +146,7 @@ func TestReport_ReachesFleetOnce(t *testing.T) {
 	s.server.SendReports(t.Context())
 	report := func(name, ip, domain string, kind v1.ReportKind) fleet.FeedbackReport {
 		return fleet.FeedbackReport{
-			Provider: "gcp", Namespace: "default", Name: name, UID: "uid-" + name, MadeAt: epoch, EgressIP: ip,
+			Provider: "gcp", Namespace: "default", Name: name, UID: "uid-" + name, CreatedAt: epoch, EgressIP: ip,
 			Domain: domain, Kind: kind, At: epoch,
 		}
 	}

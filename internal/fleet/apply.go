@@ -36,16 +36,16 @@ func (c *Client) Apply(
 	if errors.Is(err, ErrUnavailable) {
 		err = fmt.Errorf("%w (the request may have been accepted; it is safe to retry)", err)
 	}
-	return r.Proxy, r.BornOf == req.ID, err
+	return r.Proxy, r.CreatedBy == req.ID, err
 }
 
 // apply sends an update-with-start. A redacted cloud-init or a precondition refers to an
 // existing proxy, so those requests never start a workflow.
 func (c *Client) apply(
 	ctx context.Context, id string, p v1.Proxy, req Request,
-) (proxy.Receipt, error) {
+) (proxy.UpdateResult, error) {
 	opts := updateOptions(id, req.ID, proxy.UpdateApply, proxy.ApplyInput{
-		Only: req.precondition(), Spec: p.Spec, Labels: p.Metadata.Labels,
+		Precondition: req.precondition(), Spec: p.Spec, Labels: p.Metadata.Labels,
 	})
 	if redacted := p.Spec.CloudInit.IsRedacted(); redacted || req.IfGeneration != 0 {
 		h, err := c.temporal.UpdateWorkflow(ctx, opts)

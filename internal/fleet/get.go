@@ -76,9 +76,9 @@ func (c *Client) WaitGone(ctx context.Context, namespace, name string) error {
 	switch err = fleeterr.Translate(err); {
 	case errors.Is(err, ErrNotFound):
 		return nil
-	case err == nil && r.Left != "":
+	case err == nil && r.LeftBehind != "":
 		p, _ := c.finalState(ctx, id) // best effort
-		return &LeftError{Proxy: p, Left: r.Left, Reason: r.Reason}
+		return &LeftError{Proxy: p, Left: r.LeftBehind, Reason: r.Reason}
 	default:
 		return err
 	}

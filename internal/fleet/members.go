@@ -69,7 +69,7 @@ func (m Members) ApplyMember(ctx context.Context, p v1.Proxy) error {
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
 	_, err := m.c.send(ctx, updateOptions(proxy.WorkflowID(p.Metadata.Namespace, p.Metadata.Name), "", proxy.UpdateApply,
-		proxy.ApplyInput{Only: proxy.Only{IfUID: p.Metadata.UID}, Spec: p.Spec, Labels: p.Metadata.Labels}))
+		proxy.ApplyInput{Precondition: proxy.Precondition{IfUID: p.Metadata.UID}, Spec: p.Spec, Labels: p.Metadata.Labels}))
 	if errors.Is(err, ErrNotFound) {
 		return nil
 	}
@@ -79,14 +79,14 @@ func (m Members) ApplyMember(ctx context.Context, p v1.Proxy) error {
 // DeleteMember signals a delete to the proxy with meta's UID. A missing proxy is not an error.
 func (m Members) DeleteMember(ctx context.Context, meta v1.Metadata, d v1.Deletion, force bool) error {
 	return m.c.signal(ctx, v1.Proxy{Metadata: meta}, proxy.SignalDelete, proxy.DeleteInput{
-		Only: proxy.Only{IfUID: meta.UID}, Reason: d.Reason, SkipCleanup: d.SkipCleanup, Force: force,
+		Precondition: proxy.Precondition{IfUID: meta.UID}, Reason: d.Reason, SkipCleanup: d.SkipCleanup, Force: force,
 	})
 }
 
 // RetireMember is like DeleteMember, but lets gateways extend the drain.
 func (m Members) RetireMember(ctx context.Context, meta v1.Metadata, reason string) error {
 	return m.c.signal(ctx, v1.Proxy{Metadata: meta}, proxy.SignalDelete, proxy.DeleteInput{
-		Only: proxy.Only{IfUID: meta.UID}, Reason: reason, Extendable: true,
+		Precondition: proxy.Precondition{IfUID: meta.UID}, Reason: reason, Extendable: true,
 	})
 }
 

@@ -71,7 +71,7 @@ func TestList_HoldsOnePageAtATime(t *testing.T) {
 			return len(all), err
 		},
 		"UIDs": func(ctx context.Context, c *Client) (int, error) {
-			all, err := c.LivingUIDs(ctx)
+			all, err := c.OpenUIDs(ctx)
 			return len(all), err
 		},
 	} {

@@ -16,8 +16,8 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// LivingUIDs returns the UIDs of all open proxies. It is eventually consistent.
-func (c *Client) LivingUIDs(ctx context.Context) (map[string]bool, error) {
+// OpenUIDs returns the UIDs of all open proxies. It is eventually consistent.
+func (c *Client) OpenUIDs(ctx context.Context) (map[string]bool, error) {
 	uids := map[string]bool{}
 	for info, err := range c.reader.Scan(ctx, visibility.OpenRuns("")) {
 		if err != nil {
@@ -110,8 +110,8 @@ func (c *Client) publishedUID(info *workflow.WorkflowExecutionInfo) string {
 	return p.Metadata.UID
 }
 
-// Birth returns the installation's creation time, or the zero time if it is unknown.
-func (c *Client) Birth(ctx context.Context) (time.Time, error) {
+// InstallationTime returns the installation's creation time, or the zero time if it is unknown.
+func (c *Client) InstallationTime(ctx context.Context) (time.Time, error) {
 	info, err := c.describe(ctx, installation.WorkflowID(c.installation), "")
 	switch {
 	case errors.Is(err, ErrNotFound):

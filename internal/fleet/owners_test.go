@@ -119,7 +119,7 @@ func TestOwner_UnknownUIDHasNotEnded(t *testing.T) {
 
 func TestBirth_IsUnknownAfterTermination(t *testing.T) {
 	t.Parallel()
-	birth, err := New(&describeClient{responses: []runState{{"1", terminated}}}, "test").Birth(t.Context())
+	birth, err := New(&describeClient{responses: []runState{{"1", terminated}}}, "test").InstallationTime(t.Context())
 	require.NoError(t, err)
 	require.Zero(t, birth)
 }

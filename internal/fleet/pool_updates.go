@@ -27,7 +27,7 @@ func (c *Client) ApplyPool(ctx context.Context, p v1.Pool, req Request) (applied
 		req.ID = rand.Text()
 	}
 	opts := updateOptions(pool.WorkflowID(p.Metadata.Namespace, p.Metadata.Name), req.ID, pool.UpdateApply,
-		pool.ApplyInput{Only: req.precondition(), Spec: p.Spec, Labels: p.Metadata.Labels})
+		pool.ApplyInput{Precondition: req.precondition(), Spec: p.Spec, Labels: p.Metadata.Labels})
 	cloudInit := p.Spec.Template.Spec.CloudInit
 	var start client.WithStartWorkflowOperation
 	if !cloudInit.IsRedacted() && req.IfGeneration == 0 { // both refer to an existing Pool
@@ -67,7 +67,7 @@ func (c *Client) ScalePool(ctx context.Context, namespace, name string, s v1.Sca
 	if err := s.Validate(); err != nil {
 		return v1.Pool{}, err
 	}
-	in := pool.ScaleInput{Only: req.precondition(), Scale: s}
+	in := pool.ScaleInput{Precondition: req.precondition(), Scale: s}
 	r, err := c.updatePool(ctx, updateOptions(pool.WorkflowID(namespace, name), req.ID, pool.UpdateScale, in), nil)
 	return r.Pool, poolError(err, namespace, name)
 }
@@ -78,7 +78,7 @@ func (c *Client) RotatePool(ctx context.Context, namespace, name, reason string,
 	if err := (v1.Why{Reason: reason}).Validate(); err != nil {
 		return v1.Pool{}, err
 	}
-	in := pool.RotateInput{Only: req.precondition(), Reason: reason}
+	in := pool.RotateInput{Precondition: req.precondition(), Reason: reason}
 	r, err := c.updatePool(ctx, updateOptions(pool.WorkflowID(namespace, name), req.ID, pool.UpdateRotate, in), nil)
 	return r.Pool, poolError(err, namespace, name)
 }
@@ -90,7 +90,7 @@ func (c *Client) DeletePool(ctx context.Context, namespace, name string, d v1.De
 		return v1.Pool{}, err
 	}
 	id := pool.WorkflowID(namespace, name)
-	in := pool.DeleteInput{Only: req.precondition(), Reason: d.Reason, SkipCleanup: d.SkipCleanup, Force: req.Force}
+	in := pool.DeleteInput{Precondition: req.precondition(), Reason: d.Reason, SkipCleanup: d.SkipCleanup, Force: req.Force}
 	updateCtx, cancel := context.WithTimeout(ctx, updateTimeout/2)
 	defer cancel()
 	r, err := c.updatePool(updateCtx, updateOptions(id, rand.Text(), pool.UpdateDelete, in), nil)
@@ -133,12 +133,12 @@ func (c *Client) signalPool(ctx context.Context, namespace, name, signal string)
 // updatePool sends an update, with start unless that is nil.
 func (c *Client) updatePool(
 	ctx context.Context, opts client.UpdateWorkflowOptions, start client.WithStartWorkflowOperation,
-) (pool.Receipt, error) {
+) (pool.UpdateResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
 	release, err := c.updates.Acquire(ctx, opts.WorkflowID)
 	if err != nil {
-		return pool.Receipt{}, fleeterr.Translate(err)
+		return pool.UpdateResult{}, fleeterr.Translate(err)
 	}
 	defer release()
 	var h client.WorkflowUpdateHandle
@@ -149,5 +149,5 @@ func (c *Client) updatePool(
 			StartWorkflowOperation: start, UpdateOptions: opts,
 		})
 	}
-	return awaitUpdate[pool.Receipt](ctx, h, err)
+	return awaitUpdate[pool.UpdateResult](ctx, h, err)
 }

@@ -25,13 +25,13 @@ type Released struct {
 // retries now. Visibility lags, so a proxy that has just become blocked may be missed. It is
 // safe to repeat after a partial failure. Errors: *v1.FieldError, ErrUnavailable.
 func (c *Client) Release(ctx context.Context, provider string) (Released, error) {
-	return c.release(ctx, provider, proxy.LatchedOn(provider), configurationChanged(provider))
+	return c.release(ctx, provider, proxy.AwaitingConfigQuery(provider), configurationChanged(provider))
 }
 
 // ReleaseRecovered is like Release, for a provider whose check passes after it has failed.
 func (c *Client) ReleaseRecovered(ctx context.Context, provider string) (Released, error) {
 	why := fmt.Sprintf("the check of provider %q passes again", provider)
-	return c.release(ctx, provider, proxy.LatchedOn(provider), why)
+	return c.release(ctx, provider, proxy.AwaitingConfigQuery(provider), why)
 }
 
 // ReleaseAtStart is like Release, for a worker that has just started. It cannot know which providers file,
@@ -41,7 +41,7 @@ func (c *Client) ReleaseRecovered(ctx context.Context, provider string) (Release
 // restarts often would run up a bill.
 func (c *Client) ReleaseAtStart(ctx context.Context, provider string) (Released, error) {
 	why := fmt.Sprintf("a worker has started, so the configuration of provider %q may have changed", provider)
-	query := fmt.Sprintf("%s AND ProxyReason != '%s'", proxy.LatchedOn(provider), v1.ReasonNeverHealthy)
+	query := fmt.Sprintf("%s AND ProxyReason != '%s'", proxy.AwaitingConfigQuery(provider), v1.ReasonNeverHealthy)
 	return c.release(ctx, provider, query, why)
 }
 

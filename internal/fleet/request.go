@@ -13,4 +13,6 @@ type Request struct {
 	Force bool
 }
 
-func (r Request) precondition() proxy.Only { return proxy.Only{IfGeneration: r.IfGeneration} }
+func (r Request) precondition() proxy.Precondition {
+	return proxy.Precondition{IfGeneration: r.IfGeneration}
+}

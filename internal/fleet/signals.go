@@ -18,7 +18,7 @@ func (c *Client) Hint(ctx context.Context, p v1.Proxy, h proxy.Hint) error {
 // Report signals a health verdict. A deleted proxy is not an error.
 func (c *Client) Report(ctx context.Context, p v1.Proxy, r proxy.HealthReport) error {
 	r.IP = p.Status.IP
-	r.Of = proxy.SubjectOf(p)
+	r.Of = proxy.IdentityOf(p)
 	r.Initial = p.Status.AwaitingProbe
 	return c.signal(ctx, p, proxy.SignalHealth, r)
 }
@@ -32,7 +32,7 @@ func (c *Client) ReportOpenProxy(ctx context.Context, p v1.Proxy, r proxy.OpenPr
 // ExtendDrain signals that a response still flows through the instance of a draining member. The workflow decides
 // whether that extends the drain, and by how much. A deleted proxy is not an error.
 func (c *Client) ExtendDrain(ctx context.Context, p v1.Proxy) error {
-	return c.signal(ctx, p, proxy.SignalExtendDrain, proxy.SubjectOf(p))
+	return c.signal(ctx, p, proxy.SignalExtendDrain, proxy.IdentityOf(p))
 }
 
 func (c *Client) signal(ctx context.Context, p v1.Proxy, name string, arg any) error {

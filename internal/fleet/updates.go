@@ -19,7 +19,7 @@ import (
 func (c *Client) Replace(
 	ctx context.Context, namespace, name, reason string, r Request,
 ) (v1.Proxy, error) {
-	in := proxy.ReplaceInput{Only: r.precondition(), Reason: reason, Force: r.Force}
+	in := proxy.ReplaceInput{Precondition: r.precondition(), Reason: reason, Force: r.Force}
 	return c.ReplaceInstance(ctx, namespace, name, r.ID, in)
 }
 
@@ -38,7 +38,7 @@ func (c *Client) Retry(
 	ctx context.Context, namespace, name, reason string, r Request,
 ) (v1.Proxy, error) {
 	opts := updateOptions(proxy.WorkflowID(namespace, name), r.ID, proxy.UpdateRetry,
-		proxy.Why{Only: r.precondition(), Reason: reason})
+		proxy.ReasonInput{Precondition: r.precondition(), Reason: reason})
 	return c.validateAndSend(ctx, v1.Why{Reason: reason}, opts)
 }
 
@@ -48,7 +48,7 @@ func (c *Client) Hold(
 	ctx context.Context, namespace, name string, h v1.Hold, r Request,
 ) (v1.Proxy, error) {
 	opts := updateOptions(proxy.WorkflowID(namespace, name), r.ID, proxy.UpdateHold,
-		proxy.HoldInput{Only: r.precondition(), Reason: h.Reason, For: h.For})
+		proxy.HoldInput{Precondition: r.precondition(), Reason: h.Reason, For: h.For})
 	return c.validateAndSend(ctx, h, opts)
 }
 
@@ -57,7 +57,7 @@ func (c *Client) Resume(
 	ctx context.Context, namespace, name, reason string, r Request,
 ) (v1.Proxy, error) {
 	opts := updateOptions(proxy.WorkflowID(namespace, name), r.ID, proxy.UpdateResume,
-		proxy.Why{Only: r.precondition(), Reason: reason})
+		proxy.ReasonInput{Precondition: r.precondition(), Reason: reason})
 	return c.validateAndSend(ctx, v1.Why{Reason: reason}, opts)
 }
 
@@ -79,13 +79,13 @@ func (c *Client) remove(
 	if err := d.Validate(); err != nil {
 		return v1.Proxy{}, err
 	}
-	in := proxy.DeleteInput{Only: req.precondition(), Reason: d.Reason, SkipCleanup: d.SkipCleanup, Force: req.Force}
+	in := proxy.DeleteInput{Precondition: req.precondition(), Reason: d.Reason, SkipCleanup: d.SkipCleanup, Force: req.Force}
 	opts := updateOptions(proxy.WorkflowID(namespace, name), rand.Text(), proxy.UpdateDelete, in)
 	updateCtx, cancel := context.WithTimeout(ctx, updateTimeout/2)
 	defer cancel()
 	r, err := c.send(updateCtx, opts)
 	// A signal cannot be rejected, so a conditional delete never falls back to one.
-	conditional := in.Only != proxy.Only{}
+	conditional := in.Precondition != proxy.Precondition{}
 	if err == nil || conditional || errors.Is(err, ErrNotFound) || isRejection(err) || ctx.Err() != nil {
 		return r.Proxy, err
 	}
@@ -137,10 +137,10 @@ func (c *Client) validateAndSend(
 	return r.Proxy, err
 }
 
-func (c *Client) send(ctx context.Context, opts client.UpdateWorkflowOptions) (proxy.Receipt, error) {
+func (c *Client) send(ctx context.Context, opts client.UpdateWorkflowOptions) (proxy.UpdateResult, error) {
 	release, err := c.updates.Acquire(ctx, opts.WorkflowID)
 	if err != nil {
-		return proxy.Receipt{}, fleeterr.Translate(err)
+		return proxy.UpdateResult{}, fleeterr.Translate(err)
 	}
 	defer release()
 	h, err := c.temporal.UpdateWorkflow(ctx, opts)
@@ -159,8 +159,8 @@ func updateOptions(workflowID, updateID, name string, arg any) client.UpdateWork
 	}
 }
 
-func awaitReceipt(ctx context.Context, h client.WorkflowUpdateHandle, err error) (r proxy.Receipt, _ error) {
-	r, err = awaitUpdate[proxy.Receipt](ctx, h, err)
+func awaitReceipt(ctx context.Context, h client.WorkflowUpdateHandle, err error) (r proxy.UpdateResult, _ error) {
+	r, err = awaitUpdate[proxy.UpdateResult](ctx, h, err)
 	r.Proxy = visibility.WithOpenProxy(r.Proxy)
 	return r, err
 }

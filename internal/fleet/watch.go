@@ -54,11 +54,11 @@ func (c *Client) Shared(ctx context.Context, provider string) ([]*v1.Proxy, erro
 	}), nil
 }
 
-// CachedUIDs is like LivingUIDs, but reads the result of Follow, which omits undecodable proxies.
+// CachedUIDs is like OpenUIDs, but reads the result of Follow, which omits undecodable proxies.
 func CachedUIDs(ctx context.Context, c *Client) (map[string]bool, error) {
 	listing, err := c.Follow(ctx)
 	if codec.IsUnreadable(err) {
-		return c.LivingUIDs(ctx)
+		return c.OpenUIDs(ctx)
 	}
 	if err != nil {
 		return nil, err

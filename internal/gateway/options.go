@@ -33,7 +33,7 @@ type Options struct {
 	View  balancer.View     // nil without Temporal
 	Pools *pooluse.Reporter // nil without Temporal
 	List  *proxylist.File   // nil without an upstream list
-	Bans  *feedback.Box
+	Bans  *feedback.Store
 	// Ledger counts the bytes of budgets. If it is nil, the gateway has one of its own.
 	Ledger *budget.Ledger
 	Peers  *peering.Group // nil without gateway.peers

@@ -59,13 +59,13 @@ func (f feedbackFleet) FindPool(_ context.Context, namespace, name string) (v1.P
 	return v1.Pool{Metadata: v1.Metadata{Namespace: namespace, Name: name}, Spec: f.spec, Status: f.plan.Status}, nil
 }
 
-func (f feedbackFleet) Hold(_ context.Context, a feedbackact.Accused, h v1.Hold, _ string) (bool, error) {
+func (f feedbackFleet) Hold(_ context.Context, a feedbackact.ReportedInstance, h v1.Hold, _ string) (bool, error) {
 	p := f.proxies[a.Name]
 	p.Status.Held, p.heldUntil = true, f.now.Add(h.For.Or(0))
 	return true, nil
 }
 
-func (f feedbackFleet) Replace(_ context.Context, a feedbackact.Accused, _, _ string) (bool, error) {
+func (f feedbackFleet) Replace(_ context.Context, a feedbackact.ReportedInstance, _, _ string) (bool, error) {
 	f.proxies[a.Name].retire()
 	return true, nil
 }

@@ -159,7 +159,7 @@ func (s *simulator) verdict(p *simProxy) probe.Verdict {
 }
 
 // rule probes p with the real thresholds.
-func (s *simulator) rule(p *simProxy) probe.Ruling {
+func (s *simulator) rule(p *simProxy) probe.RoundResult {
 	before := probe.HealthUnknown
 	if healthy := p.Status.Healthy; healthy != nil {
 		before = map[bool]probe.Health{true: probe.HealthHealthy, false: probe.HealthUnhealthy}[*healthy]
@@ -171,7 +171,7 @@ func (s *simulator) rule(p *simProxy) probe.Ruling {
 }
 
 // report updates a member's status with a ruling. A failure does not end the wait for a first probe.
-func (s *simulator) report(p *simProxy, ruling probe.Ruling) {
+func (s *simulator) report(p *simProxy, ruling probe.RoundResult) {
 	reason := ruling.Verdict.Reason
 	healthy := ruling.Health == probe.HealthHealthy
 	if healthrule.Undecided(ruling) {

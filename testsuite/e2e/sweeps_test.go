@@ -49,7 +49,7 @@ func TestSweeps_RunOnScheduleAndCollectOrphans(t *testing.T) {
 	workflowCLI(f, "terminate", "--workflow-id", "proxy/default/b")
 	f.WaitListed(1)
 	young := runGC(f, "plan", "--everything")
-	require.Equal(t, []int{2, 2, 0}, []int{young.Listed, young.Young, young.Convicts}, "both are below the minimum age")
+	require.Equal(t, []int{2, 2, 0}, []int{young.Listed, young.TooNew, young.Orphans}, "both are below the minimum age")
 	require.Zero(t, runGC(f, "run").Deleted)
 	require.Len(t, f.Instances(), 2)
 

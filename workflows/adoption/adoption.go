@@ -182,8 +182,8 @@ func (r *Result) truncate() {
 	budget := payload.NewBudget()
 	for i := range r.Providers {
 		p := &r.Providers[i]
-		kept := payload.Take(&budget, p.Claims)
-		p.Unlisted += len(p.Claims) - len(kept)
-		p.Claims = kept
+		kept := payload.Take(&budget, p.Findings)
+		p.Unlisted += len(p.Findings) - len(kept)
+		p.Findings = kept
 	}
 }

@@ -24,7 +24,6 @@ import (
 // stubs replaces the activities.
 type stubs struct {
 	keys      map[string][]string // by provider, sorted; listing a missing provider fails
-	unpaged   bool                // imitate a worker that predates pagination
 	report    func(adoptionact.Input) adoptionact.AdoptReport
 	mu        sync.Mutex
 	inputs    []adoptionact.Input
@@ -37,10 +36,8 @@ func (s *stubs) rollCall(_ context.Context, provider, after string) ([]string, e
 		return nil, providererr.Encode(
 			providers.Wrap(providers.ErrPermanent, providers.OpList, provider, "", errors.New("no route to host")))
 	}
-	if !s.unpaged {
-		from := sort.Search(len(keys), func(i int) bool { return keys[i] > after })
-		keys = keys[from:min(len(keys), from+adoptionact.PageSize)]
-	}
+	from := sort.Search(len(keys), func(i int) bool { return keys[i] > after })
+	keys = keys[from:min(len(keys), from+adoptionact.PageSize)]
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pageSizes = append(s.pageSizes, len(keys))
@@ -157,7 +154,7 @@ func TestRun_LimitsResultSize(t *testing.T) {
 	s.report = func(in adoptionact.Input) (r adoptionact.AdoptReport) {
 		r.Provider = in.Provider
 		for range each {
-			r.Claims = append(r.Claims, adoptionact.Finding{ID: "x", Proof: strings.Repeat("<", 200)})
+			r.Findings = append(r.Findings, adoptionact.Finding{ID: "x", Detail: strings.Repeat("<", 200)})
 		}
 		return r
 	}
@@ -172,7 +169,7 @@ func TestRun_LimitsResultSize(t *testing.T) {
 	require.Less(t, len(raw), 256<<10)
 	total := 0
 	for _, p := range r.Providers {
-		total += len(p.Claims) + p.Unlisted
+		total += len(p.Findings) + p.Unlisted
 	}
 	require.Equal(t, count*each, total)
 	require.Less(t, len(r.Markdown()), 64<<10)

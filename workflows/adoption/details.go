@@ -17,7 +17,7 @@ func (r *Result) Markdown() string {
 		"|---|---|---|---|---|---|---|\n")
 	for _, p := range r.Providers {
 		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %d | %d |\n",
-			p.Provider, p.Listed, p.Living, p.Adoptable, p.Adopted, p.Left, p.Orphans)
+			p.Provider, p.Listed, p.Owned, p.Adoptable, p.Adopted, p.NotAdoptable, p.Orphans)
 	}
 	for _, p := range r.Providers {
 		if p.Fault != nil {
@@ -27,17 +27,17 @@ func (r *Result) Markdown() string {
 
 	left := maxShown
 	for _, p := range r.Providers {
-		shown := p.Claims[:min(left, len(p.Claims))]
+		shown := p.Findings[:min(left, len(p.Findings))]
 		left -= len(shown)
 		for _, c := range shown {
-			fmt.Fprintf(&b, "\n- %s of %s: **%s**", plaintext.CodeSpan(c.ID), plaintext.CodeSpan(c.Owner), c.Why)
+			fmt.Fprintf(&b, "\n- %s of %s: **%s**", plaintext.CodeSpan(c.ID), plaintext.CodeSpan(c.Owner), c.Reason)
 			switch {
 			case c.Adopted:
 				b.WriteString(", adopted")
 			case c.Error != "":
 				b.WriteString(", " + plaintext.CodeSpan(c.Error))
-			case c.Proof != "":
-				b.WriteString(", " + plaintext.CodeSpan(c.Proof))
+			case c.Detail != "":
+				b.WriteString(", " + plaintext.CodeSpan(c.Detail))
 			}
 		}
 	}

@@ -25,7 +25,7 @@ const (
 
 // candidate is a proxy over a threshold, with the proposed action.
 type candidate struct {
-	feedbackact.Accused
+	feedbackact.ReportedInstance
 	Do      string
 	Domains int
 }
@@ -35,17 +35,17 @@ type candidate struct {
 func (s *State) candidates(now time.Time) []candidate {
 	var found []candidate
 	from := now.Add(-s.Policy.Window).Unix()
-	for _, name := range workflow.DeterministicKeys(s.Cases) {
-		c := s.Cases[name]
+	for _, name := range workflow.DeterministicKeys(s.Reports) {
+		c := s.Reports[name]
 		if s.actedSince(name, now.Add(-cooldown)) {
 			continue
 		}
 		banned, slow := countSince(c.Bans, from), countSince(c.Slow, from)
 		switch {
 		case s.Policy.Replace > 0 && banned >= s.Policy.Replace:
-			found = append(found, candidate{c.Accused, feedbackact.ActionReplace, banned})
+			found = append(found, candidate{c.ReportedInstance, feedbackact.ActionReplace, banned})
 		case s.Policy.Hold > 0 && slow >= s.Policy.Hold:
-			found = append(found, candidate{c.Accused, feedbackact.ActionHold, slow})
+			found = append(found, candidate{c.ReportedInstance, feedbackact.ActionHold, slow})
 		}
 	}
 	slices.SortStableFunc(found, func(a, b candidate) int {
@@ -67,12 +67,12 @@ func countSince(seen map[string]int64, from int64) (n int) {
 }
 
 func (s *State) actedSince(proxy string, from time.Time) bool {
-	return slices.ContainsFunc(s.Acts, func(a Act) bool { return a.Proxy == proxy && a.At.After(from) })
+	return slices.ContainsFunc(s.Actions, func(a TakenAction) bool { return a.Proxy == proxy && a.At.After(from) })
 }
 
 // spent returns the number of actions on a provider within budgetWindow.
 func (s *State) spent(provider string, now time.Time) (n int) {
-	for _, a := range s.Acts {
+	for _, a := range s.Actions {
 		if a.Provider == provider && now.Sub(a.At) < budgetWindow {
 			n++
 		}
@@ -82,7 +82,7 @@ func (s *State) spent(provider string, now time.Time) (n int) {
 
 // recentlyActedOn returns the proxies whose hold or replacement may not be listed yet.
 func (s *State) recentlyActedOn(now time.Time) (names []string) {
-	for _, a := range s.Acts {
+	for _, a := range s.Actions {
 		if now.Sub(a.At) < visibilityLag {
 			names = append(names, a.Proxy)
 		}
@@ -108,7 +108,7 @@ type constraints struct {
 
 // decide allows or refuses a candidate's action.
 func decide(c candidate, limits constraints) feedbackact.Decision {
-	d := feedbackact.Decision{Accused: c.Accused, Do: c.Do, Domains: c.Domains}
+	d := feedbackact.Decision{ReportedInstance: c.ReportedInstance, Action: c.Do, Domains: c.Domains}
 	switch {
 	case !limits.Usable:
 		d.Refused = feedbackact.RefusedGone
@@ -139,20 +139,20 @@ func (s *State) decideAll(now time.Time, candidates []candidate, capacity feedba
 	for _, cand := range candidates {
 		limits := s.constraintsOf(cand, capacity, now)
 		d := decide(cand, limits)
-		c := s.Cases[cand.Key()]
+		c := s.Reports[cand.Key()]
 		switch d.Refused {
 		case "":
 			charge(capacity, cand, limits)
-			s.Acts = append(s.Acts, Act{cand.Provider, cand.Key(), now})
-			delete(s.Cases, cand.Key())
+			s.Actions = append(s.Actions, TakenAction{cand.Provider, cand.Key(), now})
+			delete(s.Reports, cand.Key())
 		case feedbackact.RefusedGone:
-			delete(s.Cases, cand.Key())
+			delete(s.Reports, cand.Key())
 			continue
 		case c.Refused:
 			continue // already reported
 		default:
 			c.Refused = d.Refused
-			s.Cases[cand.Key()] = c
+			s.Reports[cand.Key()] = c
 		}
 		decisions = append(decisions, d)
 	}
@@ -164,7 +164,7 @@ func (s *State) constraintsOf(c candidate, capacity feedbackact.Capacity, now ti
 	member := slices.Contains(capacity.Members, c.Key())
 	return constraints{
 		Policy: s.Policy, Spent: s.spent(c.Provider, now), Counts: capacity.Providers[c.Provider],
-		Usable: slices.Contains(capacity.There, c.Key()), NoSlot: limited && slots <= 0,
+		Usable: slices.Contains(capacity.StillUsable, c.Key()), NoSlot: limited && slots <= 0,
 		ByPool:       member && c.Do == feedbackact.ActionReplace,
 		PoolAtBudget: member && !s.unbudgetedHolds && poolOf(capacity, c).Holds <= 0,
 	}

@@ -21,8 +21,8 @@ var (
 	}
 )
 
-func reported(name string) feedbackact.Accused {
-	return feedbackact.Accused{Provider: "gcp", Namespace: "default", Name: name, UID: "uid-" + name, MadeAt: epoch}
+func reported(name string) feedbackact.ReportedInstance {
+	return feedbackact.ReportedInstance{Provider: "gcp", Namespace: "default", Name: name, UID: "uid-" + name, CreatedAt: epoch}
 }
 
 func TestDecide_EnforcesBudgetAndFloor(t *testing.T) {
@@ -63,7 +63,7 @@ func TestDecide_EnforcesBudgetAndFloor(t *testing.T) {
 			}
 			v := decide(candidate{reported("a"), c.do, 3}, c.limits)
 			require.Equal(t, c.refused, v.Refused)
-			require.Equal(t, c.do, v.Do)
+			require.Equal(t, c.do, v.Action)
 			require.Equal(t, c.refused == "", v.Reason != "")
 			if c.refused == "" && c.do == hold {
 				require.Equal(t, v1.Duration("5m0s"), v.For)
@@ -79,7 +79,7 @@ func counts(total, usable int) feedbackact.Counts {
 func report(name, domain string, kind v1.ReportKind, at time.Time) Report {
 	a := reported(name)
 	return Report{
-		Provider: a.Provider, Namespace: a.Namespace, Name: name, UID: a.UID, MadeAt: a.MadeAt,
+		Provider: a.Provider, Namespace: a.Namespace, Name: name, UID: a.UID, CreatedAt: a.CreatedAt,
 		EgressIP: "203.0.113.7", Domain: domain, Kind: kind, At: at,
 	}
 }
@@ -155,7 +155,7 @@ func TestCandidates_ZeroThresholdDisablesAction(t *testing.T) {
 // stateAfterAction returns a state in which a proxy was acted on and later reported again.
 func stateAfterAction(at, later time.Time) *State {
 	s := stateWith(later, reportsFor(3, "a", v1.ReportBanned, later)...)
-	s.Acts = []Act{{"gcp", "default/a", at}}
+	s.Actions = []TakenAction{{"gcp", "default/a", at}}
 	return s
 }
 
@@ -185,7 +185,7 @@ func TestDecideAll_LimitsMassReports(t *testing.T) {
 			for i := range c.total {
 				name := fmt.Sprintf("p%02d", i)
 				s.applyAndPrune(epoch, Batch{Policy: p, Reports: reportsFor(3, name, v1.ReportBanned, epoch)})
-				capacity.There = append(capacity.There, "default/"+name)
+				capacity.StillUsable = append(capacity.StillUsable, "default/"+name)
 			}
 			done := 0
 			for range 5 { // repeated evaluations must not allow more
@@ -205,16 +205,16 @@ func TestDecideAll_ReportsRefusalOnceAndDropsGoneInstance(t *testing.T) {
 	t.Parallel()
 	s := stateWith(epoch, reportsFor(3, "a", v1.ReportBanned, epoch)...)
 	capacity := feedbackact.Capacity{
-		Providers: map[string]feedbackact.Counts{"gcp": counts(1, 1)}, There: []string{"default/a"},
+		Providers: map[string]feedbackact.Counts{"gcp": counts(1, 1)}, StillUsable: []string{"default/a"},
 	}
 	decisions := s.decideAll(epoch, s.candidates(epoch), capacity)
 	require.Len(t, decisions, 1)
 	require.Equal(t, "floor", decisions[0].Refused)
 	require.Empty(t, s.decideAll(epoch, s.candidates(epoch), capacity))
-	require.Empty(t, s.Acts)
-	capacity.There = nil
+	require.Empty(t, s.Actions)
+	capacity.StillUsable = nil
 	require.Empty(t, s.decideAll(epoch, s.candidates(epoch), capacity))
-	require.Empty(t, s.Cases)
+	require.Empty(t, s.Reports)
 	require.NotEmpty(t, s.Bans, "bans outlive the instance")
 }
 
@@ -222,11 +222,11 @@ func TestState_IgnoresReportOfPreviousInstance(t *testing.T) {
 	t.Parallel()
 	s := stateWith(epoch, reportsFor(2, "a", v1.ReportBanned, epoch)...)
 	newer := report("a", "new.example", v1.ReportBanned, epoch)
-	newer.MadeAt = epoch.Add(time.Minute)
+	newer.CreatedAt = epoch.Add(time.Minute)
 	late := report("a", "late.example", v1.ReportBanned, epoch)
 	s.applyAndPrune(epoch, Batch{Policy: policy, Reports: []Report{newer, late}})
-	require.Len(t, s.Cases["default/a"].Bans, 1)
-	require.True(t, s.Cases["default/a"].MadeAt.Equal(newer.MadeAt))
+	require.Len(t, s.Reports["default/a"].Bans, 1)
+	require.True(t, s.Reports["default/a"].CreatedAt.Equal(newer.CreatedAt))
 }
 
 func TestState_ExpiresBansAndBumpsRevision(t *testing.T) {
@@ -245,7 +245,7 @@ func TestState_ExpiresBansAndBumpsRevision(t *testing.T) {
 	previous = s.Revision
 	s.applyAndPrune(epoch.Add(time.Hour+time.Minute), Batch{Policy: policy})
 	require.Empty(t, s.Bans)
-	require.Empty(t, s.Cases)
+	require.Empty(t, s.Reports)
 	require.Greater(t, s.Revision, previous)
 }
 
@@ -270,7 +270,7 @@ func TestState_FitsInOnePayload(t *testing.T) {
 		s.applyAndPrune(now, b)
 	}
 	for i := range 3 * maxActs {
-		s.Acts = append(s.Acts, Act{"gcp", fmt.Sprintf("default/%d", i), now})
+		s.Actions = append(s.Actions, TakenAction{"gcp", fmt.Sprintf("default/%d", i), now})
 	}
 	s.applyAndPrune(now, Batch{Policy: policy})
 	raw, err := json.Marshal(s)
@@ -279,7 +279,7 @@ func TestState_FitsInOnePayload(t *testing.T) {
 	require.Positive(t, s.Dropped)
 	require.Contains(t, s.Bans, "59-0."+strings.Repeat("x", 60)+".example", "the newest bans are kept")
 	require.NotContains(t, s.Bans, "0-0."+strings.Repeat("x", 60)+".example")
-	require.Len(t, s.Acts, maxActs)
+	require.Len(t, s.Actions, maxActs)
 }
 
 func TestPolicy_ClampsValues(t *testing.T) {
@@ -296,13 +296,13 @@ func TestDecideAll_DefersReplacementsWithoutASlot(t *testing.T) {
 	s := stateWith(epoch,
 		append(reportsFor(3, "a", v1.ReportBanned, epoch), reportsFor(3, "b", v1.ReportBanned, epoch)...)...)
 	capacity := feedbackact.Capacity{
-		Providers: map[string]feedbackact.Counts{"gcp": counts(50, 50)}, There: []string{"default/a", "default/b"},
+		Providers: map[string]feedbackact.Counts{"gcp": counts(50, 50)}, StillUsable: []string{"default/a", "default/b"},
 		Slots: map[string]int{"gcp": 1},
 	}
 	decisions := s.decideAll(epoch, s.candidates(epoch), capacity)
 	require.Empty(t, decisions[0].Refused)
 	require.Equal(t, feedbackact.RefusedDisruption, decisions[1].Refused)
-	require.Len(t, s.Acts, 1, "a deferral does not spend feedback.budget")
+	require.Len(t, s.Actions, 1, "a deferral does not spend feedback.budget")
 
 	capacity.Slots["gcp"] = 1
 	decisions = s.decideAll(epoch, s.candidates(epoch), capacity)
@@ -327,17 +327,17 @@ func TestDecideAll_HoldsMembersWithinTheirPoolsBudget(t *testing.T) {
 		"unknown pool":  {},
 		"older run":     {olderRun: true, held: 3},
 	} {
-		s := &State{Policy: Policy{Budget: 6, Floor: 80}, Cases: map[string]Case{}, unbudgetedHolds: tc.olderRun}
+		s := &State{Policy: Policy{Budget: 6, Floor: 80}, Reports: map[string]InstanceReports{}, unbudgetedHolds: tc.olderRun}
 		var candidates []candidate
 		for _, name := range []string{"shop-a", "shop-b", "shop-c"} {
-			member := feedbackact.Accused{Provider: "gcp", Namespace: "default", Name: name}
+			member := feedbackact.ReportedInstance{Provider: "gcp", Namespace: "default", Name: name}
 			candidates = append(candidates, candidate{member, feedbackact.ActionHold, 5})
 		}
 		decisions := s.decideAll(epoch, candidates, feedbackact.Capacity{
-			Providers: map[string]feedbackact.Counts{"gcp": {Total: 50, Usable: 50}},
-			There:     keys, Members: keys, Pools: tc.pools,
+			Providers:   map[string]feedbackact.Counts{"gcp": {Total: 50, Usable: 50}},
+			StillUsable: keys, Members: keys, Pools: tc.pools,
 		})
-		require.Len(t, s.Acts, tc.held, name)
+		require.Len(t, s.Actions, tc.held, name)
 		for _, d := range decisions[tc.held:] {
 			require.Equal(t, feedbackact.RefusedPool, d.Refused, name)
 		}

@@ -45,8 +45,8 @@ func (s *State) shrink() {
 		evicted = s.evictBans()
 	}
 	s.evictCases()
-	if more := len(s.Acts) - maxActs; more > 0 {
-		s.Acts = s.Acts[more:]
+	if more := len(s.Actions) - maxActs; more > 0 {
+		s.Actions = s.Actions[more:]
 	}
 }
 
@@ -116,8 +116,8 @@ func nameShare(name string, n int) int { return (len(name)+keyCost)/n + 1 }
 
 func (s *State) evictCases() {
 	var entries []entry
-	for _, name := range workflow.DeterministicKeys(s.Cases) {
-		c := s.Cases[name]
+	for _, name := range workflow.DeterministicKeys(s.Reports) {
+		c := s.Reports[name]
 		e := entry{name: name, at: c.lastReported()}
 		e.cost = caseCost + 2*len(name) + len(c.Provider) + caseDomainCost*(len(c.Bans)+len(c.Slow))
 		if !s.pooledCases {
@@ -127,6 +127,6 @@ func (s *State) evictCases() {
 	}
 	_, drop := split(entries, maxCasesBytes)
 	for _, e := range drop {
-		delete(s.Cases, e.name)
+		delete(s.Reports, e.name)
 	}
 }

@@ -39,7 +39,7 @@ func TestState_FloodKeepsOtherNamespaces(t *testing.T) {
 		later := epoch.Add(time.Minute)
 		s.applyAndPrune(later, Batch{Policy: policy, Reports: flood(later)})
 		assert.NotEmpty(t, s.Bans["shop.example"], name)
-		assert.NotEmpty(t, s.Cases["default/a"], name)
+		assert.NotEmpty(t, s.Reports["default/a"], name)
 		assert.Greater(t, len(s.Bans), 1700, "one namespace may use the free space")
 		assert.EqualValues(t, 5001-len(s.Bans), s.Dropped)
 	}
@@ -62,8 +62,8 @@ func TestRun_SharesCandidatesFromVersionFair(t *testing.T) {
 			s.OnGetVersion(changeRun, versionFirst, versionNewest).Return(version)
 			s.signalAfter(time.Second, append(flood(epoch)[:600], reportsFor(3, "a", v1.ReportBanned, epoch)...)...)
 			require.Error(t, s.runUntil(2*time.Second))
-			require.Len(t, s.capacityCalls[0].Accused, maxCandidates)
-			require.Equal(t, version == versionFair, slices.Contains(s.capacityCalls[0].Accused, reported("a")))
+			require.Len(t, s.capacityCalls[0].Instances, maxCandidates)
+			require.Equal(t, version == versionFair, slices.Contains(s.capacityCalls[0].Instances, reported("a")))
 		})
 	}
 }
@@ -74,7 +74,7 @@ func TestState_OlderRunsEvictOldestCase(t *testing.T) {
 	s.pooledCases = true
 	later := epoch.Add(time.Minute)
 	s.applyAndPrune(later, Batch{Policy: policy, Reports: flood(later)})
-	require.Empty(t, s.Cases["default/a"], "replay depends on it")
+	require.Empty(t, s.Reports["default/a"], "replay depends on it")
 	require.NotEmpty(t, s.Bans["shop.example"])
 }
 

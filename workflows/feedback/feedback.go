@@ -90,7 +90,7 @@ func (e *entity) bans(revision int64) (Snapshot, error) {
 // awaitWork blocks until an evaluation is due and has candidates, or the run should continue as
 // new.
 func (e *entity) awaitWork(ctx workflow.Context) error {
-	left := e.state.NextLook.Sub(workflow.Now(ctx))
+	left := e.state.NextEvaluation.Sub(workflow.Now(ctx))
 	if left > 0 {
 		options := workflow.AwaitOptions{
 			Timeout: left, TimerOptions: workflow.TimerOptions{Summary: "wait before the next evaluation"},
@@ -135,7 +135,7 @@ func shouldContinueAsNew(ctx workflow.Context) bool {
 // retries.
 func (e *entity) evaluate(ctx workflow.Context) {
 	now := workflow.Now(ctx)
-	e.state.NextLook = now.Add(evaluationInterval)
+	e.state.NextEvaluation = now.Add(evaluationInterval)
 	candidates := e.state.candidates(now)
 	if len(candidates) == 0 {
 		return
@@ -143,7 +143,7 @@ func (e *entity) evaluate(ctx workflow.Context) {
 
 	in := feedbackact.CapacityInput{Leaving: e.state.recentlyActedOn(now)}
 	for _, s := range candidates {
-		in.Accused = append(in.Accused, s.Accused)
+		in.Instances = append(in.Instances, s.ReportedInstance)
 	}
 	var capacity feedbackact.Capacity
 	actCtx := activities.WithBackground(ctx, "count usable proxies", capacityAttemptTimeout, capacityTotalTimeout)
@@ -157,7 +157,7 @@ func (e *entity) evaluate(ctx workflow.Context) {
 		capacity.Members = nil
 	}
 
-	e.state.Looks++
+	e.state.Evaluations++
 	decisions := e.state.decideAll(workflow.Now(ctx), candidates, capacity)
 	if len(decisions) == 0 {
 		return
@@ -169,8 +169,8 @@ func (e *entity) evaluate(ctx workflow.Context) {
 // activity's outcome is unknown.
 func (e *entity) act(ctx workflow.Context, decisions []feedbackact.Decision) {
 	in := feedbackact.ActInput{
-		Verdicts: decisions,
-		Request:  fmt.Sprintf("feedback-%s-%d", workflow.GetInfo(ctx).FirstRunID, e.state.Looks),
+		Decisions: decisions,
+		Request:   fmt.Sprintf("feedback-%s-%d", workflow.GetInfo(ctx).FirstRunID, e.state.Evaluations),
 	}
 	actCtx := activities.WithBackground(ctx, fmt.Sprintf("apply %d decisions", len(decisions)),
 		actAttemptTimeout, actTotalTimeout)
@@ -185,13 +185,13 @@ func (e *entity) act(ctx workflow.Context, decisions []feedbackact.Decision) {
 // markdown renders the latest decisions for the Temporal UI.
 func (e *entity) markdown(decisions []feedbackact.Decision) string {
 	text := fmt.Sprintf("Feedback: %d domains with bans, %d reported proxies. Latest decisions:\n",
-		len(e.state.Bans), len(e.state.Cases))
+		len(e.state.Bans), len(e.state.Reports))
 	for _, v := range decisions {
 		outcome := v.Reason
 		if v.Refused != "" {
 			outcome = "refused: " + v.Refused
 		}
-		text += fmt.Sprintf("\n- %s `%s`: %s", v.Do, v.Key(), plaintext.CodeSpan(outcome))
+		text += fmt.Sprintf("\n- %s `%s`: %s", v.Action, v.Key(), plaintext.CodeSpan(outcome))
 	}
 	return text
 }

@@ -46,8 +46,8 @@ func newTestEnv(t *testing.T) *testEnv {
 func (s *testEnv) capacity(_ context.Context, in feedbackact.CapacityInput) (out feedbackact.Capacity, err error) {
 	s.capacityCalls = append(s.capacityCalls, in)
 	out.Providers = map[string]feedbackact.Counts{"gcp": {Total: 10, Usable: s.usable - len(in.Leaving)}}
-	for _, a := range in.Accused {
-		out.There = append(out.There, a.Key())
+	for _, a := range in.Instances {
+		out.StillUsable = append(out.StillUsable, a.Key())
 	}
 	return out, s.capacityErr
 }
@@ -78,9 +78,9 @@ func (s *testEnv) bans(revision int64) (b Snapshot) {
 
 func (s *testEnv) outcomes() (names []string) {
 	for _, o := range s.actCalls {
-		for _, v := range o.Verdicts {
+		for _, v := range o.Decisions {
 			if v.Refused == "" {
-				names = append(names, v.Do+" "+v.Name)
+				names = append(names, v.Action+" "+v.Name)
 			} else {
 				names = append(names, v.Refused+" "+v.Name)
 			}
@@ -98,7 +98,7 @@ func TestRun_ActsOnceAtThreshold(t *testing.T) {
 	require.Equal(t, []string{"replace a"}, s.outcomes())
 	require.Len(t, s.capacityCalls, 1)
 	require.Contains(t, s.actCalls[0].Request, "feedback-")
-	require.Contains(t, s.actCalls[0].Verdicts[0].Reason, "by 3 domains")
+	require.Contains(t, s.actCalls[0].Decisions[0].Reason, "by 3 domains")
 }
 
 func TestRun_RateLimitsEvaluations(t *testing.T) {
@@ -144,7 +144,7 @@ func TestRun_SpendsBudgetWhenActionFails(t *testing.T) {
 	s.signalAfter(time.Minute, reportsFor(3, "c", "banned", epoch)...)
 	require.Error(t, s.runUntil(3*time.Minute))
 	require.Len(t, s.capacityCalls, 5)
-	require.Len(t, s.capacityCalls[len(s.capacityCalls)-1].Accused, 1, "a and b spent the budget, so c remains")
+	require.Len(t, s.capacityCalls[len(s.capacityCalls)-1].Instances, 1, "a and b spent the budget, so c remains")
 }
 
 func TestQueryBans_OmitsCurrentRevision(t *testing.T) {
@@ -175,8 +175,8 @@ func TestRun_CarriesStateAcrossContinueAsNew(t *testing.T) {
 	require.NoError(t, converter.GetDefaultDataConverter().FromPayloads(next.Input, &in))
 	require.Contains(t, in.State.Bans, "last.example")
 	require.Contains(t, in.State.Bans, "site-0.example")
-	require.Contains(t, in.State.Cases, "default/b")
-	require.Len(t, in.State.Acts, 1)
+	require.Contains(t, in.State.Reports, "default/b")
+	require.Len(t, in.State.Actions, 1)
 
 	second := &testEnv{t: t, usable: 10}
 	second.TestWorkflowEnvironment = workflowenv.New()

@@ -33,7 +33,7 @@ func (s *State) lift(l Lift) {
 	s.unban(l.Domain, l.Key)
 	if !s.liftsKeepCases {
 		for _, proxy := range l.Proxies {
-			delete(s.Cases[proxy].Bans, hashDomain(l.Domain))
+			delete(s.Reports[proxy].Bans, hashDomain(l.Domain))
 		}
 	}
 }

@@ -73,7 +73,7 @@ type Report struct {
 	Namespace string        `json:"namespace"`
 	Name      string        `json:"name"`
 	UID       string        `json:"uid"`
-	MadeAt    time.Time     `json:"madeAt,omitzero"` // creation time of the instance
+	CreatedAt time.Time     `json:"madeAt,omitzero"` // creation time of the instance
 	EgressIP  string        `json:"egressIP"`
 	Domain    string        `json:"domain"` // lower case, ASCII
 	Kind      v1.ReportKind `json:"kind"`

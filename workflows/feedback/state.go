@@ -33,14 +33,14 @@ const budgetWindow = time.Hour
 // State is the workflow's state. Looks counts evaluations, and NextLook is the earliest time of
 // the next. It is stored in history: add fields, but never rename or retype them.
 type State struct {
-	Policy   Policy                      `json:"policy"`
-	Bans     map[string]map[string]int64 `json:"bans,omitempty"`  // as in Snapshot
-	Cases    map[string]Case             `json:"cases,omitempty"` // by namespace/name
-	Acts     []Act                       `json:"acts,omitempty"`  // within budgetWindow, oldest first
-	Revision int64                       `json:"revision,omitempty"`
-	Dropped  int64                       `json:"dropped,omitempty"`
-	Looks    int64                       `json:"looks,omitempty"`
-	NextLook time.Time                   `json:"nextLook,omitzero"`
+	Policy         Policy                      `json:"policy"`
+	Bans           map[string]map[string]int64 `json:"bans,omitempty"`  // as in Snapshot
+	Reports        map[string]InstanceReports  `json:"cases,omitempty"` // by namespace/name
+	Actions        []TakenAction               `json:"acts,omitempty"`  // within budgetWindow, oldest first
+	Revision       int64                       `json:"revision,omitempty"`
+	Dropped        int64                       `json:"dropped,omitempty"`
+	Evaluations    int64                       `json:"looks,omitempty"`
+	NextEvaluation time.Time                   `json:"nextLook,omitzero"`
 	// Reporters holds the IDs of the bans that each namespace reported. An egress IP does
 	// not identify a namespace: several may be behind one NAT gateway.
 	Reporters map[string][]string `json:"reporters,omitempty"`
@@ -59,18 +59,18 @@ type State struct {
 	liftsBytes int
 }
 
-// Case holds the recent reports about one instance. Domains are hashed, because only their
+// InstanceReports holds the recent reports about one instance. Domains are hashed, because only their
 // number matters.
-type Case struct {
-	feedbackact.Accused
+type InstanceReports struct {
+	feedbackact.ReportedInstance
 	Bans map[string]int64 `json:"bans,omitempty"` // Unix time of the latest report, by domain hash
 	Slow map[string]int64 `json:"slow,omitempty"`
 	// Refused is the last refusal, stored so that it is counted only once.
 	Refused string `json:"refused,omitempty"`
 }
 
-// Act records a requested hold or replacement.
-type Act struct {
+// TakenAction records a requested hold or replacement.
+type TakenAction struct {
 	Provider string    `json:"provider"`
 	Proxy    string    `json:"proxy"`
 	At       time.Time `json:"at"`
@@ -111,25 +111,25 @@ func (s *State) addReport(now time.Time, r Report) {
 		}
 	}
 
-	if s.Cases == nil {
-		s.Cases = map[string]Case{}
+	if s.Reports == nil {
+		s.Reports = map[string]InstanceReports{}
 	}
-	id := feedbackact.Accused{
-		Provider: r.Provider, Namespace: r.Namespace, Name: r.Name, UID: r.UID, MadeAt: r.MadeAt,
+	id := feedbackact.ReportedInstance{
+		Provider: r.Provider, Namespace: r.Namespace, Name: r.Name, UID: r.UID, CreatedAt: r.CreatedAt,
 	}
-	c, known := s.Cases[id.Key()]
+	c, known := s.Reports[id.Key()]
 	if known && !c.Is(id) {
-		if c.MadeAt.After(id.MadeAt) {
+		if c.CreatedAt.After(id.CreatedAt) {
 			return // the report is about a previous instance
 		}
 		known = false
 	}
 	if !known {
-		c = Case{Accused: id, Bans: map[string]int64{}, Slow: map[string]int64{}}
+		c = InstanceReports{ReportedInstance: id, Bans: map[string]int64{}, Slow: map[string]int64{}}
 	}
 
 	c.addDomain(r, at)
-	s.Cases[id.Key()] = c
+	s.Reports[id.Key()] = c
 }
 
 func (s *State) addBan(now time.Time, b Ban) {
@@ -153,7 +153,7 @@ func (s *State) ban(domain, ip string, until int64) {
 	}
 }
 
-func (c *Case) addDomain(r Report, at time.Time) {
+func (c *InstanceReports) addDomain(r Report, at time.Time) {
 	if c.Bans == nil {
 		c.Bans = map[string]int64{}
 	}
@@ -188,13 +188,13 @@ func (s *State) expire(now time.Time) {
 		}
 	}
 	from := now.Add(-s.Policy.Window).Unix()
-	for _, name := range workflow.DeterministicKeys(s.Cases) {
-		c := s.Cases[name]
+	for _, name := range workflow.DeterministicKeys(s.Reports) {
+		c := s.Reports[name]
 		if dropBefore(c.Bans, from)+dropBefore(c.Slow, from) == 0 {
-			delete(s.Cases, name)
+			delete(s.Reports, name)
 		}
 	}
-	s.Acts = slices.DeleteFunc(s.Acts, func(a Act) bool { return now.Sub(a.At) >= budgetWindow })
+	s.Actions = slices.DeleteFunc(s.Actions, func(a TakenAction) bool { return now.Sub(a.At) >= budgetWindow })
 }
 
 // sameSession reports whether two ban keys are SESSION@TIME for one session.
@@ -221,7 +221,7 @@ func dropBefore(seen map[string]int64, from int64) int {
 	return len(seen)
 }
 
-func (c Case) lastReported() (at int64) {
+func (c InstanceReports) lastReported() (at int64) {
 	for _, seen := range []map[string]int64{c.Bans, c.Slow} {
 		for _, key := range workflow.DeterministicKeys(seen) {
 			at = max(at, seen[key])

@@ -15,7 +15,7 @@ func (r *Result) Markdown() string {
 	var b strings.Builder
 	b.WriteString("| provider | listed | recent | uncertain | orphans | deleted |\n|---|---|---|---|---|---|\n")
 	for _, s := range r.Sweeps {
-		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %d |\n", s.Provider, s.Listed, s.Young, s.Doubts, s.Convicts, s.Deleted)
+		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %d |\n", s.Provider, s.Listed, s.TooNew, s.Uncertain, s.Orphans, s.Deleted)
 	}
 	for _, s := range r.Sweeps {
 		if s.Fault != nil {
@@ -30,7 +30,7 @@ func (r *Result) Markdown() string {
 	for _, s := range r.Sweeps {
 		for _, f := range s.Findings[:min(left, len(s.Findings))] {
 			fmt.Fprintf(&b, "\n- %s (%s) of %s: **%s** %s",
-				plaintext.CodeSpan(f.ID), f.Kind, plaintext.CodeSpan(f.Owner), f.Why, plaintext.CodeSpan(f.Proof))
+				plaintext.CodeSpan(f.ID), f.Kind, plaintext.CodeSpan(f.Owner), f.Reason, plaintext.CodeSpan(f.Detail))
 			if f.Error != "" {
 				fmt.Fprintf(&b, "; not deleted: %s", plaintext.CodeSpan(f.Error))
 			}

@@ -77,7 +77,7 @@ func TestRun_LimitsResultSize(t *testing.T) {
 	r, _ := run(t, gc.Input{Providers: names}, func(in gcact.Input) (report gcact.SweepReport) {
 		report.Provider = in.Provider
 		for range each {
-			report.Findings = append(report.Findings, gcact.Finding{ID: "x", Proof: strings.Repeat("<", 200)})
+			report.Findings = append(report.Findings, gcact.Finding{ID: "x", Detail: strings.Repeat("<", 200)})
 		}
 		return report
 	})

@@ -43,13 +43,13 @@ type Input struct{}
 
 // Result summarises a round.
 type Result struct {
-	Probed    int                 `json:"probed"`
-	Providers []Provider          `json:"providers,omitempty"` // sorted by name
-	Reasons   map[string]int      `json:"reasons,omitempty"`
-	Changed   []healthact.Change  `json:"changed,omitempty"`
-	Unlisted  int                 `json:"unlisted,omitempty"` // entries dropped from Changed
-	Untold    int                 `json:"untold,omitempty"`   // failed signals
-	Faults    []providererr.Fault `json:"faults,omitempty"`   // failed batches
+	Probed        int                 `json:"probed"`
+	Providers     []Provider          `json:"providers,omitempty"` // sorted by name
+	Reasons       map[string]int      `json:"reasons,omitempty"`
+	Changed       []healthact.Change  `json:"changed,omitempty"`
+	Unlisted      int                 `json:"unlisted,omitempty"` // entries dropped from Changed
+	FailedSignals int                 `json:"untold,omitempty"`   // failed signals
+	Faults        []providererr.Fault `json:"faults,omitempty"`   // failed batches
 }
 
 // Provider is one provider's result.
@@ -112,7 +112,7 @@ func replace(ctx workflow.Context, p Provider, failing []healthact.Failing) Prov
 		fault := providererr.Decode(err)
 		p.Fault = &fault
 	}
-	p.Replaced = out.Asked
+	p.Replaced = out.Accepted
 	return p
 }
 
@@ -135,7 +135,7 @@ func (r *Result) merge(reports []healthact.BatchReport) {
 	var names []string
 	for _, report := range reports {
 		r.Probed += report.Probed
-		r.Untold += report.Untold
+		r.FailedSignals += report.FailedSignals
 		r.Unlisted += report.Unlisted
 		r.Changed = append(r.Changed, report.Changed...)
 		for _, reason := range workflow.DeterministicKeys(report.Reasons) {

@@ -41,7 +41,7 @@ func (*round) ReplaceFailing(_ context.Context, in healthact.ReplaceInput) (out 
 		return out, errInjected
 	}
 	for _, f := range in.Failing {
-		out.Asked = append(out.Asked, f.Name)
+		out.Accepted = append(out.Accepted, f.Name)
 	}
 	return out, nil
 }

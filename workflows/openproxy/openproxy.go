@@ -52,8 +52,8 @@ const (
 
 // Input is the workflow's input.
 type Input struct {
-	// Patience is how long to wait for a second prober. It defaults to one minute.
-	Patience time.Duration `json:"patience,omitempty"`
+	// StartTimeout is how long to wait for a second prober. It defaults to one minute.
+	StartTimeout time.Duration `json:"patience,omitempty"`
 }
 
 var (
@@ -68,12 +68,12 @@ func Run(ctx workflow.Context, in Input) (Result, error) {
 	if err := workflow.ExecuteActivity(planCtx, acts.PlanOpenProxies).Get(ctx, &plan); err != nil {
 		return Result{}, err
 	}
-	if in.Patience <= 0 {
-		in.Patience = defaultStartTimeout
+	if in.StartTimeout <= 0 {
+		in.StartTimeout = defaultStartTimeout
 	}
 	r := Result{Counts: map[string]openproxyact.Counts{}}
 	for pages := range slices.Chunk(plan.Pages, maxInFlight) {
-		r.checkPages(ctx, in, plan.Aims, pages)
+		r.checkPages(ctx, in, plan.Targets, pages)
 	}
 	r.truncate()
 	recordMetrics(ctx, r)
@@ -95,10 +95,10 @@ func (r *Result) checkPages(ctx workflow.Context, in Input, targets map[string]o
 	}
 	batches := make([]workflow.Future, len(pages))
 	for i, cursor := range pages {
-		batchCtx := activities.WithBackground(ctx, "check a batch from outside", batchTimeout, in.Patience+batchTotalTimeout)
+		batchCtx := activities.WithBackground(ctx, "check a batch from outside", batchTimeout, in.StartTimeout+batchTotalTimeout)
 		batchCtx = workflow.WithTaskQueue(batchCtx, QueueOf(workflow.GetInfo(ctx).TaskQueueName))
-		batchCtx = workflow.WithScheduleToStartTimeout(batchCtx, in.Patience)
-		page := openproxyact.BatchInput{Begins: cursor, Aims: targets}
+		batchCtx = workflow.WithScheduleToStartTimeout(batchCtx, in.StartTimeout)
+		page := openproxyact.BatchInput{Cursor: cursor, Targets: targets}
 		batches[i] = workflow.ExecuteActivity(batchCtx, outside.AskAsStranger, page)
 	}
 	var unchecked [][]byte
@@ -145,7 +145,7 @@ func isStartTimeout(err error) bool {
 // recordMetrics is best effort: an error does not fail the check.
 func recordMetrics(ctx workflow.Context, r Result) {
 	actCtx := activities.WithBackground(ctx, "record metrics", planTimeout, planTimeout)
-	in := openproxyact.Summary{Counts: r.Counts, Whole: !r.NoSecondProber && len(r.Faults) == 0}
+	in := openproxyact.Summary{Counts: r.Counts, Complete: !r.NoSecondProber && len(r.Faults) == 0}
 	if err := workflow.ExecuteActivity(actCtx, acts.NoteOpenProxies, in).Get(ctx, nil); err != nil {
 		workflow.GetLogger(ctx).Warn("failed to record open-proxy metrics", "error", err)
 	}

@@ -36,7 +36,7 @@ func newTestEnv(t *testing.T, pages int) *testEnv {
 	env.RegisterWorkflow(Run)
 	env.RegisterActivity(acts)
 	env.RegisterActivity(outside)
-	plan := openproxyact.Plan{Aims: map[string]openproxyact.Target{"": {Address: "target.example:443"}}}
+	plan := openproxyact.Plan{Targets: map[string]openproxyact.Target{"": {Address: "target.example:443"}}}
 	for i := range pages {
 		plan.Pages = append(plan.Pages, fmt.Append(nil, i))
 	}
@@ -46,7 +46,7 @@ func newTestEnv(t *testing.T, pages int) *testEnv {
 	env.OnActivity(acts.TellNoSecondProber, mock.Anything, mock.Anything).Return(
 		func(context.Context, []byte) (openproxyact.BatchReport, error) {
 			env.skippedPages.Add(1)
-			return openproxyact.BatchReport{Asked: 1, Counts: map[string]openproxyact.Counts{"p": {Unknown: 1}}}, nil
+			return openproxyact.BatchReport{Probed: 1, Counts: map[string]openproxyact.Counts{"p": {Unknown: 1}}}, nil
 		})
 	return env
 }
@@ -83,7 +83,7 @@ func TestRun_ChecksAllPagesWithLimitedConcurrency(t *testing.T) {
 			return openproxyact.BatchReport{}, temporal.NewNonRetryableApplicationError("on queue "+got, "test", nil)
 		}
 		return openproxyact.BatchReport{
-			Asked: 2, Counts: map[string]openproxyact.Counts{"p": {Open: 1, Closed: 1}}, Open: []string{string(in.Begins)},
+			Probed: 2, Counts: map[string]openproxyact.Counts{"p": {Open: 1, Closed: 1}}, Open: []string{string(in.Cursor)},
 		}, nil
 	})
 	r, err := env.run(t)
@@ -93,7 +93,7 @@ func TestRun_ChecksAllPagesWithLimitedConcurrency(t *testing.T) {
 	require.LessOrEqual(t, peak.Load(), int32(maxInFlight))
 	require.Equal(t, map[string]openproxyact.Counts{"p": {Open: 2*maxInFlight + 1, Closed: 2*maxInFlight + 1}}, r.Counts)
 	require.Len(t, r.Open, 2*maxInFlight+1)
-	require.Equal(t, openproxyact.Summary{Counts: r.Counts, Whole: true}, env.summary)
+	require.Equal(t, openproxyact.Summary{Counts: r.Counts, Complete: true}, env.summary)
 	require.Zero(t, env.skippedPages.Load())
 	require.Contains(t, r.Markdown(), "| p | 9 | 9 | 0 |")
 	require.Contains(t, r.Markdown(), "- **open**: 8")
@@ -112,8 +112,8 @@ func TestRun_WaitsForMissingProberOnce(t *testing.T) {
 	require.ErrorContains(t, err, "role outside")
 	require.True(t, r.NoSecondProber)
 	require.EqualValues(t, 3*maxInFlight, env.skippedPages.Load())
-	require.Equal(t, 3*maxInFlight, r.Asked)
-	require.False(t, env.summary.Whole)
+	require.Equal(t, 3*maxInFlight, r.Probed)
+	require.False(t, env.summary.Complete)
 	require.Contains(t, r.Markdown(), "No second prober")
 	env.AssertNumberOfCalls(t, "AskAsStranger", maxInFlight)
 }
@@ -121,17 +121,17 @@ func TestRun_WaitsForMissingProberOnce(t *testing.T) {
 func TestRun_FailedPageIsNotAMissingProber(t *testing.T) {
 	env := newTestEnv(t, 2)
 	env.stubBatch(func(_ context.Context, in openproxyact.BatchInput) (openproxyact.BatchReport, error) {
-		if string(in.Begins) == "0" {
+		if string(in.Cursor) == "0" {
 			return openproxyact.BatchReport{}, temporal.NewNonRetryableApplicationError("unavailable", "test", nil)
 		}
-		return openproxyact.BatchReport{Asked: 1, Counts: map[string]openproxyact.Counts{"p": {Closed: 1}}}, nil
+		return openproxyact.BatchReport{Probed: 1, Counts: map[string]openproxyact.Counts{"p": {Closed: 1}}}, nil
 	})
 	r, err := env.run(t)
 	require.NoError(t, err)
 	require.Len(t, r.Faults, 1)
-	require.Equal(t, 1, r.Asked)
+	require.Equal(t, 1, r.Probed)
 	require.Zero(t, env.skippedPages.Load())
-	require.False(t, env.summary.Whole, "the check is partial")
+	require.False(t, env.summary.Complete, "the check is partial")
 	require.Contains(t, r.Markdown(), "- a page failed: ")
 }
 

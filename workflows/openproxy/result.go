@@ -13,19 +13,19 @@ import (
 
 // Result summarises a check. Asked is the number of proxies covered.
 type Result struct {
-	Asked          int                            `json:"asked"`
+	Probed         int                            `json:"asked"`
 	NoSecondProber bool                           `json:"noSecondProber,omitempty"` // for at least one page
 	Counts         map[string]openproxyact.Counts `json:"counts,omitempty"`         // by provider
 	Open           []string                       `json:"open,omitempty"`           // namespace/name
 	Changed        []openproxyact.Change          `json:"changed,omitempty"`
 	Unlisted       int                            `json:"unlisted,omitempty"` // dropped from Open and Changed
-	Untold         int                            `json:"untold,omitempty"`   // failed signals
+	FailedSignals  int                            `json:"untold,omitempty"`   // failed signals
 	Faults         []providererr.Fault            `json:"faults,omitempty"`   // failed pages
 }
 
 func (r *Result) add(report openproxyact.BatchReport) {
-	r.Asked += report.Asked
-	r.Untold += report.Untold
+	r.Probed += report.Probed
+	r.FailedSignals += report.FailedSignals
 	r.Open = append(r.Open, report.Open...)
 	r.Changed = append(r.Changed, report.Changed...)
 	for _, name := range workflow.DeterministicKeys(report.Counts) {

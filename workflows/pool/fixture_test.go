@@ -115,7 +115,7 @@ func (f *fixture) update(name, id string, arg resource.Request, then func(v1.Poo
 		OnAccept: func() {},
 		OnReject: func(err error) { f.pending--; then(v1.Pool{}, err) },
 		OnComplete: func(result any, err error) {
-			receipt, _ := result.(Receipt)
+			receipt, _ := result.(UpdateResult)
 			f.pending--
 			then(receipt.Pool, err)
 		},

@@ -40,9 +40,9 @@ func (e *entity) register(ctx workflow.Context) error {
 func update[In resource.Request](
 	e *entity, name, description string, validate func(In) error, apply func(workflow.Context, In),
 ) error {
-	owner := resource.Owner[Receipt]{
+	owner := resource.Owner[UpdateResult]{
 		UID: e.uid, Generation: &e.state.Generation, Applied: &e.state.Handled, AfterApply: e.publish, Reject: asRejection,
-		Receipt: func() Receipt { return Receipt{Pool: e.pool(), CreatedBy: e.state.CreatedBy} },
+		Receipt: func() UpdateResult { return UpdateResult{Pool: e.pool(), CreatedBy: e.state.CreatedBy} },
 	}
 	return resource.Register(e.root, owner, resource.Update[In]{
 		Name: name, Description: description, Apply: apply,
@@ -52,7 +52,7 @@ func update[In resource.Request](
 
 func asRejection(err error) error {
 	if field, ok := errors.AsType[*v1.FieldError](err); ok {
-		return proxy.Refusal{Field: field.Field, Value: field.Value, Problem: field.Problem}.As(proxy.ErrInvalid)
+		return proxy.Rejection{Field: field.Field, Value: field.Value, Problem: field.Problem}.As(proxy.ErrInvalid)
 	}
 	return err
 }
@@ -63,7 +63,7 @@ func (e *entity) rejectIfDeleting() error {
 	if e.state.Deletion == nil && e.root.Err() == nil && e.deletes.Len() == 0 {
 		return nil
 	}
-	return proxy.Refusal{
+	return proxy.Rejection{
 		Field: "status.phase", Value: string(v1.PoolDeleting), Problem: "is final: the pool is being deleted",
 	}.As(proxy.ErrConflict)
 }

@@ -95,7 +95,7 @@ func TestScale_ToTheSameSizeOnlyCountsAsUse(t *testing.T) {
 func TestRotate_TakesEffectOnceAcrossRuns(t *testing.T) {
 	f := newFixture(t, 2)
 	rotate := func(updated int) {
-		f.update(UpdateRotate, "once", RotateInput{Only: proxy.Only{IfGeneration: 1}}, func(p v1.Pool, err error) {
+		f.update(UpdateRotate, "once", RotateInput{Precondition: proxy.Precondition{IfGeneration: 1}}, func(p v1.Pool, err error) {
 			require.NoError(t, err)
 			require.Equal(t, updated, p.Status.UpdatedReplicas)
 		})
@@ -123,9 +123,9 @@ func TestUpdates_AreRejectedWithTheirField(t *testing.T) {
 		reject(UpdateApply, "cloudInit", ApplyInput{Spec: placeholder})
 		reject(UpdateScale, "replicas", ScaleInput{})
 		reject(UpdateScale, "spec.spread", ScaleInput{Scale: v1.Scale{Replicas: new(3)}})
-		reject(UpdateRotate, "metadata.uid", RotateInput{Only: proxy.Only{IfUID: "other"}})
+		reject(UpdateRotate, "metadata.uid", RotateInput{Precondition: proxy.Precondition{IfUID: "other"}})
 		reject(UpdateDelete, "reason", DeleteInput{SkipCleanup: true})
-		f.SignalWorkflow(SignalDelete, DeleteInput{Only: proxy.Only{IfUID: "other"}})
+		f.SignalWorkflow(SignalDelete, DeleteInput{Precondition: proxy.Precondition{IfUID: "other"}})
 	})
 	f.at(time.Hour-time.Second, func() { require.Equal(t, v1.PoolReady, f.status().Phase) })
 	f.at(time.Hour+time.Second, func() {

@@ -7,26 +7,26 @@ import (
 
 // ApplyInput is the input of apply. It replaces the spec and the labels.
 type ApplyInput struct {
-	proxy.Only
+	proxy.Precondition
 	Spec   v1.PoolSpec       `json:"spec"`
 	Labels map[string]string `json:"labels,omitempty"`
 }
 
 // ScaleInput is the input of scale.
 type ScaleInput struct {
-	proxy.Only
+	proxy.Precondition
 	v1.Scale
 }
 
 // RotateInput is the input of rotate, which replaces every current member.
-type RotateInput = proxy.Why
+type RotateInput = proxy.ReasonInput
 
 // DeleteInput is the input of the update and of the signal delete. Its options are passed on to
 // the members.
 type DeleteInput = proxy.DeleteInput
 
-// Receipt is the result of every update. Its user-data is redacted.
-type Receipt struct {
+// UpdateResult is the result of every update. Its user-data is redacted.
+type UpdateResult struct {
 	Pool v1.Pool `json:"pool"`
 	// CreatedBy is the ID of the request that created the Pool.
 	CreatedBy string `json:"createdBy,omitempty"`

@@ -12,8 +12,8 @@ import (
 // Adoption identifies the instance that a new Proxy takes over. It is serialised: never rename
 // or retype a field.
 type Adoption struct {
-	ID       string `json:"id"`       // the instance, which must carry Input.UID
-	MadeFrom string `json:"madeFrom"` // its spec hash
+	ID              string `json:"id"`       // the instance, which must carry Input.UID
+	CreatedFromHash string `json:"madeFrom"` // its spec hash
 	// LoginDigest identifies its login, if the spec has an authRef.
 	LoginDigest string `json:"loginDigest,omitempty"`
 	// Certificate is the one that it serves, if the spec has tls.
@@ -21,7 +21,7 @@ type Adoption struct {
 }
 
 func (a *Adoption) validate(uid string) error {
-	if a == nil || (uid != "" && a.ID != "" && a.MadeFrom != "") {
+	if a == nil || (uid != "" && a.ID != "" && a.CreatedFromHash != "") {
 		return nil
 	}
 	return &v1.FieldError{Field: "adopt", Value: a.ID, Problem: "requires adopt.id, adopt.madeFrom and uid"}
@@ -40,7 +40,7 @@ func FromMark(provider, uid, id, mark string) (Input, error) {
 			AuthRef: m.AuthRef, TLS: m.TLS,
 		},
 		Pool: m.Pool, UID: uid,
-		Adopt: &Adoption{ID: id, MadeFrom: m.SpecHash, LoginDigest: m.LoginDigest, Certificate: m.Certificate},
+		Adopt: &Adoption{ID: id, CreatedFromHash: m.SpecHash, LoginDigest: m.LoginDigest, Certificate: m.Certificate},
 	}
 	if err := m.validate(in.Spec); err != nil {
 		return Input{}, fmt.Errorf("spec mark: %w", err)
@@ -65,7 +65,7 @@ func (m specMark) validate(spec v1.ProxySpec) error {
 	if (m.TLS == nil) != (m.Certificate.SHA256 == "") {
 		return errors.New("tls and certificate: only one of them is set")
 	}
-	if !MadeFrom(m.SpecHash, spec, m.Digest) {
+	if !MatchesSpecHash(m.SpecHash, spec, m.Digest) {
 		return fmt.Errorf("specHash: %q does not match the placement, port and cloud-init, or is from a newer release",
 			abbreviate(m.SpecHash))
 	}
@@ -85,9 +85,9 @@ func abbreviate(digest string) string {
 // Attempt starts at the Unix time to avoid reusing a request ID.
 func (s *State) adopt(a Adoption, now time.Time) {
 	s.Status.ProviderID = a.ID
-	s.Status.SpecHash = a.MadeFrom
-	s.MadeFrom = a.MadeFrom
-	s.Attempt, s.Began, s.Seen = int(now.Unix()), now, true
+	s.Status.SpecHash = a.CreatedFromHash
+	s.CreatedFromHash = a.CreatedFromHash
+	s.Attempt, s.AttemptStartedAt, s.Seen = int(now.Unix()), now, true
 	s.Status.LoginDigest = a.LoginDigest
 	s.Status.Certificate = a.Certificate
 	s.Served = true
@@ -126,11 +126,11 @@ func (e *entity) clearAdopted(spec v1.ProxySpec) {
 func (e *entity) requireCloudInit(kind string, spec v1.ProxySpec, replace bool) error {
 	digest, redacted := spec.CloudInit.StandsFor()
 	sameSecrets := e.state.hasAuthRefOf(spec) && e.state.hasTLSOf(spec)
-	keepsInstance := !replace && MadeFrom(e.state.MadeFrom, spec, digest) && sameSecrets
+	keepsInstance := !replace && MatchesSpecHash(e.state.CreatedFromHash, spec, digest) && sameSecrets
 	if !redacted || keepsInstance {
 		return nil
 	}
-	return reject(kind, Refusal{
+	return reject(kind, Rejection{
 		"spec.cloudInit.inline", spec.CloudInit.Inline,
 		"is redacted, but this change needs a new instance; apply the spec with its cloud-init",
 	})

@@ -184,7 +184,7 @@ func TestFromMark(t *testing.T) {
 		in, err := FromMark("fake", "u", "mem/a", SpecMark(tc.spec, tc.digest))
 		require.NoError(t, err, name)
 		require.Equal(t, tc.spec.Redacted(), in.Spec, name)
-		require.Equal(t, SpecHash(tc.spec, tc.digest), in.Adopt.MadeFrom, name)
+		require.Equal(t, SpecHash(tc.spec, tc.digest), in.Adopt.CreatedFromHash, name)
 	}
 	valid := SpecMark(inlineSpec(), digest)
 	for name, tc := range map[string]struct{ mark, wantErr string }{
@@ -232,7 +232,7 @@ func TestInput_ValidatesAdoption(t *testing.T) {
 
 func withRedactedSpec(s *State) {
 	s.Spec = inlineSpec().Redacted()
-	s.MadeFrom = SpecHash(s.Spec, s.userData())
+	s.CreatedFromHash = SpecHash(s.Spec, s.userData())
 }
 
 func TestDecide_WithoutCloudInit(t *testing.T) {

@@ -18,13 +18,13 @@ func (e *entity) validateApply(in ApplyInput) error {
 	}
 	spec, err := in.Spec.Restored(e.state.Spec)
 	if err == nil {
-		err = errors.Join(e.validateSpec(spec, in.Only), e.validateLabels(in.Labels, in.Only))
+		err = errors.Join(e.validateSpec(spec, in.Precondition), e.validateLabels(in.Labels, in.Precondition))
 	}
 	if err != nil {
 		return rejectInvalid(err)
 	}
 	if current := e.state.Spec.Provider; in.Spec.Provider != current {
-		return reject(ErrConflict, Refusal{
+		return reject(ErrConflict, Rejection{
 			"spec.provider", in.Spec.Provider,
 			fmt.Sprintf("differs from %q and cannot change; delete the proxy and create a new one", current),
 		})
@@ -35,7 +35,7 @@ func (e *entity) validateApply(in ApplyInput) error {
 // validateSpec applies the checks for a submitted spec. They can get stricter without a workflow
 // version, because a replay skips validators. A Pool, which always names its member's UID, gets only
 // the basic checks: its template was accepted earlier, and must keep working.
-func (e *entity) validateSpec(spec v1.ProxySpec, only Only) error {
+func (e *entity) validateSpec(spec v1.ProxySpec, only Precondition) error {
 	if e.isFromPool(only) {
 		return spec.ValidateIn(e.namespace)
 	}
@@ -43,7 +43,7 @@ func (e *entity) validateSpec(spec v1.ProxySpec, only Only) error {
 }
 
 // validateLabels is validateSpec for the labels.
-func (e *entity) validateLabels(labels map[string]string, only Only) error {
+func (e *entity) validateLabels(labels map[string]string, only Precondition) error {
 	if !e.isFromPool(only) {
 		if err := speccheck.LabelCount(labels); err != nil {
 			return err
@@ -52,7 +52,7 @@ func (e *entity) validateLabels(labels map[string]string, only Only) error {
 	return v1.ValidateLabels(labels)
 }
 
-func (e *entity) isFromPool(only Only) bool { return e.state.isMember() && only.IfUID != "" }
+func (e *entity) isFromPool(only Precondition) bool { return e.state.isMember() && only.IfUID != "" }
 
 // handleApply stores the spec and labels. Whether the instance has to be replaced is left to the
 // next round.
@@ -90,7 +90,7 @@ func (e *entity) handleApply(ctx workflow.Context, in ApplyInput) {
 	}
 	// An unchanged spec re-reads the secrets, but does not end a backoff: a deployment tool may apply
 	// it every few seconds.
-	if s.SecretStale && !s.Patient {
+	if s.SecretStale && !s.InBackoff {
 		e.woken = true
 	}
 }

@@ -29,13 +29,13 @@ func (s State) deadline() deadline {
 	case s.Deleting && s.Status.Draining():
 		return deadline{}
 	case s.Deleting:
-		return s.newDeadline(deadlineDelete, s.Began, limits.Delete.Or(defaultDelete))
-	case s.RanAt.IsZero() && s.Ran: // the instance ran before, so provisioning is over
+		return s.newDeadline(deadlineDelete, s.AttemptStartedAt, limits.Delete.Or(defaultDelete))
+	case s.RunningSince.IsZero() && s.HasRun: // the instance ran before, so provisioning is over
 		return deadline{}
-	case s.RanAt.IsZero():
-		return s.newDeadline(deadlineProvisioning, s.Began, limits.Provisioning.Or(defaultProvisioning))
+	case s.RunningSince.IsZero():
+		return s.newDeadline(deadlineProvisioning, s.AttemptStartedAt, limits.Provisioning.Or(defaultProvisioning))
 	case !s.EverHealthy && !s.Undecided && !s.Spec.HealthCheck.Disabled:
-		return s.newDeadline(deadlineFirstHealthy, s.RanAt, limits.FirstHealthy.Or(defaultFirstHealthy))
+		return s.newDeadline(deadlineFirstHealthy, s.RunningSince, limits.FirstHealthy.Or(defaultFirstHealthy))
 	default:
 		return deadline{}
 	}

@@ -21,22 +21,22 @@ func TestState_Deadline(t *testing.T) {
 	}{
 		"pending": {State{}, deadline{}},
 		"provisioning": {
-			State{Began: began}, deadline{deadlineProvisioning, defaultProvisioning, began.Add(30 * time.Minute)},
+			State{AttemptStartedAt: began}, deadline{deadlineProvisioning, defaultProvisioning, began.Add(30 * time.Minute)},
 		},
 		"custom provisioning deadline": {
-			State{Began: began, Spec: v1.ProxySpec{Deadlines: v1.Deadlines{Provisioning: "2h"}}},
+			State{AttemptStartedAt: began, Spec: v1.ProxySpec{Deadlines: v1.Deadlines{Provisioning: "2h"}}},
 			deadline{deadlineProvisioning, 2 * hour, began.Add(2 * hour)},
 		},
 		"runs": {
-			State{Began: began, RanAt: ran},
+			State{AttemptStartedAt: began, RunningSince: ran},
 			deadline{deadlineFirstHealthy, defaultFirstHealthy, ran.Add(15 * time.Minute)},
 		},
-		"runs and was healthy": {State{Began: began, RanAt: ran, EverHealthy: true}, deadline{}},
+		"runs and was healthy": {State{AttemptStartedAt: began, RunningSince: ran, EverHealthy: true}, deadline{}},
 		"runs and is not probed": {
-			State{Began: began, RanAt: ran, Spec: v1.ProxySpec{HealthCheck: v1.HealthCheck{Disabled: true}}}, deadline{},
+			State{AttemptStartedAt: began, RunningSince: ran, Spec: v1.ProxySpec{HealthCheck: v1.HealthCheck{Disabled: true}}}, deadline{},
 		},
 		"deleting": {
-			State{Began: began, RanAt: ran, Deleting: true, Spec: v1.ProxySpec{Deadlines: v1.Deadlines{Delete: "5m"}}},
+			State{AttemptStartedAt: began, RunningSince: ran, Deleting: true, Spec: v1.ProxySpec{Deadlines: v1.Deadlines{Delete: "5m"}}},
 			deadline{deadlineDelete, 5 * time.Minute, began.Add(5 * time.Minute)},
 		},
 	}
@@ -167,7 +167,7 @@ func TestDeadline_ExpiresDuringWait(t *testing.T) {
 				f.at(time.Second, func() {
 					f.SignalWorkflow(SignalHealth, HealthReport{Undecided: true, Reason: v1.ReasonNoTarget})
 				})
-				f.at(5*time.Minute, func() { f.update(UpdateRetry, "look", Why{}) }) // starts a watch without a deadline
+				f.at(5*time.Minute, func() { f.update(UpdateRetry, "look", ReasonInput{}) }) // starts a watch without a deadline
 				f.at(20*time.Minute, func() { f.SignalWorkflow(SignalHealth, HealthReport{Reason: v1.ReasonRefused}) })
 			},
 			"FirstHealthyTimeout", 1,

@@ -36,7 +36,7 @@ func decideWithoutDrain(s State, o observation) plan {
 func decideUnconfirmedLoss(s State, o observation) plan {
 	p := plan{actionNone, s.phase(), v1.ReasonInstanceLost, after(intervalConfirm)}
 	switch {
-	case s.Removing:
+	case s.DeletingInstance:
 		p.Reason = v1.ReasonReplacing
 	case s.mayBeInvisible(o.At):
 		p.Next, p.Reason = after(intervalBusy), v1.ReasonProvisioning
@@ -45,7 +45,7 @@ func decideUnconfirmedLoss(s State, o observation) plan {
 	}
 	if o.StillListed {
 		p.Next = after(intervalBusy)
-		if unwanted := s.Deleting || s.Removing; unwanted && o.DeleteDue {
+		if unwanted := s.Deleting || s.DeletingInstance; unwanted && o.DeleteDue {
 			p.Action = actionDelete
 		}
 	}
@@ -89,7 +89,7 @@ func decideActive(s State, o observation) plan {
 	switch {
 	case reason == "":
 		return decideWatch(s, o)
-	case s.cloudInitUnknown() && !s.Removing:
+	case s.cloudInitUnknown() && !s.DeletingInstance:
 		return blockOnCloudInit()
 	case waitsForSecret:
 		return decideWatch(s, o)
@@ -143,7 +143,7 @@ func decideCreate(s State, o observation) plan {
 // createReason returns the condition reason for creating an instance.
 func createReason(s State, o observation) string {
 	switch {
-	case o.Gone && s.Status.ProviderID != "" && !s.Removing:
+	case o.Gone && s.Status.ProviderID != "" && !s.DeletingInstance:
 		return v1.ReasonInstanceLost
 	case o.CreateDue:
 		return v1.ReasonProvisioning
@@ -156,7 +156,7 @@ func createReason(s State, o observation) string {
 // rounds. The first backs off according to the error's class, and the second deletes whatever the
 // create left behind. A new spec or a replace request skips the backoff.
 func decideCreateFailed(s State, f failure) plan {
-	backedOff := s.Lapsed == s.Attempt
+	backedOff := s.BackedOffAttempt == s.Attempt
 	overtaken := s.Replace != "" || !s.matchesSpec()
 	if backedOff || overtaken {
 		return plan{actionDelete, v1.PhaseReplacing, v1.ReasonCreateFailed, watch(intervalBusy)}

@@ -14,8 +14,8 @@ import (
 
 // existing returns the state of a proxy with a running instance of spec.
 func existing(changes ...func(*State)) State {
-	s := State{Spec: spec, MadeFrom: SpecHash(spec, ""), Attempt: 1}
-	s.Known = instance.Snapshot{State: providers.StateRunning, IP: "127.0.0.1"}
+	s := State{Spec: spec, CreatedFromHash: SpecHash(spec, ""), Attempt: 1}
+	s.LastObserved = instance.Snapshot{State: providers.StateRunning, IP: "127.0.0.1"}
 	s.Status.ProviderID, s.Status.Phase = "mem/a", v1.PhaseRunning
 	for _, change := range changes {
 		change(&s)
@@ -73,14 +73,14 @@ var (
 func (p plan) withReason(reason string) plan { p.Reason = reason; return p }
 func (p plan) withoutAction() plan           { p.Action = actionNone; return p }
 
-func notFoundOnce(s *State)     { s.Misses, s.MissedAt = 1, noon.Add(-time.Minute) }
-func removing(s *State)         { s.Removing = true }
+func notFoundOnce(s *State)     { s.NotFounds, s.FirstNotFoundAt = 1, noon.Add(-time.Minute) }
+func removing(s *State)         { s.DeletingInstance = true }
 func deleting(s *State)         { s.Deleting = true }
 func moved(s *State)            { s.Spec.Placement.Zone = "b" }
 func replaceRequested(s *State) { s.Replace = "banned" }
 
-func notFoundJustNow(s *State) { s.Misses, s.MissedAt = 1, noon.Add(-time.Second) }
-func justCreated(s *State)     { s.AnswerAt = noon.Add(-consistencyWindow / 2) }
+func notFoundJustNow(s *State) { s.NotFounds, s.FirstNotFoundAt = 1, noon.Add(-time.Second) }
+func justCreated(s *State)     { s.CreateReturnedAt = noon.Add(-consistencyWindow / 2) }
 
 // wasStopped records that the last instance stopped.
 func wasStopped(s *State) {
@@ -130,7 +130,7 @@ func TestDecide_Active(t *testing.T) {
 	checkDecisions(t, map[string]decision{
 		"a new proxy creates": {State{Spec: spec}, nothing, create},
 		"a lost response creates again": {
-			State{Spec: spec, Creating: true, MadeFrom: SpecHash(spec, "")}, nothing, create,
+			State{Spec: spec, Creating: true, CreatedFromHash: SpecHash(spec, "")}, nothing, create,
 		},
 		"a starting instance is watched":    {existing(), provisioning, starting},
 		"running without an IP is starting": {existing(), noIP, starting},
@@ -238,7 +238,7 @@ func TestDecide_CreateFailed(t *testing.T) {
 	waits := func(phase v1.Phase, next wait) plan {
 		return plan{actionNone, phase, v1.ReasonCreateFailed, next}
 	}
-	backedOff := func(s *State) { s.Lapsed = s.Attempt }
+	backedOff := func(s *State) { s.BackedOffAttempt = s.Attempt }
 	checkDecisions(t, map[string]decision{
 		"a stockout waits": {
 			existing(), late(providers.ErrQuotaExceeded), waits(v1.PhaseProvisioning, after(intervalQuota)),

@@ -14,7 +14,7 @@ import (
 // validateDelete accepts repeated deletes.
 func (e *entity) validateDelete(in DeleteInput) error {
 	if in.SkipCleanup && strings.TrimSpace(in.Reason) == "" {
-		return reject(ErrInvalid, Refusal{"reason", "", "is empty; skipCleanup needs a reason"})
+		return reject(ErrInvalid, Rejection{"reason", "", "is empty; skipCleanup needs a reason"})
 	}
 	return nil
 }
@@ -52,7 +52,7 @@ func (e *entity) requestDelete(ctx workflow.Context, in DeleteInput) {
 	}
 	e.state.Deleting = true
 	e.state.Extendable = in.Extendable && e.state.isMember()
-	e.state.Began = now
+	e.state.AttemptStartedAt = now
 	e.state.Overdue = ""
 	e.state.Status.Phase = v1.PhaseDeleting
 	e.state.Status.Since = now
@@ -70,15 +70,15 @@ func (e *entity) requestDelete(ctx workflow.Context, in DeleteInput) {
 // that is about to vanish. So an unread delete counts too.
 func (e *entity) rejectIfDeleting() error {
 	if e.state.Deleting || e.signals.deletePending() {
-		return reject(ErrConflict, Refusal{"status.phase", string(v1.PhaseDeleting), "is final: the proxy is being deleted"})
+		return reject(ErrConflict, Rejection{"status.phase", string(v1.PhaseDeleting), "is final: the proxy is being deleted"})
 	}
 	return nil
 }
 
 // Result is the result of the Proxy workflow. It is serialised.
 type Result struct {
-	// Left describes any resources that were not deleted.
-	Left string `json:"left,omitempty"`
+	// LeftBehind describes any resources that were not deleted.
+	LeftBehind string `json:"left,omitempty"`
 	// Reason explains why they were left behind.
 	Reason string `json:"reason,omitempty"`
 }
@@ -110,5 +110,5 @@ func (e *entity) result() Result {
 	if c.Reason != v1.ReasonLeftBehind {
 		return Result{}
 	}
-	return Result{Left: e.state.leftover(), Reason: cmp.Or(e.state.SkipCleanup, c.Message)}
+	return Result{LeftBehind: e.state.leftover(), Reason: cmp.Or(e.state.SkipCleanup, c.Message)}
 }

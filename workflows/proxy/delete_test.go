@@ -28,7 +28,7 @@ func TestDelete_AfterLongOutage(t *testing.T) {
 					require.Equal(t, failure{Fault: providererr.Fault{Class: class}}.reason(), c.Reason)
 					require.Contains(t, c.Message, "injected")
 					require.NotEqual(t, v1.ConditionTrue, c.Status)
-					f.update(UpdateDelete, "delete", Why{})
+					f.update(UpdateDelete, "delete", ReasonInput{})
 				})
 				f.at(from+2*time.Hour, f.backend.Heal)
 				f.runToEnd()
@@ -42,7 +42,7 @@ func TestDelete_ResolvesUnknownCreate(t *testing.T) {
 	f.backend.After(providers.OpCreate, fake.Failing(providers.ErrTransient)) // the response is lost
 	f.at(time.Minute, func() {
 		require.Len(t, f.backend.Instances(), 1)
-		f.update(UpdateDelete, "delete", Why{})
+		f.update(UpdateDelete, "delete", ReasonInput{})
 	})
 	f.runToEnd()
 	require.Positive(t, f.backend.Calls(providers.OpList))
@@ -149,7 +149,7 @@ func TestDelete_ReportsRevokedCredentials(t *testing.T) {
 		require.Contains(t, c.Message, "403 credentials revoked")
 		f.update(UpdateDelete, "leave", skipCleanup)
 	})
-	require.NotEmpty(t, f.result().Left)
+	require.NotEmpty(t, f.result().LeftBehind)
 	require.Equal(t, 1, f.countEvents("SkipCleanupRequested"), "it is recorded")
 }
 
@@ -216,7 +216,7 @@ func TestDelete_InEveryPhase(t *testing.T) {
 		"during a replacement": {
 			opts: []fake.Option{fake.WithSlowDelete()},
 			prepare: func(f *fixture) {
-				f.at(20*time.Minute, func() { f.update(UpdateReplace, "replace", Why{}) })
+				f.at(20*time.Minute, func() { f.update(UpdateReplace, "replace", ReasonInput{}) })
 				f.at(40*time.Minute, f.backend.FinishDeletes)
 			},
 			within: 20 * time.Minute,

@@ -50,14 +50,7 @@
 //
 // # Terms
 //
-// Released names and stored fields use some terms of their own:
-//
 //   - A hint is a signal that asks for a round. It may be wrong, so the round reads the instance.
 //   - A member is a proxy that a Pool owns (member.go).
 //   - A mark is what the provider stores on an instance: its owner, its UID and its spec.
-//   - MadeFrom is the hash of the spec that an instance was created from.
-//   - A make is one Create of a new instance. Timing.Remake is the backoff between them.
-//   - A look is one poll of the provider, and a Pace is a schedule of polls.
-//   - Patient means in a backoff. Latched means waiting for a new provider configuration.
-//   - A Receipt is the result of an update, and a Refusal is the detail of its rejection.
 package proxy

@@ -43,7 +43,7 @@ func (s State) drainTimeoutEnd(now time.Time) time.Time {
 
 // needsDrain reports whether deleting the instance now would cut its drain short.
 func (s State) needsDrain(now time.Time) bool {
-	mayHaveConnections := s.Served && s.Known.State == providers.StateRunning && !s.Removing
+	mayHaveConnections := s.Served && s.LastObserved.State == providers.StateRunning && !s.DeletingInstance
 	waived := s.Force || s.SkipCleanup != ""
 	return mayHaveConnections && !waived && now.Before(s.drainEnd(now))
 }
@@ -99,7 +99,7 @@ func (e *entity) syncDrain(ctx workflow.Context, p plan) {
 		e.startDrain(ctx)
 	case !s.Status.Draining():
 	case keepsInstance:
-		s.Wanted = time.Time{}
+		s.NotRunningSince = time.Time{}
 		e.endDrain(ctx, "the replacement is no longer needed or cannot proceed, so the instance stays")
 	default:
 		e.finishDrain(ctx)
@@ -135,10 +135,10 @@ func (e *entity) finishDrain(ctx workflow.Context) {
 	s.Status.IP = ""
 	s.Status.Since = now
 	if s.Deleting {
-		s.Began = now
+		s.AttemptStartedAt = now
 		s.setReason(now, v1.ReasonInProgress, detail)
 	} else {
-		s.Wanted = now
+		s.NotRunningSince = now
 		s.setReason(now, v1.ReasonReplacing, detail)
 	}
 	e.endDrain(ctx, detail)

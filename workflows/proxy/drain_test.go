@@ -103,7 +103,7 @@ func TestDrain_PrecedesEveryPlannedDelete(t *testing.T) {
 		"held":          func(f *fixture) { f.update(UpdateHold, "h", HoldInput{}); f.replace() },
 		"health replacement": func(f *fixture) {
 			f.SignalWorkflow(SignalHealth, HealthReport{Reason: v1.ReasonNoEgress})
-			f.update(UpdateReplace, "r", ReplaceInput{Of: SubjectOf(f.proxy())})
+			f.update(UpdateReplace, "r", ReplaceInput{Of: IdentityOf(f.proxy())})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -126,7 +126,7 @@ func TestDrain_KeepsItsEnd(t *testing.T) {
 	for name, interrupt := range map[string]func(*fixture){
 		"delete":          func(f *fixture) { f.update(UpdateDelete, "d", DeleteInput{}) },
 		"replace":         (*fixture).replace,
-		"retry":           func(f *fixture) { f.update(UpdateRetry, "r", Why{}) },
+		"retry":           func(f *fixture) { f.update(UpdateRetry, "r", ReasonInput{}) },
 		"spec change":     func(f *fixture) { f.spec.Port++; f.applySpec() },
 		"false NotFound":  failGet(fake.Once(providers.ErrNotFound)),
 		"transient error": failGet(fake.Failing(providers.ErrTransient)),
@@ -169,7 +169,7 @@ func TestDrain_EndsEarly(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newDrainFixture(t)
-			f.at(drainStart, func() { f.update(c.request, "start", Why{}) })
+			f.at(drainStart, func() { f.update(c.request, "start", ReasonInput{}) })
 			f.mustReach(drainMiddle, func() { c.end(f) })
 			f.at(drainMiddle+time.Minute, func() { // a deleted proxy has closed by now
 				require.True(t, f.proxy().Settled())

@@ -27,7 +27,7 @@ const (
 const eventDrainExtended = "DrainExtended"
 
 // onExtendDrain moves the end of the drain, if that may be extended.
-func (e *entity) onExtendDrain(of Subject) {
+func (e *entity) onExtendDrain(of InstanceIdentity) {
 	ctx := e.signals.ctx
 	s := &e.state
 	if !of.matches(e.uid, s.Status) || !s.mayExtendDrain() {

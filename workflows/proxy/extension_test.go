@@ -32,7 +32,7 @@ func (f *fixture) runMember() {
 // downloadUntil signals as a gateway does, every 30 seconds from shortly before drainFinish.
 func (f *fixture) downloadUntil(last time.Duration) {
 	for at := drainFinish - 10*time.Second; at <= last; at += 30 * time.Second {
-		f.at(at, func() { f.SignalWorkflow(SignalExtendDrain, SubjectOf(f.proxy())) })
+		f.at(at, func() { f.SignalWorkflow(SignalExtendDrain, IdentityOf(f.proxy())) })
 	}
 }
 
@@ -100,7 +100,7 @@ func TestExtension_IsRefused(t *testing.T) {
 
 func TestExtension_IgnoresASignalForAnotherInstance(t *testing.T) {
 	f := newRetiredMember(t)
-	f.at(drainFinish-10*time.Second, func() { f.SignalWorkflow(SignalExtendDrain, Subject{UID: "other"}) })
+	f.at(drainFinish-10*time.Second, func() { f.SignalWorkflow(SignalExtendDrain, InstanceIdentity{UID: "other"}) })
 	f.expectDrainUntil(drainFinish)
 	f.runMember()
 }

@@ -18,12 +18,12 @@ func (s *State) noteFailure(now time.Time, p plan, f *failure, previous v1.Proxy
 	// The round that deletes the remains of a create reads its error again, even if that was of an earlier spec.
 	isNewError := f != nil && f.Operation != "" && p.Action == actionNone
 	hasServed := previous.Serving() || s.Served || s.hasFailure(v1.FailedRun)
-	isNotRunning := f == nil && p.Action == actionNone && p.Phase == v1.PhaseProvisioning && s.Misses == 0
+	isNotRunning := f == nil && p.Action == actionNone && p.Phase == v1.PhaseProvisioning && s.NotFounds == 0
 	switch {
 	case isNewError:
 		s.setFailure(now, v1.Failure{Operation: f.Operation, Class: string(f.Class), Reason: f.reason(), Message: f.Text})
 	case hasServed && isNotRunning:
-		message := cmp.Or(plaintext.Truncate(s.Known.Reason, maxDetailLen), "the backend gives no reason")
+		message := cmp.Or(plaintext.Truncate(s.LastObserved.Reason, maxDetailLen), "the backend gives no reason")
 		s.setFailure(now, v1.Failure{Operation: v1.FailedRun, Reason: v1.ReasonInstanceNotRunning, Message: message})
 	}
 

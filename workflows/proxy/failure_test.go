@@ -105,7 +105,7 @@ func TestFailure_OfADeleteReachesEveryReaderUntilTheInstanceIsGone(t *testing.T)
 				t.Run(string(class)+" "+when+" "+update, func(t *testing.T) {
 					f := newFixture(t, fake.WithSlowDelete())
 					arrange(f)
-					f.at(time.Minute, func() { f.update(update, "request", Why{}) })
+					f.at(time.Minute, func() { f.update(update, "request", ReasonInput{}) })
 					f.during(5*time.Minute, 25*time.Minute, func() { f.checkFailedDelete(want.reason, want.advice) })
 					f.at(25*time.Minute, f.backend.Heal)
 					f.at(2*time.Hour, f.backend.FinishDeletes)
@@ -140,7 +140,7 @@ func (f *fixture) checkFailedDelete(reason, advice string) {
 func TestReplacement_IsAProblemOnceItsDeleteIsOverdue(t *testing.T) {
 	f := newFixture(t, fake.WithSlowDelete())
 	f.spec.Deadlines = v1.Deadlines{Provisioning: "1m", Delete: "10m"}
-	f.at(time.Minute, func() { f.update(UpdateReplace, "replace", Why{}) })
+	f.at(time.Minute, func() { f.update(UpdateReplace, "replace", ReasonInput{}) })
 	f.at(5*time.Minute, func() { require.Empty(t, f.problems()) })
 	f.at(15*time.Minute, func() {
 		require.Contains(t, f.problems()[0].Summary, "its instance cannot be deleted")
@@ -174,7 +174,7 @@ func TestFailure_OfTheWorkersOwnEndsWithAnAcceptedCreate(t *testing.T) {
 	f.at(time.Minute, func() {
 		require.Equal(t, v1.ReasonProviderNotConfigured, f.status().Failure.Reason)
 		f.configured = true
-		f.update(UpdateRetry, "retry", Why{})
+		f.update(UpdateRetry, "retry", ReasonInput{})
 	})
 	f.at(3*time.Minute, func() {
 		require.Equal(t, v1.PhaseProvisioning, f.status().Phase)

@@ -15,13 +15,13 @@ var prober *health.Activities // nil: only its method names are used
 // instances forever. A member keeps waiting, because its Pool has older ones to serve meanwhile.
 func (s *State) gateOnProbe(o observation) {
 	check := s.Spec.HealthCheck
-	if !s.Ran {
+	if !s.HasRun {
 		canProbe := o.HasProbeTarget || check.Target != "" || s.isMember()
 		s.Status.AwaitingProbe = !check.Disabled && !s.EverHealthy && canProbe
 		return
 	}
 	probed := s.Status.Healthy != nil || s.Undecided
-	late := !s.RanAt.IsZero() && o.At.Sub(s.RanAt) >= s.Spec.Deadlines.FirstHealthy.Or(defaultFirstHealthy)
+	late := !s.RunningSince.IsZero() && o.At.Sub(s.RunningSince) >= s.Spec.Deadlines.FirstHealthy.Or(defaultFirstHealthy)
 	if probed && late && !s.isMember() {
 		s.Status.AwaitingProbe = false
 	}
@@ -35,7 +35,7 @@ func (e *entity) startFirstProbe(ctx workflow.Context) workflow.Future {
 		timeout = min(timeout, deadline)
 	}
 	ctx = activities.WithWatch(ctx, activities.Call{
-		Limits: e.timing.watchLimits(e.timing.Busy), Summary: "probe the new instance", Attempts: e.timing.Looks,
+		Limits: e.timing.watchLimits(e.timing.Busy), Summary: "probe the new instance", Attempts: e.timing.MaxWatchAttempts,
 	})
 	p := e.proxy()
 	// Keep the history small.

@@ -52,8 +52,8 @@ func buildFixture(t *testing.T, opts ...fake.Option) *fixture {
 		t: t, backend: fake.WithFaults(fake.New("fake", opts...)), timing: DefaultTiming(), spec: spec,
 		secrets: t.TempDir(), configured: true, metrics: &metricsRecorder{},
 	}
-	f.timing.Outlast = 0 // activities wait in real time
-	f.timing.Looks = math.MaxInt32
+	f.timing.TolerateErrorsFor = 0 // activities wait in real time
+	f.timing.MaxWatchAttempts = math.MaxInt32
 	f.newRun()
 	return f
 }
@@ -102,7 +102,7 @@ func (f *fixture) at(d time.Duration, do func()) { f.RegisterDelayedCallback(do,
 func (f *fixture) update(name, id string, arg any) { f.UpdateWorkflowNoRejection(name, id, f.t, arg) }
 
 func (f *fixture) deleteAt(d time.Duration) {
-	f.at(d, func() { f.update(UpdateDelete, "delete", Why{}) })
+	f.at(d, func() { f.update(UpdateDelete, "delete", ReasonInput{}) })
 }
 
 func (f *fixture) status() (status v1.ProxyStatus) {

@@ -14,8 +14,8 @@ type HealthReport struct {
 	Message  string `json:"message,omitempty"`
 	EgressIP string `json:"egressIP,omitempty"` // as the target saw it
 	// IP and Of optionally identify the probed instance. A report about another is ignored.
-	IP string  `json:"ip,omitempty"`
-	Of Subject `json:"of,omitzero"`
+	IP string           `json:"ip,omitempty"`
+	Of InstanceIdentity `json:"of,omitzero"`
 	// Undecided marks an inconclusive probe, which never overrides a verdict.
 	Undecided bool `json:"undecided,omitempty"`
 	// Initial marks a probe that started before the instance's first pass. Its failure is

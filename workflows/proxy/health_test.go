@@ -42,7 +42,7 @@ func TestHealth_UndecidedKeepsVerdict(t *testing.T) {
 	})
 	f.at(3*time.Hour, func() {
 		require.True(t, *f.status().Healthy, "the last verdict stands")
-		f.update(UpdateReplace, "replace", Why{})
+		f.update(UpdateReplace, "replace", ReasonInput{})
 	})
 	f.at(4*time.Hour, func() { require.Equal(t, v1.ReasonNotProbed, f.condition(v1.ConditionHealthy).Reason) })
 	f.deleteAt(5 * time.Hour)
@@ -78,7 +78,7 @@ func TestOpenProxy_SetsCondition(t *testing.T) {
 	})
 	f.at(4*time.Minute, func() {
 		require.Equal(t, 1, f.countEvents(v1.ReasonOpenProxy), "reported once")
-		f.update(UpdateReplace, "replace", Why{})
+		f.update(UpdateReplace, "replace", ReasonInput{})
 	})
 	f.at(time.Hour, func() {
 		_, known := f.openProxy()
@@ -116,12 +116,12 @@ func TestHealth_NewReasonKeepsTransitionTime(t *testing.T) {
 func TestReplace_ChecksSubject(t *testing.T) {
 	f := newFixture(t)
 	f.at(time.Minute, func() {
-		seen := Subject{UID: testUID, CreatedAt: f.status().InstanceCreatedAt}
+		seen := InstanceIdentity{UID: testUID, CreatedAt: f.status().InstanceCreatedAt}
 		f.UpdateWorkflow(UpdateReplace, "older", rejected(t, "another instance"), ReplaceInput{
-			Of: Subject{UID: testUID, CreatedAt: seen.CreatedAt.Add(-time.Second)},
+			Of: InstanceIdentity{UID: testUID, CreatedAt: seen.CreatedAt.Add(-time.Second)},
 		})
 		f.UpdateWorkflow(UpdateReplace, "elsewhere", rejected(t, "another instance"), ReplaceInput{
-			Of: Subject{UID: "another", CreatedAt: seen.CreatedAt},
+			Of: InstanceIdentity{UID: "another", CreatedAt: seen.CreatedAt},
 		})
 		f.update(UpdateReplace, "this", ReplaceInput{Of: seen})
 	})
@@ -139,7 +139,7 @@ func TestReplace_AutomaticRequestsBackOff(t *testing.T) {
 				return // backing off
 			}
 			f.update(UpdateReplace, s.InstanceCreatedAt.String()+s.Since.String(), ReplaceInput{
-				Of: Subject{UID: testUID, CreatedAt: s.InstanceCreatedAt},
+				Of: InstanceIdentity{UID: testUID, CreatedAt: s.InstanceCreatedAt},
 			})
 		})
 	}

@@ -44,9 +44,9 @@ func (e *entity) handleHold(ctx workflow.Context, in HoldInput) {
 	e.addEvent(ctx, reason, "", message)
 }
 
-func (e *entity) validateResume(Why) error { return e.rejectIfDeleting() }
+func (e *entity) validateResume(ReasonInput) error { return e.rejectIfDeleting() }
 
-func (e *entity) handleResume(ctx workflow.Context, in Why) {
+func (e *entity) handleResume(ctx workflow.Context, in ReasonInput) {
 	e.endHold(ctx, plaintext.Truncate(in.Reason, maxMessageLen))
 }
 

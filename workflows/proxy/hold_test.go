@@ -57,7 +57,7 @@ func TestHold_ReplacesPreviousHold(t *testing.T) {
 func TestResume_EndsHoldEarly(t *testing.T) {
 	f := newFixture(t)
 	f.at(time.Minute, func() { f.update(UpdateHold, "hold", HoldInput{For: "1h"}) })
-	f.at(2*time.Minute, func() { f.update(UpdateResume, "resume", Why{}) })
+	f.at(2*time.Minute, func() { f.update(UpdateResume, "resume", ReasonInput{}) })
 	f.at(3*time.Minute, func() { require.False(t, f.status().Held) })
 	f.at(2*time.Hour, func() { require.Equal(t, 1, f.countEvents("Resumed"), "the timer must be cancelled") })
 	f.deleteAt(3 * time.Hour)
@@ -67,7 +67,7 @@ func TestResume_EndsHoldEarly(t *testing.T) {
 func TestHold_SurvivesReplacement(t *testing.T) {
 	f := newFixture(t)
 	f.at(time.Minute, func() { f.update(UpdateHold, "hold", HoldInput{For: "1h"}) })
-	f.at(30*time.Minute, func() { f.update(UpdateReplace, "replace", Why{}) })
+	f.at(30*time.Minute, func() { f.update(UpdateReplace, "replace", ReasonInput{}) })
 	f.at(50*time.Minute, func() { require.True(t, f.status().Held) })
 	f.at(70*time.Minute, func() { require.False(t, f.status().Held) })
 	f.deleteAt(3 * time.Hour)

@@ -82,7 +82,7 @@ func (s *State) message(p plan, f *failure) string {
 	case p.Reason == v1.ReasonCloudInitUnknown:
 		return s.noCloudInitMessage()
 	case p.Next.kind == kindPrepare:
-		return s.Lacking + " is being fetched; the instance is created once it is there"
+		return s.MissingPrerequisite + " is being fetched; the instance is created once it is there"
 	default:
 		return s.progressMessage(p)
 	}
@@ -94,15 +94,15 @@ func (s *State) progressMessage(p plan) string {
 		return s.format(msgCreated)
 	case p.Action == actionDelete:
 		return s.format(msgDeleteSent, s.backendReason())
-	case p.Next.interval == intervalRecreate && s.Lapsed == s.Attempt:
+	case p.Next.interval == intervalRecreate && s.BackedOffAttempt == s.Attempt:
 		// This text needs no version. The round also moves NextAttemptAt, so it publishes whatever the text is.
 		return fmt.Sprintf("the create has failed after it was accepted; %s%s", plaintext.NextAttempt, s.nextAttempt())
 	case p.Next.interval == intervalRecreate, p.Reason == v1.ReasonNeverHealthy:
-		return s.format(msgShortLived, s.Makes, s.backendReason(), s.nextAttempt())
+		return s.format(msgShortLived, s.RecentCreates, s.backendReason(), s.nextAttempt())
 	case p.Next.kind == kindAfter:
 		return s.format(msgNotFound)
 	case p.Phase == v1.PhaseRunning:
-		return s.format(msgRunning, s.Known.IP)
+		return s.format(msgRunning, s.LastObserved.IP)
 	case p.Phase == v1.PhaseProvisioning:
 		return s.format(msgStarting, s.backendReason())
 	default:
@@ -144,10 +144,10 @@ func (s *State) noCloudInitMessage() string {
 
 // backendReason returns the backend's explanation of the instance state in parentheses, or "".
 func (s *State) backendReason() string {
-	if s.Known.Reason == "" {
+	if s.LastObserved.Reason == "" {
 		return ""
 	}
-	return " (" + plaintext.Truncate(s.Known.Reason, maxDetailLen) + ")"
+	return " (" + plaintext.Truncate(s.LastObserved.Reason, maxDetailLen) + ")"
 }
 
 func (s *State) nextAttempt() string { return s.Status.NextAttemptAt.UTC().Format(time.RFC3339) }

@@ -27,12 +27,12 @@ func (e *entity) recordDuration(ctx workflow.Context, metric string, elapsed tim
 func (s *State) trackProvisioning(now time.Time, from, to v1.Phase) (elapsed time.Duration, ok bool) {
 	switch to {
 	case v1.PhaseRunning:
-		elapsed, ok = now.Sub(s.Wanted), !s.Wanted.IsZero()
-		s.Wanted = time.Time{}
+		elapsed, ok = now.Sub(s.NotRunningSince), !s.NotRunningSince.IsZero()
+		s.NotRunningSince = time.Time{}
 	case v1.PhasePending, v1.PhaseProvisioning, v1.PhaseReplacing:
 		hadInstance := from == v1.PhaseRunning || from == v1.PhaseBlocked || from == v1.PhaseReplacing
-		if s.Wanted.IsZero() && hadInstance {
-			s.Wanted = now
+		if s.NotRunningSince.IsZero() && hadInstance {
+			s.NotRunningSince = now
 		}
 	case v1.PhaseBlocked, v1.PhaseDeleting:
 	}
@@ -43,7 +43,7 @@ func (s *State) trackProvisioning(now time.Time, from, to v1.Phase) (elapsed tim
 // so that unknown provider names do not become label values.
 func (e *entity) recordTimeToGone(ctx workflow.Context) {
 	s := e.state
-	if created := s.Seen || !s.AnswerAt.IsZero(); created && s.Deleting && s.SkipCleanup == "" {
-		e.recordDuration(ctx, TimeToGone, workflow.Now(ctx).Sub(s.Began))
+	if created := s.Seen || !s.CreateReturnedAt.IsZero(); created && s.Deleting && s.SkipCleanup == "" {
+		e.recordDuration(ctx, TimeToGone, workflow.Now(ctx).Sub(s.AttemptStartedAt))
 	}
 }

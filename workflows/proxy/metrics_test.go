@@ -76,7 +76,7 @@ func TestMetrics_TimeToRunningAndGone(t *testing.T) {
 	f.at(time.Hour, func() {
 		unlock := f.backend.Lock(f.backend.Instances()[0].ID)
 		f.RegisterDelayedCallback(unlock, 10*time.Minute)
-		f.update(UpdateDelete, "delete", Why{})
+		f.update(UpdateDelete, "delete", ReasonInput{})
 	})
 	f.runToEnd()
 	samples := f.metrics.all()
@@ -89,7 +89,7 @@ func TestMetrics_TimeToRunningAndGone(t *testing.T) {
 
 func TestMetrics_ReplacementIsMeasuredSeparately(t *testing.T) {
 	f := newFixture(t)
-	f.at(time.Hour, func() { f.update(UpdateReplace, "again", Why{}) })
+	f.at(time.Hour, func() { f.update(UpdateReplace, "again", ReasonInput{}) })
 	f.deleteAt(2 * time.Hour)
 	f.runToEnd()
 	samples := f.metrics.all()[toRunning]
@@ -140,11 +140,11 @@ func TestState_TrackProvisioning(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := State{Wanted: tt.wanted}
+			s := State{NotRunningSince: tt.wanted}
 			elapsed, ok := s.trackProvisioning(now, tt.from, tt.to)
 			require.Equal(t, tt.elapsed, elapsed*time.Duration(map[bool]int{true: 1}[ok]))
 			require.Equal(t, tt.elapsed > 0, ok)
-			require.Equal(t, tt.want, s.Wanted)
+			require.Equal(t, tt.want, s.NotRunningSince)
 		})
 	}
 }

@@ -124,7 +124,7 @@ func drawStep(rt *rapid.T) step {
 		step{name: "false NotFound", do: func(m *model) { m.fail(providers.OpGet, fake.Once(providers.ErrNotFound)) }},
 		step{name: "replace", do: func(m *model) { m.send(UpdateReplace, ReplaceInput{}) }},
 		step{name: "force replace", do: func(m *model) { m.send(UpdateReplace, ReplaceInput{Force: true}) }},
-		step{name: "retry", do: func(m *model) { m.send(UpdateRetry, Why{}) }},
+		step{name: "retry", do: func(m *model) { m.send(UpdateRetry, ReasonInput{}) }},
 		step{name: "lose the instance", do: (*model).loseInstance},
 		step{name: "delete", do: (*model).delete})
 	// The odd milliseconds keep steps from coinciding with the workflow's timers.
@@ -134,7 +134,7 @@ func drawStep(rt *rapid.T) step {
 
 // finalSteps end all faults, expect convergence and delete the proxy.
 func finalSteps() []step {
-	settle := step{"settle", 4 * time.Minute, func(m *model) { m.heal(); m.send(UpdateRetry, Why{}) }}
+	settle := step{"settle", 4 * time.Minute, func(m *model) { m.heal(); m.send(UpdateRetry, ReasonInput{}) }}
 	return []step{
 		settle, settle, settle, settle,
 		{"expect convergence", 4 * time.Minute, (*model).checkConverged},

@@ -51,15 +51,15 @@ const (
 	ErrConflict     = "Conflict" // the proxy's state does not allow it
 )
 
-// Refusal explains a rejected update. It is serialised.
-type Refusal struct {
+// Rejection explains a rejected update. It is serialised.
+type Rejection struct {
 	Field   string `json:"field"`
 	Value   string `json:"value"`
 	Problem string `json:"problem"`
 }
 
 // As returns the error that rejects an update. kind is ErrInvalid or ErrConflict.
-func (r Refusal) As(kind string) error {
+func (r Rejection) As(kind string) error {
 	text := (&v1.FieldError{Field: r.Field, Value: r.Value, Problem: r.Problem}).Error()
 	return temporal.NewNonRetryableApplicationError(text, kind, nil, r)
 }
@@ -80,19 +80,19 @@ func SearchAttributes() []temporal.SearchAttributeKey {
 	return []temporal.SearchAttributeKey{attrPhase, attrProvider, attrRegion, attrReason, attrHealthy, attrChanged}
 }
 
-// LatchedReasons returns the reasons for which a Deleting proxy is latched: retrying will not help
+// AwaitingConfigReasons returns the reasons for which a Deleting proxy is latched: retrying will not help
 // it until the provider's configuration changes. In other phases a latched proxy is Blocked.
-func LatchedReasons() []string {
+func AwaitingConfigReasons() []string {
 	return []string{v1.ReasonProviderNotConfigured, v1.ReasonPermanentError}
 }
 
-// LatchedOn returns a Visibility query for the proxies that need a new configuration of
+// AwaitingConfigQuery returns a Visibility query for the proxies that need a new configuration of
 // provider, which must be a DNS label.
-func LatchedOn(provider string) string {
+func AwaitingConfigQuery(provider string) string {
 	return fmt.Sprintf("WorkflowType = '%s' AND ExecutionStatus = 'Running' AND %s = '%s' AND "+
 		"(%s = '%s' OR (%s = '%s' AND %s IN ('%s')))",
 		WorkflowType, attrProvider.GetName(), provider, attrPhase.GetName(), v1.PhaseBlocked,
-		attrPhase.GetName(), v1.PhaseDeleting, attrReason.GetName(), strings.Join(LatchedReasons(), "', '"))
+		attrPhase.GetName(), v1.PhaseDeleting, attrReason.GetName(), strings.Join(AwaitingConfigReasons(), "', '"))
 }
 
 // WorkflowID returns the workflow ID of a proxy.

@@ -33,7 +33,7 @@ func (e *entity) observe(ctx workflow.Context) observation {
 		e.observeSecrets(ctx, o)
 	}
 	o.At = workflow.Now(ctx)
-	o.DeleteDue = o.At.Sub(e.state.AskedAt) >= deleteInterval
+	o.DeleteDue = o.At.Sub(e.state.DeleteAcceptedAt) >= deleteInterval
 	o.CreateDue = e.state.createDue(o.At)
 	return e.state.interpret(*o, e.uid)
 }

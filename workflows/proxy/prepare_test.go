@@ -79,7 +79,7 @@ func TestPrepare_HandlesMessages(t *testing.T) {
 	}{
 		"hold":    {func(f *prepareFixture) { f.update(UpdateHold, "hold", HoldInput{Reason: "billing"}) }, 1},
 		"a hint":  {func(f *prepareFixture) { f.SignalWorkflow(SignalHint, Hint{Reason: "drift"}) }, 1},
-		"a retry": {func(f *prepareFixture) { f.update(UpdateRetry, "retry", Why{}) }, 2},
+		"a retry": {func(f *prepareFixture) { f.update(UpdateRetry, "retry", ReasonInput{}) }, 2},
 		"another spec": {func(f *prepareFixture) {
 			other := f.spec
 			other.Port = 3129

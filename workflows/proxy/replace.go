@@ -12,16 +12,16 @@ import (
 
 func (e *entity) validateReplace(in ReplaceInput) error {
 	if e.state.Status.ProviderID == "" {
-		return reject(ErrConflict, Refusal{"status.providerID", "", "is empty: there is no instance to replace"})
+		return reject(ErrConflict, Rejection{"status.providerID", "", "is empty: there is no instance to replace"})
 	}
 	if !in.Of.matches(e.uid, e.state.Status) {
-		return reject(ErrConflict, Refusal{
+		return reject(ErrConflict, Rejection{
 			"status.instanceCreatedAt", e.state.Status.InstanceCreatedAt.UTC().Format(time.RFC3339Nano),
 			"shows that another instance has already replaced the requested one",
 		})
 	}
 	if in.isAutomatic() && e.state.replacementStopped() {
-		return reject(ErrConflict, Refusal{
+		return reject(ErrConflict, Rejection{
 			"status.failedInstances", strconv.Itoa(e.state.Status.FailedInstances),
 			"has stopped automatic replacements; retry to resume them",
 		})
@@ -34,7 +34,7 @@ func (e *entity) validateReplace(in ReplaceInput) error {
 
 // isAutomatic reports whether a health round or feedback asked for the replacement. Those name the
 // instance that they judged, so that a late request cannot replace its successor.
-func (in ReplaceInput) isAutomatic() bool { return in.Of != Subject{} }
+func (in ReplaceInput) isAutomatic() bool { return in.Of != InstanceIdentity{} }
 
 // handleReplace records a request for a new instance.
 //
@@ -64,7 +64,7 @@ func (e *entity) handleReplace(ctx workflow.Context, in ReplaceInput) {
 }
 
 // resetBackoff forgets failed instances after a change that may have fixed their cause.
-func (s *State) resetBackoff() { s.Makes, s.Status.FailedInstances = 0, 0 }
+func (s *State) resetBackoff() { s.RecentCreates, s.Status.FailedInstances = 0, 0 }
 
 // neverHealthy reports whether the instance fails its probes and has never passed one.
 func (s State) neverHealthy() bool {
@@ -79,13 +79,13 @@ func (s State) replacementStopped() bool {
 // crashLooping reports whether instances keep dying before they become healthy. Failed creates
 // are excluded: their error class sets the retry interval.
 func (s State) crashLooping() bool {
-	createFailed := s.Lapsed == s.Attempt
-	return !s.version8 && s.Makes >= crashLoopAfter && !s.EverHealthy && !createFailed
+	createFailed := s.BackedOffAttempt == s.Attempt
+	return !s.version8 && s.RecentCreates >= crashLoopAfter && !s.EverHealthy && !createFailed
 }
 
 // pendingReplacement returns why the instance is waiting to be replaced, or "".
 func (s State) pendingReplacement() string {
-	nothingToReplace := s.Status.ProviderID == "" || s.Removing || s.Deleting
+	nothingToReplace := s.Status.ProviderID == "" || s.DeletingInstance || s.Deleting
 	// Until newly named secrets have been read, matchesSpec cannot tell, and a change is assumed.
 	specChanged := !s.matchesSpec() || s.Status.InstanceSpec != nil || !s.digestsKnown()
 	switch {

@@ -175,7 +175,7 @@ func TestReplace_HintsDoNotConfirmNotFound(t *testing.T) {
 
 func TestReplace_WaitsForDeletion(t *testing.T) {
 	f := newFixture(t, fake.WithSlowDelete())
-	f.at(10*time.Minute, func() { f.update(UpdateReplace, "replace", Why{}) })
+	f.at(10*time.Minute, func() { f.update(UpdateReplace, "replace", ReasonInput{}) })
 	f.at(10*time.Minute+50*time.Second, func() {
 		require.Equal(t, 1, f.backend.Calls(providers.OpCreate), "the name is still taken")
 		require.Equal(t, v1.PhaseReplacing, f.status().Phase)

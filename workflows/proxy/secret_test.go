@@ -83,7 +83,7 @@ func TestSecret_UnchangedApplyDoesNotRetry(t *testing.T) {
 	}
 	f.at(10*time.Minute, func() {
 		require.Equal(t, 1, f.backend.Calls(providers.OpCreate))
-		f.update(UpdateDelete, "delete", Why{})
+		f.update(UpdateDelete, "delete", ReasonInput{})
 	})
 	f.runToEnd()
 }

@@ -31,10 +31,10 @@ func (e *entity) observeSecrets(ctx workflow.Context, o *observation) {
 // mayReplace reports whether o may lead to deleting the instance or creating its successor.
 func (s State) mayReplace(o observation) bool {
 	if o.Instance == nil {
-		lossMayBeConfirmed := s.Removing || s.Misses > 0
+		lossMayBeConfirmed := s.DeletingInstance || s.NotFounds > 0
 		return o.Gone && lossMayBeConfirmed
 	}
-	otherSpec := o.Mark != nil && o.Mark.SpecHash != s.MadeFrom
+	otherSpec := o.Mark != nil && o.Mark.SpecHash != s.CreatedFromHash
 	otherLogin := !s.lacksDrain && o.Mark != nil && o.Mark.LoginDigest != s.Status.LoginDigest
 	otherCertificate := o.Mark != nil && o.Mark.Certificate.SHA256 != s.Status.Certificate.SHA256
 	return otherSpec || otherLogin || otherCertificate || s.pendingReplacement() != ""
@@ -75,7 +75,7 @@ func (e *entity) readCloudInitDigest(ctx workflow.Context) error {
 		return nil
 	}
 	ctx = e.callContext(ctx, "read the digest of the cloud-init secret", activities.PriorityRead)
-	in := instance.DigestInput{Provider: e.state.Spec.Provider, Ref: *ref, RefuseBlank: e.state.MadeFrom != ""}
+	in := instance.DigestInput{Provider: e.state.Spec.Provider, Ref: *ref, RefuseBlank: e.state.CreatedFromHash != ""}
 	if e.state.Secret != nil {
 		in.Known = e.state.Secret.SHA256
 	}

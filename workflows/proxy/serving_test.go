@@ -118,10 +118,10 @@ func TestSecretHint_ReleasesProxyBlockedByItsSecret(t *testing.T) {
 
 func TestReplace_ReceiptIsNotRunning(t *testing.T) {
 	f := newFixture(t)
-	var receipt Receipt
+	var receipt UpdateResult
 	f.at(time.Minute, func() {
 		f.UpdateWorkflow(UpdateReplace, "r", &sdktest.TestUpdateCallback{
-			OnAccept: func() {}, OnComplete: func(r any, _ error) { receipt = r.(Receipt) },
+			OnAccept: func() {}, OnComplete: func(r any, _ error) { receipt = r.(UpdateResult) },
 		}, ReplaceInput{})
 	})
 	f.deleteAt(time.Hour)
@@ -151,7 +151,7 @@ func TestUnhealthyVerdict_IsLiftedWhenProbesEnd(t *testing.T) {
 func TestNeverHealthy_BacksOffAndStops(t *testing.T) {
 	f := newFixture(t)
 	f.spec.HealthCheck.ReplaceAfter = "5m"
-	automatic := func() ReplaceInput { return ReplaceInput{Of: SubjectOf(f.proxy())} }
+	automatic := func() ReplaceInput { return ReplaceInput{Of: IdentityOf(f.proxy())} }
 	var replacedAt []int
 	for minute := 1; minute < 180; minute++ { // the health rounds
 		f.at(time.Duration(minute)*time.Minute, func() {
@@ -169,7 +169,7 @@ func TestNeverHealthy_BacksOffAndStops(t *testing.T) {
 		require.Equal(t, v1.ReasonNeverHealthy, f.condition(v1.ConditionReplacementStopped).Reason)
 		f.UpdateWorkflow(UpdateReplace, "late", rejected(t, "status.failedInstances"), automatic())
 	})
-	f.at(4*time.Hour, func() { f.update(UpdateRetry, "retry", Why{}) })
+	f.at(4*time.Hour, func() { f.update(UpdateRetry, "retry", ReasonInput{}) })
 	f.at(5*time.Hour, func() {
 		_, stopped := f.status().Condition(v1.ConditionReplacementStopped)
 		require.False(t, stopped)
@@ -248,7 +248,7 @@ func TestFirstProbe_LatestVerdictStandsAfterDeadline(t *testing.T) {
 func TestApply_LabelEditIsANewGeneration(t *testing.T) {
 	f := newFixture(t)
 	edit := func(team string) ApplyInput {
-		return ApplyInput{Only: Only{IfGeneration: 1}, Spec: spec, Labels: map[string]string{"team": team}}
+		return ApplyInput{Precondition: Precondition{IfGeneration: 1}, Spec: spec, Labels: map[string]string{"team": team}}
 	}
 	f.at(time.Minute, func() { f.update(UpdateApply, "a", edit("a")) })
 	f.at(2*time.Minute, func() {

@@ -92,9 +92,9 @@ func (e *entity) onHint(h Hint) {
 	secretArrived := h.Secret && s.awaitsNewSecret()
 	switch {
 	case configArrived:
-		s.Makes = 0 // the new configuration may fix short-lived instances
+		s.RecentCreates = 0 // the new configuration may fix short-lived instances
 		e.wake(e.signals.ctx, "ProviderChanged", h.Reason)
-	case secretArrived, !s.Patient:
+	case secretArrived, !s.InBackoff:
 		e.woken = true
 	}
 }
@@ -114,7 +114,7 @@ func (s State) awaitsNewConfig() bool {
 	case v1.PhaseBlocked:
 		return true
 	case v1.PhaseDeleting:
-		return slices.Contains(LatchedReasons(), s.reason())
+		return slices.Contains(AwaitingConfigReasons(), s.reason())
 	default:
 		return false
 	}

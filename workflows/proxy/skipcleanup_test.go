@@ -51,7 +51,7 @@ func TestSkipCleanup_ReportsLeftover(t *testing.T) {
 			begin := f.Now()
 			r := f.result()
 			require.Less(t, f.Now().Sub(begin), time.Hour+5*time.Minute, "it does not wait")
-			require.Contains(t, r.Left, tc.left)
+			require.Contains(t, r.LeftBehind, tc.left)
 			require.Equal(t, skipCleanup.Reason, r.Reason)
 			c := f.condition(v1.ConditionDeleting)
 			require.Equal(t, v1.ReasonLeftBehind, c.Reason)
@@ -75,7 +75,7 @@ func TestSkipCleanup_AfterUnknownCreate(t *testing.T) {
 	f := newFixture(t)
 	f.backend.After(providers.OpCreate, fake.Failing(providers.ErrTransient))
 	f.at(10*time.Minute, func() { f.update(UpdateDelete, "leave", skipCleanup) })
-	require.Contains(t, f.result().Left, "unknown outcome")
+	require.Contains(t, f.result().LeftBehind, "unknown outcome")
 }
 
 func TestSkipCleanup_RequiresReason(t *testing.T) {
@@ -94,7 +94,7 @@ func TestSkipCleanup_RequiresReason(t *testing.T) {
 func TestSkipCleanup_BySignal(t *testing.T) {
 	f := newFixture(t)
 	f.at(time.Minute, func() { f.SignalWorkflow(SignalDelete, skipCleanup) })
-	require.NotEmpty(t, f.result().Left)
+	require.NotEmpty(t, f.result().LeftBehind)
 }
 
 // For a host removed from the configuration, Get and Delete both fail permanently.
@@ -109,7 +109,7 @@ func TestDelete_ReportsInstanceOnRemovedHost(t *testing.T) {
 	begin := f.Now()
 	r := f.result()
 	require.Less(t, f.Now().Sub(begin), 2*time.Hour, "it does not wait")
-	require.Contains(t, r.Left, "instance mem/proxy-")
+	require.Contains(t, r.LeftBehind, "instance mem/proxy-")
 	require.Contains(t, r.Reason, "host nas1")
 	require.Equal(t, v1.ReasonLeftBehind, f.condition(v1.ConditionDeleting).Reason)
 	require.Len(t, f.backend.Instances(), 1, "nothing was removed")

@@ -21,9 +21,9 @@ func SpecHash(s v1.ProxySpec, userData string) string {
 	return hashNewest + ":" + hashers[hashNewest](s, userData)
 }
 
-// MadeFrom reports whether a recorded spec hash matches s. userData is the digest of its
+// MatchesSpecHash reports whether a recorded spec hash matches s. userData is the digest of its
 // user-data.
-func MadeFrom(recorded string, s v1.ProxySpec, userData string) bool {
+func MatchesSpecHash(recorded string, s v1.ProxySpec, userData string) bool {
 	version, sum, _ := strings.Cut(recorded, ":")
 	hash, known := hashers[version]
 	return known && hash(s, userData) == sum

@@ -27,48 +27,48 @@ type State struct {
 	Labels     map[string]string `json:"labels,omitempty"`
 	Generation int64             `json:"generation"`
 	CreatedAt  time.Time         `json:"createdAt"`
-	// BornOf is the ID of the request that created the proxy.
-	BornOf string         `json:"bornOf,omitempty"`
-	Pool   string         `json:"pool,omitempty"` // the owner of a member
-	Status v1.ProxyStatus `json:"status"`
+	// CreatedBy is the ID of the request that created the proxy.
+	CreatedBy string         `json:"bornOf,omitempty"`
+	Pool      string         `json:"pool,omitempty"` // the owner of a member
+	Status    v1.ProxyStatus `json:"status"`
 
-	// Known is the last observed state of the instance.
-	Known instance.Snapshot `json:"known"`
+	// LastObserved is the last observed state of the instance.
+	LastObserved instance.Snapshot `json:"known"`
 	// Creating is set from the start of a Create until the instance's ID is known. Meanwhile an
 	// instance may exist.
 	Creating bool `json:"creating,omitempty"`
 	// Attempt numbers the instances that were requested. Repeats of one Create share it, so that
 	// the provider can deduplicate them.
 	Attempt int `json:"attempt,omitempty"`
-	// MadeFrom is the SpecHash of the spec that the instance was created from.
-	MadeFrom string `json:"madeFrom,omitempty"`
-	// Began is when the current Attempt started or, once Deleting is set, the deletion.
-	Began time.Time `json:"began,omitzero"`
+	// CreatedFromHash is the SpecHash of the spec that the instance was created from.
+	CreatedFromHash string `json:"madeFrom,omitempty"`
+	// AttemptStartedAt is when the current Attempt started or, once Deleting is set, the deletion.
+	AttemptStartedAt time.Time `json:"began,omitzero"`
 	// Seen is set once a read has returned the instance.
 	Seen bool `json:"seen,omitempty"`
-	// AnswerAt is when the last Create that may have made an instance returned.
-	AnswerAt time.Time `json:"answerAt,omitzero"`
-	// RanAt is the start of the instance's current uptime, or zero if it is not running.
-	RanAt time.Time `json:"ranAt,omitzero"`
-	// Wanted is since when the proxy has lacked a running instance, for the metric TimeToRunning.
-	Wanted time.Time `json:"wanted,omitzero"`
-	// Makes counts the Attempts since an instance last ran for stableUptime. It sets the backoff
+	// CreateReturnedAt is when the last Create that may have made an instance returned.
+	CreateReturnedAt time.Time `json:"answerAt,omitzero"`
+	// RunningSince is the start of the instance's current uptime, or zero if it is not running.
+	RunningSince time.Time `json:"ranAt,omitzero"`
+	// NotRunningSince is since when the proxy has lacked a running instance, for the metric TimeToRunning.
+	NotRunningSince time.Time `json:"wanted,omitzero"`
+	// RecentCreates counts the Attempts since an instance last ran for stableUptime. It sets the backoff
 	// between creates.
-	Makes int `json:"makes,omitempty"`
-	// Misses counts consecutive NotFounds, and MissedAt is the time of the first.
-	Misses   int       `json:"misses,omitempty"`
-	MissedAt time.Time `json:"missedAt,omitzero"`
+	RecentCreates int `json:"makes,omitempty"`
+	// NotFounds counts consecutive NotFounds, and MissedAt is the time of the first.
+	NotFounds       int       `json:"misses,omitempty"`
+	FirstNotFoundAt time.Time `json:"missedAt,omitzero"`
 	// Failures counts consecutive rounds that ended in an error. It sets the backoff between them.
 	Failures int `json:"failures,omitempty"`
-	// Removing is set once the backend is deleting the instance, so that NotFound is expected.
-	Removing bool `json:"removing,omitempty"`
-	// AskedAt is when the provider last accepted a Delete.
-	AskedAt time.Time `json:"askedAt,omitzero"`
-	// Lapsed equals Attempt once the workflow has backed off from a create that the backend accepted
+	// DeletingInstance is set once the backend is deleting the instance, so that NotFound is expected.
+	DeletingInstance bool `json:"removing,omitempty"`
+	// DeleteAcceptedAt is when the provider last accepted a Delete.
+	DeleteAcceptedAt time.Time `json:"askedAt,omitzero"`
+	// BackedOffAttempt equals Attempt once the workflow has backed off from a create that the backend accepted
 	// and failed later, so that it backs off only once; see decideCreateFailed.
-	Lapsed int `json:"lapsed,omitempty"`
-	// Lacking names the prerequisite of Create, such as an image, that Prepare must fetch.
-	Lacking string `json:"lacking,omitempty"`
+	BackedOffAttempt int `json:"lapsed,omitempty"`
+	// MissingPrerequisite names the prerequisite of Create, such as an image, that Prepare must fetch.
+	MissingPrerequisite string `json:"lacking,omitempty"`
 	// MaybeDeleted is set after a Delete of unknown outcome, until the instance is seen again.
 	MaybeDeleted bool `json:"maybeDeleted,omitempty"`
 
@@ -78,8 +78,8 @@ type State struct {
 	SkipCleanup string `json:"skipCleanup,omitempty"`
 	// Replace is the condition reason of a requested replacement, until the next Create.
 	Replace string `json:"replace,omitempty"`
-	// Patient is set while the wait is a backoff or a Prepare, which an ordinary hint must not end.
-	Patient bool `json:"patient,omitempty"`
+	// InBackoff is set while the wait is a backoff or a Prepare, which an ordinary hint must not end.
+	InBackoff bool `json:"patient,omitempty"`
 	// Wait is the unfinished timer that the next run continues.
 	Wait *pendingTimer `json:"wait,omitempty"`
 
@@ -98,7 +98,7 @@ type State struct {
 	SecretStale bool                        `json:"secretStale,omitempty"`
 
 	HoldUntil   time.Time `json:"holdUntil,omitzero"`    // expiry of the hold
-	Ran         bool      `json:"ran,omitempty"`         // the instance has reached Running
+	HasRun      bool      `json:"ran,omitempty"`         // the instance has reached Running
 	EverHealthy bool      `json:"everHealthy,omitempty"` // the instance has passed a probe
 	Undecided   bool      `json:"undecided,omitempty"`   // probes have been inconclusive
 	Overdue     string    `json:"overdue,omitempty"`     // name of the missed deadline
@@ -135,7 +135,7 @@ func (s State) matchesSpec() bool {
 	if !s.digestsKnown() {
 		return true
 	}
-	return MadeFrom(s.MadeFrom, s.Spec, s.userData()) && s.hasSpecLogin() && s.hasSpecCertificate()
+	return MatchesSpecHash(s.CreatedFromHash, s.Spec, s.userData()) && s.hasSpecLogin() && s.hasSpecCertificate()
 }
 
 // replaceReason returns why inst must be replaced, or "".
@@ -149,7 +149,7 @@ func (s State) replaceReason(inst *providers.Instance) string {
 	default: // the contract treats unknown states as Stopped
 		return v1.ReasonInstanceStopped
 	}
-	if s.Removing || s.Replace != "" || !s.matchesSpec() {
+	if s.DeletingInstance || s.Replace != "" || !s.matchesSpec() {
 		return v1.ReasonReplacing
 	}
 	return ""
@@ -160,11 +160,11 @@ func (s State) phase() v1.Phase {
 	switch {
 	case s.Deleting:
 		return v1.PhaseDeleting
-	case s.Removing, s.MaybeDeleted:
+	case s.DeletingInstance, s.MaybeDeleted:
 		return v1.PhaseReplacing
 	case s.Status.ProviderID == "":
 		return v1.PhasePending
-	case s.Known.State == providers.StateRunning && s.Known.IP != "":
+	case s.LastObserved.State == providers.StateRunning && s.LastObserved.IP != "":
 		return v1.PhaseRunning
 	default:
 		return v1.PhaseProvisioning

@@ -26,10 +26,10 @@ func TestSpecHash_Golden(t *testing.T) {
 
 func TestMadeFrom(t *testing.T) {
 	t.Parallel()
-	require.True(t, MadeFrom(SpecHash(spec, ""), spec, ""))
-	require.False(t, MadeFrom(SpecHash(spec, ""), spec, "other"))
-	require.False(t, MadeFrom("", spec, ""), "empty hash")
-	require.False(t, MadeFrom("v0:1", spec, ""), "unknown version")
+	require.True(t, MatchesSpecHash(SpecHash(spec, ""), spec, ""))
+	require.False(t, MatchesSpecHash(SpecHash(spec, ""), spec, "other"))
+	require.False(t, MatchesSpecHash("", spec, ""), "empty hash")
+	require.False(t, MatchesSpecHash("v0:1", spec, ""), "unknown version")
 }
 
 func TestState_UserDataIgnoresEncoding(t *testing.T) {
@@ -90,5 +90,5 @@ func TestLatchedOn(t *testing.T) {
 	t.Parallel()
 	all := "WorkflowType = 'Proxy' AND ExecutionStatus = 'Running' AND ProxyProvider = 'gcp' AND " +
 		"(ProxyPhase = 'Blocked' OR (ProxyPhase = 'Deleting' AND ProxyReason IN ('ProviderNotConfigured', 'PermanentError')))"
-	require.Equal(t, all, LatchedOn("gcp"))
+	require.Equal(t, all, AwaitingConfigQuery("gcp"))
 }

@@ -27,7 +27,7 @@ func (e *entity) updateStatus(ctx workflow.Context, p plan, o observation) {
 	}
 
 	s.Status.Phase = p.Phase
-	s.Status.SpecHash = s.MadeFrom
+	s.Status.SpecHash = s.CreatedFromHash
 	if previous.Phase != p.Phase {
 		s.Status.Since = now
 	}
@@ -73,28 +73,28 @@ func (o observation) failure() *failure {
 
 // countFailure updates the backoff state after a round.
 func (s *State) countFailure(f *failure, p plan) {
-	s.Patient = p.Next.hasTimer() || p.Next.kind == kindPrepare
+	s.InBackoff = p.Next.hasTimer() || p.Next.kind == kindPrepare
 	if f == nil {
 		s.Failures = 0
 		return
 	}
 	s.Failures++
 	if p.Reason == v1.ReasonCreateFailed && p.Action == actionNone {
-		s.Lapsed = s.Attempt
+		s.BackedOffAttempt = s.Attempt
 	}
 }
 
 // setAddress publishes the address only while the instance is known to be running.
 func (s *State) setAddress(p plan) {
 	s.Status.IP = ""
-	deleted := !s.version8 && (s.Removing || s.MaybeDeleted)
+	deleted := !s.version8 && (s.DeletingInstance || s.MaybeDeleted)
 	inUse := p.Phase == v1.PhaseRunning || p.Phase == v1.PhaseBlocked || s.Status.Draining()
-	if s.Known.State == providers.StateRunning && !deleted && inUse {
-		s.Status.IP = s.Known.IP
+	if s.LastObserved.State == providers.StateRunning && !deleted && inUse {
+		s.Status.IP = s.LastObserved.IP
 	}
 	// If the provider does not know the egress address of a running instance, keep what a probe saw.
-	if s.Known.EgressIP != "" || s.Status.IP == "" {
-		s.Status.EgressIP = s.Known.EgressIP
+	if s.LastObserved.EgressIP != "" || s.Status.IP == "" {
+		s.Status.EgressIP = s.LastObserved.EgressIP
 	}
 }
 
@@ -132,7 +132,7 @@ func (s *State) provisionedCondition(now time.Time, p plan, f *failure) v1.Condi
 	}
 	switch {
 	case s.Status.Draining():
-	case f != nil && f.Read && s.Known.State == providers.StateRunning:
+	case f != nil && f.Read && s.LastObserved.State == providers.StateRunning:
 		c.Status = v1.ConditionUnknown // it was running at the last successful read
 	case p.Phase == v1.PhaseRunning && f == nil && p.Reason == v1.ReasonCreated:
 		c.Status = v1.ConditionTrue
@@ -143,13 +143,13 @@ func (s *State) provisionedCondition(now time.Time, p plan, f *failure) v1.Condi
 }
 
 func (s *State) provisioningLate(now time.Time) bool {
-	return !s.Ran && now.Sub(s.Began) > s.Spec.Deadlines.Provisioning.Or(defaultProvisioning)
+	return !s.HasRun && now.Sub(s.AttemptStartedAt) > s.Spec.Deadlines.Provisioning.Or(defaultProvisioning)
 }
 
 func (s *State) deletingCondition(now time.Time, p plan, f *failure) v1.Condition {
 	c := v1.Condition{Type: v1.ConditionDeleting, Status: v1.ConditionTrue, Reason: p.Reason, Message: s.message(p, f)}
 	c.Message += s.overdueSuffix()
-	late := !s.Status.Draining() && now.Sub(s.Began) > s.Spec.Deadlines.Delete.Or(defaultDelete)
+	late := !s.Status.Draining() && now.Sub(s.AttemptStartedAt) > s.Spec.Deadlines.Delete.Or(defaultDelete)
 	if f == nil && p.Reason != v1.ReasonLeftBehind && late {
 		c.Reason = v1.ReasonStuckDeleting
 	}

@@ -22,12 +22,12 @@ func (s State) withCause(step string) string {
 	switch {
 	case s.Deleting:
 		return step
-	case s.Known.CreateFailed && s.hasFailure(v1.FailedCreate):
+	case s.LastObserved.CreateFailed && s.hasFailure(v1.FailedCreate):
 		return step + "; the create failed late (" + s.Status.Failure.Reason + ")"
 	case s.hasFailure(v1.FailedRun):
 		return step + "; the instance has stopped: " + quoteCause(s.Status.Failure.Message)
 	case s.hasStopped():
-		return step + "; the instance has stopped: " + quoteCause(cmp.Or(s.Known.Reason, string(s.Known.State)))
+		return step + "; the instance has stopped: " + quoteCause(cmp.Or(s.LastObserved.Reason, string(s.LastObserved.State)))
 	default:
 		return step
 	}
@@ -35,9 +35,9 @@ func (s State) withCause(step string) string {
 
 // hasStopped leaves out an instance that is stopping because this workflow has deleted it.
 func (s State) hasStopped() bool {
-	state := s.Known.State
+	state := s.LastObserved.State
 	isUp := state == "" || state == providers.StateRunning || state == providers.StateProvisioning
-	return !isUp && s.AskedAt.IsZero()
+	return !isUp && s.DeleteAcceptedAt.IsZero()
 }
 
 func quoteCause(text string) string {

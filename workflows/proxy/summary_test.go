@@ -22,14 +22,14 @@ func TestWithCause_SaysWhatHasHappenedToTheInstance(t *testing.T) {
 		state State
 		want  string
 	}{
-		{State{Known: instance.Snapshot{State: providers.StateRunning, Reason: "RUNNING"}}, "step"},
-		{State{Known: preempted}, "step; the instance has stopped: `preempted by <Google>`"},
-		{State{Known: preempted, AskedAt: time.Unix(1, 0)}, "step"},
-		{State{Known: preempted, Deleting: true}, "step"},
+		{State{LastObserved: instance.Snapshot{State: providers.StateRunning, Reason: "RUNNING"}}, "step"},
+		{State{LastObserved: preempted}, "step; the instance has stopped: `preempted by <Google>`"},
+		{State{LastObserved: preempted, DeleteAcceptedAt: time.Unix(1, 0)}, "step"},
+		{State{LastObserved: preempted, Deleting: true}, "step"},
 		{State{Status: hung}, "step; the instance has stopped: `node lost`"},
 		{State{Status: refused}, "step"},
 		{
-			State{Status: refused, Known: instance.Snapshot{CreateFailed: true}},
+			State{Status: refused, LastObserved: instance.Snapshot{CreateFailed: true}},
 			"step; the create failed late (QuotaExceeded)",
 		},
 	} {
@@ -40,7 +40,7 @@ func TestWithCause_SaysWhatHasHappenedToTheInstance(t *testing.T) {
 func TestWithCause_StaysWithinTemporalsLimit(t *testing.T) {
 	t.Parallel()
 	for _, letter := range []string{"a", "<", "`", "\x1b", "語"} {
-		s := State{Known: instance.Snapshot{State: providers.StateStopped, Reason: strings.Repeat(letter, 1024)}}
+		s := State{LastObserved: instance.Snapshot{State: providers.StateStopped, Reason: strings.Repeat(letter, 1024)}}
 		encoded, err := json.Marshal(s.withCause(intervalSecret.summary(s.Status)))
 		require.NoError(t, err)
 		require.Less(t, len(encoded), 250, letter)

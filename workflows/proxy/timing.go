@@ -81,50 +81,50 @@ func (p interval) summary(status v1.ProxyStatus) string {
 	return "back off after a provider error"
 }
 
-// Pace is a polling schedule. The delay starts at Poll and doubles up to Max. A watch returns
+// PollSchedule is a polling schedule. The delay starts at Poll and doubles up to Max. A watch returns
 // after Lease even if nothing changed.
-type Pace struct{ Poll, Max, Lease time.Duration }
+type PollSchedule struct{ Poll, Max, Lease time.Duration }
 
 // Timing holds the workflow's intervals and timeouts. No branch depends on them, so workers may
 // differ. Poll must not be zero, because a zero timer records no event.
 type Timing struct {
-	Busy    Pace // watching an instance that is being created or deleted
-	Steady  Pace // watching a running instance
-	Confirm Pace // after an unexpected NotFound
-	Retry   Pace // after a transient error
-	Quota   Pace // after a quota error or a rejected Delete
-	Probe   Pace // the retries of a Blocked proxy; unrelated to health probes
-	Remake  Pace // between creates, after short-lived instances
-	Secret  Pace // watching a running instance whose secret is unreadable
+	Busy     PollSchedule // watching an instance that is being created or deleted
+	Steady   PollSchedule // watching a running instance
+	Confirm  PollSchedule // after an unexpected NotFound
+	Retry    PollSchedule // after a transient error
+	Quota    PollSchedule // after a quota error or a rejected Delete
+	Blocked  PollSchedule // the retries of a Blocked proxy; unrelated to health probes
+	Recreate PollSchedule // between creates, after short-lived instances
+	Secret   PollSchedule // watching a running instance whose secret is unreadable
 
 	Create activities.Limits // one Create
 	Call   activities.Limits // any other provider call
 	// Prepare limits one Prepare, which must also keep reporting progress.
 	Prepare activities.Limits
-	Look    activities.Limits // one attempt of a watch
-	// Outlast is how long that attempt retries transient errors. It must be below Look.Attempt.
-	Outlast time.Duration
-	// Looks limits the attempts of a watch; 0 means no limit.
-	Looks int32
+	Watch   activities.Limits // one attempt of a watch
+	// TolerateErrorsFor is how long that attempt retries transient errors. It must be below Look.Attempt.
+	TolerateErrorsFor time.Duration
+	// MaxWatchAttempts limits the attempts of a watch; 0 means no limit.
+	MaxWatchAttempts int32
 }
 
 // DefaultTiming returns the production timing.
 func DefaultTiming() Timing {
 	const lease = 12 * time.Hour
 	return Timing{
-		Busy:    Pace{10 * time.Second, 10 * time.Second, 2 * time.Minute},
-		Steady:  Pace{steadyPoll, steadyPoll, lease},
-		Confirm: Pace{5 * time.Second, 5 * time.Second, 0},
-		Retry:   Pace{30 * time.Second, 5 * time.Minute, lease},
-		Quota:   Pace{5 * time.Minute, 5 * time.Minute, lease},
-		Probe:   Pace{time.Hour, time.Hour, lease},
-		Remake:  Pace{minRecreateDelay, maxRecreateDelay, 0},
-		Secret:  Pace{time.Minute, time.Minute, 5 * time.Minute},
-		Create:  activities.Limits{Attempt: 6 * time.Minute, Total: 9 * time.Minute},
-		Call:    activities.Limits{Attempt: 30 * time.Second, Total: 3 * time.Minute},
-		Prepare: activities.Limits{Attempt: 6 * time.Hour, Total: 24 * time.Hour},
-		Look:    activities.Limits{Attempt: 2 * time.Minute, Total: 2 * time.Minute},
-		Outlast: time.Minute,
+		Busy:              PollSchedule{10 * time.Second, 10 * time.Second, 2 * time.Minute},
+		Steady:            PollSchedule{steadyPoll, steadyPoll, lease},
+		Confirm:           PollSchedule{5 * time.Second, 5 * time.Second, 0},
+		Retry:             PollSchedule{30 * time.Second, 5 * time.Minute, lease},
+		Quota:             PollSchedule{5 * time.Minute, 5 * time.Minute, lease},
+		Blocked:           PollSchedule{time.Hour, time.Hour, lease},
+		Recreate:          PollSchedule{minRecreateDelay, maxRecreateDelay, 0},
+		Secret:            PollSchedule{time.Minute, time.Minute, 5 * time.Minute},
+		Create:            activities.Limits{Attempt: 6 * time.Minute, Total: 9 * time.Minute},
+		Call:              activities.Limits{Attempt: 30 * time.Second, Total: 3 * time.Minute},
+		Prepare:           activities.Limits{Attempt: 6 * time.Hour, Total: 24 * time.Hour},
+		Watch:             activities.Limits{Attempt: 2 * time.Minute, Total: 2 * time.Minute},
+		TolerateErrorsFor: time.Minute,
 	}
 }
 
@@ -135,7 +135,7 @@ func (t Timing) WithSteadyPoll(d time.Duration) Timing {
 	return t
 }
 
-func (t Timing) of(p interval) Pace {
+func (t Timing) of(p interval) PollSchedule {
 	switch p {
 	case intervalBusy:
 		return t.Busy
@@ -148,9 +148,9 @@ func (t Timing) of(p interval) Pace {
 	case intervalQuota:
 		return t.Quota
 	case intervalBlocked:
-		return t.Probe
+		return t.Blocked
 	case intervalRecreate:
-		return t.Remake
+		return t.Recreate
 	case intervalSecret:
 		return t.Secret
 	default:
@@ -172,6 +172,6 @@ func exponential(first, limit time.Duration, n int) time.Duration {
 }
 
 // watchLimits allows for the lease, its jitter and a final read.
-func (t Timing) watchLimits(p Pace) activities.Limits {
-	return activities.Limits{Attempt: t.Look.Attempt, Total: 2*p.Lease + 2*p.Max + t.Look.Total}
+func (t Timing) watchLimits(p PollSchedule) activities.Limits {
+	return activities.Limits{Attempt: t.Watch.Attempt, Total: 2*p.Lease + 2*p.Max + t.Watch.Total}
 }

@@ -17,7 +17,7 @@ func (e *entity) register(ctx workflow.Context) error {
 		update(e, UpdateApply, "set the spec and labels", e.validateApply, e.handleApply),
 		update(e, UpdateDelete, "delete the proxy and its instance", e.validateDelete, e.requestDelete),
 		update(e, UpdateReplace, "replace the instance", e.validateReplace, e.handleReplace),
-		update(e, UpdateRetry, "retry a failed operation now", func(Why) error { return nil }, e.handleRetry),
+		update(e, UpdateRetry, "retry a failed operation now", func(ReasonInput) error { return nil }, e.handleRetry),
 		update(e, UpdateHold, "take the proxy out of discovery", e.validateHold, e.handleHold),
 		update(e, UpdateResume, "end a hold", e.validateResume, e.handleResume),
 		workflow.SetQueryHandler(ctx, QueryStatus, func() (v1.ProxyStatus, error) { return e.state.Status, nil }),
@@ -30,17 +30,17 @@ func (e *entity) register(ctx workflow.Context) error {
 func update[In resource.Request](
 	e *entity, name, description string, validate func(In) error, apply func(workflow.Context, In),
 ) error {
-	owner := resource.Owner[Receipt]{
+	owner := resource.Owner[UpdateResult]{
 		UID: e.uid, Generation: &e.state.Generation, Applied: &e.state.Handled, Reject: rejectInvalid,
 		AfterApply: func(ctx workflow.Context) { e.state.setReplacementConditions(workflow.Now(ctx)) },
-		Receipt:    func() Receipt { return Receipt{Proxy: e.proxy(), BornOf: e.state.BornOf} },
+		Receipt:    func() UpdateResult { return UpdateResult{Proxy: e.proxy(), CreatedBy: e.state.CreatedBy} },
 	}
 	return resource.Register(e.signals.ctx, owner, resource.Update[In]{
 		Name: name, Description: description, Validate: validate, Apply: apply,
 	})
 }
 
-func (e *entity) handleRetry(ctx workflow.Context, in Why) {
+func (e *entity) handleRetry(ctx workflow.Context, in ReasonInput) {
 	e.state.SecretStale = true
 	e.state.resetBackoff()
 	e.wake(ctx, "RetryRequested", in.Reason)
@@ -55,12 +55,12 @@ func (e *entity) wake(ctx workflow.Context, reason, detail string) {
 	e.addEvent(ctx, reason, "", detail)
 }
 
-func reject(kind string, r Refusal) error { return r.As(kind) }
+func reject(kind string, r Rejection) error { return r.As(kind) }
 
 // rejectInvalid returns the rejection for a *v1.FieldError, and any other error as it is.
 func rejectInvalid(err error) error {
 	if field, ok := errors.AsType[*v1.FieldError](err); ok {
-		return reject(ErrInvalid, Refusal{field.Field, field.Value, field.Problem})
+		return reject(ErrInvalid, Rejection{field.Field, field.Value, field.Problem})
 	}
 	return err
 }

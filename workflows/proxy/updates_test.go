@@ -19,7 +19,7 @@ import (
 func TestUpdate_IsIdempotent(t *testing.T) {
 	f := newFixture(t)
 	for _, at := range []time.Duration{30, 40} {
-		f.at(at*time.Minute, func() { f.update(UpdateReplace, "same", Why{Reason: "banned"}) })
+		f.at(at*time.Minute, func() { f.update(UpdateReplace, "same", ReasonInput{Reason: "banned"}) })
 	}
 	f.deleteAt(time.Hour)
 	f.runToEnd()
@@ -31,10 +31,10 @@ func TestUpdate_RepeatInNextRunIsAcceptedAndHasNoEffect(t *testing.T) {
 	f := newFixture(t)
 	s := State{Spec: spec, Generation: 1, Handled: []string{"same"}}
 	s.Wait = &pendingTimer{Pace: intervalRecreate, Until: f.Now().Add(time.Hour)}
-	f.at(time.Minute, func() { f.update(UpdateReplace, "same", Why{}) })
+	f.at(time.Minute, func() { f.update(UpdateReplace, "same", ReasonInput{}) })
 	f.at(2*time.Minute, func() {
 		require.Empty(t, f.timeline())
-		f.UpdateWorkflow(UpdateReplace, "new", rejected(t, "status.providerID"), Why{})
+		f.UpdateWorkflow(UpdateReplace, "new", rejected(t, "status.providerID"), ReasonInput{})
 	})
 	f.deleteAt(3 * time.Minute)
 	f.ExecuteWorkflow(WorkflowType, Input{UID: testUID, State: &s})
@@ -49,14 +49,14 @@ func TestBlocked_RetriesOnlyOnRelevantMessages(t *testing.T) {
 	}{
 		"plain hint":    {func(f *fixture) { f.SignalWorkflow(SignalHint, Hint{}) }, 1},
 		"health report": {func(f *fixture) { f.SignalWorkflow(SignalHealth, HealthReport{}) }, 1},
-		"hold":          {func(f *fixture) { f.update(UpdateHold, "m", Why{}) }, 1},
+		"hold":          {func(f *fixture) { f.update(UpdateHold, "m", ReasonInput{}) }, 1},
 		"same spec": {
 			func(f *fixture) { f.update(UpdateApply, "m", ApplyInput{Spec: spec}) }, 1,
 		},
 		"provider changed": {
 			func(f *fixture) { f.SignalWorkflow(SignalHint, Hint{ProviderChanged: true, Reason: "changed"}) }, 2,
 		},
-		"retry":    {func(f *fixture) { f.update(UpdateRetry, "m", Why{}) }, 2},
+		"retry":    {func(f *fixture) { f.update(UpdateRetry, "m", ReasonInput{}) }, 2},
 		"new spec": {func(f *fixture) { f.update(UpdateApply, "m", ApplyInput{Spec: other}) }, 2},
 	}
 	for name, tc := range tests {
@@ -110,7 +110,7 @@ func TestProviderChanged_UnblocksButKeepsBackoff(t *testing.T) {
 func TestDelete_ByCancelOrSignal(t *testing.T) {
 	for name, stop := range map[string]func(*fixture){
 		"cancel":                   func(f *fixture) { f.CancelWorkflow() },
-		"signal with a reason":     func(f *fixture) { f.SignalWorkflow(SignalDelete, Why{Reason: "r"}) },
+		"signal with a reason":     func(f *fixture) { f.SignalWorkflow(SignalDelete, ReasonInput{Reason: "r"}) },
 		"signal without any input": func(f *fixture) { f.SignalWorkflow(SignalDelete, nil) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -125,11 +125,11 @@ func TestDelete_ByCancelOrSignal(t *testing.T) {
 
 func TestHold_ThenResume(t *testing.T) {
 	f := newFixture(t)
-	f.at(time.Minute, func() { f.update(UpdateHold, "hold", Why{Reason: "banned by example.com"}) })
+	f.at(time.Minute, func() { f.update(UpdateHold, "hold", ReasonInput{Reason: "banned by example.com"}) })
 	f.at(2*time.Minute, func() {
 		require.True(t, f.status().Held)
 		require.Equal(t, "banned by example.com", f.condition(v1.ConditionHeld).Message)
-		f.update(UpdateResume, "resume", Why{})
+		f.update(UpdateResume, "resume", ReasonInput{})
 	})
 	f.at(3*time.Minute, func() { require.False(t, f.status().Held) })
 	f.deleteAt(time.Hour)
@@ -145,7 +145,7 @@ func TestHealth_VerdictIsClearedWithInstance(t *testing.T) {
 	f.at(2*time.Minute, func() {
 		require.False(t, *f.status().Healthy)
 		require.Equal(t, v1.ReasonUnreachable, f.condition(v1.ConditionHealthy).Reason)
-		f.update(UpdateReplace, "replace", Why{})
+		f.update(UpdateReplace, "replace", ReasonInput{})
 	})
 	f.at(10*time.Minute, func() {
 		require.Nil(t, f.status().Healthy)
@@ -210,7 +210,7 @@ func TestRun_AcceptsStoredSpecThatAdmissionRefuses(t *testing.T) {
 			f := newFixture(t)
 			f.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: WorkflowID("default", "shop-a"), TaskQueue: TaskQueue})
 			if in.Pool != "" {
-				fromPool := ApplyInput{Only: Only{IfUID: testUID}, Spec: in.Spec, Labels: in.Labels}
+				fromPool := ApplyInput{Precondition: Precondition{IfUID: testUID}, Spec: in.Spec, Labels: in.Labels}
 				f.at(time.Second, func() { f.update(UpdateApply, "m", fromPool) })
 			}
 			f.deleteAt(2 * time.Second)
@@ -227,9 +227,9 @@ func TestUpdate_RejectedWhileDeleting(t *testing.T) {
 	f.deleteAt(time.Minute)
 	f.at(2*time.Minute, func() {
 		f.UpdateWorkflow(UpdateApply, "a", rejected(t, "being deleted"), ApplyInput{Spec: spec})
-		f.UpdateWorkflow(UpdateReplace, "b", rejected(t, "being deleted"), Why{})
-		f.UpdateWorkflow(UpdateHold, "c", rejected(t, "being deleted"), Why{})
-		f.update(UpdateDelete, "again", Why{})
+		f.UpdateWorkflow(UpdateReplace, "b", rejected(t, "being deleted"), ReasonInput{})
+		f.UpdateWorkflow(UpdateHold, "c", rejected(t, "being deleted"), ReasonInput{})
+		f.update(UpdateDelete, "again", ReasonInput{})
 		f.backend.FinishDeletes()
 	})
 	f.runToEnd()

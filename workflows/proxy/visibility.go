@@ -15,10 +15,10 @@ func changedAt(now, started, last time.Time) time.Time {
 	return slices.MaxFunc([]time.Time{now, started, last}, time.Time.Compare)
 }
 
-// Followed reports whether an incremental listing can follow a run, which needs the run to maintain
+// LastChange reports whether an incremental listing can follow a run, which needs the run to maintain
 // ProxyChanged, and returns that attribute. A value before the run's start was inherited by a version
 // that does not update it.
-func Followed(started time.Time, fields *common.SearchAttributes) (changed time.Time, maintained bool) {
+func LastChange(started time.Time, fields *common.SearchAttributes) (changed time.Time, maintained bool) {
 	payload, ok := fields.GetIndexedFields()[attrChanged.GetName()]
 	if !ok || converter.GetDefaultDataConverter().FromPayload(payload, &changed) != nil || changed.Before(started) {
 		return time.Time{}, false
@@ -32,11 +32,11 @@ func Followed(started time.Time, fields *common.SearchAttributes) (changed time.
 // ChangedSince matches runs that published after t.
 func ChangedSince(t time.Time) string { return laterThan(attrChanged.GetName(), t) }
 
-// BegunSince matches runs that started after t, which may not have published yet.
-func BegunSince(t time.Time) string { return laterThan("StartTime", t) }
+// StartedSince matches runs that started after t, which may not have published yet.
+func StartedSince(t time.Time) string { return laterThan("StartTime", t) }
 
-// BegunUntil matches runs that started at or before t.
-func BegunUntil(t time.Time) string { return fmt.Sprintf("StartTime <= '%s'", queryTime(t)) }
+// StartedUntil matches runs that started at or before t.
+func StartedUntil(t time.Time) string { return fmt.Sprintf("StartTime <= '%s'", queryTime(t)) }
 
 // ClosedSince matches runs that closed after t.
 func ClosedSince(t time.Time) string { return laterThan("CloseTime", t) }

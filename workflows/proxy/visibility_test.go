@@ -53,12 +53,12 @@ func TestFollowed_IgnoresInheritedTime(t *testing.T) {
 				require.NoError(t, err)
 				fields.IndexedFields["ProxyChanged"] = payload
 			}
-			changed, followed := Followed(started, fields)
+			changed, followed := LastChange(started, fields)
 			require.Equal(t, tc.want, followed)
 			require.Equal(t, !tc.want, changed.IsZero())
 		})
 	}
-	_, followed := Followed(started, nil)
+	_, followed := LastChange(started, nil)
 	require.False(t, followed)
 }
 

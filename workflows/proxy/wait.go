@@ -142,12 +142,12 @@ func (e *entity) startFuture(ctx workflow.Context, w wait) workflow.Future {
 func (e *entity) startWatch(ctx workflow.Context, w wait) workflow.Future {
 	interval := e.timing.of(w.interval)
 	ctx = activities.WithWatch(ctx, activities.Call{
-		Limits: e.timing.watchLimits(interval), Attempts: e.timing.Looks,
+		Limits: e.timing.watchLimits(interval), Attempts: e.timing.MaxWatchAttempts,
 		Summary: e.state.withCause(w.interval.summary(e.state.Status)),
 	})
 	return workflow.ExecuteActivity(ctx, instances.AwaitChange, instance.WatchInput{
-		Ref: e.ref(), Known: e.state.Known, Fresh: e.knownIsCurrent,
-		Poll: interval.Poll, MaxPoll: interval.Max, Lease: interval.Lease, Outlast: e.timing.Outlast,
+		Ref: e.ref(), Known: e.state.LastObserved, Fresh: e.knownIsCurrent,
+		Poll: interval.Poll, MaxPoll: interval.Max, Lease: interval.Lease, TolerateErrorsFor: e.timing.TolerateErrorsFor,
 		Within: e.untilDeadline(workflow.Now(ctx)),
 	})
 }
@@ -187,7 +187,7 @@ func (e *entity) remaining(ctx workflow.Context, w wait) time.Duration {
 // backoff returns the current delay for an interval.
 func (e *entity) backoff(p interval) time.Duration {
 	if p == intervalRecreate {
-		return e.timing.backoff(p, e.state.Makes-1)
+		return e.timing.backoff(p, e.state.RecentCreates-1)
 	}
 	return e.timing.backoff(p, e.state.Failures)
 }

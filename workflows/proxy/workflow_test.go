@@ -30,8 +30,8 @@ func TestRun_ContinuesAsNewBetweenRounds(t *testing.T) {
 
 func TestRun_ContinuesTimerOfPreviousRun(t *testing.T) {
 	f := newFixture(t)
-	s := State{Spec: spec, Generation: 1, Attempt: 1, Creating: true, Patient: true}
-	s.MadeFrom = SpecHash(spec, "")
+	s := State{Spec: spec, Generation: 1, Attempt: 1, Creating: true, InBackoff: true}
+	s.CreatedFromHash = SpecHash(spec, "")
 	s.Wait = &pendingTimer{Pace: intervalBlocked, Until: f.Now().Add(40 * time.Minute)}
 	f.at(39*time.Minute, func() { require.Zero(t, f.backend.Calls(providers.OpCreate)) })
 	f.at(41*time.Minute, func() { require.Equal(t, 1, f.backend.Calls(providers.OpCreate)) })
@@ -45,14 +45,14 @@ func TestRun_TruncatesCallerText(t *testing.T) {
 	f := newFixture(t)
 	long := strings.Repeat("é", 1<<16)
 	f.at(time.Minute, func() {
-		f.update(UpdateHold, "hold", Why{Reason: long})
+		f.update(UpdateHold, "hold", ReasonInput{Reason: long})
 		f.SignalWorkflow(SignalHealth, HealthReport{Reason: long, Message: long, EgressIP: long})
 	})
 	f.at(2*time.Minute, func() {
 		require.LessOrEqual(t, len(f.condition(v1.ConditionHeld).Message), 1100)
 		c := f.condition(v1.ConditionHealthy)
 		require.LessOrEqual(t, len(c.Message)+len(c.Reason)+len(f.status().EgressIP), 1300)
-		f.SignalWorkflow(SignalDelete, Why{Reason: long})
+		f.SignalWorkflow(SignalDelete, ReasonInput{Reason: long})
 	})
 	f.runToEnd()
 }

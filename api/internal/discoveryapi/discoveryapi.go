@@ -24,7 +24,7 @@ const maxAge = time.Minute
 // Handler has one method per OpenAPI operation.
 type Handler struct {
 	View     *fleetview.View // only reports and bans work without it
-	Bans     *feedback.Box
+	Bans     *feedback.Store
 	Clock    fleetview.Clock
 	Slots    *auth.WaitSlots // limits long polls and event streams
 	Shutdown <-chan struct{} // closing it ends them

@@ -32,7 +32,7 @@ func TestExpected_SaysWhichErrorAProxyIsLatchedOn(t *testing.T) {
 			Phase: tc.phase, Since: since, InstanceCreatedAt: created,
 			Conditions: []v1.Condition{{Type: tc.kind, Status: tc.status, Reason: tc.reason}},
 		}})
-		require.Equal(t, tc.latched, e.Latched, tc)
+		require.Equal(t, tc.latched, e.AwaitsConfig, tc)
 		require.Equal(t, tc.lastWorked, e.LastWorked, tc)
 	}
 }

@@ -46,7 +46,7 @@ func HasType[E error](err error) bool {
 
 // fromRejection decodes the error with which a proxy workflow rejected an update.
 func fromRejection(app *temporal.ApplicationError) error {
-	var r proxy.Refusal
+	var r proxy.Rejection
 	if !app.HasDetails() || app.Details(&r) != nil {
 		return app
 	}

@@ -49,7 +49,7 @@ type View struct {
 	source  Source
 	clock   Clock
 	log     *slog.Logger
-	bans    *feedback.Box
+	bans    *feedback.Store
 	overlay *overlay
 	pools   poolCache
 	changes notifier
@@ -75,7 +75,7 @@ func New(source Source, opts Options) *View {
 }
 
 // Bans returns the ban list, which also accepts new reports.
-func (v *View) Bans() *feedback.Box { return v.bans }
+func (v *View) Bans() *feedback.Store { return v.bans }
 
 // Loaded reports whether a refresh has ever succeeded.
 func (v *View) Loaded() bool {

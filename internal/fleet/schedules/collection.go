@@ -111,8 +111,8 @@ func unownedOn(provider string, counts map[string]int) (all []v1.UnownedInstance
 func summarizeGC(r gc.Result) (all []v1.Collected) {
 	for _, s := range r.Sweeps {
 		c := v1.Collected{
-			Provider: s.Provider, Listed: s.Listed, Living: s.Living, Young: s.Young,
-			Doubts: s.Doubts, Orphans: s.Convicts, Deleted: s.Deleted, Note: s.Refused,
+			Provider: s.Provider, Listed: s.Listed, Living: s.Owned, Young: s.TooNew,
+			Doubts: s.Uncertain, Orphans: s.Orphans, Deleted: s.Deleted, Note: s.Refused,
 		}
 		for _, f := range s.Findings {
 			if f.Error != "" {

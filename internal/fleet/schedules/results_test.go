@@ -19,7 +19,7 @@ func TestSummarizeGC_CountsPerProvider(t *testing.T) {
 	t.Parallel()
 	r := gc.Result{Sweeps: []gc.Sweep{
 		{SweepReport: gcact.SweepReport{
-			Provider: "a", Listed: 9, Living: 4, Young: 1, Doubts: 1, Convicts: 3, Deleted: 2,
+			Provider: "a", Listed: 9, Owned: 4, TooNew: 1, Uncertain: 1, Orphans: 3, Deleted: 2,
 			Findings: []gcact.Finding{{ID: "x", Error: "no"}, {ID: "y"}},
 		}},
 		{SweepReport: gcact.SweepReport{Provider: "b", Refused: "too many"}},

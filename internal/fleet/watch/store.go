@@ -38,7 +38,7 @@ func rowOf(info *workflow.WorkflowExecutionInfo) row {
 		run: info.GetExecution().GetRunId(), started: info.GetStartTime().AsTime(),
 		memoHash: maphash.Bytes(memoSeed, info.GetMemo().GetFields()[proxy.MemoProxy].GetData()),
 	}
-	r.changed, _ = proxy.Followed(r.started, info.GetSearchAttributes())
+	r.changed, _ = proxy.LastChange(r.started, info.GetSearchAttributes())
 	if info.GetStatus() != enums.WORKFLOW_EXECUTION_STATUS_RUNNING {
 		r.closed = info.GetCloseTime().AsTime()
 		r.continued = info.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW

@@ -52,14 +52,14 @@ func (c *Cache) verify(ctx context.Context, start time.Time) error {
 func (c *Cache) beginVerification(ctx context.Context, start time.Time) (*verification, error) {
 	open := visibility.OpenRuns("") + " AND "
 	counted, err := c.reader.Temporal.CountWorkflow(ctx, &workflowservice.CountWorkflowExecutionsRequest{
-		Query: open + proxy.BegunUntil(c.since),
+		Query: open + proxy.StartedUntil(c.since),
 	})
 	if err != nil {
 		return nil, fleeterr.Translate(err)
 	}
 	return &verification{
 		start: start, count: counted.GetCount(), before: c.store.countOpen(c.since),
-		queries: []string{closedSince(c.since), open + proxy.BegunSince(c.since), open + proxy.ChangedSince(c.since)},
+		queries: []string{closedSince(c.since), open + proxy.StartedSince(c.since), open + proxy.ChangedSince(c.since)},
 	}, nil
 }
 

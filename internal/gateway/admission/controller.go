@@ -36,7 +36,7 @@ type Options struct {
 	CrawlDelay func(host string) time.Duration
 
 	// Feedback exchanges pauses with clients and other gateways.
-	Feedback *feedback.Box
+	Feedback *feedback.Store
 	Pauses   prometheus.Counter
 	Logger   *slog.Logger
 }

@@ -36,7 +36,7 @@ type Options struct {
 	View      View            // nil without Temporal
 	List      *proxylist.File // nil without an upstream list
 	ReadLogin LoginReader
-	Bans      *feedback.Box
+	Bans      *feedback.Store
 
 	// ExitRule, if set, returns the rule of a host if that has exits, or else nil.
 	ExitRule func(host string) *siterule.Rule

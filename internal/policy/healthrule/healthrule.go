@@ -10,7 +10,7 @@ import (
 )
 
 // Undecided reports whether a probe says nothing about the proxy.
-func Undecided(r probe.Ruling) bool {
+func Undecided(r probe.RoundResult) bool {
 	return !r.Verdict.Passed() && !r.Verdict.Failed()
 }
 
@@ -20,7 +20,7 @@ func Undecided(r probe.Ruling) bool {
 // A worker without a target needs no such route: the firewall may admit only the crawlers. It may then drop the
 // worker's connections, or refuse them as a dead proxy would. So the failure of a proxy that has no target and no
 // verdict yet counts only if another proxy of its provider has passed.
-func SpareUnreached(proxies []*v1.Proxy, jobs []probe.Job, results []probe.Ruling) {
+func SpareUnreached(proxies []*v1.Proxy, jobs []probe.Job, results []probe.RoundResult) {
 	reached := map[string]bool{}
 	for i, r := range results {
 		if r.Verdict.Passed() {
@@ -77,7 +77,7 @@ func responseDisprovesFailure(p v1.Proxy) bool {
 
 // OverdueSince returns when a proxy became unhealthy, and whether it is due for replacement. It
 // must still be failing while its target is up; otherwise a new instance could not be verified.
-func OverdueSince(p v1.Proxy, r probe.Ruling, now time.Time) (since time.Time, overdue bool) {
+func OverdueSince(p v1.Proxy, r probe.RoundResult, now time.Time) (since time.Time, overdue bool) {
 	due := p.ReplaceAt()
 	if due.IsZero() || Undecided(r) || r.TargetDown || r.Health != probe.HealthUnhealthy || p.Status.Held {
 		return time.Time{}, false

@@ -76,7 +76,7 @@ func missingAfterAdoption(ctx context.Context, f Fleet, r adoption.Result) ([]v1
 		listed[fullName(p.Metadata)] = true
 	}
 	for _, provider := range r.Providers {
-		for _, c := range provider.Claims {
+		for _, c := range provider.Findings {
 			if namespace, name, ok := v1.NamesOf(c.Owner); ok && c.Adopted && !listed[c.Owner] { // List lags
 				found, err := getExisting(ctx, f.Get, namespace, []string{name})
 				if err != nil {
@@ -94,8 +94,8 @@ func missingAfterAdoption(ctx context.Context, f Fleet, r adoption.Result) ([]v1
 func adoptionError(r adoption.Result) error {
 	var errs []error
 	for _, p := range r.Providers {
-		failed := p.Left
-		for _, c := range p.Claims {
+		failed := p.NotAdoptable
+		for _, c := range p.Findings {
 			if c.Error != "" {
 				failed++
 			}
@@ -124,13 +124,13 @@ func adoptTable(v view, r adoption.Result, plan bool) string {
 	for _, p := range r.Providers {
 		adoptable += p.Adoptable
 		rows = append(rows, []string{
-			p.Provider, strconv.Itoa(p.Listed), strconv.Itoa(p.Living), strconv.Itoa(p.Adoptable),
-			strconv.Itoa(p.Adopted), strconv.Itoa(p.Left), strconv.Itoa(p.Orphans),
+			p.Provider, strconv.Itoa(p.Listed), strconv.Itoa(p.Owned), strconv.Itoa(p.Adoptable),
+			strconv.Itoa(p.Adopted), strconv.Itoa(p.NotAdoptable), strconv.Itoa(p.Orphans),
 		})
-		for _, c := range p.Claims {
+		for _, c := range p.Findings {
 			claims = append(claims, []string{
-				claimAction(c, plan), cmp.Or(c.Owner, "-"), c.ID, age(v.now, c.CreatedAt), cmp.Or(c.CloudInit, "-"), c.Why,
-				oneLine(cmp.Or(c.Error, c.Proof)),
+				claimAction(c, plan), cmp.Or(c.Owner, "-"), c.ID, age(v.now, c.CreatedAt), cmp.Or(c.CloudInit, "-"), c.Reason,
+				oneLine(cmp.Or(c.Error, c.Detail)),
 			})
 		}
 		if p.Unlisted > 0 {

@@ -44,7 +44,7 @@ func TestAdopt_IsDryRunWithoutYes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := fakeAdoption{input: &adoption.Input{}, found: adoption.Provider{AdoptReport: adoptionact.AdoptReport{
-				Provider: "gcp", Listed: 7, Living: 7,
+				Provider: "gcp", Listed: 7, Owned: 7,
 			}}}
 			_, errOut, code := run(t.Context(), &b, "", tc.args...)
 			require.Zero(t, code, errOut)
@@ -55,7 +55,7 @@ func TestAdopt_IsDryRunWithoutYes(t *testing.T) {
 
 func TestAdopt_FailsWhenIncomplete(t *testing.T) {
 	t.Parallel()
-	claim := adoptionact.Finding{ID: "a/b", Owner: "default/x", Why: ownership.ReasonAdoptable, Adopt: true}
+	claim := adoptionact.Finding{ID: "a/b", Owner: "default/x", Reason: ownership.ReasonAdoptable, Adopt: true}
 	failed := claim
 	failed.Error = "not adopted: connection refused"
 	for name, tc := range map[string]struct {
@@ -63,18 +63,18 @@ func TestAdopt_FailsWhenIncomplete(t *testing.T) {
 		wantErr string // expected on stderr; empty for success
 	}{
 		"all were adopted": {
-			adoption.Provider{AdoptReport: adoptionact.AdoptReport{Adopted: 1, Claims: []adoptionact.Finding{claim}}}, "",
+			adoption.Provider{AdoptReport: adoptionact.AdoptReport{Adopted: 1, Findings: []adoptionact.Finding{claim}}}, "",
 		},
-		"orphans are ignored": {adoption.Provider{AdoptReport: adoptionact.AdoptReport{Orphans: 3, Leaving: 1}}, ""},
+		"orphans are ignored": {adoption.Provider{AdoptReport: adoptionact.AdoptReport{Orphans: 3, Deleting: 1}}, ""},
 		"listing failed": {
 			adoption.Provider{Fault: &providererr.Fault{Text: "no route"}}, "was skipped: no route",
 		},
 		"partial listing": {
 			adoption.Provider{AdoptReport: adoptionact.AdoptReport{Omitted: []string{"host-b"}}}, "could not list host-b",
 		},
-		"one was left": {adoption.Provider{AdoptReport: adoptionact.AdoptReport{Left: 2}}, "could not be adopted: 2"},
+		"one was left": {adoption.Provider{AdoptReport: adoptionact.AdoptReport{NotAdoptable: 2}}, "could not be adopted: 2"},
 		"one failed": {
-			adoption.Provider{AdoptReport: adoptionact.AdoptReport{Adoptable: 1, Claims: []adoptionact.Finding{failed}}},
+			adoption.Provider{AdoptReport: adoptionact.AdoptReport{Adoptable: 1, Findings: []adoptionact.Finding{failed}}},
 			"could not be adopted: 1",
 		},
 	} {
@@ -96,11 +96,11 @@ func TestAdopt_FailsWhenIncomplete(t *testing.T) {
 func TestAdopt_TableShowsActions(t *testing.T) {
 	t.Parallel()
 	claims := []adoptionact.Finding{
-		{ID: "a/1", Owner: "default/x", Why: "Unreadable", Proof: "bad mark"},
-		{ID: "a/2", Owner: "default/y", Why: "Adoptable", Adopt: true, CloudInit: "secret", CreatedAt: noon.Add(-day)},
+		{ID: "a/1", Owner: "default/x", Reason: "Unreadable", Detail: "bad mark"},
+		{ID: "a/2", Owner: "default/y", Reason: "Adoptable", Adopt: true, CloudInit: "secret", CreatedAt: noon.Add(-day)},
 	}
 	r := adoption.Result{Providers: []adoption.Provider{{AdoptReport: adoptionact.AdoptReport{
-		Provider: "gcp", Listed: 9, Living: 4, Adoptable: 2, Left: 3, Claims: claims,
+		Provider: "gcp", Listed: 9, Owned: 4, Adoptable: 2, NotAdoptable: 3, Findings: claims,
 	}}}}
 	require.Equal(t, `PROVIDER  LISTED  OWNED  ADOPTABLE  ADOPTED  SKIPPED  ORPHANS
 gcp       9       4      2          0        3        0

@@ -119,13 +119,13 @@ func TestDrain_IgnoresOtherProviders(t *testing.T) {
 
 func TestDrain_ListsLeftoversOnTimeout(t *testing.T) {
 	t.Parallel()
-	left := gcact.Finding{ID: "zone-a/x", Kind: "instance", Owner: "default/x", Why: "Young"}
+	left := gcact.Finding{ID: "zone-a/x", Kind: "instance", Owner: "default/x", Reason: "Young"}
 	for name, tc := range map[string]struct {
 		fleet *drainFleet
 		want  string
 	}{
 		"an instance": {newDrainFleet(listing(func(s *gc.Sweep) {
-			s.Listed, s.Young, s.Findings = 1, 1, []gcact.Finding{left}
+			s.Listed, s.TooNew, s.Findings = 1, 1, []gcact.Finding{left}
 		})), "zone-a/x"},
 		"count without findings": {newDrainFleet(listing(func(s *gc.Sweep) { s.Listed = 1 })), "gcp       1"},
 		"partial listing":        {newDrainFleet(listing(func(s *gc.Sweep) { s.Omitted = []string{"zone-b"} })), "zone-b"},

@@ -85,13 +85,13 @@ func gcTable(v view, r gc.Result, plan bool) string {
 	var notes strings.Builder
 	for _, s := range r.Sweeps {
 		rows = append(rows, []string{
-			s.Provider, strconv.Itoa(s.Listed), strconv.Itoa(s.Young),
-			strconv.Itoa(s.Doubts), strconv.Itoa(s.Convicts), strconv.Itoa(s.Deleted),
+			s.Provider, strconv.Itoa(s.Listed), strconv.Itoa(s.TooNew),
+			strconv.Itoa(s.Uncertain), strconv.Itoa(s.Orphans), strconv.Itoa(s.Deleted),
 		})
 		for _, f := range s.Findings {
 			findings = append(findings, []string{
-				findingAction(f.Convict, f.Deleted, plan, f.Error),
-				f.ID, f.Kind, f.Owner, age(v.now, f.CreatedAt), f.Why, oneLine(f.Proof),
+				findingAction(f.IsOrphan, f.Deleted, plan, f.Error),
+				f.ID, f.Kind, f.Owner, age(v.now, f.CreatedAt), f.Reason, oneLine(f.Detail),
 			})
 		}
 		writeGCNotes(&notes, s)

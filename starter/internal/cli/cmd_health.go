@@ -96,8 +96,8 @@ func healthNotes(r health.Result) string {
 	if r.Unlisted > 0 {
 		notef(&notes, "\n%d more changes are not listed\n", r.Unlisted)
 	}
-	if r.Untold > 0 {
-		notef(&notes, "\n%d changes could not be signalled; the next round retries\n", r.Untold)
+	if r.FailedSignals > 0 {
+		notef(&notes, "\n%d changes could not be signalled; the next round retries\n", r.FailedSignals)
 	}
 	for _, f := range r.Faults {
 		notef(&notes, "\na batch failed: %s\n", oneLine(f.Text))

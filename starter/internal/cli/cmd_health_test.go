@@ -97,7 +97,7 @@ func TestHealthRun_PrintsTable(t *testing.T) {
 		"partial failure": {
 			health.Result{
 				Providers: []health.Provider{{Name: "gcp", Failing: 1, Fault: &providererr.Fault{Text: "no\nanswer"}}},
-				Faults:    []providererr.Fault{{Text: "timed out"}}, Untold: 1,
+				Faults:    []providererr.Fault{{Text: "timed out"}}, FailedSignals: 1,
 			},
 			head + "gcp       0       0       0          closed   1        -\n" +
 				"\ngcp: requesting replacements failed: no answer\n" +

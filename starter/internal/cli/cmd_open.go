@@ -35,7 +35,7 @@ func (a *app) runOpenCommand() *cobra.Command {
 			return a.changeFleet(cmd.Context(), func(ctx context.Context, f Fleet) error { return a.checkOpen(ctx, f, in) })
 		},
 	}
-	durationFlag(cmd.Flags(), &in.Patience, "patience", 0, "how long to wait for that worker (0 means 1m)")
+	durationFlag(cmd.Flags(), &in.StartTimeout, "patience", 0, "how long to wait for that worker (0 means 1m)")
 	return cmd
 }
 
@@ -81,8 +81,8 @@ func openTable(v view, r openproxy.Result) string {
 	if r.Unlisted > 0 {
 		notef(&notes, "\n%d more entries are not listed\n", r.Unlisted)
 	}
-	if r.Untold > 0 {
-		notef(&notes, "\n%d changes could not be signalled; the next check retries\n", r.Untold)
+	if r.FailedSignals > 0 {
+		notef(&notes, "\n%d changes could not be signalled; the next check retries\n", r.FailedSignals)
 	}
 	return text + notes.String()
 }

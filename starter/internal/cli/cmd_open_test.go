@@ -53,12 +53,12 @@ func (c *fakeOpenCheck) LastResult(context.Context, string, any) (time.Time, err
 }
 
 var openResult = openproxy.Result{
-	Asked: 4, Counts: map[string]openproxyact.Counts{"local": {Closed: 1}, "gcp": {Open: 1, Unknown: 2}},
+	Probed: 4, Counts: map[string]openproxyact.Counts{"local": {Closed: 1}, "gcp": {Open: 1, Unknown: 2}},
 	Open: []string{"default/a"},
 	Changed: []openproxyact.Change{{
 		Proxy: "default/a", Status: v1.ConditionTrue, Reason: v1.ReasonOpenProxy, Text: "granted:\n200",
 	}},
-	Untold: 1, Unlisted: 3, Faults: []providererr.Fault{{Text: "Visibility is unavailable"}},
+	FailedSignals: 1, Unlisted: 3, Faults: []providererr.Fault{{Text: "Visibility is unavailable"}},
 }
 
 func TestOpenRun_ListsOpenProxies(t *testing.T) {
@@ -66,7 +66,7 @@ func TestOpenRun_ListsOpenProxies(t *testing.T) {
 	c := &fakeOpenCheck{result: openResult}
 	out, errOut, code := run(t.Context(), c, "", "open", "run", "--patience", "5s")
 	require.Zero(t, code, errOut)
-	require.Equal(t, 5*time.Second, c.in.Patience)
+	require.Equal(t, 5*time.Second, c.in.StartTimeout)
 	require.Equal(t, `PROVIDER  OPEN  CLOSED  UNKNOWN
 gcp       1     0       2
 local     0     1       0

@@ -90,7 +90,7 @@ func TestAdopt_NamesPoolsToApply(t *testing.T) {
 	t.Parallel()
 	f := &fakeAdoption{input: &adoption.Input{}}
 	f.proxies = fleetWithPool().proxies
-	f.found.Claims = []adoptionact.Finding{{Owner: "default/shop-1", Adopted: true}}
+	f.found.Findings = []adoptionact.Finding{{Owner: "default/shop-1", Adopted: true}}
 	_, errOut, code := runLine(t, laggingAdoption{f}, "adopt --yes")
 	require.Zero(t, code)
 	require.Contains(t, errOut, "pool default/shop does not exist; apply it again")

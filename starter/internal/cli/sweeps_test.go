@@ -86,18 +86,18 @@ func (f *fakeSweeps) LastCollection(context.Context) (v1.Collection, error) {
 func gcResult() gc.Result {
 	return gc.Result{Sweeps: []gc.Sweep{
 		{SweepReport: gcact.SweepReport{
-			Provider: "gcp", Listed: 9, Living: 4, Young: 1, Convicts: 2, Doubts: 2, Deleted: 1, Unlisted: 3,
+			Provider: "gcp", Listed: 9, Owned: 4, TooNew: 1, Orphans: 2, Uncertain: 2, Deleted: 1, Unlisted: 3,
 			Omitted: []string{"zone-b", "zone-c"},
 			Findings: []gcact.Finding{
 				{
 					ID: "zone-a/x", Kind: "instance", Owner: "default/x", CreatedAt: noon.Add(-time.Hour),
-					Why: "OwnerClosed", Proof: "it is\nTerminated", Convict: true, Deleted: true,
+					Reason: "OwnerClosed", Detail: "it is\nTerminated", IsOrphan: true, Deleted: true,
 				},
 				{
 					ID: "zone-a/y", Kind: "volume", Owner: "default/y",
-					Why: "OwnerMissing", Proof: "none", Convict: true, Error: "409",
+					Reason: "OwnerMissing", Detail: "none", IsOrphan: true, Error: "409",
 				},
-				{ID: "zone-a/z", Kind: "instance", Why: "NoOwner", Proof: "it carries no owner mark"},
+				{ID: "zone-a/z", Kind: "instance", Reason: "NoOwner", Detail: "it carries no owner mark"},
 			},
 		}},
 		{
@@ -127,8 +127,8 @@ kvm was skipped: no route
 
 func gcPlanResult() gc.Result {
 	return gc.Result{Sweeps: []gc.Sweep{{SweepReport: gcact.SweepReport{
-		Provider: "gcp", Listed: 1, Convicts: 1,
-		Findings: []gcact.Finding{{ID: "zone-a/x", Kind: "instance", Why: "OwnerClosed", Proof: "ended", Convict: true}},
+		Provider: "gcp", Listed: 1, Orphans: 1,
+		Findings: []gcact.Finding{{ID: "zone-a/x", Kind: "instance", Reason: "OwnerClosed", Detail: "ended", IsOrphan: true}},
 	}}}}
 }
 

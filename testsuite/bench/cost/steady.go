@@ -44,7 +44,7 @@ func (p pace) interval(s schedules.Schedule) time.Duration {
 func (p pace) timing() proxy.Timing {
 	t := livefleet.ProductionTiming()
 	pollsPerLease := t.Steady.Lease / t.Steady.Poll
-	t.Steady = proxy.Pace{Poll: p.poll, Max: p.poll, Lease: pollsPerLease * p.poll}
+	t.Steady = proxy.PollSchedule{Poll: p.poll, Max: p.poll, Lease: pollsPerLease * p.poll}
 	return t
 }
 

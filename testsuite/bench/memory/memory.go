@@ -153,7 +153,7 @@ func (fx *fixture) settle(ctx context.Context) error {
 		if err := fx.fleet.RunSweep(ctx, schedules.HealthRound(), health.Input{}, &round); err != nil {
 			return fmt.Errorf("waiting until the fleet is idle: %w", err)
 		}
-		if round.Probed == fx.size && len(round.Changed)+round.Untold == 0 {
+		if round.Probed == fx.size && len(round.Changed)+round.FailedSignals == 0 {
 			return fx.checkPassed(round)
 		}
 	}

@@ -74,13 +74,13 @@ func fastSchedules() []schedules.Schedule {
 // sweeps can detect drift.
 func timing() proxy.Timing {
 	t := proxy.DefaultTiming().WithSteadyPoll(time.Hour)
-	t.Busy = proxy.Pace{Poll: time.Second, Max: time.Second, Lease: 10 * time.Second}
-	t.Retry = proxy.Pace{Poll: time.Second, Max: 4 * time.Second, Lease: time.Minute}
-	t.Quota = proxy.Pace{Poll: 10 * time.Second, Max: 10 * time.Second, Lease: time.Minute}
+	t.Busy = proxy.PollSchedule{Poll: time.Second, Max: time.Second, Lease: 10 * time.Second}
+	t.Retry = proxy.PollSchedule{Poll: time.Second, Max: 4 * time.Second, Lease: time.Minute}
+	t.Quota = proxy.PollSchedule{Poll: 10 * time.Second, Max: 10 * time.Second, Lease: time.Minute}
 	// Calls must time out within the outage, as they do in production.
 	t.Create = activities.Limits{Attempt: t.Create.Attempt / speedup, Total: t.Create.Total / speedup}
 	t.Call = activities.Limits{Attempt: 3 * time.Second, Total: t.Call.Total / speedup}
-	t.Look = activities.Limits{Attempt: t.Look.Attempt / speedup, Total: t.Look.Total / speedup}
-	t.Outlast /= speedup
+	t.Watch = activities.Limits{Attempt: t.Watch.Attempt / speedup, Total: t.Watch.Total / speedup}
+	t.TolerateErrorsFor /= speedup
 	return t
 }

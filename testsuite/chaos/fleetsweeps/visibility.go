@@ -22,11 +22,11 @@ type faultyOwners struct {
 	faults *visibilityFaults
 }
 
-func (f faultyOwners) LivingUIDs(ctx context.Context) (map[string]bool, error) {
+func (f faultyOwners) OpenUIDs(ctx context.Context) (map[string]bool, error) {
 	if f.faults.noOwners.Load() {
 		return map[string]bool{}, nil
 	}
-	uids, err := f.Ownership.LivingUIDs(ctx)
+	uids, err := f.Ownership.OpenUIDs(ctx)
 	if hidden := f.faults.hidden.Load(); hidden != nil {
 		maps.DeleteFunc(uids, func(uid string, _ bool) bool { return (*hidden)[uid] })
 	}

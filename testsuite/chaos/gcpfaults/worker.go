@@ -29,7 +29,7 @@ func timing() proxy.Timing {
 	t.Busy.Max = 2 * time.Second
 	t.Create = activities.Limits{Attempt: 15 * time.Second, Total: 60 * time.Second}
 	t.Call = activities.Limits{Attempt: 10 * time.Second, Total: 30 * time.Second}
-	t.Look = activities.Limits{Attempt: 10 * time.Second, Total: 10 * time.Second}
+	t.Watch = activities.Limits{Attempt: 10 * time.Second, Total: 10 * time.Second}
 	return t
 }
 

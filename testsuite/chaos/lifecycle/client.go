@@ -111,7 +111,7 @@ func (c *proxyClient) send(ctx context.Context, op operation) (v1.Proxy, error) 
 	case kindHold:
 		return c.update(ctx, op, proxy.HoldInput{Reason: "Chaos"})
 	case kindReplace, kindResume:
-		return c.update(ctx, op, proxy.Why{Reason: "chaos"})
+		return c.update(ctx, op, proxy.ReasonInput{Reason: "chaos"})
 	default:
 		return v1.Proxy{}, errors.New("no such operation: " + string(op.Kind))
 	}
@@ -125,7 +125,7 @@ func (c *proxyClient) update(ctx context.Context, op operation, arg any) (v1.Pro
 		WorkflowID: c.id(), UpdateID: op.RequestID, UpdateName: string(op.Kind), Args: []any{arg},
 		WaitForStage: sdk.WorkflowUpdateStageCompleted,
 	})
-	var r proxy.Receipt
+	var r proxy.UpdateResult
 	if err == nil {
 		err = h.Get(ctx, &r)
 	}

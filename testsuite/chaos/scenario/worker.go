@@ -50,14 +50,14 @@ func (w Worker) Start(ctx context.Context, temporal client.Client) (stop func(),
 // constants, such as the pause before it trusts a NotFound, are unaffected.
 func FastTiming(steadyPoll time.Duration) proxy.Timing {
 	t := proxy.DefaultTiming().WithSteadyPoll(steadyPoll)
-	t.Busy = proxy.Pace{Poll: time.Second, Max: time.Second, Lease: 10 * time.Second}
-	t.Retry = proxy.Pace{Poll: time.Second, Max: 4 * time.Second, Lease: time.Minute}
-	t.Quota = proxy.Pace{Poll: 3 * time.Second, Max: 3 * time.Second, Lease: time.Minute}
-	t.Probe = proxy.Pace{Poll: 5 * time.Second, Max: 5 * time.Second, Lease: time.Minute}
-	t.Remake = proxy.Pace{Poll: 5 * time.Second, Max: 5 * time.Second}
+	t.Busy = proxy.PollSchedule{Poll: time.Second, Max: time.Second, Lease: 10 * time.Second}
+	t.Retry = proxy.PollSchedule{Poll: time.Second, Max: 4 * time.Second, Lease: time.Minute}
+	t.Quota = proxy.PollSchedule{Poll: 3 * time.Second, Max: 3 * time.Second, Lease: time.Minute}
+	t.Blocked = proxy.PollSchedule{Poll: 5 * time.Second, Max: 5 * time.Second, Lease: time.Minute}
+	t.Recreate = proxy.PollSchedule{Poll: 5 * time.Second, Max: 5 * time.Second}
 	t.Create = activities.Limits{Attempt: 5 * time.Second, Total: 40 * time.Second}
 	t.Call = activities.Limits{Attempt: 5 * time.Second, Total: 30 * time.Second}
-	t.Look = activities.Limits{Attempt: 5 * time.Second, Total: 5 * time.Second}
-	t.Outlast = 2 * time.Second
+	t.Watch = activities.Limits{Attempt: 5 * time.Second, Total: 5 * time.Second}
+	t.TolerateErrorsFor = 2 * time.Second
 	return t
 }

@@ -52,8 +52,8 @@ type Owners struct {
 	Drained     map[string]time.Time // by owner
 }
 
-// LivingUIDs implements ownership.Reader.
-func (o *Owners) LivingUIDs(context.Context) (map[string]bool, error) {
+// OpenUIDs implements ownership.Reader.
+func (o *Owners) OpenUIDs(context.Context) (map[string]bool, error) {
 	return o.Living, nil
 }
 
@@ -70,8 +70,8 @@ func (o *Owners) DrainedAfterJob(_ context.Context, owner, _ string) (time.Time,
 	return o.Drained[owner], o.Err
 }
 
-// Birth implements ownership.Reader.
-func (o *Owners) Birth(context.Context) (time.Time, error) { return o.InstalledAt, nil }
+// InstallationTime implements ownership.Reader.
+func (o *Owners) InstallationTime(context.Context) (time.Time, error) { return o.InstalledAt, nil }
 
 // Backend returns a fake backend with n hour-old instances, owned by default/p0, default/p1 and
 // so on.

@@ -117,7 +117,7 @@ func (s *suite) collect(ctx context.Context) error {
 			return fmt.Errorf("orphan collection of %s: %s", sweep.Provider, sweep.Fault.Text)
 		}
 		s.Collected += sweep.Deleted
-		uncertain += sweep.Doubts
+		uncertain += sweep.Uncertain
 	}
 	if uncertain != proxies {
 		s.Gaps = append(s.Gaps, fmt.Sprintf("GC was uncertain about %d of %d instances", uncertain, proxies))

@@ -207,7 +207,7 @@ func (s *suite) runGC(ctx context.Context, in gc.Input) (orphans, deleted int, e
 		if sweep.Fault != nil {
 			return 0, 0, fmt.Errorf("orphan collection of %s: %s", sweep.Provider, sweep.Fault.Text)
 		}
-		orphans += sweep.Convicts
+		orphans += sweep.Orphans
 		deleted += sweep.Deleted
 	}
 	return orphans, deleted, nil

@@ -122,7 +122,7 @@ func (f *testFleet) checkOpen() (r openproxy.Result) {
 	f.t.Helper()
 	require.NoError(f.t, f.RunSweep(f.t.Context(), schedules.OpenProxyCheck(), openproxy.Input{}, &r))
 	require.Empty(f.t, r.Faults)
-	require.Equal(f.t, len(stock()), r.Asked)
+	require.Equal(f.t, len(stock()), r.Probed)
 	return r
 }
 

@@ -134,7 +134,7 @@ func TestOpenProxy_OutlastsFailedActivities(t *testing.T) {
 	schedule := schedules.OpenProxyCheck()
 	schedule.ID = h.name
 	var r openproxy.Result
-	err := h.RunSweep(t.Context(), schedule, openproxy.Input{Patience: time.Second}, &r)
+	err := h.RunSweep(t.Context(), schedule, openproxy.Input{StartTimeout: time.Second}, &r)
 	failed, ok := errors.AsType[*temporal.ApplicationError](err)
 	require.True(t, ok, "%v", err)
 	require.Equal(t, openproxy.ErrNoSecondProber, failed.Type())
@@ -152,7 +152,7 @@ func TestOpenProxy_ReportsAFailedBatch(t *testing.T) {
 	var r openproxy.Result
 	require.NoError(t, h.RunSweep(t.Context(), schedule, openproxy.Input{}, &r))
 	require.Len(t, r.Faults, 1)
-	require.Zero(t, r.Asked)
+	require.Zero(t, r.Probed)
 	h.deleteAndVerify()
 }
 

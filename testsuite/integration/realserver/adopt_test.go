@@ -133,12 +133,12 @@ func TestAdopt_RecoversFromLostDatabase(t *testing.T) {
 
 	s := g.collect(gc.Input{Force: true})
 	require.Zero(t, s.Deleted)
-	require.Equal(t, n, s.Doubts)
-	require.Equal(t, ownership.ReasonAdoptable, s.Findings[0].Why)
+	require.Equal(t, n, s.Uncertain)
+	require.Equal(t, ownership.ReasonAdoptable, s.Findings[0].Reason)
 
 	plan := g.adopt(adoption.Input{Plan: true})
-	require.Equal(t, []int{n, n, 0, 0}, []int{plan.Listed, plan.Adoptable, plan.Adopted, plan.Left})
-	require.Equal(t, n, len(plan.Claims)+plan.Unlisted)
+	require.Equal(t, []int{n, n, 0, 0}, []int{plan.Listed, plan.Adoptable, plan.Adopted, plan.NotAdoptable})
+	require.Equal(t, n, len(plan.Findings)+plan.Unlisted)
 	_, err := g.Get(t.Context(), "default", g.name+"-0")
 	require.ErrorIs(t, err, fleet.ErrNotFound, "a plan starts nothing")
 
@@ -155,7 +155,7 @@ func TestAdopt_RecoversFromLostDatabase(t *testing.T) {
 	total := 0
 	for _, r := range both {
 		total += r.Providers[0].Adopted
-		for _, c := range r.Providers[0].Claims {
+		for _, c := range r.Providers[0].Findings {
 			require.Empty(t, c.Error)
 		}
 	}
@@ -163,10 +163,10 @@ func TestAdopt_RecoversFromLostDatabase(t *testing.T) {
 	require.Equal(t, before, g.awaitAllRunning(n), "the same instances and UIDs")
 
 	again := g.adopt(adoption.Input{})
-	require.Equal(t, []int{n, 0, 0}, []int{again.Living, again.Adoptable, again.Left})
+	require.Equal(t, []int{n, 0, 0}, []int{again.Owned, again.Adoptable, again.NotAdoptable})
 	s = g.collect(gc.Input{Force: true, Unproven: true})
 	require.Zero(t, s.Deleted)
-	require.Equal(t, n, s.Living)
+	require.Equal(t, n, s.Owned)
 	require.Zero(t, g.backend.Calls(providers.OpCreate))
 	require.Zero(t, g.backend.Calls(providers.OpDelete))
 	require.Len(t, g.backend.Instances(), n)
@@ -357,12 +357,12 @@ func TestAdopt_SkipsUnsafeInstances(t *testing.T) {
 			before := len(g.backend.Instances())
 			r := g.adopt(adoption.Input{})
 			require.Zero(t, r.Adopted)
-			require.Equal(t, tc.left, r.Left)
+			require.Equal(t, tc.left, r.NotAdoptable)
 			if tc.reason == "" {
-				require.Empty(t, r.Claims)
+				require.Empty(t, r.Findings)
 			} else {
-				require.Equal(t, tc.reason, r.Claims[0].Why)
-				require.NotEmpty(t, r.Claims[0].Proof)
+				require.Equal(t, tc.reason, r.Findings[0].Reason)
+				require.NotEmpty(t, r.Findings[0].Detail)
 			}
 			require.Equal(t, tc.orphans, g.adopt(adoption.Input{Orphans: true}).Adopted)
 			require.Len(t, g.backend.Instances(), before)
@@ -421,7 +421,7 @@ func TestGC_KeepsInstanceOfUnstartedAdoption(t *testing.T) {
 	s := g.collect(gc.Input{Force: true})
 	require.Zero(t, s.Deleted)
 	require.Len(t, s.Findings, 1)
-	require.Equal(t, ownership.ReasonOtherClosed, s.Findings[0].Why)
+	require.Equal(t, ownership.ReasonOtherClosed, s.Findings[0].Reason)
 	require.Len(t, g.backend.Instances(), 1)
 }
 

@@ -61,7 +61,7 @@ func TestDeadline_DeleteExpiresDuringABackoff(t *testing.T) {
 	v.awaitEvent(v1.ReasonStuckDeleting)
 	require.Contains(t, v.awaitState(v1.PhaseDeleting, v1.ReasonPermanentError).Message, "past deadlines.delete")
 
-	v.update(proxy.UpdateRetry, proxy.Why{})
+	v.update(proxy.UpdateRetry, proxy.ReasonInput{})
 	v.finishDelete()
 	v.awaitDeleted()
 }
@@ -72,7 +72,7 @@ func TestDeadline_FirstHealthyExpiresWhileBlocked(t *testing.T) {
 	v.boot(1)
 	v.backend.Before(providers.OpGet, fake.Failing(providers.ErrPermanent))
 	v.awaitState(v1.PhaseBlocked, v1.ReasonPermanentError)
-	v.continueWith(func(s *proxy.State) { s.RanAt = time.Now().Add(3*time.Second - v1.DefaultFirstHealthy) })
+	v.continueWith(func(s *proxy.State) { s.RunningSince = time.Now().Add(3*time.Second - v1.DefaultFirstHealthy) })
 	v.awaitEvent("FirstHealthyTimeout")
 	healthy, _ := v.get().Status.Condition(v1.ConditionHealthy)
 	require.Contains(t, healthy.Message, "past deadlines.firstHealthy")

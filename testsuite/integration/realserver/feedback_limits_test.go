@@ -35,7 +35,7 @@ func (f *feedbackFixture) bans() (reports []fleet.FeedbackReport) {
 	for _, p := range running {
 		reports = append(reports, fleet.FeedbackReport{
 			Provider: f.name, Namespace: "default", Name: p.Metadata.Name, UID: p.Metadata.UID,
-			MadeAt: p.Status.InstanceCreatedAt, EgressIP: p.Status.IP, Domain: "site.example", Kind: v1.ReportBanned,
+			CreatedAt: p.Status.InstanceCreatedAt, EgressIP: p.Status.IP, Domain: "site.example", Kind: v1.ReportBanned,
 			At: time.Now(),
 		})
 	}
@@ -85,7 +85,7 @@ func TestFeedback_RefusesBeyondTheDisruptionBudget(t *testing.T) {
 func TestFeedback_DecidesNothingAboutAnEarlierInstance(t *testing.T) {
 	f := newFeedbackFixture(t, 2)
 	earlier := f.bans()[0]
-	earlier.MadeAt = earlier.MadeAt.Add(-time.Hour)
+	earlier.CreatedAt = earlier.CreatedAt.Add(-time.Hour)
 	f.send(1, earlier)
 	f.awaitEvaluation()
 	require.Empty(t, f.decisions())

@@ -37,11 +37,11 @@ type countingFleet struct {
 
 func (p *countingFleet) Proxies(context.Context, string) ([]v1.Proxy, error) { return p.proxies, nil }
 
-func (p *countingFleet) Hold(_ context.Context, a feedbackact.Accused, _ v1.Hold, _ string) (bool, error) {
+func (p *countingFleet) Hold(_ context.Context, a feedbackact.ReportedInstance, _ v1.Hold, _ string) (bool, error) {
 	return p.count("hold " + a.Name)
 }
 
-func (p *countingFleet) Replace(_ context.Context, a feedbackact.Accused, _, _ string) (bool, error) {
+func (p *countingFleet) Replace(_ context.Context, a feedbackact.ReportedInstance, _, _ string) (bool, error) {
 	return p.count("replace " + a.Name)
 }
 
@@ -79,7 +79,7 @@ func stormBatch(stub *countingFleet, n int, at time.Time) fleet.FeedbackBatch {
 		p := stub.proxies[i%stormProxies]
 		return fleet.FeedbackReport{
 			Provider: p.Spec.Provider, Namespace: "default", Name: p.Metadata.Name, UID: p.Metadata.UID,
-			MadeAt: p.Status.InstanceCreatedAt, At: at,
+			CreatedAt: p.Status.InstanceCreatedAt, At: at,
 		}
 	}
 	for i := range stormBans {

@@ -132,7 +132,7 @@ func (f *feedbackFixture) decisions() (all []feedbackact.Decision) {
 			inputs[ev.EventId] = in
 		}
 		if a := ev.GetActivityTaskCompletedEventAttributes(); a != nil {
-			all = append(all, inputs[a.ScheduledEventId].Verdicts...)
+			all = append(all, inputs[a.ScheduledEventId].Decisions...)
 		}
 	}
 	return all
@@ -183,12 +183,12 @@ func TestFeedback_SkipsOtherInstancesAndHolds(t *testing.T) {
 	fx := newFixture(t, fastTiming())
 	fx.startRunning()
 	adapter, p := fleetadapter.Feedback{Client: fx.Client}, fx.get()
-	current := feedbackact.Accused{
-		Provider: "fake", Namespace: "default", Name: fx.name, UID: p.Metadata.UID, MadeAt: p.Status.InstanceCreatedAt,
+	current := feedbackact.ReportedInstance{
+		Provider: "fake", Namespace: "default", Name: fx.name, UID: p.Metadata.UID, CreatedAt: p.Status.InstanceCreatedAt,
 	}
 	slow := v1.Hold{Reason: "feedback: slow", For: "1h"}
 	before := current
-	before.MadeAt = before.MadeAt.Add(-1)
+	before.CreatedAt = before.CreatedAt.Add(-1)
 	accepted, err := adapter.Hold(t.Context(), before, slow, "one")
 	require.NoError(t, err)
 	require.False(t, accepted, "another instance")
@@ -200,7 +200,7 @@ func TestFeedback_SkipsOtherInstancesAndHolds(t *testing.T) {
 	held, _ := fx.get().Status.Condition(v1.ConditionHeld)
 	require.Equal(t, "Billing", held.Reason)
 	require.Empty(t, held.Message, "the existing hold gets no expiry")
-	fx.update(proxy.UpdateResume, proxy.Why{})
+	fx.update(proxy.UpdateResume, proxy.ReasonInput{})
 	accepted, err = adapter.Hold(t.Context(), current, slow, "three")
 	require.NoError(t, err)
 	require.True(t, accepted)

@@ -119,10 +119,10 @@ type fixture struct {
 // fastTiming shortens every wait except the steady watch, which backs off for an hour.
 func fastTiming() proxy.Timing {
 	t := proxy.DefaultTiming().WithSteadyPoll(time.Hour)
-	t.Busy = proxy.Pace{Poll: 50 * time.Millisecond, Max: 50 * time.Millisecond, Lease: time.Minute}
+	t.Busy = proxy.PollSchedule{Poll: 50 * time.Millisecond, Max: 50 * time.Millisecond, Lease: time.Minute}
 	t.Confirm.Poll = 2 * time.Second // two NotFounds have to be four seconds apart
 	t.Retry.Poll, t.Retry.Max = 200*time.Millisecond, 200*time.Millisecond
-	t.Outlast = 0
+	t.TolerateErrorsFor = 0
 	return t
 }
 
@@ -294,8 +294,8 @@ func (fx *fixture) apply(requestID string, s v1.ProxySpec) (v1.Proxy, bool) {
 }
 
 // tryAction sends an update that takes only a reason, bypassing the fleet client.
-func (fx *fixture) tryAction(updateID, name string) (r proxy.Receipt, err error) {
-	return fx.tryUpdate(updateID, name, proxy.Why{Reason: "test"})
+func (fx *fixture) tryAction(updateID, name string) (r proxy.UpdateResult, err error) {
+	return fx.tryUpdate(updateID, name, proxy.ReasonInput{Reason: "test"})
 }
 
 // update sends an update once, which must be accepted.
@@ -305,7 +305,7 @@ func (fx *fixture) update(name string, arg any) {
 	require.NoError(fx.t, err)
 }
 
-func (fx *fixture) tryUpdate(updateID, name string, arg any) (r proxy.Receipt, err error) {
+func (fx *fixture) tryUpdate(updateID, name string, arg any) (r proxy.UpdateResult, err error) {
 	h, err := fx.temporal.UpdateWorkflow(fx.t.Context(), client.UpdateWorkflowOptions{
 		WorkflowID: fx.id(), UpdateID: updateID, UpdateName: name, Args: []any{arg},
 		WaitForStage: client.WorkflowUpdateStageCompleted,
@@ -316,7 +316,7 @@ func (fx *fixture) tryUpdate(updateID, name string, arg any) (r proxy.Receipt, e
 	return r, err
 }
 
-func (fx *fixture) action(updateID, name string) proxy.Receipt {
+func (fx *fixture) action(updateID, name string) proxy.UpdateResult {
 	fx.t.Helper()
 	r, err := fx.tryAction(updateID, name)
 	require.NoError(fx.t, err)

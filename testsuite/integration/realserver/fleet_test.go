@@ -107,7 +107,7 @@ func TestFleet_GetsAndDeletesWithoutWorker(t *testing.T) {
 		require.NoError(c, err)
 		require.True(c, slices.ContainsFunc(listed, func(p v1.Proxy) bool { return p.Metadata.UID == waiting.Metadata.UID }),
 			"Visibility has no FirstRunId")
-		living, err := fx.LivingUIDs(t.Context())
+		living, err := fx.OpenUIDs(t.Context())
 		require.NoError(c, err)
 		require.Contains(c, living, waiting.Metadata.UID)
 	}, waitFor, tick)

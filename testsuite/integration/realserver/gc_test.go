@@ -39,11 +39,11 @@ type faultyOwners struct {
 	allowed   sync.Map // UIDs within the limit
 }
 
-func (o *faultyOwners) LivingUIDs(ctx context.Context) (map[string]bool, error) {
+func (o *faultyOwners) OpenUIDs(ctx context.Context) (map[string]bool, error) {
 	if o.emptyList || o.living != nil {
 		return o.living, nil
 	}
-	return o.Client.LivingUIDs(ctx)
+	return o.Client.OpenUIDs(ctx)
 }
 
 func (o *faultyOwners) Owner(ctx context.Context, owner, uid string) (ownership.State, error) {
@@ -183,11 +183,11 @@ func TestGC_DecidesByOwnerWorkflow(t *testing.T) {
 			s := g.collect(gc.Input{})
 			if tc.reason == "" {
 				require.Empty(t, s.Findings)
-				require.Equal(t, 1, s.Living)
+				require.Equal(t, 1, s.Owned)
 			} else {
 				require.Len(t, s.Findings, 1)
-				require.Equal(t, tc.reason, s.Findings[0].Why)
-				require.NotEmpty(t, s.Findings[0].Proof)
+				require.Equal(t, tc.reason, s.Findings[0].Reason)
+				require.NotEmpty(t, s.Findings[0].Detail)
 			}
 			require.Len(t, g.backend.Instances(), tc.left)
 		})
@@ -255,7 +255,7 @@ func TestGC_DecidesUnownedInstances(t *testing.T) {
 				require.Empty(t, s.Findings)
 			} else {
 				require.Len(t, s.Findings, 1)
-				require.Equal(t, tc.reason, s.Findings[0].Why)
+				require.Equal(t, tc.reason, s.Findings[0].Reason)
 			}
 			require.Len(t, g.backend.Instances(), tc.left)
 		})
@@ -284,7 +284,7 @@ func TestGC_KeepsInstancesWhenLookupsStartFailing(t *testing.T) {
 	g.owners.limit.Store(2)
 	s := g.collect(gc.Input{MinAge: time.Nanosecond})
 	require.Equal(t, 2, s.Deleted)
-	require.Equal(t, 3, s.Doubts)
+	require.Equal(t, 3, s.Uncertain)
 	require.Len(t, g.backend.Instances(), 3)
 	g.owners.limit.Store(0)
 	require.Equal(t, 3, g.collect(gc.Input{MinAge: time.Nanosecond}).Deleted, "the next sweep deletes the rest")
@@ -446,8 +446,8 @@ func TestGC_KeepsInstancesAfterDatabaseLoss(t *testing.T) {
 			}
 			s := g.collect(gc.Input{Force: true})
 			require.Zero(t, s.Deleted)
-			require.Equal(t, n, s.Doubts)
-			require.Equal(t, ownership.ReasonAdoptable, s.Findings[0].Why)
+			require.Equal(t, n, s.Uncertain)
+			require.Equal(t, ownership.ReasonAdoptable, s.Findings[0].Reason)
 			require.Len(t, g.backend.Instances(), n)
 		})
 	}

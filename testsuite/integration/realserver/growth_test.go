@@ -53,7 +53,7 @@ func eventsPerLease(t *testing.T) int {
 	const leases = 3
 	timing := fastTiming()
 	// The server delays a retry by at least one second.
-	timing.Steady = proxy.Pace{Poll: 100 * time.Millisecond, Max: 100 * time.Millisecond, Lease: 3 * time.Second}
+	timing.Steady = proxy.PollSchedule{Poll: 100 * time.Millisecond, Max: 100 * time.Millisecond, Lease: 3 * time.Second}
 	fx := newFixture(t, timing)
 	fx.startRunning()
 	initial, byType := fx.countEvents("")

@@ -233,7 +233,7 @@ func TestProxy_KeepsItsDeadlineWhileItsProviderIsNotConfigured(t *testing.T) {
 	fx.awaitEvent(v1.ReasonProvisioningTimeout)
 	before := fx.get().Status.NextAttemptAt
 
-	fx.update(proxy.UpdateRetry, proxy.Why{})
+	fx.update(proxy.UpdateRetry, proxy.ReasonInput{})
 	require.Eventually(t, func() bool { return fx.get().Status.NextAttemptAt.After(before) }, waitFor, tick)
 	blocked := fx.awaitState(v1.PhaseBlocked, v1.ReasonProviderNotConfigured)
 	require.Contains(t, blocked.Message, "past deadlines.provisioning")

@@ -60,7 +60,7 @@ func (h *healthFixture) tryCheck() (r openproxy.Result, err error) {
 func (h *healthFixture) checkWithin(startTimeout time.Duration) (r openproxy.Result, err error) {
 	s := schedules.OpenProxyCheck()
 	s.ID = "open-" + h.name
-	err = h.RunSweep(h.t.Context(), s, openproxy.Input{Patience: startTimeout}, &r)
+	err = h.RunSweep(h.t.Context(), s, openproxy.Input{StartTimeout: startTimeout}, &r)
 	require.Empty(h.t, r.Faults)
 	return r, err
 }
@@ -70,7 +70,7 @@ func (h *healthFixture) check() openproxy.Result {
 	h.t.Helper()
 	r, err := h.checkWithin(waitFor)
 	require.NoError(h.t, err)
-	require.Equal(h.t, 1, r.Asked)
+	require.Equal(h.t, 1, r.Probed)
 	return r
 }
 
@@ -112,7 +112,7 @@ func TestOpenProxy_TracksCondition(t *testing.T) {
 	require.Empty(t, r.Open)
 	require.Equal(t, openproxyact.Counts{Closed: 1}, r.Counts["fake"])
 	h.awaitOpenProxy(v1.ConditionFalse, v1.ReasonClosed)
-	h.update(proxy.UpdateReplace, proxy.Why{Reason: "test"})
+	h.update(proxy.UpdateReplace, proxy.ReasonInput{Reason: "test"})
 	h.awaitOpenProxy(v1.ConditionUnknown, v1.ReasonNoSecondProber) // the new instance is unchecked
 	h.awaitRunning()
 	h.deleteAndVerify()

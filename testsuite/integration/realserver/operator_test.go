@@ -118,7 +118,7 @@ func TestRecordKeeper_StartsEndedRecordsAgainAndOtherwiseWritesNothing(t *testin
 	fx.terminate(id)
 	fx.terminate(installation.WorkflowID(fx.name))
 	require.NoError(t, keeper.Repair(t.Context()))
-	birth, err := c.Birth(t.Context())
+	birth, err := c.InstallationTime(t.Context())
 	require.NoError(t, err)
 	require.NotZero(t, birth)
 

@@ -118,7 +118,7 @@ func TestPool_FeedbackHoldsStayWithinTheBudget(t *testing.T) {
 	for _, member := range p.members() {
 		batch.Reports = append(batch.Reports, fleet.FeedbackReport{
 			Provider: fx.name, Namespace: "default", Name: member.Metadata.Name, UID: member.Metadata.UID,
-			MadeAt: member.Status.InstanceCreatedAt, Domain: "shop.example", Kind: v1.ReportSlow, At: member.Status.Since,
+			CreatedAt: member.Status.InstanceCreatedAt, Domain: "shop.example", Kind: v1.ReportSlow, At: member.Status.Since,
 		})
 	}
 	require.NoError(t, p.SendFeedback(t.Context(), batch))

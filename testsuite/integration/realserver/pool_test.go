@@ -245,7 +245,7 @@ func TestPool_MassBansReplaceEachMemberOnce(t *testing.T) {
 	for _, member := range slices.Repeat(old, 20) {
 		batch.Reports = append(batch.Reports, fleet.FeedbackReport{
 			Provider: fx.name, Namespace: "default", Name: member.Metadata.Name, UID: member.Metadata.UID,
-			MadeAt: member.Status.InstanceCreatedAt, EgressIP: member.Status.IP, Domain: "shop.example",
+			CreatedAt: member.Status.InstanceCreatedAt, EgressIP: member.Status.IP, Domain: "shop.example",
 			Kind: v1.ReportBanned, At: member.Status.Since,
 		})
 	}
@@ -296,7 +296,7 @@ func TestMember_WaitsForItsPortAndRetires(t *testing.T) {
 	require.Eventually(t, func() bool { return p.get().Settled() }, waitFor, tick)
 
 	for range 2 {
-		p.update(proxy.UpdateReplace, proxy.ReplaceInput{Reason: "banned", Of: proxy.SubjectOf(p.get())})
+		p.update(proxy.UpdateReplace, proxy.ReplaceInput{Reason: "banned", Of: proxy.IdentityOf(p.get())})
 	}
 	retiring := func() bool { _, ok := p.get().Status.Condition(v1.ConditionRetiring); return ok }
 	require.Eventually(t, retiring, waitFor, tick)

@@ -55,7 +55,7 @@ func TestPrepare_BlocksOnPermanentError(t *testing.T) {
 	require.Empty(t, fx.backend.Instances())
 
 	fx.backend.Heal()
-	fx.update(proxy.UpdateRetry, proxy.Why{})
+	fx.update(proxy.UpdateRetry, proxy.ReasonInput{})
 	fx.awaitRunning()
 	fx.deleteAndVerify()
 }

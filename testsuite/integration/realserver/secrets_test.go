@@ -22,7 +22,7 @@ var secretRef = v1.SecretRef{Name: "proxy", Key: "secret"}
 func newSecretFixture(t *testing.T) *fixture {
 	t.Helper()
 	timing := fastTiming().WithSteadyPoll(200 * time.Millisecond)
-	timing.Secret = proxy.Pace{Poll: time.Second, Max: time.Second, Lease: time.Second}
+	timing.Secret = proxy.PollSchedule{Poll: time.Second, Max: time.Second, Lease: time.Second}
 	timing.Call = activities.Limits{Attempt: 3 * time.Second, Total: 3 * time.Second} // a missing secret is retried
 	fx := newFixture(t, timing)
 	fx.secrets = t.TempDir()
@@ -75,7 +75,7 @@ func TestUnreadableSecret_DelaysAReplacement(t *testing.T) {
 	fx.apply("apply", specWithSecret())
 	fx.awaitRunning()
 	fx.removeSecret()
-	fx.update(proxy.UpdateReplace, proxy.Why{})
+	fx.update(proxy.UpdateReplace, proxy.ReasonInput{})
 	fx.awaitState(v1.PhaseRunning, v1.ReasonTransientError)
 	require.Zero(t, fx.backend.Calls(providers.OpDelete), "the instance works, and could have no successor")
 
@@ -106,7 +106,7 @@ func TestChangedSecret_ReplacesTheInstanceOfAFailedCreate(t *testing.T) {
 	fx.awaitInstance(1)
 
 	fx.writeSecret("two")
-	fx.update(proxy.UpdateRetry, proxy.Why{})
+	fx.update(proxy.UpdateRetry, proxy.ReasonInput{})
 	fx.awaitInstance(2)
 	require.Equal(t, "two", string(fx.backend.Requests()[1].CloudInit))
 	require.Positive(t, fx.backend.Calls(providers.OpDelete))

@@ -92,7 +92,7 @@ func TestDelete_ResumesAfterWorkerStops(t *testing.T) {
 // Cancellation reaches an activity only in a heartbeat response.
 func TestDelete_CancelsHungWatch(t *testing.T) {
 	timing := fastTiming()
-	timing.Steady = proxy.Pace{Poll: 200 * time.Millisecond, Max: 200 * time.Millisecond, Lease: time.Hour}
+	timing.Steady = proxy.PollSchedule{Poll: 200 * time.Millisecond, Max: 200 * time.Millisecond, Lease: time.Hour}
 	fx := newFixture(t, timing)
 	fx.throttle = time.Second
 	fx.startRunning()
@@ -188,7 +188,7 @@ func TestProxy_HoldExpiresAndCleanupIsSkipped(t *testing.T) {
 	fx.update(proxy.UpdateDelete, proxy.DeleteInput{Reason: "host burnt down", SkipCleanup: true})
 	var r proxy.Result
 	require.NoError(t, fx.temporal.GetWorkflow(t.Context(), fx.id(), "").Get(t.Context(), &r))
-	require.Contains(t, r.Left, fx.backend.Instances()[0].ID)
+	require.Contains(t, r.LeftBehind, fx.backend.Instances()[0].ID)
 	require.Equal(t, "host burnt down", r.Reason)
 	fx.replay(fx.id())
 }
@@ -213,7 +213,7 @@ func TestSkipCleanup_DoesNotWaitForProviderCall(t *testing.T) {
 			defer cancel()
 			var r proxy.Result
 			require.NoError(t, fx.temporal.GetWorkflow(ctx, fx.id(), "").Get(ctx, &r))
-			require.NotEmpty(t, r.Left)
+			require.NotEmpty(t, r.LeftBehind)
 			fx.replay(fx.id())
 		})
 	}
@@ -256,5 +256,5 @@ func TestSkipCleanup_DoesNotWaitForARead(t *testing.T) {
 	fx.update(proxy.UpdateDelete, proxy.DeleteInput{Reason: "host burnt down", SkipCleanup: true})
 	var r proxy.Result
 	require.NoError(t, fx.temporal.GetWorkflow(t.Context(), fx.id(), "").Get(t.Context(), &r))
-	require.Contains(t, r.Left, fx.backend.Instances()[0].ID)
+	require.Contains(t, r.LeftBehind, fx.backend.Instances()[0].ID)
 }

@@ -62,7 +62,7 @@ func TestVerdict_StopsReplacementsOfInstancesThatNeverPass(t *testing.T) {
 	failAndReplace := func(requestID string) error {
 		fx.signal(proxy.SignalHealth, proxy.HealthReport{Reason: v1.ReasonUnreachable})
 		require.Eventually(t, func() bool { return fx.get().Status.Healthy != nil }, waitFor, tick)
-		_, err := fx.tryUpdate(requestID, proxy.UpdateReplace, proxy.ReplaceInput{Of: proxy.SubjectOf(fx.get())})
+		_, err := fx.tryUpdate(requestID, proxy.UpdateReplace, proxy.ReplaceInput{Of: proxy.IdentityOf(fx.get())})
 		return err
 	}
 

@@ -166,9 +166,9 @@ func TestLateFailure_IsRetriedAfterItsBackoff(t *testing.T) {
 	for _, class := range providers.Classes() {
 		t.Run(string(class), func(t *testing.T) {
 			v := newVMFixture(t)
-			v.timing.Retry = proxy.Pace{Poll: time.Second, Max: time.Second, Lease: time.Hour}
+			v.timing.Retry = proxy.PollSchedule{Poll: time.Second, Max: time.Second, Lease: time.Hour}
 			v.timing.Quota = v.timing.Retry
-			v.timing.Probe = v.timing.Retry
+			v.timing.Blocked = v.timing.Retry
 			v.backend.FailCreate(class, "the operation has failed")
 			v.start(spec)
 			v.awaitEvent(v1.ReasonCreateFailed)
@@ -200,7 +200,7 @@ func TestLateFailure_StaysInTheMemoThroughItsRetries(t *testing.T) {
 	require.Equal(t, v1.ReasonTransientError, failure.Reason)
 
 	v.backend.Heal()
-	v.update(proxy.UpdateRetry, proxy.Why{})
+	v.update(proxy.UpdateRetry, proxy.ReasonInput{})
 	require.Eventually(t, func() bool { return !v.get().Status.InstanceCreatedAt.IsZero() }, waitFor, tick)
 	require.Equal(t, failure, v.get().Status.Failure)
 	v.boot(len(v.backend.Requests()))
@@ -268,13 +268,13 @@ func TestCrashLoop_BlocksAtTheTenthInstance(t *testing.T) {
 	v := newVMFixture(t)
 	v.start(spec)
 	id := v.boot(1)
-	v.continueWith(func(s *proxy.State) { s.Makes = 10 })
+	v.continueWith(func(s *proxy.State) { s.RecentCreates = 10 })
 	v.backend.SetState(id, providers.StateTerminated)
 	v.finishDelete()
 	v.awaitState(v1.PhaseBlocked, v1.ReasonNeverHealthy)
 	require.Len(t, v.backend.Requests(), 1)
 
-	v.update(proxy.UpdateRetry, proxy.Why{})
+	v.update(proxy.UpdateRetry, proxy.ReasonInput{})
 	v.boot(2)
 	v.shutDown()
 }
@@ -284,8 +284,8 @@ func TestCrashLoop_IsForgottenAfterALongUptime(t *testing.T) {
 	v.start(spec)
 	id := v.boot(1)
 	v.continueWith(func(s *proxy.State) {
-		s.Makes = 10
-		s.RanAt = s.RanAt.Add(-time.Hour)
+		s.RecentCreates = 10
+		s.RunningSince = s.RunningSince.Add(-time.Hour)
 	})
 	v.backend.SetState(id, providers.StateTerminated)
 	v.finishDelete()
@@ -358,7 +358,7 @@ func TestDelete_LeavesAnInstanceWhoseHostIsNotConfigured(t *testing.T) {
 
 	var r proxy.Result
 	require.NoError(t, fx.temporal.GetWorkflow(t.Context(), fx.id(), "").Get(t.Context(), &r))
-	require.Contains(t, r.Left, fx.backend.Instances()[0].ID)
+	require.Contains(t, r.LeftBehind, fx.backend.Instances()[0].ID)
 	require.Contains(t, r.Reason, "host-a")
 }
 

@@ -18,7 +18,7 @@ import (
 
 // View is the fleet's proxies and bans, and the use of its Pools.
 type View struct {
-	Bans    *feedback.Box
+	Bans    *feedback.Store
 	Fleet   *fleetview.View   // nil without Temporal
 	PoolUse *pooluse.Reporter // nil without Temporal
 }

@@ -21,7 +21,7 @@ func (r *Role) healthActivities(instances *instance.Activities) *health.Activiti
 		Health: fleetadapter.Health{Client: r.fleet},
 		behind: func(provider string) bool { return r.Upkeep.firewalls.Behind(r.Providers, provider) },
 	}
-	prober := &probe.Prober{Witnesses: r.witnesses, TargetFailed: CountTargetFailures(r.Metrics)}
+	prober := &probe.Prober{OtherAddresses: r.witnesses, TargetFailed: CountTargetFailures(r.Metrics)}
 	return &health.Activities{
 		Instances: instances, Fleet: fleet, Prober: prober, TargetOf: r.probeTarget, FallbackOf: r.probeFallback,
 		Metrics: health.NewMetrics(r.Metrics), Disruption: r.cfg.Disruption,

@@ -35,7 +35,7 @@ const (
 
 // Database is the part of the fleet client that an Auditor uses.
 type Database interface {
-	LivingUIDs(ctx context.Context) (map[string]bool, error)
+	OpenUIDs(ctx context.Context) (map[string]bool, error)
 	Owner(ctx context.Context, owner, uid string) (ownership.State, error)
 	List(ctx context.Context, namespace string) ([]v1.Proxy, error)
 	GetPool(ctx context.Context, namespace, name string) (v1.Pool, error)
@@ -149,7 +149,7 @@ func (a *Auditor) wait(ctx context.Context, delay time.Duration) {
 	for sleep.For(ctx, pause) == nil {
 		var living map[string]bool
 		_ = a.Connect(ctx, func(db Database) (err error) { // the next comparison reports a failure
-			living, err = db.LivingUIDs(ctx)
+			living, err = db.OpenUIDs(ctx)
 			return err
 		})
 		pause = max(databasePoll, pausePerProxy*time.Duration(len(living)))
@@ -260,7 +260,7 @@ func (a *Auditor) collectOrphans(ctx context.Context, db Database) error {
 		if s.Fault != nil {
 			errs = append(errs, errors.New(s.Provider+": "+s.Fault.Text))
 		}
-		if s.Deleted < s.Convicts {
+		if s.Deleted < s.Orphans {
 			errs = append(errs, errors.New(s.Provider+": some instances could not be deleted"))
 		}
 	}

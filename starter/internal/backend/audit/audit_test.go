@@ -220,7 +220,7 @@ func TestAuditor_KeepsRestoreOpenWhileAnOrphanCannotBeDeleted(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		w.instance("shop-x")
 		w.ended["shop-x"] = true
-		w.sweepResult.Sweeps = []gc.Sweep{{SweepReport: gcact.SweepReport{Provider: "cloud", Convicts: 1}}}
+		w.sweepResult.Sweeps = []gc.Sweep{{SweepReport: gcact.SweepReport{Provider: "cloud", Orphans: 1}}}
 		w.start(t, audit.Options{Restored: true})
 		require.Contains(t, w.after(time.Hour), "cloud: some instances could not be deleted")
 		require.False(t, w.restoreEnded)

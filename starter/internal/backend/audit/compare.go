@@ -36,7 +36,7 @@ func compare(ctx context.Context, db Database, l inventory.Listing) (findings []
 		return nil, nil
 	}
 
-	living, err := db.LivingUIDs(ctx)
+	living, err := db.OpenUIDs(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -137,7 +137,7 @@ func (w *world) after(d time.Duration) string {
 	return w.out.String()
 }
 
-func (w *world) LivingUIDs(context.Context) (map[string]bool, error) {
+func (w *world) OpenUIDs(context.Context) (map[string]bool, error) {
 	living := map[string]bool{}
 	for _, p := range w.proxies {
 		living[p.Metadata.UID] = true
