@@ -21,15 +21,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/internal/policy/sitenews"
 )
 
 // Fleet is the part of the fleet client that a Box uses. SendFeedback must be idempotent. Bans
 // omits the list if the revision is current, and succeeds if nothing was ever reported.
 type Fleet interface {
-	SendFeedback(ctx context.Context, b fleet.FeedbackBatch) error
-	Bans(ctx context.Context, revision int64) (fleet.Bans, error)
+	SendFeedback(ctx context.Context, b feedbackmsg.Batch) error
+	Bans(ctx context.Context, revision int64) (feedbackmsg.Snapshot, error)
 }
 
 // Clock abstracts time for tests.
@@ -50,24 +50,24 @@ const (
 )
 
 // DefaultPolicy returns the policy used when none is configured.
-func DefaultPolicy() fleet.FeedbackPolicy {
-	return fleet.FeedbackPolicy{
+func DefaultPolicy() feedbackmsg.Policy {
+	return feedbackmsg.Policy{
 		BanFor: time.Hour, Window: 15 * time.Minute, Replace: 5, Hold: 5, HoldFor: 5 * time.Minute, Budget: 6, Floor: 80,
 	}
 }
 
 // Options configures a Box.
 type Options struct {
-	Policy  fleet.FeedbackPolicy // zero for DefaultPolicy
-	Logger  *slog.Logger         // required
-	Clock   Clock                // required
-	Metrics *Metrics             // may be nil
+	Policy  feedbackmsg.Policy // zero for DefaultPolicy
+	Logger  *slog.Logger       // required
+	Clock   Clock              // required
+	Metrics *Metrics           // may be nil
 }
 
 // Store queues reports and caches bans. It is safe for concurrent use.
 type Store struct {
 	fleet    Fleet
-	policy   fleet.FeedbackPolicy
+	policy   feedbackmsg.Policy
 	log      *slog.Logger
 	clock    Clock
 	metrics  *Metrics
@@ -94,7 +94,7 @@ type Store struct {
 // New returns a Box. It makes no calls until Run or Load. With a nil Fleet the bans reach no
 // workflow, and Run only expires them.
 func New(f Fleet, o Options) *Store {
-	if o.Policy == (fleet.FeedbackPolicy{}) {
+	if o.Policy == (feedbackmsg.Policy{}) {
 		o.Policy = DefaultPolicy()
 	}
 	b := &Store{
@@ -108,7 +108,7 @@ func New(f Fleet, o Options) *Store {
 // Take queues a report and applies its ban locally at once. It returns the ban's expiry, or the
 // zero time for kinds that do not ban. Queued reports are lost if the process is killed.
 // A report without a Name only bans: it counts toward no hold or replacement.
-func (b *Store) Take(r fleet.FeedbackReport) (until time.Time) {
+func (b *Store) Take(r feedbackmsg.Report) (until time.Time) {
 	b.metrics.countReport(r.Kind)
 	if r.Kind.Bans() {
 		k := banKey{r.Domain, r.EgressIP}
@@ -123,7 +123,7 @@ func (b *Store) Take(r fleet.FeedbackReport) (until time.Time) {
 	return until
 }
 
-func (b *Store) enqueue(r fleet.FeedbackReport) {
+func (b *Store) enqueue(r feedbackmsg.Report) {
 	if b.fleet != nil && b.queue.add(r) {
 		b.metrics.countLost()
 	}

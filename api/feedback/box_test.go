@@ -19,6 +19,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 var _ feedback.Fleet = (*fleet.Client)(nil)
@@ -35,9 +36,9 @@ type fixture struct {
 	mu        sync.Mutex
 	now       time.Time
 	fail      error
-	bans      fleet.Bans
+	bans      feedbackmsg.Snapshot
 	revisions []int64 // passed to Bans
-	batches   []fleet.FeedbackBatch
+	batches   []feedbackmsg.Batch
 }
 
 func newFixture() *fixture {
@@ -62,7 +63,7 @@ func (f *fixture) set(change func()) {
 	change()
 }
 
-func (f *fixture) SendFeedback(_ context.Context, b fleet.FeedbackBatch) error {
+func (f *fixture) SendFeedback(_ context.Context, b feedbackmsg.Batch) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.fail == nil {
@@ -71,7 +72,7 @@ func (f *fixture) SendFeedback(_ context.Context, b fleet.FeedbackBatch) error {
 	return f.fail
 }
 
-func (f *fixture) Bans(_ context.Context, revision int64) (fleet.Bans, error) {
+func (f *fixture) Bans(_ context.Context, revision int64) (feedbackmsg.Snapshot, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.revisions = append(f.revisions, revision)
@@ -100,8 +101,8 @@ func (f *fixture) sent() (n int) {
 	return n
 }
 
-func newReport(domain, ip string, kind v1.ReportKind) fleet.FeedbackReport {
-	return fleet.FeedbackReport{
+func newReport(domain, ip string, kind v1.ReportKind) feedbackmsg.Report {
+	return feedbackmsg.Report{
 		Provider: "gcp", Namespace: "default", Name: "a", UID: "u", EgressIP: ip, Domain: domain, Kind: kind, At: epoch,
 	}
 }
@@ -109,7 +110,7 @@ func newReport(domain, ip string, kind v1.ReportKind) fleet.FeedbackReport {
 func TestBox_LimitsBatchRateAndSize(t *testing.T) {
 	t.Parallel()
 	f := newFixture()
-	for i := range fleet.MaxFeedback + 3 {
+	for i := range feedbackmsg.MaxBatch + 3 {
 		f.Take(newReport(fmt.Sprintf("site-%d.example", i), "203.0.113.7", v1.ReportSlow))
 	}
 	f.start(t, false)
@@ -120,7 +121,7 @@ func TestBox_LimitsBatchRateAndSize(t *testing.T) {
 	f.tick(1)
 	require.Equal(t, 2, f.sent())
 	f.set(func() {
-		require.Len(t, f.batches[0].Reports, fleet.MaxFeedback)
+		require.Len(t, f.batches[0].Reports, feedbackmsg.MaxBatch)
 		require.Len(t, f.batches[1].Reports, 3)
 	})
 	f.tick(time.Minute)
@@ -169,7 +170,7 @@ func TestBox_MergesStoredAndLocalBans(t *testing.T) {
 	f.Load(t.Context())
 	require.False(t, f.Known(), "a failed load is not an empty list")
 	f.fail = nil
-	f.bans = fleet.Bans{Revision: 7, Bans: map[string]map[string]int64{
+	f.bans = feedbackmsg.Snapshot{Revision: 7, Bans: map[string]map[string]int64{
 		"example.com": {"203.0.113.1": epoch.Add(time.Minute).Unix(), "203.0.113.2": epoch.Unix()},
 	}}
 	f.Take(newReport("example.com", "203.0.113.3", v1.ReportCaptcha))
@@ -305,5 +306,5 @@ func TestBox_FloodKeepsOtherNamespaces(t *testing.T) {
 	}
 	f.start(t, false)()
 	assert.Contains(t, f.batches[0].Reports[:4], late, "a full queue neither drops nor delays it")
-	assert.Len(t, f.batches, 5000/fleet.MaxFeedback)
+	assert.Len(t, f.batches, 5000/feedbackmsg.MaxBatch)
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/internal/policy/sitenews"
 )
 
@@ -17,7 +17,7 @@ const resendInterval = time.Minute
 
 // lift is what a process remembers of a lifted ban.
 type lift struct {
-	fleet.FeedbackLift
+	feedbackmsg.Lift
 	confirmed bool // the workflow has applied it, or the peer that made it will resend it
 	// stamp is the lift's time in the workflow, in Unix nanoseconds. For a peer's lift, it is by that peer's clock.
 	stamp int64
@@ -58,21 +58,21 @@ func (b *bans) restore(bans []v1.Ban) (restored []v1.Ban) {
 	return restored
 }
 
-// Lift ends up to fleet.MaxFeedback of the bans from List, and stops their reports from counting
+// Lift ends up to feedbackmsg.MaxBatch of the bans from List, and stops their reports from counting
 // against their Proxies. Reports made afterwards ban again.
 //
 // Unlike a report, a lift is not queued: after an error this process keeps the bans, so the
 // caller can see them and try again. The signal may still have reached Temporal.
 func (b *Store) Lift(ctx context.Context, bans []v1.Ban) (v1.LiftedBans, error) {
-	n := min(len(bans), fleet.MaxFeedback)
+	n := min(len(bans), feedbackmsg.MaxBatch)
 	result := v1.LiftedBans{Items: bans[:n], Remaining: len(bans) - n}
 	if n == 0 {
 		return result, nil
 	}
-	now, lifts := b.clock.Now().UTC(), make([]fleet.FeedbackLift, n)
+	now, lifts := b.clock.Now().UTC(), make([]feedbackmsg.Lift, n)
 	for i, ban := range result.Items {
 		at := b.bans.nextTime(banKey{ban.Domain, ban.Exit}, now)
-		lifts[i] = fleet.FeedbackLift{
+		lifts[i] = feedbackmsg.Lift{
 			Domain: ban.Domain, Key: ban.Exit, At: at, Proxies: ban.Proxies,
 			Through: max(ban.Until.Unix(), at.Add(b.policy.BanFor).Unix()),
 		}
@@ -91,7 +91,7 @@ func (b *Store) Lift(ctx context.Context, bans []v1.Ban) (v1.LiftedBans, error) 
 }
 
 // applyLifts applies lifts that this process has made, and tells its peers.
-func (b *Store) applyLifts(lifts []fleet.FeedbackLift) {
+func (b *Store) applyLifts(lifts []feedbackmsg.Lift) {
 	b.bans.lift(lifts)
 	for _, l := range lifts {
 		b.note(sitenews.Lift, l.Domain, l.Key, l.At, time.Unix(l.Through, 0).Sub(l.At))
@@ -107,10 +107,10 @@ func (b *Store) noteStoredLifts(lifted map[string]map[string]int64) {
 	}
 }
 
-func (b *Store) sendLifts(ctx context.Context, lifts []fleet.FeedbackLift) error {
+func (b *Store) sendLifts(ctx context.Context, lifts []feedbackmsg.Lift) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return b.fleet.SendFeedback(ctx, fleet.FeedbackBatch{Policy: b.policy, Lifts: lifts})
+	return b.fleet.SendFeedback(ctx, feedbackmsg.Batch{Policy: b.policy, Lifts: lifts})
 }
 
 // resendLifts repeats the lifts that the workflow has not applied. Their signal may have failed.
@@ -119,7 +119,7 @@ func (b *Store) resendLifts(ctx context.Context, now time.Time) {
 		return
 	}
 	b.lastResend = now
-	for lifts := range slices.Chunk(b.bans.unconfirmed(), fleet.MaxFeedback) {
+	for lifts := range slices.Chunk(b.bans.unconfirmed(), feedbackmsg.MaxBatch) {
 		if err := b.sendLifts(ctx, lifts); err != nil {
 			b.log.LogAttrs(ctx, slog.LevelDebug, "cannot repeat lifts", slog.String("error", err.Error()))
 			return
@@ -141,11 +141,11 @@ func (b *bans) nextTime(k banKey, now time.Time) time.Time {
 	return now
 }
 
-func (b *bans) lift(lifts []fleet.FeedbackLift) {
+func (b *bans) lift(lifts []feedbackmsg.Lift) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, l := range lifts {
-		b.putLift(lift{FeedbackLift: l, stamp: l.At.UnixNano()})
+		b.putLift(lift{Lift: l, stamp: l.At.UnixNano()})
 	}
 }
 
@@ -172,8 +172,8 @@ func (b *bans) mergeLifts(stored, lifted map[string]map[string]int64, banFor tim
 	for domain, keys := range lifted {
 		for key, nanos := range keys {
 			at := time.Unix(0, nanos).UTC()
-			l := fleet.FeedbackLift{Domain: domain, Key: key, At: at, Through: at.Add(banFor).Unix()}
-			b.putLift(lift{FeedbackLift: l, confirmed: true, stamp: nanos})
+			l := feedbackmsg.Lift{Domain: domain, Key: key, At: at, Through: at.Add(banFor).Unix()}
+			b.putLift(lift{Lift: l, confirmed: true, stamp: nanos})
 		}
 	}
 	for k, l := range b.lifts {
@@ -193,20 +193,20 @@ func (b *bans) mergeExits(stored, lifted map[string]map[string]int64, now time.T
 	maps.DeleteFunc(b.lifts, func(_ banKey, l lift) bool { return l.Through <= now.Unix() })
 }
 
-func (b *bans) confirmed(lifts []fleet.FeedbackLift) bool {
+func (b *bans) confirmed(lifts []feedbackmsg.Lift) bool {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	return !slices.ContainsFunc(lifts, func(l fleet.FeedbackLift) bool {
+	return !slices.ContainsFunc(lifts, func(l feedbackmsg.Lift) bool {
 		return !b.lifts[banKey{l.Domain, l.Key}].confirmed
 	})
 }
 
-func (b *bans) unconfirmed() (lifts []fleet.FeedbackLift) {
+func (b *bans) unconfirmed() (lifts []feedbackmsg.Lift) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	for _, l := range b.lifts {
 		if !l.confirmed {
-			lifts = append(lifts, l.FeedbackLift)
+			lifts = append(lifts, l.Lift)
 		}
 	}
 	return lifts

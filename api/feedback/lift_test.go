@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 const site, exit = "example.com", "203.0.113.7"
@@ -30,9 +30,9 @@ func TestBox_AppliesLiftOfAnotherProcess(t *testing.T) {
 	} {
 		f := newFixture()
 		f.Take(newReport(site, exit, v1.ReportBanned))
-		f.bans = fleet.Bans{Revision: 1, Bans: stored(until)}
+		f.bans = feedbackmsg.Snapshot{Revision: 1, Bans: stored(until)}
 		f.Load(t.Context())
-		f.bans = fleet.Bans{Revision: 2, Bans: c.renewed, Lifts: stored(epoch.Add(c.liftedAfter).UnixNano())}
+		f.bans = feedbackmsg.Snapshot{Revision: 2, Bans: c.renewed, Lifts: stored(epoch.Add(c.liftedAfter).UnixNano())}
 		f.Load(t.Context())
 		require.Equal(t, c.banned, f.For(site)(exit), name)
 	}
@@ -41,7 +41,7 @@ func TestBox_AppliesLiftOfAnotherProcess(t *testing.T) {
 func TestBox_RepeatsLiftThatWorkerIgnores(t *testing.T) {
 	t.Parallel()
 	f := newFixture()
-	f.bans = fleet.Bans{Revision: 1, Bans: stored(epoch.Add(time.Hour).Unix())}
+	f.bans = feedbackmsg.Snapshot{Revision: 1, Bans: stored(epoch.Add(time.Hour).Unix())}
 	f.Load(t.Context())
 	lifted, err := f.Lift(t.Context(), f.List().Items)
 	require.NoError(t, err)
@@ -51,7 +51,7 @@ func TestBox_RepeatsLiftThatWorkerIgnores(t *testing.T) {
 	require.Len(t, f.batches, 2)
 	require.Equal(t, f.batches[0], f.batches[1])
 
-	f.bans, f.now = fleet.Bans{Revision: 2, Lifts: stored(epoch.UnixNano())}, epoch.Add(2*time.Minute)
+	f.bans, f.now = feedbackmsg.Snapshot{Revision: 2, Lifts: stored(epoch.UnixNano())}, epoch.Add(2*time.Minute)
 	f.Load(t.Context())
 	f.start(t, false)()
 	require.Len(t, f.batches, 2, "a confirmed lift is not repeated")
@@ -76,7 +76,7 @@ func TestRestore_KeepsBansUnlessTheyAreLifted(t *testing.T) {
 	f.Restore(saved)
 	require.True(t, f.For(site)(exit))
 
-	f.bans = fleet.Bans{Revision: 1, Lifts: stored(epoch.Add(time.Second).UnixNano())}
+	f.bans = feedbackmsg.Snapshot{Revision: 1, Lifts: stored(epoch.Add(time.Second).UnixNano())}
 	f.Load(t.Context())
 	require.False(t, f.For(site)(exit), "lifted while the gateway was down")
 	f.Restore(saved)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 func TestBox_StoresBansAgainOnlyAfterALoss(t *testing.T) {
@@ -14,7 +14,7 @@ func TestBox_StoresBansAgainOnlyAfterALoss(t *testing.T) {
 	for losses := range 2 {
 		f := newFixture()
 		until := epoch.Add(10 * time.Minute)
-		for _, f.bans = range []fleet.Bans{
+		for _, f.bans = range []feedbackmsg.Snapshot{
 			{Revision: 1, Bans: map[string]map[string]int64{"shop.test": {"192.0.2.1": until.Unix()}}},
 			{Revision: 1},
 			{Revision: 2, Losses: int64(losses)},

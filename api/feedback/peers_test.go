@@ -9,7 +9,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 const bannedExit = "203.0.113.7"
@@ -116,11 +116,11 @@ func TestPeers_LiftHidesNoBanThatTheWorkflowHasRenewed(t *testing.T) {
 	stored := func() map[string]map[string]int64 {
 		return map[string]map[string]int64{"example.com": {bannedExit: until.Unix()}}
 	}
-	b.bans = fleet.Bans{Bans: stored()}
+	b.bans = feedbackmsg.Snapshot{Bans: stored()}
 	b.Load(t.Context())
 	require.False(t, b.isBanned(), "the workflow has not seen the lift")
 
-	b.bans = fleet.Bans{Bans: stored(), Lifts: map[string]map[string]int64{"example.com": {bannedExit: epoch.UnixNano()}}}
+	b.bans = feedbackmsg.Snapshot{Bans: stored(), Lifts: map[string]map[string]int64{"example.com": {bannedExit: epoch.UnixNano()}}}
 	b.Load(t.Context())
 	require.True(t, b.isBanned())
 }

@@ -7,8 +7,8 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/fairshare"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/policy/banlist"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 // maxQueued bounds the reports that wait while Temporal is unavailable.
@@ -17,9 +17,9 @@ const maxQueued = 5000
 // queue holds distinct unsent reports, and shares its capacity among namespaces.
 type queue struct {
 	mu      sync.Mutex
-	reports []fleet.FeedbackReport // oldest first
-	queued  map[key]time.Time      // when the report to send was made
-	counts  map[string]int         // by namespace
+	reports []feedbackmsg.Report // oldest first
+	queued  map[key]time.Time    // when the report to send was made
+	counts  map[string]int       // by namespace
 }
 
 // key identifies duplicate reports.
@@ -30,7 +30,7 @@ type key struct {
 	madeAt                       int64
 }
 
-func keyOf(r fleet.FeedbackReport) key {
+func keyOf(r feedbackmsg.Report) key {
 	subject := banlist.ParseKey(r.EgressIP)
 	// Repeated reports about one session or one exit's rate limit share a slot, and the earliest is sent. A later
 	// unpause lifts more, so each has its own.
@@ -43,7 +43,7 @@ func keyOf(r fleet.FeedbackReport) key {
 func newQueue() *queue { return &queue{queued: map[key]time.Time{}, counts: map[string]int{}} }
 
 // add queues r. A full queue drops the newest report of the namespace that has the most.
-func (q *queue) add(r fleet.FeedbackReport) (dropped bool) {
+func (q *queue) add(r feedbackmsg.Report) (dropped bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if at, ok := q.queued[keyOf(r)]; ok {
@@ -74,10 +74,10 @@ func (q *queue) add(r fleet.FeedbackReport) (dropped bool) {
 }
 
 // peek returns a copy of the next batch, in which namespaces take turns.
-func (q *queue) peek() []fleet.FeedbackReport {
+func (q *queue) peek() []feedbackmsg.Report {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	batch, _ := fairshare.Split(q.reports, fleet.MaxFeedback, func(r fleet.FeedbackReport) (string, int) {
+	batch, _ := fairshare.Split(q.reports, feedbackmsg.MaxBatch, func(r feedbackmsg.Report) (string, int) {
 		return r.Namespace, 1
 	})
 	for i, r := range batch {
@@ -88,7 +88,7 @@ func (q *queue) peek() []fleet.FeedbackReport {
 
 // remove takes a sent batch out of the queue. Some of it may have been dropped since peek.
 // A ban that was reported again since then stays.
-func (q *queue) remove(batch []fleet.FeedbackReport) {
+func (q *queue) remove(batch []feedbackmsg.Report) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, r := range batch {
@@ -96,7 +96,7 @@ func (q *queue) remove(batch []fleet.FeedbackReport) {
 			delete(q.queued, keyOf(r))
 		}
 	}
-	q.reports = slices.DeleteFunc(q.reports, func(r fleet.FeedbackReport) bool {
+	q.reports = slices.DeleteFunc(q.reports, func(r feedbackmsg.Report) bool {
 		_, queued := q.queued[keyOf(r)]
 		return !queued
 	})

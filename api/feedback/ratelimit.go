@@ -3,8 +3,8 @@ package feedback
 import (
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/policy/banlist"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/internal/policy/sitenews"
 )
 
@@ -30,7 +30,7 @@ func (b *Store) TakeRateLimit(l RateLimit) {
 	b.applyRateLimit(l)
 	b.note(sitenews.Pause, l.Domain, l.Exit, l.At, l.RetryAfter)
 	key := banlist.Key{Kind: banlist.Pause, Name: l.Exit, At: l.At, RetryAfter: l.RetryAfter}
-	b.enqueue(fleet.FeedbackReport{Namespace: limitOwner, Domain: l.Domain, EgressIP: key.String(), At: l.At.UTC()})
+	b.enqueue(feedbackmsg.Report{Namespace: limitOwner, Domain: l.Domain, EgressIP: key.String(), At: l.At.UTC()})
 }
 
 func (b *Store) applyRateLimit(l RateLimit) {

@@ -5,8 +5,8 @@ import (
 	"encoding/base64"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/policy/banlist"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 // sessionKey keeps sticky ids, which may name accounts, out of workflow history.
@@ -26,7 +26,7 @@ func (b *Store) ForwardSession(token, id, domain string) bool {
 	b.sessions.add(owner, domain, key, now.UnixNano())
 	// The ban's expiry cannot stand in for the time: a session is often pinned and reported within one second.
 	stored := banlist.Key{Kind: banlist.Session, Name: key, At: now}
-	b.enqueue(fleet.FeedbackReport{Namespace: owner, EgressIP: stored.String(), Domain: domain, At: now})
+	b.enqueue(feedbackmsg.Report{Namespace: owner, EgressIP: stored.String(), Domain: domain, At: now})
 	return true
 }
 

@@ -3,8 +3,8 @@ package feedback
 import (
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/policy/banlist"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/internal/policy/sitenews"
 )
 
@@ -18,7 +18,7 @@ func (b *Store) OnUnpause(f func(site string, at time.Time)) { b.onUnpause.Store
 func (b *Store) ShareUnpause(site string, at time.Time) {
 	b.note(sitenews.Unpause, site, "", at, 0)
 	key := banlist.Key{Kind: banlist.Unpause, At: at}
-	b.enqueue(fleet.FeedbackReport{Namespace: limitOwner, Domain: site, EgressIP: key.String(), At: at.UTC()})
+	b.enqueue(feedbackmsg.Report{Namespace: limitOwner, Domain: site, EgressIP: key.String(), At: at.UTC()})
 }
 
 func (b *Store) applyUnpause(site string, at time.Time) {

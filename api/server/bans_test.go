@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 const liftPath, liftExample = "/v1/bans/lift", `{"domain": "Example.COM"}`
@@ -23,7 +24,7 @@ const liftPath, liftExample = "/v1/bans/lift", `{"domain": "Example.COM"}`
 func bannedFixture(t *testing.T, domain string) *fixture {
 	t.Helper()
 	s, until := newAuthFixture(t, sampleProxies()...), epoch.Add(time.Hour).Unix()
-	s.fleet.bans = fleet.Bans{Revision: 1, Bans: map[string]map[string]int64{domain: {
+	s.fleet.bans = feedbackmsg.Snapshot{Revision: 1, Bans: map[string]map[string]int64{domain: {
 		"203.0.113.7": until, "2001:db8::7": until, "203.0.113.99": until, "static-ab": until, "session@1": until,
 	}}}
 	s.server.Refresh(t.Context())

@@ -20,6 +20,8 @@ import (
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 )
 
@@ -46,8 +48,8 @@ type fakeFleet struct {
 	checkCalls  int
 	firstCheck  time.Time
 	orphans     v1.Collection
-	batches     []fleet.FeedbackBatch
-	bans        fleet.Bans
+	batches     []feedbackmsg.Batch
+	bans        feedbackmsg.Snapshot
 
 	revision int64 // returned by Follow
 
@@ -255,15 +257,15 @@ func (f *fakeFleet) List(ctx context.Context, namespace string) ([]v1.Proxy, err
 	return found, nil
 }
 
-func (f *fakeFleet) Follow(ctx context.Context) (fleet.Listing, error) {
+func (f *fakeFleet) Follow(ctx context.Context) (fleetview.Listing, error) {
 	proxies, err := f.List(ctx, "")
 	slices.SortFunc(proxies, func(a, b v1.Proxy) int {
 		return cmp.Or(cmp.Compare(a.Metadata.Namespace, b.Metadata.Namespace), cmp.Compare(a.Metadata.Name, b.Metadata.Name))
 	})
-	return fleet.NewListing(proxies, f.revision), err
+	return fleetview.NewListing(proxies, f.revision), err
 }
 
-func (f *fakeFleet) SendFeedback(ctx context.Context, b fleet.FeedbackBatch) error {
+func (f *fakeFleet) SendFeedback(ctx context.Context, b feedbackmsg.Batch) error {
 	if err := f.enter(ctx); err != nil {
 		return err
 	}
@@ -272,9 +274,9 @@ func (f *fakeFleet) SendFeedback(ctx context.Context, b fleet.FeedbackBatch) err
 	return nil
 }
 
-func (f *fakeFleet) Bans(ctx context.Context, _ int64) (fleet.Bans, error) {
+func (f *fakeFleet) Bans(ctx context.Context, _ int64) (feedbackmsg.Snapshot, error) {
 	if err := f.enter(ctx); err != nil {
-		return fleet.Bans{}, err
+		return feedbackmsg.Snapshot{}, err
 	}
 	defer f.mu.Unlock()
 	return f.bans, nil

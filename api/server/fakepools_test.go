@@ -11,6 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 )
 
 var _ server.Fleet = (*fleet.Client)(nil)
@@ -133,7 +134,7 @@ func (f *fakeFleet) PoolTimeline(ctx context.Context, namespace, name string) ([
 func (f *fakeFleet) ListPools(_ context.Context, namespace string) ([]v1.Pool, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.DeleteFunc(slices.SortedFunc(maps.Values(f.pools), fleet.ComparePools), func(p v1.Pool) bool {
+	return slices.DeleteFunc(slices.SortedFunc(maps.Values(f.pools), fleetview.ComparePools), func(p v1.Pool) bool {
 		return namespace != "" && namespace != p.Metadata.Namespace || slices.Contains(f.unlisted, keyOf(p.Metadata))
 	}), cmp.Or(f.fail, f.listErr)
 }

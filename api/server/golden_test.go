@@ -19,6 +19,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
@@ -80,7 +81,7 @@ func panicking(value any) func(*fixture, *testing.T) {
 // banned loads active bans and an expired one.
 func banned(s *fixture, t *testing.T) {
 	later := epoch.Add(time.Hour).Unix()
-	s.fleet.bans = fleet.Bans{Revision: 1, Bans: map[string]map[string]int64{
+	s.fleet.bans = feedbackmsg.Snapshot{Revision: 1, Bans: map[string]map[string]int64{
 		"example.com": {"203.0.113.7": later, "203.0.113.8": epoch.Unix()}, "other.example": {"203.0.113.8": later},
 	}}
 	refreshed(s, t)

@@ -21,11 +21,11 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/sitesapi"
 	"github.com/egressfleet/egressfleet/api/internal/web"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/secrets"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/internal/status"
 )
 
@@ -83,7 +83,7 @@ type Options struct {
 	// Metrics, if set, registers the fleet and discovery gauges.
 	Metrics prometheus.Registerer
 	// Feedback is the policy for client reports. The zero value is feedback.DefaultPolicy.
-	Feedback fleet.FeedbackPolicy
+	Feedback feedbackmsg.Policy
 	// Process, if set, returns the problems that this process knows about itself, for /v1/status.
 	Process func(context.Context) status.Process
 	// FeedbackMetrics may be nil. It must not be shared between servers.

@@ -21,6 +21,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 )
 
 const oldIP, newIP = "203.0.113.7", "203.0.113.99"
@@ -29,14 +30,14 @@ const oldIP, newIP = "203.0.113.7", "203.0.113.99"
 type laggingFleet struct {
 	*fakeFleet
 
-	listing  fleet.Listing
+	listing  fleetview.Listing
 	receipt  *v1.Proxy // if set, Replace and Hold return it and have no effect
 	getErr   error
 	afterGet func(n int64)
 	gets     atomic.Int64
 }
 
-func (f *laggingFleet) Follow(context.Context) (fleet.Listing, error) { return f.listing, nil }
+func (f *laggingFleet) Follow(context.Context) (fleetview.Listing, error) { return f.listing, nil }
 
 func (f *laggingFleet) Get(ctx context.Context, namespace, name string) (v1.Proxy, error) {
 	if n := f.gets.Add(1); f.afterGet != nil {
@@ -80,7 +81,7 @@ func (f *laggingFleet) LeaveBehind(
 func (f *laggingFleet) put(p v1.Proxy) { f.set(func(f *fakeFleet) { f.proxies["default/a"] = p }) }
 
 func (f *laggingFleet) list(proxies ...v1.Proxy) {
-	f.listing = fleet.NewListing(proxies, f.listing.Revision+1)
+	f.listing = fleetview.NewListing(proxies, f.listing.Revision+1)
 }
 
 func lagging(t *testing.T, keys server.Keys, proxies ...v1.Proxy) (*fixture, *laggingFleet) {

@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 const reportPath = "/v1/discovery/report"
@@ -144,13 +145,13 @@ func TestReport_ReachesFleetOnce(t *testing.T) {
 	s.fleet.set(func(f *fakeFleet) { f.fail = nil })
 	s.server.SendReports(t.Context())
 	s.server.SendReports(t.Context())
-	report := func(name, ip, domain string, kind v1.ReportKind) fleet.FeedbackReport {
-		return fleet.FeedbackReport{
+	report := func(name, ip, domain string, kind v1.ReportKind) feedbackmsg.Report {
+		return feedbackmsg.Report{
 			Provider: "gcp", Namespace: "default", Name: name, UID: "uid-" + name, CreatedAt: epoch, EgressIP: ip,
 			Domain: domain, Kind: kind, At: epoch,
 		}
 	}
-	require.Equal(t, []fleet.FeedbackBatch{{Policy: feedback.DefaultPolicy(), Reports: []fleet.FeedbackReport{
+	require.Equal(t, []feedbackmsg.Batch{{Policy: feedback.DefaultPolicy(), Reports: []feedbackmsg.Report{
 		report("a", "203.0.113.7", "example.com", v1.ReportBanned),
 		report("a", "203.0.113.7", "xn--bcher-kva.example", v1.ReportTimeout),
 		report("held", "203.0.113.9", "example.com", v1.ReportSlow),

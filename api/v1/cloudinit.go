@@ -76,3 +76,6 @@ func (s ProxySpec) Restored(stored ProxySpec) (ProxySpec, error) {
 	s.CloudInit = stored.CloudInit
 	return s, nil
 }
+
+// SecretVariablePrefix starts the name of each environment variable that holds a secret.
+const SecretVariablePrefix = "EGRESSFLEET_SECRET_"

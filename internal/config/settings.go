@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/base/stopsignal"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/policy/disruption"
-	"github.com/egressfleet/egressfleet/internal/secrets"
 )
 
 // EnvPrefix is the prefix of all egressfleet environment variables.
@@ -41,7 +41,7 @@ const (
 )
 
 // EnvSecretPrefix is the prefix of variables that hold the content of a secretRef.
-const EnvSecretPrefix = secrets.VariablePrefix
+const EnvSecretPrefix = v1.SecretVariablePrefix
 
 // setting defines one configuration key. Values from every source are strings until set parses
 // them.

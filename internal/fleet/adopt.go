@@ -10,7 +10,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/adoption"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -41,10 +41,10 @@ func (c *Client) Adopt(ctx context.Context, m adoption.Marks) error {
 		StaticSummary:                            fmt.Sprintf("proxy %s on %s, adopted", m.Owner, m.Provider),
 		Memo:                                     map[string]any{proxy.MemoProxy: initialMemo(p)},
 	}, proxy.WorkflowType, in)
-	if fleeterr.HasType[*serviceerror.WorkflowExecutionAlreadyStarted](err) {
+	if temporalerr.HasType[*serviceerror.WorkflowExecutionAlreadyStarted](err) {
 		return &ConflictError{Field: "owner mark", Value: m.Owner, Problem: "already has a workflow"}
 	}
-	return fleeterr.Translate(err)
+	return temporalerr.Translate(err)
 }
 
 func proxyOfMarks(m adoption.Marks) (v1.Proxy, proxy.Input, error) {

@@ -9,7 +9,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -29,7 +29,7 @@ func (c *Client) Apply(
 	id := proxy.WorkflowID(p.Metadata.Namespace, p.Metadata.Name)
 	release, err := c.updates.Acquire(ctx, id)
 	if err != nil {
-		return v1.Proxy{}, false, fleeterr.Translate(err)
+		return v1.Proxy{}, false, temporalerr.Translate(err)
 	}
 	defer release()
 	r, err := c.apply(ctx, id, p, req)

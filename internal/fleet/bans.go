@@ -12,7 +12,8 @@ import (
 	"go.temporal.io/sdk/client"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/workflows/feedback"
 )
 
@@ -27,7 +28,7 @@ type banCache struct {
 	lock *semaphore.Weighted // guards the rest, and is held during calls
 
 	run    *workflow.WorkflowExecutionInfo // as described before the query; nil if no run was open
-	answer Bans
+	answer feedbackmsg.Snapshot
 	// revisionBase is added to the workflow's revision. A new workflow counts from zero again, and would otherwise reach
 	// a caller's revision with other bans.
 	revisionBase int64
@@ -39,22 +40,22 @@ func newBanCache() *banCache { return &banCache{lock: semaphore.NewWeighted(1)} 
 // Bans returns the current bans, or only their revision if it equals the given one. The result is empty unless the
 // feedback workflow is open. It needs a worker if that workflow has changed since the last call.
 // Errors: ErrUnavailable.
-func (c *Client) Bans(ctx context.Context, revision int64) (bans Bans, err error) {
+func (c *Client) Bans(ctx context.Context, revision int64) (bans feedbackmsg.Snapshot, err error) {
 	ctx, cancel := context.WithTimeout(ctx, bansTimeout)
 	defer cancel()
 	name, err := c.installationName(ctx)
 	if err != nil {
-		return Bans{}, err
+		return feedbackmsg.Snapshot{}, err
 	}
 	cache := c.bans
 	if err := cache.lock.Acquire(ctx, 1); err != nil {
-		return Bans{}, fleeterr.Translate(err)
+		return feedbackmsg.Snapshot{}, temporalerr.Translate(err)
 	}
 	defer cache.lock.Release(1)
 	if err := c.refreshBans(ctx, feedback.WorkflowID(name)); err != nil {
-		return Bans{}, err
+		return feedbackmsg.Snapshot{}, err
 	}
-	bans = Bans{Revision: cache.revisionBase + cache.answer.Revision, Dropped: cache.answer.Dropped, Losses: cache.losses}
+	bans = feedbackmsg.Snapshot{Revision: cache.revisionBase + cache.answer.Revision, Dropped: cache.answer.Dropped, Losses: cache.losses}
 	if revision != bans.Revision {
 		bans.Bans = cloneByDomain(cache.answer.Bans)
 		bans.Lifts = cloneByDomain(cache.answer.Lifts)
@@ -112,7 +113,7 @@ func (c *Client) leaveFeedbackRun(ctx context.Context, id string, next *workflow
 		cache.losses++
 	}
 	cache.revisionBase += cache.answer.Revision + 1
-	cache.answer = Bans{}
+	cache.answer = feedbackmsg.Snapshot{}
 	cache.run = nil
 	return nil
 }
@@ -121,19 +122,19 @@ func (c *Client) leaveFeedbackRun(ctx context.Context, id string, next *workflow
 // it gives its last state, and the next call notices the end.
 func (c *Client) queryBans(
 	ctx context.Context, run *workflow.WorkflowExecutionInfo, revision int64,
-) (bans Bans, _ error) {
+) (bans feedbackmsg.Snapshot, _ error) {
 	id := run.GetExecution().GetWorkflowId()
 	resp, err := c.temporal.QueryWorkflowWithOptions(ctx, &client.QueryWorkflowWithOptionsRequest{
 		WorkflowID: id, RunID: run.GetExecution().GetRunId(), QueryType: feedback.QueryBans, Args: []any{revision},
 	})
-	err = fleeterr.Translate(err)
+	err = temporalerr.Translate(err)
 	switch {
 	case errors.Is(err, ErrNotFound):
-		return Bans{}, fmt.Errorf("%w: %s was deleted while it was being read; try again", ErrUnavailable, id)
+		return feedbackmsg.Snapshot{}, fmt.Errorf("%w: %s was deleted while it was being read; try again", ErrUnavailable, id)
 	case err != nil:
-		return Bans{}, err
+		return feedbackmsg.Snapshot{}, err
 	case resp.QueryRejected != nil:
-		return Bans{}, pausedError(id)
+		return feedbackmsg.Snapshot{}, pausedError(id)
 	}
 	err = resp.QueryResult.Get(&bans)
 	return bans, err

@@ -10,7 +10,7 @@ import (
 	"go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/workflowservice/v1"
 
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 )
 
 const (
@@ -130,5 +130,5 @@ func (f *TaskFinder) causeOf(
 			return failed.GetCause(), nil
 		}
 	}
-	return enums.WORKFLOW_TASK_FAILED_CAUSE_UNSPECIFIED, fleeterr.Translate(err)
+	return enums.WORKFLOW_TASK_FAILED_CAUSE_UNSPECIFIED, temporalerr.Translate(err)
 }

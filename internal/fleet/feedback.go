@@ -8,41 +8,23 @@ import (
 	"go.temporal.io/sdk/client"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/workflows/feedback"
 	"github.com/egressfleet/egressfleet/workflows/installation"
 )
 
-// Messages of the feedback workflow, for callers that must not import workflows.
-type (
-	// FeedbackBatch holds up to MaxFeedback reports from one API process.
-	FeedbackBatch = feedback.Batch
-	// FeedbackReport is one client report about an instance.
-	FeedbackReport = feedback.Report
-	// FeedbackBan is a ban that does not count toward a hold or replacement.
-	FeedbackBan = feedback.Ban
-	// FeedbackLift ends a ban.
-	FeedbackLift = feedback.Lift
-	// FeedbackPolicy configures how reports lead to bans, holds and replacements.
-	FeedbackPolicy = feedback.Policy
-	// Bans lists the egress IPs that each site has banned, with expiry times.
-	Bans = feedback.Snapshot
-)
-
-// MaxFeedback is the maximum number of reports in a batch.
-const MaxFeedback = feedback.MaxBatch
-
 // SendFeedback signals a batch to the feedback workflow. It is idempotent and needs no worker.
 // Errors: ErrUnavailable.
-func (c *Client) SendFeedback(ctx context.Context, b FeedbackBatch) error {
+func (c *Client) SendFeedback(ctx context.Context, b feedbackmsg.Batch) error {
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
 	id := feedback.WorkflowID(c.installation)
 	_, err := c.temporal.SignalWithStartWorkflow(ctx, id, feedback.SignalReports, b, client.StartWorkflowOptions{
 		ID: id, TaskQueue: c.taskQueue, StaticSummary: "client reports about proxies",
 	}, feedback.WorkflowType, feedback.Input{})
-	return fleeterr.Translate(err)
+	return temporalerr.Translate(err)
 }
 
 // installationName is like Installation, but fails if there is none.

@@ -11,7 +11,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -46,7 +46,7 @@ func queryTimeline[E any](ctx context.Context, c *Client, workflowID string) ([]
 			QueryRejectCondition: enums.QUERY_REJECT_CONDITION_NOT_OPEN,
 		})
 		if err != nil {
-			return nil, fleeterr.Translate(err)
+			return nil, temporalerr.Translate(err)
 		}
 		if resp.QueryRejected == nil {
 			var events []E
@@ -73,7 +73,7 @@ func (c *Client) WaitGone(ctx context.Context, namespace, name string) error {
 	if failure, ok := errors.AsType[*temporal.WorkflowExecutionError](err); ok {
 		return fmt.Errorf("the workflow of %s/%s closed before its instance was deleted: %w", namespace, name, failure)
 	}
-	switch err = fleeterr.Translate(err); {
+	switch err = temporalerr.Translate(err); {
 	case errors.Is(err, ErrNotFound):
 		return nil
 	case err == nil && r.LeftBehind != "":
@@ -97,5 +97,5 @@ func (c *Client) finalState(ctx context.Context, id string) (v1.Proxy, error) {
 // because Temporal Cloud denies CheckHealth to an API key that is limited to a namespace.
 func (c *Client) Ready(ctx context.Context) error {
 	_, err := c.temporal.WorkflowService().GetSystemInfo(ctx, &workflowservice.GetSystemInfoRequest{})
-	return fleeterr.Translate(err)
+	return temporalerr.Translate(err)
 }

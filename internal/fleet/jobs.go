@@ -11,8 +11,8 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/codec"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
 	"github.com/egressfleet/egressfleet/workflows/pool"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -60,7 +60,7 @@ func (c *Client) jobEnd(ctx context.Context, info *workflow.WorkflowExecutionInf
 	}
 	last, err := events.Next()
 	if err != nil {
-		return "", fleeterr.Translate(err)
+		return "", temporalerr.Translate(err)
 	}
 	if last.GetWorkflowExecutionTerminatedEventAttributes().GetReason() != parentCloseReason {
 		return "", nil

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/internal/policy/banlist"
 	"github.com/egressfleet/egressfleet/workflows/pool"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -54,8 +54,8 @@ func (m Members) StartMember(ctx context.Context, p v1.Proxy) (uid string, err e
 	if err == nil {
 		return run.GetRunID(), nil
 	}
-	if !fleeterr.HasType[*serviceerror.WorkflowExecutionAlreadyStarted](err) {
-		return "", fleeterr.Translate(err)
+	if !temporalerr.HasType[*serviceerror.WorkflowExecutionAlreadyStarted](err) {
+		return "", temporalerr.Translate(err)
 	}
 	existing, err := m.Find(ctx, meta.Namespace, meta.Name)
 	if existing.Metadata.Pool != meta.Pool {
@@ -93,10 +93,10 @@ func (m Members) RetireMember(ctx context.Context, meta v1.Metadata, reason stri
 // TerminateMember closes a member's workflow without a worker, and so without deleting an instance.
 func (m Members) TerminateMember(ctx context.Context, meta v1.Metadata, reason string) error {
 	err := m.c.temporal.TerminateWorkflow(ctx, proxy.WorkflowID(meta.Namespace, meta.Name), "", reason)
-	if fleeterr.HasType[*serviceerror.NotFound](err) {
+	if temporalerr.HasType[*serviceerror.NotFound](err) {
 		return nil
 	}
-	return fleeterr.Translate(err)
+	return temporalerr.Translate(err)
 }
 
 // ProxiesSince is like Follow, but shares any refresh that started at t or later.

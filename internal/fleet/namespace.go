@@ -13,7 +13,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/egressfleet/egressfleet/internal/base/shellquote"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/workflows/installation"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -30,10 +30,10 @@ func (c *Client) addSearchAttributes(ctx context.Context, namespace string) (wer
 	op := c.temporal.OperatorService()
 	existing, err := op.ListSearchAttributes(ctx, &operatorservice.ListSearchAttributesRequest{Namespace: namespace})
 	switch {
-	case fleeterr.HasType[*serviceerror.PermissionDenied](err), fleeterr.HasType[*serviceerror.Unimplemented](err):
+	case temporalerr.HasType[*serviceerror.PermissionDenied](err), temporalerr.HasType[*serviceerror.Unimplemented](err):
 		return c.probeSearchAttributes(ctx, namespace, err)
 	case err != nil:
-		return false, attributesHint(namespace, requiredAttributes(), fleeterr.Translate(err))
+		return false, attributesHint(namespace, requiredAttributes(), temporalerr.Translate(err))
 	}
 	missing := map[string]enums.IndexedValueType{}
 	for name, kind := range requiredAttributes() {
@@ -54,7 +54,7 @@ func (c *Client) addSearchAttributes(ctx context.Context, namespace string) (wer
 	if _, exists := errors.AsType[*serviceerror.AlreadyExists](err); err == nil || exists {
 		return true, nil
 	}
-	return true, attributesHint(namespace, missing, fleeterr.Translate(err))
+	return true, attributesHint(namespace, missing, temporalerr.Translate(err))
 }
 
 // probeSearchAttributes checks that the attributes exist by using them in a query. It cannot
@@ -69,12 +69,12 @@ func (c *Client) probeSearchAttributes(ctx context.Context, namespace string, op
 		Namespace: namespace, Query: strings.Join(terms, " AND "),
 	})
 	switch {
-	case fleeterr.HasType[*serviceerror.InvalidArgument](err):
-		hint := attributesHint(namespace, requiredAttributes(), errors.Join(fleeterr.Translate(operatorErr), err))
+	case temporalerr.HasType[*serviceerror.InvalidArgument](err):
+		hint := attributesHint(namespace, requiredAttributes(), errors.Join(temporalerr.Translate(operatorErr), err))
 		return true, fmt.Errorf("%w\non Temporal Cloud, run this instead, without any attribute that already exists: %s",
 			hint, cloudAttributesCommand(namespace))
 	case err != nil: // the attributes may well exist
-		return false, fmt.Errorf("checking the search attributes of namespace %q: %w", namespace, fleeterr.Translate(err))
+		return false, fmt.Errorf("checking the search attributes of namespace %q: %w", namespace, temporalerr.Translate(err))
 	default:
 		return false, nil
 	}
@@ -121,7 +121,7 @@ func (c *Client) EnsureInstallation(ctx context.Context) error {
 		StaticSummary:            "creation record of installation " + c.installation,
 	}, installation.WorkflowType)
 	if err != nil {
-		return fmt.Errorf("starting the workflow of installation %q: %w", c.installation, fleeterr.Translate(err))
+		return fmt.Errorf("starting the workflow of installation %q: %w", c.installation, temporalerr.Translate(err))
 	}
 	return nil
 }
@@ -132,7 +132,7 @@ func (c *Client) checkNoOtherInstallation(ctx context.Context) error {
 			installation.WorkflowType, c.onOwnQueue()),
 	})
 	if err != nil {
-		return fmt.Errorf("checking for other installations: %w", fleeterr.Translate(err))
+		return fmt.Errorf("checking for other installations: %w", temporalerr.Translate(err))
 	}
 	for _, info := range page.GetExecutions() {
 		id := info.GetExecution().GetWorkflowId()

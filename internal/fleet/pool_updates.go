@@ -10,7 +10,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
 	"github.com/egressfleet/egressfleet/workflows/pool"
 )
@@ -98,7 +98,7 @@ func (c *Client) DeletePool(ctx context.Context, namespace, name string, d v1.De
 	if !errors.Is(err, ErrUnavailable) || req.IfGeneration != 0 || ctx.Err() != nil {
 		return r.Pool, poolError(err, namespace, name)
 	}
-	err = fleeterr.Translate(c.temporal.SignalWorkflow(ctx, id, "", pool.SignalDelete, in))
+	err = temporalerr.Translate(c.temporal.SignalWorkflow(ctx, id, "", pool.SignalDelete, in))
 	if err != nil && !errors.Is(err, ErrNotFound) { // the update may have closed the workflow
 		return v1.Pool{}, err
 	}
@@ -123,7 +123,7 @@ func (c *Client) UsePool(ctx context.Context, namespace, name string) error {
 func (c *Client) signalPool(ctx context.Context, namespace, name, signal string) error {
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
-	err := fleeterr.Translate(c.temporal.SignalWorkflow(ctx, pool.WorkflowID(namespace, name), "", signal, nil))
+	err := temporalerr.Translate(c.temporal.SignalWorkflow(ctx, pool.WorkflowID(namespace, name), "", signal, nil))
 	if errors.Is(err, ErrNotFound) {
 		return nil
 	}
@@ -138,7 +138,7 @@ func (c *Client) updatePool(
 	defer cancel()
 	release, err := c.updates.Acquire(ctx, opts.WorkflowID)
 	if err != nil {
-		return pool.UpdateResult{}, fleeterr.Translate(err)
+		return pool.UpdateResult{}, temporalerr.Translate(err)
 	}
 	defer release()
 	var h client.WorkflowUpdateHandle

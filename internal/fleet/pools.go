@@ -1,12 +1,10 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"go.temporal.io/api/workflow/v1"
@@ -14,7 +12,8 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/codec"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
 	"github.com/egressfleet/egressfleet/workflows/pool"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -64,7 +63,7 @@ func (c *Client) ListPools(ctx context.Context, namespace string) ([]v1.Pool, er
 			return nil, err
 		}
 	}
-	slices.SortFunc(all, ComparePools)
+	slices.SortFunc(all, fleetview.ComparePools)
 	return all, nil
 }
 
@@ -97,12 +96,6 @@ func (c *Client) openPoolRuns(ctx context.Context, query string) (map[string]*wo
 	return runs, nil
 }
 
-// ComparePools orders Pools by namespace and name.
-func ComparePools(a, b v1.Pool) int {
-	return cmp.Or(
-		strings.Compare(a.Metadata.Namespace, b.Metadata.Namespace), strings.Compare(a.Metadata.Name, b.Metadata.Name))
-}
-
 // PoolTimeline returns a Pool's recent events, oldest first. It needs a worker.
 // Errors: ErrNoPool, ErrUnavailable.
 func (c *Client) PoolTimeline(ctx context.Context, namespace, name string) ([]v1.PoolEvent, error) {
@@ -117,7 +110,7 @@ func (c *Client) WaitPoolGone(ctx context.Context, namespace, name string) error
 	if failure, ok := errors.AsType[*temporal.WorkflowExecutionError](err); ok {
 		return fmt.Errorf("the workflow of pool %s/%s closed before its members were deleted: %w", namespace, name, failure)
 	}
-	if err = fleeterr.Translate(err); errors.Is(err, ErrNotFound) {
+	if err = temporalerr.Translate(err); errors.Is(err, ErrNotFound) {
 		return nil
 	}
 	return err

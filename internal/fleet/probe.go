@@ -7,7 +7,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	healthact "github.com/egressfleet/egressfleet/activities/health"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/workflows/health"
 )
 
@@ -22,5 +22,5 @@ func (c *Client) RequestProbe(ctx context.Context, namespace, name string) error
 		WorkflowIDConflictPolicy: enums.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING,
 		StaticSummary:            "probe a proxy that a gateway ejected",
 	}, health.ProbeWorkflowType, healthact.ProbeInput{Namespace: namespace, Name: name})
-	return fleeterr.Translate(err)
+	return temporalerr.Translate(err)
 }

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -88,5 +88,5 @@ func (c *Client) hintAll(ctx context.Context, query string, hint proxy.Hint) (Re
 
 // hint signals the current run. A hint is harmless even if the proxy was recreated.
 func (c *Client) hint(ctx context.Context, workflowID string, h proxy.Hint) error {
-	return fleeterr.Translate(c.temporal.SignalWorkflow(ctx, workflowID, "", proxy.SignalHint, h))
+	return temporalerr.Translate(c.temporal.SignalWorkflow(ctx, workflowID, "", proxy.SignalHint, h))
 }

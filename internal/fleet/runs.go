@@ -9,7 +9,7 @@ import (
 	"go.temporal.io/api/workflow/v1"
 	"go.temporal.io/api/workflowservice/v1"
 
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 )
 
 // isOpen includes a run that an operator has paused, which still owns its instance or its members.
@@ -82,7 +82,7 @@ func (c *Client) describe(ctx context.Context, id, run string) (*workflow.Workfl
 func (c *Client) describeRun(ctx context.Context, id, run string) (*description, error) {
 	d, err := c.temporal.DescribeWorkflow(ctx, id, run)
 	if err != nil {
-		return nil, fleeterr.Translate(err)
+		return nil, temporalerr.Translate(err)
 	}
 	return d.RawResponse, nil
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -37,7 +37,7 @@ func (c *Client) ExtendDrain(ctx context.Context, p v1.Proxy) error {
 
 func (c *Client) signal(ctx context.Context, p v1.Proxy, name string, arg any) error {
 	id := proxy.WorkflowID(p.Metadata.Namespace, p.Metadata.Name)
-	err := fleeterr.Translate(c.temporal.SignalWorkflow(ctx, id, "", name, arg))
+	err := temporalerr.Translate(c.temporal.SignalWorkflow(ctx, id, "", name, arg))
 	if errors.Is(err, ErrNotFound) {
 		return nil
 	}

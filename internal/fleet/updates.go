@@ -8,7 +8,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -118,7 +118,7 @@ func (c *Client) signalDelete(ctx context.Context, namespace, name string, in pr
 	p.Metadata.Namespace = namespace
 	p.Metadata.Name = name
 	id := proxy.WorkflowID(namespace, name)
-	err = fleeterr.Translate(c.temporal.SignalWorkflow(ctx, id, "", proxy.SignalDelete, in))
+	err = temporalerr.Translate(c.temporal.SignalWorkflow(ctx, id, "", proxy.SignalDelete, in))
 	if errors.Is(err, ErrNotFound) {
 		err = nil
 	}
@@ -140,7 +140,7 @@ func (c *Client) validateAndSend(
 func (c *Client) send(ctx context.Context, opts client.UpdateWorkflowOptions) (proxy.UpdateResult, error) {
 	release, err := c.updates.Acquire(ctx, opts.WorkflowID)
 	if err != nil {
-		return proxy.UpdateResult{}, fleeterr.Translate(err)
+		return proxy.UpdateResult{}, temporalerr.Translate(err)
 	}
 	defer release()
 	h, err := c.temporal.UpdateWorkflow(ctx, opts)
@@ -149,7 +149,7 @@ func (c *Client) send(ctx context.Context, opts client.UpdateWorkflowOptions) (p
 
 // isRejection reports whether the workflow received the update and rejected it.
 func isRejection(err error) bool {
-	return errors.Is(err, ErrConflict) || fleeterr.HasType[*v1.FieldError](err)
+	return errors.Is(err, ErrConflict) || temporalerr.HasType[*v1.FieldError](err)
 }
 
 func updateOptions(workflowID, updateID, name string, arg any) client.UpdateWorkflowOptions {
@@ -170,5 +170,5 @@ func awaitUpdate[R any](ctx context.Context, h client.WorkflowUpdateHandle, err 
 	if err == nil {
 		err = h.Get(ctx, &r)
 	}
-	return r, fleeterr.Translate(err)
+	return r, temporalerr.Translate(err)
 }

@@ -9,7 +9,7 @@ import (
 	"go.temporal.io/api/history/v1"
 	"go.temporal.io/sdk/client"
 
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
 	"github.com/egressfleet/egressfleet/workflows/usagelog"
 )
@@ -22,7 +22,7 @@ func (c *Client) StoreUsage(ctx context.Context, counts usage.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
 	id := usagelog.WorkflowID(c.installation)
-	err := fleeterr.Translate(c.temporal.SignalWorkflow(ctx, id, "", usagelog.SignalCounts, counts))
+	err := temporalerr.Translate(c.temporal.SignalWorkflow(ctx, id, "", usagelog.SignalCounts, counts))
 	if !errors.Is(err, ErrNotFound) {
 		return err
 	}
@@ -35,7 +35,7 @@ func (c *Client) StoreUsage(ctx context.Context, counts usage.Record) error {
 	options := client.StartWorkflowOptions{ID: id, TaskQueue: c.taskQueue, StaticSummary: "the usage of budgets"}
 	_, err = c.temporal.SignalWithStartWorkflow(
 		ctx, id, usagelog.SignalCounts, counts, options, usagelog.WorkflowType, usagelog.Input{Record: earlier})
-	return fleeterr.Translate(err)
+	return temporalerr.Translate(err)
 }
 
 // Usage returns the installation's record, which is empty if nothing was ever stored. It needs no worker, and fails
@@ -48,7 +48,7 @@ func (c *Client) Usage(ctx context.Context) (usage.Record, error) {
 	var records []usage.Record
 	for events.HasNext() {
 		event, err := events.Next()
-		err = fleeterr.Translate(err)
+		err = temporalerr.Translate(err)
 		if errors.Is(err, ErrNotFound) && len(records) == 0 {
 			return nil, nil
 		}

@@ -6,23 +6,11 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/codec"
-	"github.com/egressfleet/egressfleet/internal/fleet/watch"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 )
 
-// Listing is the result of Follow.
-type Listing = watch.Listing
-
-// NewListing returns a Listing that points into proxies.
-func NewListing(proxies []v1.Proxy, revision int64) Listing {
-	l := Listing{Revision: revision, Proxies: make([]*v1.Proxy, len(proxies))}
-	for i := range proxies {
-		l.Proxies[i] = &proxies[i]
-	}
-	return l
-}
-
 // Follow is like List for all namespaces, but caches the result and queries only for changes.
-func (c *Client) Follow(ctx context.Context) (Listing, error) { return c.cache.Follow(ctx) }
+func (c *Client) Follow(ctx context.Context) (fleetview.Listing, error) { return c.cache.Follow(ctx) }
 
 // Cached is like AllPhases, but reads the result of Follow. A worker that looks at the whole fleet
 // every few minutes then needs a few Visibility calls instead of one per page, and the projections

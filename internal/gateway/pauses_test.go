@@ -11,9 +11,9 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 const longRefusal = "429 \r\nRetry-After: 600"
@@ -170,17 +170,17 @@ func TestUnpause_ReleasesARequestInAnOpenTunnel(t *testing.T) {
 // banList stands for the feedback workflow. It returns its whole list each time, as that does after any change.
 type banList struct {
 	mu   sync.Mutex
-	bans []fleet.FeedbackBan
+	bans []feedbackmsg.Ban
 }
 
-func (b *banList) SendFeedback(_ context.Context, batch fleet.FeedbackBatch) error {
+func (b *banList) SendFeedback(_ context.Context, batch feedbackmsg.Batch) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.bans = append(b.bans, batch.Bans...)
 	return nil
 }
 
-func (b *banList) Bans(context.Context, int64) (fleet.Bans, error) {
+func (b *banList) Bans(context.Context, int64) (feedbackmsg.Snapshot, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	list := map[string]map[string]int64{}
@@ -190,7 +190,7 @@ func (b *banList) Bans(context.Context, int64) (fleet.Bans, error) {
 		}
 		list[ban.Domain][ban.Key] = ban.At.Add(time.Hour).Unix()
 	}
-	return fleet.Bans{Bans: list}, nil
+	return feedbackmsg.Snapshot{Bans: list}, nil
 }
 
 // startSharing starts a gateway that exchanges pauses through list.

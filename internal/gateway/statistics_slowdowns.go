@@ -13,7 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
-	"github.com/egressfleet/egressfleet/internal/status"
+	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
 // This file decides which slowdowns are shown. Each stray 429 starts one, and most are over before anyone could act.
@@ -137,12 +137,12 @@ func (g *Gateway) describeSlowdowns(grant *access.Grant) (lines []string) {
 		return nil
 	}
 	for _, site := range sites[:min(len(sites), maxLines)] {
-		lines = append(lines, site+" is still slowed to "+status.DescribeSlowdown(slowed[site]))
+		lines = append(lines, site+" is still slowed to "+traffictext.DescribeSlowdown(slowed[site]))
 	}
 	if more := len(sites) - maxLines; more > 0 {
 		lines = append(lines, "the gateway has slowed "+explain.Plural(more, "more site"))
 	}
-	return append(lines, status.SlowdownAdviceForRun(slowed)...)
+	return append(lines, traffictext.SlowdownAdviceForRun(slowed)...)
 }
 
 // NoteSlowdowns passes the lasting slowdowns to a run until ctx is done. One look at the end would miss a slowdown that

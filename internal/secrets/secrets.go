@@ -15,9 +15,6 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// VariablePrefix starts the name of each environment variable that holds a secret.
-const VariablePrefix = "EGRESSFLEET_SECRET_"
-
 // maxSecretBytes matches the size limit of a Kubernetes Secret.
 const maxSecretBytes = 1 << 20
 
@@ -62,7 +59,7 @@ func Variable(ref v1.SecretRef) string {
 	if ref.Namespace != "" {
 		variable += "_in_" + strings.ToUpper(ref.Namespace)
 	}
-	return VariablePrefix + underscores.Replace(variable)
+	return v1.SecretVariablePrefix + underscores.Replace(variable)
 }
 
 // secretDir returns a secret's directory below secretsDir. No secret's name contains @,

@@ -15,7 +15,7 @@ type Advice struct {
 // next has both, because the statistics do not say which kind of crawler it is.
 func (a Advice) next() string {
 	if a.ForLogin == "" {
-		return capitalize(a.ForRun) + "."
+		return traffictext.Capitalize(a.ForRun) + "."
 	}
 	return a.ForLogin + ` Under "egressfleet run", ` + a.ForRun + "."
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/internal/provider/sourceranges/rangecheck"
+	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
 // recheck ends each step, because the problem stays listed until the next scheduled check.
@@ -83,15 +84,8 @@ func (in Input) firewallProblem(provider string, t v1.ProviderTarget) v1.FleetPr
 	return v1.FleetProblem{
 		Severity: criticalIf(blocked), Kind: v1.ProblemFirewallClosed, Provider: provider, Summary: summary,
 		Cause: fmt.Sprintf("As of %s ago, %s.", in.checkAge(provider), cause),
-		Next:  explain.Sentences(capitalize(fix)+".", recheck),
+		Next:  explain.Sentences(traffictext.Capitalize(fix)+".", recheck),
 	}
-}
-
-func capitalize(text string) string {
-	if text == "" || text[0] < 'a' || text[0] > 'z' {
-		return text
-	}
-	return strings.ToUpper(text[:1]) + text[1:]
 }
 
 // strandedProxies returns, by provider, the proxies that have an instance on one that has been renamed or removed.

@@ -9,43 +9,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
-// The gateway cannot always tell a site's limit from its errors. So the advice never is to stop obeying a status, and
-// ends a slowdown only once its cause is gone. If that was a mistake, the site's next refusals start another.
-const (
-	adviceForLimit  = "if the site has a limit, give it a lower rate in gateway.sites, and allow the crawl more time"
-	adviceForErrors = "if the crawler's log shows that the same pages always fail, leave them out"
-)
-
-// adviceForSlowSite leaves the choice to the reader, because the gateway cannot tell a large site from a small one, nor
-// either from a full line.
-const adviceForSlowSite = "if it is a large site that is just as slow without the crawl, " +
-	"or if the crawl fills your line, " +
-	"give its rule in gateway.sites a concurrency that it can bear, such as concurrency: 8, which restores its rate. " +
-	"Otherwise allow the crawl more time"
-
-// DescribeSlowdown returns a slowdown's pace and its cause, to follow "shop.example is slowed to".
-func DescribeSlowdown(s *v1.Slowdown) string {
-	return traffictext.SlowedPace(s) + ", because it " + traffictext.SlowdownCause(s)
-}
-
-// SlowdownAdviceForRun returns a line of advice for each cause among the slowdowns of a run, which are by site.
-func SlowdownAdviceForRun(slowed map[string]*v1.Slowdown) (lines []string) {
-	refusing := 0
-	for _, s := range slowed {
-		if s.ResponseSeconds == 0 {
-			refusing++
-		}
-	}
-	if refusing > 0 {
-		lines = append(lines, "a slowdown wears off as the site serves requests. "+
-			capitalize(adviceForLimit)+". "+capitalize(adviceForErrors))
-	}
-	if refusing < len(slowed) {
-		lines = append(lines, "a slow site gets fewer requests until it is quick again. "+capitalize(adviceForSlowSite))
-	}
-	return lines
-}
-
 // slowdownProblems leaves out a site without recent requests. It keeps one that is also paused or failing, since a
 // slowed site is paused every so often, and a problem that came and went would never last until notify.after.
 func (in Input) slowdownProblems() []v1.FleetProblem {
@@ -65,11 +28,12 @@ func (in Input) slowdownProblems() []v1.FleetProblem {
 			Cause: "The site " + traffictext.SlowdownCause(s.Slowdown) + ". " +
 				"The gateway speeds up again as the site serves requests.",
 			Next: fmt.Sprintf(`%s. %s. Once the cause is gone, %s ends the slowdown.`,
-				capitalize(adviceForLimit), capitalize(adviceForErrors), shellquote.SiteAdvice("unpause", s.Name)),
+				traffictext.Capitalize(traffictext.AdviceForLimit), traffictext.Capitalize(traffictext.AdviceForErrors),
+shellquote.SiteAdvice("unpause", s.Name)),
 		}
 		if s.Slowdown.ResponseSeconds > 0 {
 			p.Cause = "The site " + traffictext.SlowdownCause(s.Slowdown) + ". It gets fewer requests until it is quick again."
-			p.Next = capitalize(adviceForSlowSite) + "."
+			p.Next = traffictext.Capitalize(traffictext.AdviceForSlowSite) + "."
 		}
 		problems = append(problems, p)
 	}

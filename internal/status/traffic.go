@@ -291,7 +291,7 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 		p.Next = "Give the site a lower rate in gateway.sites."
 		if hasServerErrors(s) {
 			p.Cause = "The site asks for fewer requests, or it is down, or some of its pages are broken." + responses
-			p.Next = capitalize(adviceForErrors) + ". Otherwise give the site a lower rate in gateway.sites."
+			p.Next = traffictext.Capitalize(traffictext.AdviceForErrors) + ". Otherwise give the site a lower rate in gateway.sites."
 		}
 	case "exitError":
 		p.Cause = "The exits fail, so the site may be fine." + latest
@@ -308,7 +308,7 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 			switch {
 			case isSlowToAnswer(s):
 				p.Cause = "The site's response time has lowered its rate, so they timed out in the gateway's queue." + latest
-				p.Next += " " + capitalize(adviceForSlowSite) + "."
+				p.Next += " " + traffictext.Capitalize(traffictext.AdviceForSlowSite) + "."
 			case isSlowed(s):
 				p.Cause = "The site's refusals have slowed it." + responses +
 					" Other requests timed out in the gateway's queue." + latest
@@ -330,7 +330,7 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 		p.Next = "Give the crawler a longer timeout. "
 		if isSlowToAnswer(s) {
 			p.Next = "Send fewer requests at once, or give the crawler a longer timeout. " +
-				capitalize(adviceForSlowSite) + ". "
+				traffictext.Capitalize(traffictext.AdviceForSlowSite) + ". "
 		}
 		p.Next += failedRequestsOf(name) + " shows how long each request waited."
 	default:

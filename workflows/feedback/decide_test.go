@@ -284,8 +284,8 @@ func TestState_FitsInOnePayload(t *testing.T) {
 
 func TestPolicy_ClampsValues(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, policy, policy.clamped())
-	got := Policy{BanFor: 9999 * time.Hour, Replace: 9999, Hold: -1, Budget: 9999, Floor: 101}.clamped()
+	require.Equal(t, policy, clamped(policy))
+	got := clamped(Policy{BanFor: 9999 * time.Hour, Replace: 9999, Hold: -1, Budget: 9999, Floor: 101})
 	require.Equal(t, Policy{
 		BanFor: MaxBan, Window: time.Minute, Replace: MaxThreshold, HoldFor: time.Minute, Budget: MaxBudget, Floor: 100,
 	}, got)

@@ -78,7 +78,7 @@ type TakenAction struct {
 
 // apply adds a batch in time proportional to its size. The caller must call prune afterwards.
 func (s *State) apply(now time.Time, b Batch) {
-	s.Policy = b.Policy.clamped()
+	s.Policy = clamped(b.Policy)
 	for _, r := range b.Reports {
 		s.addReport(now, r)
 	}
@@ -231,7 +231,7 @@ func (c InstanceReports) lastReported() (at int64) {
 }
 
 // clamped limits p to values that the state can hold. Signals are not otherwise validated.
-func (p Policy) clamped() Policy {
+func clamped(p Policy) Policy {
 	p.BanFor = min(max(p.BanFor, time.Minute), MaxBan)
 	p.Window = min(max(p.Window, time.Minute), MaxWindow)
 	p.HoldFor = min(max(p.HoldFor, time.Minute), MaxWindow)

@@ -7,6 +7,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 )
 
@@ -39,7 +40,7 @@ const (
 	MemoProxy = "proxy"
 
 	// FieldGeneration is the Refusal.Field of a failed IfGeneration.
-	FieldGeneration = "metadata.generation"
+	FieldGeneration = fleeterr.FieldGeneration
 
 	idPrefix = "proxy/"
 )

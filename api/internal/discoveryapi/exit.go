@@ -13,16 +13,16 @@ import (
 	"github.com/egressfleet/egressfleet/api/feedback"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 var staticID = regexp.MustCompile(`^static-[0-9a-f]{1,64}$`)
 
 // reportedExit is what a report is about. Its Name is empty if no proxy is to blame.
 type reportedExit struct {
-	fleet.FeedbackReport
+	feedbackmsg.Report
 	gone    bool // the instance no longer exists
 	unknown bool // a session that this process has not pinned
 }
@@ -73,7 +73,7 @@ func (r exitResolver) resolve() (reportedExit, error) {
 // A report that names one proxy never counts against another; it only bans their IP.
 func (r exitResolver) find(name, ip string) (reportedExit, bool) {
 	if staticID.MatchString(name) {
-		return reportedExit{FeedbackReport: feedback.StaticReport(name, r.report.Domain, r.report.Kind, r.now)},
+		return reportedExit{Report: feedback.StaticReport(name, r.report.Domain, r.report.Kind, r.now)},
 			r.seesStatic(name)
 	}
 	exit, ok := r.byName(name, cmp.Or(r.report.EgressIP, ip))
@@ -156,11 +156,11 @@ func (r exitResolver) exitOf(p *v1.Proxy) reportedExit {
 	if p.Status.Draining() { // too late to hold or replace it
 		return r.banOnly(report.Namespace, report.EgressIP)
 	}
-	return reportedExit{FeedbackReport: report}
+	return reportedExit{Report: report}
 }
 
 func (r exitResolver) banOnly(namespace, ip string) reportedExit {
-	return reportedExit{FeedbackReport: fleet.FeedbackReport{
+	return reportedExit{Report: feedbackmsg.Report{
 		Namespace: namespace, EgressIP: ip, Domain: r.report.Domain, Kind: r.report.Kind, At: r.now,
 	}}
 }

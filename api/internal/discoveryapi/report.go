@@ -14,8 +14,8 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 // ReportProxy records a client's report and picks another proxy for the same site. It works
@@ -112,7 +112,7 @@ func (h *Handler) reportState() (fleetview.State, error) {
 func (h *Handler) record(grant *access.Grant, report v1.Report, exit reportedExit) (result v1.Reported, err error) {
 	onlyForStatistics := report.Kind == v1.ReportDenied || report.Kind == v1.ReportSiteError
 	if onlyForStatistics || report.Kind == v1.ReportRateLimited {
-		h.Bans.Take(fleet.FeedbackReport{Kind: report.Kind}) // without a proxy, it only counts in the metrics
+		h.Bans.Take(feedbackmsg.Report{Kind: report.Kind}) // without a proxy, it only counts in the metrics
 	}
 	switch {
 	case onlyForStatistics:
@@ -126,7 +126,7 @@ func (h *Handler) record(grant *access.Grant, report v1.Report, exit reportedExi
 	case exit.gone, exit.Name == "" && !report.Kind.Bans(): // timeouts count only against a proxy
 	case !exit.unknown:
 		result.Counted = true
-		result.BannedUntil = h.Bans.Take(exit.FeedbackReport)
+		result.BannedUntil = h.Bans.Take(exit.Report)
 	case h.Bans.ForwardSession(grant.Name, report.Sticky, report.Domain):
 		result.Forwarded = true
 	default:

@@ -12,6 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 	"github.com/egressfleet/egressfleet/internal/policy/labelselector"
 )
 
@@ -93,7 +94,7 @@ func (h *Handler) missingPools(ctx context.Context, namespace string, pools []v1
 		}
 	}
 	var missing []v1.MissingPool
-	for _, m := range fleet.MissingPools(pools, members) {
+	for _, m := range fleetview.MissingPools(pools, members) {
 		member := members[slices.IndexFunc(members, func(p *v1.Proxy) bool {
 			return p.Metadata.Namespace == m.Namespace && p.Metadata.Pool == m.Name
 		})]

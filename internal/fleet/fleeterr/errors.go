@@ -1,5 +1,5 @@
-// Package fleeterr defines the fleet client's errors and translates Temporal's errors into
-// them. Package fleet re-exports them for its callers.
+// Package fleeterr defines the fleet client's errors.
+// Package fleet re-exports them for its callers.
 package fleeterr
 
 import (
@@ -8,7 +8,6 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 // Sentinel errors, for errors.Is. Invalid input is reported as a *v1.FieldError.
@@ -35,6 +34,9 @@ type noPoolError struct{}
 func (noPoolError) Error() string        { return "no such pool" }
 func (noPoolError) Is(target error) bool { return target == ErrNotFound }
 
+// FieldGeneration is the Field of a ConflictError about the generation.
+const FieldGeneration = "metadata.generation"
+
 // ConflictError is an ErrConflict about one field.
 type ConflictError struct {
 	Field, Value, Problem string
@@ -46,7 +48,7 @@ func (e *ConflictError) Error() string { return e.Field + ": \"" + e.Value + "\"
 func (e *ConflictError) Is(target error) bool { return target == ErrConflict }
 
 // IsPrecondition reports whether the conflict is a generation mismatch.
-func (e *ConflictError) IsPrecondition() bool { return e.Field == proxy.FieldGeneration }
+func (e *ConflictError) IsPrecondition() bool { return e.Field == FieldGeneration }
 
 // LeftError reports that a proxy was deleted with cleanup skipped, so its instance may still
 // exist.

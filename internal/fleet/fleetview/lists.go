@@ -3,6 +3,7 @@ package fleetview
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -61,6 +62,6 @@ func (v *View) awaitRefresh(ctx context.Context) error {
 	case result := <-v.startRefresh(context.WithoutCancel(ctx)): // others wait for it too
 		return result.Err
 	case <-ctx.Done():
-		return fleeterr.Translate(ctx.Err())
+		return fmt.Errorf("%w: %w", fleeterr.ErrUnavailable, ctx.Err())
 	}
 }

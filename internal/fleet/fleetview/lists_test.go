@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 )
 
 // countingSource has as many proxies and Pools as it has been listed. A listing takes 100 ms.
@@ -23,18 +23,18 @@ type countingSource struct {
 	throttled, noPoolList atomic.Bool
 }
 
-func (s *countingSource) Follow(ctx context.Context) (fleet.Listing, error) {
+func (s *countingSource) Follow(ctx context.Context) (Listing, error) {
 	n := s.follows.Add(1)
 	<-time.After(100 * time.Millisecond)
 	if s.throttled.Load() || ctx.Err() != nil {
-		return fleet.Listing{}, fleet.ErrUnavailable
+		return Listing{}, fleeterr.ErrUnavailable
 	}
-	return fleet.NewListing(make([]v1.Proxy, n), n), nil
+	return NewListing(make([]v1.Proxy, n), n), nil
 }
 
 func (s *countingSource) ListPools(context.Context, string) ([]v1.Pool, error) {
 	if s.noPoolList.Load() {
-		return nil, fleet.ErrUnavailable
+		return nil, fleeterr.ErrUnavailable
 	}
 	return make([]v1.Pool, s.follows.Load()), nil
 }
@@ -85,12 +85,12 @@ func TestList_OutlastsShortFailures(t *testing.T) {
 			throttled, noPoolList bool
 			proxies, pools        error
 		}{
-			{"never loaded", 0, true, false, fleet.ErrUnavailable, fleet.ErrUnavailable},
-			{"Pools never loaded", 2 * time.Second, false, true, nil, fleet.ErrUnavailable},
+			{"never loaded", 0, true, false, fleeterr.ErrUnavailable, fleeterr.ErrUnavailable},
+			{"Pools never loaded", 2 * time.Second, false, true, nil, fleeterr.ErrUnavailable},
 			{"loaded", 2 * time.Second, false, false, nil, nil},
 			{"short failure", 5 * time.Second, true, false, nil, nil},
-			{"long failure", 6 * time.Second, true, false, fleet.ErrUnavailable, fleet.ErrUnavailable},
-			{"only Pools fail", 2 * time.Second, false, true, nil, fleet.ErrUnavailable},
+			{"long failure", 6 * time.Second, true, false, fleeterr.ErrUnavailable, fleeterr.ErrUnavailable},
+			{"only Pools fail", 2 * time.Second, false, true, nil, fleeterr.ErrUnavailable},
 			{"recovered", 2 * time.Second, false, false, nil, nil},
 		} {
 			source.throttled.Store(step.throttled)

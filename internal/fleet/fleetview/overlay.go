@@ -15,7 +15,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/keysem"
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 )
 
 const (
@@ -77,7 +77,7 @@ func (o *overlay) record(ctx context.Context, receipt v1.Proxy, w *withdrawal) v
 	if err == nil {
 		return p
 	}
-	if !errors.Is(err, fleet.ErrNotFound) {
+	if !errors.Is(err, fleeterr.ErrNotFound) {
 		o.store(key, &receipt, w)
 	}
 	return receipt
@@ -100,7 +100,7 @@ func (o *overlay) readLocked(ctx context.Context, key proxyKey, w *withdrawal) (
 	if err == nil {
 		return *o.store(key, &p, w), nil
 	}
-	if errors.Is(err, fleet.ErrNotFound) {
+	if errors.Is(err, fleeterr.ErrNotFound) {
 		o.store(key, nil, nil)
 	}
 	return v1.Proxy{}, err
@@ -194,7 +194,7 @@ func (o *overlay) expire() {
 
 // merge applies the overrides to a listing, and drops those that it supersedes. A result
 // with overrides has revision 0.
-func (o *overlay) merge(listing fleet.Listing) (merged fleet.Listing, version int64) {
+func (o *overlay) merge(listing Listing) (merged Listing, version int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(o.overrides) == 0 {

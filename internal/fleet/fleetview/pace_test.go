@@ -13,7 +13,8 @@ import (
 	"golang.org/x/time/rate"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 // limitedSource makes one call per listing. Like the SDK, it retries a call that the limit refuses.
@@ -29,22 +30,24 @@ func (s *limitedSource) call(ctx context.Context) error {
 		select {
 		case <-time.After(400*time.Millisecond + jitter + time.Microsecond):
 		case <-ctx.Done():
-			return fleet.ErrUnavailable
+			return fleeterr.ErrUnavailable
 		}
 	}
 	return nil
 }
 
-func (s *limitedSource) Follow(ctx context.Context) (fleet.Listing, error) {
+func (s *limitedSource) Follow(ctx context.Context) (Listing, error) {
 	s.follows.Add(1)
-	return fleet.NewListing(nil, 1), s.call(ctx)
+	return NewListing(nil, 1), s.call(ctx)
 }
 
 func (s *limitedSource) ListPools(ctx context.Context, _ string) ([]v1.Pool, error) {
 	return make([]v1.Pool, s.poolLists.Add(1)), s.call(ctx)
 }
 
-func (s *limitedSource) Bans(context.Context, int64) (fleet.Bans, error) { return fleet.Bans{}, nil }
+func (s *limitedSource) Bans(context.Context, int64) (feedbackmsg.Snapshot, error) {
+	return feedbackmsg.Snapshot{}, nil
+}
 
 // runWatched runs a watched view until the test ends.
 func runWatched(t *testing.T, source *limitedSource, poolsAwaited func() bool) *View {

@@ -4,7 +4,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 const (
@@ -52,7 +51,7 @@ func (v *View) collectPools(out chan<- prometheus.Metric, proxies []*v1.Proxy) {
 	for i, p := range pools {
 		sums.addPool(poolLabel(i, p.Metadata.Namespace, p.Metadata.Name), p.Status)
 	}
-	for i, m := range fleet.MissingPools(pools, proxies) {
+	for i, m := range MissingPools(pools, proxies) {
 		sums.add(poolMissingDesc, m.Members, poolLabel(i, m.Namespace, m.Name))
 	}
 	for s, n := range sums {

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 )
 
 // listedFleet is a Source with fixed listings.
@@ -22,8 +22,8 @@ type listedFleet struct {
 	poolErr error
 }
 
-func (f listedFleet) Follow(context.Context) (fleet.Listing, error) {
-	return fleet.NewListing(f.proxies, 1), nil
+func (f listedFleet) Follow(context.Context) (Listing, error) {
+	return NewListing(f.proxies, 1), nil
 }
 
 func (f listedFleet) ListPools(context.Context, string) ([]v1.Pool, error) { return f.pools, f.poolErr }
@@ -111,7 +111,7 @@ func TestPoolMetrics_MaxAgeIsNotExceededBecauseOfAnExtendedDrain(t *testing.T) {
 
 func TestPoolMetrics_NoneMissingBeforePoolsLoad(t *testing.T) {
 	t.Parallel()
-	require.Empty(t, poolGauges(t, listedFleet{poolErr: fleet.ErrUnavailable, proxies: []v1.Proxy{runningMemberOf("a")}}))
+	require.Empty(t, poolGauges(t, listedFleet{poolErr: fleeterr.ErrUnavailable, proxies: []v1.Proxy{runningMemberOf("a")}}))
 }
 
 func TestPoolMetrics_LimitPoolLabel(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 )
 
 const (
@@ -83,7 +83,7 @@ func (v *View) readPool(ctx context.Context, key proxyKey, fallback *v1.Pool) *v
 	switch p, err := v.source.GetPool(ctx, key.namespace, key.name); {
 	case err == nil:
 		return &p
-	case errors.Is(err, fleet.ErrNotFound):
+	case errors.Is(err, fleeterr.ErrNotFound):
 		return nil
 	default:
 		return fallback
@@ -190,6 +190,6 @@ func (c *poolCache) publish() {
 			pools = append(pools, *w.pool)
 		}
 	}
-	slices.SortFunc(pools, fleet.ComparePools)
+	slices.SortFunc(pools, ComparePools)
 	c.current.Store(&pools)
 }

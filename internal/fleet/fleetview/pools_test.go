@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 )
 
 // laggingPools has one Pool, whose listing may differ from primary storage.
@@ -27,7 +27,7 @@ func (s *laggingPools) ListPools(context.Context, string) ([]v1.Pool, error) {
 
 func (s *laggingPools) GetPool(context.Context, string, string) (v1.Pool, error) {
 	if s.stored == nil {
-		return v1.Pool{}, fleet.ErrNoPool
+		return v1.Pool{}, fleeterr.ErrNoPool
 	}
 	return *s.stored, nil
 }
@@ -54,11 +54,11 @@ func TestPools_ShowWritesUntilTheListingCatchesUp(t *testing.T) {
 		require.Empty(t, after(poolInterval))
 		source.listed = []v1.Pool{generation(4)}
 		require.Equal(t, source.listed, after(poolFollowFor))
-		source.listed, source.listErr = nil, fleet.ErrUnavailable
+		source.listed, source.listErr = nil, fleeterr.ErrUnavailable
 		require.Equal(t, []v1.Pool{generation(4)}, after(poolInterval), "a failed listing keeps the last one")
 		require.NoError(t, v.PoolsFailure())
 		after(staleAfter)
-		require.ErrorIs(t, v.PoolsFailure(), fleet.ErrUnavailable)
+		require.ErrorIs(t, v.PoolsFailure(), fleeterr.ErrUnavailable)
 		source.listErr = nil
 		after(poolInterval)
 		require.NoError(t, v.PoolsFailure())
@@ -76,12 +76,12 @@ func (s *congestedSource) wait(ctx context.Context) error {
 	case <-time.After(s.delay):
 		return nil
 	case <-ctx.Done():
-		return fleet.ErrUnavailable
+		return fleeterr.ErrUnavailable
 	}
 }
 
-func (s *congestedSource) Follow(ctx context.Context) (fleet.Listing, error) {
-	return fleet.NewListing(nil, 1), s.wait(ctx)
+func (s *congestedSource) Follow(ctx context.Context) (Listing, error) {
+	return NewListing(nil, 1), s.wait(ctx)
 }
 
 func (s *congestedSource) ListPools(ctx context.Context, _ string) ([]v1.Pool, error) {

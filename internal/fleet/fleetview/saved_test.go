@@ -9,13 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 func viewOf(proxies ...*v1.Proxy) *View {
 	v := New(nil, Options{Logger: slog.New(slog.DiscardHandler), Clock: SystemClock{}})
 	if proxies != nil {
-		v.setListing(fleet.Listing{Proxies: proxies}, time.Now().Add(-time.Hour))
+		v.setListing(Listing{Proxies: proxies}, time.Now().Add(-time.Hour))
 	}
 	return v
 }
@@ -60,7 +59,7 @@ func TestSave_KeepsEndpointsAndNoSecret(t *testing.T) {
 	require.GreaterOrEqual(t, got.Age, time.Hour, "a restart does not make it younger")
 	require.False(t, next.Loaded())
 
-	next.setListing(fleet.Listing{}, time.Now())
+	next.setListing(Listing{}, time.Now())
 	next.Restore(saved)
 	got, _ = next.Current()
 	require.Empty(t, got.Proxies)

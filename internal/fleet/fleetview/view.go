@@ -14,7 +14,6 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 const (
@@ -34,7 +33,7 @@ const (
 // Source is the part of *fleet.Client that a View uses.
 type Source interface {
 	feedback.Fleet
-	Follow(ctx context.Context) (fleet.Listing, error)
+	Follow(ctx context.Context) (Listing, error)
 	Get(ctx context.Context, namespace, name string) (v1.Proxy, error)
 	Timeline(ctx context.Context, namespace, name string) ([]v1.Event, error)
 	ListPools(ctx context.Context, namespace string) ([]v1.Pool, error)
@@ -63,7 +62,7 @@ type View struct {
 	lastAttempt atomic.Pointer[attempt] // nil until a refresh has ended
 
 	mu       sync.Mutex // guards the following, and stores to snapshot
-	listing  fleet.Listing
+	listing  Listing
 	restored bool // listing comes from Restore
 }
 
@@ -185,7 +184,7 @@ func (v *View) refresh(ctx context.Context) error {
 	return nil
 }
 
-func (v *View) setListing(listing fleet.Listing, at time.Time) {
+func (v *View) setListing(listing Listing, at time.Time) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.listing = listing

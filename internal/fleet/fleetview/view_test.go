@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 )
 
 func TestRefreshTimeout_ScalesWithFleet(t *testing.T) {
@@ -60,8 +60,8 @@ type slowSource struct {
 	proxy v1.Proxy
 }
 
-func (s slowSource) Follow(context.Context) (fleet.Listing, error) {
-	return fleet.NewListing([]v1.Proxy{s.proxy}, 1), nil
+func (s slowSource) Follow(context.Context) (Listing, error) {
+	return NewListing([]v1.Proxy{s.proxy}, 1), nil
 }
 
 func (s slowSource) Get(ctx context.Context, _, _ string) (v1.Proxy, error) {
@@ -105,13 +105,13 @@ type storedSource struct {
 	stored *v1.Proxy
 }
 
-func (*storedSource) Follow(context.Context) (fleet.Listing, error) {
-	return fleet.NewListing(nil, 1), nil
+func (*storedSource) Follow(context.Context) (Listing, error) {
+	return NewListing(nil, 1), nil
 }
 
 func (s *storedSource) Get(context.Context, string, string) (v1.Proxy, error) {
 	if s.stored == nil {
-		return v1.Proxy{}, fleet.ErrNotFound
+		return v1.Proxy{}, fleeterr.ErrNotFound
 	}
 	return *s.stored, nil
 }

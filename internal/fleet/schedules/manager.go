@@ -16,6 +16,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 )
 
 // catchUpWindow limits how late a missed run may start. The server's default is a year.
@@ -70,7 +71,7 @@ func (m *Manager) EnsureSchedules(ctx context.Context, desired ...Schedule) erro
 					s.ID, err)
 			case err != nil:
 				errs[i] = fmt.Errorf("schedule %s: %w; with this fleet's --address and --namespace, run: temporal schedule %s",
-					s.ID, fleeterr.Translate(err), m.cliArgs(verb, s))
+					s.ID, temporalerr.Translate(err), m.cliArgs(verb, s))
 			}
 		})
 	}
@@ -80,7 +81,7 @@ func (m *Manager) EnsureSchedules(ctx context.Context, desired ...Schedule) erro
 
 // IsStuck reports whether err comes from a schedule that Temporal can neither run nor describe, because its own
 // workflow for it keeps failing. Cancelling that workflow has this effect. Only deleting the schedule helps.
-func IsStuck(err error) bool { return fleeterr.HasType[*serviceerror.WorkflowNotReady](err) }
+func IsStuck(err error) bool { return temporalerr.HasType[*serviceerror.WorkflowNotReady](err) }
 
 // Missing returns those of the schedules that do not exist, even if it cannot read the others.
 func Missing(ctx context.Context, m *Manager, all []Schedule) (missing []Schedule, _ error) {
@@ -88,10 +89,10 @@ func Missing(ctx context.Context, m *Manager, all []Schedule) (missing []Schedul
 	for _, s := range all {
 		_, err := m.handle(ctx, s.ID).Describe(ctx)
 		switch {
-		case fleeterr.HasType[*serviceerror.NotFound](err):
+		case temporalerr.HasType[*serviceerror.NotFound](err):
 			missing = append(missing, s)
 		case err != nil:
-			errs = append(errs, fmt.Errorf("schedule %s: %w", s.ID, fleeterr.Translate(err)))
+			errs = append(errs, fmt.Errorf("schedule %s: %w", s.ID, temporalerr.Translate(err)))
 		}
 	}
 	return missing, errors.Join(errs...)
@@ -191,17 +192,17 @@ func (m *Manager) ResumeSchedule(ctx context.Context, schedule, note string) err
 // SchedulePaused reports whether a schedule exists and is paused. Errors: ErrUnavailable.
 func (m *Manager) SchedulePaused(ctx context.Context, schedule string) (bool, error) {
 	d, err := m.handle(ctx, schedule).Describe(ctx)
-	if fleeterr.HasType[*serviceerror.NotFound](err) {
+	if temporalerr.HasType[*serviceerror.NotFound](err) {
 		return false, nil
 	}
-	return err == nil && d.Schedule.State.Paused, fleeterr.Translate(err)
+	return err == nil && d.Schedule.State.Paused, temporalerr.Translate(err)
 }
 
 func translateSchedule(err error) error {
-	if fleeterr.HasType[*serviceerror.NotFound](err) {
+	if temporalerr.HasType[*serviceerror.NotFound](err) {
 		return fleeterr.ErrNoSchedule
 	}
-	return fleeterr.Translate(err)
+	return temporalerr.Translate(err)
 }
 
 // ScheduleState returns a schedule's status. Errors: ErrNoSchedule, ErrUnavailable.
@@ -237,17 +238,17 @@ func (m *Manager) RunSweep(ctx context.Context, s Schedule, input, result any) e
 		// Otherwise the SDK returns the result of the other run, which may be a dry run.
 		WorkflowExecutionErrorWhenAlreadyStarted: true,
 	}, s.Workflow, input)
-	if fleeterr.HasType[*serviceerror.WorkflowExecutionAlreadyStarted](err) {
+	if temporalerr.HasType[*serviceerror.WorkflowExecutionAlreadyStarted](err) {
 		return &fleeterr.ConflictError{
 			Field: "sweep", Value: s.ID, Problem: "already has a manual run in progress; wait for it to finish",
 		}
 	}
 	if err != nil {
-		return fleeterr.Translate(err)
+		return temporalerr.Translate(err)
 	}
 	err = run.Get(ctx, result)
 	if app, ok := errors.AsType[*temporal.ApplicationError](err); ok && app.HasDetails() {
 		return errors.Join(app, app.Details(result))
 	}
-	return fleeterr.Translate(err)
+	return temporalerr.Translate(err)
 }

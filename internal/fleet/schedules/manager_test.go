@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 )
 
 // readOnlyClient denies all changes to schedules.
@@ -127,7 +128,7 @@ func TestManager_TakesAnAnswerWithoutScheduleForAnOutage(t *testing.T) {
 	requireOutage := func(err error) {
 		t.Helper()
 		require.ErrorIs(t, err, fleeterr.ErrUnavailable)
-		require.True(t, fleeterr.HasType[*serviceerror.Unavailable](err), "a starting worker must try again")
+		require.True(t, temporalerr.HasType[*serviceerror.Unavailable](err), "a starting worker must try again")
 	}
 
 	m := forgetfulManager(t, 0)

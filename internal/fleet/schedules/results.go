@@ -12,6 +12,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 
@@ -41,7 +42,7 @@ func (m *Manager) LastResult(ctx context.Context, schedule string, result any) (
 		return time.Time{}, fmt.Errorf("schedule %s: %w", schedule, fleeterr.ErrNoRun)
 	}
 	run := m.temporal.GetWorkflow(ctx, info.GetExecution().GetWorkflowId(), info.GetExecution().GetRunId())
-	return info.GetCloseTime().AsTime(), fleeterr.Translate(run.Get(ctx, result))
+	return info.GetCloseTime().AsTime(), temporalerr.Translate(run.Get(ctx, result))
 }
 
 // lastSuccess returns the close time of the latest successful scheduled run, or zero. Manual
@@ -74,7 +75,7 @@ func (m *Manager) latest(ctx context.Context, runs, status string) (*workflow.Wo
 		PageSize: 1,
 	})
 	if err != nil || len(page.GetExecutions()) == 0 {
-		return nil, fleeterr.Translate(err)
+		return nil, temporalerr.Translate(err)
 	}
 	return page.GetExecutions()[0], nil
 }

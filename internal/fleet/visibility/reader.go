@@ -15,7 +15,7 @@ import (
 	"go.temporal.io/sdk/converter"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -94,7 +94,7 @@ func (r *Reader) ListPage(
 	page, err := r.Temporal.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{
 		Query: query, PageSize: int32(size), NextPageToken: token, //nolint:gosec // page sizes are small
 	})
-	return page, fleeterr.Translate(err)
+	return page, temporalerr.Translate(err)
 }
 
 // Collect returns project(p) for each decodable proxy that matches query. It never returns a

@@ -13,6 +13,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
 )
 
@@ -23,13 +25,6 @@ const (
 	restFactor       = 3
 	minRest, maxRest = 750 * time.Millisecond, 5 * time.Second
 )
-
-// Listing is a list of all proxies with an open workflow.
-type Listing struct {
-	// Revision changes whenever Proxies does. It is local to one cache; 0 means unknown.
-	Revision int64
-	Proxies  []*v1.Proxy // sorted by namespace and name; read-only
-}
 
 // Cache is an incrementally updated copy of all proxies. It is safe for concurrent use.
 type Cache struct {
@@ -42,7 +37,7 @@ type Cache struct {
 	store      store
 	interned   interner
 	skew       clockSkew
-	listing    Listing
+	listing    fleetview.Listing
 	scanned    bool      // a full scan has completed
 	since      time.Time // server time up to which all changes are known, even those that lagged
 	mismatches int       // consecutive wrong counts
@@ -71,7 +66,7 @@ func NewCache(reader *visibility.Reader) *Cache {
 // Follow updates the cache and returns all proxies. It queries only for changes, unless the
 // namespace lacks the attribute ProxyChanged. Calls are serialised, those that had to
 // wait share the next update, and a failed call loses no change.
-func (c *Cache) Follow(ctx context.Context) (Listing, error) {
+func (c *Cache) Follow(ctx context.Context) (fleetview.Listing, error) {
 	called := c.now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -84,7 +79,7 @@ func (c *Cache) Follow(ctx context.Context) (Listing, error) {
 // FollowSince returns the result of an update that started at t or later. Its callers share their
 // updates with each other and with Follow, and leave a pause between two, so any number of them
 // add a bounded load to Visibility.
-func (c *Cache) FollowSince(ctx context.Context, t time.Time) (Listing, error) {
+func (c *Cache) FollowSince(ctx context.Context, t time.Time) (fleetview.Listing, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.updatedAt.Before(t) {
@@ -99,22 +94,22 @@ func (c *Cache) FollowSince(ctx context.Context, t time.Time) (Listing, error) {
 		}
 		c.mu.Lock()
 		if ctx.Err() != nil {
-			return Listing{}, fleeterr.Translate(ctx.Err())
+			return fleetview.Listing{}, temporalerr.Translate(ctx.Err())
 		}
 	}
 	return c.listing, nil
 }
 
-func (c *Cache) follow(ctx context.Context) (Listing, error) {
+func (c *Cache) follow(ctx context.Context) (fleetview.Listing, error) {
 	start := c.now()
 	err := c.update(ctx)
 	c.restUntil = c.now().Add(min(max(restFactor*c.now().Sub(start), minRest), maxRest))
 	if err != nil {
-		return Listing{}, err
+		return fleetview.Listing{}, err
 	}
 	c.updatedAt = start
 	if c.listing.Revision != c.store.revision {
-		c.listing = Listing{Revision: c.store.revision, Proxies: c.store.proxies()}
+		c.listing = fleetview.Listing{Revision: c.store.revision, Proxies: c.store.proxies()}
 	}
 	return c.listing, nil
 }
@@ -127,7 +122,7 @@ func (c *Cache) update(ctx context.Context) error {
 		}
 	}
 	err := c.poll(ctx)
-	if fleeterr.HasType[*serviceerror.InvalidArgument](err) { // the ProxyChanged attribute was removed
+	if temporalerr.HasType[*serviceerror.InvalidArgument](err) { // the ProxyChanged attribute was removed
 		return c.fullScan(ctx)
 	}
 	if err == nil && c.needsScan() && !c.mayScanAtOnce() {

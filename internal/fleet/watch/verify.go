@@ -7,7 +7,7 @@ import (
 
 	"go.temporal.io/api/workflowservice/v1"
 
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -55,7 +55,7 @@ func (c *Cache) beginVerification(ctx context.Context, start time.Time) (*verifi
 		Query: open + proxy.StartedUntil(c.since),
 	})
 	if err != nil {
-		return nil, fleeterr.Translate(err)
+		return nil, temporalerr.Translate(err)
 	}
 	return &verification{
 		start: start, count: counted.GetCount(), before: c.store.countOpen(c.since),

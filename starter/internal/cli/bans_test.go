@@ -13,9 +13,12 @@ import (
 	"github.com/egressfleet/egressfleet/api/server"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
-func (*fakeFleet) Bans(context.Context, int64) (fleet.Bans, error) { return fleet.Bans{}, nil }
+func (*fakeFleet) Bans(context.Context, int64) (feedbackmsg.Snapshot, error) {
+	return feedbackmsg.Snapshot{}, nil
+}
 
 // bannedFleet has a ban of the Pool's address, one of a list entry, and keys that are not bans.
 type bannedFleet struct {
@@ -23,9 +26,9 @@ type bannedFleet struct {
 	err error
 }
 
-func (f bannedFleet) Bans(context.Context, int64) (fleet.Bans, error) {
+func (f bannedFleet) Bans(context.Context, int64) (feedbackmsg.Snapshot, error) {
 	until := noon.Add(time.Hour).Unix()
-	return fleet.Bans{Bans: map[string]map[string]int64{
+	return feedbackmsg.Snapshot{Bans: map[string]map[string]int64{
 		"shop\x1b[2J.test": {"10.0.0.1": until}, "list.test": {"static-ab": until},
 		"hidden.test": {"session@1": until, "10.0.0.1": noon.Unix()},
 	}}, f.err

@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/terminal"
@@ -66,7 +67,7 @@ type Fleet interface {
 	Installation(ctx context.Context) (string, error)
 	Pools
 	Sweeps
-	Bans(ctx context.Context, revision int64) (fleet.Bans, error)
+	Bans(ctx context.Context, revision int64) (feedbackmsg.Snapshot, error)
 }
 
 // Pools is the part of the fleet client that manages Pools.

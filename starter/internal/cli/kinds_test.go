@@ -10,7 +10,7 @@ import (
 	"go.temporal.io/api/serviceerror"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 )
 
 func TestParseTarget(t *testing.T) {
@@ -163,7 +163,7 @@ func TestDelete_RefusesAPastedProxyOfNamespaceProxy(t *testing.T) {
 type neverApplied struct{ *fakeFleet }
 
 func (neverApplied) Get(context.Context, string, string) (v1.Proxy, error) {
-	return v1.Proxy{}, fleeterr.Translate(serviceerror.NewNotFound("workflow not found for ID: proxy/default/a"))
+	return v1.Proxy{}, temporalerr.Translate(serviceerror.NewNotFound("workflow not found for ID: proxy/default/a"))
 }
 
 func TestMissingProxy_IsReportedWithoutTemporalsWords(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 )
 
@@ -54,7 +55,7 @@ func listPools(
 	if pools, err = f.ListPools(ctx, namespace); err != nil {
 		return nil, nil, err
 	}
-	for _, m := range fleet.MissingPools(pools, pointers(proxies)) {
+	for _, m := range fleetview.MissingPools(pools, pointers(proxies)) {
 		switch p, err := f.GetPool(ctx, m.Namespace, m.Name); {
 		case err == nil:
 			pools = append(pools, p)
@@ -64,6 +65,6 @@ func listPools(
 			return nil, nil, err
 		}
 	}
-	slices.SortFunc(pools, fleet.ComparePools)
+	slices.SortFunc(pools, fleetview.ComparePools)
 	return pools, missing, nil
 }

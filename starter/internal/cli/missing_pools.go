@@ -4,10 +4,10 @@ import (
 	"fmt"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 )
 
-func pointers(proxies []v1.Proxy) []*v1.Proxy { return fleet.NewListing(proxies, 0).Proxies }
+func pointers(proxies []v1.Proxy) []*v1.Proxy { return fleetview.NewListing(proxies, 0).Proxies }
 
 func (a *app) warnMissing(missing []v1.MissingPool) {
 	for _, m := range missing {

@@ -10,6 +10,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 )
 
 // proxyError wraps the error of a request to a proxy. If the user probably meant a Pool, it adds
@@ -64,7 +65,7 @@ func (a *app) poolError(ctx context.Context, f Fleet, verb, name string, err err
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	members, _ := listMembers(ctx, f, a.namespace, name) // only for the hint
-	if missing := fleet.MissingPools(nil, pointers(members)); len(missing) > 0 {
+	if missing := fleetview.MissingPools(nil, pointers(members)); len(missing) > 0 {
 		return fmt.Errorf("%w; %s", err, missingPoolFix(missing[0]))
 	}
 	if isProxy, _ := proxyExists(ctx, f, a.namespace, name); isProxy {

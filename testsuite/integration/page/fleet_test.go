@@ -11,6 +11,8 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 // fakeFleet is an in-memory server.Fleet with canned results.
@@ -60,9 +62,9 @@ func (f *fakeFleet) List(context.Context, string) ([]v1.Proxy, error) {
 	return append([]v1.Proxy{}, f.proxies...), nil
 }
 
-func (f *fakeFleet) Follow(ctx context.Context) (fleet.Listing, error) {
+func (f *fakeFleet) Follow(ctx context.Context) (fleetview.Listing, error) {
 	all, err := f.List(ctx, "")
-	return fleet.NewListing(all, 0), err
+	return fleetview.NewListing(all, 0), err
 }
 
 func (f *fakeFleet) Hold(_ context.Context, namespace, name string, h v1.Hold, _ fleet.Request) (v1.Proxy, error) {
@@ -98,9 +100,11 @@ func (f *fakeFleet) Apply(context.Context, v1.Proxy, fleet.Request) (v1.Proxy, b
 
 func (f *fakeFleet) Ready(context.Context) error { return nil }
 
-func (f *fakeFleet) SendFeedback(context.Context, fleet.FeedbackBatch) error { return nil }
+func (f *fakeFleet) SendFeedback(context.Context, feedbackmsg.Batch) error { return nil }
 
-func (f *fakeFleet) Bans(context.Context, int64) (fleet.Bans, error) { return fleet.Bans{}, nil }
+func (f *fakeFleet) Bans(context.Context, int64) (feedbackmsg.Snapshot, error) {
+	return feedbackmsg.Snapshot{}, nil
+}
 
 func (f *fakeFleet) LastCollection(context.Context) (v1.Collection, error) {
 	return v1.Collection{

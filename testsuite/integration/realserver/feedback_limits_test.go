@@ -14,7 +14,7 @@ import (
 	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/codec"
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/workflows/feedback"
@@ -23,7 +23,7 @@ import (
 
 // bans returns a report that a site has banned the proxy, for each proxy. It first waits for Visibility, by which the
 // workflow counts them.
-func (f *feedbackFixture) bans() (reports []fleet.FeedbackReport) {
+func (f *feedbackFixture) bans() (reports []feedbackmsg.Report) {
 	f.t.Helper()
 	var running []v1.Proxy
 	require.Eventually(f.t, func() bool {
@@ -33,7 +33,7 @@ func (f *feedbackFixture) bans() (reports []fleet.FeedbackReport) {
 	}, waitFor, tick)
 
 	for _, p := range running {
-		reports = append(reports, fleet.FeedbackReport{
+		reports = append(reports, feedbackmsg.Report{
 			Provider: f.name, Namespace: "default", Name: p.Metadata.Name, UID: p.Metadata.UID,
 			CreatedAt: p.Status.InstanceCreatedAt, EgressIP: p.Status.IP, Domain: "site.example", Kind: v1.ReportBanned,
 			At: time.Now(),
@@ -43,10 +43,10 @@ func (f *feedbackFixture) bans() (reports []fleet.FeedbackReport) {
 }
 
 // send sends reports under a policy by which one ban replaces a proxy.
-func (f *feedbackFixture) send(budget int, reports ...fleet.FeedbackReport) {
+func (f *feedbackFixture) send(budget int, reports ...feedbackmsg.Report) {
 	f.t.Helper()
-	policy := fleet.FeedbackPolicy{BanFor: time.Hour, Window: time.Hour, Replace: 1, Budget: budget}
-	require.NoError(f.t, f.fleet.SendFeedback(f.t.Context(), fleet.FeedbackBatch{Policy: policy, Reports: reports}))
+	policy := feedbackmsg.Policy{BanFor: time.Hour, Window: time.Hour, Replace: 1, Budget: budget}
+	require.NoError(f.t, f.fleet.SendFeedback(f.t.Context(), feedbackmsg.Batch{Policy: policy, Reports: reports}))
 }
 
 // awaitEvaluation waits for the timer that follows an evaluation.
@@ -115,8 +115,8 @@ func TestFeedback_KeepsItsBansThroughContinueAsNew(t *testing.T) {
 
 	const bans = 20
 	for i := range bans {
-		ban := fleet.FeedbackBan{Owner: "default", Domain: "site.example", Key: fmt.Sprintf("127.9.9.%d", i), At: time.Now()}
-		batch := fleet.FeedbackBatch{Policy: fleet.FeedbackPolicy{BanFor: time.Hour}, Bans: []fleet.FeedbackBan{ban}}
+		ban := feedbackmsg.Ban{Owner: "default", Domain: "site.example", Key: fmt.Sprintf("127.9.9.%d", i), At: time.Now()}
+		batch := feedbackmsg.Batch{Policy: feedbackmsg.Policy{BanFor: time.Hour}, Bans: []feedbackmsg.Ban{ban}}
 		require.NoError(t, fx.SendFeedback(t.Context(), batch))
 	}
 	id := feedback.WorkflowID("test")

@@ -15,6 +15,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/policy/disruption"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/workflows/feedback"
 )
 
@@ -71,13 +72,13 @@ func newCountingFleet(provider string, at time.Time) *countingFleet {
 }
 
 // stormBatch returns a batch of unique bans, padded with large slow reports.
-func stormBatch(stub *countingFleet, n int, at time.Time) fleet.FeedbackBatch {
-	b := fleet.FeedbackBatch{Policy: fleet.FeedbackPolicy{
+func stormBatch(stub *countingFleet, n int, at time.Time) feedbackmsg.Batch {
+	b := feedbackmsg.Batch{Policy: feedbackmsg.Policy{
 		BanFor: time.Hour, Window: time.Hour, Replace: 2, Budget: feedback.MaxBudget,
 	}}
-	newReport := func(i int) fleet.FeedbackReport {
+	newReport := func(i int) feedbackmsg.Report {
 		p := stub.proxies[i%stormProxies]
-		return fleet.FeedbackReport{
+		return feedbackmsg.Report{
 			Provider: p.Spec.Provider, Namespace: "default", Name: p.Metadata.Name, UID: p.Metadata.UID,
 			CreatedAt: p.Status.InstanceCreatedAt, At: at,
 		}
@@ -104,7 +105,7 @@ func TestFeedback_AppliesEachReportOnceUnderLoad(t *testing.T) {
 	f := fleet.New(fx.temporal, fx.name, fleet.WithTaskQueue(fx.queue))
 	fx.startWorker()
 	wantBans := map[string]map[string]int64{}
-	batches := make(chan fleet.FeedbackBatch, stormBatches)
+	batches := make(chan feedbackmsg.Batch, stormBatches)
 	for n := range stormBatches {
 		b := stormBatch(stub, n, at)
 		for _, r := range b.Reports[:stormBans] {
@@ -137,7 +138,7 @@ func TestFeedback_AppliesEachReportOnceUnderLoad(t *testing.T) {
 	for err := range errs {
 		require.NoError(t, err)
 	}
-	var got fleet.Bans
+	var got feedbackmsg.Snapshot
 	require.Eventually(t, func() bool {
 		bans, err := f.Bans(t.Context(), 0)
 		got = bans

@@ -21,6 +21,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -74,7 +75,7 @@ func (f *followFixture) takeQueryCounts() (all, changes int) {
 func (f *followFixture) awaitView(want func(view map[string]v1.Proxy) bool, always ...string) {
 	f.t.Helper()
 	require.Eventually(f.t, func() bool {
-		snapshot, err := retry(f.t.Context(), func() (fleet.Listing, error) { return f.follower.Follow(f.t.Context()) })
+		snapshot, err := retry(f.t.Context(), func() (fleetview.Listing, error) { return f.follower.Follow(f.t.Context()) })
 		require.NoError(f.t, err)
 		view := map[string]v1.Proxy{}
 		for _, p := range snapshot.Proxies {
@@ -141,7 +142,7 @@ func TestFollow_SeesEveryChange(t *testing.T) {
 		require.NoError(c, err)
 		snapshot, err := f.follower.Follow(t.Context())
 		require.NoError(c, err)
-		require.Equal(c, fleet.NewListing(listed, 0).Proxies, snapshot.Proxies)
+		require.Equal(c, fleetview.NewListing(listed, 0).Proxies, snapshot.Proxies)
 	}, waitFor, tick)
 	f.remove(f.name)
 	f.remove("c")

@@ -14,6 +14,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
 	"github.com/egressfleet/egressfleet/workflows/feedback"
 	"github.com/egressfleet/egressfleet/workflows/installation"
@@ -26,11 +27,11 @@ func (fx *fixture) terminate(id string) {
 }
 
 // banAndRead stores a ban, and returns the next answer of c to a caller with that revision.
-func banAndRead(t *testing.T, c *fleet.Client, domain string, revision int64) (bans fleet.Bans) {
+func banAndRead(t *testing.T, c *fleet.Client, domain string, revision int64) (bans feedbackmsg.Snapshot) {
 	t.Helper()
-	require.NoError(t, c.SendFeedback(t.Context(), fleet.FeedbackBatch{
-		Policy: fleet.FeedbackPolicy{BanFor: time.Hour},
-		Bans:   []fleet.FeedbackBan{{Domain: domain, Key: "192.0.2.1", At: time.Now()}},
+	require.NoError(t, c.SendFeedback(t.Context(), feedbackmsg.Batch{
+		Policy: feedbackmsg.Policy{BanFor: time.Hour},
+		Bans:   []feedbackmsg.Ban{{Domain: domain, Key: "192.0.2.1", At: time.Now()}},
 	}))
 	require.EventuallyWithT(t, func(collect *assert.CollectT) {
 		var err error

@@ -8,6 +8,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/workflows/feedback"
 )
 
@@ -20,9 +21,9 @@ func TestPool_ReplacesBannedMembersUntilTheSiteRefuses(t *testing.T) {
 	p.applyPool()
 	p.awaitComplete()
 	banAll := func(domain string) {
-		batch := fleet.FeedbackBatch{Policy: fleet.FeedbackPolicy{BanFor: time.Hour}}
+		batch := feedbackmsg.Batch{Policy: feedbackmsg.Policy{BanFor: time.Hour}}
 		for _, m := range p.members() {
-			batch.Bans = append(batch.Bans, fleet.FeedbackBan{Domain: domain, Key: m.Status.IP, At: time.Now()})
+			batch.Bans = append(batch.Bans, feedbackmsg.Ban{Domain: domain, Key: m.Status.IP, At: time.Now()})
 		}
 		require.NoError(t, p.SendFeedback(t.Context(), batch))
 	}

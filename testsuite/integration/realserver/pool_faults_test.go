@@ -15,6 +15,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/activitytest"
@@ -114,9 +115,9 @@ func TestPool_FeedbackHoldsStayWithinTheBudget(t *testing.T) {
 	p.applyPool()
 	p.awaitComplete()
 
-	batch := fleet.FeedbackBatch{Policy: fleet.FeedbackPolicy{Hold: 1, Budget: 60, HoldFor: time.Hour}}
+	batch := feedbackmsg.Batch{Policy: feedbackmsg.Policy{Hold: 1, Budget: 60, HoldFor: time.Hour}}
 	for _, member := range p.members() {
-		batch.Reports = append(batch.Reports, fleet.FeedbackReport{
+		batch.Reports = append(batch.Reports, feedbackmsg.Report{
 			Provider: fx.name, Namespace: "default", Name: member.Metadata.Name, UID: member.Metadata.UID,
 			CreatedAt: member.Status.InstanceCreatedAt, Domain: "shop.example", Kind: v1.ReportSlow, At: member.Status.Since,
 		})

@@ -16,6 +16,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/testsuite/harness/activitytest"
 	"github.com/egressfleet/egressfleet/workflows/feedback"
 	"github.com/egressfleet/egressfleet/workflows/pool"
@@ -153,7 +155,7 @@ func TestPool_TakesBackAdoptedMembers(t *testing.T) {
 		}
 		missing := v1.MissingPool{Namespace: "default", Name: p.name, Members: 2}
 		return err == nil && slices.ContainsFunc(listing.Proxies, adopted) &&
-			slices.Contains(fleet.MissingPools(nil, listing.Proxies), missing)
+			slices.Contains(fleetview.MissingPools(nil, listing.Proxies), missing)
 	}, waitFor, tick)
 
 	p.applyPool()
@@ -240,10 +242,10 @@ func TestPool_MassBansReplaceEachMemberOnce(t *testing.T) {
 	p.applyPool()
 	p.awaitComplete()
 
-	batch := fleet.FeedbackBatch{Policy: fleet.FeedbackPolicy{Replace: 1, Budget: 60, Floor: 80}}
+	batch := feedbackmsg.Batch{Policy: feedbackmsg.Policy{Replace: 1, Budget: 60, Floor: 80}}
 	old := p.members()
 	for _, member := range slices.Repeat(old, 20) {
-		batch.Reports = append(batch.Reports, fleet.FeedbackReport{
+		batch.Reports = append(batch.Reports, feedbackmsg.Report{
 			Provider: fx.name, Namespace: "default", Name: member.Metadata.Name, UID: member.Metadata.UID,
 			CreatedAt: member.Status.InstanceCreatedAt, EgressIP: member.Status.IP, Domain: "shop.example",
 			Kind: v1.ReportBanned, At: member.Status.Since,

@@ -16,7 +16,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/egressfleet/egressfleet/internal/codec"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
 	"github.com/egressfleet/egressfleet/worker/internal/temporalconn"
 	"github.com/egressfleet/egressfleet/workflows/installation"
@@ -181,7 +181,7 @@ func (o Options) check(ctx context.Context, id string) finding {
 	defer cancel()
 	events, err := readHistory(readCtx, o.Temporal, id)
 	switch {
-	case fleeterr.HasType[*serviceerror.NotFound](err), slices.ContainsFunc(events, closesRun):
+	case temporalerr.HasType[*serviceerror.NotFound](err), slices.ContainsFunc(events, closesRun):
 		return finding{id: id, verdict: closedMeanwhile}
 	case temporalconn.IsTemporary(err):
 		return finding{id: id, verdict: temporalIsDown, reason: err}

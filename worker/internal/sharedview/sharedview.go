@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 )
 
@@ -49,8 +50,8 @@ func (v *View) Start(ctx context.Context, life *lifecycle.Process, watched func(
 	})
 }
 
-func feedbackPolicy(f config.Feedback) fleet.FeedbackPolicy {
-	return fleet.FeedbackPolicy{
+func feedbackPolicy(f config.Feedback) feedbackmsg.Policy {
+	return feedbackmsg.Policy{
 		BanFor: f.BanFor, Window: f.Window, Replace: f.ReplaceAt, Hold: f.HoldAt, HoldFor: f.HoldFor,
 		Budget: f.Budget, Floor: f.Floor,
 	}

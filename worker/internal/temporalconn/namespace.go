@@ -11,7 +11,7 @@ import (
 	"go.temporal.io/api/workflowservice/v1"
 
 	"github.com/egressfleet/egressfleet/internal/base/shellquote"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 )
 
 // StepTimeout bounds the Temporal calls of a startup step.
@@ -89,8 +89,8 @@ func isNamespaceNotFound(err error) bool {
 // IsTemporary matches the errors of a server that is starting, is overloaded, or has just gone or lost a node.
 func IsTemporary(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) ||
-		fleeterr.HasType[*serviceerror.DeadlineExceeded](err) ||
-		fleeterr.HasType[*serviceerror.Unavailable](err) ||
-		fleeterr.HasType[*serviceerror.ResourceExhausted](err) ||
-		fleeterr.HasType[*serviceerror.FailedPrecondition](err) // "no poller seen", from the scheduler
+		temporalerr.HasType[*serviceerror.DeadlineExceeded](err) ||
+		temporalerr.HasType[*serviceerror.Unavailable](err) ||
+		temporalerr.HasType[*serviceerror.ResourceExhausted](err) ||
+		temporalerr.HasType[*serviceerror.FailedPrecondition](err) // "no poller seen", from the scheduler
 }

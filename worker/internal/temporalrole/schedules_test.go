@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/api/serviceerror"
 
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 )
 
@@ -23,7 +23,7 @@ func TestEnsureSchedules_DoesNotWaitForALateScheduler(t *testing.T) {
 		successes := make(chan struct{}, 9)
 		ensure := func(context.Context) error {
 			if time.Since(start) < 5*time.Minute {
-				return fleeterr.Translate(serviceerror.NewFailedPrecondition("no poller seen for task queue recently"))
+				return temporalerr.Translate(serviceerror.NewFailedPrecondition("no poller seen for task queue recently"))
 			}
 			successes <- struct{}{}
 			return nil
@@ -41,6 +41,6 @@ func TestEnsureSchedules_DoesNotWaitForALateScheduler(t *testing.T) {
 
 func TestEnsureSchedules_FailsWithoutPermission(t *testing.T) {
 	t.Parallel()
-	denied := fleeterr.Translate(serviceerror.NewPermissionDenied("denied", ""))
+	denied := temporalerr.Translate(serviceerror.NewPermissionDenied("denied", ""))
 	require.Equal(t, denied, ensureSchedules(t.Context(), nil, nil, func(context.Context) error { return denied }))
 }

@@ -7,7 +7,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
-	"github.com/egressfleet/egressfleet/internal/status"
+	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
 // slowdownWarnings names the slowed sites that may have cost the most time. Any broad crawl has some, so it is silent
@@ -35,10 +35,10 @@ func (s *Summary) slowdownWarnings() (warnings []string) {
 	}
 
 	for _, site := range slowed[:min(len(slowed), maxNamedSites)] {
-		warnings = append(warnings, site.Name+" was slowed to as little as "+status.DescribeSlowdown(site.Slowdown))
+		warnings = append(warnings, site.Name+" was slowed to as little as "+traffictext.DescribeSlowdown(site.Slowdown))
 	}
 	if more := len(slowed) - maxNamedSites; more > 0 {
 		warnings = append(warnings, "the gateway has slowed "+explain.Plural(more, "more site"))
 	}
-	return append(warnings, status.SlowdownAdviceForRun(bySite)...)
+	return append(warnings, traffictext.SlowdownAdviceForRun(bySite)...)
 }

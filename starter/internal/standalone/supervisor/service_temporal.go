@@ -10,7 +10,7 @@ import (
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/api/workflowservice/v1"
 
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/temporal"
@@ -90,7 +90,7 @@ func (s *temporalService) Check(ctx context.Context) error {
 	_, err = c.WorkflowService().DescribeWorkflowExecution(ctx, &workflowservice.DescribeWorkflowExecutionRequest{
 		Namespace: temporal.Namespace, Execution: &common.WorkflowExecution{WorkflowId: "egressfleet-up-check"},
 	})
-	if err != nil && !fleeterr.HasType[*serviceerror.NotFound](err) {
+	if err != nil && !temporalerr.HasType[*serviceerror.NotFound](err) {
 		return err
 	}
 	_, err = c.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{PageSize: 1})

@@ -11,7 +11,7 @@ import (
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/api/workflowservice/v1"
 
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 	"github.com/egressfleet/egressfleet/starter/internal/sockets"
 	"github.com/egressfleet/egressfleet/starter/internal/sqlitefile"
@@ -192,7 +192,7 @@ func read(ctx context.Context, subject string, call func(context.Context) error)
 	defer cancel()
 	err := wait.Poll(ctx, func(ctx context.Context) error {
 		err := call(ctx)
-		if fleeterr.HasType[*serviceerror.NotFound](err) { // a list may still have what was just deleted
+		if temporalerr.HasType[*serviceerror.NotFound](err) { // a list may still have what was just deleted
 			return nil
 		}
 		return err

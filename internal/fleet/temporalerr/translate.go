@@ -1,4 +1,5 @@
-package fleeterr
+// Package temporalerr translates Temporal's errors into those of package fleeterr.
+package temporalerr
 
 import (
 	"context"
@@ -10,6 +11,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -22,17 +24,17 @@ func Translate(err error) error {
 		return fromRejection(app)
 	}
 	if HasType[*serviceerror.NotFound](err) {
-		return fmt.Errorf("%w: %w", ErrNotFound, err)
+		return fmt.Errorf("%w: %w", fleeterr.ErrNotFound, err)
 	}
 	switch {
 	case HasType[*client.WorkflowUpdateServiceTimeoutOrCanceledError](err), HasType[*serviceerror.QueryFailed](err),
 		HasType[*serviceerror.WorkflowNotReady](err):
-		return fmt.Errorf("%w: %w", ErrNoWorker, err)
+		return fmt.Errorf("%w: %w", fleeterr.ErrNoWorker, err)
 	case HasType[*serviceerror.Unavailable](err), HasType[*serviceerror.DeadlineExceeded](err),
 		HasType[*serviceerror.ResourceExhausted](err), HasType[*serviceerror.FailedPrecondition](err),
 		HasType[*serviceerror.NamespaceNotFound](err), HasType[*serviceerror.PermissionDenied](err),
 		errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return fmt.Errorf("%w: %w", ErrUnavailable, err)
+		return fmt.Errorf("%w: %w", fleeterr.ErrUnavailable, err)
 	default:
 		return err
 	}
@@ -54,7 +56,7 @@ func fromRejection(app *temporal.ApplicationError) error {
 	case proxy.ErrInvalid:
 		return &v1.FieldError{Field: r.Field, Value: r.Value, Problem: r.Problem}
 	case proxy.ErrConflict:
-		return &ConflictError{Field: r.Field, Value: r.Value, Problem: r.Problem}
+		return &fleeterr.ConflictError{Field: r.Field, Value: r.Value, Problem: r.Problem}
 	default:
 		return app
 	}
