@@ -63,7 +63,7 @@ func (p policy) decideFromMarks(c candidate) (decision, bool) {
 		return decision{outcome: outcomeForeign, reason: ownership.ReasonForeign}, true
 	case i.UID == "":
 		return decision{outcome: outcomeSkipped, reason: ownership.ReasonNoUID, detail: "it has no UID mark"}, true
-	case p.Living[i.UID]:
+	case p.OpenUIDs[i.UID]:
 		return decision{outcome: outcomeOwned, reason: ownership.ReasonListed}, true
 	case i.Owner == "":
 		return decision{outcome: outcomeSkipped, reason: ownership.ReasonNoOwner, detail: "it has no owner mark"}, true

@@ -66,7 +66,7 @@ func TestDecide_UsesMarksAndOwnerState(t *testing.T) {
 			t.Parallel()
 			p := policy{ownership.Snapshot{
 				Installation: "dev", InstalledAt: noon.Add(-time.Hour), MinAge: ownership.MinAge,
-				Living: map[string]bool{"living": true},
+				OpenUIDs: map[string]bool{"living": true},
 			}}
 			c := candidate{instance: providers.Instance{
 				ID: "a/b", UID: "u", Owner: "default/a", Installation: "dev", CreatedAt: noon.Add(-24 * time.Hour),

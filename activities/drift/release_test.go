@@ -13,27 +13,27 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/activitytest"
 )
 
-// latchedFleet has one proxy, and counts its releases.
-type latchedFleet struct {
+// blockedFleet has one proxy, and counts its releases.
+type blockedFleet struct {
 	proxy    Expected
 	err      error
 	releases int
 }
 
-func (f *latchedFleet) Expected(context.Context, string) ([]Expected, error) {
+func (f *blockedFleet) Expected(context.Context, string) ([]Expected, error) {
 	return []Expected{f.proxy}, nil
 }
 
-func (f *latchedFleet) Hint(_ context.Context, _ Expected, h Hint) error {
+func (f *blockedFleet) Hint(_ context.Context, _ Expected, h Hint) error {
 	if h.Release && f.err == nil {
 		f.releases++
 	}
 	return f.err
 }
 
-func TestSweepDrift_ReleasesALatchedProxyOnceForEachEvidence(t *testing.T) {
+func TestSweepDrift_ReleasesABlockedProxyOnceForEachEvidence(t *testing.T) {
 	t.Parallel()
-	// Each word is one sweep, and says what differs from a sweep of a latched proxy whose instance runs.
+	// Each word is one sweep, and says what differs from a sweep of a proxy that awaits a configuration whose instance runs.
 	for sweeps, want := range map[string]int{
 		"same same same":       1,
 		"uncreated uncreated":  1,
@@ -51,7 +51,7 @@ func TestSweepDrift_ReleasesALatchedProxyOnceForEachEvidence(t *testing.T) {
 		"plan same":            1,
 		"unsignalled same":     1,
 	} {
-		fleet := &latchedFleet{}
+		fleet := &blockedFleet{}
 		acts := &Activities{Fleet: fleet}
 		for sweep := range strings.FieldsSeq(sweeps) {
 			backend := activitytest.Backend(1)
@@ -64,7 +64,7 @@ func TestSweepDrift_ReleasesALatchedProxyOnceForEachEvidence(t *testing.T) {
 	}
 }
 
-func (f *latchedFleet) arrange(sweep string, backend *fake.Faults) {
+func (f *blockedFleet) arrange(sweep string, backend *fake.Faults) {
 	f.proxy = Expected{Name: "p0", UID: "uid-0", ID: fake.ID("p0"), NotRunning: true, AwaitsConfig: true}
 	f.err = nil
 	switch sweep {

@@ -51,7 +51,7 @@ type Fleet interface {
 	FindPool(ctx context.Context, namespace, name string) (v1.Pool, error)
 }
 
-// ReportedInstance identifies a proxy instance that clients have reported. MadeAt is its creation time.
+// ReportedInstance identifies a proxy instance that clients have reported. CreatedAt is its creation time.
 type ReportedInstance struct {
 	Provider  string    `json:"provider"`
 	Namespace string    `json:"namespace"`
@@ -136,7 +136,7 @@ func (f *Activities) LookAtPool(ctx context.Context, in CapacityInput) (Capacity
 		out.StillUsable = append(out.StillUsable, usableKeys...)
 		out.Slots[a.Provider] = f.freeSlots(proxies, in.Leaving)
 		for _, p := range proxies {
-			if id := accusedOf(p); p.Metadata.Pool != "" && slices.ContainsFunc(in.Instances, id.Is) {
+			if id := instanceOf(p); p.Metadata.Pool != "" && slices.ContainsFunc(in.Instances, id.Is) {
 				out.Members, members = append(out.Members, id.Key()), append(members, p)
 			}
 		}
@@ -150,7 +150,7 @@ func (f *Activities) LookAtPool(ctx context.Context, in CapacityInput) (Capacity
 func (f *Activities) freeSlots(proxies []v1.Proxy, leaving []string) int {
 	budget := disruption.ForProxies(f.Disruption, proxies, time.Now())
 	for _, p := range proxies {
-		if key := accusedOf(p).Key(); !p.Status.Held && p.Metadata.Pool == "" && slices.Contains(leaving, key) {
+		if key := instanceOf(p).Key(); !p.Status.Held && p.Metadata.Pool == "" && slices.Contains(leaving, key) {
 			budget.Take(key)
 		}
 	}
@@ -168,7 +168,7 @@ func countUsable(proxies []v1.Proxy, in CapacityInput) (s Counts, usableKeys []s
 			continue
 		}
 		s.Usable++
-		if id := accusedOf(p); slices.ContainsFunc(in.Instances, id.Is) {
+		if id := instanceOf(p); slices.ContainsFunc(in.Instances, id.Is) {
 			usableKeys = append(usableKeys, id.Key())
 		}
 	}
@@ -179,10 +179,10 @@ func countUsable(proxies []v1.Proxy, in CapacityInput) (s Counts, usableKeys []s
 func staysUsable(p v1.Proxy, leaving []string) bool {
 	_, usable := v1.EndpointOf(p)
 	_, retiring := p.Status.Condition(v1.ConditionRetiring)
-	return usable && !retiring && !slices.Contains(leaving, accusedOf(p).Key())
+	return usable && !retiring && !slices.Contains(leaving, instanceOf(p).Key())
 }
 
-func accusedOf(p v1.Proxy) ReportedInstance {
+func instanceOf(p v1.Proxy) ReportedInstance {
 	return ReportedInstance{
 		Provider: p.Spec.Provider, Namespace: p.Metadata.Namespace, Name: p.Metadata.Name,
 		UID: p.Metadata.UID, CreatedAt: p.Status.InstanceCreatedAt,

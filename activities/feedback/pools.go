@@ -53,7 +53,7 @@ func (f *Activities) poolCapacities(
 			index[key], pools = len(pools), append(pools, PoolCapacity{Holds: holds})
 		}
 		p := &pools[index[key]]
-		p.Members = append(p.Members, accusedOf(m).Key())
+		p.Members = append(p.Members, instanceOf(m).Key())
 	}
 	return pools, nil
 }

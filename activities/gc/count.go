@@ -18,9 +18,9 @@ type Census struct {
 	Owners       ownership.Reader
 	Installation string
 	Provider     string
-	// Living has UIDs that are known to have a proxy, which saves their lookups.
-	Living map[string]bool
-	Plan   bool // dry run
+	// OpenUIDs has UIDs that are known to have a proxy, which saves their lookups.
+	OpenUIDs map[string]bool
+	Plan     bool // dry run
 }
 
 // Take examines the instances that p has listed. endedWithJobs counts those that it deletes, or would in a dry
@@ -34,7 +34,7 @@ func (c Census) Take(
 		provider:   p,
 		resources:  resourcesOf(providers.Inventory{Instances: instances}),
 		policy: policy{
-			Snapshot: ownership.Snapshot{Installation: c.Installation, Living: c.Living},
+			Snapshot: ownership.Snapshot{Installation: c.Installation, OpenUIDs: c.OpenUIDs},
 			now:      time.Now(), provider: c.Provider, duplicates: duplicatesOf(instances, c.Installation),
 		},
 	}

@@ -41,7 +41,7 @@ func TestCensus_CountsOnlyInstancesThatAreSureToHaveNoProxy(t *testing.T) {
 			}
 			census := gc.Census{
 				Owners:       &activitytest.Owners{States: map[string]ownership.State{"default/p1": tc.owner}, Err: tc.lookupErr},
-				Installation: fake.DefaultInstallation, Provider: "lab", Living: map[string]bool{"uid-0": true},
+				Installation: fake.DefaultInstallation, Provider: "lab", OpenUIDs: map[string]bool{"uid-0": true},
 			}
 			got, err := activitytest.Run[map[string]int](t, func(ctx context.Context) (map[string]int, error) {
 				_, unowned := census.Take(ctx, activitytest.Backend(tc.stillHas), listed)

@@ -35,7 +35,7 @@ func (d *duplicatedProxy) Owner(context.Context, string, string) (ownership.Stat
 
 func newDuplicatedProxy() *duplicatedProxy {
 	d := &duplicatedProxy{used: activitytest.Backend(1).Instances()[0]}
-	d.Living = map[string]bool{"uid-0": true}
+	d.Open = map[string]bool{"uid-0": true}
 	d.used.State, d.used.IP = providers.StateRunning, "127.0.0.1"
 	d.extra = d.used
 	d.extra.ID, d.extra.CreatedAt = fake.ID("extra"), yesterday()
@@ -51,7 +51,7 @@ func TestGC_CollectsOnlyProvenDuplicates(t *testing.T) {
 		deleted, uncertain int
 	}{
 		"settled owner":         {func(*duplicatedProxy) {}, 1, 0},
-		"owner not yet listed":  {func(d *duplicatedProxy) { d.Living = nil }, 1, 0},
+		"owner not yet listed":  {func(d *duplicatedProxy) { d.Open = nil }, 1, 0},
 		"young":                 {func(d *duplicatedProxy) { d.extra.CreatedAt = time.Now() }, 0, 0},
 		"used one is foreign":   {func(d *duplicatedProxy) { d.used.Installation = "other" }, 0, 0},
 		"owner is creating":     {func(d *duplicatedProxy) { d.owner.InstanceID = "" }, 0, 2},

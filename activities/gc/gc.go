@@ -41,7 +41,7 @@ type Input struct {
 }
 
 // SweepReport is the result of SweepOrphans. It counts resources that are too new to collect
-// (Young), owned (Living), orphaned (Convicts) and of uncertain ownership (Doubts).
+// (TooNew), owned (Owned), orphaned (Orphans) and of uncertain ownership (Uncertain).
 type SweepReport struct {
 	Provider  string   `json:"provider"`
 	Listed    int      `json:"listed"`            // this installation's instances and leftovers
@@ -62,7 +62,7 @@ type SweepReport struct {
 	Refused string `json:"refused,omitempty"`
 }
 
-// Finding is the outcome for one resource. Why is a reason code, Proof explains it, and Convict
+// Finding is the outcome for one resource. Reason is a code, Detail explains it, and IsOrphan
 // marks an orphan.
 type Finding struct {
 	ID        string    `json:"id"`

@@ -38,10 +38,10 @@ func runSweep(t *testing.T, acts *gc.Activities, in gc.Input) (gc.SweepReport, e
 
 func TestGC_HandlesLargeFleet(t *testing.T) {
 	t.Parallel()
-	o := &activitytest.Owners{Living: map[string]bool{}, InstalledAt: yesterday()}
+	o := &activitytest.Owners{Open: map[string]bool{}, InstalledAt: yesterday()}
 	for i := range 10_000 {
 		if i%100 != 0 {
-			o.Living[fmt.Sprintf("uid-%d", i)] = true
+			o.Open[fmt.Sprintf("uid-%d", i)] = true
 		}
 	}
 	report, backend, err := sweep(t, 10_000, o, gc.Input{})

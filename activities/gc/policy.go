@@ -41,7 +41,7 @@ func (p policy) shouldKeep(res ownership.Resource) (ownership.Decision, bool) {
 		return ownership.Decision{Reason: ownership.ReasonNoUID, Uncertain: true, Detail: "it has no UID mark"}, true
 	case !res.CreatedAt.IsZero() && p.now.Sub(res.CreatedAt) < p.MinAge:
 		return ownership.Decision{Reason: ownership.ReasonTooNew}, true
-	case p.Living[res.UID] && !p.duplicates.has(res):
+	case p.OpenUIDs[res.UID] && !p.duplicates.has(res):
 		return ownership.Decision{Reason: ownership.ReasonListed}, true
 	case res.Owner == "":
 		return ownership.Decision{Reason: ownership.ReasonNoOwner, Uncertain: true, Detail: "it has no owner mark"}, true
@@ -58,7 +58,7 @@ func (p policy) decide(res ownership.Resource, o ownership.State) ownership.Deci
 		if d.Reason == ownership.ReasonRunning {
 			return p.duplicates.decide(res, p.provider, o)
 		}
-		if p.Living[res.UID] { // having a duplicate must not weaken this protection
+		if p.OpenUIDs[res.UID] { // having a duplicate must not weaken this protection
 			return ownership.Decision{Reason: ownership.ReasonListed}
 		}
 	}

@@ -19,7 +19,7 @@ var sweepTime = time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
 func testPolicy() policy {
 	return policy{now: sweepTime, Snapshot: ownership.Snapshot{
 		Installation: "prod", InstalledAt: sweepTime.Add(-24 * time.Hour), MinAge: ownership.MinAge,
-		Living: map[string]bool{"alive": true},
+		OpenUIDs: map[string]bool{"alive": true},
 	}}
 }
 

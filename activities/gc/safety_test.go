@@ -105,7 +105,7 @@ func TestGC_CollectsLeftovers(t *testing.T) {
 		left("gone", "u1", hour), left("young", "u2", time.Now()), left("alive", "u3", hour),
 		left("ageless", "u4", time.Time{}), left("no-uid", "", hour),
 	}}
-	o := &activitytest.Owners{InstalledAt: yesterday(), Living: map[string]bool{"u3": true}}
+	o := &activitytest.Owners{InstalledAt: yesterday(), Open: map[string]bool{"u3": true}}
 	report, err := sweepProvider(t, backend, o, gc.Input{})
 	require.NoError(t, err)
 	require.Equal(t, 1, backend.Calls(providers.OpDelete))
@@ -157,7 +157,7 @@ func TestGC_EverythingListsKeptInstances(t *testing.T) {
 	t.Parallel()
 	backend := activitytest.Backend(2)
 	backend.SetCreatedAt(fake.ID("p1"), time.Now())
-	o := &activitytest.Owners{Living: map[string]bool{"uid-0": true}}
+	o := &activitytest.Owners{Open: map[string]bool{"uid-0": true}}
 	for everything, want := range map[bool]int{false: 0, true: 2} {
 		report, err := sweepProvider(t, backend, o, gc.Input{Plan: true, Everything: everything})
 		require.NoError(t, err)
@@ -192,8 +192,8 @@ egressfleet_gc_refused{provider="lab"} %d
 func TestGC_KeepsOwnedInstancesUnderProviderAlias(t *testing.T) {
 	t.Parallel()
 	backend := activitytest.Backend(3)
-	living := map[string]bool{"uid-0": true}
-	o := &activitytest.Owners{InstalledAt: yesterday(), Living: living, States: map[string]ownership.State{
+	openUIDs := map[string]bool{"uid-0": true}
+	o := &activitytest.Owners{InstalledAt: yesterday(), Open: openUIDs, States: map[string]ownership.State{
 		"default/p1": {Found: true, Running: true, UID: "uid-1"},
 		"default/p2": {Found: true, Ended: true},
 	}}
@@ -230,7 +230,7 @@ func TestGC_KeepsOrphansWhileASecondCopyRunsUnlessForced(t *testing.T) {
 	backend := activitytest.Backend(3)
 	acts := &gc.Activities{
 		Instances:     activitytest.Instances(backend, func() {}),
-		Owners:        &activitytest.Owners{InstalledAt: yesterday(), Living: map[string]bool{"uid-0": true}},
+		Owners:        &activitytest.Owners{InstalledAt: yesterday(), Open: map[string]bool{"uid-0": true}},
 		HasSecondCopy: func(context.Context) bool { return true },
 	}
 	report, err := runSweep(t, acts, gc.Input{})

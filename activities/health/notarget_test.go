@@ -87,14 +87,14 @@ func (f *targetlessFleet) dial(_ context.Context, _, address string) (net.Conn, 
 }
 
 func (f *targetlessFleet) activities() *Activities {
-	witnesses := func(context.Context) (all []string) {
+	otherAddresses := func(context.Context) (all []string) {
 		for address := range f.behaviour {
 			all = append(all, address)
 		}
 		return all
 	}
 	return &Activities{
-		Fleet: f, Prober: &probe.Prober{Dial: f.dial, OtherAddresses: witnesses},
+		Fleet: f, Prober: &probe.Prober{Dial: f.dial, OtherAddresses: otherAddresses},
 		TargetOf: func(string) probe.Target { return probe.Target{} },
 	}
 }

@@ -105,7 +105,7 @@ func (in WatchInput) capDelay(ctx context.Context, delay time.Duration) time.Dur
 	return min(delay, max(in.Within-invoke.Elapsed(ctx), time.Second))
 }
 
-// pollWithRetry retries a new transient error for up to in.Outlast.
+// pollWithRetry retries a new transient error for up to in.TolerateErrorsFor.
 func (a *Activities) pollWithRetry(ctx context.Context, in WatchInput) (Observation, error) {
 	ctx, stop := invoke.Heartbeat(ctx)
 	defer stop()

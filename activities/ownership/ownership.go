@@ -48,12 +48,12 @@ type Snapshot struct {
 	Installation string
 	InstalledAt  time.Time // from Reader.InstalledAt
 	MinAge       time.Duration
-	Living       map[string]bool // from Reader.OpenUIDs
+	OpenUIDs     map[string]bool // from Reader.OpenUIDs
 }
 
 // Load reads a Snapshot. Call it after listing the resources, so that their owners already exist.
 func Load(ctx context.Context, r Reader, installation string, minAge time.Duration) (Snapshot, error) {
-	living, err := r.OpenUIDs(ctx)
+	openUIDs, err := r.OpenUIDs(ctx)
 	if err != nil {
 		return Snapshot{}, fmt.Errorf("listing the proxies: %w", err)
 	}
@@ -61,5 +61,5 @@ func Load(ctx context.Context, r Reader, installation string, minAge time.Durati
 	if err != nil {
 		return Snapshot{}, fmt.Errorf("reading the installation record: %w", err)
 	}
-	return Snapshot{Installation: installation, InstalledAt: installedAt, MinAge: minAge, Living: living}, nil
+	return Snapshot{Installation: installation, InstalledAt: installedAt, MinAge: minAge, OpenUIDs: openUIDs}, nil
 }

@@ -110,12 +110,12 @@ func (b *batch) verdictOfPing(j Job, out outcome) Verdict {
 
 const nothingReplies = "nothing else replies, so the fault may be in the worker's network"
 
-// reach connects to the jobs' targets and to the witnesses, and returns the distance of the farthest
+// reach connects to the jobs' targets and to the other addresses, and returns the distance of the farthest
 // that replied. It sends no data.
 func (p *Prober) reach(ctx context.Context, jobs []Job) outage.Distance {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	addresses := p.witnesses(ctx, jobs)
+	addresses := p.otherAddresses(ctx, jobs)
 	distances := make([]outage.Distance, len(addresses))
 	var group sync.WaitGroup
 	for i, address := range addresses {
@@ -130,8 +130,8 @@ func (p *Prober) reach(ctx context.Context, jobs []Job) outage.Distance {
 	return slices.Max(append(distances, outage.Nowhere))
 }
 
-// witnesses returns the distinct addresses that reach connects to.
-func (p *Prober) witnesses(ctx context.Context, jobs []Job) []string {
+// otherAddresses returns the distinct addresses that reach connects to.
+func (p *Prober) otherAddresses(ctx context.Context, jobs []Job) []string {
 	var addresses []string
 	if p.OtherAddresses != nil {
 		listCtx, cancel := context.WithTimeout(ctx, p.limits().Dial)

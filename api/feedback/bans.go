@@ -17,7 +17,7 @@ const maxBans = 20_000
 type banKey struct{ domain, ip string }
 
 type ban struct {
-	until int64 // Unix seconds, except in Box.sessions
+	until int64 // Unix seconds, except in Store.sessions
 	// namespaces reported the ban to this process. "" stands for the workflow.
 	namespaces []string
 	reportedAt int64 // Unix nanoseconds of the latest report to this process

@@ -16,7 +16,7 @@ func stored(value int64) map[string]map[string]int64 {
 	return map[string]map[string]int64{site: {exit: value}}
 }
 
-func TestBox_AppliesLiftOfAnotherProcess(t *testing.T) {
+func TestStore_AppliesLiftOfAnotherProcess(t *testing.T) {
 	t.Parallel()
 	until := epoch.Add(time.Hour).Unix()
 	for name, c := range map[string]struct {
@@ -38,7 +38,7 @@ func TestBox_AppliesLiftOfAnotherProcess(t *testing.T) {
 	}
 }
 
-func TestBox_RepeatsLiftThatWorkerIgnores(t *testing.T) {
+func TestStore_RepeatsLiftThatWorkerIgnores(t *testing.T) {
 	t.Parallel()
 	f := newFixture()
 	f.bans = feedbackmsg.Snapshot{Revision: 1, Bans: stored(epoch.Add(time.Hour).Unix())}
@@ -57,7 +57,7 @@ func TestBox_RepeatsLiftThatWorkerIgnores(t *testing.T) {
 	require.Len(t, f.batches, 2, "a confirmed lift is not repeated")
 }
 
-func TestBox_SendsReportMadeAfterLiftDespiteQueuedDuplicate(t *testing.T) {
+func TestStore_SendsReportMadeAfterLiftDespiteQueuedDuplicate(t *testing.T) {
 	t.Parallel()
 	f := newFixture()
 	f.Take(newReport(site, exit, v1.ReportBanned))

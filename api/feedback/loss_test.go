@@ -9,7 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
-func TestBox_StoresBansAgainOnlyAfterALoss(t *testing.T) {
+func TestStore_StoresBansAgainOnlyAfterALoss(t *testing.T) {
 	t.Parallel()
 	for losses := range 2 {
 		f := newFixture()

@@ -14,7 +14,7 @@ type Metrics struct {
 	evictedBans prometheus.Gauge
 }
 
-// NewMetrics registers the metrics of one Box.
+// NewMetrics registers the metrics of one Store.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		registry: r,

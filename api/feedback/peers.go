@@ -10,7 +10,7 @@ import (
 const peersOwner = ":peers"
 
 // News returns the log through which the worker's gateway exchanges rate limits, unpauses, bans and lifts with its
-// peers. The Box keeps that log only from the first call on.
+// peers. The Store keeps that log only from the first call on.
 func (b *Store) News() *sitenews.Log {
 	b.news.CompareAndSwap(nil, sitenews.NewLog(sitenews.Options{
 		Now:    b.clock.Now,

@@ -33,7 +33,7 @@ func (g peerGroup) advance(d time.Duration) {
 	}
 }
 
-// tell passes all that one Box knows to another, in 100 ms.
+// tell passes all that one Store knows to another, in 100 ms.
 func (g peerGroup) tell(from, to *fixture) {
 	told, _ := from.News().Tell(0, math.MaxInt)
 	g.advance(100 * time.Millisecond)

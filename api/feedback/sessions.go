@@ -16,7 +16,7 @@ func sessionKey(token, id string) string {
 }
 
 // ForwardSession passes a ban report on to whichever gateway has pinned a sticky id of the named
-// token. It returns false if the Box reaches no other process.
+// token. It returns false if the Store reaches no other process.
 func (b *Store) ForwardSession(token, id, domain string) bool {
 	if b.fleet == nil {
 		return false

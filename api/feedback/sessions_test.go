@@ -41,7 +41,7 @@ func TestForwardSession_ReachesAnotherBox(t *testing.T) {
 	require.Zero(t, at, "the report has expired")
 }
 
-func TestBox_WorksWithoutFleet(t *testing.T) {
+func TestStore_WorksWithoutFleet(t *testing.T) {
 	t.Parallel()
 	f := newFixture()
 	f.Store = feedback.New(nil, feedback.Options{Logger: slog.New(slog.DiscardHandler), Clock: f})

@@ -30,11 +30,11 @@ const oldIP, newIP = "203.0.113.7", "203.0.113.99"
 type laggingFleet struct {
 	*fakeFleet
 
-	listing  fleetview.Listing
-	receipt  *v1.Proxy // if set, Replace and Hold return it and have no effect
-	getErr   error
-	afterGet func(n int64)
-	gets     atomic.Int64
+	listing      fleetview.Listing
+	updateResult *v1.Proxy // if set, Replace and Hold return it and have no effect
+	getErr       error
+	afterGet     func(n int64)
+	gets         atomic.Int64
 }
 
 func (f *laggingFleet) Follow(context.Context) (fleetview.Listing, error) { return f.listing, nil }
@@ -50,15 +50,15 @@ func (f *laggingFleet) Get(ctx context.Context, namespace, name string) (v1.Prox
 }
 
 func (f *laggingFleet) Replace(ctx context.Context, namespace, name, why string, r fleet.Request) (v1.Proxy, error) {
-	if f.receipt != nil {
-		return *f.receipt, nil
+	if f.updateResult != nil {
+		return *f.updateResult, nil
 	}
 	return f.fakeFleet.Replace(ctx, namespace, name, why, r)
 }
 
 func (f *laggingFleet) Hold(ctx context.Context, namespace, name string, h v1.Hold, r fleet.Request) (v1.Proxy, error) {
-	if f.receipt != nil {
-		return *f.receipt, nil
+	if f.updateResult != nil {
+		return *f.updateResult, nil
 	}
 	return f.fakeFleet.Hold(ctx, namespace, name, h, r)
 }
@@ -198,10 +198,10 @@ func TestDiscovery_IgnoresHoldListedAfterResume(t *testing.T) {
 	s.requireListed(t, oldIP, true)
 }
 
-func TestDiscovery_IgnoresReceiptOfRepeatedKey(t *testing.T) {
+func TestDiscovery_IgnoresResultOfRepeatedKey(t *testing.T) {
 	t.Parallel()
 	s, f := lagging(t, nil, oldInstance())
-	f.receipt = new(heldInstance())
+	f.updateResult = new(heldInstance())
 	s.do(t, "POST", proxyA+"/hold", "")
 	s.requireListed(t, oldIP, true)
 }
@@ -294,9 +294,9 @@ func TestReplace_WaitReturnsNewInstance(t *testing.T) {
 	pending := oldInstance()
 	pending.Status.SetCondition(epoch, v1.Condition{Type: v1.ConditionReplacementPending})
 	for name, c := range map[string]struct {
-		receipt  *v1.Proxy
-		timeline []v1.Event
-		states   []v1.Proxy
+		updateResult *v1.Proxy
+		timeline     []v1.Event
+		states       []v1.Proxy
 	}{
 		"delayed by an outage":               {nil, nil, []v1.Proxy{oldInstance(), pending, newInstance()}},
 		"run before version 9":               {new(oldInstance()), requested, []v1.Proxy{oldInstance(), newInstance()}},
@@ -306,7 +306,7 @@ func TestReplace_WaitReturnsNewInstance(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s, f := lagging(t, nil, oldInstance())
-			f.receipt, f.events = c.receipt, c.timeline
+			f.updateResult, f.events = c.updateResult, c.timeline
 			f.put(c.states[0])
 			require.Equal(t, newInstance(), s.writeAndWait(t, f, "POST", proxyA+"/replace", "", c.states[1:]...))
 			s.requireListed(t, newIP, true)
@@ -317,7 +317,7 @@ func TestReplace_WaitReturnsNewInstance(t *testing.T) {
 func TestReplace_OldRunServesAgainIfReplacementNeverStarts(t *testing.T) {
 	t.Parallel()
 	s, f := lagging(t, nil, oldInstance())
-	f.receipt, f.events = new(oldInstance()), []v1.Event{{Phase: v1.PhaseRunning, Reason: v1.ReasonReplaceRequested}}
+	f.updateResult, f.events = new(oldInstance()), []v1.Event{{Phase: v1.PhaseRunning, Reason: v1.ReasonReplaceRequested}}
 	require.Contains(t, s.do(t, "POST", proxyA+"/replace", "").Body.String(), `"phase":"Replacing"`)
 	s.requireListed(t, oldIP, false)
 	s.clock.advance(2 * time.Minute)

@@ -27,12 +27,12 @@ type UnownedInstances struct {
 	Count                 int
 }
 
-// Collected counts instances at one provider. Living ones have a running owner, Young ones are
-// too recent to collect, and Doubts are those whose owner could not be determined.
+// Collected counts instances at one provider. Owned ones have a running owner, TooNew ones are
+// too recent to collect, and Uncertain ones are those whose owner could not be determined.
 type Collected struct {
-	Provider                         string
-	Listed, Living, Young            int
-	Doubts, Orphans, Deleted, Failed int
+	Provider                            string
+	Listed, Owned, TooNew               int
+	Uncertain, Orphans, Deleted, Failed int
 	// Note explains why the provider was skipped or refused.
 	Note string
 }

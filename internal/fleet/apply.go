@@ -49,7 +49,7 @@ func (c *Client) apply(
 	})
 	if redacted := p.Spec.CloudInit.IsRedacted(); redacted || req.IfGeneration != 0 {
 		h, err := c.temporal.UpdateWorkflow(ctx, opts)
-		r, err := awaitReceipt(ctx, h, err)
+		r, err := awaitResult(ctx, h, err)
 		if redacted && errors.Is(err, ErrNotFound) {
 			err = &v1.FieldError{
 				Field: "spec.cloudInit.inline", Value: p.Spec.CloudInit.Inline,
@@ -61,7 +61,7 @@ func (c *Client) apply(
 	h, err := c.temporal.UpdateWithStartWorkflow(ctx, client.UpdateWithStartWorkflowOptions{
 		StartWorkflowOperation: c.startOperation(id, p, req.ID), UpdateOptions: opts,
 	})
-	return awaitReceipt(ctx, h, err)
+	return awaitResult(ctx, h, err)
 }
 
 func (c *Client) startOperation(id string, p v1.Proxy, requestID string) client.WithStartWorkflowOperation {

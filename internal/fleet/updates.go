@@ -101,7 +101,7 @@ func (c *Client) remove(
 func (c *Client) pollUpdate(ctx context.Context, opts client.UpdateWorkflowOptions) (v1.Proxy, error) {
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout/2)
 	defer cancel()
-	r, err := awaitReceipt(ctx, c.temporal.GetWorkflowUpdateHandle(client.GetWorkflowUpdateHandleOptions{
+	r, err := awaitResult(ctx, c.temporal.GetWorkflowUpdateHandle(client.GetWorkflowUpdateHandleOptions{
 		WorkflowID: opts.WorkflowID, UpdateID: opts.UpdateID,
 	}), nil)
 	return r.Proxy, err
@@ -144,7 +144,7 @@ func (c *Client) send(ctx context.Context, opts client.UpdateWorkflowOptions) (p
 	}
 	defer release()
 	h, err := c.temporal.UpdateWorkflow(ctx, opts)
-	return awaitReceipt(ctx, h, err)
+	return awaitResult(ctx, h, err)
 }
 
 // isRejection reports whether the workflow received the update and rejected it.
@@ -159,7 +159,7 @@ func updateOptions(workflowID, updateID, name string, arg any) client.UpdateWork
 	}
 }
 
-func awaitReceipt(ctx context.Context, h client.WorkflowUpdateHandle, err error) (r proxy.UpdateResult, _ error) {
+func awaitResult(ctx context.Context, h client.WorkflowUpdateHandle, err error) (r proxy.UpdateResult, _ error) {
 	r, err = awaitUpdate[proxy.UpdateResult](ctx, h, err)
 	r.Proxy = visibility.WithOpenProxy(r.Proxy)
 	return r, err

@@ -13,6 +13,7 @@ import (
 
 	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 	"github.com/egressfleet/egressfleet/workflows/feedback"
 )
@@ -20,10 +21,10 @@ import (
 // reportAll has the real feedback workflow decide on a report about every member. Its own floor and
 // budget are out of the way, as on a provider with many other proxies.
 func (s *simulator) reportAll(kind v1.ReportKind) {
-	batch := feedback.Batch{Policy: feedback.Policy{Hold: 1, Replace: 1, Budget: 60, HoldFor: 5 * time.Minute}}
+	batch := feedbackmsg.Batch{Policy: feedbackmsg.Policy{Hold: 1, Replace: 1, Budget: 60, HoldFor: 5 * time.Minute}}
 	for _, name := range s.names() {
 		p := s.proxies[name]
-		batch.Reports = append(batch.Reports, feedback.Report{
+		batch.Reports = append(batch.Reports, feedbackmsg.Report{
 			Provider: p.Spec.Provider, Namespace: "default", Name: name, UID: p.Metadata.UID,
 			Domain: "shop.example", Kind: kind, At: s.now,
 		})

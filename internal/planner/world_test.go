@@ -165,17 +165,17 @@ func (s *simulator) rule(p *simProxy) probe.RoundResult {
 		before = map[bool]probe.Health{true: probe.HealthHealthy, false: probe.HealthUnhealthy}[*healthy]
 	}
 	v := s.verdict(p)
-	ruling, _ := probe.Judge(before, []probe.Verdict{v, v, v}, probe.DefaultThresholds())
-	ruling.TargetDown = s.lacksTarget(p)
-	return ruling
+	round, _ := probe.Judge(before, []probe.Verdict{v, v, v}, probe.DefaultThresholds())
+	round.TargetDown = s.lacksTarget(p)
+	return round
 }
 
-// report updates a member's status with a ruling. A failure does not end the wait for a first probe.
-func (s *simulator) report(p *simProxy, ruling probe.RoundResult) {
-	reason := ruling.Verdict.Reason
-	healthy := ruling.Health == probe.HealthHealthy
-	if healthrule.Undecided(ruling) {
-		reason, healthy = healthrule.UsableUnverified(p.Proxy, ruling.Verdict)
+// report updates a member's status with a round's result. A failure does not end the wait for a first probe.
+func (s *simulator) report(p *simProxy, round probe.RoundResult) {
+	reason := round.Verdict.Reason
+	healthy := round.Health == probe.HealthHealthy
+	if healthrule.Undecided(round) {
+		reason, healthy = healthrule.UsableUnverified(p.Proxy, round.Verdict)
 		if !healthy {
 			return
 		}
@@ -200,14 +200,14 @@ func (s *simulator) healthRound() {
 		if !p.Status.Serving() {
 			continue
 		}
-		ruling := s.rule(p)
+		round := s.rule(p)
 		tally := tallies[p.Spec.Provider]
-		tally.Add(ruling)
+		tally.Add(round)
 		tallies[p.Spec.Provider] = tally
-		if _, due := healthrule.OverdueSince(p.Proxy, ruling, s.now); due && healthrule.Replaceable(p.Proxy) {
+		if _, due := healthrule.OverdueSince(p.Proxy, round, s.now); due && healthrule.Replaceable(p.Proxy) {
 			overdue = append(overdue, p)
 		}
-		s.report(p, ruling)
+		s.report(p, round)
 	}
 	for _, p := range overdue {
 		if !tallies[p.Spec.Provider].BreakerOpen() {

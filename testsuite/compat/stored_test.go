@@ -26,6 +26,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/providercheck"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/planner"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/aws"
@@ -130,7 +131,7 @@ func storedTypes() typesByName {
 		"Pool:receipt":                     pool.UpdateResult{},
 		"Pool:sideEffect":                  planner.Record{},
 
-		"Feedback:signal:" + feedback.SignalReports: feedback.Batch{},
+		"Feedback:signal:" + feedback.SignalReports: feedbackmsg.Batch{},
 		"Usage:signal:" + usagelog.SignalCounts:     usage.Record{},
 
 		"provider:" + aws.Type:          aws.Config{},

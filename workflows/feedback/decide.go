@@ -12,6 +12,7 @@ import (
 	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/fairshare"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 const (
@@ -92,7 +93,7 @@ func (s *State) recentlyActedOn(now time.Time) (names []string) {
 
 // constraints holds everything that can prevent an action.
 type constraints struct {
-	Policy Policy
+	Policy feedbackmsg.Policy
 	Spent  int // actions charged to the provider's hourly budget
 	Counts feedbackact.Counts
 	// Usable is true if the reported instance is still in service.

@@ -12,11 +12,12 @@ import (
 
 	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 var (
 	epoch  = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	policy = Policy{
+	policy = feedbackmsg.Policy{
 		BanFor: time.Hour, Window: 15 * time.Minute, Replace: 3, Hold: 4, HoldFor: 5 * time.Minute, Budget: 2, Floor: 80,
 	}
 )
@@ -76,25 +77,25 @@ func counts(total, usable int) feedbackact.Counts {
 	return feedbackact.Counts{Total: total, Usable: usable}
 }
 
-func report(name, domain string, kind v1.ReportKind, at time.Time) Report {
+func report(name, domain string, kind v1.ReportKind, at time.Time) feedbackmsg.Report {
 	a := reported(name)
-	return Report{
+	return feedbackmsg.Report{
 		Provider: a.Provider, Namespace: a.Namespace, Name: name, UID: a.UID, CreatedAt: a.CreatedAt,
 		EgressIP: "203.0.113.7", Domain: domain, Kind: kind, At: at,
 	}
 }
 
 // reportsFor returns one report for each of n domains.
-func reportsFor(n int, name string, kind v1.ReportKind, at time.Time) (all []Report) {
+func reportsFor(n int, name string, kind v1.ReportKind, at time.Time) (all []feedbackmsg.Report) {
 	for i := range n {
 		all = append(all, report(name, fmt.Sprintf("site-%d.example", i), kind, at))
 	}
 	return all
 }
 
-func stateWith(now time.Time, reports ...Report) *State {
+func stateWith(now time.Time, reports ...feedbackmsg.Report) *State {
 	s := &State{}
-	s.applyAndPrune(now, Batch{Policy: policy, Reports: reports})
+	s.applyAndPrune(now, feedbackmsg.Batch{Policy: policy, Reports: reports})
 	return s
 }
 
@@ -108,15 +109,17 @@ func names(all []candidate) (names []string) {
 func TestCandidates_AppliesThresholds(t *testing.T) {
 	t.Parallel()
 	const replace, hold = "replace a", "hold a"
-	bans := func(n int, name string) []Report { return reportsFor(n, name, v1.ReportBanned, epoch) }
-	slow := func(n int, name string) []Report { return reportsFor(n, name, v1.ReportSlow, epoch) }
-	one := func(kind v1.ReportKind) []Report { return []Report{report("a", "x.example", kind, epoch)} }
-	concat := slices.Concat[[]Report]
+	bans := func(n int, name string) []feedbackmsg.Report { return reportsFor(n, name, v1.ReportBanned, epoch) }
+	slow := func(n int, name string) []feedbackmsg.Report { return reportsFor(n, name, v1.ReportSlow, epoch) }
+	one := func(kind v1.ReportKind) []feedbackmsg.Report {
+		return []feedbackmsg.Report{report("a", "x.example", kind, epoch)}
+	}
+	concat := slices.Concat[[]feedbackmsg.Report]
 	again := reportsFor(2, "a", v1.ReportBanned, epoch.Add(time.Second))
 	ahead := reportsFor(3, "a", v1.ReportBanned, epoch.Add(time.Hour))
 	end := policy.Window
 	for name, c := range map[string]struct {
-		reports []Report
+		reports []feedbackmsg.Report
 		after   time.Duration
 		want    []string
 	}{
@@ -164,7 +167,7 @@ func stateWithoutThresholds() *State {
 	p.Replace, p.Hold = 0, 0
 	s := &State{}
 	s.applyAndPrune(epoch,
-		Batch{Policy: p, Reports: append(reportsFor(9, "a", "banned", epoch), reportsFor(9, "a", "slow", epoch)...)})
+		feedbackmsg.Batch{Policy: p, Reports: append(reportsFor(9, "a", "banned", epoch), reportsFor(9, "a", "slow", epoch)...)})
 	return s
 }
 
@@ -184,7 +187,7 @@ func TestDecideAll_LimitsMassReports(t *testing.T) {
 			capacity := feedbackact.Capacity{Providers: map[string]feedbackact.Counts{"gcp": counts(c.total, c.total)}}
 			for i := range c.total {
 				name := fmt.Sprintf("p%02d", i)
-				s.applyAndPrune(epoch, Batch{Policy: p, Reports: reportsFor(3, name, v1.ReportBanned, epoch)})
+				s.applyAndPrune(epoch, feedbackmsg.Batch{Policy: p, Reports: reportsFor(3, name, v1.ReportBanned, epoch)})
 				capacity.StillUsable = append(capacity.StillUsable, "default/"+name)
 			}
 			done := 0
@@ -224,7 +227,7 @@ func TestState_IgnoresReportOfPreviousInstance(t *testing.T) {
 	newer := report("a", "new.example", v1.ReportBanned, epoch)
 	newer.CreatedAt = epoch.Add(time.Minute)
 	late := report("a", "late.example", v1.ReportBanned, epoch)
-	s.applyAndPrune(epoch, Batch{Policy: policy, Reports: []Report{newer, late}})
+	s.applyAndPrune(epoch, feedbackmsg.Batch{Policy: policy, Reports: []feedbackmsg.Report{newer, late}})
 	require.Len(t, s.Reports["default/a"].Bans, 1)
 	require.True(t, s.Reports["default/a"].CreatedAt.Equal(newer.CreatedAt))
 }
@@ -236,14 +239,14 @@ func TestState_ExpiresBansAndBumpsRevision(t *testing.T) {
 	until := epoch.Add(time.Hour).Unix()
 	require.Equal(t, map[string]map[string]int64{"example.com": {"203.0.113.7": until}}, s.Bans)
 	previous := s.Revision
-	s.applyAndPrune(epoch, Batch{Policy: policy, Reports: []Report{ban}})
+	s.applyAndPrune(epoch, feedbackmsg.Batch{Policy: policy, Reports: []feedbackmsg.Report{ban}})
 	require.Equal(t, previous, s.Revision, "a duplicate report changes nothing")
 	ban.At = epoch.Add(time.Minute)
-	s.applyAndPrune(ban.At, Batch{Policy: policy, Reports: []Report{ban}})
+	s.applyAndPrune(ban.At, feedbackmsg.Batch{Policy: policy, Reports: []feedbackmsg.Report{ban}})
 	require.Equal(t, until+60, s.Bans["example.com"]["203.0.113.7"])
 	require.Greater(t, s.Revision, previous)
 	previous = s.Revision
-	s.applyAndPrune(epoch.Add(time.Hour+time.Minute), Batch{Policy: policy})
+	s.applyAndPrune(epoch.Add(time.Hour+time.Minute), feedbackmsg.Batch{Policy: policy})
 	require.Empty(t, s.Bans)
 	require.Empty(t, s.Reports)
 	require.Greater(t, s.Revision, previous)
@@ -254,11 +257,11 @@ func TestState_FitsInOnePayload(t *testing.T) {
 	s := &State{}
 	now := epoch
 	for i := range 60 {
-		var b Batch
+		var b feedbackmsg.Batch
 		b.Policy = policy
-		for j := range MaxBatch {
+		for j := range feedbackmsg.MaxBatch {
 			site := fmt.Sprintf("%d-%d.%s.example", i, j, strings.Repeat("x", 60))
-			r := report(fmt.Sprintf("%063d", i*MaxBatch+j), site, v1.ReportBanned, now)
+			r := report(fmt.Sprintf("%063d", i*feedbackmsg.MaxBatch+j), site, v1.ReportBanned, now)
 			r.Namespace, r.UID = strings.Repeat("n", 63), strings.Repeat("u", 36)
 			r.EgressIP = fmt.Sprintf("2001:db8:1111:2222:3333:4444:%x:%x", i, j)
 			b.Reports = append(b.Reports, r)
@@ -272,7 +275,7 @@ func TestState_FitsInOnePayload(t *testing.T) {
 	for i := range 3 * maxActs {
 		s.Actions = append(s.Actions, TakenAction{"gcp", fmt.Sprintf("default/%d", i), now})
 	}
-	s.applyAndPrune(now, Batch{Policy: policy})
+	s.applyAndPrune(now, feedbackmsg.Batch{Policy: policy})
 	raw, err := json.Marshal(s)
 	require.NoError(t, err)
 	require.Less(t, len(raw), 200<<10)
@@ -285,8 +288,8 @@ func TestState_FitsInOnePayload(t *testing.T) {
 func TestPolicy_ClampsValues(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, policy, clamped(policy))
-	got := clamped(Policy{BanFor: 9999 * time.Hour, Replace: 9999, Hold: -1, Budget: 9999, Floor: 101})
-	require.Equal(t, Policy{
+	got := clamped(feedbackmsg.Policy{BanFor: 9999 * time.Hour, Replace: 9999, Hold: -1, Budget: 9999, Floor: 101})
+	require.Equal(t, feedbackmsg.Policy{
 		BanFor: MaxBan, Window: time.Minute, Replace: MaxThreshold, HoldFor: time.Minute, Budget: MaxBudget, Floor: 100,
 	}, got)
 }
@@ -327,7 +330,7 @@ func TestDecideAll_HoldsMembersWithinTheirPoolsBudget(t *testing.T) {
 		"unknown pool":  {},
 		"older run":     {olderRun: true, held: 3},
 	} {
-		s := &State{Policy: Policy{Budget: 6, Floor: 80}, Reports: map[string]InstanceReports{}, unbudgetedHolds: tc.olderRun}
+		s := &State{Policy: feedbackmsg.Policy{Budget: 6, Floor: 80}, Reports: map[string]InstanceReports{}, unbudgetedHolds: tc.olderRun}
 		var candidates []candidate
 		for _, name := range []string{"shop-a", "shop-b", "shop-c"} {
 			member := feedbackact.ReportedInstance{Provider: "gcp", Namespace: "default", Name: name}
@@ -344,7 +347,7 @@ func TestDecideAll_HoldsMembersWithinTheirPoolsBudget(t *testing.T) {
 	}
 }
 
-func (s *State) applyAndPrune(now time.Time, b Batch) {
+func (s *State) applyAndPrune(now time.Time, b feedbackmsg.Batch) {
 	s.apply(now, b)
 	s.prune(now)
 }

@@ -12,10 +12,11 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 // flood returns more bans and cases than a state holds, from the namespace "busy".
-func flood(at time.Time) []Report {
+func flood(at time.Time) []feedbackmsg.Report {
 	reports := reportsFor(5000, "", v1.ReportBanned, at)
 	for i := range reports {
 		reports[i].Namespace, reports[i].Name = "busy", fmt.Sprint(i/10)
@@ -29,7 +30,7 @@ func TestState_FloodKeepsOtherNamespaces(t *testing.T) {
 	ours := report("a", "shop.example", v1.ReportBanned, epoch)
 	theirs := ours
 	theirs.Namespace = "busy"
-	for name, reports := range map[string][]Report{
+	for name, reports := range map[string][]feedbackmsg.Report{
 		"one reporter": {ours}, "reported first": {ours, theirs}, "reported last": {theirs, ours},
 	} {
 		raw, err := json.Marshal(stateWith(epoch, reports...))
@@ -37,7 +38,7 @@ func TestState_FloodKeepsOtherNamespaces(t *testing.T) {
 		var s State
 		require.NoError(t, json.Unmarshal(raw, &s))
 		later := epoch.Add(time.Minute)
-		s.applyAndPrune(later, Batch{Policy: policy, Reports: flood(later)})
+		s.applyAndPrune(later, feedbackmsg.Batch{Policy: policy, Reports: flood(later)})
 		assert.NotEmpty(t, s.Bans["shop.example"], name)
 		assert.NotEmpty(t, s.Reports["default/a"], name)
 		assert.Greater(t, len(s.Bans), 1700, "one namespace may use the free space")
@@ -50,7 +51,7 @@ func TestState_FloodKeepsReleasedBans(t *testing.T) {
 	var s State
 	released := fmt.Appendf(nil, `{"bans":{"shop.example":{"203.0.113.7":%d}}}`, epoch.Unix()+1)
 	require.NoError(t, json.Unmarshal(released, &s))
-	s.applyAndPrune(epoch, Batch{Policy: policy, Reports: flood(epoch)})
+	s.applyAndPrune(epoch, feedbackmsg.Batch{Policy: policy, Reports: flood(epoch)})
 	require.NotEmpty(t, s.Bans["shop.example"])
 }
 
@@ -73,7 +74,7 @@ func TestState_OlderRunsEvictOldestCase(t *testing.T) {
 	s := stateWith(epoch, report("a", "shop.example", v1.ReportBanned, epoch))
 	s.pooledCases = true
 	later := epoch.Add(time.Minute)
-	s.applyAndPrune(later, Batch{Policy: policy, Reports: flood(later)})
+	s.applyAndPrune(later, feedbackmsg.Batch{Policy: policy, Reports: flood(later)})
 	require.Empty(t, s.Reports["default/a"], "replay depends on it")
 	require.NotEmpty(t, s.Bans["shop.example"])
 }
@@ -82,11 +83,11 @@ func TestState_SessionFloodStaysWithinItsShare(t *testing.T) {
 	t.Parallel()
 	s := stateWith(epoch, report("a", "shop.example", v1.ReportBanned, epoch))
 	later := epoch.Add(time.Minute)
-	bans := []Ban{{"token:quiet", "quiet.example", "a@1", epoch}}
+	bans := []feedbackmsg.Ban{{"token:quiet", "quiet.example", "a@1", epoch}}
 	for i := range 5000 {
-		bans = append(bans, Ban{"token:busy", "busy.example", fmt.Sprintf("%016d@%d", i, later.UnixNano()), later})
+		bans = append(bans, feedbackmsg.Ban{"token:busy", "busy.example", fmt.Sprintf("%016d@%d", i, later.UnixNano()), later})
 	}
-	s.applyAndPrune(later, Batch{Policy: policy, Bans: bans})
+	s.applyAndPrune(later, feedbackmsg.Batch{Policy: policy, Bans: bans})
 	require.Len(t, s.Bans, 3)
 	raw, err := json.Marshal(State{Bans: s.Bans, Reporters: s.Reporters})
 	require.NoError(t, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities"
 	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 // The workflow's change ID and its versions.
@@ -78,8 +79,8 @@ func Run(ctx workflow.Context, in Input) error {
 }
 
 // bans handles QueryBans. It omits the bans if the caller's revision is current.
-func (e *entity) bans(revision int64) (Snapshot, error) {
-	s := Snapshot{Revision: e.state.Revision, Dropped: e.state.Dropped}
+func (e *entity) bans(revision int64) (feedbackmsg.Snapshot, error) {
+	s := feedbackmsg.Snapshot{Revision: e.state.Revision, Dropped: e.state.Dropped}
 	if revision != s.Revision || revision == 0 {
 		s.Bans = e.state.Bans
 		s.Lifts = e.state.Lifts
@@ -114,7 +115,7 @@ func (e *entity) awaitWork(ctx workflow.Context) error {
 func (e *entity) drainSignals(ctx workflow.Context) {
 	now, received := workflow.Now(ctx), false
 	for {
-		var b Batch
+		var b feedbackmsg.Batch
 		if !e.signals.ReceiveAsync(&b) {
 			break
 		}

@@ -18,6 +18,7 @@ import (
 
 	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 )
 
@@ -57,8 +58,8 @@ func (s *testEnv) act(_ context.Context, in feedbackact.ActInput) (feedbackact.A
 	return feedbackact.ActResult{}, nil
 }
 
-func (s *testEnv) signalAfter(after time.Duration, reports ...Report) {
-	s.RegisterDelayedCallback(func() { s.SignalWorkflow(SignalReports, Batch{Policy: policy, Reports: reports}) }, after)
+func (s *testEnv) signalAfter(after time.Duration, reports ...feedbackmsg.Report) {
+	s.RegisterDelayedCallback(func() { s.SignalWorkflow(SignalReports, feedbackmsg.Batch{Policy: policy, Reports: reports}) }, after)
 }
 
 // runUntil executes the workflow, cancels it after until and returns its error.
@@ -69,7 +70,7 @@ func (s *testEnv) runUntil(until time.Duration) error {
 	return s.GetWorkflowError()
 }
 
-func (s *testEnv) bans(revision int64) (b Snapshot) {
+func (s *testEnv) bans(revision int64) (b feedbackmsg.Snapshot) {
 	value, err := s.QueryWorkflow(QueryBans, revision)
 	require.NoError(s.t, err)
 	require.NoError(s.t, value.Get(&b))
@@ -116,7 +117,7 @@ func TestRun_RateLimitsEvaluations(t *testing.T) {
 
 func TestRun_CountsRecentActionsAsUnusable(t *testing.T) {
 	s := newTestEnv(t)
-	var reports []Report
+	var reports []feedbackmsg.Report
 	for i := range 10 {
 		reports = append(reports, reportsFor(3, fmt.Sprintf("p%d", i), v1.ReportBanned, epoch)...)
 	}
@@ -153,7 +154,7 @@ func TestQueryBans_OmitsCurrentRevision(t *testing.T) {
 	s.RegisterDelayedCallback(func() {
 		b := s.bans(0)
 		require.Equal(t, map[string]map[string]int64{"example.com": {"203.0.113.7": epoch.Add(time.Hour).Unix()}}, b.Bans)
-		require.Equal(t, Snapshot{Revision: b.Revision}, s.bans(b.Revision))
+		require.Equal(t, feedbackmsg.Snapshot{Revision: b.Revision}, s.bans(b.Revision))
 		require.NotEmpty(t, s.bans(b.Revision+1).Bans)
 	}, time.Minute)
 	require.Error(t, s.runUntil(2*time.Minute))
@@ -166,7 +167,7 @@ func TestRun_CarriesStateAcrossContinueAsNew(t *testing.T) {
 	s.signalAfter(time.Minute, report("c", "last.example", "banned", epoch))
 	s.RegisterDelayedCallback(func() {
 		s.SetContinueAsNewSuggested(true)
-		s.SignalWorkflow(SignalReports, Batch{Policy: policy}) // triggers a workflow task
+		s.SignalWorkflow(SignalReports, feedbackmsg.Batch{Policy: policy}) // triggers a workflow task
 	}, time.Minute+time.Second)
 	err := s.runUntil(time.Hour)
 	var next *workflow.ContinueAsNewError
@@ -207,10 +208,10 @@ func TestRun_RejectsInvalidID(t *testing.T) {
 
 func TestRun_StoresPlainBansWithoutActing(t *testing.T) {
 	s := newTestEnv(t)
-	batch := Batch{Policy: policy}
+	batch := feedbackmsg.Batch{Policy: policy}
 	for i := range 2 * policy.Replace {
 		for _, key := range []string{"static-0a", "a@2", "a@1", "b@1"} {
-			batch.Bans = append(batch.Bans, Ban{"owner", fmt.Sprintf("site-%d.example", i), key, epoch})
+			batch.Bans = append(batch.Bans, feedbackmsg.Ban{"owner", fmt.Sprintf("site-%d.example", i), key, epoch})
 		}
 	}
 	s.RegisterDelayedCallback(func() { s.SignalWorkflow(SignalReports, batch) }, time.Second)

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"go.temporal.io/sdk/workflow"
+
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 const (
@@ -15,7 +17,7 @@ const (
 // lift ends a ban, unless a later report has extended it. The lift is remembered, because
 // processes that cache the ban must learn of it, and because earlier reports may still be queued.
 // Applying it is idempotent.
-func (s *State) lift(l Lift) {
+func (s *State) lift(l feedbackmsg.Lift) {
 	if l.Domain == "" || l.Key == "" || s.lifted(l.Domain, l.Key, l.At) {
 		return
 	}

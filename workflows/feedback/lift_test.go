@@ -9,18 +9,19 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 const liftedIP = "203.0.113.7"
 
-func banBatch(domain string, at time.Time) Batch {
-	return Batch{Policy: policy, Reports: []Report{{
+func banBatch(domain string, at time.Time) feedbackmsg.Batch {
+	return feedbackmsg.Batch{Policy: policy, Reports: []feedbackmsg.Report{{
 		Provider: "gcp", Namespace: "default", Name: "a", EgressIP: liftedIP, Domain: domain, Kind: v1.ReportBanned, At: at,
 	}}}
 }
 
-func liftBatch(domain, key string, at time.Time) Batch {
-	return Batch{Policy: policy, Lifts: []Lift{{
+func liftBatch(domain, key string, at time.Time) feedbackmsg.Batch {
+	return feedbackmsg.Batch{Policy: policy, Lifts: []feedbackmsg.Lift{{
 		Domain: domain, Key: key, At: at, Through: at.Add(policy.BanFor).Unix(), Proxies: []string{"default/a"},
 	}}}
 }
@@ -31,20 +32,20 @@ func TestLift_OverridesOnlyEarlierReports(t *testing.T) {
 	lift, older := liftBatch("c.test", liftedIP, at), banBatch("c.test", epoch)
 	sameSecond, newer := banBatch("c.test", at.Add(time.Millisecond)), banBatch("c.test", at.Add(time.Second))
 	for name, c := range map[string]struct {
-		batches        []Batch
+		batches        []feedbackmsg.Batch
 		oldRun         bool
 		banned, counts bool
 	}{
-		"lifted":               {batches: []Batch{older, lift}},
-		"older report is late": {batches: []Batch{lift, older}},
-		"newer report":         {batches: []Batch{older, lift, sameSecond}, banned: true, counts: true},
-		"lift is late":         {batches: []Batch{older, newer, lift}, banned: true, counts: true},
-		"lift is repeated":     {batches: []Batch{lift, sameSecond, lift}, banned: true, counts: true},
-		"old run":              {batches: []Batch{older, lift}, oldRun: true, counts: true},
-		"old run, late report": {batches: []Batch{lift, older}, oldRun: true, counts: true},
+		"lifted":               {batches: []feedbackmsg.Batch{older, lift}},
+		"older report is late": {batches: []feedbackmsg.Batch{lift, older}},
+		"newer report":         {batches: []feedbackmsg.Batch{older, lift, sameSecond}, banned: true, counts: true},
+		"lift is late":         {batches: []feedbackmsg.Batch{older, newer, lift}, banned: true, counts: true},
+		"lift is repeated":     {batches: []feedbackmsg.Batch{lift, sameSecond, lift}, banned: true, counts: true},
+		"old run":              {batches: []feedbackmsg.Batch{older, lift}, oldRun: true, counts: true},
+		"old run, late report": {batches: []feedbackmsg.Batch{lift, older}, oldRun: true, counts: true},
 	} {
 		s, now := State{liftsKeepCases: c.oldRun}, epoch.Add(time.Minute)
-		for _, b := range append([]Batch{banBatch("a.test", epoch), banBatch("b.test", epoch)}, c.batches...) {
+		for _, b := range append([]feedbackmsg.Batch{banBatch("a.test", epoch), banBatch("b.test", epoch)}, c.batches...) {
 			s.applyAndPrune(now, b)
 		}
 		require.Equal(t, c.banned, s.Bans["c.test"] != nil, name)

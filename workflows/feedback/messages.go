@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 // Names stored in Temporal. Changing one breaks running workflows and their callers.
@@ -29,16 +28,3 @@ func checkID(workflowID string) error {
 	}
 	return nil
 }
-
-// The messages that this workflow receives and returns.
-type (
-	Batch    = feedbackmsg.Batch
-	Lift     = feedbackmsg.Lift
-	Ban      = feedbackmsg.Ban
-	Report   = feedbackmsg.Report
-	Policy   = feedbackmsg.Policy
-	Snapshot = feedbackmsg.Snapshot
-)
-
-// MaxBatch is the most reports in a Batch.
-const MaxBatch = feedbackmsg.MaxBatch

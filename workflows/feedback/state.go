@@ -10,6 +10,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
+	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 
 // Size limits and estimated JSON costs, in bytes. Continue-as-new passes the state as one
@@ -30,10 +31,10 @@ const (
 // budgetWindow is the period that Policy.Budget applies to.
 const budgetWindow = time.Hour
 
-// State is the workflow's state. Looks counts evaluations, and NextLook is the earliest time of
+// State is the workflow's state. Evaluations counts evaluations, and NextEvaluation is the earliest time of
 // the next. It is stored in history: add fields, but never rename or retype them.
 type State struct {
-	Policy         Policy                      `json:"policy"`
+	Policy         feedbackmsg.Policy          `json:"policy"`
 	Bans           map[string]map[string]int64 `json:"bans,omitempty"`  // as in Snapshot
 	Reports        map[string]InstanceReports  `json:"cases,omitempty"` // by namespace/name
 	Actions        []TakenAction               `json:"acts,omitempty"`  // within budgetWindow, oldest first
@@ -77,7 +78,7 @@ type TakenAction struct {
 }
 
 // apply adds a batch in time proportional to its size. The caller must call prune afterwards.
-func (s *State) apply(now time.Time, b Batch) {
+func (s *State) apply(now time.Time, b feedbackmsg.Batch) {
 	s.Policy = clamped(b.Policy)
 	for _, r := range b.Reports {
 		s.addReport(now, r)
@@ -98,14 +99,14 @@ func (s *State) prune(now time.Time) {
 }
 
 // addReport stores one report. Future timestamps are clamped to now.
-func (s *State) addReport(now time.Time, r Report) {
+func (s *State) addReport(now time.Time, r feedbackmsg.Report) {
 	at := r.At
 	if at.After(now) {
 		at = now
 	}
 
 	if r.Kind.Bans() {
-		s.addBan(now, Ban{Owner: r.Namespace, Domain: r.Domain, Key: r.EgressIP, At: r.At})
+		s.addBan(now, feedbackmsg.Ban{Owner: r.Namespace, Domain: r.Domain, Key: r.EgressIP, At: r.At})
 		if !s.liftsKeepCases && s.lifted(r.Domain, r.EgressIP, r.At) {
 			return
 		}
@@ -132,7 +133,7 @@ func (s *State) addReport(now time.Time, r Report) {
 	s.Reports[id.Key()] = c
 }
 
-func (s *State) addBan(now time.Time, b Ban) {
+func (s *State) addBan(now time.Time, b feedbackmsg.Ban) {
 	if b.Key == "" || b.Domain == "" || s.lifted(b.Domain, b.Key, b.At) {
 		return
 	}
@@ -153,7 +154,7 @@ func (s *State) ban(domain, ip string, until int64) {
 	}
 }
 
-func (c *InstanceReports) addDomain(r Report, at time.Time) {
+func (c *InstanceReports) addDomain(r feedbackmsg.Report, at time.Time) {
 	if c.Bans == nil {
 		c.Bans = map[string]int64{}
 	}
@@ -231,7 +232,7 @@ func (c InstanceReports) lastReported() (at int64) {
 }
 
 // clamped limits p to values that the state can hold. Signals are not otherwise validated.
-func clamped(p Policy) Policy {
+func clamped(p feedbackmsg.Policy) feedbackmsg.Policy {
 	p.BanFor = min(max(p.BanFor, time.Minute), MaxBan)
 	p.Window = min(max(p.Window, time.Minute), MaxWindow)
 	p.HoldFor = min(max(p.HoldFor, time.Minute), MaxWindow)

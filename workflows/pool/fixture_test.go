@@ -108,16 +108,16 @@ func (f *fixture) runUntilContinued(in Input) (next Input) {
 	return next
 }
 
-// update sends an update, and passes its receipt or rejection to then.
+// update sends an update, and passes its result or rejection to then.
 func (f *fixture) update(name, id string, arg resource.Request, then func(v1.Pool, error)) {
 	f.pending++
 	f.UpdateWorkflow(name, id, &sdktest.TestUpdateCallback{
 		OnAccept: func() {},
 		OnReject: func(err error) { f.pending--; then(v1.Pool{}, err) },
 		OnComplete: func(result any, err error) {
-			receipt, _ := result.(UpdateResult)
+			updateResult, _ := result.(UpdateResult)
 			f.pending--
-			then(receipt.Pool, err)
+			then(updateResult.Pool, err)
 		},
 	}, arg)
 }

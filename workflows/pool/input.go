@@ -16,7 +16,7 @@ import (
 type Input struct {
 	Spec   v1.PoolSpec       `json:"spec,omitzero"`
 	Labels map[string]string `json:"labels,omitempty"`
-	// RequestID is returned as Receipt.CreatedBy, so that a caller can tell a create from an update.
+	// RequestID is returned as UpdateResult.CreatedBy, so that a caller can tell a create from an update.
 	RequestID string `json:"requestID,omitempty"`
 	// State is set by continue-as-new.
 	State *State `json:"state,omitempty"`

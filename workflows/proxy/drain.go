@@ -75,7 +75,7 @@ func (s State) drainPhase() v1.Phase {
 	return v1.PhaseReplacing
 }
 
-// requestDrain starts or ends the drain for a delete or replace request, so that its receipt
+// requestDrain starts or ends the drain for a delete or replace request, so that its result
 // shows the result.
 func (e *entity) requestDrain(ctx workflow.Context, force bool) {
 	s := &e.state

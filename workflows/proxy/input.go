@@ -18,7 +18,7 @@ type Input struct {
 	UID string `json:"uid,omitempty"`
 	// Adopt identifies that instance, if known. Spec may then have redacted user-data.
 	Adopt *Adoption `json:"adopt,omitempty"`
-	// RequestID is returned as Receipt.BornOf, so that a caller can tell a create from an
+	// RequestID is returned as UpdateResult.CreatedBy, so that a caller can tell a create from an
 	// update.
 	RequestID string `json:"requestID,omitempty"`
 	// State is set by continue-as-new.

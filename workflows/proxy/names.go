@@ -28,7 +28,7 @@ const (
 	SignalHint   = "hint"
 	// SignalOpenProxy carries an OpenProxyReport.
 	SignalOpenProxy = "openProxy"
-	// SignalExtendDrain carries the Subject through which a gateway still receives a response.
+	// SignalExtendDrain carries the InstanceIdentity through which a gateway still receives a response.
 	SignalExtendDrain = "extendDrain"
 
 	QueryStatus   = "status"
@@ -39,13 +39,13 @@ const (
 	// MemoProxy is the memo key of the redacted v1.Proxy, which listings and discovery read.
 	MemoProxy = "proxy"
 
-	// FieldGeneration is the Refusal.Field of a failed IfGeneration.
+	// FieldGeneration is the Rejection.Field of a failed IfGeneration.
 	FieldGeneration = fleeterr.FieldGeneration
 
 	idPrefix = "proxy/"
 )
 
-// Application error types. ErrInvalid and ErrConflict reject an update and carry a Refusal.
+// Application error types. ErrInvalid and ErrConflict reject an update and carry a Rejection.
 const (
 	ErrInvalidInput = "InvalidInput"
 	ErrInvalid      = "Invalid"  // the update is malformed
@@ -81,8 +81,8 @@ func SearchAttributes() []temporal.SearchAttributeKey {
 	return []temporal.SearchAttributeKey{attrPhase, attrProvider, attrRegion, attrReason, attrHealthy, attrChanged}
 }
 
-// AwaitingConfigReasons returns the reasons for which a Deleting proxy is latched: retrying will not help
-// it until the provider's configuration changes. In other phases a latched proxy is Blocked.
+// AwaitingConfigReasons returns the reasons for which a Deleting proxy awaits a configuration: retrying will not help
+// it until the provider's configuration changes. In other phases such a proxy is Blocked.
 func AwaitingConfigReasons() []string {
 	return []string{v1.ReasonProviderNotConfigured, v1.ReasonPermanentError}
 }

@@ -52,7 +52,7 @@ type InstanceIdentity struct {
 	CreatedAt time.Time `json:"createdAt,omitzero"` // status.instanceCreatedAt
 }
 
-// IdentityOf returns the Subject of p's current instance.
+// IdentityOf returns the InstanceIdentity of p's current instance.
 func IdentityOf(p v1.Proxy) InstanceIdentity {
 	return InstanceIdentity{p.Metadata.UID, p.Status.InstanceCreatedAt}
 }

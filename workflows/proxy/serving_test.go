@@ -116,17 +116,17 @@ func TestSecretHint_ReleasesProxyBlockedByItsSecret(t *testing.T) {
 	f.runToEnd()
 }
 
-func TestReplace_ReceiptIsNotRunning(t *testing.T) {
+func TestReplace_ResultIsNotRunning(t *testing.T) {
 	f := newFixture(t)
-	var receipt UpdateResult
+	var updateResult UpdateResult
 	f.at(time.Minute, func() {
 		f.UpdateWorkflow(UpdateReplace, "r", &sdktest.TestUpdateCallback{
-			OnAccept: func() {}, OnComplete: func(r any, _ error) { receipt = r.(UpdateResult) },
+			OnAccept: func() {}, OnComplete: func(r any, _ error) { updateResult = r.(UpdateResult) },
 		}, ReplaceInput{})
 	})
 	f.deleteAt(time.Hour)
 	f.runToEnd()
-	require.Equal(t, v1.PhaseReplacing, receipt.Proxy.Status.Phase)
+	require.Equal(t, v1.PhaseReplacing, updateResult.Proxy.Status.Phase)
 }
 
 func TestUnhealthyVerdict_IsLiftedWhenProbesEnd(t *testing.T) {

@@ -108,7 +108,7 @@ func (s State) awaitsNewSecret() bool {
 }
 
 // awaitsNewConfig reports whether a new provider configuration may unblock the proxy. It must
-// agree with LatchedOn.
+// agree with AwaitingConfigQuery.
 func (s State) awaitsNewConfig() bool {
 	switch s.Status.Phase {
 	case v1.PhaseBlocked:

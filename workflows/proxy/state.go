@@ -55,7 +55,7 @@ type State struct {
 	// RecentCreates counts the Attempts since an instance last ran for stableUptime. It sets the backoff
 	// between creates.
 	RecentCreates int `json:"makes,omitempty"`
-	// NotFounds counts consecutive NotFounds, and MissedAt is the time of the first.
+	// NotFounds counts consecutive NotFounds, and FirstNotFoundAt is the time of the first.
 	NotFounds       int       `json:"misses,omitempty"`
 	FirstNotFoundAt time.Time `json:"missedAt,omitzero"`
 	// Failures counts consecutive rounds that ended in an error. It sets the backoff between them.

@@ -86,7 +86,7 @@ func TestState_AwaitsNewConfig(t *testing.T) {
 	}
 }
 
-func TestLatchedOn(t *testing.T) {
+func TestAwaitingConfigQuery(t *testing.T) {
 	t.Parallel()
 	all := "WorkflowType = 'Proxy' AND ExecutionStatus = 'Running' AND ProxyProvider = 'gcp' AND " +
 		"(ProxyPhase = 'Blocked' OR (ProxyPhase = 'Deleting' AND ProxyReason IN ('ProviderNotConfigured', 'PermanentError')))"

@@ -26,7 +26,7 @@ func (e *entity) register(ctx workflow.Context) error {
 	)
 }
 
-// update registers one update. Its receipt shows the request's effect on the state, before any round.
+// update registers one update. Its result shows the request's effect on the state, before any round.
 func update[In resource.Request](
 	e *entity, name, description string, validate func(In) error, apply func(workflow.Context, In),
 ) error {

@@ -14,7 +14,7 @@ import (
 // guardAttempts is how often a guarded write is tried while others edit the object.
 const guardAttempts = 3
 
-// writeFunc sends one write and returns its receipt.
+// writeFunc sends one write and returns its result.
 type writeFunc[T object] func(fleet.Request) (T, error)
 
 // guardLabels sends a write. For a token with a label selector it makes the write
@@ -31,12 +31,12 @@ func (k *resource[T]) guardLabels(
 		if err != nil {
 			return none, err
 		}
-		receipt, err := write(pinned)
+		updateResult, err := write(pinned)
 		refused, ok := errors.AsType[*fleet.ConflictError](err)
 		preconditionFailed := ok && refused.IsPrecondition()
 		raced := preconditionFailed || errors.Is(err, fleet.ErrNotFound)
 		if !raced || pinned == r {
-			return receipt, err
+			return updateResult, err
 		}
 	}
 	return none, problem.Conflict.ForField("metadata.name", key.name, "is being edited concurrently; try again")

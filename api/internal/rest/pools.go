@@ -106,10 +106,10 @@ func (h *Handler) RotatePool(
 
 // poolWritten records a successful write in the view, and returns its response.
 func (h *Handler) poolWritten(
-	ctx context.Context, waitParam string, status int, receipt v1.Pool,
+	ctx context.Context, waitParam string, status int, updateResult v1.Pool,
 ) (response[v1.Pool], error) {
-	h.view.RecordPool(ctx, receipt)
-	return awaitSettled(ctx, h, waitParam, h.pools.respond(status, receipt))
+	h.view.RecordPool(ctx, updateResult)
+	return awaitSettled(ctx, h, waitParam, h.pools.respond(status, updateResult))
 }
 
 // GetPoolTimeline returns a Pool's recent events.

@@ -52,41 +52,41 @@ func (f writeThrough) Resume(ctx context.Context, namespace, name, reason string
 func (f writeThrough) update(
 	ctx context.Context, key objectKey, r fleet.Request, write writeFunc[v1.Proxy],
 ) (v1.Proxy, error) {
-	receipt, err := f.proxies.guardLabels(ctx, key, r, false, write)
+	updateResult, err := f.proxies.guardLabels(ctx, key, r, false, write)
 	if err == nil {
-		f.view.RecordUpdate(ctx, receipt)
+		f.view.RecordUpdate(ctx, updateResult)
 	}
-	return receipt, err
+	return updateResult, err
 }
 
 // Delete and LeaveBehind rely on the handler's label check alone, because a conditional
 // delete cannot be queued while no worker runs.
 func (f writeThrough) Delete(ctx context.Context, namespace, name, reason string, r fleet.Request) (v1.Proxy, error) {
-	receipt, err := f.Fleet.Delete(ctx, namespace, name, reason, r)
-	return f.recordDelete(ctx, receipt, err)
+	updateResult, err := f.Fleet.Delete(ctx, namespace, name, reason, r)
+	return f.recordDelete(ctx, updateResult, err)
 }
 
 func (f writeThrough) LeaveBehind(
 	ctx context.Context, namespace, name, reason string, r fleet.Request,
 ) (v1.Proxy, error) {
-	receipt, err := f.Fleet.LeaveBehind(ctx, namespace, name, reason, r)
-	return f.recordDelete(ctx, receipt, err)
+	updateResult, err := f.Fleet.LeaveBehind(ctx, namespace, name, reason, r)
+	return f.recordDelete(ctx, updateResult, err)
 }
 
-func (f writeThrough) recordDelete(ctx context.Context, receipt v1.Proxy, err error) (v1.Proxy, error) {
+func (f writeThrough) recordDelete(ctx context.Context, updateResult v1.Proxy, err error) (v1.Proxy, error) {
 	if err == nil {
-		f.view.RecordDelete(ctx, receipt)
+		f.view.RecordDelete(ctx, updateResult)
 	}
-	return receipt, err
+	return updateResult, err
 }
 
 func (f writeThrough) Replace(ctx context.Context, namespace, name, reason string, r fleet.Request) (v1.Proxy, error) {
 	key := objectKey{namespace, name}
-	receipt, err := f.proxies.guardLabels(ctx, key, r, false, func(r fleet.Request) (v1.Proxy, error) {
+	updateResult, err := f.proxies.guardLabels(ctx, key, r, false, func(r fleet.Request) (v1.Proxy, error) {
 		return f.Fleet.Replace(ctx, namespace, name, reason, r)
 	})
 	if err != nil {
-		return receipt, err
+		return updateResult, err
 	}
-	return f.view.RecordReplace(ctx, receipt), nil
+	return f.view.RecordReplace(ctx, updateResult), nil
 }

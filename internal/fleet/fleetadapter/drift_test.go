@@ -9,7 +9,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-func TestExpected_SaysWhichErrorAProxyIsLatchedOn(t *testing.T) {
+func TestExpected_SaysWhichErrorAProxyAwaits(t *testing.T) {
 	t.Parallel()
 	created := time.Unix(1, 0)
 	since := time.Unix(2, 0)
@@ -18,7 +18,7 @@ func TestExpected_SaysWhichErrorAProxyIsLatchedOn(t *testing.T) {
 		kind       string
 		status     v1.ConditionStatus
 		reason     string
-		latched    bool
+		waiting    bool
 		lastWorked time.Time
 	}{
 		{v1.PhaseBlocked, v1.ConditionProvisioned, v1.ConditionUnknown, v1.ReasonPermanentError, true, since},
@@ -32,7 +32,7 @@ func TestExpected_SaysWhichErrorAProxyIsLatchedOn(t *testing.T) {
 			Phase: tc.phase, Since: since, InstanceCreatedAt: created,
 			Conditions: []v1.Condition{{Type: tc.kind, Status: tc.status, Reason: tc.reason}},
 		}})
-		require.Equal(t, tc.latched, e.AwaitsConfig, tc)
+		require.Equal(t, tc.waiting, e.AwaitsConfig, tc)
 		require.Equal(t, tc.lastWorked, e.LastWorked, tc)
 	}
 }

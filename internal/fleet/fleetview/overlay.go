@@ -63,12 +63,12 @@ func newOverlay(source Source, clock Clock, changed func()) *overlay {
 	}
 }
 
-// record stores and returns the state of a proxy after a write; w may be nil. The receipt
+// record stores and returns the state of a proxy after a write; w may be nil. The result
 // is only a fallback, because a repeated idempotency key returns an old one.
-func (o *overlay) record(ctx context.Context, receipt v1.Proxy, w *withdrawal) v1.Proxy {
+func (o *overlay) record(ctx context.Context, updateResult v1.Proxy, w *withdrawal) v1.Proxy {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	key := proxyKeyOf(&receipt)
+	key := proxyKeyOf(&updateResult)
 	// The write must be recorded even if ctx ends. The wait is still bounded by readTimeout,
 	// because every earlier caller started its timeout before queueing.
 	unlock, _ := o.locks.Acquire(context.WithoutCancel(ctx), key.String())
@@ -78,9 +78,9 @@ func (o *overlay) record(ctx context.Context, receipt v1.Proxy, w *withdrawal) v
 		return p
 	}
 	if !errors.Is(err, fleeterr.ErrNotFound) {
-		o.store(key, &receipt, w)
+		o.store(key, &updateResult, w)
 	}
-	return receipt
+	return updateResult
 }
 
 // reload reads a proxy from primary storage and stores the result.

@@ -69,10 +69,10 @@ func (v *View) PoolsFailure() error {
 // that a client is waiting for one. Call it before Run.
 func (v *View) SetPoolsAwaited(awaited func() bool) { v.pools.awaited = awaited }
 
-// RecordPool makes a successful write visible at once. The receipt is the Pool that it returned.
-func (v *View) RecordPool(ctx context.Context, receipt v1.Pool) {
-	// A repeated idempotency key returns an old receipt, so prefer the stored Pool.
-	v.pools.store(poolKeyOf(receipt), writtenPool{v.readPool(ctx, poolKeyOf(receipt), &receipt), v.clock.Now()})
+// RecordPool makes a successful write visible at once. The result is the Pool that it returned.
+func (v *View) RecordPool(ctx context.Context, updateResult v1.Pool) {
+	// A repeated idempotency key returns an old result, so prefer the stored Pool.
+	v.pools.store(poolKeyOf(updateResult), writtenPool{v.readPool(ctx, poolKeyOf(updateResult), &updateResult), v.clock.Now()})
 	v.changes.notifySoon()
 }
 

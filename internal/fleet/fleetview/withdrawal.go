@@ -14,20 +14,20 @@ const replaceGrace = 2 * time.Minute
 // withdrawal is an acknowledged write that the proxy's status does not show yet: a delete
 // sent as a signal because no worker responded, or a replace in a run of version 8.
 type withdrawal struct {
-	phase   v1.Phase // Deleting or Replacing
-	receipt v1.Proxy
-	at      time.Time
+	phase        v1.Phase // Deleting or Replacing
+	updateResult v1.Proxy
+	at           time.Time
 }
 
 // covers reports whether p still lacks the write's effect. Both w and p may be nil.
 func (w *withdrawal) covers(p *v1.Proxy, now time.Time) bool {
 	switch {
-	case w == nil || p == nil || p.Metadata.UID != w.receipt.Metadata.UID:
+	case w == nil || p == nil || p.Metadata.UID != w.updateResult.Metadata.UID:
 		return false
 	case w.phase == v1.PhaseDeleting:
 		return p.Status.Phase != v1.PhaseDeleting
 	default:
-		return now.Sub(w.at) < replaceGrace && !showsReplace(p.Status) && sameInstance(p.Status, w.receipt.Status)
+		return now.Sub(w.at) < replaceGrace && !showsReplace(p.Status) && sameInstance(p.Status, w.updateResult.Status)
 	}
 }
 

@@ -111,8 +111,8 @@ func unownedOn(provider string, counts map[string]int) (all []v1.UnownedInstance
 func summarizeGC(r gc.Result) (all []v1.Collected) {
 	for _, s := range r.Sweeps {
 		c := v1.Collected{
-			Provider: s.Provider, Listed: s.Listed, Living: s.Owned, Young: s.TooNew,
-			Doubts: s.Uncertain, Orphans: s.Orphans, Deleted: s.Deleted, Note: s.Refused,
+			Provider: s.Provider, Listed: s.Listed, Owned: s.Owned, TooNew: s.TooNew,
+			Uncertain: s.Uncertain, Orphans: s.Orphans, Deleted: s.Deleted, Note: s.Refused,
 		}
 		for _, f := range s.Findings {
 			if f.Error != "" {

@@ -26,7 +26,7 @@ func TestSummarizeGC_CountsPerProvider(t *testing.T) {
 		{SweepReport: gcact.SweepReport{Provider: "c"}, Fault: &providererr.Fault{Text: "timed out"}},
 	}}
 	require.Equal(t, []v1.Collected{
-		{Provider: "a", Listed: 9, Living: 4, Young: 1, Doubts: 1, Orphans: 3, Deleted: 2, Failed: 1},
+		{Provider: "a", Listed: 9, Owned: 4, TooNew: 1, Uncertain: 1, Orphans: 3, Deleted: 2, Failed: 1},
 		{Provider: "b", Note: "too many"},
 		{Provider: "c", Note: "timed out"},
 	}, summarizeGC(r))

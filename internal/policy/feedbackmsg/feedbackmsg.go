@@ -19,7 +19,7 @@ type Batch struct {
 	// Bans is separate from Reports, because an older worker would count them against a proxy.
 	// No command depends on it, so it needs no workflow version.
 	Bans []Ban `json:"bans,omitempty"`
-	// Lifts are ignored by a worker of an earlier release, so the sender looks for them in a Snapshot.
+	// The sender of Lifts looks for them in a Snapshot, and repeats those that are missing.
 	Lifts []Lift `json:"lifts,omitempty"`
 }
 

@@ -45,7 +45,7 @@ func ProxyInPhase(name string, phase v1.Phase, age time.Duration) v1.Proxy {
 // Owners is a stub ownership.Reader.
 type Owners struct {
 	OnLookup    func(owner string) // optional; runs before each lookup
-	Living      map[string]bool
+	Open        map[string]bool
 	States      map[string]ownership.State
 	Err         error
 	InstalledAt time.Time
@@ -54,7 +54,7 @@ type Owners struct {
 
 // OpenUIDs implements ownership.Reader.
 func (o *Owners) OpenUIDs(context.Context) (map[string]bool, error) {
-	return o.Living, nil
+	return o.Open, nil
 }
 
 // Owner implements ownership.Reader.

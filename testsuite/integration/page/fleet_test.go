@@ -110,9 +110,9 @@ func (f *fakeFleet) LastCollection(context.Context) (v1.Collection, error) {
 	return v1.Collection{
 		BeganAt: f.now.Add(-4 * time.Minute), EndedAt: f.now.Add(-239 * time.Second), NextAt: f.now.Add(6 * time.Minute),
 		Providers: []v1.Collected{
-			{Provider: "gcp-eu", Listed: 25, Living: 22, Young: 2, Orphans: 1, Deleted: 1},
-			{Provider: "kvm-rack1", Listed: 14, Living: 13, Doubts: 1},
-			{Provider: "pods", Listed: 8, Living: 8},
+			{Provider: "gcp-eu", Listed: 25, Owned: 22, TooNew: 2, Orphans: 1, Deleted: 1},
+			{Provider: "kvm-rack1", Listed: 14, Owned: 13, Uncertain: 1},
+			{Provider: "pods", Listed: 8, Owned: 8},
 		},
 	}, nil
 }

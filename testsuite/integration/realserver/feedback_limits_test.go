@@ -125,7 +125,7 @@ func TestFeedback_KeepsItsBansThroughContinueAsNew(t *testing.T) {
 		return started.GetWorkflowExecutionStartedEventAttributes().GetContinuedExecutionRunId() != ""
 	}, waitFor, tick)
 	require.Eventually(t, func() bool {
-		var stored feedback.Snapshot
+		var stored feedbackmsg.Snapshot
 		result, err := fx.temporal.QueryWorkflow(t.Context(), id, "", feedback.QueryBans, 0)
 		return err == nil && result.Get(&stored) == nil && len(stored.Bans["site.example"]) == bans
 	}, waitFor, tick)

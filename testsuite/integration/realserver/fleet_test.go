@@ -107,9 +107,9 @@ func TestFleet_GetsAndDeletesWithoutWorker(t *testing.T) {
 		require.NoError(c, err)
 		require.True(c, slices.ContainsFunc(listed, func(p v1.Proxy) bool { return p.Metadata.UID == waiting.Metadata.UID }),
 			"Visibility has no FirstRunId")
-		living, err := fx.OpenUIDs(t.Context())
+		openUIDs, err := fx.OpenUIDs(t.Context())
 		require.NoError(c, err)
-		require.Contains(c, living, waiting.Metadata.UID)
+		require.Contains(c, openUIDs, waiting.Metadata.UID)
 	}, waitFor, tick)
 	_, err := fx.Delete(t.Context(), "default", fx.name, "changed my mind", fleet.Request{})
 	require.NoError(t, err, "delete falls back to a signal")

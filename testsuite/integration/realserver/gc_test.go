@@ -33,15 +33,15 @@ import (
 type faultyOwners struct {
 	*fleet.Client
 	emptyList bool            // Visibility lists nothing
-	living    map[string]bool // overrides Visibility if not nil
+	openUIDs  map[string]bool // overrides Visibility if not nil
 	limit     atomic.Int64    // lookups fail after this many UIDs; 0 means never
 	count     atomic.Int64
 	allowed   sync.Map // UIDs within the limit
 }
 
 func (o *faultyOwners) OpenUIDs(ctx context.Context) (map[string]bool, error) {
-	if o.emptyList || o.living != nil {
-		return o.living, nil
+	if o.emptyList || o.openUIDs != nil {
+		return o.openUIDs, nil
 	}
 	return o.Client.OpenUIDs(ctx)
 }
@@ -457,12 +457,12 @@ func TestGC_LargeFleetFitsPayloadLimit(t *testing.T) {
 	const all, orphans, maxEventBytes = 10_000, 100, 256 << 10
 	g := newGCFixture(t)
 	g.startWorker()
-	g.owners.living = map[string]bool{}
+	g.owners.openUIDs = map[string]bool{}
 	for i := range all {
 		uid := fmt.Sprintf("u%d-%s", i, g.name)
 		g.plant(uid, fmt.Sprintf("default/%s-%d", g.name, i), time.Now())
 		if i >= orphans {
-			g.owners.living[uid] = true
+			g.owners.openUIDs[uid] = true
 		}
 	}
 	s := g.collect(gc.Input{MinAge: time.Nanosecond})

@@ -105,17 +105,17 @@ func (p *poolFixture) document() v1.Pool {
 // write repeats a request that timed out, as a client would.
 func (p *poolFixture) write(request func(context.Context) (v1.Pool, error)) v1.Pool {
 	p.t.Helper()
-	receipt, err := retry(p.t.Context(), func() (v1.Pool, error) { return request(p.t.Context()) })
+	updateResult, err := retry(p.t.Context(), func() (v1.Pool, error) { return request(p.t.Context()) })
 	require.NoError(p.t, err)
-	return receipt
+	return updateResult
 }
 
 func (p *poolFixture) applyPool() v1.Pool {
 	p.t.Helper()
 	request := withID(fleet.Request{})
 	return p.write(func(ctx context.Context) (v1.Pool, error) {
-		receipt, _, err := p.ApplyPool(ctx, p.document(), request)
-		return receipt, err
+		updateResult, _, err := p.ApplyPool(ctx, p.document(), request)
+		return updateResult, err
 	})
 }
 

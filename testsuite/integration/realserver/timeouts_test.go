@@ -180,9 +180,9 @@ func TestCancel_DuringCreateLeavesNothing(t *testing.T) {
 func TestProxy_HoldExpiresAndCleanupIsSkipped(t *testing.T) {
 	fx := newFixture(t, fastTiming())
 	fx.startRunning()
-	receipt, err := fx.tryUpdate("hold", proxy.UpdateHold, proxy.HoldInput{Reason: "Banned", For: "2s"})
+	updateResult, err := fx.tryUpdate("hold", proxy.UpdateHold, proxy.HoldInput{Reason: "Banned", For: "2s"})
 	require.NoError(t, err)
-	require.True(t, receipt.Proxy.Status.Held) // a later read could come after the expiry
+	require.True(t, updateResult.Proxy.Status.Held) // a later read could come after the expiry
 	require.Eventually(t, func() bool { return !fx.get().Status.Held }, waitFor, tick)
 	fx.backend.Break(providers.ErrTransient)
 	fx.update(proxy.UpdateDelete, proxy.DeleteInput{Reason: "host burnt down", SkipCleanup: true})

@@ -21,7 +21,7 @@ func (r *Role) healthActivities(instances *instance.Activities) *health.Activiti
 		Health: fleetadapter.Health{Client: r.fleet},
 		behind: func(provider string) bool { return r.Upkeep.firewalls.Behind(r.Providers, provider) },
 	}
-	prober := &probe.Prober{OtherAddresses: r.witnesses, TargetFailed: CountTargetFailures(r.Metrics)}
+	prober := &probe.Prober{OtherAddresses: r.otherAddresses, TargetFailed: CountTargetFailures(r.Metrics)}
 	return &health.Activities{
 		Instances: instances, Fleet: fleet, Prober: prober, TargetOf: r.probeTarget, FallbackOf: r.probeFallback,
 		Metrics: health.NewMetrics(r.Metrics), Disruption: r.cfg.Disruption,
@@ -39,9 +39,9 @@ func CountTargetFailures(registry prometheus.Registerer) func(probe.Target) {
 	return func(target probe.Target) { failures.WithLabelValues(target.Address()).Inc() }
 }
 
-// witnesses returns the addresses whose reply shows that this worker's network works. They come from
+// otherAddresses returns the addresses whose reply shows that this worker's network works. They come from
 // the whole fleet, because a batch may hold only the proxies of a provider that is down.
-func (r *Role) witnesses(ctx context.Context) []string {
+func (r *Role) otherAddresses(ctx context.Context) []string {
 	var addresses []string
 	for _, target := range r.Targets.list() {
 		addresses = append(addresses, target.Address())
@@ -51,7 +51,7 @@ func (r *Role) witnesses(ctx context.Context) []string {
 		r.Log.Warn("cannot list the proxies to test this worker's network with", slog.String("error", err.Error()))
 		return addresses
 	}
-	return append(addresses, healthrule.Witnesses(listing.Proxies)...)
+	return append(addresses, healthrule.OtherAddresses(listing.Proxies)...)
 }
 
 // probeTarget returns the target for a provider's proxies: the echo server for local providers,

@@ -24,7 +24,7 @@ type Owner[Receipt any] struct {
 	AfterApply func(workflow.Context)
 	// Reject turns a *v1.FieldError into the rejection of an update.
 	Reject func(error) error
-	// Receipt returns the result of every update.
+	// UpdateResult returns the result of every update.
 	Receipt func() Receipt
 }
 
@@ -43,7 +43,7 @@ type Update[In Request] struct {
 // A caller that got no response sends the update again under the same ID. Temporal recognises the
 // ID only within a run, so after continue-as-new a repeated replace would replace a second instance.
 // The workflow therefore stores the IDs itself. A repeat is not validated, because the first attempt
-// may be the reason that it would now be rejected; it only returns a receipt.
+// may be the reason that it would now be rejected; it only returns an update's result.
 func Register[In Request, Receipt any](ctx workflow.Context, owner Owner[Receipt], u Update[In]) error {
 	isRepeat := func(ctx workflow.Context) bool {
 		return slices.Contains(*owner.Applied, workflow.GetCurrentUpdateInfo(ctx).ID)

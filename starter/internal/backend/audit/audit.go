@@ -147,14 +147,14 @@ func (a *Auditor) wait(ctx context.Context, delay time.Duration) {
 	}()
 	pause := databasePoll
 	for sleep.For(ctx, pause) == nil {
-		var living map[string]bool
+		var openUIDs map[string]bool
 		_ = a.Connect(ctx, func(db Database) (err error) { // the next comparison reports a failure
-			living, err = db.OpenUIDs(ctx)
+			openUIDs, err = db.OpenUIDs(ctx)
 			return err
 		})
-		pause = max(databasePoll, pausePerProxy*time.Duration(len(living)))
-		a.seen.addProxies(living)
-		if slices.ContainsFunc(a.adoptable, func(uid string) bool { return living[uid] }) {
+		pause = max(databasePoll, pausePerProxy*time.Duration(len(openUIDs)))
+		a.seen.addProxies(openUIDs)
+		if slices.ContainsFunc(a.adoptable, func(uid string) bool { return openUIDs[uid] }) {
 			return
 		}
 	}

@@ -36,7 +36,7 @@ func compare(ctx context.Context, db Database, l inventory.Listing) (findings []
 		return nil, nil
 	}
 
-	living, err := db.OpenUIDs(ctx)
+	openUIDs, err := db.OpenUIDs(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func compare(ctx context.Context, db Database, l inventory.Listing) (findings []
 			c = unmanaged
 		case !named || r.UID == "":
 			c = unmarked
-		case living[r.UID] && !hasTwin: // saves a lookup; the list lags, so it can only show that a UID is in use
+		case openUIDs[r.UID] && !hasTwin: // saves a lookup; the list lags, so it can only show that a UID is in use
 		default:
 			owner, err := db.Owner(ctx, r.Owner, r.UID)
 			if err != nil {

@@ -138,11 +138,11 @@ func (w *world) after(d time.Duration) string {
 }
 
 func (w *world) OpenUIDs(context.Context) (map[string]bool, error) {
-	living := map[string]bool{}
+	openUIDs := map[string]bool{}
 	for _, p := range w.proxies {
-		living[p.Metadata.UID] = true
+		openUIDs[p.Metadata.UID] = true
 	}
-	return living, nil
+	return openUIDs, nil
 }
 
 func (w *world) Owner(_ context.Context, owner, uid string) (ownership.State, error) {

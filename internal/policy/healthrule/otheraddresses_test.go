@@ -8,7 +8,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-func TestWitnesses_TakesAFewProxiesFromEveryPlace(t *testing.T) {
+func TestOtherAddresses_TakesAFewProxiesFromEveryPlace(t *testing.T) {
 	t.Parallel()
 	proxy := func(provider, region, ip string, healthy bool) *v1.Proxy {
 		return &v1.Proxy{
@@ -20,7 +20,7 @@ func TestWitnesses_TakesAFewProxiesFromEveryPlace(t *testing.T) {
 	neverProbed.Spec.HealthCheck.Disabled = true
 	require.Equal(t, []string{
 		"192.0.2.2:3128", "192.0.2.3:3128", "192.0.2.4:3128", "192.0.2.5:3128", "198.51.100.1:3128",
-	}, Witnesses([]*v1.Proxy{
+	}, OtherAddresses([]*v1.Proxy{
 		proxy("aws", "east", "192.0.2.1", false),
 		proxy("aws", "east", "192.0.2.2", true),
 		proxy("aws", "east", "192.0.2.3", true),

@@ -25,7 +25,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/policy/sitenews"
 )
 
-// Fleet is the part of the fleet client that a Box uses. SendFeedback must be idempotent. Bans
+// Fleet is the part of the fleet client that a Store uses. SendFeedback must be idempotent. Bans
 // omits the list if the revision is current, and succeeds if nothing was ever reported.
 type Fleet interface {
 	SendFeedback(ctx context.Context, b feedbackmsg.Batch) error
@@ -56,7 +56,7 @@ func DefaultPolicy() feedbackmsg.Policy {
 	}
 }
 
-// Options configures a Box.
+// Options configures a Store.
 type Options struct {
 	Policy  feedbackmsg.Policy // zero for DefaultPolicy
 	Logger  *slog.Logger       // required
@@ -91,7 +91,7 @@ type Store struct {
 	sendFailing bool
 }
 
-// New returns a Box. It makes no calls until Run or Load. With a nil Fleet the bans reach no
+// New returns a Store. It makes no calls until Run or Load. With a nil Fleet the bans reach no
 // workflow, and Run only expires them.
 func New(f Fleet, o Options) *Store {
 	if o.Policy == (feedbackmsg.Policy{}) {

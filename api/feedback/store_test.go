@@ -26,7 +26,7 @@ var _ feedback.Fleet = (*fleet.Client)(nil)
 
 var epoch = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// fixture is a Box together with its fake Fleet and Clock.
+// fixture is a Store together with its fake Fleet and Clock.
 type fixture struct {
 	*feedback.Store
 	registry *prometheus.Registry
@@ -107,7 +107,7 @@ func newReport(domain, ip string, kind v1.ReportKind) feedbackmsg.Report {
 	}
 }
 
-func TestBox_LimitsBatchRateAndSize(t *testing.T) {
+func TestStore_LimitsBatchRateAndSize(t *testing.T) {
 	t.Parallel()
 	f := newFixture()
 	for i := range feedbackmsg.MaxBatch + 3 {
@@ -128,7 +128,7 @@ func TestBox_LimitsBatchRateAndSize(t *testing.T) {
 	require.Equal(t, 2, f.sent(), "the queue is empty")
 }
 
-func TestBox_RetriesAndFlushes(t *testing.T) {
+func TestStore_RetriesAndFlushes(t *testing.T) {
 	t.Parallel()
 	f := newFixture()
 	f.fail = errors.New("unreachable")
@@ -149,7 +149,7 @@ func TestBox_RetriesAndFlushes(t *testing.T) {
 	require.NotContains(t, f.log.String(), "example.com")
 }
 
-func TestBox_DeduplicatesQueuedReports(t *testing.T) {
+func TestStore_DeduplicatesQueuedReports(t *testing.T) {
 	t.Parallel()
 	f := newFixture()
 	for range 3 {
@@ -162,7 +162,7 @@ func TestBox_DeduplicatesQueuedReports(t *testing.T) {
 	require.Equal(t, feedback.DefaultPolicy(), f.batches[0].Policy)
 }
 
-func TestBox_MergesStoredAndLocalBans(t *testing.T) {
+func TestStore_MergesStoredAndLocalBans(t *testing.T) {
 	t.Parallel()
 	f := newFixture()
 	require.False(t, f.Known())
@@ -193,7 +193,7 @@ func TestBox_MergesStoredAndLocalBans(t *testing.T) {
 	require.True(t, banned("203.0.113.3"))
 }
 
-func TestBox_IPAddressHasNoParentDomain(t *testing.T) {
+func TestStore_IPAddressHasNoParentDomain(t *testing.T) {
 	t.Parallel()
 	f := newFixture()
 	f.Take(newReport("113.7", "203.0.113.1", v1.ReportBanned))
@@ -201,7 +201,7 @@ func TestBox_IPAddressHasNoParentDomain(t *testing.T) {
 	require.True(t, f.For("x.113.7")("203.0.113.1"))
 }
 
-func TestBox_PollsFasterWhileWatched(t *testing.T) {
+func TestStore_PollsFasterWhileWatched(t *testing.T) {
 	t.Parallel()
 	for watched, want := range map[bool]int{false: 3, true: 11} {
 		f := newFixture()
@@ -221,7 +221,7 @@ func TestBox_PollsFasterWhileWatched(t *testing.T) {
 	}
 }
 
-func TestBox_BoundsAndCountsOverflow(t *testing.T) {
+func TestStore_BoundsAndCountsOverflow(t *testing.T) {
 	t.Parallel()
 	f := newFixture()
 	for i := range 25_000 {
@@ -260,7 +260,7 @@ egressfleet_feedback_waiting 5000
 		"egressfleet_feedback_waiting"))
 }
 
-func TestBox_BoundsBansWithEqualExpiry(t *testing.T) {
+func TestStore_BoundsBansWithEqualExpiry(t *testing.T) {
 	t.Parallel()
 	f := newFixture()
 	for i := range 25_000 {
@@ -282,7 +282,7 @@ func gauge(f *fixture, name string) (float64, error) {
 	return 0, errors.Join(err, errors.New("no "+name))
 }
 
-func TestBox_FloodKeepsOtherNamespaces(t *testing.T) {
+func TestStore_FloodKeepsOtherNamespaces(t *testing.T) {
 	t.Parallel()
 	const ip = "203.0.113.7"
 	f := newFixture()

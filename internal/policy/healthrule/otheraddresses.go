@@ -8,13 +8,13 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// witnessesPerPlace allows for a few dead proxies in a place that works.
-const witnessesPerPlace = 3
+// addressesPerPlace allows for a few dead proxies in a place that works.
+const addressesPerPlace = 3
 
-// Witnesses returns the addresses of the proxies that a worker connects to when it has to learn whether
-// its own network works. An outage usually takes a provider, a region or a zone, so the witnesses
+// OtherAddresses returns the addresses of the proxies that a worker connects to when it has to learn whether
+// its own network works. An outage usually takes a provider, a region or a zone, so the other addresses
 // come from each of those places. Proxies that are in discovery come first.
-func Witnesses(fleet []*v1.Proxy) []string {
+func OtherAddresses(fleet []*v1.Proxy) []string {
 	usable, others := map[string][]string{}, map[string][]string{}
 	places := map[string]bool{}
 	for _, p := range fleet {
@@ -30,10 +30,10 @@ func Witnesses(fleet []*v1.Proxy) []string {
 			others[place] = append(others[place], address)
 		}
 	}
-	var witnesses []string
+	var otherAddresses []string
 	for _, place := range slices.Sorted(maps.Keys(places)) {
 		candidates := slices.Concat(usable[place], others[place])
-		witnesses = append(witnesses, candidates[:min(len(candidates), witnessesPerPlace)]...)
+		otherAddresses = append(otherAddresses, candidates[:min(len(candidates), addressesPerPlace)]...)
 	}
-	return witnesses
+	return otherAddresses
 }
