@@ -76,6 +76,67 @@ linters:
     # Import rules; see docs/internals/architecture.md. "$" ends an exact match.
     depguard:
       rules:
+        # Each folder imports only those to its right:
+        # starter, worker → api → workflows → activities → providers → internal → api/v1
+        layer-starter:
+          list-mode: lax
+          files: ["${base-path}/starter/**", "!$test"]
+          deny:
+            - pkg: github.com/egressfleet/egressfleet/worker
+        layer-worker:
+          list-mode: lax
+          files: ["${base-path}/worker/**", "!$test"]
+          deny:
+            - pkg: github.com/egressfleet/egressfleet/starter
+        layer-api:
+          list-mode: lax
+          files: ["${base-path}/api/**", "!$test"]
+          deny:
+            - pkg: github.com/egressfleet/egressfleet/starter
+            - pkg: github.com/egressfleet/egressfleet/worker
+        layer-workflows:
+          list-mode: lax
+          files: ["${base-path}/workflows/**", "!$test"]
+          allow:
+            - github.com/egressfleet/egressfleet/api/v1
+          deny:
+            - pkg: github.com/egressfleet/egressfleet/starter
+            - pkg: github.com/egressfleet/egressfleet/worker
+            - pkg: github.com/egressfleet/egressfleet/api
+        layer-activities:
+          list-mode: lax
+          files: ["${base-path}/activities/**", "!$test"]
+          allow:
+            - github.com/egressfleet/egressfleet/api/v1
+          deny:
+            - pkg: github.com/egressfleet/egressfleet/starter
+            - pkg: github.com/egressfleet/egressfleet/worker
+            - pkg: github.com/egressfleet/egressfleet/api
+            - pkg: github.com/egressfleet/egressfleet/workflows
+        layer-providers:
+          list-mode: lax
+          files: ["${base-path}/providers/**", "!$test"]
+          allow:
+            - github.com/egressfleet/egressfleet/api/v1
+          deny:
+            - pkg: github.com/egressfleet/egressfleet/starter
+            - pkg: github.com/egressfleet/egressfleet/worker
+            - pkg: github.com/egressfleet/egressfleet/api
+            - pkg: github.com/egressfleet/egressfleet/workflows
+            - pkg: github.com/egressfleet/egressfleet/activities
+        layer-internal:
+          list-mode: lax
+          files: ["${base-path}/internal/**", "!$test"]
+          allow:
+            - github.com/egressfleet/egressfleet/api/v1
+          deny:
+            - pkg: github.com/egressfleet/egressfleet/starter
+            - pkg: github.com/egressfleet/egressfleet/worker
+            - pkg: github.com/egressfleet/egressfleet/api
+            - pkg: github.com/egressfleet/egressfleet/workflows
+            - pkg: github.com/egressfleet/egressfleet/activities
+            - pkg: github.com/egressfleet/egressfleet/providers
+        # The shared types and the provider contract.
         stdlib-only:
           list-mode: strict
           files: ["${base-path}/api/v1/*.go", "${base-path}/providers/*.go", "!$test"]
@@ -96,17 +157,12 @@ linters:
             - pkg: github.com/egressfleet/egressfleet/internal/gateway/admission
             - pkg: github.com/egressfleet/egressfleet/internal/gateway/balancer
             - pkg: github.com/egressfleet/egressfleet/internal/gateway/pacing
-        # Providers depend only on the contract.
+        # Providers know nothing of Temporal.
         providers:
           list-mode: lax
           files: ["${base-path}/providers/**", "!$test"]
           deny:
             - pkg: go.temporal.io
-            - pkg: github.com/labstack/echo
-            - pkg: github.com/egressfleet/egressfleet/api
-            - pkg: github.com/egressfleet/egressfleet/activities
-            - pkg: github.com/egressfleet/egressfleet/workflows
-            - pkg: github.com/egressfleet/egressfleet/internal/fleet
         # Backends are independent of each other. The decorators export their telemetry.
         backends:
           list-mode: lax
@@ -126,20 +182,18 @@ linters:
             - pkg: go.opentelemetry.io/otel/sdk
             - pkg: expvar
             - pkg: log$
-        # Activities reach the fleet and the providers through interfaces.
-        activities:
+        # Only the commands know the backends. The others reach a provider through the contract.
+        no-backends:
           list-mode: lax
-          files: ["${base-path}/activities/**", "!$test"]
+          files: ["${base-path}/api/**", "${base-path}/workflows/**", "${base-path}/activities/**", "!$test"]
+          allow:
+            - github.com/egressfleet/egressfleet/providers/shared/
           deny:
-            - pkg: github.com/labstack/echo
-            - pkg: github.com/egressfleet/egressfleet/workflows
-            - pkg: github.com/egressfleet/egressfleet/internal/fleet
             - pkg: github.com/egressfleet/egressfleet/providers/
-            - pkg: github.com/egressfleet/egressfleet/api/server
         # These packages do no I/O.
         deterministic:
           list-mode: lax
-          files: ["${base-path}/workflows/**", "${base-path}/internal/policy/disruption/*", "${base-path}/internal/planner/*", "${base-path}/internal/explain/*", "${base-path}/internal/status/*", "!$test"]
+          files: ["${base-path}/workflows/**", "${base-path}/internal/policy/disruption/*", "${base-path}/internal/planner/*", "${base-path}/internal/explain/*", "${base-path}/api/fleet/status/*", "!$test"]
           deny:
             - pkg: net$
             - pkg: net/http
@@ -156,35 +210,24 @@ linters:
             - pkg: cloud.google.com
             - pkg: k8s.io
             - pkg: github.com/digitalocean
-            - pkg: github.com/labstack/echo
-            - pkg: github.com/egressfleet/egressfleet/providers/
-            - pkg: github.com/egressfleet/egressfleet/internal/fleet
-        # The API and the gateway use Temporal only through internal/fleet.
+            - pkg: github.com/egressfleet/egressfleet/api/fleet$
+        # The API uses Temporal only through api/fleet, and the gateway not at all.
         no-temporal:
           list-mode: lax
-          files: ["${base-path}/api/**", "${base-path}/internal/gateway/**", "${base-path}/internal/traffictext/*", "${base-path}/internal/relay/*", "${base-path}/activities/probe/*", "${base-path}/internal/policy/disruption/*", "${base-path}/internal/explain/*", "${base-path}/internal/status/*", "${base-path}/starter/terminal/*", "!$test"]
+          files: ["${base-path}/api/**", "!${base-path}/api/fleet/**", "${base-path}/internal/gateway/**", "${base-path}/activities/probe/*", "!$test"]
+          allow:
+            - github.com/egressfleet/egressfleet/workflows/speccheck
+            - github.com/egressfleet/egressfleet/activities/secrets
           deny:
             - pkg: go.temporal.io
             - pkg: github.com/egressfleet/egressfleet/workflows
             - pkg: github.com/egressfleet/egressfleet/activities
-            - pkg: github.com/egressfleet/egressfleet/providers
-        # These packages work without the HTTP server and with any provider.
-        no-server:
+        # Only the server knows its router.
+        echo:
           list-mode: lax
-          files: ["${base-path}/internal/**", "${base-path}/api/access/*", "${base-path}/api/client/*", "${base-path}/api/feedback/*", "${base-path}/api/page/*", "!$test"]
-          allow:
-            - github.com/egressfleet/egressfleet/providers/providerkit # helpers, without a backend
+          files: ["$all", "!${base-path}/api/internal/**", "!${base-path}/api/server/**", "!$test"]
           deny:
             - pkg: github.com/labstack/echo
-            - pkg: github.com/egressfleet/egressfleet/api/server
-            - pkg: github.com/egressfleet/egressfleet/providers/
-        # Libraries do not import the commands.
-        libraries:
-          list-mode: lax
-          files: ["${base-path}/api/**", "${base-path}/activities/**", "${base-path}/internal/**", "${base-path}/providers/**", "${base-path}/workflows/**", "!$test"]
-          deny:
-            - pkg: github.com/egressfleet/egressfleet/starter
-            - pkg: github.com/egressfleet/egressfleet/worker
         # Providers are passed in, so only main packages choose them.
         factories:
           list-mode: lax

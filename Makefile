@@ -133,7 +133,7 @@ lint-python: ## run flake8 and mypy (needs them, and the Python packages in .ci/
 
 verify: vet format generated tidy clean-tree ## check vet, formatting, generated files and modules
 
-COMPAT := ./testsuite/compat ./api/access ./internal/config ./starter/internal/cli ./worker/internal/worker
+COMPAT := ./testsuite/compat ./internal/access ./internal/config ./starter/internal/cli ./worker/internal/worker
 compat: tool-oasdiff ## check compatibility with the last release
 	go test -count=1 -tags=tools -run '^TestCompat_' $(COMPAT)
 	go test -count=1 ./testsuite/replay

@@ -12,7 +12,7 @@ test-%:
 
 test-tools: tool-temporal build
 	@.ci/full --check browser
-	$(TEST_TOOLS) $(SUITES)/stockproxies ./providers/kvm/seed $(SUITES)/snippets $(SUITES)/page $(SUITES)/fidelity
+	$(TEST_TOOLS) $(SUITES)/stockproxies ./providers/kvm/internal/seed $(SUITES)/snippets $(SUITES)/page $(SUITES)/fidelity
 	$(TEST_TOOLS) ./starter/internal/cli
 	$(TEST_TOOLS) $(SUITES)/livepage
 	$(TEST_TOOLS) -v $(SUITES)/crawl

@@ -9,7 +9,7 @@ concurrent='^[[:space:]]*go [a-zA-Z]|"(sync|sync/atomic|golang.org/x/sync/.*)"$'
 large_sdk='aws-sdk-go-v2/service/ec2|cloud.google.com/go/compute/apiv1|k8s.io/api/'
 # The backends, the test kit and the workflows, and four packages that take half a minute or more each.
 slow='^./(providers/(digitalocean|hetzner|kvm|local)|testsuite|workflows)'
-slow="$slow|/(api/server|fleet/watch|gateway/proxylist|gateway/sitestats)\$"
+slow="$slow|/(api/server|fleet/internal/watch|gateway/proxylist|gateway/sitestats)\$"
 
 module=$(go list -m)
 listing=$(go list -test -f '{{.ImportPath}} {{.Deps}}' "$@")

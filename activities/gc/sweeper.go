@@ -16,8 +16,8 @@ import (
 	"github.com/egressfleet/egressfleet/activities/ownership"
 	"github.com/egressfleet/egressfleet/activities/payload"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
 )
 
 const (

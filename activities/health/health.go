@@ -9,6 +9,7 @@ import (
 
 	"go.temporal.io/sdk/activity"
 
+	"github.com/egressfleet/egressfleet/activities/healthrule"
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/payload"
@@ -16,7 +17,6 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/policy/disruption"
-	"github.com/egressfleet/egressfleet/internal/policy/healthrule"
 	"github.com/egressfleet/egressfleet/providers"
 )
 

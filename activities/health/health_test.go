@@ -7,12 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/activities/healthrule"
 	"github.com/egressfleet/egressfleet/activities/instance"
-	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/probe"
+	"github.com/egressfleet/egressfleet/activities/secrets"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/policy/healthrule"
 )
 
 // withHealth returns a proxy with a Healthy condition, unless reason is empty.

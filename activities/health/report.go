@@ -4,9 +4,9 @@ import (
 	"hash/fnv"
 	"time"
 
+	"github.com/egressfleet/egressfleet/activities/healthrule"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/policy/healthrule"
 )
 
 // reportFor returns the report for a probe result, and whether it would change the proxy's

@@ -14,8 +14,8 @@ import (
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/internal/sweepturn"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	"github.com/egressfleet/egressfleet/activities/secrets"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/providers"
 )
 

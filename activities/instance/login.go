@@ -6,8 +6,8 @@ import (
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/provider/userdata"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/userdata"
 )
 
 const authField = "spec.authRef"

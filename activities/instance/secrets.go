@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/egressfleet/egressfleet/activities/secrets"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/providers"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/certpin"
-	"github.com/egressfleet/egressfleet/internal/provider/userdata"
+	"github.com/egressfleet/egressfleet/providers/shared/userdata"
 )
 
 // SecretRefs names the secrets that a template's instances are created from.

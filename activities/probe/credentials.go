@@ -4,7 +4,7 @@ import (
 	"encoding/base64"
 	"log/slog"
 
-	"github.com/egressfleet/egressfleet/internal/secrets"
+	"github.com/egressfleet/egressfleet/activities/secrets"
 )
 
 const redacted = "[redacted]"

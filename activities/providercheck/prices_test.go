@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/activities/providercheck"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 

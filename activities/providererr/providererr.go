@@ -12,8 +12,8 @@ import (
 	"github.com/egressfleet/egressfleet/activities/payload"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
-	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/ceiling"
 )
 
 // Fault is the serialisable form of a provider error.

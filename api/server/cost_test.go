@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
 )
 
 func pricesFrom(source string, instance float64) *v1.ProviderPrices {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 func (s *fixture) discovery(t *testing.T) v1.Discovery {

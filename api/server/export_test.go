@@ -6,8 +6,8 @@ import (
 
 	"github.com/labstack/echo/v5"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/internal/auth"
+	"github.com/egressfleet/egressfleet/internal/access"
 )
 
 // WithUsers returns o with a replacement for the operating system's knowledge of who has connected.

@@ -16,12 +16,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	render "github.com/egressfleet/egressfleet/api/discovery"
+	"github.com/egressfleet/egressfleet/api/fleet"
 	"github.com/egressfleet/egressfleet/api/internal/rest"
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	render "github.com/egressfleet/egressfleet/internal/discovery"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 )
 
 const oldIP, newIP = "203.0.113.7", "203.0.113.99"

@@ -15,9 +15,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	pages "github.com/egressfleet/egressfleet/api/page"
+	"github.com/egressfleet/egressfleet/api/fleet"
+	pages "github.com/egressfleet/egressfleet/api/internal/page"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 const pageA = "/proxies/default/a"

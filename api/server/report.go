@@ -5,16 +5,16 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/egressfleet/egressfleet/api/feedback"
 	"github.com/egressfleet/egressfleet/api/internal/auth"
 	"github.com/egressfleet/egressfleet/api/internal/discoveryapi"
 	"github.com/egressfleet/egressfleet/api/internal/middleware"
+	"github.com/egressfleet/egressfleet/api/internal/openapi"
 	"github.com/egressfleet/egressfleet/api/internal/peers"
 	"github.com/egressfleet/egressfleet/api/internal/request"
 	"github.com/egressfleet/egressfleet/api/internal/rest"
 	"github.com/egressfleet/egressfleet/api/internal/sitesapi"
-	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/feedback"
 )
 
 // NewReportHandler returns a handler of only /v1/discovery/report, /v1/bans, /v1/sites and /v1/requests, for a

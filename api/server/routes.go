@@ -3,10 +3,10 @@ package server
 import (
 	"github.com/labstack/echo/v5"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/internal/auth"
 	"github.com/egressfleet/egressfleet/api/internal/discoveryapi"
 	"github.com/egressfleet/egressfleet/api/internal/middleware"
+	"github.com/egressfleet/egressfleet/api/internal/openapi"
 	"github.com/egressfleet/egressfleet/api/internal/peers"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	"github.com/egressfleet/egressfleet/api/internal/request"
@@ -14,7 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/sitesapi"
 	"github.com/egressfleet/egressfleet/api/internal/statusapi"
 	"github.com/egressfleet/egressfleet/api/internal/web"
-	"github.com/egressfleet/egressfleet/api/server/openapi"
+	"github.com/egressfleet/egressfleet/internal/access"
 )
 
 type (

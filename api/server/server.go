@@ -17,8 +17,8 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/middleware"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/peer"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
-	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
+	"github.com/egressfleet/egressfleet/internal/pooluse"
 )
 
 // Server serves the HTTP API of one fleet.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/api/feedback"
 	"github.com/egressfleet/egressfleet/api/server"
+	"github.com/egressfleet/egressfleet/internal/feedback"
 )
 
 // pageAt returns the headers of a form on a page with that origin.

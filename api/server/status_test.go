@@ -11,10 +11,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/status"
+	"github.com/egressfleet/egressfleet/internal/feedback"
 )
 
 func statusAs(t *testing.T, h http.Handler, token string) (s v1.FleetStatus, summaries []string) {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/server"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
 )
 

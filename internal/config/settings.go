@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/internal/base/stopsignal"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/stopsignal"
 	"github.com/egressfleet/egressfleet/internal/policy/disruption"
 )
 

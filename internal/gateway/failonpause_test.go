@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/internal/feedback"
 )
 
 const (

@@ -22,14 +22,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/api/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
-	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
+	"github.com/egressfleet/egressfleet/internal/access"
+	"github.com/egressfleet/egressfleet/internal/feedback"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
+	"github.com/egressfleet/egressfleet/internal/pooluse"
 	"github.com/egressfleet/egressfleet/testsuite/harness/filetime"
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 )

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
-	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 func (l *lab) recentLosses() v1.Losses {

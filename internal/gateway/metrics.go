@@ -4,8 +4,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 )
 
 const crawlSteps = 29

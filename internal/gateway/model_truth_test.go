@@ -17,9 +17,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
-	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 

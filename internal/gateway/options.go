@@ -11,10 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 
-	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/api/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
+	"github.com/egressfleet/egressfleet/internal/access"
+	"github.com/egressfleet/egressfleet/internal/feedback"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
@@ -26,6 +25,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
+	"github.com/egressfleet/egressfleet/internal/pooluse"
 )
 
 // Options configures a Gateway. Bans, Limits and Logger are required.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/banwatch"

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"

@@ -17,8 +17,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/egressfleet/egressfleet/api/feedback"
 	"github.com/egressfleet/egressfleet/internal/base/retryafter"
+	"github.com/egressfleet/egressfleet/internal/feedback"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/internal/feedback"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
 

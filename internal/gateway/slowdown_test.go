@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/internal/feedback"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"

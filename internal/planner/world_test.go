@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/egressfleet/egressfleet/activities/healthrule"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/policy/healthrule"
 	"github.com/egressfleet/egressfleet/internal/policy/outage"
 )
 

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
 )
 
 // Config is the aws block of the providers file.

@@ -10,9 +10,9 @@ import (
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
+	"github.com/egressfleet/egressfleet/providers/shared/diagnosis"
 )
 
 // The subjects of findings, besides "region NAME".

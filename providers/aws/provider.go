@@ -12,10 +12,10 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
 )
 
 // Type is the provider's type in the providers file.

@@ -7,7 +7,7 @@ import (
 
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
 
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
 )
 
 // PruneShared deletes the managed security groups that are unused, and names those that are left.

@@ -7,7 +7,7 @@ import (
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
 )
 
 // unsupportedZones remembers which zones do not offer an instance type. A refused launch counts

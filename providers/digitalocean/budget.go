@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/digitalocean"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
 	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
 )
 

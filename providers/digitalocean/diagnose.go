@@ -8,9 +8,9 @@ import (
 
 	"github.com/digitalocean/godo"
 
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
+	"github.com/egressfleet/egressfleet/providers/shared/diagnosis"
 )
 
 const fixToken = "In the control panel, under API, generate a token with the scopes in " +

@@ -12,9 +12,9 @@ import (
 
 	"github.com/digitalocean/godo"
 
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
 )
 
 // errNotTheAPI keeps a gateway's empty JSON from proving that a Droplet is gone.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/digitalocean/godo"
 
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
 )
 
 // SourceRanges returns the clients that the managed firewalls admit, or nil with firewall: manual.

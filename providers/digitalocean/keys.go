@@ -9,8 +9,8 @@ import (
 
 	"github.com/digitalocean/godo"
 
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
 )
 
 // keysTTL can be long, because the API refuses a create with a key that has been deleted.

@@ -16,11 +16,11 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/keysem"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
+	"github.com/egressfleet/egressfleet/providers/shared/diagnosis"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
 )
 
 // Type is the provider's type in the providers file.

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/egressfleet/egressfleet/internal/base/keysem"
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
 )
 
 func TestChange_IsQueuedOnlyWhileOthersSucceed(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/diagnosis"
 )
 
 // scopeProbe is a request that needs a scope, and cannot change anything. Each write has a value that the

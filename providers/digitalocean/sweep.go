@@ -12,8 +12,8 @@ import (
 
 	"github.com/digitalocean/godo"
 
-	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/upkeep"
 )
 
 const (

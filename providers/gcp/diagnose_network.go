@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/diagnosis"
 )
 
 // diagnoseNetwork checks that an instance could be attached to the network in each of the zones.

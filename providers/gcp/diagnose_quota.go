@@ -9,8 +9,8 @@ import (
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/diagnosis"
 )
 
 const quotaPage = "https://console.cloud.google.com/iam-admin/quotas"

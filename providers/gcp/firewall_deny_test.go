@@ -12,10 +12,10 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
-	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/gcp"
+	"github.com/egressfleet/egressfleet/providers/shared/diagnosis"
+	"github.com/egressfleet/egressfleet/providers/shared/upkeep"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 )
 

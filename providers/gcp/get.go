@@ -11,9 +11,9 @@ import (
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 
-	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/providers/shared/upkeep"
 )
 
 // Get reads the instance. On a 404 it consults the operations, because the insert may be pending

@@ -11,8 +11,8 @@ import (
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 
-	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/upkeep"
 )
 
 // insertWindow is the age at which an unattached disk counts as a leftover. It is several times

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
 )
 
 // attachmentsTTL bounds how long new servers get a firewall whose rules were not verified.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
 )
 
 // Config is the hetzner block of the providers file.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
 )
 
 const maxRangesPerRule = 100

@@ -8,9 +8,9 @@ import (
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
 )
 
 var errGone = providerkit.WithClass(providers.ErrNotFound, errors.New("the server does not exist"))

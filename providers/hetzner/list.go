@@ -10,9 +10,9 @@ import (
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
-	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/providers/shared/upkeep"
 )
 
 const pageSize = 50 // the API's maximum

@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kubernetes"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/providers/shared/ceiling"
 	"github.com/egressfleet/egressfleet/testsuite/harness/httpfault"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
 )

@@ -13,9 +13,9 @@ import (
 
 	"github.com/digitalocean/go-libvirt"
 
-	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/providers/shared/upkeep"
 )
 
 // leftoverKind is the Leftover.Kind of volumes without a domain.

@@ -9,10 +9,10 @@ import (
 	"github.com/digitalocean/go-libvirt"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
-	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
+	"github.com/egressfleet/egressfleet/providers/shared/ceiling"
+	"github.com/egressfleet/egressfleet/providers/shared/upkeep"
 )
 
 func mustCreate(t *testing.T, p providers.Provider, uid string) string {

@@ -8,11 +8,11 @@ import (
 	"log/slog"
 
 	"github.com/egressfleet/egressfleet/internal/base/keysem"
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
 	"github.com/egressfleet/egressfleet/providers/kvm/image"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
 )
 
 // Type is the provider's type name in the configuration.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/digitalocean/go-libvirt"
 
-	"github.com/egressfleet/egressfleet/providers/kvm/seed"
+	"github.com/egressfleet/egressfleet/providers/kvm/internal/seed"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 

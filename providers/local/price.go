@@ -1,6 +1,6 @@
 package local
 
-import "github.com/egressfleet/egressfleet/internal/provider/price"
+import "github.com/egressfleet/egressfleet/providers/shared/price"
 
 var _ price.Unbilled = (*Provider)(nil)
 

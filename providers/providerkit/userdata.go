@@ -4,8 +4,8 @@ import (
 	"encoding/base64"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/internal/provider/userdata"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/userdata"
 )
 
 // CheckUserData returns an ErrPermanent unless a backend that takes up to limit bytes in the given

@@ -10,8 +10,8 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/document"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
 )
 
 // Entry is one configured provider.

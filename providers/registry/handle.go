@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/ceiling"
 )
 
 // handle is a reference-counted provider with the inputs it was built from. The current Set and

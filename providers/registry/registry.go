@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/providers/shared/ceiling"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
 )
 
 // Options configures Build.

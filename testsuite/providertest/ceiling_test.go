@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/trace/noop"
 
-	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/decorators"
+	"github.com/egressfleet/egressfleet/providers/shared/ceiling"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/price"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
+	"github.com/egressfleet/egressfleet/providers/shared/sourceranges"
 )
 
 // A provider in another module cannot import them either.

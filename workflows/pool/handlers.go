@@ -9,9 +9,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
 	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
+	"github.com/egressfleet/egressfleet/workflows/speccheck"
 )
 
 // The reasons of the timeline events that record a request.

@@ -6,9 +6,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
 	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 	"github.com/egressfleet/egressfleet/workflows/internal/startcheck"
+	"github.com/egressfleet/egressfleet/workflows/speccheck"
 )
 
 // Input is the input of the Pool workflow. The minimum is {"spec": {"replicas": 2, "template":

@@ -9,7 +9,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
+	"github.com/egressfleet/egressfleet/workflows/speccheck"
 )
 
 func (e *entity) validateApply(in ApplyInput) error {

@@ -7,7 +7,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleeterr"
 	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 )
 

@@ -11,8 +11,8 @@ import (
 	"go.temporal.io/sdk/activity"
 
 	"github.com/egressfleet/egressfleet/activities/providererr"
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
 )
 
 // gracePeriod is how long a provider has to return after its context is done.

@@ -14,8 +14,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/egressfleet/egressfleet/activities/providererr"
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
 )
 
 func TestProvider_RetryWindowStartsWhenCallLeavesQueue(t *testing.T) {

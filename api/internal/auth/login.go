@@ -10,11 +10,11 @@ import (
 
 	"github.com/labstack/echo/v5"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/internal/page"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	"github.com/egressfleet/egressfleet/api/internal/request"
 	"github.com/egressfleet/egressfleet/api/internal/response"
-	"github.com/egressfleet/egressfleet/api/page"
+	"github.com/egressfleet/egressfleet/internal/access"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/atomicfile"
 	"github.com/egressfleet/egressfleet/internal/base/reload"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 )
 
 // maxLogoutsPerToken bounds the memory of Logouts. To forget a logout would revive its session, so one more logout

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
+	"github.com/egressfleet/egressfleet/internal/access"
 )
 
 // Each waiting request holds a goroutine and a connection. The per-token limit stops one

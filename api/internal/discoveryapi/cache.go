@@ -3,7 +3,7 @@ package discoveryapi
 import (
 	"sync"
 
-	"github.com/egressfleet/egressfleet/api/discovery"
+	"github.com/egressfleet/egressfleet/internal/discovery"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/api/discovery"
+	"github.com/egressfleet/egressfleet/internal/discovery"
 )
 
 func TestDocumentCache_RendersOnce(t *testing.T) {

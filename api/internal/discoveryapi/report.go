@@ -8,13 +8,13 @@ import (
 
 	"github.com/labstack/echo/v5"
 
-	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/api/discovery"
-	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/api/internal/openapi"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
-	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/access"
+	"github.com/egressfleet/egressfleet/internal/discovery"
+	"github.com/egressfleet/egressfleet/internal/feedback"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 )
 

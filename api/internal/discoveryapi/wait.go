@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
+	"github.com/egressfleet/egressfleet/internal/access"
 )
 
 // await calls done now and after each change of the view, until it returns true or the wait ends.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/api/server/openapi"
+	"github.com/egressfleet/egressfleet/api/internal/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	"github.com/egressfleet/egressfleet/api/internal/response"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
+	"github.com/egressfleet/egressfleet/workflows/speccheck"
 )
 
 // Binder is an echo.Binder that decodes request bodies as strict JSON.

@@ -1,8 +1,8 @@
 package request
 
 import (
-	"github.com/egressfleet/egressfleet/api/discovery"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/discovery"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 

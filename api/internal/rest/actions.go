@@ -5,7 +5,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/egressfleet/egressfleet/api/server/openapi"
+	"github.com/egressfleet/egressfleet/api/internal/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 

@@ -5,9 +5,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 )
 
 // Get returns a redacted proxy. One that the token may not see is reported as not found.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/egressfleet/egressfleet/api/internal/openapi"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
-	"github.com/egressfleet/egressfleet/api/server/openapi"
 )
 
 // readyTimeout is short because readiness probes time out quickly.

@@ -3,8 +3,8 @@ package rest
 import (
 	"context"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 // PoolFleet is the part of a Fleet that manages Pools.

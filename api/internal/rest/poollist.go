@@ -7,12 +7,12 @@ import (
 
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
+	"github.com/egressfleet/egressfleet/api/internal/openapi"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	"github.com/egressfleet/egressfleet/api/internal/request"
-	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 	"github.com/egressfleet/egressfleet/internal/policy/labelselector"
 )
 

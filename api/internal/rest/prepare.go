@@ -6,11 +6,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/fleet"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 const defaultReason = "requested through the API"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
 )
 
 // promptWait is how long PromptPrices waits for Temporal.

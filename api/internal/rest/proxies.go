@@ -4,9 +4,9 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/egressfleet/egressfleet/api/server/openapi"
+	"github.com/egressfleet/egressfleet/api/internal/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
+	"github.com/egressfleet/egressfleet/workflows/speccheck"
 )
 
 // ApplyProxy creates or updates a proxy.

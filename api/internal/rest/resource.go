@@ -3,9 +3,9 @@ package rest
 import (
 	"context"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 )
 
 type object interface{ v1.Proxy | v1.Pool }

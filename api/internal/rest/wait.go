@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/fleet"
 	"github.com/egressfleet/egressfleet/api/internal/request"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/access"
 )
 
 // PollInterval is how often a write with ?wait= reads its object.

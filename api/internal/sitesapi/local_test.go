@@ -6,11 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/api/server/openapi"
+	"github.com/egressfleet/egressfleet/api/internal/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
 )
 
 type fixedGateway struct {

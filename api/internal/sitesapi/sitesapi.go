@@ -9,14 +9,14 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/internal/openapi"
 	"github.com/egressfleet/egressfleet/api/internal/peers"
 	"github.com/egressfleet/egressfleet/api/internal/request"
-	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
 )
 
 // rowsPerRowShown widens the limit that each gateway gets. A row's sum lacks the gateways at which the row is

@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	"github.com/egressfleet/egressfleet/api/internal/peers"
 	"github.com/egressfleet/egressfleet/api/internal/request"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 // peerProblems returns what the gateways of other processes know about themselves. The rest of their status repeats

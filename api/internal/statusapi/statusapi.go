@@ -10,14 +10,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/fleet/status"
+	"github.com/egressfleet/egressfleet/api/internal/openapi"
 	"github.com/egressfleet/egressfleet/api/internal/rest"
 	"github.com/egressfleet/egressfleet/api/internal/sitesapi"
-	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/codec"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
-	"github.com/egressfleet/egressfleet/internal/status"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 )
 
 const (

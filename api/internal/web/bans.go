@@ -7,8 +7,8 @@ import (
 
 	"github.com/labstack/echo/v5"
 
+	"github.com/egressfleet/egressfleet/api/internal/page"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
-	"github.com/egressfleet/egressfleet/api/page"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 

@@ -8,11 +8,11 @@ import (
 
 	"github.com/labstack/echo/v5"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	"github.com/egressfleet/egressfleet/api/internal/auth"
+	"github.com/egressfleet/egressfleet/api/internal/page"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	"github.com/egressfleet/egressfleet/api/internal/response"
-	"github.com/egressfleet/egressfleet/api/page"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 // IsPage reports whether a route belongs to the web UI.

@@ -10,15 +10,15 @@ import (
 
 	"github.com/labstack/echo/v5"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/fleet"
+	"github.com/egressfleet/egressfleet/api/internal/openapi"
+	"github.com/egressfleet/egressfleet/api/internal/page"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	"github.com/egressfleet/egressfleet/api/internal/request"
 	"github.com/egressfleet/egressfleet/api/internal/rest"
-	"github.com/egressfleet/egressfleet/api/page"
-	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 const (

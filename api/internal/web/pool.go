@@ -9,10 +9,10 @@ import (
 
 	"github.com/labstack/echo/v5"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/internal/page"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
-	"github.com/egressfleet/egressfleet/api/page"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 )
 
 // poolsPanel reads the fleet view.

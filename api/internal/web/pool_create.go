@@ -14,14 +14,14 @@ import (
 
 	"github.com/labstack/echo/v5"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/fleet"
 	"github.com/egressfleet/egressfleet/api/internal/auth"
+	"github.com/egressfleet/egressfleet/api/internal/openapi"
+	"github.com/egressfleet/egressfleet/api/internal/page"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
-	"github.com/egressfleet/egressfleet/api/page"
-	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
+	"github.com/egressfleet/egressfleet/internal/access"
+	"github.com/egressfleet/egressfleet/workflows/speccheck"
 )
 
 func (h *Handler) showPoolForm(c *echo.Context) error {

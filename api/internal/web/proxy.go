@@ -10,9 +10,9 @@ import (
 
 	"github.com/labstack/echo/v5"
 
+	"github.com/egressfleet/egressfleet/api/internal/openapi"
+	"github.com/egressfleet/egressfleet/api/internal/page"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
-	"github.com/egressfleet/egressfleet/api/page"
-	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"github.com/labstack/echo/v5"
 
+	"github.com/egressfleet/egressfleet/api/internal/openapi"
+	"github.com/egressfleet/egressfleet/api/internal/page"
 	"github.com/egressfleet/egressfleet/api/internal/request"
-	"github.com/egressfleet/egressfleet/api/page"
-	"github.com/egressfleet/egressfleet/api/server/openapi"
 )
 
 // requestRows is the default limit. It is small because the page is sent every five seconds.

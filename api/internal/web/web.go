@@ -10,17 +10,17 @@ import (
 
 	"github.com/labstack/echo/v5"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/activities/secrets"
 	"github.com/egressfleet/egressfleet/api/internal/auth"
+	"github.com/egressfleet/egressfleet/api/internal/page"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	"github.com/egressfleet/egressfleet/api/internal/request"
 	"github.com/egressfleet/egressfleet/api/internal/response"
 	"github.com/egressfleet/egressfleet/api/internal/rest"
 	"github.com/egressfleet/egressfleet/api/internal/sitesapi"
-	"github.com/egressfleet/egressfleet/api/page"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
-	"github.com/egressfleet/egressfleet/internal/secrets"
+	"github.com/egressfleet/egressfleet/internal/access"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 )
 
 const (

@@ -9,15 +9,15 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/base/lru"
-	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
+	"github.com/egressfleet/egressfleet/internal/feedback"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
+	"github.com/egressfleet/egressfleet/internal/pooluse"
 )
 
 // maxInterceptedIdle ends an idle intercepted tunnel whose site the gateway has not seen close a connection. It is

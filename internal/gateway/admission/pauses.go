@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/egressfleet/egressfleet/api/feedback"
 	"github.com/egressfleet/egressfleet/internal/base/retryafter"
+	"github.com/egressfleet/egressfleet/internal/feedback"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )

@@ -1,8 +1,8 @@
 package balancer
 
 import (
-	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 	"unique"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
 

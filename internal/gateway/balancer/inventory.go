@@ -13,7 +13,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"

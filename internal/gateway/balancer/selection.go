@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )

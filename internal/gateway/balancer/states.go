@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"

@@ -41,7 +41,7 @@ type exchange struct {
 	Leaving bool `json:"leaving,omitempty"`
 	// Introduces has, in an answer, the IDs of such callers.
 	Introduces []string `json:"introduces,omitempty"`
-	News news `json:"news"`
+	News       news     `json:"news"`
 }
 
 func (e exchange) isTooLarge() bool {

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/access"
 )
 
 // FindToken returns the grant of the token that a run names. tokens may be nil. An unknown name is not quoted, because

@@ -92,4 +92,3 @@ func (h *Host) Close() error {
 	wg.Wait()
 	return nil
 }
-

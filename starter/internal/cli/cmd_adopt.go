@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	adoptionact "github.com/egressfleet/egressfleet/activities/adoption"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/workflows/adoption"
 )
 

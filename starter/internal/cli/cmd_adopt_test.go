@@ -9,7 +9,7 @@ import (
 	adoptionact "github.com/egressfleet/egressfleet/activities/adoption"
 	"github.com/egressfleet/egressfleet/activities/ownership"
 	"github.com/egressfleet/egressfleet/activities/providererr"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	"github.com/egressfleet/egressfleet/workflows/adoption"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	checkact "github.com/egressfleet/egressfleet/activities/providercheck"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	gcact "github.com/egressfleet/egressfleet/activities/gc"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	"github.com/egressfleet/egressfleet/api/fleet"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/egressfleet/egressfleet/activities/providererr"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	"github.com/egressfleet/egressfleet/workflows/drift"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/explain"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges/rangecheck"
+	"github.com/egressfleet/egressfleet/providers/shared/sourceranges/rangecheck"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/policy/labelselector"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	healthact "github.com/egressfleet/egressfleet/activities/health"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/workflows/health"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	openproxyact "github.com/egressfleet/egressfleet/activities/openproxy"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	"github.com/egressfleet/egressfleet/api/fleet"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/workflows/openproxy"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/up"
-	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
 const upHelp = `Run the folder that "egressfleet init" wrote until Ctrl-C: an embedded Temporal server, the worker,

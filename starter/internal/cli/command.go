@@ -9,14 +9,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/internal/base/shellquote"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
-	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
 // Streams are a command's standard input and outputs.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/egressfleet/egressfleet/internal/fleetdir"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/plancost"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"

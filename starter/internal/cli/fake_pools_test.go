@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 // fakePools is the state behind the Pool methods of fakeFleet.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
 // helpWidth is the number of columns that any help may take. A topic takes fewer in a narrower terminal.

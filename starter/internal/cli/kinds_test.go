@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/api/serviceerror"
 
+	"github.com/egressfleet/egressfleet/api/fleet/temporalerr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 )
 
 func TestParseTarget(t *testing.T) {

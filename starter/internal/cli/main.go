@@ -11,7 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/shellquote"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
-	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
 // Main runs the command in os.Args and returns the exit code.

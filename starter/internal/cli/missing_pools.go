@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 )
 
 func pointers(proxies []v1.Proxy) []*v1.Proxy { return fleetview.NewListing(proxies, 0).Proxies }

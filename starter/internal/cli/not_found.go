@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 )
 
 // proxyError wraps the error of a request to a proxy. If the user probably meant a Pool, it adds

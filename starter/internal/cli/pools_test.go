@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	adoptionact "github.com/egressfleet/egressfleet/activities/adoption"
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/workflows/adoption"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
 const (

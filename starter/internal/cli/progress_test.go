@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
-	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
+	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 )
 

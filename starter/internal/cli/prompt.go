@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
 // confirm asks a question whose default answer is no.

@@ -11,8 +11,8 @@ import (
 	driftact "github.com/egressfleet/egressfleet/activities/drift"
 	gcact "github.com/egressfleet/egressfleet/activities/gc"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/workflows/drift"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 )

@@ -41,7 +41,7 @@ func TestExplainPool_SuggestsValidCommands(t *testing.T) {
 
 func TestStatus_SuggestsValidCommands(t *testing.T) {
 	t.Parallel()
-	requireValidSuggestions(t, "../../../internal/status/*.go")
+	requireValidSuggestions(t, "../../../api/fleet/status/*.go")
 }
 
 func requireValidSuggestions(t *testing.T, pattern string) {

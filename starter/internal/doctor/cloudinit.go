@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/certpin"
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
-	"github.com/egressfleet/egressfleet/internal/provider/userdata"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/diagnosis"
+	"github.com/egressfleet/egressfleet/providers/shared/userdata"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
 

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
-	"github.com/egressfleet/egressfleet/internal/provider/traits"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/diagnosis"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
+	"github.com/egressfleet/egressfleet/providers/shared/traits"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/retry"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/trial"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"

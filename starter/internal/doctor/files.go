@@ -22,7 +22,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
+	"github.com/egressfleet/egressfleet/providers/shared/diagnosis"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"

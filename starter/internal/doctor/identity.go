@@ -4,7 +4,7 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
+	"github.com/egressfleet/egressfleet/providers/shared/diagnosis"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
 

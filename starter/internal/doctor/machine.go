@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/egressfleet/egressfleet/internal/base/localhost"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
-	"github.com/egressfleet/egressfleet/internal/provider/traits"
+	"github.com/egressfleet/egressfleet/providers/shared/sourceranges"
+	"github.com/egressfleet/egressfleet/providers/shared/traits"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
 

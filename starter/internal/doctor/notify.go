@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
+	"github.com/egressfleet/egressfleet/providers/shared/diagnosis"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/notify"
 )

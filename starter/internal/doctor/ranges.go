@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/egressfleet/egressfleet/internal/base/localhost"
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/diagnosis"
+	"github.com/egressfleet/egressfleet/providers/shared/sourceranges"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
 

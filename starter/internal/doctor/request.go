@@ -14,9 +14,9 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/echo"
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
-	"github.com/egressfleet/egressfleet/internal/provider/traits"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/diagnosis"
+	"github.com/egressfleet/egressfleet/providers/shared/traits"
 	"github.com/egressfleet/egressfleet/starter/internal/env"
 )
 

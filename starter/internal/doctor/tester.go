@@ -8,9 +8,9 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/diagnosis"
+	"github.com/egressfleet/egressfleet/providers/shared/sourceranges"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/retry"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/trial"
 	"github.com/egressfleet/egressfleet/workflows/proxy"

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/egressfleet/egressfleet/activities/secrets"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/egressfleet/egressfleet/internal/provider/userdata"
+	"github.com/egressfleet/egressfleet/providers/shared/userdata"
 )
 
 // Paths on a proxy.

@@ -8,7 +8,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/document"
-	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
+	"github.com/egressfleet/egressfleet/workflows/speccheck"
 )
 
 // header holds the fields that every object and list may have.

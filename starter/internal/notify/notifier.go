@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
 // maxBodyBytes suits every service that we know. Discord takes 2,000 characters.

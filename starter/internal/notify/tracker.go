@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 // Event is the beginning or the end of a problem.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 func TestTracker_AnnouncesWhatLastsOnceAndItsEnd(t *testing.T) {

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/providers/shared/ceiling"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 )

@@ -15,17 +15,17 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 	"github.com/egressfleet/egressfleet/internal/http1"
-	"github.com/egressfleet/egressfleet/internal/policy/speccheck"
-	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/gcp"
 	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/providers/shared/upkeep"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/workflows/speccheck"
 )
 
 const installation = "bench"

@@ -6,7 +6,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/activities/ownership"
 	"github.com/egressfleet/egressfleet/activities/probe"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	"github.com/egressfleet/egressfleet/workflows/drift"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 	"github.com/egressfleet/egressfleet/workflows/health"

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/egressfleet/egressfleet/activities/drift"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
+	"github.com/egressfleet/egressfleet/api/fleet/fleetadapter"
 )
 
 // visibilityFaults makes Visibility lag or appear empty without returning an error.

@@ -9,7 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/activities/providercheck"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
+	"github.com/egressfleet/egressfleet/api/fleet/fleetadapter"
 )
 
 // sweepActivities returns the activities behind the schedules, with fault injection and recording.

@@ -16,9 +16,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/remote"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"go.temporal.io/api/enums/v1"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/remote"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 	"github.com/egressfleet/egressfleet/workflows/pool"

@@ -13,10 +13,10 @@ import (
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/members"
 	"github.com/egressfleet/egressfleet/activities/probe"
+	"github.com/egressfleet/egressfleet/api/fleet"
+	"github.com/egressfleet/egressfleet/api/fleet/fleetadapter"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/echo"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
 )
 
 // serveProbeTarget serves an echo server on loopback until ctx is done.

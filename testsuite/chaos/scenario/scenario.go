@@ -16,8 +16,8 @@ import (
 
 	"go.temporal.io/sdk/client"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 )
 

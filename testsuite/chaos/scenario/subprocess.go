@@ -13,7 +13,7 @@ import (
 	"go.temporal.io/sdk/worker"
 
 	"github.com/egressfleet/egressfleet/activities/instance"
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/api/fleet"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/remote"
 )

@@ -19,7 +19,7 @@ import (
 	sdk "go.temporal.io/sdk/client"
 	"sigs.k8s.io/yaml"
 
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/api/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
 
-	"github.com/egressfleet/egressfleet/internal/status"
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 )
 
 func promtool(t *testing.T, args ...string) (string, error) {

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 )

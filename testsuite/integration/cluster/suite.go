@@ -18,9 +18,9 @@ import (
 	sdk "go.temporal.io/sdk/client"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/testsuite/harness/poll"

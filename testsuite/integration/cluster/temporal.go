@@ -15,7 +15,7 @@ import (
 	"go.temporal.io/api/serviceerror"
 	sdk "go.temporal.io/sdk/client"
 
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/api/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 	"github.com/egressfleet/egressfleet/testsuite/harness/temporalserver"

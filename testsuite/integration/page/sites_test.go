@@ -14,11 +14,11 @@ import (
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
 	"github.com/egressfleet/egressfleet/testsuite/harness/browser"
 )
 

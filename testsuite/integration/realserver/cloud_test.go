@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/api/fleet"
 )
 
 // withoutOperator returns a client whose operator service calls fail, as on Temporal Cloud.

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/policy/disruption"
 	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/workflows/feedback"

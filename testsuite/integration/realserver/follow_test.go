@@ -17,11 +17,11 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	apiclient "github.com/egressfleet/egressfleet/api/client"
+	"github.com/egressfleet/egressfleet/api/fleet"
 	apiserver "github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/codec"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )

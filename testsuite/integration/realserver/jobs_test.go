@@ -16,9 +16,9 @@ import (
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/workflows/pool"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )

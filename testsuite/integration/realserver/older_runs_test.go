@@ -9,8 +9,8 @@ import (
 	"go.temporal.io/sdk/interceptor"
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 	"github.com/egressfleet/egressfleet/workflows/pool"
 	"github.com/egressfleet/egressfleet/workflows/proxy"

@@ -13,7 +13,7 @@ import (
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
 
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/api/fleet"
 	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
 	"github.com/egressfleet/egressfleet/workflows/feedback"

@@ -16,8 +16,8 @@ import (
 	healthact "github.com/egressfleet/egressfleet/activities/health"
 	"github.com/egressfleet/egressfleet/activities/members"
 	"github.com/egressfleet/egressfleet/activities/probe"
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/workflows/pool"
 )

@@ -13,10 +13,10 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/adoption"
 	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
+	"github.com/egressfleet/egressfleet/api/fleet"
+	"github.com/egressfleet/egressfleet/api/fleet/fleetadapter"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
 	"github.com/egressfleet/egressfleet/testsuite/harness/activitytest"
 	"github.com/egressfleet/egressfleet/workflows/feedback"

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	providercheckact "github.com/egressfleet/egressfleet/activities/providercheck"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )

@@ -10,10 +10,10 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	driftact "github.com/egressfleet/egressfleet/activities/drift"
+	"github.com/egressfleet/egressfleet/api/fleet"
+	"github.com/egressfleet/egressfleet/api/fleet/fleetadapter"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/workflows/drift"

@@ -7,9 +7,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 // The fleet client gives an update or a query a few seconds, which a busy machine can exceed. The

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 

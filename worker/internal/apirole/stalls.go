@@ -10,10 +10,10 @@ import (
 
 	"go.temporal.io/api/enums/v1"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 const stallPollInterval = 20 * time.Second

@@ -15,9 +15,9 @@ import (
 	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/localhost"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges/rangecheck"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/sourceranges"
+	"github.com/egressfleet/egressfleet/providers/shared/sourceranges/rangecheck"
 )
 
 // sampleSize is how many proxies are dialled to see whether a firewall blocks this machine.

@@ -13,10 +13,10 @@ import (
 	"github.com/cenkalti/backoff/v7"
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
-	"github.com/egressfleet/egressfleet/internal/provider/rivals"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/providers/shared/rivals"
+	"github.com/egressfleet/egressfleet/providers/shared/sourceranges"
 )
 
 const (

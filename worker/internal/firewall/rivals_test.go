@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/provider/rivals"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges/rangecheck"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/rivals"
+	"github.com/egressfleet/egressfleet/providers/shared/sourceranges/rangecheck"
 )
 
 // sharedFirewall is one firewall that several workers manage.

@@ -15,9 +15,9 @@ import (
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/egressfleet/egressfleet/api/fleet/temporalerr"
+	"github.com/egressfleet/egressfleet/api/fleet/visibility"
 	"github.com/egressfleet/egressfleet/internal/codec"
-	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
-	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
 	"github.com/egressfleet/egressfleet/worker/internal/temporalconn"
 	"github.com/egressfleet/egressfleet/workflows/installation"
 	"github.com/egressfleet/egressfleet/workflows/proxy"

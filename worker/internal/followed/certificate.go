@@ -4,11 +4,11 @@ import (
 	"crypto/tls"
 	"time"
 
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/keypair"
 	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 // ServerTLS returns the TLS configuration of the settings under section, or nil if they are

@@ -7,8 +7,8 @@ import (
 	"os"
 	"sync"
 
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	"github.com/egressfleet/egressfleet/internal/base/reload"
-	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 // Announcer is a file that tells the user of its faults in its own words.

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 	"github.com/egressfleet/egressfleet/internal/policy/usage"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/gateway/budget"
 )
 

@@ -6,13 +6,13 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
-	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/internal/supervision"
 )
 

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 
+	"github.com/egressfleet/egressfleet/activities/secrets"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway"
@@ -13,7 +14,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/descriptors"
 	"github.com/egressfleet/egressfleet/internal/gateway/peering"
 	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
-	"github.com/egressfleet/egressfleet/internal/secrets"
 )
 
 // fixedOptions returns the options that only a restart changes. secret is that of this process.

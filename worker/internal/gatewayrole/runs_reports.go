@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/base/localhost"
 	"github.com/egressfleet/egressfleet/internal/gateway"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"

@@ -6,13 +6,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway"
 	"github.com/egressfleet/egressfleet/internal/gateway/botauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
-	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/worker/internal/heaplimit"
 )
 

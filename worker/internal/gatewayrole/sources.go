@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway"
-	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 const sourcesName = "gateway.sources"

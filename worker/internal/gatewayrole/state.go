@@ -6,7 +6,7 @@ import (
 	"log/slog"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 	"github.com/egressfleet/egressfleet/internal/gateway"
 	"github.com/egressfleet/egressfleet/internal/gateway/statestore"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"

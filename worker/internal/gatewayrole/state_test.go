@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 )
 
 func TestRestoreView_IgnoresAnotherInstallation(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/reload"
-	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/internal/supervision"
 )
 

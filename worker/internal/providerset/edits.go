@@ -8,10 +8,10 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
+	"github.com/egressfleet/egressfleet/providers/shared/upkeep"
 )
 
 // This file refuses an edit of the providers file after which a proxy's instance could not be found. The proxy would

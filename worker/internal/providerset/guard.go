@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/egressfleet/egressfleet/activities/providererr"
-	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/upkeep"
 )
 
 // guarded is a provider that obeys its supervision.ProviderFlags. Reads always pass, so that the status shows the

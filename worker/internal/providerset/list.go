@@ -2,9 +2,9 @@ package providerset
 
 import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/ceiling"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
 )
 
 // List returns the loaded providers for the API.

@@ -10,9 +10,9 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/keysem"
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
+	"github.com/egressfleet/egressfleet/providers/shared/upkeep"
 )
 
 // tracker knows where the instances of each provider are, and keeps a provider from losing them.

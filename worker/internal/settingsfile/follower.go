@@ -11,10 +11,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/status"
 	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/worker/internal/followed"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"

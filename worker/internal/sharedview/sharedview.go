@@ -8,12 +8,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/api/fleet"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
-	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
+	"github.com/egressfleet/egressfleet/internal/feedback"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 	"github.com/egressfleet/egressfleet/internal/policy/feedbackmsg"
+	"github.com/egressfleet/egressfleet/internal/pooluse"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 )
 

@@ -10,8 +10,8 @@ import (
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/api/workflowservice/v1"
 
+	"github.com/egressfleet/egressfleet/api/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/internal/base/shellquote"
-	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
 )
 
 // StepTimeout bounds the Temporal calls of a startup step.

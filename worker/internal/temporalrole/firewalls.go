@@ -11,10 +11,10 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/health"
 	"github.com/egressfleet/egressfleet/activities/probe"
+	"github.com/egressfleet/egressfleet/api/fleet/fleetadapter"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/worker/internal/firewall"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 	"github.com/egressfleet/egressfleet/workflows/proxy"

@@ -7,13 +7,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/egressfleet/egressfleet/activities/health"
+	"github.com/egressfleet/egressfleet/activities/healthrule"
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/probe"
+	"github.com/egressfleet/egressfleet/api/fleet/fleetadapter"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/echo"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
-	"github.com/egressfleet/egressfleet/internal/policy/healthrule"
-	"github.com/egressfleet/egressfleet/internal/provider/traits"
+	"github.com/egressfleet/egressfleet/providers/shared/traits"
 )
 
 func (r *Role) healthActivities(instances *instance.Activities) *health.Activities {

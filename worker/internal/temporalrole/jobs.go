@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 // endedPoolsInterval is short, because the members are billed meanwhile, and "status" calls their Pool missing.

@@ -9,10 +9,10 @@ import (
 
 	openproxyact "github.com/egressfleet/egressfleet/activities/openproxy"
 	"github.com/egressfleet/egressfleet/activities/probe"
+	"github.com/egressfleet/egressfleet/api/fleet/fleetadapter"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/echo"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 	"github.com/egressfleet/egressfleet/worker/internal/temporalconn"

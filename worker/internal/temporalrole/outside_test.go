@@ -13,8 +13,8 @@ import (
 	"go.temporal.io/sdk/mocks"
 	"go.temporal.io/sdk/temporal"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 	"github.com/egressfleet/egressfleet/worker/internal/temporalconn"
 )

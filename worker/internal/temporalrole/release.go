@@ -10,8 +10,8 @@ import (
 	"github.com/cenkalti/backoff/v7"
 
 	"github.com/egressfleet/egressfleet/activities/providercheck"
+	"github.com/egressfleet/egressfleet/api/fleet"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	checkworkflow "github.com/egressfleet/egressfleet/workflows/providercheck"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/api/fleet"
 )
 
 // renewPools makes every Pool continue as new.

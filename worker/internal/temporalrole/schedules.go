@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 	"github.com/egressfleet/egressfleet/worker/internal/temporalconn"
 )

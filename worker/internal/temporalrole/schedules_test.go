@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/api/serviceerror"
 
-	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
+	"github.com/egressfleet/egressfleet/api/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 )
 

@@ -12,10 +12,10 @@ import (
 	"github.com/egressfleet/egressfleet/activities/members"
 	"github.com/egressfleet/egressfleet/activities/openproxy"
 	"github.com/egressfleet/egressfleet/activities/providercheck"
+	"github.com/egressfleet/egressfleet/api/fleet"
+	"github.com/egressfleet/egressfleet/api/fleet/fleetadapter"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 )
 
 // poolWatchShare lets the long polls of Pools occupy a quarter of the activity slots.

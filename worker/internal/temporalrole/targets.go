@@ -7,10 +7,10 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/egressfleet/egressfleet/activities/healthrule"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/policy/healthrule"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
+	"github.com/egressfleet/egressfleet/providers/shared/sourceranges"
 )
 
 // Targets are health.target and health.fallbackTarget. Those that are not set are zero.

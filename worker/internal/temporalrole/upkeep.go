@@ -6,11 +6,11 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/provider/ceiling"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/providers/shared/ceiling"
 	"github.com/egressfleet/egressfleet/worker/internal/firewall"
 	"github.com/egressfleet/egressfleet/worker/internal/problems"
 	"github.com/egressfleet/egressfleet/worker/internal/providerset"

@@ -5,8 +5,8 @@ import (
 	"os"
 
 	"github.com/egressfleet/egressfleet/activities/probe"
+	"github.com/egressfleet/egressfleet/activities/secrets"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/worker/internal/apirole"
 	"github.com/egressfleet/egressfleet/worker/internal/gatewayrole"
 	"github.com/egressfleet/egressfleet/worker/internal/settingsfile"

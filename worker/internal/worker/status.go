@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/status"
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
 	"github.com/egressfleet/egressfleet/worker/internal/problems"

@@ -9,10 +9,10 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/adoption"
 	"github.com/egressfleet/egressfleet/activities/ownership"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/explain"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"
 	"github.com/egressfleet/egressfleet/workflows/gc"

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/activities/adoption"
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 )

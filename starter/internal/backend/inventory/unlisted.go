@@ -14,7 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/backend/retry"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/teardown"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
-	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
 const maxConcurrentReads = 8

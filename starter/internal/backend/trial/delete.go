@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/providers/shared/cloudapi"
+	"github.com/egressfleet/egressfleet/providers/shared/diagnosis"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/retry"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/teardown"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
-	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
 // This file ends a run whose exits stay dead. The gateway holds each request for a while, so that a short outage costs

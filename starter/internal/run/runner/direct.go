@@ -12,7 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/starter/internal/run/clientenv"
 	"github.com/egressfleet/egressfleet/starter/internal/run/process"
-	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
 // This file decides which connections past the proxy end a command.

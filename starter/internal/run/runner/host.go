@@ -25,7 +25,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/up"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
-	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
 // HostFlag is the hidden flag with which "egressfleet up" calls Host.

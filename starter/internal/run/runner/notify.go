@@ -12,7 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/notify"
 	"github.com/egressfleet/egressfleet/starter/internal/run/runsummary"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
-	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
 // shortestCrawl tells a crawler that has sent no request from a command such as true, with which a folder is tried.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egressfleet/egressfleet/activities/healthrule"
 	"github.com/egressfleet/egressfleet/activities/probe"
-	"github.com/egressfleet/egressfleet/internal/policy/healthrule"
-	"github.com/egressfleet/egressfleet/internal/provider/traits"
+	"github.com/egressfleet/egressfleet/providers/shared/traits"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/retry"
 )

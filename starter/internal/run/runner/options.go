@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/gateway/username"
 	"github.com/egressfleet/egressfleet/starter/internal/providertype"

@@ -3,9 +3,9 @@ package runsummary
 import (
 	"fmt"
 
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/runlink"
-	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 // Concerns returns the reasons to tell the owner of a crawl, whatever its exit code. Many crawlers exit with 0 after a

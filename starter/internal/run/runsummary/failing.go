@@ -10,7 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/runlink"
-	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
 // maxListedHosts bounds FailingHosts.Names.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/egressfleet/egressfleet/api/fleet/status"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/runlink"
-	"github.com/egressfleet/egressfleet/internal/status"
 )
 
 // describeOutages returns a text about the requests that were lost because a host was away for a while, or "" if they

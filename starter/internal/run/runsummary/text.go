@@ -13,7 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
-	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
 const maxShownSites = 10

@@ -5,7 +5,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/runlink"
-	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
 // This file quotes the errors of the hosts with which the gateway could not speak TLS. The crawler might have got their

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/fleetdir"
-	"github.com/egressfleet/egressfleet/internal/provider/upkeep"
+	"github.com/egressfleet/egressfleet/providers/shared/upkeep"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/inventory"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/trial"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"

@@ -17,7 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/temporal"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
-	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
 // Run starts the fleet and blocks until ctx is done or a child exits. Cancellation after startup

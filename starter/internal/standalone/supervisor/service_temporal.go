@@ -10,7 +10,7 @@ import (
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/api/workflowservice/v1"
 
-	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
+	"github.com/egressfleet/egressfleet/api/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/temporal"

@@ -7,8 +7,8 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/log"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/wait"
 )
 

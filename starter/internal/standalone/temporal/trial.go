@@ -11,7 +11,7 @@ import (
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/api/workflowservice/v1"
 
-	"github.com/egressfleet/egressfleet/internal/fleet/temporalerr"
+	"github.com/egressfleet/egressfleet/api/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 	"github.com/egressfleet/egressfleet/starter/internal/sockets"
 	"github.com/egressfleet/egressfleet/starter/internal/sqlitefile"

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/base/localhost"
 	"github.com/egressfleet/egressfleet/internal/base/peer"
 	"github.com/egressfleet/egressfleet/starter/internal/env"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/internal/base/localhost"
-	"github.com/egressfleet/egressfleet/internal/provider/traits"
 	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/providers/shared/traits"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"

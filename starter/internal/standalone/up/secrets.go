@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/internal/provider/userdata"
-	"github.com/egressfleet/egressfleet/internal/secrets"
+	"github.com/egressfleet/egressfleet/activities/secrets"
+	"github.com/egressfleet/egressfleet/providers/shared/userdata"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"

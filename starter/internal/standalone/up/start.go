@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
+	"github.com/egressfleet/egressfleet/api/fleet"
+	"github.com/egressfleet/egressfleet/api/fleet/schedules"
 	"github.com/egressfleet/egressfleet/internal/base/shellquote"
-	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/internal/supervision"
 	"github.com/egressfleet/egressfleet/starter/internal/backend/audit"
 	"github.com/egressfleet/egressfleet/starter/internal/control"
