@@ -56,8 +56,9 @@ func newSearchPath(pathVariable string, executables ...string) searchPath {
 }
 
 func (s searchPath) worker() (string, error) {
-	released := "worker-" + runtime.GOOS + "-" + runtime.GOARCH
-	for _, path := range slices.Concat(programs(s.own, workerName, "worker", released), programs(s.path, workerName)) {
+	platform := "-" + runtime.GOOS + "-" + runtime.GOARCH
+	beside := programs(s.own, workerName, workerName+platform, "worker", "worker"+platform)
+	for _, path := range slices.Concat(beside, programs(s.path, workerName)) {
 		// A shared directory such as /usr/bin may hold an unrelated program called "worker".
 		if filepath.Base(path) == workerName || builtFromModule(path) {
 			return path, nil

@@ -53,7 +53,8 @@ func (m machine) search() searchPath {
 }
 
 func TestWorker_PrefersTheOneBesideTheCLI(t *testing.T) {
-	for _, name := range []string{"egressfleet-worker", "worker", "worker-" + runtime.GOOS + "-" + runtime.GOARCH} {
+	const platform = "-" + runtime.GOOS + "-" + runtime.GOARCH
+	for _, name := range []string{"egressfleet-worker", "egressfleet-worker" + platform, "worker", "worker" + platform} {
 		m := newMachine(t)
 		m.ours("first/egressfleet-worker")
 		want := m.ours("prefix/bin/" + name)
