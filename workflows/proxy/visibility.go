@@ -16,8 +16,8 @@ func changedAt(now, started, last time.Time) time.Time {
 }
 
 // LastChange reports whether an incremental listing can follow a run, which needs the run to maintain
-// ProxyChanged, and returns that attribute. A value before the run's start was inherited by a version
-// that does not update it.
+// ProxyChanged, and returns that attribute. A value before the run's start was inherited from the previous
+// run.
 func LastChange(started time.Time, fields *common.SearchAttributes) (changed time.Time, maintained bool) {
 	payload, ok := fields.GetIndexedFields()[attrChanged.GetName()]
 	if !ok || converter.GetDefaultDataConverter().FromPayload(payload, &changed) != nil || changed.Before(started) {

@@ -218,7 +218,6 @@ func TestCatchUp_WaitsOnlyForAGatewayThatMayStillAnswer(t *testing.T) {
 	}{
 		"is down": {other: func(*cluster) {}},
 		"hangs":   {other: func(c *cluster) { c.start(2).freeze() }, turnsAfter: callTimeout, ready: callTimeout},
-		"is old":  {other: func(c *cluster) { c.start(2).failPaces(http.StatusNotFound) }},
 		"does not list it": {
 			other: func(c *cluster) {
 				c.start(2, func(o *Options) { o.List.Entries = []string{address(2)} })

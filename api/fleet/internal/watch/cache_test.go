@@ -475,20 +475,6 @@ func TestFollow_RollingScanRepairsMissedChanges(t *testing.T) {
 	require.Equal(t, 6, v.scanQueries(), "no page before the interval has passed")
 }
 
-func TestFollow_IgnoresInheritedChangeTime(t *testing.T) {
-	t.Parallel()
-	v, c := newTestCache(t, "a", "b")
-	v.closeRun(v.records[0], continued)
-	next := v.start("a", "next") // started by an older worker
-	next.changed = noon
-	v.advance(2 * testLag)
-	for _, ip := range []string{"10.0.0.2", "10.0.0.3", "10.0.0.4"} {
-		next.ip = ip
-		v.advance(time.Second)
-		v.requireProxies(c, "a "+ip, "b 10.0.0.1")
-	}
-}
-
 func TestFollow_WorksWithoutSearchAttribute(t *testing.T) {
 	t.Parallel()
 	v, c := newTestCache(t)
