@@ -52,7 +52,8 @@ func (r *releases) listingFailed(provider string, err error) {
 	}
 }
 
-// release hints each proxy that awaits a configuration, and for which the listing is new evidence. The proxies must have been read before it.
+// release hints each proxy that awaits a configuration, if the listing is new evidence for it. The proxies must have
+// been read before the listing.
 func (a *Activities) release(ctx context.Context, in Input, proxies []Expected, listing providers.Inventory) []Hint {
 	before := a.released.get(in.Provider)
 	used := map[string]evidence{}
@@ -84,7 +85,8 @@ func (a *Activities) release(ctx context.Context, in Input, proxies []Expected, 
 	return hints
 }
 
-// releaseReason returns what the listing says about a proxy that awaits a configuration, or "" if it may have skipped the instance.
+// releaseReason returns what the listing says about a proxy that awaits a configuration, or "" if it may have
+// skipped the instance.
 func releaseReason(e Expected, listing providers.Inventory, omitted func(id string) bool) string {
 	if e.ID == "" {
 		return "the provider has answered a listing since the error"

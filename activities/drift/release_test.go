@@ -33,7 +33,7 @@ func (f *blockedFleet) Hint(_ context.Context, _ Expected, h Hint) error {
 
 func TestSweepDrift_ReleasesABlockedProxyOnceForEachEvidence(t *testing.T) {
 	t.Parallel()
-	// Each word is one sweep, and says what differs from a sweep of a proxy that awaits a configuration whose instance runs.
+	// Each word is one sweep, and says what differs from a sweep of a blocked proxy whose instance runs.
 	for sweeps, want := range map[string]int{
 		"same same same":       1,
 		"uncreated uncreated":  1,

@@ -92,7 +92,9 @@ func TestActOnFeedback_AppliesCountsAndAudits(t *testing.T) {
 	f := &feedback.Activities{Fleet: fleet, Metrics: feedback.NewMetrics(registry)}
 	env.RegisterActivity(f)
 	decision := func(name, fn, refused string) feedback.Decision {
-		return feedback.Decision{ReportedInstance: reported("gcp", name), Action: fn, Refused: refused, Reason: "why", For: "5m"}
+		return feedback.Decision{
+			ReportedInstance: reported("gcp", name), Action: fn, Refused: refused, Reason: "why", For: "5m",
+		}
 	}
 	in := feedback.ActInput{Request: "r", Decisions: []feedback.Decision{
 		decision("stuck", "replace", ""), decision("a", "replace", ""), decision("b", "hold", ""),

@@ -51,7 +51,8 @@ func TestLookAtPool_CountsWhatAPoolCanSpare(t *testing.T) {
 			}},
 		}}}
 		got, err := f.LookAtPool(t.Context(), feedback.CapacityInput{
-			Instances: []feedback.ReportedInstance{reported("gcp", "a"), reported("gcp", "b"), reported("gcp", "y")}, Leaving: tc.leaving,
+			Instances: []feedback.ReportedInstance{reported("gcp", "a"), reported("gcp", "b"), reported("gcp", "y")},
+			Leaving:   tc.leaving,
 		})
 		require.NoError(t, err)
 		want := feedback.PoolCapacity{Members: []string{"default/a", "default/b"}, Holds: tc.holds}
@@ -59,6 +60,7 @@ func TestLookAtPool_CountsWhatAPoolCanSpare(t *testing.T) {
 	}
 
 	f := feedback.Activities{Fleet: &poolFleet{stubFleet: stubFleet{proxies: proxies}, err: errors.New("unavailable")}}
-	_, err := f.LookAtPool(t.Context(), feedback.CapacityInput{Instances: []feedback.ReportedInstance{reported("gcp", "a")}})
+	_, err := f.LookAtPool(t.Context(),
+		feedback.CapacityInput{Instances: []feedback.ReportedInstance{reported("gcp", "a")}})
 	require.ErrorContains(t, err, "reading pool default/shop: unavailable")
 }

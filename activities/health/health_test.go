@@ -32,7 +32,9 @@ var (
 )
 
 func probed(health probe.Health, changed bool, reason string) probe.RoundResult {
-	return probe.RoundResult{Health: health, Changed: changed, Verdict: probe.Verdict{Reason: reason, EgressIP: "203.0.113.1"}}
+	return probe.RoundResult{
+		Health: health, Changed: changed, Verdict: probe.Verdict{Reason: reason, EgressIP: "203.0.113.1"},
+	}
 }
 
 func TestReportFor_SignalsOnlyChanges(t *testing.T) {

@@ -51,7 +51,8 @@ func TestCredentials_NeverLeak(t *testing.T) {
 			proxy.Credentials = credentials(t, user+":"+password)
 			p := probe.Prober{Limits: shortLimits(), Dial: tgt.dialer(tgt.address)}
 			results := p.Batch(t.Context(), []probe.Job{{Proxy: proxy, Target: tgt.Target}}, nil)
-			output := renderAll(t, results, proxy, p.OpenProxies(t.Context(), []probe.Job{{Target: tgt.Target, Proxy: proxy}})[0])
+			output := renderAll(t, results, proxy,
+				p.OpenProxies(t.Context(), []probe.Job{{Target: tgt.Target, Proxy: proxy}})[0])
 			require.NotEmpty(t, results[0].Verdict.Text)
 			token := base64.StdEncoding.EncodeToString([]byte(user + ":" + password))
 			for _, secret := range []string{user, password, token} {
@@ -88,7 +89,8 @@ func TestOpenProxy_SendsNoCredentials(t *testing.T) {
 	})
 	proxy.Credentials = credentials(t, "sentinel-user:sentinel-password")
 	p := probe.Prober{Limits: longLimits(), Dial: tgt.dialer(tgt.address)}
-	require.Equal(t, v1.ConditionFalse, p.OpenProxies(t.Context(), []probe.Job{{Target: tgt.Target, Proxy: proxy}})[0].Status)
+	require.Equal(t, v1.ConditionFalse,
+		p.OpenProxies(t.Context(), []probe.Job{{Target: tgt.Target, Proxy: proxy}})[0].Status)
 	for range 2 {
 		require.NotContains(t, <-requests, "Authorization")
 	}

@@ -60,7 +60,8 @@ func TestProbe_SpeaksOnlyPinnedTLS(t *testing.T) {
 		verdict := p.Probe(t.Context(), tgt.Target, proxy)
 		require.Equal(t, c.health, verdict.Reason, name)
 		require.Contains(t, verdict.Text, c.text, name)
-		require.Equal(t, c.openness, p.OpenProxies(t.Context(), []probe.Job{{Target: tgt.Target, Proxy: proxy}})[0].Reason, name)
+		require.Equal(t, c.openness,
+			p.OpenProxies(t.Context(), []probe.Job{{Target: tgt.Target, Proxy: proxy}})[0].Reason, name)
 	}
 }
 

@@ -55,7 +55,9 @@ func (c *Client) Bans(ctx context.Context, revision int64) (bans feedbackmsg.Sna
 	if err := c.refreshBans(ctx, feedback.WorkflowID(name)); err != nil {
 		return feedbackmsg.Snapshot{}, err
 	}
-	bans = feedbackmsg.Snapshot{Revision: cache.revisionBase + cache.answer.Revision, Dropped: cache.answer.Dropped, Losses: cache.losses}
+	bans = feedbackmsg.Snapshot{
+		Revision: cache.revisionBase + cache.answer.Revision, Dropped: cache.answer.Dropped, Losses: cache.losses,
+	}
 	if revision != bans.Revision {
 		bans.Bans = cloneByDomain(cache.answer.Bans)
 		bans.Lifts = cloneByDomain(cache.answer.Lifts)

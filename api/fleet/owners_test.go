@@ -61,7 +61,9 @@ func TestOwner_ConfirmsClosedRun(t *testing.T) {
 	}{
 		"runs": {[]runState{{"1", running}}, ownership.State{Found: true, Running: true, Status: "Running"}, ""},
 		"closed": {
-			[]runState{{"1", terminated}, {"1", terminated}}, ownership.State{Found: true, Ended: true, Status: "Terminated"}, "",
+			[]runState{{"1", terminated}, {"1", terminated}},
+			ownership.State{Found: true, Ended: true, Status: "Terminated"},
+			"",
 		},
 		"not found": {nil, ownership.State{}, ""},
 		"continued as new during the read": {

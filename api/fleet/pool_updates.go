@@ -90,7 +90,9 @@ func (c *Client) DeletePool(ctx context.Context, namespace, name string, d v1.De
 		return v1.Pool{}, err
 	}
 	id := pool.WorkflowID(namespace, name)
-	in := pool.DeleteInput{Precondition: req.precondition(), Reason: d.Reason, SkipCleanup: d.SkipCleanup, Force: req.Force}
+	in := pool.DeleteInput{
+		Precondition: req.precondition(), Reason: d.Reason, SkipCleanup: d.SkipCleanup, Force: req.Force,
+	}
 	updateCtx, cancel := context.WithTimeout(ctx, updateTimeout/2)
 	defer cancel()
 	r, err := c.updatePool(updateCtx, updateOptions(id, rand.Text(), pool.UpdateDelete, in), nil)

@@ -79,7 +79,9 @@ func (c *Client) remove(
 	if err := d.Validate(); err != nil {
 		return v1.Proxy{}, err
 	}
-	in := proxy.DeleteInput{Precondition: req.precondition(), Reason: d.Reason, SkipCleanup: d.SkipCleanup, Force: req.Force}
+	in := proxy.DeleteInput{
+		Precondition: req.precondition(), Reason: d.Reason, SkipCleanup: d.SkipCleanup, Force: req.Force,
+	}
 	opts := updateOptions(proxy.WorkflowID(namespace, name), rand.Text(), proxy.UpdateDelete, in)
 	updateCtx, cancel := context.WithTimeout(ctx, updateTimeout/2)
 	defer cancel()

@@ -78,4 +78,4 @@ func (s ProxySpec) Restored(stored ProxySpec) (ProxySpec, error) {
 }
 
 // SecretVariablePrefix starts the name of each environment variable that holds a secret.
-const SecretVariablePrefix = "EGRESSFLEET_SECRET_"
+const SecretVariablePrefix = "EGRESSFLEET_SECRET_" //nolint:gosec // a name, not a secret

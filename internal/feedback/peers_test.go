@@ -120,7 +120,9 @@ func TestPeers_LiftHidesNoBanThatTheWorkflowHasRenewed(t *testing.T) {
 	b.Load(t.Context())
 	require.False(t, b.isBanned(), "the workflow has not seen the lift")
 
-	b.bans = feedbackmsg.Snapshot{Bans: stored(), Lifts: map[string]map[string]int64{"example.com": {bannedExit: epoch.UnixNano()}}}
+	b.bans = feedbackmsg.Snapshot{
+		Bans: stored(), Lifts: map[string]map[string]int64{"example.com": {bannedExit: epoch.UnixNano()}},
+	}
 	b.Load(t.Context())
 	require.True(t, b.isBanned())
 }

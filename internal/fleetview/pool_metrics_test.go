@@ -111,7 +111,8 @@ func TestPoolMetrics_MaxAgeIsNotExceededBecauseOfAnExtendedDrain(t *testing.T) {
 
 func TestPoolMetrics_NoneMissingBeforePoolsLoad(t *testing.T) {
 	t.Parallel()
-	require.Empty(t, poolGauges(t, listedFleet{poolErr: fleeterr.ErrUnavailable, proxies: []v1.Proxy{runningMemberOf("a")}}))
+	require.Empty(t, poolGauges(t,
+		listedFleet{poolErr: fleeterr.ErrUnavailable, proxies: []v1.Proxy{runningMemberOf("a")}}))
 }
 
 func TestPoolMetrics_LimitPoolLabel(t *testing.T) {

@@ -72,7 +72,8 @@ func (v *View) SetPoolsAwaited(awaited func() bool) { v.pools.awaited = awaited 
 // RecordPool makes a successful write visible at once. The result is the Pool that it returned.
 func (v *View) RecordPool(ctx context.Context, updateResult v1.Pool) {
 	// A repeated idempotency key returns an old result, so prefer the stored Pool.
-	v.pools.store(poolKeyOf(updateResult), writtenPool{v.readPool(ctx, poolKeyOf(updateResult), &updateResult), v.clock.Now()})
+	key := poolKeyOf(updateResult)
+	v.pools.store(key, writtenPool{v.readPool(ctx, key, &updateResult), v.clock.Now()})
 	v.changes.notifySoon()
 }
 

@@ -16,6 +16,7 @@ func TestReadme_StartsProxiesByAPIAndByTemporalCLI(t *testing.T) {
 	dev := r.MakeRun()
 	require.Equal(t, 2, fleettest.CountExits(r.RunNext("Proxy-Status")))
 
+	r.Next("make install") // the suite install runs that
 	require.Contains(t, r.RunNext("-X PUT"), `"phase":"Running"`)
 	require.Contains(t, r.RunNext("temporal workflow start"), "proxy/default/by-cli")
 

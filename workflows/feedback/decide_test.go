@@ -23,7 +23,9 @@ var (
 )
 
 func reported(name string) feedbackact.ReportedInstance {
-	return feedbackact.ReportedInstance{Provider: "gcp", Namespace: "default", Name: name, UID: "uid-" + name, CreatedAt: epoch}
+	return feedbackact.ReportedInstance{
+		Provider: "gcp", Namespace: "default", Name: name, UID: "uid-" + name, CreatedAt: epoch,
+	}
 }
 
 func TestDecide_EnforcesBudgetAndFloor(t *testing.T) {
@@ -167,7 +169,9 @@ func stateWithoutThresholds() *State {
 	p.Replace, p.Hold = 0, 0
 	s := &State{}
 	s.applyAndPrune(epoch,
-		feedbackmsg.Batch{Policy: p, Reports: append(reportsFor(9, "a", "banned", epoch), reportsFor(9, "a", "slow", epoch)...)})
+		feedbackmsg.Batch{
+			Policy: p, Reports: append(reportsFor(9, "a", "banned", epoch), reportsFor(9, "a", "slow", epoch)...),
+		})
 	return s
 }
 
@@ -330,7 +334,10 @@ func TestDecideAll_HoldsMembersWithinTheirPoolsBudget(t *testing.T) {
 		"unknown pool":  {},
 		"older run":     {olderRun: true, held: 3},
 	} {
-		s := &State{Policy: feedbackmsg.Policy{Budget: 6, Floor: 80}, Reports: map[string]InstanceReports{}, unbudgetedHolds: tc.olderRun}
+		s := &State{
+			Policy: feedbackmsg.Policy{Budget: 6, Floor: 80}, Reports: map[string]InstanceReports{},
+			unbudgetedHolds: tc.olderRun,
+		}
 		var candidates []candidate
 		for _, name := range []string{"shop-a", "shop-b", "shop-c"} {
 			member := feedbackact.ReportedInstance{Provider: "gcp", Namespace: "default", Name: name}

@@ -83,9 +83,11 @@ func TestState_SessionFloodStaysWithinItsShare(t *testing.T) {
 	t.Parallel()
 	s := stateWith(epoch, report("a", "shop.example", v1.ReportBanned, epoch))
 	later := epoch.Add(time.Minute)
-	bans := []feedbackmsg.Ban{{"token:quiet", "quiet.example", "a@1", epoch}}
+	bans := []feedbackmsg.Ban{{Owner: "token:quiet", Domain: "quiet.example", Key: "a@1", At: epoch}}
 	for i := range 5000 {
-		bans = append(bans, feedbackmsg.Ban{"token:busy", "busy.example", fmt.Sprintf("%016d@%d", i, later.UnixNano()), later})
+		bans = append(bans, feedbackmsg.Ban{
+			Owner: "token:busy", Domain: "busy.example", Key: fmt.Sprintf("%016d@%d", i, later.UnixNano()), At: later,
+		})
 	}
 	s.applyAndPrune(later, feedbackmsg.Batch{Policy: policy, Bans: bans})
 	require.Len(t, s.Bans, 3)

@@ -59,7 +59,11 @@ func (s *testEnv) act(_ context.Context, in feedbackact.ActInput) (feedbackact.A
 }
 
 func (s *testEnv) signalAfter(after time.Duration, reports ...feedbackmsg.Report) {
-	s.RegisterDelayedCallback(func() { s.SignalWorkflow(SignalReports, feedbackmsg.Batch{Policy: policy, Reports: reports}) }, after)
+	s.RegisterDelayedCallback(func() {
+		s.SignalWorkflow(SignalReports, feedbackmsg.Batch{
+			Policy: policy, Reports: reports,
+		})
+	}, after)
 }
 
 // runUntil executes the workflow, cancels it after until and returns its error.
@@ -211,7 +215,9 @@ func TestRun_StoresPlainBansWithoutActing(t *testing.T) {
 	batch := feedbackmsg.Batch{Policy: policy}
 	for i := range 2 * policy.Replace {
 		for _, key := range []string{"static-0a", "a@2", "a@1", "b@1"} {
-			batch.Bans = append(batch.Bans, feedbackmsg.Ban{"owner", fmt.Sprintf("site-%d.example", i), key, epoch})
+			batch.Bans = append(batch.Bans, feedbackmsg.Ban{
+				Owner: "owner", Domain: fmt.Sprintf("site-%d.example", i), Key: key, At: epoch,
+			})
 		}
 	}
 	s.RegisterDelayedCallback(func() { s.SignalWorkflow(SignalReports, batch) }, time.Second)

@@ -15,7 +15,8 @@ func (r *Result) Markdown() string {
 	var b strings.Builder
 	b.WriteString("| provider | listed | recent | uncertain | orphans | deleted |\n|---|---|---|---|---|---|\n")
 	for _, s := range r.Sweeps {
-		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %d |\n", s.Provider, s.Listed, s.TooNew, s.Uncertain, s.Orphans, s.Deleted)
+		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %d |\n",
+			s.Provider, s.Listed, s.TooNew, s.Uncertain, s.Orphans, s.Deleted)
 	}
 	for _, s := range r.Sweeps {
 		if s.Fault != nil {

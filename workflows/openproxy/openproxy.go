@@ -95,7 +95,8 @@ func (r *Result) checkPages(ctx workflow.Context, in Input, targets map[string]o
 	}
 	batches := make([]workflow.Future, len(pages))
 	for i, cursor := range pages {
-		batchCtx := activities.WithBackground(ctx, "check a batch from outside", batchTimeout, in.StartTimeout+batchTotalTimeout)
+		batchCtx := activities.WithBackground(ctx, "check a batch from outside",
+			batchTimeout, in.StartTimeout+batchTotalTimeout)
 		batchCtx = workflow.WithTaskQueue(batchCtx, QueueOf(workflow.GetInfo(ctx).TaskQueueName))
 		batchCtx = workflow.WithScheduleToStartTimeout(batchCtx, in.StartTimeout)
 		page := openproxyact.BatchInput{Cursor: cursor, Targets: targets}

@@ -95,10 +95,11 @@ func TestScale_ToTheSameSizeOnlyCountsAsUse(t *testing.T) {
 func TestRotate_TakesEffectOnceAcrossRuns(t *testing.T) {
 	f := newFixture(t, 2)
 	rotate := func(updated int) {
-		f.update(UpdateRotate, "once", RotateInput{Precondition: proxy.Precondition{IfGeneration: 1}}, func(p v1.Pool, err error) {
-			require.NoError(t, err)
-			require.Equal(t, updated, p.Status.UpdatedReplicas)
-		})
+		f.update(UpdateRotate, "once", RotateInput{Precondition: proxy.Precondition{IfGeneration: 1}},
+			func(p v1.Pool, err error) {
+				require.NoError(t, err)
+				require.Equal(t, updated, p.Status.UpdatedReplicas)
+			})
 	}
 	f.at(time.Minute, func() { rotate(0) })
 	f.at(time.Hour, func() { f.send(UpdateScale, ScaleInput{Scale: v1.Scale{Replicas: new(1)}}) })

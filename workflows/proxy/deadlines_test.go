@@ -33,10 +33,14 @@ func TestState_Deadline(t *testing.T) {
 		},
 		"runs and was healthy": {State{AttemptStartedAt: began, RunningSince: ran, EverHealthy: true}, deadline{}},
 		"runs and is not probed": {
-			State{AttemptStartedAt: began, RunningSince: ran, Spec: v1.ProxySpec{HealthCheck: v1.HealthCheck{Disabled: true}}}, deadline{},
+			State{AttemptStartedAt: began, RunningSince: ran, Spec: v1.ProxySpec{HealthCheck: v1.HealthCheck{Disabled: true}}},
+			deadline{},
 		},
 		"deleting": {
-			State{AttemptStartedAt: began, RunningSince: ran, Deleting: true, Spec: v1.ProxySpec{Deadlines: v1.Deadlines{Delete: "5m"}}},
+			State{
+				AttemptStartedAt: began, RunningSince: ran, Deleting: true,
+				Spec: v1.ProxySpec{Deadlines: v1.Deadlines{Delete: "5m"}},
+			},
 			deadline{deadlineDelete, 5 * time.Minute, began.Add(5 * time.Minute)},
 		},
 	}

@@ -70,7 +70,8 @@ func (e *entity) requestDelete(ctx workflow.Context, in DeleteInput) {
 // that is about to vanish. So an unread delete counts too.
 func (e *entity) rejectIfDeleting() error {
 	if e.state.Deleting || e.signals.deletePending() {
-		return reject(ErrConflict, Rejection{"status.phase", string(v1.PhaseDeleting), "is final: the proxy is being deleted"})
+		return reject(ErrConflict,
+			Rejection{"status.phase", string(v1.PhaseDeleting), "is final: the proxy is being deleted"})
 	}
 	return nil
 }

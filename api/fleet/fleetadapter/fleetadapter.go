@@ -95,8 +95,8 @@ func expected(p v1.Proxy) drift.Expected {
 	return e
 }
 
-// awaitsConfig leaves out the proxies that are blocked by their instances' failures. No listing disproves those, and each
-// new attempt would be billed.
+// awaitsConfig leaves out the proxies that are blocked by their instances' failures. No listing disproves those, and
+// each new attempt would be billed.
 func awaitsConfig(s v1.ProxyStatus) bool {
 	switch s.Phase {
 	case v1.PhaseBlocked:

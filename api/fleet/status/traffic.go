@@ -291,7 +291,8 @@ func (in Input) failingSite(s v1.SiteTraffic, r run) v1.FleetProblem {
 		p.Next = "Give the site a lower rate in gateway.sites."
 		if hasServerErrors(s) {
 			p.Cause = "The site asks for fewer requests, or it is down, or some of its pages are broken." + responses
-			p.Next = traffictext.Capitalize(traffictext.AdviceForErrors) + ". Otherwise give the site a lower rate in gateway.sites."
+			p.Next = traffictext.Capitalize(traffictext.AdviceForErrors) +
+				". Otherwise give the site a lower rate in gateway.sites."
 		}
 	case "exitError":
 		p.Cause = "The exits fail, so the site may be fine." + latest

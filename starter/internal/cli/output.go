@@ -58,7 +58,7 @@ func (a *app) printResult(object any, text string) error {
 	}
 }
 
-// printWithReasons is printResult for a text with the reasons that users have given, which must stay as they were typed.
+// printWithReasons is printResult for a text with the reasons that users have given, which must stay as typed.
 func (a *app) printWithReasons(object any, text string) error {
 	if !a.isTableOutput() {
 		return a.printResult(object, text)

@@ -29,7 +29,9 @@ func checkPrerequisites() error {
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{"temporal", "temporal-server", "temporal-sql-tool", "egressfleet-worker", "egressfleet"} {
+	for _, name := range []string{
+		"temporal", "temporal-server", "temporal-sql-tool", "egressfleet-worker", "egressfleet",
+	} {
 		if _, err := os.Stat(filepath.Join(root, "bin", name)); err != nil {
 			return fmt.Errorf("%w; `make e2e-cluster` builds it", err)
 		}

@@ -381,7 +381,8 @@ func TestCodec_KeepsSignalWithUnknownKey(t *testing.T) {
 	stop := fx.startWorker()
 	fx.storeSentinels()
 	early := newClient(t, fx, all)
-	require.NoError(t, early.SignalWorkflow(t.Context(), fx.id(), "", proxy.SignalDelete, proxy.ReasonInput{Reason: "early"}))
+	require.NoError(t, early.SignalWorkflow(t.Context(), fx.id(), "",
+		proxy.SignalDelete, proxy.ReasonInput{Reason: "early"}))
 	require.Eventually(t, func() bool { return fx.describe().GetPendingWorkflowTask().GetAttempt() > 1 }, waitFor, tick)
 	require.Contains(t, fx.taskFailure(), `key "b"`)
 	stop()

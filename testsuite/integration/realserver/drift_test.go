@@ -180,6 +180,7 @@ func TestDrift_RollsSharedSecretThroughItsProxies(t *testing.T) {
 	awaitOutdated := func(n int) {
 		require.Eventually(t, func() bool {
 			all, err := fleetadapter.Drift{Client: fx.Client}.Expected(t.Context(), fx.name)
+			all = slices.DeleteFunc(all, func(e driftact.Expected) bool { return e.NotRunning })
 			updated := func(e driftact.Expected) bool { return e.MatchesDigest(v1.Digest([]byte("two"))) }
 			return err == nil && len(all) == proxies && len(slices.DeleteFunc(all, updated)) == n
 		}, waitFor, tick)

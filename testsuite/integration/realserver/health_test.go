@@ -44,7 +44,8 @@ func newHealthFixture(t *testing.T) *healthFixture {
 	h.port = h.serveProxy()
 	h.secrets = t.TempDir()
 	h.acts = &healthact.Activities{
-		Instances: h.instances(), Fleet: singleProxyFleet{fx: h.fixture}, TargetOf: func(string) probe.Target { return h.target },
+		Instances: h.instances(), Fleet: singleProxyFleet{fx: h.fixture},
+		TargetOf: func(string) probe.Target { return h.target },
 		Prober: &probe.Prober{
 			// No test here is about a slow proxy.
 			Limits:     probe.Limits{Dial: waitFor, Answer: waitFor, Handshake: waitFor, Request: waitFor, Total: waitFor},

@@ -80,7 +80,8 @@ func TestTinyproxy_BasicAuth(t *testing.T) {
 func TestTinyproxy_OpenProxyDetection(t *testing.T) {
 	t.Parallel()
 	dest := target(t, address(), 443)
-	got := proberFrom(outsider).OpenProxies(t.Context(), []probe.Job{{Target: dest, Proxy: tinyproxy(t, plainTinyproxy)}})[0]
+	got := proberFrom(outsider).OpenProxies(t.Context(),
+		[]probe.Job{{Target: dest, Proxy: tinyproxy(t, plainTinyproxy)}})[0]
 	require.Equal(t, v1.ConditionTrue, got.Status, got.Text)
 
 	onlyMail := tinyproxy(t, plainTinyproxy+"ConnectPort 25\n")

@@ -91,8 +91,9 @@ func TestUp_FirewallFollowsThisMachinesAddress(t *testing.T) {
 
 	// A worker without Temporal starts while the target fails, and follows once it answers.
 	answer.Store(new(""))
-	worker := fleettest.Start(t, f.Command("egressfleet-worker", "--config", "egressfleet.yaml", "--role", "worker,gateway",
-		"--temporal-port", fmt.Sprint(fleettest.Port(t))))
+	worker := fleettest.Start(t,
+		f.Command("egressfleet-worker", "--config", "egressfleet.yaml", "--role", "worker,gateway",
+			"--temporal-port", fmt.Sprint(fleettest.Port(t))))
 	worker.WaitUntil(func() bool { return strings.Contains(worker.Log.String(), "leaving the firewalls as they are") })
 	require.True(t, admits("198.51.100.9"), admitted())
 	answer.Store(new("192.0.2.33"))
