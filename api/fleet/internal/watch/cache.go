@@ -63,8 +63,8 @@ func NewCache(reader *visibility.Reader) *Cache {
 	}
 }
 
-// Follow updates the cache and returns all proxies. It queries only for changes, unless the
-// namespace lacks the attribute ProxyChanged. Calls are serialised, those that had to
+// Follow updates the cache and returns all proxies. It queries only for changes, unless a proxy
+// lacks the attribute ProxyChanged. Calls are serialised, those that had to
 // wait share the next update, and a failed call loses no change.
 func (c *Cache) Follow(ctx context.Context) (fleetview.Listing, error) {
 	called := c.now()

@@ -475,6 +475,50 @@ func TestFollow_RollingScanRepairsMissedChanges(t *testing.T) {
 	require.Equal(t, 6, v.scanQueries(), "no page before the interval has passed")
 }
 
+func TestFollow_ScansWhileARunIsUndated(t *testing.T) {
+	t.Parallel()
+	v, c := newTestCache(t, "a", "b", "c")
+	old := v.start("d", "run-d")
+	old.changed = time.Time{}
+	v.advance(verifyInterval)
+	v.requireProxies(c, withIP("10.0.0.1", "a", "b", "c", "d")...)
+	old.ip = "10.0.0.2" // changes without setting ProxyChanged
+	v.advance(verifyInterval)
+	v.requireProxies(c, append(withIP("10.0.0.1", "a", "b", "c"), "d 10.0.0.2")...)
+	require.Equal(t, 2, v.scanQueries(), "only the rolling scan; the start-time query still covers it")
+	v.advance(testLag)
+	v.requireProxies(c, append(withIP("10.0.0.1", "a", "b", "c"), "d 10.0.0.2")...)
+	for _, ip := range []string{"10.0.0.3", "10.0.0.4"} {
+		v.queries, old.ip = nil, ip
+		v.advance(time.Second)
+		v.requireProxies(c, append(withIP("10.0.0.1", "a", "b", "c"), "d "+ip)...)
+		require.Equal(t, 2, v.scanQueries(), "two pages")
+		require.Len(t, v.queries, 2, "no query uses ProxyChanged, which may not exist")
+	}
+	v.closeRun(old, continued) // a newer worker takes over
+	v.start("d", "next").ip = "10.0.0.4"
+	v.advance(time.Second)
+	v.requireProxies(c, append(withIP("10.0.0.1", "a", "b", "c"), "d 10.0.0.4")...)
+	v.queries = nil
+	v.advance(time.Second)
+	v.requireProxies(c, append(withIP("10.0.0.1", "a", "b", "c"), "d 10.0.0.4")...)
+	require.Zero(t, v.scanQueries())
+}
+
+func TestFollow_IgnoresInheritedChangeTime(t *testing.T) {
+	t.Parallel()
+	v, c := newTestCache(t, "a", "b")
+	v.closeRun(v.records[0], continued)
+	next := v.start("a", "next")
+	next.changed = noon
+	v.advance(2 * testLag)
+	for _, ip := range []string{"10.0.0.2", "10.0.0.3", "10.0.0.4"} {
+		next.ip = ip
+		v.advance(time.Second)
+		v.requireProxies(c, "a "+ip, "b 10.0.0.1")
+	}
+}
+
 func TestFollow_WorksWithoutSearchAttribute(t *testing.T) {
 	t.Parallel()
 	v, c := newTestCache(t)

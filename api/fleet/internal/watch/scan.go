@@ -18,7 +18,7 @@ const (
 
 // needsScan reports whether polling alone could miss changes.
 func (c *Cache) needsScan() bool {
-	return !c.scanned || !c.skew.known || c.mismatches >= maxMismatches
+	return !c.scanned || !c.skew.known || c.mismatches >= maxMismatches || c.store.hasUndated(c.since)
 }
 
 func (c *Cache) mayScanAtOnce() bool {

@@ -112,4 +112,9 @@ func TestFollow_DoesNotScanForRunThatAwaitsWorker(t *testing.T) {
 	r.changed, r.phase, r.ip = time.Time{}, v1.PhasePending, ""
 	v.followFor(c, 2*testLag)
 	require.EqualValues(t, 2*testLag/verifyInterval, v.scanQueries(), "only the rolling scan")
+
+	r.phase, r.ip = v1.PhaseRunning, "10.0.0.2" // it runs, but stays undated
+	v.followFor(c, verifyInterval)
+	r.ip = "10.0.0.3"
+	require.Equal(t, time.Second, v.followUntil(c, func(all []*v1.Proxy) bool { return all[2].Status.IP == r.ip }))
 }

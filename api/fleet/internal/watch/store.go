@@ -55,6 +55,14 @@ type entry struct {
 	scan  int       // the last scan that returned it
 }
 
+// awaitsWorker reports whether the run has the memo that it was started with, or none.
+func (e entry) awaitsWorker() bool {
+	if e.proxy == nil {
+		return true
+	}
+	return e.proxy.Status.Phase == v1.PhasePending && len(e.proxy.Status.Conditions) == 0
+}
+
 // action is the effect of a row on its entry.
 type action int
 
@@ -112,6 +120,15 @@ func (s *store) countOpen(until time.Time) (n int64) {
 		}
 	}
 	return n
+}
+
+// hasUndated reports whether one of the runs counted by countOpen lacks ProxyChanged, as after the
+// namespace has lost that attribute. Runs that wait for their first worker do not count, or an outage or a backlog
+// would make every process scan. If one stays undated, the rolling scan finds it.
+func (s *store) hasUndated(until time.Time) bool {
+	return s.has(func(e entry) bool {
+		return e.isOpen() && e.changed.IsZero() && !e.started.After(until) && !e.awaitsWorker()
+	})
 }
 
 func (s *store) has(match func(entry) bool) bool {

@@ -132,6 +132,31 @@ func TestClockSkew_IsLowerBound(t *testing.T) {
 	require.Equal(t, after(2000), corrected.serverTime(after(2000)))
 }
 
+func TestStore_HasUndated(t *testing.T) {
+	t.Parallel()
+	dated, undated := row{started: after(0), changed: after(1)}, row{started: after(2)}
+	closed := row{started: after(2), closed: after(3)}
+	for name, tc := range map[string]struct {
+		rows []row
+		want bool
+	}{
+		"empty":                    {nil, false},
+		"all dated":                {[]row{dated, dated}, false},
+		"one undated":              {[]row{dated, undated}, true},
+		"undated but closed":       {[]row{dated, closed}, false},
+		"undated but just started": {[]row{dated, {started: after(2.1)}}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := store{entries: map[string]entry{}}
+			for i, r := range tc.rows {
+				s.put(string(rune('a'+i)), entry{row: r, proxy: new(v1.Proxy)})
+			}
+			require.Equal(t, tc.want, s.hasUndated(after(2)))
+		})
+	}
+}
+
 func TestStore_SharesProxies(t *testing.T) {
 	t.Parallel()
 	s := store{entries: map[string]entry{}}
