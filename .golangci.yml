@@ -225,7 +225,7 @@ linters:
         # Only the server knows its router.
         echo:
           list-mode: lax
-          files: ["$all", "!${base-path}/api/internal/**", "!${base-path}/api/server/**", "!$test"]
+          files: ["$all", "!${base-path}/api/internal/**", "!${base-path}/tools/**", "!${base-path}/api/server/**", "!$test"]
           deny:
             - pkg: github.com/labstack/echo
         # Providers are passed in, so only main packages choose them.
