@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 const (
@@ -44,10 +46,7 @@ func lineAfter(before []byte) int {
 
 // Quote quotes text from a file for an error, escaping control characters and cutting it short.
 func Quote(text string) string {
-	if len(text) > maxQuotedBytes {
-		text = strings.ToValidUTF8(text[:maxQuotedBytes], "") + "…"
-	}
-	return strconv.Quote(text)
+	return strconv.Quote(plaintext.Truncate(text, maxQuotedBytes))
 }
 
 // In puts a prefix, such as the name of the file, before each of the joined errors in err.
