@@ -167,6 +167,7 @@ func TestOpen_WarnsOnceOfAMistakeWithoutItsValue(t *testing.T) {
 					"-test.run=^TestOpen_WarnsOnceOfAMistakeWithoutItsValue$")
 				worker.Env = []string{
 					envExportOneSpan + "=1", otlp + "PROTOCOL=" + protocol, otlp + "TRACES_ENDPOINT=http://" + host,
+					"GORACE=atexit_sleep_ms=0", // the race detector otherwise waits for a second at each exit
 				}
 				if !tt.exports {
 					worker.Env = append(worker.Env, "OTEL_BSP_EXPORT_TIMEOUT=500") // gRPC retries a bad address until then
