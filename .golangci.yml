@@ -222,6 +222,12 @@ linters:
             - pkg: go.temporal.io
             - pkg: github.com/egressfleet/egressfleet/workflows
             - pkg: github.com/egressfleet/egressfleet/activities
+        # Status is computed from the API's types alone.
+        status:
+          list-mode: lax
+          files: ["${base-path}/api/fleet/status/*", "!$test"]
+          deny:
+            - pkg: go.temporal.io
         # Only the server knows its router.
         echo:
           list-mode: lax
