@@ -40,8 +40,8 @@ type Input struct {
 	Everything bool `json:"everything,omitempty"`
 }
 
-// SweepReport is the result of SweepOrphans. It counts resources that are too new to collect
-// (TooNew), owned (Owned), orphaned (Orphans) and of uncertain ownership (Uncertain).
+// SweepReport is the result of SweepOrphans. It counts the listed resources by verdict:
+// too new to collect, owned, orphaned, or of uncertain ownership.
 type SweepReport struct {
 	Provider  string   `json:"provider"`
 	Listed    int      `json:"listed"`            // this installation's instances and leftovers

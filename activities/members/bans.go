@@ -45,13 +45,13 @@ func (c *banCache) get(ctx context.Context, from Fleet, since time.Time) (map[st
 // readBans returns the bans on the members' exits as of since or later, and the banned members. The
 // list is nil if the bans cannot be read.
 func (a *Activities) readBans(
-	ctx context.Context, from Fleet, members memberSet, since time.Time,
+	ctx context.Context, members memberSet, since time.Time,
 ) (list *planner.BanList, banned []string) {
 	list = &planner.BanList{}
 	if len(members) == 0 {
 		return list, nil
 	}
-	byExit, err := a.bans.get(ctx, from, since)
+	byExit, err := a.bans.get(ctx, a.Fleet, since)
 	if err != nil {
 		return nil, nil
 	}

@@ -39,7 +39,7 @@ func (a *Activities) poll(
 	}
 	out.ListingDown = down
 	if in.WatchBans {
-		out.Bans, out.Banned = a.readBans(ctx, a.Fleet, members, bansSince)
+		out.Bans, out.Banned = a.readBans(ctx, members, bansSince)
 	}
 	return out, members, nil
 }

@@ -46,7 +46,7 @@ type State struct {
 // Snapshot holds the facts that all resources of one sweep are classified by.
 type Snapshot struct {
 	Installation string
-	InstalledAt  time.Time // from Reader.InstalledAt
+	InstalledAt  time.Time // from Reader.InstallationTime
 	MinAge       time.Duration
 	OpenUIDs     map[string]bool // from Reader.OpenUIDs
 }

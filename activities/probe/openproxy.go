@@ -40,8 +40,8 @@ const (
 // to the target and one to port 25. The second also uses the target's host, so that no third-party mail server is
 // contacted. Call it from an address that the proxies should reject.
 //
-// It runs the jobs concurrently and returns the results in order. Each
-// distinct target gets one control probe. Jobs unfinished when ctx is done are Unknown.
+// It runs the jobs concurrently and returns the results in order. Each distinct target gets one control probe.
+// Jobs unfinished when ctx is done are Unknown.
 func (p *Prober) OpenProxies(ctx context.Context, jobs []Job) []Openness {
 	direct, slots := p.startControls(ctx, jobs), make(chan struct{}, p.concurrency())
 	results := make([]Openness, len(jobs))

@@ -276,7 +276,7 @@ func TestState_FitsInOnePayload(t *testing.T) {
 		now = now.Add(time.Second)
 		s.applyAndPrune(now, b)
 	}
-	for i := range 3 * maxActs {
+	for i := range 3 * maxActions {
 		s.Actions = append(s.Actions, TakenAction{"gcp", fmt.Sprintf("default/%d", i), now})
 	}
 	s.applyAndPrune(now, feedbackmsg.Batch{Policy: policy})
@@ -286,7 +286,7 @@ func TestState_FitsInOnePayload(t *testing.T) {
 	require.Positive(t, s.Dropped)
 	require.Contains(t, s.Bans, "59-0."+strings.Repeat("x", 60)+".example", "the newest bans are kept")
 	require.NotContains(t, s.Bans, "0-0."+strings.Repeat("x", 60)+".example")
-	require.Len(t, s.Actions, maxActs)
+	require.Len(t, s.Actions, maxActions)
 }
 
 func TestPolicy_ClampsValues(t *testing.T) {

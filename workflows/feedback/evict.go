@@ -45,7 +45,7 @@ func (s *State) shrink() {
 		evicted = s.evictBans()
 	}
 	s.evictCases()
-	if more := len(s.Actions) - maxActs; more > 0 {
+	if more := len(s.Actions) - maxActions; more > 0 {
 		s.Actions = s.Actions[more:]
 	}
 }

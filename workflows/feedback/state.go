@@ -18,7 +18,7 @@ import (
 const (
 	maxBansBytes  = 112 << 10
 	maxCasesBytes = 64 << 10
-	maxActs       = 200
+	maxActions    = 200
 
 	banCost        = 16  // per ban, excluding its IP
 	keyCost        = 8   // per map key, excluding its text
@@ -31,8 +31,8 @@ const (
 // budgetWindow is the period that Policy.Budget applies to.
 const budgetWindow = time.Hour
 
-// State is the workflow's state. Evaluations counts evaluations, and NextEvaluation is the earliest time of
-// the next. It is stored in history: add fields, but never rename or retype them.
+// State is the workflow's state. It is stored in history, so add fields, but never change the
+// JSON name or the type of one.
 type State struct {
 	Policy         feedbackmsg.Policy          `json:"policy"`
 	Bans           map[string]map[string]int64 `json:"bans,omitempty"`  // as in Snapshot
@@ -41,7 +41,7 @@ type State struct {
 	Revision       int64                       `json:"revision,omitempty"`
 	Dropped        int64                       `json:"dropped,omitempty"`
 	Evaluations    int64                       `json:"looks,omitempty"`
-	NextEvaluation time.Time                   `json:"nextLook,omitzero"`
+	NextEvaluation time.Time                   `json:"nextLook,omitzero"` // the earliest time
 	// Reporters holds the IDs of the bans that each namespace reported. An egress IP does
 	// not identify a namespace: several may be behind one NAT gateway.
 	Reporters map[string][]string `json:"reporters,omitempty"`

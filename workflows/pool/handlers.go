@@ -42,7 +42,7 @@ func update[In resource.Request](
 ) error {
 	owner := resource.Owner[UpdateResult]{
 		UID: e.uid, Generation: &e.state.Generation, Applied: &e.state.Handled, AfterApply: e.publish, Reject: asRejection,
-		Receipt: func() UpdateResult { return UpdateResult{Pool: e.pool(), CreatedBy: e.state.CreatedBy} },
+		Result: func() UpdateResult { return UpdateResult{Pool: e.pool(), CreatedBy: e.state.CreatedBy} },
 	}
 	return resource.Register(e.root, owner, resource.Update[In]{
 		Name: name, Description: description, Apply: apply,

@@ -35,16 +35,16 @@ func (e *entity) validateApply(in ApplyInput) error {
 // validateSpec applies the checks for a submitted spec. They can get stricter without a workflow
 // version, because a replay skips validators. A Pool, which always names its member's UID, gets only
 // the basic checks: its template was accepted earlier, and must keep working.
-func (e *entity) validateSpec(spec v1.ProxySpec, only Precondition) error {
-	if e.isFromPool(only) {
+func (e *entity) validateSpec(spec v1.ProxySpec, pre Precondition) error {
+	if e.isFromPool(pre) {
 		return spec.ValidateIn(e.namespace)
 	}
 	return speccheck.ProxySpec(spec, e.namespace)
 }
 
 // validateLabels is validateSpec for the labels.
-func (e *entity) validateLabels(labels map[string]string, only Precondition) error {
-	if !e.isFromPool(only) {
+func (e *entity) validateLabels(labels map[string]string, pre Precondition) error {
+	if !e.isFromPool(pre) {
 		if err := speccheck.LabelCount(labels); err != nil {
 			return err
 		}
@@ -52,7 +52,7 @@ func (e *entity) validateLabels(labels map[string]string, only Precondition) err
 	return v1.ValidateLabels(labels)
 }
 
-func (e *entity) isFromPool(only Precondition) bool { return e.state.isMember() && only.IfUID != "" }
+func (e *entity) isFromPool(pre Precondition) bool { return e.state.isMember() && pre.IfUID != "" }
 
 // handleApply stores the spec and labels. Whether the instance has to be replaced is left to the
 // next round.

@@ -8,7 +8,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Precondition is the precondition of an update.
+// Precondition is what must hold for an update to be accepted.
 type Precondition struct {
 	// IfGeneration is the required generation; 0 matches any.
 	IfGeneration int64 `json:"ifGeneration,omitempty"`

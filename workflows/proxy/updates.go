@@ -33,7 +33,7 @@ func update[In resource.Request](
 	owner := resource.Owner[UpdateResult]{
 		UID: e.uid, Generation: &e.state.Generation, Applied: &e.state.Handled, Reject: rejectInvalid,
 		AfterApply: func(ctx workflow.Context) { e.state.setReplacementConditions(workflow.Now(ctx)) },
-		Receipt:    func() UpdateResult { return UpdateResult{Proxy: e.proxy(), CreatedBy: e.state.CreatedBy} },
+		Result:     func() UpdateResult { return UpdateResult{Proxy: e.proxy(), CreatedBy: e.state.CreatedBy} },
 	}
 	return resource.Register(e.signals.ctx, owner, resource.Update[In]{
 		Name: name, Description: description, Validate: validate, Apply: apply,

@@ -28,11 +28,14 @@ func IsPage(route string) bool {
 // wantsPage reports whether a request should get its error as HTML. The API's paths always answer with JSON, because
 // some HTTP clients, such as Java's, accept text/html by default.
 func wantsPage(c *echo.Context) bool {
+	if IsPage(c.Path()) {
+		return true
+	}
 	r := c.Request()
 	isAPI := strings.HasPrefix(r.URL.Path, "/v1/") || strings.HasPrefix(r.URL.Path, "/codec/") ||
 		c.Path() == "/healthz" || c.Path() == "/readyz"
 	isBrowser := strings.Contains(r.Header.Get(echo.HeaderAccept), echo.MIMETextHTML)
-	return IsPage(c.Path()) || isBrowser && !isAPI
+	return isBrowser && !isAPI
 }
 
 // RenderErrors is middleware that renders a browser's errors as HTML.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"syscall"
 
+	"github.com/egressfleet/egressfleet/internal/base/reload"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
@@ -56,7 +57,7 @@ func IsWithoutHTTP(failure *proxyerr.Error) bool {
 func dialError(err error) *proxyerr.Error {
 	isLookup := errors.As(err, new(*net.DNSError))
 	switch {
-	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
+	case reload.LacksDescriptors(err):
 		return proxyerr.ErrOverloaded
 	case isLookup && proxyerr.IsTimeout(err):
 		return errLookupTimeout

@@ -15,7 +15,7 @@ type Request interface {
 }
 
 // Owner connects update handlers to the workflow whose state they change.
-type Owner[Receipt any] struct {
+type Owner[Result any] struct {
 	UID        string
 	Generation *int64
 	// Applied holds the IDs of the latest updates. It must survive continue-as-new.
@@ -24,8 +24,8 @@ type Owner[Receipt any] struct {
 	AfterApply func(workflow.Context)
 	// Reject turns a *v1.FieldError into the rejection of an update.
 	Reject func(error) error
-	// UpdateResult returns the result of every update.
-	Receipt func() Receipt
+	// Result returns the result of every update.
+	Result func() Result
 }
 
 // Update is one kind of update.
@@ -44,7 +44,7 @@ type Update[In Request] struct {
 // ID only within a run, so after continue-as-new a repeated replace would replace a second instance.
 // The workflow therefore stores the IDs itself. A repeat is not validated, because the first attempt
 // may be the reason that it would now be rejected; it only returns an update's result.
-func Register[In Request, Receipt any](ctx workflow.Context, owner Owner[Receipt], u Update[In]) error {
+func Register[In Request, Result any](ctx workflow.Context, owner Owner[Result], u Update[In]) error {
 	isRepeat := func(ctx workflow.Context) bool {
 		return slices.Contains(*owner.Applied, workflow.GetCurrentUpdateInfo(ctx).ID)
 	}
@@ -60,13 +60,13 @@ func Register[In Request, Receipt any](ctx workflow.Context, owner Owner[Receipt
 		}
 		return u.Validate(in.value)
 	}
-	handler := func(ctx workflow.Context, in request[In]) (Receipt, error) {
+	handler := func(ctx workflow.Context, in request[In]) (Result, error) {
 		if !isRepeat(ctx) {
 			*owner.Applied = AppendLatest(*owner.Applied, workflow.GetCurrentUpdateInfo(ctx).ID, maxApplied)
 			u.Apply(ctx, in.value)
 			owner.AfterApply(ctx)
 		}
-		return owner.Receipt(), nil
+		return owner.Result(), nil
 	}
 	return workflow.SetUpdateHandlerWithOptions(ctx, u.Name, handler, workflow.UpdateHandlerOptions{
 		Description: u.Description, Validator: validator,

@@ -29,7 +29,7 @@ type counter struct {
 func runCounter(ctx workflow.Context, c counter) (counter, error) {
 	err := Register(ctx, Owner[int64]{
 		Generation: &c.Generation, Applied: &c.Applied,
-		AfterApply: func(workflow.Context) {}, Receipt: func() int64 { return c.Generation },
+		AfterApply: func(workflow.Context) {}, Result: func() int64 { return c.Generation },
 	}, Update[increment]{
 		Name:     "increment",
 		Validate: func(increment) error { return nil },
