@@ -113,6 +113,7 @@ func TestBadBodies_SayWhatToCorrect(t *testing.T) {
 		{`{"spec": `, "the body ends unexpectedly"},
 		{"{\n\t\"status\": \"ü\" ü}", "the body is not JSON at line 2, column 16"},
 		{"{}\n {}", "the body is not JSON at line 2, column 2"},
+		{"\uFEFF{}", "the body begins with a byte order mark; save it as UTF-8 without one"},
 		{"{\"kind\": \"ü\xc3\"}", "the body is not JSON at line 1, column 12"},
 		{`null`, "body is null; use an object"},
 		{`{"spec": {"replicas": null}}`, "spec.replicas is null; use a whole number"},

@@ -53,6 +53,8 @@ func syntaxProblem(body []byte, e *jsontext.SyntacticError) *problem.Error {
 		return problem.DuplicateField.ForField(memberPath(e.JSONPointer), problem.Hidden, "appears more than once")
 	case len(bytes.TrimSpace(body)) == 0:
 		return problem.MalformedRequest.New("the body is empty")
+	case bytes.HasPrefix(body, []byte("\uFEFF")):
+		return problem.MalformedRequest.New("the body begins with a byte order mark; save it as UTF-8 without one")
 	case errors.Is(e, io.ErrUnexpectedEOF):
 		return problem.MalformedRequest.New("the body ends unexpectedly")
 	}
