@@ -11,30 +11,10 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
+	"github.com/egressfleet/egressfleet/internal/document"
 )
 
 var cloudConfig = regexp.MustCompile(`^\s*#cloud-config\s`) // but not #cloud-config-archive, which is a list
-
-// cloud-init reads YAML 1.1, and allows two forms that our parser refuses.
-var (
-	lastDash        = regexp.MustCompile(`-([,\]])`)       // as in [apt-key, add, -]
-	attachedComment = regexp.MustCompile(`(["'\]}|>+-])#`) // as in "text"#comment
-)
-
-// Parsable returns a #cloud-config without the forms that only cloud-init can parse. Every line keeps its number, but
-// values may change, so the result is only for inspection.
-func Parsable(userData []byte) []byte {
-	if isYAML(userData) {
-		return userData
-	}
-	userData = lastDash.ReplaceAll(userData, []byte("_$1"))
-	if isYAML(userData) {
-		return userData
-	}
-	return attachedComment.ReplaceAll(userData, []byte("$1 #"))
-}
-
-func isYAML(text []byte) bool { return yaml.Unmarshal(text, new(yaml.Node)) == nil }
 
 // CheckYAML refuses a #cloud-config that cloud-init would skip, leaving a VM without a proxy. Like cloud-init, it
 // accepts a repeated key. Of the parser's error it keeps only the line, because the rest can quote a secret.
@@ -47,7 +27,7 @@ func CheckYAML(userData []byte) error {
 	}
 
 	var root yaml.Node
-	documents := yaml.NewDecoder(bytes.NewReader(Parsable(userData)))
+	documents := yaml.NewDecoder(bytes.NewReader(document.StandardYAML(userData)))
 	err := documents.Decode(&root)
 	if errors.Is(err, io.EOF) { // it has only comments
 		return nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/base/plaintext"
+	"github.com/egressfleet/egressfleet/internal/document"
 )
 
 // item is an Entry as the file holds it.
@@ -37,7 +38,7 @@ type file struct {
 var errUnknownLayout = errors.New("cannot edit this layout; write one YAML document with the key tokens")
 
 func parse(text []byte) *file {
-	text = plaintext.Decode(text)
+	text = document.StandardYAML(plaintext.Decode(text))
 	f := &file{text: text}
 	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var doc yaml.Node

@@ -86,6 +86,7 @@ func TestCreate_KeepsWhatTheFileHas(t *testing.T) {
 		"no value":      {"# note\ntokens: # note\n# note\n", false},
 		"empty list":    {"# note\ntokens: [] # note\n", false},
 		"flow":          {"# note\ntokens: [" + old + "] # note\n", false},
+		"tight comment": {"tokens:\n  - " + old + "# note\n", false},
 		"document end":  {"tokens:\n  - " + old + " # note\n...\n", false},
 		"JSON":          {`{"tokens": [{"name": "old", "sha256": "HASH", "scopes": ["admin"]}]}`, false},
 	} {
