@@ -93,7 +93,12 @@ func newServer(o options, identity *identity) (_ temporal.Server, frontend strin
 
 	const store = "sqlite-default"
 	settings := &config.Config{
-		Global: config.Global{Membership: config.Membership{BroadcastAddress: loopback}},
+		Global: config.Global{Membership: config.Membership{
+			BroadcastAddress: loopback,
+			// Static hosts join nothing, but the server gives its services twice this time to start, and then exits. Its
+			// minimum of 15 seconds is too short on a busy machine. The supervisor has a limit of its own.
+			MaxJoinDuration: 5 * time.Minute,
+		}},
 		Persistence: config.Persistence{
 			DefaultStore:     store,
 			VisibilityStore:  store,

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -223,4 +224,35 @@ func TestStall_OfItsOutputDoesNotStopUp(t *testing.T) {
 
 	require.NoError(t, up.Process.Signal(syscall.SIGTERM))
 	require.NoError(t, up.Wait())
+}
+
+// By default, Temporal exits if its services take more than 15 seconds to start, as they can on a busy machine.
+func TestStall_OfTemporalsStartOnlyDelaysIt(t *testing.T) {
+	t.Parallel()
+	cmd := exec.CommandContext(t.Context(), fleettest.Programs()+"/temporal", "fleet-server",
+		"--port", strconv.Itoa(fleettest.Port(t)), "--db-filename", "temporal.db")
+	cmd.Dir = t.TempDir()
+	server := fleettest.Start(t, cmd)
+
+	// The port for clients and those of the services are open before the services start, and connect to each other.
+	const socketsDuringStart = 6
+	require.Eventually(t, func() bool {
+		return countSockets(server.PID()) >= socketsDuringStart
+	}, fleettest.Timeout, time.Millisecond)
+	server.Signal(syscall.SIGSTOP)
+	time.Sleep(16 * time.Second)
+	server.Signal(syscall.SIGCONT)
+
+	server.WaitUntil(func() bool { return strings.Contains(server.Log.String(), "Temporal serves its owner") })
+}
+
+func countSockets(pid int) int {
+	descriptors, _ := filepath.Glob("/proc/" + strconv.Itoa(pid) + "/fd/*")
+	count := 0
+	for _, descriptor := range descriptors {
+		if target, _ := os.Readlink(descriptor); strings.HasPrefix(target, "socket:") {
+			count++
+		}
+	}
+	return count
 }
