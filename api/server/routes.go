@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/statusapi"
 	"github.com/egressfleet/egressfleet/api/internal/web"
 	"github.com/egressfleet/egressfleet/internal/access"
+	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
 )
 
 type (
@@ -111,7 +112,7 @@ func (s *Server) registerRoutes(fleet Fleet, opts Options) {
 	}
 	if len(opts.GatewayPeers) > 0 {
 		sites.Peers = &peers.Client{
-			List: peers.List{Entries: opts.GatewayPeers}, OwnID: opts.GatewayID, CertificateFile: opts.GatewayCertificateFile,
+			List: peerlist.List{Entries: opts.GatewayPeers}, OwnID: opts.GatewayID, CertificateFile: opts.GatewayCertificateFile,
 		}
 	}
 	status := newStatusHandler(opts, proxies.Catalog, discovery, sites)

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/spf13/viper"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/document"
 )
@@ -126,7 +127,7 @@ func (l *layers) applyEnv(environ []string) (warnings []string) {
 
 // isOtherVariable reports whether name is a known variable that is not a worker setting.
 func isOtherVariable(name string) bool {
-	return slices.Contains(otherVariables(), name) || strings.HasPrefix(name, EnvSecretPrefix)
+	return slices.Contains(otherVariables(), name) || strings.HasPrefix(name, v1.SecretVariablePrefix)
 }
 
 // isServiceLink detects Kubernetes service links such as tcp://10.0.0.1:8080. A Service named

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/stopsignal"
 	"github.com/egressfleet/egressfleet/internal/policy/disruption"
 )
@@ -39,9 +38,6 @@ const (
 	EnvRunCA        = EnvPrefix + "CA"      // the path of the CA's certificate
 	EnvRunCAKeyHash = EnvPrefix + "CA_SPKI" // the hash of its key, as Chromium takes it
 )
-
-// EnvSecretPrefix is the prefix of variables that hold the content of a secretRef.
-const EnvSecretPrefix = v1.SecretVariablePrefix
 
 // setting defines one configuration key. Values from every source are strings until set parses
 // them.

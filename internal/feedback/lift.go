@@ -25,8 +25,8 @@ type lift struct {
 
 // List returns the active bans without their proxies, in no order. They are stale if the latest
 // attempt to load them failed.
-func (b *Store) List() v1.BanList {
-	return v1.BanList{Items: b.bans.active(b.clock.Now()), Stale: b.loadFailed.Load()}
+func (s *Store) List() v1.BanList {
+	return v1.BanList{Items: s.bans.active(s.clock.Now()), Stale: s.loadFailed.Load()}
 }
 
 // Restore adds bans from the List of an earlier process. It omits those that this process knows to be lifted, and
@@ -34,13 +34,13 @@ func (b *Store) List() v1.BanList {
 //
 // Lifts are not saved with the bans. So without Temporal, a lifted ban can return from a peer that missed the lift,
 // after every gateway that knew of the lift has restarted.
-func (b *Store) Restore(bans []v1.Ban) {
+func (s *Store) Restore(bans []v1.Ban) {
 	// The time of a ban's report is not stored. Assume the earliest, so that any lift that a peer knows of wins.
-	reportedAt := b.clock.Now().Add(-b.policy.BanFor)
-	for _, ban := range b.bans.restore(bans) {
+	reportedAt := s.clock.Now().Add(-s.policy.BanFor)
+	for _, ban := range s.bans.restore(bans) {
 		fact := sitenews.NewFact(sitenews.Ban, ban.Domain, ban.Exit, reportedAt, ban.Until.Sub(reportedAt))
 		fact.Stamp = ban.Until.UnixNano() // the same each time that the ban is restored
-		b.news.Load().Note(fact)
+		s.news.Load().Note(fact)
 	}
 }
 
@@ -63,65 +63,65 @@ func (b *bans) restore(bans []v1.Ban) (restored []v1.Ban) {
 //
 // Unlike a report, a lift is not queued: after an error this process keeps the bans, so the
 // caller can see them and try again. The signal may still have reached Temporal.
-func (b *Store) Lift(ctx context.Context, bans []v1.Ban) (v1.LiftedBans, error) {
+func (s *Store) Lift(ctx context.Context, bans []v1.Ban) (v1.LiftedBans, error) {
 	n := min(len(bans), feedbackmsg.MaxBatch)
 	result := v1.LiftedBans{Items: bans[:n], Remaining: len(bans) - n}
 	if n == 0 {
 		return result, nil
 	}
-	now, lifts := b.clock.Now().UTC(), make([]feedbackmsg.Lift, n)
+	now, lifts := s.clock.Now().UTC(), make([]feedbackmsg.Lift, n)
 	for i, ban := range result.Items {
-		at := b.bans.nextTime(banKey{ban.Domain, ban.Exit}, now)
+		at := s.bans.nextTime(banKey{ban.Domain, ban.Exit}, now)
 		lifts[i] = feedbackmsg.Lift{
 			Domain: ban.Domain, Key: ban.Exit, At: at, Proxies: ban.Proxies,
-			Through: max(ban.Until.Unix(), at.Add(b.policy.BanFor).Unix()),
+			Through: max(ban.Until.Unix(), at.Add(s.policy.BanFor).Unix()),
 		}
 	}
-	if b.fleet == nil {
-		b.applyLifts(lifts)
+	if s.fleet == nil {
+		s.applyLifts(lifts)
 		return result, nil
 	}
-	if err := b.sendLifts(ctx, lifts); err != nil {
+	if err := s.sendLifts(ctx, lifts); err != nil {
 		return v1.LiftedBans{}, err
 	}
-	b.applyLifts(lifts)
-	b.Load(ctx)
-	result.Pending = !b.bans.confirmed(lifts)
+	s.applyLifts(lifts)
+	s.Load(ctx)
+	result.Pending = !s.bans.confirmed(lifts)
 	return result, nil
 }
 
 // applyLifts applies lifts that this process has made, and tells its peers.
-func (b *Store) applyLifts(lifts []feedbackmsg.Lift) {
-	b.bans.lift(lifts)
+func (s *Store) applyLifts(lifts []feedbackmsg.Lift) {
+	s.bans.lift(lifts)
 	for _, l := range lifts {
-		b.note(sitenews.Lift, l.Domain, l.Key, l.At, time.Unix(l.Through, 0).Sub(l.At))
+		s.note(sitenews.Lift, l.Domain, l.Key, l.At, time.Unix(l.Through, 0).Sub(l.At))
 	}
 }
 
 // noteStoredLifts passes the workflow's lifts on to peers. Otherwise a peer without Temporal would keep the bans.
-func (b *Store) noteStoredLifts(lifted map[string]map[string]int64) {
+func (s *Store) noteStoredLifts(lifted map[string]map[string]int64) {
 	for domain, exits := range lifted {
 		for exit, nanos := range exits {
-			b.note(sitenews.Lift, domain, exit, time.Unix(0, nanos), b.policy.BanFor)
+			s.note(sitenews.Lift, domain, exit, time.Unix(0, nanos), s.policy.BanFor)
 		}
 	}
 }
 
-func (b *Store) sendLifts(ctx context.Context, lifts []feedbackmsg.Lift) error {
+func (s *Store) sendLifts(ctx context.Context, lifts []feedbackmsg.Lift) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return b.fleet.SendFeedback(ctx, feedbackmsg.Batch{Policy: b.policy, Lifts: lifts})
+	return s.fleet.SendFeedback(ctx, feedbackmsg.Batch{Policy: s.policy, Lifts: lifts})
 }
 
 // resendLifts repeats the lifts that the workflow has not applied. Their signal may have failed.
-func (b *Store) resendLifts(ctx context.Context, now time.Time) {
-	if b.fleet == nil || b.loadFailed.Load() || !isDue(b.lastResend, now, resendInterval) {
+func (s *Store) resendLifts(ctx context.Context, now time.Time) {
+	if s.fleet == nil || s.loadFailed.Load() || !isDue(s.lastResend, now, resendInterval) {
 		return
 	}
-	b.lastResend = now
-	for lifts := range slices.Chunk(b.bans.unconfirmed(), feedbackmsg.MaxBatch) {
-		if err := b.sendLifts(ctx, lifts); err != nil {
-			b.log.LogAttrs(ctx, slog.LevelDebug, "cannot repeat lifts", slog.String("error", err.Error()))
+	s.lastResend = now
+	for lifts := range slices.Chunk(s.bans.unconfirmed(), feedbackmsg.MaxBatch) {
+		if err := s.sendLifts(ctx, lifts); err != nil {
+			s.log.LogAttrs(ctx, slog.LevelDebug, "cannot repeat lifts", slog.String("error", err.Error()))
 			return
 		}
 	}

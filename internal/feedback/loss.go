@@ -34,17 +34,17 @@ func (s *storedList) update(got feedbackmsg.Snapshot) (lost map[string]map[strin
 
 // storeAgain queues entries with the times of their reports, so that each ends when it would have. They count toward
 // no hold or replacement.
-func (b *Store) storeAgain(lost map[string]map[string]int64) {
+func (s *Store) storeAgain(lost map[string]map[string]int64) {
 	var reports []feedbackmsg.Report
 	for domain, keys := range lost {
 		for key, until := range keys {
-			at := time.Unix(until, 0).Add(-b.policy.BanFor).UTC()
+			at := time.Unix(until, 0).Add(-s.policy.BanFor).UTC()
 			reports = append(reports, feedbackmsg.Report{Namespace: restoredOwner, Domain: domain, EgressIP: key, At: at})
 		}
 	}
 	// The queue keeps only the first of an exit's pauses, which should be the latest.
 	slices.SortFunc(reports, func(x, y feedbackmsg.Report) int { return y.At.Compare(x.At) })
 	for _, r := range reports {
-		b.enqueue(r)
+		s.enqueue(r)
 	}
 }

@@ -11,31 +11,31 @@ const peersOwner = ":peers"
 
 // News returns the log through which the worker's gateway exchanges rate limits, unpauses, bans and lifts with its
 // peers. The Store keeps that log only from the first call on.
-func (b *Store) News() *sitenews.Log {
-	b.news.CompareAndSwap(nil, sitenews.NewLog(sitenews.Options{
-		Now:    b.clock.Now,
-		BanFor: b.policy.BanFor,
-		Apply:  b.applyFromPeer,
+func (s *Store) News() *sitenews.Log {
+	s.news.CompareAndSwap(nil, sitenews.NewLog(sitenews.Options{
+		Now:    s.clock.Now,
+		BanFor: s.policy.BanFor,
+		Apply:  s.applyFromPeer,
 	}))
-	return b.news.Load()
+	return s.news.Load()
 }
 
 // note puts a fact into the log, if there is one. It returns the time with which the fact applies in this process.
-func (b *Store) note(kind sitenews.Kind, domain, exit string, at time.Time, length time.Duration) time.Time {
-	return b.news.Load().Note(sitenews.NewFact(kind, domain, exit, at, length))
+func (s *Store) note(kind sitenews.Kind, domain, exit string, at time.Time, length time.Duration) time.Time {
+	return s.news.Load().Note(sitenews.NewFact(kind, domain, exit, at, length))
 }
 
 // applyFromPeer queues nothing for Temporal, which is the job of the process that saw the event.
-func (b *Store) applyFromPeer(f sitenews.Fact) {
+func (s *Store) applyFromPeer(f sitenews.Fact) {
 	switch f.Kind {
 	case sitenews.Pause:
-		b.applyRateLimit(RateLimit{Domain: f.Domain, Exit: f.Exit, At: f.At, RetryAfter: f.Length, Relayed: true})
+		s.applyRateLimit(RateLimit{Domain: f.Domain, Exit: f.Exit, At: f.At, RetryAfter: f.Length, Relayed: true})
 	case sitenews.Unpause:
-		b.applyUnpause(f.Domain, f.At)
+		s.applyUnpause(f.Domain, f.At)
 	case sitenews.Ban:
-		b.bans.addFromPeer(f)
+		s.bans.addFromPeer(f)
 	case sitenews.Lift:
-		b.bans.liftFromPeer(f)
+		s.bans.liftFromPeer(f)
 	}
 }
 

@@ -23,32 +23,32 @@ const limitOwner = ":limits"
 
 // OnRateLimit has f called with the rate limits that this or any other process takes. It may get one more
 // than once, also after it has ended. f replaces an earlier function, and must not block.
-func (b *Store) OnRateLimit(f func(RateLimit)) { b.onRateLimit.Store(&f) }
+func (s *Store) OnRateLimit(f func(RateLimit)) { s.onRateLimit.Store(&f) }
 
 // TakeRateLimit applies l in this process before it returns, and queues it for the others.
-func (b *Store) TakeRateLimit(l RateLimit) {
-	b.applyRateLimit(l)
-	b.note(sitenews.Pause, l.Domain, l.Exit, l.At, l.RetryAfter)
+func (s *Store) TakeRateLimit(l RateLimit) {
+	s.applyRateLimit(l)
+	s.note(sitenews.Pause, l.Domain, l.Exit, l.At, l.RetryAfter)
 	key := banlist.Key{Kind: banlist.Pause, Name: l.Exit, At: l.At, RetryAfter: l.RetryAfter}
-	b.enqueue(feedbackmsg.Report{Namespace: limitOwner, Domain: l.Domain, EgressIP: key.String(), At: l.At.UTC()})
+	s.enqueue(feedbackmsg.Report{Namespace: limitOwner, Domain: l.Domain, EgressIP: key.String(), At: l.At.UTC()})
 }
 
-func (b *Store) applyRateLimit(l RateLimit) {
-	if f := b.onRateLimit.Load(); f != nil {
+func (s *Store) applyRateLimit(l RateLimit) {
+	if f := s.onRateLimit.Load(); f != nil {
 		(*f)(l)
 	}
 }
 
 // applyRateLimits applies those in the workflow's list.
-func (b *Store) applyRateLimits(stored map[string]map[string]int64) {
+func (s *Store) applyRateLimits(stored map[string]map[string]int64) {
 	for domain, keys := range stored {
 		for text := range keys {
 			key := banlist.ParseKey(text)
 			if key.Kind != banlist.Pause {
 				continue
 			}
-			at := b.note(sitenews.Pause, domain, key.Name, key.At, key.RetryAfter)
-			b.applyRateLimit(RateLimit{Domain: domain, Exit: key.Name, At: at, RetryAfter: key.RetryAfter, Relayed: true})
+			at := s.note(sitenews.Pause, domain, key.Name, key.At, key.RetryAfter)
+			s.applyRateLimit(RateLimit{Domain: domain, Exit: key.Name, At: at, RetryAfter: key.RetryAfter, Relayed: true})
 		}
 	}
 }

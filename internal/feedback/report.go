@@ -26,8 +26,8 @@ func StaticReport(id, domain string, kind v1.ReportKind, at time.Time) feedbackm
 }
 
 // BanStatic bans a proxy list entry for a domain in every process, and returns the expiry.
-func (b *Store) BanStatic(id, domain string) time.Time {
-	return b.Take(StaticReport(id, domain, v1.ReportBanned, b.clock.Now()))
+func (s *Store) BanStatic(id, domain string) time.Time {
+	return s.Take(StaticReport(id, domain, v1.ReportBanned, s.clock.Now()))
 }
 
 // batchOf separates the reports that name no proxy.

@@ -17,27 +17,27 @@ func sessionKey(token, id string) string {
 
 // ForwardSession passes a ban report on to whichever gateway has pinned a sticky id of the named
 // token. It returns false if the Store reaches no other process.
-func (b *Store) ForwardSession(token, id, domain string) bool {
-	if b.fleet == nil {
+func (s *Store) ForwardSession(token, id, domain string) bool {
+	if s.fleet == nil {
 		return false
 	}
-	now, key := b.clock.Now().UTC(), sessionKey(token, id)
+	now, key := s.clock.Now().UTC(), sessionKey(token, id)
 	owner := "token:" + token // each token has its own share of the storage
-	b.sessions.add(owner, domain, key, now.UnixNano())
+	s.sessions.add(owner, domain, key, now.UnixNano())
 	// The ban's expiry cannot stand in for the time: a session is often pinned and reported within one second.
 	stored := banlist.Key{Kind: banlist.Session, Name: key, At: now}
-	b.enqueue(feedbackmsg.Report{Namespace: owner, EgressIP: stored.String(), Domain: domain, At: now})
+	s.enqueue(feedbackmsg.Report{Namespace: owner, EgressIP: stored.String(), Domain: domain, At: now})
 	return true
 }
 
 // SessionReportedAt returns the latest forwarded report about a sticky id of the named token,
 // for host or a parent domain. It returns zero values if there is none.
-func (b *Store) SessionReportedAt(token, id, host string) (domain string, at time.Time) {
-	if b.sessions.empty() {
+func (s *Store) SessionReportedAt(token, id, host string) (domain string, at time.Time) {
+	if s.sessions.empty() {
 		return "", time.Time{}
 	}
-	domain, nanos := b.sessions.latest(withParents(host), sessionKey(token, id))
-	if nanos <= b.clock.Now().Add(-b.policy.BanFor).UnixNano() {
+	domain, nanos := s.sessions.latest(withParents(host), sessionKey(token, id))
+	if nanos <= s.clock.Now().Add(-s.policy.BanFor).UnixNano() {
 		return "", time.Time{}
 	}
 	return domain, time.Unix(0, nanos).UTC()

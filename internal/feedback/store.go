@@ -108,74 +108,74 @@ func New(f Fleet, o Options) *Store {
 // Take queues a report and applies its ban locally at once. It returns the ban's expiry, or the
 // zero time for kinds that do not ban. Queued reports are lost if the process is killed.
 // A report without a Name only bans: it counts toward no hold or replacement.
-func (b *Store) Take(r feedbackmsg.Report) (until time.Time) {
-	b.metrics.countReport(r.Kind)
+func (s *Store) Take(r feedbackmsg.Report) (until time.Time) {
+	s.metrics.countReport(r.Kind)
 	if r.Kind.Bans() {
 		k := banKey{r.Domain, r.EgressIP}
-		r.At = b.bans.nextTime(k, r.At)
-		until = r.At.Add(b.policy.BanFor).UTC().Truncate(time.Second)
-		b.bans.addReported(r.Namespace, k, until.Unix(), r.At.UnixNano())
-		b.note(sitenews.Ban, r.Domain, r.EgressIP, r.At, until.Sub(r.At))
+		r.At = s.bans.nextTime(k, r.At)
+		until = r.At.Add(s.policy.BanFor).UTC().Truncate(time.Second)
+		s.bans.addReported(r.Namespace, k, until.Unix(), r.At.UnixNano())
+		s.note(sitenews.Ban, r.Domain, r.EgressIP, r.At, until.Sub(r.At))
 	}
 	if r.Name != "" || r.Kind.Bans() {
-		b.enqueue(r)
+		s.enqueue(r)
 	}
 	return until
 }
 
-func (b *Store) enqueue(r feedbackmsg.Report) {
-	if b.fleet != nil && b.queue.add(r) {
-		b.metrics.countLost()
+func (s *Store) enqueue(r feedbackmsg.Report) {
+	if s.fleet != nil && s.queue.add(r) {
+		s.metrics.countLost()
 	}
 }
 
 // For returns a function that reports whether a site currently bans an egress IP. The domain
 // must be normalised by Domain.
-func (b *Store) For(domain string) (banned func(ip string) bool) {
+func (s *Store) For(domain string) (banned func(ip string) bool) {
 	names := withParents(domain)
 	return func(ip string) bool {
-		_, until := b.bans.latest(names, ip)
-		return until != 0 && until > b.clock.Now().Unix()
+		_, until := s.bans.latest(names, ip)
+		return until != 0 && until > s.clock.Now().Unix()
 	}
 }
 
 // Known reports whether the bans have been loaded. Until then For sees only local reports.
-func (b *Store) Known() bool { return b.fleet == nil || b.loaded.Load() }
+func (s *Store) Known() bool { return s.fleet == nil || s.loaded.Load() }
 
 // Run sends reports and polls the bans until ctx is done, then flushes the queue. It polls
 // faster while watched returns true.
-func (b *Store) Run(ctx context.Context, watched func() bool) {
-	ticks, stop := b.clock.Ticker(tick)
+func (s *Store) Run(ctx context.Context, watched func() bool) {
+	ticks, stop := s.clock.Ticker(tick)
 	defer stop()
-	defer b.loads.Wait()
+	defer s.loads.Wait()
 	for {
-		b.tick(ctx, watched())
+		s.tick(ctx, watched())
 		select {
 		case <-ctx.Done():
-			b.flush(context.WithoutCancel(ctx))
+			s.flush(context.WithoutCancel(ctx))
 			return
 		case <-ticks:
 		}
 	}
 }
 
-func (b *Store) tick(ctx context.Context, watched bool) {
-	now, interval := b.clock.Now(), loadInterval
+func (s *Store) tick(ctx context.Context, watched bool) {
+	now, interval := s.clock.Now(), loadInterval
 	if watched {
 		interval = fastLoadInterval
 	}
-	if isDue(b.lastLoad, now, interval) && !b.loading.Swap(true) {
-		b.lastLoad = now
-		b.loads.Go(func() { // loading needs a worker and must not delay sending, which does not
-			defer b.loading.Store(false)
-			b.Load(ctx)
+	if isDue(s.lastLoad, now, interval) && !s.loading.Swap(true) {
+		s.lastLoad = now
+		s.loads.Go(func() { // loading needs a worker and must not delay sending, which does not
+			defer s.loading.Store(false)
+			s.Load(ctx)
 		})
 	}
-	if isDue(b.lastSend, now, sendInterval) && b.queued() > 0 {
-		b.lastSend = now
-		b.send(ctx)
+	if isDue(s.lastSend, now, sendInterval) && s.queued() > 0 {
+		s.lastSend = now
+		s.send(ctx)
 	}
-	b.resendLifts(ctx, now)
+	s.resendLifts(ctx, now)
 }
 
 // isDue reports whether d has elapsed or the clock has gone backwards.
@@ -185,59 +185,59 @@ func isDue(since, now time.Time, d time.Duration) bool {
 }
 
 // Load fetches the bans. On failure the cached ones remain.
-func (b *Store) Load(ctx context.Context) {
-	if b.fleet == nil {
-		b.merge(nil, nil)
+func (s *Store) Load(ctx context.Context) {
+	if s.fleet == nil {
+		s.merge(nil, nil)
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	got, err := b.fleet.Bans(ctx, b.revision.Load())
-	b.loadFailed.Store(err != nil)
+	got, err := s.fleet.Bans(ctx, s.revision.Load())
+	s.loadFailed.Store(err != nil)
 	if err != nil {
-		b.log.LogAttrs(ctx, slog.LevelDebug, "cannot load bans", slog.String("error", err.Error()))
+		s.log.LogAttrs(ctx, slog.LevelDebug, "cannot load bans", slog.String("error", err.Error()))
 		return
 	}
-	b.storeAgain(b.stored.update(got))
-	b.merge(got.Bans, got.Lifts)
-	b.revision.Store(got.Revision)
-	b.loaded.Store(true)
-	b.metrics.setEvicted(got.Dropped)
+	s.storeAgain(s.stored.update(got))
+	s.merge(got.Bans, got.Lifts)
+	s.revision.Store(got.Revision)
+	s.loaded.Store(true)
+	s.metrics.setEvicted(got.Dropped)
 }
 
 // merge adds the workflow's list, which is nil if unchanged, and removes expired entries.
-func (b *Store) merge(stored, lifted map[string]map[string]int64) {
-	now := b.clock.Now()
-	b.applyUnpauses(stored)
-	b.applyRateLimits(stored)
-	b.noteStoredLifts(lifted)
+func (s *Store) merge(stored, lifted map[string]map[string]int64) {
+	now := s.clock.Now()
+	s.applyUnpauses(stored)
+	s.applyRateLimits(stored)
+	s.noteStoredLifts(lifted)
 	exits, sessions := splitSessions(stored)
-	b.bans.mergeExits(exits, lifted, now, b.policy.BanFor)
-	b.sessions.merge(sessions, now.Add(-b.policy.BanFor).UnixNano())
+	s.bans.mergeExits(exits, lifted, now, s.policy.BanFor)
+	s.sessions.merge(sessions, now.Add(-s.policy.BanFor).UnixNano())
 }
 
 // send sends one batch and reports success. A failed batch stays queued.
-func (b *Store) send(ctx context.Context) bool {
+func (s *Store) send(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	batch := b.queue.peek()
-	err := b.fleet.SendFeedback(ctx, batchOf(b.policy, batch))
+	batch := s.queue.peek()
+	err := s.fleet.SendFeedback(ctx, batchOf(s.policy, batch))
 	if err != nil {
-		if !b.sendFailing { // log once per outage
-			b.log.LogAttrs(ctx, slog.LevelWarn, "cannot send reports; they stay queued",
-				slog.String("error", err.Error()), slog.Int("waiting", b.queued()))
+		if !s.sendFailing { // log once per outage
+			s.log.LogAttrs(ctx, slog.LevelWarn, "cannot send reports; they stay queued",
+				slog.String("error", err.Error()), slog.Int("waiting", s.queued()))
 		}
-		b.sendFailing = true
+		s.sendFailing = true
 		return false
 	}
-	b.sendFailing = false
-	b.queue.remove(batch)
+	s.sendFailing = false
+	s.queue.remove(batch)
 	return true
 }
 
-func (b *Store) flush(ctx context.Context) {
-	for sent := true; sent && b.queued() > 0; {
-		sent = b.send(ctx)
+func (s *Store) flush(ctx context.Context) {
+	for sent := true; sent && s.queued() > 0; {
+		sent = s.send(ctx)
 	}
 }
 

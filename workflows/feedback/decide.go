@@ -27,7 +27,7 @@ const (
 // candidate is a proxy over a threshold, with the proposed action.
 type candidate struct {
 	feedbackact.ReportedInstance
-	Do      string
+	Action  string
 	Domains int
 }
 
@@ -50,7 +50,7 @@ func (s *State) candidates(now time.Time) []candidate {
 		}
 	}
 	slices.SortStableFunc(found, func(a, b candidate) int {
-		return cmp.Or(strings.Compare(b.Do, a.Do), cmp.Compare(b.Domains, a.Domains)) // replace before hold
+		return cmp.Or(strings.Compare(b.Action, a.Action), cmp.Compare(b.Domains, a.Domains)) // replace before hold
 	})
 	if len(found) > maxCandidates && !s.pooledCases {
 		found, _ = fairshare.Split(found, maxCandidates, func(c candidate) (string, int) { return c.Namespace, 1 })
@@ -109,7 +109,7 @@ type constraints struct {
 
 // decide allows or refuses a candidate's action.
 func decide(c candidate, limits constraints) feedbackact.Decision {
-	d := feedbackact.Decision{ReportedInstance: c.ReportedInstance, Action: c.Do, Domains: c.Domains}
+	d := feedbackact.Decision{ReportedInstance: c.ReportedInstance, Action: c.Action, Domains: c.Domains}
 	switch {
 	case !limits.Usable:
 		d.Refused = feedbackact.RefusedGone
@@ -117,9 +117,9 @@ func decide(c candidate, limits constraints) feedbackact.Decision {
 		d.Refused = feedbackact.RefusedBudget
 	case !limits.ByPool && limits.Counts.Usable-1 < minUsable(limits.Counts.Total, limits.Policy.Floor):
 		d.Refused = feedbackact.RefusedFloor
-	case c.Do == feedbackact.ActionHold && limits.PoolAtBudget:
+	case c.Action == feedbackact.ActionHold && limits.PoolAtBudget:
 		d.Refused = feedbackact.RefusedPool
-	case c.Do == feedbackact.ActionHold:
+	case c.Action == feedbackact.ActionHold:
 		d.For = v1.Duration(limits.Policy.HoldFor.String())
 		d.Reason = fmt.Sprintf("feedback: timed out or slow on %d domains", c.Domains)
 	case !limits.ByPool && limits.NoSlot:
@@ -166,7 +166,7 @@ func (s *State) constraintsOf(c candidate, capacity feedbackact.Capacity, now ti
 	return constraints{
 		Policy: s.Policy, Spent: s.spent(c.Provider, now), Counts: capacity.Providers[c.Provider],
 		Usable: slices.Contains(capacity.StillUsable, c.Key()), NoSlot: limited && slots <= 0,
-		ByPool:       member && c.Do == feedbackact.ActionReplace,
+		ByPool:       member && c.Action == feedbackact.ActionReplace,
 		PoolAtBudget: member && !s.unbudgetedHolds && poolOf(capacity, c).Holds <= 0,
 	}
 }
@@ -175,7 +175,7 @@ func (s *State) constraintsOf(c candidate, capacity feedbackact.Capacity, now ti
 func charge(capacity feedbackact.Capacity, c candidate, limits constraints) {
 	_, limited := capacity.Slots[c.Provider]
 	switch {
-	case c.Do == feedbackact.ActionHold:
+	case c.Action == feedbackact.ActionHold:
 		poolOf(capacity, c).Holds--
 	case limited && !limits.ByPool:
 		capacity.Slots[c.Provider]--

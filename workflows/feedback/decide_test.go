@@ -103,7 +103,7 @@ func stateWith(now time.Time, reports ...feedbackmsg.Report) *State {
 
 func names(all []candidate) (names []string) {
 	for _, s := range all {
-		names = append(names, s.Do+" "+s.Name)
+		names = append(names, s.Action+" "+s.Name)
 	}
 	return names
 }
@@ -317,7 +317,7 @@ func TestDecideAll_DefersReplacementsWithoutASlot(t *testing.T) {
 	require.Empty(t, decisions[0].Refused)
 
 	full := constraints{Policy: policy, Counts: counts(50, 50), Usable: true, NoSlot: true}
-	require.Empty(t, decide(candidate{Do: feedbackact.ActionHold}, full).Refused, "a hold needs no slot")
+	require.Empty(t, decide(candidate{Action: feedbackact.ActionHold}, full).Refused, "a hold needs no slot")
 }
 
 // Three members of one Pool are slow. Their provider has many other proxies.

@@ -7,7 +7,6 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleeterr"
 	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 )
 
@@ -38,9 +37,6 @@ const (
 
 	// MemoProxy is the memo key of the redacted v1.Proxy, which listings and discovery read.
 	MemoProxy = "proxy"
-
-	// FieldGeneration is the Rejection.Field of a failed IfGeneration.
-	FieldGeneration = fleeterr.FieldGeneration
 
 	idPrefix = "proxy/"
 )

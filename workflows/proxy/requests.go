@@ -6,6 +6,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleeterr"
 )
 
 // Precondition is what must hold for an update to be accepted.
@@ -23,7 +24,7 @@ func (o Precondition) Check(uid string, generation int64) error {
 		return reject(ErrConflict, Rejection{"metadata.uid", uid, "does not match the expected UID"})
 	case o.IfGeneration != 0 && o.IfGeneration != generation:
 		return reject(ErrConflict, Rejection{
-			FieldGeneration, strconv.FormatInt(generation, 10),
+			fleeterr.FieldGeneration, strconv.FormatInt(generation, 10),
 			fmt.Sprintf("does not match the expected generation %d", o.IfGeneration),
 		})
 	default:

@@ -14,6 +14,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/health"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleeterr"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
@@ -253,7 +254,7 @@ func TestApply_LabelEditIsANewGeneration(t *testing.T) {
 	f.at(time.Minute, func() { f.update(UpdateApply, "a", edit("a")) })
 	f.at(2*time.Minute, func() {
 		require.EqualValues(t, 2, f.status().ObservedGeneration)
-		f.UpdateWorkflow(UpdateApply, "b", rejected(t, FieldGeneration), edit("b"))
+		f.UpdateWorkflow(UpdateApply, "b", rejected(t, fleeterr.FieldGeneration), edit("b"))
 	})
 	f.deleteAt(time.Hour)
 	f.runToEnd()

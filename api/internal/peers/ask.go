@@ -14,12 +14,9 @@ import (
 // askTimeout bounds the greeting and the request together. A page waits this long for a hung gateway.
 const askTimeout = 2 * time.Second
 
-// List names the gateways of an installation.
-type List = peerlist.List
-
 // Client asks the gateways of other processes. A nil Client has none.
 type Client struct {
-	List List
+	List peerlist.List
 	// OwnID is the ID of this process's gateway, which is never asked: the caller has it at hand.
 	OwnID string
 	// CertificateFile, if set, means that the gateways have TLS. It holds the certificate to expect, or its CA.
@@ -126,7 +123,7 @@ func fetch[T any](ctx context.Context, c *Client, peer peerlist.Peer, m message)
 		return none, refusal(r)
 	}
 	if json.Unmarshal(r.Body, &value) != nil {
-		return none, ErrWrongAnswer
+		return none, peerlist.ErrWrongAnswer
 	}
 	return value, nil
 }

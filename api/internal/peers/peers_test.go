@@ -20,6 +20,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/internal/peers"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
@@ -54,7 +55,7 @@ func counter(n *atomic.Int64) http.HandlerFunc {
 }
 
 func clientOf(entries ...string) *peers.Client {
-	return &peers.Client{List: peers.List{Entries: entries}, OwnID: "own"}
+	return &peers.Client{List: peerlist.List{Entries: entries}, OwnID: "own"}
 }
 
 func TestPost_ReachesEachOtherGatewayOnce(t *testing.T) {

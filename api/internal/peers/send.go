@@ -14,12 +14,8 @@ import (
 
 const problemPrefix = "urn:egressfleet:problem:"
 
-var (
-	// ErrWrongAnswer is the error of a port whose response no gateway would give.
-	ErrWrongAnswer = peerlist.ErrWrongAnswer
-	// ErrOlderRelease is the error of a gateway that does not know a route or a parameter.
-	ErrOlderRelease = errors.New("it runs an older release, which cannot answer this; upgrade it")
-)
+// ErrOlderRelease is the error of a gateway that does not know a route or a parameter.
+var ErrOlderRelease = errors.New("it runs an older release, which cannot answer this; upgrade it")
 
 // message is a request to every gateway.
 type message struct {
@@ -66,7 +62,7 @@ func refusal(r peerlist.Response) error {
 	kind, detail := problemOf(r)
 	switch kind {
 	case "":
-		return fmt.Errorf("status %d: %w", r.Status, ErrWrongAnswer)
+		return fmt.Errorf("status %d: %w", r.Status, peerlist.ErrWrongAnswer)
 	case problem.NoSuchRoute.Name, problem.UnknownField.Name:
 		return ErrOlderRelease
 	case problem.Unauthenticated.Name:

@@ -8,6 +8,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/peers"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
 )
 
 // ownAnswer turns the result of a local method into a list of one answer, or none if the process has no gateway.
@@ -33,7 +34,7 @@ func pathWith(path string, query url.Values) string {
 func checkAnswer(wellFormed bool, token, wantToken string) error {
 	switch {
 	case !wellFormed:
-		return peers.ErrWrongAnswer
+		return peerlist.ErrWrongAnswer
 	case token != wantToken:
 		return errors.New("it gives the token other permissions; give it the same api.tokensFile as the API")
 	default:

@@ -14,6 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/request"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/access"
+	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 	"github.com/egressfleet/egressfleet/providers/shared/price"
@@ -150,7 +151,7 @@ func (h *Handler) Unpause(ctx context.Context, s v1.SiteSelector) (v1.Unpaused, 
 	}
 	for _, answer := range peers.Post[v1.Unpaused](ctx, h.Peers, request.SitesPath+"/unpause", body) {
 		if answer.Err == nil && answer.Value.Site == "" {
-			answer.Err = peers.ErrWrongAnswer
+			answer.Err = peerlist.ErrWrongAnswer
 		}
 		answers = append(answers, answer)
 	}

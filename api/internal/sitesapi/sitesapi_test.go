@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/peers"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/access"
+	"github.com/egressfleet/egressfleet/internal/gateway/peerlist"
 )
 
 // servePeer starts a gateway's port that responds with s.
@@ -42,14 +43,14 @@ func TestStatistics_CountsOnlySoundAnswersOnce(t *testing.T) {
 		servePeer(t, "empty", v1.Statistics{}),
 		servePeer(t, "otherTokens", traffic(3, 100, "crawler")),
 	}
-	h := &Handler{Peers: &peers.Client{List: peers.List{Entries: entries}}}
+	h := &Handler{Peers: &peers.Client{List: peerlist.List{Entries: entries}}}
 	s, err := h.Statistics(access.With(t.Context(), access.Everything()), openapi.ListSitesParams{})
 	require.NoError(t, err)
 	require.EqualValues(t, 11, s.Total.Requests)
 	require.Equal(t, []v1.Gateway{
 		{Name: entries[0]},
 		{Name: entries[1]},
-		{Name: entries[3], Error: peers.ErrWrongAnswer.Error()},
+		{Name: entries[3], Error: peerlist.ErrWrongAnswer.Error()},
 		{Name: entries[4], Error: "it gives the token other permissions; give it the same api.tokensFile as the API"},
 	}, s.Gateways)
 }

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/internal/config"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -94,7 +94,7 @@ func (r *redactor) addEnvironment(environ []string) {
 		switch name, value, _ := strings.Cut(variable, "="); {
 		case name == "AWS_ACCESS_KEY_ID", name == "AWS_SECRET_ACCESS_KEY", name == "AWS_SESSION_TOKEN":
 			r.addValue(value)
-		case strings.HasPrefix(name, config.EnvSecretPrefix):
+		case strings.HasPrefix(name, v1.SecretVariablePrefix):
 			r.addKeys([]byte(value))
 		}
 	}

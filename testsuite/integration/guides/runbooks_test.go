@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
 )
@@ -42,7 +43,7 @@ func TestRunbooks_UseExistingTargetsAndSettings(t *testing.T) {
 		}
 		for _, name := range envSetting.FindAllString(text, -1) {
 			known := strings.Contains(settings.String(), name) || slices.Contains(others, name) ||
-				strings.HasPrefix(name, config.EnvSecretPrefix) || strings.Contains(integration, `"`+name+`"`)
+				strings.HasPrefix(name, v1.SecretVariablePrefix) || strings.Contains(integration, `"`+name+`"`)
 			require.True(t, known, "%s: %s is not a setting", rel, name)
 		}
 	}
