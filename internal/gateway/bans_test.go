@@ -258,6 +258,37 @@ func TestBans_SiteThatRefusesEveryExitGetsNoOwnRequests(t *testing.T) {
 	})
 }
 
+// A client that stays on one exit does not show that the site refuses the others too.
+func TestBans_SiteThatRefusesAStickyClientEverywhereIsRarelyCompared(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.useSites(`[{match: "*", banStatus: [403]}]`)
+		var onlyRefused atomic.Pointer[string]
+		exits := l.upstreams(refusesIf(func(exit string, _ *http.Request) bool {
+			return onlyRefused.Load() == nil || *onlyRefused.Load() == exit
+		}), "a", "b")
+		l.start(exits...)
+		crawl := func(pages int) {
+			for range pages {
+				l.get("/page", "Proxy-Authorization: "+login{"session-ann", "x"}.basic()+"\r\n")
+				advance(time.Second)
+			}
+		}
+
+		crawl(25)
+		const oneInvestigation = 4
+		assert.Equal(t, 25+oneInvestigation, len(exits[0].received())+len(exits[1].received()))
+
+		sticky := "a"
+		if len(exits[1].received()) > len(exits[0].received()) {
+			sticky = "b"
+		}
+		onlyRefused.Store(&sticky)
+		crawl(30)
+		assert.Equal(t, []string{sticky}, l.banned(exits))
+	})
+}
+
 func TestRetryBanned_ClosesTheRefusalFirstAndKeepsItsPage(t *testing.T) {
 	t.Parallel()
 	for length, want := range map[int]string{6: "denied", 100: ""} {

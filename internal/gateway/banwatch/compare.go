@@ -107,6 +107,7 @@ func (i *investigation) run(ctx context.Context) {
 			return
 		}
 	}
+	i.watch.evidence.tied(i.mark)
 }
 
 // compare requests the page through both exits. goOn is false unless the suspected one is refused again.

@@ -24,7 +24,8 @@ const (
 	roundsToBan = 3
 
 	// denialsToInvestigate is how many denials in a row make the gateway compare an exit itself. It does so
-	// again after investigationInterval, or as soon as the streak has doubled.
+	// again after investigationInterval, or as soon as the streak has doubled. A site that refuses the peers too
+	// wants no crawl, and always gets the whole interval.
 	denialsToInvestigate  = 3
 	investigationInterval = 30 * time.Second
 
@@ -47,6 +48,8 @@ type streak struct {
 	investigating     bool
 	investigatedAt    time.Time
 	investigatedAfter int // so many denials
+	// peerWasRefused is set if the last investigation has found that the site refuses a peer just the same.
+	peerWasRefused bool
 }
 
 // mark is the point in a streak at which a denial came.
@@ -82,6 +85,7 @@ func (e *evidence) served(key hostExit) {
 		e.clearLosses(s)
 		s.denials = 0
 		s.investigatedAfter = 0
+		s.peerWasRefused = false
 	}
 }
 
@@ -156,13 +160,22 @@ func (e *evidence) beginInvestigation(m mark) bool {
 		return false
 	}
 	hasDoubled := s.denials >= 2*max(s.investigatedAfter, denialsToInvestigate)
-	if !hasDoubled && time.Since(s.investigatedAt) < investigationInterval {
+	isDueEarly := hasDoubled && !s.peerWasRefused
+	if !isDueEarly && time.Since(s.investigatedAt) < investigationInterval {
 		return false
 	}
 	s.investigating = true
+	s.peerWasRefused = false
 	s.investigatedAt = time.Now()
 	s.investigatedAfter = s.denials
 	return true
+}
+
+// tied notes that an investigation has ended with both exits refused.
+func (e *evidence) tied(m mark) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	m.streak.peerWasRefused = true
 }
 
 func (e *evidence) endInvestigation(m mark) {
