@@ -55,6 +55,17 @@ All is well.
 `, out)
 }
 
+func TestStatus_SuggestsNoHigherRateForASiteWithAProblem(t *testing.T) {
+	t.Parallel()
+	for troubled, suggests := range map[string]bool{"shop.example": false, "news.example": true} {
+		s := sampleStatus(1)
+		s.Limits.HeldSite = "shop.example"
+		s.Problems[0].Site = troubled
+		out, _, _ := runLine(t, nil, "status"+statusAPI(t, s))
+		require.Equal(t, suggests, strings.Contains(out, "Pace"), out)
+	}
+}
+
 func TestStatus_FailsWithAProblemInEachFormat(t *testing.T) {
 	t.Parallel()
 	api := statusAPI(t, sampleStatus(1))

@@ -97,8 +97,12 @@ func statusSummary(v view, s v1.FleetStatus) string {
 	if limits := traffictext.Limits(s.Limits, hasLapses); limits != "" {
 		b.WriteString(statusLine(v, "Limits", limits))
 	}
-	if site := s.Limits.HeldSite; site != "" {
-		b.WriteString(statusLine(v, "Pace", traffictext.HeldBack(site, site)))
+	held := s.Limits.HeldSite
+	isInTrouble := slices.ContainsFunc(s.Problems, func(p v1.FleetProblem) bool {
+		return p.Site == held && p.Kind != v1.ProblemLimitUnenforced
+	})
+	if held != "" && !isInTrouble {
+		b.WriteString(statusLine(v, "Pace", traffictext.HeldBack(held, held)))
 	}
 	if s.Traffic != nil && len(s.Traffic.Refusals) > 0 {
 		b.WriteString(statusLine(v, "Refused", traffictext.Refusals(*s.Traffic)+" in all"))

@@ -89,7 +89,12 @@ func TestBuiltInRule_HoldsInABareFolderUntilOneLineLiftsIt(t *testing.T) {
 
 	site := startNginx(t, disallowsPrivate)
 	requirePolite(t, proxy, site)
-	require.Regexp(t, paceLine(site), status())
+	require.NotContains(t, status(), "Pace", "the site has asked for fewer requests")
+	willing := startNginx(t, "")
+	for _, url := range testsite.PageURLs(willing.plain+"/pages", 3) {
+		require.Equal(t, http.StatusOK, fleettest.StatusThrough(t, proxy, url))
+	}
+	require.Regexp(t, paceLine(willing), status())
 	siteOfRun := startNginx(t, "")
 	require.Regexp(t, paceLine(siteOfRun), runCurl(siteOfRun))
 

@@ -72,14 +72,22 @@ func (s *Summary) latestErrors() string {
 // paceLine names the rule that would raise the built-in rate, for the site on which that has cost the most time. It is
 // no warning, because most crawls should keep that rate.
 func (s *Summary) paceLine() string {
-	// A lone request waits only behind the fetch of robots.txt.
-	isHeld := func(site runlink.Site) bool { return site.HeldByBuiltInRate && site.Requests > 1 }
-	held := slices.DeleteFunc(slices.Clone(s.Sites), func(site Site) bool { return !isHeld(site.Site) || isOthers(site) })
+	held := slices.DeleteFunc(slices.Clone(s.Sites), func(site Site) bool {
+		return !mayGoFaster(site.Site) || isOthers(site)
+	})
 	if len(held) == 0 {
 		return ""
 	}
 	busiest := slices.MaxFunc(held, func(a, b Site) int { return cmp.Compare(a.Requests, b.Requests) })
-	return "  Pace: " + terminal.Clean(traffictext.HeldBack(s.sitesWhere(isHeld), busiest.Name)) + "\n"
+	return "  Pace: " + terminal.Clean(traffictext.HeldBack(s.sitesWhere(mayGoFaster), busiest.Name)) + "\n"
+}
+
+// mayGoFaster reports whether the built-in rate has held back a site that was neither failing nor asking for less.
+func mayGoFaster(site runlink.Site) bool {
+	wasHeld := site.HeldByBuiltInRate && site.Requests > 1 // a lone request waits only behind the fetch of robots.txt
+	hasAskedForLess := site.Failures[sitestats.RateLimited.Cause()] > 0
+	isFailing := 10*sum(site.Failures) >= site.Requests
+	return wasHeld && !hasAskedForLess && !isFailing
 }
 
 func (s *Summary) rows() [][]string {
