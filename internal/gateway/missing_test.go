@@ -453,7 +453,7 @@ func TestMissing_BlamesAnExitThatDiesBeforeTheResponse(t *testing.T) {
 
 func TestMissing_HasATunnelThatCarriedNothingUnlessABrowserHasOpenedIt(t *testing.T) {
 	t.Parallel()
-	for agent, want := range map[string][]runlink.Miss{"curl/8": {runlink.MissedUnanswered}, "Mozilla/5.0": nil} {
+	for agent, want := range map[string][]runlink.Miss{"curl/8": {runlink.MissedByCut}, "Mozilla/5.0": nil} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			l.start(l.exits("a")...)
 			end := l.attachIntercepting(new(runport.Port))

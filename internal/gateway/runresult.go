@@ -170,6 +170,8 @@ func (r *request) missBy(e *proxyerr.Error, o *outcome) runlink.Miss {
 		return r.missInQueue(o.loss, isCanceled)
 	case e.Unreached != "":
 		return runlink.MissedUnreachable
+	case e == intercept.ErrLateHandshake && !r.mayBeIncidental:
+		return runlink.MissedByCut
 	case isCanceled && r.opensIntercepted(): // its client may have waited for a worker to accept the connection
 		return runlink.MissedUnanswered
 	case isCanceled && time.Since(r.start) < minAbandonedWait:

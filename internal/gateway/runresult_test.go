@@ -402,15 +402,24 @@ func TestRun_TellsAClientThatLeavesHTTP2UnspokenFromABrowserThatConnectsAhead(t 
 	})
 }
 
-func TestRun_DoesNotTakeASlowHandshakeForDistrust(t *testing.T) {
+func TestRun_TakesALateHandshakeForACutOfItsOwn(t *testing.T) {
 	t.Parallel()
-	simulateTLS(t, func(t *testing.T, l *tlsLab) {
-		l.start(l.exits("a")...)
-		end := l.attachIntercepting(new(runport.Port))
-		l.rawTunnel(site + ":443").send("\x16\x03\x01\x00\x05")
-		advance(time.Minute)
-		require.Contains(t, fmt.Sprint(end().Rejections), "open fewer connections at once")
-	})
+	for name, sent := range map[string]string{"not begun": "", "begun": "\x16\x03\x01\x00\x05"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			simulateTLS(t, func(t *testing.T, l *tlsLab) {
+				l.start(l.exits("a")...)
+				end := l.attachIntercepting(new(runport.Port))
+				l.rawTunnel(site + ":443").send(sent)
+				advance(time.Minute)
+
+				traffic := end()
+				require.Contains(t, fmt.Sprint(traffic.Rejections), "open fewer connections at once")
+				require.NotEmpty(t, traffic.Pages)
+				require.Equal(t, runlink.MissedByCut, traffic.Pages[len(traffic.Pages)-1].Miss)
+			})
+		})
+	}
 }
 
 func TestRun_AdvisesNoURLThatItHasGivenAlready(t *testing.T) {

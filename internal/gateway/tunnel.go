@@ -95,7 +95,9 @@ func (h *tunnelHandler) openIntercepted(ctx context.Context, r *request, hostpor
 		return
 	}
 
-	tunnel := &intercept.Tunnel{Client: r.client, Login: l, Target: r.destination.Target, FailOnPause: r.failOnPause}
+	tunnel := &intercept.Tunnel{
+		Client: r.client, Login: l, Target: r.destination.Target, FailOnPause: r.failOnPause, MayBeSpare: r.mayBeIncidental,
+	}
 	var exit *balancer.Candidate
 	if r.namesExit && r.staysOnExit {
 		exit, _ = h.selection(r, "").Next() // the first request reports any failure

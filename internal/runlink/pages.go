@@ -28,7 +28,7 @@ const (
 	MissedInPause     Miss = "pause"
 	MissedWithoutExit Miss = "noExit"
 	MissedOverBudget  Miss = "budget"
-	MissedByCut       Miss = "cut" // an exit or the gateway has gone away under the request
+	MissedByCut       Miss = "cut" // an exit or the gateway has gone away, or has closed the request's connection
 )
 
 // The site, the crawler or its owner has cost the page.

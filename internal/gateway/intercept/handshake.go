@@ -39,12 +39,22 @@ var ErrAbandoned = &proxyerr.Error{
 	Details: "the client closed an intercepted tunnel without a request",
 }
 
+// ErrLateHandshake means that the server has closed a tunnel whose client was too slow with its handshake, as on an
+// overloaded machine. The client has not given up, so it loses a page.
+var ErrLateHandshake = errClientHandshake.WithHint(
+	"open fewer connections at once, or raise gateway.headerTimeout, because the handshake has timed out")
+
 // negotiate completes the client's TLS handshake, if it starts one, and waits for its first request. With
 // a failure it returns the connection on which to explain it, or nil if there is none.
 func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.Error) {
 	outer := &tunnelConn{PrefixedConn: relay.PrefixedConn{Conn: t.Client}, tunnel: t}
 	if err := outer.readMore(); err != nil {
 		// The client may only be late with its handshake. It would take an HTTP response for a broken TLS record.
+		// A run must report that, or its crawl would look whole.
+		hasTimedOut := proxyerr.IsTimeout(err) && s.stopped.Err() == nil
+		if hasTimedOut && t.Client.Run != nil && !t.MayBeSpare {
+			return nil, ErrLateHandshake
+		}
 		return nil, t.readError(err)
 	}
 	if !relay.StartsTLS(outer.Pending[0]) {
@@ -57,8 +67,7 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 			return nil, refusal
 		}
 		if proxyerr.IsTimeout(err) {
-			return nil, errClientHandshake.WithHint(
-				"open fewer connections at once, or raise gateway.headerTimeout, because the handshake has timed out")
+			return nil, ErrLateHandshake
 		}
 		if hasHungUp(err) {
 			return nil, t.afterHangUp(errClientHandshake)

@@ -27,6 +27,8 @@ type Tunnel struct {
 	TLSName string
 	// FailOnPause is an option of the CONNECT request, which applies to each request inside.
 	FailOnPause bool
+	// MayBeSpare is set if the client is a browser, which opens tunnels that it may never use.
+	MayBeSpare bool
 
 	// sentPreface is nil unless the tunnel carries HTTP/2. Its first value says whether the client has begun to use it.
 	sentPreface chan bool
