@@ -63,7 +63,7 @@ func planDirectWatch(f directFacts) directWatch {
 	for _, port := range process.WebPorts() {
 		if domain := f.noProxy.DomainOn(port); domain != "" {
 			unwatched = append(unwatched, strconv.Itoa(int(port)))
-			cause = domain + " of --no-proxy; to have it watch, list your own services by IP address"
+			cause = domain + " of --no-proxy; to have it watch, name your own services by IP address, there and in URLs"
 		} else if domain := f.inherited.DomainOn(port); domain != "" {
 			unwatched = append(unwatched, strconv.Itoa(int(port)))
 			cause = domain + " of the inherited no_proxy; to have it watch, unset no_proxy and NO_PROXY"
