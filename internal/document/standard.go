@@ -25,8 +25,8 @@ var (
 //   - a lone dash in brackets, as in [apt-key, add, -];
 //   - a mapping in braces that continues on a line with too little indentation.
 //
-// Values and line numbers stay the same. Because those characters can be part of a value, it changes only a place at which
-// the parser has stopped. It leaves any other fault for the caller's parser to report.
+// Values and line numbers stay the same. Because those characters can be part of a value, it changes only a place at
+// which the parser has stopped. It leaves any other fault for the caller's parser to report.
 func StandardYAML(text []byte) []byte {
 	if json.Valid(text) || checkIndicators(text) != nil {
 		return text

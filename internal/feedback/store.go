@@ -241,4 +241,4 @@ func (s *Store) flush(ctx context.Context) {
 	}
 }
 
-func (b *Store) queued() int { return b.queue.size() }
+func (s *Store) queued() int { return s.queue.size() }

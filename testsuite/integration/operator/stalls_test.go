@@ -240,7 +240,7 @@ func TestStall_OfTemporalsStartOnlyDelaysIt(t *testing.T) {
 		return countSockets(server.PID()) >= socketsDuringStart
 	}, fleettest.Timeout, time.Millisecond)
 	server.Signal(syscall.SIGSTOP)
-	time.Sleep(16 * time.Second)
+	time.Sleep(16 * time.Second) //nolint:forbidigo // the length of the stall is the input
 	server.Signal(syscall.SIGCONT)
 
 	server.WaitUntil(func() bool { return strings.Contains(server.Log.String(), "Temporal serves its owner") })
