@@ -100,7 +100,7 @@ suite netns 'test open-proxy detection, lost connections and your own servers as
 	apt='iproute2 squid tinyproxy openssh-server openssh-client nftables curl openssl util-linux'
 
 group ship
-# With empty caches, it takes about 45 minutes, because it compiles every release.
+# With empty caches, this suite takes about 45 minutes, because it compiles every release.
 suite upgrade 'upgrade running fleets from every release, and to a newer Temporal' timeout=75m needs=conda-temporal
 suite install 'run a fleet after make install, from an archive and after go install' needs='git tar gzip' apt=git
 suite package 'install, upgrade and remove the .deb and the .rpm under a real systemd' \
