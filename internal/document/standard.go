@@ -28,6 +28,19 @@ var (
 // Values and line numbers stay the same. Because those characters can be part of a value, it changes only a place at
 // which the parser has stopped. It leaves any other fault for the caller's parser to report.
 func StandardYAML(text []byte) []byte {
+	return standardize(text, false)
+}
+
+// StandardFile is StandardYAML for egressfleet's own files. These may have two more forms, which cloud-init does not
+// read as they are meant:
+//
+//   - \' in double quotes;
+//   - a value in brackets or braces that ends with a colon, as in [fd00::].
+func StandardFile(text []byte) []byte {
+	return standardize(quoteFinalColons(text), true)
+}
+
+func standardize(text []byte, escapedApostrophes bool) []byte {
 	if json.Valid(text) || checkIndicators(text) != nil {
 		return text
 	}
@@ -42,6 +55,8 @@ func StandardYAML(text []byte) []byte {
 		switch {
 		case rest[0] == '#':
 			text = slices.Concat(before, []byte(" "), rest)
+		case escapedApostrophes && bytes.HasPrefix(rest, []byte(`\'`)):
+			text = slices.Concat(before, rest[1:])
 		case loneDash.Match(rest):
 			text = slices.Concat(before, []byte(`"-"`), rest[1:])
 		case rest[0] == ':' && !bytes.HasSuffix(before, padding):

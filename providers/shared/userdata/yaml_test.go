@@ -21,6 +21,7 @@ func TestCheckYAML_RefusesOnlyWhatCloudInitWouldSkip(t *testing.T) {
 
 	for text, want := range map[string]string{
 		head + "a: 1\nb: 'hunter2\n\n": "it is not valid YAML, at or after line 3",
+		head + `a: "it\'s"`:            "it is not valid YAML, at or after line 2",
 		head + "- a\n":                 "it is not a YAML mapping, with keys such as write_files",
 		head + "a: *hunter2\n":         "it is not valid YAML, at or after line 2",
 		"\ufeff" + head + "a: 1\n":     "it has a byte order mark before #cloud-config; save it as UTF-8 without one",

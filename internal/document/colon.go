@@ -1,0 +1,88 @@
+package document
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+)
+
+// colonMarker stands for a colon, and is followed by that colon's offset. Unicode reserves it for such internal use.
+const colonMarker = "\ufdd0"
+
+// finalColon matches a colon that may end an unquoted value in brackets or braces.
+var finalColon = regexp.MustCompile(`:[,\]}]`)
+
+// quoteFinalColons rewrites [fd00::] as ['fd00::'], because the parser would take "fd00:" for a key. The same
+// characters can stand in a comment or inside another value, so it parses a copy in which each such colon is a marker,
+// and quotes only the values that end with one.
+func quoteFinalColons(text []byte) []byte {
+	if len(text) > maxStandardizedBytes || json.Valid(text) {
+		return text
+	}
+	marked := markFinalColons(text)
+	if marked == nil || checkIndicators(marked) != nil {
+		return text
+	}
+
+	var values []string
+	for root, err := range parseYAML(standardize(marked, true), nil) {
+		if err != nil {
+			break // the caller's parser reports it
+		}
+		values = appendFlowValues(values, root)
+	}
+
+	var quoted []byte
+	copied := 0
+	for _, value := range values {
+		head, digits, _ := strings.Cut(value, colonMarker)
+		colon, err := strconv.Atoi(digits)
+		if err != nil || colon < copied || colon >= len(text) {
+			continue
+		}
+		if head == "" { // a lone colon is no value
+			continue
+		}
+		before, found := bytes.CutSuffix(text[copied:colon+1], []byte(head+":"))
+		if !found { // the value has several lines
+			continue
+		}
+		quoted = fmt.Appendf(quoted, "%s'%s:'", before, strings.ReplaceAll(head, "'", "''"))
+		copied = colon + 1
+	}
+	return append(quoted, text[copied:]...)
+}
+
+// markFinalColons returns nil if there is nothing to mark.
+func markFinalColons(text []byte) []byte {
+	var marked []byte
+	copied := 0
+	for _, match := range finalColon.FindAllIndex(text, -1) {
+		colon := match[0]
+		marked = fmt.Appendf(marked, "%s%s%d", text[copied:colon], colonMarker, colon)
+		copied = colon + 1
+	}
+	if marked == nil {
+		return nil
+	}
+	return append(marked, text[copied:]...)
+}
+
+// appendFlowValues appends the unquoted values that stand in brackets or braces below n, in the order of the text.
+func appendFlowValues(values []string, n *yaml.Node) []string {
+	inFlow := n.Style&yaml.FlowStyle != 0
+	for i, child := range n.Content {
+		isKey := n.Kind == yaml.MappingNode && i%2 == 0
+		isPlain := child.Kind == yaml.ScalarNode && child.Style&^yaml.TaggedStyle == 0
+		if inFlow && isPlain && !isKey {
+			values = append(values, child.Value)
+		}
+		values = appendFlowValues(values, child)
+	}
+	return values
+}
