@@ -14,6 +14,9 @@ import (
 // colonMarker stands for a colon, and is followed by that colon's offset. Unicode reserves it for such internal use.
 const colonMarker = "\ufdd0"
 
+// maxFinalColons bounds the size of the copy, in which a marker is about ten times as long as its colon.
+const maxFinalColons = 10_000
+
 // finalColon matches a colon that may end an unquoted value in brackets or braces.
 var finalColon = regexp.MustCompile(`:[,\]}]`)
 
@@ -25,7 +28,7 @@ func quoteFinalColons(text []byte) []byte {
 		return text
 	}
 	marked := markFinalColons(text)
-	if marked == nil || checkIndicators(marked) != nil {
+	if marked == nil {
 		return text
 	}
 
@@ -62,7 +65,7 @@ func quoteFinalColons(text []byte) []byte {
 func markFinalColons(text []byte) []byte {
 	var marked []byte
 	copied := 0
-	for _, match := range finalColon.FindAllIndex(text, -1) {
+	for _, match := range finalColon.FindAllIndex(text, maxFinalColons) {
 		colon := match[0]
 		marked = fmt.Appendf(marked, "%s%s%d", text[copied:colon], colonMarker, colon)
 		copied = colon + 1
