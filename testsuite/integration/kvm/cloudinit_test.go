@@ -144,12 +144,14 @@ func (g guest) testDestinations(t *testing.T) {
 		require.NoError(t, err, "%s", out)
 	}
 	g.run(t, `ip address add fd00::1/128 dev lo
-systemd-run --quiet --socket-property=ListenStream=80 --socket-property=BindIPv6Only=both sleep infinity`)
+for port in 80 8443; do
+  systemd-run --quiet --socket-property=ListenStream=$port --socket-property=BindIPv6Only=both sleep infinity
+done`)
 	g.addNames(t, kvmlab.TargetIP+" public.example public-first.example\n"+
 		"10.99.0.1 private.example public-first.example private-first.example\n"+
-		kvmlab.TargetIP+" private-first.example private-v6.example\n"+
+		kvmlab.TargetIP+" private-first.example stray-v6.example\n"+
 		"169.254.77.1 link-local.example\n127.0.0.1 loopback.example\n"+
-		"fd00::1 private-v6.example\n::ffff:10.99.0.1 mapped.example\n")
+		"fd00::1 private-v6.example stray-v6.example\n::ffff:10.99.0.1 mapped.example\n")
 	denied := append([]string{
 		"127.0.0.1", "127.1.2.3", "0.0.0.0", "::1", "::", "fd00::1", "::ffff:127.0.0.1", "::ffff:169.254.77.1",
 		"localhost", "loopback.example", "private.example", "link-local.example", "mapped.example",
@@ -166,6 +168,25 @@ systemd-run --quiet --socket-property=ListenStream=80 --socket-property=BindIPv6
 		assert.Equal(t, http.StatusForbidden, g.get(t, address, login), "GET %s", address)
 		assert.Equal(t, http.StatusForbidden, g.connect(t, address, login), "CONNECT %s", address)
 	}
+	g.checkStrayRecord(t)
+}
+
+// checkStrayRecord asks for a name that has a public IPv4 address and a private IPv6 one. Only the private address
+// listens on port 8443. Nothing accepts the connections to it, so ss shows each of them in the listener's queue.
+func (g guest) checkStrayRecord(t *testing.T) {
+	t.Helper()
+	const showQueues = "ss -Hltn '( sport = :80 or sport = :8443 )'"
+	login := authorization(g.login)
+	before := g.run(t, showQueues)
+
+	assert.Equal(t, http.StatusOK, g.get(t, "stray-v6.example", login))
+	assert.Equal(t, http.StatusOK, g.connect(t, "stray-v6.example:80", login))
+	assert.GreaterOrEqual(t, g.get(t, "stray-v6.example:8443", login), http.StatusInternalServerError)
+	assert.GreaterOrEqual(t, g.connect(t, "stray-v6.example:8443", login), http.StatusInternalServerError)
+	assert.Equal(t, before, g.run(t, showQueues), "Squid connected to the private address")
+
+	g.run(t, ": </dev/tcp/stray-v6.example/8443")
+	assert.NotEqual(t, before, g.run(t, showQueues), "the queue does not show the guest's own connection")
 }
 
 // addNames adds lines to the host's /etc/hosts, which the guests' DNS server serves.
