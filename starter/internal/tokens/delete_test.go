@@ -38,7 +38,8 @@ func TestDelete_EditsOtherLayouts(t *testing.T) {
 	for _, text := range []string{
 		"# note\ntokens: [" + oldEntry + ", " + keptEntry + "]\n",
 		"tokens: # note\n- " + keptEntry + "\n- " + oldEntry + "\n...\n",
-		"tokens: [" + oldEntry + ", {name: kept, sha256: " + tokens.Hash("kept") + ", scopes: [gateway], sites: [2001:db8::]}]\n",
+		"tokens: [" + oldEntry + ", {name: kept, sha256: " + tokens.Hash("kept") +
+			", scopes: [gateway], sites: [2001:db8::]}]\n",
 		`{"tokens": [{"name": "old", "sha256": "HASH", "scopes": ["admin"]}, ` + keptEntry + `]}`,
 	} {
 		path, before := write(t, text)
