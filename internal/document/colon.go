@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// colonMarker stands for a colon, and is followed by that colon's offset. Unicode reserves it for such internal use.
+// colonMarker stands between a colon and that colon's offset. Unicode reserves it for such internal use.
 const colonMarker = "\ufdd0"
 
 // maxFinalColons bounds the size of the copy, in which a marker is about ten times as long as its colon.
@@ -21,8 +21,8 @@ const maxFinalColons = 10_000
 var finalColon = regexp.MustCompile(`:[,\]}]`)
 
 // quoteFinalColons rewrites [fd00::] as ['fd00::'], because the parser would take "fd00:" for a key. The same
-// characters can stand in a comment or inside another value, so it parses a copy in which each such colon is a marker,
-// and quotes only the values that end with one.
+// characters can stand in a comment or inside another value, so it parses a copy with a marker after each such colon,
+// and quotes only the values that end with one. The copy keeps the colon, which {"a":} needs to be valid.
 func quoteFinalColons(text []byte) []byte {
 	if len(text) > maxStandardizedBytes || json.Valid(text) {
 		return text
@@ -43,7 +43,7 @@ func quoteFinalColons(text []byte) []byte {
 	var quoted []byte
 	copied := 0
 	for _, value := range values {
-		head, digits, _ := strings.Cut(value, colonMarker)
+		head, digits, _ := strings.Cut(value, ":"+colonMarker)
 		colon, err := strconv.Atoi(digits)
 		if err != nil || colon < copied || colon >= len(text) {
 			continue
@@ -67,7 +67,7 @@ func markFinalColons(text []byte) []byte {
 	copied := 0
 	for _, match := range finalColon.FindAllIndex(text, maxFinalColons) {
 		colon := match[0]
-		marked = fmt.Appendf(marked, "%s%s%d", text[copied:colon], colonMarker, colon)
+		marked = fmt.Appendf(marked, "%s%s%d", text[copied:colon+1], colonMarker, colon)
 		copied = colon + 1
 	}
 	if marked == nil {
