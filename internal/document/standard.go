@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// maxStandardizedBytes is how much StandardYAML parses in all. It parses the text again after each change.
+// maxStandardizedBytes is how much standardize parses in all. It parses the text again after each change.
 const maxStandardizedBytes = 4 << 20
 
 var (
@@ -19,7 +19,7 @@ var (
 	padding = bytes.Repeat([]byte(" "), 80)
 )
 
-// StandardYAML rewrites the forms that most YAML parsers accept, and that ours refuses:
+// StandardCloudInit rewrites the forms of YAML that cloud-init accepts, and that our parser refuses:
 //
 //   - a comment without a space before it, as in "text"#comment;
 //   - a lone dash in brackets, as in [apt-key, add, -];
@@ -27,16 +27,16 @@ var (
 //
 // Values and line numbers stay the same. Because those characters can be part of a value, it changes only a place at
 // which the parser has stopped. It leaves any other fault for the caller's parser to report.
-func StandardYAML(text []byte) []byte {
+func StandardCloudInit(text []byte) []byte {
 	return standardize(text, false)
 }
 
-// StandardFile is StandardYAML for egressfleet's own files. These may have two more forms, which cloud-init does not
-// read as they are meant:
+// StandardOwnFile is StandardCloudInit for egressfleet's own files. These may have two more forms, which cloud-init
+// does not read as they are meant:
 //
 //   - \' in double quotes;
 //   - a value in brackets or braces that ends with a colon, as in [fd00::].
-func StandardFile(text []byte) []byte {
+func StandardOwnFile(text []byte) []byte {
 	return standardize(quoteFinalColons(text), true)
 }
 

@@ -25,7 +25,7 @@ func CheckLogin(content []byte, login providers.Login) error {
 	var config struct {
 		Files []struct{ Path, Encoding, Content string } `yaml:"write_files"`
 	}
-	if !isCloudConfig || yaml.Unmarshal(document.StandardYAML(content), &config) != nil {
+	if !isCloudConfig || yaml.Unmarshal(document.StandardCloudInit(content), &config) != nil {
 		return nil //nolint:nilerr // nothing can be told of it
 	}
 	wanted := login.User + ":" + login.Password

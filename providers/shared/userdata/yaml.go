@@ -27,7 +27,7 @@ func CheckYAML(userData []byte) error {
 	}
 
 	var root yaml.Node
-	documents := yaml.NewDecoder(bytes.NewReader(document.StandardYAML(userData)))
+	documents := yaml.NewDecoder(bytes.NewReader(document.StandardCloudInit(userData)))
 	err := documents.Decode(&root)
 	if errors.Is(err, io.EOF) { // it has only comments
 		return nil

@@ -100,7 +100,7 @@ func parseCloudConfig(lines []string) (*cloudConfig, error) {
 		List yaml.Node `yaml:"write_files"`
 	}
 	// The parser's errors can quote the login or the key.
-	if yaml.Unmarshal(document.StandardYAML([]byte(text)), &top) != nil {
+	if yaml.Unmarshal(document.StandardCloudInit([]byte(text)), &top) != nil {
 		return nil, errors.New("it is not a valid YAML mapping")
 	}
 	c := &cloudConfig{lines: lines, list: top.List}

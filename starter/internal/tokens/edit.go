@@ -38,7 +38,7 @@ type file struct {
 var errUnknownLayout = errors.New("cannot edit this layout; write one YAML document with the key tokens")
 
 func parse(text []byte) *file {
-	text = document.StandardFile(plaintext.Decode(text))
+	text = document.StandardOwnFile(plaintext.Decode(text))
 	f := &file{text: text}
 	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var doc yaml.Node
