@@ -3,6 +3,7 @@ package document
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -24,9 +25,6 @@ var finalColon = regexp.MustCompile(`:[,\]}]`)
 // characters can stand in a comment or inside another value, so it parses a copy with a marker after each such colon,
 // and quotes only the values that end with one. The copy keeps the colon, which {"a":} needs to be valid.
 func quoteFinalColons(text []byte) []byte {
-	if len(text) > maxStandardizedBytes || json.Valid(text) {
-		return text
-	}
 	marked := markFinalColons(text)
 	if marked == nil {
 		return text
@@ -35,7 +33,7 @@ func quoteFinalColons(text []byte) []byte {
 	var values []string
 	for root, err := range parseYAML(standardize(marked, true), nil) {
 		if err != nil {
-			break // the caller's parser reports it
+			break // see faultBelowFinalColons
 		}
 		values = appendFlowValues(values, root)
 	}
@@ -61,8 +59,29 @@ func quoteFinalColons(text []byte) []byte {
 	return append(quoted, text[copied:]...)
 }
 
-// markFinalColons returns nil if there is nothing to mark.
+// faultBelowFinalColons returns the error to report for a text that the parser refused with err. A syntax error keeps
+// quoteFinalColons from quoting anything in its document, so the parser may have stopped at a valid {a: fd00::} above
+// that error. The marked copy gets past such a value.
+func faultBelowFinalColons(text []byte, err error) error {
+	marked := markFinalColons(text)
+	first, ok := errors.AsType[*Error](err)
+	if marked == nil || !ok {
+		return err
+	}
+	for _, markedErr := range parse(standardize(marked, true)) {
+		if fault, ok := errors.AsType[*Error](markedErr); ok && fault.Line > first.Line {
+			return fault
+		}
+	}
+	return err
+}
+
+// markFinalColons returns nil if there is nothing to mark, or the text is too large to parse once more.
 func markFinalColons(text []byte) []byte {
+	if len(text) > maxStandardizedBytes || json.Valid(text) {
+		return nil
+	}
+
 	var marked []byte
 	copied := 0
 	for _, match := range finalColon.FindAllIndex(text, maxFinalColons) {
