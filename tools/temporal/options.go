@@ -19,6 +19,7 @@ type options struct {
 	searchAttributes map[string]enums.IndexedValueType
 	uiPort           int // 0 for no Web UI
 	uiSecret         string
+	historyEvents    int // after which the server suggests a new run; only the soak test lowers it
 }
 
 // parseOptions exits if args are invalid.
@@ -29,6 +30,7 @@ func parseOptions(args []string) options {
 	flags.StringVar(&o.database, "db-filename", "", "the SQLite database, which is created if it is missing")
 	flags.BoolVar(&o.isDurable, "durable", false, "lose no commit if the machine crashes")
 	flags.IntVar(&o.uiPort, "ui-port", 0, "the port of the Web UI, which requires the secret in "+envUISecret)
+	flags.IntVar(&o.historyEvents, "history-events", 4096, "the length at which a workflow should continue as new")
 	flags.Func("search-attribute", "`NAME=TYPE` of a search attribute of a new database", func(text string) (err error) {
 		name, kind, _ := strings.Cut(text, "=")
 		o.searchAttributes[name], err = enums.IndexedValueTypeFromString(kind)

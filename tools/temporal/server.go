@@ -116,7 +116,7 @@ func newServer(o options, identity *identity) (_ temporal.Server, frontend strin
 		temporal.WithStaticHosts(hosts),
 		temporal.WithTLSConfigFactory(identity),
 		temporal.WithAuthorizer(authorization.NewNoopAuthorizer()), // whoever has the certificate may do anything
-		temporal.WithDynamicConfigClient(tuning()),
+		temporal.WithDynamicConfigClient(tuning(o)),
 		temporal.WithLogger(newLogger()),
 	)
 	return server, frontend, err
@@ -134,13 +134,15 @@ func clusterConfig(o options) *cluster.Config {
 	}
 }
 
-func tuning() dynamicconfig.StaticClient {
+func tuning(o options) dynamicconfig.StaticClient {
 	return dynamicconfig.StaticClient{
 		// By default the server reports to Temporal's makers, to ask them for a newer version.
 		dynamicconfig.EnableServerVersionCheck.Key(): false,
 		// Each of some 60 task queues, mostly the server's own, would save its position every minute, even if that has not
 		// moved. After a crash, a queue offers the tasks since then again, and the server drops those that have run.
 		dynamicconfig.MatchingUpdateAckInterval.Key(): 30 * time.Minute,
+
+		dynamicconfig.HistoryCountSuggestContinueAsNew.Key(): o.historyEvents,
 
 		// The defaults of these are meant for one host of many. The values are those of "server start-dev".
 		dynamicconfig.HistoryCacheHostLevelMaxSize.Key():                 8096,

@@ -74,7 +74,7 @@ const soakRules = `{match: "*", exits: provider-static, banStatus: [403], retryB
 // run only after 4,096 events. The soak shortens both. What then still grows is what Temporal would never delete, such
 // as a workflow that does not end or does not continue as new.
 const (
-	shortHistories = `set -- "$@" --dynamic-config-value limit.historyCount.suggestContinueAsNew=100`
+	shortHistories = `set -- "$@" --history-events 100`
 	soakRetention  = 30 * time.Second
 )
 
