@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 
+	"go.temporal.io/api/workflowservice/v1"
+
 	"github.com/egressfleet/egressfleet/api/fleet/visibility"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -42,6 +44,10 @@ func (k *AttributeKeeper) ownProxies() string {
 // An SQL store may give an attribute another column than it had, so that queries by phase or provider miss the proxies.
 // Each proxy is therefore renewed, which makes it publish all its attributes again.
 func (k *AttributeKeeper) Repair(ctx context.Context) error {
+	if !k.needsRenewal && k.namespaceHasAll(ctx) {
+		return nil
+	}
+
 	areMissing, err := k.c.addSearchAttributes(ctx, k.namespace)
 	if areMissing {
 		if !k.needsRenewal {
@@ -60,4 +66,21 @@ func (k *AttributeKeeper) Repair(ctx context.Context) error {
 	}
 	k.needsRenewal = false
 	return nil
+}
+
+// namespaceHasAll reports whether the namespace's description names every attribute, as it does with an SQL store.
+//
+// It spares the periodic check a call of ListSearchAttributes. With an SQL store, Temporal answers each such call
+// through a new connection to itself, and never closes that (temporalio/temporal#11289).
+func (k *AttributeKeeper) namespaceHasAll(ctx context.Context) bool {
+	request := &workflowservice.DescribeNamespaceRequest{Namespace: k.namespace}
+	description, err := k.c.temporal.WorkflowService().DescribeNamespace(ctx, request)
+	if err != nil {
+		return false
+	}
+	missing := requiredAttributes()
+	for _, name := range description.GetConfig().GetCustomSearchAttributeAliases() {
+		delete(missing, name)
+	}
+	return len(missing) == 0
 }

@@ -37,6 +37,7 @@ var soakGauges = []soakGauge{
 	{"worker metric series", 10},
 	{"up memory KiB", 2048},
 	{"up descriptors", 1},
+	{"Temporal descriptors", 6},
 	{"state database in use KiB", 256},
 	{"state database runs", 6},
 	{"state database log KiB", 256},
