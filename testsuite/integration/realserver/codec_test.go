@@ -336,14 +336,12 @@ func TestCodec_OldKeyCanBeRemoved(t *testing.T) {
 	keys.add(t, "2026-02")
 	fx.useKeys(keys)
 	stop = fx.startWorker()
+	require.Equal(t, "2026-01", fx.memoKey())
 	old := fx.runID()
 	fx.signal(proxy.SignalHint, proxy.Hint{Renew: true})
 	require.Eventually(t, func() bool { return fx.runID() != old }, waitFor, tick)
-	require.Equal(t, "2026-01", fx.memoKey(), "continue-as-new copies the memo")
-	fx.action("hold", proxy.UpdateHold)
-	fx.action("resume", proxy.UpdateResume)
-	fx.awaitRunning()
-	require.Equal(t, "2026-02", fx.memoKey(), "an update uses the new key")
+	fx.awaitRunning() // until its first task, the new run has a copy of the old memo
+	require.Equal(t, "2026-02", fx.memoKey(), "the new run rewrites the memo")
 	stop()
 
 	fx.useKeys(keys.subset(t, "2026-02"))

@@ -48,6 +48,7 @@ func (f *fixture) rotateCodecKeys() {
 		f.Shell("bin/egressfleet hold pod; bin/egressfleet resume pod")
 		return strings.Contains(strings.Join(f.keysByWorkflow()["proxy/default/pod"], " "), "2026-12")
 	}, "the worker uses the new key")
+	f.Shell("bin/egressfleet hold google")
 	f.runCodecBlock(`--input '{"renew": true}'`)
 	fleettest.Eventually(f.T, func() bool {
 		rotated := 0
@@ -58,6 +59,8 @@ func (f *fixture) rotateCodecKeys() {
 		}
 		return rotated == proxyCount
 	}, "every proxy uses only the new key")
+	require.Contains(f.T, f.Shell("bin/egressfleet get google -o yaml"), "type: Held", "the step keeps a hold")
+	f.Shell("bin/egressfleet resume google")
 
 	require.NotContains(f.T, f.Shell("temporal workflow show --workflow-id proxy/default/theirs"), "Signaled")
 
