@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"log/slog"
+	"maps"
 
 	"go.temporal.io/api/workflowservice/v1"
 
@@ -16,7 +17,8 @@ type AttributeKeeper struct {
 	namespace string
 	log       *slog.Logger
 
-	needsRenewal bool // an attribute was missing, and the proxies have not been renewed since
+	needsRenewal bool              // an attribute was missing, and the proxies have not been renewed since
+	validColumns map[string]string // the columns at the last check that found nothing wrong
 }
 
 // NewAttributeKeeper returns an AttributeKeeper that logs each repair.
@@ -44,7 +46,11 @@ func (k *AttributeKeeper) ownProxies() string {
 // An SQL store may give an attribute another column than it had, so that queries by phase or provider miss the proxies.
 // Each proxy is therefore renewed, which makes it publish all its attributes again.
 func (k *AttributeKeeper) Repair(ctx context.Context) error {
-	if !k.needsRenewal && k.namespaceHasAll(ctx) {
+	// With an SQL store, Temporal answers each ListSearchAttributes through a new connection to itself, and never closes
+	// that (temporalio/temporal#11289). A column has one type, so unchanged columns need no such call.
+	columns := k.columns(ctx)
+	isUnchanged := columns != nil && maps.Equal(columns, k.validColumns)
+	if isUnchanged && !k.needsRenewal {
 		return nil
 	}
 
@@ -56,8 +62,12 @@ func (k *AttributeKeeper) Repair(ctx context.Context) error {
 		k.needsRenewal = true
 		return err // the server takes some seconds to accept a new attribute, so renewing waits for the next check
 	}
-	if err != nil || !k.needsRenewal {
+	if err != nil {
 		return err
+	}
+	k.validColumns = columns
+	if !k.needsRenewal {
+		return nil
 	}
 
 	renew := proxy.Hint{Renew: true, Reason: "the search attributes were registered again"}
@@ -68,19 +78,21 @@ func (k *AttributeKeeper) Repair(ctx context.Context) error {
 	return nil
 }
 
-// namespaceHasAll reports whether the namespace's description names every attribute, as it does with an SQL store.
-//
-// It spares the periodic check a call of ListSearchAttributes. With an SQL store, Temporal answers each such call
-// through a new connection to itself, and never closes that (temporalio/temporal#11289).
-func (k *AttributeKeeper) namespaceHasAll(ctx context.Context) bool {
+// columns returns the name of the attribute in each column of an SQL store. It returns nil unless each required
+// attribute is known to have a column.
+func (k *AttributeKeeper) columns(ctx context.Context) map[string]string {
 	request := &workflowservice.DescribeNamespaceRequest{Namespace: k.namespace}
 	description, err := k.c.temporal.WorkflowService().DescribeNamespace(ctx, request)
 	if err != nil {
-		return false
+		return nil
 	}
+	columns := description.GetConfig().GetCustomSearchAttributeAliases()
 	missing := requiredAttributes()
-	for _, name := range description.GetConfig().GetCustomSearchAttributeAliases() {
+	for _, name := range columns {
 		delete(missing, name)
 	}
-	return len(missing) == 0
+	if len(missing) > 0 {
+		return nil
+	}
+	return columns
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/operatorservice/v1"
 
 	"github.com/egressfleet/egressfleet/api/fleet"
@@ -47,4 +48,29 @@ func TestAttributeKeeper_CallsOperatorServiceOnlyToRepair(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.Contains(t, list.GetCustomAttributes(), "ProxyPhase")
+}
+
+func TestAttributeKeeper_ReportsTypeChangedBetweenChecks(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	namespace := fx.newNamespace()
+	keeper := fleet.NewAttributeKeeper(fleet.New(fx.temporal, "mine"), namespace, slog.New(slog.DiscardHandler))
+	require.EventuallyWithT(t, func(c *assert.CollectT) { // the new namespace takes time to propagate
+		require.NoError(c, fleet.New(fx.temporal, "mine").EnsureSearchAttributes(t.Context(), namespace))
+	}, waitFor, tick)
+	require.NoError(t, keeper.Repair(t.Context()))
+
+	operator := fx.temporal.OperatorService()
+	_, err := operator.RemoveSearchAttributes(t.Context(), &operatorservice.RemoveSearchAttributesRequest{
+		Namespace: namespace, SearchAttributes: []string{"ProxyPhase"},
+	})
+	require.NoError(t, err)
+	_, err = operator.AddSearchAttributes(t.Context(), &operatorservice.AddSearchAttributesRequest{
+		Namespace:        namespace,
+		SearchAttributes: map[string]enums.IndexedValueType{"ProxyPhase": enums.INDEXED_VALUE_TYPE_INT},
+	})
+	require.NoError(t, err)
+
+	for range 2 { // the error lasts as long as its cause
+		require.ErrorContains(t, keeper.Repair(t.Context()), "has type Int, but must be Keyword")
+	}
 }
