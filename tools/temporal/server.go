@@ -116,7 +116,7 @@ func newServer(o options, identity *identity) (_ temporal.Server, frontend strin
 		temporal.WithStaticHosts(hosts),
 		temporal.WithTLSConfigFactory(identity),
 		temporal.WithAuthorizer(authorization.NewNoopAuthorizer()), // whoever has the certificate may do anything
-		temporal.WithDynamicConfigClient(tuning(o)),
+		temporal.WithDynamicConfigClient(tuning(o.historyEvents)),
 		temporal.WithLogger(newLogger()),
 	)
 	return server, frontend, err
@@ -134,7 +134,7 @@ func clusterConfig(o options) *cluster.Config {
 	}
 }
 
-func tuning(o options) dynamicconfig.StaticClient {
+func tuning(historyEvents int) dynamicconfig.StaticClient {
 	return dynamicconfig.StaticClient{
 		// By default the server reports to Temporal's makers, to ask them for a newer version.
 		dynamicconfig.EnableServerVersionCheck.Key(): false,
@@ -142,7 +142,7 @@ func tuning(o options) dynamicconfig.StaticClient {
 		// moved. After a crash, a queue offers the tasks since then again, and the server drops those that have run.
 		dynamicconfig.MatchingUpdateAckInterval.Key(): 30 * time.Minute,
 
-		dynamicconfig.HistoryCountSuggestContinueAsNew.Key(): o.historyEvents,
+		dynamicconfig.HistoryCountSuggestContinueAsNew.Key(): historyEvents,
 
 		// The defaults of these are meant for one host of many. The values are those of "server start-dev".
 		dynamicconfig.HistoryCacheHostLevelMaxSize.Key():                 8096,
