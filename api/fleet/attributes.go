@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 
@@ -17,8 +18,9 @@ type AttributeKeeper struct {
 	namespace string
 	log       *slog.Logger
 
-	needsRenewal bool              // an attribute was missing, and the proxies have not been renewed since
-	validColumns map[string]string // the columns at the last check that found nothing wrong
+	needsRenewal bool              // an attribute was lost or has moved, and the proxies have not been renewed since
+	columns      map[string]string // by attribute, as they were when the types were last read
+	typeErr      error             // set if one of those columns has the wrong type
 }
 
 // NewAttributeKeeper returns an AttributeKeeper that logs each repair.
@@ -46,27 +48,12 @@ func (k *AttributeKeeper) ownProxies() string {
 // An SQL store may give an attribute another column than it had, so that queries by phase or provider miss the proxies.
 // Each proxy is therefore renewed, which makes it publish all its attributes again.
 func (k *AttributeKeeper) Repair(ctx context.Context) error {
-	// With an SQL store, Temporal answers each ListSearchAttributes through a new connection to itself, and never closes
-	// that (temporalio/temporal#11289). A column has one type, so unchanged columns need no such call.
-	columns := k.columns(ctx)
-	isUnchanged := columns != nil && maps.Equal(columns, k.validColumns)
-	if isUnchanged && !k.needsRenewal {
-		return nil
-	}
-
-	areMissing, err := k.c.addSearchAttributes(ctx, k.namespace)
-	if areMissing {
-		if !k.needsRenewal {
-			k.log.Warn("a search attribute is missing; registering it")
-		}
-		k.needsRenewal = true
-		return err // the server takes some seconds to accept a new attribute, so renewing waits for the next check
-	}
+	isNew, err := k.check(ctx)
 	if err != nil {
 		return err
 	}
-	k.validColumns = columns
-	if !k.needsRenewal {
+	// The server takes some seconds to accept a new attribute, so renewing waits for the next check.
+	if isNew || !k.needsRenewal {
 		return nil
 	}
 
@@ -78,20 +65,61 @@ func (k *AttributeKeeper) Repair(ctx context.Context) error {
 	return nil
 }
 
-// columns returns the name of the attribute in each column of an SQL store. It returns nil unless each required
-// attribute is known to have a column.
-func (k *AttributeKeeper) columns(ctx context.Context) map[string]string {
+// check adds the missing attributes, and notes whether the proxies need renewal. It reports whether an attribute has
+// only just been registered.
+func (k *AttributeKeeper) check(ctx context.Context) (isNew bool, _ error) {
+	// With an SQL store, Temporal answers each ListSearchAttributes through a new connection to itself, and never closes
+	// that (temporalio/temporal#11289). A column has one type, so unchanged columns need no such call.
+	columns := k.readColumns(ctx)
+	canCompare := columns != nil && k.columns != nil
+	if canCompare && maps.Equal(columns, k.columns) {
+		return false, k.typeErr
+	}
+
+	areMissing, err := k.c.addSearchAttributes(ctx, k.namespace)
+	if _, hasWrongType := errors.AsType[*attributeTypeError](err); hasWrongType {
+		k.columns = columns
+		k.typeErr = err
+		k.needsRenewal = true
+		return false, err
+	}
+	if areMissing {
+		if !k.needsRenewal {
+			k.log.Warn("a search attribute is missing; registering it")
+		}
+		k.needsRenewal = true
+		return true, err
+	}
+	if err != nil || columns == nil {
+		return false, err
+	}
+
+	k.columns = columns
+	k.typeErr = nil
+	if canCompare && !k.needsRenewal {
+		k.log.Warn("a search attribute was removed and registered again; renewing the proxies")
+		k.needsRenewal = true
+		return true, nil
+	}
+	return false, nil
+}
+
+// readColumns returns the column of each required attribute in an SQL store. It returns nil unless all are known.
+func (k *AttributeKeeper) readColumns(ctx context.Context) map[string]string {
 	request := &workflowservice.DescribeNamespaceRequest{Namespace: k.namespace}
 	description, err := k.c.temporal.WorkflowService().DescribeNamespace(ctx, request)
 	if err != nil {
 		return nil
 	}
-	columns := description.GetConfig().GetCustomSearchAttributeAliases()
-	missing := requiredAttributes()
-	for _, name := range columns {
-		delete(missing, name)
+
+	required := requiredAttributes()
+	columns := map[string]string{}
+	for column, name := range description.GetConfig().GetCustomSearchAttributeAliases() {
+		if _, isRequired := required[name]; isRequired {
+			columns[name] = column
+		}
 	}
-	if len(missing) > 0 {
+	if len(columns) < len(required) {
 		return nil
 	}
 	return columns

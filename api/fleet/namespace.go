@@ -25,6 +25,18 @@ func (c *Client) EnsureSearchAttributes(ctx context.Context, namespace string) e
 	return err
 }
 
+// attributeTypeError reports a search attribute that exists with the wrong type.
+type attributeTypeError struct {
+	namespace, name  string
+	actual, required enums.IndexedValueType
+}
+
+func (e *attributeTypeError) Error() string {
+	return fmt.Sprintf(`search attribute %s of namespace %q has type %s, but must be %s; `+
+		`remove it with "temporal operator search-attribute remove", or use another namespace`,
+		e.name, e.namespace, e.actual, e.required)
+}
+
 // addSearchAttributes also reports whether one was found missing, even if it cannot be added.
 func (c *Client) addSearchAttributes(ctx context.Context, namespace string) (wereMissing bool, _ error) {
 	op := c.temporal.OperatorService()
@@ -41,8 +53,7 @@ func (c *Client) addSearchAttributes(ctx context.Context, namespace string) (wer
 		case !known:
 			missing[name] = kind
 		case actual != kind:
-			return true, fmt.Errorf("search attribute %s of namespace %q has type %s, but must be %s",
-				name, namespace, actual, kind)
+			return true, &attributeTypeError{namespace: namespace, name: name, actual: actual, required: kind}
 		}
 	}
 	if len(missing) == 0 {

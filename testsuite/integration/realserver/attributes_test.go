@@ -9,68 +9,135 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/api/enums/v1"
+	"go.temporal.io/api/namespace/v1"
 	"go.temporal.io/api/operatorservice/v1"
+	"go.temporal.io/api/workflowservice/v1"
 
 	"github.com/egressfleet/egressfleet/api/fleet"
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 )
 
-// Each call of the operator API for search attributes leaks a connection in a server with an SQL store.
-func TestAttributeKeeper_CallsOperatorServiceOnlyToRepair(t *testing.T) {
-	fx := newFixture(t, fastTiming())
-	namespace := fx.newNamespace()
-	var calls atomic.Int64
-	c := dialWithHook(t, namespace, nil, func(method string, _ any, call func() error) error {
+const phaseAttribute = "ProxyPhase"
+
+type keeperFixture struct {
+	*fixture
+	keeper   *fleet.AttributeKeeper
+	warnings output.Log
+	// operatorCalls counts the keeper's calls of the operator API. Each leaks a connection in a server with an SQL store.
+	operatorCalls atomic.Int64
+}
+
+// newKeeperFixture returns a keeper that has checked a namespace of its own once.
+func newKeeperFixture(t *testing.T) *keeperFixture {
+	fx := &keeperFixture{fixture: newFixture(t, fastTiming())}
+	fx.isolate()
+	c := dialWithHook(t, fx.namespace, nil, func(method string, _ any, call func() error) error {
 		if strings.Contains(method, "operatorservice") {
-			calls.Add(1)
+			fx.operatorCalls.Add(1)
 		}
 		return call()
 	})
-	keeper := fleet.NewAttributeKeeper(fleet.New(c, "mine"), namespace, slog.New(slog.DiscardHandler))
-	requireSettles := func() {
-		t.Helper()
-		require.EventuallyWithT(t, func(c *assert.CollectT) {
-			calls.Store(0)
-			require.NoError(c, keeper.Repair(t.Context()))
-			require.Zero(c, calls.Load())
-		}, waitFor, tick)
-	}
-	requireSettles()
-
-	operator := fx.temporal.OperatorService()
-	_, err := operator.RemoveSearchAttributes(t.Context(), &operatorservice.RemoveSearchAttributesRequest{
-		Namespace: namespace, SearchAttributes: []string{"ProxyPhase"},
-	})
-	require.NoError(t, err)
-	requireSettles()
-
-	list, err := operator.ListSearchAttributes(t.Context(), &operatorservice.ListSearchAttributesRequest{
-		Namespace: namespace,
-	})
-	require.NoError(t, err)
-	require.Contains(t, list.GetCustomAttributes(), "ProxyPhase")
+	log := slog.New(slog.NewTextHandler(&fx.warnings, nil))
+	fx.keeper = fleet.NewAttributeKeeper(fleet.New(c, "test", fleet.WithTaskQueue(fx.queue)), fx.namespace, log)
+	require.NoError(t, fx.keeper.Repair(t.Context()))
+	return fx
 }
 
-func TestAttributeKeeper_ReportsTypeChangedBetweenChecks(t *testing.T) {
-	fx := newFixture(t, fastTiming())
-	namespace := fx.newNamespace()
-	keeper := fleet.NewAttributeKeeper(fleet.New(fx.temporal, "mine"), namespace, slog.New(slog.DiscardHandler))
-	require.EventuallyWithT(t, func(c *assert.CollectT) { // the new namespace takes time to propagate
-		require.NoError(c, fleet.New(fx.temporal, "mine").EnsureSearchAttributes(t.Context(), namespace))
-	}, waitFor, tick)
-	require.NoError(t, keeper.Repair(t.Context()))
-
-	operator := fx.temporal.OperatorService()
-	_, err := operator.RemoveSearchAttributes(t.Context(), &operatorservice.RemoveSearchAttributesRequest{
-		Namespace: namespace, SearchAttributes: []string{"ProxyPhase"},
-	})
-	require.NoError(t, err)
-	_, err = operator.AddSearchAttributes(t.Context(), &operatorservice.AddSearchAttributesRequest{
-		Namespace:        namespace,
-		SearchAttributes: map[string]enums.IndexedValueType{"ProxyPhase": enums.INDEXED_VALUE_TYPE_INT},
-	})
-	require.NoError(t, err)
-
-	for range 2 { // the error lasts as long as its cause
-		require.ErrorContains(t, keeper.Repair(t.Context()), "has type Int, but must be Keyword")
+func (fx *keeperFixture) removePhase() {
+	fx.t.Helper()
+	request := &operatorservice.RemoveSearchAttributesRequest{
+		Namespace: fx.namespace, SearchAttributes: []string{phaseAttribute},
 	}
+	_, err := fx.temporal.OperatorService().RemoveSearchAttributes(fx.t.Context(), request)
+	require.NoError(fx.t, err)
+}
+
+func (fx *keeperFixture) addAttribute(name string, kind enums.IndexedValueType) {
+	fx.t.Helper()
+	request := &operatorservice.AddSearchAttributesRequest{
+		Namespace: fx.namespace, SearchAttributes: map[string]enums.IndexedValueType{name: kind},
+	}
+	_, err := fx.temporal.OperatorService().AddSearchAttributes(fx.t.Context(), request)
+	require.NoError(fx.t, err)
+}
+
+// phaseColumn returns the column of ProxyPhase, or "".
+func (fx *keeperFixture) phaseColumn() string {
+	fx.t.Helper()
+	request := &workflowservice.DescribeNamespaceRequest{Namespace: fx.namespace}
+	description, err := fx.temporal.WorkflowService().DescribeNamespace(fx.t.Context(), request)
+	require.NoError(fx.t, err)
+	for column, name := range description.GetConfig().GetCustomSearchAttributeAliases() {
+		if name == phaseAttribute {
+			return column
+		}
+	}
+	return ""
+}
+
+// awaitQuietCheck repeats the check until it succeeds without the operator API.
+func (fx *keeperFixture) awaitQuietCheck() {
+	fx.t.Helper()
+	require.EventuallyWithT(fx.t, func(c *assert.CollectT) {
+		fx.operatorCalls.Store(0)
+		require.NoError(c, fx.keeper.Repair(fx.t.Context()))
+		require.Zero(c, fx.operatorCalls.Load())
+	}, waitFor, tick)
+}
+
+func TestAttributeKeeper_CallsOperatorServiceOnlyToRepair(t *testing.T) {
+	fx := newKeeperFixture(t)
+	fx.awaitQuietCheck()
+	fx.addAttribute("Theirs", enums.INDEXED_VALUE_TYPE_KEYWORD)
+	fx.awaitQuietCheck()
+	require.Empty(t, fx.warnings.String())
+
+	fx.removePhase()
+	fx.awaitQuietCheck()
+	require.NotEmpty(t, fx.phaseColumn())
+	require.Contains(t, fx.warnings.String(), "a search attribute is missing")
+}
+
+func TestAttributeKeeper_ReportsWrongTypeUntilItIsRemoved(t *testing.T) {
+	fx := newKeeperFixture(t)
+	fx.removePhase()
+	fx.addAttribute(phaseAttribute, enums.INDEXED_VALUE_TYPE_INT)
+
+	require.ErrorContains(t, fx.keeper.Repair(t.Context()), "has type Int, but must be Keyword")
+	fx.operatorCalls.Store(0)
+	require.ErrorContains(t, fx.keeper.Repair(t.Context()), "has type Int, but must be Keyword")
+	require.Zero(t, fx.operatorCalls.Load())
+	require.Empty(t, fx.warnings.String(), "no attribute is missing")
+
+	fx.removePhase()
+	fx.awaitQuietCheck()
+	require.NotEmpty(t, fx.phaseColumn())
+}
+
+func TestAttributeKeeper_RenewsProxiesWhenAttributeMovesBetweenChecks(t *testing.T) {
+	fx := newKeeperFixture(t)
+	fx.startWorker()
+	fx.apply("apply", spec)
+	fx.awaitRunning()
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		request := &workflowservice.CountWorkflowExecutionsRequest{Query: phaseAttribute + " = 'Running'"}
+		listed, err := fx.temporal.CountWorkflow(t.Context(), request)
+		require.NoError(c, err)
+		require.EqualValues(c, 1, listed.GetCount())
+	}, waitFor, tick)
+	first := fx.runID()
+
+	// The server picks any free column, so another attribute has to take the old one.
+	oldColumn := fx.phaseColumn()
+	fx.removePhase()
+	_, err := fx.temporal.WorkflowService().UpdateNamespace(t.Context(), &workflowservice.UpdateNamespaceRequest{
+		Namespace: fx.namespace,
+		Config:    &namespace.NamespaceConfig{CustomSearchAttributeAliases: map[string]string{oldColumn: "Theirs"}},
+	})
+	require.NoError(t, err)
+	fx.addAttribute(phaseAttribute, enums.INDEXED_VALUE_TYPE_KEYWORD)
+
+	fx.awaitQuietCheck()
+	require.Contains(t, fx.warnings.String(), "removed and registered again")
+	require.Eventually(t, func() bool { return fx.runID() != first }, waitFor, tick)
 }
