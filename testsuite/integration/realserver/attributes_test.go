@@ -23,8 +23,11 @@ type keeperFixture struct {
 	*fixture
 	keeper   *fleet.AttributeKeeper
 	warnings output.Log
-	// operatorCalls counts the keeper's calls of the operator API. Each leaks a connection in a server with an SQL store.
-	operatorCalls atomic.Int64
+	// otherCalls counts the keeper's calls besides DescribeNamespace. Those of the operator API leak a connection in a
+	// server with an SQL store.
+	otherCalls atomic.Int64
+	// hidesColumns leaves the namespace's description empty. A server with Elasticsearch names no columns either.
+	hidesColumns atomic.Bool
 }
 
 // newKeeperFixture returns a keeper that has checked a namespace of its own once.
@@ -32,8 +35,11 @@ func newKeeperFixture(t *testing.T) *keeperFixture {
 	fx := &keeperFixture{fixture: newFixture(t, fastTiming())}
 	fx.isolate()
 	c := dialWithHook(t, fx.namespace, nil, func(method string, _ any, call func() error) error {
-		if strings.Contains(method, "operatorservice") {
-			fx.operatorCalls.Add(1)
+		switch {
+		case !strings.HasSuffix(method, "/DescribeNamespace"):
+			fx.otherCalls.Add(1)
+		case fx.hidesColumns.Load():
+			return nil
 		}
 		return call()
 	})
@@ -75,17 +81,17 @@ func (fx *keeperFixture) phaseColumn() string {
 	return ""
 }
 
-// awaitQuietCheck repeats the check until it succeeds without the operator API.
+// awaitQuietCheck repeats the check until it only reads the namespace's description.
 func (fx *keeperFixture) awaitQuietCheck() {
 	fx.t.Helper()
 	require.EventuallyWithT(fx.t, func(c *assert.CollectT) {
-		fx.operatorCalls.Store(0)
+		fx.otherCalls.Store(0)
 		require.NoError(c, fx.keeper.Repair(fx.t.Context()))
-		require.Zero(c, fx.operatorCalls.Load())
+		require.Zero(c, fx.otherCalls.Load())
 	}, waitFor, tick)
 }
 
-func TestAttributeKeeper_CallsOperatorServiceOnlyToRepair(t *testing.T) {
+func TestAttributeKeeper_OnlyReadsDescriptionUnlessItRepairs(t *testing.T) {
 	fx := newKeeperFixture(t)
 	fx.awaitQuietCheck()
 	fx.addAttribute("Theirs", enums.INDEXED_VALUE_TYPE_KEYWORD)
@@ -98,15 +104,25 @@ func TestAttributeKeeper_CallsOperatorServiceOnlyToRepair(t *testing.T) {
 	require.Contains(t, fx.warnings.String(), "a search attribute is missing")
 }
 
+func TestAttributeKeeper_RepairsStoreWithoutColumns(t *testing.T) {
+	fx := newKeeperFixture(t)
+	fx.hidesColumns.Store(true)
+	require.NoError(t, fx.keeper.Repair(t.Context()))
+
+	fx.removePhase()
+	require.NoError(t, fx.keeper.Repair(t.Context()))
+	require.NotEmpty(t, fx.phaseColumn())
+}
+
 func TestAttributeKeeper_ReportsWrongTypeUntilItIsRemoved(t *testing.T) {
 	fx := newKeeperFixture(t)
 	fx.removePhase()
 	fx.addAttribute(phaseAttribute, enums.INDEXED_VALUE_TYPE_INT)
 
 	require.ErrorContains(t, fx.keeper.Repair(t.Context()), "has type Int, but must be Keyword")
-	fx.operatorCalls.Store(0)
+	fx.otherCalls.Store(0)
 	require.ErrorContains(t, fx.keeper.Repair(t.Context()), "has type Int, but must be Keyword")
-	require.Zero(t, fx.operatorCalls.Load())
+	require.Zero(t, fx.otherCalls.Load())
 	require.Empty(t, fx.warnings.String(), "no attribute is missing")
 
 	fx.removePhase()
