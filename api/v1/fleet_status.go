@@ -25,8 +25,23 @@ type FleetStatus struct {
 	Limits  SiteLimits `json:"limits,omitzero"`
 	// Unchecked says in words what the health checks cannot show, as without a target, and how to change that.
 	Unchecked string `json:"unchecked,omitempty"`
-	// Problems come worst first. All is well if there is none.
+	// Runs has the calls of "egressfleet run" whose commands are running, oldest first.
+	Runs []Run `json:"runs,omitempty"`
+	// Problems come worst first. All is well if there is none, and no run has a Shortfall.
 	Problems []FleetProblem `json:"problems"`
+}
+
+// Run is what the command of an "egressfleet run" has got so far.
+type Run struct {
+	// Program lacks the arguments, which may be secret. It is empty if even the first word may be.
+	Program   string    `json:"program,omitempty"`
+	StartedAt time.Time `json:"startedAt"`
+	// ServedPages and MissingPages leave out the requests that are under way. A retry can still get a missing page.
+	ServedPages  int64 `json:"servedPages"`
+	MissingPages int64 `json:"missingPages"`
+	// Shortfall says why the run would exit with 123 if its command ended now, as in "no site has served a page". It is
+	// empty if the run would exit with 0.
+	Shortfall string `json:"shortfall,omitempty"`
 }
 
 // PoolSummary is a Pool in a FleetStatus.

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
 // Hello describes a run.
@@ -41,6 +43,7 @@ func (w WindDown) IsInForce() bool { return time.Now().Before(w.Until) }
 // update is what a run sends after its Hello.
 type update struct {
 	WindDown *WindDown `json:"windDown,omitempty"`
+	Progress *v1.Run   `json:"progress,omitempty"`
 }
 
 // Kind is the meaning of a Message.
@@ -117,6 +120,11 @@ func (s *RunSide) Receive() (m Message, ok bool) {
 
 // WindDown ignores errors. They mean that the link is closed, which Receive reports.
 func (s *RunSide) WindDown(w WindDown) { _ = json.NewEncoder(s.conn).Encode(update{WindDown: &w}) }
+
+// Report tells the worker what the command has got so far. It ignores errors, as WindDown does.
+func (s *RunSide) Report(progress v1.Run) {
+	_ = json.NewEncoder(s.conn).Encode(update{Progress: &progress})
+}
 
 // End tells the worker that the run is over. Its last messages can still be received.
 func (s *RunSide) End() { _ = s.conn.CloseWrite() }
