@@ -3,7 +3,6 @@ package gateway
 import (
 	"context"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/timing"
@@ -77,9 +76,9 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 	}
 
 	r.site = d.admission.Site(to.Host, r.destination.Site)
-	if r.wanted != nil {
-		r.wanted.Site = strings.Clone(r.site.Name) // which may be part of the request's buffer
-		r.client.Run.BeginPage(r.wanted)
+	if r.asked != nil && !r.asked.IsNoPage {
+		r.describe(r.asked)
+		r.client.Run.Begin(r.asked)
 	}
 	defer r.addWait(time.Now())
 	err = r.ticket.Admit(ctx, admission.Request{

@@ -3,36 +3,79 @@ package gateway
 import (
 	"cmp"
 	"errors"
+	"math"
 	"time"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
-// This file decides why a request that the gateway has answered itself was lost.
+// This file decides why a request was lost. That chooses the advice, and never whether a crawl is whole.
 
 // lossBy returns the loss of a request that has failed with e before any response.
 func (d *dispatcher) lossBy(r *request, e *proxyerr.Error) runlink.Loss {
-	loss := runlink.Loss{Purpose: r.purpose}
 	switch {
 	case e.Rule != "":
-		loss.Cause = runlink.LostToRule
-		loss.Rule = e.Rule
+		return r.lossByRule(e.Rule)
 	case e == errPrivateTargetOfRun:
-		loss.Cause = runlink.LostAsPrivate
+		return runlink.Loss{Miss: runlink.MissedRefused, IsPrivate: true}
 	case d.wasLostToOutage(r, e):
-		loss.Cause = runlink.LostWithoutExit
+		unreached := cmp.Or(r.ticket.LastWait().LackOfExit, e).Unreached
+		return runlink.Loss{Miss: runlink.MissedWithoutExit, Queue: runlink.QueueOfExit, Unreached: string(unreached)}
 	case r.wasGivenUp(e):
-		loss = lossInQueue(r)
+		return lossInQueue(r)
 	case r.gotTurnTooLate(e):
-		loss = lossAfterLateTurn(r)
+		return lossAfterLateTurn(r)
+	case e.LoginRefused:
+		return runlink.Loss{Miss: runlink.MissedWithoutExit}
+	case e.Unreached != "":
+		return runlink.Loss{Miss: runlink.MissedUnreachable, Unreached: string(e.Unreached)}
+	case e == intercept.ErrLateHandshake:
+		return runlink.Loss{Miss: runlink.MissedByCut}
+	case e.Result == proxyerr.ResultCanceled && time.Since(r.start) < minAbandonedWait:
+		return runlink.Loss{Miss: runlink.MissedGivenUp}
+	case r.attempts == 0 && r.ticket.LastWait().RobotsFailure != nil:
+		return runlink.Loss{Miss: runlink.MissedWithoutRobots}
+	case e.Result == proxyerr.ResultLimited:
+		return runlink.Loss{Miss: runlink.MissedInQueue}
+	case e.Result == proxyerr.ResultBadRequest, e.Result == proxyerr.ResultForbidden:
+		return runlink.Loss{Miss: runlink.MissedRefused}
 	default:
-		loss.Cause = runlink.LostToError
-		loss.Unreached = string(e.Unreached)
+		return runlink.Loss{Miss: runlink.MissedUnanswered}
 	}
-	return loss
+}
+
+// lossByRule takes an upload that robots.txt refuses for lost. It is usually the crawl's result, on its way to a
+// service of the owner whose robots.txt is meant for others.
+func (r *request) lossByRule(rule v1.Rule) runlink.Loss {
+	isCrawlersUpload := r.purpose == runlink.ForUpload && !r.mayBeIncidental
+	switch {
+	case rule == v1.RuleBudget:
+		return runlink.Loss{Miss: runlink.MissedOverBudget, Rule: rule}
+	case rule == v1.RuleDeny, rule == v1.RuleSites, rule == v1.RuleRobots && !isCrawlersUpload:
+		return runlink.Loss{Miss: runlink.MissedByRule, Rule: rule}
+	default:
+		return runlink.Loss{Miss: runlink.MissedRefused, Rule: rule}
+	}
+}
+
+// lossByStatus returns the loss of a request whose last attempt has failed by its status.
+func (r *request) lossByStatus(a attempt) runlink.Loss {
+	switch {
+	case r.site.Rule.IsBan(a.status):
+		return runlink.Loss{Miss: runlink.MissedByBan}
+	case a.outcome == sitestats.Denied:
+		return runlink.Loss{Miss: runlink.MissedByDenial}
+	case a.outcome == sitestats.RateLimited && !a.isServerError:
+		return runlink.Loss{Miss: runlink.MissedByRateLimit}
+	default:
+		return runlink.Loss{Miss: runlink.MissedByServerError}
+	}
 }
 
 // lackOfExit says why a request that is lost had no working exit. It returns "" if that was not the cause.
@@ -41,7 +84,7 @@ func (d *dispatcher) lackOfExit(r *request, e *proxyerr.Error, loss runlink.Loss
 	if e.LoginRefused {
 		return e.Phrase()
 	}
-	if loss.Cause != runlink.LostWithoutExit {
+	if loss.Queue != runlink.QueueOfExit {
 		return ""
 	}
 
@@ -98,45 +141,54 @@ func (r *request) gotTurnTooLate(e *proxyerr.Error) bool {
 
 func lossAfterLateTurn(r *request) runlink.Loss {
 	loss := lossInQueue(r)
-	loss.LateAfter = loss.Cause
-	loss.Cause = runlink.LostToError
+	loss.IsLate = true
 	return loss
 }
 
 // lossInQueue describes r by its latest wait.
 func lossInQueue(r *request) runlink.Loss {
-	loss := runlink.Loss{Purpose: r.purpose}
 	switch r.ticket.LastWait().For {
 	case admission.ForAdmission:
-		loss.Cause = runlink.LostToConnectionLimit
+		return runlink.Loss{Miss: runlink.MissedInQueue, Queue: runlink.QueueOfConnections}
 	case admission.ForTurn, admission.ForRest:
-		obstacle := r.ticket.Obstacle()
-		loss.Cause = causeOfObstacle(obstacle)
-		loss.InSlowdown = obstacle == admission.BySlowdown
+		return lossBeforeTurn(r)
 	default:
-		loss.Cause = runlink.LostWithoutExit
+		return runlink.Loss{Miss: runlink.MissedWithoutExit, Queue: runlink.QueueOfExit}
 	}
-	switch loss.Cause {
-	case runlink.LostToPause:
+}
+
+// lossBeforeTurn rounds its figures, because a run keeps each distinct Loss.
+func lossBeforeTurn(r *request) runlink.Loss {
+	obstacle := r.ticket.Obstacle()
+	spacing := r.ticket.Spacing()
+	loss := runlink.Loss{Miss: runlink.MissedInQueue, Queue: queueOf(obstacle)}
+	loss.SpacingSeconds = spacing.Round(10 * time.Millisecond).Seconds()
+
+	// A tunnel can be much older than the request that waits in it.
+	if r.closer.Load() == nil {
+		needed := time.Since(r.start) + max(spacing, r.site.Paused(""))
+		loss.TimeoutSeconds = math.Floor(needed.Seconds()) + 1
+	}
+	if obstacle == admission.ByPause || obstacle == admission.BySlowdown {
+		loss.Miss = runlink.MissedInPause
 		loss.ErrorStatus = r.site.ErrorStatus()
-	case runlink.LostToCrawlDelay:
-		loss.DelaySeconds = r.site.CrawlDelay().Seconds()
-	default:
 	}
 	return loss
 }
 
-func causeOfObstacle(obstacle admission.Obstacle) runlink.Cause {
+func queueOf(obstacle admission.Obstacle) runlink.Queue {
 	switch obstacle {
 	case admission.ByAssetRate:
-		return runlink.LostToAssetRate
+		return runlink.QueueOfAssetRate
 	case admission.ByCrawlDelay:
-		return runlink.LostToCrawlDelay
-	case admission.ByPause, admission.BySlowdown:
-		return runlink.LostToPause
+		return runlink.QueueOfCrawlDelay
+	case admission.ByPause:
+		return runlink.QueueOfPause
+	case admission.BySlowdown:
+		return runlink.QueueOfSlowdown
 	case admission.ByResponseTime:
-		return runlink.LostToResponseTime
+		return runlink.QueueOfResponseTime
 	default:
-		return runlink.LostToRate
+		return runlink.QueueOfRate
 	}
 }

@@ -40,7 +40,7 @@ type outcome struct {
 	rejection string
 
 	fate fate
-	loss runlink.Loss // if fate is lost
+	loss runlink.Loss // zero if a site has answered
 	// run is zero unless the client is that of a run.
 	run runport.Result
 }
@@ -60,7 +60,6 @@ const (
 	unimportant fate = iota // its client will not miss a response
 	served
 	lost
-	dropped  // its client has had enough of a response that was still flowing
 	deferred // its client has asked to be told of a pause, and will send the request again
 	unsent   // its command was asked to end; neither the site nor the fleet has failed
 )
@@ -110,41 +109,45 @@ func (d *dispatcher) failed(ctx context.Context, r *request, e *proxyerr.Error) 
 	if o.fate != unsent {
 		o.place(r, e)
 	}
-	if o.fate == lost {
+	switch o.fate {
+	case unsent:
+		o.loss.Miss = runlink.MissedUnsent
+	case deferred:
+		o.loss.Miss = runlink.MissedInPause
+	case lost:
 		o.loss = d.lossBy(r, e)
+	default:
+		o.loss.Miss = runlink.MissedRefused // if it is a rejection
 	}
 	if r.client.Run != nil {
-		miss := r.missBy(e, &o)
 		if o.fate == lost {
-			miss = d.correctForCut(ctx, r, &o, miss)
+			d.correctForCut(ctx, r, &o)
 		}
 		o.run = d.resultOfFailure(r, &o, e)
-		o.run.Miss = miss
 	}
 	d.recorder.record(r, &o)
 }
 
-// correctForCut returns MissedByCut if the gateway or the exit has stopped while r awaited its response, and otherwise
-// miss. After such a stop, it also changes o so that the statistics do not count an error of the site.
-func (d *dispatcher) correctForCut(ctx context.Context, r *request, o *outcome, miss runlink.Miss) runlink.Miss {
+// correctForCut changes o if the gateway or the exit has stopped while r awaited its response, so that neither the run
+// nor the statistics count an error of the site.
+func (d *dispatcher) correctForCut(ctx context.Context, r *request, o *outcome) {
 	var blame sitestats.Outcome
 	switch {
 	case o.result == proxyerr.ResultCanceled && wasShutDown(ctx):
 		blame = sitestats.Canceled
 		o.failure = "the gateway stopped before the response"
-	case miss == runlink.MissedUnanswered && d.isExitGone(ctx, r):
+	case o.loss.Miss == runlink.MissedUnanswered && d.isExitGone(ctx, r):
 		blame = sitestats.ExitError
 		o.failure = cmp.Or(o.finalFailure.failure, o.failure) + ", because the exit has stopped working"
 	default:
-		return miss
+		return
 	}
 
 	if o.finalFailure.outcome == sitestats.SiteError {
 		o.finalFailure.outcome = blame
 		o.finalFailure.failure = o.failure
 	}
-	o.loss = runlink.Loss{Purpose: r.purpose, Cause: runlink.LostToCut}
-	return runlink.MissedByCut
+	o.loss = runlink.Loss{Miss: runlink.MissedByCut}
 }
 
 func wasShutDown(ctx context.Context) bool { return errors.Is(context.Cause(ctx), errShutDown) }
@@ -209,9 +212,8 @@ func (d *dispatcher) opened(r *request) {
 	if !r.opensIntercepted() { // or else the requests inside it count
 		o.fate = served
 	}
-	if r.client.Run != nil {
-		o.run = r.resultOf(&o)
-		o.run.Page = r.pageInTunnel()
+	if r.client.Run != nil && o.fate == served {
+		o.run = r.resultOf(o.loss)
 	}
 	d.recorder.record(r, &o)
 }
@@ -219,23 +221,20 @@ func (d *dispatcher) opened(r *request) {
 // answered ends a request whose response has been passed on, as far as end says. err is that of its body.
 func (d *dispatcher) answered(ctx context.Context, r *request, end relay.End, err error) {
 	o := outcome{verdict: verdict{result: proxyerr.ResultOK, status: r.status}, attempt: r.takeAnswer(), fate: served}
-	o.loss.Purpose = r.purpose
-	var miss runlink.Miss
 	if o.attempt.outcome > sitestats.OK {
 		o.fate = lost
-		o.loss.Cause = runlink.LostToStatus
-		miss = r.missByStatus(o.attempt)
+		o.loss = r.lossByStatus(o.attempt)
 	}
 
 	cut := d.explainEnd(ctx, r, end, err)
 	isSuccess := r.status < http.StatusMultipleChoices
 	switch {
 	case cut != nil && o.fate == served:
-		miss = o.cutBy(cut)
+		o.cutBy(r, cut)
 	case cut != nil: // the status has lost the page already
 		o.errorKind = cut.Kind
 	case end == relay.ClientLeft && isSuccess && o.fate == served: // of any other response, the status says enough
-		miss = o.leftBy(r)
+		o.leftBy(r)
 	}
 
 	if !r.isPartOfCrawl() {
@@ -243,30 +242,24 @@ func (d *dispatcher) answered(ctx context.Context, r *request, end relay.End, er
 	}
 	if r.client.Run != nil {
 		o.run = r.resultOfResponse(&o)
-		o.run.Miss = miss
 	}
 	d.recorder.record(r, &o)
 }
 
 // leftBy describes a response whose client has left while it flowed. The client has had enough, unless it was still
-// reading when a timeout ended that our queue had mostly used up.
-func (o *outcome) leftBy(r *request) runlink.Miss {
+// reading after our queue had used up most of its time.
+func (o *outcome) leftBy(r *request) {
 	o.result = proxyerr.ResultCanceled
-	o.fate = dropped
 	readFor := time.Since(r.start) - r.waited - o.attempt.latency
-	if r.client.Run == nil || readFor < minReadTime || !r.gotTurnTooLate(proxyerr.ErrCanceled) {
-		return runlink.MissedGivenUp
+	isForCrawler := r.client.Run != nil && !r.mayBeIncidental
+	if !isForCrawler || readFor < minReadTime || !r.gotTurnTooLate(proxyerr.ErrCanceled) {
+		return
 	}
 
-	loss := lossAfterLateTurn(r)
-	miss := r.missInQueue(loss, true)
-	if miss.IsByFleet() {
-		o.fate = lost
-		o.loss = loss
-		o.failure = "the client gave up during the response, after a long wait for its turn"
-		o.attempt.outcome = sitestats.Canceled
-	}
-	return miss
+	o.fate = lost
+	o.loss = lossAfterLateTurn(r)
+	o.failure = "the client gave up during the response, after a long wait for its turn"
+	o.attempt.outcome = sitestats.Canceled
 }
 
 // explainEnd returns what has cut a response off. It returns nil if that is whole, or if its client has had enough.
@@ -302,45 +295,45 @@ func (d *dispatcher) isExitGone(ctx context.Context, r *request) bool {
 }
 
 // cutBy turns a response that began well into a loss.
-func (o *outcome) cutBy(cut *proxyerr.Error) runlink.Miss {
+func (o *outcome) cutBy(r *request, cut *proxyerr.Error) {
 	o.result = cut.Result
 	o.errorKind = cut.Kind
 	o.failure = cut.Phrase()
 	o.fate = lost
-	o.loss.Cause = runlink.LostToError
+	o.loss.Miss = runlink.MissedByCut
 
 	switch {
 	case cut.Rule != "": // neither the site nor the exit has failed
 		o.rule = cut.Rule
 		o.refusedBy = cut.Rule
-		o.loss.Cause = runlink.LostToRule
-		o.loss.Rule = cut.Rule
-		return missByRule(cut.Rule)
+		o.loss = r.lossByRule(cut.Rule)
+		return
 	case cut == errBrokenOff:
 		o.attempt.outcome = sitestats.SiteError
-		o.attempt.failure = o.failure
-		return runlink.MissedBrokenOff
+		o.loss.Miss = runlink.MissedBrokenOff
 	case cut.Result == proxyerr.ResultUpstreamError:
 		o.attempt.outcome = sitestats.ExitError
 	default:
 		o.attempt.outcome = sitestats.Canceled
 	}
 	o.attempt.failure = o.failure
-	o.loss.Cause = runlink.LostToCut
-	return runlink.MissedByCut
 }
 
 // results returns what o adds to the requests and the losses of its token.
 func (o *outcome) results(r *request) v1.Losses {
 	switch {
-	case o.fate == served, o.fate == dropped:
+	case o.fate == served:
 		return v1.Losses{Requests: 1}
-	case o.fate == lost && r.site != nil: // or else the gateway has turned it away
-		loss := o.loss
-		loss.Count = 1
-		return loss.Results()
-	default:
+	case o.fate != lost, r.site == nil: // the gateway has turned it away
 		return v1.Losses{}
+	case o.loss.Rule != "", o.loss.IsPrivate: // it was never to be sent, and must not make the other losses look few
+		return v1.Losses{}
+	case o.loss.Queue == "", o.loss.IsLate:
+		return v1.Losses{Requests: 1}
+	case o.loss.Queue == runlink.QueueOfExit:
+		return v1.Losses{Requests: 1, WithoutExit: 1}
+	default:
+		return v1.Losses{Requests: 1, InQueue: 1}
 	}
 }
 

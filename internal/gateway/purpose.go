@@ -2,9 +2,10 @@ package gateway
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"io"
+	"math/rand/v2"
+	"mime"
 	"net/http"
 	"strconv"
 	"strings"
@@ -25,32 +26,31 @@ import (
 // intent is what the client of a run wants of a request. It is zero for any other client.
 type intent struct {
 	purpose    runlink.Purpose
-	referral   referral
 	clientKind runport.ClientKind
 	// mayBeIncidental is set if a browser may have sent the request for a page or for itself, and not for the crawler.
 	// A browser drops such a request whenever it leaves the page.
 	mayBeIncidental bool
 
-	link   uint64 // see linkOf
-	page   uint64 // see pageOf
-	caller uint64 // see runport.Result.Client
+	page uint64 // see pageOf
 
-	// wanted is nil unless the crawler would miss an answer. A tunnel has none, because it may be idle for hours.
-	wanted *runlink.Page
+	// asked is the start of the request's record. A tunnel has none, because it may be idle for hours.
+	asked *runlink.Request
 }
 
 // intentOf takes a request with an absolute URL. It may replace its Body.
 func intentOf(req *http.Request, hostport string) intent {
-	in := intent{purpose: purposeOf(req), link: linkOf(req), page: pageOf(req, hostport)}
+	in := intent{purpose: purposeOf(req), page: pageOf(req, hostport)}
 	in.clientKind = runport.ClientKindOf(req.Header)
-	in.referral = referralOf(req, in.purpose)
-	// Clients often give an upload another timeout than a page.
-	in.caller = xxhash.Sum64String(req.UserAgent()) ^ xxhash.Sum64String(req.Method)
-
-	if isPartOfPage(req) || in.purpose == runlink.ForBrowser || req.URL.Path == robots.Path {
+	if in.purpose == runlink.ForBrowser {
 		return in
 	}
-	in.wanted = wantedPage(req)
+
+	in.asked = askedBy(req)
+	in.asked.Purpose = in.purpose
+	if isPartOfPage(req) || req.URL.Path == robots.Path {
+		in.asked.IsNoPage = true
+		in.asked.URL = ""
+	}
 	destination := req.Header.Get("Sec-Fetch-Dest")
 	in.mayBeIncidental = destination == "empty" || (destination == "" && mayBeUnmarkedAsset(req))
 	return in
@@ -83,29 +83,37 @@ func mayBeUnmarkedAsset(req *http.Request) bool {
 
 func namesBrowser(req *http.Request) bool { return strings.HasPrefix(req.UserAgent(), "Mozilla/") }
 
-func wantedPage(req *http.Request) *runlink.Page {
-	page := &runlink.Page{URL: req.URL.Scheme + "://" + req.URL.Host + escapeInvalidUTF8(relay.PathAndQuery(req))}
+// askedBy returns a record with the request's URL, and with the ID that its retries will have.
+func askedBy(req *http.Request) *runlink.Request {
+	asked := &runlink.Request{URL: req.URL.Scheme + "://" + req.URL.Host + escapeInvalidUTF8(relay.PathAndQuery(req))}
 	if req.Method == http.MethodGet {
-		page.ID = xxhash.Sum64String(page.URL)
-		return page
+		asked.ID = xxhash.Sum64String(asked.URL)
+		return asked
 	}
 
-	// The pages of a search or of a GraphQL API share their URL. Without the body, only its length tells them apart.
+	// The pages of a search or of a GraphQL API share their URL, so only the body tells a retry from the next page. The
+	// URL of a PUT names what it stores.
+	asked.Method = req.Method
 	body, isKnown := peekBody(req)
-	page.Method = strings.Clone(req.Method)
-	page.IsShared = !isKnown
-	page.ID = xxhash.Sum64(fmt.Appendf(nil, "%s %s %d %s", req.Method, page.URL, req.ContentLength, body))
-	return page
+	if !isKnown && req.Method != http.MethodPut {
+		asked.ID = rand.Uint64() //nolint:gosec // it is no secret
+		asked.IsUnique = true
+		return asked
+	}
+	_, parameters, _ := mime.ParseMediaType(req.Header.Get("Content-Type"))
+	if boundary := parameters["boundary"]; boundary != "" { // which differs in each try
+		body = bytes.ReplaceAll(body, []byte(boundary), nil)
+	}
+	asked.ID = xxhash.Sum64(fmt.Appendf(nil, "%s %s %s", req.Method, asked.URL, body))
+	return asked
 }
 
-// peekBody returns a small body, and leaves it to be read again. It leaves out a form with parts, whose boundary
-// differs in each try.
+// peekBody returns a small body, and leaves it to be read again.
 func peekBody(req *http.Request) (body []byte, isKnown bool) {
-	hasParts := strings.HasPrefix(req.Header.Get("Content-Type"), "multipart/")
 	switch {
 	case req.ContentLength == 0:
 		return nil, true
-	case hasParts, req.ContentLength < 0, req.ContentLength > maxReplayBytes, req.Header.Get("Expect") != "":
+	case req.ContentLength < 0, req.ContentLength > maxReplayBytes, req.Header.Get("Expect") != "":
 		return nil, false
 	}
 	body, err := io.ReadAll(req.Body)
@@ -143,7 +151,8 @@ func purposeOf(req *http.Request) runlink.Purpose {
 		return runlink.ForScript
 	case siterule.IsAsset(req):
 		return runlink.ForOtherAsset
-	case req.Method == http.MethodPost, req.Method == http.MethodPut, req.Method == http.MethodPatch:
+	case req.Method == http.MethodPost, req.Method == http.MethodPut, req.Method == http.MethodPatch,
+		req.Method == http.MethodDelete:
 		return runlink.ForUpload
 	default:
 		return runlink.ForPage
@@ -162,37 +171,6 @@ func isBrowsersOwn(req *http.Request) bool {
 		return true
 	}
 	return h.Get("Sec-Fetch-Site") == "none" && h.Get("Sec-Fetch-Mode") == "no-cors" && h.Get("Sec-Fetch-Dest") == "empty"
-}
-
-// referral is whether a request for a page names the page that has led to it. It tells a run's lost sites from its
-// broken links.
-type referral uint8
-
-const (
-	notForPage referral = iota // or hidden in a tunnel
-	withReferer
-	withoutReferer
-)
-
-// referralOf leaves out what a browser loads for a page. That has a Referer even if the crawler's own links have none.
-func referralOf(req *http.Request, purpose runlink.Purpose) referral {
-	destination := cmp.Or(req.Header.Get("Sec-Fetch-Dest"), "document")
-	switch {
-	case purpose != runlink.ForPage, destination != "document", req.URL.Path == robots.Path:
-		return notForPage
-	case req.Referer() != "":
-		return withReferer
-	default:
-		return withoutReferer
-	}
-}
-
-// linkOf returns the hash of a request's path and query if it has a Referer, and otherwise 0.
-func linkOf(req *http.Request) uint64 {
-	if req.Referer() == "" {
-		return 0
-	}
-	return xxhash.Sum64String(req.URL.RequestURI())
 }
 
 // pageOf returns the hash of the URL of a GET, and otherwise 0. With another method, one URL can stand for many pages.

@@ -1,109 +1,90 @@
 package gateway
 
 import (
-	"cmp"
+	"math/rand/v2"
 	"net/http"
-	"strings"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
 
-	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
-	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
-	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
-// This file builds the part of an outcome that only a run reads: what the host has given, and why a page is missing.
+// This file builds the part of an outcome that only a run reads: the one record of a request.
 
-const (
-	// patienceMargin allows for the time that a client's timeout has run before its request arrives.
-	patienceMargin = 500 * time.Millisecond
-	// shortestTimeout is what is left of a timeout of two seconds by then.
-	shortestTimeout = minAbandonedWait - patienceMargin
-)
-
-// resultOf has what follows from o's fate and loss alone.
-func (r *request) resultOf(o *outcome) runport.Result {
-	result := runport.Result{Page: r.wanted}
-	switch o.fate {
-	case served:
-		result.Got.Served = 1
-		if r.path == robots.Path {
-			result.Got.RobotsServed = 1
-		}
-		result.Try = r.page
-	case lost:
-		loss := o.loss
-		loss.Count = 1
-		result.Got.AddLoss(loss)
-		isFailure := loss.Results().Requests > 0 // and no refusal by a rule
-		if isFailure && r.path != robots.Path {
-			result.Got.NoteLostURL(r.link)
-		}
-		if isFailure {
-			result.Try = r.page
-		}
-		if r.referral == withoutReferer {
-			result.Got.LostWithoutReferer = schemeOf(r)
-		}
-	case unsent:
-		result.Got.Unsent = 1
-	default:
+// resultOf has what follows from a loss alone, which is zero for an answer.
+func (r *request) resultOf(loss runlink.Loss) runport.Result {
+	result := runport.Result{Pending: r.asked}
+	switch {
+	case r.purpose == runlink.ForBrowser:
 		return result
+	case r.asked != nil:
+		result.Request = *r.asked
+	default: // a tunnel, or a request that was turned away before its URL was read
+		result.Request = runlink.Request{ID: rand.Uint64(), IsUnique: true} //nolint:gosec // it is no secret
 	}
-
-	result.Host = r.host()
-	if r.referral == withReferer {
-		result.WithReferer = schemeOf(r)
-	}
+	r.describe(&result.Request)
+	result.Request.Loss = loss
 	return result
 }
 
-func schemeOf(r *request) runlink.Schemes {
-	if r.overTLS() {
-		return runlink.HTTPS
-	}
-	return runlink.HTTP
+// describe adds to a record what is not in the head of r.
+func (r *request) describe(record *runlink.Request) {
+	record.Began = r.start.UnixMicro()
+	record.Host = r.host()
+	record.Site = r.siteName()
 }
 
 // resultOfFailure is resultOf for a request that has failed with e.
 func (d *dispatcher) resultOfFailure(r *request, o *outcome, e *proxyerr.Error) runport.Result {
-	result := r.resultOf(o)
-	// Only a browser opens a tunnel in advance. Any other client had a page in mind, even if it never got to say which.
-	wasWanted := o.fate != unimportant || (!r.mayBeIncidental && e != intercept.ErrAbandoned)
-	if r.protocol.isTunnel() && r.host() != "" && wasWanted {
-		result.Page = r.pageInTunnel()
-	}
-	if r.wanted != nil && r.site == nil { // it was turned away before admit could name its site
-		r.wanted.Site = strings.Clone(r.siteName())
-	}
-	if o.fate != lost {
-		return result
+	isOpenTunnel := r.opensIntercepted() && r.isAdmitted
+	switch {
+	case isOpenTunnel && (o.fate != lost || r.mayBeIncidental):
+		return r.resultOfUnusedTunnel()
+	case o.fate == unimportant && o.rejection == "":
+		return runport.Result{}
 	}
 
+	result := r.resultOf(o.loss)
 	result.NoExit = d.lackOfExit(r, e, o.loss)
-	if o.loss.Cause == runlink.LostWithoutExit {
-		result.Got.MayBeGone = cmp.Or(r.ticket.LastWait().LackOfExit, e).Unreached != ""
+	hasClientLeft := e.Result == proxyerr.ResultCanceled && o.loss.Miss != runlink.MissedByCut
+	if r.mayBeIncidental && !r.isNeededByPage(o.loss, hasClientLeft) {
+		result.Request.IsNoPage = true
 	}
 	// A client that has left has got only the cause, without the fix.
-	if proxyerr.Unreached(o.loss.Unreached).IsInTLS() && e.Result != proxyerr.ResultCanceled {
-		result.Got.TLSError = e.Details
+	if e.Unreached.IsInTLS() && !hasClientLeft {
+		result.Request.TLSError = e.Details
 	}
+	return result
+}
+
+// isNeededByPage reports whether a page lacks a part if a browser's request is lost. A browser drops its long polls
+// and its reports whenever it leaves a page. Only a read that we have held back might otherwise have been in time.
+func (r *request) isNeededByPage(loss runlink.Loss, hasClientLeft bool) bool {
+	if !hasClientLeft {
+		return !loss.IsPrivate
+	}
+	isRead := r.asked != nil && r.asked.Method == ""
+	return isRead && r.attempts == 0
+}
+
+// resultOfUnusedTunnel is for an intercepted tunnel that has ended without a request. A browser opens tunnels to hosts
+// that it may never ask, and they are no loss.
+func (r *request) resultOfUnusedTunnel() runport.Result {
+	if r.mayBeIncidental {
+		return runport.Result{}
+	}
+	result := r.resultOf(runlink.Loss{Miss: runlink.MissedUnasked})
+	result.Request.ID = xxhash.Sum64String(r.host())
+	result.Request.IsUnique = false
 	return result
 }
 
 // resultOfResponse is resultOf for a request that has got a response.
 func (r *request) resultOfResponse(o *outcome) runport.Result {
-	result := r.resultOf(o)
-	result.Status = r.status
-	if r.wanted != nil {
-		result.Client = r.caller
-		result.Patience = runport.Patience{InQueue: r.waited, InAll: r.waited + o.attempt.latency}
-	}
+	result := r.resultOf(o.loss)
+	result.Request.Status = r.status
 
 	// A sticky id has chosen its exit itself. The denial of a signed request is meant for the crawler, whatever its exit.
 	exit := r.ticket.Exit()
@@ -121,108 +102,4 @@ func (r *request) resultOfResponse(o *outcome) runport.Result {
 		result.Access.Served = 1
 	}
 	return result
-}
-
-// pageInTunnel stands for whichever page the client wants of a tunnel's host.
-func (r *request) pageInTunnel() *runlink.Page {
-	return &runlink.Page{ID: xxhash.Sum64String(r.host()), IsShared: true, Site: strings.Clone(r.siteName())}
-}
-
-// missByStatus returns "" if the status of a failed attempt is an answer about the page, as a 401 is.
-func (r *request) missByStatus(a attempt) runlink.Miss {
-	switch {
-	case r.site.Rule.IsBan(a.status):
-		return runlink.MissedByBan
-	case a.outcome == sitestats.Denied:
-		return ""
-	case a.outcome == sitestats.RateLimited && !a.isServerError:
-		return runlink.MissedByRateLimit
-	default:
-		return runlink.MissedByServerError
-	}
-}
-
-// missByRule returns "" for the rules with which the owner or the site has taken a page out of the crawl.
-func missByRule(rule v1.Rule) runlink.Miss {
-	switch rule {
-	case v1.RuleRobots, v1.RuleDeny, v1.RuleSites:
-		return ""
-	case v1.RuleBudget:
-		return runlink.MissedOverBudget
-	default:
-		return runlink.MissedRefused
-	}
-}
-
-// missBy returns why a request that has failed with e leaves its page missing, or "" if e is an answer.
-func (r *request) missBy(e *proxyerr.Error, o *outcome) runlink.Miss {
-	isCanceled := e.Result == proxyerr.ResultCanceled
-	switch {
-	case o.fate == unsent:
-		return runlink.MissedUnsent
-	case o.fate == deferred:
-		return runlink.MissedInPause
-	case e.Rule != "":
-		return missByRule(e.Rule)
-	case o.loss.Cause == runlink.LostWithoutExit, e.LoginRefused:
-		return runlink.MissedWithoutExit
-	case o.loss.IsInQueue():
-		return r.missInQueue(o.loss, isCanceled)
-	case e.Unreached != "":
-		return runlink.MissedUnreachable
-	case e == intercept.ErrLateHandshake && !r.mayBeIncidental:
-		return runlink.MissedByCut
-	case isCanceled && r.opensIntercepted(): // its client may have waited for a worker to accept the connection
-		return runlink.MissedUnanswered
-	case isCanceled && time.Since(r.start) < minAbandonedWait:
-		return runlink.MissedGivenUp
-	case r.attempts == 0 && r.ticket.LastWait().RobotsFailure != nil:
-		return runlink.MissedWithoutRobots
-	case e.Result == proxyerr.ResultLimited:
-		return runlink.MissedInQueue
-	case e.Result == proxyerr.ResultBadRequest, e.Result == proxyerr.ResultForbidden:
-		return runlink.MissedRefused
-	default:
-		return runlink.MissedUnanswered
-	}
-}
-
-func (r *request) missInQueue(loss runlink.Loss, hasClientLeft bool) runlink.Miss {
-	switch {
-	case hasClientLeft && !r.mayHaveTimedOut(loss):
-		return runlink.MissedGivenUp
-	case cmp.Or(loss.LateAfter, loss.Cause) == runlink.LostToPause:
-		return runlink.MissedInPause
-	default:
-		return runlink.MissedInQueue
-	}
-}
-
-// mayHaveTimedOut tells a client whose time our queue has used up from one that no longer wants the page, as when a
-// crawler has found what it was looking for. Both only close their connection. But a timeout ends each request at the
-// same age, and is no shorter than a wait that the client has sat through, unless that was under another timeout.
-func (r *request) mayHaveTimedOut(loss runlink.Loss) bool {
-	// The requests in an open tunnel have no times of their own.
-	if r.closer.Load() != nil {
-		return !r.mayBeIncidental
-	}
-	if r.mayBeIncidental {
-		return false
-	}
-	if r.ticket.HasTimedOut() { // the run may have printed a warning that says so
-		return true
-	}
-
-	age := time.Since(r.start)
-	if age < shortestTimeout {
-		return false
-	}
-	if isRepeat := r.client.Run.NoteGiveUp(r.caller, age); isRepeat {
-		return true
-	}
-	patience := r.client.Run.PatienceOf(r.caller)
-	if loss.LateAfter != "" {
-		return age+patienceMargin >= patience.InAll
-	}
-	return age+patienceMargin >= patience.InQueue
 }

@@ -218,7 +218,7 @@ func outcomeOfResponse(rule *siterule.Rule, resp *http.Response) sitestats.Outco
 // deniesAccess tells the statuses that refuse a client from the other 4xx, which are normal answers about a page.
 func deniesAccess(status int) bool {
 	switch status {
-	case http.StatusUnauthorized, http.StatusForbidden, http.StatusProxyAuthRequired,
+	case http.StatusUnauthorized, http.StatusPaymentRequired, http.StatusForbidden, http.StatusProxyAuthRequired,
 		http.StatusUnavailableForLegalReasons:
 		return true
 	default:

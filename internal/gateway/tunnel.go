@@ -123,6 +123,7 @@ func (h *tunnelHandler) openIntercepted(ctx context.Context, r *request, hostpor
 	})
 	if run != nil && h.interceptor.AwaitAbandoned(tunnel) {
 		run.CountAbandoned(r.site.Current().Name)
+		run.Record(new(r.resultOfUnusedTunnel()))
 	}
 }
 

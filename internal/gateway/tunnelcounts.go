@@ -13,14 +13,14 @@ import (
 // countLaterRequest counts a further request in an open tunnel.
 func (rec *recorder) countLaterRequest(r *request) {
 	o := outcome{attempt: attempt{outcome: sitestats.OK, exit: r.ticket.Exit()}, fate: served}
-	rec.countInTunnel(r, &o, "")
+	rec.countInTunnel(r, &o, false)
 }
 
 // countDropped counts a request that an open tunnel has not passed on.
 func (rec *recorder) countDropped(r *request, isFirst bool) {
 	cut := r.ticket.Refusal()
 	if cut == admission.ErrWindingDown || r.client.Run.IsWindingDown() {
-		rec.countInTunnel(r, &outcome{fate: unsent}, runlink.MissedUnsent)
+		rec.countInTunnel(r, &outcome{fate: unsent, loss: runlink.Loss{Miss: runlink.MissedUnsent}}, isFirst)
 		return
 	}
 	if cut != nil && cut.Rule != "" { // finish counts that
@@ -31,17 +31,18 @@ func (rec *recorder) countDropped(r *request, isFirst bool) {
 		outcome: sitestats.NotSent, exit: r.ticket.Exit(), failure: "the tunnel ended before its request was sent",
 		wasCountedOK: isFirst,
 	}}
-	rec.countInTunnel(r, &o, r.missInQueue(o.loss, true))
+	rec.countInTunnel(r, &o, isFirst)
 	if isFirst {
 		rec.stats.AddResults(r.tokenName(), v1.Losses{Requests: -1})
 	}
 }
 
-func (rec *recorder) countInTunnel(r *request, o *outcome, miss runlink.Miss) {
+func (rec *recorder) countInTunnel(r *request, o *outcome, wasCountedServed bool) {
 	if r.client.Run != nil {
-		o.run = r.resultOf(o)
-		o.run.Page = r.pageInTunnel()
-		o.run.Miss = miss
+		o.run = r.resultOf(o.loss)
+		o.run.Request.WasCountedServed = wasCountedServed
+		// A browser drops its tunnels whenever it leaves a page.
+		o.run.Request.IsNoPage = r.mayBeIncidental && o.loss.Queue != ""
 	}
 	rec.count(r, o)
 }
@@ -52,9 +53,6 @@ func (rec *recorder) countEmptyTunnel(r *request) {
 		outcome: sitestats.SiteError, exit: r.ticket.Exit(), failure: "the tunnel carried nothing from the site",
 		wasCountedOK: true,
 	}}
-	o.run.Host = r.host()
-	o.run.Got = runlink.Host{Served: -1, Losses: []runlink.Loss{{Cause: runlink.LostToError, Count: 1}}}
-	o.run.Page = r.pageInTunnel()
-	o.run.Miss = runlink.MissedUnanswered
-	rec.count(r, &o)
+	o.loss.Miss = runlink.MissedUnanswered
+	rec.countInTunnel(r, &o, true)
 }

@@ -7,5 +7,5 @@ const (
 	TrustAdvice = "let it trust the CA in $EGRESSFLEET_CA, as " + ClientsHelp + " shows"
 )
 
-// PrivateTarget is the key in Traffic.Rejections of the requests that Host counts as LostAsPrivate.
+// PrivateTarget is the key in Traffic.Rejections of the requests whose Loss IsPrivate.
 const PrivateTarget = "the target is a private address; add it to --no-proxy, if you mean to reach it directly"

@@ -8,7 +8,8 @@
 // processes exchange lines of JSON:
 //
 //	run → worker   Hello, with the listening socket
-//	worker → run   Waiting, any number of times, and then Ready; or Refused, which ends the link
+//	worker → run   Attached; or Refused, which ends the link
+//	worker → run   Waiting, any number of times, and then Ready or Refused
 //	worker → run   Counted, whenever there has been traffic
 //	worker → run   Overloaded, if the command sends a site more at once than fits its timeout
 //	worker → run   NoExit, again and again while the command's requests find no working exit
@@ -19,5 +20,5 @@
 //	worker → run   Ended, after the last Counted
 //
 // The two may be of different releases. So each ignores the kinds and fields that it does not know, and none may change
-// its meaning.
+// its meaning. A run refuses a worker with a lower Protocol.
 package runlink

@@ -51,9 +51,10 @@ type Kind string
 
 // What a worker sends.
 const (
-	Waiting  Kind = "waiting" // Text says what for, in one or more lines
-	Ready    Kind = "ready"   // each line of Text is a warning
-	Refused  Kind = "refused" // Text says why
+	Attached Kind = "attached" // the worker is about to accept on the port
+	Waiting  Kind = "waiting"  // Text says what for, in one or more lines
+	Ready    Kind = "ready"    // each line of Text is a warning
+	Refused  Kind = "refused"  // Text says why
 	Counted  Kind = "counted"
 	Released Kind = "released"
 	Ended    Kind = "ended"
@@ -66,8 +67,13 @@ const (
 	Holding Kind = "holding"
 )
 
+// Protocol rises when a run could no longer judge a crawl by the messages of an earlier worker.
+const Protocol = 1
+
 // Message is what a worker sends.
 type Message struct {
+	Protocol int `json:"protocol"` // set by Send
+
 	Kind    Kind     `json:"kind"`
 	Text    string   `json:"text,omitempty"`
 	Cause   string   `json:"cause,omitempty"`   // with Waiting: what to add to Text if the run gives up
@@ -182,6 +188,7 @@ func receiveListener(conn *net.UnixConn) (net.Listener, error) {
 
 // Send ignores errors. They mean that the run has exited, which AwaitEnd reports.
 func (s *WorkerSide) Send(m Message) {
+	m.Protocol = Protocol
 	s.sending.Lock()
 	defer s.sending.Unlock()
 	_ = json.NewEncoder(s.conn).Encode(m)

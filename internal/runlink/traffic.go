@@ -23,14 +23,8 @@ const Others = "(others)"
 // Traffic is empty.
 type Traffic struct {
 	Sites map[string]*Site `json:"sites,omitempty"`
-	// Hosts is empty if the worker is of release 0.5.0.
-	Hosts map[string]*Host `json:"hosts,omitempty"`
-	// Pages is in the order in which the requests have ended. Add leaves it out, because it grows with each request.
-	Pages []Page `json:"pages,omitempty"`
-	// HasPages is false if the worker is of release 0.9.0 or earlier, and so never sends Pages.
-	HasPages bool `json:"hasPages,omitempty"`
-	// WithReferer has the schemes of the requests for a page that had a Referer.
-	WithReferer Schemes `json:"withReferer,omitempty"`
+	// Requests is in the order in which they have ended. Add leaves it out, because it grows with each request.
+	Requests []Request `json:"pages,omitempty"`
 	// Rejections counts by reason the requests that were turned away without counting for a site.
 	Rejections map[string]int64 `json:"rejections,omitempty"`
 	// ProviderBytes has the bytes of both directions by provider, and those of list entries under "".
@@ -89,8 +83,8 @@ func NewSite() *Site {
 
 // IsEmpty reports whether there is nothing to tell the run.
 func (t *Traffic) IsEmpty() bool {
-	return len(t.Sites) == 0 && len(t.Hosts) == 0 && len(t.Rejections) == 0 && len(t.Exits) == 0 &&
-		len(t.Slowdowns) == 0 && len(t.Denials) == 0 && len(t.Pages) == 0 && t.WithReferer == 0
+	return len(t.Sites) == 0 && len(t.Requests) == 0 && len(t.Rejections) == 0 && len(t.Exits) == 0 &&
+		len(t.Slowdowns) == 0 && len(t.Denials) == 0
 }
 
 // ShowsWorkingExit reports whether an exit has passed on a site's answer, or has found a host to be down.
@@ -100,12 +94,7 @@ func (t *Traffic) ShowsWorkingExit() bool {
 			return true
 		}
 	}
-	for _, host := range t.Hosts {
-		if slices.ContainsFunc(host.Losses, func(l Loss) bool { return l.Unreached != "" }) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(t.Requests, func(r Request) bool { return r.Miss == MissedUnreachable })
 }
 
 // Site returns the entry in which to count the traffic to a site.
@@ -178,10 +167,6 @@ func (t *Traffic) Add(more *Traffic) {
 	for name, site := range more.Sites {
 		t.Site(name).Add(site)
 	}
-	for name, host := range more.Hosts {
-		t.Host(name).Add(host)
-	}
-	t.WithReferer |= more.WithReferer
 	for name, exit := range more.Exits {
 		t.AddExit(name, *exit)
 	}

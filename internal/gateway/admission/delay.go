@@ -48,6 +48,17 @@ func (t *Ticket) Obstacle() Obstacle {
 	}
 }
 
+// Spacing returns the time between two turns for such requests, or 0 if nothing spaces them out.
+func (t *Ticket) Spacing() time.Duration {
+	pacer := t.controller.pacer
+	r := t.pacingRequest(pacing.PlainRequest)
+	spacing := max(spacingOfRate(r.Limits), r.Limits.Delay, pacer.Spacing(r.Site, ""))
+	if t.request.Tunnel {
+		return spacing
+	}
+	return max(spacing, pacer.SlowSpacing(r))
+}
+
 // noteHeld follows a wait for a turn.
 func (t *Ticket) noteHeld() {
 	if t.request.Site.Current().Rule.HasBuiltInRate && t.Obstacle() == ByRule {

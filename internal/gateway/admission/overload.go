@@ -66,7 +66,6 @@ func (t *Ticket) noteGiveUp(ctx context.Context, kind pacing.Kind) {
 	c := t.controller
 	age := leftAt.Sub(r.Arrived)
 	overload := c.pacer.NoteGiveUp(r, age)
-	t.hasTimedOut.Store(overload != nil || c.pacer.IsTimeout(r, age))
 	if overload == nil || t.request.Asset { // a browser has no setting for how many files it loads at once
 		return
 	}
@@ -79,10 +78,6 @@ func (t *Ticket) noteGiveUp(ctx context.Context, kind pacing.Kind) {
 		slog.String("fix", advice))
 	t.conn.Run.NoteOverload(fmt.Sprintf("requests to %s time out while they wait for their turn; %s", r.Site, advice))
 }
-
-// HasTimedOut reports whether the client has given up the request after about the same wait as its earlier requests to
-// the site. That wait is then the client's timeout.
-func (t *Ticket) HasTimedOut() bool { return t.hasTimedOut.Load() }
 
 // adviceFor takes the most requests that the client has sent at once, or 0 if that is unknown.
 func adviceFor(o *pacing.Overload, siteWait time.Duration, workers int) string {

@@ -70,7 +70,6 @@ type Ticket struct {
 	// created to the last check that found it waiting.
 	leftUnnoticed   atomic.Bool
 	clientSeenAfter atomic.Int64
-	hasTimedOut     atomic.Bool
 	// arrivedInTunnel is when the latest request in an open tunnel began to wait.
 	arrivedInTunnel time.Time
 	// failOnPause is Request.FailOnPause, except from a tunnel's opening until its first request has gone. Inside a

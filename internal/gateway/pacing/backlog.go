@@ -103,14 +103,6 @@ func (p *Pacer) NoteGiveUp(r Request, age time.Duration) *Overload {
 	return &Overload{FittingRequests: fitting, FittingTimeout: 2*perTurn.waited + b.reserve}
 }
 
-// IsTimeout reports whether the client of r has shown, on more than one occasion, that it leaves at about this age.
-func (p *Pacer) IsTimeout(r Request, age time.Duration) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	b := p.backlogOf(p.newTurn(r).party(r.Client), false)
-	return b != nil && b.isConfirmed && age >= max(b.timeout, minTimeout) && age <= b.outlived
-}
-
 // backlogOf returns nil if a party has no backlog and create is false. It needs the lock.
 func (p *Pacer) backlogOf(owner party, create bool) *backlog {
 	owner.inTunnel = false // a client that gives up inside a tunnel goes on with a new one

@@ -31,8 +31,9 @@ After --timeout, the command gets SIGTERM, and a minute later SIGKILL. run ends 
 same way if the fleet stops, if no exit has worked for an hour, or if it sees the command connect to
 a site without the proxy. Where it cannot see that, as on macOS, it says so at the start.
 
-run exits with the command's code, or with one of its own; see "egressfleet help exit-codes". If the
-command exits with 0, but the fleet has cost it a page, that is 123.`
+run exits with the command's code, or with one of its own; see "egressfleet help exit-codes". It
+exits with 0 only if the command has run to its end, a site has served it a page, and no more pages
+are missing than --max-missing allows.`
 
 // defaultStartTimeout lets a Pool give up on a guest that never starts its proxy, and boot another.
 const defaultStartTimeout = v1.DefaultFirstHealthy + 10*time.Minute
@@ -42,10 +43,10 @@ func (a *app) runCommand() *cobra.Command {
 	// A wrong command line is a failure of the run like any other. In a crontab, only its message would reveal it, and
 	// the usual exit code could be taken for the command's own.
 	run := func(cmd *cobra.Command) error {
-		exitCode, err := runner.Run(cmd.Context(), opts)
+		exit, err := runner.Run(cmd.Context(), opts)
 		ExitCode(a.Err, err) // prints it
-		runner.DieIfInterrupted(exitCode)
-		return reportedError{exitCode}
+		exit.DieIfSignalled()
+		return reportedError{exit.Code}
 	}
 
 	cmd := &cobra.Command{
@@ -83,6 +84,7 @@ func (a *app) runCommand() *cobra.Command {
 	flags.StringVar(&opts.NoProxy, "no-proxy", clientenv.DefaultNoProxy, "hosts to reach directly, separated by commas")
 	flags.StringVar(&opts.SummaryFile, "summary", "", "also write the summary to this file, as JSON")
 	flags.StringVar(&opts.MissingFile, "missing", "", "write the pages that are missing to this file, as lines of JSON")
+	flags.StringVar(&opts.MaxMissing, "max-missing", "0", "how many pages may be missing, such as 20 or 2%")
 	flags.DurationVar(&opts.StartTimeout, "start-timeout", defaultStartTimeout, "how long to wait for a ready exit")
 	durationFlag(flags, &opts.Timeout, "timeout", 0, "end the command after this long, such as 4h")
 	return cmd

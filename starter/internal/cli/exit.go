@@ -43,7 +43,7 @@ func exitMeanings() []exitMeaning {
 		{exitConflict, "the request conflicts with the current state of the proxy or pool"},
 		{exitUnavailable, "Temporal, a worker or the API is unavailable; retry later"},
 		{exitTimeout, "the request was accepted but did not finish within --timeout"},
-		{runner.ExitPartial, "the command of run has exited with 0, but a page is missing because of the fleet"},
+		{runner.ExitPartial, "the command of run has exited with 0, but its crawl is not whole"},
 		{runner.ExitTimedOut, "run has ended its command after --timeout"},
 		{runner.ExitFailure, "run has failed, lost its fleet or all exits, seen a direct connection, or left instances"},
 		{runner.ExitCannotExecute, "run cannot execute its command"},
@@ -54,7 +54,7 @@ func exitMeanings() []exitMeaning {
 
 // otherRunCodes follows the list of exitMeanings.
 const otherRunCodes = `run has only the codes 123 to 127 of its own. Otherwise it exits with its command's code, or with
-128 plus the number of the signal that ended the command or the wait for an exit.`
+128 plus the number of the signal that stopped the command or the wait for an exit.`
 
 // usageError reports an invalid command line.
 type usageError struct{ error }

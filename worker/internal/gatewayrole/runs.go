@@ -153,6 +153,7 @@ func (r *Role) serveRun(ctx context.Context, conn *net.UnixConn) {
 		}
 	})
 	tasks.Go(func() { r.gateway.NoteSlowdowns(ctx, port) })
+	link.Send(runlink.Message{Kind: runlink.Attached})
 	accepting, release := context.WithCancel(ctx)
 	if link.Hello.AwaitExit {
 		tasks.Go(func() { r.awaitExit(accepting, link, port) })

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/internal/runlink"
@@ -25,7 +26,11 @@ const (
 	workerRestartTime = time.Minute
 )
 
-var errFleetStopped = errors.New("the fleet has been stopped, or its process has died")
+var (
+	errFleetStopped = errors.New("the fleet has been stopped, or its process has died")
+	errOldWorker    = errors.New(`the fleet is running an earlier release, which cannot tell whether a crawl is whole; ` +
+		`run "egressfleet restart", or stop "up" and start it again`)
+)
 
 // attachment keeps a run's port with whichever worker serves the folder, and collects the traffic that they count.
 type attachment struct {
@@ -44,8 +49,8 @@ type attachment struct {
 	mu         sync.Mutex
 	waitingFor string
 	traffic    runlink.Traffic
-	pages      runsummary.Pages
-	incomplete bool
+	ledger     *runsummary.Ledger
+	progress   v1.Run             // zero until the command starts
 	links      []*runlink.RunSide // there are two while one worker replaces another
 	windDown   runlink.WindDown
 	holds      runlink.Holds
@@ -106,7 +111,13 @@ func (a *attachment) follow(ctx context.Context, link *runlink.RunSide, released
 		time.AfterFunc(endTimeout, link.Close)
 	})()
 
+	wasAttached := false // a worker that is stopping may close a link without having read it
 	for m, ok := link.Receive(); ok; m, ok = link.Receive() {
+		if m.Protocol < runlink.Protocol {
+			release(errOldWorker)
+			return
+		}
+		wasAttached = m.Kind != runlink.Refused
 		switch m.Kind {
 		case runlink.Waiting:
 			a.noteWait(m)
@@ -134,7 +145,9 @@ func (a *attachment) follow(ctx context.Context, link *runlink.RunSide, released
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.incomplete = a.incomplete || a.isReady()
+	if wasAttached && a.isReady() {
+		a.ledger.NoteDeadWorker()
+	}
 }
 
 func (a *attachment) addLink(link *runlink.RunSide) {
@@ -143,6 +156,9 @@ func (a *attachment) addLink(link *runlink.RunSide) {
 	a.links = append(a.links, link)
 	if a.windDown.IsInForce() {
 		link.WindDown(a.windDown)
+	}
+	if a.progress != (v1.Run{}) {
+		link.Report(a.progress)
 	}
 }
 
@@ -207,5 +223,5 @@ func (a *attachment) count(traffic *runlink.Traffic) {
 		traffic.ExcuseWaits()
 	}
 	a.traffic.Add(traffic)
-	a.pages.Add(traffic)
+	a.ledger.Add(traffic.Requests...)
 }

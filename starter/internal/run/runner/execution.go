@@ -26,6 +26,9 @@ const (
 	familyPollInterval = 250 * time.Millisecond
 	// signalLag is how long a signal may take to reach this process after it has ended the command.
 	signalLag = time.Second
+	// lingerTime is how long other processes may outlast the command, as those of a browser do while they exit. It
+	// exceeds signalLag.
+	lingerTime = 5 * time.Second
 )
 
 // execution is a command that has been started, with the processes that it starts in turn.
@@ -249,7 +252,7 @@ func (e *execution) failure(end ending, deadErr error) error {
 // has left in the background connects directly.
 func (e *execution) awaitLateOrder(signals chan os.Signal, stops <-chan stopReason) bool {
 	const step = 50 * time.Millisecond
-	for waited := time.Duration(0); waited < signalLag && len(signals) == 0; waited += step {
+	for waited := time.Duration(0); waited < lingerTime && len(signals) == 0; waited += step {
 		if len(e.family.Members()) == 0 {
 			break
 		}

@@ -104,13 +104,13 @@ func makePrivate(file *os.File) error {
 	return nil
 }
 
-func (f *missingFile) write(pages *runsummary.Pages) error {
+func (f *missingFile) write(ledger *runsummary.Ledger) error {
 	var err error
 	switch {
 	case f.stream != nil:
-		err = pages.WriteMissing(f.stream)
+		err = ledger.WriteMissing(f.stream)
 	case f.path != "":
-		err = f.replace(pages)
+		err = f.replace(ledger)
 	}
 	if err != nil {
 		return fmt.Errorf("--missing: %w", err)
@@ -118,7 +118,7 @@ func (f *missingFile) write(pages *runsummary.Pages) error {
 	return nil
 }
 
-func (f *missingFile) replace(pages *runsummary.Pages) error {
+func (f *missingFile) replace(ledger *runsummary.Ledger) error {
 	file, err := os.OpenFile(f.path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, missingFileMode)
 	if err != nil {
 		return err
@@ -127,7 +127,7 @@ func (f *missingFile) replace(pages *runsummary.Pages) error {
 
 	err = makePrivate(file) // the command may have replaced it
 	if err == nil {
-		err = pages.WriteMissing(file)
+		err = ledger.WriteMissing(file)
 	}
 	return errors.Join(err, file.Close())
 }

@@ -7,16 +7,12 @@ import (
 	"io"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/egressfleet/egressfleet/starter/internal/notify"
 	"github.com/egressfleet/egressfleet/starter/internal/run/runsummary"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
 	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
-
-// shortestCrawl tells a crawler that has sent no request from a command such as true, with which a folder is tried.
-const shortestCrawl = time.Second
 
 // notifyIfNeeded tells the owner of a run that has not succeeded.
 func (r *run) notifyIfNeeded(ctx context.Context, o outcome) {
@@ -34,18 +30,15 @@ func (r *run) message(o outcome, hasTerminal bool) string {
 	if hasTerminal && isInterrupted && s.ExitCode != ExitFailure {
 		return ""
 	}
-	concerns := s.Concerns(o.took >= shortestCrawl)
-	if s.ExitCode == 0 && len(concerns) == 0 {
+	if s.ExitCode == 0 {
 		return ""
 	}
 
-	subject := r.subject()
-	heading := fmt.Sprintf("FAILED: %s exited with %d", subject, s.ExitCode)
-	if s.ExitCode == 0 {
-		heading = fmt.Sprintf("WARNING: %s exited with 0, but needs a look", subject)
-	}
 	// The reasons come first, because a long message is cut.
-	lines := append([]string{heading}, concerns...)
+	lines := []string{fmt.Sprintf("FAILED: %s exited with %d", r.subject(), s.ExitCode)}
+	if s.Shortfall != "" {
+		lines = append(lines, s.Shortfall)
+	}
 	if s.Error != "" {
 		lines = append(lines, cmp.Or(r.discreetError, s.Error))
 	}

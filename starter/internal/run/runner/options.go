@@ -26,6 +26,7 @@ type Options struct {
 	NoProxy      string
 	SummaryFile  string
 	MissingFile  string
+	MaxMissing   string
 	StartTimeout time.Duration
 	Timeout      time.Duration // of the command; 0 is none
 
@@ -34,7 +35,7 @@ type Options struct {
 	UsageErr error
 }
 
-// check refuses what is wrong with the flags alone, apart from NoProxy.
+// check refuses what is wrong with the flags alone, apart from MaxMissing and NoProxy.
 func (o *Options) check() error {
 	name, err := username.Parse(o.User)
 	if err == nil {

@@ -12,7 +12,7 @@ type outcome struct {
 	cleanupErr error // instances may be left
 	reportErr  error // the summary's file could not be written
 	listErr    error // that of the missing pages could not
-	isPartial  bool  // a page is missing because of the fleet
+	isPartial  bool  // the crawl is not whole
 }
 
 // interruptedError means that a signal has ended the wait for the fleet.
@@ -34,11 +34,26 @@ func (o outcome) exitCode() int {
 		return ExitFailure
 	case o.stoppedBy == timedOut:
 		return ExitTimedOut
-	case o.isPartial && *o.commandCode == 0:
+	case *o.commandCode != 0:
+		return *o.commandCode
+	case o.signal != 0: // many crawlers save their state then, and exit with 0
+		return exitSignalBase + int(o.signal)
+	case o.isPartial:
 		return ExitPartial
 	default:
-		return *o.commandCode
+		return 0
 	}
+}
+
+// isExitCodeForShortfall tells the run's own ExitPartial from that of a command, such as xargs.
+func (o outcome) isExitCodeForShortfall() bool {
+	return o.exitCode() == ExitPartial && *o.commandCode == 0
+}
+
+func (o outcome) exit() Exit {
+	code := o.exitCode()
+	hasEndedInOrder := o.commandCode != nil && *o.commandCode == 0
+	return Exit{Code: code, isOrderlyStop: hasEndedInOrder && code == exitSignalBase+int(syscall.SIGTERM)}
 }
 
 func (o outcome) err() error { return errors.Join(o.runErr, o.cleanupErr, o.listErr, o.reportErr) }

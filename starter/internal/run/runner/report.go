@@ -21,7 +21,7 @@ func (r *run) writeMissing() error {
 	if r.ending.commandCode == nil && r.ending.cutShortBy() == "" {
 		return nil
 	}
-	err := r.missingFile.write(&r.pages)
+	err := r.missingFile.write(r.ledger)
 	if err == nil {
 		r.summary.MissingFile = r.MissingFile
 	}
@@ -39,8 +39,7 @@ func (r *run) printSummary() {
 	s.LeftBehind = r.ending.leftBehind
 	s.NoProxy = r.noProxy
 	s.SiteWait = r.settings.Gateway.SiteWait
-	s.SetTraffic(r.traffic)
-	s.SetMissing(&r.pages)
+	s.SetTraffic(r.traffic, r.ledger)
 	s.WarnOfIdleExits(runsummary.Crawl{Took: r.ending.took, MayRotate: r.mayRotate(), IsBilled: r.meter.IsBilled})
 	_, _ = io.WriteString(r.output, s.Text())
 }

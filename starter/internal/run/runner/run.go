@@ -16,6 +16,7 @@ import (
 	"time"
 	"unicode"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
 	"github.com/egressfleet/egressfleet/internal/runlink"
@@ -71,14 +72,14 @@ type run struct {
 	summaryFile summaryFile
 	missingFile missingFile
 	traffic     runlink.Traffic
-	pages       runsummary.Pages
+	ledger      *runsummary.Ledger
 	warnings    warningLog // that out has printed
 	ending      ending
 }
 
-// Run carries out a run, and returns the exit code for it. An error, if any, is still to be printed. ctx must end with
-// the first signal. It ends only the wait for the fleet: once the command runs, that decides when the run is over.
-func Run(ctx context.Context, opts Options) (exitCode int, err error) {
+// Run carries out a run, and returns how this process is to end. An error, if any, is still to be printed. ctx must end
+// with the first signal. It ends only the wait for the fleet: once the command runs, that decides when the run is over.
+func Run(ctx context.Context, opts Options) (Exit, error) {
 	defer child.CatchSIGPIPE()()
 	signals, stop := catchSignals()
 	defer stop()
@@ -91,6 +92,7 @@ func Run(ctx context.Context, opts Options) (exitCode int, err error) {
 		signals: signals,
 		meter:   runsummary.NewMeter(start),
 		hasExit: make(chan struct{}),
+		ledger:  runsummary.NewLedger(),
 		summary: runsummary.Summary{StartedAt: start.UTC()},
 	}
 	r.out = io.MultiWriter(&r.warnings, prefixed{out})
@@ -98,8 +100,11 @@ func Run(ctx context.Context, opts Options) (exitCode int, err error) {
 	o := r.carryOut(ctx)
 	o.listErr = r.writeMissing()
 	r.printSummary()
-	o.isPartial = r.summary.IsPartial()
+	o.isPartial = r.summary.Shortfall != ""
 	o = r.report(ctx, o)
+	if o.isExitCodeForShortfall() {
+		_, _ = fmt.Fprintf(r.out, "exiting with %d, because %s\n", ExitPartial, terminal.Clean(r.summary.Shortfall))
+	}
 
 	// The other runs may take hours, so the summary and the message have not waited for them.
 	if err := r.outlastHost(context.WithoutCancel(ctx), o); err != nil {
@@ -109,7 +114,7 @@ func Run(ctx context.Context, opts Options) (exitCode int, err error) {
 	if r.fleet != nil {
 		r.fleet.locks.close()
 	}
-	return o.exitCode(), o.err()
+	return o.exit(), o.err()
 }
 
 // prepare checks the flags, and looks the command up from where the user is.
@@ -120,6 +125,11 @@ func (r *run) prepare() (_ *exec.Cmd, err error) {
 	}
 	if err := r.check(); err != nil {
 		return nil, err
+	}
+	r.summary.Allowance, err = runsummary.ParseAllowance(r.MaxMissing)
+	if err != nil {
+		r.discreetError = "--max-missing is neither a number nor a share"
+		return nil, fmt.Errorf("--max-missing: %w", err)
 	}
 	r.noProxy, err = clientenv.ParseNoProxy(r.NoProxy)
 	if err != nil {
@@ -232,8 +242,7 @@ func (r *run) runAttached(starting context.Context, cmd *exec.Cmd, state *stated
 	detach()
 	<-detached
 	r.traffic = a.traffic
-	r.pages = a.pages
-	r.summary.Incomplete = a.incomplete
+	r.ledger.CutPending() // the worker has had no time to end them
 	return errors.Join(err, keepErr)
 }
 
@@ -244,6 +253,7 @@ func (r *run) newAttachment(state *statedir.Dir) (_ *attachment, err error) {
 		out:      r.out,
 		ready:    r.hasExit,
 		exits:    new(exitWatch),
+		ledger:   r.ledger,
 	}
 	if _, startedByRun := state.BeforeRun(); startedByRun {
 		a.patience = patienceWithHost
@@ -296,6 +306,9 @@ func (r *run) await(
 			stops <- fleetLost
 		case <-ctx.Done():
 		}
+	})
+	watching.Go(func() {
+		a.reportProgress(ctx, v1.Run{Program: r.Command.name(), StartedAt: r.summary.StartedAt}, r.summary.Allowance)
 	})
 	var deadErr error
 	watching.Go(func() {

@@ -1,32 +1,41 @@
 package runsummary
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
+	"unique"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
-	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
 // This file warns of the requests that the fleet itself has kept from their hosts. Many crawlers log such a loss as one
 // line among thousands, or not at all.
 
-// hosts is runlink.Traffic.Hosts.
-type hosts map[string]*runlink.Host
+// losses counts the entries of a Ledger's lists. So it has no request that a later try has made up for.
+type losses map[loss]int64
 
-// lossFilter selects some of a host's losses.
-type lossFilter func(*runlink.Host, runlink.Loss) bool
+// loss is what several entries have in common.
+type loss struct {
+	host *host
+	*lossKind
+}
 
-func anyLoss(*runlink.Host, runlink.Loss) bool { return true }
-
-func byCause(cause runlink.Cause) lossFilter {
-	return func(_ *runlink.Host, l runlink.Loss) bool { return l.Cause == cause }
+func (l *Ledger) losses() losses {
+	all := losses{}
+	kinds := map[unique.Handle[lossKind]]*lossKind{}
+	for _, list := range []*list{&l.missing, &l.refused, &l.parts} {
+		for _, e := range list.entries {
+			if kinds[e.kind] == nil {
+				kinds[e.kind] = new(e.kind.Value())
+			}
+			all[loss{e.host, kinds[e.kind]}]++
+		}
+	}
+	return all
 }
 
 // lost is the sum of some losses.
@@ -37,60 +46,12 @@ type lost struct {
 	hasOthers bool
 }
 
-func (all hosts) served() (requests int64) {
-	for _, host := range all {
-		requests += host.Served
-	}
-	return requests
-}
-
-func (all hosts) results() v1.Losses {
-	sum := v1.Losses{Requests: all.served()}
-	for _, host := range all {
-		for _, loss := range host.Losses {
-			loss.Cause = cmp.Or(loss.LateAfter, loss.Cause) // the queue has cost that page too
-			sum = sitestats.SumLosses(sum, loss.Results())
-		}
-	}
-	return sum
-}
-
-// withoutRecovered leaves out the lost requests whose page the command has got with a later try.
-func (all hosts) withoutRecovered() hosts {
-	missing := maps.Clone(all)
-	for name, host := range all {
-		if !slices.ContainsFunc(host.Losses, func(l runlink.Loss) bool { return l.Recovered > 0 }) {
-			continue
-		}
-		changed := *host
-		changed.Losses = nil
-		for _, loss := range host.Losses {
-			left := loss.Kind()
-			left.Count = loss.Count - loss.Recovered
-			if left.Count > 0 {
-				changed.Losses = append(changed.Losses, left)
-			}
-		}
-		missing[name] = &changed
-	}
-	return missing
-}
-
-func (all hosts) unsent() (requests int64) {
-	for _, host := range all {
-		requests += host.Unsent
-	}
-	return requests
-}
-
-func (all hosts) lost(matches lossFilter) (sum lost) {
+func (all losses) sum(matches func(loss) bool) (sum lost) {
 	counts := map[string]int64{}
-	for name, host := range all {
-		for _, loss := range host.Losses {
-			if loss.Count > 0 && matches(host, loss) {
-				counts[name] += loss.Count
-				sum.requests += loss.Count
-			}
+	for l, count := range all {
+		if matches(l) {
+			counts[l.host.name] += count
+			sum.requests += count
 		}
 	}
 	_, sum.hasOthers = counts[runlink.Others]
@@ -113,30 +74,30 @@ func (s *Summary) lossWarnings() (warnings []string) {
 	for _, rule := range []v1.Rule{v1.RuleRobots, v1.RuleDeny, v1.RuleSites, v1.RuleExits} {
 		warnings = append(warnings, s.refusalWarnings(rule)...)
 	}
-	if l := s.hosts.lost(isOverBudget); l.requests > 0 {
+	if l := s.losses.sum(isOverBudget); l.requests > 0 {
 		warnings = append(warnings, "a budget has refused "+l.of("request", "to")+
 			"; raise it under gateway.budgets in egressfleet.yaml, or wait for its next period")
 	}
-	if l := s.hosts.lost(byCause(runlink.LostAsPrivate)); l.requests > 0 {
+	if l := s.losses.sum(isPrivate); l.requests > 0 {
 		warnings = append(warnings, "the gateway has refused "+l.of("request", "to")+", because the target is private; "+
 			s.ownServiceFix(l)+"; to crawl it through the exits, set gateway.allowPrivateTargets in egressfleet.yaml "+
 			"to true for a staging site on your LAN, or to loopback for localhost only")
 	}
-	if l := s.hosts.lost(isUnreachedUpload); l.requests > 0 {
+	if l := s.losses.sum(isUnreachedUpload); l.requests > 0 {
 		warnings = append(warnings, "the exits have not delivered "+l.of("upload", "to")+"; "+s.ownServiceFix(l))
-	}
-	if outages := describeOutages(s.hosts.withoutRecovered()); outages != "" {
-		warnings = append(warnings, outages+"; crawl those pages again, or let the client retry for longer")
 	}
 	return append(warnings, s.queueWarnings()...)
 }
 
-func isOverBudget(_ *runlink.Host, l runlink.Loss) bool { return l.Rule == v1.RuleBudget }
+func isOverBudget(l loss) bool { return l.Rule == v1.RuleBudget }
+
+func isPrivate(l loss) bool { return l.IsPrivate }
 
 // isUnreachedUpload finds a service that only this machine can reach, such as one with an internal name.
-func isUnreachedUpload(host *runlink.Host, l runlink.Loss) bool {
-	hasFailed := l.Cause == runlink.LostToError && l.LateAfter == ""
-	return l.Purpose == runlink.ForUpload && hasFailed && host.Served == 0
+func isUnreachedUpload(l loss) bool {
+	isUnreached := l.Miss == runlink.MissedUnreachable || l.Miss == runlink.MissedUnanswered ||
+		l.Miss == runlink.MissedWithoutRobots
+	return l.purpose == runlink.ForUpload && isUnreached && l.host.served == 0
 }
 
 // refusalWarnings is silent about some pages of a host whose others were served. That is what rules are for.
@@ -147,22 +108,24 @@ func (s *Summary) refusalWarnings(rule v1.Rule) (warnings []string) {
 		v1.RuleSites:  "the token's list of sites",
 		v1.RuleExits:  "a rule with exits",
 	}[rule] + " has refused "
-	isUpload := func(_ *runlink.Host, l runlink.Loss) bool { return l.Rule == rule && l.Purpose == runlink.ForUpload }
-	isScript := func(_ *runlink.Host, l runlink.Loss) bool { return l.Rule == rule && l.Purpose == runlink.ForScript }
-	isWholeHost := func(host *runlink.Host, _ runlink.Loss) bool {
-		return host.Served == 0 && !slices.ContainsFunc(host.Losses, func(l runlink.Loss) bool {
-			return l.Rule != rule || isUpload(host, l) || isScript(host, l)
-		})
+	isUpload := func(l loss) bool { return l.Rule == rule && l.purpose == runlink.ForUpload }
+	isScript := func(l loss) bool { return l.Rule == rule && l.purpose == runlink.ForScript }
+	hasOtherLoss := map[*host]bool{}
+	for l := range s.losses {
+		if l.Rule != rule || isUpload(l) || isScript(l) {
+			hasOtherLoss[l.host] = true
+		}
 	}
+	isWholeHost := func(l loss) bool { return l.host.served == 0 && !hasOtherLoss[l.host] }
 
-	if l := s.hosts.lost(isUpload); l.requests > 0 {
+	if l := s.losses.sum(isUpload); l.requests > 0 {
 		warnings = append(warnings, refuser+l.of("upload", "to")+"; "+s.ownServiceFix(l))
 	}
-	if l := s.hosts.lost(isScript); l.requests > 0 {
+	if l := s.losses.sum(isScript); l.requests > 0 {
 		warnings = append(warnings, refuser+l.of("script", "from")+", so pages may lack content; "+ruleFix(rule, l))
 	}
 	// Some sites of any broad crawl let no crawler in. They are among the failing hosts, and need no warning.
-	l := s.hosts.lost(isWholeHost)
+	l := s.losses.sum(isWholeHost)
 	isOrdinary := rule == v1.RuleRobots && s.isMinor(l)
 	if l.requests > 0 && !isOrdinary {
 		warnings = append(warnings, refuser+"every request to "+l.names()+"; "+ruleFix(rule, l)+"; "+s.ownServiceFix(l))

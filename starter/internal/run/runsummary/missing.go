@@ -17,7 +17,7 @@ const maxMissingSites = 10_000
 // Missing counts the pages that the command has asked for and never got. It has no URL, because alerts quote it.
 type Missing struct {
 	Pages int64 `json:"pages"`
-	// ByFleet is the part of Pages that the fleet has cost.
+	// ByFleet is the sum of the Causes that are the fleet's.
 	ByFleet int64                  `json:"byFleet"`
 	Causes  map[runlink.Miss]int64 `json:"causes"`
 	// Sites has those with the most missing pages first.
@@ -38,44 +38,42 @@ type Doubt string
 
 // The doubts.
 const (
-	DoubtTunnels   Doubt = "tunnels"
-	DoubtRetries   Doubt = "retries"
-	DoubtBound     Doubt = "bound"
-	DoubtWorker    Doubt = "workerDied"
-	DoubtOldWorker Doubt = "oldWorker"
+	DoubtTunnels Doubt = "tunnels"
+	DoubtRetries Doubt = "retries"
+	DoubtBound   Doubt = "bound"
+	DoubtWorker  Doubt = "workerDied"
 )
 
 func (d Doubt) describe() string {
 	return map[Doubt]string{
-		DoubtTunnels:   "tunnels have hidden URLs and statuses",
-		DoubtRetries:   "after a lost upload or tunnel, a later one to the same place was taken for its retry",
-		DoubtBound:     "the crawl has more pages than a run keeps track of",
-		DoubtWorker:    "the worker has died",
-		DoubtOldWorker: "the fleet was running an earlier release",
+		DoubtTunnels: "tunnels have hidden URLs and statuses",
+		DoubtRetries: "the retries of some lost requests cannot be recognised, so each try counts as a page",
+		DoubtBound:   "more pages are missing than a run can list",
+		DoubtWorker:  "the worker has died",
 	}[d]
 }
 
-// SetMissing follows SetTraffic.
-func (s *Summary) SetMissing(p *Pages) {
-	m := Missing{Causes: map[runlink.Miss]int64{}, Sites: []MissingAtSite{}, Incomplete: []Doubt{}}
+func (s *Summary) missingOf(pages *list) Missing {
+	m := Missing{Pages: pages.count(), Causes: map[runlink.Miss]int64{}, Sites: []MissingAtSite{}, Incomplete: []Doubt{}}
 	bySite := map[string]map[runlink.Miss]int64{}
-	hasHiddenURL := false
-	for _, page := range p.listed() {
+	var hasHiddenURL, hasUnpaired bool
+	for _, page := range pages.entries {
 		kind := page.kind.Value()
-		site := kind.site
-		if bySite[site] == nil && len(bySite) >= maxMissingSites {
+		site := cmp.Or(page.host.site, runlink.Others)
+		hasNoRoom := bySite[site] == nil && len(bySite) >= maxMissingSites
+		if hasNoRoom || page.host.name == runlink.Others {
 			site = runlink.Others
 		}
 		if bySite[site] == nil {
 			bySite[site] = map[runlink.Miss]int64{}
 		}
-		bySite[site][kind.cause]++
-		m.Causes[kind.cause]++
-		m.Pages++
-		if kind.cause.IsByFleet() {
+		bySite[site][kind.Miss]++
+		m.Causes[kind.Miss]++
+		if kind.Miss.IsByFleet() {
 			m.ByFleet++
 		}
 		hasHiddenURL = hasHiddenURL || page.url == ""
+		hasUnpaired = hasUnpaired || kind.isUnique
 	}
 
 	for name, causes := range bySite {
@@ -85,58 +83,34 @@ func (s *Summary) SetMissing(p *Pages) {
 		return cmp.Or(cmp.Compare(b.Pages, a.Pages), cmp.Compare(a.Name, b.Name))
 	})
 
-	hasOnlyUnusedTunnels := slices.ContainsFunc(s.Sites, func(site Site) bool { return isDistrusted(site.Site) })
 	for _, row := range []struct {
 		doubt Doubt
 		holds bool
 	}{
-		{DoubtTunnels, s.Total.Hidden || hasHiddenURL || hasOnlyUnusedTunnels},
-		{DoubtRetries, p.hasAssumedRetry && !s.Total.Hidden},
-		{DoubtBound, p.beyondBound > 0 || (p.hasForgottenAnswers && m.Pages > 0)},
+		{DoubtTunnels, s.Total.Hidden || hasHiddenURL},
+		{DoubtRetries, hasUnpaired},
+		{DoubtBound, pages.unlisted > 0},
 		{DoubtWorker, s.Incomplete},
-		{DoubtOldWorker, p.hasOldWorker},
 	} {
 		if row.holds {
 			m.Incomplete = append(m.Incomplete, row.doubt)
 		}
 	}
-	s.Missing = m
-	s.hasUnlistedFleetLoss = p.beyondBoundByFleet > 0
+	return m
 }
 
-// IsPartial reports whether a page is missing because of the fleet.
-func (s *Summary) IsPartial() bool { return s.Missing.ByFleet > 0 || s.hasUnlistedFleetLoss }
-
-// describePartial returns the concern of a summary that IsPartial.
-func (s *Summary) describePartial() string {
-	m := s.Missing
-	if m.ByFleet == 0 {
-		return "the fleet has lost pages beyond those that a run keeps track of"
-	}
-	causes := map[runlink.Miss]int64{}
-	for cause, n := range m.Causes {
-		if cause.IsByFleet() {
-			causes[cause] = n
-		}
-	}
-	return fmt.Sprintf("the fleet has cost the crawl %s (%s)", m.count(m.ByFleet), describeMisses(causes))
-}
-
-func (m Missing) count(pages int64) string {
-	count := explain.Plural(int(pages), "page")
-	if len(m.Incomplete) > 0 {
-		return "at least " + count
-	}
-	return count
-}
-
-// missingText returns "" if it is certain that no page is missing.
-func (s *Summary) missingText() string {
+// pagesText says what has become of the command's pages.
+func (s *Summary) pagesText() string {
 	m := s.Missing
 	var b strings.Builder
+	fmt.Fprintf(&b, "  Pages: %d served, %d missing", s.ServedPages, m.Pages)
+	if s.RefusedPages > 0 {
+		fmt.Fprintf(&b, ", %d refused by a rule", s.RefusedPages)
+	}
+	b.WriteString("\n")
+
 	if m.Pages > 0 {
-		fmt.Fprintf(&b, "  Missing: %s, %s because of the fleet; %s\n",
-			m.count(m.Pages), countOrNone(m.ByFleet), s.whereIsTheList())
+		b.WriteString("  Missing" + s.whereIsTheList() + ":\n")
 		shown := m.Sites[:min(len(m.Sites), maxShownSites)]
 		for _, site := range shown {
 			fmt.Fprintf(&b, "    %s: %s\n", terminal.Clean(site.Name), describeMisses(site.Causes))
@@ -151,44 +125,23 @@ func (s *Summary) missingText() string {
 		doubts = append(doubts, doubt.describe())
 	}
 	if len(doubts) > 0 {
-		fmt.Fprintf(&b, "  The list of missing pages is incomplete: %s\n", strings.Join(doubts, ", and "))
+		fmt.Fprintf(&b, "  The list of missing pages is not exact: %s\n", strings.Join(doubts, ", and "))
 	}
 	return b.String()
 }
 
-func countOrNone(n int64) string {
-	if n == 0 {
-		return "none"
-	}
-	return fmt.Sprint(n)
-}
-
 func (s *Summary) whereIsTheList() string {
 	if s.MissingFile == "" {
-		return "with --missing FILE, a run lists them"
+		return ""
 	}
-	return "the list is in " + terminal.Clean(s.MissingFile)
+	return ", and listed in " + terminal.Clean(s.MissingFile)
 }
 
 // describeMisses returns a text such as "no exit×7, server error×1".
 func describeMisses(causes map[runlink.Miss]int64) string {
 	var parts []string
 	for _, cause := range mostFrequentFirst(causes) {
-		parts = append(parts, fmt.Sprintf("%s×%d", describeMiss(cause), causes[cause]))
+		parts = append(parts, fmt.Sprintf("%s×%d", describeCause(string(cause)), causes[cause]))
 	}
 	return strings.Join(parts, ", ")
-}
-
-func describeMiss(cause runlink.Miss) string {
-	return cmp.Or(map[runlink.Miss]string{
-		runlink.MissedWithoutExit:   "no exit",
-		runlink.MissedByCut:         "cut by the fleet",
-		runlink.MissedByServerError: "server error",
-		runlink.MissedByRateLimit:   "rate limited",
-		runlink.MissedWithoutRobots: "robots.txt unreadable",
-		runlink.MissedUnanswered:    "no response",
-		runlink.MissedBrokenOff:     "broken off by the site",
-		runlink.MissedGivenUp:       "given up by the crawler",
-		runlink.MissedUnsent:        "not sent",
-	}[cause], terminal.Clean(string(cause)))
 }

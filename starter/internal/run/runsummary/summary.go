@@ -30,13 +30,19 @@ type Summary struct {
 	// Direct has the connection that has failed the run by bypassing the proxy, if any. Error describes it.
 	Direct []process.Connection `json:"direct,omitempty"`
 
+	// Shortfall says why the crawl is not whole. It is empty if it is, or if the command has not run.
+	Shortfall string `json:"shortfall,omitempty"`
+	// ServedPages counts the requests for a page that a site has answered.
+	ServedPages int64 `json:"servedPages"`
+	// RefusedPages counts the pages that robots.txt, deny or a token's sites have taken out of the crawl.
+	RefusedPages int64   `json:"refusedPages"`
+	Missing      Missing `json:"missing"`
+
 	// Served and Lost count the command's requests by their result. Unlike Total, they count no attempts.
 	Served int64 `json:"served"`
 	Lost   int64 `json:"lost"`
 	// Unsent counts the requests that ended while they waited in the gateway, after the command was asked to end.
 	Unsent int64 `json:"unsent,omitempty"`
-
-	Missing Missing `json:"missing"`
 
 	Total runlink.Site `json:"total"`
 	// Sites has those with the most failures first, and then those with the most requests.
@@ -55,7 +61,8 @@ type Summary struct {
 	Cost     Cost     `json:"cost"`
 	Warnings []string `json:"warnings"`
 
-	// These are only for the warnings.
+	// These are only for the shortfall and the warnings.
+	Allowance     Allowance         `json:"-"`
 	NoProxy       clientenv.NoProxy `json:"-"`
 	SiteWait      time.Duration     `json:"-"`
 	SetUpWarnings []string          `json:"-"`
@@ -63,12 +70,10 @@ type Summary struct {
 
 	MissingFile string `json:"-"` // as typed
 
-	hasUnlistedFleetLoss bool
-
-	hosts       hosts
-	withReferer runlink.Schemes
-	denials     map[string]runlink.Denials
-	workers     int // as in runlink.Traffic
+	hosts   map[string]*host
+	losses  losses
+	denials map[string]runlink.Denials
+	workers int // as in runlink.Traffic
 }
 
 // The values of Summary.CutShortBy for a command that the run itself has ended.
@@ -93,8 +98,8 @@ type Rejection struct {
 	Count  int64  `json:"count"`
 }
 
-// SetTraffic fills in the traffic, and the warnings that follow from it and from the fields before it.
-func (s *Summary) SetTraffic(traffic runlink.Traffic) {
+// SetTraffic fills in what the command has got, and all that follows from it and from the fields that are set already.
+func (s *Summary) SetTraffic(traffic runlink.Traffic, ledger *Ledger) {
 	s.Total = *runlink.NewSite()
 	s.Sites = []Site{}
 	for name, counted := range traffic.Sites {
@@ -121,15 +126,21 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic) {
 		)
 	})
 
-	s.hosts = traffic.Hosts
-	s.withReferer = traffic.WithReferer
+	s.Incomplete = ledger.deadWorkers > 0
+	s.Shortfall = s.shortfall(ledger)
+	s.ServedPages = ledger.servedPages
+	s.RefusedPages = ledger.refused.count()
+	s.Missing = s.missingOf(&ledger.missing)
+	s.Served = ledger.served
+	s.Lost = ledger.lost
+	s.Unsent = ledger.unsent
+
+	s.hosts = ledger.hosts
+	s.losses = ledger.losses()
 	s.denials = traffic.Denials
 	s.workers = traffic.Workers
-	s.Served = s.hosts.served()
-	s.Lost = s.hosts.lost(anyLoss).requests
-	s.Unsent = s.hosts.unsent()
-	s.FailingHosts = s.hosts.failing()
-	s.TLSErrors = s.hosts.tlsErrors()
+	s.FailingHosts = s.failingHosts()
+	s.TLSErrors = s.tlsErrors()
 	s.Exits = exitsOf(traffic)
 
 	s.Rejections = []Rejection{}

@@ -39,7 +39,9 @@ func (s *Summary) Text() string {
 	if len(s.Sites) > 0 {
 		b.WriteString(terminal.Screen{}.Table("  ", s.rows()))
 	}
-	b.WriteString(s.missingText())
+	if s.hasStartedCommand() {
+		b.WriteString(s.pagesText())
+	}
 	b.WriteString(s.failingHostsText())
 	b.WriteString(s.latestErrors())
 	b.WriteString(s.tlsErrorsText())

@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
-	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
@@ -18,12 +17,12 @@ type TLSError struct {
 }
 
 // tlsErrors has the hosts that have lost the most requests first.
-func (all hosts) tlsErrors() (errs []TLSError) {
-	affected := all.lost(func(host *runlink.Host, l runlink.Loss) bool {
-		return host.TLSError != "" && proxyerr.Unreached(l.Unreached).IsInTLS()
+func (s *Summary) tlsErrors() (errs []TLSError) {
+	affected := s.losses.sum(func(l loss) bool {
+		return l.host.tlsError != "" && proxyerr.Unreached(l.Unreached).IsInTLS()
 	})
 	for _, name := range affected.hosts[:min(len(affected.hosts), maxListedHosts)] {
-		errs = append(errs, TLSError{Host: name, Error: all[name].TLSError})
+		errs = append(errs, TLSError{Host: name, Error: s.hosts[name].tlsError})
 	}
 	return errs
 }

@@ -43,8 +43,7 @@ func (s *Summary) warnings() []string {
 
 	switch {
 	case s.LeftBehind != "":
-		warnings = append(warnings, s.LeftBehind+" was still running when the command ended, and has lost the proxy; "+
-			"if it is part of the crawl, let the script wait for it")
+		warnings = append(warnings, s.leftBehind())
 	case !s.isEmpty(), len(s.Direct) > 0:
 	case *s.CommandExitCode == 0:
 		warnings = append(warnings, probablyDirect)
