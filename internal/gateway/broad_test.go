@@ -65,7 +65,7 @@ func TestDeadHost_FailsWithinOneTurnWithItsCause(t *testing.T) {
 				assert.Equal(t, 2*time.Second, time.Since(start), "each try takes a turn, for %s in %s", header, p)
 				traffic := end()
 				assert.EqualValues(t, 3, traffic.Sites["dead.invalid"].Requests, "the gateway's own are not counted")
-				assert.EqualValues(t, want.cause, traffic.Hosts["dead.invalid"].Losses[0].Unreached, header)
+				assert.EqualValues(t, want.cause, lossesOf(traffic)[0].Unreached, header)
 				assert.Empty(t, l.ejected())
 			})
 		}
@@ -140,7 +140,7 @@ func TestDeadHost_WithABadCertificateHoldsNoRelayedTunnel(t *testing.T) {
 			got.assertRefused(t, http.StatusServiceUnavailable, "certificate is for another name")
 			assert.LessOrEqual(t, took, time.Second)
 		}
-		assert.EqualValues(t, proxyerr.BadCertificate, end().Hosts[site].Losses[0].Unreached)
+		assert.EqualValues(t, proxyerr.BadCertificate, lossesOf(end())[0].Unreached)
 	})
 }
 
@@ -164,7 +164,7 @@ func TestDeadHost_ThatOutlastsItsClientsIsCountedWithItsCause(t *testing.T) {
 			require.Regexp(t, "cancelled after waiting .*, because .* in time", request.Error)
 		}
 		traffic := end()
-		require.EqualValues(t, proxyerr.NoAnswer, traffic.Hosts[site].Losses[0].Unreached)
+		require.EqualValues(t, proxyerr.NoAnswer, lossesOf(traffic)[0].Unreached)
 		require.Equal(t, map[string]int64{"siteError": 2}, traffic.Sites[site].Failures)
 	})
 }

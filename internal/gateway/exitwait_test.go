@@ -129,7 +129,7 @@ func TestExitWait_NamesTheCauseAfterSiteWait(t *testing.T) {
 	eachExitLoss(t, func(t *testing.T, l *lab, p protocol, loss exitLoss, _ func()) {
 		endRun := l.attach(new(runport.Port))
 		got, took := l.timed(p, site, "")
-		assert.Equal(t, []runlink.Loss{{Cause: runlink.LostWithoutExit, Count: 1}}, endRun().Hosts[site].Losses)
+		assert.Equal(t, []runlink.Miss{runlink.MissedWithoutExit}, missesOf(endRun()))
 		got.assertRefused(t, loss.status, loss.cause)
 		assert.GreaterOrEqual(t, took, longSiteWait)
 		assert.LessOrEqual(t, took, longSiteWait+l.opts.Limits.AttemptTimeout)

@@ -152,7 +152,8 @@ func TestInsecure_DoesNotFollowARedirectToAnotherHost(t *testing.T) {
 		_, err := l.crawler(intercepted).Get("https://" + site + "/page")
 		require.Error(t, err)
 		assert.Len(t, l.visitsTo(""), 1)
-		assert.Contains(t, end().Hosts[site].TLSError, otherRule)
+		requests := end().Requests
+		assert.Contains(t, requests[len(requests)-1].TLSError, otherRule)
 	})
 }
 

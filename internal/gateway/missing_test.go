@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/runlink"
@@ -35,14 +36,35 @@ func trickles(head string, gap time.Duration) behaviour {
 	})
 }
 
-// missesOf returns the Miss of each request that has ended, which is "" for an answer.
+// missesOf returns the Miss of each request for a page that has ended, which is "" for an answer.
 func missesOf(traffic runlink.Traffic) (misses []runlink.Miss) {
-	for _, page := range traffic.Pages {
-		if !page.IsPending {
-			misses = append(misses, page.Miss)
+	for _, r := range traffic.Requests {
+		if !r.IsPending && !r.IsNoPage {
+			misses = append(misses, r.Miss)
 		}
 	}
 	return misses
+}
+
+// lossesOf returns the losses of all requests that have ended, without their figures.
+func lossesOf(traffic runlink.Traffic) (losses []runlink.Loss) {
+	for _, r := range traffic.Requests {
+		if !r.IsPending && r.Miss != "" {
+			r.SpacingSeconds = 0
+			r.TimeoutSeconds = 0
+			losses = append(losses, r.Loss)
+		}
+	}
+	return losses
+}
+
+func servedIn(traffic runlink.Traffic) (served int) {
+	for _, r := range traffic.Requests {
+		if r.Miss == "" {
+			served++
+		}
+	}
+	return served
 }
 
 func TestOutcome_OfACutResponseIsTheSameEverywhere(t *testing.T) {
@@ -54,17 +76,16 @@ func TestOutcome_OfACutResponseIsTheSameEverywhere(t *testing.T) {
 		result string
 		stats  string
 		miss   runlink.Miss
-		lost   bool
 	}{
 		"the site hangs up": {
 			exit:   responds(partialResponse),
 			end:    func(*tlsLab, *testUpstream, *client) {},
-			result: "target_error", stats: "siteError", miss: runlink.MissedBrokenOff, lost: true,
+			result: "target_error", stats: "siteError", miss: runlink.MissedBrokenOff,
 		},
 		"the site stalls": {
 			exit:   trickles(partialResponse, 30*time.Second),
 			end:    func(_ *tlsLab, _ *testUpstream, c *client) { _ = c.Close() },
-			result: "target_error", stats: "siteError", miss: runlink.MissedBrokenOff, lost: true,
+			result: "target_error", stats: "siteError", miss: runlink.MissedBrokenOff,
 		},
 		"the exit dies": {
 			exit: httpProxy(func(_ *testUpstream, c net.Conn, _ *http.Request) {
@@ -72,22 +93,22 @@ func TestOutcome_OfACutResponseIsTheSameEverywhere(t *testing.T) {
 				<-time.After(10 * time.Second)
 			}),
 			end:    func(l *tlsLab, exit *testUpstream, _ *client) { l.setReachable(exit, false) },
-			result: "upstream_error", stats: "exitError", miss: runlink.MissedByCut, lost: true,
+			result: "upstream_error", stats: "exitError", miss: runlink.MissedByCut,
 		},
 		"a budget runs out": {
 			exit:   flowing,
 			end:    func(l *tlsLab, _ *testUpstream, _ *client) { l.spend(providerBudget("local")) },
-			result: "forbidden", stats: "ok", miss: runlink.MissedOverBudget, lost: true,
+			result: "forbidden", stats: "ok", miss: runlink.MissedOverBudget,
 		},
 		"the gateway stops": {
 			exit:   flowing,
 			end:    func(l *tlsLab, _ *testUpstream, _ *client) { l.stop() },
-			result: "canceled", stats: "canceled", miss: runlink.MissedByCut, lost: true,
+			result: "canceled", stats: "canceled", miss: runlink.MissedByCut,
 		},
 		"the client has had enough": {
 			exit:   flowing,
 			end:    func(_ *tlsLab, _ *testUpstream, c *client) { _ = c.Close() },
-			result: "canceled", stats: "ok", miss: runlink.MissedGivenUp,
+			result: "canceled", stats: "ok",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -104,16 +125,14 @@ func TestOutcome_OfACutResponseIsTheSameEverywhere(t *testing.T) {
 
 				traffic := end()
 				require.Equal(t, []runlink.Miss{row.miss}, missesOf(traffic))
-				assert.Equal(t, http.StatusOK, traffic.Pages[0].Status)
-				host := traffic.Host(site)
-				assert.Zero(t, host.Served)
-				assert.Equal(t, row.lost, len(host.Losses) == 1)
+				isLost := row.miss != ""
+				assert.Equal(t, isLost, traffic.Requests[0].Status == http.StatusOK)
 				assert.Equal(t, outcomeCounts{row.stats: 1}, outcomesOf(l.Statistics(everything).Total))
 				assert.Regexp(t, "result="+row.result+" .* status=200", l.logs.String())
 				assert.InDelta(t, 1, testutil.ToFloat64(l.metrics.requests.WithLabelValues("http", row.result)), 0)
 				failed, err := l.Requests(requestlog.Query{Failed: true})
 				require.NoError(t, err)
-				assert.Equal(t, row.lost, len(failed.Items) == 1)
+				assert.Equal(t, isLost, len(failed.Items) == 1)
 			})
 		})
 	}
@@ -134,9 +153,7 @@ func TestMissing_LeavesOutAResponseThatItsClientNeedNotRead(t *testing.T) {
 			advance(5500 * time.Millisecond)
 			require.NoError(t, c.Close())
 			advance(time.Second)
-			traffic := end()
-			require.Equal(t, []runlink.Miss{""}, missesOf(traffic), head)
-			require.EqualValues(t, 1, traffic.Hosts[site].Served)
+			require.Equal(t, []runlink.Miss{""}, missesOf(end()), head)
 		})
 	}
 }
@@ -150,8 +167,12 @@ func TestMissing_TellsAnAnswerFromTheSitesFailure(t *testing.T) {
 	}{
 		{respondsStatus(200), "", 0},
 		{respondsStatus(301), "", 0},
-		{respondsStatus(401), "", 0},
+		{respondsStatus(400), "", 0},
 		{respondsStatus(404), "", 0},
+		{respondsStatus(410), "", 0},
+		{respondsStatus(401), runlink.MissedByDenial, 401},
+		{respondsStatus(402), runlink.MissedByDenial, 402},
+		{respondsStatus(451), runlink.MissedByDenial, 451},
 		{respondsStatus(403), runlink.MissedByBan, 403},
 		{respondsStatus(429), runlink.MissedByRateLimit, 429},
 		{respondsStatus(500), runlink.MissedByServerError, 500},
@@ -166,9 +187,12 @@ func TestMissing_TellsAnAnswerFromTheSitesFailure(t *testing.T) {
 			l.client().send(plainRequest("GET", wwwHost, "/a%20b?c=d&e=\xff"))
 			advance(time.Minute)
 
-			pages := end().Pages
+			pages := end().Requests
 			require.Len(t, pages, 1)
-			want := runlink.Page{ID: pages[0].ID, Miss: row.want, Status: row.status}
+			want := runlink.Request{ID: pages[0].ID, Began: pages[0].Began, Host: wwwHost, Miss: row.want, Status: row.status}
+			if row.want == runlink.MissedUnreachable {
+				want.Unreached = string(proxyerr.UnknownName)
+			}
 			if row.want != "" {
 				want.URL = "http://" + wwwHost + "/a%20b?c=d&e=%FF"
 				want.Site = site
@@ -179,7 +203,7 @@ func TestMissing_TellsAnAnswerFromTheSitesFailure(t *testing.T) {
 	}
 }
 
-func TestMissing_TakesTheOwnersAndTheSitesRulesForAnswers(t *testing.T) {
+func TestMissing_ExcusesWhatARuleRefusesApartFromAnUploadUnderRobots(t *testing.T) {
 	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.useSites(`[{match: "*", robots: obey}, {match: ads.invalid, deny: true}]`)
@@ -188,20 +212,26 @@ func TestMissing_TakesTheOwnersAndTheSitesRulesForAnswers(t *testing.T) {
 		end := l.attach(port)
 		l.client().roundTrip(plainRequest("GET", site, "/private"))
 		l.client().roundTrip(plainRequest("GET", "ads.invalid", "/"))
+		l.client().roundTrip(plainRequest("POST", "ads.invalid", "/", "Content-Length: 0"))
+		l.client().roundTrip(plainRequest("POST", site, "/private", "Content-Length: 0", "Sec-Fetch-Dest: empty"))
+		l.client().roundTrip(plainRequest("POST", site, "/private", "Content-Length: 0"))
+		l.client().roundTrip(plainRequest("DELETE", site, "/private"))
 		l.client().roundTrip(plainRequest("GET", "10.1.2.3", "/"))
+		l.client().roundTrip(plainRequest("GET", "10.1.2.3", "/", "Sec-Fetch-Dest: empty"))
 		l.serveStatus(http.StatusInternalServerError)
 		l.client().roundTrip(plainRequest("GET", "other.invalid", "/"))
 		l.client().roundTrip(plainRequest("GET", "other.invalid", "/robots.txt"))
-		require.Equal(t, []runlink.Miss{"", "", runlink.MissedRefused, runlink.MissedWithoutRobots}, missesOf(end()))
+		const excused, refused = runlink.MissedByRule, runlink.MissedRefused
+		want := []runlink.Miss{excused, excused, excused, excused, refused, refused, refused, runlink.MissedWithoutRobots}
+		require.Equal(t, want, missesOf(end()))
 	})
 }
 
-func TestMissing_BlamesTheQueueOnlyForWhatTheCrawlerStillWanted(t *testing.T) {
+func TestMissing_HasEachPageThatIsDroppedInTheQueue(t *testing.T) {
 	t.Parallel()
 	const browser, referer = "User-Agent: Mozilla/5.0", "Referer: http://" + site + "/"
 	beacon := []string{referer, "Sec-Fetch-Dest: empty", "Sec-Fetch-Mode: no-cors"}
 	queue := []runlink.Miss{runlink.MissedInQueue}
-	givenUp := []runlink.Miss{runlink.MissedGivenUp}
 	for name, row := range map[string]struct {
 		headers []string
 		waits   time.Duration
@@ -209,17 +239,16 @@ func TestMissing_BlamesTheQueueOnlyForWhatTheCrawlerStillWanted(t *testing.T) {
 	}{
 		"a timeout":                  {waits: 5 * time.Second, want: queue},
 		"our 429":                    {waits: time.Minute, want: queue},
-		"a change of mind":           {waits: time.Second, want: givenUp},
+		"a change of mind":           {waits: 100 * time.Millisecond, want: queue},
 		"a browser's page":           {[]string{browser, "Sec-Fetch-Dest: document"}, 5 * time.Second, queue},
 		"its plain page":             {[]string{browser, referer, "Accept: text/html"}, 5 * time.Second, queue},
 		"its image":                  {[]string{browser, "Sec-Fetch-Dest: image"}, 5 * time.Second, nil},
 		"its frame":                  {[]string{browser, "Sec-Fetch-Dest: iframe"}, time.Minute, nil},
 		"its prefetch":               {[]string{browser, "Sec-Purpose: prefetch"}, time.Minute, nil},
 		"its plain image":            {[]string{browser, referer, "Accept: image/png"}, 5 * time.Second, nil},
-		"its plain script":           {[]string{browser, referer, "Accept: */*"}, 5 * time.Second, givenUp},
+		"its plain script":           {[]string{browser, referer, "Accept: */*"}, 5 * time.Second, queue},
 		"its beacon":                 {beacon, time.Minute, nil},
-		"a timeout of two seconds":   {waits: 1900 * time.Millisecond, want: queue},
-		"a script's request":         {[]string{browser, "Sec-Fetch-Dest: empty"}, 5 * time.Second, givenUp},
+		"a script's request":         {[]string{browser, "Sec-Fetch-Dest: empty"}, 5 * time.Second, queue},
 		"our 429 to such a request":  {[]string{browser, "Sec-Fetch-Dest: empty"}, time.Minute, queue},
 		"a crawler that has Referer": {[]string{referer}, 5 * time.Second, queue},
 	} {
@@ -238,30 +267,44 @@ func TestMissing_BlamesTheQueueOnlyForWhatTheCrawlerStillWanted(t *testing.T) {
 	}
 }
 
-func TestMissing_KnowsThatNoTimeoutIsShorterThanAWaitThatItsClientHasSatThrough(t *testing.T) {
+func TestMissing_HasABrowsersFetchUnlessThePageNoLongerNeedsIt(t *testing.T) {
 	t.Parallel()
-	for _, row := range []struct {
-		agent string
-		waits time.Duration
-		want  runlink.Miss
+	silent := httpProxy(func(_ *testUpstream, c net.Conn, _ *http.Request) { _, _ = io.Copy(io.Discard, c) })
+	for name, row := range map[string]struct {
+		method, rate string
+		exit         behaviour
+		want         []runlink.Miss
 	}{
-		{"patient", 5 * time.Second, runlink.MissedGivenUp},
-		{"patient", 9800 * time.Millisecond, runlink.MissedInQueue},
-		{"other", 5 * time.Second, runlink.MissedInQueue},
+		"a read in the queue":   {"GET", "0.01", working, []runlink.Miss{runlink.MissedInQueue}},
+		"a report in the queue": {"POST", "0.01", working, nil},
+		"a long poll":           {"GET", "10", silent, nil},
+		"a server error":        {"GET", "10", respondsStatus(500), []runlink.Miss{runlink.MissedByServerError}},
 	} {
-		simulateRobots(t, func(t *testing.T, l *robotsLab) {
-			l.useSites(`[{match: "*", rate: 0.1}]`)
-			l.start(l.exits("a")...)
+		simulateSockets(t, func(t *testing.T, l *tlsLab) {
+			l.useSites(`[{match: "*", rate: ` + row.rate + `}]`)
+			exit := l.upstream("a", working)
+			l.start(exit)
+			l.get("/", "")
+			exit.set(row.exit)
 			end := l.attach(new(runport.Port))
-			for range 2 { // the second waits for ten seconds
-				l.client().roundTrip(plainRequest("GET", site, "/", "User-Agent: patient"))
-			}
 			c := l.client()
-			c.send(plainRequest("GET", site, "/page", "User-Agent: "+row.agent))
-			advance(row.waits)
+			c.send(plainRequest(row.method, site, "/api", "Sec-Fetch-Dest: empty", "Content-Length: 0"))
+			advance(5 * time.Second)
 			require.NoError(t, c.Close())
 			advance(2 * time.Second)
-			require.Equal(t, []runlink.Miss{"", "", row.want}, missesOf(end()), row)
+			require.Equal(t, row.want, missesOf(end()), name)
+		})
+	}
+}
+
+func TestMissing_HasARequestThatIsTurnedAwayBeforeItsURLIsRead(t *testing.T) {
+	t.Parallel()
+	for _, request := range []string{"GET ftp://" + site + "/ HTTP/1.1\r\nHost: " + site + "\r\n\r\n", "GET\r\n\r\n"} {
+		simulate(t, func(t *testing.T, l *lab) {
+			l.start()
+			end := l.attach(new(runport.Port))
+			l.client().roundTrip(request)
+			require.Equal(t, []runlink.Miss{runlink.MissedRefused}, missesOf(end()), request)
 		})
 	}
 }
@@ -282,7 +325,7 @@ func TestMissing_HasAPageThatWasPutOffUntilItIsFetched(t *testing.T) {
 
 		traffic := end()
 		require.Equal(t, []runlink.Miss{runlink.MissedByRateLimit, runlink.MissedInPause, ""}, missesOf(traffic))
-		require.Equal(t, traffic.Pages[1].ID, traffic.Pages[2].ID)
+		require.Equal(t, traffic.Requests[1].ID, traffic.Requests[2].ID)
 		require.EqualValues(t, 1, traffic.Sites[site].Refusals[v1.RulePause])
 	})
 }
@@ -307,7 +350,7 @@ func TestMissing_BlamesTheFleetForALackOfExits(t *testing.T) {
 		traffic := end()
 		want := []runlink.Miss{runlink.MissedWithoutExit, runlink.MissedWithoutExit, runlink.MissedUnsent}
 		require.Equal(t, want, missesOf(traffic))
-		require.Equal(t, runlink.Page{ID: traffic.Pages[1].ID, IsShared: true, Miss: want[1], Site: site}, traffic.Pages[1])
+		require.True(t, traffic.Requests[1].IsUnique, "a later tunnel need not be its retry")
 	})
 }
 
@@ -329,7 +372,7 @@ func TestMissing_HasTheURLsThatATokensBudgetRefuses(t *testing.T) {
 		require.NotErrorIs(t, err, io.EOF)
 
 		l.crawler(noLogin).get("/page").assertRefused(t, http.StatusForbidden, "rule=budget")
-		missed := slices.DeleteFunc(end().Pages, func(p runlink.Page) bool { return p.URL == "" })
+		missed := slices.DeleteFunc(end().Requests, func(p runlink.Request) bool { return p.URL == "" })
 		require.Len(t, missed, 1)
 		require.Equal(t, runlink.MissedOverBudget, missed[0].Miss)
 		require.Equal(t, "https://"+site+"/page", missed[0].URL)
@@ -347,66 +390,29 @@ func TestMissing_TellsUploadsApartByTheirBodies(t *testing.T) {
 		}
 		l.client().roundTrip(plainRequest("GET", site, "/"))
 
-		var kinds []string
-		pages := end().Pages
+		for _, boundary := range []string{"first", "second"} {
+			form := "--" + boundary + "\r\n\r\nvalue\r\n--" + boundary + "--"
+			l.client().roundTrip(plainRequest("POST", site, "/", fmt.Sprint("Content-Length: ", len(form)),
+				"Content-Type: multipart/form-data; boundary="+boundary) + form)
+			l.upload(http.MethodPut, large+boundary)
+		}
+
+		var firstTries []int
+		pages := end().Requests
 		for _, page := range pages {
-			first := slices.IndexFunc(pages, func(p runlink.Page) bool { return p.ID == page.ID })
-			kinds = append(kinds, fmt.Sprint(first, page.IsShared))
+			first := slices.IndexFunc(pages, func(p runlink.Request) bool { return p.ID == page.ID })
+			firstTries = append(firstTries, first)
 		}
-		require.Equal(t, []string{"0 false", "1 false", "0 false", "3 true", "3 true", "5 false"}, kinds)
-	})
-}
-
-func TestMissing_KnowsAShorterTimeoutByItsSecondRequest(t *testing.T) {
-	t.Parallel()
-	simulateRobots(t, func(t *testing.T, l *robotsLab) {
-		l.useSites(`[{match: "*", rate: 0.05}]`)
-		l.start(l.exits("a")...)
-		end := l.attach(new(runport.Port))
-		for range 2 { // the second waits for twenty seconds
-			l.client().roundTrip(plainRequest("GET", site, "/"))
-		}
-		for _, waits := range []time.Duration{3 * time.Second, 5 * time.Second, 5 * time.Second} {
-			c := l.client()
-			c.send(plainRequest("GET", site, "/page"))
-			advance(waits)
-			require.NoError(t, c.Close())
-			advance(0)
-		}
-		givenUp := runlink.MissedGivenUp
-		require.Equal(t, []runlink.Miss{"", "", givenUp, givenUp, runlink.MissedInQueue}, missesOf(end()))
-	})
-}
-
-func TestMissing_KnowsAVeryShortTimeoutByItsSecondOccasion(t *testing.T) {
-	t.Parallel()
-	simulateRobots(t, func(t *testing.T, l *robotsLab) {
-		l.useSites(`[{match: "*", rate: 0.05}]`)
-		l.start(l.exits("a")...)
-		l.get("/", "")
-		end := l.attach(new(runport.Port))
-		for range 2 {
-			clients := []*client{l.client(), l.client(), l.client()}
-			for _, c := range clients {
-				c.send(plainRequest("GET", site, "/page"))
-			}
-			advance(time.Second)
-			for _, c := range clients {
-				require.NoError(t, c.Close())
-			}
-			advance(0)
-		}
-		givenUp, queue := runlink.MissedGivenUp, runlink.MissedInQueue
-		require.Equal(t, []runlink.Miss{givenUp, givenUp, givenUp, queue, queue, queue}, missesOf(end()))
+		require.Equal(t, []int{0, 1, 0, 3, 4, 5, 6, 7, 6, 7}, firstTries)
 	})
 }
 
 func TestMissing_BlamesTheQueueForATimeoutThatEndsInTheBody(t *testing.T) {
 	t.Parallel()
 	for readsFor, want := range map[time.Duration]runlink.Miss{
-		100 * time.Millisecond: runlink.MissedGivenUp,
+		100 * time.Millisecond: "",
 		3 * time.Second:        runlink.MissedInQueue,
-		30 * time.Second:       runlink.MissedGivenUp,
+		30 * time.Second:       "",
 	} {
 		simulateSockets(t, func(t *testing.T, l *tlsLab) {
 			l.useSites(`[{match: "*", rate: 0.1}]`)
@@ -420,9 +426,7 @@ func TestMissing_BlamesTheQueueForATimeoutThatEndsInTheBody(t *testing.T) {
 			advance(10*time.Second + readsFor)
 			require.NoError(t, c.Close())
 			advance(time.Second)
-			traffic := end()
-			require.Equal(t, []runlink.Miss{want}, missesOf(traffic), readsFor)
-			require.Equal(t, want.IsByFleet(), len(traffic.Host(site).Losses) == 1)
+			require.Equal(t, []runlink.Miss{want}, missesOf(end()), readsFor)
 		})
 	}
 }
@@ -458,7 +462,7 @@ func TestMissing_HasATunnelThatCarriedNothingUnlessABrowserHasOpenedIt(t *testin
 			l.start(l.exits("a")...)
 			end := l.attachIntercepting(new(runport.Port))
 			l.client().send("CONNECT " + site + ":443 HTTP/1.1\r\nUser-Agent: " + agent + "\r\n\r\n")
-			advance(time.Minute)
+			advance(time.Hour)
 			require.Equal(t, want, missesOf(end()), agent)
 		})
 	}
@@ -477,15 +481,18 @@ func TestMissing_IsToldOfAPendingPageInCaseTheWorkerDies(t *testing.T) {
 
 		l.client().send(plainRequest("GET", site, "/page"))
 		advance(time.Second)
-		pending := port.Take().Pages
-		id := pending[0].ID
-		require.Equal(t, []runlink.Page{
-			{ID: id, Miss: runlink.MissedByCut, IsPending: true, URL: "http://" + site + "/page", Site: site},
+		pending := port.Take().Requests
+		answer := runlink.Request{ID: pending[0].ID, Began: time.Now().Add(-time.Second).UnixMicro(), Host: site}
+		require.Equal(t, []runlink.Request{
+			{
+				ID: answer.ID, Began: answer.Began, Host: site, Miss: runlink.MissedByCut, IsPending: true,
+				URL: "http://" + site + "/page", Site: site,
+			},
 		}, pending)
-		require.Empty(t, port.Take().Pages)
+		require.Empty(t, port.Take().Requests)
 
 		advance(time.Minute)
 		require.Len(t, port.Urgent, 1)
-		require.Equal(t, []runlink.Page{{ID: id}}, end().Pages)
+		require.Equal(t, []runlink.Request{answer}, end().Requests)
 	})
 }

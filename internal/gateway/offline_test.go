@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -185,9 +186,9 @@ func (l *networkLab) requireQuickErrors(p protocol, between func()) {
 	assert.LessOrEqual(l.t, l.attemptsAt(site), (pages+1)*len(l.upstreams), "only the first page is tried twice")
 	assert.NotZero(l.t, l.siteView().Failures["siteError"], l.siteView().Failures)
 	assert.Zero(l.t, l.siteView().Failures["exitError"])
-	losses := endRun().Hosts[site].Losses
+	losses := slices.Compact(lossesOf(endRun()))
 	require.Len(l.t, losses, 1)
-	assert.Equal(l.t, runlink.LostToError, losses[0].Cause)
+	assert.Equal(l.t, runlink.MissedUnreachable, losses[0].Miss)
 }
 
 // requireNoLoss sends requests for the site during a fault, which it ends after outageLength.
@@ -327,7 +328,9 @@ func TestDeadHost_IsNotBlamedOnTheExitsOfARunIfNothingTellsThemApart(t *testing.
 		exit.set(squidError(http.StatusServiceUnavailable, "ERR_DNS_FAIL"))
 		l.requestAndLeave(site, 3*time.Second)
 		advance(time.Second)
-		require.True(t, end().Hosts[site].MayBeGone)
+		loss := lossesOf(end())[0]
+		require.Equal(t, runlink.MissedWithoutExit, loss.Miss)
+		require.NotEmpty(t, loss.Unreached)
 	})
 }
 

@@ -47,8 +47,8 @@ func TestPause_IsTheSitesWishUnlessItFollowsBareServerErrors(t *testing.T) {
 				assert.Contains(t, l.awaitExit(new(runport.Port)).after(time.Second).warning, warning)
 
 				traffic := end()
-				assert.Contains(t, traffic.Hosts[site].Losses,
-					runlink.Loss{Cause: runlink.LostToPause, ErrorStatus: row.errorStatus, Count: 1})
+				assert.Contains(t, lossesOf(traffic),
+					runlink.Loss{Miss: runlink.MissedInPause, Queue: runlink.QueueOfPause, ErrorStatus: row.errorStatus})
 				counts := traffic.Sites[site]
 				require.Positive(t, counts.Failures["rateLimited"], "the cause keeps its meaning")
 				if row.errorStatus == 0 {
@@ -69,7 +69,7 @@ func TestSlowdown_AfterServerErrorsNamesThem(t *testing.T) {
 		end := l.attach(new(runport.Port))
 		l.get("/", "")
 		l.get("/", "").assertRefused(t, http.StatusTooManyRequests, "the site's server errors have slowed it")
-		require.Contains(t, end().Hosts[site].Losses,
-			runlink.Loss{Cause: runlink.LostToPause, InSlowdown: true, ErrorStatus: 503, Count: 1})
+		require.Contains(t, lossesOf(end()),
+			runlink.Loss{Miss: runlink.MissedInPause, Queue: runlink.QueueOfSlowdown, ErrorStatus: 503})
 	})
 }

@@ -93,7 +93,7 @@ func TestForbiddenPort_IsNamedToARun(t *testing.T) {
 		l.request(protocolHTTP, site+oddPort, "")
 		traffic := end()
 		assert.Equal(t, "the exit's proxy forbids plain HTTP to port 9443", traffic.Sites[site].LatestError)
-		assert.Equal(t, "forbiddenPort", traffic.Hosts[site].Losses[0].Unreached)
+		assert.Equal(t, "forbiddenPort", lossesOf(traffic)[0].Unreached)
 	})
 }
 

@@ -116,7 +116,7 @@ func TestPrivate_NameCountsAsPrivateInARun(t *testing.T) {
 			end := l.attach(new(runport.Port))
 			l.request(protocolHTTP, site, "").assertRefused(t, http.StatusForbidden, "allowPrivateTargets: loopback")
 			traffic := end()
-			assert.Equal(t, []runlink.Loss{{Cause: runlink.LostAsPrivate, Count: 1}}, traffic.Hosts[site].Losses)
+			assert.Equal(t, []runlink.Loss{{Miss: runlink.MissedRefused, IsPrivate: true}}, lossesOf(traffic))
 			assert.Equal(t, map[string]int64{runlink.PrivateTarget: 1}, traffic.Rejections)
 		})
 	}

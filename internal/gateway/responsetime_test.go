@@ -427,7 +427,7 @@ func TestResponseTime_IsNamedToARequestThatGetsNoTurn(t *testing.T) {
 		require.Contains(t, fmt.Sprint(responses), "response time has lowered its rate")
 		require.NotContains(t, fmt.Sprint(responses), "raise its limits")
 		require.Regexp(t, `Retry-After:\[4\d\]`, fmt.Sprint(responses), "the time that the queue needs")
-		require.Equal(t, runlink.LostToResponseTime, end().Hosts[site].Losses[0].Cause)
+		require.Equal(t, runlink.QueueOfResponseTime, lossesOf(end())[0].Queue)
 	})
 }
 

@@ -63,9 +63,9 @@ func TestRun_CountsATunnelThatCarriesNothingBackAsLost(t *testing.T) {
 		advance(time.Second)
 		require.NoError(t, c.Close())
 		advance(time.Second)
-		host := end().Hosts[site]
-		require.Zero(t, host.Served)
-		require.Equal(t, []runlink.Loss{{Cause: runlink.LostToError, Count: 1}}, host.Losses)
+		traffic := end()
+		require.Equal(t, []runlink.Miss{"", runlink.MissedUnanswered}, missesOf(traffic))
+		require.True(t, traffic.Requests[1].WasCountedServed)
 	})
 }
 
@@ -146,6 +146,6 @@ func TestRun_AloneSpeaksTLSForAClientThatSendsAnHTTPSURL(t *testing.T) {
 		require.Equal(t, http.StatusOK, get("/page?a").status)
 		get("/private").assertRefused(t, http.StatusForbidden, "https://"+site+"/robots.txt disallows")
 		require.Equal(t, "https://"+site+"/page?a", l.visitsTo("?a")[0].url)
-		require.EqualValues(t, 1, end().Hosts[site].Served)
+		require.Equal(t, 1, servedIn(end()))
 	})
 }

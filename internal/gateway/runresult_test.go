@@ -21,7 +21,7 @@ func plainRequest(method, host, path string, headers ...string) string {
 	return strings.Join(lines, "\r\n") + "\r\n\r\n"
 }
 
-func TestRun_CountsWhatEachRequestHasGotByHost(t *testing.T) {
+func TestRun_ReportsEachRequestOnce(t *testing.T) {
 	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {
 		l.useSites(`[{match: "*", robots: obey}, {match: ads.invalid, deny: true}]`)
@@ -46,97 +46,31 @@ func TestRun_CountsWhatEachRequestHasGotByHost(t *testing.T) {
 		} {
 			l.client().roundTrip(request)
 		}
-		require.Equal(t, map[string]*runlink.Host{
-			wwwHost: {Served: 3, RobotsServed: 1, LostWithoutReferer: runlink.HTTP, HasOtherLosses: true, Losses: []runlink.Loss{
-				{Cause: runlink.LostToStatus, Count: 1},
-				{Purpose: runlink.ForScript, Cause: runlink.LostToRule, Rule: v1.RuleRobots, Count: 1},
-				{Purpose: runlink.ForOtherAsset, Cause: runlink.LostToRule, Rule: v1.RuleRobots, Count: 1},
-			}},
-			apiHost: {Losses: []runlink.Loss{
-				{Purpose: runlink.ForUpload, Cause: runlink.LostToRule, Rule: v1.RuleRobots, Count: 2},
-			}},
-			"10.1.2.3": {LostWithoutReferer: runlink.HTTP, Losses: []runlink.Loss{
-				{Cause: runlink.LostAsPrivate, Count: 1},
-			}},
-			"ads.invalid": {Losses: []runlink.Loss{{Cause: runlink.LostToRule, Rule: v1.RuleDeny, Count: 1}}},
-		}, end().Hosts)
-	})
-}
 
-func TestRun_NotesWhichPagesHaveAReferer(t *testing.T) {
-	t.Parallel()
-	simulateRobots(t, func(t *testing.T, l *robotsLab) {
-		const referer = "Referer: http://" + wwwHost + "/"
-		l.useSites(`[{match: "*", deny: true}]`)
-		l.start(l.exits("a")...)
-		port := new(runport.Port)
-		end := l.attach(port)
-		defer end()
-		for request, want := range map[string]struct{ with, lostWithout runlink.Schemes }{
-			plainRequest("GET", wwwHost, "/"):                                      {lostWithout: runlink.HTTP},
-			plainRequest("GET", wwwHost, "/", referer):                             {with: runlink.HTTP},
-			plainRequest("GET", wwwHost, "/", referer, "Sec-Fetch-Dest: document"): {with: runlink.HTTP},
-			plainRequest("GET", wwwHost, "/", referer, "Sec-Fetch-Dest: empty"):    {},
-			plainRequest("GET", wwwHost, "/robots.txt"):                            {},
-			"CONNECT " + wwwHost + ":443 HTTP/1.1\r\n\r\n":                         {},
-		} {
-			l.client().roundTrip(request)
-			traffic := port.Take()
-			require.Equal(t, want.with, traffic.WithReferer, request)
-			require.Equal(t, want.lostWithout, traffic.Hosts[wwwHost].LostWithoutReferer, request)
+		type record struct {
+			host     string
+			isNoPage bool
+			purpose  runlink.Purpose
+			miss     runlink.Miss
+			rule     v1.Rule
 		}
-	})
-}
-
-func TestRun_TellsOneBrokenLinkFromOtherLosses(t *testing.T) {
-	t.Parallel()
-	simulateRobots(t, func(t *testing.T, l *robotsLab) {
-		const referer = "Referer: http://news.invalid/"
-		l.useSites(`[{match: "*", banStatus: [403]}]`)
-		l.refuse(func(visit) bool { return true })
-		l.start(l.exits("a")...)
-		port := new(runport.Port)
-		end := l.attach(port)
-		defer end()
-		isBrokenLink := func(requests ...string) bool {
-			for _, request := range requests {
-				l.client().roundTrip(request)
-			}
-			return port.Take().Hosts[wwwHost].IsOneBrokenLink()
+		var records []record
+		for _, r := range end().Requests {
+			records = append(records, record{r.Host, r.IsNoPage, r.Purpose, r.Miss, r.Rule})
 		}
-
-		link := plainRequest("GET", wwwHost, "/page?id=1", referer)
-		require.True(t, isBrokenLink(plainRequest("GET", wwwHost, "/robots.txt"), link, link))
-		require.False(t, isBrokenLink(link, plainRequest("GET", wwwHost, "/page?id=2", referer)))
-		require.False(t, isBrokenLink(plainRequest("GET", wwwHost, "/page?id=1")))
-	})
-}
-
-func TestRun_NotesTheLossesThatALaterTryHasMadeUpFor(t *testing.T) {
-	t.Parallel()
-	simulateRobots(t, func(t *testing.T, l *robotsLab) {
-		l.useSites(`[{match: "*"}]`)
-		l.start(l.exits("a")...)
-		end := l.attach(new(runport.Port))
-		send := func(requests ...string) {
-			for _, request := range requests {
-				l.client().roundTrip(request)
-			}
-		}
-		page := plainRequest("GET", wwwHost, "/page?id=1")
-		upload := plainRequest("POST", wwwHost, "/api", "Content-Length: 0")
-
-		l.refuse(func(visit) bool { return true })
-		send(page, page, upload, plainRequest("GET", wwwHost, "/page?id=2"))
-		l.refuse(func(visit) bool { return false })
-		send(page, page, upload, plainRequest("GET", apiHost, "/page?id=2"))
-
-		hosts := end().Hosts
-		require.Equal(t, []runlink.Loss{
-			{Cause: runlink.LostToStatus, Count: 3, Recovered: 2},
-			{Purpose: runlink.ForUpload, Cause: runlink.LostToStatus, Count: 1},
-		}, hosts[wwwHost].Losses)
-		require.Empty(t, hosts[apiHost].Losses)
+		upload := record{apiHost, false, runlink.ForUpload, runlink.MissedRefused, v1.RuleRobots}
+		require.Equal(t, []record{
+			{host: wwwHost, isNoPage: true},
+			{host: wwwHost},
+			{host: wwwHost},
+			{host: wwwHost, miss: runlink.MissedByDenial},
+			{wwwHost, true, runlink.ForScript, runlink.MissedByRule, v1.RuleRobots},
+			{wwwHost, true, runlink.ForOtherAsset, runlink.MissedByRule, v1.RuleRobots},
+			upload,
+			upload,
+			{host: "10.1.2.3", miss: runlink.MissedRefused},
+			{host: "ads.invalid", miss: runlink.MissedByRule, rule: v1.RuleDeny},
+		}, records)
 	})
 }
 
@@ -161,13 +95,14 @@ func TestRun_SaysForWhatARequestWasWaitingWhenItWasGivenUp(t *testing.T) {
 	const longDelay = "User-agent: *\nCrawl-delay: 100\n"
 	for name, row := range map[string]struct {
 		rule, robots, destination string
-		want                      runlink.Cause
+		want                      runlink.Queue
+		spacing                   float64
 	}{
-		"a rate":        {rule: "rate: 0.01", want: runlink.LostToRate},
-		"an assetRate":  {rule: "assetRate: 0.01", destination: "image", want: runlink.LostToAssetRate},
-		"a Crawl-delay": {rule: "rate: 1, robots: obey", robots: longDelay, want: runlink.LostToCrawlDelay},
-		"a pause":       {rule: "rate: 10", want: runlink.LostToPause},
-		"an exit's":     {rule: "rate: 10, backoff: exit", want: runlink.LostToPause},
+		"a rate":        {rule: "rate: 0.01", want: runlink.QueueOfRate, spacing: 100},
+		"an assetRate":  {rule: "assetRate: 0.01", destination: "image", want: runlink.QueueOfAssetRate, spacing: 100},
+		"a Crawl-delay": {rule: "rate: 1, robots: obey", robots: longDelay, want: runlink.QueueOfCrawlDelay, spacing: 100},
+		"a pause":       {rule: "rate: 10", want: runlink.QueueOfPause},
+		"an exit's":     {rule: "rate: 10, backoff: exit", want: runlink.QueueOfPause},
 	} {
 		for _, clientWaits := range []time.Duration{2 * time.Second, time.Minute} { // less and more than siteWait
 			t.Run(name, func(t *testing.T) {
@@ -175,7 +110,7 @@ func TestRun_SaysForWhatARequestWasWaitingWhenItWasGivenUp(t *testing.T) {
 					l.useSites(`[{match: "*", ` + row.rule + `}]`)
 					l.serveRules(row.robots)
 					first := "/"
-					if row.want == runlink.LostToPause {
+					if row.want == runlink.QueueOfPause {
 						first = "/robots.txt"
 						l.serveFile(func(w http.ResponseWriter, _ *http.Request) {
 							w.Header().Set("Retry-After", "600")
@@ -194,9 +129,14 @@ func TestRun_SaysForWhatARequestWasWaitingWhenItWasGivenUp(t *testing.T) {
 					advance(clientWaits)
 					require.NoError(t, c.Close())
 					advance(2 * time.Second)
-					losses := end().Hosts[site].Losses
-					require.Len(t, losses, 1)
-					require.Equal(t, row.want, losses[0].Cause)
+					requests := end().Requests
+					require.Len(t, requests, 1)
+					require.Equal(t, row.want, requests[0].Queue)
+					if row.want == runlink.QueueOfPause {
+						require.InDelta(t, 601, requests[0].TimeoutSeconds, 2)
+					} else {
+						require.InDelta(t, row.spacing, requests[0].SpacingSeconds, 0)
+					}
 				})
 			})
 		}
@@ -205,10 +145,11 @@ func TestRun_SaysForWhatARequestWasWaitingWhenItWasGivenUp(t *testing.T) {
 
 func TestRun_BlamesTheWaitThatHasTakenMostOfAClientsTime(t *testing.T) {
 	t.Parallel()
-	for clientWaits, want := range map[time.Duration]runlink.Cause{
-		11 * time.Second: runlink.LostToRate,
-		15 * time.Second: runlink.LostToRate,
-		25 * time.Second: "", // the site has had 15 seconds
+	late := runlink.Loss{Miss: runlink.MissedInQueue, Queue: runlink.QueueOfRate, IsLate: true}
+	for clientWaits, want := range map[time.Duration]runlink.Loss{
+		11 * time.Second: late,
+		15 * time.Second: late,
+		25 * time.Second: {Miss: runlink.MissedUnanswered}, // the site has had 15 seconds
 	} {
 		simulateRobots(t, func(t *testing.T, l *robotsLab) {
 			l.useSites(`[{match: "*", rate: 0.1}]`)
@@ -222,8 +163,7 @@ func TestRun_BlamesTheWaitThatHasTakenMostOfAClientsTime(t *testing.T) {
 			advance(clientWaits)
 			require.NoError(t, c.Close())
 			advance(time.Minute)
-			require.Equal(t, []runlink.Loss{{Cause: runlink.LostToError, LateAfter: want, Count: 1}},
-				end().Hosts[site].Losses, clientWaits)
+			require.Equal(t, []runlink.Loss{want}, lossesOf(end()), clientWaits)
 		})
 	}
 }
@@ -234,9 +174,10 @@ func TestRun_DoesNotBlameTheQueueForAClientThatNoLongerWantsThePage(t *testing.T
 		rate        string
 		clientWaits time.Duration
 		windsDown   bool
+		want        runlink.Miss
 	}{
-		"it has left at once": {rate: "1", clientWaits: 1500 * time.Millisecond},
-		"it was asked to end": {rate: "0.1", clientWaits: 11 * time.Second, windsDown: true},
+		"it has left at once": {rate: "1", clientWaits: 1500 * time.Millisecond, want: runlink.MissedGivenUp},
+		"it was asked to end": {rate: "0.1", clientWaits: 11 * time.Second, windsDown: true, want: runlink.MissedUnanswered},
 	} {
 		simulateRobots(t, func(t *testing.T, l *robotsLab) {
 			l.useSites(`[{match: "*", rate: ` + row.rate + `}]`)
@@ -254,7 +195,7 @@ func TestRun_DoesNotBlameTheQueueForAClientThatNoLongerWantsThePage(t *testing.T
 			}
 			require.NoError(t, c.Close())
 			advance(time.Minute)
-			require.Equal(t, []runlink.Loss{{Cause: runlink.LostToError, Count: 1}}, end().Hosts[site].Losses, name)
+			require.Equal(t, []runlink.Loss{{Miss: row.want}}, lossesOf(end()), name)
 		})
 	}
 }
@@ -312,7 +253,7 @@ func TestRun_BlamesAPauseThatHoldsBackTheFetchOfRobots(t *testing.T) {
 					require.NoError(t, c.Close())
 					advance(2 * time.Second)
 					require.Len(t, l.fetches(), 1)
-					require.Equal(t, []runlink.Loss{{Cause: runlink.LostToPause, Count: 1}}, end().Hosts[site].Losses)
+					require.Equal(t, []runlink.Loss{{Miss: runlink.MissedInPause, Queue: runlink.QueueOfPause}}, lossesOf(end()))
 				})
 			})
 		}
@@ -323,10 +264,10 @@ func TestRun_DoesNotBlameExitsThatHaveReturned(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
 		robotsTakes time.Duration
-		want        runlink.Cause
+		want        runlink.Miss
 	}{
-		"a slow robots.txt": {robotsTakes: 20 * time.Second, want: runlink.LostToError},
-		"the turn after it": {want: runlink.LostToRate},
+		"a slow robots.txt": {robotsTakes: 20 * time.Second, want: runlink.MissedWithoutRobots},
+		"the turn after it": {want: runlink.MissedInQueue},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulateRobots(t, func(t *testing.T, l *robotsLab) {
@@ -347,7 +288,7 @@ func TestRun_DoesNotBlameExitsThatHaveReturned(t *testing.T) {
 
 				require.NoError(t, c.Close())
 				advance(2 * time.Second)
-				require.Equal(t, []runlink.Loss{{Cause: row.want, Count: 1}}, end().Hosts[site].Losses)
+				require.Equal(t, []runlink.Miss{row.want}, missesOf(end()))
 			})
 		})
 	}
@@ -364,7 +305,7 @@ func TestRun_DoesNotMissAnImageThatTheBrowserHasSoonDropped(t *testing.T) {
 		c.send(plainRequest("GET", site, "/favicon.ico", "Sec-Fetch-Dest: image"))
 		advance(time.Second)
 		require.NoError(t, c.Close())
-		require.Equal(t, &runlink.Host{Served: 1}, end().Hosts[site])
+		require.Empty(t, lossesOf(end()))
 	})
 }
 
@@ -375,10 +316,10 @@ func TestRun_CountsARequestWithoutAnExitOrAnAnswer(t *testing.T) {
 		port := new(runport.Port)
 		end := l.attach(port)
 		l.request(protocolHTTP, site, "")
-		require.Equal(t, []runlink.Loss{{Cause: runlink.LostWithoutExit, Count: 1}}, port.Take().Hosts[site].Losses)
+		require.Equal(t, []runlink.Miss{runlink.MissedWithoutExit}, missesOf(port.Take()))
 		l.setFleet(l.upstream("a", hangsUp), l.upstream("b", hangsUp))
 		l.request(protocolHTTP, site, "")
-		require.Equal(t, []runlink.Loss{{Cause: runlink.LostToError, Count: 1}}, end().Hosts[site].Losses)
+		require.Equal(t, []runlink.Miss{runlink.MissedUnanswered}, missesOf(end()))
 	})
 }
 
@@ -398,7 +339,7 @@ func TestRun_TellsAClientThatLeavesHTTP2UnspokenFromABrowserThatConnectsAhead(t 
 		_ = l.rawTLS(site+":443", site, "h2").Close()
 		traffic := end()
 		require.EqualValues(t, 1, traffic.Sites[site].AbandonedTunnels)
-		require.Empty(t, traffic.Hosts)
+		require.Equal(t, []runlink.Miss{runlink.MissedUnasked}, missesOf(traffic))
 	})
 }
 
@@ -411,12 +352,11 @@ func TestRun_TakesALateHandshakeForACutOfItsOwn(t *testing.T) {
 				l.start(l.exits("a")...)
 				end := l.attachIntercepting(new(runport.Port))
 				l.rawTunnel(site + ":443").send(sent)
-				advance(time.Minute)
+				advance(time.Hour)
 
 				traffic := end()
 				require.Contains(t, fmt.Sprint(traffic.Rejections), "open fewer connections at once")
-				require.NotEmpty(t, traffic.Pages)
-				require.Equal(t, runlink.MissedByCut, traffic.Pages[len(traffic.Pages)-1].Miss)
+				require.Equal(t, []runlink.Miss{runlink.MissedByCut}, missesOf(traffic))
 			})
 		})
 	}
@@ -450,7 +390,7 @@ func TestRun_CountsDenialsByChangeOfExitUnlessItHasAStickyID(t *testing.T) {
 			}
 			traffic := end()
 			require.Equal(t, want, traffic.Denials[site])
-			require.Equal(t, 10-want.OtherExit.Denied, traffic.Hosts[site].Served)
+			require.EqualValues(t, 10-want.OtherExit.Denied, servedIn(traffic))
 		})
 	}
 }

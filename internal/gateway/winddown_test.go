@@ -151,8 +151,7 @@ func TestWindDown_CutsEveryKindOfWait(t *testing.T) {
 					assert.Empty(t, l.visitsTo("/waiting"))
 					assert.Empty(t, l.ejected())
 					traffic := c.port.Take()
-					assert.Positive(t, traffic.Host(site).Unsent)
-					assert.Empty(t, traffic.Host(site).Losses)
+					assert.Equal(t, []runlink.Loss{{Miss: runlink.MissedUnsent}}, slices.Compact(lossesOf(traffic)))
 					assert.Empty(t, traffic.Site(site).Failures)
 				})
 			})
@@ -260,7 +259,7 @@ func TestWindDown_CountsNoFailureForACommandThatDies(t *testing.T) {
 		advance(5 * time.Second)
 		port.WindDown(afterSignal())
 		traffic := end()
-		assert.Equal(t, &runlink.Host{Unsent: 1}, traffic.Hosts[site])
+		assert.Equal(t, []runlink.Miss{runlink.MissedUnsent}, missesOf(traffic))
 		assert.Empty(t, traffic.Site(site).Failures)
 	})
 }

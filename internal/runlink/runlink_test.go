@@ -103,9 +103,12 @@ func TestSite_AddsEveryField(t *testing.T) {
 }
 
 func TestExcuseWaits_KeepsTheLossesThatWereNoWait(t *testing.T) {
-	refused := Loss{Cause: LostToRule, Count: 1}
-	failed := Loss{Cause: LostToError, Count: 2}
-	host := Host{Losses: []Loss{refused, {Cause: LostToRate, Count: 4}, failed, {Cause: LostWithoutExit, Count: 8}}}
-	host.excuseWaits()
-	require.Equal(t, Host{Unsent: 12, Losses: []Loss{refused, failed}}, host)
+	refused := Request{Miss: MissedByRule}
+	late := Request{Miss: MissedInQueue, Queue: QueueOfRate, IsLate: true}
+	unsent := Request{Miss: MissedUnsent}
+	traffic := Traffic{Requests: []Request{
+		refused, {Miss: MissedInQueue, Queue: QueueOfRate}, late, {Miss: MissedWithoutExit}, {},
+	}}
+	traffic.ExcuseWaits()
+	require.Equal(t, []Request{refused, unsent, late, unsent, {}}, traffic.Requests)
 }

@@ -17,7 +17,6 @@ func TestTraffic_AddKeepsEveryField(t *testing.T) {
 	var sum Traffic
 	sum.Add(&part)
 	want := everyfield.Set[Traffic](at, nil)
-	want.Pages = nil // the run adds these two up by itself
-	want.HasPages = false
+	want.Requests = nil // the run adds these up by itself
 	require.Equal(t, want, sum)
 }

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/run/runsummary"
 )
 
 // attachToWorkers keeps an attachment until detach is called. nextWorker accepts its next link.
@@ -30,7 +32,7 @@ func attachToWorkers(t *testing.T, out io.Writer) (
 	port, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	require.NoError(t, err)
 
-	a = &attachment{port: port, patience: time.Hour, out: out, exits: new(exitWatch)}
+	a = &attachment{port: port, patience: time.Hour, out: out, exits: new(exitWatch), ledger: runsummary.NewLedger()}
 	ctx, cancel := context.WithCancel(t.Context())
 	kept := make(chan error, 1)
 	go func() { kept <- a.keep(ctx) }()
@@ -90,17 +92,62 @@ func TestAttachment_PassesTheLatestHoldsToTheNextWorker(t *testing.T) {
 
 func TestAttachment_DoesNotBlameTheQueueForWhatASignalHasEnded(t *testing.T) {
 	t.Parallel()
-	a := new(attachment)
-	lose := func() {
-		losses := []runlink.Loss{{Cause: runlink.LostToRate, Count: 8}, {Cause: runlink.LostToStatus, Count: 1}}
-		a.count(&runlink.Traffic{Hosts: map[string]*runlink.Host{"shop.example": {Losses: losses}}})
+	a := &attachment{ledger: runsummary.NewLedger()}
+	lose := func(id uint64) {
+		a.count(&runlink.Traffic{Requests: []runlink.Request{
+			{ID: id, Miss: runlink.MissedInQueue, Queue: runlink.QueueOfRate},
+			{ID: id + 1, Miss: runlink.MissedByBan},
+		}})
 	}
-	lose()
+	lose(1)
 	a.beginWindDown(runlink.WindDown{Until: time.Now().Add(time.Hour)})
-	lose()
-	require.Equal(t, &runlink.Host{
-		Unsent: 8, Losses: []runlink.Loss{{Cause: runlink.LostToRate, Count: 8}, {Cause: runlink.LostToStatus, Count: 2}},
-	}, a.traffic.Hosts["shop.example"])
+	lose(3)
+
+	var s runsummary.Summary
+	s.SetTraffic(a.traffic, a.ledger)
+	want := map[runlink.Miss]int64{runlink.MissedInQueue: 1, runlink.MissedUnsent: 1, runlink.MissedByBan: 2}
+	require.Equal(t, want, s.Missing.Causes)
+}
+
+// followWorker returns the refusal of a worker that sends some lines, and then closes its link.
+func followWorker(t *testing.T, a *attachment, lines string) error {
+	t.Chdir(t.TempDir())
+	socket, err := net.ListenUnix("unix", &net.UnixAddr{Name: "runs.sock"})
+	require.NoError(t, err)
+	defer socket.Close()
+	port, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	require.NoError(t, err)
+	defer port.Close()
+	link, err := runlink.Dial(t.Context(), "runs.sock", runlink.Hello{}, port)
+	require.NoError(t, err)
+
+	conn, err := socket.AcceptUnix()
+	require.NoError(t, err)
+	defer conn.Close()
+	_, err = io.WriteString(conn, lines)
+	require.NoError(t, errors.Join(err, conn.CloseWrite()))
+	released := make(chan error, 1)
+	a.follow(t.Context(), link, released)
+	return <-released
+}
+
+func TestAttachment_TakesAWorkerForDeadOnlyIfItHasServedThePort(t *testing.T) {
+	const attached = `{"protocol":1,"kind":"attached"}`
+	for lines, isDead := range map[string]bool{"": false, attached: true, attached + `{"protocol":1,"kind":"ended"}`: false} {
+		a := &attachment{ledger: runsummary.NewLedger(), ready: make(chan struct{})}
+		close(a.ready)
+		require.NoError(t, followWorker(t, a, lines))
+
+		var s runsummary.Summary
+		s.SetTraffic(a.traffic, a.ledger)
+		require.Equal(t, isDead, s.Incomplete, lines)
+	}
+}
+
+func TestAttachment_RefusesAWorkerOfAnEarlierRelease(t *testing.T) {
+	a := &attachment{ready: make(chan struct{})}
+	require.ErrorIs(t, followWorker(t, a, `{"kind":"ready"}`), errOldWorker)
+	require.False(t, a.isReady())
 }
 
 func TestAttachment_FollowsAnOutageAcrossWorkers(t *testing.T) {

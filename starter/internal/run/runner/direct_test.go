@@ -10,6 +10,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/starter/internal/run/clientenv"
 	"github.com/egressfleet/egressfleet/starter/internal/run/process"
+	"github.com/egressfleet/egressfleet/starter/internal/run/runsummary"
 )
 
 func noProxyOf(t *testing.T, text string) clientenv.NoProxy {
@@ -71,7 +72,8 @@ func TestAwait_FailsACommandThatHasEndedBeforeItCouldBeStopped(t *testing.T) {
 	}
 
 	r := &run{signals: s.signals}
-	err := r.await(t.Context(), s.execution, &attachment{exits: new(exitWatch)}, nil, findLate)
+	a := &attachment{exits: new(exitWatch), ledger: runsummary.NewLedger()}
+	err := r.await(t.Context(), s.execution, a, nil, findLate)
 	require.ErrorContains(t, err, "node has connected directly")
 	require.Equal(t, ExitFailure, outcome{ending: r.ending, runErr: err}.exitCode())
 	require.Zero(t, *r.ending.commandCode)

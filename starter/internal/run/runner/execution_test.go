@@ -228,17 +228,18 @@ func TestMessage_IsSentUnlessAllIsWellOrSomeoneHasPressedCtrlC(t *testing.T) {
 		want        string
 	}{
 		{want: "^$"},
-		{ending: ending{took: time.Minute}, want: "^WARNING: the run of crawl exited with 0, .*\nno request has arrived"},
+		{exitCode: ExitPartial, want: "^FAILED: the run of crawl exited with 123\nno site has served a page\n"},
 		{exitCode: 3, hasTerminal: true, want: "^FAILED: the run of crawl exited with 3\n"},
 		{exitCode: ExitTimedOut, ending: ending{stoppedBy: timedOut}, want: "124\nthe crawl was cut short by --timeout\n"},
-		{ending: ending{signal: syscall.SIGTERM}, hasTerminal: true, want: "cut short by SIGTERM"},
-		{ending: ending{signal: syscall.SIGINT}, want: "cut short by SIGINT"},
-		{ending: ending{signal: syscall.SIGINT}, hasTerminal: true, want: "^$"},
+		{exitCode: 143, ending: ending{signal: syscall.SIGTERM}, hasTerminal: true, want: "cut short by SIGTERM"},
+		{exitCode: 130, ending: ending{signal: syscall.SIGINT}, want: "cut short by SIGINT"},
+		{exitCode: 1, ending: ending{signal: syscall.SIGINT}, hasTerminal: true, want: "^$"},
 		{exitCode: 130, hasTerminal: true, want: "^$"},
 		{exitCode: ExitFailure, ending: ending{signal: syscall.SIGINT}, hasTerminal: true, want: "^FAILED"},
 	} {
 		r := &run{Options: Options{Command: Command{Args: []string{"bin/crawl", "a-password"}}}, out: io.Discard}
 		r.summary = runsummary.Summary{ExitCode: row.exitCode, CommandExitCode: new(0), CutShortBy: row.ending.cutShortBy()}
+		r.summary.SetTraffic(runlink.Traffic{}, runsummary.NewLedger())
 		message := r.message(outcome{ending: row.ending}, row.hasTerminal)
 		require.Regexp(t, row.want, message, fmt.Sprint("row ", i))
 		require.NotContains(t, message, "a-password")

@@ -34,7 +34,8 @@ func TestMissingFile_KeepsThePreviousListUntilTheCommandHasRun(t *testing.T) {
 
 	require.NoError(t, os.Chmod(path, 0o644))
 	r.ending.commandCode = new(0)
-	r.pages.Add(&runlink.Traffic{Pages: []runlink.Page{{ID: 1, Miss: runlink.MissedInQueue, URL: "http://a.example/"}}})
+	r.ledger = runsummary.NewLedger()
+	r.ledger.Add(runlink.Request{ID: 1, Miss: runlink.MissedInQueue, URL: "http://a.example/"})
 	require.NoError(t, r.writeMissing())
 	require.JSONEq(t, `{"url":"http://a.example/","cause":"queue"}`, content())
 	info, err := os.Stat(path)
@@ -53,10 +54,10 @@ func TestMissingFile_AddsToALogThatIsTheRunsOwnOutput(t *testing.T) {
 	_, _ = fmt.Fprintln(log, "earlier")
 
 	var file missingFile
-	var pages runsummary.Pages
-	pages.Add(&runlink.Traffic{Pages: []runlink.Page{{ID: 1, Miss: runlink.MissedInQueue, URL: "http://a.example/"}}})
+	ledger := runsummary.NewLedger()
+	ledger.Add(runlink.Request{ID: 1, Miss: runlink.MissedInQueue, URL: "http://a.example/"})
 	require.NoError(t, file.check(log.Name(), ""))
-	require.NoError(t, file.write(&pages))
+	require.NoError(t, file.write(ledger))
 	text, err := os.ReadFile(log.Name())
 	require.NoError(t, err)
 	require.Regexp(t, "^earlier\n.*a.example", string(text))

@@ -22,7 +22,9 @@ func TestOutcome_ExitCode(t *testing.T) {
 		want int
 	}{
 		"the command's own":            {outcome{ending: exited}, 3},
-		"also after a signal":          {outcome{ending: ending{commandCode: new(0), signal: syscall.SIGTERM}}, 0},
+		"also after a signal":          {outcome{ending: ending{commandCode: new(3), signal: syscall.SIGTERM}}, 3},
+		"unless it is 0":               {outcome{ending: ending{commandCode: new(0), signal: syscall.SIGHUP}}, 129},
+		"a whole crawl":                {outcome{ending: ending{commandCode: new(0)}}, 0},
 		"a missing page":               {outcome{ending: ending{commandCode: new(0)}, isPartial: true}, 123},
 		"beside the command's own":     {outcome{ending: exited, isPartial: true}, 3},
 		"beside the timeout":           {outcome{ending: late, isPartial: true}, 124},
@@ -39,6 +41,14 @@ func TestOutcome_ExitCode(t *testing.T) {
 	} {
 		require.Equal(t, row.want, row.exitCode(), name)
 	}
+}
+
+func TestOutcome_IsAnOrderlyStopOnlyIfAllWentWellAfterSIGTERM(t *testing.T) {
+	t.Parallel()
+	stopped := ending{commandCode: new(0), signal: syscall.SIGTERM}
+	require.Equal(t, Exit{Code: 143, isOrderlyStop: true}, outcome{ending: stopped}.exit())
+	require.Equal(t, Exit{Code: 125}, outcome{ending: stopped, cleanupErr: errors.New("a VM is left")}.exit())
+	require.Equal(t, Exit{Code: 143}, outcome{ending: ending{commandCode: new(143)}}.exit())
 }
 
 func TestReport_RewritesTheSummaryAndFailsIfItCannot(t *testing.T) {

@@ -41,7 +41,7 @@ func TestWarnings_NameAStickyIDOnlyWhereTheChangeOfExitIsDenied(t *testing.T) {
 			traffic.Site("a.example").Requests++
 		}
 		var s Summary
-		s.SetTraffic(traffic)
+		s.SetTraffic(traffic, NewLedger())
 		require.Equal(t, row.advises, strings.Contains(fmt.Sprint(s.Warnings), "--user session-1"), name)
 	}
 }

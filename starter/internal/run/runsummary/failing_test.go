@@ -13,13 +13,12 @@ import (
 
 func broadCrawl(healthy int) hosts {
 	all := hosts{}
-	add := func(prefix string, count int, served int64, losses ...runlink.Loss) {
+	add := func(prefix string, count int, served int, lost ...pages) {
 		for i := range count {
-			all[fmt.Sprint(prefix, i, ".example")] = &runlink.Host{Served: served, Losses: losses}
+			all[fmt.Sprint(prefix, i, ".example")] = lostAt(served, lost...)
 		}
 	}
-	gone := failed(runlink.ForPage, runlink.LostToError)
-	gone.Unreached = string(proxyerr.UnknownName)
+	gone := times(2, runlink.Loss{Miss: runlink.MissedUnreachable, Unreached: string(proxyerr.UnknownName)})
 	add("healthy", healthy, 3)
 	add("flaky", 2, 1, gone)
 	add("gone", 5, 0, gone)
@@ -27,7 +26,7 @@ func broadCrawl(healthy int) hosts {
 	return all
 }
 
-func TestFailingHosts_AreGroupedByCauseWithoutAnAlarm(t *testing.T) {
+func TestFailingHosts_AreGroupedByCauseWithoutAWarning(t *testing.T) {
 	t.Parallel()
 	s := crawlOf(t, broadCrawl(100), nil)
 	require.Len(t, s.FailingHosts, 2)
@@ -36,7 +35,6 @@ func TestFailingHosts_AreGroupedByCauseWithoutAnAlarm(t *testing.T) {
 	require.Regexp(t, `unknown name +5 +gone0.example, gone1.example, gone2.example, …\n +disallowed by robots.txt +2 `,
 		s.Text())
 	require.Empty(t, s.Warnings)
-	require.Empty(t, s.Concerns(true))
 }
 
 func TestFailingHosts_OfASmallCrawlKeepTheirWarning(t *testing.T) {
@@ -47,7 +45,7 @@ func TestFailingHosts_OfASmallCrawlKeepTheirWarning(t *testing.T) {
 func TestFailingHosts_SayAtLeastIfSomeWereNotToldApart(t *testing.T) {
 	t.Parallel()
 	all := broadCrawl(100)
-	all[runlink.Others] = &runlink.Host{Losses: []runlink.Loss{failed(runlink.ForPage, runlink.LostToError)}}
+	all[runlink.Others] = lostAt(0, times(2, unanswered))
 	s := crawlOf(t, all, nil)
 	require.Len(t, s.FailingHosts, 2)
 	require.Regexp(t, `unknown name +at least 5 `, s.Text())
@@ -58,4 +56,21 @@ func TestFailingHosts_DoNotHideTheLatestErrorOfASite(t *testing.T) {
 	s := crawlOf(t, broadCrawl(100), nil)
 	s.Sites[0].LatestError = "the response broke off"
 	require.Regexp(t, `(?s)SERVED NOTHING.*Latest error for .*the response broke off`, s.Text())
+}
+
+func TestFailingHosts_KeepTheWordsThatScriptsRead(t *testing.T) {
+	t.Parallel()
+	for want, request := range map[string]runlink.Request{
+		"budget":     {Miss: runlink.MissedOverBudget, Rule: v1.RuleBudget},
+		"private":    {Loss: private},
+		"status":     {Miss: runlink.MissedByDenial, Status: 403},
+		"error":      {Miss: runlink.MissedBrokenOff, Status: 200},
+		"cut":        {Miss: runlink.MissedByCut},
+		"crawlDelay": {Miss: runlink.MissedInQueue, Queue: runlink.QueueOfCrawlDelay},
+		"pause":      {Miss: runlink.MissedInPause, Queue: runlink.QueueOfSlowdown},
+		"noExit":     {Miss: runlink.MissedWithoutExit, Unreached: "noRoute"},
+	} {
+		s := crawlOf(t, hosts{"a.example": lostAt(0, pages{Request: request, count: 1})}, nil)
+		require.Equal(t, want, s.FailingHosts[0].Cause)
+	}
 }

@@ -3,7 +3,6 @@ package runsummary
 import (
 	"unique"
 
-	"github.com/egressfleet/egressfleet/internal/base/lru"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
@@ -14,8 +13,8 @@ const (
 	maxLostParts    = 100_000
 	// maxHosts takes some tens of megabytes. Further hosts are counted together, under runlink.Others.
 	maxHosts = 250_000
-	// maxRecentAnswers covers some seconds of the fastest crawl.
-	maxRecentAnswers = 50_000
+	// maxRecentAnswers covers more than a second of the fastest crawl.
+	maxRecentAnswers = 10_000
 )
 
 // Ledger is the one record of what a run's command has got. Its exit code, its lists, its summary and its alert all
@@ -30,9 +29,10 @@ type Ledger struct {
 
 	hosts    map[string]*host
 	underWay map[try]runlink.Request
-	// answered has when the latest answered try of a page began. The gateway may learn that a client has left only after
-	// that client's retry has ended.
-	answered *lru.Cache[uint64, int64]
+	// answered has when the recently answered tries began, by ID. The gateway may learn that a client has left only after
+	// that client's retry has ended. Once it is full, it replaces answeredBefore. An LRU cache would allocate for each
+	// request, which scatters the entries of the lists over twice the memory.
+	answered, answeredBefore map[uint64]int64
 
 	servedPages          int64
 	served, lost, unsent int64 // requests
@@ -59,12 +59,13 @@ type host struct {
 // NewLedger returns an empty Ledger.
 func NewLedger() *Ledger {
 	return &Ledger{
-		missing:  newList(maxMissingPages),
-		refused:  newList(maxRefusedPages),
-		parts:    newList(maxLostParts),
-		hosts:    map[string]*host{},
-		underWay: map[try]runlink.Request{},
-		answered: lru.New[uint64, int64](maxRecentAnswers),
+		missing:        newList(maxMissingPages),
+		refused:        newList(maxRefusedPages),
+		parts:          newList(maxLostParts),
+		hosts:          map[string]*host{},
+		underWay:       map[try]runlink.Request{},
+		answered:       map[uint64]int64{},
+		answeredBefore: map[uint64]int64{},
 	}
 }
 
@@ -138,12 +139,11 @@ func (l *Ledger) enter(r runlink.Request) {
 		h.unusedTunnel = r.ID
 	}
 
-	answeredAt, _ := l.answered.Peek(r.ID)
-	if answeredAt > r.Began {
+	if max(l.answered[r.ID], l.answeredBefore[r.ID]) > r.Began {
 		return
 	}
 	if r.Miss == "" {
-		l.answered.Add(r.ID, r.Began)
+		l.noteAnswer(r)
 	}
 	lists := []*list{&l.missing, &l.refused, &l.parts}
 	for _, list := range lists {
@@ -169,6 +169,14 @@ func (l *Ledger) enter(r runlink.Request) {
 	}
 	kind := lossKind{Loss: r.Loss, purpose: r.Purpose, method: r.Method, status: r.Status, isUnique: r.IsUnique}
 	target.put(r.ID, entry{url: r.URL, began: r.Began, host: h, kind: unique.Make(kind)})
+}
+
+func (l *Ledger) noteAnswer(r runlink.Request) {
+	if len(l.answered) >= maxRecentAnswers {
+		l.answered, l.answeredBefore = l.answeredBefore, l.answered
+		clear(l.answered)
+	}
+	l.answered[r.ID] = r.Began
 }
 
 // listFor returns nil for an answer.

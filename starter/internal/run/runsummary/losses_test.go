@@ -3,8 +3,8 @@ package runsummary
 import (
 	"fmt"
 	"net/netip"
-	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -14,63 +14,103 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/run/process"
 )
 
+// hosts describes a crawl by the name of each host.
+type hosts map[string]got
+
+// got is what a crawl has got from one host.
+type got struct {
+	served int
+	lost   []pages
+}
+
+// pages is some requests for different URLs, which were lost in the same way.
+type pages struct {
+	runlink.Request
+	count int
+}
+
+func lostAt(served int, lost ...pages) got { return got{served: served, lost: lost} }
+
 // crawlOf returns the summary of a run with --no-proxy localhost,own.example, whose command has exited with 0.
 func crawlOf(t *testing.T, all hosts, change func(*Summary)) *Summary {
 	t.Helper()
+	return crawlBy(t, 0, all, change)
+}
+
+func crawlBy(t *testing.T, workers int, all hosts, change func(*Summary)) *Summary {
+	t.Helper()
 	noProxy, err := clientenv.ParseNoProxy("localhost,own.example")
 	require.NoError(t, err)
-	s := &Summary{CommandExitCode: new(0), NoProxy: noProxy}
+	s := &Summary{CommandExitCode: new(0), NoProxy: noProxy, SiteWait: 2 * time.Minute}
 	if change != nil {
 		change(s)
 	}
-	traffic := runlink.Traffic{Hosts: all}
+
+	traffic := runlink.Traffic{Workers: workers}
+	ledger := NewLedger()
+	var id uint64
 	for name, host := range all {
-		traffic.Site(name).Requests = host.Served
-		for _, loss := range host.Losses {
-			if loss.Cause == runlink.LostAsPrivate {
-				traffic.AddRejections(runlink.PrivateTarget, loss.Count)
+		traffic.Site(name).Requests = int64(host.served)
+		for _, some := range append([]pages{{count: host.served}}, host.lost...) {
+			for range some.count {
+				id++
+				some.ID = id
+				some.Host = name
+				some.Site = name
+				some.URL = fmt.Sprint("https://", name, "/", id)
+				ledger.Add(some.Request)
+			}
+			if some.IsPrivate {
+				traffic.AddRejections(runlink.PrivateTarget, int64(some.count))
 			}
 		}
 	}
-	s.SetTraffic(traffic)
+	s.SetTraffic(traffic, ledger)
 	return s
 }
 
-func refused(purpose runlink.Purpose, rule v1.Rule) runlink.Loss {
-	return runlink.Loss{Purpose: purpose, Cause: runlink.LostToRule, Rule: rule, Count: 2}
+func times(count int, loss runlink.Loss) pages { return pages{Loss: loss, count: count} }
+
+func failed(purpose runlink.Purpose, loss runlink.Loss) pages {
+	isAsset := purpose == runlink.ForScript || purpose == runlink.ForOtherAsset
+	return pages{Purpose: purpose, IsNoPage: isAsset, Loss: loss, count: 2}
 }
 
-func failed(purpose runlink.Purpose, cause runlink.Cause) runlink.Loss {
-	return runlink.Loss{Purpose: purpose, Cause: cause, Count: 2}
+func refused(purpose runlink.Purpose, rule v1.Rule) pages {
+	return failed(purpose, runlink.Loss{Miss: runlink.MissedByRule, Rule: rule})
 }
+
+func queued(purpose runlink.Purpose, queue runlink.Queue) pages {
+	return failed(purpose, runlink.Loss{Miss: runlink.MissedInQueue, Queue: queue})
+}
+
+var (
+	unanswered = runlink.Loss{Miss: runlink.MissedUnanswered}
+	private    = runlink.Loss{Miss: runlink.MissedRefused, IsPrivate: true}
+)
 
 func TestWarnings_NameTheHostAndAFixForEachKindOfLoss(t *testing.T) {
 	t.Parallel()
 	const own = "use --no-proxy localhost,own.example,a.example"
-	for want, row := range map[string]struct {
-		served int64
-		loss   runlink.Loss
-	}{
-		"robots.txt has refused 2 uploads to a.example; .*" + own:     {5, refused(runlink.ForUpload, v1.RuleRobots)},
-		"deny has refused 2 uploads to a.example; .*" + own:           {0, refused(runlink.ForUpload, v1.RuleDeny)},
-		"2 scripts from a.example, .*{match: a.example, robots: ign":  {0, refused(runlink.ForScript, v1.RuleRobots)},
-		"every request to a.example; .*deny: false} .*" + own:         {0, refused(runlink.ForPage, v1.RuleDeny)},
-		"every request to a.example; .*add a.example to the token":    {0, refused(runlink.ForPage, v1.RuleSites)},
-		"every request to a.example; .*exits: any}":                   {0, refused(runlink.ForOtherAsset, v1.RuleExits)},
-		"a budget has refused 2 requests to a.example":                {9, refused(runlink.ForPage, v1.RuleBudget)},
-		"2 requests to a.example, because the target is priv.*" + own: {0, failed(runlink.ForPage, runlink.LostAsPrivate)},
-		"not delivered 2 uploads to a.example; .*" + own:              {0, failed(runlink.ForUpload, runlink.LostToError)},
-		"rate or concurrency: 2 requests to a.example; .*siteWait$":   {1, failed(runlink.ForPage, runlink.LostToRate)},
-		"rate or concurrency: .*{match: a.example, assetRate: 10/s}":  {1, failed(runlink.ForScript, runlink.LostToRate)},
-		"assetRate: 2 requests to a.example; .*siteWait$": {
-			1, failed(runlink.ForScript, runlink.LostToAssetRate),
-		},
-		"Crawl-delay: 2 requests to a.example; .*siteWait$": {1, failed(runlink.ForPage, runlink.LostToCrawlDelay)},
-		"to answer: 2 requests to a.example":                {1, failed(runlink.ForPage, runlink.LostToResponseTime)},
-		"had asked for: 2 requests to a.example":            {1, failed(runlink.ForPage, runlink.LostToPause)},
-		"an exit: 2 requests to a.example":                  {1, failed(runlink.ForPage, runlink.LostWithoutExit)},
+	const page, script, upload = runlink.ForPage, runlink.ForScript, runlink.ForUpload
+	for want, host := range map[string]got{
+		"robots.txt has refused 2 uploads to a.example; .*" + own:     lostAt(5, refused(upload, v1.RuleRobots)),
+		"deny has refused 2 uploads to a.example; .*" + own:           lostAt(0, refused(upload, v1.RuleDeny)),
+		"2 scripts from a.example, .*{match: a.example, robots: ign":  lostAt(0, refused(script, v1.RuleRobots)),
+		"every request to a.example; .*deny: false} .*" + own:         lostAt(0, refused(page, v1.RuleDeny)),
+		"every request to a.example; .*add a.example to the token":    lostAt(0, refused(page, v1.RuleSites)),
+		"every request to a.example; .*exits: any}":                   lostAt(0, refused(runlink.ForOtherAsset, v1.RuleExits)),
+		"a budget has refused 2 requests to a.example":                lostAt(9, refused(page, v1.RuleBudget)),
+		"2 requests to a.example, because the target is priv.*" + own: lostAt(0, failed(page, private)),
+		"not delivered 2 uploads to a.example; .*" + own:              lostAt(0, failed(upload, unanswered)),
+		"rate or concurrency: 2 requests to a.example; .*timeout$":    lostAt(1, queued(page, runlink.QueueOfRate)),
+		"rate or concurrency: .*{match: a.example, assetRate: 10/s}":  lostAt(1, queued(script, runlink.QueueOfRate)),
+		"assetRate: 2 requests to a.example; .*timeout$":              lostAt(1, queued(script, runlink.QueueOfAssetRate)),
+		"to answer: 2 requests to a.example":                          lostAt(1, queued(page, runlink.QueueOfResponseTime)),
+		"had asked for: 2 requests to a.example":                      lostAt(1, queued(page, runlink.QueueOfPause)),
+		"an exit: 2 requests to a.example; check the proxies":         lostAt(1, queued(page, runlink.QueueOfExit)),
 	} {
-		s := crawlOf(t, hosts{"a.example": {Served: row.served, Losses: []runlink.Loss{row.loss}}}, nil)
+		s := crawlOf(t, hosts{"a.example": host}, nil)
 		require.Len(t, s.Warnings, 1, want)
 		require.Regexp(t, want, s.Warnings[0])
 	}
@@ -78,9 +118,9 @@ func TestWarnings_NameTheHostAndAFixForEachKindOfLoss(t *testing.T) {
 
 func TestWarnings_DoNotBlameOnlyTheExitsForAHostThatMayBeGone(t *testing.T) {
 	t.Parallel()
-	host := &runlink.Host{Served: 1}
-	host.Add(&runlink.Host{MayBeGone: true, Losses: []runlink.Loss{failed(runlink.ForPage, runlink.LostWithoutExit)}})
-	s := crawlOf(t, hosts{"a.example": host}, nil)
+	inDoubt := queued(runlink.ForPage, runlink.QueueOfExit)
+	inDoubt.Unreached = "unknownName"
+	s := crawlOf(t, hosts{"a.example": lostAt(1, inDoubt)}, nil)
 	require.Len(t, s.Warnings, 1)
 	require.Regexp(t, "no route: 2 requests to a.example; .* the host may be gone", s.Warnings[0])
 }
@@ -89,15 +129,15 @@ func TestWarnings_AreSilentAboutTheOrdinaryLossesOfACrawl(t *testing.T) {
 	t.Parallel()
 	page := refused(runlink.ForPage, v1.RuleRobots)
 	require.Empty(t, crawlOf(t, hosts{
-		"shop.example": {Served: 1, Losses: []runlink.Loss{page, failed(runlink.ForUpload, runlink.LostToError)}},
-		"dead.example": {Losses: []runlink.Loss{failed(runlink.ForPage, runlink.LostToError)}},
-		"busy.example": {Losses: []runlink.Loss{page, failed(runlink.ForPage, runlink.LostToStatus)}},
+		"shop.example": lostAt(1, page, failed(runlink.ForUpload, unanswered)),
+		"dead.example": lostAt(0, failed(runlink.ForPage, unanswered)),
+		"busy.example": lostAt(0, page, times(2, runlink.Loss{Miss: runlink.MissedByServerError})),
 	}, nil).Warnings)
 }
 
 func TestWarnings_DoNotAdviseWhatHasBeenDone(t *testing.T) {
 	t.Parallel()
-	s := crawlOf(t, hosts{"api.own.example": {Losses: []runlink.Loss{refused(runlink.ForUpload, v1.RuleRobots)}}}, nil)
+	s := crawlOf(t, hosts{"api.own.example": lostAt(0, refused(runlink.ForUpload, v1.RuleRobots))}, nil)
 	require.Contains(t, s.Warnings[0], "the client ignores --no-proxy")
 }
 
@@ -105,7 +145,7 @@ func TestWarnings_CountTheHostsThatTheyDoNotName(t *testing.T) {
 	t.Parallel()
 	all := hosts{}
 	for i := range 5 {
-		all[fmt.Sprint(i, ".example")] = &runlink.Host{Losses: []runlink.Loss{refused(runlink.ForPage, v1.RuleRobots)}}
+		all[fmt.Sprint(i, ".example")] = lostAt(0, refused(runlink.ForPage, v1.RuleRobots))
 	}
 	require.Regexp(t, `to 0.example, 1.example, 2.example and 2 more; .*,2.example$`, crawlOf(t, all, nil).Warnings[0])
 	all[runlink.Others] = all["0.example"]
@@ -118,7 +158,6 @@ func TestWarnings_DoNotGuessAtADirectConnectionThatWasSeen(t *testing.T) {
 		s.Direct = []process.Connection{{Program: "node", Address: netip.MustParseAddrPort("203.0.113.10:443")}}
 	})
 	require.Empty(t, s.Warnings)
-	require.Empty(t, s.Concerns(true))
 }
 
 func TestWarnings_NameAProcessThatTheCommandHasLeftInPlaceOfTheGuess(t *testing.T) {
@@ -126,71 +165,4 @@ func TestWarnings_NameAProcessThatTheCommandHasLeftInPlaceOfTheGuess(t *testing.
 	s := crawlOf(t, nil, func(s *Summary) { s.LeftBehind = "python3" })
 	require.Len(t, s.Warnings, 1)
 	require.Contains(t, s.Warnings[0], "python3 was still running")
-}
-
-func TestConcerns_AreAboutTheWholeCrawl(t *testing.T) {
-	t.Parallel()
-	with := func(served int64, loss runlink.Loss) hosts {
-		return hosts{"a.example": {Served: served, Losses: []runlink.Loss{loss}}}
-	}
-	status := failed(runlink.ForPage, runlink.LostToStatus)
-	denied := refused(runlink.ForPage, v1.RuleDeny)
-	for name, row := range map[string]struct {
-		hosts  hosts
-		change func(*Summary)
-		want   string
-	}{
-		"half":            {hosts: with(2, status)},
-		"most":            {hosts: with(1, status), want: "2 of 3 requests have failed or were refused"},
-		"most are denied": {hosts: with(1, denied)},
-		"all are denied":  {hosts: with(0, denied), want: "2 of 2 requests have failed or were refused"},
-		"a budget": {
-			hosts: with(9, refused(runlink.ForPage, v1.RuleBudget)), want: "the crawl was cut short by a budget",
-		},
-		"a signal": {
-			hosts: with(2, status), change: func(s *Summary) { s.CutShortBy = "SIGTERM" },
-			want: "the crawl was cut short by SIGTERM",
-		},
-		"only a handshake": {hosts: hosts{"a.example": {}}, want: "no request has reached a site"},
-		"nothing":          {want: "no request has arrived, so the command has either done nothing or connected directly"},
-		"a dead worker":    {change: func(s *Summary) { s.Incomplete = true }},
-		"no command":       {change: func(s *Summary) { s.CommandExitCode = nil }},
-	} {
-		require.Equal(t, row.want, strings.Join(crawlOf(t, row.hosts, row.change).Concerns(true), "\n"), name)
-	}
-	require.Empty(t, crawlOf(t, nil, nil).Concerns(false))
-}
-
-func TestConcerns_BeginAtOneInTwentyLostByTheFleet(t *testing.T) {
-	t.Parallel()
-	type counts map[runlink.Cause]int
-	for name, row := range map[string]struct {
-		served int64
-		losses counts
-		want   string
-	}{
-		"5%":         {114, counts{runlink.LostToRate: 6}, "6 of 120 requests were lost in the gateway's queue"},
-		"just less":  {115, counts{runlink.LostToRate: 6}, ""},
-		"a handful":  {10, counts{runlink.LostWithoutExit: 5}, ""},
-		"the sites'": {100, counts{runlink.LostToError: 20, runlink.LostToStatus: 20}, ""},
-		"beside refusals": {
-			114,
-			counts{runlink.LostWithoutExit: 6, runlink.LostToRule: 50},
-			"6 of 120 requests were lost because no exit was available",
-		},
-		"several causes": {
-			94,
-			counts{runlink.LostToPause: 2, runlink.LostToCrawlDelay: 2, runlink.LostWithoutExit: 2},
-			"6 of 100 requests were lost: 4 in the gateway's queue, and 2 because no exit was available",
-		},
-	} {
-		all := hosts{"a.example": {Served: row.served}}
-		for cause, n := range row.losses {
-			for i := range n { // each at a site of its own, which has also served a page
-				all["a.example"].Served--
-				all[fmt.Sprint(cause, i, ".example")] = &runlink.Host{Served: 1, Losses: []runlink.Loss{{Cause: cause, Count: 1}}}
-			}
-		}
-		require.Equal(t, row.want, strings.Join(crawlOf(t, all, nil).Concerns(true), "\n"), name)
-	}
 }

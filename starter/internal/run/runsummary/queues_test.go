@@ -1,9 +1,7 @@
 package runsummary
 
 import (
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -11,27 +9,30 @@ import (
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
-// afterLosses returns that of a run which has got one page of a.example, and has had some losses there.
-func afterLosses(workers int, losses ...runlink.Loss) *Summary {
-	traffic := runlink.Traffic{Hosts: hosts{"a.example": {Served: 1, Losses: losses}}, Workers: workers}
-	traffic.Site("a.example").Requests = 1
-	s := &Summary{CommandExitCode: new(0)}
-	s.SetTraffic(traffic)
-	return s
+// warningsAfter returns those of a run which has got one page of a.example, and has lost some there.
+func warningsAfter(t *testing.T, workers int, lost ...pages) []string {
+	t.Helper()
+	return crawlBy(t, workers, hosts{"a.example": lostAt(1, lost...)}, nil).Warnings
+}
+
+func waited(count int, queue runlink.Queue, details runlink.Loss) pages {
+	details.Miss = runlink.MissedInQueue
+	details.Queue = queue
+	return times(count, details)
 }
 
 func TestQueueWarnings_TellServerErrorsFromTheSitesWish(t *testing.T) {
 	t.Parallel()
-	s := afterLosses(8,
-		runlink.Loss{Cause: runlink.LostToPause, Count: 1},
-		runlink.Loss{Cause: runlink.LostToPause, ErrorStatus: 504, Count: 2},
-		runlink.Loss{Cause: runlink.LostToPause, ErrorStatus: 502, Count: 3},
-		runlink.Loss{Cause: runlink.LostToPause, InSlowdown: true, Count: 6},
-		runlink.Loss{Cause: runlink.LostToPause, InSlowdown: true, ErrorStatus: 503, Count: 7},
+	warnings := warningsAfter(t, 8,
+		waited(1, runlink.QueueOfPause, runlink.Loss{}),
+		waited(2, runlink.QueueOfPause, runlink.Loss{ErrorStatus: 504}),
+		waited(3, runlink.QueueOfPause, runlink.Loss{ErrorStatus: 502}),
+		waited(6, runlink.QueueOfSlowdown, runlink.Loss{}),
+		waited(7, runlink.QueueOfSlowdown, runlink.Loss{ErrorStatus: 503}),
 	)
 	const (
-		forPause = " to a.example; give the client a longer timeout or more retries, or crawl that site later"
-		forTurn  = " to a.example; send fewer requests at once, or raise the client's timeout and gateway.siteWait"
+		forPause = " to a.example; give the client more retries or a longer timeout, or crawl that site later"
+		forTurn  = " to a.example; send fewer requests at once, or give the client a longer timeout"
 		because  = ", because the site has answered with server errors "
 	)
 	require.Equal(t, []string{
@@ -39,25 +40,25 @@ func TestQueueWarnings_TellServerErrorsFromTheSitesWish(t *testing.T) {
 		"given up while waiting for the end of a pause" + because + "(502, 504): 5 requests" + forPause,
 		"given up while waiting for a turn under a slowdown that the site had asked for: 6 requests" + forTurn,
 		"given up while waiting for a turn under a slowdown" + because + "(503): 7 requests" + forTurn,
-	}, s.Warnings)
+	}, warnings)
 }
 
 func TestQueueWarnings_NeverTellOneWorkerToSendFewer(t *testing.T) {
 	t.Parallel()
-	for _, cause := range []runlink.Cause{
-		runlink.LostToRate, runlink.LostToAssetRate, runlink.LostToCrawlDelay, runlink.LostToPause,
-		runlink.LostToResponseTime, runlink.LostToConnectionLimit,
+	for _, queue := range []runlink.Queue{
+		runlink.QueueOfRate, runlink.QueueOfAssetRate, runlink.QueueOfCrawlDelay, runlink.QueueOfSlowdown,
+		runlink.QueueOfResponseTime, runlink.QueueOfConnections,
 	} {
-		loss := runlink.Loss{Cause: cause, InSlowdown: cause == runlink.LostToPause, Count: 1}
-		assert.NotContains(t, afterLosses(1, loss).Warnings[0], "fewer")
-		assert.Contains(t, afterLosses(0, loss).Warnings[0], "fewer", "the number is unknown")
+		lost := queued(runlink.ForPage, queue)
+		assert.NotContains(t, warningsAfter(t, 1, lost)[0], "fewer")
+		assert.Contains(t, warningsAfter(t, 0, lost)[0], "fewer", "the number is unknown")
 	}
 }
 
 func TestQueueWarnings_NameBothWaysOutAtASlowSite(t *testing.T) {
 	t.Parallel()
-	s := afterLosses(8, runlink.Loss{Cause: runlink.LostToResponseTime, Count: 1})
-	require.Regexp(t, `fewer requests .* timeout .*{match: a.example, concurrency: 8}`, strings.Join(s.Warnings, ""))
+	warnings := warningsAfter(t, 8, queued(runlink.ForPage, runlink.QueueOfResponseTime))
+	require.Regexp(t, `fewer requests .* timeout.*{match: a.example, concurrency: 8}`, warnings[0])
 }
 
 func TestFailuresOf_NamesTheServerErrorsThatHavePausedASite(t *testing.T) {
@@ -68,50 +69,56 @@ func TestFailuresOf_NamesTheServerErrorsThatHavePausedASite(t *testing.T) {
 	require.Equal(t, "5 (server error 502×4, server error 504×1)", failuresOf(site))
 }
 
-func TestQueueWarnings_CountTheRequestsWhoseTurnCameTooLate(t *testing.T) {
-	t.Parallel()
-	s := afterLosses(20,
-		runlink.Loss{Cause: runlink.LostToResponseTime, Count: 33},
-		runlink.Loss{Cause: runlink.LostToError, LateAfter: runlink.LostToResponseTime, Count: 91},
-		runlink.Loss{Cause: runlink.LostToError, Count: 2},
-	)
-	require.Len(t, s.Warnings, 1)
-	require.Contains(t, s.Warnings[0], "slow to answer: 124 requests to a.example, including 91 whose turn came too late")
-	require.Contains(t, s.Concerns(true), "124 of 127 requests were lost in the gateway's queue")
-}
-
 func TestQueueWarnings_CountALateTurnOnlyForItsOwnQueue(t *testing.T) {
 	t.Parallel()
-	s := afterLosses(20,
-		runlink.Loss{Cause: runlink.LostToRate, Count: 3},
-		runlink.Loss{Cause: runlink.LostToError, LateAfter: runlink.LostToResponseTime, Count: 5},
+	warnings := warningsAfter(t, 20,
+		waited(3, runlink.QueueOfRate, runlink.Loss{}),
+		waited(33, runlink.QueueOfResponseTime, runlink.Loss{}),
+		waited(91, runlink.QueueOfResponseTime, runlink.Loss{IsLate: true}),
+		times(2, unanswered),
 	)
-	require.Len(t, s.Warnings, 2)
-	require.NotContains(t, s.Warnings[0], "too late")
-	require.Contains(t, s.Warnings[1], "including 5 whose turn came too late")
+	require.Len(t, warnings, 2)
+	require.NotContains(t, warnings[0], "too late")
+	require.Contains(t, warnings[1], "slow to answer: 124 requests to a.example, including 91 whose turn came too late")
 }
 
-func TestQueueWarnings_LeaveOutThePagesThatALaterTryHasGot(t *testing.T) {
+func TestQueueWarnings_LeaveOutWhatALaterTryHasGot(t *testing.T) {
 	t.Parallel()
-	require.Empty(t, afterLosses(8, runlink.Loss{Cause: runlink.LostToPause, Count: 9, Recovered: 9}).Warnings)
-	partly := afterLosses(8, runlink.Loss{Cause: runlink.LostToPause, Count: 9, Recovered: 6})
-	require.Contains(t, partly.Warnings[0], ": 3 requests to a.example")
+	for _, isAsset := range []bool{false, true} {
+		lost := miss(1, runlink.MissedInQueue)
+		lost.Queue = runlink.QueueOfRate
+		lost.IsNoPage = isAsset
+		require.Len(t, summaryAfter(lost).Warnings, 1)
+		require.Empty(t, summaryAfter(lost, answer(1)).Warnings)
+	}
 }
 
-func TestWarnings_GiveTheCrawlDelayAndAdviceThatFitsTheClient(t *testing.T) {
+func TestQueueWarnings_GiveTheTimeoutThatWouldDo(t *testing.T) {
 	t.Parallel()
+	const rate, delay = runlink.QueueOfRate, runlink.QueueOfCrawlDelay
+	every := func(seconds float64) runlink.Loss { return runlink.Loss{SpacingSeconds: seconds} }
+	script := waited(1, delay, every(30))
+	script.Purpose = runlink.ForScript
 	for want, row := range map[string]struct {
-		purpose runlink.Purpose
 		workers int
+		lost    []pages
 	}{
-		`Crawl-delay of 30s: .*; give the client a timeout of at least 60s$`:              {runlink.ForPage, 1},
-		`one request at a time .* 60s; for 9 at once, .* 300s, and set gateway.siteWait`:  {runlink.ForPage, 9},
-		`Crawl-delay of 30s: .*files waits for that delay too, so let the browser block `: {runlink.ForScript, 1},
+		`Crawl-delay of 30s: .*; give the client a timeout of at least 60s$`: {1, []pages{waited(1, delay, every(30))}},
+		`fewer requests at once, or .* 300s, and set gateway.siteWait to`:    {9, []pages{waited(1, delay, every(30))}},
+		`Crawl-delay of 30s: .*so let the browser block `:                    {1, []pages{script}},
+		`Crawl-delays of up to 30s: .* 60s$`: {
+			1, []pages{waited(1, delay, every(30)), waited(1, delay, every(5))},
+		},
+		`rate or concurrency: .* at least 40s$`: {1, []pages{waited(1, rate, every(20))}},
+		`rate or concurrency: .* at least 31s$`: {
+			1, []pages{waited(1, rate, runlink.Loss{SpacingSeconds: 1, TimeoutSeconds: 31})},
+		},
+		`end of a pause .* at least 601s, or crawl`: {
+			8, []pages{waited(1, runlink.QueueOfPause, runlink.Loss{TimeoutSeconds: 601})},
+		},
 	} {
-		loss := runlink.Loss{Purpose: row.purpose, Cause: runlink.LostToCrawlDelay, DelaySeconds: 30, Count: 1}
-		s := &Summary{SiteWait: 2 * time.Minute}
-		s.SetTraffic(runlink.Traffic{Workers: row.workers, Hosts: hosts{"a.example": {Losses: []runlink.Loss{loss}}}})
-		require.Len(t, s.Warnings, 1)
-		require.Regexp(t, want, s.Warnings[0])
+		warnings := warningsAfter(t, row.workers, row.lost...)
+		require.Len(t, warnings, 1)
+		require.Regexp(t, want, warnings[0])
 	}
 }

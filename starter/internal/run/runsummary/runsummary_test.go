@@ -22,7 +22,7 @@ var start = time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC)
 
 func summaryOf(traffic runlink.Traffic) *Summary {
 	s := &Summary{StartedAt: start, EndedAt: start.Add(5 * time.Minute), CommandExitCode: new(3)}
-	s.SetTraffic(traffic)
+	s.SetTraffic(traffic, NewLedger())
 	return s
 }
 
@@ -50,6 +50,8 @@ func TestText_ShowsEachCauseAndClaimsNothingAboutTunnels(t *testing.T) {
   quiet.example     900           0                                                    -         2.5 MB
   hidden.example    1             not visible                                          -         0 B
   Total             at least 963  at least 5 (denied×2, rate limited×2, site error×1)  robots×4  2.5 MB
+  Pages: 0 served, 0 missing
+  The list of missing pages is not exact: tunnels have hidden URLs and statuses
   Cost: not billed
 egressfleet: warning: turned away 2 requests: the request line `)
 	require.Contains(t, text, "hidden requests to reported.example from the rate; leave out --no-intercept")
@@ -73,6 +75,7 @@ func TestText_QuotesTheLatestErrorsOfTheWorstSites(t *testing.T) {
 
 	s := summaryOf(traffic)
 	require.Regexp(t, `Total .*
+  Pages: .*
   Latest error for d.example: third
   Latest error for c.example: three
   Latest error for b.example: clear[^\x1b\n]*
@@ -104,7 +107,7 @@ func TestWarnings_SuspectADirectCrawlOnlyIfNothingHasArrived(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, []string{failedOrDirect}, summaryOf(runlink.Traffic{}).Warnings)
 	succeeded := &Summary{CommandExitCode: new(0)}
-	succeeded.SetTraffic(runlink.Traffic{})
+	succeeded.SetTraffic(runlink.Traffic{}, NewLedger())
 	require.Equal(t, []string{probablyDirect}, succeeded.Warnings)
 
 	var refused, rejected runlink.Traffic
@@ -114,15 +117,17 @@ func TestWarnings_SuspectADirectCrawlOnlyIfNothingHasArrived(t *testing.T) {
 	require.NotContains(t, summaryOf(rejected).Warnings, failedOrDirect)
 
 	notStarted := new(Summary)
-	notStarted.SetTraffic(runlink.Traffic{})
+	notStarted.SetTraffic(runlink.Traffic{}, NewLedger())
 	require.Empty(t, notStarted.Warnings)
 	require.Empty(t, notStarted.Text())
 	text, err := json.Marshal(notStarted)
 	require.NoError(t, err)
 	require.Contains(t, string(text), `"sites":[],"exits":[],"rejections":[]`)
 
-	crashed := &Summary{Incomplete: true, CommandExitCode: new(0)}
-	crashed.SetTraffic(runlink.Traffic{})
+	ledger := NewLedger()
+	ledger.NoteDeadWorker()
+	crashed := &Summary{CommandExitCode: new(0)}
+	crashed.SetTraffic(runlink.Traffic{}, ledger)
 	require.Len(t, crashed.Warnings, 1)
 	require.Contains(t, crashed.Warnings[0], "may lack")
 }

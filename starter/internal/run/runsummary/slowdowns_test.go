@@ -19,7 +19,7 @@ func TestWarnings_AdviseOnEachCauseOfASlowdown(t *testing.T) {
 			traffic.Site(site).Requests = 10
 		}
 		s := Summary{EndedAt: time.Time{}.Add(time.Hour)}
-		s.SetTraffic(traffic)
+		s.SetTraffic(traffic, NewLedger())
 		return strings.Join(s.Warnings, "\n")
 	}
 	slowdowns := map[string]*v1.Slowdown{"slow.example": {SpacingSeconds: 4, ResponseSeconds: 8}}
@@ -49,7 +49,7 @@ func TestWarnings_NameASlowdownThatHasMatteredToTheRun(t *testing.T) {
 			traffic.Add(&runlink.Traffic{Slowdowns: map[string]*v1.Slowdown{"a.example": slowdown}})
 		}
 		s := Summary{EndedAt: time.Time{}.Add(time.Hour)}
-		s.SetTraffic(traffic)
+		s.SetTraffic(traffic, NewLedger())
 		require.Regexp(t, row.want, strings.Join(s.Warnings, "\n"), name)
 	}
 }

@@ -14,7 +14,7 @@ func TestText_NamesTheRuleThatRaisesTheBuiltInRate(t *testing.T) {
 	var traffic runlink.Traffic
 	traffic.Site("fast.example").Requests = 900
 	s := Summary{CommandExitCode: new(0)}
-	s.SetTraffic(traffic)
+	s.SetTraffic(traffic, NewLedger())
 	require.NotContains(t, s.Text(), "Pace:")
 
 	for name, requests := range map[string]int64{"lone.example": 1, "a.example": 2, "b.example": 50} {
@@ -23,7 +23,7 @@ func TestText_NamesTheRuleThatRaisesTheBuiltInRate(t *testing.T) {
 		more.Site(name).HeldByBuiltInRate = true
 		traffic.Add(&more)
 	}
-	s.SetTraffic(traffic)
+	s.SetTraffic(traffic, NewLedger())
 	require.Regexp(t, `Pace: requests to b.example, a.example have waited .* 1/s; .* \{match: b.example, rate: 5/s\}`,
 		s.Text())
 	require.Empty(t, s.Warnings)
@@ -42,7 +42,7 @@ func TestText_SuggestsNoHigherRateForASiteInTrouble(t *testing.T) {
 		site.HeldByBuiltInRate = true
 		site.Failures[c.cause] = c.failures
 		s := Summary{CommandExitCode: new(0)}
-		s.SetTraffic(traffic)
+		s.SetTraffic(traffic, NewLedger())
 		require.Equal(t, c.suggests, strings.Contains(s.Text(), "Pace:"), c)
 	}
 }

@@ -14,12 +14,9 @@ import (
 func withBadCertificates(count int) hosts {
 	all := broadCrawl(1000)
 	for i := range count {
-		loss := failed(runlink.ForPage, runlink.LostToError)
-		loss.Unreached = string(proxyerr.BadCertificate)
-		loss.Count = int64(i + 1)
-		all[fmt.Sprint("www.old", i, ".example")] = &runlink.Host{
-			Losses: []runlink.Loss{loss}, TLSError: fmt.Sprint("it has expired; add rule ", i),
-		}
+		lost := times(i+1, runlink.Loss{Miss: runlink.MissedUnreachable, Unreached: string(proxyerr.BadCertificate)})
+		lost.TLSError = fmt.Sprint("it has expired; add rule ", i)
+		all[fmt.Sprint("www.old", i, ".example")] = lostAt(0, lost)
 	}
 	return all
 }
