@@ -164,9 +164,12 @@ func lossBeforeTurn(r *request) runlink.Loss {
 	loss := runlink.Loss{Miss: runlink.MissedInQueue, Queue: queueOf(obstacle)}
 	loss.SpacingSeconds = spacing.Round(10 * time.Millisecond).Seconds()
 
-	// A tunnel can be much older than the request that waits in it.
-	if r.closer.Load() == nil {
-		needed := time.Since(r.start) + max(spacing, r.site.Paused(""))
+	// A tunnel can be much older than the request that waits in it, and each exit's pause has its own end.
+	paused := r.site.Paused("")
+	isInTunnel := r.closer.Load() != nil
+	areExitsPaused := obstacle == admission.ByPause && paused == 0
+	if !isInTunnel && !areExitsPaused {
+		needed := time.Since(r.start) + max(spacing, paused)
 		loss.TimeoutSeconds = math.Floor(needed.Seconds()) + 1
 	}
 	if obstacle == admission.ByPause || obstacle == admission.BySlowdown {

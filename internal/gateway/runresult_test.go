@@ -132,9 +132,12 @@ func TestRun_SaysForWhatARequestWasWaitingWhenItWasGivenUp(t *testing.T) {
 					requests := end().Requests
 					require.Len(t, requests, 1)
 					require.Equal(t, row.want, requests[0].Queue)
-					if row.want == runlink.QueueOfPause {
+					switch name {
+					case "a pause":
 						require.InDelta(t, 601, requests[0].TimeoutSeconds, 2)
-					} else {
+					case "an exit's":
+						require.Zero(t, requests[0].TimeoutSeconds)
+					default:
 						require.InDelta(t, row.spacing, requests[0].SpacingSeconds, 0)
 					}
 				})

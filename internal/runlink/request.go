@@ -62,7 +62,7 @@ type Loss struct {
 	ErrorStatus int `json:"errorStatus,omitempty"`
 	// SpacingSeconds is the time between two turns at the site, or 0 if nothing spaces them out.
 	SpacingSeconds float64 `json:"spacingSeconds,omitempty"`
-	// TimeoutSeconds is the least that the client would have had to wait.
+	// TimeoutSeconds is the least that the client would have had to wait, or 0 if that is unknown.
 	TimeoutSeconds float64 `json:"timeoutSeconds,omitempty"`
 }
 

@@ -18,14 +18,11 @@ const (
 const adviceForQueue = "After a pause, let the crawler retry them. If requests are lost without one, " +
 	"send fewer at once, or raise the crawler's timeout and gateway.siteWait."
 
-// AreManyLosses reports whether so many lost requests among all of a crawl are a reason to tell the owner.
-func AreManyLosses(lost, requests int64) bool { return lost > fewLosses && lost*lossShare >= requests }
-
-// DescribeLosses returns a text such as "8 of 90 requests were lost because no exit was available", or "" if they
-// are too few to tell the owner of. token may be "".
-func DescribeLosses(l v1.Losses, token string) string {
+// describeLosses returns a text such as "8 of 90 requests were lost because no exit was available", or "" if they
+// are too few to tell the owner of.
+func describeLosses(l v1.Losses, token string) string {
 	lost := l.InQueue + l.WithoutExit
-	if !AreManyLosses(lost, l.Requests) {
+	if lost <= fewLosses || lost*lossShare < l.Requests {
 		return ""
 	}
 	// A tunnel's first request counts when the tunnel opens, which may no longer be recent when its loss still is.
@@ -60,7 +57,7 @@ func (in Input) lossProblems() (problems []v1.FleetProblem) {
 		return nil
 	}
 	for _, t := range in.Statistics.Tokens {
-		losses := DescribeLosses(t.RecentLosses, t.Name)
+		losses := describeLosses(t.RecentLosses, t.Name)
 		if losses == "" || len(problems) == maxAlike {
 			continue
 		}

@@ -7,9 +7,10 @@
 //  2. It opens a loopback port, lends it to the gateway, and waits for its exits (attachment.go).
 //  3. It runs the command with the variables of package clientenv, passes signals on (signals.go), and has package
 //     process look for connections that bypass the port. Such a connection (direct.go), the timeout, a lost fleet and
-//     dead exits (deadexits.go) all end the command in one way (execution.go).
+//     dead exits (deadexits.go) all end the command in one way (execution.go). Meanwhile it enters each request in
+//     a runsummary.Ledger, and tells the worker its totals (progress.go).
 //  4. It takes the port back, and leaves the fleet. The last run to leave a host's fleet calls cleanup.AfterRuns.
-//  5. It lists the missing pages, prints its summary, and tells the owner if its outcome is bad (missing.go,
+//  5. It lists the missing pages, prints its summary, and tells the owner unless its exit code is 0 (missing.go,
 //     outcome.go, report.go, notify.go).
 //  6. If it has started the host, it waits for the runs that are still using that (outlast.go).
 //
