@@ -1,7 +1,5 @@
 package runlink
 
-import "strings"
-
 // Denials splits a site's responses by whether their request took the exit that the site had served last. It leaves out
 // the requests with a sticky id.
 type Denials struct {
@@ -29,5 +27,5 @@ func (t *Traffic) AddDenials(site string, more Denials) {
 	sum := t.Denials[site]
 	sum.SameExit.add(more.SameExit)
 	sum.OtherExit.add(more.OtherExit)
-	t.Denials[strings.Clone(site)] = sum // site may be part of a request's buffer
+	t.Denials[site] = sum
 }
