@@ -468,6 +468,19 @@ func TestMissing_HasATunnelThatCarriedNothingUnlessABrowserHasOpenedIt(t *testin
 	}
 }
 
+func TestMissing_HasATunnelWhoseClientHasLeftBeforeItsHandshake(t *testing.T) {
+	t.Parallel()
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.start(l.exits("a")...)
+		end := l.attachIntercepting(new(runport.Port))
+		require.NoError(t, l.rawTunnel(site+":443").Close())
+		advance(time.Second)
+		require.NoError(t, l.rawTLS(site+":443", site, "http/1.1").Close())
+		advance(time.Second)
+		require.Equal(t, []runlink.Miss{runlink.MissedGivenUp, runlink.MissedUnasked}, missesOf(end()))
+	})
+}
+
 func TestMissing_IsToldOfAPendingPageInCaseTheWorkerDies(t *testing.T) {
 	t.Parallel()
 	simulateRobots(t, func(t *testing.T, l *robotsLab) {

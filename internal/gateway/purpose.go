@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"mime"
 	"net/http"
 	"strconv"
@@ -96,7 +95,7 @@ func askedBy(req *http.Request) *runlink.Request {
 	asked.Method = req.Method
 	body, isKnown := peekBody(req)
 	if !isKnown && req.Method != http.MethodPut {
-		asked.ID = rand.Uint64() //nolint:gosec // it is no secret
+		asked.ID = runlink.UniqueID()
 		asked.IsUnique = true
 		return asked
 	}

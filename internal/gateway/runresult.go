@@ -1,11 +1,11 @@
 package gateway
 
 import (
-	"math/rand/v2"
 	"net/http"
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/runlink"
@@ -22,7 +22,7 @@ func (r *request) resultOf(loss runlink.Loss) runport.Result {
 	case r.asked != nil:
 		result.Request = *r.asked
 	default: // a tunnel, or a request that was turned away before its URL was read
-		result.Request = runlink.Request{ID: rand.Uint64(), IsUnique: true} //nolint:gosec // it is no secret
+		result.Request = runlink.Request{ID: runlink.UniqueID(), IsUnique: true}
 	}
 	r.describe(&result.Request)
 	result.Request.Loss = loss
@@ -40,8 +40,10 @@ func (r *request) describe(record *runlink.Request) {
 func (d *dispatcher) resultOfFailure(r *request, o *outcome, e *proxyerr.Error) runport.Result {
 	isOpenTunnel := r.opensIntercepted() && r.isAdmitted
 	switch {
-	case isOpenTunnel && (o.fate != lost || r.mayBeIncidental):
+	case isOpenTunnel && (e == intercept.ErrAbandoned || r.mayBeIncidental):
 		return r.resultOfUnusedTunnel()
+	case isOpenTunnel && o.fate == unimportant: // its client has given up before the handshake, as if we were slow
+		return r.resultOf(runlink.Loss{Miss: runlink.MissedGivenUp})
 	case o.fate == unimportant && o.rejection == "":
 		return runport.Result{}
 	}

@@ -17,10 +17,12 @@ const (
 type Refusal = func(conn net.Conn, reason error)
 
 // OnlyOwner returns l without the connections that CheckOwner refuses. It does not wrap the others.
-func OnlyOwner(l net.Listener, refuse Refusal) net.Listener { return Only(l, checkUser, refuse) }
+func OnlyOwner(l net.Listener, refuse Refusal) net.Listener {
+	return Only(l, func(_ net.Conn, uid int, err error) error { return checkUser(uid, err) }, refuse)
+}
 
 // Only is like OnlyOwner, but check decides. It gets the results of User, and may be called concurrently.
-func Only(l net.Listener, check func(uid int, err error) error, refuse Refusal) net.Listener {
+func Only(l net.Listener, check func(conn net.Conn, uid int, err error) error, refuse Refusal) net.Listener {
 	g := &guard{check: check, refuse: refuse, refusals: make(chan struct{}, maxRefusals)}
 	if lookUpIsSlow {
 		return checkAhead(l, g.admit)
@@ -29,7 +31,7 @@ func Only(l net.Listener, check func(uid int, err error) error, refuse Refusal) 
 }
 
 type guard struct {
-	check    func(uid int, err error) error
+	check    func(conn net.Conn, uid int, err error) error
 	refuse   Refusal
 	refusals chan struct{} // has an element for each call of refuse that is running
 }
@@ -37,7 +39,8 @@ type guard struct {
 // admit reports whether conn is to be served. If not, it disposes of conn.
 func (g *guard) admit(conn net.Conn) bool {
 	server, client := Ends(conn)
-	reason := g.check(User(client, server))
+	uid, err := User(client, server)
+	reason := g.check(conn, uid, err)
 	if reason == nil {
 		return true
 	}

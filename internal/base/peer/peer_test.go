@@ -108,7 +108,7 @@ func TestOnlyOwner_HandsOverThePlainConnection(t *testing.T) {
 	require.IsType(t, new(net.TCPConn), accept(t, l))
 }
 
-func refuseAll(int, error) error { return errors.New("go away") }
+func refuseAll(net.Conn, int, error) error { return errors.New("go away") }
 
 func TestOnly_TellsARefusedClientWhy(t *testing.T) {
 	l := Only(listen(t), refuseAll, func(conn net.Conn, reason error) { RefuseHTTP(conn, reason.Error()) })

@@ -6,12 +6,17 @@ import (
 	"net"
 
 	"github.com/egressfleet/egressfleet/internal/base/peer"
+	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
 // OnlyFor returns l without the connections of other users than uid, and of local proxies. It tells those why they are
 // refused, and counts them as rejections.
 func (p *Port) OnlyFor(uid int, l net.Listener) net.Listener {
-	check := func(client int, err error) error {
+	check := func(conn net.Conn, client int, err error) error {
+		mayHaveHungUp := errors.Is(err, peer.ErrHungUp) || errors.Is(err, peer.ErrUnseen)
+		if mayHaveHungUp {
+			p.Record(&Result{Request: runlink.Unread(conn)})
+		}
 		reason := refusal(uid, client, err)
 		if reason != nil && !errors.Is(reason, peer.ErrHungUp) {
 			p.CountRejection(reason.Error())

@@ -1,6 +1,7 @@
 package runport
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -24,9 +25,12 @@ func listen(t *testing.T) net.Listener {
 func TestOnlyFor_SkipsAClientThatHasClosedItsSocket(t *testing.T) {
 	port := new(Port)
 	l := port.OnlyFor(os.Geteuid(), listen(t))
-	gone, err := net.Dial("tcp", l.Addr().String())
-	require.NoError(t, err)
-	require.NoError(t, gone.Close())
+	for _, sent := range []string{"", "CONNECT shop.example:443 HTTP/1.1\r\n\r\n"} {
+		gone, err := net.Dial("tcp", l.Addr().String())
+		require.NoError(t, err)
+		_, err = io.WriteString(gone, sent)
+		require.NoError(t, errors.Join(err, gone.Close()))
+	}
 	open, err := net.Dial("tcp", l.Addr().String())
 	require.NoError(t, err)
 	defer open.Close()
@@ -36,7 +40,9 @@ func TestOnlyFor_SkipsAClientThatHasClosedItsSocket(t *testing.T) {
 	defer conn.Close()
 	require.Equal(t, open.LocalAddr().String(), conn.RemoteAddr().String())
 	if runtime.GOOS == "linux" { // macOS cannot tell such a client from another user's
-		require.Empty(t, port.Take().Rejections)
+		traffic := port.Take()
+		require.Empty(t, traffic.Rejections)
+		require.Len(t, traffic.Requests, 1, "only a client that has sent something has lost a page")
 	}
 }
 

@@ -62,6 +62,7 @@ func (a *attachment) isReady() bool { return isClosed(a.ready) }
 // fleet stays stopped. Either way, it closes the port.
 func (a *attachment) keep(ctx context.Context) error {
 	defer a.port.Close()
+	defer func() { a.count(&runlink.Traffic{Requests: unaccepted(a.port)}) }()
 	var links sync.WaitGroup
 	defer links.Wait()
 	ctx, endLinks := context.WithCancel(ctx)

@@ -191,6 +191,19 @@ func TestAttachment_EndsWithoutAWorker(t *testing.T) {
 	})
 }
 
+func TestAttachment_CountsARequestThatNoWorkerHasAccepted(t *testing.T) {
+	a, nextWorker, detach := attachToWorkers(t, io.Discard)
+	nextWorker()
+	for _, sent := range []string{"CONNECT shop.example:443 HTTP/1.1\r\n\r\n", ""} {
+		conn, err := net.Dial("tcp", a.port.Addr().String())
+		require.NoError(t, err)
+		_, err = io.WriteString(conn, sent)
+		require.NoError(t, errors.Join(err, conn.Close()))
+	}
+	detach()
+	require.EqualValues(t, 1, a.ledger.MissingPages())
+}
+
 func TestAttachment_WarnsOfAnOverloadOnce(t *testing.T) {
 	var out strings.Builder
 	_, nextWorker, detach := attachToWorkers(t, &out)

@@ -1,9 +1,13 @@
 package runner
 
 import (
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"net"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
@@ -29,4 +33,34 @@ func listenForCommand(stateDir string, hello runlink.Hello) (*net.TCPListener, e
 		return l, nil
 	}
 	return net.ListenTCP("tcp4", &net.TCPAddr{IP: loopback})
+}
+
+// unaccepted returns the requests that are still waiting for a worker, because the command has ended while none ran.
+func unaccepted(port *net.TCPListener) (lost []runlink.Request) {
+	// A command that has lost its fleet is still running, and may go on connecting.
+	const limit = 5 * time.Second
+	_ = port.SetDeadline(time.Now().Add(limit))
+	for hasWaitingConnection(port) {
+		conn, err := port.Accept()
+		if err != nil {
+			break
+		}
+		if request := runlink.Unread(conn); request.Miss != "" {
+			lost = append(lost, request)
+		}
+		_ = conn.Close()
+	}
+	return lost
+}
+
+func hasWaitingConnection(port *net.TCPListener) (isWaiting bool) {
+	raw, err := port.SyscallConn()
+	if err != nil {
+		return false
+	}
+	_ = raw.Control(func(fd uintptr) {
+		ready, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0) //nolint:gosec // it is a descriptor
+		isWaiting = ready > 0 || errors.Is(err, unix.EINTR)
+	})
+	return isWaiting
 }
