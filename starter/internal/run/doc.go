@@ -4,4 +4,5 @@
 //   - clientenv makes the command's environment.
 //   - process follows the command's processes, and notices connections that bypass the proxy.
 //   - runsummary says what became of the run.
+//   - runreport keeps the summaries and the lists of the latest runs in the folder, for "egressfleet status".
 package run

@@ -34,7 +34,48 @@ func (d *Dir) BeforeRun() (_ BeforeRun, startedByRun bool) {
 
 // SaveBeforeRun marks the fleet as started by runs.
 func (d *Dir) SaveBeforeRun(before BeforeRun) error {
-	return atomicfile.Write(d.Path(BeforeRunFile), []byte(before), FileMode)
+	if err := d.removeRunsOnly(); err != nil {
+		return err
+	}
+	if err := atomicfile.Write(d.Path(BeforeRunFile), []byte(before), FileMode); err != nil {
+		return err
+	}
+	if before != HadInstances {
+		// Without this file, "status" only warns needlessly, which is no reason to fail a crawl.
+		_ = atomicfile.Write(d.Path(runsOnlyFile), []byte(before), FileMode)
+	}
+	return nil
+}
+
+// IsBetweenRuns reports whether the folder's latest fleet was started by runs, and its instances are known to be gone.
+//
+// A missing database does not show that, because a folder that has lost its state may still have instances. So a fleet
+// whose instances runs may delete leaves runsOnlyFile, which outlasts it. BeforeRunFile then goes either after a
+// verified deletion, or in ForgetRuns, which takes runsOnlyFile with it.
+func (d *Dir) IsBetweenRuns() bool {
+	if d.Has(BeforeRunFile) {
+		return false
+	}
+	text, _ := limitfile.Read(d.Path(runsOnlyFile), MaxFileBytes)
+	switch BeforeRun(text) {
+	case HadNothing:
+		return !d.Has(RecordFile) // which the "up" of an older release writes without removing runsOnlyFile
+	case HadDatabase:
+		return true
+	default:
+		return false
+	}
+}
+
+func (d *Dir) removeRunsOnly() error {
+	if !d.Has(runsOnlyFile) {
+		return nil
+	}
+	if err := os.Remove(d.Path(runsOnlyFile)); err != nil {
+		return err
+	}
+	_ = atomicfile.SyncDir(d.Root()) // not every file system can
+	return nil
 }
 
 // ProviderFlags returns the flags of a fleet that runs have started.
@@ -45,8 +86,16 @@ func (d *Dir) ProviderFlags() supervision.ProviderFlags {
 // ClearProviderFlags clears the flags of all providers.
 func (d *Dir) ClearProviderFlags() error { return os.RemoveAll(d.Path(ProviderFlagsDir)) }
 
-// ForgetRuns undoes SaveBeforeRun for good, also across a crash of the machine.
+// ForgetRuns undoes SaveBeforeRun for good, also across a crash of the machine. The fleet is then the user's own.
 func (d *Dir) ForgetRuns() error {
+	if err := d.removeRunsOnly(); err != nil {
+		return err
+	}
+	return d.FinishRuns()
+}
+
+// FinishRuns is ForgetRuns for a fleet whose instances have all been deleted, and which is therefore between runs.
+func (d *Dir) FinishRuns() error {
 	if !d.Has(BeforeRunFile) {
 		return d.ClearProviderFlags()
 	}

@@ -26,9 +26,11 @@ const (
 	ReplacedDir    = "replaced"
 	GraceFile      = "shutdown-grace"
 	BeforeRunFile  = "before-run"
+	runsOnlyFile   = "runs-only"
 	SecondCopyFile = "second-copy"
 	usageDirFile   = "usage-dir"
 	RunsDir        = "runs"
+	ReportsDir     = "reports"
 	TrialDir       = "temporal-trial"
 	TempSuffix     = atomicfile.TempSuffix
 	LogDir         = "log"
@@ -113,6 +115,8 @@ func Files() []File {
 		{LogDir, WithDirectory, leftOut, "`worker.log` and `temporal.log`, and `fleet.log` if `run` has started the fleet"},
 		{InstancesDir, WithDirectory, leftOut, "The instances of the provider `local`"},
 		{RunsDir, WithDirectory, leftOut, "While runs last, the files that their commands are given"},
+		{ReportsDir, WithDirectory, leftOut, "The summaries of the latest runs, and their missing and refused URLs"},
+		{runsOnlyFile, WithDirectory, leftOut, "Exists if the latest fleet was one that `run` deletes, not one of `up`"},
 		{"runs-*.lock", WithDirectory, leftOut, "Show which runs are using the fleet"},
 		{"doctor.json", WithDirectory, leftOut, "The test instances of `doctor --create`, until they are gone"},
 		{"doctor-report.json", WithDirectory, leftOut, "The report of `doctor --create`"},

@@ -78,7 +78,7 @@ func AfterRuns(ctx context.Context, opts DownOptions, out io.Writer) (err error)
 		c.logf("deleted %s; %s", explain.Plural(len(c.deleted), "instance"), left)
 	}
 	if before == statedir.HadDatabase {
-		return state.ForgetRuns()
+		return state.FinishRuns()
 	}
 	return state.Clear(statedir.WithFleet)
 }

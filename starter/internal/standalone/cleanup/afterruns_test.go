@@ -43,6 +43,7 @@ func TestAfterRuns_LeavesWhatTheFolderHadBefore(t *testing.T) {
 			require.Equal(t, want.instance, len(cloud.Resources()) > 0)
 			require.Equal(t, want.database, f.state.Has(statedir.DatabaseFile))
 			require.NoFileExists(t, f.state.Path(statedir.BeforeRunFile))
+			require.Equal(t, !want.instance, f.state.IsBetweenRuns())
 		})
 	}
 }
