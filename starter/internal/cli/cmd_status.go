@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,12 +22,9 @@ import (
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/fleetdir"
 	"github.com/egressfleet/egressfleet/internal/supervision"
-	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/providers/shared/price"
 	"github.com/egressfleet/egressfleet/starter/internal/control"
-	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/settings"
-	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 
@@ -34,8 +32,13 @@ const fleetStatusHelp = `Show whether the fleet is working: its proxy URL, Pools
 problems, worst first, each with its cause and the next step. On a terminal, problems that do not
 fit the screen get one line each; -o wide shows all of them whole.
 
+While "egressfleet run" goes on, it shows that run's pages served and missing so far. In a folder
+whose fleet is not running, it shows the latest run, how that differs from the previous run of the
+same command, and where its lists of missing and refused URLs are.
+
 It asks the API. If that does not answer, it shows what Temporal and "egressfleet up" know.
-It exits with 0 if all is well, 1 if there is a problem, and 5 if the API does not answer.`
+It exits with 0 if all is well, and with 1 if there is a problem or a run lacks more pages than it
+may. It exits with 5 if the API does not answer, which is also the case between runs.`
 
 const (
 	// statusTimeout exceeds the time that the API allows its own sources. Under "egressfleet up", the port of a dead
@@ -59,6 +62,9 @@ func (a *app) fleetStatusCommand() *cobra.Command {
 			stopProgress := a.startProgress("waiting for the API")
 			s, answered, err := a.fleetStatus(cmd.Context(), api)
 			stopProgress()
+			if errors.Is(err, fleetdir.ErrNotRunning) {
+				return a.printStoppedFolder()
+			}
 			if err != nil {
 				return err
 			}
@@ -69,7 +75,7 @@ func (a *app) fleetStatusCommand() *cobra.Command {
 			switch {
 			case !answered:
 				return reportedError{exitUnavailable}
-			case len(s.Problems) > 0:
+			case len(s.Problems) > 0, slices.ContainsFunc(s.Runs, lacksPages):
 				return reportedError{exitFailure}
 			default:
 				return nil
@@ -81,14 +87,11 @@ func (a *app) fleetStatusCommand() *cobra.Command {
 	return cmd
 }
 
-// fleetStatus returns an error only if the command line, the token or the fleet that answers is wrong. Any other
-// failure is a problem.
+// fleetStatus returns an error only if the command line, the token or the fleet that answers is wrong, or if the
+// folder's fleet is not running. Any other failure is a problem.
 func (a *app) fleetStatus(ctx context.Context, o apiOptions) (_ v1.FleetStatus, answered bool, _ error) {
 	namesAPI := o.addr != ""
 	api, err := o.newClient()
-	if errors.Is(err, fleetdir.ErrNotRunning) {
-		return status.Of(status.Input{Now: a.Now(), Stale: true, Known: []v1.FleetProblem{a.fleetStopped()}}), false, nil
-	}
 	if err != nil {
 		return v1.FleetStatus{}, false, err
 	}
@@ -147,29 +150,6 @@ func reachableURL(proxyURL, apiHost string) string {
 	}
 	u.Host = net.JoinHostPort(apiHost, u.Port())
 	return u.String()
-}
-
-func (a *app) fleetStopped() v1.FleetProblem {
-	p := v1.FleetProblem{
-		Severity: v1.SeverityCritical, Kind: v1.ProblemFleetStopped, Summary: "The fleet of this folder is not running",
-		Cause: `No "egressfleet up" runs here.`,
-		Next:  `Start it with "egressfleet up".`,
-	}
-	if a.mayHaveInstances() {
-		p.Cause += " Any VMs that it created still run, and are billed."
-		p.Next = `Start it with "egressfleet up", or delete its VMs with "egressfleet down".`
-	}
-	return p
-}
-
-// mayHaveInstances is false for a folder that has no provider and is not known to have had one, as with only a list.
-func (a *app) mayHaveInstances() bool {
-	record, err := statedir.At(folder.StateDir).LoadRecord(a.Types)
-	if err != nil || record.Partial || len(record.Backends()) > 0 {
-		return true
-	}
-	entries, err := registry.LoadFile(settings.InForce().ProvidersFile)
-	return err != nil || len(entries) > 0
 }
 
 // statusWithoutAPI asks the others who know something. If the user has named an API but no Temporal, the default one

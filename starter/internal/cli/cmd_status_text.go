@@ -18,18 +18,27 @@ const (
 	statusWidth = 100
 )
 
-// statusText fits a terminal's height by giving the last problems one line each, and then by leaving them out. The
-// first problem is always whole.
 func statusText(v view, s v1.FleetStatus) string {
 	summary := statusSummary(v, s)
-	if len(s.Problems) == 0 && s.Unchecked != "" {
+	switch {
+	case len(s.Problems) > 0:
+		return withProblems(v, summary, s.Problems)
+	case slices.ContainsFunc(s.Runs, hasShortfall):
+		return summary + "The fleet has no problem, but a crawl is not whole so far.\n"
+	case s.Unchecked != "":
 		return summary + "All is well, as far as it is checked.\n"
+	default:
+		return summary + "All is well.\n"
 	}
+}
 
-	whole := len(s.Problems)
-	shown := len(s.Problems)
+// withProblems fits a terminal's height by giving the last problems one line each, and then by leaving them out. The
+// first problem is always whole.
+func withProblems(v view, summary string, problems []v1.FleetProblem) string {
+	whole := len(problems)
+	shown := len(problems)
 	for {
-		text := summary + problemsText(v, s.Problems, whole, shown)
+		text := summary + problemsText(v, problems, whole, shown)
 		fits := v.Height == 0 || v.wide || strings.Count(text, "\n") < v.Height // the prompt takes a line
 		switch {
 		case fits:
@@ -76,6 +85,9 @@ func statusSummary(v view, s v1.FleetStatus) string {
 		b.WriteString(statusLine(v, "Unchecked", s.Unchecked))
 	}
 
+	for _, run := range s.Runs {
+		b.WriteString(runningRunText(v, run))
+	}
 	if s.Traffic != nil {
 		b.WriteString(statusLine(v, "Traffic", trafficSummary(v, *s.Traffic, s.Gateways)))
 	}
@@ -158,9 +170,6 @@ func costSummary(s v1.FleetStatus) string {
 
 // problemsText shows the first problems whole, and then only the summaries up to a total of shown.
 func problemsText(v view, problems []v1.FleetProblem, whole, shown int) string {
-	if len(problems) == 0 {
-		return "All is well.\n"
-	}
 	var b strings.Builder
 	for i, p := range problems[:shown] {
 		if i > 0 && i <= whole {
