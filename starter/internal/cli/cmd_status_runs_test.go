@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -186,4 +187,33 @@ func TestExitCodeText_SaysWhy(t *testing.T) {
 	} {
 		require.Equal(t, want, exitCodeText(&result))
 	}
+}
+
+func TestStatus_ShowsARunThatFailedBeforeItsCommand(t *testing.T) {
+	state := enterNewFolder(t, "--list", "list.txt")
+	for _, line := range []string{"run -- KEY=sentinel true", "run curl -usentinel", "run -- no-such-crawler sentinel"} {
+		_, _, code := run(t.Context(), nil, "", strings.Fields(line)...)
+		out, _, _ := run(t.Context(), nil, "", "status")
+		require.Contains(t, out, fmt.Sprintf("Exit code  %d: ", code))
+		require.Contains(t, out, "no earlier run of this command")
+		require.NotRegexp(t, "CRITICAL|sentinel", out)
+	}
+	files, err := filepath.Glob(state.Path(statedir.ReportsDir, "*", "*"))
+	require.NoError(t, err)
+	require.Len(t, files, 6)
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		require.NotContains(t, string(text), "sentinel")
+	}
+}
+
+func TestRun_LeavesALostStateLostWhenItKeepsItsReport(t *testing.T) {
+	state := enterNewFolder(t, "--provider", "local")
+	require.NoError(t, os.RemoveAll(state.Root()))
+	_, _, code := run(t.Context(), nil, "", "run", "--", "no-such-crawler")
+	require.Equal(t, 127, code)
+	names, err := state.Find("*")
+	require.NoError(t, err)
+	require.Equal(t, []string{statedir.ReportsDir}, names)
 }

@@ -59,13 +59,13 @@ func TestMorningAfter_StatusShowsTheLatestRunWithoutAnyFlag(t *testing.T) {
 	require.NotContains(t, status+readNamedFile(t, status, "Summary"), "sentinel")
 	require.NotContains(t, status, "CRITICAL")
 
-	// The next night, the site disallows one page, and fails on another.
+	// The next night, the site disallows one page, and answers another with 403, as nginx does for a loop of links.
 	s.write("root/robots.txt", "User-agent: ShopBot\nDisallow: /pages/0\n")
 	require.NoError(t, os.Remove(s.dir+"/root/pages/2"))
 	require.NoError(t, os.Symlink("2", s.dir+"/root/pages/2"))
 	output, err := f.TryRun("egressfleet", crawl...)
 	require.Error(t, err, output)
-	require.Contains(t, readNamedFile(t, output, "the list is in"), pages[2])
+	require.Contains(t, readNamedFile(t, output, "and listed in"), pages[2])
 	status = f.stoppedStatus()
 	require.Regexp(t, `Exit code +123: \w`, status)
 	require.Regexp(t, `the exit code was 0,\s+2\s+fewer\s+served,\s+1\s+more\s+missing,\s+1\s+more\s+refused`, status)

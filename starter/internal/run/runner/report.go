@@ -18,7 +18,7 @@ import (
 
 // writeMissing leaves the previous list alone unless the command has run.
 func (r *run) writeMissing() error {
-	if r.ending.commandCode == nil && r.ending.cutShortBy() == "" {
+	if !r.hasCommandRun() {
 		return nil
 	}
 	err := r.missingFile.write(r.ledger)
@@ -27,6 +27,8 @@ func (r *run) writeMissing() error {
 	}
 	return err
 }
+
+func (r *run) hasCommandRun() bool { return r.ending.commandCode != nil || r.ending.cutShortBy() != "" }
 
 // printSummary first completes the summary, apart from what report adds.
 func (r *run) printSummary() {
@@ -49,6 +51,7 @@ func (r *run) report(ctx context.Context, o outcome) outcome {
 	r.setResult(o)
 	o.reportErr = r.summaryFile.write(r.summary.WithEarlierWarnings(r.warnings.all()))
 	r.setResult(o) // the message must have a failure to write too
+	r.keepSummary()
 	r.notifyIfNeeded(ctx, o)
 	return o
 }

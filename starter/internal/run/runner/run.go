@@ -25,6 +25,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/run/clientenv"
 	"github.com/egressfleet/egressfleet/starter/internal/run/process"
+	"github.com/egressfleet/egressfleet/starter/internal/run/runreport"
 	"github.com/egressfleet/egressfleet/starter/internal/run/runsummary"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/cleanup"
@@ -65,8 +66,9 @@ type run struct {
 	// discreetError, if set, replaces in a message an error that quotes the command line, which may have a secret.
 	discreetError string
 
-	settings settings.Folder // zero until the folder has been entered
-	fleet    *membership     // nil until its locks are open
+	settings settings.Folder   // zero until the folder has been entered
+	kept     *runreport.Writer // nil until then
+	fleet    *membership       // nil until its locks are open
 
 	summary     runsummary.Summary
 	summaryFile summaryFile
@@ -99,6 +101,7 @@ func Run(ctx context.Context, opts Options) (Exit, error) {
 
 	o := r.carryOut(ctx)
 	o.listErr = r.writeMissing()
+	r.keepLists()
 	r.printSummary()
 	o.isPartial = r.summary.Shortfall != ""
 	o = r.report(ctx, o)
@@ -113,6 +116,9 @@ func Run(ctx context.Context, opts Options) (Exit, error) {
 	}
 	if r.fleet != nil {
 		r.fleet.locks.close()
+	}
+	if r.kept != nil {
+		r.kept.Close()
 	}
 	return o.exit(), o.err()
 }
@@ -175,10 +181,12 @@ func (r *run) enter() (*exec.Cmd, error) {
 	}
 	reportsErr := r.createReports()
 	cmd, prepareErr := r.prepare()
+	command := r.identify()
 	// Whatever is wrong, the folder says whom to tell.
 	err := folder.Enter(cmp.Or(r.Dir, "."))
 	if err == nil {
 		r.settings = settings.InForce()
+		r.beginKeeping(command)
 	}
 	if err := cmp.Or(reportsErr, prepareErr, err); err != nil {
 		return nil, err

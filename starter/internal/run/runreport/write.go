@@ -23,6 +23,9 @@ import (
 // ErrTruncated means that a list has been kept, but without its last lines.
 var ErrTruncated = fmt.Errorf("only its first %d MiB are kept", maxListBytes>>20)
 
+// ErrNotPruned means that a summary has been kept, but that the reports may exceed their bounds.
+var ErrNotPruned = errors.New("cannot remove the reports of old runs")
+
 // Writer writes the report of one run.
 type Writer struct {
 	state *statedir.Dir
@@ -215,7 +218,10 @@ func (w *Writer) WriteSummary(summary any) error {
 	if err != nil {
 		_ = os.Remove(path) // an earlier summary has an exit code that no longer holds
 	}
-	return errors.Join(err, prune(w.state))
+	if pruneErr := prune(w.state); pruneErr != nil && err == nil {
+		return fmt.Errorf("%w: %w", ErrNotPruned, pruneErr)
+	}
+	return err
 }
 
 // Close tells readers that the run is over.
