@@ -31,7 +31,7 @@ func (f *folder) stoppedStatus(flags ...string) string {
 // readNamedFile returns the content of the file whose path follows a label in a command's output.
 func readNamedFile(t *testing.T, output, label string) string {
 	t.Helper()
-	path := regexp.MustCompile(label + ` +(/\S+)`).FindStringSubmatch(output)
+	path := regexp.MustCompile(label + ` +(/\S+\.jsonl?)`).FindStringSubmatch(output)
 	require.NotNil(t, path, "no %q in:\n%s", label, output)
 	text, err := os.ReadFile(path[1])
 	require.NoError(t, err)
