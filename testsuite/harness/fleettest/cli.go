@@ -60,7 +60,8 @@ func (e *Env) CLIFails(args ...string) string {
 	return out
 }
 
-// FleetStatus runs "status", and requires an exit code that agrees with its problems.
+// FleetStatus runs "status", and requires an exit code that agrees with its problems. It is not for a
+// folder that has had runs, whose state changes the exit code too.
 func (e *Env) FleetStatus(c require.TestingT) (s v1.FleetStatus) {
 	out, err := e.Command("egressfleet", "status", "-o", "json").Output()
 	require.NoError(c, json.Unmarshal(out, &s), "%v: %s", err, out)

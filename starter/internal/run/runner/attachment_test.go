@@ -133,7 +133,8 @@ func followWorker(t *testing.T, a *attachment, lines string) error {
 
 func TestAttachment_TakesAWorkerForDeadOnlyIfItHasServedThePort(t *testing.T) {
 	const attached = `{"protocol":1,"kind":"attached"}`
-	for lines, isDead := range map[string]bool{"": false, attached: true, attached + `{"protocol":1,"kind":"ended"}`: false} {
+	const ended = `{"protocol":1,"kind":"ended"}`
+	for lines, isDead := range map[string]bool{"": false, attached: true, attached + ended: false} {
 		a := &attachment{ledger: runsummary.NewLedger(), ready: make(chan struct{})}
 		close(a.ready)
 		require.NoError(t, followWorker(t, a, lines))

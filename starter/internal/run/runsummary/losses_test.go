@@ -99,7 +99,7 @@ func TestWarnings_NameTheHostAndAFixForEachKindOfLoss(t *testing.T) {
 		"2 scripts from a.example, .*{match: a.example, robots: ign":  lostAt(0, refused(script, v1.RuleRobots)),
 		"every request to a.example; .*deny: false} .*" + own:         lostAt(0, refused(page, v1.RuleDeny)),
 		"every request to a.example; .*add a.example to the token":    lostAt(0, refused(page, v1.RuleSites)),
-		"every request to a.example; .*exits: any}":                   lostAt(0, refused(runlink.ForOtherAsset, v1.RuleExits)),
+		"every request to a.example; .*exits: any}":                   lostAt(0, refused(page, v1.RuleExits)),
 		"a budget has refused 2 requests to a.example":                lostAt(9, refused(page, v1.RuleBudget)),
 		"2 requests to a.example, because the target is priv.*" + own: lostAt(0, failed(page, private)),
 		"not delivered 2 uploads to a.example; .*" + own:              lostAt(0, failed(upload, unanswered)),
