@@ -251,7 +251,7 @@ func gatewayTimeoutSettings() []setting {
 	return []setting{
 		{
 			"gateway.headerTimeout", "gateway-header-timeout", "10s", "time for a client to send its headers or " +
-				"handshake; at least 1s",
+				"handshake; a run's clients get idleTimeout; at least 1s",
 			func(c *Config, v string) error { return setInterval(&c.Gateway.HeaderTimeout, v) },
 		},
 		{

@@ -156,6 +156,7 @@ func New(opts Options) *Gateway {
 		Handler:     http.HandlerFunc(g.serveHTTP),
 		Logger:      opts.Logger,
 		ConnContext: clientconn.NewContext,
+		IsTrusted:   clientconn.IsOfRun,
 		OnIdle:      clientconn.TrackIdle,
 		OnMalformed: func(ctx context.Context, status int, problem error) {
 			g.dispatcher.reject(ctx, protocolHTTP, clientconn.FromContext(ctx), malformedRequest(status, problem))

@@ -14,7 +14,7 @@ func (g *Gateway) serveHTTP(w http.ResponseWriter, req *http.Request) {
 	case req.Method == http.MethodConnect:
 		g.tunnels.serveConnect(w, req)
 	case !req.URL.IsAbs() && strings.HasPrefix(req.URL.Path, "/v1/") && g.routesFor(req) != nil:
-		closeAfterResponse(w, g.settings.limits().HeaderTimeout)
+		closeAfterResponse(w, g.settings.headerTimeout(clientconn.FromContext(req.Context())))
 		g.routesFor(req).ServeHTTP(w, req)
 	default:
 		g.plain.serveProxyRequest(w, req)

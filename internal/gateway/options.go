@@ -107,7 +107,7 @@ type Limits struct {
 	MaxHeaderBytes int
 	MaxSessions    int // pinned sticky ids
 
-	HeaderTimeout    time.Duration // for a client's headers or SOCKS5 handshake
+	HeaderTimeout    time.Duration // for a client's headers or handshake; a run's clients get IdleTimeout
 	AttemptTimeout   time.Duration // for one upstream to open a tunnel
 	IdleTimeout      time.Duration
 	HalfCloseTimeout time.Duration // replaces IdleTimeout once one side of a tunnel has closed

@@ -3,9 +3,11 @@ package gateway
 import (
 	"cmp"
 	"sync/atomic"
+	"time"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/robots"
 	"github.com/egressfleet/egressfleet/internal/gateway/robotsguard"
@@ -17,6 +19,11 @@ import (
 type liveSettings struct{ atomic.Pointer[Settings] }
 
 func (s *liveSettings) limits() *Limits { return &s.Load().Limits }
+
+// headerTimeout returns how long the gateway waits for a step of c's client, such as a handshake.
+func (s *liveSettings) headerTimeout(c *clientconn.Conn) time.Duration {
+	return s.limits().serverLimits().HeaderTimeoutFor(c.Run != nil)
+}
 
 // Reconfigure applies new settings without closing a connection. Pauses and learned rates carry over, and open
 // tunnels follow the new rules. A timeout that has already started keeps its length. Calls must not overlap.

@@ -56,7 +56,7 @@ func (h *tunnelHandler) serveConnect(w http.ResponseWriter, req *http.Request) {
 
 func (h *tunnelHandler) serveSOCKS(ctx context.Context, c *clientconn.Conn) {
 	ctx, r := h.begin(ctx, protocolSOCKS, c)
-	_ = c.SetDeadline(r.start.Add(h.settings.limits().HeaderTimeout))
+	_ = c.SetDeadline(r.start.Add(h.settings.headerTimeout(c)))
 	var l basicauth.Login
 	var authErr error
 	authenticate := func(user, password string) bool {
@@ -256,7 +256,7 @@ func (h *tunnelHandler) refuse(ctx context.Context, r *request, out io.Writer, e
 	e := r.explain(err)
 	h.failed(ctx, r, e)
 	h.finish(ctx, r)
-	_ = r.client.SetWriteDeadline(time.Now().Add(h.settings.limits().HeaderTimeout))
+	_ = r.client.SetWriteDeadline(time.Now().Add(h.settings.headerTimeout(r.client)))
 	_ = r.reply(out, nil, e)
 	r.client.CloseGracefully()
 }

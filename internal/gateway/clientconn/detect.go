@@ -77,6 +77,12 @@ func (c *httpConn) Close() error {
 	return c.Conn.Close()
 }
 
+// IsOfRun is the HTTP server's IsTrusted hook. Only its owner can connect to the port of a run.
+func IsOfRun(conn net.Conn) bool {
+	c, ok := conn.(*httpConn)
+	return ok && c.Run != nil
+}
+
 type clientKey struct{}
 
 // NewContext is the HTTP server's ConnContext hook.

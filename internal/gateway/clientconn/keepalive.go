@@ -10,6 +10,8 @@ import (
 type idleState struct {
 	mu    sync.Mutex
 	start time.Time // zero from the first byte of a request until the last of its response
+	// isUnused is set by SetUnused, and start can then be in the future.
+	isUnused bool
 
 	farewell  func() // see SetFarewell
 	isRetired bool
@@ -20,16 +22,36 @@ func (c *Conn) SetIdle(idle bool) {
 	c.idle.mu.Lock()
 	defer c.idle.mu.Unlock()
 	c.idle.start = time.Time{}
+	c.idle.isUnused = false
 	c.idle.isRetired = false // it has got a request after all, or has finished that
 	if idle {
 		c.idle.start = time.Now()
 	}
 }
 
-// IdleSince returns when c's last response ended, or the zero time if c is not between requests.
+// SetUnused records that c awaits its first request, until SetIdle is called. After grace, c counts as idle, so that it
+// can be closed if another connection needs its place. Retire leaves it open, because its client may only be busy, and
+// would not repeat a request that has failed on a new connection.
+func (c *Conn) SetUnused(grace time.Duration) {
+	c.idle.mu.Lock()
+	defer c.idle.mu.Unlock()
+	c.idle.start = time.Now().Add(grace)
+	c.idle.isUnused = true
+}
+
+func (c *Conn) isUnused() bool {
+	c.idle.mu.Lock()
+	defer c.idle.mu.Unlock()
+	return c.idle.isUnused
+}
+
+// IdleSince returns when c's last response or the grace of SetUnused ended, or the zero time if c is not idle.
 func (c *Conn) IdleSince() time.Time {
 	c.idle.mu.Lock()
 	defer c.idle.mu.Unlock()
+	if c.idle.isUnused && time.Now().Before(c.idle.start) {
+		return time.Time{}
+	}
 	return c.idle.start
 }
 

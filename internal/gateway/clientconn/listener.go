@@ -58,7 +58,7 @@ type Options struct {
 	Closed func(*Conn)
 }
 
-// NewListener returns a listener for an HTTP server that has the hooks NewContext and TrackIdle.
+// NewListener returns a listener for an HTTP server that has the hooks NewContext, IsOfRun and TrackIdle.
 func NewListener(l net.Listener, opts Options) *Listener {
 	return &Listener{
 		Listener:  l,

@@ -47,7 +47,8 @@ func (c *Conn) SetTunnel(t *Tunnel) { c.tunnel.Store(t) }
 func (c *Conn) Retire(d time.Duration) (retired bool) {
 	c.idle.mu.Lock()
 	defer c.idle.mu.Unlock()
-	if c.idle.start.IsZero() || time.Since(c.idle.start) < max(d, MinIdleTime) || c.idle.isRetired {
+	isBetweenRequests := !c.idle.start.IsZero() && !c.idle.isUnused
+	if !isBetweenRequests || time.Since(c.idle.start) < max(d, MinIdleTime) || c.idle.isRetired {
 		return false
 	}
 	if farewell := c.idle.farewell; farewell != nil {
@@ -172,6 +173,9 @@ func (c *Conn) retireForRoom() (retired bool) {
 	if t := c.tunnel.Load(); t != nil {
 		t.Retire()
 		return true
+	}
+	if c.isUnused() {
+		return c.CloseIfIdle(0)
 	}
 	return c.Retire(0)
 }

@@ -22,6 +22,10 @@ var (
 		Status: http.StatusRequestTimeout, Result: proxyerr.ResultCanceled, Kind: "http_request_error",
 		Details: "the tunnel carried no HTTP request within gateway.headerTimeout",
 	}
+	errNoRequestOfRun = &proxyerr.Error{
+		Status: errNoRequest.Status, Result: errNoRequest.Result, Kind: errNoRequest.Kind,
+		Details: "the tunnel carried no HTTP request within gateway.idleTimeout, or until its place was needed",
+	}
 )
 
 // tunnelConn is the inside of an intercepted tunnel, or of the TLS in it.
@@ -78,8 +82,12 @@ func mayBeRequestLine(line []byte, complete bool) bool {
 }
 
 func (t *Tunnel) readError(err error) *proxyerr.Error {
-	if proxyerr.IsTimeout(err) {
+	switch {
+	case !proxyerr.IsTimeout(err):
+		return proxyerr.ErrCanceled
+	case t.isOfRun():
+		return errNoRequestOfRun.WithHint(t.otherProtocolsAdvice())
+	default:
 		return errNoRequest.WithHint(t.otherProtocolsAdvice())
 	}
-	return proxyerr.ErrCanceled
 }

@@ -39,9 +39,13 @@ var ErrAbandoned = &proxyerr.Error{
 	Details: "the client closed an intercepted tunnel without a request",
 }
 
-// ErrLateHandshake means that the server has closed a tunnel whose client was too slow with its handshake, as on an
-// overloaded machine. The client has not given up, so it loses a page.
+// ErrLateHandshake means that the server has closed a tunnel of a run whose client was too slow with its handshake, or
+// with the preface of HTTP/2. The client has not given up, so it loses a page.
 var ErrLateHandshake = errClientHandshake.WithHint(
+	"open fewer connections at once, or raise gateway.idleTimeout, because the handshake has timed out")
+
+// errLateHandshakeOutsideRun is ErrLateHandshake for the gateway's own port, which has the shorter limit.
+var errLateHandshakeOutsideRun = errClientHandshake.WithHint(
 	"open fewer connections at once, or raise gateway.headerTimeout, because the handshake has timed out")
 
 // negotiate completes the client's TLS handshake, if it starts one, and waits for its first request. With
@@ -50,12 +54,7 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 	outer := &tunnelConn{PrefixedConn: relay.PrefixedConn{Conn: t.Client}, tunnel: t}
 	if err := outer.readMore(); err != nil {
 		// The client may only be late with its handshake. It would take an HTTP response for a broken TLS record.
-		// A run must report that, or its crawl would look whole.
-		hasTimedOut := proxyerr.IsTimeout(err) && s.stopped.Err() == nil
-		if hasTimedOut && t.Client.Run != nil && !t.MayBeSpare {
-			return nil, ErrLateHandshake
-		}
-		return nil, t.readError(err)
+		return nil, s.afterSilence(t, err)
 	}
 	if !relay.StartsTLS(outer.Pending[0]) {
 		return outer, outer.expectRequest(s.limits.Load().MaxHeaderBytes)
@@ -67,7 +66,10 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 			return nil, refusal
 		}
 		if proxyerr.IsTimeout(err) {
-			return nil, ErrLateHandshake
+			return nil, t.lateHandshake()
+		}
+		if errors.Is(err, net.ErrClosed) { // by the gateway, as at the end of a run
+			return nil, proxyerr.ErrCanceled
 		}
 		if hasHungUp(err) {
 			return nil, t.afterHangUp(errClientHandshake)
@@ -78,7 +80,14 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 	state := secure.ConnectionState()
 	t.TLSName = t.siteName(state.ServerName)
 	if state.NegotiatedProtocol == http2.NextProtoTLS {
-		return secure, nil // net/http serves HTTP/2 only on a bare *tls.Conn
+		if !t.isOfRun() {
+			return secure, nil
+		}
+		conn := &http2Conn{Conn: secure}
+		if err := conn.awaitPreface(); proxyerr.IsTimeout(err) {
+			return nil, s.afterSilence(t, err)
+		}
+		return conn, nil // the server meets any other error again
 	}
 
 	t.Client.NoteHTTP1InTLS()
@@ -90,6 +99,23 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 	return inner, failure
 }
 
+// afterSilence returns the failure of a tunnel whose client has not begun its handshake or its preface. A run must
+// report a client that was late, or its crawl would look whole.
+func (s *Server) afterSilence(t *Tunnel, err error) *proxyerr.Error {
+	hasTimedOut := proxyerr.IsTimeout(err) && s.stopped.Err() == nil
+	if hasTimedOut && t.isOfRun() && !t.MayBeSpare {
+		return ErrLateHandshake
+	}
+	return t.readError(err)
+}
+
+func (t *Tunnel) lateHandshake() *proxyerr.Error {
+	if t.isOfRun() {
+		return ErrLateHandshake
+	}
+	return errLateHandshakeOutsideRun
+}
+
 func hasHungUp(err error) bool {
 	isClosed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 	isReset := errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
@@ -98,7 +124,7 @@ func hasHungUp(err error) bool {
 
 // afterHangUp returns the failure of a tunnel whose client has left without saying why.
 func (t *Tunnel) afterHangUp(failure *proxyerr.Error) *proxyerr.Error {
-	if t.Client.Run != nil {
+	if t.isOfRun() {
 		return ErrAbandoned
 	}
 	return failure.WithHint(t.trustAdvice())

@@ -3,6 +3,7 @@ package intercept
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"io"
 	"log"
 	"log/slog"
@@ -26,6 +27,31 @@ const (
 	// the one that they are waiting for. net/http documents a maximum of 4 MiB, but takes any valid window.
 	connectionWindow = (maxStreams + 1) * uploadWindow
 )
+
+// http2Conn is the TLS in a run's tunnel, with the start of HTTP/2 read ahead. net/http waits only ten seconds for the
+// preface and two more for the first frame, and has no setting for either. It recognises TLS by the embedded methods.
+type http2Conn struct {
+	*tls.Conn
+	pending []byte
+}
+
+// awaitPreface reads the preface, and the header of the SETTINGS frame that follows it (RFC 9113, section 3.4).
+func (c *http2Conn) awaitPreface() error {
+	const frameHeaderSize = 9
+	start := make([]byte, len(http2.ClientPreface)+frameHeaderSize)
+	n, err := io.ReadFull(c.Conn, start)
+	c.pending = start[:n]
+	return err
+}
+
+func (c *http2Conn) Read(p []byte) (int, error) {
+	if len(c.pending) == 0 {
+		return c.Conn.Read(p)
+	}
+	n := copy(p, c.pending)
+	c.pending = c.pending[n:]
+	return n, nil
+}
 
 // http2Servers has a server for each set of limits that has been in force, because net/http cannot change those of a
 // running one.

@@ -45,6 +45,7 @@ func NewServer(opts h1server.Options) *Server {
 	opts.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 		return context.WithValue(ctx, tunnelKey{}, tunnelOf(conn))
 	}
+	opts.IsTrusted = func(conn net.Conn) bool { return tunnelOf(conn).isOfRun() }
 	opts.OnIdle = func(conn net.Conn, idle bool) { tunnelOf(conn).Client.SetIdle(idle) }
 	s := &Server{
 		http1Server:  h1server.New(opts),
@@ -111,11 +112,17 @@ func (s *Server) Check(c *clientconn.Conn, t target.Target) error {
 func (s *Server) Open(ctx context.Context, t *Tunnel, accept func() error, negotiated func(*proxyerr.Error)) {
 	c := t.Client
 	stop := context.AfterFunc(ctx, func() { http1.Reset(c.Conn) })
-	_ = c.SetDeadline(time.Now().Add(s.limits.Load().HeaderTimeout))
+	limits := s.limits.Load()
+	_ = c.SetDeadline(time.Now().Add(limits.HeaderTimeoutFor(t.isOfRun())))
+	if t.isOfRun() {
+		// Tunnels that a client has opened in advance must not keep others out for the whole of that longer time.
+		c.SetUnused(limits.HeaderTimeout)
+	}
 	endWait := func() { _ = c.SetReadDeadline(time.Now()) }
 	stopWatching := context.AfterFunc(s.stopped, endWait) //nolint:contextcheck // it is the server's, not the request's
 	_ = accept()                                          // if this fails, so does the first read
 	conn, failure := s.negotiate(ctx, t)
+	c.SetIdle(false)
 	stop()
 	stopWatching()
 	negotiated(failure)
@@ -140,8 +147,8 @@ func (s *Server) Open(ctx context.Context, t *Tunnel, accept func() error, negot
 
 // AwaitAbandoned follows Open. It reports whether the client has chosen HTTP/2, and then closed t without a word of it.
 //
-// That is ErrAbandoned, which Open cannot report, because it may not read from such a connection. libcurl does it if it
-// is built with GnuTLS and distrusts the CA. A browser that connects in advance sends its preface at once.
+// That is ErrAbandoned, which Open leaves to the HTTP/2 server to find. libcurl does it if it is built with GnuTLS and
+// distrusts the CA. A browser that connects in advance sends its preface at once.
 func (s *Server) AwaitAbandoned(t *Tunnel) bool {
 	if t.sentPreface == nil {
 		return false

@@ -34,6 +34,8 @@ type Tunnel struct {
 	sentPreface chan bool
 }
 
+func (t *Tunnel) isOfRun() bool { return t.Client.Run != nil }
+
 // siteName returns the host of the tunnel. A SOCKS5 client may have resolved that itself, so an address
 // gives way to the name that the client claims inside the tunnel, if it is a valid one.
 func (t *Tunnel) siteName(claimed string) string {
@@ -48,7 +50,7 @@ func (t *Tunnel) siteName(claimed string) string {
 
 // howToOptOut tells t's client how to get a tunnel that is not intercepted.
 func (t *Tunnel) howToOptOut() string {
-	if t.Client.Run != nil {
+	if t.isOfRun() {
 		return `use "egressfleet run --no-intercept"`
 	}
 	return "remove " + username.InterceptWord + " from the user name"
@@ -57,7 +59,7 @@ func (t *Tunnel) howToOptOut() string {
 func (t *Tunnel) otherProtocolsAdvice() string { return "for other protocols, " + t.howToOptOut() }
 
 func (t *Tunnel) trustAdvice() string {
-	if t.Client.Run != nil {
+	if t.isOfRun() {
 		return runlink.TrustAdvice
 	}
 	return "let it trust the CA of gateway.intercept.certificate, or " + t.howToOptOut()
@@ -78,7 +80,10 @@ func FromContext(ctx context.Context) *Tunnel {
 
 // tunnelOf returns the tunnel of a *tunnelConn, or of TLS on one.
 func tunnelOf(conn net.Conn) *Tunnel {
-	if secure, ok := conn.(*tls.Conn); ok {
+	switch secure := conn.(type) {
+	case *tls.Conn:
+		conn = secure.NetConn()
+	case *http2Conn:
 		conn = secure.NetConn()
 	}
 	c, _ := conn.(*tunnelConn)

@@ -34,6 +34,8 @@ type conn struct {
 	remote string // the client's host:port
 	client *clientIO
 	rw     *bufio.ReadWriter
+	// isTrusted is the result of Options.IsTrusted.
+	isTrusted bool
 	// hijacked is set once the handler owns the socket.
 	hijacked bool
 	// unfinished is the response that has not been sent whole, or nil.
@@ -48,6 +50,7 @@ func (s *Server) serve(ctx context.Context, socket net.Conn) {
 	defer cancel()
 	c := &conn{server: s, socket: socket, client: &clientIO{socket: socket, left: cancel}}
 	c.remote = socket.RemoteAddr().String()
+	c.isTrusted = s.opts.IsTrusted != nil && s.opts.IsTrusted(socket)
 	c.rw, _ = buffers.Get().(*bufio.ReadWriter)
 	c.rw.Reader.Reset(c.client)
 	c.rw.Writer.Reset(c.client)
@@ -97,7 +100,7 @@ func (s *Server) logPanic(ctx context.Context) {
 // serveRequest reports whether the connection can carry another request after this one.
 func (c *conn) serveRequest(ctx context.Context) bool {
 	limits := c.server.limits.Load()
-	c.limitReads(limits.HeaderTimeout)
+	c.limitReads(limits.HeaderTimeoutFor(c.isTrusted))
 	req, err := http1.ReadRequest(c.rw.Reader, limits.MaxHeaderBytes+headSlack)
 	if err != nil {
 		c.refuse(ctx, err)

@@ -33,6 +33,16 @@ type Limits struct {
 	MaxHeaderBytes int
 }
 
+// HeaderTimeoutFor returns how long a client may take for the head of a request, or for a handshake.
+//
+// HeaderTimeout is short so that a stranger cannot hold connections. A trusted client that misses it is merely busy.
+func (l Limits) HeaderTimeoutFor(isTrusted bool) time.Duration {
+	if isTrusted {
+		return l.IdleTimeout
+	}
+	return l.HeaderTimeout
+}
+
 // Options configures a Server.
 type Options struct {
 	Handler http.Handler
@@ -40,6 +50,8 @@ type Options struct {
 	Logger  *slog.Logger
 	// ConnContext, if set, returns the context for a connection's requests.
 	ConnContext func(context.Context, net.Conn) context.Context
+	// IsTrusted, if set, reports whether a connection gets IdleTimeout in place of HeaderTimeout.
+	IsTrusted func(net.Conn) bool
 	// OnIdle, if set, is called with true after a response, and with false once the next head has been read.
 	// A read deadline that is set between the two applies until that head begins.
 	OnIdle func(conn net.Conn, idle bool)
