@@ -41,6 +41,8 @@ func TestRun_GivesScrapyTheMiddleware(t *testing.T) {
 		for name, test := range map[string]func(runTest){
 			"crawls on beside a paused site, and resumes without it": runTest.crawlsOnBesidePausedSite,
 			"uses no retry for a Crawl-delay, and caches no 429":     runTest.usesNoRetryForCrawlDelay,
+			"caches no error of the gateway":                         runTest.cachesNoGatewayError,
+			"adds the wait in the queue to a short timeout":          runTest.addsQueueToTimeout,
 			"gives up a site that blocks, and retries no 403":        runTest.givesUpSiteThatBlocks,
 			"resumes a crawl that began without it":                  runTest.resumesCrawlBegunWithout,
 			"finds the project in every way":                         runTest.findsProject,
@@ -184,6 +186,43 @@ func (r runTest) usesNoRetryForCrawlDelay() {
 	require.NotContains(r, r.output(command), "'downloader/response_status_count/429'")
 	require.ElementsMatch(r, urls, r.urlsInFeed("items.json"))
 	require.Equal(r, visits, site.VisitCount())
+}
+
+// The gateway answers the site's other pages itself during the pause, which is too long for the middleware to wait.
+func (r runTest) cachesNoGatewayError() {
+	var hasRecovered atomic.Bool
+	site, urls := r.startShop("", 4, func(w http.ResponseWriter, req *http.Request, v testsite.Visit) {
+		if !hasRecovered.Load() {
+			testsite.RespondWith(http.StatusTooManyRequests, "Retry-After", "3600")(w, req, v)
+		}
+	})
+	command := "$scrapy runspider project.py -s RETRY_ENABLED=0 -s HTTPCACHE_ENABLED=1 -s CONCURRENT_REQUESTS=1 " +
+		"-O items.json -a urls=" + urls[0]
+	first := r.start(command)
+	require.ErrorContains(r, first.Wait(), "exit status 123")
+
+	// Scrapy caches the site's own 429, as it would without the gateway.
+	visits := testsite.CountBy(site.Visits(), testsite.ByPath)
+	unsent := slices.DeleteFunc(slices.Clone(urls), func(url string) bool {
+		return visits[strings.TrimPrefix(url, site.Secure.URL)] > 0
+	})
+	require.NotEmpty(r, unsent)
+
+	hasRecovered.Store(true)
+	_, err := r.fleet.TryRun("egressfleet", "unpause", site.IP)
+	require.NoError(r, err)
+	r.output(command)
+	require.Subset(r, r.urlsInFeed("items.json"), unsent)
+}
+
+func (r runTest) addsQueueToTimeout() {
+	_, urls := r.startShop("User-agent: *\nCrawl-delay: 2\n", 3, testsite.ServePage)
+
+	log := r.output("$scrapy runspider project.py -s RETRY_ENABLED=0 -s DOWNLOAD_TIMEOUT=1 -O items.json -a urls=" + urls[0])
+	require.ElementsMatch(r, urls, r.urlsInFeed("items.json"))
+	// Some requests have been sent again after the gateway's 429, and each came back with the project's own timeout.
+	require.Greater(r, strings.Count(log, "noticed request "), len(urls))
+	require.Equal(r, strings.Count(log, "noticed request "), strings.Count(log, "noticed timeout 1.0\n"))
 }
 
 func (r runTest) givesUpSiteThatBlocks() {

@@ -1,6 +1,6 @@
 """The part of the middleware that "egressfleet run" gives to a project which has not asked for it.
 
-It only holds requests back. A request goes to the gateway as it would without it, through Scrapy's own proxy
+It mainly holds requests back. A request goes to the gateway as it would without it, through Scrapy's own proxy
 middleware, and nothing is reported. It holds back:
 
 - the further requests of a slow site, so that they do not take the places of other sites (_slots);
@@ -10,6 +10,10 @@ middleware, and nothing is reported. It holds back:
   crawler ignores that header, and would keep the requests itself until they timed out.
 
 The last two need a site that is worth waiting for (_patience). Otherwise the 429 goes to Scrapy's retries.
+
+It also keeps the gateway from costing a page in two other ways. The gateway's errors stay out of Scrapy's cache, which
+would give them to every retry and every later crawl. And a download's timeout gains the longest wait in the gateway's
+queue, because the project has chosen that timeout for the site alone.
 
 The project's own middlewares must not notice any of this, which takes three places among them:
 
@@ -57,13 +61,20 @@ from ._robots import is_robots_file
 from ._settings import has_default_downloader, has_default_scheduler, has_gateway_middleware
 from ._slots import Slots, slot_of
 
-_RESEND = "_egressfleet_resend"  # a key of Request.meta
+# The default of gateway.siteWait, in seconds. After that long in its queue, the gateway answers 429. Scrapy's timer
+# cannot be moved once it runs, so a download gets all of this time, however long it waits in fact.
+QUEUE_WAIT = 120
+
+# Keys of Request.meta.
+_RESEND = "_egressfleet_resend"
+_TIMEOUT = "download_timeout"
 
 
 @dataclass
 class _Download:
     slot: str
     began: float
+    own_timeout: float | None  # without QUEUE_WAIT
 
 
 class _Middleware:
@@ -144,8 +155,10 @@ class HoldBack(_Middleware):
         uses_gateway = request.meta.get("proxy") == self._gateway.url
         if not uses_gateway or request in self._downloads:  # a spider may yield one object twice
             return
-        download = _Download(slot_of(request), monotonic())
+        download = _Download(slot_of(request), monotonic(), request.meta.get(_TIMEOUT))
         self._downloads[request] = download
+        if download.own_timeout:
+            request.meta[_TIMEOUT] = download.own_timeout + QUEUE_WAIT
         self._slots.download_started(request, download.slot)
 
     def _response_downloaded(self, request: Request, response: Response) -> None:
@@ -156,7 +169,11 @@ class HoldBack(_Middleware):
         status = proxy_status(response.headers)
         if not is_gateway_error(status):
             self._site_answered(request, response, download)
-        elif response.status == 429 and not rule_of(status):
+            return
+
+        switch_on(request, "dont_cache")
+        request.meta.pop("cached_response", None)  # with dont_cache, the cache would leave its stale page here
+        if response.status == 429 and not rule_of(status):
             self._gateway_deferred(request, response)
 
     def _site_answered(self, request: Request, response: Response, download: _Download) -> None:
@@ -182,12 +199,15 @@ class HoldBack(_Middleware):
         site_is_paused = is_pause(proxy_status(response.headers))
         self._pauses.pause(host if site_is_paused else request.url, seconds)
         switch_on(request, _RESEND)
-        switch_on(request, "dont_cache")
-        request.meta.pop("cached_response", None)  # with dont_cache, the cache would leave its stale page here
 
     def _request_left_downloader(self, request: Request) -> None:
-        if download := self._downloads.pop(request, None):
-            self._slots.download_ended(request, download.slot)
+        """Scrapy sends this signal before a retry, a redirect or the spider can copy the request's meta."""
+        download = self._downloads.pop(request, None)
+        if download is None:
+            return
+        if download.own_timeout:
+            request.meta[_TIMEOUT] = download.own_timeout
+        self._slots.download_ended(request, download.slot)
 
     def process_response(self, request: Request, response: Response, spider: Spider | None = None) -> Response:
         self._slots.fill(slot_of(request))  # the cache or another middleware may have answered, and left a place free

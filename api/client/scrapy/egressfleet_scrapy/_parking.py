@@ -21,6 +21,7 @@ from scrapy.exceptions import DontCloseSpider, IgnoreRequest
 from scrapy.utils.misc import load_object
 from scrapy.utils.request import request_from_dict
 from twisted.internet.task import LoopingCall
+from twisted.python.failure import Failure
 
 from ._gateway import logger
 from ._pauses import Pauses
@@ -177,5 +178,12 @@ class Parking:
 def _end_download(request: Request) -> NoReturn:
     # Scrapy calls the errback of an ignored request, but this one has not failed. So that one call is skipped.
     errback = request.errback
-    request.errback = lambda _: setattr(request, "errback", errback)
+
+    def skip_once(failure: Failure) -> Failure:
+        request.errback = errback
+        # Scrapy drops a returned IgnoreRequest silently. Since 2.20 it passes any other result, even None, through the
+        # spider middlewares, with None for the response.
+        return failure
+
+    request.errback = skip_once
     raise Parked

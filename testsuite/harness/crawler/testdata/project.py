@@ -25,6 +25,7 @@ class Watcher:
 
     def process_request(self, request: scrapy.Request, spider: scrapy.Spider | None = None) -> None:
         print("noticed request", request.url, flush=True)
+        print("noticed timeout", request.meta.get("download_timeout"), flush=True)
 
     def process_exception(
         self, request: scrapy.Request, exception: Exception, spider: scrapy.Spider | None = None
