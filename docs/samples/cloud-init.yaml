@@ -32,9 +32,8 @@ write_files:
       auth_param basic realm proxy
       auth_param basic casesensitive on
       acl logged_in proxy_auth REQUIRED
-      acl tunnel method CONNECT
-      acl tunnel_ports port 80 443 8443
-      acl plain_ports port 80 443 1025-65535
+      # For tunnels and plain HTTP alike. The other ports below 1025 belong to services such as mail.
+      acl web_ports port 80 443 1025-65535
       # A dst rule tests every address that the name resolves to. Some clouds treat traffic to
       # reserved addresses as abuse, so those are denied as well as the private ones.
       acl internal dst 0.0.0.0/8 10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 169.254.0.0/16
@@ -50,8 +49,7 @@ write_files:
       # The first match applies.
       http_access deny !logged_in
       http_access deny manager
-      http_access deny tunnel !tunnel_ports
-      http_access deny !tunnel !plain_ports
+      http_access deny !web_ports
       http_access deny internal
       http_access deny internal6 !has_ipv4
       http_access allow all

@@ -43,13 +43,13 @@ func submatches(pattern, text string) (found []string) {
 
 func TestExamples_SuggestHealthTargetsThatSquidAllows(t *testing.T) {
 	t.Parallel()
-	allowed := strings.Fields(submatches(`acl tunnel_ports port (.*)`, kubernetes.SquidConf(offlineProvider(t), 3128))[0])
+	allowed := strings.Fields(submatches(`acl web_ports port (.*)`, kubernetes.SquidConf(offlineProvider(t), 3128))[0])
 	const target = `(?:\btarget["\x60]?: |health[.-]target[ =]|HEALTH_TARGET(?:=|: ))["'\x60]?[\w.:\[\]-]+:(\d+)`
 	checked := 0
 	for name, text := range examples(t) {
 		for _, port := range submatches(target, text) {
 			require.Contains(t, allowed, port, name)
-			require.Equal(t, "443", port, "%s: the sample cloud-init allows no other port", name)
+			require.Equal(t, "443", port, "%s: a stock Squid allows tunnels to no other port", name)
 			checked++
 		}
 	}

@@ -225,7 +225,7 @@ func TestSquidConf_DeniesByDefault(t *testing.T) {
 	require.NotContains(t, conf, "10.244.0.0/16", "allowedClients replaces clusterRanges")
 	require.Contains(t, lines, "acl denied_targets dst 169.254.0.0/16")
 	require.Contains(t, lines, "acl denied_by_config dst 10.0.0.0/8")
-	require.Contains(t, lines, "acl tunnel_ports port 443 80")
+	require.Contains(t, lines, "acl web_ports port 80 443 1025-65535")
 	require.Contains(t, lines, "pid_filename none")
 	var rules []string
 	for _, line := range lines {
@@ -234,7 +234,7 @@ func TestSquidConf_DeniesByDefault(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{
-		"http_access deny !clients", "http_access deny tunnel !tunnel_ports", "http_access deny !tunnel !plain_ports",
+		"http_access deny !clients", "http_access deny !web_ports",
 		"http_access deny manager", "http_access deny denied_targets", "http_access deny denied_by_config",
 		"http_access allow clients", "http_access deny all",
 	}, rules)

@@ -37,16 +37,14 @@ func squidConf(port int, r ranges, login bool) string {
 	writeACL(&b, "denied_targets dst", alwaysDenied())
 	writeACL(&b, "denied_by_config dst", r.denied)
 
-	b.WriteString(`acl tunnel method CONNECT
-acl tunnel_ports port 443 80
-acl plain_ports port 80 443 1025-65535
+	// For tunnels and plain HTTP alike. The other ports below 1025 belong to services such as mail.
+	b.WriteString(`acl web_ports port 80 443 1025-65535
 http_access deny !clients
 `)
 	if login {
 		b.WriteString(loginConf)
 	}
-	b.WriteString(`http_access deny tunnel !tunnel_ports
-http_access deny !tunnel !plain_ports
+	b.WriteString(`http_access deny !web_ports
 http_access deny manager
 http_access deny denied_targets
 `)

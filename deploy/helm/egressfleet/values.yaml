@@ -158,7 +158,7 @@ config: {}
 # stickyCacheSize: 500 # by default, these three are derived from the memory limit
 # maxConcurrentActivities: 100
 # maxConcurrentWorkflowTasks: 50
-# health: {target: "probe.example:443", fallbackTarget: "other.example:443"} # the proxies refuse tunnels to most other ports
+# health: {target: "probe.example:443", fallbackTarget: "other.example:443"} # many proxies refuse tunnels to other ports
 # log: {level: info, format: json}
 # gateway:
 #   # Each rule inherits from the built-in one, which obeys robots.txt and sends each site one request a second.

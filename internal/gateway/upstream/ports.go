@@ -125,13 +125,14 @@ func (d *Dialer) explainDenial(ctx context.Context, u *Proxy, l basicauth.Login,
 		return err
 	}
 
-	setting := "tunnel_ports"
+	// Up to release 0.10.0, init wrote two lists, and a folder keeps its cloud-init.
+	olderSetting := "tunnel_ports"
 	if use.plain {
-		setting = "plain_ports"
+		olderSetting = "plain_ports"
 	}
 	e := proxyerr.AttemptError(proxyerr.FaultTarget, "http_request_denied", fmt.Sprintf(
-		"the exit's proxy forbids %s; allow that port in the proxy's configuration (%s in the cloud-init that init "+
-			"writes), or take the site out of the crawl", use, setting))
+		"the exit's proxy forbids %s; allow that port in the proxy's configuration (web_ports in the cloud-init that "+
+			"init writes, or %s in an older one), or take the site out of the crawl", use, olderSetting))
 	e.Received = proxyerr.From(err).Received
 	e.Unreached = proxyerr.ForbiddenPort
 	e.Blameless = true

@@ -133,7 +133,7 @@ func (g guest) testPorts(t *testing.T) {
 	assert.Equal(t, http.StatusForbidden, g.get(t, site+":25", login))
 	assert.Equal(t, http.StatusForbidden, g.connect(t, site+":25", login))
 	assert.Equal(t, http.StatusOK, g.get(t, site+":8080", login))
-	assert.Equal(t, http.StatusForbidden, g.connect(t, site+":8080", login))
+	assert.Equal(t, http.StatusOK, g.connect(t, site+":8080", login))
 }
 
 func (g guest) testDestinations(t *testing.T) {

@@ -83,6 +83,23 @@ func TestInitSquid_RequiresTLSAndLogin(t *testing.T) {
 		p.Probe(t.Context(), dest, withAuth(t, plain, s.login)).Reason)
 }
 
+func TestInitSquid_OpensTunnelsOnlyToWebPorts(t *testing.T) {
+	t.Parallel()
+	s := startInitSquid(t)
+	requireOnlyWebPorts(t, withAuth(t, probe.Proxy{Address: s.listen, TLS: true, Certificate: s.sha256}, s.login))
+}
+
+// requireOnlyWebPorts requires tunnels to the ports that a site can have, and none to those of other services.
+func requireOnlyWebPorts(t *testing.T, proxy probe.Proxy) {
+	t.Helper()
+	for port, want := range map[int]string{
+		443: v1.ReasonHealthy, 5447: v1.ReasonHealthy, 8443: v1.ReasonHealthy,
+		25: v1.ReasonRefused, 587: v1.ReasonRefused, 1024: v1.ReasonRefused,
+	} {
+		requireVerdict(t, want, proberFrom(client).Probe(t.Context(), target(t, address(), port), proxy))
+	}
+}
+
 func TestInitSquid_RefusesOldTLSVersions(t *testing.T) {
 	t.Parallel()
 	s := startInitSquid(t)

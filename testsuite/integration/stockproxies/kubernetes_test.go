@@ -67,7 +67,7 @@ func TestPodSquid_ConfigParsesCleanly(t *testing.T) {
 func TestPodSquid_ServesOnlyAllowedClients(t *testing.T) {
 	t.Parallel()
 	conf := podSquid(t)
-	good, other := target(t, address(), 443), target(t, address(), 8443)
+	good := target(t, address(), 443)
 	closed := startPodSquid(t, conf)
 	requireVerdict(t, v1.ReasonRefused, proberFrom(client).Probe(t.Context(), good, closed)) // loopback targets are denied
 
@@ -76,5 +76,5 @@ func TestPodSquid_ServesOnlyAllowedClients(t *testing.T) {
 	proxy := startPodSquid(t, strings.Replace(conf, loopback, "", 1)) // allow the test's targets
 	requireVerdict(t, v1.ReasonHealthy, proberFrom(client).Probe(t.Context(), good, proxy))
 	requireVerdict(t, v1.ReasonRefused, proberFrom(outsider).Probe(t.Context(), good, proxy))
-	requireVerdict(t, v1.ReasonRefused, proberFrom(client).Probe(t.Context(), other, proxy))
+	requireOnlyWebPorts(t, proxy)
 }
