@@ -24,6 +24,8 @@ info:
       state, and 503 a temporary failure (see `Retry-After`).
     - Requests time out after 10 seconds plus any `wait`. Event streams do not time out.
     - HEAD is supported wherever GET is.
+    - If the server has no tokens file, every operation except `/healthz` and `/readyz` is only for the Unix
+      user who runs the server, and for root. Anyone else gets 403.
     - If the server has a tokens file, every operation except `/healthz` and `/readyz` needs a token. A
       missing token gets 401, an insufficient scope (`x-scope`) or a forbidden namespace 403, and an
       exceeded rate limit 429. Each scope includes the previous ones: `discovery`, `read`, `write`, `admin`.
@@ -1329,7 +1331,9 @@ components:
       type: apiKey
       in: cookie
       name: egressfleet_session
-      description: A browser session from `/login`. It ends after twelve hours, or when its token is removed.
+      description: |
+        A browser session from `/login`. If the page's URL has a port, the cookie's name ends with it, as in
+        `egressfleet_session_8080`. The session ends at logout, after twelve hours, or when its token is removed.
     query:
       type: apiKey
       in: query
@@ -1553,10 +1557,10 @@ components:
             type: urn:egressfleet:problem:unknown-field
             title: Unknown field
             status: 400
-            detail: 'spec.placement.zon: "europe-west1-b" is not a known field; use one of region, zone, machineType, image'
+            detail: 'spec.placement.zon is not a known field; use one of region, zone, machineType, image'
             instance: /v1/namespaces/default/proxies/a
             field: spec.placement.zon
-            value: europe-west1-b
+            value: (hidden)
     NotFound:
       description: The proxy or Pool does not exist (`not-found`).
       content:
@@ -1647,7 +1651,7 @@ components:
     Labels:
       type: object
       description: |
-        Kubernetes-style labels. A key has up to 63 characters and an optional DNS prefix that ends in `/`.
+        Kubernetes-style labels, at most 100 in a request. A key has up to 63 characters and an optional DNS prefix that ends in `/`.
         Keys that begin with `proxy-operator-` are reserved.
       additionalProperties:
         type: string
@@ -2039,7 +2043,7 @@ components:
         drainUntil:
           type: string
           format: date-time
-          description: Present while the instance drains. It is deleted at this time.
+          description: Present while the instance drains. It is deleted at this time, unless a gateway extends the drain.
       x-go-type: v1.ProxyStatus
       x-go-type-import: *v1
 
@@ -2775,6 +2779,9 @@ components:
           description: The name for which robots.txt is read, or `*`. Absent if no rule obeys robots.txt.
         sharedRate: { type: boolean, description: 'The setting `gateway.sharedRate`.' }
         signedAs: { type: string, description: 'The setting `gateway.identity.directory`. Absent if no rule has `sign`.' }
+        heldSite:
+          type: string
+          description: The latest site for which a request has waited under the built-in rate, within 10 minutes.
       x-go-type: v1.SiteLimits
       x-go-type-import: *v1
 
@@ -2999,7 +3006,7 @@ components:
         rateLimitSource:
           type: string
           description: >-
-            Which limit that is: `rule`, `siteRate`, `crawlDelay` for the delays of the hosts in use, added up,
+            Which limit that is: `builtIn`, `rule`, `siteRate`, `crawlDelay` for the delays of the hosts in use, added up,
             `slowdown` after a pause, or `responseTime` at a site that is slow to answer.
         rateLimitParent:
           type: string
@@ -3506,6 +3513,6 @@ components:
           x-order: 7
           x-go-type-skip-optional-pointer: false
           description: |
-            The offending value, truncated to 80 characters. `{…}` stands for an object, `[…]` for an array
-            and `(hidden)` for a possible secret.
+            The offending value, truncated to 80 characters. `(hidden)` stands for a value that may be secret, which
+            includes any value of a body that cannot be decoded.
           example: '65536'
