@@ -43,7 +43,7 @@ func TestPodSquid_RequiresLogin(t *testing.T) {
 		"/etc/egressfleet/htpasswd", write(t, filepath.Join(readableDir(t), "htpasswd"), files["proxy-operator-htpasswd"]),
 		"acl denied_targets dst 127.0.0.0/8\n", "", // allow the test's targets
 	).Replace(files["proxy-operator-squid.conf"]))
-	good, other := target(t, address(), 443), target(t, address(), 8443)
+	good, other := target(t, address(), 443), target(t, address(), 25)
 	loggedIn := withAuth(t, proxy, user+":"+password)
 
 	// More first requests at once than the helper's queue holds.
