@@ -44,10 +44,17 @@ func TestUpgrade_KeepsWhatARunHasLeft(t *testing.T) {
 	t.Parallel()
 	forReleasesSince(t, firstWithRuns, func(t *testing.T, from release) {
 		const budget = 100_000
-		large := testsite.StartOwn(t, func(w http.ResponseWriter, _ *http.Request, _ testsite.Visit) {
-			_, _ = w.Write(make([]byte, budget*3/5))
+		const robotsPath = "/robots.txt" // which the gateway fetches by default since 0.10.0
+		large := testsite.StartOwn(t, func(w http.ResponseWriter, _ *http.Request, v testsite.Visit) {
+			if v.Path != robotsPath {
+				_, _ = w.Write(make([]byte, budget*3/5))
+			}
 		}).Plain
-		busy := testsite.StartOwn(t, testsite.RespondWith(http.StatusTooManyRequests, "Retry-After", "3600"))
+		busy := testsite.StartOwn(t, func(w http.ResponseWriter, req *http.Request, v testsite.Visit) {
+			if v.Path != robotsPath {
+				testsite.RespondWith(http.StatusTooManyRequests, "Retry-After", "3600")(w, req, v)
+			}
+		})
 		f := newFolderForRuns(t, from)
 		f.Edit("egressfleet.yaml", "  port: 8888",
 			fmt.Sprintf("  port: 8888\n  budgets: [{provider: local, bytes: %dB, per: month}]", budget))
