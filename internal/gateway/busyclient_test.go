@@ -1,9 +1,11 @@
 package gateway
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"testing"
 	"time"
@@ -78,12 +80,17 @@ var busyClients = map[string]func(l *tlsLab, beBusy func()) (status int){
 	"before the preface of HTTP/2": func(l *tlsLab, beBusy func()) int {
 		c := l.rawTLS(site+":443", site, http2.NextProtoTLS)
 		beBusy()
-		conn, err := new(http2.Transport).NewClientConn(c.Conn)
+		transport := &http.Transport{
+			Protocols:      versions(true),
+			DialTLSContext: func(context.Context, string, string) (net.Conn, error) { return c.Conn, nil },
+		}
+		conn, err := transport.NewClientConn(l.t.Context(), "https", site+":443")
 		require.NoError(l.t, err)
 		defer conn.Close()
 		resp, err := conn.RoundTrip(l.crawler(noLogin).newRequest(http.MethodGet, "/", nil))
 		require.NoError(l.t, err)
 		defer resp.Body.Close()
+		require.Equal(l.t, 2, resp.ProtoMajor)
 		return resp.StatusCode
 	},
 }

@@ -218,7 +218,8 @@ func (r runTest) cachesNoGatewayError() {
 func (r runTest) addsQueueToTimeout() {
 	_, urls := r.startShop("User-agent: *\nCrawl-delay: 2\n", 3, testsite.ServePage)
 
-	log := r.output("$scrapy runspider project.py -s RETRY_ENABLED=0 -s DOWNLOAD_TIMEOUT=1 -O items.json -a urls=" + urls[0])
+	const command = "$scrapy runspider project.py -s RETRY_ENABLED=0 -s DOWNLOAD_TIMEOUT=1 -O items.json -a urls="
+	log := r.output(command + urls[0])
 	require.ElementsMatch(r, urls, r.urlsInFeed("items.json"))
 	// Some requests have been sent again after the gateway's 429, and each came back with the project's own timeout.
 	require.Greater(r, strings.Count(log, "noticed request "), len(urls))
