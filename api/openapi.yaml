@@ -2578,11 +2578,39 @@ components:
           type: array
           items: { $ref: '#/components/schemas/Budget' }
         limits: { $ref: '#/components/schemas/SiteLimits' }
+        runs:
+          type: array
+          description: |
+            The calls of `egressfleet run` whose commands are running, oldest first. Absent for a restricted token.
+          items: { $ref: '#/components/schemas/Run' }
         problems:
           type: array
-          description: Worst first. All is well if there is none.
+          description: Worst first. All is well if there is none, and no run has a `shortfall`.
           items: { $ref: '#/components/schemas/FleetProblem' }
       x-go-type: v1.FleetStatus
+      x-go-type-import: *v1
+
+    Run:
+      type: object
+      description: What the command of an `egressfleet run` has got so far. Fields may be added.
+      required: [startedAt, servedPages, missingPages]
+      properties:
+        program:
+          type: string
+          description: The command without its arguments, which may be secret. Absent if even its first word may be.
+        startedAt: { type: string, format: date-time }
+        servedPages: { type: integer, format: int64 }
+        missingPages:
+          type: integer
+          format: int64
+          description: Leaves out the requests that are under way. A retry can still get a missing page.
+        shortfall:
+          type: string
+          description: |
+            Why the run would exit with 123 if its command ended now, in words. Absent if it would exit with 0. It is
+            not a problem, because the rest of the crawl may make up for it.
+          example: no site has served a page
+      x-go-type: v1.Run
       x-go-type-import: *v1
 
     PoolSummary:
@@ -3094,6 +3122,10 @@ components:
           items: { $ref: '#/components/schemas/GatewayRequest' }
         cursor: { type: string, description: 'Given as `after`, it selects the requests that follow this list.' }
         missed: { type: boolean, description: Requests that followed `after` may have been dropped. }
+        since:
+          type: string
+          format: date-time
+          description: When the gateway started; it keeps no earlier request. Of several gateways, the latest start.
         token: { type: string, description: Set if the list has only the requests of this token. }
         gateways:
           type: array

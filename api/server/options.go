@@ -106,6 +106,8 @@ type Options struct {
 	Sessions func(grant *access.Grant, id string) (exit, egressIP string, ok bool)
 	// Signs, if set, reports whether the gateway signs a token's requests to a host. A report then bans no exit.
 	Signs func(grant *access.Grant, host string) bool
+	// Runs, if set, returns the runs that use the gateway, oldest first. It must not block.
+	Runs func() []v1.Run
 	// List, if set, is the gateway's proxy list.
 	List *proxylist.File
 	// Statistics, if set, is the source of /v1/sites, and counts the reports that are accepted.

@@ -31,6 +31,7 @@ func NewReportHandler(bans *feedback.Store, opts Options) http.Handler {
 	catalog := rest.NewCatalog(opts.LastChecks, opts.Clock, opts.Providers)
 	sites := &sitesapi.Handler{
 		Gateway: opts.Statistics, Prices: catalog.PromptPrices, Name: opts.GatewayAddress, ID: opts.GatewayID,
+		Started: opts.Clock.Now(),
 	}
 	status := newStatusHandler(opts, catalog, discovery, sites)
 	api := openapi.ServerInterfaceWrapper{

@@ -109,6 +109,7 @@ func (s *Server) registerRoutes(fleet Fleet, opts Options) {
 	}
 	sites := &sitesapi.Handler{
 		Gateway: opts.Statistics, Prices: proxies.PromptPrices, Name: opts.GatewayAddress, ID: opts.GatewayID,
+		Started: opts.Clock.Now(),
 	}
 	if len(opts.GatewayPeers) > 0 {
 		sites.Peers = &peers.Client{
@@ -122,7 +123,7 @@ func (s *Server) registerRoutes(fleet Fleet, opts Options) {
 		Fleet: fleet, REST: proxies, Bans: discovery, Current: discovery.Current, Clock: opts.Clock,
 		LoginRequired: s.auth.Enabled(), WorkflowURL: opts.WorkflowURL, PoolWorkflowURL: opts.PoolWorkflowURL,
 		GatewayURL: opts.GatewayURL, Sites: sites, Status: status.Status, Collection: status.Collection,
-		Secrets: opts.Secrets, Pools: s.view.Pools,
+		Secrets: opts.Secrets, Pools: s.view.Pools, Runs: status.VisibleRuns, CatchUpIfEmpty: status.CatchUpIfEmpty,
 	}
 
 	s.echo.Use(
@@ -153,6 +154,6 @@ func newStatusHandler(
 		Clock: opts.Clock, Started: opts.Clock.Now(), Catalog: catalog, Sites: sites,
 		Bans: discovery.VisibleBans, View: discovery.View,
 		Process: opts.Process, GatewayURL: opts.GatewayURL, NeedsProxies: opts.Statistics != nil && opts.List == nil,
-		HasList: opts.List != nil, HasPeers: len(opts.GatewayPeers) > 0,
+		HasList: opts.List != nil, HasPeers: len(opts.GatewayPeers) > 0, Runs: opts.Runs,
 	}
 }

@@ -9,6 +9,8 @@ type GatewayRequestList struct {
 	Cursor string `json:"cursor"`
 	// Missed is true if requests that followed "after" may have been dropped before this list was made.
 	Missed bool `json:"missed,omitempty"`
+	// Since is when the gateway started, which keeps no earlier request. Of several gateways, it is the latest start.
+	Since time.Time `json:"since,omitzero"`
 	// Token is set if the list has only the requests of this token.
 	Token string `json:"token,omitempty"`
 	// Gateways are those that were asked. Items leaves out each one that has an Error.

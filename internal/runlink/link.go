@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -143,9 +144,10 @@ type WorkerSide struct {
 	Hello Hello
 	Port  net.Listener // the caller must close it
 
-	conn    *net.UnixConn
-	decoder *json.Decoder
-	sending sync.Mutex
+	conn     *net.UnixConn
+	decoder  *json.Decoder
+	sending  sync.Mutex
+	progress atomic.Pointer[v1.Run] // nil until the first Report
 }
 
 // Accept reads what Dial has sent.
@@ -194,8 +196,8 @@ func (s *WorkerSide) Send(m Message) {
 	_ = json.NewEncoder(s.conn).Encode(m)
 }
 
-// AwaitEnd returns once the run is over, or the connection has been closed. Until then, it passes on each WindDown.
-// Call it once.
+// AwaitEnd returns once the run is over, or the connection has been closed. Until then, it passes on each WindDown,
+// and keeps the latest report for Progress. Call it once.
 func (s *WorkerSide) AwaitEnd(windDown func(WindDown)) {
 	for {
 		var next update
@@ -205,5 +207,18 @@ func (s *WorkerSide) AwaitEnd(windDown func(WindDown)) {
 		if next.WindDown != nil {
 			windDown(*next.WindDown)
 		}
+		if next.Progress != nil {
+			s.progress.Store(next.Progress)
+		}
 	}
+}
+
+// Progress returns the latest report that AwaitEnd has read. There is none before the run's command starts, and none
+// from a run of release 0.10.0 or older.
+func (s *WorkerSide) Progress() (progress v1.Run, hasReported bool) {
+	latest := s.progress.Load()
+	if latest == nil {
+		return v1.Run{}, false
+	}
+	return *latest, true
 }

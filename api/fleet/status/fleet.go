@@ -104,6 +104,13 @@ func (in Input) noExits() []v1.FleetProblem {
 	if !in.lacksExits() || mayAdopt {
 		return nil
 	}
+	if in.AwaitsPoolFile && len(in.Pools) == 0 {
+		return []v1.FleetProblem{{
+			Severity: v1.SeverityWarning, Kind: v1.ProblemPoolStarting, Summary: "The fleet is starting, and has no Pool yet",
+			Cause: "The folder's pool.yaml is applied once the worker is up.", Next: "Wait a few seconds.",
+		}}
+	}
+
 	p := v1.FleetProblem{
 		Severity: v1.SeverityCritical, Kind: v1.ProblemNoExits, Summary: "The gateway has no exit",
 		Cause: "The fleet has no Pool and no proxy, and the gateway has no list of other proxies.",
@@ -207,8 +214,12 @@ func (g *group) poolProblems(faults []explain.Fault) (problems []v1.FleetProblem
 
 // describe completes the sentence "Pool NAME …".
 func (g *group) describe(f explain.Fault) string {
-	ready := fmt.Sprintf("%d of %d members ready", g.ready, g.pool.Status.DesiredReplicas)
-	isFull := g.ready > 0 && g.ready >= g.pool.Status.DesiredReplicas
+	desired := g.pool.Status.DesiredReplicas
+	ready := fmt.Sprintf("%d of %d members ready", g.ready, desired)
+	if g.ready > desired {
+		ready = fmt.Sprintf("%s ready (%d wanted)", explain.Plural(g.ready, "member"), desired)
+	}
+	isFull := g.ready > 0 && g.ready >= desired
 	if f.Type == v1.ConditionStalled && isFull {
 		return "has " + ready + ", but cannot replace them"
 	}

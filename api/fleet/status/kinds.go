@@ -141,6 +141,7 @@ func KeyOf(p v1.FleetProblem) string {
 //
 //   - A Pool without a ready member is described only by its best known cause.
 //   - An ejected exit is left out once its proxy, or a whole Pool, has a problem of its own.
+//   - A folder whose worker has just started may still get its first Pool.
 //   - An invalid file shows no other edit.
 //   - Of many sites, only the worst are named.
 func MayHide(current, earlier v1.FleetProblem) bool {
@@ -151,7 +152,9 @@ func MayHide(current, earlier v1.FleetProblem) bool {
 	wasEjectedProxy := earlier.Kind == v1.ProblemExitFailing && earlier.Proxy != ""
 	exitIsStillDown := wasEjectedProxy && (outageGoesOn || current.Proxy == earlier.Proxy)
 	fileIsInvalid := current.Key == FileKey(fileBehind(earlier))
-	return poolIsStillDown || exitIsStillDown || fileIsInvalid || current.Key == Key(earlier.Kind, moreSites)
+	fleetIsStillEmpty := IsProgress(current) && current.Pool == "" && earlier.Kind == v1.ProblemNoExits
+	isAmongMoreSites := current.Key == Key(earlier.Kind, moreSites)
+	return poolIsStillDown || exitIsStillDown || fleetIsStillEmpty || fileIsInvalid || isAmongMoreSites
 }
 
 // fileBehind returns the file that must be valid for p to be found, or "".

@@ -29,6 +29,8 @@ type Input struct {
 	Stale bool
 	// NeedsProxies is true if the gateway has no other exits.
 	NeedsProxies bool
+	// AwaitsPoolFile is true while a folder starts. Its Pool file is applied only once the worker is up.
+	AwaitsPoolFile bool
 
 	Checks map[string]v1.ProviderCheck // by provider
 	Prices price.ByProvider
@@ -50,6 +52,10 @@ type Input struct {
 	// OmitsPeers is true if there are other gateways, whose traffic Statistics lacks.
 	OmitsPeers bool
 
+	// Runs pass into the status unjudged. A shortfall must not become a problem: problems are sent as alerts, and a
+	// crawl that its retries make whole must send none.
+	Runs []v1.Run
+
 	// Known are the problems that processes have reported about themselves.
 	Known []v1.FleetProblem
 }
@@ -64,6 +70,7 @@ func Of(in Input) v1.FleetStatus {
 	s := v1.FleetStatus{
 		At: in.Now.UTC(), ProxyURL: in.ProxyURL, Pools: []v1.PoolSummary{}, Stale: in.Stale,
 		MonthlyCost: in.monthlyCost(), CostBound: in.costBound(), Unchecked: in.unchecked(), Problems: in.problems(),
+		Runs: in.Runs,
 	}
 
 	for _, g := range in.groups() {

@@ -549,6 +549,9 @@ type Rollout = v1.Rollout
 // Rotation Replaces members by age and for bans.
 type Rotation = v1.Rotation
 
+// Run What the command of an `egressfleet run` has got so far. Fields may be added.
+type Run = v1.Run
+
 // Scale The body of scale.
 type Scale = v1.Scale
 

@@ -25,7 +25,7 @@ const (
 type chart struct {
 	Title, Total string
 	Failed       string // the total's failures, if there are any
-	From, To     string // the ends of the axis, such as "3 h ago" and "15 min later"
+	From, To     string // the ends of the axis, such as "09:30" and "09:45 UTC"
 	Peak         string // the highest bar, such as "120 in 5 min"
 	Width        int    // of the viewBox
 	// Bars and FailedBars are SVG paths on one scale.
@@ -48,22 +48,23 @@ func chartsOf(now time.Time, total v1.Traffic, history v1.TrafficHistory) []char
 		return []chart{requests, bytes}
 	}
 
-	b, isRecent := recentBars(total, history)
+	b, isRecent := recentBars(now, total, history)
 	if !isRecent {
 		b = barsOf(now, history)
 	}
 	b.trim()
 	perBar := " in " + formatDuration(b.length)
-	requests.From = formatDuration(time.Duration(b.age+len(b.points))*b.length) + " ago"
-	requests.To = "now"
-	if b.age > 0 {
-		requests.To = formatDuration(time.Duration(len(b.points))*b.length) + " later"
+	requests.From = timeOfDay(now, b.startOf(0))
+	end := b.end
+	if end.After(now) { // the present bar has only begun
+		end = now
 	}
+	requests.To = timeOfDay(now, end) + " UTC"
 	requests.Width = len(b.points) * barWidth
 	counts := b.column(func(p v1.TrafficPoint) int64 { return p.Requests })
 	peak := slices.Max(counts)
 	requests.Peak = humanize.Comma(peak) + perBar
-	requests.Values = b.values(counts, requestsText)
+	requests.Values = b.values(now, counts, requestsText)
 	requests.Bars = barsPath(counts, peak, barWidth, barHeight)
 	counts = b.column(func(p v1.TrafficPoint) int64 { return p.Failures })
 	requests.FailedBars = barsPath(counts, peak, barWidth, barHeight)
@@ -74,7 +75,7 @@ func chartsOf(now time.Time, total v1.Traffic, history v1.TrafficHistory) []char
 	counts = b.column(func(p v1.TrafficPoint) int64 { return p.Bytes })
 	peak = slices.Max(counts)
 	bytes.Peak = traffictext.Bytes(float64(peak)) + perBar
-	bytes.Values = b.values(counts, bytesText)
+	bytes.Values = b.values(now, counts, bytesText)
 	bytes.Bars = barsPath(counts, peak, barWidth, barHeight)
 	return []chart{requests, bytes}
 }
@@ -82,9 +83,11 @@ func chartsOf(now time.Time, total v1.Traffic, history v1.TrafficHistory) []char
 // bars is a history without gaps, oldest first.
 type bars struct {
 	length time.Duration     // of each
-	age    int               // of the last one, in bars; 0 if it contains the present
+	end    time.Time         // of the last one
 	points []v1.TrafficPoint // without their times
 }
+
+func (b *bars) startOf(i int) time.Time { return b.end.Add(-time.Duration(len(b.points)-i) * b.length) }
 
 func (b *bars) column(field func(v1.TrafficPoint) int64) []int64 {
 	counts := make([]int64, len(b.points))
@@ -102,12 +105,13 @@ func (b *bars) trim() {
 	}
 	for len(b.points) > minBars && b.points[len(b.points)-1] == (v1.TrafficPoint{}) {
 		b.points = b.points[:len(b.points)-1]
-		b.age++
+		b.end = b.end.Add(-b.length)
 	}
 }
 
-// recentBars returns the short steps of the last 10 minutes, if they hold all of the history.
-func recentBars(t v1.Traffic, history v1.TrafficHistory) (b bars, holdAll bool) {
+// recentBars returns the short steps of the last 10 minutes, if they hold all of the history. The statistics do not
+// say when a step began, so the times of these bars can be early by up to one step.
+func recentBars(now time.Time, t v1.Traffic, history v1.TrafficHistory) (b bars, holdAll bool) {
 	steps := len(t.RecentRequests)
 	if steps == 0 || len(t.RecentFailures) != steps || len(t.RecentBytes) != steps {
 		return b, false
@@ -118,6 +122,7 @@ func recentBars(t v1.Traffic, history v1.TrafficHistory) (b bars, holdAll bool) 
 		older.Bytes += p.Bytes
 	}
 	b.length = traffictext.RecentTime / time.Duration(steps)
+	b.end = now
 	for i := range steps {
 		p := v1.TrafficPoint{Requests: t.RecentRequests[i], Failures: t.RecentFailures[i], Bytes: t.RecentBytes[i]}
 		b.points = append(b.points, p)
@@ -136,6 +141,7 @@ func barsOf(now time.Time, history v1.TrafficHistory) bars {
 	count := int(humanize.Day/b.length) + 1 // the present bar has only begun
 	b.points = make([]v1.TrafficPoint, count)
 	present := now.Truncate(b.length)
+	b.end = present.Add(b.length)
 	for _, p := range history.Points {
 		// Another gateway's clock may be ahead or behind, so a point beyond the axis goes to its end.
 		age := int(present.Sub(p.At.Truncate(b.length)) / b.length)

@@ -24,7 +24,7 @@ type barValues struct {
 
 type barValue struct {
 	Text        string // "120"
-	Description string // "120 (3 failed) in 5 min, about 20 min ago"
+	Description string // "120 (3 failed) in 5 min, from 09:30 UTC"
 	// Left, Middle and Top are percentages of the chart's size.
 	Left, Middle, Top string
 }
@@ -46,7 +46,7 @@ func bytesText(p v1.TrafficPoint) (value, description string) {
 }
 
 // values labels the bars whose heights are counts.
-func (b *bars) values(counts []int64, text pointText) *barValues {
+func (b *bars) values(now time.Time, counts []int64, text pointText) *barValues {
 	percent := func(share float64) string { return fmt.Sprintf("%.1f%%", 100*share) }
 	width := 1 / float64(len(counts))
 	peak := float64(slices.Max(counts))
@@ -57,10 +57,10 @@ func (b *bars) values(counts []int64, text pointText) *barValues {
 			continue
 		}
 		value, description := text(b.points[i])
-		began := formatDuration(time.Duration(b.age+len(counts)-i) * b.length)
+		began := timeOfDay(now, b.startOf(i))
 		values.Items = append(values.Items, barValue{
 			Text:        value,
-			Description: fmt.Sprintf("%s in %s, about %s ago", description, formatDuration(b.length), began),
+			Description: fmt.Sprintf("%s in %s, from %s UTC", description, formatDuration(b.length), began),
 			Left:        percent(float64(i) * width),
 			Middle:      percent((float64(i) + 0.4) * width), // the last fifth is the gap
 			Top:         percent(1 - float64(count)/peak),

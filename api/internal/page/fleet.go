@@ -38,7 +38,8 @@ type FleetInput struct {
 	Problems []v1.FleetProblem // worst first
 	// ProblemsChecked is true if an empty list of Problems means that all is well.
 	ProblemsChecked bool
-	Unchecked       string // as in v1.FleetStatus
+	Unchecked       string   // as in v1.FleetStatus
+	Runs            []v1.Run // likewise
 }
 
 // Fleet is the view model of the overview page.
@@ -75,6 +76,7 @@ type Fleet struct {
 	Orphans
 
 	Problems  problemsPanel
+	Runs      []runRow
 	Notice    Badge
 	Charts    []chart // empty without statistics
 	Costs     costTable
@@ -111,6 +113,7 @@ func NewFleet(in FleetInput) Fleet {
 	f.Live = !f.Paused
 	f.Bans = in.Bans
 	f.Problems = problemsOf(in)
+	f.Runs = runRowsOf(in.Now, in.Runs)
 	f.Notice = unpauseNotices[in.Done]
 	f.NoProxies = in.NoProxies
 	if in.Stale {

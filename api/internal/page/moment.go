@@ -30,6 +30,15 @@ func momentOf(now, at time.Time) Moment {
 	return m
 }
 
+// timeOfDay is in UTC, like the page's other times. It adds the date unless that is today's.
+func timeOfDay(now, at time.Time) string {
+	at = at.UTC()
+	if at.Format(time.DateOnly) == now.UTC().Format(time.DateOnly) {
+		return at.Format("15:04")
+	}
+	return at.Format("Jan 2, 15:04")
+}
+
 // staleSeconds returns the age of stale data. It is at least 1, because 0 stands for current data.
 func staleSeconds(now, asOf time.Time) int { return max(1, int(now.Sub(asOf).Seconds())) }
 

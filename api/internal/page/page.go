@@ -24,6 +24,9 @@ type Viewer struct {
 	MayWrite bool
 	// Restricted is true if the token is limited to part of the fleet.
 	Restricted bool
+	// SeesRun is true during a run that the token may see. Every live page tells live.js, because the server may stop
+	// with the run.
+	SeesRun bool
 }
 
 // sections lists the pages, each with the entry of the navigation that it belongs to.

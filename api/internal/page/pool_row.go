@@ -58,6 +58,34 @@ func progressOf(count, total int, tone Tone) Progress {
 	return p
 }
 
+// Goal completes the count of ready members. A Pool that shrinks or rolls out has more than it wants, and "3 of 2"
+// would read as a mistake.
+func (p Progress) Goal() string {
+	switch {
+	case p.Total == 0:
+		return "(none wanted)"
+	case p.Count > p.Total:
+		return fmt.Sprintf("(%d wanted)", p.Total)
+	default:
+		return fmt.Sprintf("of %d", p.Total)
+	}
+}
+
+// countReadyMembers replaces the Pool's own count. That follows its members by some seconds, and would contradict the
+// problems and the table of proxies.
+func (r *PoolRow) countReadyMembers(members []v1.Proxy) {
+	r.Ready = progressOf(countReady(members), r.Ready.Total, Good)
+}
+
+func countReady(proxies []v1.Proxy) (count int) {
+	for _, p := range proxies {
+		if _, isReady := v1.EndpointOf(p); isReady {
+			count++
+		}
+	}
+	return count
+}
+
 // PoolPath returns the URL path of a Pool's page.
 func PoolPath(namespace, name string) string {
 	return "/pools/" + url.PathEscape(namespace) + "/" + url.PathEscape(name)
@@ -73,6 +101,9 @@ func poolsOf(in FleetInput) Pools {
 	for _, p := range in.Pools.Items {
 		row := poolRowOf(in.Now, p, in.Gateway.URL, in.Viewer)
 		row.Cost = costOf(price.ByProvider(in.Prices).Pool(p, members.Of(p)))
+		if in.NoProxies == "" && !in.Stale {
+			row.countReadyMembers(members.Of(p))
+		}
 		panel.Rows = append(panel.Rows, row)
 	}
 	return panel
@@ -81,9 +112,13 @@ func poolsOf(in FleetInput) Pools {
 func poolRowOf(now time.Time, p v1.Pool, gateway *url.URL, viewer Viewer) PoolRow {
 	namespace, name, s := p.Metadata.Namespace, p.Metadata.Name, p.Status
 	progressing, _ := s.Condition(v1.ConditionProgressing)
+	wanted := s.DesiredReplicas
+	if s.Phase == v1.PoolDeleting {
+		wanted = 0
+	}
 	r := PoolRow{
 		Namespace: namespace, Name: name, Path: PoolPath(namespace, name), Phase: poolPhaseBadge(s.Phase),
-		Ready:   progressOf(s.ReadyReplicas, s.DesiredReplicas, Good),
+		Ready:   progressOf(s.ReadyReplicas, wanted, Good),
 		Updated: progressOf(s.UpdatedReplicas, s.DesiredReplicas, Wait),
 		Rollout: rolloutText(p, progressing.Reason), Deleting: s.DeletingReplicas, Exits: s.DistinctExitIPs,
 		RollingOut:   progressing.Reason == v1.ReasonRollingOut && s.Phase != v1.PoolDeleting,
@@ -104,7 +139,7 @@ func rolloutText(p v1.Pool, reason string) string {
 	switch s := p.Status; {
 	case s.Phase == v1.PoolDeleting:
 		return "deleting"
-	case reason == v1.ReasonRollingOut:
+	case reason == v1.ReasonRollingOut && s.DesiredReplicas > 0:
 		return fmt.Sprintf("%d of %d updated", min(s.UpdatedReplicas, s.DesiredReplicas), s.DesiredReplicas)
 	case reason == v1.ReasonRotating:
 		return "rotating"

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/providers/shared/price"
 )
 
 // unfoldedProblems leaves room on the first screen for the traffic and the Pools.
@@ -16,6 +17,7 @@ type problemsPanel struct {
 	Checked       bool // false hides the list, because an empty one would say that all is well
 	Unchecked     string
 	Count         int
+	Verdict       Badge // shown if Count is 0
 	First, Folded []problemRow
 	Health        []Choice // see headline
 }
@@ -63,8 +65,58 @@ func problemsOf(in FleetInput) problemsPanel {
 			panel.Folded = append(panel.Folded, row)
 		}
 	}
+	panel.Verdict = verdictOf(in)
 	panel.Health = headline(in.All)
 	return panel
+}
+
+// verdictOf says how a fleet without problems is doing.
+func verdictOf(in FleetInput) Badge {
+	starting := startingText(in)
+	switch {
+	case slices.ContainsFunc(in.Runs, fallsShort):
+		return Badge{"The fleet has no problem, but a run is missing pages.", Warn}
+	case starting != "":
+		return Badge{starting, Wait}
+	case slices.ContainsFunc(in.Runs, isAwaitingFirstPage):
+		return Badge{"No problem so far. A run is waiting for its first page.", Wait}
+	case in.Unchecked != "":
+		return Badge{"All is well, as far as it is checked.", Good}
+	default:
+		return Badge{"All is well.", Good}
+	}
+}
+
+// startingText says what has no ready proxy yet, or is empty.
+//
+// The problem PoolStarting says so too, but only once the Pool's status asks for members. The Pools and the proxies
+// come from two listings, so for some seconds the page can show either without the other.
+func startingText(in FleetInput) string {
+	members := price.GroupMembers(in.All)
+	for _, p := range in.Pools.Items {
+		wantsMembers := p.Spec.Size() > 0 && !p.Asleep() && p.Status.Phase != v1.PoolDeleting
+		if wantsMembers && countReady(members.Of(p)) == 0 {
+			return "Pool " + p.Metadata.Name + " is starting, and has no ready member yet."
+		}
+	}
+
+	if countReady(in.All) > 0 {
+		return ""
+	}
+	i := slices.IndexFunc(in.All, isStarting)
+	switch {
+	case i < 0:
+		return ""
+	case in.All[i].Metadata.Pool == "":
+		return "Proxy " + in.All[i].Metadata.Name + " is starting, and no proxy is ready yet."
+	default:
+		return "Pool " + in.All[i].Metadata.Pool + " is starting, and has no ready member yet."
+	}
+}
+
+func isStarting(p v1.Proxy) bool {
+	isBooting := p.Status.Serving() && p.Status.AwaitingProbe
+	return isBooting || p.Status.Phase == v1.PhasePending || p.Status.Phase == v1.PhaseProvisioning
 }
 
 // headline counts the proxies that can be used, and then the others. A proxy that is held or draining still passes its

@@ -17,10 +17,12 @@ const maxRequests = 1000
 
 // Requests is the page of the gateways' latest requests.
 type Requests struct {
-	Viewer Viewer
-	List   v1.GatewayRequestList
-	Query  url.Values // the parameters site, failed, limit and live, already validated and without empty values
-	Limit  int        // that applied to List
+	Viewer  Viewer
+	Now     time.Time
+	Proxies KnownProxies
+	List    v1.GatewayRequestList
+	Query   url.Values // the parameters site, failed, limit and live, already validated and without empty values
+	Limit   int        // that applied to List
 	// Rejected is a filter with an invalid site. The form shows it, and Query then selects every request.
 	Rejected Submission
 }
@@ -28,6 +30,7 @@ type Requests struct {
 type requestsView struct {
 	Viewer
 	Title, Token  string
+	Started       Moment // of the gateway, whose restart empties the list
 	Site          string // as in the form
 	Failed        bool   // likewise
 	Filtered      bool
@@ -62,7 +65,7 @@ func (r Requests) Write(w io.Writer) error {
 	view := requestsView{
 		Viewer: r.Viewer, Title: "Requests", Token: r.List.Token, Silent: silentGateways(r.List.Gateways),
 		Site: typed.Get("site"), Failed: typed.Get("failed") == "true", Live: r.Query.Get("live") != "off",
-		Address: requestsURL(r.Query), FilterError: filterError(mistake),
+		Address: requestsURL(r.Query), FilterError: filterError(mistake), Started: momentOf(r.Now, r.List.Since),
 		Filtered: r.Query.Has("site") || r.Query.Get("failed") == "true",
 	}
 	turned := url.Values{}
@@ -82,7 +85,7 @@ func (r Requests) Write(w io.Writer) error {
 		view.More = requestsURL(whole)
 	}
 	for _, request := range slices.Backward(r.List.Items) {
-		view.Rows = append(view.Rows, requestRowOf(request))
+		view.Rows = append(view.Rows, requestRowOf(request, r.Proxies))
 	}
 	return write(w, "requests", view)
 }
@@ -91,7 +94,7 @@ func requestsURL(query url.Values) string {
 	return (&url.URL{Path: "/requests", RawQuery: query.Encode()}).String()
 }
 
-func requestRowOf(r v1.GatewayRequest) requestRow {
+func requestRowOf(r v1.GatewayRequest, proxies KnownProxies) requestRow {
 	row := requestRow{
 		At:    Moment{At: r.At.UTC().Format(time.RFC3339), Text: r.At.UTC().Format(time.TimeOnly)},
 		Token: r.Token, Host: r.Host, Gateway: r.Gateway, Status: statusBadge(r), Error: r.Error,
@@ -101,7 +104,7 @@ func requestRowOf(r v1.GatewayRequest) requestRow {
 		row.Waited = traffictext.Latency(r.WaitSeconds)
 	}
 	for _, a := range r.Attempts {
-		row.Attempts = append(row.Attempts, attempt{a.Exit, a.Proxy, proxyPathOf(a.Proxy), a.Error})
+		row.Attempts = append(row.Attempts, attempt{a.Exit, a.Proxy, proxies.pathOf(a.Proxy), a.Error})
 	}
 	return row
 }

@@ -101,12 +101,16 @@ func Path(namespace, name string) string {
 	return "/proxies/" + url.PathEscape(namespace) + "/" + url.PathEscape(name)
 }
 
-// proxyPathOf returns the Path of a proxy given as namespace/name, or "" if there is none.
-func proxyPathOf(key string) string {
-	namespace, name, ok := strings.Cut(key, "/")
-	if !ok {
+// KnownProxies holds the namespace/name of each proxy that has a page. Statistics and requests also name proxies that
+// have since been deleted.
+type KnownProxies map[string]bool
+
+// pathOf returns the Path of a proxy given as namespace/name, or "" if it has no page.
+func (k KnownProxies) pathOf(key string) string {
+	if !k[key] {
 		return ""
 	}
+	namespace, name, _ := strings.Cut(key, "/")
 	return Path(namespace, name)
 }
 

@@ -26,7 +26,7 @@ func exitStateOf(now time.Time, s v1.ExitState) exitState {
 
 // siteExits lists every exit of a site: first those that are not used for it, then those in use, and
 // last those that carried its traffic and are gone. Each group keeps the order of the statistics.
-func siteExits(now time.Time, site v1.SiteTraffic) trafficTable {
+func siteExits(now time.Time, site v1.SiteTraffic, proxies KnownProxies) trafficTable {
 	positions := map[string]int{}
 	for i, exit := range site.Exits {
 		positions[exit.Name] = i
@@ -52,6 +52,7 @@ func siteExits(now time.Time, site v1.SiteTraffic) trafficTable {
 		traffic.Proxy = s.Proxy
 		traffic.Address = s.Address
 		row := trafficRowOf(now, traffic)
+		row.ProxyPath = proxies.pathOf(s.Proxy)
 		row.State = exitStateOf(now, s)
 		if s.Reason == "" {
 			used = append(used, row)
@@ -63,7 +64,6 @@ func siteExits(now time.Time, site v1.SiteTraffic) trafficTable {
 		if !current[exit.Name] {
 			row := trafficRowOf(now, exit)
 			row.State = exitState{Badge: Badge{"gone", Off}}
-			row.ProxyPath = ""
 			gone = append(gone, row)
 		}
 	}

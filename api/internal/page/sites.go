@@ -20,6 +20,7 @@ type SitesInput struct {
 	Viewer     Viewer
 	Now        time.Time
 	Statistics v1.Statistics
+	Proxies    KnownProxies
 	Query      url.Values // the parameters site, order, limit and live, already validated
 	Limit      int        // that applied to each list of Statistics
 	Done       string     // the action just completed, if any
@@ -92,7 +93,7 @@ func NewSites(in SitesInput) Sites {
 		s.Requests = requestsURL(url.Values{"site": {site.Name}})
 		s.Limits = stoppingBudgets(in.Now, stats.Budgets)
 		s.Rules = siteRulesOf(in.Now, site)
-		s.Tables = []trafficTable{siteExits(in.Now, site)}
+		s.Tables = []trafficTable{siteExits(in.Now, site, in.Proxies)}
 	default:
 		s.Tables = []trafficTable{
 			in.siteTable(in.Limit, "/sites"), in.table("Exit", stats.Exits), in.table("Token", stats.Tokens),
@@ -169,7 +170,9 @@ func (in SitesInput) table(kind string, list []v1.Traffic) trafficTable {
 		t.More = in.longerList()
 	}
 	for _, traffic := range list {
-		t.Rows = append(t.Rows, trafficRowOf(in.Now, traffic))
+		row := trafficRowOf(in.Now, traffic)
+		row.ProxyPath = in.Proxies.pathOf(traffic.Proxy)
+		t.Rows = append(t.Rows, row)
 	}
 	return t
 }
@@ -197,7 +200,7 @@ func (in SitesInput) siteRow(site v1.SiteTraffic, back string) trafficRow {
 	if in.proxy { // the rate and the pause belong to the whole site
 		return row
 	}
-	row.Through, row.MoreExits = failingExits(in.Now, site, in.Limit)
+	row.FailingExits, row.MoreExits = failingExits(in.Now, site, in.Limit)
 	row.Rate = traffictext.Rate(site, in.Now)
 	row.Rules = traffictext.SiteRules(site)
 	row.IsUnenforced = len(site.Unenforced) > 0 && !site.Denied

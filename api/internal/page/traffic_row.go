@@ -2,13 +2,13 @@ package page
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
@@ -45,7 +45,7 @@ type trafficRow struct {
 
 	// The rest is set for sites.
 	Details      string // the URL of its page
-	Through      []failingExit
+	FailingExits []failingExit
 	MoreExits    string
 	Rate         string
 	Rules        []string
@@ -69,7 +69,6 @@ func trafficRowOf(now time.Time, t v1.Traffic) trafficRow {
 		Bytes: traffictext.Bytes(float64(t.SentBytes + t.ReceivedBytes)), Cost: traffictext.Cost(t),
 		Sent: traffictext.Bytes(float64(t.SentBytes)), Received: traffictext.Bytes(float64(t.ReceivedBytes)),
 	}
-	row.ProxyPath = proxyPathOf(t.Proxy)
 	row.Statuses = traffictext.Statuses(t, namedStatuses)
 	row.Refusals = traffictext.Refusals(t)
 	row.StatusBadges = statusBadges(t, namedStatuses)
@@ -104,7 +103,8 @@ func failureTone(now time.Time, t v1.Traffic) Tone {
 	}
 }
 
-// failingExits names the exits through which a site fails most, and counts the others.
+// failingExits names the exits through which a site fails most, and counts the others. They are a fact of their own:
+// the site's main cause may be one that involves no exit, such as requests that were never sent.
 func failingExits(now time.Time, site v1.SiteTraffic, limit int) (named []failingExit, more string) {
 	failing := traffictext.FailingExits(site.Exits)
 	for _, exit := range failing[:min(len(failing), namedExits)] {
@@ -114,11 +114,11 @@ func failingExits(now time.Time, site v1.SiteTraffic, limit int) (named []failin
 	others, mayBeCut := len(failing)-len(named), failures > 0 && len(site.Exits) == limit
 	switch {
 	case mayBeCut && others > 0:
-		more = fmt.Sprintf("and at least %d more", others)
+		more = "Failures at " + explain.Plural(others, "other exit") + " or more"
 	case mayBeCut:
-		more = "possibly others"
+		more = "Other exits may have failures"
 	case others > 0:
-		more = fmt.Sprintf("and %d more", others)
+		more = "Failures at " + explain.Plural(others, "other exit")
 	}
 	return named, more
 }

@@ -65,6 +65,7 @@ func (h *Handler) localRequests(ctx context.Context, p openapi.ListRequestsParam
 	}
 	q.Token = onlyTokenOf(access.Of(ctx))
 	list, err := h.Gateway.Requests(q)
+	list.Since = h.Started.UTC()
 	if errors.Is(err, requestlog.ErrCursor) {
 		return list, &v1.FieldError{
 			Field: "after", Value: p.After, Problem: "is not a cursor; use the cursor of an earlier response",

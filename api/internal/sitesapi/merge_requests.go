@@ -11,7 +11,7 @@ import (
 // have been silent for longest are forgotten first.
 const maxSilentMarks = 64
 
-// mergeRequests joins the lists that the gateways made for after and limit. It sets Items, Cursor and Missed.
+// mergeRequests joins the lists that the gateways made for after and limit. It sets Items, Cursor, Missed and Since.
 //
 // A gateway that does not answer keeps its position, so its requests follow once it does. One that is no longer
 // listed keeps it too, because a name may lose an address for a moment.
@@ -26,6 +26,9 @@ func mergeRequests(answers []peers.Answer[v1.GatewayRequestList], after cursor, 
 			continue
 		}
 		list := answer.Value
+		if list.Since.After(merged.Since) {
+			merged.Since = list.Since
+		}
 		for _, item := range list.Items {
 			if len(answers) > 1 {
 				item.Gateway = answer.Name

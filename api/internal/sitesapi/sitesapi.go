@@ -30,6 +30,7 @@ type Handler struct {
 	Prices  func(context.Context) price.ByProvider // must return promptly without Temporal
 	// Name and ID are those of Gateway; see peers.Answer.
 	Name, ID string
+	Started  time.Time // of Gateway
 	// Peers asks the gateways of other processes. It is nil if none is configured, and on a gateway's port.
 	Peers *peers.Client
 }

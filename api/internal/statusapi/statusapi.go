@@ -23,7 +23,8 @@ import (
 const (
 	// catchUpTimeout is how long a request waits for fresh proxies. It then uses those that are known.
 	catchUpTimeout = 2 * time.Second
-	// startTime is how long a new process may take to read the fleet before Temporal is blamed.
+	// startTime is how long a new process may take to read the fleet before Temporal is blamed, and how long its
+	// supervisor may take to apply the Pool file before the fleet counts as empty.
 	startTime = 10 * time.Second
 	// requestsRead is how many of the latest requests are searched for the error behind a problem.
 	requestsRead = 200
@@ -41,6 +42,7 @@ type Handler struct {
 	View       *fleetview.View
 	Collection *rest.CollectionCache
 	Process    func(context.Context) status.Process
+	Runs       func() []v1.Run
 	GatewayURL *url.URL
 	// NeedsProxies is true if the gateway is in this process, and has no list of upstreams.
 	NeedsProxies bool
@@ -88,6 +90,19 @@ func (h *Handler) catchUp(ctx context.Context) {
 	_, _ = h.View.ListPools(ctx) // which refreshes the proxies too; a failure leaves the view stale
 }
 
+// CatchUpIfEmpty refreshes a view that is current and has no proxy to use. Until its next turn, such a view would advise
+// creating a Pool that has just been created, or scaling up one that is growing. Listing an empty fleet costs little.
+func (h *Handler) CatchUpIfEmpty(ctx context.Context) {
+	state, loaded := h.View.Current()
+	if !h.NeedsProxies || !loaded || state.Stale {
+		return
+	}
+	hasProxy := slices.ContainsFunc(state.Proxies, func(p *v1.Proxy) bool { return p.Status.Phase != v1.PhaseDeleting })
+	if !hasProxy {
+		h.catchUp(ctx)
+	}
+}
+
 // Status is GetStatus without the refresh.
 func (h *Handler) Status(ctx context.Context) v1.FleetStatus {
 	return h.statusWith(ctx, status.Input{})
@@ -123,6 +138,8 @@ func (h *Handler) statusWith(ctx context.Context, in status.Input) v1.FleetStatu
 	in.Now = h.Clock.Now()
 	in.Known = append(in.Known, process.Problems...)
 	in.Audited = process.Supervised
+	in.AwaitsPoolFile = process.Supervised && in.Now.Sub(h.Started) < startTime
+	in.Runs = h.VisibleRuns(ctx)
 	h.addFleet(grant, process, &in)
 	in.Known = addDistinct(in.Known, ofPeers)
 	bans, _ := h.Bans(ctx, v1.BanSelector{}) // a stale view says why there are none
@@ -131,6 +148,14 @@ func (h *Handler) statusWith(ctx context.Context, in status.Input) v1.FleetStatu
 		maps.DeleteFunc(in.Checks, func(provider string, _ v1.ProviderCheck) bool { return !uses(in.Proxies, provider) })
 	}
 	return status.Of(in)
+}
+
+// VisibleRuns returns none to a restricted token, because a run's figures cover every site and every exit.
+func (h *Handler) VisibleRuns(ctx context.Context) []v1.Run {
+	if h.Runs == nil || !access.Of(ctx).SeesEverything() {
+		return nil
+	}
+	return h.Runs()
 }
 
 func uses(proxies []*v1.Proxy, provider string) bool {

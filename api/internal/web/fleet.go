@@ -37,6 +37,7 @@ func (h *Handler) showFleet(c *echo.Context) error {
 		return c.Redirect(http.StatusSeeOther, canonicalURL)
 	}
 	ctx := c.Request().Context()
+	h.CatchUpIfEmpty(ctx)
 	query.Del("done") // links and refreshes must not repeat the notice
 	var in page.FleetInput
 	err := request.CheckQuery(c.Request().URL, fleetParameters)
@@ -76,6 +77,7 @@ func (h *Handler) showFleet(c *echo.Context) error {
 			status := h.Status(ctx)
 			in.Problems = status.Problems
 			in.Unchecked = status.Unchecked
+			in.Runs = status.Runs
 		})
 	}
 	in.Traffic, in.Gateway.Note = h.trafficPanel(c, openapi.ListSitesParams{})

@@ -74,6 +74,8 @@ func (h *Handler) submitPool(c *echo.Context) error {
 			return redirectToPool(c, "create")
 		}
 		errs = []error{err}
+	} else if err := h.listedNameConflict(c.Request().Context(), p); err != nil {
+		errs = append(errs, err)
 	}
 	status, s := rejected(c, form, errs...)
 	return h.renderPoolForm(c, status, s)
@@ -82,9 +84,7 @@ func (h *Handler) submitPool(c *echo.Context) error {
 // checkPool finds the mistakes that the API would refuse, and those with which it would accept a Pool that stalls.
 // The API allows the latter, because a document may be applied before its provider or its secrets are in place.
 func (h *Handler) checkPool(ctx context.Context, p v1.Pool, form url.Values) (errs []error) {
-	if err := speccheck.Pool(p); err != nil {
-		errs = append(errs, err)
-	}
+	errs = page.PoolMistakes(form, speccheck.Pool)
 
 	spec := p.Spec.Template.Spec
 	providers := h.providerNames(ctx)
@@ -109,6 +109,30 @@ func (h *Handler) createPool(ctx context.Context, p v1.Pool, key string) error {
 	case errors.Is(err, fleet.ErrNotFound):
 	case err != nil:
 		return err
+	default:
+		return nameConflict(existing, p)
+	}
+	_, err := h.REST.ApplyPool(ctx, openapi.ApplyPoolRequestObject{
+		Namespace: namespace, Name: name, Params: openapi.ApplyPoolParams{IdempotencyKey: &key},
+		Body: &openapi.PoolInput{Spec: p.Spec},
+	})
+	return err
+}
+
+// listedNameConflict shows a taken name together with a form's other mistakes, which keep it from reaching createPool.
+func (h *Handler) listedNameConflict(ctx context.Context, p v1.Pool) error {
+	for _, existing := range h.visiblePools(ctx) {
+		if existing.Metadata.Namespace == p.Metadata.Namespace && existing.Metadata.Name == p.Metadata.Name {
+			return nameConflict(existing, p)
+		}
+	}
+	return nil
+}
+
+// nameConflict returns nil if existing is what p would create.
+func nameConflict(existing, p v1.Pool) error {
+	name := p.Metadata.Name
+	switch {
 	case existing.Status.Phase == v1.PoolDeleting:
 		return problem.Conflict.ForField("metadata.name", name, "is still being deleted; wait, or choose another name")
 	case isSameSpec(existing.Spec, p.Spec):
@@ -117,11 +141,6 @@ func (h *Handler) createPool(ctx context.Context, p v1.Pool, key string) error {
 		return problem.Conflict.ForField("metadata.name", name,
 			"already exists in this namespace, with other settings; choose another name")
 	}
-	_, err := h.REST.ApplyPool(ctx, openapi.ApplyPoolRequestObject{
-		Namespace: namespace, Name: name, Params: openapi.ApplyPoolParams{IdempotencyKey: &key},
-		Body: &openapi.PoolInput{Spec: p.Spec},
-	})
-	return err
 }
 
 // isSameSpec compares specs as they are stored, so that an empty map equals a nil one.

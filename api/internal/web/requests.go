@@ -17,7 +17,7 @@ const requestRows = 50
 
 var requestsParameters = []string{"site", "failed", "limit", "live"}
 
-// showRequests does not read the fleet view, so it works while Temporal is down.
+// showRequests needs the fleet view only for its links, so it works while Temporal is down.
 func (h *Handler) showRequests(c *echo.Context) error {
 	query, _ := page.Clean(c.QueryParams())
 	failed := cmp.Or(query.Get("failed"), "false")
@@ -28,7 +28,7 @@ func (h *Handler) showRequests(c *echo.Context) error {
 	limit = cmp.Or(limit, requestRows)
 
 	ctx := c.Request().Context()
-	view := page.Requests{Viewer: h.viewer(c), Query: query, Limit: limit}
+	view := page.Requests{Viewer: h.viewer(c), Proxies: h.knownProxies(ctx), Query: query, Limit: limit}
 	code := http.StatusOK
 	list, err := h.Sites.Requests(ctx,
 		openapi.ListRequestsParams{Site: query.Get("site"), Failed: failed == "true", Limit: limit})
@@ -41,5 +41,6 @@ func (h *Handler) showRequests(c *echo.Context) error {
 		return err
 	}
 	view.List = list
+	view.Now = h.Clock.Now()
 	return render(c, code, view)
 }

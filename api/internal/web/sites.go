@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"net/http"
 	"net/url"
@@ -14,12 +15,13 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/page"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/access"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 )
 
 var sitesParameters = []string{"site", "order", "limit", "live", "done"}
 
-// showSites does not read the fleet view, so it works while Temporal is down.
+// showSites needs the fleet view only for its links, so it works while Temporal is down.
 func (h *Handler) showSites(c *echo.Context) error {
 	query := maps.Clone(c.QueryParams())
 	query.Del("done")                            // links and refreshes must not repeat the notice
@@ -37,7 +39,24 @@ func (h *Handler) showSites(c *echo.Context) error {
 		return err
 	}
 	in.Now = h.Clock.Now()
+	in.Proxies = h.knownProxies(c.Request().Context())
 	return render(c, http.StatusOK, page.NewSites(in))
+}
+
+// knownProxies is empty while the fleet view is unavailable, as the proxies' pages then are.
+func (h *Handler) knownProxies(ctx context.Context) page.KnownProxies {
+	state, err := h.Current()
+	if err != nil {
+		return nil
+	}
+	known := page.KnownProxies{}
+	grant := access.Of(ctx)
+	for _, p := range state.Proxies {
+		if m := p.Metadata; grant.Sees(m.Namespace, m.Labels) {
+			known[m.Namespace+"/"+m.Name] = true
+		}
+	}
+	return known
 }
 
 // trafficPanel returns the statistics for a page that is useful without them, or else a note that says

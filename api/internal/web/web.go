@@ -51,6 +51,10 @@ type Handler struct {
 	Current       func() (fleetview.State, error)
 	Clock         fleetview.Clock
 	LoginRequired bool
+	// Runs returns the runs that the request's token may see.
+	Runs func(ctx context.Context) []v1.Run
+	// CatchUpIfEmpty refreshes the fleet view if it has no proxy.
+	CatchUpIfEmpty func(ctx context.Context)
 
 	// The rest are optional.
 	WorkflowURL, PoolWorkflowURL func(namespace, name string) string
@@ -129,6 +133,7 @@ func (h *Handler) viewer(c *echo.Context) page.Viewer {
 	}
 	return page.Viewer{
 		Who: grant.Name, Known: h.LoginRequired, MayWrite: grant.May(access.ScopeWrite), Restricted: grant.Restricted(),
+		SeesRun: len(h.Runs(c.Request().Context())) > 0,
 	}
 }
 

@@ -60,6 +60,7 @@ type Role struct {
 	state   atomic.Pointer[statestore.Store] // nil before RestoreState, and without gateway.stateDir
 	budgets budgetNames
 	status  status.Reporter
+	links   openLinks
 
 	mu       sync.Mutex
 	settings liveSettings
@@ -179,6 +180,7 @@ func (r *Role) Routes() server.Options {
 	options.List = r.list
 	options.Sessions = r.gateway.SessionExit
 	options.Signs = r.gateway.Signs
+	options.Runs = r.links.runs
 	options.Statistics = savingGateway{Gateway: r.gateway, saveState: r.saveState}
 	options.GatewayAddress = gatewayName(r.address)
 	options.GatewayID = r.id

@@ -122,8 +122,10 @@ func (r *Role) serveRun(ctx context.Context, conn *net.UnixConn) {
 		link.Send(runlink.Message{Kind: runlink.Refused, Text: err.Error()})
 		return
 	}
+	r.links.add(link)
 	go func() {
 		link.AwaitEnd(port.WindDown)
+		r.links.remove(link)
 		end()
 	}()
 

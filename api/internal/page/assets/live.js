@@ -15,7 +15,8 @@ const byID = (id) => document.getElementById(id);
 
 let loadedAt = Date.now(); // when the data on the page was requested
 let catchUpAt = null; // when the data was found to be overdue
-let failure = null; // of the latest refresh: {reason, isGone}
+let failure = null; // of the latest refresh: {reason, isGone, isSilent}
+let hasSeenRun = false; // in the present data, or in any before
 let isFilterWaiting = false; // for a server that has failed to apply it
 
 document.addEventListener("htmx:before:request", ({ detail: { ctx } }) => {
@@ -34,7 +35,7 @@ document.addEventListener("htmx:after:request", (event) => {
 });
 
 document.addEventListener("htmx:error", ({ detail: { ctx } }) => {
-  if (ctx) recordFailure(ctx, { reason: "The server does not answer." });
+  if (ctx) recordFailure(ctx, { reason: "The server does not answer.", isSilent: true });
 });
 
 document.addEventListener("htmx:after:swap", ({ detail: { ctx } }) => {
@@ -121,6 +122,10 @@ function currentNotice() {
     return { state: "gone", heading: "Gone", reason };
   }
 
+  if (failure?.isSilent && hasSeenRun) {
+    return endOfRunNotice();
+  }
+
   const outOfDate = (reason) => ({ state: "failing", heading: "Out of date", reason });
   if (failure) {
     return outOfDate(failure.reason);
@@ -134,7 +139,24 @@ function currentNotice() {
   return null;
 }
 
+// endOfRunNotice is for a server that has fallen silent during or after a run. A run that has started the fleet stops
+// it too, so that is the usual end of this page. But a crash or a lost connection looks the same from here, and only
+// data without the run proves that it is over.
+function endOfRunNotice() {
+  const heading = hasRun() ? "The run has probably ended" : "The run has ended";
+  const reason = "The server does not answer, as when a run has stopped its fleet. These figures are not final; " +
+    '"egressfleet status" in the fleet folder has the result.';
+  return { state: "ended", heading, reason };
+}
+
+function hasRun() {
+  return "run" in byID("live").dataset;
+}
+
 function render() {
+  hasSeenRun ||= hasRun();
+  document.documentElement.toggleAttribute("data-run-ended", hasSeenRun && !hasRun());
+
   const notice = currentNotice();
   if (!notice) {
     delete document.documentElement.dataset.stale;

@@ -1,0 +1,50 @@
+package page
+
+import (
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
+
+// runRow is a call of "egressfleet run" on the overview.
+type runRow struct {
+	Program         string // empty if it may be secret
+	Started         Moment
+	Served, Missing string
+	Tone            Tone
+	Outlook         string // what the figures mean for the exit code
+}
+
+func runRowsOf(now time.Time, runs []v1.Run) (rows []runRow) {
+	for _, run := range runs {
+		row := runRow{
+			Program: run.Program, Started: momentOf(now, run.StartedAt),
+			Served: humanize.Comma(run.ServedPages), Missing: humanize.Comma(run.MissingPages),
+		}
+		switch {
+		case isAwaitingFirstPage(run):
+			row.Tone = Wait
+			row.Outlook = "It is waiting for its first page."
+		case run.Shortfall != "":
+			row.Tone = Warn
+			row.Outlook = "If its command ended now, the run would exit with 123: " + run.Shortfall + "."
+		case run.MissingPages > 0:
+			row.Tone = Good
+			row.Outlook = "That is within what --max-missing allows."
+		default:
+			row.Tone = Good
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// isAwaitingFirstPage reports whether the only shortfall of a run is the one with which every run begins.
+func isAwaitingFirstPage(run v1.Run) bool {
+	return run.Shortfall != "" && run.ServedPages == 0 && run.MissingPages == 0
+}
+
+// fallsShort reports whether a run has a shortfall that deserves a warning.
+func fallsShort(run v1.Run) bool { return run.Shortfall != "" && !isAwaitingFirstPage(run) }
