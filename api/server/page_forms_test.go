@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"html"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -219,4 +220,25 @@ func TestLogin_SetsACookieThatTheBrowserKeeps(t *testing.T) {
 	refused := login("http://fleet.example")
 	require.Empty(t, refused.Result().Cookies())
 	require.Contains(t, refused.Body.String(), "A login needs HTTPS or a loopback address")
+}
+
+func TestPoolForm_MarksEveryMistakeAtOnce(t *testing.T) {
+	t.Parallel()
+	s := newPoolPageFixture(t)
+	for changes, want := range map[string][]string{
+		"name=My+Pool&replicas=5000&maxAge=hourly": {"name", "replicas", "maxAge"},
+		"name=&namespace=&provider=&port=":         {"name", "namespace", "provider", "port"},
+		"port=70000&labels=a/b/c=d&replaceAfter=soon&healthTarget=ftp://x&idleAfter=1s&maxBans=99&minReady=x": {
+			"port", "labels", "replaceAfter", "healthTarget", "idleAfter", "maxBans", "minReady",
+		},
+		"name=shop&port=70000": {"name", "port"}, // the name is taken
+		// The second input of each would be right if the first were.
+		"namespace=Crawl&authRef=crawl/proxy/login": {"namespace"},
+		"maxUnavailable=one&maxSurge=0":             {"maxUnavailable"},
+		"maxAge=1s&minReady=2m":                     {"maxAge"},
+	} {
+		resp := s.submit(t, "editor", newPoolPage, poolForm(t, changes))
+		require.ElementsMatch(t, want, slices.Collect(maps.Keys(inputErrors(resp))), changes)
+	}
+	require.Empty(t, s.fleet.ids, "nothing was written")
 }

@@ -167,3 +167,24 @@ func TestServerStatus_FindsDeadGatewaysWithoutAToken(t *testing.T) {
 	require.Equal(t, []string{"warning GatewayDown"}, problemsWith(live, dead))
 	require.Equal(t, []string{"critical GatewayDown"}, problemsWith(dead))
 }
+
+func TestPage_SaysThatANewFolderIsStarting(t *testing.T) {
+	t.Parallel()
+	s := newFixture()
+	s.server = newServer(s.fleet, server.Options{
+		Clock: s.clock, Keys: replicaKeys(), Statistics: sampleGateway(),
+		Process: func(context.Context) status.Process { return status.Process{Supervised: true} },
+	})
+	s.server.Refresh(t.Context())
+	overview := func() string { return getAs(t, s.server.Handler(), "viewer", "/").Body.String() }
+	require.Contains(t, overview(), "The fleet is starting")
+	require.NotContains(t, overview(), "The gateway has no exit")
+
+	s.clock.advance(10 * time.Second)
+	s.server.Refresh(t.Context())
+	require.Contains(t, overview(), "The gateway has no exit", "no Pool has come")
+
+	s.fleet.putPools(readyPool("default", "shop"))
+	s.clock.advance(3 * time.Second)
+	require.Contains(t, overview(), "Pool shop", "the page does not wait for the view's next turn")
+}

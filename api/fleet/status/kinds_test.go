@@ -42,3 +42,12 @@ func TestFileKey_IsTheSameForEveryFaultOfAFile(t *testing.T) {
 	require.Equal(t, "InvalidEdit/providers", Unusable(config.ProvidersName, "b", "c").Key)
 	require.Equal(t, InvalidEdit(config.SettingsName, "a").Key, StartFailed(nil, "b", "c").Key)
 }
+
+func TestMayHide_AnEmptyFleetIsNotResolvedByARestart(t *testing.T) {
+	t.Parallel()
+	empty := Of(Input{NeedsProxies: true}).Problems[0]
+	starting := Of(Input{NeedsProxies: true, AwaitsPoolFile: true}).Problems[0]
+	require.Equal(t, v1.ProblemNoExits, empty.Kind)
+	require.True(t, IsProgress(starting))
+	require.True(t, MayHide(starting, empty))
+}

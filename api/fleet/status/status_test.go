@@ -540,3 +540,11 @@ func TestExpiresSoon(t *testing.T) {
 	expired := status.Expiring("ca", "The CA", hourAgo, now, "Renew it.")
 	requireProblems(t, []v1.FleetProblem{expired}, `^critical .*has expired`)
 }
+
+func TestOf_WordsAPoolWithMoreMembersThanItWants(t *testing.T) {
+	t.Parallel()
+	in := working()
+	in.Pools[0].Status.DesiredReplicas = 2
+	setOnPool(&in, v1.ConditionStalled, v1.ReasonCreateLimitReached, "")
+	requireProblems(t, status.Of(in).Problems, `Pool shop has 3 members ready \(2 wanted\), but cannot replace them`)
+}

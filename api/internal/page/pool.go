@@ -85,9 +85,6 @@ func NewPool(in PoolInput) Pool {
 		Count: countText(len(shown), len(in.Members), len(shown) < len(in.Members)), NoEvents: in.NoEvents,
 		Notice: poolNotice(in.Done, in.Pool), Gone: in.Pool.Status.Phase == v1.PoolDeleting, Bans: in.Bans,
 	}
-	if in.NoMembers == "" && in.StaleSince.IsZero() {
-		p.countReadyMembers(in.Members)
-	}
 	p.Notice.TakesFocus = !in.IsRefresh
 	p.Cost = costOf(price.ByProvider(in.Prices).Pool(in.Pool, in.Members))
 	p.Costs = costTable{Cost: p.Cost, Rows: costRows(in.Prices, in.Members, nil, nil)}

@@ -71,12 +71,6 @@ func (p Progress) Goal() string {
 	}
 }
 
-// countReadyMembers replaces the Pool's own count. That follows its members by some seconds, and would contradict the
-// problems and the table of proxies.
-func (r *PoolRow) countReadyMembers(members []v1.Proxy) {
-	r.Ready = progressOf(countReady(members), r.Ready.Total, Good)
-}
-
 func countReady(proxies []v1.Proxy) (count int) {
 	for _, p := range proxies {
 		if _, isReady := v1.EndpointOf(p); isReady {
@@ -102,7 +96,8 @@ func poolsOf(in FleetInput) Pools {
 		row := poolRowOf(in.Now, p, in.Gateway.URL, in.Viewer)
 		row.Cost = costOf(price.ByProvider(in.Prices).Pool(p, members.Of(p)))
 		if in.NoProxies == "" && !in.Stale {
-			row.countReadyMembers(members.Of(p))
+			// The Pool's own count follows its members by some seconds, and would contradict the rest of the page.
+			row.Ready = progressOf(countReady(members.Of(p)), row.Ready.Total, Good)
 		}
 		panel.Rows = append(panel.Rows, row)
 	}

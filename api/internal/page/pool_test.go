@@ -57,7 +57,9 @@ func TestPoolRow_DescribesRolloutAndProblem(t *testing.T) {
 		row := page.NewPool(page.PoolInput{Pool: p}).PoolRow
 		require.Equal(t, []string{c.wantRollout, c.wantProblem, c.wantCSS},
 			[]string{row.Rollout, row.Problem, string(row.Phase.Tone)}, c)
-		require.Equal(t, []string{"100", "25"}, []string{row.Ready.Width, row.Updated.Width}, "a surge stays in the bar")
+		if c.phase != v1.PoolDeleting {
+			require.Equal(t, []string{"100", "25"}, []string{row.Ready.Width, row.Updated.Width}, "a surge stays in the bar")
+		}
 	}
 }
 
@@ -223,5 +225,68 @@ func TestPoolForm_PrefersASourceThatWorks(t *testing.T) {
 		choices := page.NewPoolForm(page.Viewer{}, nil, "K", page.Submission{}).StartFrom(pools, "").Sources.Choices
 		require.Equal(t, want, choices[len(choices)-1].Label)
 		require.True(t, choices[len(choices)-1].Chosen, want)
+	}
+}
+
+// members returns count members of the Pool that pool returns.
+func members(count int, phase v1.Phase) (all []v1.Proxy) {
+	for range count {
+		all = append(all, proxy("shop-1", func(p *v1.Proxy) {
+			p.Metadata.Namespace = "crawl"
+			p.Metadata.Pool = "shop"
+			p.Status.Phase = phase
+		}))
+	}
+	return all
+}
+
+func TestPool_WordsItsReadyMembers(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		ready, desired int
+		phase          v1.PoolPhase
+		want           string
+	}{
+		{1, 2, v1.PoolProgressing, " 1 of 2 "},
+		{2, 2, v1.PoolReady, " 2 of 2 "},
+		{3, 2, v1.PoolProgressing, " 3 (2 wanted) "},
+		{2, 0, v1.PoolProgressing, " 2 (none wanted) "},
+		{0, 0, v1.PoolIdle, " 0 (none wanted) "},
+		{2, 2, v1.PoolDeleting, " 2 (none wanted) "},
+	} {
+		p := pool(nil)
+		p.Status = v1.PoolStatus{Phase: c.phase, ReadyReplicas: c.ready, DesiredReplicas: c.desired}
+		require.Contains(t, textOf(t, page.NewPool(page.PoolInput{Pool: p})), "Ready"+c.want)
+
+		p.Status.ReadyReplicas = 9 // the overview goes by the members that it lists
+		in := page.FleetInput{All: members(c.ready, v1.PhaseRunning), Pools: page.PoolsInput{Items: []v1.Pool{p}}}
+		require.Contains(t, textOf(t, overview(in)), string(c.phase)+c.want)
+	}
+}
+
+func TestVerdict_NamesWhatIsStartingWhileTheListingsDisagree(t *testing.T) {
+	t.Parallel()
+	const starting = "Pool shop is starting, and has no ready member yet."
+	scaledToZero := pool(nil)
+	scaledToZero.Spec.Replicas = new(0)
+	asleep := pool(map[string]string{v1.ConditionIdle: v1.ReasonUnused})
+	booting := proxy("a", func(p *v1.Proxy) { p.Status.AwaitingProbe = true })
+	for name, c := range map[string]struct {
+		pools   []v1.Pool
+		proxies []v1.Proxy
+		want    string
+	}{
+		"a Pool before its members": {[]v1.Pool{pool(nil)}, nil, starting},
+		"members before their Pool": {nil, members(2, v1.PhaseProvisioning), starting},
+		"a Pool that grows from 0":  {[]v1.Pool{scaledToZero}, members(2, v1.PhasePending), starting},
+		"a Pool that wakes":         {[]v1.Pool{asleep}, members(2, v1.PhasePending), starting},
+		"a proxy without a Pool":    {nil, []v1.Proxy{booting}, "Proxy a is starting, and no proxy is ready yet."},
+		"a Pool that sleeps":        {[]v1.Pool{asleep}, members(1, v1.PhaseDeleting), "All is well."},
+		"one member is ready": {
+			[]v1.Pool{pool(nil)}, append(members(1, v1.PhaseRunning), members(1, v1.PhasePending)...), "All is well.",
+		},
+	} {
+		in := page.FleetInput{ProblemsChecked: true, All: c.proxies, Pools: page.PoolsInput{Items: c.pools}}
+		require.Equal(t, c.want, overview(in).Problems.Verdict.Text, name)
 	}
 }

@@ -129,10 +129,10 @@ func TestCharts_CoverTheHistory(t *testing.T) {
 		from, peak string
 		bars       string
 	}{
-		{10 * time.Minute, "15 min ago", "40 in 5 min", "M0 50v-13h8v13zM20 50v-50h8v50z"},
-		{2 * time.Hour, "2 h ago", "40 in 5 min", "M0 50v-13h8v13zM240 50v-50h8v50z"},
-		{23 * time.Hour, "23 h ago", "40 in 20 min", "M0 50v-13h8v13zM690 50v-50h8v50z"},
-		{30 * time.Hour, "1 d ago", "40 in 20 min", "M0 50v-13h8v13zM720 50v-50h8v50z"},
+		{10 * time.Minute, "02:50", "40 in 5 min", "M0 50v-13h8v13zM20 50v-50h8v50z"},
+		{2 * time.Hour, "01:00", "40 in 5 min", "M0 50v-13h8v13zM240 50v-50h8v50z"},
+		{23 * time.Hour, "Jan 1, 04:00", "40 in 20 min", "M0 50v-13h8v13zM690 50v-50h8v50z"},
+		{30 * time.Hour, "Jan 1, 03:00", "40 in 20 min", "M0 50v-13h8v13zM720 50v-50h8v50z"},
 	} {
 		s := pausedSite()
 		s.History = v1.TrafficHistory{StepSeconds: int(step.Seconds()), Points: []v1.TrafficPoint{
@@ -142,6 +142,7 @@ func TestCharts_CoverTheHistory(t *testing.T) {
 		}}
 		chart := overview(page.FleetInput{Traffic: s}).Charts[0]
 		require.Equal(t, []string{c.from, c.peak, c.bars}, []string{chart.From, chart.Peak, chart.Bars}, c.age)
+		require.Equal(t, "03:04 UTC", chart.To, "the axis ends at the present")
 		require.Len(t, chart.Values.Items, 2, "an empty bar has no value")
 		require.Equal(t, c.age > time.Hour, chart.Values.IsCrowded, c.age)
 	}
@@ -157,14 +158,14 @@ func TestCharts_AreFilledByAShortCrawl(t *testing.T) {
 	}
 	s.History = v1.TrafficHistory{StepSeconds: 1800, Points: []v1.TrafficPoint{{At: now, Requests: 40, Bytes: 4}}}
 	charts := overview(page.FleetInput{Traffic: s}).Charts
-	require.Equal(t, []string{"2 min ago", "1 min later", "20 in 30 s"},
+	require.Equal(t, []string{"03:01", "03:03 UTC", "20 in 30 s"},
 		[]string{charts[0].From, charts[0].To, charts[0].Peak})
 	require.Equal(t, "M0 50v-25h8v25zM10 50v-50h8v50zM20 50v-25h8v25z", charts[0].Bars)
 	require.Equal(t, "M0 50v-25h8v25zM10 50v-25h8v25zM20 50v-50h8v50z", charts[1].Bars)
 	require.Equal(t, 30, charts[0].Width)
 	require.False(t, charts[0].Values.IsCrowded)
 	last := charts[0].Values.Items[2]
-	require.Equal(t, []string{"10", "10 in 30 s, about 1 min ago", "80.0%", "50.0%"},
+	require.Equal(t, []string{"10", "10 in 30 s, from 03:02 UTC", "80.0%", "50.0%"},
 		[]string{last.Text, last.Description, last.Middle, last.Top})
 	require.Equal(t, "2 B", charts[1].Values.Items[2].Text)
 
@@ -311,4 +312,47 @@ func TestNavigation_MarksTheCurrentSection(t *testing.T) {
 		header, _, _ := strings.Cut(htmlOf(t, v), "</header>")
 		require.Equal(t, []string{`aria-current="true">` + want}, current.FindAllString(header, -1))
 	}
+}
+
+func TestRequests_SayWhereTheListBegins(t *testing.T) {
+	t.Parallel()
+	empty := page.Requests{Now: now, List: v1.GatewayRequestList{Since: now.Add(-2 * time.Minute)}}
+	filtered := empty
+	filtered.Query = url.Values{"failed": {"true"}}
+	filled := empty
+	filled.List.Items = latestRequests().Items
+	for _, requests := range []page.Requests{empty, filtered, filled} {
+		require.Contains(t, textOf(t, requests), "This list begins at the gateway's latest start ( 2 min ago ).")
+	}
+}
+
+func TestTraffic_LinksOnlyToProxiesThatExist(t *testing.T) {
+	t.Parallel()
+	s := pausedSite()
+	s.Exits = []v1.Traffic{{Name: "192.0.2.1", Proxy: "default/a"}}
+	for _, exists := range []bool{true, false} {
+		known := page.KnownProxies{"default/a": exists}
+		site := url.Values{"site": {"shop.test"}}
+		for name, v := range map[string]view{
+			"sites":    page.NewSites(page.SitesInput{Now: now, Statistics: s, Proxies: known}),
+			"site":     page.NewSites(page.SitesInput{Now: now, Statistics: s, Proxies: known, Query: site}),
+			"requests": page.Requests{List: latestRequests(), Proxies: known},
+		} {
+			body := htmlOf(t, v)
+			require.Equal(t, exists, strings.Contains(body, `href="/proxies/`), name)
+			require.Contains(t, body, "default/a", name)
+		}
+	}
+}
+
+func TestSites_KeepTheMainCauseApartFromTheFailingExits(t *testing.T) {
+	t.Parallel()
+	failing := func(name string, failures int64) v1.Traffic {
+		return v1.Traffic{Name: name, Cause: "notSent", RecentRequests: []int64{100}, RecentFailures: []int64{failures}}
+	}
+	s := v1.Statistics{Since: now, SiteCount: 1, Sites: []v1.SiteTraffic{{
+		Traffic: failing("shop.test", 9), Exits: []v1.Traffic{failing("192.0.2.1", 1), failing("192.0.2.2", 2)},
+	}}}
+	require.Contains(t, textOf(t, overview(page.FleetInput{Traffic: s})),
+		"not sent Exit 192.0.2.2 : 2% failed Failures at 1 other exit ")
 }

@@ -73,3 +73,11 @@ func TestMergeRequests_BoundsTheCursor(t *testing.T) {
 	require.Len(t, after, 1+maxSilentMarks)
 	require.True(t, after.has(strconv.Itoa(2*maxSilentMarks-2)), "the latest to leave is kept")
 }
+
+func TestMergeRequests_BeginsAtTheLatestStart(t *testing.T) {
+	t.Parallel()
+	answers := []listAnswer{listed("a", "1"), listed("b", "1"), listed("of-an-older-release", "1")}
+	answers[0].Value.Since = minute(1)
+	answers[1].Value.Since = minute(5)
+	require.Equal(t, minute(5), mergeRequests(answers, nil, 1).Since)
+}

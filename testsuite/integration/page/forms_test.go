@@ -179,3 +179,16 @@ func TestErrorPage_GoesWhenTheOutageEnds(t *testing.T) {
 	f.isDown.Store(false)
 	waitText(t, w, "h1", "exit-002")
 }
+
+func TestPoolForm_MarksAllItsMistakes(t *testing.T) {
+	w := open(t, browser.Options{Width: 1280, Height: 900})
+	visit(t, w, serve(t, newFakeFleet(time.Now(), 2), nil)+"/pools/new")
+	press(t, w, "#replicas", "5000") // and the name stays empty
+	press(t, w, "#maxAge", "hourly")
+	press(t, w, "#provider", "pods")
+	press(t, w, "#withoutSecrets", " "+kb.Enter)
+	require.NoError(t, w.WaitFor("document.activeElement.matches('#name[aria-invalid]')"))
+	require.Equal(t, []string{"name", "replicas", "maxAge"},
+		eval[[]string](t, w, "[...document.querySelectorAll('[aria-invalid]')].map(input => input.id)"))
+	require.NoError(t, w.Screenshot(screenshotDir, "mistake-three", false))
+}

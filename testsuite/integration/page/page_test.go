@@ -25,6 +25,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/access"
+	"github.com/egressfleet/egressfleet/internal/gateway/requestlog"
 	"github.com/egressfleet/egressfleet/testsuite/harness/browser"
 )
 
@@ -33,13 +34,13 @@ const screenshotDir = "../../../bin/pictures"
 
 const timeout, pollInterval = 30 * time.Second, 20 * time.Millisecond
 
-// serve starts an API server and returns its URL once it is ready.
-func serve(t *testing.T, f *fakeFleet, keys server.Keys) string {
+// serve starts an API server, with any changes to its options, and returns its URL once it is ready.
+func serve(t *testing.T, f *fakeFleet, keys server.Keys, changes ...func(*server.Options)) string {
 	t.Helper()
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	link := func(namespace, name string) string { return "http://127.0.0.1:8233/" + namespace + "/" + name }
-	s := server.New(f, server.Options{
+	options := server.Options{
 		Statistics: fakeStatistics(t), Keys: keys, WorkflowURL: link, PoolWorkflowURL: link,
 		GatewayURL: &url.URL{Scheme: "http", Host: "0.0.0.0:8888"},
 		Providers: func() (v1.ProviderList, bool) {
@@ -52,7 +53,11 @@ func serve(t *testing.T, f *fakeFleet, keys server.Keys) string {
 				},
 			}, true
 		},
-	})
+	}
+	for _, change := range changes {
+		change(&options)
+	}
+	s := server.New(f, options)
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx, listener) }()
@@ -68,6 +73,11 @@ func serve(t *testing.T, f *fakeFleet, keys server.Keys) string {
 		return err == nil && resp.StatusCode == http.StatusOK
 	}, timeout, pollInterval)
 	return address
+}
+
+// withoutTraffic replaces the simulated crawl, which has problems, with a gateway that has just started.
+func withoutTraffic(o *server.Options) {
+	o.Statistics = &recordedGateway{requests: requestlog.New()}
 }
 
 func open(t *testing.T, o browser.Options) *browser.Window {
@@ -89,6 +99,12 @@ func eval[T any](t *testing.T, w *browser.Window, expression string) T {
 	got, err := browser.Eval[T](w, expression)
 	require.NoError(t, err, expression)
 	return got
+}
+
+// pageText returns the text that is visible.
+func pageText(t *testing.T, w *browser.Window) string {
+	t.Helper()
+	return eval[string](t, w, "document.body.innerText")
 }
 
 func unfold(t *testing.T, w *browser.Window) {

@@ -154,3 +154,34 @@ func TestPage_FiltersByPool(t *testing.T) {
 	waitText(t, w, "#count", "4 of 15 proxies")
 	require.NoError(t, w.WaitFor("location.search === '?pool=shop'"))
 }
+
+func TestOverview_SaysThatAPoolIsStarting(t *testing.T) {
+	f := newFakeFleet(time.Now(), 1)
+	f.proxies[0].Metadata.Pool = "shop" // whose own listing is behind
+	f.proxies[0].Status = v1.ProxyStatus{Phase: v1.PhaseProvisioning, Since: time.Now()}
+	w := open(t, browser.Options{Width: 1280, Height: 720})
+	visit(t, w, serve(t, f, nil, withoutTraffic)+"/")
+	waitText(t, w, "#problems", "Pool shop is starting")
+	require.NotContains(t, pageText(t, w), "All is well")
+	require.NoError(t, w.Screenshot(screenshotDir, "pool-starting", false))
+}
+
+func TestPool_CountsReadyMembersInWordsThatFit(t *testing.T) {
+	address := serve(t, newFakeFleet(time.Now(), 15).withPools(), nil)
+	w := open(t, browser.Options{Width: 1280, Height: 900})
+	shows := func(picture, count string) {
+		t.Helper()
+		waitText(t, w, "#ready", count)
+		require.NoError(t, w.Screenshot(screenshotDir, "pool-"+picture, false))
+		visit(t, w, address+"/")
+		waitText(t, w, "[id='pool-crawl.shop']", count)
+	}
+
+	visit(t, w, address+poolPath)
+	press(t, w, "#replicas", "2"+kb.Enter)
+	shows("shrinking", "4 (2 wanted)")
+
+	visit(t, w, address+poolPath+"/delete")
+	press(t, w, "button.danger", kb.Enter)
+	shows("deleting", "4 (none wanted)")
+}

@@ -4,6 +4,7 @@ package page
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -167,7 +168,7 @@ func TestSites_LeadFromFleetToFailingExit(t *testing.T) {
 	w := open(t, browser.Options{Width: 1200, Height: 900})
 	visit(t, w, serve(t, newFakeFleet(time.Now(), 8), nil)+"/")
 	require.Equal(t, 5, eval[int](t, w, "document.querySelectorAll('#sites tbody tr').length"))
-	require.Regexp(t, `(?s)^shop.example.*denied.*began \d+ min ago.*34.76.10.8.\d+%.*403\s*:\s*\d+.* USD`,
+	require.Regexp(t, `(?s)^shop.example.*denied.*began \d+ min ago.*Exit 34.76.10.8: \d+% failed.*403\s*:\s*\d+.* USD`,
 		eval[string](t, w, "document.querySelector('#sites tbody tr:nth-child(2)').innerText"))
 	press(t, w, "#sites th a[href='/sites?site=shop.example']", kb.Enter)
 	waitText(t, w, "h1", "shop.example")
@@ -245,4 +246,36 @@ func TestCharts_ShowTheValueOfTheHoveredBar(t *testing.T) {
 	require.NoError(t, w.Click(".values g:nth-child(9) rect"))
 	require.NoError(t, w.WaitFor(shown+" === 1"))
 	require.NoError(t, w.Screenshot(screenshotDir, "chart-value", false))
+}
+
+func TestCharts_HaveTimesOfDayOnTheirAxes(t *testing.T) {
+	address := serve(t, newFakeFleet(time.Now(), 8), nil)
+	w := open(t, browser.Options{})
+	for _, path := range []string{"/", "/sites", "/sites?site=shop.example"} {
+		visit(t, w, address+path)
+		require.Regexp(t, `(?s)^(\w+ \d+, )?\d\d:\d\d\s.*\d\d:\d\d UTC$`,
+			eval[string](t, w, "document.querySelector('.axis').innerText"), path)
+	}
+}
+
+func TestTraffic_HasNoLinkToAReplacedMember(t *testing.T) {
+	address := serve(t, newFakeFleet(time.Now(), 2), nil) // the crawl also went through exit-005 and exit-007
+	w := open(t, browser.Options{Width: 1280, Height: 900})
+	const statusesOfLinks = "[...document.querySelectorAll('a[href^=\"/proxies/\"]')].map(a => {" +
+		"const r = new XMLHttpRequest(); r.open('GET', a.href, false); r.send(); return r.status })"
+	for _, path := range []string{"/requests", "/sites?site=shop.example", "/sites"} {
+		visit(t, w, address+path)
+		require.Equal(t, []int{http.StatusOK}, slices.Compact(eval[[]int](t, w, statusesOfLinks)), path)
+	}
+	waitText(t, w, "#Exit-traffic", "crawl/exit-005")
+	require.NoError(t, w.Screenshot(screenshotDir, "sites-replaced", true))
+}
+
+func TestRequests_SayThatTheListBeginsAtTheRestart(t *testing.T) {
+	w := open(t, browser.Options{Width: 1280, Height: 500})
+	visit(t, w, serve(t, newFakeFleet(time.Now(), 2), nil, withoutTraffic)+"/requests?failed=true")
+	require.Regexp(t, `begins at the gateway's latest start \((now|\d+ s ago)\)`, pageText(t, w))
+	press(t, w, "a[href='/requests']:not([aria-current])", kb.Enter)
+	waitText(t, w, ".empty", "No request since the gateway started")
+	require.NoError(t, w.Screenshot(screenshotDir, "requests-restarted", false))
 }
