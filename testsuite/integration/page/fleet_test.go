@@ -20,6 +20,8 @@ type fakeFleet struct {
 	now time.Time
 	// While isDown is set, proxies can be neither read nor listed.
 	isDown atomic.Bool
+	// isHealthy leaves out the provider checks, one of which fails.
+	isHealthy bool
 
 	mu      sync.Mutex
 	proxies []v1.Proxy
@@ -119,6 +121,9 @@ func (f *fakeFleet) LastCollection(context.Context) (v1.Collection, error) {
 
 func (f *fakeFleet) LastChecks(context.Context) (time.Time, map[string]v1.ProviderCheck, error) {
 	at := f.now.Add(-24 * time.Second)
+	if f.isHealthy {
+		return at, nil, nil
+	}
 	check := func(targets ...v1.ProviderTarget) v1.ProviderCheck {
 		return v1.ProviderCheck{Supported: true, CheckedAt: at, Targets: targets}
 	}
@@ -195,6 +200,13 @@ func newFakeFleet(now time.Time, count int) *fakeFleet {
 		}
 		f.proxies = append(f.proxies, varyState(p, i, now))
 	}
+	return f
+}
+
+// newHealthyFleet returns two ready proxies. With withoutTraffic, it has no problem.
+func newHealthyFleet() *fakeFleet {
+	f := newFakeFleet(time.Now(), 2)
+	f.isHealthy = true
 	return f
 }
 

@@ -156,7 +156,8 @@ func TestPage_FiltersByPool(t *testing.T) {
 }
 
 func TestOverview_SaysThatAPoolIsStarting(t *testing.T) {
-	f := newFakeFleet(time.Now(), 1)
+	f := newHealthyFleet()
+	f.proxies = f.proxies[:1]
 	f.proxies[0].Metadata.Pool = "shop" // whose own listing is behind
 	f.proxies[0].Status = v1.ProxyStatus{Phase: v1.PhaseProvisioning, Since: time.Now()}
 	w := open(t, browser.Options{Width: 1280, Height: 720})

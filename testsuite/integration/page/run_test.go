@@ -43,7 +43,7 @@ func TestRun_ShowsItsPagesAndWithholdsAllIsWell(t *testing.T) {
 	} {
 		runs := newFakeRuns()
 		w := open(t, o)
-		visit(t, w, serve(t, newFakeFleet(time.Now(), 2), nil, withoutTraffic, runs.attach)+"/")
+		visit(t, w, serve(t, newHealthyFleet(), nil, withoutTraffic, runs.attach)+"/")
 		shows := func(picture, verdict, figures string) {
 			t.Helper()
 			refresh(t, w)
@@ -100,7 +100,7 @@ func TestRun_EveryLiveViewSaysWhatItKnowsOfTheEnd(t *testing.T) {
 
 func TestRun_OverviewTellsOfItsEnd(t *testing.T) {
 	runs := newFakeRuns(losingRun())
-	front := newFront(t, serve(t, newFakeFleet(time.Now(), 2), nil, withoutTraffic, runs.attach))
+	front := newFront(t, serve(t, newHealthyFleet(), nil, withoutTraffic, runs.attach))
 	w := open(t, browser.Options{Width: 1280, Height: 720})
 	visit(t, w, front.URL+"/")
 
