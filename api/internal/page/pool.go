@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/providers/shared/price"
 )
 
@@ -98,7 +100,8 @@ func NewPool(in PoolInput) Pool {
 	p.Scale = Form{Key: in.Key, Inputs: []Input{replicasInput(strconv.Itoa(in.Pool.Spec.Size()))}}
 	for _, c := range in.Pool.Status.Conditions {
 		p.Conditions = append(p.Conditions, Condition{
-			c.Type, c.Reason, c.Message, Badge{string(c.Status), poolConditionTone(c)}, momentOf(in.Now, c.LastTransitionTime),
+			c.Type, c.Reason, rewordSurplus(c.Message), Badge{string(c.Status), poolConditionTone(c)},
+			momentOf(in.Now, c.LastTransitionTime),
 		})
 	}
 	for _, e := range slices.Backward(in.Events) {
@@ -109,6 +112,25 @@ func NewPool(in PoolInput) Pool {
 
 // Write renders the page as HTML.
 func (p Pool) Write(w io.Writer) error { return write(w, "pool", p) }
+
+// memberCount matches the messages of the conditions Available and Progressing.
+var memberCount = regexp.MustCompile(`^(\d+) of (\d+) members are (.*)`)
+
+// rewordSurplus rewords a message such as "3 of 2 members are ready", as Progress.Goal does. The Pool's workflow writes
+// these messages and stores them in its history.
+func rewordSurplus(message string) string {
+	match := memberCount.FindStringSubmatch(message)
+	if match == nil {
+		return message
+	}
+	count, _ := strconv.Atoi(match[1])
+	wanted, _ := strconv.Atoi(match[2])
+	if wanted > 0 && count <= wanted {
+		return message
+	}
+	goal := Progress{Count: count, Total: wanted}.Goal()
+	return fmt.Sprintf("%s %s %s", explain.Plural(count, "member"), match[3], goal)
+}
 
 func poolConditionTone(c v1.Condition) Tone {
 	switch isTrue := c.Status == v1.ConditionTrue; {

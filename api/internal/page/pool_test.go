@@ -290,3 +290,17 @@ func TestVerdict_NamesWhatIsStartingWhileTheListingsDisagree(t *testing.T) {
 		require.Equal(t, c.want, overview(in).Problems.Verdict.Text, name)
 	}
 }
+
+func TestPool_RewordsASurplusInItsConditions(t *testing.T) {
+	t.Parallel()
+	for message, want := range map[string]string{
+		"1 of 2 members are ready":             "1 of 2 members are ready",
+		"3 of 2 members are ready":             "3 members ready (2 wanted)",
+		"1 of 0 members are updated and ready": "1 member updated and ready (none wanted)",
+		"members are being replaced":           "members are being replaced",
+	} {
+		p := pool(nil)
+		p.Status.Conditions = []v1.Condition{{Type: v1.ConditionAvailable, Message: message}}
+		require.Equal(t, want, page.NewPool(page.PoolInput{Pool: p}).Conditions[0].Message)
+	}
+}

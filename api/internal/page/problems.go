@@ -75,7 +75,7 @@ func verdictOf(in FleetInput) Badge {
 	starting := startingText(in)
 	switch {
 	case slices.ContainsFunc(in.Runs, fallsShort):
-		return Badge{"The fleet has no problem, but a run is missing pages.", Warn}
+		return Badge{"A run is missing pages.", Warn}
 	case starting != "":
 		return Badge{starting, Wait}
 	case slices.ContainsFunc(in.Runs, isAwaitingFirstPage):

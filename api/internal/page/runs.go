@@ -26,7 +26,7 @@ func runRowsOf(now time.Time, runs []v1.Run) (rows []runRow) {
 		switch {
 		case isAwaitingFirstPage(run):
 			row.Tone = Wait
-			row.Outlook = "It is waiting for its first page."
+			row.Outlook = "No site has served it a page yet."
 		case run.Shortfall != "":
 			row.Tone = Warn
 			row.Outlook = "If its command ended now, the run would exit with 123: " + run.Shortfall + "."

@@ -354,5 +354,5 @@ func TestSites_KeepTheMainCauseApartFromTheFailingExits(t *testing.T) {
 		Traffic: failing("shop.test", 9), Exits: []v1.Traffic{failing("192.0.2.1", 1), failing("192.0.2.2", 2)},
 	}}}
 	require.Contains(t, textOf(t, overview(page.FleetInput{Traffic: s})),
-		"not sent Exit 192.0.2.2 : 2% failed Failures at 1 other exit ")
+		"not sent At exit 192.0.2.2 , 2% failed Failures at 1 other exit ")
 }

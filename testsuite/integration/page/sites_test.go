@@ -168,7 +168,7 @@ func TestSites_LeadFromFleetToFailingExit(t *testing.T) {
 	w := open(t, browser.Options{Width: 1200, Height: 900})
 	visit(t, w, serve(t, newFakeFleet(time.Now(), 8), nil)+"/")
 	require.Equal(t, 5, eval[int](t, w, "document.querySelectorAll('#sites tbody tr').length"))
-	require.Regexp(t, `(?s)^shop.example.*denied.*began \d+ min ago.*Exit 34.76.10.8: \d+% failed.*403\s*:\s*\d+.* USD`,
+	require.Regexp(t, `(?s)^shop.example.*denied.*began \d+ min ago.*At exit 34.76.10.8, \d+% failed.*403\s*:\s*\d+.* USD`,
 		eval[string](t, w, "document.querySelector('#sites tbody tr:nth-child(2)').innerText"))
 	press(t, w, "#sites th a[href='/sites?site=shop.example']", kb.Enter)
 	waitText(t, w, "h1", "shop.example")
