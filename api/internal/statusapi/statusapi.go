@@ -90,8 +90,9 @@ func (h *Handler) catchUp(ctx context.Context) {
 	_, _ = h.View.ListPools(ctx) // which refreshes the proxies too; a failure leaves the view stale
 }
 
-// CatchUpIfEmpty refreshes a view that is current and has no proxy to use. Until its next turn, such a view would advise
-// creating a Pool that has just been created, or scaling up one that is growing. Listing an empty fleet costs little.
+// CatchUpIfEmpty refreshes a view that is current and has no proxy to use. Until its next turn, such a view would
+// advise creating a Pool that has just been created, or scaling up one that is growing. Listing an empty fleet costs
+// little.
 func (h *Handler) CatchUpIfEmpty(ctx context.Context) {
 	state, loaded := h.View.Current()
 	if !h.NeedsProxies || !loaded || state.Stale {
