@@ -99,9 +99,9 @@ func NewPool(in PoolInput) Pool {
 	p.Table.Labels = false
 	p.Scale = Form{Key: in.Key, Inputs: []Input{replicasInput(strconv.Itoa(in.Pool.Spec.Size()))}}
 	for _, c := range in.Pool.Status.Conditions {
+		status := Badge{string(c.Status), poolConditionTone(c)}
 		p.Conditions = append(p.Conditions, Condition{
-			c.Type, c.Reason, rewordSurplus(c.Message), Badge{string(c.Status), poolConditionTone(c)},
-			momentOf(in.Now, c.LastTransitionTime),
+			c.Type, c.Reason, rewordSurplus(c.Message), status, momentOf(in.Now, c.LastTransitionTime),
 		})
 	}
 	for _, e := range slices.Backward(in.Events) {
