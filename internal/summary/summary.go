@@ -77,7 +77,7 @@ func PoolProgress(p v1.Pool) string {
 	if s.Phase == v1.PoolDeleting {
 		return fmt.Sprintf("members left: %d", s.Replicas+s.DeletingReplicas) + stranded(s)
 	}
-	text := fmt.Sprintf("%d of %d ready", s.ReadyReplicas, s.DesiredReplicas)
+	text := ReadyCount(s.ReadyReplicas, s.DesiredReplicas)
 	if outdated := s.Replicas - s.UpdatedReplicas; outdated > 0 {
 		text += fmt.Sprintf(", %d outdated", outdated)
 	}
@@ -85,6 +85,15 @@ func PoolProgress(p v1.Pool) string {
 		text += fmt.Sprintf(", %d being deleted", s.DeletingReplicas)
 	}
 	return text + stranded(s)
+}
+
+// ReadyCount returns a text such as "3 of 5 ready". A Pool that shrinks or rolls out has more members than it wants,
+// and "3 of 2" would read as a mistake.
+func ReadyCount(ready, wanted int) string {
+	if ready > wanted {
+		return fmt.Sprintf("%d ready (%d wanted)", ready, wanted)
+	}
+	return fmt.Sprintf("%d of %d ready", ready, wanted)
 }
 
 func stranded(s v1.PoolStatus) string {

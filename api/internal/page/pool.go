@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,7 +13,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/explain"
+	"github.com/egressfleet/egressfleet/internal/summary"
 	"github.com/egressfleet/egressfleet/providers/shared/price"
 )
 
@@ -101,7 +100,7 @@ func NewPool(in PoolInput) Pool {
 	for _, c := range in.Pool.Status.Conditions {
 		status := Badge{string(c.Status), poolConditionTone(c)}
 		p.Conditions = append(p.Conditions, Condition{
-			c.Type, c.Reason, rewordSurplus(c.Message), status, momentOf(in.Now, c.LastTransitionTime),
+			c.Type, c.Reason, poolConditionMessage(in.Pool.Status, c), status, momentOf(in.Now, c.LastTransitionTime),
 		})
 	}
 	for _, e := range slices.Backward(in.Events) {
@@ -113,23 +112,18 @@ func NewPool(in PoolInput) Pool {
 // Write renders the page as HTML.
 func (p Pool) Write(w io.Writer) error { return write(w, "pool", p) }
 
-// memberCount matches the messages of the conditions Available and Progressing.
-var memberCount = regexp.MustCompile(`^(\d+) of (\d+) members are (.*)`)
-
-// rewordSurplus rewords a message such as "3 of 2 members are ready", as Progress.Goal does. The Pool's workflow writes
-// these messages and stores them in its history.
-func rewordSurplus(message string) string {
-	match := memberCount.FindStringSubmatch(message)
-	if match == nil {
-		return message
+// poolConditionMessage replaces the messages that would read "3 of 2 members" while a Pool has more than it wants. The
+// Pool's workflow stores them in its history, so they cannot change there.
+func poolConditionMessage(s v1.PoolStatus, c v1.Condition) string {
+	isChanging := c.Status == v1.ConditionTrue && c.Reason != v1.ReasonRotating
+	switch {
+	case s.ReadyReplicas <= s.DesiredReplicas:
+		return c.Message
+	case c.Type == v1.ConditionAvailable, c.Type == v1.ConditionProgressing && isChanging:
+		return summary.ReadyCount(s.ReadyReplicas, s.DesiredReplicas)
+	default:
+		return c.Message
 	}
-	count, _ := strconv.Atoi(match[1])
-	wanted, _ := strconv.Atoi(match[2])
-	if wanted > 0 && count <= wanted {
-		return message
-	}
-	goal := Progress{Count: count, Total: wanted}.Goal()
-	return fmt.Sprintf("%s %s %s", explain.Plural(count, "member"), match[3], goal)
 }
 
 func poolConditionTone(c v1.Condition) Tone {

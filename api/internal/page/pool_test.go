@@ -293,14 +293,22 @@ func TestVerdict_NamesWhatIsStartingWhileTheListingsDisagree(t *testing.T) {
 
 func TestPool_RewordsASurplusInItsConditions(t *testing.T) {
 	t.Parallel()
-	for message, want := range map[string]string{
-		"1 of 2 members are ready":             "1 of 2 members are ready",
-		"3 of 2 members are ready":             "3 members ready (2 wanted)",
-		"1 of 0 members are updated and ready": "1 member updated and ready (none wanted)",
-		"members are being replaced":           "members are being replaced",
+	for _, row := range []struct {
+		ready        int
+		kind, reason string
+		want         string
+	}{
+		{1, v1.ConditionAvailable, v1.ReasonEnoughReady, "as stored"},
+		{3, v1.ConditionAvailable, v1.ReasonEnoughReady, "3 ready (2 wanted)"},
+		{3, v1.ConditionProgressing, v1.ReasonRollingOut, "3 ready (2 wanted)"},
+		{3, v1.ConditionProgressing, v1.ReasonRotating, "as stored"},
 	} {
 		p := pool(nil)
-		p.Status.Conditions = []v1.Condition{{Type: v1.ConditionAvailable, Message: message}}
-		require.Equal(t, want, page.NewPool(page.PoolInput{Pool: p}).Conditions[0].Message)
+		p.Status.ReadyReplicas = row.ready
+		p.Status.DesiredReplicas = 2
+		p.Status.Conditions = []v1.Condition{
+			{Type: row.kind, Status: v1.ConditionTrue, Reason: row.reason, Message: "as stored"},
+		}
+		require.Equal(t, row.want, page.NewPool(page.PoolInput{Pool: p}).Conditions[0].Message)
 	}
 }

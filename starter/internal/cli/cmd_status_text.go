@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/summary"
 	"github.com/egressfleet/egressfleet/internal/traffictext"
 	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
@@ -19,26 +20,26 @@ const (
 )
 
 func statusText(v view, s v1.FleetStatus) string {
-	summary := statusSummary(v, s)
+	overview := statusSummary(v, s)
 	switch {
 	case len(s.Problems) > 0:
-		return withProblems(v, summary, s.Problems)
+		return withProblems(v, overview, s.Problems)
 	case slices.ContainsFunc(s.Runs, hasShortfall):
-		return summary + "The fleet has no problem, but a crawl is not whole so far.\n"
+		return overview + "The fleet has no problem, but a crawl is not whole so far.\n"
 	case s.Unchecked != "":
-		return summary + "All is well, as far as it is checked.\n"
+		return overview + "All is well, as far as it is checked.\n"
 	default:
-		return summary + "All is well.\n"
+		return overview + "All is well.\n"
 	}
 }
 
 // withProblems fits a terminal's height by giving the last problems one line each, and then by leaving them out. The
 // first problem is always whole.
-func withProblems(v view, summary string, problems []v1.FleetProblem) string {
+func withProblems(v view, overview string, problems []v1.FleetProblem) string {
 	whole := len(problems)
 	shown := len(problems)
 	for {
-		text := summary + problemsText(v, problems, whole, shown)
+		text := overview + problemsText(v, problems, whole, shown)
 		fits := v.Height == 0 || v.wide || strings.Count(text, "\n") < v.Height // the prompt takes a line
 		switch {
 		case fits:
@@ -136,7 +137,8 @@ func poolSummaries(pools []v1.PoolSummary, all bool) (lines []string) {
 			return append(lines, fmt.Sprintf(`and %d more; see "egressfleet get pools -A"`, rest))
 		}
 		name := strings.TrimPrefix(p.Namespace+"/"+p.Name, "default/")
-		lines = append(lines, fmt.Sprintf("%s: %s, %d of %d ready", name, p.Phase, p.ReadyReplicas, p.DesiredReplicas))
+		ready := summary.ReadyCount(p.ReadyReplicas, p.DesiredReplicas)
+		lines = append(lines, fmt.Sprintf("%s: %s, %s", name, p.Phase, ready))
 	}
 	return lines
 }
@@ -175,9 +177,9 @@ func problemsText(v view, problems []v1.FleetProblem, whole, shown int) string {
 		if i > 0 && i <= whole {
 			b.WriteString("\n")
 		}
-		summary := p.Summary
+		overview := p.Summary
 		if !p.Since.IsZero() {
-			summary += " (for " + age(v.now, p.Since) + ")"
+			overview += " (for " + age(v.now, p.Since) + ")"
 		}
 		b.WriteString(statusLine(v, strings.ToUpper(terminal.Clean(string(p.Severity))), summary))
 		if i < whole {
