@@ -177,11 +177,11 @@ func problemsText(v view, problems []v1.FleetProblem, whole, shown int) string {
 		if i > 0 && i <= whole {
 			b.WriteString("\n")
 		}
-		overview := p.Summary
+		line := p.Summary
 		if !p.Since.IsZero() {
-			overview += " (for " + age(v.now, p.Since) + ")"
+			line += " (for " + age(v.now, p.Since) + ")"
 		}
-		b.WriteString(statusLine(v, strings.ToUpper(terminal.Clean(string(p.Severity))), summary))
+		b.WriteString(statusLine(v, strings.ToUpper(terminal.Clean(string(p.Severity))), line))
 		if i < whole {
 			b.WriteString(statusLine(v, "  Cause", p.Cause))
 			b.WriteString(statusLine(v, "  Next", p.Next))
