@@ -59,7 +59,7 @@ func TestRun_WorksInAFolderWithAnyOrdinaryName(t *testing.T) {
 	f.CLI("init", dir, "--provider", "local")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "pool.yaml"), []byte(f.Read("pool.yaml")), 0o600))
 	database := filepath.Join(dir, "state", "temporal.db")
-	out := f.CLI("run", dir, "--", "sh", "-c", `test -s "$0" && echo "$JAVA_TOOL_OPTIONS"`, database)
+	out := f.RunWithoutPages(dir, "--", "sh", "-c", `test -s "$0" && echo "$JAVA_TOOL_OPTIONS"`, database)
 	require.Contains(t, out, "no instance is left")
 	require.Regexp(t, `trustStore=[ -~]+\n`, out, "Java may have no locale")
 	require.NoFileExists(t, database)
@@ -81,7 +81,8 @@ func TestRun_LeavesTheCrawlerItsTelemetryVariablesAndItsOutput(t *testing.T) {
 	cmd.Stderr = &stderr
 	stdout, err := cmd.Output()
 
-	require.NoError(t, err, stderr.String())
+	require.EqualError(t, err, "exit status 123", stderr.String())
+	require.Contains(t, stderr.String(), fleettest.NoPageServed)
 	require.Equal(t, "console team=crawl,\n", string(stdout))
 	require.Equal(t, 1, strings.Count(stderr.String(), "OTEL_RESOURCE_ATTRIBUTES"), stderr.String())
 	require.NotContains(t, stderr.String(), "SpanContext")

@@ -48,7 +48,7 @@ func TestFleet_CarriesRequestsFromInitToDown(t *testing.T) {
 	require.Equal(t, http.StatusUnauthorized, fleettest.StatusThrough(t, gateway, up.WebUI()),
 		"a proxy runs as the owner, but does not count as the owner")
 
-	require.Contains(t, env.Run("egressfleet", "run", "--", "sh", "-c", "echo $https_proxy"), "http://127.0.0.1:")
+	require.Contains(t, env.RunWithoutPages("--", "sh", "-c", "echo $https_proxy"), "http://127.0.0.1:")
 
 	env.RequireDeclaredState()
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -101,7 +102,7 @@ func crawlUnderRun(ctx context.Context, w web, atOnce int) (o outcome, _ error) 
 		if err != nil {
 			return err
 		}
-		if o, err = l.run(ctx, argv); err != nil {
+		if o, err = l.run(ctx, argv, pagesPerHost); err != nil {
 			return err
 		}
 		return l.readLog(&o.crawlLog)
@@ -109,8 +110,9 @@ func crawlUnderRun(ctx context.Context, w web, atOnce int) (o outcome, _ error) 
 	return o, err
 }
 
-// run runs a crawler under `run`, whose summary goes to standard error.
-func (l *lab) run(ctx context.Context, argv []string) (o outcome, _ error) {
+// run runs a crawler under `run`, whose summary goes to standard error. The crawler asks each host for a number
+// of pages, and only those of the dead hosts may be missing.
+func (l *lab) run(ctx context.Context, argv []string, pages int) (o outcome, _ error) {
 	if err := l.startFleet(ctx); err != nil {
 		return o, err
 	}
@@ -118,7 +120,8 @@ func (l *lab) run(ctx context.Context, argv []string) (o outcome, _ error) {
 	if err != nil {
 		return o, err
 	}
-	cmd := l.fleet.Command(ctx, append([]string{"run", "--"}, argv...)...)
+	maxMissing := strconv.Itoa(pages * l.web.deadHosts())
+	cmd := l.fleet.Command(ctx, append([]string{"run", "--max-missing", maxMissing, "--"}, argv...)...)
 	cmd.Stderr = os.Stderr
 	if err := cmd.Run(); err != nil {
 		return o, fmt.Errorf("egressfleet run: %w", err)

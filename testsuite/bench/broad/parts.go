@@ -152,7 +152,7 @@ func (l *lab) runScrapy(ctx context.Context) (runner.Samples, error) {
 		return nil, err
 	}
 	l.fleet.MaxFiles = 1024
-	o, err := l.run(ctx, []string{"env", "--chdir", l.dir, "scrapy", "runspider", "spider.py", "-o", "items.jsonl"})
+	o, err := l.run(ctx, []string{"env", "--chdir", l.dir, "scrapy", "runspider", "spider.py", "-o", "items.jsonl"}, 1)
 	if err != nil {
 		return nil, err
 	}

@@ -97,9 +97,19 @@ func (w web) hostNamed(name string) host {
 func siteOf(name string) string { return strings.TrimPrefix(name, "www.") }
 
 // offers reports whether a polite crawler can get a page.
-func (h host) offers(page int) bool {
-	isDead := h.kind == unknownName || h.kind == refusing || h.kind == silent || h.kind == badCertificate
-	return !isDead && !h.forbids(h.path(page))
+func (h host) offers(page int) bool { return !h.isDead() && !h.forbids(h.path(page)) }
+
+func (h host) isDead() bool {
+	return h.kind == unknownName || h.kind == refusing || h.kind == silent || h.kind == badCertificate
+}
+
+func (w web) deadHosts() (count int) {
+	for number := range w.Hosts {
+		if w.host(number).isDead() {
+			count++
+		}
+	}
+	return count
 }
 
 // forbids reports whether robots.txt disallows a path. A parked domain has the seller's.

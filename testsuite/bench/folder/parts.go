@@ -3,8 +3,10 @@
 package folder
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"os/exec"
 	"syscall"
 	"time"
 
@@ -58,7 +60,7 @@ func Start() runner.Part {
 func measureStart(ctx context.Context, f *Fleet, _ runner.Config) (runner.Samples, error) {
 	samples := runner.Samples{}
 	timeRun := func(figure string) error {
-		seconds, err := runner.Timed(func() error { return f.Run(ctx, "run", "--", "true") })
+		seconds, err := runner.Timed(func() error { return runTrue(ctx, f) })
 		samples[figure] = runner.Sample{Value: seconds}
 		return err
 	}
@@ -77,6 +79,16 @@ func measureStart(ctx context.Context, f *Fleet, _ runner.Config) (runner.Sample
 		return nil, err
 	}
 	return samples, timeRun(onStopped)
+}
+
+// runTrue expects the exit code of a run whose command gets no page.
+func runTrue(ctx context.Context, f *Fleet) error {
+	const noPageServed = 123
+	err := f.Run(ctx, "run", "--", "true")
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == noPageServed {
+		return nil
+	}
+	return cmp.Or(err, errors.New("egressfleet run has exited with 0, although it has served no page"))
 }
 
 // Idle measures a fleet without traffic.

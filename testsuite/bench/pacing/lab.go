@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"syscall"
 	"time"
@@ -147,9 +148,21 @@ func (l *lab) accompany(ctx context.Context, s *site, crawler *program.Process, 
 
 func (l *lab) stopCrawlers() (err error) {
 	for _, crawler := range l.crawlers {
-		err = errors.Join(err, crawler.Terminate(syscall.SIGTERM, program.StopTimeout))
+		err = errors.Join(err, stopCrawler(crawler))
 	}
 	l.crawlers = nil
+	return err
+}
+
+// stopCrawler accepts a death by SIGTERM, which is how `run` ends if its command answers that signal by exiting with 0.
+func stopCrawler(crawler *program.Process) error {
+	err := crawler.Terminate(syscall.SIGTERM, program.StopTimeout)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		status, _ := exit.Sys().(syscall.WaitStatus)
+		if status.Signal() == syscall.SIGTERM {
+			return nil
+		}
+	}
 	return err
 }
 

@@ -91,7 +91,9 @@ func TestEnding_ACommandThatRemovesTheStateLeavesNoVM(t *testing.T) {
 	t.Parallel()
 	takeTurn(t)
 	f := newFixture(t, "hetzner", slowcloud.Profile{}, 1, 5)
-	require.Zero(t, f.exitCode(f.start("run", "--", "mv", "state", "removed")))
+	run := f.start("run", "--", "mv", "state", "removed")
+	require.Equal(t, 123, f.exitCode(run))
+	require.Contains(t, run.Log.String(), fleettest.NoPageServed)
 	require.Zero(t, f.cloud.VMs())
 }
 

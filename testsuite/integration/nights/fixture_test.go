@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os/exec"
 	"runtime"
 	"strings"
 	"testing"
@@ -110,11 +109,5 @@ func (f *fixture) exitCode(p *fleettest.Process) int {
 	f.T.Helper()
 	f.await(p, func() bool { return false })
 	f.T.Log("\n" + p.Log.String())
-	err := p.Wait()
-	if err == nil {
-		return 0
-	}
-	var exit *exec.ExitError
-	require.ErrorAs(f.T, err, &exit)
-	return exit.ExitCode()
+	return fleettest.ExitCode(f.T, p.Wait())
 }

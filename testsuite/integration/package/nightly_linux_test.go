@@ -56,6 +56,8 @@ func timerStopsTheCrawlCleanly(m *machine) {
 
 	require.Equal(m.t, []string{"started", "signal", "200", "OK"}, strings.Fields(m.run("sed 's,^HTTP/1..,,' "+notes)))
 	require.Contains(m.t, m.run("cat /home/ann/shopbot/last.json"), `"cutShortBy": "SIGTERM"`)
+	require.Contains(m.t, m.run("cat /home/ann/shopbot/last.json"), `"exitCode": 143`)
+	require.Equal(m.t, "inactive", m.run("systemctl show --value --property ActiveState crawl"), "the unit has failed")
 	require.Contains(m.t, m.run("journalctl --unit crawl --output cat"), "no instance is left")
 }
 

@@ -76,6 +76,16 @@ func (r runTest) output(script string, flags ...string) string {
 	return p.Log.String()
 }
 
+// outputWithoutPages is like output, for a script that asks no site for a page.
+func (r runTest) outputWithoutPages(script string) string {
+	r.Helper()
+	p := r.start(script)
+	require.EqualError(r, p.Wait(), "exit status 123")
+	require.Contains(r, p.Log.String(), fleettest.NoPageServed)
+	require.NotContains(r, p.Log.String(), "Traceback")
+	return p.Log.String()
+}
+
 func (r runTest) urlsInFeed(name string) (urls []string) {
 	r.Helper()
 	var items []struct{ URL string }
@@ -86,11 +96,10 @@ func (r runTest) urlsInFeed(name string) (urls []string) {
 	return urls
 }
 
-// awaitMissing returns the causes in the list of a run whose command exits with 0, by URL. How many requests are ahead
-// of a site's pause varies, and with that the exit code. It must be 123 exactly if the pause has cost a page.
-func (r runTest) awaitMissing(p *fleettest.Process) map[string]string {
+// awaitMissing returns the causes in the list of a run whose command exits with 0, by URL.
+func (r runTest) awaitMissing(p *fleettest.Process, wantExit string) map[string]string {
 	r.Helper()
-	err := p.Wait()
+	require.EqualError(r, p.Wait(), wantExit)
 	require.Contains(r, p.Log.String(), "its command exited with 0")
 
 	causes := map[string]string{}
@@ -98,11 +107,6 @@ func (r runTest) awaitMissing(p *fleettest.Process) map[string]string {
 		var page struct{ URL, Cause string }
 		require.NoError(r, json.Unmarshal([]byte(line), &page))
 		causes[page.URL] = page.Cause
-	}
-	if slices.Contains(slices.Collect(maps.Values(causes)), "pause") {
-		require.ErrorContains(r, err, "exit status 123")
-	} else {
-		require.NoError(r, err)
 	}
 	return causes
 }
@@ -149,7 +153,7 @@ func (r runTest) crawlsOnBesidePausedSite() {
 		return held >= pages-1 && strings.Count(log, "Scraped from") == len(healthyURLs)+1
 	})
 	first.Signal(syscall.SIGTERM)
-	missing := r.awaitMissing(first)
+	missing := r.awaitMissing(first, "signal: terminated")
 	require.Contains(r, slices.Collect(maps.Values(missing)), "rateLimited")
 	require.Subset(r, pausedURLs[1:], slices.Collect(maps.Keys(missing)))
 	require.ElementsMatch(r, append(healthyURLs, pausedURLs[0]), r.urlsInFeed("first.json"))
@@ -183,7 +187,7 @@ func (r runTest) usesNoRetryForCrawlDelay() {
 	require.ElementsMatch(r, urls, r.urlsInFeed("items.json"))
 
 	visits := site.VisitCount()
-	require.NotContains(r, r.output(command), "'downloader/response_status_count/429'")
+	require.NotContains(r, r.outputWithoutPages(command), "'downloader/response_status_count/429'")
 	require.ElementsMatch(r, urls, r.urlsInFeed("items.json"))
 	require.Equal(r, visits, site.VisitCount())
 }
@@ -233,7 +237,7 @@ func (r runTest) givesUpSiteThatBlocks() {
 
 	p := r.start("$scrapy runspider project.py -s RETRY_TIMES=0 -a urls="+blocked[0]+","+denied[0],
 		"--missing=missing.jsonl")
-	missing := r.awaitMissing(p)
+	missing := r.awaitMissing(p, "exit status 123")
 	want := map[string]string{denied[1]: "banned"}
 	visits := testsite.CountBy(blocking.Visits(), testsite.ByPath)
 	for _, url := range blocked[1:] {
@@ -266,12 +270,12 @@ func (r runTest) findsProject() {
 		"PYTHONPATH=$PYTHONPATH:shop SCRAPY_SETTINGS_MODULE=other $scrapy crawl project": "other",
 		"$scrapy runspider project.py -s DOWNLOADER_MIDDLEWARES={}":                      "scrapybot",
 	} {
-		out := r.output(script)
+		out := r.outputWithoutPages(script)
 		require.Contains(r, out, "(bot: "+bot+")", script)
 		require.Contains(r, out, holdBack, script)
 	}
 
-	outside := r.output("$scrapy crawl project -O items.json; echo status $?")
+	outside := r.outputWithoutPages("$scrapy crawl project -O items.json; echo status $?")
 	require.Contains(r, outside, "only in a Scrapy project")
 	require.Contains(r, outside, "status 2")
 
@@ -301,7 +305,7 @@ class Middleware(GatewayMiddleware): pass
 		"EGRESSFLEET_GATEWAY= $scrapy runspider project.py",
 		"PYTHONPATH=$PYTHONPATH:old $scrapy runspider project.py",
 	} {
-		out := r.output(script)
+		out := r.outputWithoutPages(script)
 		require.Contains(r, out, "Spider closed (finished)", script)
 		require.NotContains(r, out, "egressfleet_run.", script)
 	}

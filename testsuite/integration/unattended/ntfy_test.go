@@ -113,7 +113,7 @@ func TestUnattended_NtfyTellsOfAFailedRunOnly(t *testing.T) {
 	n := startNtfy(t)
 	f := fleettest.NewSupervised(t)
 	f.Setenv("EGRESSFLEET_NOTIFY_URL", n.messagesURL())
-	f.CLI("run", "--", "true")
+	f.CLI(fleettest.RunOfOnePage(t)...)
 	require.Empty(t, n.delivered(t, problemsTopic))
 
 	f.CLIFails("run", "--", "sh", "-c", "exit 3", "a-password")

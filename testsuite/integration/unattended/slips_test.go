@@ -43,16 +43,17 @@ func TestRun_ReportsASlipAndCreatesNothingFromOldFiles(t *testing.T) {
 			})
 		}
 	}
-	f.CLI("run", "--", "true")
+	crawl := fleettest.RunOfOnePage(t)
+	f.CLI(crawl...)
 	requireEachSlipFails()
 
 	f.StartFleet("up").Interrupt()
 	withSlip("egressfleet.yaml", func() {
-		require.Equal(t, 1, strings.Count(f.CLI("run", "--", "true"), "WARNING: The edited settings"))
+		require.Equal(t, 1, strings.Count(f.CLI(crawl...), "WARNING: The edited settings"))
 	})
 
 	f.Edit("pool.yaml", "replicas: 2", "replicas: 4")
-	withSlip("egressfleet.yaml", func() { f.CLIFails("run", "--", "true") })
+	withSlip("egressfleet.yaml", func() { f.CLIFails(crawl...) })
 	require.Len(t, f.Instances(), 2)
 
 	up := f.StartFleet("up")

@@ -37,7 +37,7 @@ func TestUpgrade_LeavesAKeptTestVMUntilDown(t *testing.T) {
 		guestsWork.Store(true)
 
 		f.InstallRelease(fleettest.Programs())
-		require.Contains(t, f.CLI("run", "--", "true"), "is kept until the next")
+		require.Contains(t, f.RunWithoutPages("--", "true"), "is kept until the next")
 		require.Equal(t, kept, cloud.Running())
 		f.CLI("down")
 		require.Empty(t, cloud.Resources())

@@ -65,9 +65,10 @@ func TestUpgrade_KeepsWhatARunHasLeft(t *testing.T) {
 		require.NoError(t, end())
 
 		f.InstallRelease(fleettest.Programs())
-		run, _, end := startRun(t, f)
+		run, proxy, end := startRun(t, f)
 		require.Contains(t, run.Log.String(), busy.IP+" has asked for a pause")
 		require.Greater(t, f.FleetStatus(t).Budgets[0].UsedBytes, int64(budget/2))
+		fleettest.Fetch(t, proxy, testsite.Hello(t).Plain.URL, nil) // without a page, the run would fail
 		require.NoError(t, end())
 		require.Empty(t, f.Instances())
 	})
@@ -94,7 +95,9 @@ func TestUpgrade_CleansUpAfterAKilledRun(t *testing.T) {
 
 		f.InstallRelease(fleettest.Programs())
 		f.Write("egressfleet.yaml", settings+"  slip: [\n")
-		require.Contains(t, f.CLIFails("run", "--", "true"), "cleaning up after an earlier run")
+		out, err := f.TryRun("egressfleet", "run", "--", "true")
+		require.EqualError(t, err, "exit status 125", out)
+		require.Contains(t, out, "cleaning up after an earlier run")
 		require.Empty(t, f.Instances())
 		require.Equal(t, 1, hook.VisitCount(), "the release's last good settings have the address")
 

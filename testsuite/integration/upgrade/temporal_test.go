@@ -92,7 +92,7 @@ func TestUpgrade_TemporalMigratesOnEveryKindOfStart(t *testing.T) {
 		"crash":   (*fleettest.Supervised).KillTemporal,
 		"run": func(f *fleettest.Supervised) {
 			f.Stop()
-			f.CLI("run", "--", filepath.Join(f.Bin, "egressfleet"), "gc", "status")
+			f.RunWithoutPages("--", filepath.Join(f.Bin, "egressfleet"), "gc", "status")
 			f.Start()
 		},
 		"restore": func(f *fleettest.Supervised) {
