@@ -3,6 +3,7 @@
 package run
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -31,7 +32,7 @@ func TestCertificates_ThatAreBadNeedOnlyTheRuleThatTheSummaryNames(t *testing.T)
 	}
 
 	first := f.start(crawl...)
-	require.Zero(t, first.awaitExit(0).Served)
+	require.Zero(t, first.endWithoutPages().Served)
 	for host, fault := range faults {
 		line := regexp.MustCompile(`TLS error for ` + host + `: the site's certificate ` + fault + `.* put (\{.*\}) into`)
 		advice := line.FindStringSubmatch(first.Log.String())
@@ -42,7 +43,8 @@ func TestCertificates_ThatAreBadNeedOnlyTheRuleThatTheSummaryNames(t *testing.T)
 	}
 
 	second := f.start(crawl...)
-	second.awaitExit(0)
+	second.awaitExit(123)
+	assert.ElementsMatch(t, s.urls(withoutRule, allowedPages), slices.Collect(maps.Keys(second.missing())))
 	assert.Len(t, pageBody.FindAllString(second.Log.String(), -1), 3*allowedPages)
 	assert.Contains(t, second.Log.String(), "TLS error for "+withoutRule)
 	assert.Equal(t, 3, strings.Count(f.Read("state/log/fleet.log"), "has insecure: true"))

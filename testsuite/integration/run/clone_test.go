@@ -19,5 +19,5 @@ func TestClone_RunsAfterTheCommandThatItsErrorNames(t *testing.T) {
 	require.Contains(t, f.start("--", "true").awaitExit(125).Error, `"egressfleet init" makes the missing secrets`)
 
 	f.Run("egressfleet", "init")
-	f.start("--", "true").awaitExit(0)
+	f.start("--", "true").endWithoutPages()
 }

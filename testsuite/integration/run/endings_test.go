@@ -131,7 +131,8 @@ func TestEnding_ReachesTheCrawlerInAScriptOnceAndServesIt(t *testing.T) {
 		"Ctrl-C":  {"", "python3 crawler.py $1; true", ctrlC, "SIGINT']", "exit status 130", "^$"},
 		"SIGTERM": {"", "python3 crawler.py $1; true", "", "SIGTERM']", "exit status 143", "cut short by SIGTERM"},
 		"a crawler that exits with 0": {
-			"", "exec python3 crawler.py $1", "", "SIGTERM']", "<nil>", "exited with 0.*cut short by SIGTERM",
+			"", "exec python3 crawler.py $1", "", "SIGTERM']", "exit status 143",
+			"(?s)run of sh exited with 143.*cut short by SIGTERM.*command exited with 0",
 		},
 		"Ctrl-C behind timeout": {"", "timeout 1h python3 crawler.py $1; true", ctrlC, "SIGINT'", "exit status 130", "^$"},
 		"a session of its own": {
@@ -195,7 +196,7 @@ func TestEnding_OfAUnitReachesTheCommandOnceServesItAndLeavesNoVM(t *testing.T) 
 	r := f.start("--no-proxy", "", "--", "python3", "-c", finishesItsCrawl, f.site.URL+"/last")
 	r.awaitOutput("listening")
 	r.stopAsUnit()
-	require.Equal(t, "SIGTERM", r.awaitExit(0).CutShortBy)
+	require.Equal(t, "SIGTERM", r.awaitExit(143).CutShortBy)
 	require.Contains(t, r.Log.String(), "got ['SIGTERM']")
 	require.Contains(t, r.Log.String(), "served 200")
 	require.NotContains(t, r.Log.String(), "exited unexpectedly")
@@ -212,7 +213,7 @@ func TestEnding_OfAUnitLeavesLocalProxiesToTheCommand(t *testing.T) {
 	r := f.start("--no-proxy", "", "--", "python3", "-c", finishesItsCrawl, site.URL)
 	r.awaitOutput("listening")
 	unit := r.stopAsUnit()
-	r.awaitExit(0)
+	r.awaitExit(143)
 	require.Contains(t, r.Log.String(), "got ['SIGTERM']")
 	require.Contains(t, r.Log.String(), "served 200")
 
@@ -325,7 +326,7 @@ func TestEnding_WithVMsLeftIsAFailureThatTheNextRunRepairs(t *testing.T) {
 	restore()
 	require.NotEmpty(t, f.servers())
 
-	f.start("--", "true").awaitExit(0)
+	f.start("--", "true").endWithoutPages()
 	f.requireNothingLeft()
 }
 
@@ -353,7 +354,8 @@ func TestRun_WarnsAsProcessOne(t *testing.T) {
 	t.Parallel()
 	f := newCloudFolder(t, hcloudfake.Options{})
 	const container = "unshare --pid --fork --mount-proc "
-	require.Regexp(t, "^egressfleet: warning: run is process 1", f.Shell(container+"egressfleet run -- true"))
+	out := f.Shell(container + "egressfleet run -- true || [ $? = 123 ]")
+	require.Regexp(t, "(?s)^egressfleet: warning: run is process 1.*"+fleettest.NoPageServed, out)
 	require.NotContains(t, f.Shell(container+"sh -c 'egressfleet run -- true; true'"), "process 1")
 	f.requireNothingLeft()
 }
@@ -380,12 +382,15 @@ func (f *cloudFolder) killEverything() {
 
 func TestKill_OfEverythingIsCleanedUpByTheNextCommand(t *testing.T) {
 	t.Parallel()
-	for _, next := range []string{"run -- true", "down"} {
-		t.Run(next, func(t *testing.T) {
+	for name, next := range map[string]func(*cloudFolder){
+		"run":  func(f *cloudFolder) { f.RunWithoutPages("--", "true") },
+		"down": func(f *cloudFolder) { f.CLI("down") },
+	} {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newCloudFolder(t, hcloudfake.Options{})
 			f.killEverything()
-			f.Run("egressfleet", strings.Fields(next)...)
+			next(f)
 			f.requireNothingLeft()
 		})
 	}
@@ -399,7 +404,7 @@ func TestKill_OfEverythingLeavesTheFleetToUp(t *testing.T) {
 	require.Contains(t, up.Log.String(), "taking over the fleet")
 	up.Interrupt()
 	servers := f.servers()
-	f.start("--", "true").awaitExit(0)
+	f.start("--", "true").endWithoutPages()
 	require.Equal(t, servers, f.servers())
 }
 

@@ -5,13 +5,12 @@ package run
 import (
 	"encoding/json"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os/exec"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -45,13 +44,15 @@ func newFolder(t *testing.T) *folder {
 
 // summary is the part of the file of --summary that the tests read.
 type summary struct {
-	ExitCode        int
-	CommandExitCode *int
-	Error           string
-	CutShortBy      string
-	Direct          []struct{ Program, Address string }
-	Served, Lost    int
-	Missing         struct {
+	ExitCode                  int
+	CommandExitCode           *int
+	Error                     string
+	CutShortBy                string
+	Direct                    []struct{ Program, Address string }
+	Shortfall                 string
+	ServedPages, RefusedPages int
+	Served, Lost              int
+	Missing                   struct {
 		Pages, ByFleet int
 		Incomplete     []string
 	}
@@ -135,14 +136,42 @@ func (r *started) end(wantCode int) summary {
 func (r *started) awaitExit(wantCode int) (s summary) {
 	t := r.folder.T
 	t.Helper()
-	code := 0
-	if exit, ok := errors.AsType[*exec.ExitError](r.Wait()); ok {
-		code = exit.ExitCode()
-	}
-	require.Equal(t, wantCode, code)
-	require.NoError(t, json.Unmarshal([]byte(r.folder.Read(r.summaryFile)), &s))
+	s = r.await()
 	require.Equal(t, wantCode, s.ExitCode)
 	return s
+}
+
+// await requires only that the run exits with the code in its summary.
+func (r *started) await() (s summary) {
+	t := r.folder.T
+	t.Helper()
+	code := fleettest.ExitCode(t, r.Wait())
+	require.NoError(t, json.Unmarshal([]byte(r.folder.Read(r.summaryFile)), &s))
+	require.Equal(t, code, s.ExitCode)
+	return s
+}
+
+// endWithoutPages is like end, for a run in which all goes well, except that the command gets no page.
+func (r *started) endWithoutPages() summary {
+	r.folder.T.Helper()
+	s := r.end(123)
+	require.Contains(r.folder.T, r.Log.String(), fleettest.NoPageServed)
+	return s
+}
+
+// killWorker kills the worker of the folder's "up" or host, and any that it is replacing.
+func (f *folder) killWorker() {
+	f.T.Helper()
+	fleettest.Eventually(f.T, func() (hasKilled bool) {
+		for _, pid := range descendants(f.supervisor()) {
+			command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+			if strings.Contains(string(command), fleettest.WorkerProgram+"\x00--config") {
+				_ = syscall.Kill(pid, syscall.SIGKILL) // it may have exited
+				hasKilled = true
+			}
+		}
+		return hasKilled
+	})
 }
 
 // supervisor returns the process of the folder's "up" or host.

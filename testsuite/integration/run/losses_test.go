@@ -3,7 +3,6 @@
 package run
 
 import (
-	"fmt"
 	"io"
 	"net/http"
 	"regexp"
@@ -11,20 +10,20 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
 func TestLosses_HaveAFixThatWorksWhenItIsPasted(t *testing.T) {
 	t.Parallel()
-	f := startSites(t, "unused.invalid").newFolder()
+	const host = "shop.invalid"
+	s := startSites(t, host)
+	f := s.newFolder()
 	store := serveAt(t, "127.0.0.9:0", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "stored") })
-	upload := []string{"--", "curl", "--silent", "--data", "item", "http://" + store}
+	upload := []string{"--", "curl", "--silent", s.urls(host, 1)[1], "--next", "--data", "item", "http://" + store}
 	inbox := f.newInbox()
 
-	lost := f.start(upload...).awaitExit(0)
+	lost := f.start(upload...).awaitExit(123)
 	require.Len(t, lost.Warnings, 1)
-	require.Contains(t, inbox.take(), "1 of 1 requests have failed or were refused")
+	require.Contains(t, inbox.take(), "exited with 123\n1 page is missing")
 	fix := regexp.MustCompile(`to 127.0.0.9, because the target is private; .* (--no-proxy) ([^ ;]+)`).
 		FindStringSubmatch(lost.Warnings[0])
 	require.NotNil(t, fix, lost.Warnings)
@@ -33,37 +32,13 @@ func TestLosses_HaveAFixThatWorksWhenItIsPasted(t *testing.T) {
 	require.Contains(t, fixed.Log.String(), "stored")
 }
 
-func TestLosses_OfAWholeSiteAreReportedButNotABrokenLink(t *testing.T) {
-	t.Parallel()
-	live := []string{"a.invalid", "b.invalid", "c.invalid", "d.invalid"}
-	s := startSites(t, append(live, "lost.invalid")...)
-	f := s.newFolder()
-	inbox := f.newInbox()
-	lostURL := fmt.Sprintf("https://lost.invalid:%d/", fleettest.Port(t))
-	var pageURLs []string
-	for _, host := range live {
-		pageURLs = append(pageURLs, s.urls(host, 3)[1:]...)
-	}
-	asLinks := []string{"--silent", "--referer", pageURLs[0]}
-	crawl := func(curlArgs ...[]string) {
-		lenient := []string{"--", "sh", "-c", `curl "$@"; true`, "sh"}
-		summary := f.start(append(lenient, slices.Concat(curlArgs...)...)...).awaitExit(0)
-		require.Equal(t, len(pageURLs), summary.Served)
-	}
-
-	crawl(asLinks, pageURLs, []string{"--next", lostURL})
-	require.Regexp(t, `exited with 0, .*no page has come from 1 of 5 hosts: lost.invalid`, inbox.take())
-	crawl(asLinks, pageURLs, []string{lostURL})
-	require.Empty(t, inbox.take())
-}
-
 func TestSettings_ThatAreNotInForceAreNamed(t *testing.T) {
 	t.Parallel()
 	f := startSites(t, "unused.invalid").newFolder()
 	up := f.StartFleet("up")
 	defer up.Interrupt()
 	f.Edit("egressfleet.yaml", "  sites:\n", "  sites:\n    - {match: \"*\", rate: 5}\n")
-	warnings := f.start("--", "true").awaitExit(0).Warnings
+	warnings := f.start("--", "true").endWithoutPages().Warnings
 	require.Regexp(t, `last good settings: .*merge the two`, warnings[len(warnings)-1])
 }
 
@@ -84,7 +59,7 @@ func TestLosses_InTheQueueAreExplained(t *testing.T) {
 	const late = `(, including 1 whose turn came too late for the site's answer)?`
 	require.Regexp(t, `^given up while waiting for a turn under the site's rate.* to hasty.invalid`+late+`; .*timeout`,
 		last)
-	require.Regexp(t, `exited with 123.*\d+ of 30 requests have failed`, inbox.take())
+	require.Regexp(t, `exited with 123\n\d+ pages are missing`, inbox.take())
 }
 
 func TestLosses_OfAScraperWithABrowsersHeadersAreCounted(t *testing.T) {
@@ -100,5 +75,7 @@ func TestLosses_OfAScraperWithABrowsersHeadersAreCounted(t *testing.T) {
 	summary := f.start("--", "node", "clients/clients.js", "copied", page, disallowed, disallowed).awaitExit(0)
 	require.Equal(t, 1, summary.Served)
 	require.Equal(t, 2, summary.Lost)
-	require.Contains(t, inbox.take(), "2 of 3 requests have failed or were refused")
+	require.Equal(t, 1, summary.ServedPages)
+	require.Equal(t, 1, summary.RefusedPages)
+	require.Empty(t, inbox.take())
 }

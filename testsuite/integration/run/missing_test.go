@@ -10,9 +10,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -83,7 +81,7 @@ func TestMissing_ListsWhatDeadExitsHaveCostAndTheGuideFetchesIt(t *testing.T) {
 	require.Equal(t, len(missing), summary.Missing.ByFleet)
 	require.Empty(t, summary.Missing.Incomplete)
 	alert := inbox.take()
-	require.Regexp(t, `exited with 123.*the fleet has cost the crawl \d pages`, alert)
+	require.Regexp(t, `exited with 123\n\d pages are missing; --max-missing`, alert)
 	require.NotContains(t, alert, "/pages/")
 
 	for _, squid := range s.squids {
@@ -101,14 +99,14 @@ func TestMissing_ListsWhatDeadExitsHaveCostAndTheGuideFetchesIt(t *testing.T) {
 	require.Len(t, fetched, len(missing))
 }
 
-func TestMissing_DoesNotBlameTheFleetForADeadHost(t *testing.T) {
+func TestMissing_ListsThePageOfADeadHostOnce(t *testing.T) {
 	t.Parallel()
 	const host = "alive.invalid"
 	s := startSites(t, host, "dead.invalid")
 	pages := s.urls(host, 3)[1:]
 	dead := fmt.Sprintf("https://dead.invalid:%d/", fleettest.Port(t))
 	r := s.newFolder().start(slices.Concat(lenientLoop, pages, []string{dead, dead})...)
-	r.awaitExit(0)
+	require.Zero(t, r.awaitExit(123).Missing.ByFleet)
 	require.Equal(t, map[string]string{dead: "unreachable"}, s.requireListed(r, host, pages))
 }
 
@@ -123,10 +121,7 @@ func TestMissing_ListsWhatAKilledWorkerHasTakenWithIt(t *testing.T) {
 	const script = `curl -s "$0"; curl -s "$1" & curl -s --max-time 5 "$2"; echo "gave up"; wait`
 	r := f.start(slices.Concat([]string{"--", "sh", "-c", script}, pages)...)
 	r.awaitOutput("gave up")
-	_, after, _ := strings.Cut(f.Read("state/log/worker.log"), " pid=")
-	worker, err := strconv.Atoi(strings.Fields(after)[0])
-	require.NoError(t, err)
-	require.NoError(t, syscall.Kill(worker, syscall.SIGKILL))
+	f.killWorker()
 
 	summary := r.awaitExit(123)
 	require.Equal(t, "cut", s.requireListed(r, host, pages)[pages[1]])
@@ -141,5 +136,5 @@ func TestMissing_IsCalledIncompleteInTunnels(t *testing.T) {
 	f.Setenv("CURL_CA_BUNDLE", f.Path("site-root.pem"))
 	r := f.start(slices.Concat([]string{"--no-intercept"}, lenientLoop, s.urls(host, 2)[1:])...)
 	require.Equal(t, []string{"tunnels"}, r.awaitExit(0).Missing.Incomplete)
-	require.Contains(t, r.Log.String(), "The list of missing pages is incomplete")
+	require.Contains(t, r.Log.String(), "The list of missing pages is not exact")
 }

@@ -79,7 +79,7 @@ func crawlThroughAMove(t *testing.T, providerType string) {
 		c.run.WaitUntil(func() bool { return len(c.arrivals()) >= pages })
 	}
 	for _, c := range crawls {
-		c.run.awaitExit(0)
+		c.awaitEnd()
 		t.Logf("%s: the site got no request for %s", c.name, longestGap(c.arrivals()).Round(time.Second))
 		bodies := pageBody.FindAllString(c.run.Log.String(), -1)
 		slices.Sort(bodies)

@@ -166,7 +166,7 @@ func requireWholeCrawls(f *folder, pages int, outage func()) {
 	}
 
 	for _, c := range crawls {
-		c.run.awaitExit(0)
+		c.awaitEnd()
 		bodies := pageBody.FindAllString(c.run.Log.String(), -1)
 		slices.Sort(bodies)
 		lost := pages - len(slices.Compact(bodies))
@@ -187,6 +187,7 @@ const (
 // crawl is a run with a site of its own.
 type crawl struct {
 	name string
+	mode crawlMode
 	run  *started
 
 	mu  sync.Mutex
@@ -195,7 +196,7 @@ type crawl struct {
 
 // prepareCrawl returns a crawl that begins when the input of its run is closed.
 func prepareCrawl(f *folder, client string, mode crawlMode, pages int) *crawl {
-	c := &crawl{name: fmt.Sprintf("%s (%s)", client, mode)}
+	c := &crawl{name: fmt.Sprintf("%s (%s)", client, mode), mode: mode}
 	site := testsite.StartOwn(f.T, c.serve)
 	origin := site.Secure.URL
 	if mode == plainHTTP {
@@ -214,6 +215,20 @@ func prepareCrawl(f *folder, client string, mode crawlMode, pages int) *crawl {
 	c.run = f.start(args...)
 	c.run.awaitOutput("prepared\n")
 	return c
+}
+
+// awaitEnd is for a crawl whose retries get every page. It must exit with 0, unless a tunnel could not be opened:
+// nothing shows which later tunnel was its retry.
+func (c *crawl) awaitEnd() {
+	t := c.run.folder.T
+	t.Helper()
+	s := c.run.await()
+	wantCode := 0
+	if c.mode == tunnelled && slices.Contains(s.Missing.Incomplete, "retries") {
+		wantCode = 123
+	}
+	require.Equal(t, wantCode, s.ExitCode, "%s: %s", c.name, s.Shortfall)
+	require.Equal(t, new(0), s.CommandExitCode, c.name)
 }
 
 func (c *crawl) serve(w http.ResponseWriter, _ *http.Request, v testsite.Visit) {

@@ -44,7 +44,7 @@ func TestPrivate_NewLocalFolderReachesLoopbackButNotTheLAN(t *testing.T) {
 		require.Contains(t, r.ask(curl+"https://"+host), "403", host)
 	}
 	require.Zero(t, lanRequests.Load())
-	warnings := strings.Join(r.end(0).Warnings, "\n")
+	warnings := strings.Join(r.end(123).Warnings, "\n")
 	require.Regexp(t, lanName+".*because the target is private.*staging site", warnings)
 
 	f.Edit("egressfleet.yaml", "allowPrivateTargets: loopback", "allowPrivateTargets: true")

@@ -5,7 +5,6 @@ package run
 import (
 	"fmt"
 	"os"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -56,6 +55,7 @@ func TestOverlappingRuns_GoOnAfterCtrlCHasEndedTheWaitOfTheFirst(t *testing.T) {
 	f := newCloudFolder(t, hcloudfake.Options{})
 	first := f.startShell()
 	second := f.startShell()
+	f.requireProxied(first)
 	_ = first.stdin.Close()
 	first.awaitOutput(waitsForOthers)
 	require.NoError(t, syscall.Kill(-first.pid, syscall.SIGINT))
@@ -93,9 +93,10 @@ func TestOverlappingRuns_EndIfTheSecondReadsTheOutputOfTheFirst(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newCloudFolder(t, hcloudfake.Options{})
-			f.Write("first.sh", "touch first; until test -e second; do sleep 0.1; done; echo "+f.site.URL+"/listed")
+			f.Write("first.sh", "touch first; until test -e second; do sleep 0.1; done; "+
+				"curl -fsSo /dev/null "+f.site.URL+"/index; echo "+f.site.URL+"/listed")
 			f.Write("second.sh", `touch second; eval "grep ^https $1" | xargs curl -fsS`)
-			script := `first='egressfleet run -- sh first.sh'
+			script := `first='egressfleet run --no-proxy= -- sh first.sh'
 				second() { until test -e first; do sleep 0.1; done; egressfleet run --no-proxy '' -- sh second.sh "$@"; }
 				` + pipeline
 			f.Shell(script)
@@ -109,7 +110,7 @@ func TestOverlappingRuns_EndIfTheFirstHasStoppedReading(t *testing.T) {
 	t.Parallel()
 	f := newCloudFolder(t, hcloudfake.Options{})
 	f.Shell(`{ until test -e first; do sleep 0.1; done; egressfleet run -- yes || true; } |
-		timeout 1h egressfleet run -- sh -c 'touch first; head -n 1'`)
+		timeout 1h egressfleet run --no-proxy '' -- sh -c 'curl -fsS "$0"; touch first; head -n 1' ` + f.site.URL)
 	f.requireNothingLeft()
 }
 
@@ -174,12 +175,12 @@ func TestKilledWorker_IsReplacedUnderTheCommand(t *testing.T) {
 	t.Parallel()
 	f := newCloudFolder(t, hcloudfake.Options{})
 	r := f.startShell()
-	_, after, _ := strings.Cut(f.Read("state/log/worker.log"), " pid=")
-	worker, err := strconv.Atoi(strings.Fields(after)[0])
-	require.NoError(t, err)
-	require.NoError(t, syscall.Kill(worker, syscall.SIGKILL))
+	f.killWorker()
 	f.requireProxied(r)
-	require.True(t, r.end(0).Incomplete)
+	s := r.end(123)
+	require.True(t, s.Incomplete)
+	require.Zero(t, s.Missing.Pages)
+	require.Regexp(t, "^the worker has died.*; --max-missing 1 or", s.Shortfall)
 	f.requireNothingLeft()
 }
 
@@ -187,6 +188,7 @@ func TestRemovedState_DoesNotStrandTheVMs(t *testing.T) {
 	t.Parallel()
 	f := newCloudFolder(t, hcloudfake.Options{})
 	r := f.startShell()
+	f.requireProxied(r)
 	require.NoError(t, os.Rename(f.Path("state"), f.Path("gone")))
 	r.WaitUntil(func() bool { return f.Exists("state/before-run") && f.Exists("state/running.json") })
 	r.end(0)
@@ -208,7 +210,7 @@ func TestStoppedFleet_KeepsItsVMs(t *testing.T) {
 	require.False(t, fleettest.Listening(fmt.Sprint("127.0.0.1:", f.APIPort)), "the fleet is still running")
 
 	f.killEverything()
-	f.start("--", "true").awaitExit(0)
+	f.start("--", "true").endWithoutPages()
 	require.Equal(t, servers, f.servers())
 
 	require.NoError(t, os.RemoveAll(f.Path("state")))
@@ -251,7 +253,7 @@ func TestNextRun_InheritsPausesAndBudgets(t *testing.T) {
 	require.Nil(t, refused.CommandExitCode)
 	require.Equal(t, created, f.serversCreated())
 
-	require.Equal(t, map[string]int{"rateLimited": 1}, curl("", "/overloaded").awaitExit(0).Total.Failures)
+	require.Equal(t, map[string]int{"rateLimited": 1}, curl("", "/overloaded").awaitExit(123).Total.Failures)
 	require.Equal(t, map[string]int{"notSent": 1}, curl("", "/after-pause").awaitExit(123).Total.Failures)
 	require.False(t, f.wasAskedFor("/after-pause"))
 	f.requireNothingLeft()

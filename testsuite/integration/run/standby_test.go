@@ -52,7 +52,7 @@ func TestStandby_ReplacesADeadPrimaryUntilThatReturns(t *testing.T) {
 	heal()
 	r.awaitOutput(`provider "hetzner" can be listed again`)
 	r.WaitUntil(func() bool { return f.serversCreated() > 0 })
-	r.end(0)
+	r.endWithoutPages()
 	f.requireNothingLeft()
 	require.Empty(t, spare.Resources())
 }

@@ -62,6 +62,11 @@ func (f *folder) runAsUser(wantCode int, args ...string) string {
 	return string(out)
 }
 
+func (f *folder) runWithoutPagesAsUser() {
+	f.T.Helper()
+	require.Contains(f.T, f.runAsUser(123, "run", "--", "true"), fleettest.NoPageServed)
+}
+
 // filesOfRoot leaves out links and sockets, which keep no one from anything.
 func (f *folder) filesOfRoot() (paths []string) {
 	require.NoError(f.T, filepath.WalkDir(f.Dir, func(path string, entry fs.DirEntry, err error) error {
@@ -78,14 +83,15 @@ func (f *folder) filesOfRoot() (paths []string) {
 func TestUsers_NeedNoNameAndNoHome(t *testing.T) {
 	f := newUsersFolder(t)
 	f.runAsUser(0, "doctor")
-	f.runAsUser(0, "run", "--", "true")
+	f.runWithoutPagesAsUser()
 
 	closedHome := f.asUser("run", "--", "true")
 	home := filepath.Join(t.TempDir(), "root")
 	require.NoError(t, os.Mkdir(home, 0o700))
 	closedHome.Env = append(closedHome.Env, "HOME="+home)
 	out, err := closedHome.CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	require.EqualError(t, err, "exit status 123", "%s", out)
+	require.Contains(t, string(out), fleettest.NoPageServed)
 
 	for command, ready := range map[string]string{"up": "egressfleet is ready", "dev": "curl"} {
 		fleet := fleettest.Start(t, f.asUser(command))
@@ -113,8 +119,9 @@ func TestUsers_ASummaryOfRootIsNamedWithItsChown(t *testing.T) {
 func TestUsers_RootLeavesTheFolderToItsOwner(t *testing.T) {
 	f := newUsersFolder(t)
 	require.Empty(t, f.filesOfRoot(), "after init")
+	f.RunWithoutPages("--summary", "last.json", "--", "true")
+	require.Empty(t, f.filesOfRoot(), "after run")
 	for _, args := range [][]string{
-		{"run", "--summary", "last.json", "--", "true"},
 		{"doctor", "--create", "--yes"},
 		{"token", "create", "shop", "--scope", "gateway"},
 		{"ca", "create", "keys/ca"},
@@ -126,7 +133,7 @@ func TestUsers_RootLeavesTheFolderToItsOwner(t *testing.T) {
 	f.StartFleet("up").Interrupt()
 	f.Run("egressfleet", "down") // local proxies are root's own processes
 	require.Empty(t, f.filesOfRoot(), "after up")
-	f.runAsUser(0, "run", "--", "true")
+	f.runWithoutPagesAsUser()
 }
 
 func TestUsers_RootKeepsWhatIsNotTheFleets(t *testing.T) {
@@ -163,10 +170,10 @@ func TestUsers_ShareAVolumeOfRootByItsGroup(t *testing.T) {
 	require.NoError(t, os.RemoveAll(f.Path("state")))
 	out, err := exec.Command("sh", "-c", `chown -R 0:54321 "$0" && chmod -R g+rwX "$0"`, f.Dir).CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	f.runAsUser(0, "run", "--", "true")
+	f.runWithoutPagesAsUser()
 
 	f.Write("state/doctor-report.json", "") // which no fleet reads
-	f.runAsUser(0, "run", "--", "true")
+	f.runWithoutPagesAsUser()
 }
 
 func TestRun_BlamesAnEmptyCAStoreOnThisMachine(t *testing.T) {
@@ -184,7 +191,7 @@ func TestRun_BlamesAnEmptyCAStoreOnThisMachine(t *testing.T) {
 	r := f.startShell()
 	require.Contains(t, r.Log.String(), "warning: this machine has no CA certificates")
 	require.Equal(t, "failed", r.ask("curl -s "+site.URL+" || echo failed"))
-	r.end(0)
+	r.endWithoutPages()
 	require.Regexp(t, "TLS error for .*the gateway's machine has no CA certificates", r.Log.String())
 }
 

@@ -22,9 +22,9 @@ func TestWindDown_LetsScrapySaveItsCrawlAndResumeIt(t *testing.T) {
 		code   int
 	}{
 		"timeout":            {mode: "alone", flags: []string{"--timeout", "45s"}, code: 124},
-		"signal":             {mode: "alone", signal: syscall.SIGINT},
-		"signal, middleware": {mode: "middleware", signal: syscall.SIGTERM},
-		"signal, tunnels":    {mode: "alone", flags: []string{"--no-intercept"}, signal: syscall.SIGTERM},
+		"signal":             {mode: "alone", signal: syscall.SIGINT, code: 130},
+		"signal, middleware": {mode: "middleware", signal: syscall.SIGTERM, code: 143},
+		"signal, tunnels":    {mode: "alone", flags: []string{"--no-intercept"}, signal: syscall.SIGTERM, code: 143},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
