@@ -14,15 +14,29 @@ const clients = {
     }
   },
 
-  async crawlee(pages = urls) {
+  // It skips a page that it does not get within $TIMEOUT seconds.
+  async lenient() {
+    const print = async (url) => {
+      const response = await fetch(url, { signal: AbortSignal.timeout(1000 * process.env.TIMEOUT) })
+      process.stdout.write(await response.text())
+    }
+    await Promise.allSettled(urls.map(print))
+  },
+
+  async crawlee(pages = urls, options = {}) {
     const { HttpCrawler, ProxyConfiguration } = await import('@crawlee/http')
     const crawler = new HttpCrawler({
       proxyConfiguration: new ProxyConfiguration({ proxyUrls: [process.env.https_proxy] }),
       maxConcurrency: 8,
       navigationTimeoutSecs: 180,
       requestHandler: ({ body }) => console.log(body.toString()),
+      ...options,
     })
     await crawler.run(pages)
+  },
+
+  async 'crawlee-limited'() {
+    await clients.crawlee(urls, { maxRequestsPerCrawl: 3 })
   },
 
   // The URL is that of a sitemap index.
