@@ -3,8 +3,8 @@
 package run
 
 import (
+	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -14,6 +14,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
@@ -61,10 +62,11 @@ type inbox struct {
 func (f *folder) newInbox() *inbox {
 	in := new(inbox)
 	address := serveAt(f.T, "127.0.0.1:0", func(_ http.ResponseWriter, req *http.Request) {
-		body, _ := io.ReadAll(req.Body)
+		var message struct{ Text string }
+		assert.NoError(f.T, json.NewDecoder(req.Body).Decode(&message))
 		in.mu.Lock()
 		defer in.mu.Unlock()
-		in.messages = append(in.messages, string(body))
+		in.messages = append(in.messages, message.Text)
 	})
 	f.Setenv("EGRESSFLEET_NOTIFY_URL", "http://"+address)
 	return in

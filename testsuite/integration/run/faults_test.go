@@ -35,6 +35,7 @@ var (
 
 const (
 	pagesUnderFaults = 6
+	longPageBytes    = 256 << 10
 	// downTime is how long a site refuses connections, and the longest that it holds a page for a fault of the fleet.
 	downTime = time.Second
 )
@@ -132,6 +133,7 @@ func (p faultPlan) String() string {
 func TestRandomFaults_NeverLetAChangedOutputExitWithZero(t *testing.T) {
 	t.Parallel()
 	f, squids := startUnpacedFleet(t)
+	copyClients(f)
 	wholeOutputs := map[string][]string{}
 	for crawler := range lenientCrawlers {
 		output, s := crawlUnderFaults(f, squids, faultPlan{crawler: crawler, scheme: "https"})
@@ -145,10 +147,10 @@ func TestRandomFaults_NeverLetAChangedOutputExitWithZero(t *testing.T) {
 		plan := planOf(seed)
 		output, s := crawlUnderFaults(f, squids, plan)
 		isWhole := slices.Equal(output, wholeOutputs[plan.crawler])
-		t.Logf("seed %d: whole: %t, exit code %d, %d missing: %s", seed, isWhole, s.ExitCode, s.Missing.Pages, plan)
+		t.Logf("seed %d: whole: %t, exit code %d, missing %v: %s", seed, isWhole, s.ExitCode, s.Missing.Causes, plan)
 		if !isWhole {
 			changed++
-			assert.NotZero(t, s.ExitCode, "seed %d: %s\nThe output is %q", seed, plan, output)
+			assert.NotZero(t, s.ExitCode, "seed %d: %s\nThe output is %.20q", seed, plan, output)
 		} else if s.ExitCode == 0 && s.Lost > 0 {
 			recovered++
 		}
@@ -330,7 +332,8 @@ func (s *plannedSite) servePage(w http.ResponseWriter, req *http.Request, page i
 	if !f.isMidBody {
 		s.strike(req, f)
 	}
-	_, _ = fmt.Fprintf(w, "page %d begins\n", page)
+	// Every other page is so long that its start reaches the crawler, whatever the buffers on the way.
+	_, _ = fmt.Fprintf(w, "page %d begins%s\n", page, strings.Repeat(".", page%2*longPageBytes))
 	if f.isMidBody {
 		_ = http.NewResponseController(w).Flush()
 		s.strike(req, f)

@@ -54,6 +54,7 @@ type summary struct {
 	Served, Lost              int
 	Missing                   struct {
 		Pages, ByFleet int
+		Causes         map[string]int
 		Incomplete     []string
 	}
 	Total      traffic

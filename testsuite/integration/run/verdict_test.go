@@ -32,7 +32,6 @@ func startUnpacedFleet(t *testing.T) (*folder, []*testexit.Squid) {
 	f.Setenv("EGRESSFLEET_GATEWAY_SITE_WAIT", "5s")
 	f.Setenv("EGRESSFLEET_GATEWAY_INTERCEPT_SITE_CA", f.Write("site-root.pem", string(testsite.CA(t).PEM)))
 	f.Setenv("PYTHONDONTWRITEBYTECODE", 1)
-	copyClients(f)
 	f.StartFleet("up")
 	return f, squids
 }
