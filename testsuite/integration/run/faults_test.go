@@ -111,10 +111,11 @@ func planOf(seed uint64) faultPlan {
 }
 
 // timeout is short only if the crawl has to wait for it, so that a busy machine fails no crawl without faults.
+// It is still well above the two seconds of silence by which the gateway tells a stalled body from one that flows.
 func (p faultPlan) timeout() int {
 	for _, f := range p.faults {
 		if f.kind == stall {
-			return 3
+			return 6
 		}
 	}
 	return 60
