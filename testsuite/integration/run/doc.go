@@ -1,6 +1,11 @@
 // Package run tests "egressfleet run" on the real programs: with real clients against nginx, and through each of its
 // endings on a fake cloud. Run it with `make test-run`.
 //
+// # Random faults
+//
+// Seven kinds of crawler, which exit with 0 whatever they lose, meet seeded faults of the exits, the worker and the
+// site. If a crawler's output differs from that of its crawl without faults, the run must not exit with 0.
+//
 // # Outages
 //
 // The suite takes every exit away from a crawl in four ways:

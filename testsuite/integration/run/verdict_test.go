@@ -128,8 +128,8 @@ func TestMaxMissing_AcceptsANumberOrAShareAndTheValuesOfItsMessage(t *testing.T)
 	s := first.awaitExit(123)
 	require.Equal(t, 4, s.ServedPages)
 	require.Equal(t, []string{"denied", "denied"}, slices.Collect(maps.Values(first.missing())))
-	advice := regexp.MustCompile(`exiting with 123, because 2 pages are missing; --max-missing (2) or --max-missing (34%)`).
-		FindStringSubmatch(first.Log.String())
+	const message = `exiting with 123, because 2 pages are missing; --max-missing (2) or --max-missing (34%)`
+	advice := regexp.MustCompile(message).FindStringSubmatch(first.Log.String())
 	require.NotNil(t, advice)
 	require.Contains(t, inbox.take(), s.Shortfall)
 
