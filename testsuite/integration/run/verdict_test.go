@@ -36,14 +36,15 @@ func startUnpacedFleet(t *testing.T) (*folder, []*testexit.Squid) {
 	return f, squids
 }
 
-// startScript runs a script, in which $0 is the URL of a new shop.
+// startScript runs a script, in which $0 is the URL of a new shop, and $1 its URL without TLS.
 func (f *folder) startScript(script string, flags ...string) *started {
 	f.T.Helper()
 	ip := testsite.OwnAddress()
 	site := testsite.Start(f.T, testsite.Options{
 		Answer: newShop().serve, IP: ip, TLS: testsite.WithHTTP2(testsite.CA(f.T).Issue(f.T, ip)),
 	})
-	return f.start(slices.Concat(flags, []string{"--no-proxy", "", "--", "sh", "-c", script, site.Secure.URL})...)
+	command := []string{"--no-proxy", "", "--", "sh", "-c", script, site.Secure.URL, site.Plain.URL}
+	return f.start(slices.Concat(flags, command)...)
 }
 
 // shop is a site with the pages that an ordinary crawl meets.
@@ -208,7 +209,8 @@ func TestVerdict_PassesOrdinaryCrawlsWithoutAnAlert(t *testing.T) {
 		"CLOSESPIDER_ITEMCOUNT": {
 			script: "scrapy runspider project.py -s CLOSESPIDER_ITEMCOUNT=3 -a urls=$0/pages/1,$0/pages/2,$0/pages/3",
 		},
-		"maxRequestsPerCrawl": {script: "node clients/clients.js crawlee-limited $(seq -f $0/pages/%g 20)"},
+		// Crawlee cannot speak TLS to an IP address.
+		"maxRequestsPerCrawl": {script: "node clients/clients.js crawlee-limited $(seq -f $1/pages/%g 20)"},
 		"a browser with a long poll, a beacon and blocked images": {"node clients/clients.js puppeteer $0/app", true},
 	} {
 		r := f.startScript(row.script)
