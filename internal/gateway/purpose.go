@@ -6,6 +6,7 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -164,12 +165,25 @@ func purposeOf(req *http.Request) runlink.Purpose {
 // navigation, with or without the other headers, and Node's fetch then replaces the mode with its own. A request that
 // is wrongly left out hides a lost page, so all three headers must be those of Chromium's own requests.
 func isBrowsersOwn(req *http.Request) bool {
+	if isFirefoxsOwn(req) {
+		return true
+	}
 	h := req.Header
 	// Chromium asks for updates and for the time over plain HTTP too, and then sends no Sec-Fetch-*.
 	if h.Get("X-Goog-Update-Updater") != "" || strings.HasPrefix(req.URL.RawQuery, "cup2key=") {
 		return true
 	}
 	return h.Get("Sec-Fetch-Site") == "none" && h.Get("Sec-Fetch-Mode") == "no-cors" && h.Get("Sec-Fetch-Dest") == "empty"
+}
+
+// isFirefoxsOwn goes by the host, because Firefox sends its own requests without any mark.
+func isFirefoxsOwn(req *http.Request) bool {
+	isForPage := req.Referer() != "" || strings.Contains(req.Header.Get("Accept"), "text/html")
+	if isForPage || !strings.Contains(req.UserAgent(), " Firefox/") {
+		return false
+	}
+	isBelow := func(domain string) bool { return strings.HasSuffix(req.URL.Hostname(), domain) }
+	return slices.ContainsFunc([]string{".mozilla.com", ".mozilla.net", ".mozilla.org", ".firefox.com"}, isBelow)
 }
 
 // pageOf returns the hash of the URL of a GET, and otherwise 0. With another method, one URL can stand for many pages.

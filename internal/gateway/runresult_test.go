@@ -90,6 +90,24 @@ func TestPurposeOf_TakesCopiedHeadersForAPage(t *testing.T) {
 	}
 }
 
+func TestPurposeOf_KnowsFirefoxsOwnRequestsByTheirHost(t *testing.T) {
+	t.Parallel()
+	const firefox, service = "Mozilla/5.0 Gecko/20100101 Firefox/153.0", "firefox.settings.services.mozilla.com"
+	for _, row := range []struct {
+		agent, host, accept string
+		want                runlink.Purpose
+	}{
+		{firefox, service, "*/*", runlink.ForBrowser},
+		{firefox, service, "text/html", runlink.ForPage},
+		{firefox, site, "*/*", runlink.ForPage},
+		{"curl/8", service, "*/*", runlink.ForPage},
+	} {
+		header := http.Header{"User-Agent": {row.agent}, "Accept": {row.accept}}
+		req := &http.Request{Method: http.MethodGet, URL: &url.URL{Host: row.host}, Header: header}
+		require.Equal(t, row.want, purposeOf(req), row)
+	}
+}
+
 func TestRun_SaysForWhatARequestWasWaitingWhenItWasGivenUp(t *testing.T) {
 	t.Parallel()
 	const longDelay = "User-agent: *\nCrawl-delay: 100\n"
