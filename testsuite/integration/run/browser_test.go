@@ -45,5 +45,5 @@ func TestBrowser_LoadsPagesOfThirtyFiles(t *testing.T) {
 	}
 	require.Equal(t, richPages*files, served)
 	require.Len(t, summary.Warnings, 1)
-	require.Contains(t, summary.Warnings[0], "robots.txt has refused 3 scripts from rich.invalid")
+	require.Contains(t, summary.Warnings[0], "robots.txt has refused 1 script from rich.invalid")
 }
