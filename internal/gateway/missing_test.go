@@ -477,7 +477,13 @@ func TestMissing_HasATunnelWhoseClientHasLeftBeforeItsHandshake(t *testing.T) {
 		advance(time.Second)
 		require.NoError(t, l.rawTLS(site+":443", site, "http/1.1").Close())
 		advance(time.Second)
-		require.Equal(t, []runlink.Miss{runlink.MissedGivenUp, runlink.MissedUnasked}, missesOf(end()))
+		choosy := l.client()
+		choosy.send("CONNECT " + site + ":443 HTTP/1.1\r\nProxy-Connection: name-exit\r\n\r\n")
+		advance(time.Second)
+		require.NoError(t, choosy.Close())
+		advance(time.Second)
+		want := []runlink.Miss{runlink.MissedGivenUp, runlink.MissedUnasked, runlink.MissedUnasked}
+		require.Equal(t, want, missesOf(end()))
 	})
 }
 

@@ -39,8 +39,9 @@ func (r *request) describe(record *runlink.Request) {
 // resultOfFailure is resultOf for a request that has failed with e.
 func (d *dispatcher) resultOfFailure(r *request, o *outcome, e *proxyerr.Error) runport.Result {
 	isOpenTunnel := r.opensIntercepted() && r.isAdmitted
+	hasDeclinedExit := r.namesExit && o.fate == unimportant // and opens another tunnel
 	switch {
-	case isOpenTunnel && (e == intercept.ErrAbandoned || r.mayBeIncidental):
+	case isOpenTunnel && (e == intercept.ErrAbandoned || r.mayBeIncidental || hasDeclinedExit):
 		return r.resultOfUnusedTunnel()
 	case isOpenTunnel && o.fate == unimportant: // its client has given up before the handshake, as if we were slow
 		return r.resultOf(runlink.Loss{Miss: runlink.MissedGivenUp})
