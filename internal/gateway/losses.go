@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"math"
+	"net/http"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -64,9 +65,11 @@ func (r *request) lossByRule(rule v1.Rule) runlink.Loss {
 	}
 }
 
-// lossByStatus returns the loss of a request whose last attempt has failed by its status.
+// lossByStatus returns the loss of a request whose status is no answer.
 func (r *request) lossByStatus(a attempt) runlink.Loss {
 	switch {
+	case r.status == http.StatusRequestTimeout: // which says nothing about the page
+		return runlink.Loss{Miss: runlink.MissedUnanswered}
 	case r.site.Rule.IsBan(a.status):
 		return runlink.Loss{Miss: runlink.MissedByBan}
 	case a.outcome == sitestats.Denied:

@@ -172,6 +172,7 @@ func TestMissing_TellsAnAnswerFromTheSitesFailure(t *testing.T) {
 		{respondsStatus(410), "", 0},
 		{respondsStatus(401), runlink.MissedByDenial, 401},
 		{respondsStatus(402), runlink.MissedByDenial, 402},
+		{respondsStatus(408), runlink.MissedUnanswered, 408},
 		{respondsStatus(451), runlink.MissedByDenial, 451},
 		{respondsStatus(403), runlink.MissedByBan, 403},
 		{respondsStatus(429), runlink.MissedByRateLimit, 429},
@@ -230,6 +231,7 @@ func TestMissing_ExcusesWhatARuleRefusesApartFromAnUploadUnderRobots(t *testing.
 func TestMissing_HasEachPageThatIsDroppedInTheQueue(t *testing.T) {
 	t.Parallel()
 	const browser, referer = "User-Agent: Mozilla/5.0", "Referer: http://" + site + "/"
+	const chromium = "Proxy-Connection: keep-alive"
 	beacon := []string{referer, "Sec-Fetch-Dest: empty", "Sec-Fetch-Mode: no-cors"}
 	queue := []runlink.Miss{runlink.MissedInQueue}
 	for name, row := range map[string]struct {
@@ -246,6 +248,7 @@ func TestMissing_HasEachPageThatIsDroppedInTheQueue(t *testing.T) {
 		"its frame":                  {[]string{browser, "Sec-Fetch-Dest: iframe"}, time.Minute, nil},
 		"its prefetch":               {[]string{browser, "Sec-Purpose: prefetch"}, time.Minute, nil},
 		"its plain image":            {[]string{browser, referer, "Accept: image/png"}, 5 * time.Second, nil},
+		"that of a renamed Chromium": {[]string{chromium, referer, "Accept: image/png"}, 5 * time.Second, nil},
 		"its plain script":           {[]string{browser, referer, "Accept: */*"}, 5 * time.Second, queue},
 		"its beacon":                 {beacon, time.Minute, nil},
 		"a script's request":         {[]string{browser, "Sec-Fetch-Dest: empty"}, 5 * time.Second, queue},
@@ -404,6 +407,20 @@ func TestMissing_TellsUploadsApartByTheirBodies(t *testing.T) {
 			firstTries = append(firstTries, first)
 		}
 		require.Equal(t, []int{0, 1, 0, 3, 4, 5, 6, 7, 6, 7}, firstTries)
+	})
+}
+
+func TestMissing_TellsThePartsOfAFileFromTheRestOfADownload(t *testing.T) {
+	t.Parallel()
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.start(l.upstream("a", working))
+		end := l.attach(new(runport.Port))
+		for _, header := range []string{"Accept: */*", "Range: bytes=4-", "Range: bytes=0-3", "Range: bytes=4-7"} {
+			l.client().roundTrip(plainRequest("GET", site, "/file", header))
+		}
+		tries := end().Requests
+		require.Equal(t, tries[0].ID, tries[1].ID)
+		require.NotEqual(t, tries[2].ID, tries[3].ID)
 	})
 }
 

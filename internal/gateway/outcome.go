@@ -221,7 +221,7 @@ func (d *dispatcher) opened(r *request) {
 // answered ends a request whose response has been passed on, as far as end says. err is that of its body.
 func (d *dispatcher) answered(ctx context.Context, r *request, end relay.End, err error) {
 	o := outcome{verdict: verdict{result: proxyerr.ResultOK, status: r.status}, attempt: r.takeAnswer(), fate: served}
-	if o.attempt.outcome > sitestats.OK {
+	if o.attempt.outcome > sitestats.OK || r.status == http.StatusRequestTimeout {
 		o.fate = lost
 		o.loss = r.lossByStatus(o.attempt)
 	}

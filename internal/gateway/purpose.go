@@ -78,7 +78,9 @@ func isPartOfPage(req *http.Request) bool {
 // mayBeUnmarkedAsset is for plain HTTP, over which browsers send no Sec-Fetch-Dest.
 func mayBeUnmarkedAsset(req *http.Request) bool {
 	acceptsPage := strings.Contains(req.Header.Get("Accept"), "text/html")
-	return req.URL.Scheme == "http" && namesBrowser(req) && req.Referer() != "" && !acceptsPage
+	// Chromium spells that option in this way, also if a crawler has given it a name of its own. curl and wget do not.
+	isBrowser := namesBrowser(req) || req.Header.Get("Proxy-Connection") == "keep-alive"
+	return req.URL.Scheme == "http" && isBrowser && req.Referer() != "" && !acceptsPage
 }
 
 func namesBrowser(req *http.Request) bool { return strings.HasPrefix(req.UserAgent(), "Mozilla/") }
@@ -87,7 +89,7 @@ func namesBrowser(req *http.Request) bool { return strings.HasPrefix(req.UserAge
 func askedBy(req *http.Request) *runlink.Request {
 	asked := &runlink.Request{URL: req.URL.Scheme + "://" + req.URL.Host + escapeInvalidUTF8(relay.PathAndQuery(req))}
 	if req.Method == http.MethodGet {
-		asked.ID = xxhash.Sum64String(asked.URL)
+		asked.ID = xxhash.Sum64String(asked.URL + closedRangeOf(req))
 		return asked
 	}
 
@@ -106,6 +108,16 @@ func askedBy(req *http.Request) *runlink.Request {
 	}
 	asked.ID = xxhash.Sum64(fmt.Appendf(nil, "%s %s %s", req.Method, asked.URL, body))
 	return asked
+}
+
+// closedRangeOf returns the part of a file that a request asks for, or "". A range without an end asks for all the rest,
+// as the retry of a download does.
+func closedRangeOf(req *http.Request) string {
+	ranges := req.Header.Get("Range")
+	if strings.HasSuffix(ranges, "-") {
+		return ""
+	}
+	return ranges
 }
 
 // peekBody returns a small body, and leaves it to be read again.

@@ -69,7 +69,10 @@ func (t *Ticket) noteGiveUp(ctx context.Context, kind pacing.Kind) {
 	if overload == nil || t.request.Asset { // a browser has no setting for how many files it loads at once
 		return
 	}
-	advice := adviceFor(overload, c.limits().SiteWait, t.conn.Run.Workers())
+	// The waits so far were cut short by the client's timeout, so they understate that of a full queue.
+	workers := t.conn.Run.Workers()
+	overload.FittingTimeout = max(overload.FittingTimeout, time.Duration(workers+1)*t.Spacing())
+	advice := adviceFor(overload, c.limits().SiteWait, workers)
 	if t.Obstacle() == ByResponseTime {
 		advice += "; " + siterule.AdviceForSlowSite(r.Site)
 	}

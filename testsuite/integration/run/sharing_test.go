@@ -180,7 +180,7 @@ func TestKilledWorker_IsReplacedUnderTheCommand(t *testing.T) {
 	s := r.end(123)
 	require.True(t, s.Incomplete)
 	require.Zero(t, s.Missing.Pages)
-	require.Regexp(t, "^the worker has died.*; --max-missing 1 or", s.Shortfall)
+	require.Regexp(t, "^the worker was down.*; --max-missing 1 or", s.Shortfall)
 	f.requireNothingLeft()
 }
 

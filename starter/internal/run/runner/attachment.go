@@ -20,6 +20,8 @@ import (
 
 const (
 	redialDelay = 50 * time.Millisecond
+	// longestHandOver is more than one worker takes to replace another, and less than the usual timeouts of clients.
+	longestHandOver = 3 * time.Second
 	// endTimeout is how long a worker has to send the run's last counts.
 	endTimeout = 10 * time.Second
 	// workerRestartTime is how long a run can be without a worker before that counts as a lack of exits.
@@ -50,6 +52,7 @@ type attachment struct {
 	waitingFor string
 	traffic    runlink.Traffic
 	ledger     *runsummary.Ledger
+	isInGap    bool               // from a gap in the ledger until the next link
 	progress   v1.Run             // zero until the command starts
 	links      []*runlink.RunSide // there are two while one worker replaces another
 	windDown   runlink.WindDown
@@ -73,6 +76,7 @@ func (a *attachment) keep(ctx context.Context) error {
 		hello := a.hello
 		hello.AwaitExit = !a.isReady()
 		hello.Holds = a.listHolds()
+		a.noteAbsence(time.Since(lastLinked))
 		if link, err := runlink.Dial(ctx, fleetdir.RunsSocket, hello, a.port); err == nil {
 			released := make(chan error, 1)
 			links.Go(func() { a.follow(ctx, link, released) })
@@ -147,7 +151,19 @@ func (a *attachment) follow(ctx context.Context, link *runlink.RunSide, released
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if wasAttached && a.isReady() {
-		a.ledger.NoteDeadWorker()
+		a.ledger.NoteGap()
+		a.isInGap = true
+	}
+}
+
+// noteAbsence takes the time for which no worker has accepted on the port. A client that is kept waiting can give up
+// its request and keep the connection for the next, as Node and Chromium do. The next worker then sees nothing amiss.
+func (a *attachment) noteAbsence(length time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if length > longestHandOver && a.isReady() && !a.isInGap && hasWaitingConnection(a.port) {
+		a.ledger.NoteGap()
+		a.isInGap = true
 	}
 }
 
@@ -155,6 +171,7 @@ func (a *attachment) addLink(link *runlink.RunSide) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.links = append(a.links, link)
+	a.isInGap = false
 	if a.windDown.IsInForce() {
 		link.WindDown(a.windDown)
 	}

@@ -205,6 +205,30 @@ func TestAttachment_CountsARequestThatNoWorkerHasAccepted(t *testing.T) {
 	require.EqualValues(t, 1, a.ledger.MissingPages())
 }
 
+func TestAttachment_DoubtsACrawlThatWasKeptWaitingForAWorker(t *testing.T) {
+	t.Parallel()
+	port, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	require.NoError(t, err)
+	defer port.Close()
+	a := &attachment{port: port, ledger: runsummary.NewLedger(), ready: make(chan struct{})}
+	close(a.ready)
+	a.ledger.Add(runlink.Request{ID: 1})
+	shortfall := func() string { return a.ledger.Shortfall(runsummary.Allowance{}) }
+
+	a.noteAbsence(time.Minute)
+	require.Empty(t, shortfall(), "no client is waiting")
+	conn, err := net.Dial("tcp", port.Addr().String())
+	require.NoError(t, err)
+	defer conn.Close()
+	require.Eventually(t, func() bool { return hasWaitingConnection(port) }, time.Minute, time.Millisecond)
+	a.noteAbsence(longestHandOver)
+	require.Empty(t, shortfall())
+
+	a.noteAbsence(time.Minute)
+	a.noteAbsence(2 * time.Minute)
+	require.Contains(t, shortfall(), "--max-missing 1 ")
+}
+
 func TestAttachment_WarnsOfAnOverloadOnce(t *testing.T) {
 	var out strings.Builder
 	_, nextWorker, detach := attachToWorkers(t, &out)

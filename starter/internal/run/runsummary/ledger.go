@@ -36,7 +36,7 @@ type Ledger struct {
 
 	servedPages          int64
 	served, lost, unsent int64 // requests
-	deadWorkers          int64
+	gaps                 int64
 }
 
 // try identifies a request.
@@ -82,11 +82,11 @@ func (l *Ledger) Add(requests ...runlink.Request) {
 	}
 }
 
-// NoteDeadWorker follows the last message of a worker that has ended without reporting all its requests.
+// NoteGap records a time in which the command may have lost requests that no worker has reported.
 //
-// If another worker is serving the run too, its requests are missing only until they have ended.
-func (l *Ledger) NoteDeadWorker() {
-	l.deadWorkers++
+// If a worker is still serving the run, its requests are missing only until they have ended.
+func (l *Ledger) NoteGap() {
+	l.gaps++
 	l.CutPending()
 }
 

@@ -49,7 +49,7 @@ func (d Doubt) describe() string {
 		DoubtTunnels: "tunnels have hidden URLs and statuses",
 		DoubtRetries: "the retries of some lost requests cannot be recognised, so each try counts as a page",
 		DoubtBound:   "more pages are missing than a run can list",
-		DoubtWorker:  "the worker has died",
+		DoubtWorker:  "the worker was down",
 	}[d]
 }
 

@@ -125,7 +125,7 @@ func TestWarnings_SuspectADirectCrawlOnlyIfNothingHasArrived(t *testing.T) {
 	require.Contains(t, string(text), `"sites":[],"exits":[],"rejections":[]`)
 
 	ledger := NewLedger()
-	ledger.NoteDeadWorker()
+	ledger.NoteGap()
 	crashed := &Summary{CommandExitCode: new(0)}
 	crashed.SetTraffic(runlink.Traffic{}, ledger)
 	require.Len(t, crashed.Warnings, 1)

@@ -55,7 +55,7 @@ type Summary struct {
 	Exits []Exit `json:"exits"`
 	// Rejections has the most frequent reason first.
 	Rejections []Rejection `json:"rejections"`
-	// Incomplete is set if a worker has died, and may have taken its last counts with it.
+	// Incomplete is set if a worker has died, or none was running for a while.
 	Incomplete bool `json:"incomplete,omitempty"`
 
 	Cost     Cost     `json:"cost"`
@@ -126,7 +126,7 @@ func (s *Summary) SetTraffic(traffic runlink.Traffic, ledger *Ledger) {
 		)
 	})
 
-	s.Incomplete = ledger.deadWorkers > 0
+	s.Incomplete = ledger.gaps > 0
 	s.Shortfall = s.shortfall(ledger)
 	s.ServedPages = ledger.servedPages
 	s.RefusedPages = ledger.refused.count()

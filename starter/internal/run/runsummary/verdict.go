@@ -36,12 +36,13 @@ func ParseAllowance(text string) (a Allowance, err error) {
 // Shortfall says why the crawl is not whole if its command has run to its end. It returns "" if the crawl is whole.
 //
 // A worker that dies takes its last requests with it, and the connections on which clients were sending the next ones.
-// Nothing shows whether those were tried again, so each death counts as one more missing page.
+// While no worker runs, clients give up requests that none has read. Nothing shows whether those were tried again, so
+// each such gap counts as one more missing page.
 func (l *Ledger) Shortfall(allowed Allowance) string {
 	if l.servedPages <= 0 {
 		return "no site has served a page"
 	}
-	missing := l.MissingPages() + l.deadWorkers
+	missing := l.MissingPages() + l.gaps
 	asked := l.servedPages + missing
 	if missing <= allowed.pages || float64(100*missing)/float64(asked) <= allowed.percent {
 		return ""
@@ -53,8 +54,8 @@ func (l *Ledger) Shortfall(allowed Allowance) string {
 	} else if pages > 1 {
 		reasons = append(reasons, explain.Plural(int(pages), "page")+" are missing")
 	}
-	if l.deadWorkers > 0 {
-		reasons = append(reasons, "the worker has died, which may have cost pages that nothing has recorded")
+	if l.gaps > 0 {
+		reasons = append(reasons, "the worker was down, which may have cost pages that nothing has recorded")
 	}
 	percent := (100*missing + asked - 1) / asked // rounded up
 	return fmt.Sprintf("%s; --max-missing %d or --max-missing %d%% would accept that",

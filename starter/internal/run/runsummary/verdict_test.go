@@ -68,7 +68,7 @@ func TestShortfall_GivesValuesThatWouldAcceptTheCrawl(t *testing.T) {
 		for missing := range uint64(5) {
 			ledger := ledgerWith(7*served+1, missing)
 			if missing%2 == 0 {
-				ledger.NoteDeadWorker()
+				ledger.NoteGap()
 			}
 			advice := value.FindAllStringSubmatch(ledger.Shortfall(Allowance{}), -1)
 			require.Len(t, advice, 2)
@@ -102,8 +102,8 @@ func TestShortfall_DoesNotTrustTheCountsOfAWorkerThatHasDied(t *testing.T) {
 	ledger := ledgerOf(answer(1), beganAt(1, pending(2)))
 	require.Empty(t, ledger.Shortfall(Allowance{}), "a request that is under way is not missing")
 
-	ledger.NoteDeadWorker()
-	require.Regexp(t, "^1 page is missing, and the worker has died.* --max-missing 2 ", ledger.Shortfall(Allowance{}))
+	ledger.NoteGap()
+	require.Regexp(t, "^1 page is missing, and the worker was down.* --max-missing 2 ", ledger.Shortfall(Allowance{}))
 	ledger.Add(beganAt(2, answer(2)))
-	require.Regexp(t, "^the worker has died.* --max-missing 1 ", ledger.Shortfall(Allowance{}))
+	require.Regexp(t, "^the worker was down.* --max-missing 1 ", ledger.Shortfall(Allowance{}))
 }

@@ -35,7 +35,7 @@ func (s *Summary) isEmpty() bool {
 func (s *Summary) warnings() []string {
 	warnings := []string{}
 	if s.Incomplete {
-		warnings = append(warnings, "the worker has died during the run, so the counts may lack its last requests")
+		warnings = append(warnings, "the worker was down during the run, so the counts may lack some requests")
 	}
 	if s.CutShortBy != "" {
 		warnings = append(warnings, s.cutShort())
