@@ -40,6 +40,8 @@ class ChainSpider(scrapy.Spider):
 if __name__ == "__main__":
     print(f"version {scrapy.__version__}", flush=True)
     settings = {"RETRY_ENABLED": False, "TELNETCONSOLE_ENABLED": False, "LOG_LEVEL": "ERROR"}
+    # Scrapy does not notice if its proxy dies during a CONNECT, and by default waits for longer than the tests do.
+    settings["DOWNLOAD_TIMEOUT"] = 90
     if sys.argv[1] == "verify":  # by default, Scrapy accepts any certificate
         settings["DOWNLOADER_CLIENTCONTEXTFACTORY"] = "scrapy.core.downloader.contextfactory.BrowserLikeContextFactory"
     process = CrawlerProcess(settings)
