@@ -110,8 +110,8 @@ func askedBy(req *http.Request) *runlink.Request {
 	return asked
 }
 
-// closedRangeOf returns the part of a file that a request asks for, or "". A range without an end asks for all the rest,
-// as the retry of a download does.
+// closedRangeOf returns the part of a file that a request asks for, or "". A range without an end asks for all the
+// rest, as the retry of a download does.
 func closedRangeOf(req *http.Request) string {
 	ranges := req.Header.Get("Range")
 	if strings.HasSuffix(ranges, "-") {
