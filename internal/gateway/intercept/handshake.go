@@ -68,7 +68,7 @@ func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.
 		if proxyerr.IsTimeout(err) {
 			return nil, t.lateHandshake()
 		}
-		if errors.Is(err, net.ErrClosed) { // by the gateway, as at the end of a run
+		if ctx.Err() != nil || errors.Is(err, net.ErrClosed) { // by the gateway, as at the end of a run
 			return nil, proxyerr.ErrCanceled
 		}
 		if hasHungUp(err) {
