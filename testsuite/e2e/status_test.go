@@ -59,7 +59,7 @@ func TestStatus_FollowsEditsAndDeadProcesses(t *testing.T) {
 	f.CLI("token", "create", "while-up", "--scope", "gateway")
 	f.CLI("restart")
 	f.WaitProblems(v1.ProblemProcessRestarted)
-	f.CLI("scale", "default", "--replicas", "2") // which is no edit of the file
+	f.CLIAfterRestart("scale", "default", "--replicas", "2") // which is no edit of the file
 	f.WaitProblems(v1.ProblemProcessRestarted)
 
 	require.NoError(t, os.Remove(f.Path("state/problems.sock")))
