@@ -44,6 +44,14 @@ type Run struct {
 	Shortfall string `json:"shortfall,omitempty"`
 }
 
+// IsAwaitingFirstPage reports whether r has only the Shortfall with which every run begins.
+func (r Run) IsAwaitingFirstPage() bool {
+	return r.Shortfall != "" && r.ServedPages == 0 && r.MissingPages == 0
+}
+
+// FallsShort reports whether r has a Shortfall that deserves a warning.
+func (r Run) FallsShort() bool { return r.Shortfall != "" && !r.IsAwaitingFirstPage() }
+
 // PoolSummary is a Pool in a FleetStatus.
 type PoolSummary struct {
 	Namespace       string    `json:"namespace"`

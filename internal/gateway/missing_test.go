@@ -397,7 +397,7 @@ func TestMissing_TellsUploadsApartByTheirBodies(t *testing.T) {
 			form := "--" + boundary + "\r\n\r\nvalue\r\n--" + boundary + "--"
 			l.client().roundTrip(plainRequest("POST", site, "/", fmt.Sprint("Content-Length: ", len(form)),
 				"Content-Type: multipart/form-data; boundary="+boundary) + form)
-			l.upload(http.MethodPut, large+boundary)
+			l.upload(http.MethodPut, large+"a")
 		}
 
 		var firstTries []int
@@ -407,6 +407,28 @@ func TestMissing_TellsUploadsApartByTheirBodies(t *testing.T) {
 			firstTries = append(firstTries, first)
 		}
 		require.Equal(t, []int{0, 1, 0, 3, 4, 5, 6, 7, 6, 7}, firstTries)
+	})
+}
+
+func TestMissing_TellsThePartsOfALargeUploadApart(t *testing.T) {
+	t.Parallel()
+	simulateSockets(t, func(t *testing.T, l *tlsLab) {
+		l.start(l.upstream("a", working))
+		end := l.attach(new(runport.Port))
+		put := func(size int, part string) {
+			head := plainRequest("PUT", site, "/file", fmt.Sprint("Content-Length: ", size), "Content-Range: bytes "+part)
+			l.client().roundTrip(head + strings.Repeat("x", size))
+		}
+		const size = maxReplayBytes + 1
+		put(size, "0-65536/*")
+		put(size, "0-65536/*")
+		put(size, "65537-131073/*")
+		put(size+1, "0-65536/*")
+
+		tries := end().Requests
+		require.Equal(t, tries[0].ID, tries[1].ID)
+		require.NotEqual(t, tries[0].ID, tries[2].ID)
+		require.NotEqual(t, tries[0].ID, tries[3].ID)
 	})
 }
 

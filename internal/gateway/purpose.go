@@ -78,7 +78,7 @@ func isPartOfPage(req *http.Request) bool {
 // mayBeUnmarkedAsset is for plain HTTP, over which browsers send no Sec-Fetch-Dest.
 func mayBeUnmarkedAsset(req *http.Request) bool {
 	acceptsPage := strings.Contains(req.Header.Get("Accept"), "text/html")
-	// Chromium spells that option in this way, also if a crawler has given it a name of its own. curl and wget do not.
+	// A crawler may replace Chromium's User-Agent. Chromium still writes keep-alive in lower case, unlike curl and wget.
 	isBrowser := namesBrowser(req) || req.Header.Get("Proxy-Connection") == "keep-alive"
 	return req.URL.Scheme == "http" && isBrowser && req.Referer() != "" && !acceptsPage
 }
@@ -93,21 +93,28 @@ func askedBy(req *http.Request) *runlink.Request {
 		return asked
 	}
 
-	// The pages of a search or of a GraphQL API share their URL, so only the body tells a retry from the next page. The
-	// URL of a PUT names what it stores.
 	asked.Method = req.Method
 	body, isKnown := peekBody(req)
-	if !isKnown && req.Method != http.MethodPut {
+	switch {
+	case isKnown: // the pages of a search or of a GraphQL API share their URL, and differ only in their bodies
+		asked.ID = xxhash.Sum64(fmt.Appendf(nil, "%s %s %s", req.Method, asked.URL, withoutBoundary(req, body)))
+	case req.Method == http.MethodPut: // its URL names a file, which may be sent in several parts
+		part := req.Header.Get("Content-Range")
+		asked.ID = xxhash.Sum64(fmt.Appendf(nil, "%s %s %d %s", req.Method, asked.URL, req.ContentLength, part))
+	default:
 		asked.ID = runlink.UniqueID()
 		asked.IsUnique = true
-		return asked
 	}
-	_, parameters, _ := mime.ParseMediaType(req.Header.Get("Content-Type"))
-	if boundary := parameters["boundary"]; boundary != "" { // which differs in each try
-		body = bytes.ReplaceAll(body, []byte(boundary), nil)
-	}
-	asked.ID = xxhash.Sum64(fmt.Appendf(nil, "%s %s %s", req.Method, asked.URL, body))
 	return asked
+}
+
+// withoutBoundary removes the boundary of a multipart form from its body, because that differs in each try.
+func withoutBoundary(req *http.Request, body []byte) []byte {
+	_, parameters, _ := mime.ParseMediaType(req.Header.Get("Content-Type"))
+	if parameters["boundary"] == "" {
+		return body
+	}
+	return bytes.ReplaceAll(body, []byte(parameters["boundary"]), nil)
 }
 
 // closedRangeOf returns the part of a file that a request asks for, or "". A range without an end asks for all the

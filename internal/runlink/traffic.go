@@ -24,6 +24,7 @@ const Others = "(others)"
 type Traffic struct {
 	Sites map[string]*Site `json:"sites,omitempty"`
 	// Requests is in the order in which they have ended. Add leaves it out, because it grows with each request.
+	// Under another key, a run of an earlier release that outlasts an upgrade would miss its losses, and exit with 0.
 	Requests []Request `json:"pages,omitempty"`
 	// Rejections counts by reason the requests that were turned away without counting for a site.
 	Rejections map[string]int64 `json:"rejections,omitempty"`

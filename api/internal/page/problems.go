@@ -74,11 +74,11 @@ func problemsOf(in FleetInput) problemsPanel {
 func verdictOf(in FleetInput) Badge {
 	starting := startingText(in)
 	switch {
-	case slices.ContainsFunc(in.Runs, fallsShort):
-		return Badge{"A run is missing pages.", Warn}
+	case slices.ContainsFunc(in.Runs, v1.Run.FallsShort):
+		return Badge{"A crawl is not whole so far.", Warn}
 	case starting != "":
 		return Badge{starting, Wait}
-	case slices.ContainsFunc(in.Runs, isAwaitingFirstPage):
+	case slices.ContainsFunc(in.Runs, v1.Run.IsAwaitingFirstPage):
 		return Badge{"No problem so far. A run is waiting for its first page.", Wait}
 	case in.Unchecked != "":
 		return Badge{"All is well, as far as it is checked.", Good}

@@ -24,7 +24,7 @@ func runRowsOf(now time.Time, runs []v1.Run) (rows []runRow) {
 			Served: humanize.Comma(run.ServedPages), Missing: humanize.Comma(run.MissingPages),
 		}
 		switch {
-		case isAwaitingFirstPage(run):
+		case run.IsAwaitingFirstPage():
 			row.Tone = Wait
 			row.Outlook = "No site has served it a page yet."
 		case run.Shortfall != "":
@@ -40,11 +40,3 @@ func runRowsOf(now time.Time, runs []v1.Run) (rows []runRow) {
 	}
 	return rows
 }
-
-// isAwaitingFirstPage reports whether the only shortfall of a run is the one with which every run begins.
-func isAwaitingFirstPage(run v1.Run) bool {
-	return run.Shortfall != "" && run.ServedPages == 0 && run.MissingPages == 0
-}
-
-// fallsShort reports whether a run has a shortfall that deserves a warning.
-func fallsShort(run v1.Run) bool { return run.Shortfall != "" && !isAwaitingFirstPage(run) }

@@ -25,11 +25,11 @@ func TestRuns_AllIsWellOnlyWithoutAShortfall(t *testing.T) {
 		},
 		"missing pages": {
 			v1.Run{ServedPages: 14, MissingPages: 6, Shortfall: "6 pages are missing"},
-			page.Warn, "A run is missing pages", "14 served 6 missing If its command ended now, the run would exit with 123",
+			page.Warn, "A crawl is not whole so far", "14 served 6 missing If its command ended now, the run would exit with 123",
 		},
 		"refused from the start": {
 			v1.Run{MissingPages: 1, Shortfall: "no site has served a page"},
-			page.Warn, "A run is missing pages", "123: no site has served a page.",
+			page.Warn, "A crawl is not whole so far", "123: no site has served a page.",
 		},
 		"within its allowance": {v1.Run{ServedPages: 99, MissingPages: 1}, page.Good, "All is well.", "--max-missing"},
 	} {

@@ -37,8 +37,8 @@ whose fleet is not running, it shows the latest run, how that differs from the p
 same command, and where its lists of missing and refused URLs are.
 
 It asks the API. If that does not answer, it shows what Temporal and "egressfleet up" know.
-It exits with 0 if all is well, and with 1 if there is a problem or a run lacks more pages than it
-may. It exits with 5 if the API does not answer, which is also the case between runs.`
+It exits with 0 if all is well, and with 1 if there is a problem or a run has lost more than
+--max-missing allows. It exits with 5 between runs, and whenever else the API does not answer.`
 
 const (
 	// statusTimeout exceeds the time that the API allows its own sources. Under "egressfleet up", the port of a dead
@@ -75,7 +75,7 @@ func (a *app) fleetStatusCommand() *cobra.Command {
 			switch {
 			case !answered:
 				return reportedError{exitUnavailable}
-			case len(s.Problems) > 0, slices.ContainsFunc(s.Runs, lacksPages):
+			case len(s.Problems) > 0, slices.ContainsFunc(s.Runs, v1.Run.FallsShort):
 				return reportedError{exitFailure}
 			default:
 				return nil

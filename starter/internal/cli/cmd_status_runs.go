@@ -3,8 +3,6 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -12,6 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/explain"
 	"github.com/egressfleet/egressfleet/starter/internal/run/runner"
 	"github.com/egressfleet/egressfleet/starter/internal/run/runreport"
+	"github.com/egressfleet/egressfleet/starter/internal/run/runsummary"
 	"github.com/egressfleet/egressfleet/starter/internal/terminal"
 )
 
@@ -24,9 +23,6 @@ const (
 )
 
 func hasShortfall(run v1.Run) bool { return run.Shortfall != "" }
-
-// lacksPages is false for a run that is only waiting for its first page, as every run does at first.
-func lacksPages(run v1.Run) bool { return hasShortfall(run) && run.MissingPages > 0 }
 
 func runningRunText(v view, run v1.Run) string {
 	text := statusLine(v, "Run", fmt.Sprintf("%s (for %s): %s served, %d missing",
@@ -110,20 +106,13 @@ func exitCodeText(r *runreport.Result) string {
 
 func pagesText(r *runreport.Result) string {
 	missing := fmt.Sprintf("%d missing", r.Missing.Pages)
-	causes := r.Missing.Causes
-	var counts []string
-	for _, cause := range slices.SortedFunc(maps.Keys(causes), func(a, b string) int {
-		return cmp.Or(cmp.Compare(causes[b], causes[a]), cmp.Compare(a, b))
-	}) {
-		counts = append(counts, fmt.Sprintf("%s×%d", cause, causes[cause]))
-	}
-	if len(counts) > 0 {
-		missing += " (" + strings.Join(counts, ", ") + ")"
+	if len(r.Missing.Causes) > 0 {
+		missing += " (" + runsummary.DescribeMisses(r.Missing.Causes) + ")"
 	}
 
-	text := fmt.Sprintf("%d served, %s, %d refused", r.ServedPages, missing, r.RefusedPages)
+	text := fmt.Sprintf("%d served, %s, %d refused by a rule", r.ServedPages, missing, r.RefusedPages)
 	if len(r.Missing.Incomplete) > 0 {
-		text += "; the summary says why these counts are incomplete"
+		text += "; the summary says why these counts are not exact"
 	}
 	return text
 }

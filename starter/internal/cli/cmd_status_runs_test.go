@@ -14,6 +14,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleetdir"
+	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/run/runreport"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
@@ -31,6 +32,9 @@ func TestStatus_ShowsEachRunAndWhetherItsCrawlIsWhole(t *testing.T) {
 		},
 		"before its first page": {
 			v1.Run{Shortfall: "no page"}, `0 pages served, 0 missing\n +If it ended now.* 123: no page\n`, exitOK,
+		},
+		"after its worker was down": {
+			v1.Run{ServedPages: 1, Shortfall: "a gap"}, `1 page served, 0 missing\n.*a gap`, exitFailure,
 		},
 		"lacking pages": {
 			v1.Run{ServedPages: 1, MissingPages: 6, Shortfall: "too few"}, `1 page served, 6 missing\n.*too few`, exitFailure,
@@ -97,7 +101,7 @@ func TestStatus_ShowsTheLatestRunOfAStoppedFolder(t *testing.T) {
 	keepRun(t, state, 33*time.Hour, &runreport.Result{ServedPages: 240})
 	latest := &runreport.Result{ExitCode: 123, Shortfall: "3 pages are missing", ServedPages: 231, RefusedPages: 6}
 	latest.Missing.Pages = 3
-	latest.Missing.Causes = map[string]int64{"noExit": 1, "serverError": 2}
+	latest.Missing.Causes = map[runlink.Miss]int64{"noExit": 1, "serverError": 2}
 	keepRun(t, state, 9*time.Hour, latest)
 
 	t.Chdir("secrets")
@@ -105,7 +109,7 @@ func TestStatus_ShowsTheLatestRunOfAStoppedFolder(t *testing.T) {
 	require.Equal(t, exitUnavailable, code, stderr)
 	require.Equal(t, `Latest run scrapy, started 2026-01-31 03:00 (9 hours ago), took 40 minutes
 Exit code  123: 3 pages are missing
-Pages      231 served, 3 missing (serverError×2, noExit×1), 6 refused
+Pages      231 served, 3 missing (server error×2, no exit×1), 6 refused by a rule
 Change     since this command's run of 2026-01-30 03:00: the exit code was 0, 9 fewer served, 3 more
            missing, 6 more refused
 Missing    STATE/reports/2/missing.jsonl

@@ -61,7 +61,7 @@ func TestRun_ShowsItsPagesAndWithholdsAllIsWell(t *testing.T) {
 
 		run := losingRun()
 		runs.report(run, v1.Run{Program: longName("program"), StartedAt: time.Now(), ServedPages: 3})
-		shows("missing", "A run is missing pages", "6 missing")
+		shows("missing", "A crawl is not whole so far", "6 missing")
 		require.NotContains(t, pageText(t, w), "All is well")
 
 		run.ServedPages += run.MissingPages

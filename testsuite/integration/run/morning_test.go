@@ -48,7 +48,7 @@ func TestMorningAfter_StatusShowsTheLatestRunWithoutAnyFlag(t *testing.T) {
 
 	f.Run("egressfleet", crawl...)
 	status := f.stoppedStatus()
-	require.Regexp(t, `^Latest run sh, .*\nExit code +0\nPages +3 served, 0 missing, 0 refused\n`, status)
+	require.Regexp(t, `^Latest run sh, .*\nExit code +0\nPages +3 served, 0 missing, 0 refused by a rule\n`, status)
 	require.NotContains(t, status, "CRITICAL")
 
 	// A run that fails before its command starts is kept too, without the words that may be secret.

@@ -45,8 +45,8 @@ func (o outcome) exitCode() int {
 	}
 }
 
-// isExitCodeForShortfall tells the run's own ExitPartial from that of a command, such as xargs.
-func (o outcome) isExitCodeForShortfall() bool {
+// exitsForShortfall tells the run's own ExitPartial from that of a command, such as xargs.
+func (o outcome) exitsForShortfall() bool {
 	return o.exitCode() == ExitPartial && *o.commandCode == 0
 }
 

@@ -105,7 +105,7 @@ func Run(ctx context.Context, opts Options) (Exit, error) {
 	r.printSummary()
 	o.isPartial = r.summary.Shortfall != ""
 	o = r.report(ctx, o)
-	if o.isExitCodeForShortfall() {
+	if o.exitsForShortfall() {
 		_, _ = fmt.Fprintf(r.out, "exiting with %d, because %s\n", ExitPartial, terminal.Clean(r.summary.Shortfall))
 	}
 

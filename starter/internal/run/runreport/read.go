@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
 )
 
@@ -76,8 +77,8 @@ type Result struct {
 	ServedPages     int64     `json:"servedPages"`
 	RefusedPages    int64     `json:"refusedPages"`
 	Missing         struct {
-		Pages  int64            `json:"pages"`
-		Causes map[string]int64 `json:"causes"`
+		Pages  int64                  `json:"pages"`
+		Causes map[runlink.Miss]int64 `json:"causes"`
 		// Incomplete says why the counts may be wrong.
 		Incomplete []string `json:"incomplete"`
 	} `json:"missing"`

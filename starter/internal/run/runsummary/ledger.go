@@ -6,7 +6,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/runlink"
 )
 
-// These bound the memory of a run. docs/guides/missing-pages.md states those of the lists.
+// These bound the memory of a run. The manual states the first two.
 const (
 	maxMissingPages = 1_000_000
 	maxRefusedPages = 100_000
@@ -29,14 +29,17 @@ type Ledger struct {
 
 	hosts    map[string]*host
 	underWay map[try]runlink.Request
-	// answered has when the recently answered tries began, by ID. The gateway may learn that a client has left only after
-	// that client's retry has ended. Once it is full, it replaces answeredBefore. An LRU cache would allocate for each
-	// request, which scatters the entries of the lists over twice the memory.
+
+	// These two map the IDs of recently answered requests to their Began. The gateway may report a failed try after the
+	// retry that got its page, and that late report must not make the page missing.
+	//
+	// When answered is full, it replaces answeredBefore. An LRU cache would allocate for each request, and so fragment
+	// the heap.
 	answered, answeredBefore map[uint64]int64
 
 	servedPages          int64
 	served, lost, unsent int64 // requests
-	gaps                 int64
+	gaps                 int64 // see NoteGap
 }
 
 // try identifies a request.
@@ -129,6 +132,7 @@ func (l *Ledger) addServed(r runlink.Request, n int64) {
 // enter makes r the latest try of its page, unless a later one has ended already.
 func (l *Ledger) enter(r runlink.Request) {
 	h := l.host(r.Host)
+	// A tunnel without a request is a missing page only until its host gets a request.
 	switch {
 	case r.Miss != runlink.MissedUnasked:
 		h.hasRequest = true
@@ -145,20 +149,15 @@ func (l *Ledger) enter(r runlink.Request) {
 	if r.Miss == "" {
 		l.noteAnswer(r)
 	}
-	lists := []*list{&l.missing, &l.refused, &l.parts}
-	for _, list := range lists {
-		if list.hasLaterTry(r) {
-			return
-		}
+	if l.missing.hasLaterTry(r) || l.refused.hasLaterTry(r) || l.parts.hasLaterTry(r) {
+		return
 	}
 
 	target := l.listFor(r)
-	for _, list := range lists {
-		// What a browser has dropped in a second try must not hide that the first one has failed.
-		staysMissing := list == &l.missing && target == &l.parts
-		if list != target && !staysMissing {
-			list.remove(r.ID)
-		}
+	l.refused.remove(r.ID)
+	l.parts.remove(r.ID)
+	if target != &l.parts { // a retry that a browser has dropped has not got the missing page
+		l.missing.remove(r.ID)
 	}
 	if target == nil {
 		return

@@ -85,7 +85,7 @@ func TestLedger_HasAPageAsMissingUnlessALaterTryHasGotAnAnswer(t *testing.T) {
 		"a tunnel after a request":         {tries{served, unused}, ""},
 	} {
 		s := summaryAfter(row.tries...)
-		require.Equal(t, row.want, describeMisses(s.Missing.Causes), name)
+		require.Equal(t, row.want, DescribeMisses(s.Missing.Causes), name)
 		require.Equal(t, row.want != "", s.Missing.Pages == 1, name)
 	}
 }

@@ -113,7 +113,7 @@ func (s *Summary) pagesText() string {
 		b.WriteString("  Missing" + s.whereIsTheList() + ":\n")
 		shown := m.Sites[:min(len(m.Sites), maxShownSites)]
 		for _, site := range shown {
-			fmt.Fprintf(&b, "    %s: %s\n", terminal.Clean(site.Name), describeMisses(site.Causes))
+			fmt.Fprintf(&b, "    %s: %s\n", terminal.Clean(site.Name), DescribeMisses(site.Causes))
 		}
 		if left := len(m.Sites) - len(shown); left > 0 {
 			fmt.Fprintf(&b, "    and at %s\n", explain.Plural(left, "more site"))
@@ -137,8 +137,8 @@ func (s *Summary) whereIsTheList() string {
 	return ", and listed in " + terminal.Clean(s.MissingFile)
 }
 
-// describeMisses returns a text such as "no exit×7, server error×1".
-func describeMisses(causes map[runlink.Miss]int64) string {
+// DescribeMisses returns a text such as "no exit×7, server error×1".
+func DescribeMisses(causes map[runlink.Miss]int64) string {
 	var parts []string
 	for _, cause := range mostFrequentFirst(causes) {
 		parts = append(parts, fmt.Sprintf("%s×%d", describeCause(string(cause)), causes[cause]))
