@@ -25,7 +25,8 @@ func TestRuns_AllIsWellOnlyWithoutAShortfall(t *testing.T) {
 		},
 		"missing pages": {
 			v1.Run{ServedPages: 14, MissingPages: 6, Shortfall: "6 pages are missing"},
-			page.Warn, "A crawl is not whole so far", "14 served 6 missing If its command ended now, the run would exit with 123",
+			page.Warn, "A crawl is not whole so far",
+			"14 served 6 missing If its command ended now, the run would exit with 123",
 		},
 		"refused from the start": {
 			v1.Run{MissingPages: 1, Shortfall: "no site has served a page"},
