@@ -33,7 +33,13 @@ func TestTunnel_SplicesAndCountsAMeteredConnectionWhileItIsOpen(t *testing.T) {
 	transfer(t, r.server, r.client, size)
 	require.EqualValues(t, size, metered.direct.Load())
 
-	total := int64(size)
+	// A random first byte would now and then pass for the start of TLS, whose records the relay must see.
+	_, err := r.client.Write([]byte{0})
+	require.NoError(t, err)
+	_, err = r.server.Read(make([]byte, 1))
+	require.NoError(t, err)
+
+	total := int64(size) + 1
 	for deadline := time.Now().Add(waitTimeout); metered.direct.Load() == size; total += size {
 		require.True(t, time.Now().Before(deadline), "every byte of the uploads has passed Write")
 		transfer(t, r.client, r.server, size)
