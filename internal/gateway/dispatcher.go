@@ -52,6 +52,14 @@ func (d *dispatcher) begin(ctx context.Context, p protocol, c *clientconn.Conn) 
 // admit checks an authenticated request against the destination filter and the rules, and waits until it is within
 // the connection limits.
 func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) error {
+	if err := d.locate(r, hostport); err != nil {
+		return err
+	}
+	return d.admitLocated(ctx, r)
+}
+
+// locate is the first half of admit, which finds the request's destination and site, and waits for nothing.
+func (d *dispatcher) locate(r *request, hostport string) error {
 	d.lastRequest.Touch()
 	r.requested = ""
 
@@ -76,12 +84,16 @@ func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) err
 	}
 
 	r.site = d.admission.Site(to.Host, r.destination.Site)
+	return nil
+}
+
+func (d *dispatcher) admitLocated(ctx context.Context, r *request) error {
 	if r.asked != nil && !r.asked.IsNoPage {
 		r.describe(r.asked)
 		r.client.Run.Begin(r.asked)
 	}
 	defer r.addWait(time.Now())
-	err = r.ticket.Admit(ctx, admission.Request{
+	err := r.ticket.Admit(ctx, admission.Request{
 		InterceptedHost: r.interceptedHost(),
 		Grant:           r.grant,
 		Site:            r.site,

@@ -28,6 +28,7 @@
 //
 // "egressfleet run" lends the gateway a port of its own (run.go). On that port, package runport stands in for the login
 // of step 2, has the CA, and counts the run's traffic. The requests of one connection stay on one exit (balancer.Stay).
+// With --resume, package history saves each answer in step 5, and a later run gets it in place of step 3 (replay.go).
 //
 // # Edits and restarts
 //

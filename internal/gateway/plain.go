@@ -39,11 +39,13 @@ func newPlainHandler(d *dispatcher, watch *banwatch.Watch, stopping *atomic.Bool
 	h := &plainHandler{dispatcher: d, banWatch: watch, stopping: stopping}
 	h.forwarder = relay.Forwarder{
 		Transport:      h,
-		ModifyResponse: h.addProxyStatus,
+		ModifyResponse: h.prepareResponse,
 		ErrorHandler:   h.fail,
 		SinceHeld:      func(req *http.Request) time.Duration { return requestOf(req).ticket.SinceHeldForSite() },
 		ResponseEnded: func(req *http.Request, end relay.End, err error) {
-			d.answered(req.Context(), requestOf(req), end, err)
+			r := requestOf(req)
+			r.saving.End()
+			d.answered(req.Context(), r, end, err)
 		},
 		Count: func(req *http.Request, sent, received int64) {
 			d.recorder.countBytes(requestOf(req), sent, received)
@@ -132,10 +134,18 @@ func (h *plainHandler) forward(w http.ResponseWriter, req *http.Request, hostpor
 	if r.client.Run != nil {
 		r.intent = intentOf(req, hostport)
 	}
+	if err := h.locate(r, hostport); err != nil {
+		h.refuse(w, req, err)
+		return
+	}
+	if isAnswered := h.replay(w, req); isAnswered {
+		return
+	}
+
 	if client, isHTTP1 := w.(h1server.AheadSender); isHTTP1 {
 		r.ticket.KeepWaiting(client)
 	}
-	if err := h.admit(req.Context(), r, hostport); err != nil {
+	if err := h.admitLocated(req.Context(), r); err != nil {
 		h.refuse(w, req, err)
 		return
 	}
@@ -204,7 +214,8 @@ func (h *plainHandler) fail(w http.ResponseWriter, req *http.Request, err error)
 	e.Respond(w)
 }
 
-func (h *plainHandler) addProxyStatus(resp *http.Response) error {
+// prepareResponse begins to save a response, and names its exit.
+func (h *plainHandler) prepareResponse(resp *http.Response) error {
 	r := requestOf(resp.Request)
 	if refusal := r.ticket.Refusal(); refusal != nil { // the response could only be cut off
 		return refusal
@@ -216,10 +227,15 @@ func (h *plainHandler) addProxyStatus(resp *http.Response) error {
 	}
 	// A site that forged our entry could get another exit reported as banned.
 	isOurs := func(entry string) bool { return strings.Contains(entry, proxyerr.ProxyName) }
+	if entries := resp.Header["Proxy-Status"]; entries != nil {
+		resp.Header["Proxy-Status"] = slices.DeleteFunc(entries, isOurs)
+	}
+	r.beginSaving(resp)
+
 	status := r.proxyStatus(exit)
 	if r.signed {
 		status += "; signed"
 	}
-	resp.Header["Proxy-Status"] = append(slices.DeleteFunc(resp.Header["Proxy-Status"], isOurs), status)
+	resp.Header["Proxy-Status"] = append(resp.Header["Proxy-Status"], status)
 	return nil
 }

@@ -87,7 +87,7 @@ func namesBrowser(req *http.Request) bool { return strings.HasPrefix(req.UserAge
 
 // askedBy returns a record with the request's URL, and with the ID that its retries will have.
 func askedBy(req *http.Request) *runlink.Request {
-	asked := &runlink.Request{URL: req.URL.Scheme + "://" + req.URL.Host + escapeInvalidUTF8(relay.PathAndQuery(req))}
+	asked := &runlink.Request{URL: urlOf(req)}
 	if req.Method == http.MethodGet {
 		asked.ID = xxhash.Sum64String(asked.URL + closedRangeOf(req))
 		return asked
@@ -108,8 +108,15 @@ func askedBy(req *http.Request) *runlink.Request {
 	return asked
 }
 
+func urlOf(req *http.Request) string {
+	return req.URL.Scheme + "://" + req.URL.Host + escapeInvalidUTF8(relay.PathAndQuery(req))
+}
+
 // withoutBoundary removes the boundary of a multipart form from its body, because that differs in each try.
 func withoutBoundary(req *http.Request, body []byte) []byte {
+	if len(body) == 0 {
+		return body
+	}
 	_, parameters, _ := mime.ParseMediaType(req.Header.Get("Content-Type"))
 	if parameters["boundary"] == "" {
 		return body

@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
+	"github.com/egressfleet/egressfleet/internal/gateway/history"
 	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/robotsguard"
@@ -59,6 +60,10 @@ type request struct {
 	path        string // of an HTTP request's URL
 	isOwn       bool   // it is the gateway's fetch of a robots.txt, whose response no client sees
 	intent
+
+	// These are nil unless the request is that of a run with a history; see replay.go.
+	inHistory *history.Request
+	saving    *history.Saving
 
 	// robotsPass is set before the first attempt, if the site's rule obeys robots.txt.
 	robotsPass robotsguard.Pass

@@ -27,6 +27,8 @@ type Hello struct {
 	AwaitExit bool `json:"awaitExit,omitempty"`
 	// StartBy, if set, is when the run gives up. The wait for further exits must end before that.
 	StartBy time.Time `json:"startBy,omitzero"`
+	// History is the absolute path of the run's directory in its crawl's history. It is empty without --resume.
+	History string `json:"history,omitempty"`
 	// Holds are those that earlier workers have sent.
 	Holds []Hold `json:"holds,omitempty"`
 }
@@ -64,6 +66,8 @@ const (
 	// NoExit says that a request of the command is waiting for a working exit, or has failed for want of one. Text
 	// says why there is none. The Counted of the same period follows it.
 	NoExit Kind = "noExit"
+	// NotSaving says in Text why the worker adds no more answers to the run's history.
+	NotSaving Kind = "notSaving"
 	// Holding has Holds, which the run must pass on in its next Hello.
 	Holding Kind = "holding"
 )

@@ -60,6 +60,8 @@ type Site struct {
 	SentBytes     int64             `json:"sentBytes"`
 	ReceivedBytes int64             `json:"receivedBytes"`
 
+	// FromDisk counts the answers of earlier runs that --resume has given. They are in none of the other counts.
+	FromDisk int64 `json:"fromDisk,omitempty"`
 	// PausingErrors has, by status, the failures with the cause "rateLimited" that were server errors without a
 	// Retry-After. Only the site's rule has made them a reason to pause.
 	PausingErrors map[int]int64 `json:"pausingErrors,omitempty"`
@@ -187,6 +189,7 @@ func (t *Traffic) Add(more *Traffic) {
 // Add adds later traffic to s.
 func (s *Site) Add(more *Site) {
 	s.Requests += more.Requests
+	s.FromDisk += more.FromDisk
 	addCounts(s.Failures, more.Failures)
 	addCounts(s.Statuses, more.Statuses)
 	addCounts(s.Refusals, more.Refusals)

@@ -90,6 +90,11 @@ func (c *Controller) hostsRefusal(grant *access.Grant, h hosts) *proxyerr.Error 
 	return refusal
 }
 
+// AllowsHosts applies deny and a token's sites alone. interceptedHost is as in Request.
+func (c *Controller) AllowsHosts(grant *access.Grant, site *Site, interceptedHost string) bool {
+	return c.hostsRefusal(grant, hosts{site: site.host, tunnel: interceptedHost}) == nil
+}
+
 func (c *Controller) budgetRefusal(s usage.Subject) *proxyerr.Error {
 	if !c.opts.Ledger.HasBudgets() {
 		return nil

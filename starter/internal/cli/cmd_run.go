@@ -31,6 +31,9 @@ After --timeout, the command gets SIGTERM, and a minute later SIGKILL. run ends 
 same way if the fleet stops, if no exit has worked for an hour, or if it sees the command connect to
 a site without the proxy. Where it cannot see that, as on macOS, it says so at the start.
 
+With --resume, run saves the sites' answers until it exits with 0. If the same command is run again,
+it starts from its beginning and gets those answers from disk, so a site is asked only for the rest.
+
 run exits with the command's code, or with one of its own; see "egressfleet help exit-codes". It
 exits with 0 only if the command has run to its end, a site has served it a page, and no more pages
 are missing than --max-missing allows.`
@@ -87,6 +90,8 @@ func (a *app) runCommand() *cobra.Command {
 	flags.StringVar(&opts.MaxMissing, "max-missing", "0", "how many pages may be missing, such as 20 or 2%")
 	flags.DurationVar(&opts.StartTimeout, "start-timeout", defaultStartTimeout, "how long to wait for a ready exit")
 	durationFlag(flags, &opts.Timeout, "timeout", 0, "end the command after this long, such as 4h")
+	durationFlag(flags, &opts.Resume, "resume", 0,
+		"continue this command's unfinished crawl if it began at most this long ago, such as 12h")
 	return cmd
 }
 

@@ -11,11 +11,11 @@ import (
 // NeededPaths returns the directory, and whatever in it a fleet must be able to use.
 //
 // It leaves out what a fleet never reads, so that a leftover of "sudo egressfleet doctor" or a volume's lost+found
-// stops nothing: the logs, which a start replaces, the files of doctor, the reports of runs, and all that Files does
-// not declare.
+// stops nothing: the logs, which a start replaces, the files of doctor, the reports and the histories of runs, and all
+// that Files does not declare.
 func (d *Dir) NeededPaths() []string {
 	paths := []string{d.dir, d.Path(DevLockFile), d.Path(GatewayDir), d.Path(LogDir)}
-	unread := []string{LogDir, "doctor-report.json", "doctor.lock", ReplacedDir, ReportsDir}
+	unread := []string{LogDir, "doctor-report.json", "doctor.lock", ReplacedDir, ReportsDir, ResumeDir}
 	for _, file := range Files() {
 		if slices.Contains(unread, file.Pattern) {
 			continue

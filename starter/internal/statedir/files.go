@@ -31,6 +31,7 @@ const (
 	usageDirFile   = "usage-dir"
 	RunsDir        = "runs"
 	ReportsDir     = "reports"
+	ResumeDir      = "resume"
 	TrialDir       = "temporal-trial"
 	TempSuffix     = atomicfile.TempSuffix
 	LogDir         = "log"
@@ -106,6 +107,7 @@ func Files() []File {
 		{ProviderFlagsDir, WithFleet, leftOut, "The providers that `run` has not listed or not used yet"},
 
 		{"gateway/last-good.json", UntilDown, leftOut, "The last good versions of your files"},
+		{ResumeDir, UntilDown, leftOut, "The answers of the unfinished crawls of `run --resume`"},
 
 		{UsageFiles, WithDirectory, inBackup, "The usage of budgets"},
 		{usageDirFile, WithDirectory, leftOut, "The last value of `gateway.stateDir`, so that the usage follows a change"},

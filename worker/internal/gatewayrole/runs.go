@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
+	"github.com/egressfleet/egressfleet/internal/gateway/history"
 	"github.com/egressfleet/egressfleet/internal/gateway/runport"
 	"github.com/egressfleet/egressfleet/internal/runlink"
 	"github.com/egressfleet/egressfleet/worker/internal/lifecycle"
@@ -122,6 +123,10 @@ func (r *Role) serveRun(ctx context.Context, conn *net.UnixConn) {
 		link.Send(runlink.Message{Kind: runlink.Refused, Text: err.Error()})
 		return
 	}
+	if link.Hello.History != "" {
+		port.History = history.Open(link.Hello.History)
+		defer port.History.Close()
+	}
 	r.links.add(link)
 	go func() {
 		link.AwaitEnd(port.WindDown)
@@ -135,6 +140,9 @@ func (r *Role) serveRun(ctx context.Context, conn *net.UnixConn) {
 		}
 		if reason := port.TakeNoExit(); reason != "" {
 			link.Send(runlink.Message{Kind: runlink.NoExit, Text: reason})
+		}
+		if failure := port.History.TakeFailure(); failure != nil {
+			link.Send(runlink.Message{Kind: runlink.NotSaving, Text: failure.Error()})
 		}
 		if holds := port.TakeHolds(); len(holds) > 0 {
 			link.Send(runlink.Message{Kind: runlink.Holding, Holds: holds})

@@ -46,7 +46,8 @@ type attachment struct {
 	ready     chan struct{} // closed once the run has an exit
 	readyOnce sync.Once
 	// overloadOnce keeps a crawl of many sites, or through several workers, from repeating its warning.
-	overloadOnce sync.Once
+	overloadOnce  sync.Once
+	notSavingOnce sync.Once
 
 	mu         sync.Mutex
 	waitingFor string
@@ -141,6 +142,10 @@ func (a *attachment) follow(ctx context.Context, link *runlink.RunSide, released
 			a.addHolds(m.Holds)
 		case runlink.Overloaded:
 			a.overloadOnce.Do(func() { _, _ = fmt.Fprintln(a.out, "warning: "+m.Text) })
+		case runlink.NotSaving:
+			a.notSavingOnce.Do(func() {
+				_, _ = fmt.Fprintln(a.out, "warning: --resume saves no more answers, and the crawl goes on: "+m.Text)
+			})
 		case runlink.Released:
 			release(nil)
 		case runlink.Ended:

@@ -11,7 +11,7 @@
 //     a runsummary.Ledger, and tells the worker its totals (progress.go).
 //  4. It takes the port back, and leaves the fleet. The last run to leave a host's fleet calls cleanup.AfterRuns.
 //  5. It lists the missing pages, prints its summary, and tells the owner unless its exit code is 0 (missing.go,
-//     outcome.go, report.go, notify.go).
+//     outcome.go, report.go, notify.go). With 0, it deletes the history of its crawl (resume.go).
 //  6. If it has started the host, it waits for the runs that are still using that (outlast.go).
 //
 // The fleet is not in the first run's own process, because it must outlive a kill of that run.

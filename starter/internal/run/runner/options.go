@@ -29,6 +29,7 @@ type Options struct {
 	MaxMissing   string
 	StartTimeout time.Duration
 	Timeout      time.Duration // of the command; 0 is none
+	Resume       time.Duration // the age of the oldest crawl to continue; 0 is none
 
 	// UsageErr is what is wrong with the command line, of which the other fields have the part that could be read. The
 	// run fails with it, and tells its owner as after any other failure.
@@ -55,6 +56,12 @@ func (o *Options) check() error {
 	}
 	if o.Timeout < 0 {
 		return fmt.Errorf("--timeout: %s is negative; give a duration such as 4h, or 0 for none", o.Timeout)
+	}
+	if o.Resume < 0 {
+		return fmt.Errorf("--resume: %s is negative; give a duration such as 12h", o.Resume)
+	}
+	if o.Resume > 0 && o.NoIntercept {
+		return errors.New("--resume cannot save the answers that --no-intercept hides; remove one of them")
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ type outcome struct {
 	cleanupErr error // instances may be left
 	reportErr  error // the summary's file could not be written
 	listErr    error // that of the missing pages could not
+	historyErr error // the history of a finished crawl could not be deleted
 	isPartial  bool  // the crawl is not whole
 }
 
@@ -24,7 +25,7 @@ func (o outcome) exitCode() int {
 	interrupted, isInterrupted := errors.AsType[interruptedError](o.runErr)
 	notRunnable, isNotRunnable := errors.AsType[commandError](o.runErr)
 	switch {
-	case o.cleanupErr != nil, o.reportErr != nil, o.listErr != nil:
+	case o.cleanupErr != nil, o.reportErr != nil, o.listErr != nil, o.historyErr != nil:
 		return ExitFailure
 	case isInterrupted:
 		return exitSignalBase + int(interrupted.signal)
@@ -56,7 +57,9 @@ func (o outcome) exit() Exit {
 	return Exit{Code: code, isOrderlyStop: hasEndedInOrder && code == exitSignalBase+int(syscall.SIGTERM)}
 }
 
-func (o outcome) err() error { return errors.Join(o.runErr, o.cleanupErr, o.listErr, o.reportErr) }
+func (o outcome) err() error {
+	return errors.Join(o.runErr, o.cleanupErr, o.listErr, o.reportErr, o.historyErr)
+}
 
 // hasGotCtrlC reports whether the first signal for the run was SIGINT.
 func (o outcome) hasGotCtrlC() bool {

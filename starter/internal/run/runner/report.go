@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -30,8 +29,8 @@ func (r *run) writeMissing() error {
 
 func (r *run) hasCommandRun() bool { return r.ending.commandCode != nil || r.ending.cutShortBy() != "" }
 
-// printSummary first completes the summary, apart from what report adds.
-func (r *run) printSummary() {
+// completeSummary leaves out what describeCrawl and report add.
+func (r *run) completeSummary() {
 	s := &r.summary
 	end := time.Now()
 	s.EndedAt = end.UTC()
@@ -43,7 +42,6 @@ func (r *run) printSummary() {
 	s.SiteWait = r.settings.Gateway.SiteWait
 	s.SetTraffic(r.traffic, r.ledger)
 	s.WarnOfIdleExits(runsummary.Crawl{Took: r.ending.took, MayRotate: r.mayRotate(), IsBilled: r.meter.IsBilled})
-	_, _ = io.WriteString(r.output, s.Text())
 }
 
 // report writes the summary's file, and tells the owner if the outcome is bad. It returns o with any failure to write.

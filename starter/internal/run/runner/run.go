@@ -25,6 +25,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/run/clientenv"
 	"github.com/egressfleet/egressfleet/starter/internal/run/process"
+	"github.com/egressfleet/egressfleet/starter/internal/run/resume"
 	"github.com/egressfleet/egressfleet/starter/internal/run/runreport"
 	"github.com/egressfleet/egressfleet/starter/internal/run/runsummary"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone/child"
@@ -66,9 +67,11 @@ type run struct {
 	// discreetError, if set, replaces in a message an error that quotes the command line, which may have a secret.
 	discreetError string
 
-	settings settings.Folder   // zero until the folder has been entered
-	kept     *runreport.Writer // nil until then
-	fleet    *membership       // nil until its locks are open
+	settings    settings.Folder   // zero until the folder has been entered
+	kept        *runreport.Writer // nil until then
+	fleet       *membership       // nil until its locks are open
+	crawl       *resume.Crawl     // nil without a history
+	commandHash string            // see runreport.Command
 
 	summary     runsummary.Summary
 	summaryFile summaryFile
@@ -102,9 +105,15 @@ func Run(ctx context.Context, opts Options) (Exit, error) {
 	o := r.carryOut(ctx)
 	o.listErr = r.writeMissing()
 	r.keepLists()
-	r.printSummary()
+	r.completeSummary()
 	o.isPartial = r.summary.Shortfall != ""
+	r.describeCrawl(o)
+	_, _ = io.WriteString(r.output, r.summary.Text())
 	o = r.report(ctx, o)
+	if err := r.endCrawl(o.exitCode() == 0); err != nil {
+		o.historyErr = err
+		o = r.report(ctx, o)
+	}
 	if o.exitsForShortfall() {
 		_, _ = fmt.Fprintf(r.out, "exiting with %d, because %s\n", ExitPartial, terminal.Clean(r.summary.Shortfall))
 	}
@@ -182,6 +191,7 @@ func (r *run) enter() (*exec.Cmd, error) {
 	reportsErr := r.createReports()
 	cmd, prepareErr := r.prepare()
 	command := r.identify()
+	r.commandHash = command.Hash()
 	// Whatever is wrong, the folder says whom to tell.
 	err := folder.Enter(cmp.Or(r.Dir, "."))
 	if err == nil {
@@ -209,7 +219,7 @@ func (r *run) enter() (*exec.Cmd, error) {
 	}
 	down := cleanup.DownOptions{Types: r.Types, Settings: r.settings, Dir: r.Dir}
 	r.fleet = &membership{state: state, locks: locks, cleanup: down, out: r.out}
-	return cmd, nil
+	return cmd, r.beginCrawl(state)
 }
 
 // runAttached runs cmd through the fleet, unless starting ends before there is an exit.
@@ -265,6 +275,9 @@ func (r *run) newAttachment(state *statedir.Dir) (_ *attachment, err error) {
 	}
 	if _, startedByRun := state.BeforeRun(); startedByRun {
 		a.patience = patienceWithHost
+	}
+	if r.crawl != nil {
+		a.hello.History = r.crawl.RunDir
 	}
 	if !r.NoIntercept { // the key is never stored, so the CA ends with the run
 		a.hello.Certificate, a.hello.Key, err = ca.Generate(nil, time.Now())

@@ -17,6 +17,8 @@ import (
 type Summary struct {
 	StartedAt time.Time `json:"startedAt"`
 	EndedAt   time.Time `json:"endedAt"`
+	// CrawlBeganAt is the StartedAt of the crawl's first run. It is zero without --resume.
+	CrawlBeganAt time.Time `json:"crawlBeganAt,omitzero"`
 	// ExitCode is that of "egressfleet run".
 	ExitCode int `json:"exitCode"`
 	// CommandExitCode is nil if the command has not run.
@@ -69,6 +71,11 @@ type Summary struct {
 	LeftBehind    string            `json:"-"` // a program that has outlived the command
 
 	MissingFile string `json:"-"` // as typed
+
+	// These are only for the advice on --resume.
+	IsUnfinished   bool      `json:"-"`
+	CouldResume    bool      `json:"-"` // the run lacks the flag, and could have had it
+	ResumableUntil time.Time `json:"-"` // zero unless the crawl has saved answers
 
 	hosts   map[string]*host
 	losses  losses

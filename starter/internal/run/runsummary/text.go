@@ -41,6 +41,7 @@ func (s *Summary) Text() string {
 	}
 	if s.hasStartedCommand() {
 		b.WriteString(s.pagesText())
+		b.WriteString(s.resumeText())
 	}
 	b.WriteString(s.failingHostsText())
 	b.WriteString(s.latestErrors())

@@ -81,7 +81,7 @@ func (s *Summary) warnings() []string {
 }
 
 func isDistrusted(site runlink.Site) bool {
-	return site.AbandonedTunnels > 0 && site.Requests == 0 && len(site.Refusals) == 0
+	return site.AbandonedTunnels > 0 && site.Requests+site.FromDisk == 0 && len(site.Refusals) == 0
 }
 
 func (s *Summary) sitesWhere(matches func(runlink.Site) bool) string {
