@@ -66,15 +66,15 @@ func (h *History) take(r *Request) *http.Response {
 		return nil
 	}
 	// If the answer is of no use, the next one would be out of order. So the site is asked.
-	resp, savedCookies, err := openAnswer(h.index.sources[e.source], &e, r)
+	saved, err := openAnswer(h.index.sources[e.source], &e, r)
 	if err != nil {
 		return nil
 	}
-	hasSameCookies := h.areAlike(r, savedCookies)
-	if hasSameCookies && r.canDecode(resp.Header) {
-		return resp
+	hasSameCookies := h.areAlike(r, saved.cookies)
+	if hasSameCookies && r.canUse(saved) {
+		return saved.Response
 	}
-	_ = resp.Body.Close()
+	_ = saved.Body.Close()
 	if !hasSameCookies {
 		h.giveBack(position) // for the request of another session
 	}

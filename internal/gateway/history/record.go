@@ -24,8 +24,9 @@ import (
 
 const (
 	// These fields of an answer's first record describe its request.
-	keyField     = "Egressfleet-Key"
-	cookiesField = "Egressfleet-Cookies"
+	keyField        = "Egressfleet-Key"
+	cookiesField    = "Egressfleet-Cookies"
+	validatorsField = "Egressfleet-Validators"
 
 	recordEnd = "\r\n\r\n"
 )
@@ -90,6 +91,7 @@ func (s *segment) appendHead(head []byte) []byte {
 		add("Content-Type", "application/http;msgtype=response")
 		add(keyField, hex.EncodeToString(s.request.key[:]))
 		add(cookiesField, s.request.cookies.String())
+		add(validatorsField, s.request.validators)
 	} else {
 		add("WARC-Type", "continuation")
 		add("WARC-Record-ID", urn(uuid.New()))
@@ -124,9 +126,15 @@ var answerReaders = sync.Pool{New: func() any {
 	}
 }}
 
-// openAnswer returns the response of an entry, and the cookies that its request had. It fails unless that request had
-// the key of r.
-func openAnswer(src source, e *entry, r *Request) (_ *http.Response, _ cookies, err error) {
+// answer is a saved response, with the parts of its request that are not in the key.
+type answer struct {
+	*http.Response
+	cookies    cookies
+	validators string
+}
+
+// openAnswer fails unless the entry is intact, and its request had the key of r.
+func openAnswer(src source, e *entry, r *Request) (_ *answer, err error) {
 	a, _ := answerReaders.Get().(*answerReader)
 	defer func() {
 		if err != nil {
@@ -134,23 +142,24 @@ func openAnswer(src source, e *entry, r *Request) (_ *http.Response, _ cookies, 
 		}
 	}()
 	if err := a.openChecked(src, e); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 
 	fields, err := a.nextSegment()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if fields.Get(keyField) != hex.EncodeToString(r.key[:]) {
-		return nil, nil, errDamaged
+		return nil, errDamaged
 	}
 	a.response.Reset(a)
 	resp, err := http1.ReadResponse(a.response, &http.Request{Method: r.method}, new(http1.InterimBudget))
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	resp.Body = &answerBody{Reader: resp.Body, answer: a}
-	return resp, parseCookies(fields[cookiesField]), nil
+	sent := parseCookies(fields[cookiesField])
+	return &answer{Response: resp, cookies: sent, validators: fields.Get(validatorsField)}, nil
 }
 
 // openChecked first reads all of the answer. gzip would notice damage too, but only after the client had got a part.

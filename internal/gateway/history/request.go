@@ -40,6 +40,9 @@ type Request struct {
 	method string
 	// encodings is the Accept-Encoding of a browser, which is not in key. It is nil for any other client.
 	encodings []string
+	// validators has the conditions of a read, which are not in key. A site may ignore them, and so may a history. A
+	// crawler such as "wget --mirror" sends them only once it has the page, and would otherwise get no answer from disk.
+	validators string
 }
 
 type key [16]byte
@@ -69,6 +72,11 @@ func NewRequest(a *Asked) *Request {
 	}
 	r.session = r.cookies.sessionAt(r.site)
 
+	if isRead(r.method) {
+		header := a.HTTP.Header
+		r.validators = strings.Join(slices.Concat(header["If-None-Match"], header["If-Modified-Since"]), ", ")
+	}
+
 	isBrowser := claimsToBeBrowser(a.HTTP.UserAgent())
 	if isBrowser {
 		r.encodings = append([]string{"identity"}, http1.Elements(a.HTTP.Header["Accept-Encoding"])...)
@@ -80,6 +88,8 @@ func NewRequest(a *Asked) *Request {
 }
 
 func (r *Request) isComparable() bool { return r.key != key{} }
+
+func isRead(method string) bool { return method == http.MethodGet || method == http.MethodHead }
 
 func shortHash(text string) uint32 {
 	return uint32(xxhash.Sum64String(text)) //nolint:gosec // any part of a hash will do
@@ -115,7 +125,8 @@ func keyOf(a *Asked, isBrowser bool) key {
 	text := make([]byte, 0, typicalBytes)
 	text = appendWords(text, a.HTTP.Method, a.URL, a.HTTP.Host, a.Route, string(a.Body))
 	for _, name := range names {
-		if isIgnored(name) {
+		isValidator := name == "If-None-Match" || name == "If-Modified-Since"
+		if isIgnored(name) || (isValidator && isRead(a.HTTP.Method)) {
 			continue
 		}
 		for _, value := range a.HTTP.Header[name] {
@@ -178,12 +189,15 @@ func withoutFingerprint(name, value string) string {
 	return value
 }
 
-// canDecode reports whether the client has asked for the encoding of a saved response.
-func (r *Request) canDecode(saved http.Header) bool {
+// canUse reports whether a response suits the headers of r that are not in its key.
+func (r *Request) canUse(saved *answer) bool {
+	if saved.StatusCode == http.StatusNotModified && saved.validators != r.validators {
+		return false
+	}
 	if r.encodings == nil {
 		return true
 	}
-	for _, encoding := range http1.Elements(saved["Content-Encoding"]) {
+	for _, encoding := range http1.Elements(saved.Header["Content-Encoding"]) {
 		if !slices.Contains(r.encodings, strings.ToLower(encoding)) {
 			return false
 		}
