@@ -47,7 +47,7 @@ func (h *plainHandler) replay(w http.ResponseWriter, req *http.Request) (isAnswe
 	req.ContentLength = 0 // the body has been read
 	forwarder := relay.Forwarder{
 		Transport:     savedAnswer{saved},
-		ResponseEnded: replayEnded,
+		ResponseEnded: h.replayEnded,
 		IdleTimeout:   h.settings.limits().IdleTimeout,
 	}
 	forwarder.ServeHTTP(w, req)
@@ -76,11 +76,12 @@ type savedAnswer struct{ resp *http.Response }
 func (s savedAnswer) RoundTrip(*http.Request) (*http.Response, error) { return s.resp, nil }
 
 // replayEnded gives a replayed request its outcome.
-func replayEnded(req *http.Request, end relay.End, _ error) {
+func (h *plainHandler) replayEnded(req *http.Request, end relay.End, _ error) {
 	r := requestOf(req)
 	r.result = proxyerr.ResultOK
 	var loss runlink.Loss
-	isCut := end == relay.Broken || (end != relay.Whole && wasShutDown(req.Context()))
+	// A gateway that stops closes the connections that it has not admitted, which looks as if their clients had left.
+	isCut := end == relay.Broken || (end == relay.ClientLeft && h.stopping.Load())
 	if isCut {
 		r.result = proxyerr.ResultCanceled
 		loss.Miss = runlink.MissedByCut
