@@ -1,12 +1,15 @@
 package history
 
 import (
+	"bytes"
+	"compress/gzip"
 	"flag"
 	"io"
 	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -67,6 +70,54 @@ func TestSave_KeepsBodiesOfAnyLength(t *testing.T) {
 	for _, length := range lengths {
 		require.True(t, c.ask("GET /a") == noise(length), length) //nolint:testifylint // a difference would fill the log
 	}
+}
+
+func TestSave_SplitsOnlyALongAnswerIntoSegments(t *testing.T) {
+	c := newCrawl(t)
+	const head = "HTTP/1.1 200 OK\r\n\r\n"
+	c.saveRaw("GET /a", head+"a")
+	c.saveRaw("GET /b", head+"b")
+	c.saveRaw("GET /long", head+noise(segmentBytes+20_000))
+
+	var got [][]string
+	for _, path := range c.files("*" + recordSuffix) {
+		stored, err := os.ReadFile(path)
+		require.NoError(t, err)
+		records, err := gzip.NewReader(bytes.NewReader(stored))
+		require.NoError(t, err)
+		text, err := io.ReadAll(records)
+		require.NoError(t, err)
+		fields := regexp.MustCompile(`WARC-(Type|Segment-Number|Segment-Total-Length): \w+`)
+		got = append(got, fields.FindAllString(string(text), -1))
+	}
+	require.Equal(t, [][]string{
+		{
+			"WARC-Type: response", "WARC-Segment-Number: 1",
+			"WARC-Type: continuation", "WARC-Segment-Number: 2", "WARC-Segment-Total-Length: 151091",
+		},
+		{"WARC-Type: response", "WARC-Type: response"},
+	}, got)
+}
+
+// In HTTP/2, the response to HEAD has the length of the body that it lacks, and a read of it may fail.
+func TestSave_NeedsNoEndOfABodyThatDoesNotExist(t *testing.T) {
+	c := newCrawl(t)
+	resp := &http.Response{Status: "200 OK", StatusCode: 200, Header: http.Header{}, ContentLength: 7, Body: http.NoBody}
+	c.Save(parseRequest("HEAD /a"), resp).End()
+	c.resume()
+	require.Empty(t, c.ask("HEAD /a"))
+}
+
+func TestTake_ClosesTheFileOfALongAnswer(t *testing.T) {
+	c := newCrawl(t)
+	c.save("GET /long", noise(2*segmentBytes))
+	c.resume()
+	resp := c.Take(parseRequest("GET /long"))
+	body, _ := resp.Body.(*answerBody)
+	file := body.answer.ownFile
+	require.NoError(t, resp.Body.Close())
+	require.NoError(t, resp.Body.Close())
+	require.ErrorIs(t, file.Close(), os.ErrClosed)
 }
 
 func TestSave_CompressesUnlessTheSiteHas(t *testing.T) {

@@ -285,6 +285,9 @@ func TestTake_AsksTheSiteIfASessionMayHoldAChoice(t *testing.T) {
 			{"POST /search?p=1" + id + "1", "POST /search?p=3" + id + "3", "GET /a" + id + "a"},
 			{"POST /search?p=1" + id + "1", "POST /search?p=2" + id + "(site)", "GET /a" + id + "a"},
 		},
+		"an image that differs each time": {
+			append(north, "GET /beacon"+id+"1", "POST /choose south"+id+"ok", "GET /beacon"+id+"2"), north,
+		},
 		"a browser's beacon": {north, {"POST /beacon now" + id + "(site)", "GET /a" + id + "north"}},
 		"a session of its own": {
 			{"POST /choose north => ok|Set-Cookie: id=1", "GET /a" + id + "north"},
