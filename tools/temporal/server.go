@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"github.com/temporalio/cli/temporalcli/devserver"
+	"go.temporal.io/sdk/worker"
 	"go.temporal.io/server/common/authorization"
 	"go.temporal.io/server/common/cluster"
 	"go.temporal.io/server/common/config"
 	"go.temporal.io/server/common/dynamicconfig"
+	"go.temporal.io/server/common/headers"
 	"go.temporal.io/server/common/log"
 	"go.temporal.io/server/common/membership/static"
 	"go.temporal.io/server/common/primitives"
@@ -45,6 +47,10 @@ func runServer(ctx context.Context, o options) error {
 		}
 		defer browsers.Close()
 	}
+
+	// The server's own workers name their build in each task. Without a name, the SDK hashes this program's 200 MB,
+	// which takes as long as the rest of the start.
+	worker.SetBinaryChecksum(headers.ServerVersion + versionMark)
 
 	identity, err := newIdentity()
 	if err != nil {

@@ -16,11 +16,13 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/interceptor"
 	"go.temporal.io/sdk/log"
+	"go.temporal.io/sdk/worker"
 	"google.golang.org/grpc"
 
 	"github.com/egressfleet/egressfleet/api/fleet"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/internal/telemetry/tracing"
 )
 
@@ -55,6 +57,10 @@ type Conn struct {
 // New returns a Conn, which connects on the first call that passes its gate.
 func New(opts Options) (*Conn, error) {
 	opts.DialTimeout = cmp.Or(opts.DialTimeout, defaultDialTimeout)
+	// Histories name the build that has run each task. Without a name, the SDK hashes the whole program, and so delays
+	// the first task by a third of a second.
+	worker.SetBinaryChecksum(telemetry.Version())
+
 	gate := new(startupGate)
 	options := &opts.Server.Options
 	options.Logger = log.NewStructuredLogger(opts.Log)
