@@ -23,7 +23,10 @@ import (
 const acceptPause = 100 * time.Millisecond
 
 // relayClients connects the owner's clients to the frontend, until l is closed.
-func relayClients(ctx context.Context, l net.Listener, frontend string, identity *identity) {
+//
+// It accepts a client at once, and holds it until started is closed. A client cannot tell whose port this is before it
+// has been accepted, so it would otherwise look again and again, with growing pauses.
+func relayClients(ctx context.Context, l net.Listener, frontend string, identity *identity, started <-chan struct{}) {
 	l = peer.OnlyOwner(l, refuse)
 	dialer := &tls.Dialer{Config: identity.config()}
 	for {
@@ -36,7 +39,10 @@ func relayClients(ctx context.Context, l net.Listener, frontend string, identity
 			_ = sleep.For(ctx, acceptPause)
 			continue
 		}
-		go relay(ctx, client, dialer, frontend)
+		go func() {
+			<-started
+			relay(ctx, client, dialer, frontend)
+		}()
 	}
 }
 

@@ -56,17 +56,19 @@ func runServer(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	server, frontend, err := newServer(o, identity)
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	server, frontend, err := newServer(ctx, o, identity)
 	if err != nil {
 		return err
 	}
+	started := make(chan struct{})
+	go relayClients(ctx, clients, frontend, identity, started)
 	if err := server.Start(); err != nil {
 		return fmt.Errorf("starting the server: %w", err)
 	}
+	close(started)
 
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	go relayClients(ctx, clients, frontend, identity)
 	if browsers != nil {
 		go func() { fail(serveUI(browsers, o)) }()
 	}
@@ -80,8 +82,9 @@ func runServer(ctx context.Context, o options) error {
 	return err
 }
 
-// newServer returns a server on the database, and the address that its frontend will have.
-func newServer(o options, identity *identity) (_ temporal.Server, frontend string, _ error) {
+// newServer returns a server on the database, and the address that its frontend will have. Once ctx is done, the
+// server hands out no more tasks.
+func newServer(ctx context.Context, o options, identity *identity) (_ temporal.Server, frontend string, _ error) {
 	database := databaseConfig(o)
 	if err := prepareDatabase(database, o); err != nil {
 		return nil, "", err
@@ -123,6 +126,7 @@ func newServer(o options, identity *identity) (_ temporal.Server, frontend strin
 		temporal.WithTLSConfigFactory(identity),
 		temporal.WithAuthorizer(authorization.NewNoopAuthorizer()), // whoever has the certificate may do anything
 		temporal.WithDynamicConfigClient(tuning(o.historyEvents)),
+		temporal.WithChainedFrontendGrpcInterceptors(endPolls(ctx)),
 		temporal.WithLogger(newLogger()),
 	)
 	return server, frontend, err
