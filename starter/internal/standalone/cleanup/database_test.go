@@ -2,14 +2,18 @@ package cleanup
 
 import (
 	"context"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/starter/internal/logfile"
 	"github.com/egressfleet/egressfleet/starter/internal/statedir"
@@ -61,4 +65,33 @@ func TestOpenDatabase_StopsATemporalThatNeverAnswers(t *testing.T) {
 	require.True(t, logfile.HasWriter(log))
 	stop()
 	require.False(t, logfile.HasWriter(log))
+}
+
+// laggingDatabase lists its one proxy only from a certain time on.
+type laggingDatabase struct {
+	noDatabase
+	listedAt time.Time
+}
+
+func (d laggingDatabase) List(context.Context, string) ([]v1.Proxy, error) {
+	if time.Now().Before(d.listedAt) {
+		return nil, nil
+	}
+	return make([]v1.Proxy, 1), nil
+}
+
+func TestReadCurrentDatabase_WaitsForVisibilityOnlyWithACloud(t *testing.T) {
+	for _, hasCloud := range []bool{false, true} {
+		f := newDownFixture(t)
+		if hasCloud {
+			f.up(f.cloud("a").Provider("cloud"))
+		}
+		c, err := folderCleaner(f.state, downOptions(), io.Discard)
+		require.NoError(t, err)
+		synctest.Test(t, func(t *testing.T) {
+			database := laggingDatabase{listedAt: time.Now().Add(time.Second)}
+			require.NoError(t, c.readCurrentDatabase(t.Context(), database))
+			require.Equal(t, hasCloud, len(c.proxies) == 1)
+		})
+	}
 }
