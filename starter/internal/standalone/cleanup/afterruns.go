@@ -63,6 +63,7 @@ func AfterRuns(ctx context.Context, opts DownOptions, out io.Writer) (err error)
 	c.sparesUnknown = true
 	c.flags = state.ProviderFlags()
 	c.hadDatabase = before == statedir.HadDatabase
+	c.isDatabaseOfRuns = before == statedir.HadNothing
 	hasProviders := len(c.record.Backends()) > 0 // a folder may have only a list
 	if hasProviders {
 		c.logf("deleting the instances of %s …", c.installation)

@@ -152,3 +152,35 @@ func TestAfterRuns_SweepsAnUnusedProviderThatAnswers(t *testing.T) {
 	require.NoError(t, AfterRuns(t.Context(), downOptions(), new(strings.Builder)))
 	require.Empty(t, spare.Resources())
 }
+
+func TestAfterRuns_StartsTemporalUnlessTheRunsCanHaveCreatedNothing(t *testing.T) {
+	for name, row := range map[string]struct {
+		before                  statedir.BeforeRun
+		hadProvider, lostRecord bool
+		wantStart               bool
+	}{
+		"only a list":           {before: statedir.HadNothing},
+		"an earlier database":   {before: statedir.HadDatabase, wantStart: true},
+		"a provider for a time": {before: statedir.HadNothing, hadProvider: true, wantStart: true},
+		"a lost record":         {before: statedir.HadNothing, lostRecord: true, wantStart: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newDownFixture(t)
+			_, temporal := withTemporal(t, `echo >"$0.started"; exit 2`)
+			if row.hadProvider {
+				f.up(f.cloud("a").Provider("cloud"))
+			}
+			f.up()
+			require.NoError(t, os.WriteFile(f.state.Path(statedir.DatabaseFile), []byte("data"), 0o600))
+			require.NoError(t, f.state.SaveBeforeRun(row.before))
+			if row.lostRecord {
+				require.NoError(t, os.Remove(f.state.Path(statedir.RecordFile)))
+			}
+
+			err := AfterRuns(t.Context(), downOptions(), new(strings.Builder))
+			require.Equal(t, row.lostRecord, err != nil, err)
+			_, err = os.Stat(temporal + ".started")
+			require.Equal(t, row.wantStart, err == nil)
+		})
+	}
+}
