@@ -118,6 +118,7 @@ func stopFleet(
 	ctx, cancel := wait.WithTimeout(ctx, workerTimeout+afterWorkerTimeout)
 	defer cancel()
 
+	began := time.Now()
 	stopped := false
 	announced := false
 	for {
@@ -143,7 +144,7 @@ func stopFleet(
 			_, _ = fmt.Fprintf(out, "waiting, because %v …\n", statedir.ErrFolderInUse)
 		}
 
-		if sleep.For(ctx, wait.Interval) != nil {
+		if sleep.For(ctx, wait.Delay(began)) != nil {
 			return nil, fmt.Errorf(`%w; nothing was deleted; find that process with "lsof .", stop it and try again (%w)`,
 				err, context.Cause(ctx))
 		}

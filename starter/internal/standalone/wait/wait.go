@@ -12,9 +12,17 @@ import (
 const (
 	// Interval is the delay between two attempts.
 	Interval = 250 * time.Millisecond
+	// minDelay is the shortest result of Delay.
+	minDelay = 10 * time.Millisecond
 	// CallTimeout bounds one attempt.
 	CallTimeout = 5 * time.Second
 )
+
+// Delay replaces Interval where an attempt is cheap, and the wait is usually short. It is a tenth of the time since
+// began, so it adds little to a short wait, and reaches Interval in a long one.
+func Delay(began time.Time) time.Duration {
+	return min(max(time.Since(began)/10, minDelay), Interval)
+}
 
 // Poll calls try until it returns nil or ctx is done.
 func Poll(ctx context.Context, try func(context.Context) error) error {
