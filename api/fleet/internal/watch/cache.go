@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/fleet/temporalerr"
 	"github.com/egressfleet/egressfleet/api/fleet/visibility"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/timing"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/fleeterr"
 	"github.com/egressfleet/egressfleet/internal/fleetview"
@@ -21,9 +22,12 @@ import (
 const (
 	// defaultLag is the Visibility delay that is tolerated without missing a change.
 	defaultLag = time.Minute
-	// FollowSince pauses for restFactor times the duration of the last update, within these bounds.
-	restFactor       = 3
-	minRest, maxRest = 750 * time.Millisecond, 5 * time.Second
+	// FollowSince pauses for restFactor times the duration of the last update, but for no longer than maxRest.
+	restFactor = 3
+	maxRest    = 5 * time.Second
+	// minRest is the shortest pause between two updates for FollowSince. An update for Follow does not begin it, or the
+	// view of a gateway, which calls that every second, would delay the first round of nearly every new Pool.
+	minRest = 750 * time.Millisecond
 )
 
 // Cache is an incrementally updated copy of all proxies. It is safe for concurrent use.
@@ -85,7 +89,9 @@ func (c *Cache) FollowSince(ctx context.Context, t time.Time) (fleetview.Listing
 	for c.updatedAt.Before(t) {
 		rest := c.restUntil.Sub(c.now())
 		if rest <= 0 {
-			return c.follow(ctx)
+			listing, err := c.follow(ctx)
+			c.restFor(minRest)
+			return listing, err
 		}
 		c.mu.Unlock()
 		select {
@@ -103,7 +109,7 @@ func (c *Cache) FollowSince(ctx context.Context, t time.Time) (fleetview.Listing
 func (c *Cache) follow(ctx context.Context) (fleetview.Listing, error) {
 	start := c.now()
 	err := c.update(ctx)
-	c.restUntil = c.now().Add(min(max(restFactor*c.now().Sub(start), minRest), maxRest))
+	c.restFor(min(restFactor*c.now().Sub(start), maxRest))
 	if err != nil {
 		return fleetview.Listing{}, err
 	}
@@ -112,6 +118,11 @@ func (c *Cache) follow(ctx context.Context) (fleetview.Listing, error) {
 		c.listing = fleetview.Listing{Revision: c.store.revision, Proxies: c.store.proxies()}
 	}
 	return c.listing, nil
+}
+
+// restFor never shortens a pause.
+func (c *Cache) restFor(d time.Duration) {
+	c.restUntil = timing.Latest(c.restUntil, c.now().Add(d))
 }
 
 // update refreshes the store. A full scan is followed by a poll for changes made during it.

@@ -658,13 +658,22 @@ func TestFollowSince_SharesUpdatesAndPausesBetweenThem(t *testing.T) {
 	v.advance(time.Millisecond)
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err = c.FollowSince(cancelled, before.Add(time.Millisecond))
-	require.ErrorIs(t, err, context.Canceled, "it waits for the pause to end")
+	listing, err = c.FollowSince(cancelled, c.now())
+	require.NoError(t, err, "a quick update for Follow begins no pause")
+	require.Len(t, listing.Proxies, 2)
+
+	v.advance(time.Millisecond)
+	_, err = c.Follow(t.Context())
+	require.NoError(t, err)
+	v.start("c", "c1")
+	v.advance(time.Millisecond)
+	_, err = c.FollowSince(cancelled, c.now())
+	require.ErrorIs(t, err, context.Canceled, "it waits for the pause to end, which Follow does not shorten")
 
 	v.advance(minRest)
-	listing, err = c.FollowSince(t.Context(), before.Add(time.Millisecond))
+	listing, err = c.FollowSince(t.Context(), c.now())
 	require.NoError(t, err)
-	require.Len(t, listing.Proxies, 2)
+	require.Len(t, listing.Proxies, 3)
 }
 
 // Visibility records the close of a run and the start of the next one separately.
