@@ -147,3 +147,49 @@ func TestRefresh_DoesNotHoldProxiesBackForPools(t *testing.T) {
 		require.Len(t, state.Proxies, 2)
 	})
 }
+
+// troubledSource is a limitedSource whose listing of the proxies takes time, and may fail.
+type troubledSource struct {
+	limitedSource
+	delay time.Duration
+	err   error
+}
+
+func (s *troubledSource) Follow(ctx context.Context) (Listing, error) {
+	listing, _ := s.limitedSource.Follow(ctx)
+	<-time.After(s.delay)
+	return listing, s.err
+}
+
+func TestHurry_RefreshesEarlyUnlessVisibilityIsInTrouble(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		delay                      time.Duration
+		err                        error
+		wantFollows, wantPoolLists int64
+	}{
+		"quick":   {wantFollows: 15, wantPoolLists: 15},
+		"slow":    {delay: 100 * time.Millisecond, wantFollows: 2, wantPoolLists: 2},
+		"failing": {err: fleeterr.ErrUnavailable, wantFollows: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				source := &troubledSource{delay: row.delay, err: row.err}
+				source.limit = rate.NewLimiter(rate.Inf, 0)
+				view := New(source, Options{Clock: SystemClock{}, Logger: slog.New(slog.DiscardHandler)})
+				var running sync.WaitGroup
+				running.Go(func() { view.Run(t.Context(), func() bool { return true }) })
+				t.Cleanup(running.Wait)
+
+				for range 70 { // ends before the first tick
+					<-time.After(hurriedPause / 5)
+					view.Hurry()
+				}
+				synctest.Wait()
+				require.Equal(t, row.wantFollows, source.follows.Load())
+				require.Equal(t, row.wantPoolLists, source.poolLists.Load())
+			})
+		})
+	}
+}

@@ -35,6 +35,7 @@ type poolCache struct {
 	listedAt time.Time
 	wantedAt time.Time // of the last ListPools
 	listErr  error     // of the last listing
+	expired  bool      // the next refresh lists them, however recent they are
 	written  map[proxyKey]writtenPool
 }
 
@@ -122,7 +123,15 @@ func (c *poolCache) due(now time.Time) (map[proxyKey]writtenPool, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	elapsed := now.Sub(c.listedAt)
-	return maps.Clone(c.written), elapsed < 0 || elapsed >= c.interval(now)
+	isDue := c.expired || elapsed < 0 || elapsed >= c.interval(now)
+	c.expired = false
+	return maps.Clone(c.written), isDue
+}
+
+func (c *poolCache) expire() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.expired = true
 }
 
 func (c *poolCache) interval(now time.Time) time.Duration {

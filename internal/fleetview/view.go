@@ -23,6 +23,8 @@ const (
 	// A watched view spends at most one part in paceFactor on refreshes. The SDK retries a throttled
 	// call after 0.4 s or more, so processes that together exceed Temporal's limit each slow down.
 	paceFactor = 4
+	// hurriedPause is the shortest pause before a refresh that Hurry has asked for.
+	hurriedPause = 50 * time.Millisecond
 
 	minRefreshTimeout = 4 * time.Second
 	maxRefreshTimeout = 30 * time.Second
@@ -52,6 +54,7 @@ type View struct {
 	overlay *overlay
 	pools   poolCache
 	changes notifier
+	hurry   chan struct{} // has a value from Hurry until Run has seen it
 
 	snapshot     atomic.Pointer[Snapshot] // nil until a refresh succeeds
 	lastDuration atomic.Int64             // of the latest refresh, in nanoseconds
@@ -69,6 +72,7 @@ type View struct {
 // New returns an empty View. Call Run to fill it.
 func New(source Source, opts Options) *View {
 	v := &View{source: source, clock: opts.Clock, log: opts.Logger, bans: feedback.New(source, opts)}
+	v.hurry = make(chan struct{}, 1)
 	v.overlay = newOverlay(source, opts.Clock, v.changes.notifySoon)
 	return v
 }
@@ -126,12 +130,45 @@ func (v *View) Run(ctx context.Context, watched func() bool) {
 			last = now
 			v.Refresh(ctx)
 		}
-		select {
-		case <-ctx.Done():
+		if err := v.awaitTick(ctx, ticks); err != nil {
 			return
-		case <-ticks:
 		}
 	}
+}
+
+// Hurry asks Run to refresh the proxies and the Pools before that is due, and returns at once. Run ignores it right
+// after a refresh, and while Visibility is slow or failing. So a caller that is waiting for a change repeats it.
+func (v *View) Hurry() {
+	select {
+	case v.hurry <- struct{}{}:
+	default:
+	}
+}
+
+// awaitTick makes the refreshes that Hurry asks for meanwhile.
+func (v *View) awaitTick(ctx context.Context, ticks <-chan time.Time) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-ticks:
+			return nil
+		case <-v.hurry:
+			if v.mayHurry() {
+				v.pools.expire()
+				v.Refresh(ctx)
+			}
+		}
+	}
+}
+
+func (v *View) mayHurry() bool {
+	last := v.lastAttempt.Load()
+	_, poolsErr := v.pools.status()
+	if last == nil || last.err != nil || poolsErr != nil {
+		return false
+	}
+	return v.clock.Now().Sub(last.endedAt) >= max(paceFactor*last.duration, hurriedPause)
 }
 
 // pace returns the shortest interval between refreshes, given how long the last one took.

@@ -34,6 +34,8 @@ type Options struct {
 	Pools *pooluse.Reporter // nil without Temporal
 	List  *proxylist.File   // nil without an upstream list
 	Bans  *feedback.Store
+	// HurryView, if set, asks for an early refresh of View and Pools. It must not block.
+	HurryView func()
 	// Ledger counts the bytes of budgets. If it is nil, the gateway has one of its own.
 	Ledger *budget.Ledger
 	Peers  *peering.Group // nil without gateway.peers

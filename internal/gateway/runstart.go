@@ -24,6 +24,11 @@ import (
 
 const (
 	exitPollInterval = 100 * time.Millisecond
+	// For the first hurryFor of its wait, a run has the view refreshed early, and looks at it every hurriedPollInterval.
+	// A local exit is ready in less than the second between two usual refreshes. An exit that takes longer is a VM, for
+	// which that second matters little, and whose boot would otherwise cost minutes of listings.
+	hurryFor            = 5 * time.Second
+	hurriedPollInterval = 25 * time.Millisecond
 	// hopelessAfter is how long the gateway believes that a run's exit may come although it sees none on its way. Its view
 	// lags behind a Pool that has just been applied, and behind the status of one that had stalled before a stop.
 	hopelessAfter = 20 * time.Second
@@ -33,6 +38,8 @@ const (
 	startMargin = 3 * time.Second
 	// progressInterval is how often a run is told that nothing has changed.
 	progressInterval = 30 * time.Second
+	// minProgressInterval keeps the quick steps of a local exit from filling the terminal.
+	minProgressInterval = time.Second
 )
 
 // AwaitExit returns once one of a run's exits has answered, and the others that are starting are ready too. A client
@@ -144,10 +151,21 @@ func (s *runStart) awaitFirst(ctx context.Context) error {
 				"the fleet has no Pool, proxy or list entry that --user and --token allow; check them and pool.yaml"))
 		}
 		s.tell(cmp.Or(search.waitingFor, waitingForExit))
-		if err := sleep.For(ctx, max(search.retryAfter, exitPollInterval)); err != nil {
+		if err := s.pause(ctx, search.retryAfter); err != nil {
 			return err
 		}
 	}
+}
+
+// pause returns when it is time for the next look at the fleet, and no sooner than after atLeast.
+func (s *runStart) pause(ctx context.Context, atLeast time.Duration) error {
+	interval := exitPollInterval
+	hurry := s.gateway.opts.HurryView
+	if hurry != nil && time.Since(s.began) < hurryFor {
+		hurry()
+		interval = hurriedPollInterval
+	}
+	return sleep.For(ctx, max(interval, atLeast))
 }
 
 // isMakingRoom reports whether a member is being deleted while more are wanted. Without a surge, that is all that shows
@@ -166,7 +184,7 @@ func (s *runStart) awaitRest(ctx context.Context) error {
 	deadline := time.Now().Add(limit)
 	for s.outlook.Spent == nil && s.boot.Awaited && time.Now().Before(deadline) {
 		s.tell(fmt.Sprintf("%s; the command starts by %s at the latest", s.boot, s.clock(deadline)))
-		if err := sleep.For(ctx, exitPollInterval); err != nil {
+		if err := s.pause(ctx, 0); err != nil {
 			return err
 		}
 		if err := s.refresh(ctx); err != nil {
@@ -193,7 +211,11 @@ func (s *runStart) describe() string {
 
 func (s *runStart) tell(text string) {
 	cause := s.boot.LastProbe()
-	if text == s.toldText && cause == s.toldCause && time.Since(s.toldAt) < progressInterval {
+	interval := minProgressInterval
+	if text == s.toldText && cause == s.toldCause {
+		interval = progressInterval
+	}
+	if time.Since(s.toldAt) < interval {
 		return
 	}
 	s.toldText = text

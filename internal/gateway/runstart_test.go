@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -155,4 +156,47 @@ func TestAwaitExit_WaitsForAPoolToLeaveADeadProvider(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAwaitExit_HurriesTheViewOnlyEarlyInAWait(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		var hurries atomic.Int64
+		l.opts.HurryView = func() { hurries.Add(1) }
+		l.pools.set(poolOfTwo(v1.PoolProgressing))
+		l.start(l.member("shop", "a"), l.member("shop", "b"))
+		require.True(t, l.awaitExit(new(runport.Port)).after(time.Second).done)
+		require.Zero(t, hurries.Load(), "a run that finds its exits costs no listing")
+
+		for name, fleet := range map[string][]*testUpstream{"the first": nil, "the rest": {l.member("shop", "a")}} {
+			l.setFleet(fleet...)
+			w := l.awaitExit(new(runport.Port))
+			w.after(hurryFor)
+			require.Greater(t, hurries.Swap(0), int64(1), name)
+			require.False(t, w.after(time.Minute).done, name)
+			require.Zero(t, hurries.Load(), name)
+
+			l.setFleet(l.member("shop", "a"), l.member("shop", "b"))
+			require.True(t, w.after(time.Second).done, name)
+		}
+	})
+}
+
+func TestAwaitExit_ReportsOnlyTheLastOfQuickSteps(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, l *lab) {
+		l.pools.set(poolOfTwo(v1.PoolProgressing))
+		l.start()
+		w := l.awaitExit(new(runport.Port))
+		w.after(2 * exitPollInterval)
+		booting := l.member("shop", "a")
+		setBooting(booting)
+		l.setFleet(booting)
+		w.after(2 * exitPollInterval)
+		l.setFleet(l.member("shop", "a"))
+
+		progress := w.after(minProgressInterval).progress
+		require.Len(t, progress, 2)
+		assert.Contains(t, progress[1], "1 of 2 exits ready")
+	})
 }

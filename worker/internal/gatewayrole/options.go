@@ -61,6 +61,7 @@ func fixedOptions(cfg config.Config, deps Deps, secret peerlist.Secret) (options
 	if deps.Fleet != nil {
 		options.View = deps.View.Fleet
 		options.Pools = deps.View.PoolUse
+		options.HurryView = deps.View.Fleet.Hurry
 		options.Probe = deps.Fleet.RequestProbe
 		options.ExtendDrain = deps.Fleet.ExtendDrain
 	}
