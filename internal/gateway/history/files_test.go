@@ -238,7 +238,7 @@ func TestTake_NoticesAnEntryOfAnotherRequest(t *testing.T) {
 	require.Equal(t, fromSite, c.ask("GET /b"))
 }
 
-// A history is stored data. This fails if a change to the files or to the keys makes a later release fetch it all again.
+// A history is stored data. This fails if a change to the files or the keys makes a later release fetch it again.
 func TestOpen_ReadsFormat11(t *testing.T) {
 	const stored = "testdata/format11"
 	long := strings.Repeat("long", segmentBytes)

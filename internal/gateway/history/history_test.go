@@ -298,6 +298,19 @@ func TestTake_AsksTheSiteIfASessionMayHoldAChoice(t *testing.T) {
 	}
 }
 
+func TestTake_AsksTheSiteIfManyPagesChangeWithinASession(t *testing.T) {
+	for pages, want := range map[int]string{20: fromSite, 21: "north"} {
+		c := newCrawl(t)
+		for page := range pages {
+			c.save(fmt.Sprintf("GET /%d|Cookie: id=1", page), "north")
+		}
+		c.save("GET /0|Cookie: id=1", "south")
+		c.save("GET /1|Cookie: id=1", "south")
+		c.resume()
+		require.Equal(t, want, c.ask("GET /2|Cookie: id=1"), pages)
+	}
+}
+
 func TestOpen_KnowsTheFormsThatThePreviousWorkerHasSent(t *testing.T) {
 	c := newCrawl(t)
 	c.save("GET /a|Cookie: id=1", "north")

@@ -121,12 +121,7 @@ func loadIndex(dir string, s *sessions) *index {
 	slices.SortFunc(x.entries, func(a, b entry) int {
 		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.order, b.order))
 	})
-
-	for rest := x.entries; len(rest) > 0; {
-		same := leading(rest, rest[0].key)
-		s.examine(same)
-		rest = rest[len(same):]
-	}
+	s.examine(x.entries)
 
 	// This worker may be replacing another in the middle of the run.
 	for _, name := range sourcesIn(dir) {

@@ -41,7 +41,7 @@ func (r *run) beginCrawl(state *statedir.Dir) (err error) {
 
 // endCrawl deletes the history of a finished crawl, and otherwise leaves it to the next run.
 //
-// A run without --resume finishes the crawl too. A later run must not prefer the older answers to what this one has got.
+// A run without --resume finishes the crawl too, so that no later run goes back to the older answers.
 func (r *run) endCrawl(isFinished bool) (err error) {
 	switch {
 	case isFinished && r.crawl != nil:
