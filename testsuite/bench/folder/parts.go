@@ -50,10 +50,10 @@ func newPart(name, description string, figures []runner.Figure, measure measurem
 // Start measures `run -- true`, from its start to its exit.
 func Start() runner.Part {
 	return newPart("start", "Time of `run -- true` with local proxies.", []runner.Figure{
-		{Name: onNew, Unit: "s", Limit: runner.AtMost(10)},
+		{Name: onNew, Unit: "s", Limit: runner.AtMost(5)},
 		{Name: onReady, Unit: "s", Limit: runner.AtMost(2)}, // the gateway's view may be a second behind
 		{Name: onRunning, Unit: "s", Limit: runner.AtMost(1)},
-		{Name: onStopped, Unit: "s", Limit: runner.AtMost(10)},
+		{Name: onStopped, Unit: "s", Limit: runner.AtMost(3)},
 	}, measureStart)
 }
 
