@@ -6,6 +6,12 @@
 // Seven kinds of crawler, which exit with 0 whatever they lose, meet seeded faults of the exits, the worker and the
 // site. If a crawler's output differs from that of its crawl without faults, the run must not exit with 0.
 //
+// # Resuming
+//
+// Crawls with --resume are stopped in every way, and run again. The output must then equal that of a crawl that was
+// never stopped, and the site's log shows what was asked twice. The site decides where a crawl stops, by holding its
+// requests, so the speed of the machine changes no result.
+//
 // # Outages
 //
 // The suite takes every exit away from a crawl in four ways:

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -42,6 +43,18 @@ func newFolder(t *testing.T) *folder {
 	return f
 }
 
+// subtest gives test a view of f whose helpers fail only the subtest.
+func (f *folder) subtest(name string, test func(t *testing.T, f *folder)) {
+	f.T.Run(name, func(t *testing.T) {
+		env := *f.Env
+		env.T = t
+		env.Vars = slices.Clone(env.Vars)
+		view := &folder{Env: &env, runs: f.runs}
+		defer func() { f.runs = view.runs }()
+		test(t, view)
+	})
+}
+
 // summary is the part of the file of --summary that the tests read.
 type summary struct {
 	ExitCode                  int
@@ -65,11 +78,13 @@ type summary struct {
 		Instances int
 	}
 	Warnings []string
+
+	StartedAt, CrawlBeganAt time.Time
 }
 
 type traffic struct {
 	Name               string
-	Requests           int
+	Requests, FromDisk int
 	Failures, Refusals map[string]int
 }
 
