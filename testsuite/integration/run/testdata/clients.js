@@ -48,11 +48,13 @@ const clients = {
   },
 
   async agent() {
-    const { Agent, get } = await import(urls[0].startsWith('https:') ? 'node:https' : 'node:http')
     const { text } = await import('node:stream/consumers')
-    const agent = new Agent({ keepAlive: true, proxyEnv: process.env })
-    for (const url of urls) {
-      console.log(await text(await new Promise((resolve) => get(url, { agent }, resolve))))
+    for (const [scheme, pages] of Map.groupBy(urls, (url) => url.split(':')[0])) {
+      const { Agent, get } = await import(`node:${scheme}`)
+      const agent = new Agent({ keepAlive: true, proxyEnv: process.env })
+      for (const url of pages) {
+        console.log(await text(await new Promise((resolve) => get(url, { agent }, resolve))))
+      }
     }
   },
 
