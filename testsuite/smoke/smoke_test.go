@@ -18,7 +18,7 @@ import (
 
 func TestFleet_CarriesRequestsFromInitToDown(t *testing.T) {
 	devserver.Need(t)
-	site := testsite.Start(t, testsite.Options{}).Plain
+	site := testsite.Start(t, testsite.Options{})
 
 	env := fleettest.New(t)
 	env.Bin = t.TempDir()
@@ -42,13 +42,20 @@ func TestFleet_CarriesRequestsFromInitToDown(t *testing.T) {
 	require.Equal(t, "\x04\x00\x02\x02", env.Read("state/temporal.db")[16:20], "Temporal has applied both pragmas")
 
 	gateway := fmt.Sprintf("http://pool-default:%s@127.0.0.1:%d", strings.TrimSpace(env.Read("token")), gatewayPort)
-	exit := fleettest.Fetch(t, gateway, site.URL, nil)
+	exit := fleettest.Fetch(t, gateway, site.Plain.URL, nil)
 	require.Contains(t, env.Run("egressfleet", "get", "-o", "json"), `"`+exit+`"`, "the site sees a proxy's address")
 
 	require.Equal(t, http.StatusUnauthorized, fleettest.StatusThrough(t, gateway, up.WebUI()),
 		"a proxy runs as the owner, but does not count as the owner")
 
 	require.Contains(t, env.RunWithoutPages("--", "sh", "-c", "echo $https_proxy"), "http://127.0.0.1:")
+
+	resumed := []string{"run", "--resume", "1h", "--no-proxy", "", "--", "sh", "-c", `curl -fsS $0 && test -e whole`}
+	resumed = append(resumed, site.Plain.URL+"/resumed")
+	env.CLIFails(resumed...)
+	env.Write("whole", "")
+	require.Contains(t, env.CLI(resumed...), "Resumed: 1 answer from disk")
+	require.Equal(t, 1, testsite.CountBy(site.Visits(), testsite.ByPath)["/resumed"])
 
 	env.RequireDeclaredState()
 
