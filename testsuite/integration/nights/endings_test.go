@@ -3,10 +3,8 @@
 package nights
 
 import (
-	"encoding/json"
 	"os"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -81,9 +79,7 @@ func TestEnding_ByALostFleetLeavesNoVM(t *testing.T) {
 	takeTurn(t)
 	f := newFixture(t, "aws", slowcloud.Profile{}, 1, 5)
 	run := f.startEndlessCrawl()
-	var host struct{ PID int }
-	require.NoError(t, json.Unmarshal([]byte(f.Read("state/running.json")), &host))
-	require.NoError(t, syscall.Kill(host.PID, syscall.SIGKILL))
+	f.killFleet()
 	f.requireEndedBy(run, "the loss of the fleet")
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -53,13 +54,14 @@ type fixture struct {
 	cloud  *slowcloud.Cloud
 	site   *testsite.Site
 	alerts *output.Log
+	// pages replaces serveAddress for the crawler's requests, if it is set.
+	pages atomic.Pointer[testsite.Answer]
 }
 
 func newFixture(t *testing.T, providerType string, profile slowcloud.Profile, replicas, maxInstances int) *fixture {
 	t.Helper()
 	f := &fixture{cloud: slowcloud.Start(t, providerType, profile), alerts: new(output.Log)}
-	isPage := func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/page/") }
-	f.site = testsite.Start(t, testsite.Options{Answer: serveAddress, Logs: isPage})
+	f.site = testsite.Start(t, testsite.Options{Answer: f.serve, Logs: isPage})
 	owner := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(f.alerts, r.Body)
 	}))
@@ -76,6 +78,16 @@ func newFixture(t *testing.T, providerType string, profile slowcloud.Profile, re
 	f.Edit("providers.yaml", "maxInstances: 5", fmt.Sprint("maxInstances: ", maxInstances))
 	f.Edit("pool.yaml", "replicas: 2", fmt.Sprint("replicas: ", replicas))
 	return f
+}
+
+func isPage(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/page/") }
+
+func (f *fixture) serve(w http.ResponseWriter, r *http.Request, v testsite.Visit) {
+	if answer := f.pages.Load(); answer != nil && isPage(r) {
+		(*answer)(w, r, v)
+		return
+	}
+	serveAddress(w, r, v)
 }
 
 // serveAddress makes the site a health target too. It gives this machine an address that is reserved for documentation.

@@ -8,6 +8,9 @@
 // leave no VM. The VMs and the cost in its summary must agree with the cloud's invoice. A night without faults must
 // also print no warning, use every VM, and start its command soon after the last boot.
 //
+// Further nights run with --resume, and are stopped at seeded pages in seeded ways. They are started again until the
+// crawl is whole. The site may serve a page twice only if it was on its way at a stop.
+//
 // The suite takes half an hour. The nights that wait for a time limit start at once, and the others take turns.
 package nights
 
