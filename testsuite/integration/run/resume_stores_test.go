@@ -114,6 +114,35 @@ func TestResume_GivesEachStoreItsOwnPrices(t *testing.T) {
 			first:  "choose north; prices 1 2 3",
 			second: "choose south; prices 1 2 3; choose north; prices 1 2 3",
 		},
+		"one session without a login, with a lost page": {
+			first:     "choose north; prices 1 2 3; choose south; prices 1 2 3",
+			lostPrice: "/2 north",
+		},
+		"one session, with a lost page, stopped just after the second choice": {
+			first:     "login; choose north; prices 1 2 3; choose south",
+			lostPrice: "/2 north",
+			second:    inOneSession,
+		},
+		"one session, with a lost page, and other pages in each store": {
+			first:     "login; choose north; prices 1 2; choose south; prices 3 4",
+			lostPrice: "/2 north",
+		},
+		"one session, whose only page is lost": {
+			first:     "login; choose north; prices 1; choose south; prices 1",
+			lostPrice: "/1 north",
+		},
+		"one session, chosen by a link, with a lost page": {
+			first:     "login; visit '/choose?north'; prices 1 2 3; visit '/choose?south'; prices 1 2 3",
+			lostPrice: "/2 north",
+		},
+		"one session, chosen by a link, in the other order": {
+			first:  "login; visit '/choose?north'; prices 1 2 3",
+			second: "login; visit '/choose?south'; prices 1 2 3; visit '/choose?north'; prices 1 2 3",
+		},
+		"one session, with another second store": {
+			first:  "login; choose north; prices 1 2; choose south; prices 3 4",
+			second: "login; choose north; prices 1 2; choose west; prices 3 4",
+		},
 	} {
 		f.subtest(name, func(_ *testing.T, f *folder) { crawl.requireRightPrices(f) })
 	}
