@@ -44,7 +44,7 @@ func newPlainHandler(d *dispatcher, watch *banwatch.Watch, stopping *atomic.Bool
 		SinceHeld:      func(req *http.Request) time.Duration { return requestOf(req).ticket.SinceHeldForSite() },
 		ResponseEnded: func(req *http.Request, end relay.End, err error) {
 			r := requestOf(req)
-			r.saving.End()
+			r.isSaved = r.saving.End()
 			d.answered(req.Context(), r, end, err)
 		},
 		Count: func(req *http.Request, sent, received int64) {

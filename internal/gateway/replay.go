@@ -28,12 +28,13 @@ func (h *plainHandler) replay(w http.ResponseWriter, req *http.Request) (isAnswe
 	if !h.admission.AllowsHosts(r.grant, r.site, r.interceptedHost()) {
 		return false
 	}
-	r.inHistory = r.forHistory(req)
-	saved := r.client.Run.History.Take(r.inHistory)
+	r.compared = r.forHistory(req)
+	saved := r.client.Run.History.Take(r.compared)
 	if saved == nil {
 		return false
 	}
 	defer saved.Body.Close()
+	r.isSaved = true
 	// A long answer takes a while to check. A client that has given up meanwhile lacks its page, as admit will find.
 	if req.Context().Err() != nil || r.ticket.ClientLeft() {
 		return false
@@ -91,10 +92,17 @@ func (h *plainHandler) replayEnded(req *http.Request, end relay.End, _ error) {
 	r.client.Run.Record(new(r.resultOf(loss)))
 }
 
+// noteIfUnsaved follows the outcome of a request. One that a rule has refused would only be refused again.
+func (r *request) noteIfUnsaved(o *outcome) {
+	if r.compared != nil && !r.isSaved && o.loss.Miss != runlink.MissedByRule {
+		r.client.Run.History.NoteUnsaved(r.compared)
+	}
+}
+
 // beginSaving copies a site's response to the history, unless its status leaves the page missing.
 func (r *request) beginSaving(resp *http.Response) {
 	isAnswer := r.answer.outcome == sitestats.OK && resp.StatusCode != http.StatusRequestTimeout
-	if r.inHistory != nil && isAnswer {
-		r.saving = r.client.Run.History.Save(r.inHistory, resp)
+	if r.compared != nil && isAnswer {
+		r.saving = r.client.Run.History.Save(r.compared, resp)
 	}
 }

@@ -62,8 +62,10 @@ type request struct {
 	intent
 
 	// These are nil unless the request is that of a run with a history; see replay.go.
-	inHistory *history.Request
-	saving    *history.Saving
+	compared *history.Request
+	saving   *history.Saving
+	// isSaved is set once the request's answer has been saved or replayed.
+	isSaved bool
 
 	// robotsPass is set before the first attempt, if the site's rule obeys robots.txt.
 	robotsPass robotsguard.Pass

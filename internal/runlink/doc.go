@@ -13,7 +13,7 @@
 //	worker → run   Counted, whenever there has been traffic
 //	worker → run   Overloaded, if the command sends a site more at once than fits its timeout
 //	worker → run   NoExit, again and again while the command's requests find no working exit
-//	worker → run   NotSaving, once, if it cannot write to the run's history
+//	worker → run   OfHistory, if it cannot write to the run's history, or sets a site's answers aside
 //	worker → run   Holding, whenever it has let requests wait for a site's long pause
 //	run → worker   its progress, when the command starts, when the figures change, and on every new link
 //	run → worker   a WindDown, each time that the command is asked to end

@@ -66,8 +66,8 @@ const (
 	// NoExit says that a request of the command is waiting for a working exit, or has failed for want of one. Text
 	// says why there is none. The Counted of the same period follows it.
 	NoExit Kind = "noExit"
-	// NotSaving says in Text why the worker adds no more answers to the run's history.
-	NotSaving Kind = "notSaving"
+	// OfHistory has in Text a warning about the run's history. The next worker may repeat it.
+	OfHistory Kind = "history"
 	// Holding has Holds, which the run must pass on in its next Hello.
 	Holding Kind = "holding"
 )

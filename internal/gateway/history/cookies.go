@@ -64,30 +64,41 @@ func (s siteID) hashWith(text string) uint32 {
 
 func (s siteID) cookie(name string) cookieID { return cookieID(s.hashWith(name)) }
 
-// replacedBy reports whether c has another value of a cookie that a response sets.
-func (c cookies) replacedBy(set *http.Cookie) bool {
-	return slices.ContainsFunc(c, func(pair string) bool {
-		name, value, _ := strings.Cut(pair, "=")
-		return name == set.Name && strings.Trim(value, `"`) != set.Value
+func (c cookies) valueOf(name string) (_ string, isFound bool) {
+	for _, pair := range c {
+		if value, isNamed := strings.CutPrefix(pair, name+"="); isNamed {
+			return strings.Trim(value, `"`), true
+		}
+	}
+	return "", false
+}
+
+// areEndedBy reports whether a response deletes one of the cookies, as that to a link for logging out does.
+func (c cookies) areEndedBy(set []*http.Cookie, now time.Time) bool {
+	return slices.ContainsFunc(set, func(cookie *http.Cookie) bool {
+		_, wasSent := c.valueOf(cookie.Name)
+		lifetime, isLimited := lifetimeOf(cookie, now)
+		return wasSent && isLimited && lifetime <= 0
 	})
 }
 
 // changesBy lists a cookie once if the response to r replaces it, and enoughChanges times if it is brief.
 //
 // A form or a redirect that sets a cookie is how a client logs in or chooses a store, so those show nothing.
-func changesBy(r *Request, resp *http.Response, now time.Time) (changes []cookieID) {
-	isRedirect := resp.StatusCode >= http.StatusMultipleChoices && resp.StatusCode < http.StatusBadRequest
+func changesBy(r *Request, status int, set []*http.Cookie, now time.Time) (changes []cookieID) {
+	isRedirect := status >= http.StatusMultipleChoices && status < http.StatusBadRequest
 	if r.method != http.MethodGet || isRedirect {
 		return nil
 	}
-	for _, set := range resp.Cookies() {
-		id := r.site.cookie(set.Name)
-		lifetime, isLimited := lifetimeOf(set, now)
+	for _, cookie := range set {
+		id := r.site.cookie(cookie.Name)
+		sent, wasSent := r.cookies.valueOf(cookie.Name)
+		lifetime, isLimited := lifetimeOf(cookie, now)
 		switch {
 		case isLimited && lifetime <= 0: // many sites delete their login's cookie on each page for a visitor
 		case isLimited && lifetime <= briefLifetime:
 			changes = append(changes, slices.Repeat([]cookieID{id}, enoughChanges)...)
-		case r.cookies.replacedBy(set):
+		case wasSent && sent != cookie.Value:
 			changes = append(changes, id)
 		}
 	}
@@ -104,9 +115,11 @@ func lifetimeOf(c *http.Cookie, now time.Time) (_ time.Duration, isLimited bool)
 // cookieChanges counts what changesBy has listed.
 type cookieChanges map[cookieID]int
 
+func (changes cookieChanges) mayDiffer(site siteID, name string) bool {
+	return changes[site.cookie(name)] >= enoughChanges
+}
+
 // lasting returns the cookies that must be equal in any case.
 func (changes cookieChanges) lasting(site siteID, all cookies) cookies {
-	return slices.DeleteFunc(slices.Clone(all), func(pair string) bool {
-		return changes[site.cookie(nameOf(pair))] >= enoughChanges
-	})
+	return slices.DeleteFunc(slices.Clone(all), func(pair string) bool { return changes.mayDiffer(site, nameOf(pair)) })
 }

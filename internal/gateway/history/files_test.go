@@ -29,7 +29,7 @@ func (c *crawl) files(pattern string) []string {
 
 // noise returns a text without a space or a bar, which hardly shrinks.
 func noise(length int) string {
-	random := rand.New(rand.NewPCG(1, 2)) //nolint:gosec // it must be repeatable
+	random := rand.New(rand.NewPCG(1, 2))
 	text := make([]byte, length)
 	for i := range text {
 		text[i] = byte('A' + random.IntN(58))
@@ -145,7 +145,7 @@ func TestSave_KeepsNothingOfWhatItCannotRepeat(t *testing.T) {
 		c.saveRaw("GET /a", response)
 		require.Empty(t, c.files("*"), name)
 		require.False(t, HasAnswers(c.runDir()), name)
-		require.NoError(t, c.TakeFailure(), name)
+		require.Empty(t, c.TakeWarnings(), name)
 	}
 }
 
@@ -172,7 +172,7 @@ func TestSave_StopsOnceOnAFailure(t *testing.T) {
 		c := newCrawl(t)
 		c.store.freeSpace = func(string) (_, _ uint64) { return 1 << 30, 1 << 40 }
 		c.save("GET /before", "saved")
-		require.NoError(t, c.TakeFailure(), name)
+		require.Empty(t, c.TakeWarnings(), name)
 
 		fail(c)
 		r := parseRequest("GET /long")
@@ -186,8 +186,8 @@ func TestSave_StopsOnceOnAFailure(t *testing.T) {
 		require.NoError(t, resp.Body.Close())
 		c.save("GET /after", "saved")
 
-		require.Error(t, c.TakeFailure(), name)
-		require.NoError(t, c.TakeFailure(), name)
+		require.Len(t, c.TakeWarnings(), 1, name)
+		require.Empty(t, c.TakeWarnings(), name)
 		require.Empty(t, c.files("*"+PartSuffix), name)
 		c.resume()
 		got := []string{c.ask("GET /before"), c.ask("GET /long"), c.ask("GET /after")}
@@ -207,7 +207,7 @@ func TestTake_GivesTheRightAnswerOrNoneAfterAnyDamage(t *testing.T) {
 			return text
 		},
 	}
-	random := rand.New(rand.NewPCG(3, 4)) //nolint:gosec // it must be repeatable
+	random := rand.New(rand.NewPCG(3, 4))
 	for round := range 150 {
 		c := newCrawl(t)
 		for _, path := range []string{"/a", "/b", "/long", "/c"} {

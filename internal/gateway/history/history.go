@@ -6,22 +6,26 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"sync/atomic"
 )
+
+const maxWarnedSites = 3
 
 // History is one worker's view of a crawl's history, for one run. It is safe for concurrent use.
 type History struct {
-	store          *store
-	isFailureTaken atomic.Bool
+	store *store
 
 	mu       sync.Mutex
-	index    *index // of which only entry.isUsed changes
+	index    *index // of which only entry.isUsed and setAside change
 	sessions *sessions
 	// used shares entry.isUsed with the run's other workers. It is nil if it cannot be created, as on a full disk.
 	used *os.File
+
+	warnings       []string
+	warnedOf       []siteID
+	isFailureTaken bool
 }
 
-// Open takes the directory of a run. What cannot be read is left out, and TakeFailure reports what cannot be written.
+// Open takes the directory of a run. What cannot be read is left out, and TakeWarnings reports what cannot be written.
 func Open(dir string) *History {
 	h := &History{store: newStore(dir), sessions: newSessions()}
 	h.index = loadIndex(dir, h.sessions)
@@ -38,12 +42,20 @@ func (h *History) Close() {
 	_ = h.used.Close() // which a nil file allows
 }
 
-// TakeFailure returns why no more answers are saved, but only once. It returns nil if h is.
-func (h *History) TakeFailure() error {
-	if h == nil || !h.store.hasStopped() || h.isFailureTaken.Swap(true) {
+// TakeWarnings returns what the run's user should know, each warning once. It returns none if h is nil.
+func (h *History) TakeWarnings() []string {
+	if h == nil {
 		return nil
 	}
-	return *h.store.failure.Load()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	taken := h.warnings
+	h.warnings = nil
+	if failure := h.store.failure.Load(); failure != nil && !h.isFailureTaken {
+		h.isFailureTaken = true
+		taken = append(taken, "--resume saves no more answers, and the crawl goes on: "+(*failure).Error())
+	}
+	return taken
 }
 
 // Take returns the saved answer to r, whose body the caller must close. It returns nil if r must be sent to the site.
@@ -52,12 +64,51 @@ func (h *History) Take(r *Request) *http.Response {
 		return nil
 	}
 	resp := h.take(r)
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	if r.kind == kindForm {
-		h.mu.Lock()
-		defer h.mu.Unlock()
 		h.sessions.noteForm(r, resp != nil)
 	}
+	if h.sessions.hasChoices[r.site] {
+		h.noteSetAside(r)
+	}
 	return resp
+}
+
+// noteSetAside follows each request to a site whose answers are set aside. It needs the lock.
+func (h *History) noteSetAside(r *Request) {
+	if h.index.setAside[r.site] {
+		delete(h.index.setAside, r.site)
+		h.mark(&entry{site: r.site, kind: kindAnew})
+	}
+
+	// At the end of its answers, a crawl sends new forms as a matter of course.
+	answers, _ := h.index.find(r.key)
+	isRepeat := slices.ContainsFunc(answers, func(e entry) bool { return !e.isUsed })
+	if !isRepeat || len(h.warnedOf) == maxWarnedSites || slices.Contains(h.warnedOf, r.site) {
+		return
+	}
+	h.warnedOf = append(h.warnedOf, r.site)
+	h.warnings = append(h.warnings, "--resume asks "+r.siteName+" again for pages that it has saved, "+
+		"because they may depend on a form or a link that has changed the crawler's session")
+}
+
+// NoteUnsaved records that a request which the next run will send again has ended without a saved answer.
+func (h *History) NoteUnsaved(r *Request) {
+	if r.kind == kindPage && r.session != 0 {
+		h.mark(&entry{key: r.key.short(), site: r.site, session: r.session, kind: kindUnsaved})
+	}
+}
+
+// mark adds an entry without a record.
+func (h *History) mark(e *entry) {
+	if h.store.hasStopped() {
+		return
+	}
+	if err := h.store.add(e, nil, nil); err != nil {
+		h.store.stop(err)
+	}
 }
 
 func (h *History) take(r *Request) *http.Response {
@@ -85,18 +136,20 @@ func (h *History) take(r *Request) *http.Response {
 func (h *History) claim(r *Request) (_ entry, position int, isFound bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	dependsOnChoice := r.session != 0 && h.sessions.hasChoices[r.site]
-	if !r.isComparable() || dependsOnChoice {
+	if !r.isComparable() || h.sessions.hasChoices[r.site] {
 		return entry{}, 0, false
 	}
 	answers, first := h.index.find(r.key)
 	// With several answers, nothing but the cookies would tell which is for r.
-	mayCookiesDiffer := len(answers) == 1 && !h.sessions.needsEqualCookies(r.site)
+	mayCookiesDiffer := len(answers) == 1 && !h.sessions.hasSeveral[r.site]
 	for i := range answers {
 		e := &answers[i]
 		mayFit := e.session == r.session || mayCookiesDiffer
 		if !mayFit || e.isUsed {
 			continue
+		}
+		if e.kind == kindForm && !h.sessions.takeInOrder(r, e) {
+			break
 		}
 		wasUsed := h.isUsedByOtherWorker(first + i)
 		h.setUsed(first+i, true)
@@ -112,8 +165,14 @@ func (h *History) areAlike(r *Request, saved cookies) bool {
 	if slices.Equal(r.cookies, saved) {
 		return true
 	}
-	changes := h.sessions.changes // which only Open writes
-	return slices.Equal(changes.lasting(r.site, r.cookies), changes.lasting(r.site, saved))
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	changes := h.sessions.changes
+	isAlike := slices.Equal(changes.lasting(r.site, r.cookies), changes.lasting(r.site, saved))
+	if isAlike && len(r.cookies) < len(saved) {
+		h.sessions.hasExpired[r.site] = true
+	}
+	return isAlike
 }
 
 func (h *History) giveBack(position int) {

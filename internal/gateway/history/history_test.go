@@ -103,6 +103,8 @@ func (c *crawl) ask(request string) (body string) {
 	return string(text)
 }
 
+const lost = "(lost)"
+
 // exchanges has lines such as "GET /a => price".
 type exchanges []string
 
@@ -112,7 +114,11 @@ func checkResumed(t *testing.T, first, second exchanges) {
 	c := newCrawl(t)
 	for _, line := range first {
 		request, answer, _ := strings.Cut(line, " => ")
-		c.save(request, answer)
+		if answer == lost {
+			c.NoteUnsaved(parseRequest(request))
+		} else {
+			c.save(request, answer)
+		}
 	}
 	c.resume()
 	var got exchanges
@@ -247,7 +253,7 @@ func TestTake_LetsOnlyChangingCookiesDiffer(t *testing.T) {
 			{"GET /1|Cookie: id=9; store=n => (site)", "GET /2|Cookie: id=9; store=n => 2"},
 		},
 		"an encrypted session for each store": {
-			append(rolling, "GET /1|Cookie: id=7; store=n => south", "GET /2|Cookie: id=8; store=n => south"),
+			append(rolling, "GET /2|Cookie: id=8; store=n => south"),
 			{"GET /3|Cookie: id=9; store=n => (site)", "GET /3|Cookie: id=2; store=n => 3"},
 		},
 		"pages that are the same for all cookies": {
@@ -262,33 +268,50 @@ func TestTake_LetsOnlyChangingCookiesDiffer(t *testing.T) {
 
 func TestTake_AsksTheSiteIfASessionMayHoldAChoice(t *testing.T) {
 	const id = "|Cookie: id=1 => "
-	north := exchanges{"GET /" + " => home", "POST /choose north" + id + "ok", "GET /a" + id + "north"}
+	north := exchanges{"GET / => home", "POST /choose north" + id + "ok", "GET /a" + id + "north"}
+	both := append(north, "POST /choose south"+id+"ok", "GET /a"+id+"south")
 
 	for name, row := range map[string][2]exchanges{
 		"one choice": {north, north},
 		"another choice comes first": {north, {
 			"POST /choose south" + id + "(site)", "GET /a" + id + "(site)", "POST /choose north" + id + "(site)",
-			"GET / => home",
+			"GET / => (site)",
 		}},
 		"a form that is too long to compare": {north, {"POST /choose long" + id + "(site)", "GET /a" + id + "(site)"}},
 		"a page of the first store is lost": {
-			append(north, "POST /choose south"+id+"ok", "GET /a"+id+"south", "GET /b"+id+"south"),
+			append(north, "GET /b"+id+lost, "GET /c"+id+lost, "GET /c"+id+"north", "POST /choose south"+id+"ok"),
 			{"POST /choose north" + id + "(site)", "GET /a" + id + "(site)", "GET /b" + id + "(site)"},
 		},
-		"a page that forms do not change": {append(north, "POST /choose south"+id+"ok", "GET /a"+id+"north"), north},
-		"a page that is polled":           {append(north, "GET /a"+id+"later"), north},
+		"a page is lost before a link logs out": {
+			append(north, "GET /b"+id+lost, "GET /logout"+id+"bye|Set-Cookie: id=; Max-Age=0"), {"GET / => (site)"},
+		},
+		"the pages are forms": {
+			{"POST /a" + id + "north", "POST /b" + id + "north", "POST /a" + id + "south", "POST /b" + id + "south"},
+			{"POST /a" + id + "(site)"},
+		},
+		"a page of the last store is lost": {append(north, "GET /b"+id+lost), append(north, "GET /b"+id+"(site)")},
+		"a lost page is retried": {
+			append(north, "GET /b"+id+lost, "GET /b"+id+"north", "POST /choose south"+id+"ok"), north,
+		},
+		"a page without cookies is lost": {append(north, "GET /b => "+lost, "POST /choose south"+id+"ok"), north},
+		"two choices in their order":     {both, both},
+		"two choices in the other order": {both, {"POST /choose south" + id + "(site)", "GET /a" + id + "(site)"}},
+		"a third in place of the second": {both, append(north, "POST /choose west"+id+"(site)", "GET /a"+id+"(site)")},
+		"a page that is polled":          {append(north, "GET /a"+id+"later"), north},
 		"a login that keeps its cookie": {
 			{"GET /a" + id + "visitor", "POST /login" + id + "ok", "GET /a" + id + "member"},
 			{"GET /a" + id + "visitor", "POST /login" + id + "ok", "GET /a" + id + "member"},
 		},
-		"a further page of a search": {
-			{"POST /search?p=1" + id + "1", "POST /search?p=3" + id + "3", "GET /a" + id + "a"},
+		"a search with a lost page, in another order": {
+			{"POST /search?p=1" + id + "1", "POST /search?p=3" + id + "3", "POST /search?p=4" + id + "4"},
+			{"POST /search?p=4" + id + "4", "POST /search?p=2" + id + "(site)", "POST /search?p=1" + id + "1"},
+		},
+		"a search whose next page precedes the last results": {
+			{"POST /search?p=1" + id + "1", "GET /a" + id + "a"},
 			{"POST /search?p=1" + id + "1", "POST /search?p=2" + id + "(site)", "GET /a" + id + "a"},
 		},
-		"an image that differs each time": {
-			append(north, "GET /beacon"+id+"1", "POST /choose south"+id+"ok", "GET /beacon"+id+"2"), north,
-		},
-		"a browser's beacon": {north, {"POST /beacon now" + id + "(site)", "GET /a" + id + "north"}},
+		"an image that is lost": {append(north, "GET /beacon"+id+lost, "POST /choose south"+id+"ok"), north},
+		"a browser's beacon":    {north, {"POST /beacon now" + id + "(site)", "GET /a" + id + "north"}},
 		"a session of its own": {
 			{"POST /choose north => ok|Set-Cookie: id=1", "GET /a" + id + "north"},
 			{"POST /choose south => (site)", "GET /a|Cookie: id=2 => (site)", "GET /a" + id + "north"},
@@ -304,11 +327,52 @@ func TestTake_AsksTheSiteIfManyPagesChangeWithinASession(t *testing.T) {
 		for page := range pages {
 			c.save(fmt.Sprintf("GET /%d|Cookie: id=1", page), "north")
 		}
+		c.save("GET /beacon|Cookie: id=1", "image")
 		c.save("GET /0|Cookie: id=1", "south")
 		c.save("GET /1|Cookie: id=1", "south")
 		c.resume()
 		require.Equal(t, want, c.ask("GET /2|Cookie: id=1"), pages)
 	}
+}
+
+func TestTake_NeedsEqualCookiesOnceAnotherSessionBegins(t *testing.T) {
+	for hasExpired, want := range map[bool]string{false: fromSite, true: "b"} {
+		c := newCrawl(t)
+		c.save("GET /", "home|Set-Cookie: id=1; Max-Age=60")
+		c.save("GET /a|Cookie: id=1", "a")
+		c.save("GET /b|Cookie: id=1", "b")
+		c.save("GET /c|Cookie: id=1", "c")
+		c.resume()
+		c.save("GET /new|Cookie: id=1", "new|Set-Cookie: id=2")
+		require.Equal(t, "c", c.ask("GET /c|Cookie: id=2"))
+		if hasExpired {
+			require.Equal(t, "a", c.ask("GET /a"))
+		}
+		c.save("GET /south", "302 ok|Set-Cookie: id=3")
+		require.Equal(t, want, c.ask("GET /b|Cookie: id=3"))
+	}
+}
+
+func TestTake_WarnsOfAnswersThatAreSetAsideAndResumesFromTheNewOnes(t *testing.T) {
+	c := newCrawl(t)
+	c.save("GET /", "old")
+	c.NoteUnsaved(parseRequest("GET /a|Cookie: id=1"))
+	c.save("POST /logout|Cookie: id=1", "bye")
+
+	c.resume()
+	require.Equal(t, fromSite, c.ask("GET /new"))
+	require.Empty(t, c.TakeWarnings())
+	for range 2 {
+		require.Equal(t, fromSite, c.ask("GET /"))
+	}
+	require.Len(t, c.TakeWarnings(), 1)
+	c.save("GET /", "new")
+	c.replaceWorker()
+	require.Equal(t, fromSite, c.ask("GET /a"))
+
+	c.resume()
+	require.Equal(t, "new", c.ask("GET /"))
+	require.Empty(t, c.TakeWarnings())
 }
 
 func TestOpen_KnowsTheFormsThatThePreviousWorkerHasSent(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,10 +32,9 @@ type entry struct {
 	kind     kind
 
 	// These are not stored.
-	isUsed      bool
-	source      uint16 // in index.sources
-	order       uint32
-	formsBefore uint32 // that the crawl had sent to the site with cookies
+	isUsed bool
+	source uint16 // in index.sources
+	order  uint32
 }
 
 // storedFields is the number of an entry's fields in its line. The result of changesBy follows them.
@@ -78,39 +78,54 @@ func entryOf(fields []uint64) entry {
 type index struct {
 	entries []entry // by key, and then oldest first
 	sources []source
+	// setAside has the sites of which the run gets no answer at all.
+	setAside map[siteID]bool
 }
 
 // source is what one worker has saved for one run.
 type source struct {
-	name    string   // the path of its files, without their suffixes
+	name    string // the path of its files, without their suffixes
+	run     int
 	records *os.File // nil if it cannot be opened
 }
 
 // loadIndex reads what has been saved before the run with the directory dir, and enters its signs in s.
 func loadIndex(dir string, s *sessions) *index {
 	x := new(index)
-	for _, earlier := range earlierRuns(dir) {
+	for run, earlier := range earlierRuns(dir) {
 		for _, name := range sourcesIn(earlier) {
 			records, _ := os.Open(name + recordSuffix) //nolint:gosec // the run has named the directory
-			x.sources = append(x.sources, source{name: name, records: records})
+			x.sources = append(x.sources, source{name: name, run: run, records: records})
 		}
 	}
 
-	// A slice that grows would take several times the memory.
 	lines := 0
+	firstRun := map[siteID]int{} // whose answers still count
 	for _, src := range x.sources {
-		eachLine(src.name, func([]byte) { lines++ })
+		eachEntry(src.name, func(e entry, _ []uint64) {
+			lines++
+			if e.kind == kindAnew {
+				firstRun[e.site] = src.run
+			}
+		})
 	}
-	x.entries = make([]entry, 0, lines)
+	x.entries = make([]entry, 0, lines) // one that grows would take several times the memory
 
-	forms := map[siteID]uint32{}
+	follow := s.follower()
+	var firstPage uint64
 	for i, src := range x.sources {
 		eachEntry(src.name, func(e entry, changes []uint64) {
+			if src.run < firstRun[e.site] || e.kind == kindAnew {
+				return
+			}
 			e.source = uint16(i)             //nolint:gosec // beyond that, the checksum fails
 			e.order = uint32(len(x.entries)) //nolint:gosec // no memory holds more
-			e.formsBefore = forms[e.site]
-			if e.kind == kindForm && e.session != 0 {
-				forms[e.site]++
+			follow(e)
+			if e.kind == kindUnsaved {
+				return
+			}
+			if e.kind == kindPage && firstPage == 0 {
+				firstPage = e.key
 			}
 			for _, id := range changes {
 				s.changes[cookieID(id)]++ //nolint:gosec // it was one
@@ -121,7 +136,8 @@ func loadIndex(dir string, s *sessions) *index {
 	slices.SortFunc(x.entries, func(a, b entry) int {
 		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.order, b.order))
 	})
-	s.examine(x.entries)
+	s.examine(x.entries, firstPage)
+	x.setAside = maps.Clone(s.hasChoices)
 
 	// This worker may be replacing another in the middle of the run.
 	for _, name := range sourcesIn(dir) {
@@ -157,30 +173,24 @@ func sourcesIn(dir string) (names []string) {
 // HasAnswers reports whether the run with the directory dir has saved anything.
 func HasAnswers(dir string) bool { return len(sourcesIn(dir)) > 0 }
 
-// eachLine reads a source's index as far as it can.
-func eachLine(name string, visit func([]byte)) {
+// eachEntry reads a source's index as far as it can, and skips damaged lines.
+func eachEntry(name string, visit func(e entry, changes []uint64)) {
 	file, err := os.Open(name + indexSuffix) //nolint:gosec // the run has named the directory
 	if err != nil {
 		return
 	}
 	defer file.Close()
+
 	lines := bufio.NewScanner(file)
 	lines.Buffer(make([]byte, bufio.MaxScanTokenSize), bufio.MaxScanTokenSize)
-	for lines.Scan() {
-		visit(lines.Bytes())
-	}
-}
-
-// eachEntry skips damaged lines.
-func eachEntry(name string, visit func(e entry, changes []uint64)) {
 	var fields []uint64
-	eachLine(name, func(line []byte) {
+	for lines.Scan() {
 		var isValid bool
-		fields, isValid = parseLine(line, fields[:0])
+		fields, isValid = parseLine(lines.Bytes(), fields[:0])
 		if isValid {
 			visit(entryOf(fields), fields[storedFields:])
 		}
-	})
+	}
 }
 
 // find returns the entries with a key, and the position of the first.

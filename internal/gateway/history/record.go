@@ -153,6 +153,7 @@ func openAnswer(src source, e *entry, r *Request) (_ *answer, err error) {
 		return nil, errDamaged
 	}
 	a.response.Reset(a)
+	//nolint:bodyclose // the caller closes it
 	resp, err := http1.ReadResponse(a.response, &http.Request{Method: r.method}, new(http1.InterimBudget))
 	if err != nil {
 		return nil, err

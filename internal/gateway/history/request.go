@@ -36,8 +36,9 @@ type Request struct {
 	site    siteID
 	kind    kind
 
-	url    string
-	method string
+	siteName string
+	url      string
+	method   string
 	// encodings is the Accept-Encoding of a browser, which is not in key. It is nil for any other client.
 	encodings []string
 	// validators has the conditions of a read, which are not in key. A site may ignore them, and so may a history. A
@@ -59,16 +60,21 @@ const (
 	kindOther kind = iota
 	kindPage       // a GET of the crawler
 	kindForm       // a request of the crawler that may change something at the site
+
+	// These are only in an index, and have no record.
+	kindUnsaved // a page for which the next run must ask the site
+	kindAnew    // the run has had none of the site's earlier answers, so its own replace them
 )
 
 // NewRequest keeps nothing of a.HTTP that the gateway changes later.
 func NewRequest(a *Asked) *Request {
 	r := &Request{
-		cookies: parseCookies(a.HTTP.Header["Cookie"]),
-		site:    siteID(shortHash(a.Site)),
-		kind:    kindOf(a),
-		url:     a.URL,
-		method:  a.HTTP.Method,
+		cookies:  parseCookies(a.HTTP.Header["Cookie"]),
+		site:     siteID(shortHash(a.Site)),
+		kind:     kindOf(a),
+		siteName: a.Site,
+		url:      a.URL,
+		method:   a.HTTP.Method,
 	}
 	r.session = r.cookies.sessionAt(r.site)
 

@@ -52,6 +52,13 @@ var segmentBuffers = sync.Pool{New: func() any {
 // Save replaces the body of a site's answer to r. It returns nil if the answer cannot be saved. Otherwise the caller
 // must call End once nothing reads the body any more.
 func (h *History) Save(r *Request, resp *http.Response) *Saving {
+	set := resp.Cookies()
+	if len(set) > 0 {
+		h.mu.Lock()
+		h.sessions.noteCookies(r, set)
+		h.mu.Unlock()
+	}
+
 	codings := http1.Elements(resp.Header["Transfer-Encoding"])
 	isStillCoded := len(codings) > 0 && !slices.Equal(codings, []string{"chunked"})
 	isUpgrade := resp.StatusCode == http.StatusSwitchingProtocols
@@ -63,11 +70,14 @@ func (h *History) Save(r *Request, resp *http.Response) *Saving {
 		ReadCloser:  resp.Body,
 		store:       h.store,
 		compressors: compressors,
-		changes:     changesBy(r, resp, time.Now()),
+		changes:     changesBy(r, resp.StatusCode, set, time.Now()),
 		trailer:     &resp.Trailer,
 		length:      resp.ContentLength,
 		segment:     segment{request: r, origin: uuid.New()},
 		entry:       entry{key: r.key.short(), site: r.site, session: r.session, kind: r.kind},
+	}
+	if r.kind == kindPage && r.cookies.areEndedBy(set, time.Now()) {
+		s.entry.kind = kindForm
 	}
 	if resp.Header.Get("Content-Encoding") != "" {
 		s.compressors = packers
@@ -93,7 +103,7 @@ func (s *Saving) Read(p []byte) (int, error) {
 	s.read += int64(n)
 	s.hasEnd = errors.Is(err, io.EOF)
 	s.entry.body = crc32.Update(s.entry.body, crc32.IEEETable, p[:n])
-	s.buffer.Write(p[:n])
+	_, _ = s.buffer.Write(p[:n]) // a bytes.Buffer does not fail
 	if s.buffer.Len() >= segmentBytes {
 		if err := s.writeSegment(); err != nil {
 			s.store.stop(err)
@@ -104,19 +114,21 @@ func (s *Saving) Read(p []byte) (int, error) {
 }
 
 // End keeps the answer if all of it has been read. It does nothing if s is nil.
-func (s *Saving) End() {
+func (s *Saving) End() (isSaved bool) {
 	if s == nil || s.buffer == nil {
-		return
+		return false
 	}
 	defer s.release()
 	isWhole := s.hasEnd || s.read == s.length
 	if !isWhole || len(*s.trailer) > 0 { // a record has no place for a trailer
-		return
+		return false
 	}
 	s.segment.isLast = true
 	if err := s.writeSegment(); err != nil {
 		s.store.stop(err)
+		return false
 	}
+	return true
 }
 
 // writeSegment empties the buffer. After the last segment, it enters the answer in the index.

@@ -76,7 +76,7 @@ func (s *store) reserve(n int) error {
 	return nil
 }
 
-// add enters an answer in the index. record is nil if the answer has its own file.
+// add enters an answer in the index. record is nil if the answer has its own file, or if e has none.
 func (s *store) add(e *entry, changes []cookieID, record []byte) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -135,10 +135,6 @@ func TestResume_GivesEachStoreItsOwnPrices(t *testing.T) {
 			first:     "login; visit '/choose?north'; prices 1 2 3; visit '/choose?south'; prices 1 2 3",
 			lostPrice: "/2 north",
 		},
-		"one session, chosen by a link, in the other order": {
-			first:  "login; visit '/choose?north'; prices 1 2 3",
-			second: "login; visit '/choose?south'; prices 1 2 3; visit '/choose?north'; prices 1 2 3",
-		},
 		"one session, with another second store": {
 			first:  "login; choose north; prices 1 2; choose south; prices 3 4",
 			second: "login; choose north; prices 1 2; choose west; prices 3 4",

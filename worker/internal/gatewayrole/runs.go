@@ -141,8 +141,8 @@ func (r *Role) serveRun(ctx context.Context, conn *net.UnixConn) {
 		if reason := port.TakeNoExit(); reason != "" {
 			link.Send(runlink.Message{Kind: runlink.NoExit, Text: reason})
 		}
-		if failure := port.History.TakeFailure(); failure != nil {
-			link.Send(runlink.Message{Kind: runlink.NotSaving, Text: failure.Error()})
+		for _, warning := range port.History.TakeWarnings() {
+			link.Send(runlink.Message{Kind: runlink.OfHistory, Text: warning})
 		}
 		if holds := port.TakeHolds(); len(holds) > 0 {
 			link.Send(runlink.Message{Kind: runlink.Holding, Holds: holds})

@@ -46,8 +46,7 @@ type attachment struct {
 	ready     chan struct{} // closed once the run has an exit
 	readyOnce sync.Once
 	// overloadOnce keeps a crawl of many sites, or through several workers, from repeating its warning.
-	overloadOnce  sync.Once
-	notSavingOnce sync.Once
+	overloadOnce sync.Once
 
 	mu         sync.Mutex
 	waitingFor string
@@ -58,6 +57,7 @@ type attachment struct {
 	links      []*runlink.RunSide // there are two while one worker replaces another
 	windDown   runlink.WindDown
 	holds      runlink.Holds
+	warned     []string // see warnOnce
 }
 
 func (a *attachment) isReady() bool { return isClosed(a.ready) }
@@ -142,10 +142,8 @@ func (a *attachment) follow(ctx context.Context, link *runlink.RunSide, released
 			a.addHolds(m.Holds)
 		case runlink.Overloaded:
 			a.overloadOnce.Do(func() { _, _ = fmt.Fprintln(a.out, "warning: "+m.Text) })
-		case runlink.NotSaving:
-			a.notSavingOnce.Do(func() {
-				_, _ = fmt.Fprintln(a.out, "warning: --resume saves no more answers, and the crawl goes on: "+m.Text)
-			})
+		case runlink.OfHistory:
+			a.warnOnce(m.Text)
 		case runlink.Released:
 			release(nil)
 		case runlink.Ended:
@@ -210,6 +208,15 @@ func (a *attachment) beginWindDown(w runlink.WindDown) {
 	a.windDown = w
 	for _, link := range a.links {
 		link.WindDown(w)
+	}
+}
+
+func (a *attachment) warnOnce(warning string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !slices.Contains(a.warned, warning) {
+		a.warned = append(a.warned, warning)
+		_, _ = fmt.Fprintln(a.out, "warning: "+warning)
 	}
 }
 

@@ -16,8 +16,12 @@ func (s *Summary) resumeText() (text string) {
 			explain.Plural(int(s.Total.FromDisk), "answer"), s.CrawlBeganAt.Local().Format(minuteLayout))
 	}
 
+	// An error page with the status 200 would fail each try in the same way.
+	isStuck := s.Total.FromDisk > 0 && s.Total.Requests == 0 && s.CutShortBy == "" && s.Shortfall == ""
 	switch {
 	case !s.IsUnfinished:
+	case isStuck:
+		text += "  Unfinished: no site was asked; if a saved page fails the command, begin anew with --resume 1s\n"
 	case s.CouldResume && s.ServedPages > 0:
 		text += "  Unfinished: with --resume 12h, run saves each answer, and the next run asks only for the rest\n"
 	case s.ResumableUntil.After(s.EndedAt):

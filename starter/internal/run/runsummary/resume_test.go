@@ -31,6 +31,10 @@ func TestText_SaysHowACrawlResumes(t *testing.T) {
 			Summary{IsUnfinished: true, StartedAt: began, CrawlBeganAt: began, EndedAt: later, ResumableUntil: later},
 			"^  Unfinished: to continue this crawl, raise --resume above its age of 5 hours\n$",
 		},
+		"a failure without a request": {
+			Summary{IsUnfinished: true, ResumableUntil: later, Total: runlink.Site{FromDisk: 7}},
+			"^  Unfinished: no site was asked; .* --resume 1s\n$",
+		},
 		"a finished second run": {
 			Summary{StartedAt: later, CrawlBeganAt: began, ResumableUntil: later, Total: runlink.Site{FromDisk: 7}},
 			"^  Resumed: 7 answers from disk, for a crawl that began at 2027-01-10 03:00\n$",
