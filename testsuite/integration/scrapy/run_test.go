@@ -45,6 +45,10 @@ func TestRun_GivesScrapyTheMiddleware(t *testing.T) {
 			"adds the wait in the queue to a short timeout":          runTest.addsQueueToTimeout,
 			"gives up a site that blocks, and retries no 403":        runTest.givesUpSiteThatBlocks,
 			"resumes a crawl that began without it":                  runTest.resumesCrawlBegunWithout,
+			"keeps the delay only for pages that are not saved":      runTest.keepsDelayForSiteOnly,
+			"hides saved answers from AutoThrottle":                  runTest.hidesSavedAnswersFromAutoThrottle,
+			"asks the site again after saved captchas":               runTest.asksAgainAfterSavedCaptchas,
+			"continues a JOBDIR with --resume":                       runTest.continuesJobWithResume,
 			"finds the project in every way":                         runTest.findsProject,
 			"stays out of other crawls":                              runTest.staysOut,
 		} {

@@ -11,7 +11,7 @@ The path of one request, which _middleware drives:
 4. Rate limits and bans are reported to the gateway (_feedback, _bans, _refusals).
 
 "egressfleet run" has a copy of the package. Through _entry and _commands, it gives a project without this middleware
-one that mainly holds requests back (_holding).
+one that mainly holds requests back (_holding), and that spares saved answers the project's delay (_resume).
 
 The package patches no part of Scrapy or Twisted, and uses none of their private names.
 """

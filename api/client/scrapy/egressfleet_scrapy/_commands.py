@@ -18,6 +18,7 @@ _MIDDLEWARES = {
     f"{__package__}._holding.HoldBack": -1_000_000,
     f"{__package__}._holding.Resend": 551,
     f"{__package__}._holding.HideParked": 1_000_000,
+    f"{__package__}._holding.SkipDelay": 1_000_001,
 }
 
 

@@ -16,6 +16,7 @@ from ._headers import (
     details_of,
     exit_of,
     is_delayed,
+    is_from_disk,
     is_gateway_error,
     is_pause,
     is_signed,
@@ -88,6 +89,10 @@ class Feedback:
         self, request: Request, response: Response, verdict: Verdict, status: str
     ) -> list[Deferred[None]]:
         """Notes a response through the exit in the Proxy-Status status, and returns the reports that this starts."""
+        if is_from_disk(status):  # it says nothing of today's exits
+            if verdict is Verdict.PAGE:
+                request.meta.pop(REFUSALS, None)
+            return []
         host = host_of(request)
         exit = exit_of(status)
         if exit is None:

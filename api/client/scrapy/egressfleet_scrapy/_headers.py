@@ -42,6 +42,11 @@ def is_delayed(status: str) -> bool:
     return is_gateway_error(status) and "delayed" in _parameters_of(status)
 
 
+def is_from_disk(status: str) -> bool:
+    """Reports whether "egressfleet run --resume" has answered with what an earlier run has saved."""
+    return "resumed" in _parameters_of(status)
+
+
 def is_signed(status: str) -> bool:
     """Reports whether a Proxy-Status belongs to a response to a request with a signature of Web Bot Auth."""
     return "signed" in _parameters_of(status)

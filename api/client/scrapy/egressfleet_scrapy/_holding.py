@@ -15,12 +15,15 @@ It also keeps the gateway from costing a page in two other ways. The gateway's e
 would give them to every retry and every later crawl. And a download's timeout gains the longest wait in the gateway's
 queue, because the project has chosen that timeout for the site alone.
 
-The project's own middlewares must not notice any of this, which takes three places among them:
+Under --resume, it lets saved answers pass without the project's delay (_resume).
+
+The project's own middlewares must not notice any of this, which takes four places among them:
 
 - HoldBack comes before all. A middleware that counts or signs requests, or drops those that it has seen, therefore
   does not see a request until that may go.
 - HideParked comes after all, and so gets each exception first. A middleware that retries after any exception would
   otherwise send a second copy of a parked request.
+- SkipDelay comes after all too, because only the downloader may see the slot that it gives to a request.
 - Resend is next to RetryMiddleware, so that the others see what they would see of a retry. For the same reason the
   gateway is not asked to fail on a pause, which would return requests that it can serve after a wait.
 
@@ -31,6 +34,7 @@ there from the scheduler.
 
 from __future__ import annotations
 
+from collections.abc import Awaitable
 from dataclasses import dataclass
 from time import monotonic
 from weakref import WeakKeyDictionary
@@ -44,6 +48,7 @@ from ._admission import POLL_INTERVAL, RESCHEDULE_AFTER
 from ._gateway import Gateway
 from ._headers import (
     MAX_PAUSE,
+    is_from_disk,
     is_gateway_error,
     is_pause,
     pause_statuses,
@@ -57,6 +62,7 @@ from ._patience import Patience
 from ._pauses import Pauses
 from ._reactor import sleep
 from ._requests import host_of, mark_scheduled, rescheduled, switch_on, take_scheduled_mark, undo_changes
+from ._resume import LatencyHider, Turns
 from ._robots import is_robots_file
 from ._settings import has_default_downloader, has_default_scheduler, has_gateway_middleware
 from ._slots import Slots, slot_of
@@ -75,6 +81,16 @@ class _Download:
     slot: str
     began: float
     own_timeout: float | None  # without QUEUE_WAIT
+
+
+# HoldBack and SkipDelay share this. Before Scrapy 2.12, one middleware cannot find another.
+_turns: dict[Crawler, Turns] = {}
+
+
+def _turns_of(crawler: Crawler) -> Turns:
+    if crawler not in _turns:
+        _turns[crawler] = Turns(crawler)
+    return _turns[crawler]
 
 
 class _Middleware:
@@ -101,7 +117,9 @@ class HoldBack(_Middleware):
         self._patience = Patience()
         self._pauses = Pauses()  # of hosts, and of single URLs
         self._parking = Parking(crawler, self._pauses)
-        self._slots = Slots(crawler, self._parking)
+        self._turns = _turns_of(crawler)  # first, so that it knows of a download's end before a place is filled
+        self._slots = Slots(crawler, self._parking, self._turns.places_of)
+        self._latency_hider = LatencyHider(crawler)
         self._waiting = 0  # requests in _wait_out_pause
         self._may_hold: WeakKeyDictionary[Request, bool] = WeakKeyDictionary()
         self._downloads: dict[Request, _Download] = {}
@@ -155,7 +173,7 @@ class HoldBack(_Middleware):
         uses_gateway = request.meta.get("proxy") == self._gateway.url
         if not uses_gateway or request in self._downloads:  # a spider may yield one object twice
             return
-        download = _Download(slot_of(request), monotonic(), request.meta.get(_TIMEOUT))
+        download = _Download(self._turns.own_slot_of(request), monotonic(), request.meta.get(_TIMEOUT))
         self._downloads[request] = download
         if download.own_timeout:
             request.meta[_TIMEOUT] = download.own_timeout + QUEUE_WAIT
@@ -167,6 +185,9 @@ class HoldBack(_Middleware):
         if download is None or not self._gateway.reads(request):
             return
         status = proxy_status(response.headers)
+        if is_from_disk(status):  # which does not show that the site still serves this crawl
+            self._turns.note_saved_answer(request)
+            return
         if not is_gateway_error(status):
             self._site_answered(request, response, download)
             return
@@ -225,6 +246,15 @@ class Resend(_Middleware):
             return response
         undo_changes(request)
         return rescheduled(request)
+
+
+class SkipDelay(_Middleware):
+    def __init__(self, crawler: Crawler) -> None:
+        super().__init__(crawler)
+        self._turns = _turns_of(crawler)
+
+    def process_request(self, request: Request, spider: Spider | None = None) -> Awaitable[None] | None:
+        return self._turns.enter(request)
 
 
 class HideParked(_Middleware):

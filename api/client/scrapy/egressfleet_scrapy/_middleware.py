@@ -24,6 +24,7 @@ from ._headers import (
     details_of,
     exit_of,
     has_signature,
+    is_from_disk,
     is_gateway_error,
     is_gateway_starting,
     is_signed,
@@ -46,6 +47,7 @@ from ._requests import (
     undo_changes,
     unset_proxy,
 )
+from ._resume import LatencyHider
 from ._robots import Robots
 from ._settings import allows_retry, bind_address, check_order, check_reactor, is_retried_by_scrapy
 from ._slots import Slots, slot_of
@@ -104,6 +106,7 @@ class GatewayMiddleware:
         self._slots = Slots(crawler, self._parking)
         self._admission = Admission(self._gateway, pauses, self._parking, self._robots, self._slots)
         self._feedback = Feedback(crawler, self._gateway, pauses, self._tunnels)
+        self._latency_hider = LatencyHider(crawler)
         self._attempts: WeakKeyDictionary[Request, _Attempt] = WeakKeyDictionary()
         crawler.signals.connect(mark_scheduled, signals.request_scheduled)
         crawler.signals.connect(self._request_reached_downloader, signals.request_reached_downloader)
@@ -261,6 +264,10 @@ class GatewayMiddleware:
         if attempt.verdict in (None, Verdict.PAGE):
             return response
         if attempt.met_pause:
+            return rescheduled(request)
+        if is_from_disk(attempt.status):
+            # An earlier run has saved a refusal that only the spider can tell. If those used up the retries, the site
+            # would never be asked again. The gateway gives each saved answer once, so this ends.
             return rescheduled(request)
         # A signed request ends here if the site has refused it or has hung up. After a rate limit it may go again.
         crawler_is_refused = is_signed(attempt.status) and attempt.verdict is not Verdict.RATE_LIMITED

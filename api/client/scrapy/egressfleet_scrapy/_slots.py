@@ -27,6 +27,8 @@ places and stop. So a reservation ends in any of these cases:
 
 from __future__ import annotations
 
+import sys
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from itertools import count
 from time import monotonic
@@ -69,10 +71,14 @@ def slot_of(request: Request) -> str:
 
 
 class Slots:
-    def __init__(self, crawler: Crawler, parking: Parking) -> None:
+    def __init__(
+        self, crawler: Crawler, parking: Parking, max_places: Callable[[str], int] = lambda name: sys.maxsize
+    ) -> None:
+        """max_places can lower a slot's concurrency for a while."""
         settings = crawler.settings
         self._crawler = crawler
         self._parking = parking
+        self._max_places = max_places
         self._serial_numbers = count()
         self._slots: dict[str, _Slot] = {}
         self._downloads = 0  # of all slots
@@ -185,7 +191,7 @@ class Slots:
 
     def _concurrency_of(self, name: str) -> int:
         concurrency: int = self._slot_settings.get(name, {}).get("concurrency", self._concurrency)
-        return concurrency
+        return min(concurrency, self._max_places(name))
 
     def _share_of(self, name: str) -> int:
         """Returns how many downloads a slot may have.
