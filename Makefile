@@ -126,7 +126,7 @@ test-race: tool-temporal ## run the race detector on the concurrent packages, ex
 
 PY_LINT     := tools/lint/python.cfg
 PYTHON_DIRS := api/client/scrapy/egressfleet_scrapy api/client/scrapy/tests testsuite/harness/crawler/testdata docs/samples/practice_site.py \
-	testsuite/integration/run/testdata testsuite/bench/pacing/testdata
+	testsuite/integration/run/testdata testsuite/bench/pacing/testdata testsuite/bench/gateway/testdata
 lint-python: ## run flake8 and mypy (needs them, and the Python packages in .ci/run)
 	flake8 --config $(PY_LINT) $(PYTHON_DIRS)
 	mypy --config-file $(PY_LINT) $(PYTHON_DIRS)

@@ -41,6 +41,7 @@ func parts() []runner.Part {
 		memory.Part(), memory.Probes(),
 		gateway.Tunnels(), gateway.Transfers(), gateway.Idle(), gateway.TLS(), gateway.Intercept(), gateway.Distance(),
 		gateway.Counts(), gateway.Run(), folder.Start(), folder.Idle(),
+		gateway.ResumeAnswers(), gateway.ResumeFile(), gateway.ResumeScrapy(),
 		broad.Crawl(), broad.Growth(), broad.Small(), broad.Scrapy(), gateway.NewHosts(), pacing.Part(),
 		create.Part(), cost.Part(), cost.Crawl(), cost.Detection(), pool.Part(), scale.Part(), replay.Part(),
 		inputs.Part(),

@@ -23,22 +23,35 @@ func runIntercepting() subject { return throughRun(egressfleetIntercepting(), tr
 
 // throughRun returns a gateway whose clients connect to the port of a run.
 func throughRun(gateway subject, intercepts bool) subject {
-	return subject{name: "a run", stub: gateway.stub, start: func(ctx context.Context, b *testbed) (err error) {
-		b.isRun = true
-		if err := gateway.start(ctx, b); err != nil {
+	return subject{name: "a run", stub: gateway.stub, start: func(ctx context.Context, b *testbed) error {
+		if err := awaitingRuns(gateway).start(ctx, b); err != nil {
 			return err
 		}
-		hello := runlink.Hello{UID: os.Geteuid()}
-		if intercepts {
-			hello.Certificate, hello.Key, err = ca.Generate(nil, time.Now())
-			if err != nil {
-				return err
-			}
-			b.roots = x509.NewCertPool()
-			b.roots.AppendCertsFromPEM(hello.Certificate)
+		hello, err := b.newHello(intercepts)
+		if err != nil {
+			return err
 		}
 		return b.attach(ctx, hello)
 	}}
+}
+
+// awaitingRuns returns a gateway to which runs can attach.
+func awaitingRuns(gateway subject) subject {
+	return subject{name: "a run", stub: gateway.stub, start: func(ctx context.Context, b *testbed) error {
+		b.isRun = true
+		return gateway.start(ctx, b)
+	}}
+}
+
+// newHello describes a run. If that intercepts, the testbed's clients trust its CA from now on.
+func (b *testbed) newHello(intercepts bool) (hello runlink.Hello, err error) {
+	hello.UID = os.Geteuid()
+	if intercepts {
+		hello.Certificate, hello.Key, err = ca.Generate(nil, time.Now())
+		b.roots = x509.NewCertPool()
+		b.roots.AppendCertsFromPEM(hello.Certificate)
+	}
+	return hello, err
 }
 
 func (b *testbed) runsSocket() string { return filepath.Join(b.dir, "runs.sock") }
@@ -59,7 +72,7 @@ func (b *testbed) supervise(worker *program.Program) error {
 	return nil
 }
 
-// attach lends the gateway a port, which becomes the testbed's address.
+// attach lends the gateway a port, which becomes the testbed's address. It returns once the gateway serves the run.
 func (b *testbed) attach(ctx context.Context, hello runlink.Hello) error {
 	port, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
@@ -73,6 +86,10 @@ func (b *testbed) attach(ctx context.Context, hello runlink.Hello) error {
 	})
 	if err != nil {
 		return fmt.Errorf("attaching a run: %w", err)
+	}
+	if first, _ := link.Receive(); first.Kind != runlink.Attached {
+		link.Close()
+		return fmt.Errorf("attaching a run: got the message %q: %s", first.Kind, first.Text)
 	}
 	go func() { // the counts must be read, until the gateway has stopped
 		defer link.Close()

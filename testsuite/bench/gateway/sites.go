@@ -92,7 +92,7 @@ func serveSites(ctx context.Context, caFile string, addresses []string) error {
 	if err != nil {
 		return err
 	}
-	server := &http.Server{Handler: http.HandlerFunc(servePage), ReadHeaderTimeout: connTimeout}
+	server := &http.Server{Handler: http.HandlerFunc(serveSite), ReadHeaderTimeout: connTimeout}
 	group, ctx := errgroup.WithContext(ctx)
 	context.AfterFunc(ctx, func() { _ = server.Close() })
 	for _, address := range addresses {
