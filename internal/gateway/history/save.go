@@ -139,6 +139,9 @@ func (s *Saving) writeSegment() (err error) {
 	c, _ := s.compressors.Get().(*compressor)
 	defer s.compressors.Put(c)
 	record := c.record(&s.segment)
+	if len(record) >= len(s.segment.block) { // so it is an archive or a video, and the rest will not shrink either
+		s.compressors = packers
+	}
 	s.buffer.Reset()
 	s.entry.checksum = crc32.Update(s.entry.checksum, crc32.IEEETable, record)
 
