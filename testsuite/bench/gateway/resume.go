@@ -328,7 +328,7 @@ func ResumeFile() runner.Part {
 		{Name: "CPU to replay against forwarding", Unit: "s", Limit: runner.RatioAtMost(0.5)},
 		{Name: "RSS growth in replaying", Unit: "MiB", Limit: streams},
 		{Name: "time with saving against forwarding", Unit: "s"},
-		{Name: "CPU with saving against forwarding", Unit: "s"}, // the worker tries to compress it
+		{Name: "CPU with saving against forwarding", Unit: "s", Limit: runner.RatioAtMost(1.5)},
 		{Name: "RSS growth in saving", Unit: "MiB", Limit: streams},
 	}, func(ctx context.Context, r round) (samples []runner.Sample, err error) {
 		h, err := newCrawlHistory()
