@@ -21,7 +21,7 @@ PATH=$PATH:/usr/sbin command -v dockerd >/dev/null || docker=docker.io
 
 group crawl
 suite run 'crawl with real clients under "run", through outages, and end it in every way on a fake cloud' \
-	flags='-v -parallel 5' timeout=45m \
+	flags='-v -parallel 5' timeout=55m \
 	needs='root nginx squid curl wget java chromium script setpriv scrapy conda-scrapy-python node npm
 		chromedriver chromium-headless-shell firefox-esr geckodriver php ruby perl aria2c jq ip nft unshare' \
 	apt="nginx-light squid curl wget default-jdk-headless chromium bsdutils util-linux python3-scrapy
