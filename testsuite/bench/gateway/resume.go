@@ -122,7 +122,10 @@ func (h *crawlHistory) addFiller(answers int) error {
 		_, _ = io.Copy(io.Discard, resp.Body) // neither side fails
 		answer.End()
 	}
-	return filler.TakeFailure()
+	if warnings := filler.TakeWarnings(); len(warnings) > 0 {
+		return errors.New(warnings[0])
+	}
+	return nil
 }
 
 // withWorker calls measure with a new worker that has no run yet.
