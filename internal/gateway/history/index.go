@@ -191,6 +191,7 @@ func eachEntry(name string, visit func(e entry, changes []uint64)) {
 			visit(entryOf(fields), fields[storedFields:])
 		}
 	}
+	_ = lines.Err() // the answers of the remaining lines are fetched again
 }
 
 // find returns the entries with a key, and the position of the first.
