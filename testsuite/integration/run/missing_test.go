@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -56,7 +55,7 @@ func (s *sites) requireListed(r *started, host string, pages []string) (missing 
 	return missing
 }
 
-func TestMissing_ListsWhatDeadExitsHaveCostAndTheGuideFetchesIt(t *testing.T) {
+func TestMissing_ListsWhatDeadExitsHaveCostForTheNextRunToFetch(t *testing.T) {
 	t.Parallel()
 	const host = "partial.invalid"
 	s := startSites(t, host)
@@ -87,13 +86,11 @@ func TestMissing_ListsWhatDeadExitsHaveCostAndTheGuideFetchesIt(t *testing.T) {
 	for _, squid := range s.squids {
 		squid.Start()
 	}
-	guide := fleettest.ReadRepoFile(t, "docs/guides/missing-pages.md")
-	refetch := regexp.MustCompile(`(?m)^egressfleet run --missing missing.jsonl -- sh -c '(.*)'$`)
-	command := refetch.FindStringSubmatch(guide)
-	require.NotNil(t, command)
+	// The manual of 0.10.0 has this command, so it must keep working.
+	const refetch = "jq -r .url missing.jsonl | wget --force-directories --input-file=-"
 	require.NoError(t, os.Rename(f.Path(r.missingFile), f.Path("missing.jsonl")))
 	visitsBefore := len(s.visits(host))
-	f.start("--missing", "missing.jsonl", "--", "sh", "-c", command[1]).awaitExit(0)
+	f.start("--missing", "missing.jsonl", "--", "sh", "-c", refetch).awaitExit(0)
 	require.Empty(t, f.Read("missing.jsonl"))
 	fetched := slices.DeleteFunc(s.visits(host)[visitsBefore:], func(v visit) bool { return v.path == "/robots.txt" })
 	require.Len(t, fetched, len(missing))
