@@ -89,7 +89,7 @@ func (s *scrapyCrawl) start(ctx context.Context, b *testbed) error {
 }
 
 func (s *scrapyCrawl) write(name string, text []byte) error {
-	return os.WriteFile(filepath.Join(s.fleet.Dir, name), text, 0o600)
+	return os.WriteFile(filepath.Join(s.fleet.Dir, name), text, 0o600) //nolint:gosec // the benchmark names it
 }
 
 // crawlScript takes its settings from a variable, because other arguments would begin another crawl. It ends with
