@@ -87,6 +87,7 @@ func (d *dispatcher) locate(r *request, hostport string) error {
 	return nil
 }
 
+// admitLocated is the second half of admit, which applies the rules and waits.
 func (d *dispatcher) admitLocated(ctx context.Context, r *request) error {
 	if r.asked != nil && !r.asked.IsNoPage {
 		r.describe(r.asked)

@@ -16,7 +16,8 @@ import (
 const (
 	// briefLifetime is the longest life of a cookie that is likely to have expired when a crawl is resumed.
 	briefLifetime = time.Hour
-	// enoughChanges is more than the visits to a page that chooses a store make, before any page is fetched twice.
+	// enoughChanges is how often a site must replace a cookie before that may differ. A link that chooses a store
+	// replaces a cookie too, but the crawl then fetches the same pages again, which sessions.go notices.
 	enoughChanges = 3
 )
 
@@ -73,7 +74,7 @@ func (c cookies) valueOf(name string) (_ string, isFound bool) {
 	return "", false
 }
 
-// areEndedBy reports whether a response deletes one of the cookies, as that to a link for logging out does.
+// areEndedBy reports whether a response deletes one of the cookies, as it does when a link logs the crawler out.
 func (c cookies) areEndedBy(set []*http.Cookie, now time.Time) bool {
 	return slices.ContainsFunc(set, func(cookie *http.Cookie) bool {
 		_, wasSent := c.valueOf(cookie.Name)

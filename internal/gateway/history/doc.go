@@ -16,7 +16,7 @@
 // worker that serves the run writes files of its own there, named after the time at which it began, because two
 // workers overlap during a restart:
 //
-//	NAME.warc.gz      the answers of one segment, as WARC 1.1 with a gzip member for each record (record.go)
+//	NAME.warc.gz      the answers of up to segmentBytes, as WARC 1.1 with a gzip member for each record (record.go)
 //	NAME-N.warc.gz    one longer answer, as a record and its continuations; it has PartSuffix until it is whole
 //	NAME.csv          a line for each answer, written after the answer (index.go)
 //	used              a byte for each answer of the earlier runs, which is 1 once this run has had it

@@ -30,7 +30,8 @@ func Open(dir string) *History {
 	h := &History{store: newStore(dir), sessions: newSessions()}
 	h.index = loadIndex(dir, h.sessions)
 	if len(h.index.entries) > 0 {
-		h.used, _ = os.OpenFile(filepath.Join(dir, "used"), os.O_RDWR|os.O_CREATE, fileMode) //nolint:gosec // as above
+		path := filepath.Join(dir, "used")
+		h.used, _ = os.OpenFile(path, os.O_RDWR|os.O_CREATE, fileMode) //nolint:gosec // the run names dir
 	}
 	return h
 }
@@ -80,7 +81,7 @@ func (h *History) Take(r *Request) *http.Response {
 func (h *History) noteSetAside(r *Request) {
 	if h.index.setAside[r.site] {
 		delete(h.index.setAside, r.site)
-		h.mark(&entry{site: r.site, kind: kindAnew})
+		h.mark(&entry{site: r.site, kind: kindFreshStart})
 	}
 
 	// At the end of its answers, a crawl sends new forms as a matter of course.
@@ -141,7 +142,7 @@ func (h *History) claim(r *Request) (_ entry, position int, isFound bool) {
 	}
 	answers, first := h.index.find(r.key)
 	// With several answers, nothing but the cookies would tell which is for r.
-	mayCookiesDiffer := len(answers) == 1 && !h.sessions.hasSeveral[r.site]
+	mayCookiesDiffer := len(answers) == 1 && !h.sessions.hasManySessions[r.site]
 	for i := range answers {
 		e := &answers[i]
 		mayFit := e.session == r.session || mayCookiesDiffer

@@ -375,6 +375,17 @@ func TestTake_WarnsOfAnswersThatAreSetAsideAndResumesFromTheNewOnes(t *testing.T
 	require.Empty(t, c.TakeWarnings())
 }
 
+func TestOpen_KnowsThatThePreviousWorkerMayHaveBegunASession(t *testing.T) {
+	c := newCrawl(t)
+	c.save("GET /", "home|Set-Cookie: id=1; Max-Age=60")
+	c.save("GET /a|Cookie: id=1", "north")
+	c.resume()
+	c.save("GET /south", "302 ok|Set-Cookie: id=2")
+	c.replaceWorker()
+	require.Equal(t, fromSite, c.ask("GET /a|Cookie: id=2"))
+	require.Equal(t, "north", c.ask("GET /a|Cookie: id=1"))
+}
+
 func TestOpen_KnowsTheFormsThatThePreviousWorkerHasSent(t *testing.T) {
 	c := newCrawl(t)
 	c.save("GET /a|Cookie: id=1", "north")

@@ -104,7 +104,7 @@ func loadIndex(dir string, s *sessions) *index {
 	for _, src := range x.sources {
 		eachEntry(src.name, func(e entry, _ []uint64) {
 			lines++
-			if e.kind == kindAnew {
+			if e.kind == kindFreshStart {
 				firstRun[e.site] = src.run
 			}
 		})
@@ -115,7 +115,7 @@ func loadIndex(dir string, s *sessions) *index {
 	var firstPage uint64
 	for i, src := range x.sources {
 		eachEntry(src.name, func(e entry, changes []uint64) {
-			if src.run < firstRun[e.site] || e.kind == kindAnew {
+			if src.run < firstRun[e.site] || e.kind == kindFreshStart {
 				return
 			}
 			e.source = uint16(i)             //nolint:gosec // beyond that, the checksum fails
@@ -139,9 +139,11 @@ func loadIndex(dir string, s *sessions) *index {
 	s.examine(x.entries, firstPage)
 	x.setAside = maps.Clone(s.hasChoices)
 
-	// This worker may be replacing another in the middle of the run.
+	// This worker may be replacing another in the middle of the run. Any answer that a site has given to that one may
+	// have begun a session.
 	for _, name := range sourcesIn(dir) {
 		eachEntry(name, func(e entry, _ []uint64) {
+			s.hasManySessions[e.site] = true
 			if e.kind == kindForm {
 				s.noteNewForm(e.site, e.session)
 			}

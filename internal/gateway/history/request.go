@@ -62,8 +62,8 @@ const (
 	kindForm       // a request of the crawler that may change something at the site
 
 	// These are only in an index, and have no record.
-	kindUnsaved // a page for which the next run must ask the site
-	kindAnew    // the run has had none of the site's earlier answers, so its own replace them
+	kindUnsaved    // a page for which the next run must ask the site
+	kindFreshStart // the run has had none of the site's earlier answers, so its own replace them
 )
 
 // NewRequest keeps nothing of a.HTTP that the gateway changes later.

@@ -33,8 +33,10 @@ const (
 
 // sessions has the signs that a history has shown.
 type sessions struct {
-	changes    cookieChanges
-	hasSeveral map[siteID]bool
+	changes cookieChanges
+	// hasManySessions is set for a site whose cookies must all be equal.
+	hasManySessions map[siteID]bool
+	// hasChoices is set for a site whose answers are set aside.
 	hasChoices map[siteID]bool
 
 	// hasExpired is set once a client has lacked a cookie of a saved request. The site will then give it another.
@@ -50,16 +52,17 @@ type formID uint32
 
 func newSessions() *sessions {
 	return &sessions{
-		changes:       cookieChanges{},
-		hasSeveral:    map[siteID]bool{},
-		hasChoices:    map[siteID]bool{},
-		hasExpired:    map[siteID]bool{},
-		replayedForms: map[formID]bool{},
-		openers:       map[sessionID][]uint32{},
+		changes:         cookieChanges{},
+		hasManySessions: map[siteID]bool{},
+		hasChoices:      map[siteID]bool{},
+		hasExpired:      map[siteID]bool{},
+		replayedForms:   map[formID]bool{},
+		openers:         map[sessionID][]uint32{},
 	}
 }
 
-// follower returns a function that takes all entries of the earlier runs, oldest first.
+// follower returns a function that finds the openers, and the forms that have followed an unsaved page. It must be
+// called with each entry of the earlier runs, oldest first.
 func (s *sessions) follower() func(e entry) {
 	latestForm := map[siteID]entry{} // until a page follows it
 	unsaved := map[siteID]map[uint64]bool{}
@@ -98,7 +101,7 @@ func (s *sessions) examine(entries []entry, firstPage uint64) {
 		site := answers[0].site
 		byCookies, inSession := differencesOf(answers)
 		if byCookies && answers[0].key != firstPage {
-			s.hasSeveral[site] = true
+			s.hasManySessions[site] = true
 		}
 		if inSession {
 			changedPages[site]++
@@ -178,7 +181,7 @@ func (s *sessions) noteForm(r *Request, isReplayed bool) {
 }
 
 func (s *sessions) noteNewForm(site siteID, session sessionID) {
-	s.hasSeveral[site] = true
+	s.hasManySessions[site] = true
 	if session != 0 {
 		s.hasChoices[site] = true
 	}
@@ -191,6 +194,6 @@ func (s *sessions) noteCookies(r *Request, set []*http.Cookie) {
 		return !wasSent && s.changes.mayDiffer(r.site, c.Name)
 	}
 	if !s.hasExpired[r.site] && slices.ContainsFunc(set, beginsSession) {
-		s.hasSeveral[r.site] = true
+		s.hasManySessions[r.site] = true
 	}
 }

@@ -57,7 +57,7 @@ func lockFolderState(dir string) (*Dir, error) {
 func (d *Dir) FolderLock() *os.File { return d.folder }
 
 // Lost reports whether a folder's state directory has been removed, moved or replaced since it was locked.
-func (d *Dir) Lost() bool { return !sameFile(d.lock, d.Path(folderLock)) }
+func (d *Dir) Lost() bool { return !IsAt(d.lock, d.Path(folderLock)) }
 
 // Relock creates a lost state directory if needed, and locks it. It must not overlap Lost or Close.
 func (d *Dir) Relock() error {

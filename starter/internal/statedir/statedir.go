@@ -99,7 +99,7 @@ func Lock(dir, name, command string) (*Dir, error) {
 	switch {
 	case errors.Is(err, syscall.EWOULDBLOCK):
 		err = fmt.Errorf("%q is %w by another \"egressfleet %s\": %s; stop it first", dir, ErrLocked, command, ReadHolder(f))
-	case err == nil && !sameFile(f, path): // removed between open and flock
+	case err == nil && !IsAt(f, path): // removed between open and flock
 		err = fmt.Errorf("%q is being removed by another \"egressfleet dev clean\"", dir)
 	case err == nil: // keep the directory private: the database contains user data
 		err = errors.Join(keepPrivate(dir), d.writeHolder())
@@ -146,7 +146,8 @@ func ReadHolder(f *os.File) string {
 	return strings.TrimSpace(string(text))
 }
 
-func sameFile(f *os.File, path string) bool {
+// IsAt reports whether path still names the open file f.
+func IsAt(f *os.File, path string) bool {
 	opened, err := f.Stat()
 	if err != nil {
 		return false

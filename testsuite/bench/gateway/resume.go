@@ -95,8 +95,8 @@ func (h *crawlHistory) attach(ctx context.Context, b *testbed, how handling) err
 	return b.attach(ctx, hello)
 }
 
-// addFiller adds a run with answers that nobody asks for, and whose bodies are short. It calls the worker's own code
-// directly, because a million requests would take several minutes.
+// addFiller enlarges the history by a run of short answers that the benchmark never requests. It calls package
+// history directly, because a million requests would take several minutes.
 func (h *crawlHistory) addFiller(answers int) error {
 	const bodyBytes = 100
 	dir, err := h.addRun()

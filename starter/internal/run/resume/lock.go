@@ -42,7 +42,7 @@ func lock(path string) (*lockedDir, error) {
 	switch {
 	case errors.Is(err, syscall.EWOULDBLOCK):
 		err = ErrInUse
-	case err == nil && !dir.isAtPath():
+	case err == nil && !statedir.IsAt(file, path):
 		err = fs.ErrNotExist
 	}
 	if err != nil {
@@ -65,12 +65,6 @@ func createAndLock(path string) (*lockedDir, error) {
 	}
 }
 
-func (d *lockedDir) isAtPath() bool {
-	own, ownErr := d.file.Stat()
-	current, err := os.Stat(d.path)
-	return ownErr == nil && err == nil && os.SameFile(own, current)
-}
-
 func (d *lockedDir) unlock() { _ = d.file.Close() }
 
 // remove deletes the directory, and unlocks it. It succeeds once no run can find the crawl any more.
@@ -79,7 +73,7 @@ func (d *lockedDir) unlock() { _ = d.file.Close() }
 // next night to continue.
 func (d *lockedDir) remove() error {
 	defer d.unlock()
-	if !d.isAtPath() { // "egressfleet down" has deleted it, and the path may belong to a later crawl
+	if !statedir.IsAt(d.file, d.path) { // "egressfleet down" has deleted it, and the path may belong to a later crawl
 		return nil
 	}
 	deleted := d.path + deletedInfix + rand.Text()

@@ -67,12 +67,7 @@ func (w *Writer) Begin() error {
 
 // isBegun compares the files, because another run may have got the same number in a new state directory.
 func (w *Writer) isBegun() bool {
-	if w.lock == nil {
-		return false
-	}
-	own, ownErr := w.lock.Stat()
-	current, err := os.Stat(w.lock.Name())
-	return ownErr == nil && err == nil && os.SameFile(own, current)
+	return w.lock != nil && statedir.IsAt(w.lock, w.lock.Name())
 }
 
 // createDir creates the directory with the next number.

@@ -172,8 +172,10 @@ func (l *Ledger) enter(r runlink.Request) {
 
 func (l *Ledger) noteAnswer(r runlink.Request) {
 	if len(l.answered) >= maxRecentAnswers {
-		l.answered, l.answeredBefore = l.answeredBefore, l.answered
-		clear(l.answered)
+		oldest := l.answeredBefore
+		clear(oldest)
+		l.answeredBefore = l.answered
+		l.answered = oldest
 	}
 	l.answered[r.ID] = r.Began
 }
